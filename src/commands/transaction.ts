@@ -94,6 +94,8 @@ export interface Transaction {
   notify(event: KeyEvent, key: KeyString): void;
   /** Has the log carry the running call with these arguments, which have the effect that this run has had. */
   logAs?(args: readonly Uint8Array[]): void;
+  /** Replaces `delete` for a write whose absolute expiry has passed, which a merging keyspace replicates with that expiry. */
+  deleteExpired?(key: KeyString, expiresAtMs: number, value?: Uint8Array): boolean;
   /** Precedes the `put` of a HyperLogLog, whose registers a merging keyspace replicates. */
   beforeSketch?(key: KeyString, sketch: Sketch): void;
   /** Returns a key's idle time. Absent for logged calls, whose replies must not depend on replica-local state. */

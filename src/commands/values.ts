@@ -46,6 +46,13 @@ export function remove(tx: Transaction, key: KeyString): boolean {
   return existed;
 }
 
+/** As `remove`, for a key that gets an absolute expiry in the past, perhaps with a new value. */
+export function removeExpired(tx: Transaction, key: KeyString, expiresAtMs: number, value?: Uint8Array): boolean {
+  const existed = tx.deleteExpired?.(key, expiresAtMs, value) ?? tx.delete(key);
+  if (existed) tx.notify(EVENT.del, key);
+  return existed;
+}
+
 /** Stores a value and returns true. If its expiry has already passed, removes the key and returns false. */
 export function putUnlessExpired(
   tx: Transaction,
@@ -56,7 +63,7 @@ export function putUnlessExpired(
 ): boolean {
   const isLive = expiresAtMs === null || expiresAtMs > tx.nowMs;
   if (isLive) tx.put(key, value, expiresAtMs, isRaw);
-  else remove(tx, key);
+  else removeExpired(tx, key, expiresAtMs, value);
   return isLive;
 }
 

@@ -9,7 +9,7 @@
  * - 3: the leader executes all calls under its own policy, and replicas apply their effects without a budget,
  *   or store them as records.
  * - 4: commands behave as in Redis 7.4, keys may be longer than 1,900 bytes, leaderless keyspaces may merge, and caches evict.
- * - 5: the formats of 0.6.
+ * - 5: the keys of merging keyspaces have generations.
  */
 import { LIMITS } from '../base/limits.js';
 import type { Command } from './types.js';
@@ -40,6 +40,9 @@ export const MERGE_LEVEL = 4;
 
 /** The feature level from which a leader may log evictions. */
 export const EVICTION_LEVEL = 4;
+
+/** The feature level from which each creation of a merged key begins a generation (merged/EXPIRY.md). */
+export const GENERATIONS_LEVEL = 5;
 
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = 5;

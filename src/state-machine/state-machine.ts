@@ -61,7 +61,9 @@ const REMOVED_MIN = 300;
 const REMOVED_PER_COMMAND = 2;
 
 export type ProjectionBase = Readonly<
-  Pick<KvState, 'closed' | 'elements' | 'level' | 'revision' | 'scanAt' | 'size' | 'timeMs' | 'useAt'>
+  Pick<KvState, 'closed' | 'level' | 'revision' | 'scanAt' | 'size' | 'timeMs' | 'useAt'> & {
+    elements: Pick<KvState['elements'], 'get' | 'scan'>;
+  }
 >;
 
 const NO_RESULTS: CommandResult['operations'] = [];

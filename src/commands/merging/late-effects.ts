@@ -7,10 +7,14 @@ import type { OriginId } from '../../base/brand.js';
 import { covers, type Dot, type Vector } from '../../base/dot.js';
 import type { AppliedBatch } from '../../kv/dotted/types.js';
 import { amountOf, subtract, valueOfAmount } from '../../kv/merged/amount.js';
+import { Archive } from '../../kv/merged/archive.js';
 import type { MergedCollection } from '../../kv/merged/collection.js';
 import { effectsOf, type KeyEffect } from '../../kv/merged/effects.js';
-import { deadlineOf, NO_KEY, shownItem, type ElementType, type MergedKey } from '../../kv/merged/key.js';
+import { deadlineOf, hasPassed, type ElementType, type Generation } from '../../kv/merged/generation.js';
+import { isSameId } from '../../kv/merged/generation-id.js';
+import { NO_KEY, shownOf, type MergedKey } from '../../kv/merged/key.js';
 import type { GroupReader } from '../../kv/merged/reader.js';
+import { combined, isEmptyRegister, shownValue, type Register } from '../../kv/merged/register.js';
 import { scratchState } from '../../kv/merged/scratch.js';
 import type { Stamp } from '../../kv/merged/stamp.js';
 import type { MergedState } from '../../kv/merged/state.js';
@@ -34,7 +38,7 @@ export function lateKeysOf(batches: readonly AppliedBatch[]): LateKey[] {
     (a, b) => a.counter - b.counter,
   )) {
     for (const dot of [...dependencies, { origin, seq }]) if (!covers(seen, dot)) seen.set(dot.origin, dot.seq);
-    for (const [position, effects] of effectsOf(payload).entries()) {
+    for (const [position, effects] of effectsOf(payload, { origin, seq }).entries()) {
       const stamp = { origin, seq, counter: counter + position, wallMs };
       for (const effect of effects) {
         if (effect.kind === 'settle' || effect.kind === 'event' || effect.kind === 'dropItem') continue;
@@ -52,55 +56,91 @@ export function compensatingCommands(state: MergedState, reader: GroupReader, la
   const { key } = late;
   const before = reader.get(key) ?? null;
   const stored = reader.stored(key) ?? NO_KEY;
-  const collections = stored.collections.map((each) => state.open(key, each));
-  const touched = before?.type === undefined || collections.length > 1 ? null : touchedMembers(late, before.type);
-  const copy = lateCopy(stored, collections, touched, late);
-  const outcome = copy.keys.peek(key) ?? NO_KEY;
-  const deadlineMs = deadlineOf(outcome);
-  const after = shownItem(outcome, 0);
+  const shown = shownOf(stored.generations, reader.nowMs);
+  const touched = before?.type === undefined ? null : touchedMembers(late, stored);
+  const copy = lateCopy(state, stored, touched, late);
+  const after = copy.itemAt(key, reader.nowMs);
+  const { generations } = copy.keys.peek(key) ?? NO_KEY;
+  const outcome = shownOf(generations, reader.nowMs);
+  // A copy of only the touched members may be empty, although the key is not.
+  const deadlineMs = (touched === null ? after?.expiresAtMs : generations[0] && deadlineOf(generations[0])) ?? 0;
   const calls = new KeyCalls(key);
   const type = (touched === null ? after : before)?.type as ElementType | undefined;
-  const isGone = (after === null && touched === null) || (deadlineMs > 0 && deadlineMs <= reader.nowMs);
+  const isGone = (after === null && touched === null) || hasPassed(deadlineMs, reader.nowMs);
   const kept = !isGone && before?.type === type ? before : null;
   if (kept !== before) calls.add('del');
   if (isGone) return calls.list;
-  if (type === undefined) calls.changeString(kept && valueOf(kept), valueOf(after), outcome.shares.length > 0);
-  else calls.changeElements(kept && (collections[0] ?? null), copy.draft(key).collection(type), touched);
+  if (type === undefined)
+    calls.changeString(
+      kept && valueOf(kept),
+      valueOf(after),
+      outcome.some(({ shares }) => shares.length > 0),
+    );
+  else
+    calls.changeElements(
+      type,
+      collectionsOf(state, key, kept === null ? [] : shown),
+      collectionsOf(copy, key, outcome),
+      touched,
+    );
   if (deadlineMs === (kept?.expiresAtMs ?? 0)) return calls.list;
   if (deadlineMs === 0) calls.add('persist');
   else calls.add('pexpireat', latin1ToBytes(String(deadlineMs)));
   return calls.list;
 }
 
-/** The members that the effects write in a collection of `type`; null if they may change anything else but its deadline. */
-function touchedMembers({ effects }: LateKey, type: string): readonly Uint8Array[] | null {
+/** The members that the effects write in the key's only collection; null if they may change anything else but its deadline. */
+function touchedMembers({ effects }: LateKey, { generations }: MergedKey): readonly Uint8Array[] | null {
+  const [only, other] = generations;
+  if (only?.collections.length !== 1 || other !== undefined) return null;
   const members = new Map<string, Uint8Array>();
   for (const [effect] of effects) {
+    if ('generation' in effect && !isSameId(effect.generation, only.id)) return null;
     if (effect.kind === 'cut' || effect.kind === 'expire') continue;
-    if (!('member' in effect) || effect.part !== type) return null;
+    if (!('member' in effect) || effect.part !== only.collections[0]?.type) return null;
     members.set(stringOf(effect.member), effect.member);
   }
   return [...members.values()];
 }
 
-function* membersOf(collection: MergedCollection): Generator<Uint8Array> {
-  for (const [member] of collection.entries()) yield member;
+function collectionsOf(state: MergedState, key: KeyString, shown: readonly Generation[]): MergedCollection[] {
+  return shown.flatMap(({ collections: [first] }) => (first === undefined ? [] : state.open(key, first)));
 }
 
-/** Copies a key with its `touched` members, or with all, and applies the effects. */
+function registerIn(collections: readonly MergedCollection[], member: Uint8Array): Register {
+  return combined(collections.map((each) => each.resolved(member, each.registerOf(member))));
+}
+
+/** Yields each member of the collections once. */
+function* membersOf(collections: readonly MergedCollection[]): Generator<Uint8Array> {
+  for (const [at, collection] of collections.entries()) {
+    const earlier = collections.slice(0, at);
+    for (const [member] of collection.entries()) if (isEmptyRegister(registerIn(earlier, member))) yield member;
+  }
+}
+
+/** Copies a key with its `touched` members, or with all, and applies the effects. Of its archive, it copies what they name. */
 function lateCopy(
+  state: MergedState,
   stored: MergedKey,
-  collections: readonly MergedCollection[],
   touched: readonly Uint8Array[] | null,
   { effects, key, seen }: LateKey,
 ): MergedState {
   const copy = scratchState();
   const draft = copy.draft(key);
-  draft.join(stored, { mine: new Map(), theirs: new Map() });
-  for (const from of collections) {
-    const to = draft.collection(from.type);
-    for (const member of touched ?? membersOf(from))
-      to.replace(member, to.registerOf(member), from.resolved(member, from.registerOf(member)));
+  const sides = { mine: new Map(), theirs: new Map() };
+  const archive = new Archive(state.elements, key, stored.archive);
+  const named = new Map(
+    effects.flatMap(([each]) => ('generation' in each ? [[JSON.stringify(each.generation), each.generation]] : [])),
+  );
+  draft.join(stored, sides);
+  for (const generation of [...stored.generations, ...[...named.values()].flatMap((id) => archive.get(id) ?? [])]) {
+    draft.generation(generation.id).join(generation, sides);
+    for (const from of generation.collections.map((each) => state.open(key, each))) {
+      const to = draft.generation(generation.id).collection(from.type);
+      for (const member of touched ?? membersOf([from]))
+        to.replace(member, to.registerOf(member), from.resolved(member, from.registerOf(member)));
+    }
   }
   for (const [effect, stamp] of effects) {
     const hasSeen = (dot: Dot & { readonly counter?: number }): boolean =>
@@ -148,22 +188,23 @@ class KeyCalls {
 
   /** Removals come last, since an emptied key loses its deadline. */
   changeElements(
-    before: MergedCollection | null,
-    after: MergedCollection,
+    type: ElementType,
+    before: readonly MergedCollection[],
+    after: readonly MergedCollection[],
     touched: readonly Uint8Array[] | null,
   ): void {
-    const { type } = after;
-    for (const [member, { shares }] of after.entries()) {
-      const [old, value] = [before?.find(member) ?? null, after.valueOf(member)];
+    for (const member of membersOf(after)) {
+      const [was, register] = [registerIn(before, member), registerIn(after, member)];
+      const [old, value] = [isEmptyRegister(was) ? null : shownValue(was), shownValue(register)];
       if (isSame(old, value)) continue;
-      const step = shares.length > 0 ? stepOf(old, value) : null;
+      const step = register.shares.length > 0 ? stepOf(old, value) : null;
       if (type === 'set') this.add('sadd', member);
       else if (type === 'zset') this.add(step === null ? 'zadd' : 'zincrby', step?.by ?? value, member);
       else this.add(step === null ? 'hset' : `hincrby${step.suffix}`, member, step?.by ?? value);
     }
-    if (before === null) return;
     for (const member of touched ?? membersOf(before)) {
-      if (before.find(member) !== null && after.find(member) === null) this.add(REMOVAL[type], member);
+      if (!isEmptyRegister(registerIn(before, member)) && isEmptyRegister(registerIn(after, member)))
+        this.add(REMOVAL[type], member);
     }
   }
 }

@@ -1,31 +1,26 @@
 import type { OriginId } from '../../base/brand.js';
 import { LIMITS } from '../../base/limits.js';
-import { HEAP } from '../../kv/collections/meter.js';
 import { EXPIRED_EVENT } from '../../kv/history.js';
 import type { Sketch } from '../../kv/hyperloglog.js';
 import { amountOf, encodedBytesOf, subtract } from '../../kv/merged/amount.js';
-import { CutWriter } from '../../kv/merged/cuts.js';
-import { ALL_VALUES, EVERYTHING, scopeOf, type Effect } from '../../kv/merged/effects.js';
+import { Archive } from '../../kv/merged/archive.js';
+import { ALL_VALUES, EVERYTHING, RECLAIMED, scopeOf, type Effect } from '../../kv/merged/effects.js';
 import { NO_BYTES } from '../../kv/merged/fields.js';
-import { deadlineOf, lapsedAt, partCount, partsOf, rankOf, type ElementType, type MergedKey, type Part, type RegisterPart } from '../../kv/merged/key.js'; // prettier-ignore
+import { collectionOf, deadlineOf, hasPassed, isExpired, isLive, lapsedAt, partCount, partsOf, rankOf, type ElementType, type Generation, type Part, type RegisterPart } from '../../kv/merged/generation.js'; // prettier-ignore
+import { GENERATION_0, isSameId, type GenerationId } from '../../kv/merged/generation-id.js';
+import { generation0Of, generationOf, lastDeadlineOf, NO_KEY, shownOf, type MergedKey } from '../../kv/merged/key.js';
 import type { GroupReader } from '../../kv/merged/reader.js';
-import { shareOf, type Share } from '../../kv/merged/register.js';
+import { isEmptyRegister, shareOf, type Share } from '../../kv/merged/register.js';
 import { NONE } from '../../kv/merged/stamp.js';
 import type { MergedState } from '../../kv/merged/state.js';
 import type { Item, KeyEvent, KeyString } from '../../kv/types.js';
 import { valueOf } from '../arguments.js';
-import { Budget, UNLIMITED } from '../budget.js';
+import { EffectList } from './effect-list.js';
 
-/** The size at which the cuts of a clear continue in another effect, since each becomes one checkpoint record. */
-const CUTS_BYTES = 64 * 1024;
-/** Upper estimates for an effect besides its key, member and value. */
-const EFFECT = { bytes: 20, heapBytes: 120 } as const;
-/** The heap of the arrays for an effect's member and value, which hold up to 64 bytes on the heap. */
-const ARRAYS_HEAP_BYTES = 2 * (HEAP.bytes + 64);
-/** The counters of an expired collection that one command removes. */
-const EXPIRED_ELEMENTS = 2048;
+/** The counters of an expired collection, and the archived generations of a key, that one command removes. */
+const RECLAIMED_MAX = { elements: 2048, generations: 256 } as const;
 
-const cuts = new CutWriter();
+const ONLY_0: readonly GenerationId[] = [GENERATION_0];
 
 /** A write to an element. `deadlineMs` is that of the key; 0 for none. */
 export interface Target<Type extends RegisterPart = ElementType> {
@@ -35,151 +30,181 @@ export interface Target<Type extends RegisterPart = ElementType> {
 }
 
 /**
- * Translates the writes of one batch to effects (kv/merged/DESIGN.md). It reads only the applied state: a cut or a previous
+ * Translates the writes of one batch to effects (kv/merged/EXPIRY.md). It reads only the applied state: a cut or a previous
  * total stays valid, whatever the batch has done before. `before` is always the item that the command sees.
  */
 export class EffectRecorder {
-  /** The budget of the running command. */
-  budget = new Budget(UNLIMITED);
+  readonly effects: EffectList;
+  /** False at feature level 4, where generation 0 is always open and a creation clears it. */
+  readonly hasGenerations: boolean;
   readonly #state: MergedState;
   readonly #reader: GroupReader;
   readonly #origin: OriginId;
-  readonly #effects: Effect[] = [];
-  /** For each key, the clear that has listed all its cuts, with its position. A rollback may have removed it. */
+  /** At feature level 4: for each key, the clear that has listed all its cuts, with its position. A rollback may have removed it. */
   readonly #cleared = new Map<KeyString, readonly [at: number, clear: Effect]>();
-  /** The position of the running command's first effect. */
-  #first = 0;
-  #bytes = 0;
-  #key = '';
+  /** The deadlines that the settler has announced in this batch. */
+  readonly #reclaimedMs = new Map<KeyString, number>();
+  #creations = 0;
 
-  constructor(state: MergedState, reader: GroupReader, origin: OriginId) {
+  constructor(state: MergedState, reader: GroupReader, origin: OriginId, hasGenerations: boolean) {
+    this.effects = new EffectList(state, origin);
+    this.hasGenerations = hasGenerations;
     this.#state = state;
     this.#reader = reader;
     this.#origin = origin;
   }
 
-  get savepoint(): number {
-    return this.#effects.length;
-  }
-
-  /** Drops the effects since a savepoint, by default all of the running command. */
-  rollBack(savepoint = this.#first): void {
-    this.#effects.length = savepoint;
-    if (cuts.bytes > 0) cuts.take();
-  }
-
-  /** Ends a command, and returns its effects. */
-  take(): readonly Effect[] {
-    const effects = this.#effects.slice(this.#first);
-    this.#first = this.#effects.length;
-    this.#bytes = 0;
-    return effects;
-  }
-
-  #add(effect: Exclude<Effect, { kind: 'settle' }>, bytes = 0): void {
-    const { key } = effect;
-    this.#effects.push(effect);
-    this.#bytes += EFFECT.bytes + bytes + (key === this.#key ? 0 : (this.#key = key).length);
-    this.budget.retain(EFFECT.heapBytes + (bytes > 0 ? ARRAYS_HEAP_BYTES : 0));
-    if (this.#bytes <= LIMITS.commandBytes) return;
-    const advice =
-      effect.kind === 'cut' ? 'Remove the incremented elements in several requests, or let the key expire' : undefined;
-    this.budget.refuse(`its changes have more than the ${LIMITS.commandBytes / 2 ** 20} MiB of one log entry`, advice);
-  }
-
   notify(event: KeyEvent, key: KeyString): void {
-    this.#add({ kind: 'event', key, event });
+    this.effects.add({ kind: 'event', key, event });
   }
 
-  /** Precedes a write that builds on `before`, and removes what else the key has. */
+  /** The open generations of a key that is being written. */
+  #open(key: KeyString): readonly GenerationId[] {
+    const known = this.hasGenerations ? this.effects.openedOf(key) : ONLY_0;
+    if (known !== undefined) return known;
+    const { nowMs } = this.#reader;
+    const stored = this.#reader.withLiveGenerations(key);
+    if (stored === null) return this.#openNew(key);
+    const live = stored.generations.filter((each) => isLive(each, nowMs));
+    const ids = live.sort(byFallingDeadline).map(({ id }) => id);
+    this.effects.setOpened(key, ids);
+    for (const each of stored.generations) if (partCount(each) === 0) this.#clear(key, each.id, EVERYTHING);
+    const first = generation0Of(stored);
+    if (typeof first.string?.deadlineMs === 'number' && isExpired(first, nowMs))
+      this.effects.add({ kind: 'expire', key, generation: GENERATION_0, deadlineMs: deadlineOf(first) });
+    let expiredMs = stored.archive?.lastMs ?? 0;
+    for (const each of stored.generations)
+      if (isExpired(each, nowMs)) expiredMs = Math.max(expiredMs, deadlineOf(each));
+    this.#announce(key, stored, expiredMs);
+    return ids;
+  }
+
+  /** An item that has expired only by this member's clock would be hidden by the new key, so it becomes generation 0. */
+  #openNew(key: KeyString): readonly GenerationId[] {
+    const item = this.#reader.uncollectedItem(key);
+    this.effects.setOpened(key, NONE);
+    if (item !== null && this.#reader.plainItem(key) === null) this.#adopt(key, item);
+    return NONE;
+  }
+
+  /** Reports once that the generations up to `untilMs` have expired, with an event if the key has no other. */
+  #announce(key: KeyString, stored: MergedKey, untilMs: number): void {
+    if (untilMs <= Math.max(stored.announcedMs, this.#reclaimedMs.get(key) ?? 0)) return;
+    this.effects.add({ kind: 'announce', key, untilMs });
+    if (hasPassed(lastDeadlineOf(stored) ?? 0, untilMs)) this.notify(EXPIRED_EVENT, key);
+  }
+
+  /** The generation that takes a key's additions. It begins if none is open. */
+  #target(key: KeyString): GenerationId {
+    const open = this.#open(key);
+    if (open.length > 0) return open[0] as GenerationId;
+    const id = { origin: this.#origin, seq: 0, ordinal: ++this.#creations };
+    this.effects.setOpened(key, [id]);
+    return id;
+  }
+
+  /** Clears and closes the open generations, except for `kept`. */
+  #keepOnly(key: KeyString, kept: readonly GenerationId[]): void {
+    const open = this.#open(key);
+    if (open.length === kept.length) return;
+    if (this.hasGenerations) this.effects.setOpened(key, kept);
+    for (const id of open) if (!kept.includes(id)) this.#clear(key, id, EVERYTHING);
+  }
+
+  /** Precedes a write that builds on `before`, and removes what that hides. */
   prepare(key: KeyString, before: Item | null): void {
     if (before === null) return this.clear(key);
     if (before.dot === undefined) return; // The batch has staged the item, and so has prepared the key.
     const plain = this.#reader.plainItem(key);
-    if (plain?.modRevision === before.modRevision && plain.dot?.origin === before.dot.origin)
+    if (plain?.modRevision === before.modRevision && plain.dot?.origin === before.dot.origin) {
+      this.#dropItem(key);
+      this.#keepOnly(
+        key,
+        this.#open(key).filter((id) => id === GENERATION_0),
+      );
+      if (this.hasGenerations) this.effects.setOpened(key, ONLY_0);
       return this.#adopt(key, before);
-    if (plain !== null) this.#add({ kind: 'dropItem', key });
-    const stored = this.#reader.stored(key);
-    if (stored === null) return;
-    this.#dropLapsed(key, stored);
-    if (partCount(stored) > 1) this.#clear(key, ALL_VALUES & ~scopeOf(partsOf(stored)[0] as Part));
+    }
+    if (plain !== null) this.#dropItem(key);
+    const open = this.#open(key);
+    const shown = shownOf(this.#reader.stored(key)?.generations ?? NONE, this.#reader.nowMs);
+    if (shown.length < open.length)
+      this.#keepOnly(
+        key,
+        open.filter((id) => shown.some((each) => isSameId(each.id, id))),
+      );
+    for (const each of shown) {
+      this.#dropLapsed(key, each);
+      if (partCount(each) > 1) this.#clear(key, each.id, ALL_VALUES & ~scopeOf(partsOf(shown)[0] as Part));
+    }
   }
 
   /** The write may replace the lapsed deadline, and what that hides must not return. */
-  #dropLapsed(key: KeyString, stored: MergedKey): void {
+  #dropLapsed(key: KeyString, stored: Generation): void {
     const untilMs = lapsedAt(stored);
     if (untilMs === 0) return;
     const shares = stored.shares.filter(({ stamp }) => stamp.wallMs < untilMs);
     const origins = shares.map(({ stamp }) => stamp.origin);
-    this.#add({ kind: 'lapse', key, untilMs, origins }, origins.join().length);
-    this.#cut(key, 'string', NO_BYTES, shares);
-    this.#endCuts(key);
+    this.effects.add({ kind: 'lapse', key, generation: stored.id, untilMs, origins }, origins.join().length);
+    this.effects.cut(key, stored.id, 'string', NO_BYTES, shares);
+    this.effects.endCuts(key);
   }
 
-  /** Moves an item into the merged state. That is no new SET: it must not beat a concurrent SET, DEL or EXPIRE. */
+  /** Copies an item into the merged state. That is no new SET: it must not beat a concurrent SET, DEL or EXPIRE. */
   #adopt(key: KeyString, item: Item): void {
     const string = this.#reader.stored(key)?.string ?? null;
     const ranksAfter = Math.max(item.modRevision, string === null ? 0 : Math.floor(rankOf(string)));
-    const value = valueOf(item);
-    this.clear(key);
-    this.#add({ kind: 'adopt', key, deadlineMs: item.expiresAtMs ?? 0, ranksAfter, value }, value.length);
+    const [value, deadlineMs] = [valueOf(item), item.expiresAtMs ?? 0];
+    this.#clear(key, GENERATION_0, EVERYTHING);
+    this.effects.add({ kind: 'adopt', key, generation: GENERATION_0, deadlineMs, ranksAfter, value }, value.length);
   }
 
-  clear(key: KeyString, scope = EVERYTHING): void {
-    if (this.#reader.plainItem(key) !== null) this.#add({ kind: 'dropItem', key });
-    this.#clear(key, scope);
+  #dropItem(key: KeyString): void {
+    if (this.#reader.plainItem(key) !== null) this.effects.add({ kind: 'dropItem', key });
   }
 
-  #clear(key: KeyString, scope: number): void {
-    const clear = { kind: 'clear', key, scope } as const;
-    const at = this.savepoint;
-    this.#add(clear);
-    const stored = this.#reader.stored(key);
-    if (stored === null) return;
-    const deadlineMs = deadlineOf(stored);
-    const hasExpired = deadlineMs > 0 && deadlineMs <= this.#reader.nowMs && partCount(stored) > 0;
-    if (!hasExpired && stored.shares.length + stored.collections.length === 0) return;
-    const earlier = this.#cleared.get(key);
-    if (earlier !== undefined && this.#effects[earlier[0]] === earlier[1]) return;
-    if (scope === EVERYTHING) this.#cleared.set(key, [at, clear]);
-    if (hasExpired) this.notify(EXPIRED_EVENT, key);
-    this.#cutAll(key, stored, scope);
+  /** Removes what is live of a key. The next addition begins a generation. */
+  clear(key: KeyString): void {
+    this.#dropItem(key);
+    this.#keepOnly(key, NONE);
   }
 
-  #cutAll(key: KeyString, stored: MergedKey, scope: number): void {
-    if ((scope & scopeOf('string')) !== 0) this.#cut(key, 'string', NO_BYTES, stored.shares);
-    for (const each of stored.collections) {
-      if (!each.hasCounters || (scope & scopeOf(each.type)) === 0) continue;
-      for (const [member, { shares }] of this.#state.open(key, each).entries())
-        this.#cut(key, each.type, member, shares);
+  /** Removes the values of a prepared key, and keeps the target with its deadline. */
+  #clearValues(key: KeyString): void {
+    const target = this.#target(key);
+    this.#keepOnly(key, [target]);
+    this.#clear(key, target, ALL_VALUES);
+  }
+
+  #clear(key: KeyString, id: GenerationId, scope: number, stored = generationOf(this.#reader.stored(key), id)): void {
+    const clear = { kind: 'clear', key, generation: id, scope } as const;
+    const at = this.effects.savepoint;
+    this.effects.add(clear);
+    if (stored === undefined) return;
+    if (!this.hasGenerations) {
+      const earlier = this.#cleared.get(key);
+      if (earlier !== undefined && this.effects.all[earlier[0]] === earlier[1]) return;
+      if (scope === EVERYTHING) this.#cleared.set(key, [at, clear]);
+      if (isExpired(stored, this.#reader.nowMs)) this.notify(EXPIRED_EVENT, key);
     }
-    this.#endCuts(key);
+    this.effects.cutAll(key, stored, scope);
   }
 
-  /** Only a share that may grow concurrently needs a cut. */
-  #cut(key: KeyString, part: RegisterPart, member: Uint8Array, shares: readonly Share[]): void {
-    if (shares.length === 0) return;
-    const { settledOrigins } = this.#state;
-    const open = shares.filter(({ stamp: { origin } }) => origin !== this.#origin && !settledOrigins.has(origin));
-    if (open.length > 0) cuts.add(part, member, open);
-    if (cuts.bytes >= CUTS_BYTES) this.#endCuts(key);
-  }
-
-  #endCuts(key: KeyString): void {
-    const { bytes } = cuts;
-    if (bytes > 0) this.#add({ kind: 'cut', key, cuts: cuts.take() }, bytes);
-  }
-
-  #sharesOf(key: KeyString, part: RegisterPart, member: Uint8Array): readonly Share[] {
-    const stored = this.#reader.stored(key);
-    if (part === 'string') return stored?.shares ?? NONE;
-    const collection = stored?.collections.find(({ type }) => type === part);
+  #sharesOf({ key, part }: Target<RegisterPart>, id: GenerationId, member: Uint8Array): readonly Share[] {
+    const stored = generationOf(this.#reader.stored(key), id);
+    if (stored === undefined || part === 'string') return stored?.shares ?? NONE;
+    const collection = collectionOf(stored, part);
     return collection?.hasCounters === true ? this.#state.open(key, collection).registerOf(member).shares : NONE;
   }
 
   set(key: KeyString, value: Uint8Array, deadlineMs: number, keepsDeadline = false): void {
-    this.clear(key, keepsDeadline ? ALL_VALUES : EVERYTHING);
-    this.#add({ kind: 'set', key, deadlineMs, keepsDeadline, value }, value.length);
+    this.#dropItem(key);
+    if (keepsDeadline) this.#clearValues(key);
+    else this.#keepOnly(key, NONE);
+    this.effects.add(
+      { kind: 'set', key, generation: this.#target(key), deadlineMs, keepsDeadline, value },
+      value.length,
+    );
   }
 
   /** Replaces a value, and keeps the deadline. */
@@ -190,7 +215,7 @@ export class EffectRecorder {
 
   delete(key: KeyString, before: Item): void {
     this.clear(key);
-    if (before.type === undefined) this.#add({ kind: 'unset', key });
+    if (before.type === undefined) this.effects.add({ kind: 'unset', key });
   }
 
   expire(key: KeyString, before: Item | null, deadlineMs: number): void {
@@ -199,15 +224,37 @@ export class EffectRecorder {
   }
 
   expirePrepared(key: KeyString, deadlineMs: number): void {
-    this.#add({ kind: 'expire', key, deadlineMs });
+    for (const generation of this.#open(key)) this.effects.add({ kind: 'expire', key, generation, deadlineMs });
+  }
+
+  /** Follows a write whose deadline has passed here. Clients see a DEL, but the data stays in case this clock is wrong. */
+  close(key: KeyString, deadlineMs: number): void {
+    this.effects.setOpened(key, NONE);
+    this.effects.add({ kind: 'announce', key, untilMs: deadlineMs });
   }
 
   /** Assigns an element of a prepared key, or with null removes it. */
-  assign({ deadlineMs, key, part }: Target, member: Uint8Array, value: Uint8Array | null): void {
-    if (value === null) this.#add({ kind: 'remove', key, part, member }, member.length);
-    else this.#add({ kind: 'assign', key, deadlineMs, part, member, value }, member.length + value.length);
-    this.#cut(key, part, member, this.#sharesOf(key, part, member));
-    this.#endCuts(key);
+  assign(target: Target, member: Uint8Array, value: Uint8Array | null): void {
+    const { deadlineMs, key, part } = target;
+    const first = this.#target(key);
+    for (const generation of this.#open(key)) {
+      if (generation !== first && !this.#hasElement(target, generation, member)) continue;
+      if (generation !== first || value === null)
+        this.effects.add({ kind: 'remove', key, generation, part, member }, member.length);
+      else
+        this.effects.add(
+          { kind: 'assign', key, generation, deadlineMs, part, member, value },
+          member.length + value.length,
+        );
+      this.effects.cut(key, generation, part, member, this.#sharesOf(target, generation, member));
+      this.effects.endCuts(key);
+    }
+  }
+
+  #hasElement({ key, part }: Target, id: GenerationId, member: Uint8Array): boolean {
+    const stored = generationOf(this.#reader.stored(key), id);
+    const collection = stored && collectionOf(stored, part);
+    return collection !== undefined && !isEmptyRegister(this.#state.open(key, collection).registerOf(member));
   }
 
   /** Adds the difference of two values in a prepared key. Returns false if it is no finite number. */
@@ -216,11 +263,12 @@ export class EffectRecorder {
     const from = before === null ? 0 : amountOf(before);
     const to = amountOf(after);
     if (from === null || to === null) return false;
-    const own = shareOf(this.#sharesOf(key, part, member), this.#origin);
+    const generation = this.#target(key);
+    const own = shareOf(this.#sharesOf(target, generation, member), this.#origin);
     const previous = own === undefined ? null : { seq: own.stamp.seq, amount: own.total };
     const amount = subtract(to, from);
     const bytes = member.length + encodedBytesOf(amount) + encodedBytesOf(own?.total ?? 0);
-    this.#add({ kind: 'increment', key, deadlineMs, part, member, amount, previous }, bytes);
+    this.effects.add({ kind: 'increment', key, generation, deadlineMs, part, member, amount, previous }, bytes);
     return true;
   }
 
@@ -238,34 +286,61 @@ export class EffectRecorder {
     const isRaise = before !== null && this.#isSketch(key, before);
     if (before !== null && !isRaise) sketch.registers();
     this.prepare(key, before);
-    if (isRaise) return this.#add({ kind: 'raise', key, deadlineMs, isDense, raises }, 3 * raises.length);
-    if (before !== null) this.#clear(key, ALL_VALUES);
-    this.#add({ kind: 'sketch', key, deadlineMs, value }, value.length);
+    const generation = this.#target(key);
+    if (isRaise)
+      return this.effects.add({ kind: 'raise', key, generation, deadlineMs, isDense, raises }, 3 * raises.length);
+    if (before !== null) this.#clearValues(key);
+    this.effects.add({ kind: 'sketch', key, generation, deadlineMs, value }, value.length);
   }
 
   #isSketch(key: KeyString, before: Item): boolean {
     if (before.dot !== undefined) return before.isRaw === true;
-    for (let at = this.#effects.length - 1; at >= 0; at--) {
-      const effect = this.#effects[at] as Effect;
-      this.budget.chargeLocal(1);
+    for (let at = this.effects.all.length - 1; at >= 0; at--) {
+      const effect = this.effects.all[at] as Effect;
+      this.effects.budget.chargeLocal(1);
       const isOfValue = effect.kind === 'set' || effect.kind === 'sketch' || effect.kind === 'raise';
       if (isOfValue && effect.key === key) return effect.kind !== 'set';
     }
     return this.#reader.get(key)?.isRaw === true;
   }
 
-  /** Removes an expired key, or a page of it if it has too many counters for one clear. Returns the bytes of the command so far. */
-  reclaim(key: KeyString): number {
-    const counted = this.#reader.stored(key)?.collections.filter(({ hasCounters }) => hasCounters) ?? [];
-    for (const collection of counted.map((each) => this.#state.open(key, each))) {
-      const { cursor, entries } = collection.page(0, EXPIRED_ELEMENTS);
-      if (cursor === 0) continue;
-      for (const [member] of entries) this.#add({ kind: 'remove', key, part: collection.type, member }, member.length);
-      for (const [member, { shares }] of entries) this.#cut(key, collection.type, member, shares);
-      this.#endCuts(key);
-      return this.#bytes;
+  /** Removes generations of a key whose deadlines are in (`afterMs`, `toMs`]. Returns false if the batch has all of them open. */
+  reclaim(key: KeyString, afterMs: number, toMs: number): boolean {
+    const stored = this.#reader.stored(key) ?? NO_KEY;
+    const opened = this.effects.openedOf(key);
+    const archive = stored.archive && new Archive(this.#state.elements, key, stored.archive);
+    const expired = [
+      ...(archive?.expiring(afterMs, toMs, RECLAIMED_MAX.generations) ?? []),
+      ...stored.generations,
+    ].filter((each) => isExpired(each, toMs) && deadlineOf(each) > afterMs && opened?.includes(each.id) !== true);
+    if (this.hasGenerations && opened === undefined) {
+      const untilMs = expired.reduce((lastMs, each) => Math.max(lastMs, deadlineOf(each)), 0);
+      this.#announce(key, stored, untilMs);
+      this.#reclaimedMs.set(key, untilMs);
     }
-    this.#clear(key, EVERYTHING);
-    return this.#bytes;
+    for (const each of expired) {
+      this.#reclaim(key, each);
+      if (this.effects.bytes >= LIMITS.entryPayloadBytes) break;
+    }
+    return expired.length > 0;
   }
+
+  /** Removes a generation, or a page of it if it has too many counters for one clear. */
+  #reclaim(key: KeyString, stored: Generation): void {
+    const { collections, id: generation } = stored;
+    for (const collection of collections.filter(({ hasCounters }) => hasCounters)) {
+      const { cursor, entries } = this.#state.open(key, collection).page(0, RECLAIMED_MAX.elements);
+      if (cursor === 0) continue;
+      const part = collection.type;
+      for (const [member] of entries)
+        this.effects.add({ kind: 'remove', key, generation, part, member }, member.length);
+      for (const [member, { shares }] of entries) this.effects.cut(key, generation, part, member, shares);
+      return this.effects.endCuts(key);
+    }
+    this.#clear(key, generation, this.hasGenerations ? EVERYTHING | RECLAIMED : EVERYTHING, stored);
+  }
+}
+
+function byFallingDeadline(a: Generation, b: Generation): number {
+  return (deadlineOf(b) || Number.MAX_VALUE) - (deadlineOf(a) || Number.MAX_VALUE);
 }

@@ -9,7 +9,7 @@ import { CommandAborted } from '../../kv/containment.js';
 import type { Sketch } from '../../kv/hyperloglog.js';
 import { elementValue } from '../../kv/merged/collection.js';
 import { NO_BYTES, valueOfScore } from '../../kv/merged/fields.js';
-import type { ElementType } from '../../kv/merged/key.js';
+import type { ElementType } from '../../kv/merged/generation.js';
 import type { CollectionType, Item, KeyEvent, KeyString } from '../../kv/types.js';
 import type { Arguments, CallSpec } from '../definition.js';
 import { StagedTransaction, type KeysBelow, type StagingOptions } from '../transaction.js';
@@ -29,8 +29,8 @@ export class RecordingTransaction extends StagedTransaction {
   constructor(below: KeysBelow, options: StagingOptions, recorder: EffectRecorder) {
     super(below, options);
     this.#recorder = recorder;
-    this.#savepoint = recorder.savepoint;
-    recorder.budget = this.budget;
+    this.#savepoint = recorder.effects.savepoint;
+    recorder.effects.budget = this.budget;
   }
 
   #refuse(what: string): never {
@@ -67,6 +67,16 @@ export class RecordingTransaction extends StagedTransaction {
     const before = this.get(key);
     if (before?.type !== undefined) this.#recorder.expire(key, before, expiresAtMs ?? 0);
     super.setExpiry(key, expiresAtMs);
+  }
+
+  deleteExpired(key: KeyString, expiresAtMs: number, value?: Uint8Array): boolean {
+    const recorder = this.#recorder;
+    if (!recorder.hasGenerations) return this.delete(key);
+    const deadlineMs = Math.max(1, expiresAtMs);
+    if (value === undefined || this.#intent === 'expire') recorder.expire(key, this.get(key), deadlineMs);
+    else recorder.set(key, value, deadlineMs);
+    recorder.close(key, deadlineMs);
+    return super.delete(key);
   }
 
   override delete(key: KeyString): boolean {
@@ -125,17 +135,17 @@ export class RecordingTransaction extends StagedTransaction {
   }
 
   override save(isScript: boolean): void {
-    this.#savepoint = this.#recorder.savepoint;
+    this.#savepoint = this.#recorder.effects.savepoint;
     super.save(isScript);
   }
 
   override rollBack(): void {
-    this.#recorder.rollBack(this.#savepoint);
+    this.#recorder.effects.rollBack(this.#savepoint);
     super.rollBack();
   }
 
   override discard(): void {
-    this.#recorder.rollBack();
+    this.#recorder.effects.rollBack();
     super.discard();
   }
 }

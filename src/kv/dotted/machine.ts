@@ -464,7 +464,7 @@ export class DottedKv implements DottedStateMachine {
       origins: this.#origins.ids,
       seen: this.#seen.rows,
       leaves: this.#state.leaves.encode(),
-      ...(merged.isUsed && { merged: { ...merged.counts, settled: merged.settled, orphans: merged.orphans } }),
+      ...(merged.isUsed && { merged: merged.meta }),
     });
     return { ...records, meta, revision: this.#counter as Revision };
   }

@@ -1,5 +1,5 @@
 import type { OriginId } from '../../base/brand.js';
-import { RELEASE_0_1, RELEASE_0_5 } from '../../base/releases.js';
+import { RELEASE_0_1, RELEASE_0_5, RELEASE_0_6 } from '../../base/releases.js';
 import type { ByteReader } from '../byte-reader.js';
 import { ByteWriter } from '../byte-writer.js';
 import { DecodeError } from '../decode-error.js';
@@ -20,11 +20,14 @@ import type { MergedMeta } from '../merged/records.js';
  *   varint count of origins | origins by number: varint length, name, varint seq, varint boot, byte retired |
  *   seen matrix (seen-rows.ts) |
  *   1024 leaves of 8 bytes |
- *   in format 2, the merged state: varint size | varint tombstones | varint tombstone bytes | settled (merged/effects.ts) |
+ *   from format 2, the merged state: varint size | varint tombstones | varint tombstone bytes | settled (merged/effects.ts) |
  *   varint count of orphans | their ids
+ *
+ * Format 3 has the same fields, and says that merged keys may have generations.
  */
 const FORMAT = RELEASE_0_1.formats.leaderless;
 const MERGED_FORMAT = RELEASE_0_5.formats.leaderless;
+const GENERATIONS_FORMAT = RELEASE_0_6.formats.leaderless;
 const CONFLICTS = ['lww', 'siblings'] as const;
 
 export interface StoredMeta extends DottedMeta {
@@ -57,7 +60,8 @@ const writer = new ByteWriter();
 export function encodeDottedMeta(meta: StoredMeta): Uint8Array {
   const numbers = new Origins(meta.origins);
   const { merged } = meta;
-  writer.varint(merged === undefined ? FORMAT : MERGED_FORMAT);
+  if (merged === undefined) writer.varint(FORMAT);
+  else writer.varint(merged.hasGenerations ? GENERATIONS_FORMAT : MERGED_FORMAT);
   writer.byte(CONFLICTS.indexOf(meta.conflicts));
   for (const value of [meta.counter, meta.collectedTo, meta.size, meta.tombstones]) writer.varint(value);
   writer.varint(meta.tombstoneBytes);
@@ -83,8 +87,8 @@ export function encodeDottedMeta(meta: StoredMeta): Uint8Array {
 export function decodeDottedMeta(bytes: Uint8Array): StoredMeta {
   return decodeRecord('meta', bytes, (reader) => {
     const format = reader.varint();
-    if (format !== FORMAT && format !== MERGED_FORMAT)
-      throw new DecodeError(`format ${format}, this version reads ${FORMAT} and ${MERGED_FORMAT}`);
+    if (format < FORMAT || format > GENERATIONS_FORMAT)
+      throw new DecodeError(`format ${format}, this version reads ${FORMAT} to ${GENERATIONS_FORMAT}`);
     const conflicts = CONFLICTS[reader.byte()];
     if (conflicts === undefined) throw new DecodeError('an unknown conflict resolution');
     const counter = reader.varint();
@@ -95,15 +99,16 @@ export function decodeDottedMeta(bytes: Uint8Array): StoredMeta {
     const table = readOrigins(reader);
     const seen = readRows(reader, new Origins(table.origins));
     const start = reader.take(LEAVES * LEAF_BYTES);
-    const merged = format === MERGED_FORMAT && { merged: readMerged(reader) };
+    const merged = format >= MERGED_FORMAT && { merged: readMerged(reader, format) };
     if (!reader.done) throw new DecodeError('trailing bytes after the meta');
     const leaves = bytes.slice(start, start + LEAVES * LEAF_BYTES);
     return { conflicts, counter, collectedTo, size, tombstones, tombstoneBytes, ...table, seen, leaves, ...merged };
   });
 }
 
-function readMerged(reader: ByteReader): MergedMeta {
+function readMerged(reader: ByteReader, format: number): MergedMeta {
   return {
+    hasGenerations: format >= GENERATIONS_FORMAT,
     size: reader.varint(),
     tombstones: reader.varint(),
     tombstoneBytes: reader.varint(),

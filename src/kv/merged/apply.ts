@@ -1,7 +1,7 @@
 import type { Revision } from '../../base/brand.js';
 import type { AppliedBatch } from '../dotted/types.js';
 import type { KeyNotice, KeyString, ResultSink } from '../types.js';
-import { EffectReader, type Effect, type KeyEffect } from './effects.js';
+import { EffectReader, RECLAIMED, type Effect, type KeyEffect } from './effects.js';
 import type { HasSeen, Stamp } from './stamp.js';
 import type { MergedState } from './state.js';
 
@@ -24,9 +24,11 @@ export function applyMergeBatch(
 ): number {
   const { counter, origin, seq, wallMs } = batch;
   const dot = { origin, seq };
+  const reader = new EffectReader(batch.payload, dot);
   let position = 0;
   state.isUsed = true;
-  for (const reader = new EffectReader(batch.payload); !reader.done; position++) {
+  state.hasGenerations ||= reader.hasGenerations;
+  for (; !reader.done; position++) {
     applyCommand(state, reader, { origin, seq, counter: counter + position, wallMs }, host);
     sink?.onPut(position, false, (counter + position) as Revision, dot);
   }
@@ -46,10 +48,14 @@ function applyCommand(state: MergedState, reader: EffectReader, stamp: Stamp, ho
     else {
       if (effect.kind === 'cut') state.logCuts(effect.key, { ...stamp, index, cuts: effect.cuts });
       applyToKey(state, effect, stamp, host, next?.kind === 'assign' && next.key === effect.key);
-      notice?.keys.add(effect.key);
+      if (notice !== null && isObservable(effect)) notice.keys.add(effect.key);
     }
   }
   if (notice !== null && notice.keys.size > 0) state.report(notice.keys, notice.events);
+}
+
+function isObservable(effect: KeyEffect): boolean {
+  return effect.kind === 'clear' ? (effect.scope & RECLAIMED) === 0 : effect.kind !== 'cut';
 }
 
 function applyToKey(state: MergedState, effect: KeyEffect, stamp: Stamp, host: ApplyHost, hasMore: boolean): void {

@@ -12,11 +12,13 @@ import { decodeRecord } from '../records.js';
 import type { KeyString } from '../types.js';
 import { NO_BYTES, scoreOf, valueOfScore } from './fields.js';
 import { SHOWN, type KeyCodec } from './key-codec.js';
-import type { ElementType, StoredCollection } from './key.js';
-import { EMPTY_REGISTER, isEmptyRegister, shownValue, type Register } from './register.js';
+import type { ElementType, StoredCollection } from './generation.js';
+import { combined, EMPTY_REGISTER, isEmptyRegister, shownValue, type Register } from './register.js';
 
 /** The first byte of the sub-keys of registers, which no type uses for its own records. */
 const REGISTER_PREFIX = 0xfe;
+/** Likewise for the combined registers of the guests of a union. */
+const BORROWED_PREFIX = 0xfd;
 const PAGE_ELEMENTS = 1024;
 /** The elements that are added in one pass, within some ten milliseconds. */
 const PENDING_MAX = 4096;
@@ -28,6 +30,11 @@ export interface MergedElements extends ElementAccess {
   release(id: number): void;
   /** Called for each element of a long pass. */
   onStep(): void;
+}
+
+export interface CollectionObserver {
+  onElement(type: ElementType, member: Uint8Array, isFirst: boolean): void;
+  onCleared(type: ElementType): void;
 }
 
 export type RegisterEntry = readonly [member: Uint8Array, register: Register];
@@ -55,13 +62,20 @@ function removeElement(collection: Collection, member: Uint8Array): void {
   else new SortedSet(collection).remove([member]);
 }
 
-/** A collection with its registers. Invariant: an element exists exactly if it has a register, and has its shown value. */
+/**
+ * A collection of one generation. Invariant: its layout has an element exactly if that has an own or a borrowed register
+ * (union.ts), with the value that both show together.
+ */
 export class MergedCollection {
   readonly type: ElementType;
+  observer: CollectionObserver | null = null;
   readonly #elements: MergedElements;
   #collection: OpenCollection;
   #registers: MemberTable;
   #hasCounters: boolean;
+  /** See StoredCollection. */
+  #borrowed: number;
+  #foreign: number;
   /** Elements whose registers are written. Adding them together copies each tree node and page of slots once. */
   #pending: Element[] = [];
 
@@ -72,6 +86,8 @@ export class MergedCollection {
     this.#collection = new OpenCollection(elements, key, type, header);
     this.#registers = new MemberTable(this.#collection, REGISTER_PREFIX);
     this.#hasCounters = stored?.hasCounters === true;
+    this.#borrowed = stored?.borrowed ?? 0;
+    this.#foreign = stored?.foreign ?? 0;
   }
 
   /** Adds the pending elements, which may read the checkpoint. */
@@ -83,8 +99,17 @@ export class MergedCollection {
     return this.#collection;
   }
 
+  /** The number of the generation's own elements. */
   get length(): number {
-    return this.flush().length;
+    return this.flush().length - this.#foreign;
+  }
+
+  get borrows(): boolean {
+    return this.#borrowed > 0;
+  }
+
+  get #borrowedTable(): MemberTable {
+    return new MemberTable(this.#collection, BORROWED_PREFIX);
   }
 
   /** A short string that identifies a member. */
@@ -104,12 +129,15 @@ export class MergedCollection {
 
   /** As `valueOf`, for a copy that may be wrong; null if the element is missing. */
   find(member: Uint8Array): Uint8Array | null {
-    return elementValue(this.flush(), member);
+    if (isEmptyRegister(this.borrowedOf(member))) return elementValue(this.flush(), member);
+    const own = this.registerOf(member);
+    if (isEmptyRegister(own)) return null;
+    return this.type === 'zset' ? valueOfScore(scoreOf(shownValue(own))) : shownValue(own);
   }
 
-  /** The value that readers see of an element that exists. */
+  /** The value that an element has in this generation. */
   valueOf(member: Uint8Array): Uint8Array {
-    return assertDefined(elementValue(this.flush(), member), 'a register has its element');
+    return assertDefined(this.find(member), 'a register has its element');
   }
 
   /** Replaces SHOWN by the value that it stands for. */
@@ -142,34 +170,92 @@ export class MergedCollection {
   /** Replaces a member's current register `before`. An assignment that is kept must stay the first one. */
   replace(member: Uint8Array, before: Register, after: Register): void {
     if (after === before) return;
-    if (!isEmptyRegister(after)) return this.#store(member, this.resolved(member, after), isEmptyRegister(before));
-    if (this.length === 1) return this.clear();
-    this.#registers.delete(member);
-    removeElement(this.#collection, member);
+    if (isEmptyRegister(after) && this.length === 1) return this.clear();
+    const isFirst = this.#collection.length + this.#pending.length === 0;
+    const borrowed = this.borrowedOf(member);
+    if (!isEmptyRegister(borrowed)) this.#foreign += Number(isEmptyRegister(after)) - Number(isEmptyRegister(before));
+    if (isEmptyRegister(after)) this.#registers.delete(member);
+    this.#store(member, this.resolved(member, after), borrowed, isEmptyRegister(before) && isEmptyRegister(borrowed));
+    this.observer?.onElement(this.type, member, isFirst);
   }
 
-  #store(member: Uint8Array, register: Register, isNew: boolean): void {
-    const { assignments, shares } = register;
-    this.#hasCounters ||= shares.length > 0;
-    this.#elements.codec.writeRegister(writer, register, assignments.length === 1 && shares.length === 0);
-    this.#registers.set(member, writer.lend());
+  #store(member: Uint8Array, own: Register, borrowed: Register, isNew: boolean): void {
+    const { assignments, shares } = own;
+    const isAlone = isEmptyRegister(borrowed);
+    if (!isEmptyRegister(own)) {
+      this.#hasCounters ||= shares.length > 0;
+      this.#elements.codec.writeRegister(writer, own, isAlone && assignments.length === 1 && shares.length === 0);
+      this.#registers.set(member, writer.lend());
+    } else if (isAlone) return removeElement(this.flush(), member);
     if (!isNew && this.type === 'set') return;
-    const value = shownValue(register);
+    const value = shownValue(isAlone ? own : combined([own, borrowed]));
     if (this.type === 'hash') new Hash(this.#collection).set(member, value);
     else if (this.#pending.push({ member, value }) >= PENDING_MAX) this.flush();
   }
 
+  borrowedOf(member: Uint8Array): Register {
+    const record = this.borrows ? this.#borrowedTable.get(member) : null;
+    return record === null ? EMPTY_REGISTER : this.#decode(record);
+  }
+
+  /** Sets what other generations add to an element. */
+  borrow(member: Uint8Array, register: Register): void {
+    const own = this.resolved(member, this.registerOf(member));
+    const added = Number(isEmptyRegister(this.borrowedOf(member))) - Number(isEmptyRegister(register));
+    this.#borrowed += added;
+    if (isEmptyRegister(own)) this.#foreign += added;
+    if (isEmptyRegister(register)) this.#borrowedTable.delete(member);
+    else {
+      this.#elements.codec.writeRegister(writer, register);
+      this.#borrowedTable.set(member, writer.lend());
+    }
+    this.#store(member, own, register, added > 0 && isEmptyRegister(own));
+  }
+
+  /** Leaves only the own elements, by a pass over these or over the borrowed ones, whichever are fewer. */
+  returnBorrowed(): void {
+    if (!this.borrows) return;
+    if (this.#borrowed > this.length) return this.#rebuild();
+    for (const page of this.#borrowedTable.pages()) {
+      for (const { member } of page) {
+        this.#elements.onStep();
+        this.borrow(member, EMPTY_REGISTER);
+      }
+    }
+  }
+
+  #rebuild(): void {
+    const old = new MergedCollection(this.#elements, this.#collection.key, this.type, this.encode());
+    this.#reset();
+    for (const [member, register] of old.entries())
+      this.#store(member, old.resolved(member, register), EMPTY_REGISTER, true);
+    old.clear();
+  }
+
   /** Removes all elements in constant time. */
   clear(): void {
-    const { id, key } = this.#collection;
+    const { id } = this.#collection;
     if (id !== PACKED) this.#elements.release(id);
-    this.#collection = new OpenCollection(this.#elements, key, this.type, null);
+    this.#reset();
+    this.observer?.onCleared(this.type);
+  }
+
+  #reset(): void {
+    this.#collection = new OpenCollection(this.#elements, this.#collection.key, this.type, null);
     this.#registers = new MemberTable(this.#collection, REGISTER_PREFIX);
     this.#hasCounters = false;
+    this.#borrowed = this.#foreign = 0;
     this.#pending = [];
   }
 
   encode(): StoredCollection {
-    return { type: this.type, hasCounters: this.#hasCounters, header: detach(this.flush().encode()) };
+    const header = detach(this.flush().encode());
+    return {
+      type: this.type,
+      hasCounters: this.#hasCounters,
+      borrowed: this.#borrowed,
+      foreign: this.#foreign,
+      header,
+    };
   }
 }

@@ -3,24 +3,29 @@
  *
  *   byte 0x07 | body, which may be compressed (compressed-batch.ts)
  *   body      byte format | commands: effects, byte END
- *   effect    [byte KEY, key: if it differs from the previous one] | byte code | its fields, in the order of `Effect`
+ *   effect    [byte KEY, key: if it differs from the previous one] | [byte GENERATION, id: likewise, at first generation 0] |
+ *             byte code | its fields, in the order of `Effect`
  *
- * No protobuf message begins with 0x07, so older versions refuse the batch.
+ * No protobuf message begins with 0x07, so older versions refuse the batch. Format 1 is that of feature level 4, and has only
+ * generation 0. In an id, an empty origin and the seq 0 stand for those of the batch.
  */
 import { unreachable } from '../../base/assert.js';
 import type { OriginId } from '../../base/brand.js';
-import { RELEASE_0_5 } from '../../base/releases.js';
+import type { Dot } from '../../base/dot.js';
+import { RELEASE_0_5, RELEASE_0_6 } from '../../base/releases.js';
 import { ByteReader } from '../byte-reader.js';
 import { ByteWriter } from '../byte-writer.js';
 import { uncompressBatch } from '../compressed-batch.js';
 import { DecodeError } from '../decode-error.js';
 import { readOrigin } from '../dotted/origins.js';
+import { GENERATIONS_LEVEL, MERGE_LEVEL } from '../feature-level.js';
 import { REGISTERS, type RegisterRaise } from '../hyperloglog.js';
 import type { KeyEvent, KeyString } from '../types.js';
 import { readAmount, writeAmount } from './amount.js';
 import { checkCuts } from './cuts.js';
-import { checkValue, readBytes, readElementType, readList, readName, readPart, writeBytes, writePart, writeText } from './fields.js'; // prettier-ignore
-import { PARTS, type ElementType, type Part, type RegisterPart } from './key.js';
+import { checkValue, readBytes, readElementType, readList, readName, readPart, writeBytes, writePart, writeText, type OriginCodec } from './fields.js'; // prettier-ignore
+import { PARTS, type ElementType, type Part, type RegisterPart } from './generation.js';
+import { GENERATION_0, isSameId, readId, writeId, type GenerationId } from './generation-id.js';
 import type { Increment } from './register.js';
 import { checkSketch } from './sketches.js';
 
@@ -32,28 +37,37 @@ export function scopeOf(part: Part): number {
 export const DEADLINES = 1 << PARTS.length;
 export const ALL_VALUES = DEADLINES - 1;
 export const EVERYTHING = ALL_VALUES | DEADLINES;
+/** Marks the settler's clear of an expired generation, which changes nothing for a watch. */
+export const RECLAIMED = DEADLINES << 1;
 
-/** An effect on one key. The `deadlineMs` of an addition is the one that it has seen; 0 is none. */
-export type KeyEffect = Readonly<
-  { key: KeyString } & (
-    | { kind: 'clear'; scope: number }
-    /** Removes what a lapsed deadline hides: the string and the deadlines up to `untilMs`, and the shares of `origins`. */
-    | { kind: 'lapse'; untilMs: number; origins: readonly OriginId[] }
-    /** Follows the effect that has removed the shares. */
-    | { kind: 'cut'; cuts: Uint8Array }
-    | { kind: 'set'; deadlineMs: number; keepsDeadline: boolean; value: Uint8Array }
-    /** Takes over the value of an item from before a switch. */
-    | { kind: 'adopt'; deadlineMs: number; ranksAfter: number; value: Uint8Array }
-    /** The DEL of a string, which also beats earlier concurrent SETs. */
-    | { kind: 'unset' }
-    | { kind: 'expire'; deadlineMs: number }
-    | { kind: 'assign'; deadlineMs: number; part: ElementType; member: Uint8Array; value: Uint8Array }
-    | { kind: 'remove'; part: ElementType; member: Uint8Array }
-    | ({ kind: 'increment'; deadlineMs: number; part: RegisterPart; member: Uint8Array } & Increment)
-    | { kind: 'sketch'; deadlineMs: number; value: Uint8Array }
-    | { kind: 'raise'; deadlineMs: number; isDense: boolean; raises: readonly RegisterRaise[] }
-  )
+/** An effect on one generation. The `deadlineMs` of an addition is the one that it has seen; 0 is none. */
+export type GenerationEffect = Readonly<
+  { key: KeyString; generation: GenerationId } &
+    /** The reader sets `lapses` for a clear of feature level 4. */
+    (
+      | { kind: 'clear'; scope: number; lapses?: boolean }
+      /** Removes what a lapsed deadline hides: the string and the deadlines up to `untilMs`, and the shares of `origins`. */
+      | { kind: 'lapse'; untilMs: number; origins: readonly OriginId[] }
+      | { kind: 'set'; deadlineMs: number; keepsDeadline: boolean; value: Uint8Array }
+      /** Takes over the value of an item from before a switch. */
+      | { kind: 'adopt'; deadlineMs: number; ranksAfter: number; value: Uint8Array }
+      | { kind: 'expire'; deadlineMs: number }
+      | { kind: 'assign'; deadlineMs: number; part: ElementType; member: Uint8Array; value: Uint8Array }
+      | { kind: 'remove'; part: ElementType; member: Uint8Array }
+      | ({ kind: 'increment'; deadlineMs: number; part: RegisterPart; member: Uint8Array } & Increment)
+      | { kind: 'sketch'; deadlineMs: number; value: Uint8Array }
+      | { kind: 'raise'; deadlineMs: number; isDense: boolean; raises: readonly RegisterRaise[] }
+    )
 >;
+
+export type KeyEffect =
+  | GenerationEffect
+  /** Follows the effect that has removed the shares. */
+  | { readonly kind: 'cut'; readonly key: KeyString; readonly cuts: Uint8Array }
+  /** The DEL of a string, which also beats earlier concurrent SETs. */
+  | { readonly kind: 'unset'; readonly key: KeyString }
+  /** No `expired` event is owed for the deadlines up to `untilMs`. */
+  | { readonly kind: 'announce'; readonly key: KeyString; readonly untilMs: number };
 
 export interface Settled {
   /** All writes that are concurrent with one up to this Lamport counter have been applied. */
@@ -71,14 +85,33 @@ export type Effect =
 
 const MARKER = 0x07;
 const FORMAT = RELEASE_0_5.formats.mergeBatch;
+const GENERATIONS_FORMAT = RELEASE_0_6.formats.mergeBatch;
 const END = 0;
 const KEY = 1;
-const CODE = { clear: 2, cut: 3, set: 4, unset: 5, expire: 6, assign: 7, remove: 8, increment: 9, sketch: 10, raise: 11, dropItem: 12, event: 13, settle: 14, adopt: 15, lapse: 16 } as const; // prettier-ignore
+const GENERATION = 17;
+const CODE = { clear: 2, cut: 3, set: 4, unset: 5, expire: 6, assign: 7, remove: 8, increment: 9, sketch: 10, raise: 11, dropItem: 12, event: 13, settle: 14, adopt: 15, lapse: 16, announce: 18 } as const; // prettier-ignore
 /** A register of a HyperLogLog has six bits. */
 const RANKS = 64;
 
 export function isMergeBatch(payload: Uint8Array): boolean {
   return payload[0] === MARKER;
+}
+
+/** The feature level that a valid batch of either kind needs. */
+export function levelOfBatch(payload: Uint8Array): number {
+  if (!isMergeBatch(payload)) return 0;
+  return new EffectReader(payload).hasGenerations ? GENERATIONS_LEVEL : MERGE_LEVEL;
+}
+
+function originsOfBatch(own: OriginId): OriginCodec {
+  return {
+    write: (writer, origin) => writeText(writer, origin === own ? '' : origin),
+    read(reader) {
+      if (reader.source[reader.at] !== 0) return readOrigin(reader);
+      reader.byte();
+      return own;
+    },
+  };
 }
 
 /** The part of a batch of either kind that may be compressed. */
@@ -89,6 +122,15 @@ export function bodyOf(payload: Uint8Array): Uint8Array {
 export class EffectWriter {
   readonly #writer = new ByteWriter();
   #key = '';
+  #generation = GENERATION_0;
+  #format = FORMAT;
+  #origins = originsOfBatch(GENERATION_0.origin);
+
+  /** Precedes the first command of a batch. */
+  begin(origin: OriginId, hasGenerations: boolean): void {
+    this.#format = hasGenerations ? GENERATIONS_FORMAT : FORMAT;
+    this.#origins = originsOfBatch(origin);
+  }
 
   get bytes(): number {
     return this.#writer.at;
@@ -96,11 +138,15 @@ export class EffectWriter {
 
   addCommand(effects: readonly Effect[]): void {
     const writer = this.#writer;
-    if (writer.at === 0) writer.byte(FORMAT);
+    if (writer.at === 0) writer.byte(this.#format);
     for (const effect of effects) {
       if (effect.kind !== 'settle' && effect.key !== this.#key) {
         writer.byte(KEY);
         writeText(writer, (this.#key = effect.key));
+      }
+      if ('generation' in effect && !isSameId(effect.generation, this.#generation)) {
+        writer.byte(GENERATION);
+        writeId(writer, (this.#generation = effect.generation), this.#origins);
       }
       writeEffect(writer, effect);
     }
@@ -110,6 +156,7 @@ export class EffectWriter {
   /** Returns the payload, and empties the writer. `pack` may compress the body. */
   take(pack: (body: Uint8Array) => Uint8Array = (body) => body): Uint8Array {
     this.#key = '';
+    this.#generation = GENERATION_0;
     let payload = this.#writer.take(1);
     const packed = pack(payload.subarray(1));
     if (packed.buffer !== payload.buffer) (payload = new Uint8Array(1 + packed.length)).set(packed, 1);
@@ -131,6 +178,8 @@ function writeEffect(writer: ByteWriter, effect: Effect): void {
     case 'lapse':
       writer.varint(effect.untilMs);
       return writeOrigins(writer, effect.origins);
+    case 'announce':
+      return writer.varint(effect.untilMs);
     case 'cut':
       return writeBytes(writer, effect.cuts);
     case 'set':
@@ -180,12 +229,21 @@ export function readSettled(reader: ByteReader): Settled {
 
 /** Reads a merge batch. Values are views of it. Throws DecodeError. */
 export class EffectReader {
+  readonly hasGenerations: boolean;
   readonly #reader: ByteReader;
+  readonly #seq: number;
+  readonly #origins: OriginCodec;
   #key = '';
+  #generation = GENERATION_0;
 
-  constructor(payload: Uint8Array) {
+  /** The ids of generations are complete only with the batch's `dot`. */
+  constructor(payload: Uint8Array, dot: Dot = GENERATION_0) {
     this.#reader = new ByteReader(uncompressBatch(bodyOf(payload)));
-    if (this.#reader.byte() !== FORMAT) throw new DecodeError('an unknown format of a merge batch');
+    this.#seq = dot.seq;
+    this.#origins = originsOfBatch(dot.origin);
+    const format = this.#reader.byte();
+    this.hasGenerations = format === GENERATIONS_FORMAT;
+    if (format !== FORMAT && !this.hasGenerations) throw new DecodeError('an unknown format of a merge batch');
   }
 
   /** True after the last command. */
@@ -204,42 +262,58 @@ export class EffectReader {
       code = reader.byte();
     }
     if (this.#key === '') throw new DecodeError('an effect without a key');
-    return readEffect(reader, code, this.#key);
+    if (code === GENERATION && this.hasGenerations) {
+      const id = readId(reader, this.#origins);
+      this.#generation =
+        id.seq > 0 || id === GENERATION_0 ? id : { origin: id.origin, seq: this.#seq, ordinal: id.ordinal };
+      code = reader.byte();
+    }
+    const key = this.#key;
+    const generation = this.#generation;
+    if (code === CODE.clear)
+      return { kind: 'clear', key, generation, scope: reader.byte(), lapses: !this.hasGenerations };
+    if (code === CODE.announce && this.hasGenerations) return { kind: 'announce', key, untilMs: reader.varint() };
+    return readEffect(reader, code, key, generation);
   }
 }
 
-function readEffect(reader: ByteReader, code: number, key: KeyString): Effect {
+function readEffect(reader: ByteReader, code: number, key: KeyString, generation: GenerationId): Effect {
   switch (code) {
-    case CODE.clear:
-      return { kind: 'clear', key, scope: reader.byte() };
     case CODE.lapse:
-      return { kind: 'lapse', key, untilMs: reader.varint(), origins: readList(reader, () => readOrigin(reader)) };
+      return {
+        kind: 'lapse',
+        key,
+        generation,
+        untilMs: reader.varint(),
+        origins: readList(reader, () => readOrigin(reader)),
+      };
     case CODE.cut:
       return { kind: 'cut', key, cuts: readBytes(reader) };
     case CODE.unset:
       return { kind: 'unset', key };
     case CODE.remove:
-      return { kind: 'remove', key, part: readElementType(reader), member: readBytes(reader) };
+      return { kind: 'remove', key, generation, part: readElementType(reader), member: readBytes(reader) };
     case CODE.dropItem:
       return { kind: 'dropItem', key };
     case CODE.event:
       return { kind: 'event', key, event: { type: String.fromCharCode(reader.byte()), name: readName(reader) } };
     default:
-      return readWithDeadline(reader, code, key, reader.varint());
+      return readWithDeadline(reader, code, key, generation);
   }
 }
 
-function readWithDeadline(reader: ByteReader, code: number, key: KeyString, deadlineMs: number): Effect {
+function readWithDeadline(reader: ByteReader, code: number, key: KeyString, generation: GenerationId): Effect {
+  const deadlineMs = reader.varint();
   switch (code) {
     case CODE.set:
-      return { kind: 'set', key, deadlineMs, keepsDeadline: reader.byte() === 1, value: readBytes(reader) };
+      return { kind: 'set', key, generation, deadlineMs, keepsDeadline: reader.byte() === 1, value: readBytes(reader) };
     case CODE.adopt:
-      return { kind: 'adopt', key, deadlineMs, ranksAfter: reader.varint(), value: readBytes(reader) };
+      return { kind: 'adopt', key, generation, deadlineMs, ranksAfter: reader.varint(), value: readBytes(reader) };
     case CODE.expire:
-      return { kind: 'expire', key, deadlineMs };
+      return { kind: 'expire', key, generation, deadlineMs };
     case CODE.assign: {
       const part = readElementType(reader);
-      return { kind: 'assign', key, deadlineMs, part, member: readBytes(reader), value: readBytes(reader) };
+      return { kind: 'assign', key, generation, deadlineMs, part, member: readBytes(reader), value: readBytes(reader) };
     }
     case CODE.increment: {
       const part = readPart(reader);
@@ -247,13 +321,13 @@ function readWithDeadline(reader: ByteReader, code: number, key: KeyString, dead
       const amount = readAmount(reader);
       const seq = reader.varint();
       const previous = seq === 0 ? null : { seq, amount: readAmount(reader) };
-      return { kind: 'increment', key, deadlineMs, part, member, amount, previous };
+      return { kind: 'increment', key, generation, deadlineMs, part, member, amount, previous };
     }
     case CODE.sketch:
-      return { kind: 'sketch', key, deadlineMs, value: readBytes(reader) };
+      return { kind: 'sketch', key, generation, deadlineMs, value: readBytes(reader) };
     case CODE.raise: {
       const isDense = reader.byte() === 1;
-      return { kind: 'raise', key, deadlineMs, isDense, raises: readList(reader, () => readRaise(reader)) };
+      return { kind: 'raise', key, generation, deadlineMs, isDense, raises: readList(reader, () => readRaise(reader)) };
     }
     default:
       throw new DecodeError('an unknown effect');
@@ -267,9 +341,9 @@ function readRaise(reader: ByteReader): RegisterRaise {
 }
 
 /** The effects of each command of a merge batch. Throws DecodeError. */
-export function effectsOf(payload: Uint8Array): readonly (readonly Effect[])[] {
+export function effectsOf(payload: Uint8Array, dot?: Dot): readonly (readonly Effect[])[] {
   const commands: Effect[][] = [];
-  for (const reader = new EffectReader(payload); !reader.done;) {
+  for (const reader = new EffectReader(payload, dot); !reader.done;) {
     const effects: Effect[] = [];
     for (let effect = reader.next(); effect !== null; effect = reader.next()) effects.push(effect);
     commands.push(effects);

@@ -8,7 +8,7 @@ import { DecodeError } from '../decode-error.js';
 import { Origins, readOrigin } from '../dotted/origins.js';
 import { recentString } from '../recent-strings.js';
 import type { KeyString } from '../types.js';
-import { PARTS, type ElementType, type RegisterPart } from './key.js';
+import { PARTS, type ElementType, type RegisterPart } from './generation.js';
 import { NONE } from './stamp.js';
 
 export const NO_BYTES = new Uint8Array(0);

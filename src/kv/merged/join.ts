@@ -1,9 +1,13 @@
 import { covers } from '../../base/dot.js';
+import { GENERATIONS_LEVEL } from '../feature-level.js';
 import type { KeyString } from '../types.js';
 import type { MergedCollection } from './collection.js';
 import { keyOfCuts, type LoggedCuts } from './cut-log.js';
-import { NO_KEY, valueBytesOf, type ElementType, type MergedKey } from './key.js';
-import { PieceChecker, readPiece } from './pieces.js';
+import type { KeyDraft } from './draft.js';
+import { blankGeneration, type ElementType, type Generation } from './generation.js';
+import { compareIds, GENERATION_0, type GenerationId } from './generation-id.js';
+import { generation0Of, NO_KEY, valueBytesOf, type MergedKey } from './key.js';
+import { levelOfPiece, PieceChecker, readPiece } from './pieces.js';
 import { recordsOf } from './pinned-keys.js';
 import { EMPTY_REGISTER, joinRegisters, type Register } from './register.js';
 import type { Sides } from './stamp.js';
@@ -23,9 +27,10 @@ export class MergedJoin {
   readonly #onChanged: (key: KeyString) => void;
   readonly #checker = new PieceChecker();
   readonly #unsentKeys: Unsent<MergedKey>;
-  /** The members of each collection that the current key had here. */
+  /** The members of each collection that the current generation had here. */
   readonly #unsentMembers = new Map<ElementType, Unsent<Uint8Array>>();
   #key: KeyString | null = null;
+  #generation = GENERATION_0;
   #elements = 0;
 
   /** With `isWhole`, the sender has no other keys. `onChanged` gets the keys that may change. */
@@ -50,12 +55,17 @@ export class MergedJoin {
         checker.onKey(...record);
         records.push(this.#joinKey(...record));
       },
+      onGeneration: (generation) => {
+        checker.onGeneration(generation);
+        records.push(this.#joinGeneration(generation));
+      },
       onElement: (...record) => {
         checker.onElement(...record);
         records.push(this.#joinElement(...record));
       },
     });
     this.#state.adopt(origins);
+    this.#state.hasGenerations ||= levelOfPiece(piece) >= GENERATIONS_LEVEL;
     for (const steps of records) yield* steps;
   }
 
@@ -101,13 +111,43 @@ export class MergedJoin {
   }
 
   #beginKey(key: KeyString, theirs: MergedKey): void {
-    const draft = this.#state.draft((this.#key = key));
-    draft.join(theirs, this.#sides);
-    for (const { type } of draft.before?.collections ?? [])
-      this.#unsentMembers.set(type, new Unsent(this.#members(type)));
+    this.#key = key;
+    this.#draft.join(theirs, this.#sides);
+    this.#beginGeneration(generation0Of(theirs));
+  }
+
+  get #draft(): KeyDraft {
+    return this.#state.draft(this.#key as KeyString);
   }
 
   *#endKey(): Generator<void> {
+    if (this.#key !== null) yield* this.#joinUnsentGenerations(null);
+  }
+
+  *#joinGeneration(theirs: Generation): Generator<void> {
+    yield* this.#joinUnsentGenerations(theirs.id);
+    this.#beginGeneration(theirs);
+    yield;
+  }
+
+  /** Ends the current generation, and joins those before `sent` that the sender does not have. */
+  *#joinUnsentGenerations(sent: GenerationId | null): Generator<void> {
+    for (;;) {
+      yield* this.#endGeneration();
+      const id = this.#draft.idAfter(this.#generation);
+      if (id === undefined || (sent !== null && compareIds(id, sent) >= 0)) return;
+      this.#beginGeneration(blankGeneration(id));
+      yield;
+    }
+  }
+
+  #beginGeneration(theirs: Generation): void {
+    const generation = this.#draft.generation((this.#generation = theirs.id));
+    generation.join(theirs, this.#sides);
+    for (const { type } of generation.collections) this.#unsentMembers.set(type, new Unsent(this.#members(type)));
+  }
+
+  *#endGeneration(): Generator<void> {
     if (this.#unsentMembers.size > 0) {
       for (const type of this.#unsentMembers.keys()) yield* this.#joinUnsentMembers(type, null);
       this.#unsentMembers.clear();
@@ -116,7 +156,7 @@ export class MergedJoin {
   }
 
   #collection(type: ElementType): MergedCollection {
-    return this.#state.draft(this.#key as KeyString).collection(type);
+    return this.#draft.generation(this.#generation).collection(type);
   }
 
   /** The local members by their identities, in the order in which a sender lists its own. */
@@ -152,6 +192,6 @@ export class MergedJoin {
 
   #flushElements(): void {
     this.#elements = 0;
-    this.#state.draft(this.#key as KeyString).flush();
+    this.#draft.flush();
   }
 }

@@ -2,10 +2,14 @@
  * The encoding of keys and registers, in checkpoints and full syncs. A list is a varint count and its entries; bytes have
  * a varint length.
  *
- *   key        writes, clears: lists of stamps | additions | deadlines | string | shares | list of (stamp, sketch) |
- *              list of (byte type, byte hasCounters, header)
+ *   key        byte 0 | writes: list of stamps | string | varint announcedMs | list of generations |
+ *              varint lastMs of the archive, or 0 | [varint firstMs | header] | list of guests' ids | [host's id | byte type]
+ *              or, if it has nothing beyond feature level 4: writes | history | string | data, both of generation 0
+ *   generation id (generation-id.ts) | history | data
+ *   history    clears: list of stamps | additions | deadlines
+ *   data       shares | list of (stamp, sketch) | list of (byte type, byte flags, [varint borrowed, varint foreign], header)
  *   deadlines  list of (stamp, varint time); additions likewise, each with a byte isRenewed
- *   string     byte flags | [stamp] | [value] | [varint deadline] | [varint ranksAfter]
+ *   string     byte flags | [stamp] | [value] | [varint deadline] | [varint ranksAfter] | [generation's id]
  *   shares     list of (stamp, amount total, varint removed seq, amount removed, varint folded)
  *   register   list of (stamp, byte hasValue, [value]) | shares
  *   stamp      varint counter | origin | varint seq | in a key: varint wallMs; or only 0 to repeat the previous stamp
@@ -15,14 +19,19 @@ import type { ByteWriter } from '../byte-writer.js';
 import { DecodeError } from '../decode-error.js';
 import { readAmount, writeAmount } from './amount.js';
 import { readBytes, readElementType, readList, writeBytes, writePart, type OriginCodec } from './fields.js';
-import type { Addition, Deadline, MergedKey, StringVersion } from './key.js';
+import { isBlank, type Addition, type Deadline, type Generation, type StoredCollection, type StringVersion } from './generation.js'; // prettier-ignore
+import { GENERATION_0, readId, writeId, type GenerationId } from './generation-id.js';
+import { generation0Of, stringIn, type MergedKey, type StoredArchive, type StoredUnion } from './key.js';
 import type { Register, Share } from './register.js';
-import { isSameStamp, type Stamp } from './stamp.js';
+import { isSameStamp, NONE, type Stamp, type Stamped } from './stamp.js';
 
 /** Stands for the value of a register's only assignment, which the collection holds anyway. */
 export const SHOWN = new Uint8Array(0);
 
-const STRING = { exists: 1, hasValue: 2, hasDeadline: 4, isAdopted: 8 } as const;
+const STRING = { exists: 1, hasValue: 2, hasDeadline: 4, isAdopted: 8, hasGeneration: 16 } as const;
+const COLLECTION = { hasCounters: 1, borrows: 2 } as const;
+
+type History = Pick<Generation, 'additions' | 'clears' | 'deadlines'>;
 
 /** The readers throw DecodeError, and return views of their input. */
 export class KeyCodec {
@@ -100,51 +109,132 @@ export class KeyCodec {
   }
 
   writeKey(writer: ByteWriter, key: MergedKey): void {
+    const { announcedMs, archive, generations, string, union, writes } = key;
     this.#begin(true);
-    for (const entries of [key.writes, key.clears]) {
-      writer.varint(entries.length);
-      for (const { stamp } of entries) this.#writeStamp(writer, stamp);
+    if (announcedMs === 0 && archive === null && generations.every(({ id }) => id === GENERATION_0)) {
+      this.#writeStamps(writer, writes);
+      this.#writeHistory(writer, generation0Of(key));
+      this.#writeString(writer, string);
+      return this.#writeData(writer, generation0Of(key));
     }
-    this.#writeDeadlines(writer, key.additions);
-    this.#writeDeadlines(writer, key.deadlines);
-    this.#writeString(writer, key.string);
-    this.#writeShares(writer, key.shares);
-    writer.varint(key.sketches.length);
-    for (const { stamp, value } of key.sketches) {
-      this.#writeStamp(writer, stamp);
-      writeBytes(writer, value);
-    }
-    writer.varint(key.collections.length);
-    for (const { hasCounters, header, type } of key.collections) {
-      writePart(writer, type);
-      writer.byte(Number(hasCounters));
-      writeBytes(writer, header);
-    }
+    writer.byte(0);
+    this.#writeStamps(writer, writes);
+    this.#writeString(writer, string);
+    writer.varint(announcedMs);
+    writer.varint(generations.length);
+    for (const generation of generations) this.#writeGeneration(writer, generation);
+    writeArchive(writer, archive);
+    this.#writeUnion(writer, union);
   }
 
   readKey(reader: ByteReader): MergedKey {
     this.#begin(true);
-    const readDeadline = (): Deadline => ({ stamp: this.#readStamp(reader), atMs: reader.varint() });
-    const writes = readList(reader, () => ({ stamp: this.#readStamp(reader) }));
+    const first = this.#readStamps(reader);
+    if (first.length > 0) return this.#readShortKey(reader, first);
+    const writes = this.#readStamps(reader);
     if (writes.length === 0) throw new DecodeError('a key without a write');
+    const string = this.#readString(reader);
     return {
       writes,
-      clears: readList(reader, () => ({ stamp: this.#readStamp(reader) })),
+      string,
+      announcedMs: reader.varint(),
+      generations: readList(reader, () => this.#readGeneration(reader, string)),
+      archive: readArchive(reader),
+      union: this.#readUnion(reader),
+    };
+  }
+
+  #readShortKey(reader: ByteReader, writes: readonly Stamped[]): MergedKey {
+    const history = this.#readHistory(reader);
+    const string = this.#readString(reader);
+    const generation = this.#readData(reader, GENERATION_0, history, string);
+    return {
+      writes,
+      string,
+      announcedMs: 0,
+      generations: isBlank(generation) ? NONE : [generation],
+      archive: null,
+      union: null,
+    };
+  }
+
+  /** Writes a generation apart from its key, and so without its string. */
+  writeGeneration(writer: ByteWriter, generation: Generation): void {
+    this.#begin(true);
+    this.#writeGeneration(writer, generation);
+  }
+
+  readGeneration(reader: ByteReader): Generation {
+    this.#begin(true);
+    return this.#readGeneration(reader, null);
+  }
+
+  #writeGeneration(writer: ByteWriter, generation: Generation): void {
+    writeId(writer, generation.id, this.#origins);
+    this.#writeHistory(writer, generation);
+    this.#writeData(writer, generation);
+  }
+
+  #readGeneration(reader: ByteReader, string: StringVersion | null): Generation {
+    return this.#readData(reader, readId(reader, this.#origins), this.#readHistory(reader), string);
+  }
+
+  #writeStamps(writer: ByteWriter, entries: readonly Stamped[]): void {
+    writer.varint(entries.length);
+    for (const { stamp } of entries) this.#writeStamp(writer, stamp);
+  }
+
+  #readStamps(reader: ByteReader): readonly Stamped[] {
+    return readList(reader, () => ({ stamp: this.#readStamp(reader) }));
+  }
+
+  #writeHistory(writer: ByteWriter, { additions, clears, deadlines }: History): void {
+    this.#writeStamps(writer, clears);
+    this.#writeDeadlines(writer, additions);
+    this.#writeDeadlines(writer, deadlines);
+  }
+
+  #readHistory(reader: ByteReader): History {
+    return {
+      clears: this.#readStamps(reader),
       additions: readList(reader, () => ({
         stamp: this.#readStamp(reader),
         atMs: reader.varint(),
         isRenewed: reader.byte() === 1,
       })),
-      deadlines: readList(reader, readDeadline),
-      string: this.#readString(reader),
-      shares: this.#readShares(reader),
-      sketches: readList(reader, () => ({ stamp: this.#readStamp(reader), value: readBytes(reader) })),
-      collections: readList(reader, () => ({
-        type: readElementType(reader),
-        hasCounters: reader.byte() === 1,
-        header: readBytes(reader),
-      })),
+      deadlines: readList(reader, () => ({ stamp: this.#readStamp(reader), atMs: reader.varint() })),
     };
+  }
+
+  #writeData(writer: ByteWriter, { collections, shares, sketches }: Generation): void {
+    this.#writeShares(writer, shares);
+    writer.varint(sketches.length);
+    for (const { stamp, value } of sketches) {
+      this.#writeStamp(writer, stamp);
+      writeBytes(writer, value);
+    }
+    writer.varint(collections.length);
+    for (const collection of collections) writeCollection(writer, collection);
+  }
+
+  #readData(reader: ByteReader, id: GenerationId, history: History, string: StringVersion | null): Generation {
+    const { additions, clears, deadlines } = history;
+    const shares = this.#readShares(reader);
+    const sketches = readList(reader, () => ({ stamp: this.#readStamp(reader), value: readBytes(reader) }));
+    const collections = readList(reader, () => readCollection(reader));
+    return { id, clears, additions, deadlines, string: stringIn(id, string), shares, sketches, collections };
+  }
+
+  #writeUnion(writer: ByteWriter, union: StoredUnion | null): void {
+    writer.varint(union?.guests.length ?? 0);
+    if (union === null) return;
+    for (const id of [...union.guests, union.host]) writeId(writer, id, this.#origins);
+    writePart(writer, union.type);
+  }
+
+  #readUnion(reader: ByteReader): StoredUnion | null {
+    const guests = readList(reader, () => readId(reader, this.#origins));
+    return guests.length === 0 ? null : { guests, host: readId(reader, this.#origins), type: readElementType(reader) };
   }
 
   #writeDeadlines(writer: ByteWriter, deadlines: readonly (Deadline & Partial<Addition>)[]): void {
@@ -158,17 +248,20 @@ export class KeyCodec {
 
   #writeString(writer: ByteWriter, string: StringVersion | null): void {
     if (string === null) return writer.byte(0);
-    const { deadlineMs, ranksAfter, stamp, value } = string;
+    const { deadlineMs, generation, ranksAfter, stamp, value } = string;
+    const hasGeneration = value !== null && generation !== GENERATION_0;
     writer.byte(
       STRING.exists |
         (value === null ? 0 : STRING.hasValue) |
         (deadlineMs === null ? 0 : STRING.hasDeadline) |
-        (ranksAfter === undefined ? 0 : STRING.isAdopted),
+        (ranksAfter === undefined ? 0 : STRING.isAdopted) |
+        (hasGeneration ? STRING.hasGeneration : 0),
     );
     this.#writeStamp(writer, stamp);
     if (value !== null) writeBytes(writer, value);
     if (deadlineMs !== null) writer.varint(deadlineMs);
     if (ranksAfter !== undefined) writer.varint(ranksAfter);
+    if (hasGeneration) writeId(writer, generation, this.#origins);
   }
 
   #readString(reader: ByteReader): StringVersion | null {
@@ -179,6 +272,39 @@ export class KeyCodec {
       value: (flags & STRING.hasValue) === 0 ? null : readBytes(reader),
       deadlineMs: (flags & STRING.hasDeadline) === 0 ? null : reader.varint(),
       ranksAfter: (flags & STRING.isAdopted) === 0 ? undefined : reader.varint(),
+      generation: (flags & STRING.hasGeneration) === 0 ? GENERATION_0 : readId(reader, this.#origins),
     };
   }
+}
+
+function writeCollection(writer: ByteWriter, { borrowed, foreign, hasCounters, header, type }: StoredCollection): void {
+  writePart(writer, type);
+  writer.byte((hasCounters ? COLLECTION.hasCounters : 0) | (borrowed > 0 ? COLLECTION.borrows : 0));
+  if (borrowed > 0) for (const count of [borrowed, foreign]) writer.varint(count);
+  writeBytes(writer, header);
+}
+
+function readCollection(reader: ByteReader): StoredCollection {
+  const type = readElementType(reader);
+  const flags = reader.byte();
+  const borrows = (flags & COLLECTION.borrows) !== 0;
+  return {
+    type,
+    hasCounters: (flags & COLLECTION.hasCounters) !== 0,
+    borrowed: borrows ? reader.varint() : 0,
+    foreign: borrows ? reader.varint() : 0,
+    header: readBytes(reader),
+  };
+}
+
+function writeArchive(writer: ByteWriter, archive: StoredArchive | null): void {
+  writer.varint(archive?.lastMs ?? 0);
+  if (archive === null) return;
+  writer.varint(archive.firstMs);
+  writeBytes(writer, archive.header);
+}
+
+function readArchive(reader: ByteReader): StoredArchive | null {
+  const lastMs = reader.varint();
+  return lastMs === 0 ? null : { lastMs, firstMs: reader.varint(), header: readBytes(reader) };
 }

@@ -1,127 +1,61 @@
-/** The replicated state of one key, and the item that it shows (DESIGN.md). */
+/** The replicated state of one key, and the item that it shows (EXPIRY.md). All functions are pure. */
 import type { Revision } from '../../base/brand.js';
 import { compareTimestamps } from '../../base/dot.js';
 import type { Item } from '../types.js';
-import { sumOf, type Assignment, type Share } from './register.js';
-import { unionOf } from './sketches.js';
+import { blankGeneration, deadlineOf, hasPart, isLive, laterDeadline, partCount, partsOf, sketchOf, stringOf, type ElementType, type Generation, type Part, type StoredCollection, type StringVersion } from './generation.js'; // prettier-ignore
+import { GENERATION_0, isSameId, type GenerationId } from './generation-id.js';
 import { NONE, type Stamp, type Stamped } from './stamp.js';
 
-/** The types under a key, the winner of a conflict first. Their positions are stored. */
-export const PARTS = ['string', 'hyperloglog', 'hash', 'set', 'zset'] as const;
-export type Part = (typeof PARTS)[number];
-export type ElementType = 'hash' | 'set' | 'zset';
-/** The parts that have registers. A string has one, whose member is empty. */
-export type RegisterPart = 'string' | ElementType;
-
-/** The latest SET or DEL of a string. */
-export interface StringVersion {
-  readonly stamp: Stamp;
-  /** Null for a DEL, and once the value is cleared. */
-  readonly value: Uint8Array | null;
-  /** The deadline that the SET has stated, with 0 for none; null after KEEPTTL, and once it is replaced. */
-  readonly deadlineMs: number | null;
-  /** For the adopted value of an item from before a switch: the Lamport counter just after which it ranks. */
-  readonly ranksAfter?: number | undefined;
-}
-
-/** The place of a version among concurrent ones; timestamps break a tie. */
-export function rankOf({ ranksAfter, stamp }: StringVersion): number {
-  return ranksAfter === undefined ? stamp.counter : ranksAfter + 0.5;
-}
-
-export interface Deadline {
-  readonly stamp: Stamp;
-  /** Milliseconds since 1970; 0 for none. */
-  readonly atMs: number;
-}
-
-export interface Addition extends Deadline {
-  /** True once a stated deadline has seen the addition. */
-  readonly isRenewed: boolean;
-}
-
-export interface StoredCollection {
-  readonly type: ElementType;
+/** The expired generations that have left the key's record (archive.ts), with their lowest and highest deadline. */
+export interface StoredArchive {
   readonly header: Uint8Array;
-  /** True once an element was incremented, so that a clear must look for cuts. */
-  readonly hasCounters: boolean;
+  readonly firstMs: number;
+  readonly lastMs: number;
+}
+
+/** Says that the layout of the host's collection also shows the elements of the guests (union.ts). */
+export interface StoredUnion {
+  readonly type: ElementType;
+  readonly host: GenerationId;
+  readonly guests: readonly GenerationId[];
 }
 
 export interface MergedKey {
   /** The writes that no other write of the key has seen. Delivery is causal, so they stand for its whole history. */
   readonly writes: readonly Stamped[];
-  /** The last additions, each with the deadline that it has seen. */
-  readonly additions: readonly Addition[];
-  /** The last clears of the whole key, by whose times concurrent deadlines lapse. */
-  readonly clears: readonly Stamped[];
-  /** The deadlines that EXPIRE, PERSIST and GETEX have stated. */
-  readonly deadlines: readonly Deadline[];
   readonly string: StringVersion | null;
-  readonly shares: readonly Share[];
-  readonly sketches: readonly Assignment[];
-  /** The collections that have elements, in the order of PARTS. */
-  readonly collections: readonly StoredCollection[];
+  /** The highest deadline for which no `expired` event is owed. */
+  readonly announcedMs: number;
+  /** The generations outside the archive, by id. They include generation 0 and that of the string, if those exist. */
+  readonly generations: readonly Generation[];
+  /** The archive and the union differ between members. */
+  readonly archive: StoredArchive | null;
+  readonly union: StoredUnion | null;
 }
 
 export const NO_KEY: MergedKey = {
   writes: NONE,
-  additions: NONE,
-  clears: NONE,
-  deadlines: NONE,
   string: null,
-  shares: NONE,
-  sketches: NONE,
-  collections: NONE,
+  announcedMs: 0,
+  generations: NONE,
+  archive: null,
+  union: null,
 };
 
-/** The latest deadline that had passed when a concurrent clear was made; 0 if there is none. */
-export function lapsedAt({ additions, clears, deadlines, string }: MergedKey): number {
-  let clearedMs = 0;
-  for (const { stamp } of clears) clearedMs = Math.max(clearedMs, stamp.wallMs);
-  const setMs = string?.deadlineMs ?? null;
-  const hasPassed = ({ atMs }: Pick<Deadline, 'atMs'>): boolean => atMs > 0 && atMs <= clearedMs;
-  if (!hasPassed({ atMs: setMs ?? 0 }) && !deadlines.some(hasPassed) && !additions.some(hasPassed)) return 0;
-  const stated = string === null || setMs === null ? deadlines : [...deadlines, { stamp: string.stamp, atMs: setMs }];
-  const isOutlasted = ({ atMs }: Deadline): boolean =>
-    stated.some((other) => other.stamp.wallMs < atMs && (other.atMs === 0 || other.atMs > atMs));
-  const passed = [...stated, ...additions.filter(({ isRenewed }) => !isRenewed)].filter(hasPassed);
-  return Math.max(0, ...passed.filter((each) => !isOutlasted(each)).map(({ atMs }) => atMs));
+/** The key's last SET if its value belongs to the generation; otherwise null. */
+export function stringIn(id: GenerationId, string: StringVersion | null): StringVersion | null {
+  return string !== null && string.value !== null && isSameId(string.generation, id) ? string : null;
 }
 
-/** The key without the string, the increments and the deadlines that have lapsed. */
-function unlapsed(key: MergedKey): MergedKey {
-  const lapsedMs = lapsedAt(key);
-  if (lapsedMs === 0) return key;
-  const isLater = ({ stamp }: Stamped): boolean => stamp.wallMs >= lapsedMs;
-  const additions = key.additions.filter(isLater);
-  return {
-    ...key,
-    // Unless something was added since, what is left has expired.
-    additions: additions.length > 0 ? additions : [{ stamp: latestWrite(key), atMs: lapsedMs, isRenewed: false }],
-    deadlines: key.deadlines.filter(({ atMs }) => atMs === 0 || atMs > lapsedMs),
-    string: key.string !== null && isLater(key.string) ? key.string : null,
-    shares: key.shares.filter(isLater),
-  };
+/** A generation outside the archive. */
+export function generationOf(key: MergedKey | null, id: GenerationId): Generation | undefined {
+  return key?.generations.find((each) => isSameId(each.id, id));
 }
 
-function storesString({ shares, string }: MergedKey): boolean {
-  return shares.length > 0 || (string !== null && string.value !== null);
-}
+const BLANK_0 = blankGeneration(GENERATION_0);
 
-function hasString(key: MergedKey): boolean {
-  return storesString(key) && storesString(unlapsed(key));
-}
-
-/** The number of types under the key: 0 for a tombstone, and above 1 in a conflict. */
-export function partCount(key: MergedKey): number {
-  return Number(hasString(key)) + Number(key.sketches.length > 0) + key.collections.length;
-}
-
-/** The types under the key, the shown one first. */
-export function partsOf(key: MergedKey): Part[] {
-  const parts: Part[] = hasString(key) ? ['string'] : [];
-  if (key.sketches.length > 0) parts.push('hyperloglog');
-  return [...parts, ...key.collections.map(({ type }) => type)];
+export function generation0Of({ generations: [first] }: MergedKey): Generation {
+  return first?.id === GENERATION_0 ? first : BLANK_0;
 }
 
 export function latestWrite({ writes }: MergedKey): Stamp {
@@ -130,41 +64,67 @@ export function latestWrite({ writes }: MergedKey): Stamp {
   return latest;
 }
 
-/** The time at which the key expires; 0 for never. */
-export function deadlineOf(key: MergedKey): number {
-  const { additions, deadlines, string } = unlapsed(key);
-  let latestMs = string?.deadlineMs ?? null;
-  for (const { atMs } of latestMs === null && deadlines.length === 0 ? additions : deadlines) {
-    latestMs = atMs === 0 || latestMs === 0 ? 0 : Math.max(atMs, latestMs ?? 0);
-  }
-  return latestMs ?? 0;
+/** The highest time of the key's last writes. */
+export function writtenAt({ writes }: Pick<MergedKey, 'writes'>): number {
+  let atMs = 0;
+  for (const { stamp } of writes) atMs = Math.max(atMs, stamp.wallMs);
+  return atMs;
 }
 
-/** A union reads all registers of all sketches, which is too slow for each lookup. */
-const unions = new WeakMap<MergedKey['sketches'], Uint8Array>();
-
-export function sketchOf({ sketches }: MergedKey): Uint8Array | undefined {
-  if (sketches.length < 2) return sketches[0]?.value;
-  const ordered = sketches.toSorted((a, b) => compareTimestamps(a.stamp, b.stamp));
-  const union = unions.get(sketches) ?? ordered.map(({ value }) => value).reduce((a, b) => unionOf(a, b));
-  unions.set(sketches, union);
-  return union;
+/** The time at which the last of the key's data expires: 0 for never, and null for an empty key. */
+export function lastDeadlineOf({ archive, generations }: MergedKey): number | null {
+  let lastMs = archive?.lastMs ?? null;
+  for (const each of generations) if (partCount(each) > 0) lastMs = laterDeadline(deadlineOf(each), lastMs);
+  return lastMs;
 }
 
-export function stringOf(key: MergedKey): Uint8Array | undefined {
-  const live = storesString(key) ? unlapsed(key) : key;
-  return storesString(live) ? sumOf(live.string?.value ?? null, live.shares) : undefined;
+/** The lowest deadline of a generation that expires before the rest of the key; 0 if there is none. */
+export function earlyDeadlineOf(key: MergedKey): number {
+  const { archive, generations } = key;
+  if (archive === null && generations.length < 2) return 0;
+  let firstMs = archive?.firstMs ?? Infinity;
+  for (const each of generations) if (partCount(each) > 0) firstMs = Math.min(firstMs, deadlineOf(each) || Infinity);
+  return firstMs === Infinity || firstMs === lastDeadlineOf(key) ? 0 : firstMs;
 }
 
-/** The item that a reader sees at `nowMs`; null if the key is empty or has expired. */
-export function shownItem(key: MergedKey, nowMs: number): Item | null {
-  const expiresAtMs = deadlineOf(key);
-  if (expiresAtMs > 0 && expiresAtMs <= nowMs) return null;
-  const string = stringOf(key);
-  const value = string ?? sketchOf(key);
-  const collection = value === undefined ? key.collections[0] : undefined;
+export function isEmptyKey(key: MergedKey): boolean {
+  return lastDeadlineOf(key) === null;
+}
+
+/** The live generations that have the shown type. */
+export function shownOf(generations: readonly Generation[], nowMs: number): readonly Generation[] {
+  if (generations.length === 1) return isLive(generations[0] as Generation, nowMs) ? generations : NONE;
+  const live = generations.filter((each) => isLive(each, nowMs));
+  if (live.length < 2) return live;
+  const part = partsOf(live)[0] as Part;
+  return live.filter((each) => hasPart(each, part));
+}
+
+/** The collection whose layout has exactly the elements of the `shown` generations, if there is one. */
+export function layoutOf({ union }: MergedKey, shown: readonly Generation[]): StoredCollection | undefined {
+  const first = shown[0]?.collections[0];
+  if (shown.length === 1) return first?.borrowed === 0 ? first : undefined;
+  if (union === null || union.type !== first?.type || union.guests.length !== shown.length - 1) return undefined;
+  const guests = shown.filter(({ id }) => !isSameId(id, union.host));
+  if (!union.guests.every((id, at) => isSameId(id, (guests[at] as Generation).id))) return undefined;
+  return shown.find(({ id }) => isSameId(id, union.host))?.collections[0];
+}
+
+/**
+ * The item that a reader sees at `nowMs`; null if the key is empty or has expired. Undefined: the key is live, but must first
+ * be arranged for that time (MergedState.itemAt).
+ */
+export function shownItem(key: MergedKey, nowMs: number): Item | null | undefined {
+  if (key.archive !== null && key.archive.lastMs > nowMs) return undefined;
+  const shown = shownOf(key.generations, nowMs);
+  let expiresAtMs: number | null = null;
+  for (const each of shown) expiresAtMs = laterDeadline(deadlineOf(each), expiresAtMs);
+  if (expiresAtMs === null) return null;
+  const string = stringOf(shown);
+  const value = string ?? sketchOf(shown);
+  const collection = value === undefined ? layoutOf(key, shown) : undefined;
   const source = value ?? collection?.header;
-  if (source === undefined) return null;
+  if (source === undefined) return undefined;
   const { counter, origin, seq } = latestWrite(key);
   const item: { -readonly [Field in keyof Item]: Item[Field] } = {
     source,
@@ -181,9 +141,11 @@ export function shownItem(key: MergedKey, nowMs: number): Item | null {
   return item;
 }
 
-export function valueBytesOf({ collections, sketches, string }: MergedKey): number {
-  let bytes = string?.value?.length ?? 0;
-  for (const { value } of sketches) bytes += value.length;
-  for (const { header } of collections) bytes += header.length;
+export function valueBytesOf({ archive, generations, string }: MergedKey): number {
+  let bytes = (string?.value?.length ?? 0) + (archive?.header.length ?? 0);
+  for (const { collections, sketches } of generations) {
+    for (const { value } of sketches) bytes += value.length;
+    for (const { header } of collections) bytes += header.length;
+  }
   return bytes;
 }

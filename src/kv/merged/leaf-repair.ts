@@ -6,12 +6,15 @@
 import { compareTimestamps, type Vector } from '../../base/dot.js';
 import { ByteWriter } from '../byte-writer.js';
 import type { DottedState } from '../dotted/state.js';
+import { GENERATIONS_LEVEL } from '../feature-level.js';
 import { decodeRecord } from '../records.js';
 import type { KeyString } from '../types.js';
 import type { KeyDraft } from './draft.js';
 import { readBytes, writeBytes } from './fields.js';
-import { latestWrite, NO_KEY, partCount, valueBytesOf, type MergedKey } from './key.js';
-import { MergedPieceWriter, PieceChecker, readPiece } from './pieces.js';
+import type { Generation } from './generation.js';
+import type { GenerationDraft } from './generation-draft.js';
+import { generation0Of, isEmptyKey, latestWrite, valueBytesOf, type MergedKey } from './key.js';
+import { levelOfPiece, MergedPieceWriter, PieceChecker, readPiece, sendKey } from './pieces.js';
 import { recordsOf } from './pinned-keys.js';
 import type { MergedState } from './state.js';
 
@@ -28,14 +31,13 @@ export function withKeysOfLeaves(
   { leaves }: DottedState,
   wanted: readonly number[],
 ): Uint8Array {
-  const piece = new MergedPieceWriter();
+  const piece = new MergedPieceWriter(state.hasGenerations);
   for (const [key, stored] of recordsOf(state.keys, valueBytesOf)) {
     state.elements.onStep();
-    const isWanted =
-      partCount(stored) === 0
-        ? piece.bytes < EMPTY_KEYS_BYTES
-        : wanted.includes(leaves.leafOf(state.hashedVersion(stored)));
-    if (isWanted && writeKey(new MergedPieceWriter(), state, key, stored, BYTES_MAX - piece.bytes))
+    const isWanted = isEmptyKey(stored)
+      ? piece.bytes < EMPTY_KEYS_BYTES
+      : wanted.includes(leaves.leafOf(state.hashedVersion(stored)));
+    if (isWanted && writeKey(new MergedPieceWriter(state.hasGenerations), state, key, stored, BYTES_MAX - piece.bytes))
       writeKey(piece, state, key, stored, Infinity);
   }
   const [writer, merged] = [new ByteWriter(), piece.take()];
@@ -53,13 +55,8 @@ function writeKey(
   stored: MergedKey,
   bytesMax: number,
 ): boolean {
-  piece.onKey(key, stored);
-  for (const collection of stored.collections.map((each) => state.open(key, each))) {
-    for (const [member, register] of collection.entries()) {
-      if (piece.bytes > bytesMax) return false;
-      piece.onElement(collection.type, member, collection.resolved(member, register));
-    }
-  }
+  const steps = sendKey(() => piece, state.elements, key, stored);
+  while (steps.next().done !== true) if (piece.bytes > bytesMax) return false;
   return piece.bytes <= bytesMax;
 }
 
@@ -84,7 +81,13 @@ export function repairKeys(
   readPiece(piece, new PieceChecker());
   const droppedTo = Math.min(collectedTo, state.settled.counter);
   const repaired = new Set<KeyString>();
+  const sides = { mine: new Map(), theirs: vector };
   let draft: KeyDraft | null = null;
+  let generation: GenerationDraft | undefined;
+  const onGeneration = (theirs: Generation): void => {
+    generation = draft?.generation(theirs.id);
+    generation?.join(theirs, sides);
+  };
   readPiece(piece, {
     onSettled: () => undefined,
     onCuts: () => undefined,
@@ -92,18 +95,19 @@ export function repairKeys(
       const [mine, latest] = [state.keys.peek(key), latestWrite(theirs)];
       const isBehind = mine === null ? latest.counter > droppedTo : compareTimestamps(latest, latestWrite(mine)) > 0;
       draft = isBehind ? state.draft(key) : null;
-      if (draft === null) return;
-      repaired.add(key);
-      for (const collection of draft.collections) collection.clear();
-      draft.join(NO_KEY, { mine: vector, theirs: vector });
-      draft.join(theirs, { mine: new Map(), theirs: vector });
+      if (isBehind) repaired.add(key);
+      draft?.erase();
+      draft?.join(theirs, sides);
+      onGeneration(generation0Of(theirs));
     },
+    onGeneration,
     onElement(type, member, register) {
-      const collection = draft?.collection(type);
+      const collection = generation?.collection(type);
       collection?.replace(member, collection.registerOf(member), register);
     },
   });
   if (repaired.size === 0) return 0;
+  state.hasGenerations ||= levelOfPiece(piece) >= GENERATIONS_LEVEL;
   state.commit();
   state.onCommand?.(repaired, null);
   return repaired.size;

@@ -3,7 +3,7 @@ import type { Layers } from '../layers.js';
 import type { KeyString } from '../types.js';
 import { keyOfCuts } from './cut-log.js';
 import { valueBytesOf } from './key.js';
-import { MergedPieceWriter } from './pieces.js';
+import { MergedPieceWriter, sendKey } from './pieces.js';
 import type { MergedState } from './state.js';
 
 /** Bounds on the records that are read for one piece, sent or not, and so on how long it blocks the event loop. */
@@ -35,12 +35,15 @@ export function* recordsOf<T>(
 
 /** Encodes the keys of a pinned checkpoint that `have` does not cover, for a full sync. */
 export class PinnedKeys {
+  readonly #hasGenerations: boolean;
   #steps: Iterator<void> | null;
-  #writer = new MergedPieceWriter();
+  #writer: MergedPieceWriter;
   #skippedBytes = 0;
 
   /** Neither argument may change. */
   constructor(state: MergedState, have: Vector) {
+    this.#hasGenerations = state.hasGenerations;
+    this.#writer = new MergedPieceWriter(state.hasGenerations);
     this.#steps = this.#write(state, have);
   }
 
@@ -58,13 +61,7 @@ export class PinnedKeys {
         this.#skippedBytes += key.length + valueBytesOf(stored);
         continue;
       }
-      this.#writer.onKey(key, stored);
-      for (const collection of stored.collections.map((each) => state.open(key, each))) {
-        for (const [member, register] of collection.entries()) {
-          yield;
-          this.#writer.onElement(collection.type, member, collection.resolved(member, register));
-        }
-      }
+      yield* sendKey(() => this.#writer, state.elements, key, stored);
     }
   }
 
@@ -72,7 +69,7 @@ export class PinnedKeys {
   next(maxBytes: number): Uint8Array | null {
     const steps = this.#steps;
     if (steps === null) return null;
-    const writer = (this.#writer = new MergedPieceWriter());
+    const writer = (this.#writer = new MergedPieceWriter(this.#hasGenerations));
     this.#skippedBytes = 0;
     for (let visits = 1; steps.next().done !== true; visits++) {
       if (visits >= PIECE.visitsMax || this.#skippedBytes >= PIECE.skippedBytesMax || writer.bytes >= maxBytes)

@@ -1,15 +1,26 @@
+import type { Revision } from '../../base/brand.js';
 import { isKvorumError } from '../../base/errors/error.js';
 import type { ElementStore } from '../collections/element-store.js';
 import { localError } from '../containment.js';
-import { StateReader } from '../dotted/reader.js';
+import { readable, StateReader } from '../dotted/reader.js';
 import type { DottedState } from '../dotted/state.js';
 import { mergePages, scanLayers } from '../scan.js';
 import type { Item, KeyString, KeyVersion, ScanOptions, ScanPage } from '../types.js';
+import { NO_BYTES } from './fields.js';
 import { latestWrite, shownItem, type MergedKey } from './key.js';
 import type { MergedState } from './state.js';
 
-/** The most expired keys that `size` subtracts. Further ones count until they are cleared. */
+/** The most keys in both states that `size` counts once. */
 const COUNTED_MAX = 10_000;
+
+const PLACEHOLDER: Item = {
+  source: NO_BYTES,
+  start: 0,
+  end: 0,
+  createRevision: 0 as Revision,
+  modRevision: 0 as Revision,
+  version: 1,
+};
 
 function laterOf(merged: Item | null, plain: Item | null): Item | null {
   return merged === null || (plain !== null && plain.modRevision > merged.modRevision) ? plain : merged;
@@ -40,6 +51,28 @@ export class GroupReader extends StateReader {
     return this.#hasPlainItems ? (super.get(key) ?? null) : null;
   }
 
+  /** The item that a key has in the dotted state, even if it has expired. */
+  uncollectedItem(key: KeyString): Item | null {
+    const item = this.#hasPlainItems ? this.#plain.find(key) : null;
+    return item && readable(item, 0);
+  }
+
+  /** As `stored`, after any live generations have left the archive. */
+  withLiveGenerations(key: KeyString): MergedKey | null {
+    const stored = this.stored(key);
+    if ((stored?.archive?.lastMs ?? 0) <= this.nowMs) return stored;
+    this.#mergedItem(key);
+    return this.stored(key);
+  }
+
+  #mergedItem(key: KeyString): Item | null {
+    try {
+      return this.#merged.itemAt(key, this.nowMs);
+    } catch (error) {
+      throw localError(error);
+    }
+  }
+
   stored(key: KeyString): MergedKey | null {
     try {
       return this.#merged.keys.find(key);
@@ -53,7 +86,7 @@ export class GroupReader extends StateReader {
     const size = super.size + merged.counts.size;
     try {
       if (merged.counts.size === 0) return size;
-      return size - merged.expiredKeys(0, this.nowMs, COUNTED_MAX).length - this.#countInBoth();
+      return size - merged.counts.size + merged.sizeAt(this.nowMs) - this.#countInBoth();
     } catch (error) {
       // Status and metrics must work for a damaged copy too. The store reports the damage itself.
       if (!isKvorumError(error) || error.code !== 'checkpoint_corrupt') throw error;
@@ -79,9 +112,7 @@ export class GroupReader extends StateReader {
 
   override get(key: KeyString): Item | undefined {
     if (!this.#merged.isUsed) return super.get(key);
-    const plain = this.plainItem(key);
-    const stored = this.stored(key);
-    return laterOf(stored && shownItem(stored, this.nowMs), plain) ?? undefined;
+    return laterOf(this.#mergedItem(key), this.plainItem(key)) ?? undefined;
   }
 
   override has(key: KeyString): boolean {
@@ -94,8 +125,21 @@ export class GroupReader extends StateReader {
 
   override scan(options: ScanOptions): ScanPage {
     if (!this.#merged.isUsed) return super.scan(options);
-    const page = scanLayers(this.#merged.keys, options, (stored) => shownItem(stored, this.nowMs));
+    const page = this.#scanMerged(options);
     return this.#hasPlainItems ? mergePages(page, super.scan(options), options, laterOf) : page;
+  }
+
+  /** A key cannot be arranged under the cursor, so a page that has such keys is read again. */
+  #scanMerged(options: ScanOptions): ScanPage {
+    const unarranged: KeyString[] = [];
+    const page = scanLayers(this.#merged.keys, options, (stored, key) => {
+      const item = shownItem(stored, this.nowMs);
+      if (item !== undefined) return item;
+      unarranged.push(key);
+      return PLACEHOLDER;
+    });
+    for (const key of unarranged) this.#mergedItem(key);
+    return unarranged.length === 0 ? page : this.#scanMerged(options);
   }
 
   override version(key: KeyString): KeyVersion | null {

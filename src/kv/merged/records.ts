@@ -3,9 +3,10 @@
  *
  *   'b' 1 key             0: the key may also have an item in the dotted state (overlaps.ts)
  *   'c' counter id key    the cuts of a removal (cut-log.ts)
- *   'e' time key          0: the key has a value, and expires at `time`
+ *   'd' time key          0: the first generation of the key expires at `time`, and another one later
+ *   'e' time key          0: the key has data, the last of which expires at `time`
  *   'k' key               a key (key-codec.ts)
- *   'm' id ...            the records of unpacked collections (../collections/elements.ts)
+ *   'm' id ...            the records of unpacked collections and archives (../collections/elements.ts)
  *   't' counter key       0: the key is empty, and its latest write has `counter`
  */
 import { DecodeError } from '../decode-error.js';
@@ -20,6 +21,8 @@ import type { MergedKey } from './key.js';
 
 /** The part of a checkpoint's meta that a group has once it has applied a merge batch. */
 export interface MergedMeta {
+  /** True once the group has applied a write of feature level 5. */
+  readonly hasGenerations: boolean;
   /** The number of keys with a value, expired ones included. */
   readonly size: number;
   /** The number and the approximate size of the empty keys and the logged cuts. */
@@ -31,6 +34,7 @@ export interface MergedMeta {
 }
 
 export const OVERLAPPING_KEYS = marks('b', 'c');
+export const PARTLY_EXPIRING_KEYS = marks('d', 'e');
 export const EXPIRING_KEYS = marks('e', 'f');
 export const EMPTY_KEYS = marks('t', 'u');
 

@@ -1,4 +1,5 @@
 /** The replicated state of one element, and the counter of a string (DESIGN.md). All functions are pure. */
+import { latin1Slice } from '../../../native-like/bytes/index.js';
 import type { OriginId } from '../../base/brand.js';
 import { compareTimestamps, covers, type Dot } from '../../base/dot.js';
 import { add, amountOf, subtract, valueOfAmount, type Amount } from './amount.js';
@@ -63,12 +64,34 @@ export function sumOf(base: Uint8Array | null, shares: readonly Share[]): Uint8A
   return valueOfAmount(sum);
 }
 
-export function shownValue({ assignments, shares }: Register): Uint8Array {
+/** One command can assign an element in two generations, so the values break a tie. */
+function isLater(one: Assignment, other: Assignment): boolean {
+  const order = compareTimestamps(one.stamp, other.stamp);
+  return order === 0
+    ? latin1Slice(one.value, 0, one.value.length) > latin1Slice(other.value, 0, other.value.length)
+    : order > 0;
+}
+
+function latestOf(assignments: readonly Assignment[]): Assignment | undefined {
   let latest: Assignment | undefined;
-  for (const each of assignments) {
-    if (latest === undefined || compareTimestamps(each.stamp, latest.stamp) > 0) latest = each;
-  }
-  return sumOf(latest?.value ?? null, shares);
+  for (const each of assignments) if (latest === undefined || isLater(each, latest)) latest = each;
+  return latest;
+}
+
+export function shownValue({ assignments, shares }: Register): Uint8Array {
+  return sumOf(latestOf(assignments)?.value ?? null, shares);
+}
+
+/** A register of constant size that shows what those of several generations show together. It serves only for reading. */
+export function combined(registers: readonly Register[]): Register {
+  if (registers.length === 1) return registers[0] as Register;
+  const latest = latestOf(registers.flatMap(({ assignments }) => assignments));
+  const [first, ...others] = registers.flatMap(({ shares }) => shares);
+  const total = others.reduce((sum, each) => add(sum, subtract(each.total, each.removed.amount)), first?.total ?? 0);
+  return {
+    assignments: latest === undefined ? NONE : [latest],
+    shares: first === undefined ? NONE : [{ ...first, total }],
+  };
 }
 
 export function shareOf(shares: readonly Share[], origin: OriginId): Share | undefined {

@@ -1,3 +1,4 @@
+import { assertDefined } from '../../base/assert.js';
 import type { OriginId } from '../../base/brand.js';
 import { LIMITS } from '../../base/limits.js';
 import { Cache, type CacheBudget } from '../cache.js';
@@ -16,20 +17,30 @@ import { markKey, parseMark } from '../marks.js';
 import { ObjectMemtable } from '../memtable.js';
 import { PROGRESS_CHANGES } from '../overlay.js';
 import type { FrozenRecords, KvBase } from '../records.js';
-import type { KeyNotice, KeyString } from '../types.js';
+import type { Item, KeyNotice, KeyString } from '../types.js';
 import { MergedCollection, type MergedElements } from './collection.js';
 import { recordHiddenTypes, versionOf } from './conflicts.js';
 import { cutLogKey, cutRecords, type LoggedCuts } from './cut-log.js';
+import { DeadlineIndex } from './deadline-index.js';
 import { KeyDraft, type DraftHost } from './draft.js';
 import type { Settled } from './effects.js';
 import { NO_BYTES, numberedOrigins } from './fields.js';
+import type { StoredCollection, StringVersion } from './generation.js';
 import { KeyCodec } from './key-codec.js';
-import { deadlineOf, latestWrite, partCount, valueBytesOf, type MergedKey, type StoredCollection, type StringVersion } from './key.js'; // prettier-ignore
+import {
+  earlyDeadlineOf,
+  lastDeadlineOf,
+  latestWrite,
+  NO_KEY,
+  shownItem,
+  valueBytesOf,
+  type MergedKey,
+} from './key.js';
 import { OVERLAP, Overlaps } from './overlaps.js';
-import { EMPTY_KEYS, EXPIRING_KEYS, keyRecords, type MergedMeta } from './records.js';
+import { EMPTY_KEYS, EXPIRING_KEYS, keyRecords, PARTLY_EXPIRING_KEYS, type MergedMeta } from './records.js';
 
 /** The bytes of a key's record besides its values, and the heap of its objects beyond those of a plain item. */
-const KEY_OVERHEAD = { bytes: 48, heapBytes: 400 } as const;
+const KEY_OVERHEAD = { bytes: 48, heapBytes: 560 } as const;
 /** The most open drafts. */
 const DRAFTS_MAX = 1024;
 
@@ -55,6 +66,8 @@ function cachedBytesOf(key: MergedKey): number {
 export class MergedState implements DraftHost {
   /** True once the group has applied a merge batch, or a full sync of a state that has. */
   isUsed: boolean;
+  /** See MergedMeta. */
+  hasGenerations: boolean;
   /** Called after each command with its keys and keyspace events, and after a full sync with the keys that it may have changed, and null. */
   onCommand: ((keys: ReadonlySet<KeyString>, events: readonly KeyNotice[] | null) => void) | null = null;
   /** Callback for every few milliseconds of long work, so that the replica keeps sending heartbeats. */
@@ -66,7 +79,8 @@ export class MergedState implements DraftHost {
   readonly elements: MergedElements;
   readonly #shared: SharedParts;
   readonly #keys: Layers<MergedKey>;
-  readonly #expiring: Layers<true>;
+  readonly #expiring: DeadlineIndex;
+  readonly #partlyExpiring: DeadlineIndex;
   readonly #empty: Layers<true>;
   readonly #overlaps: Overlaps;
   /** Opened on demand, since that reads the checkpoint. */
@@ -84,6 +98,7 @@ export class MergedState implements DraftHost {
     const { base, cacheBudget, origins } = shared;
     const { settled, size = 0, tombstoneBytes = 0, tombstones = 0 } = meta ?? {};
     this.isUsed = meta !== null;
+    this.hasGenerations = meta?.hasGenerations === true;
     this.orphans = [...(meta?.orphans ?? [])];
     this.settledOrigins = new Set(settled?.origins);
     this.cutLog = new Layers(base, cutRecords(origins), ObjectMemtable<LoggedCuts>);
@@ -94,7 +109,8 @@ export class MergedState implements DraftHost {
       ObjectMemtable<MergedKey>,
       cacheBudget && new Cache(cacheBudget, cachedBytesOf),
     );
-    this.#expiring = new Layers(base, EXPIRING_KEYS, ObjectMemtable<true>);
+    this.#expiring = new DeadlineIndex(base, EXPIRING_KEYS);
+    this.#partlyExpiring = new DeadlineIndex(base, PARTLY_EXPIRING_KEYS);
     this.#empty = new Layers(base, EMPTY_KEYS, ObjectMemtable<true>);
     this.#overlaps = new Overlaps(base, this.#keys, shared.plain);
     if (this.isUsed) this.#overlaps.follow();
@@ -135,13 +151,32 @@ export class MergedState implements DraftHost {
     return this.#keys;
   }
 
-  get counts(): Omit<MergedMeta, 'orphans' | 'settled'> {
+  get counts(): Pick<MergedMeta, 'size' | 'tombstoneBytes' | 'tombstones'> {
     this.#writeDrafts();
     return this.#counts;
   }
 
   get settled(): Settled {
     return { counter: this.#settledTo, origins: [...this.settledOrigins] };
+  }
+
+  get meta(): MergedMeta {
+    return { ...this.counts, hasGenerations: this.hasGenerations, settled: this.settled, orphans: this.orphans };
+  }
+
+  /** The item that a key shows at `nowMs`. This may change the key's layout, and so invalidates open cursors. */
+  itemAt(key: KeyString, nowMs: number): Item | null {
+    const stored = this.keys.find(key);
+    const item = stored && shownItem(stored, nowMs);
+    if (item !== undefined) return item;
+    try {
+      this.draft(key).arrange(nowMs);
+    } catch (error) {
+      this.discard(key);
+      throw error;
+    }
+    this.commit();
+    return assertDefined(shownItem(this.#keys.find(key) ?? NO_KEY, nowMs), 'an arranged key can be read');
   }
 
   /** Opens a collection for reading. */
@@ -198,9 +233,9 @@ export class MergedState implements DraftHost {
     this.#set(key, after);
     const beforeMs = before === null ? 0 : this.#account(key, before, -1);
     const afterMs = after === null ? 0 : this.#account(key, after, 1);
-    if (beforeMs !== afterMs && beforeMs > 0) this.#expiring.set(markKey(beforeMs, key), null);
-    if (beforeMs !== afterMs && afterMs > 0) this.#expiring.set(markKey(afterMs, key), true);
-    if (after !== null && partCount(after) > 1) recordHiddenTypes(this.#shared.conflicts, key, before, after);
+    this.#expiring.move(key, beforeMs, afterMs);
+    this.#partlyExpiring.move(key, earlyDeadlineOf(before ?? NO_KEY), earlyDeadlineOf(after ?? NO_KEY));
+    if (after !== null) recordHiddenTypes(this.#shared.conflicts, key, before, after);
   }
 
   /** Counts the memtable's growth, which the log does not bound: a short effect copies a sketch or a packed collection. */
@@ -216,7 +251,7 @@ export class MergedState implements DraftHost {
 
   /** Adds or subtracts a key's part of the counts and the range hash. Returns the deadline under which it is indexed. */
   #account(key: KeyString, state: MergedKey, sign: 1 | -1): number {
-    if (partCount(state) === 0) {
+    if (lastDeadlineOf(state) === null) {
       // Members drop empty keys at different times, so the range hash does not include them.
       this.#countTombstone(2 * key.length, sign);
       this.#empty.set(markKey(latestWrite(state).counter, key), sign > 0 ? true : null);
@@ -234,7 +269,7 @@ export class MergedState implements DraftHost {
     const { origins } = this.#shared;
     const { counter, origin, seq } = latestWrite(state);
     const write = origins.write(origins.number(origin), seq, 0);
-    return { source: NO_BYTES, start: 0, end: 0, write, counter, expiresAtMs: deadlineOf(state) };
+    return { source: NO_BYTES, start: 0, end: 0, write, counter, expiresAtMs: lastDeadlineOf(state) ?? 0 };
   }
 
   #countTombstone(bytes: number, sign: 1 | -1): void {
@@ -285,10 +320,17 @@ export class MergedState implements DraftHost {
     return this.#hasTombstonesIn(this.#settledTo, counter);
   }
 
-  /** About `limit` keys with a deadline in (`afterMs`, `toMs`], earliest first. */
+  /** About `limit` keys whose first or last generation has its deadline in (`afterMs`, `toMs`]. */
   expiredKeys(afterMs: number, toMs: number, limit: number): KeyString[] {
     this.#writeDrafts();
-    return marksIn(this.#expiring, afterMs, toMs, limit).map((mark) => parseMark(mark).key);
+    const whole = marksIn(this.#expiring.marks, afterMs, toMs, limit);
+    const partly = marksIn(this.#partlyExpiring.marks, afterMs, toMs, limit);
+    return [...new Set([...whole, ...partly].map((mark) => parseMark(mark).key))];
+  }
+
+  /** The number of keys with a live generation. */
+  sizeAt(nowMs: number): number {
+    return this.counts.size - this.#expiring.countUpTo(nowMs, () => this.elements.onStep());
   }
 
   /** About `limit` keys that may also have a value in the dotted state. */
@@ -307,7 +349,8 @@ export class MergedState implements DraftHost {
     if (!this.isUsed) return 0;
     return (
       this.#keys[field] +
-      this.#expiring[field] +
+      this.#expiring.marks[field] +
+      this.#partlyExpiring.marks[field] +
       this.#empty[field] +
       this.#overlaps.index[field] +
       this.cutLog[field] +
@@ -339,7 +382,8 @@ export class MergedState implements DraftHost {
   get #frozenParts(): readonly Pick<ElementStore, 'abandonFreeze' | 'freeze' | 'thaw'>[] {
     return [
       this.#keys,
-      this.#expiring,
+      this.#expiring.marks,
+      this.#partlyExpiring.marks,
       this.#empty,
       this.#overlaps.index,
       this.cutLog,

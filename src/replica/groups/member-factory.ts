@@ -72,7 +72,8 @@ export interface MemberHost {
   onJoinsLate(group: GroupId): void;
   /** See LeaderlessMemberOptions. */
   merges(keyspace: string): boolean;
-  onMergeData(): void;
+  onMergeData(level: number): void;
+  featureLevel(): number;
   maySettle(group: GroupId): boolean;
 }
 
@@ -306,7 +307,8 @@ export class MemberFactory {
       mayLackWrites: () => this.#host.mayLackWrites(group),
       onJoinsLate: () => this.#host.onJoinsLate(group),
       merges: () => this.#host.merges(config.name),
-      onMergeData: () => this.#host.onMergeData(),
+      onMergeData: (level) => this.#host.onMergeData(level),
+      featureLevel: () => this.#host.featureLevel(),
       maySettle: () => this.#host.maySettle(group),
       renew: (above) => storage.renewIncarnation(above),
       ...(onDelivered === undefined ? {} : { onApplied: (batch: OriginBatch) => onDelivered(group, batch) }),

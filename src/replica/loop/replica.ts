@@ -227,7 +227,8 @@ export class Replica implements ReplicaView {
       send: (group, message) => this.#send(group, message),
       mayLackWrites: (group) => this.repair.isRebuilding(group) || this.repair.awaitsPeers,
       merges: (keyspace) => this.merges(keyspace),
-      onMergeData: () => this.level.raiseTo(MERGE_LEVEL),
+      onMergeData: (level) => this.level.raiseTo(level),
+      featureLevel: () => this.level.current,
       maySettle: (group) => this.repair.serves(group) && this.system?.isSteady(group) !== false,
       onJoinsLate: (group) =>
         this.#guarded(() => {

@@ -14,7 +14,7 @@ function hex(bytes: Uint8Array): string {
 
 /** A history with every kind of effect and of record. */
 function history(): Group {
-  const group = new Group();
+  const group = new Group(4);
   const [a, b] = group.members;
   const plain = new BatchBuilder();
   plain.addCommand({ operations: [{ op: 'put', key: 'old', value: Buffer.from('10') }] });

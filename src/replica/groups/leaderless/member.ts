@@ -13,8 +13,8 @@ import type { GossipDelta, GossipDigest, LeaderlessMessage } from '../../../engi
 import type { OriginBatch } from '../../../engines/leaderless/types.js';
 import type { ClockMessage, EngineMessage } from '../../../engines/messages.js';
 import { DottedKv, type DottedView } from '../../../kv/dotted/index.js';
-import { isMergeBatch } from '../../../kv/merged/effects.js';
-import { isMergedPiece } from '../../../kv/merged/pieces.js';
+import { isMergeBatch, levelOfBatch } from '../../../kv/merged/effects.js';
+import { isMergedPiece, levelOfPiece } from '../../../kv/merged/pieces.js';
 import type { GroupReader } from '../../../kv/merged/reader.js';
 import type { PageDigest } from '../../../kv/page-digest.js';
 import type { GroupMember, MemberOutput } from '../group-member.js';
@@ -316,7 +316,8 @@ export class LeaderlessMember implements GroupMember {
     if (this.withholdsState && message.type === 'fullSyncRequest') return;
     if (this.#isHalted && NEED_WHOLE_STATE.has(message.type)) return;
     if (message.type === 'gossipDigest' && !this.#met.has(message.from)) this.#meet(message);
-    if (message.type === 'fullSyncItems' && isMergedPiece(message.items)) this.#options.onMergeData?.();
+    if (message.type === 'fullSyncItems' && isMergedPiece(message.items))
+      this.#options.onMergeData?.(levelOfPiece(message.items));
     switch (message.type) {
       case 'gossipDelta':
         this.#onDelta(message);
@@ -540,8 +541,8 @@ export class LeaderlessMember implements GroupMember {
     const { afterPersist, persist } = effects;
     const messages = this.#digests.leaving(effects.messages);
     if (persist === null) return { messages, afterPersist, persist: null };
-    if (!this.#kv.merged.isUsed && persist.batches.some(({ payload }) => isMergeBatch(payload)))
-      this.#options.onMergeData?.();
+    for (const { payload } of this.#kv.merged.hasGenerations ? [] : persist.batches)
+      if (isMergeBatch(payload)) this.#options.onMergeData?.(levelOfBatch(payload));
     const records = persist.batches.map((batch) => entryRecord(this.group, batch));
     return { messages, afterPersist, persist: { batch: persist.batch, records, mustSync: true } };
   }

@@ -10,7 +10,8 @@ import { EffectRecorder } from '../../../commands/merging/recorder.js';
 import { RecordingTransaction } from '../../../commands/merging/transaction.js';
 import { sizeOfReply } from '../../../commands/reply-limit.js';
 import { EVENT } from '../../../commands/values.js';
-import { FORMAT_LEVEL } from '../../../kv/feature-level.js';
+import { encodeNextId, NEXT_ID_KEY } from '../../../kv/collections/elements.js';
+import { FORMAT_LEVEL, GENERATIONS_LEVEL } from '../../../kv/feature-level.js';
 import type { EffectWriter, Settled } from '../../../kv/merged/effects.js';
 import type { GroupReader } from '../../../kv/merged/reader.js';
 import type { MergedState } from '../../../kv/merged/state.js';
@@ -38,12 +39,15 @@ import type { ProjectionBase } from '../../../state-machine/state-machine.js';
 /** The expired keys that one command clears. */
 const EXPIRED_KEYS = 1000;
 
+/** Staged collections are never stored. Their ids lie beyond those that the state takes when a read arranges a key. */
+const FIRST_STAGED_ID = encodeNextId(2 ** 47);
+
 /** A command of the settler. */
 export interface Upkeep {
   readonly settled?: Settled;
-  /** The range (`fromMs`, `toMs`] of the deadlines whose keys may be cleared. */
+  /** The range (`fromMs`, `toMs`] of the deadlines whose generations may be cleared. */
   readonly expiring?: { readonly fromMs: number; readonly toMs: number };
-  /** Filled with the keys that the command clears. */
+  /** Filled with the keys of which the command clears generations. */
   readonly expired: KeyString[];
 }
 
@@ -59,6 +63,8 @@ export interface MergeExecutorOptions {
   state(): MergedState;
   readonly disks: GroupDisks | null;
   origin(): OriginId;
+  /** The feature level of the cluster, as far as this replica knows. */
+  level(): number;
   /** The applied state at the current cluster time. */
   reader(): GroupReader;
   limits(): BudgetLimits;
@@ -80,7 +86,10 @@ export class MergeExecutor {
   constructor(options: MergeExecutorOptions, writer: EffectWriter) {
     const { keepAlive } = options;
     const reader = options.reader();
-    const recorder = new EffectRecorder(options.state(), reader, options.origin());
+    const state = options.state();
+    const hasGenerations = state.hasGenerations || options.level() >= GENERATIONS_LEVEL;
+    const recorder = new EffectRecorder(state, reader, options.origin(), hasGenerations);
+    writer.begin(options.origin(), hasGenerations);
     this.nowMs = reader.nowMs;
     this.#options = options;
     this.#writer = writer;
@@ -104,8 +113,8 @@ export class MergeExecutor {
   /** Runs a command and adds its effects to the batch, or returns its error and adds nothing. */
   run(command: MergeCommand): Outcome | KvorumError {
     const outcome = this.#stage(command);
-    if (outcome instanceof KvorumError) this.#recorder.rollBack();
-    const effects = this.#recorder.take();
+    if (outcome instanceof KvorumError) this.#recorder.effects.rollBack();
+    const effects = this.#recorder.effects.take();
     const settled = command.upkeep?.settled;
     if (!(outcome instanceof KvorumError))
       this.#writer.addCommand(settled === undefined ? effects : [...effects, { kind: 'settle', ...settled }]);
@@ -115,7 +124,7 @@ export class MergeExecutor {
   #stage({ calls, operations, upkeep }: MergeCommand): Outcome | KvorumError {
     try {
       if (calls !== undefined) return this.#call(calls);
-      this.#recorder.budget = new Budget(UNLIMITED);
+      this.#recorder.effects.budget = new Budget(UNLIMITED);
       return upkeep === undefined ? this.#operate(operations) : this.#reclaim(upkeep);
     } catch (error) {
       if (!(error instanceof BudgetExceeded)) return asDamage(error);
@@ -147,7 +156,7 @@ export class MergeExecutor {
     const projection = this.#projection;
     const { results, tx } = stageOperations(projection, operations, Infinity, projection.onProgress, this.#record);
     if (tx.hasChanges) projection.commit(tx);
-    else this.#recorder.rollBack();
+    else this.#recorder.effects.rollBack();
     for (const { previous } of results) if (previous !== null) projection.hold(previous.end - previous.start);
     return { operations: results };
   }
@@ -156,9 +165,12 @@ export class MergeExecutor {
     const recorder = this.#recorder;
     const { key } = operation;
     if (after === null) {
-      if (before === null) return;
-      recorder.delete(key, before);
-      return recorder.notify(EVENT.del, key);
+      if (recorder.hasGenerations && operation.op === 'put' && operation.expiresAtMs !== undefined) {
+        const deadlineMs = Math.max(1, operation.expiresAtMs);
+        recorder.set(key, operation.value, deadlineMs);
+        recorder.close(key, deadlineMs);
+      } else if (before !== null) recorder.delete(key, before);
+      return before === null ? undefined : recorder.notify(EVENT.del, key);
     }
     const isPut = operation.op === 'put';
     const statesDeadline = isPut && operation.keepsExpiry !== true;
@@ -172,13 +184,13 @@ export class MergeExecutor {
 
   #reclaim({ expired, expiring }: Upkeep): Outcome {
     if (expiring === undefined) return NOTHING;
-    for (const key of this.#options
-      .state()
-      .expiredKeys(expiring.fromMs, Math.min(expiring.toMs, this.nowMs), EXPIRED_KEYS)) {
-      const item = this.#projection.find(key);
-      if (item !== null && item.dot === undefined) continue; // This batch has written the key anew.
-      expired.push(key);
-      if (this.#recorder.reclaim(key) >= LIMITS.entryPayloadBytes) break;
+    const recorder = this.#recorder;
+    const toMs = Math.min(expiring.toMs, this.nowMs);
+    for (const key of this.#options.state().expiredKeys(expiring.fromMs, toMs, EXPIRED_KEYS)) {
+      const item = recorder.hasGenerations ? null : this.#projection.find(key);
+      if (item !== null && item.dot === undefined) continue; // This batch has written generation 0 anew.
+      if (recorder.reclaim(key, expiring.fromMs, toMs)) expired.push(key);
+      if (recorder.effects.bytes >= LIMITS.entryPayloadBytes) break;
     }
     return NOTHING;
   }
@@ -190,15 +202,15 @@ class AppliedKeys implements ProjectionBase {
   readonly level = FORMAT_LEVEL;
   readonly revision = 0 as Revision;
   readonly timeMs: number;
+  readonly elements: ProjectionBase['elements'] = {
+    get: (record) => (record === NEXT_ID_KEY ? FIRST_STAGED_ID : this.#reader.elementsOf().get(record)),
+    scan: (range, above) => this.#reader.elementsOf().scan(range, above),
+  };
   readonly #reader: GroupReader;
 
   constructor(reader: GroupReader) {
     this.timeMs = reader.nowMs;
     this.#reader = reader;
-  }
-
-  get elements(): ProjectionBase['elements'] {
-    return this.#reader.elementsOf();
   }
 
   get size(): number {

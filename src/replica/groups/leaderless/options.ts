@@ -11,6 +11,7 @@ import type {
 } from '../../../engines/leaderless/events.js';
 import type { OriginBatch } from '../../../engines/leaderless/types.js';
 import type { DottedOptions } from '../../../kv/dotted/types.js';
+import { FORMAT_LEVEL } from '../../../kv/feature-level.js';
 import type { WritingIdentity } from '../../../storage/storage.js';
 import type { MemberOptions } from '../common/options.js';
 import type { ClusterTime } from './cluster-time.js';
@@ -49,8 +50,10 @@ export interface LeaderlessMemberOptions extends MemberOptions {
   merges?(): boolean;
   /** Whether the member may write without a request: not during a split, nor while its partition leaves this replica. */
   maySettle?(): boolean;
-  /** Called before a peer's first merge batch or merged key is stored, which no older release can read. */
-  onMergeData?(): void;
+  /** Called before a peer's first merge batch or merged key of a feature level is stored, which no older release can read. */
+  onMergeData?(level: number): void;
+  /** The feature level of the cluster; by default the highest. */
+  featureLevel?(): number;
   readonly expectsHandover?: MergeQueueOptions['expectsHandover'];
   /** Called when an empty member meets a peer that had writes before they were connected. */
   onJoinsLate?(): void;
@@ -123,6 +126,7 @@ export function mergeQueueOptions(
     libraries,
     limits: () =>
       limitsOf({ timeMs: commandTimeMs, heapBytes: options.smallestHeapBytes?.() ?? DEFAULT_POLICY.heapBytes, clock }),
+    level: () => options.featureLevel?.() ?? FORMAT_LEVEL,
     keepAlive: () => options.keepAlive?.(),
     wake: () => options.wake(),
     expectsHandover: options.expectsHandover,

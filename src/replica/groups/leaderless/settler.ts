@@ -16,7 +16,7 @@ export interface SettlerOptions {
   readonly self: ReplicaId;
   readonly core: Pick<Leaderless, 'aliveMembers' | 'isRetired' | 'members' | 'origin' | 'ready' | 'retired'>;
   readonly kv: DottedView;
-  readonly time: Pick<ClusterTime, 'deletable'>;
+  readonly time: Pick<ClusterTime, 'deletable' | 'knows'>;
   readonly writes: Pick<WritePath, 'submit'>;
   mayWrite(): boolean;
 }
@@ -67,13 +67,15 @@ export class Settler {
 
   /** Takes the next step; called once per tick. Throws `checkpoint_corrupt`. */
   check(nowMs: number): void {
-    const { core, self } = this.#options;
+    const { core, self, time } = this.#options;
     if (this.#isWriting || !core.ready || core.members.some((id) => id < self) || !this.#options.mayWrite()) return;
     if (this.#barrier !== null) {
       if (this.#isPassed(this.#barrier)) this.#settle(this.#barrier);
     } else if (nowMs >= this.#nextMs) {
       this.#nextMs = nowMs + INTERVAL_MS;
-      if (core.aliveMembers().length === core.members.length) this.#begin();
+      // Until the other clocks have reported, the time is this member's own, which may be ahead.
+      const knowsTime = core.members.every((id) => id === self || time.knows(id));
+      if (knowsTime && core.aliveMembers().length === core.members.length) this.#begin();
     }
   }
 

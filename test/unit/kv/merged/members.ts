@@ -34,6 +34,9 @@ export class Member {
   readonly origin;
   readonly records = new Map<string, Uint8Array>();
   kv: DottedKv;
+  /** The feature level that the member knows of, and how far its clock is ahead. */
+  level: number;
+  aheadMs = 0;
   readonly #group: Group;
   #sorted: string[] = [];
   meta: Uint8Array = new Uint8Array(0);
@@ -48,12 +51,13 @@ export class Member {
 
   constructor(group: Group, name: string) {
     this.#group = group;
+    this.level = group.level;
     this.origin = originOf(replicaId(name), '0'.repeat(16));
     this.kv = DottedKv.open(this.base, null, OPTIONS);
   }
 
   get reader() {
-    this.kv.reader.nowMs = this.#group.nowMs;
+    this.kv.reader.nowMs = this.#group.nowMs + this.aheadMs;
     return this.kv.reader;
   }
 
@@ -64,6 +68,7 @@ export class Member {
     const fixed = {
       self: replicaId('n1'),
       disks: null,
+      level: () => this.level,
       limits: () => this.#group.limits,
       libraries: () => NO_LIBRARIES,
     };
@@ -92,7 +97,7 @@ export class Member {
       boot: 1,
       counter: kv.counter + 1,
       commands,
-      wallMs: this.#group.nowMs,
+      wallMs: this.#group.nowMs + this.aheadMs,
       dependencies,
       payload,
     };
@@ -160,7 +165,13 @@ export class Group {
   nowMs = 1_000_000;
   limits = DEFAULT_LIMITS;
   readonly batches: AppliedBatch[] = [];
-  readonly members = [new Member(this, 'a'), new Member(this, 'b'), new Member(this, 'c')] as const;
+  readonly level: number;
+  readonly members: readonly [Member, Member, Member];
+
+  constructor(level = FORMAT_LEVEL) {
+    this.level = level;
+    this.members = [new Member(this, 'a'), new Member(this, 'b'), new Member(this, 'c')];
+  }
 
   heal(): void {
     for (const member of this.members) member.receive();
