@@ -73,7 +73,6 @@ export interface MemberHost {
   /** See LeaderlessMemberOptions. */
   merges(keyspace: string): boolean;
   onMergeData(level: number): void;
-  featureLevel(): number;
   maySettle(group: GroupId): boolean;
 }
 
@@ -308,7 +307,7 @@ export class MemberFactory {
       onJoinsLate: () => this.#host.onJoinsLate(group),
       merges: () => this.#host.merges(config.name),
       onMergeData: (level) => this.#host.onMergeData(level),
-      featureLevel: () => this.#host.featureLevel(),
+      featureLevel: () => this.#host.level.current,
       maySettle: () => this.#host.maySettle(group),
       renew: (above) => storage.renewIncarnation(above),
       ...(onDelivered === undefined ? {} : { onApplied: (batch: OriginBatch) => onDelivered(group, batch) }),

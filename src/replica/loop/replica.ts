@@ -228,7 +228,6 @@ export class Replica implements ReplicaView {
       mayLackWrites: (group) => this.repair.isRebuilding(group) || this.repair.awaitsPeers,
       merges: (keyspace) => this.merges(keyspace),
       onMergeData: (level) => this.level.raiseTo(level),
-      featureLevel: () => this.level.current,
       maySettle: (group) => this.repair.serves(group) && this.system?.isSteady(group) !== false,
       onJoinsLate: (group) =>
         this.#guarded(() => {

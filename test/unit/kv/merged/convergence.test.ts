@@ -2,25 +2,41 @@
 import t from 'tap';
 import { covers } from '../../../../src/base/dot.js';
 import { createPrng } from '../../../../src/base/prng.js';
+import { FORMAT_LEVEL, MERGE_LEVEL } from '../../../../src/kv/feature-level.js';
 import { effort, FIRST_SEED } from '../../../fixtures/effort.js';
 import { Group, Member } from './members.js';
 import { commandsOf } from './random-commands.js';
 
+const READS = ['j', 'k'].flatMap((key) =>
+  ['pttl K', 'pfcount K', 'hgetall K', 'hlen K', 'smembers K', 'scard K', 'zrange K 0 -1 withscores'].map((line) =>
+    line.replace('K', key),
+  ),
+);
+
 function differences(seed: number): string[] {
   const prng = createPrng(seed);
-  const group = new Group();
+  const group = new Group(seed % 3 === 0 ? MERGE_LEVEL : FORMAT_LEVEL);
   const { batch, pick } = commandsOf(prng);
   const found: string[] = [];
   const compare = (member: Member) => {
     const replayed = new Member(group, 'replayed');
     replayed.receive((each) => covers(member.kv.vector, each));
-    const factsOf = ({ kv, reader }: Member) => [kv.digest(member.kv.collectedTo), kv.root().hash, reader.size].join();
+    replayed.aheadMs = member.aheadMs;
+    const factsOf = (each: Member) =>
+      [
+        ...READS.map((line) => each.read(line)),
+        each.kv.digest(member.kv.collectedTo),
+        each.kv.root().hash,
+        each.reader.size,
+      ].join();
     if (factsOf(replayed) !== factsOf(member)) found.push(`seed ${seed}: ${member.origin}`);
   };
   for (let step = 0; step < 60; step++) {
     const [member, other] = [pick(group.members), pick(group.members)];
     const action = prng.between(0, 39);
     group.nowMs += prng.between(0, 60);
+    if (step === 30) member.level = FORMAT_LEVEL;
+    if (step % 10 === 0) group.members[2].aheadMs = pick([0, 0, -900, 900]);
     if (action < 22) found.push(...(/.*A bug.*/.exec(member.run(...batch())) ?? []));
     else if (action < 31) member.receive(() => prng.between(0, 3) > 0);
     else if (action < 34) member.restart();
@@ -37,7 +53,7 @@ function differences(seed: number): string[] {
   }
   group.heal();
   group.members.forEach(compare);
-  group.nowMs += 1000;
+  group.nowMs += 2000;
   group.members[0].run('flushdb');
   group.settle();
   group.settle();

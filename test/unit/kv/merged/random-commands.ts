@@ -8,7 +8,8 @@ const LINES = {
   zset: 'zincrby K N.3 M|zincrby K N M|zadd K N M N L|zrem K M|zremrangebyrank K 0 0|zadd K inf M',
   sketch: 'pfadd K NN NN|pfmerge K K',
 };
-const GENERIC = 'del K|pexpire K N00|persist K|rename K K|copy K K replace|flushdb'.split('|');
+const GENERIC =
+  'del K|pexpire K N00|pexpire K N0|pexpireat K 1000N00|persist K|rename K K|copy K K replace|flushdb'.split('|');
 
 export function commandsOf(prng: Prng) {
   const pick = <T>(list: readonly T[]) => list[prng.between(0, list.length - 1)] as T;

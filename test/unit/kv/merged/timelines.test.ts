@@ -1,5 +1,6 @@
 /** The outcome of concurrent commands, and the size of what they leave. */
 import t from 'tap';
+import { FORMAT_LEVEL, MERGE_LEVEL } from '../../../../src/kv/feature-level.js';
 import { Group, Member } from './members.js';
 
 /** What all have seen, what `a` and then `b` run without seeing each other, a read, and its reply. `b` wins ties. */
@@ -32,10 +33,14 @@ const TIMELINES = [
   ['get k', 'hset k f v', 'sadd k m', 'type k', 'hash'],
 ] as const;
 
+const WAYS = ['batches', 'full syncs'].flatMap((way) =>
+  [MERGE_LEVEL, FORMAT_LEVEL].map((level) => [way, level] as const),
+);
+
 for (const [before, atA, atB, read, expected] of TIMELINES) {
   t.test(`after ${before}: ${atA} beside ${atB}`, async (t) => {
-    for (const way of ['batches', 'full syncs']) {
-      const group = new Group();
+    for (const [way, level] of WAYS) {
+      const group = new Group(level);
       const [a, b] = group.members;
       a.run(before);
       group.heal();
@@ -79,7 +84,7 @@ t.test('an expired counter starts anew, and a concurrent renewal brings an expir
   t.same([b.read('get hits'), b.read('ttl hits'), b.read('get session')], ['2', '-1', 'v']);
 });
 
-/** As TIMELINES, but `b` writes two seconds after `a`. The last column has the replies to the read and to TTL. */
+/** As TIMELINES, but at feature level 4, and `b` writes two seconds after `a`. The last column has the replies to the read and to TTL. */
 const LAPSES = [
   ['get k', 'incrby k 100; expire k 1', 'incr k; expire k 300', 'get k', '1 300'],
   ['incr k; expire k 1', 'incrby k 100', 'incr k; expire k 300', 'get k', '1 300'],
@@ -93,7 +98,7 @@ const LAPSES = [
 
 for (const [before, atA, atB, read, expected] of LAPSES) {
   t.test(`after ${before}: ${atA}, and much later ${atB}`, async (t) => {
-    const group = new Group();
+    const group = new Group(MERGE_LEVEL);
     const [a, b, c] = group.members;
     a.run(before);
     group.heal();
@@ -111,7 +116,7 @@ for (const [before, atA, atB, read, expected] of LAPSES) {
 }
 
 t.test('a deadline holds after a clear whose clock was ahead', async (t) => {
-  const group = new Group();
+  const group = new Group(MERGE_LEVEL);
   const [a, b] = group.members;
   a.run('incr k');
   group.heal();
@@ -168,7 +173,7 @@ t.test('an expired collection of many counters is cleared in pages, and stays hi
 });
 
 t.test('KEEPTTL does not bring back a deadline that had lost', async (t) => {
-  const group = new Group();
+  const group = new Group(MERGE_LEVEL);
   const [a, b] = group.members;
   a.run('set k v', 'expire k 1');
   b.run('set k v', 'set k w');
@@ -201,7 +206,7 @@ t.test('a deleted collection that 0.5 has kept for a full sync is released', asy
 });
 
 t.test('the lapsed share of a retired origin is not folded into a live one', async (t) => {
-  const group = new Group();
+  const group = new Group(MERGE_LEVEL);
   const [a, b, c] = group.members;
   const [early, late] = [new Member(group, 'd'), new Member(group, 'e')];
   early.run('incrby k 100');

@@ -74,7 +74,7 @@ t.test('the shares of replaced disks are folded', async (t) => {
   await run('n2', 'incr k');
   await cluster.converged();
   for (const { id, member } of cluster.running)
-    t.same([await get(id, 'k'), member.reader.stored('k')?.shares.length], ['5', 2]);
+    t.same([await get(id, 'k'), member.reader.stored('k')?.generations[0]?.shares.length], ['5', 2]);
 });
 
 t.test('in lww, a removal waits for the addition that it has seen', async (t) => {
