@@ -81,6 +81,7 @@ export const LONG_FILES: readonly string[] = [
   'compat/collections',
   'compat/databases',
   'compat/merging',
+  'compat/merging-expiry',
   'compat/number-format',
   'compat/replay',
   'compat/scripts',

@@ -9,12 +9,16 @@ const APART: Action = ['compact-apart', { durationMs: 300 }];
 const WIPE: Action = ['wipe', { target: 'any', restartMs: 20, replace: true }];
 
 /** Busy clients of one type, on links so slow that most writes are concurrent. */
-function contended(mix: Pick<MergingMix, 'removals' | 'types'>, actions: readonly Action[], everyMs = 500): Plan {
+function contended(
+  mix: Pick<MergingMix, 'removals' | 'types'> & Partial<MergingMix>,
+  actions: readonly Action[],
+  everyMs = 500,
+): Plan {
   return directed(actions, {
     engine: 'lww',
     expected: 0,
     leaderless: { conflicts: 'merge', gossipMs: 60, sessionWaitMs: 200, limits: {} },
-    merging: { ...mix, expiry: 0, otherTypes: 0, large: 0 },
+    merging: { expiry: 0, otherTypes: 0, large: 0, ...mix },
     network: { ...HEALED_LINKS, delayMinMs: 10, delayMeanMs: 10 },
     client: { session: false, thinkMeanMs: everyMs / 40 },
     everyMs,
@@ -28,7 +32,9 @@ export const MERGING_MUTANTS: readonly Mutant[] = [
     name: 'removal-takes-unseen',
     title: 'the removal of an element also takes concurrent additions',
     plan: contended({ types: ['set'], removals: 0.4 }, [APART, APART]),
-    edits: [{ file: 'src/kv/merged/draft.js', find: 'withoutSeen(before, hasSeen)', replace: 'EMPTY_REGISTER' }],
+    edits: [
+      { file: 'src/kv/merged/generation-draft.js', find: 'withoutSeen(before, hasSeen)', replace: 'EMPTY_REGISTER' },
+    ],
   },
   {
     ...MERGING,
@@ -63,10 +69,20 @@ export const MERGING_MUTANTS: readonly Mutant[] = [
     title: 'the earlier of two concurrent deadlines wins',
     edits: [
       {
-        file: 'src/kv/merged/key.js',
+        file: 'src/kv/merged/generation.js',
         find: 'Math.max(atMs, latestMs ?? 0)',
         replace: 'Math.min(atMs, latestMs ?? atMs)',
       },
+    ],
+  },
+  {
+    ...MERGING,
+    name: 'write-clears-expired',
+    title: 'a write to a key that has expired at its replica clears it, although another replica has renewed it',
+    rule: 'G14',
+    plan: contended({ types: ['string', 'hash'], removals: 0, expiry: 0.3 }, [APART, APART, APART, APART]),
+    edits: [
+      { file: 'src/commands/merging/recorder.js', find: 'partCount(each) === 0', replace: '!isLive(each, nowMs)' },
     ],
   },
   {

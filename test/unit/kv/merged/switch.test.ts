@@ -3,9 +3,9 @@ import t from 'tap';
 import { BatchBuilder } from '../../../../src/state-machine/index.js';
 import { Group, type Member } from './members.js';
 
-function putPlain(member: Member, key: string, value: string): void {
+function putPlain(member: Member, key: string, value: string, expiry: { expiresAtMs?: number } = {}): void {
   const builder = new BatchBuilder();
-  builder.addCommand({ operations: [{ op: 'put', key, value: Buffer.from(value) }] });
+  builder.addCommand({ operations: [{ op: 'put', key, value: Buffer.from(value), ...expiry }] });
   member.append(builder.take(), 1);
 }
 
@@ -47,4 +47,17 @@ t.test('a key with a value in both states counts once', async (t) => {
   a.run('del k');
   group.settle();
   for (const member of group.members) t.equal(member.restart(), 0, 'no record is left');
+});
+
+t.test('an item that has expired only by a wrong clock keeps its value and its deadline', async (t) => {
+  const group = new Group();
+  const [a, b] = group.members;
+  putPlain(a, 'k', '100', { expiresAtMs: group.nowMs + 1000 });
+  group.heal();
+  b.aheadMs = 5000;
+  t.equal(b.run('incr k'), '1');
+  group.heal();
+  t.same([a.read('get k'), a.read('dbsize')], ['101', '1']);
+  group.nowMs += 1000;
+  t.equal(a.read('get k'), '1');
 });

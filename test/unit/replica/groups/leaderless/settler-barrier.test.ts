@@ -8,7 +8,7 @@ const ABANDONED = 'n2~old' as OriginId;
 const MARKER = { origin: A, seq: 1 };
 
 /** The settler of n1 in a group of two, after it has written its marker. */
-function stage() {
+function stage(knowsClocks = true) {
   const retired: OriginId[] = [];
   const vector = new Map([
     [A, 1],
@@ -26,7 +26,7 @@ function stage() {
     self: 'n1',
     core: { ready: true, origin: A, members, aliveMembers: () => members, retired, isRetired },
     kv: { collectedTo: 5, vector, merged },
-    time: { deletable: () => ({ fromMs: 0, toMs: 0 }) },
+    time: { deletable: () => ({ fromMs: 0, toMs: 0 }), knows: () => knowsClocks },
     writes: { submit },
     mayWrite: () => true,
   } as unknown as SettlerOptions);
@@ -35,7 +35,7 @@ function stage() {
     settler.check(1);
     return written.some(({ settled }) => settled !== undefined);
   };
-  return { retired, settler, settles, vector };
+  return { retired, settler, settles, vector, written };
 }
 
 t.test('a barrier waits for a digest that covers its marker, and for the writes in that digest', async (t) => {
@@ -55,4 +55,8 @@ t.test('a barrier waits until an abandoned origin is retired', async (t) => {
   t.equal(settles(), false, 'batches of the abandoned origin may be in flight');
   retired.push(ABANDONED);
   t.equal(settles(), true);
+});
+
+t.test('no barrier begins before the other clocks have reported', async (t) => {
+  t.same([stage(false).written.length, stage().written.length], [0, 1]);
 });
