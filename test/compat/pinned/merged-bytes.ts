@@ -1,4 +1,4 @@
-/** The bytes that a merging group stores and sends. Run as a program, it records them, which is allowed until their release. */
+/** The bytes that a merging group stores and sends. Run as a program, it records those of level 5, which is allowed until their release. */
 import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { brotliCompressSync } from 'node:zlib';
@@ -6,15 +6,19 @@ import { BatchBuilder } from '../../../src/kv/batch-builder.js';
 import { LEAVES } from '../../../src/kv/dotted/leaf-sums.js';
 import { Group } from '../../unit/kv/merged/members.js';
 
-export const MERGED_FILE = 'test/compat/pinned/merged.json.br';
+/** The recordings by feature level. */
+export const MERGED_FILES = {
+  4: 'test/compat/pinned/merged.json.br',
+  5: 'test/compat/pinned/generations.json.br',
+} as const;
 
 function hex(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString('hex');
 }
 
 /** A history with every kind of effect and of record. */
-function history(): Group {
-  const group = new Group(4);
+function history(level: number): Group {
+  const group = new Group(level);
   const [a, b] = group.members;
   const plain = new BatchBuilder();
   plain.addCommand({ operations: [{ op: 'put', key: 'old', value: Buffer.from('10') }] });
@@ -23,15 +27,16 @@ function history(): Group {
   group.settle();
   a.run('incr old', 'set count 100', 'del gone', 'srem set x', 'pexpireat set 5000000', 'zadd zset 1 m');
   b.run('decrby count 2', 'pfadd sketch b', `hset hash long ${'l'.repeat(5000)}`, 'zincrby zset 2 m');
+  for (let round = 0; level > 4 && round < 5; round++, group.nowMs += 1000) b.run('incr archived; expire archived 1');
   group.heal();
   return group;
 }
 
-export function mergedBytes() {
+export function mergedBytes(level: number) {
   const {
     batches,
     members: [member],
-  } = history();
+  } = history(level);
   const source = member.kv.openItems(new Map());
   const pieces: string[] = [];
   for (let piece = source.next(1000); piece !== null; piece = source.next(1000)) pieces.push(hex(piece));
@@ -47,4 +52,4 @@ export function mergedBytes() {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url))
-  writeFileSync(MERGED_FILE, brotliCompressSync(JSON.stringify(mergedBytes())));
+  writeFileSync(MERGED_FILES[5], brotliCompressSync(JSON.stringify(mergedBytes(5))));
