@@ -24,9 +24,16 @@ let rounds = 0;
 function commandsOf(round: number): string[] {
   const window = `window:${Math.floor(round / WINDOW)}`;
   return [
-    ...['INCR total', 'HINCRBY hash f 1', 'ZINCRBY zset 1 m', `SADD set ${round}`, `HINCRBY ${window} f 1`],
+    'INCR total',
+    'HINCRBY hash f 1',
+    'ZINCRBY zset 1 m',
+    `SADD set ${round}`,
+    `HINCRBY ${window} f 1`,
     ...['total', 'hash', 'zset', 'set', window].map((key) => `EXPIRE ${key} 3600`),
-    ...['INCR brief', 'PEXPIRE brief 40 NX', `SADD briefs ${round}`, 'PEXPIRE briefs 40 NX'],
+    'INCR brief',
+    'PEXPIRE brief 40 NX',
+    `SADD briefs ${round}`,
+    'PEXPIRE briefs 40 NX',
   ];
 }
 

@@ -40,7 +40,7 @@ import { OVERLAP, Overlaps } from './overlaps.js';
 import { EMPTY_KEYS, EXPIRING_KEYS, keyRecords, PARTLY_EXPIRING_KEYS, type MergedMeta } from './records.js';
 
 /** The bytes of a key's record besides its values, and the heap of its objects beyond those of a plain item. */
-const KEY_OVERHEAD = { bytes: 48, heapBytes: 560 } as const;
+const KEY_OVERHEAD = { bytes: 48, heapBytes: 490 } as const;
 /** The most open drafts. */
 const DRAFTS_MAX = 1024;
 

@@ -27,7 +27,7 @@ function history(level: number): Group {
   group.settle();
   a.run('incr old', 'set count 100', 'del gone', 'srem set x', 'pexpireat set 5000000', 'zadd zset 1 m');
   b.run('decrby count 2', 'pfadd sketch b', `hset hash long ${'l'.repeat(5000)}`, 'zincrby zset 2 m');
-  for (let round = 0; level > 4 && round < 5; round++, group.nowMs += 1000) b.run('incr archived; expire archived 1');
+  for (let left = level > 4 ? 5 : 0; left > 0; left--, group.nowMs += 1000) b.run('incr archived; expire archived 1');
   group.heal();
   return group;
 }

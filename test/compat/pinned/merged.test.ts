@@ -19,7 +19,11 @@ for (const [level, file] of Object.entries(MERGED_FILES)) {
       replayed.kv.apply({ ...batch, payload: Buffer.from(batch.payload, 'hex') }, null);
     for (const [key, record] of Object.entries(pinned.records)) opened.records.set(key, Buffer.from(record, 'hex'));
     opened.open(Buffer.from(pinned.meta, 'hex'));
-joinAll(synced.kv, pinned.pieces.map((piece) => Buffer.from(piece, 'hex')), replayed.kv);
+    joinAll(
+      synced.kv,
+      pinned.pieces.map((piece) => Buffer.from(piece, 'hex')),
+      replayed.kv,
+    );
     const reads =
       'mget old count gone|hget hash f|hstrlen hash long|smembers set|pexpiretime set|zscore zset m|pfcount sketch';
     for (const member of members) {

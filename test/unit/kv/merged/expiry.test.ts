@@ -1,4 +1,4 @@
-/** Runs the timelines of EXPIRY.md. */
+/** Runs the timelines of src/kv/merged/EXPIRY.md. */
 import { readFileSync } from 'node:fs';
 import t from 'tap';
 import { Group, type Member } from './members.js';

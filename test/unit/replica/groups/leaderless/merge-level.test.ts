@@ -1,6 +1,6 @@
 import t from 'tap';
 import { replicaId } from '../../../../../src/base/brand.js';
-import { MERGE_LEVEL } from '../../../../../src/kv/feature-level.js';
+import { GENERATIONS_LEVEL } from '../../../../../src/kv/feature-level.js';
 import { LeaderlessCluster } from '../../../../fixtures/replica/leaderless-cluster.js';
 import { until } from '../../../../fixtures/replica/local-cluster.js';
 import { call, calls, submit } from '../../../../fixtures/replica/scripts.js';
@@ -17,5 +17,5 @@ t.test('no replica writes or stores a merge batch below the feature level', asyn
   t.equal(n2.storage.featureLevel, 0);
   await submit(n1.keyspace, calls(call('incr', 'k')));
   await until('the batch is at n2', () => n2.member.reader.get('k'));
-  t.equal(n2.storage.featureLevel, MERGE_LEVEL);
+  t.equal(n2.storage.featureLevel, GENERATIONS_LEVEL);
 });
