@@ -22,6 +22,8 @@ const BORROWED_PREFIX = 0xfd;
 const PAGE_ELEMENTS = 1024;
 /** The elements that are added in one pass, within some ten milliseconds. */
 const PENDING_MAX = 4096;
+/** The cost of removing an element from a stored layout, which reads at random, in elements copied to a new one. */
+const COPIES_PER_REMOVAL = 8;
 
 /** The element map of a merged state. */
 export interface MergedElements extends ElementAccess {
@@ -212,10 +214,10 @@ export class MergedCollection {
     this.#store(member, own, register, added > 0 && isEmptyRegister(own));
   }
 
-  /** Leaves only the own elements, by a pass over these or over the borrowed ones, whichever are fewer. */
+  /** Leaves only the own elements, by a pass over these or over the borrowed ones, whichever costs less. */
   returnBorrowed(): void {
     if (!this.borrows) return;
-    if (this.#borrowed > this.length) return this.#rebuild();
+    if (this.#borrowed * COPIES_PER_REMOVAL > this.length) return this.#rebuild();
     for (const page of this.#borrowedTable.pages()) {
       for (const { member } of page) {
         this.#elements.onStep();
