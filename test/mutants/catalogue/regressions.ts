@@ -33,16 +33,10 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'expired-set-hides-concurrent',
-    title: 'the specification lets a SET with a passed deadline hide a concurrent one',
+    title: 'the specification lets a SET of level 4 with a passed deadline hide a concurrent one',
     rule: 'none',
     test: 'test/sim/merge-specification.test.ts',
-    edits: [
-      edit(
-        'lab/sim/checks/merging/commands',
-        'if (deadline <= view.nowMs)\n        return del(view, key);\n    view.add',
-        'view.add',
-      ),
-    ],
+    edits: [edit('lab/sim/checks/merging/commands', 'return isLegacy && deadline <= nowMs;', 'return false;')],
   },
   {
     name: 'acknowledged-and-overwritten',

@@ -1,4 +1,4 @@
-import type { Type } from '../checks/merging/specification.js';
+import type { Type } from '../checks/merging/updates.js';
 import type { DiskFaults, LinkFaults } from '../world/types.js';
 import type { Knobs, LeaderlessKnobs, PlacedKnobs, SemisyncKnobs } from '../world/options.js';
 import type { FaultClass } from './faults.js';

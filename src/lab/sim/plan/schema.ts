@@ -1,7 +1,7 @@
 import { Ajv, type ValidateFunction } from 'ajv';
 import { KvorumError } from '../../../base/errors/error.js';
 import { RELEASE_0_2, RELEASES } from '../../../base/releases.js';
-import { TYPES } from '../checks/merging/specification.js';
+import { TYPES } from '../checks/merging/updates.js';
 import { FAULT_CLASSES } from './faults.js';
 import { NEMESES } from './nemesis/index.js';
 import { MIXED_CLIENT_KINDS } from './mixed-clients.js';

@@ -1,8 +1,9 @@
-/** Random histories against the simulator's specification, with far more full syncs per second than whole replicas allow. */
+/** Random histories against the simulator's specification, with far more full syncs per second than whole replicas allow, wrong clocks and upgrades. */
 import assert from 'node:assert';
 import t from 'tap';
 import { createPrng } from '../../../../src/base/prng.js';
-import { FORMAT_LEVEL } from '../../../../src/kv/feature-level.js';
+import { FORMAT_LEVEL, MERGE_LEVEL } from '../../../../src/kv/feature-level.js';
+import { executionOf } from '../../../../src/lab/sim/checks/leaderless/truth.js';
 import { describeKey, describeValue } from '../../../../src/lab/sim/checks/merging/describe.js';
 import { MergeHistory } from '../../../../src/lab/sim/checks/merging/history.js';
 import { MergingRequests } from '../../../../src/lab/sim/clients/merging/requests.js';
@@ -17,7 +18,9 @@ const STEPS = 120;
 /** Runs one history, and returns the number of keys with a value that were compared. */
 function check(seed: number): number {
   const prng = createPrng(seed);
-  const [group, history, requests] = [new Group(), new MergeHistory(), new MergingRequests(prng, drawMix(prng))];
+  const group = new Group(pick(prng, [MERGE_LEVEL, FORMAT_LEVEL]));
+  const [history, requests] = [new MergeHistory(), new MergingRequests(prng, drawMix(prng), () => group.nowMs)];
+  const [upgradeStep, skewMs] = [prng.between(0, STEPS), pick(prng, [0, 100, 3_600])];
   const run = (member: Member, commands: readonly MergeCommand[]): void => {
     const { kv, origin } = member;
     const [seen, counter] = [new Map(kv.vector), kv.counter + 1];
@@ -25,7 +28,14 @@ function check(seed: number): number {
       ...commands.map((each) => (each.calls ? { ...each, calls: { ...each.calls, level: FORMAT_LEVEL } } : each)),
     );
     const dot = { origin, seq: kv.vector.get(origin) ?? 0 };
-    history.add({ dot, counter, dependencies: seen, writes: [], execution: { commands, seen, nowMs: group.nowMs } });
+    const { payload, wallMs: nowMs } = group.batches.at(-1) ?? assert.fail();
+    history.add({
+      dot,
+      counter,
+      dependencies: seen,
+      writes: [],
+      execution: executionOf({ commands, seen, nowMs }, payload),
+    });
   };
   const settle = (member: Member): void => {
     group.heal();
@@ -53,9 +63,11 @@ function check(seed: number): number {
       [() => member.kv.collect(member.kv.merged.settled.counter, group.nowMs, Infinity), 2],
       [() => member.restart(), 1],
       [() => settle(member), 1],
+      [() => (member.aheadMs = skewMs * prng.between(-1, 1)), 2],
+      [() => (member.level = step < upgradeStep ? member.level : FORMAT_LEVEL), 3],
     ])();
     for (const key of requests.keys) {
-      const value = history.valueAt(key, member.kv.vector, group.nowMs);
+      const value = history.valueAt(key, member.kv.vector, member.reader.nowMs);
       const [shown, specified] = [describeKey(member.reader, key), describeValue(value)];
       assert(shown === specified, `seed ${seed}, step ${step}: ${key} is ${shown}, not ${specified}`);
       if (value !== null) compared++;

@@ -3,7 +3,7 @@ import { BATCH_SIBLINGS_MAX } from '../../../../kv/dotted/merge.js';
 import type { OriginId } from '../../../../base/brand.js';
 import { compareTimestamps, covers, type Dot, type Timestamp, type Vector } from '../../../../base/dot.js';
 import { decodeBatch as decodeOriginBatch } from '../../../../engines/leaderless/batch-codec.js';
-import { isMergeBatch } from '../../../../kv/merged/effects.js';
+import { effectsOf, isMergeBatch, levelOfBatch } from '../../../../kv/merged/effects.js';
 import type { Command, Operation } from '../../../../kv/types.js';
 import { decodeBatch as decodeCommands } from '../../../../state-machine/index.js';
 import { Violation } from '../../world/types.js';
@@ -23,11 +23,18 @@ export interface KnownWrite extends Timestamp {
 }
 
 /** The commands whose effects a batch of a merging keyspace carries. */
-export interface Execution {
+interface Executed {
   readonly commands: readonly Command[];
   readonly nowMs: number;
   /** The batches that the member had applied. */
   readonly seen: Vector;
+}
+
+/** Adds the two inputs that are local to the member, and that only the payload reveals. */
+export interface Execution extends Executed {
+  readonly level: number;
+  /** The keys whose expired item from before a switch the member had not collected. */
+  readonly uncollected: readonly string[];
 }
 
 /** One batch of an origin's log. */
@@ -64,7 +71,7 @@ export class GroundTruth {
   readonly #seen = new WeakSet<Uint8Array>();
   /** The dots lost with destroyed disks, and the batches that they named. */
   readonly #lost = new Map<string, KnownBatch | undefined>();
-  readonly #executions = new Map<string, Execution>();
+  readonly #executions = new Map<string, Executed>();
 
   readonly #belongs: (key: string) => boolean;
 
@@ -86,7 +93,7 @@ export class GroundTruth {
   }
 
   /** Notes the commands of a batch that may become durable. After a crash, its dot goes to another batch. */
-  onExecuted(dot: Dot, execution: Execution): void {
+  onExecuted(dot: Dot, execution: Executed): void {
     this.#executions.set(nameOf(dot), execution);
   }
 
@@ -255,15 +262,25 @@ function checkClock(
   }
 }
 
+export function executionOf(executed: Executed, payload: Uint8Array): Execution {
+  const uncollected = effectsOf(payload)
+    .flat()
+    .flatMap((each) =>
+      each.kind === 'adopt' && each.deadlineMs > 0 && each.deadlineMs <= executed.nowMs ? each.key : [],
+    );
+  return { ...executed, level: levelOfBatch(payload), uncollected };
+}
+
 function contentOf(
   dot: Dot,
   counter: number,
   payload: Uint8Array,
-  execution: Execution | undefined,
+  execution: Executed | undefined,
 ): Pick<KnownBatch, 'execution' | 'writes'> {
   const writesOf = (commands: readonly Pick<Command, 'operations'>[]): KnownWrite[] =>
     commands.flatMap(({ operations }, at) => writeOf(dot, counter + at, operations) ?? []);
-  if (isMergeBatch(payload) && execution !== undefined) return { execution, writes: writesOf(execution.commands) };
+  if (isMergeBatch(payload) && execution !== undefined)
+    return { execution: executionOf(execution, payload), writes: writesOf(execution.commands) };
   const decoded = decodeCommands(payload);
   if (!decoded.ok) throw new Violation('batches-decode', `${nameOf(dot)}: ${decoded.reason}`);
   const writes = writesOf(decoded.commands);

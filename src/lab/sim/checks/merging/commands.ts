@@ -3,7 +3,9 @@ import { assertDefined } from '../../../../base/assert.js';
 import type { Operation } from '../../../../kv/types.js';
 import type { MergeCommand } from '../../../../replica/groups/leaderless/merge-executor.js';
 import { textOf, type Words } from '../../clients/collection-calls.js';
-import { NEVER, numberIn, TYPES, WHOLE, type Change, type Type, type Value } from './specification.js';
+import type { BatchKey } from './batch-key.js';
+import { numberIn, type Value } from './specification.js';
+import { NEVER, WHOLE, type Change, type Type } from './updates.js';
 
 /** The clients' script, which runs each of its arguments as a command. */
 export const SCRIPT = `for _, line in ipairs(ARGV) do
@@ -15,10 +17,8 @@ end`;
 /** The keyspace as one command sees it. */
 export interface View {
   readonly nowMs: number;
-  /** Null if the key is absent or has expired. */
-  get(key: string): Value | null;
-  /** Adds an update, which also deletes the key's item from before a switch. */
-  add(key: string, change: Change, deadlineSeen?: number): void;
+  readonly isLegacy: boolean;
+  key(name: string): BatchKey;
 }
 
 /** Begins a string that is a copy of a HyperLogLog. Its elements follow, each after a space. */
@@ -41,14 +41,16 @@ const RULES: Readonly<Record<string, Rule>> = {
   srem: (view, key, members) => remove(view, key, 'set', members),
   zrem: (view, key, members) => remove(view, key, 'zset', members),
   smove: (view, key, [to = '', member = '']) => {
-    if (!admits(view, to, 'set') || !admits(view, key, 'set') || view.get(key)?.elements.has(member) !== true) return;
+    if (!admits(view, to, 'set') || !admits(view, key, 'set') || view.key(key).value?.elements.has(member) !== true)
+      return;
     remove(view, key, 'set', [member]);
     assign(view, to, 'set', member, '');
   },
   pfadd: count,
-  pexpire: (view, key, [ttlMs]) => renew(view, key, view.nowMs + Number(ttlMs)),
+  pexpire: (view, key, [ttlMs]) => (Number(ttlMs) > 0 ? renew(view, key, view.nowMs + Number(ttlMs)) : del(view, key)),
+  pexpireat: (view, key, [atMs]) => renew(view, key, Number(atMs)),
   persist: (view, key) => {
-    if (view.get(key)?.deadline !== NEVER) renew(view, key, NEVER);
+    if (view.key(key).value?.deadline !== NEVER) renew(view, key, NEVER);
   },
   getex: (view, key, [, ttlMs]) => {
     if (admits(view, key, 'string') || admits(view, key, 'hyperloglog')) renew(view, key, view.nowMs + Number(ttlMs));
@@ -91,32 +93,24 @@ function deadlineIn({ nowMs }: View, option?: string, time?: string): number | '
 }
 
 function admits(view: View, key: string, type: Type): boolean {
-  return (view.get(key)?.type ?? type) === type;
-}
-
-/** Makes changes that build on the key's value. First it adopts an item from before a switch, and clears what is not shown. */
-function write(view: View, key: string, ...changes: readonly Change[]): void {
-  const { deadline = NEVER, elements, hidden = [], lapsed = [], rank } = view.get(key) ?? {};
-  if (elements === undefined || rank !== undefined) view.add(key, { kind: 'clear' });
-  if (rank !== undefined)
-    view.add(key, { kind: 'set', type: 'string', value: elements?.get(WHOLE) ?? '', rank }, deadline);
-  if (lapsed.length > 0) view.add(key, { kind: 'lapse', taken: lapsed });
-  if (hidden.length > 0) view.add(key, { kind: 'clear', types: hidden });
-  for (const change of changes) view.add(key, change, deadline);
+  return (view.key(key).value?.type ?? type) === type;
 }
 
 function set(view: View, key: string, value: string, deadline: number | 'kept'): void {
-  if (deadline === 'kept')
-    return write(view, key, { kind: 'clear', types: TYPES }, { kind: 'set', type: 'string', value });
-  if (deadline <= view.nowMs) return del(view, key);
-  view.add(key, { kind: 'clear' });
-  view.add(key, { kind: 'set', type: 'string', value, deadline });
+  if (deadline === 'kept') view.key(key).overwrite({ kind: 'set', type: 'string', value });
+  else if (deletes(view, deadline)) del(view, key);
+  else view.key(key).create([{ kind: 'set', type: 'string', value, deadline }]);
+}
+
+/** At feature level 4, a deadline that has passed is a DEL. */
+function deletes({ isLegacy, nowMs }: View, deadline: number): boolean {
+  return isLegacy && deadline <= nowMs;
 }
 
 function del(view: View, key: string): void {
-  const type = view.get(key)?.type;
-  if (type !== undefined) view.add(key, { kind: 'clear' });
-  if (type === 'string' || type === 'hyperloglog') view.add(key, { kind: 'set', type: 'string', value: null });
+  const type = view.key(key).value?.type;
+  if (type !== undefined) view.key(key).clear();
+  if (type === 'string' || type === 'hyperloglog') view.key(key).unset();
 }
 
 function increment(
@@ -126,19 +120,20 @@ function increment(
   amount: string,
   accepts: (value: unknown) => boolean = Number.isFinite,
 ): void {
-  if (!admits(view, key, type) || !accepts(numberIn(view.get(key)?.elements.get(element) ?? '0'))) return;
-  write(view, key, { kind: 'increment', type, element, amount: Number(amount) });
+  if (!admits(view, key, type) || !accepts(numberIn(view.key(key).value?.elements.get(element) ?? '0'))) return;
+  view.key(key).write({ kind: 'increment', type, element, amount: Number(amount) });
 }
 
 function assign(view: View, key: string, type: Type, element: string, value: string): void {
-  if (admits(view, key, type)) write(view, key, { kind: 'assign', type, element, value });
+  if (admits(view, key, type)) view.key(key).write({ kind: 'assign', type, element, value });
 }
 
 function remove(view: View, key: string, type: Type, elements: Words): void {
   for (const element of elements) {
-    const value = view.get(key);
+    const value = view.key(key).value;
     if (value?.type !== type || !value.elements.has(element)) continue;
-    write(view, key, value.elements.size === 1 ? { kind: 'clear' } : { kind: 'remove', type, element });
+    if (value.elements.size === 1) view.key(key).clear();
+    else view.key(key).write({ kind: 'remove', type, element });
   }
 }
 
@@ -150,27 +145,26 @@ export function countedIn({ elements, type }: Value): Words | null {
 }
 
 function count(view: View, key: string, asked: Words): void {
-  const value = view.get(key);
+  const value = view.key(key).value;
   const known = value === null ? [] : countedIn(value);
   const elements = asked.filter((element) => known?.includes(element) === false);
   if (known === null || elements.length === 0) return;
-  const change = { kind: 'count', type: 'hyperloglog' } as const;
-  if (value?.type === 'hyperloglog') write(view, key, { ...change, elements, sketches: value.sketches });
-  else
-    write(view, key, { kind: 'clear', types: TYPES }, { ...change, elements: [...known, ...elements], sketches: [] });
+  if (value?.type === 'hyperloglog') view.key(key).raise(elements);
+  else view.key(key).overwrite({ kind: 'count', type: 'hyperloglog', elements: [...known, ...elements], sketches: [] });
 }
 
 function renew(view: View, key: string, deadline: number): void {
-  if (view.get(key) !== null) write(view, key, { kind: 'deadline', deadline });
+  if (deletes(view, deadline)) del(view, key);
+  else if (view.key(key).value !== null) view.key(key).write({ kind: 'deadline', deadline });
 }
 
 function copy(view: View, from: string, to: string): void {
-  const value = view.get(from);
+  const value = view.key(from).value;
   if (value === null) return;
   const { deadline, elements, type } = value;
   if (type === 'string') return set(view, to, elements.get(WHOLE) ?? '', deadline);
   if (type === 'hyperloglog') return set(view, to, [COPIED_SKETCH, ...elements.keys()].join(' '), deadline);
-  view.add(to, { kind: 'clear' });
-  for (const [element, text] of elements) view.add(to, { kind: 'assign', type, element, value: text }, deadline);
+  const assignments = [...elements].map(([element, text]): Change => ({ kind: 'assign', type, element, value: text }));
+  view.key(to).create(assignments, deadline);
   if (deadline !== NEVER) renew(view, to, deadline);
 }

@@ -5,7 +5,8 @@ import type { Command, KvReader } from '../../../../kv/types.js';
 import type { Reply } from '../../../../lua/reply.js';
 import { nameOf, textOf } from '../../clients/collection-calls.js';
 import { callsIn, countedIn } from './commands.js';
-import { NEVER, WHOLE, type Value } from './specification.js';
+import type { Value } from './specification.js';
+import { NEVER, WHOLE } from './updates.js';
 
 export const ABSENT = 'absent';
 

@@ -1,19 +1,20 @@
 import { covers, type Dot, type Vector } from '../../../../base/dot.js';
-import type { Command } from '../../../../kv/types.js';
+import { GENERATIONS_LEVEL } from '../../../../kv/feature-level.js';
+import type { MergeCommand } from '../../../../replica/groups/leaderless/merge-executor.js';
 import { Violation } from '../../world/types.js';
-import { nameOf, type KnownBatch } from '../leaderless/truth.js';
+import { nameOf, type Execution, type KnownBatch } from '../leaderless/truth.js';
+import { BatchKey } from './batch-key.js';
 import { callsIn, run, type View } from './commands.js';
-import { NEVER, valuesOf, type Change, type Stamp, type Update, type Value } from './specification.js';
+import { stateOf, valueOf, type KeyState, type Value } from './specification.js';
+import { NEVER, type Stamp, type Update } from './updates.js';
 
 /** Every update of a group, derived from the commands of its batches and never from their effects. */
 export class MergeHistory {
   readonly #updates = new Map<string, Update[]>();
   /** The keys that each batch has updated, by its dot. */
   readonly #keys = new Map<string, Set<string>>();
-  /** The values that were computed, by key and the steps of its updates. Most are needed once per member. */
-  readonly #values = new Map<string, readonly Value[]>();
-  /** The keys that were written before a switch. */
-  readonly #plainKeys = new Set<string>();
+  /** The states that were computed, by key and the steps of its updates. Most are needed once per member. */
+  readonly #states = new Map<string, KeyState>();
   readonly #hadSiblings: boolean;
   #steps = 0;
 
@@ -31,18 +32,17 @@ export class MergeHistory {
 
   /** The value that a member with this vector must show at `nowMs`. */
   valueAt(key: string, vector: Vector, nowMs: number): Value | null {
-    return this.valuesAt(key, vector, nowMs)[0] ?? null;
+    return valueOf(this.stateAt(key, vector), nowMs);
   }
 
-  /** The merged value and the item of a key, unless they have expired. */
-  valuesAt(key: string, vector: Vector, nowMs: number): readonly Value[] {
+  stateAt(key: string, vector: Vector): KeyState {
     const updates = this.#updates.get(key)?.filter(({ stamp }) => covers(vector, stamp.dot)) ?? [];
     const lastSteps = new Map<string, number>();
     for (const { stamp, step } of updates) lastSteps.set(stamp.origin, step);
     const name = [...lastSteps.values()].join();
-    const values = this.#values.get(name) ?? valuesOf(updates, this.#hadSiblings);
-    this.#values.set(name, values);
-    return values.filter(({ deadline }) => deadline > nowMs);
+    const state = this.#states.get(name) ?? stateOf(updates, this.#hadSiblings);
+    this.#states.set(name, state);
+    return state;
   }
 
   /** Adds a batch, in place of a lost one with the same dot. */
@@ -61,40 +61,64 @@ export class MergeHistory {
       counter: counter + at,
       seen: execution?.seen ?? dependencies,
       nowMs: execution?.nowMs ?? 0,
+      isLegacy: (execution?.level ?? 0) < GENERATIONS_LEVEL,
     });
-    if (execution !== undefined)
-      return execution.commands.forEach((command, at) => this.#run(command, stampAt(at), execution.nowMs));
-    for (const [at, { expiresAtMs, key, value }] of writes.entries())
-      this.#append(key, { kind: 'item', value, deadline: expiresAtMs ?? NEVER }, stampAt(at));
-  }
-
-  #run(command: Command, stamp: Stamp, nowMs: number): void {
-    const { dot, seen } = stamp;
-    const vector = new Map(seen).set(dot.origin, dot.seq);
-    const add: View['add'] = (key, change, deadlineSeen) => {
-      if (this.#plainKeys.has(key) && this.valuesAt(key, seen, nowMs).some(({ rank }) => rank !== undefined))
-        this.#append(key, { kind: 'item', value: null, deadline: NEVER }, stamp);
-      this.#append(key, change, stamp, deadlineSeen);
-    };
-    for (const words of callsIn(command)) {
-      const [name, key = ''] = words;
-      const before = this.#steps;
-      if (name !== 'expired') run({ nowMs, get: (each) => this.valueAt(each, vector, nowMs), add }, words);
-      else if (this.valuesAt(key, vector, nowMs).some(({ rank }) => rank === undefined))
-        throw new Violation('expires-not-early', `${nameOf(dot)} removes ${key}, which has not expired`);
-      else this.#append(key, { kind: 'clear' }, stamp);
-      // Operations fail together.
-      if (command.calls === undefined && name === 'incrby' && this.#steps === before)
-        return this.#remove(dot, (update) => update.stamp === stamp);
+    if (execution !== undefined) return this.#execute(execution, stampAt);
+    for (const [at, { expiresAtMs, key, value }] of writes.entries()) {
+      const change = { kind: 'item', value, deadline: expiresAtMs ?? NEVER } as const;
+      this.#append(key, { change, generation: null, stamp: stampAt(at), deadlineSeen: NEVER });
     }
   }
 
-  #append(key: string, change: Change, stamp: Stamp, deadlineSeen = NEVER): void {
+  #execute({ commands, uncollected }: Execution, stampAt: (at: number) => Stamp): void {
+    let stamp = stampAt(0);
+    const { dot, isLegacy, nowMs, seen } = stamp;
+    const vector = new Map(seen).set(dot.origin, dot.seq);
+    const keys = new Map<string, BatchKey>();
+    const key = (name: string): BatchKey => {
+      const known =
+        keys.get(name) ??
+        new BatchKey({
+          nowMs,
+          isLegacy,
+          isUncollected: uncollected.includes(name),
+          state: () => this.stateAt(name, vector),
+          append: (generation, change, deadlineSeen = NEVER) =>
+            this.#append(name, { change, generation, stamp, deadlineSeen }),
+          newId: () => `${dot.origin} ${String(this.#steps).padStart(16, '0')}`,
+        });
+      keys.set(name, known);
+      return known;
+    };
+    for (const [at, command] of commands.entries()) {
+      stamp = stampAt(at);
+      const opened = new Map([...keys].map(([name, { open }]) => [name, open]));
+      if (this.#run(command, { nowMs, isLegacy, key }, dot)) continue;
+      const failed = stamp;
+      this.#remove(dot, (update) => update.stamp === failed);
+      for (const [name, each] of keys) each.open = opened.get(name) ?? null;
+    }
+  }
+
+  /** Returns false if the command consists of operations, which fail together, and one has failed. */
+  #run(command: MergeCommand, view: View, dot: Dot): boolean {
+    const { fromMs = 0, toMs = 0 } = command.upkeep?.expiring ?? {};
+    for (const words of callsIn(command)) {
+      const [name, key = ''] = words;
+      const before = this.#steps;
+      if (name !== 'expired') run(view, words);
+      else if (!view.key(key).settle(fromMs, toMs))
+        throw new Violation('expires-not-early', `${nameOf(dot)} clears ${key}, which has no expired generation`);
+      if (command.calls === undefined && name === 'incrby' && this.#steps === before) return false;
+    }
+    return true;
+  }
+
+  #append(key: string, update: Omit<Update, 'step'>): void {
     const updates = this.#updates.get(key) ?? [];
     this.#updates.set(key, updates);
-    if (change.kind === 'item') this.#plainKeys.add(key);
-    updates.push({ change, stamp, step: ++this.#steps, deadlineSeen });
-    this.#keys.get(nameOf(stamp.dot))?.add(key);
+    updates.push({ ...update, step: ++this.#steps });
+    this.#keys.get(nameOf(update.stamp.dot))?.add(key);
   }
 
   #remove(dot: Dot, matches: (update: Update) => boolean): void {

@@ -86,8 +86,8 @@ export class MergeResponseChecks {
   }
 
   #onNew({ execution }: KnownBatch): void {
-    if (execution === undefined || this.#counted.has(execution)) return;
-    this.#counted.add(execution);
+    if (execution === undefined || this.#counted.has(execution.commands)) return;
+    this.#counted.add(execution.commands);
     for (const command of execution.commands) this.#take(describeCommand(command));
   }
 

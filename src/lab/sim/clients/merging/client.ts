@@ -50,7 +50,7 @@ export class MergingClient {
     this.#plan = plan;
     this.#context = context;
     this.#prng = createPrng(plan.seed);
-    this.#requests = new MergingRequests(this.#prng, context.mix);
+    this.#requests = new MergingRequests(this.#prng, context.mix, () => pick(this.#prng, context.replicas()).wallMs);
     this.#left = plan.operations;
   }
 

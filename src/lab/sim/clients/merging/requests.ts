@@ -2,7 +2,7 @@ import { unreachable } from '../../../../base/assert.js';
 import type { Prng } from '../../../../base/prng.js';
 import type { Command, Operation } from '../../../../kv/types.js';
 import { SCRIPT } from '../../checks/merging/commands.js';
-import { TYPES, type Type } from '../../checks/merging/specification.js';
+import { TYPES, type Type } from '../../checks/merging/updates.js';
 import type { MergingMix } from '../../plan/plan.js';
 import { chance, pick, weighted } from '../../plan/random.js';
 import { padded, type Words } from '../collection-calls.js';
@@ -21,8 +21,10 @@ export class MergingRequests {
   readonly #prng: Prng;
   readonly #mix: MergingMix;
   readonly #tag: string;
+  readonly #nowMs: () => number;
 
-  constructor(prng: Prng, mix: MergingMix, tag = '') {
+  constructor(prng: Prng, mix: MergingMix, nowMs: () => number, tag = '') {
+    this.#nowMs = nowMs;
     this.#prng = prng;
     this.#mix = mix;
     this.#tag = tag;
@@ -41,7 +43,8 @@ export class MergingRequests {
   plain(): Command {
     const key = this.#key(pick(this.#prng, this.#mix.types));
     const value = Buffer.from(this.#value());
-    return { operations: [chance(this.#prng, 0.8) ? { op: 'put', key, value } : { op: 'delete', key }] };
+    const expiry = chance(this.#prng, this.#mix.expiry) && { expiresAtMs: this.#nowMs() + pick(this.#prng, TTL_MS) };
+    return { operations: [chance(this.#prng, 0.8) ? { op: 'put', key, value, ...expiry } : { op: 'delete', key }] };
   }
 
   calls(): readonly Words[] {
@@ -125,6 +128,14 @@ export class MergingRequests {
 
   #renewals(type: Type, key: string): readonly Words[] {
     const ttl = String(pick(this.#prng, TTL_MS));
+    if (chance(this.#prng, 0.15)) {
+      // A client with a wrong clock states deadlines that have passed at some replicas, or at all.
+      const atMs = String(this.#nowMs() + pick(this.#prng, [-1, 1]) * Number(ttl));
+      return [
+        ['pexpireat', key, atMs],
+        type === 'string' ? ['set', key, this.#value(), 'pxat', atMs] : ['pexpire', key, '0'],
+      ];
+    }
     if (type !== 'string' || chance(this.#prng, 0.5))
       return [chance(this.#prng, 0.8) ? ['pexpire', key, ttl] : ['persist', key]];
     return [

@@ -21,7 +21,9 @@ interface Tally {
 export function mergingClient(parts: ClientParts): MixedClient {
   const { cluster, connection, prng } = parts;
   const mix = assertDefined(cluster.merging, 'the keyspace merges');
-  const shared = ['{b}', '{d}'].map((tag) => new MergingRequests(prng, mix, tag));
+  const shared = ['{b}', '{d}'].map(
+    (tag) => new MergingRequests(prng, mix, () => pick(prng, cluster.replicas).wallMs, tag),
+  );
   for (const key of shared.flatMap(({ keys }) => keys)) cluster.ledger.mayVanish(key);
   const counter = `${pick(prng, TAGS)}${connection.name}`;
   const tallies = new Map<HistoryId, Tally>();

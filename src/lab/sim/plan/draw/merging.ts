@@ -1,5 +1,5 @@
 import { createPrng, type Prng } from '../../../../base/prng.js';
-import { TYPES } from '../../checks/merging/specification.js';
+import { TYPES } from '../../checks/merging/updates.js';
 import type { FaultClass } from '../faults.js';
 import { HEALED_DISK, HEALED_LINKS } from '../healed.js';
 import { shuffled } from '../nemesis/stage.js';
