@@ -31,7 +31,7 @@ const VALUE_BYTES = numberArgument('value-bytes', 32);
 const HEAP_MIB = numberArgument('heap-mib', 128);
 const PARTS = (argument('then') ?? 'wipe').split(',');
 const PER_CALL = Math.min(500, Math.ceil(200_000 / VALUE_BYTES));
-const PROBE_MS = { ping: 5, write: 50 } as const;
+const PROBE_MS = { ping: 10, write: 50 } as const;
 
 /** The keys of one call share a tag, and so a partition. */
 const keyOf = (at: number): string => `{${Math.floor(at / PER_CALL)}}:${at}`;

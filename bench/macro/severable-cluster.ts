@@ -127,7 +127,7 @@ export class SeverableCluster {
 
   /** Polls `holds`, whose errors count as false. Throws if a replica ends. */
   async until(what: string, holds: () => Promise<boolean>): Promise<void> {
-    for (const endMs = performance.now() + WAIT_MS; !(await holds().catch(() => false)); await sleep(100)) {
+    for (const endMs = performance.now() + WAIT_MS; !(await holds().catch(() => false)); await sleep(250)) {
       for (const [id, child] of this.#running)
         if (hasEnded(child)) throw new Error(`${id} has ended: ${this.logOf(id)}`);
       if (performance.now() > endMs) throw new Error(`Timed out before ${what}`);

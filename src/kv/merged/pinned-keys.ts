@@ -7,7 +7,7 @@ import { MergedPieceWriter, sendKey } from './pieces.js';
 import type { MergedState } from './state.js';
 
 /** Bounds on the records that are read for one piece, sent or not, and so on how long it blocks the event loop. */
-export const PIECE = { visitsMax: 2048, skippedBytesMax: 4 * 1024 * 1024 } as const;
+export const PIECE = { visitsMax: 1024, skippedBytesMax: 4 * 1024 * 1024 } as const;
 const PAGE = { records: 256, bytes: 1024 * 1024 } as const;
 
 /** Iterates over a map that may change meanwhile: no cursor stays open between two pages. */
