@@ -13,6 +13,8 @@ import { encodeRequest } from './request.js';
 const ANSWER_MS = 1000;
 /** Pause before retrying when all members have refused, during which a leader may be elected. */
 const ROUND_MS = 100;
+/** The time after which a holder that has not refused its first write gets the others: that write may just be slow. */
+const TRIAL_MS = 300;
 
 /** `holder` is the replica that has served a read. */
 export type OnAnswer = (answer: Answered, holder?: ReplicaId) => void;
@@ -53,6 +55,8 @@ interface WriteQueue {
    * the next, the first could not be retried in order.
    */
   accepting: ReplicaId | null;
+  /** When the single write in flight counts as accepted; Infinity if there is none. */
+  trialEndMs: number;
   /**
    * Leaderless writes that the next holder must have before it takes the writes up to `floorOrder`, which would otherwise
    * get lower timestamps. Later writes were sent after the acknowledgement, and bring their session.
@@ -170,6 +174,7 @@ export class Forwarder {
         members,
         target: null,
         accepting: null,
+        trialEndMs: Infinity,
         floor: [],
         floorOrder: 0,
         open: 0,
@@ -252,6 +257,7 @@ export class Forwarder {
         this.#refuse(group, write, queue.refusal);
         continue;
       }
+      if (to !== queue.accepting) queue.trialEndMs = this.#host.clock.monotonicMs() + TRIAL_MS;
       queue.target = to;
       queue.open++;
       const onEnd = (ending: AttemptOutcome): void => this.#onWriteEnd(group, queue, write, to, ending);
@@ -281,6 +287,7 @@ export class Forwarder {
 
   #onWriteEnd(group: GroupId, queue: WriteQueue, write: Write, by: ReplicaId, ending: AttemptOutcome): void {
     queue.open--;
+    queue.trialEndMs = Infinity;
     const refusal = typeof ending === 'string' ? null : refusalIn(ending);
     if (refusal !== null || ending === 'unsent') {
       queue.refusal = refusal ?? queue.refusal;
@@ -295,7 +302,8 @@ export class Forwarder {
         queue.prolongedMs = this.#host.clock.monotonicMs() + this.#host.requestTimeoutMs + ANSWER_MS;
         const dot = ending.kind === 'put' ? ending.dot : ending.kind === 'result' ? ending.result.dot : undefined;
         if (dot !== undefined) {
-          queue.floor = [dot];
+          // A write at a higher level may be answered after later ones.
+          queue.floor = [queue.floor.find(({ origin, seq }) => origin === dot.origin && seq > dot.seq) ?? dot];
           queue.floorOrder = queue.count;
         }
       }
@@ -339,7 +347,8 @@ export class Forwarder {
       const late = queue.waiting.filter(isLate);
       queue.waiting = queue.waiting.filter((write) => !isLate(write));
       for (const write of late) this.#refuse(group, write, queue.refusal);
-      if (queue.open > 0 || queue.nextRoundMs > nowMs) continue;
+      if (queue.trialEndMs <= nowMs) queue.accepting = queue.target;
+      else if (queue.open > 0 || queue.nextRoundMs > nowMs) continue;
       queue.members.newRound();
       this.#sendWaiting(group, queue);
     }

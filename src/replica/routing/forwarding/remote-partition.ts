@@ -126,13 +126,16 @@ export class RemotePartition implements Keyspace {
     this.isUsed = true;
     this.#observe(revision);
     for (const dot of dots) this.#observeDot(dot);
-    this.#forwarder.writeAfter(this.group, dots);
+  }
+
+  /** Makes the next writes follow all that was shown, at whichever holder takes them. */
+  writeAfterShown(): void {
+    this.#forwarder.writeAfter(this.group, dotsOf(this.#shownDots));
   }
 
   forgetShown(): void {
     this.revision = 0 as Revision;
     this.#shownDots.clear();
-    this.#forwarder.writeAfter(this.group, []);
   }
 
   /** Notes that the local member serves from now on. */

@@ -84,6 +84,8 @@ export class GroupRoute implements PartitionKeyspace {
   #leaving: AnyMember | null = null;
   /** True from a partition's arrival until its member serves, unless that takes a repair. */
   #isArriving = false;
+  /** True while requests are forwarded because the member has failed to reach the floor. */
+  #isBehind = false;
   /** True while a switch waits for the writes of a member that goes on serving reads. */
   #isDraining = false;
   /** The requests that wait for the end of a switch; null if none is in progress. */
@@ -178,7 +180,7 @@ export class GroupRoute implements PartitionKeyspace {
   #switchIfDue(): void {
     if (this.#held !== null) return;
     if (this.#leaving !== null) this.#switchToPeers(this.#leaving);
-    else if (this.#serving === null && this.#usable !== null) this.#switchToMember();
+    else if (this.#serving === null && this.#usable !== null && !this.#isBehind) this.#switchToMember();
   }
 
   /** Holds new requests, and calls `then` once `isDone` holds. The switch lasts until `#endSwitch`. */
@@ -209,6 +211,7 @@ export class GroupRoute implements PartitionKeyspace {
     const { reads, sessions, writes } = member;
     const forward = (): void => {
       this.#leaving = null;
+      this.remote.writeAfterShown();
       const target = { can: this.can, submit: this.#forwardWrite.bind(this) };
       for (const batch of writes.takeRefused()) resubmit(batch, target);
       if (isLeaderless(member)) resubmitRequests(member.writes.takeQueued(), target);
@@ -246,13 +249,32 @@ export class GroupRoute implements PartitionKeyspace {
       () => remote.pendingWrites + remote.pendingReads === 0,
       () => {
         const local = this.#usable;
-        if (local === null) return this.#endSwitch();
-        const probe = (at: Keyspace, onReadable: () => void, onError: () => void): void =>
-          at.read(this.#localConsistency, { onReadable, onError }, 0, { seen: remote.shown });
-        const serveLocally = (): void => serve(local);
-        // Forwarding goes on while the member lacks writes that clients were shown, and a peer can still serve them.
-        probe(local.keyspace, serveLocally, () => probe(remote, () => this.#endSwitch(), serveLocally));
+        this.#compareWithFloor(local, (isBehind) => {
+          if (!isBehind) return serve(local);
+          this.#awaitCatchUp();
+          this.#endSwitch();
+        });
       },
+    );
+  }
+
+  /** Reports whether the member, after a wait, still lacks writes that clients were shown and that a peer can serve. */
+  #compareWithFloor(local: Local | null, report: (isBehind: boolean) => void): void {
+    if (local === null) return report(false);
+    const probe = (at: Keyspace, isBehind: boolean, onError: () => void): void =>
+      at.read(this.#localConsistency, { onReadable: () => report(isBehind), onError }, 0, { seen: this.remote.shown });
+    probe(local.keyspace, false, () => probe(this.remote, true, () => report(false)));
+  }
+
+  /** Puts off the next switch, which would hold all requests again, until the member keeps up. */
+  #awaitCatchUp(): void {
+    this.#isBehind = true;
+    this.#options.scheduler.after(DONE_POLL_MS, () =>
+      this.#compareWithFloor(this.#usable, (isBehind) => {
+        if (isBehind) return this.#awaitCatchUp();
+        this.#isBehind = false;
+        this.#switchIfDue();
+      }),
     );
   }
 

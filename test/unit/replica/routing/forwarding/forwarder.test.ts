@@ -282,3 +282,11 @@ for (const hasIt of [true, false]) {
     },
   );
 }
+
+t.test('a slow first write delays the others only briefly', async (t) => {
+  const links = new Links();
+  for (const name of ['slow', 'b']) links.write(name);
+  t.same(links.take(), ['slow>n1']);
+  links.tick(300);
+  t.same(links.take(), ['b>n1']);
+});

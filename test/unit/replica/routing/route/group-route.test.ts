@@ -48,7 +48,8 @@ function routed(engine: 'raft' | 'semisync', isHeld: boolean) {
   const polls = new Set<() => void>();
   const scheduler = {
     every: (_: number, poll: () => void) => (polls.add(poll), () => polls.delete(poll)),
-    after: () => () => undefined,
+    // Held requests never time out.
+    after: (delayMs: number, task: () => void) => (delayMs < 50 && postponed.push(task), () => undefined),
     nextTurn: () => undefined,
   };
   const link: (() => void)[] = [];
@@ -96,6 +97,7 @@ function routed(engine: 'raft' | 'semisync', isHeld: boolean) {
     local,
     peer,
     member,
+    switching: options.switching,
     place: (isHere: boolean) => route.place(config, isHere ? GROUP : null),
     write: (value: string): void => {
       const bytes = { source: Buffer.from(value), start: 0, end: value.length };
@@ -149,9 +151,11 @@ function rebuilt() {
 }
 
 t.test('requests stay forwarded until the rebuilt member has what its clients were shown', async (t) => {
-  const { local, read, route, step } = rebuilt();
+  const { local, read, route, step, switching } = rebuilt();
   read('stale');
   t.same([step(), route.call('incr', {} as never, {} as never, 0)], [['read at n2'], false]);
+  read('stale');
+  t.equal(route.remote.pendingReads > 0 && switching.size, 0, 'no request is held meanwhile');
   local.lags = false;
   step();
   read('stale');
