@@ -145,7 +145,7 @@ function lateCopy(
   for (const [effect, stamp] of effects) {
     const hasSeen = (dot: Dot & { readonly counter?: number }): boolean =>
       dot.origin === stamp.origin || (covers(seen, dot) && (dot.counter ?? 0) < stamp.counter);
-    draft.apply(effect, stamp, hasSeen);
+    copy.draft(key).apply(effect, stamp, hasSeen);
   }
   copy.commit();
   return copy;

@@ -23,6 +23,8 @@ export interface DraftHost {
 
 /** The number of generations in a key's record above which the expired ones move to its archive. */
 const RECORD_GENERATIONS = 3;
+/** The generations that one draft may add to those of the record. */
+const ADDED_GENERATIONS = 16;
 
 /** A key while effects are applied to it. */
 export class KeyDraft implements GenerationOwner {
@@ -98,10 +100,7 @@ export class KeyDraft implements GenerationOwner {
   }
 
   apply(effect: KeyEffect, stamp: Stamp, hasSeen: HasSeen): void {
-    if (stamp !== this.#stamp) {
-      this.#writes = superseded(this.#writes, { stamp: (this.#stamp = stamp) }, hasSeen);
-      this.#dropCleared();
-    }
+    if (stamp !== this.#stamp) this.#writes = superseded(this.#writes, { stamp: (this.#stamp = stamp) }, hasSeen);
     if (effect.kind === 'cut') return this.cut(effect.cuts);
     if (effect.kind === 'unset')
       this.setString({ stamp, generation: GENERATION_0, value: null, deadlineMs: null }, hasSeen);
@@ -109,13 +108,9 @@ export class KeyDraft implements GenerationOwner {
     else this.generation(effect.generation).apply(effect, stamp, hasSeen);
   }
 
-  /** A batch that replaces one key repeatedly would otherwise gather a draft for each time. */
-  #dropCleared(): void {
-    const generations = this.#generations;
-    for (let at = generations.length > RECORD_GENERATIONS ? generations.length - 1 : -1; at >= 0; at--) {
-      const each = generations[at] as GenerationDraft;
-      if (isBlank(each.current) && each.collections.every(({ length }) => length === 0)) generations.splice(at, 1);
-    }
+  /** True if the draft should end. Each effect visits all its generations, and only `finish` sheds cleared and expired ones. */
+  get isCrowded(): boolean {
+    return this.#generations.length > (this.before?.generations.length ?? 0) + ADDED_GENERATIONS;
   }
 
   cut(encoded: Uint8Array): void {

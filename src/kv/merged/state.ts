@@ -187,7 +187,12 @@ export class MergedState implements DraftHost {
   /** The draft of a key, valid until the next call of a method. */
   draft(key: KeyString): KeyDraft {
     const known = this.#drafts.get(key);
-    if (known !== undefined) return known;
+    if (known !== undefined) {
+      if (!known.isCrowded) return known;
+      known.flush();
+      this.#drafts.delete(key);
+      this.replace(key, known.before, known.finish());
+    }
     if (this.#drafts.size >= DRAFTS_MAX || key.length > LIMITS.hashedChars) this.#writeDrafts();
     const draft = new KeyDraft(this, key, this.#keys.peek(key));
     if (draft.before === null) this.#overlaps.beforeCreate(key);

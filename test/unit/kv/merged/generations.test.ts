@@ -1,5 +1,6 @@
 /** The cost of generations, their count in DBSIZE, and their events. */
 import t from 'tap';
+import { GenerationDraft } from '../../../../src/kv/merged/generation-draft.js';
 import { Group, Member } from './members.js';
 
 function members(prefix: string, length: number): string {
@@ -122,3 +123,25 @@ t.test('an expiry is announced once, by the next write or by the settler', async
   group.settle();
   t.same(seen, ['again: expired,new,sadd', 'emptied: expired,new,sadd,srem,del', 'idle: expired']);
 });
+
+for (const end of ['del k', 'expireat k 1']) {
+  t.test(`a transaction that repeats SADD and ${end} applies in linear time`, async (t) => {
+    const group = new Group();
+    const [a, b, c] = group.members;
+    const creations = 300;
+    a.run(`${`sadd k old; ${end}; `.repeat(creations)}sadd k x y`);
+    const { prototype } = GenerationDraft;
+    const flush = Reflect.get(prototype, 'flush');
+    let visits = 0;
+    prototype.flush = function () {
+      visits++;
+      flush.call(this);
+    };
+    b.receive();
+    prototype.flush = flush;
+    t.ok(visits < 50 * creations, `${visits} visits of generations`);
+    c.syncFrom(b);
+    for (const each of group.members) t.equal(each.read('smembers k'), 'x y');
+    t.equal(c.kv.digest(), a.kv.digest());
+  });
+}
