@@ -46,7 +46,7 @@ export const MERGING_MUTANTS: readonly Mutant[] = [
     ...MERGING,
     name: 'share-restarts-at-zero',
     title: 'a member that has dropped a share counts on from zero, so that later cuts take too much',
-    plan: contended({ types: ['string'], removals: 0.4 }, [APART, APART, APART, APART], 400),
+    plan: contended({ types: ['zset'], removals: 0 }, [APART, APART, APART, APART, APART, APART], 400),
     edits: [{ file: 'src/kv/merged/register.js', find: 'own?.removed ?? previous ??', replace: 'own?.removed ??' }],
   },
   {
