@@ -87,12 +87,15 @@ const LEADERLESS_LIMITS = [
   'clockCeiling',
 ];
 
-const LEADERLESS = exact({
-  conflicts: { enum: ['lww', 'siblings', 'merge'] },
-  gossipMs: { type: 'integer', minimum: 1 },
-  sessionWaitMs: { type: 'integer', minimum: 1 },
-  limits: optional(LEADERLESS_LIMITS, { type: 'integer', minimum: 1 }),
-});
+const LEADERLESS = exact(
+  {
+    conflicts: { enum: ['lww', 'siblings', 'merge'] },
+    gossipMs: { type: 'integer', minimum: 1 },
+    sessionWaitMs: { type: 'integer', minimum: 1 },
+    limits: optional(LEADERLESS_LIMITS, { type: 'integer', minimum: 1 }),
+  },
+  { reads: { enum: ['quorum'] } },
+);
 
 const SEMISYNC = exact(
   {

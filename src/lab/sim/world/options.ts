@@ -52,6 +52,8 @@ export interface LeaderlessOptions extends LeaderlessKnobs {
 
 export interface LeaderlessKnobs {
   readonly conflicts: 'lww' | 'siblings' | 'merge';
+  /** The keyspace's `reads`, at which writes fetch their keys; `one` by default. */
+  readonly reads?: 'quorum';
   readonly gossipMs: number;
   /** How long a request waits for its session's dependencies. */
   readonly sessionWaitMs: number;

@@ -204,7 +204,7 @@ function keyspaceOf(
       name: 'default',
       member: replica.leaderlessMember(GROUP),
       limits: topology.limits,
-      consistency: 'one',
+      consistency: leaderless.reads ?? 'one',
       writes: 'one',
       conflicts: leaderless.conflicts === 'merge' ? 'lww' : leaderless.conflicts,
       ordered: [],

@@ -32,6 +32,8 @@ import { SplitDeletes } from './split-deletes.js';
 import type { GroupDisks } from '../../disks/group-disks.js';
 import { asDamage } from '../../damage-errors.js';
 import { storableKeys } from '../../../commands/table.js';
+import { keysOfCommand } from '../../../commands/command-keys.js';
+import { MergeRequest } from './merge-queue.js';
 import { bytesOfKeys } from './quorum-reads.js';
 import { FORMAT_LEVEL } from '../../../kv/feature-level.js';
 
@@ -52,6 +54,7 @@ export interface LeaderlessKeyspaceOptions extends GroupKeyspaceOptions {
 }
 
 const NOTHING_SEEN: Vector = new Map();
+const NO_KEYS: readonly KeyString[] = [];
 const ABSENT: CommandResult['operations'] = [
   { status: 'absent', previous: null, integer: null, revision: revision(0) },
 ];
@@ -119,7 +122,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     level: Level,
     options: WriteOptions | undefined,
   ): void {
-    const isBlind = this.leaderless.conflicts === 'lww';
+    const isBlind = this.leaderless.conflicts === 'lww' && this.#member.writes.fetching.isEmpty;
     if (options === undefined && isBlind) {
       return this.#member.writes.put(key, value, waiter, token, level, 0);
     }
@@ -187,7 +190,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
   /** Submits a write once the session's writes are applied here: a write must not precede what its client has read. */
   #submit(command: Command, waiter: WriteWaiter, token: number, level: Level, options?: WriteOptions): void {
     const write = (): void => {
-      if (isStillAllowed(options, waiter, token)) this.#write(command, waiter, token, level, options);
+      if (isStillAllowed(options, waiter, token)) this.#fetchAndWrite(command, waiter, token, level, options);
     };
     this.#whenSeen(options, write, waiter, token);
   }
@@ -203,16 +206,51 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     this.#member.sessions.wait(awaited, options, then, (error) => waiter.onError(token, error));
   }
 
-  #write(command: Command, waiter: WriteWaiter, token: number, level: Level, options?: WriteOptions): void {
+  /** Lets a write that depends on the state see what a read of its keys would show. */
+  #fetchAndWrite(command: Command, waiter: WriteWaiter, token: number, level: Level, options?: WriteOptions): void {
+    const { fetching } = this.#member.writes;
+    const readLevel = this.#readLevelOf(command, level, options);
+    const keys = isLocal(readLevel) ? NO_KEYS : storableKeys(keysOfCommand(command, options?.onProgress), this.limits);
+    if (keys.length === 0 && fetching.isEmpty) {
+      const damage = this.#write(command, waiter, token, level, options);
+      if (damage !== null) this.#divert(command, damage, waiter, token, { ...options, level });
+      return;
+    }
+    fetching.add(new MergeRequest(command, waiter, token, level, 0), readLevel, keys, (copy) => {
+      if (!isStillAllowed(options, waiter, token)) return;
+      const damage = this.#write(copy, waiter, token, level, options);
+      if (damage !== null) waiter.onError(token, damage); // The writes behind it would overtake a diverted one.
+    });
+  }
+
+  /** The level at which a write fetches its keys: that of reads, or its own while too few members are alive for that. */
+  #readLevelOf({ operations }: Command, level: Level, options: WriteOptions | undefined): Level {
+    const reads = this.defaultConsistency;
+    if (!isLevel(reads) || isLocal(reads)) return 'one';
+    const { conflicts } = this.leaderless;
+    const putDependsOnState = conflicts === 'merge' || (conflicts === 'siblings' && options?.replacesAll === true);
+    if (operations[0]?.op === 'put' && !putDependsOnState) return 'one';
+    return this.#member.canMeet(reads) ? reads : level;
+  }
+
+  /** Returns the error of a damaged block, in which case the write is neither made nor answered. */
+  #write(
+    command: Command,
+    waiter: WriteWaiter,
+    token: number,
+    level: Level,
+    options?: WriteOptions,
+  ): KvorumError | null {
     const { reader, writes } = this.#member;
     let prepared: Command | null;
     try {
       prepared = this.#isVoid(command) ? null : this.#withContext(command, options);
     } catch (error) {
-      return this.#divert(command, asDamage(error), waiter, token, { ...options, level });
+      return asDamage(error);
     }
     if (prepared !== null) writes.submit(prepared, waiter, token, level, options?.seen?.counter ?? 0);
     else waiter.onResult(token, { revision: reader.revision, operations: ABSENT, error: null, duplicate: false });
+    return null;
   }
 
   /** A key that is unknown here and in no pending write needs no tombstone, so nothing is written (rule G9). */
@@ -312,6 +350,12 @@ export class LeaderlessKeyspace extends GroupKeyspace {
   #shortage(level: Level): KvorumError | null {
     if (this.#member.canMeet(level)) return null;
     return shortageOf(level, requirementOf(level, this.#member.scope), this.#member.core.aliveMembers());
+  }
+
+  /** The error for reads or writes at the default levels if too few members are alive; else null. */
+  get defaultShortage(): KvorumError | null {
+    const reads = this.defaultConsistency;
+    return this.#shortage(this.#options.writes) ?? (isLevel(reads) ? this.#shortage(reads) : null);
   }
 
   copy(): Promise<StateCopy> {

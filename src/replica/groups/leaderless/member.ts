@@ -207,6 +207,8 @@ export class LeaderlessMember implements GroupMember {
       reader,
       read,
       isStalled: () => this.#transfers.isStalled,
+      fetch: (level, keys, waiter) => this.reads.fetch(level, keys, waiter),
+      canMeet: (level) => this.canMeet(level),
       holders: (dot) => core.coverage([dot]),
       merges: () => this.merges,
       merging: mergeQueueOptions(options, {
@@ -293,9 +295,10 @@ export class LeaderlessMember implements GroupMember {
     return this.#core.ready && !this.#removed;
   }
 
-  /** Like `caughtUp`, but stays true while the member fetches the writes of a returning peer. */
+  /** Like `caughtUp`, but also true while the member lacks only the writes of a returning or an unreachable peer. */
   get isServing(): boolean {
-    return this.caughtUp || (this.#wasReady && !this.#removed);
+    if (this.#removed) return false;
+    return this.#core.ready || this.#wasReady || (this.#core.writable && this.#hasAllReachable);
   }
 
   /** Whether enough members are alive for `level`. */

@@ -7,6 +7,7 @@ import { firstRequestId } from '../../../base/request-id.js';
 import type { Requirement } from '../../../engines/leaderless/events.js';
 import type { Leaderless } from '../../../engines/leaderless/leaderless.js';
 import type { LeaderlessMessage, VersionAnswer, VersionProbe } from '../../../engines/leaderless/messages.js';
+import { unmet } from '../../../kv/dotted/merge.js';
 import type { KeyString, KvReader } from '../../../kv/types.js';
 import { Reads, tooManyReads, type ReadRequests } from '../common/reads.js';
 import type { Level, ReadWaiter } from '../../router.js';
@@ -40,6 +41,8 @@ export interface QuorumReadsOptions {
 /** The reads of one turn at one consistency level. */
 interface ReadBatch extends ReadRequests {
   readonly level: Level;
+  /** Whether only this member must get the versions, because writes wait for them. */
+  readonly isFetch: boolean;
   readonly waiters: ReadWaiter[];
   readonly tokens: number[];
   readonly keys: KeyString[];
@@ -69,7 +72,7 @@ interface Probe {
  */
 export class QuorumReads extends Reads {
   readonly #options: QuorumReadsOptions;
-  readonly #open = new Map<Level, ReadBatch>();
+  readonly #open = new Map<Level | `fetch ${Level}`, ReadBatch>();
   readonly #probes = new Map<number, Probe>();
   #nextId: number;
 
@@ -80,19 +83,30 @@ export class QuorumReads extends Reads {
   }
 
   read(level: Level, keys: readonly KeyString[], waiter: ReadWaiter, token: number): void {
+    this.#add(level, false, keys, waiter, token);
+  }
+
+  /** Like `read`, but repairs only this member, and only once, so that writes to a hot key cannot prolong the wait. */
+  fetch(level: Level, keys: readonly KeyString[], waiter: ReadWaiter): void {
+    this.#add(level, true, keys, waiter, 0);
+  }
+
+  #add(level: Level, isFetch: boolean, keys: readonly KeyString[], waiter: ReadWaiter, token: number): void {
     if (!this.admit(waiter, token)) return;
-    let open = this.#open.get(level);
+    const kind = isFetch ? (`fetch ${level}` as const) : level;
+    let open = this.#open.get(kind);
     const bytes = bytesOfKeys(keys);
     if (
       open !== undefined &&
       (open.keys.length + keys.length > LIMITS.probeKeys || open.keyBytes + bytes > LIMITS.probeBytes)
     ) {
+      this.#open.delete(kind);
       this.#ask(open);
-      open = undefined;
+      open = this.#open.get(kind); // A waiter that was served at once may have read again.
     }
     if (open === undefined) {
-      open = { level, waiters: [], tokens: [], keys: [], keyBytes: 0 };
-      this.#open.set(level, open);
+      open = { level, isFetch, waiters: [], tokens: [], keys: [], keyBytes: 0 };
+      this.#open.set(kind, open);
     }
     open.keyBytes += bytes;
     open.waiters.push(waiter);
@@ -178,7 +192,7 @@ export class QuorumReads extends Reads {
     if (dots.length === 0) return this.serve(batch, this.#options.reader());
     for (const { origin, seq } of dots) repaired.set(origin, seq);
     this.#options.stats.readRepairs++;
-    const members = [...answers.keys(), self];
+    const members = batch.isFetch ? [self] : [...answers.keys(), self];
     const all = [{ members, count: members.length }];
     this.#options.replicationWaits.start(dots, all, probe.deadlineMs, (end) => this.#onRepaired(probe, end));
   }
@@ -187,8 +201,9 @@ export class QuorumReads extends Reads {
     return member === this.#options.self ? this.#options.counts() : answers.has(member);
   }
 
-  /** The last dot per origin among the keys whose versions differ between the respondents. */
-  #unevenDots({ answers, batch }: Probe): Dot[] {
+  /** The last dot per origin among the keys whose versions differ between the respondents; for a fetch, among those missing here. */
+  #unevenDots({ answers, batch }: Probe): readonly Dot[] {
+    if (batch.isFetch) return unmet([...answers.values()].flat(2), this.#options.vector());
     const reader = this.#options.reader();
     const last = new Map<Dot['origin'], Dot>();
     for (const [at, key] of batch.keys.entries()) {

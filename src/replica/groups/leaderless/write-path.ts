@@ -11,10 +11,11 @@ import type { Level, ReadWaiter, WriteWaiter } from '../../router.js';
 import type { WaitOutcome, ReplicationWaits } from './replication-waits.js';
 import { isLocal, tooFewHave, type GroupScope } from '../common/levels.js';
 import type { LeaderlessStats } from './stats.js';
+import { FetchingWrites, type FetchingWritesOptions } from './fetching-writes.js';
 import type { MergeCommand } from './merge-executor.js';
 import { MergeQueue, MergeRequest, type MergeQueueOptions } from './merge-queue.js';
 
-export interface WritePathOptions extends WritesOptions {
+export interface WritePathOptions extends WritesOptions, FetchingWritesOptions {
   readonly stats: LeaderlessStats;
   readonly replicationWaits: ReplicationWaits;
   step(event: LeaderlessEvent): void;
@@ -47,6 +48,7 @@ interface Held {
  * a level above `one` is answered when enough members have it.
  */
 export class WritePath extends Writes {
+  readonly fetching: FetchingWrites;
   readonly #options: WritePathOptions;
   /** Whether batches are parked instead of proposed in this turn. */
   #holding = false;
@@ -65,15 +67,16 @@ export class WritePath extends Writes {
     const compressor = new BatchCompressor(options.stats, () => options.compresses());
     super({ ...options, compressor });
     this.#options = options;
+    this.fetching = new FetchingWrites(options);
     this.#queue = new MergeQueue(options.merging, compressor);
   }
 
   override get pendingBatches(): number {
-    return super.pendingBatches + Number(this.hasQueued);
+    return super.pendingBatches + Number(this.hasQueued || this.fetching.isPending);
   }
 
   override get pendingWrites(): number {
-    return super.pendingWrites + Number(this.hasQueued);
+    return super.pendingWrites + Number(this.hasQueued || this.fetching.isPending);
   }
 
   override get hasReadsToHandOver(): boolean {
@@ -108,6 +111,7 @@ export class WritePath extends Writes {
   }
 
   override read(waiter: ReadWaiter, token: number): boolean {
+    if (!this.fetching.isEmpty) return false;
     return this.hasQueued ? this.#queue.read(waiter, token) : super.read(waiter, token);
   }
 
@@ -226,6 +230,7 @@ export class WritePath extends Writes {
     this.#held.clear();
     super.failAll(unknown, certain);
     if (!(this.#handsOver && certain instanceof UnderRepair)) this.#queue.refuse(Infinity, () => certain);
+    this.fetching.failAll(certain);
   }
 
   /**
@@ -272,6 +277,7 @@ export class WritePath extends Writes {
   expire(nowMs: number): void {
     for (const batch of this.table.takeExpired(nowMs)) this.unknown(batch, 'The write did not become durable in time');
     this.expireParked(nowMs);
+    this.fetching.release();
     if (this.hasQueued)
       this.#options.stats.writesRefused += this.#queue.refuse(nowMs, () => this.#options.queuedTooLong());
   }

@@ -37,10 +37,12 @@ export class MergeResponseChecks {
     process: SimProcess,
     asked: Asked,
     command: Command,
+    readsAtQuorum = false,
   ): (dot: Dot | undefined, replies: CommandResult['replies']) => void {
     const text = describeCommand(command);
     const losses = this.#losses();
     this.#unlogged.set(text, (this.#unlogged.get(text) ?? 0) + 1);
+    const floor = readsAtQuorum ? this.#floors.get(asked.key) : undefined;
     return (dot, replies = []) => {
       const wrong = replies.filter(isError).find(({ error }) => !VALUE_ERROR.test(error));
       if (wrong !== undefined) throw new Violation('true-refusal', `${text} is answered ${wrong.error}`);
@@ -51,6 +53,7 @@ export class MergeResponseChecks {
       this.#guarantees.onAcknowledged(process, asked, dot);
       this.#checkLogged(text, asked, dot);
       if (asked.level === 'one' || losses !== this.#losses()) return;
+      if (floor !== undefined) this.#checkFetched(process, asked.key, dot, floor);
       for (const key of keysOfCommand(command)) this.#floors.set(key, [...(this.#floors.get(key) ?? []), dot]);
     };
   }
@@ -108,6 +111,20 @@ export class MergeResponseChecks {
       throw new Violation(
         'dependencies-complete',
         `${nameOf(dot)} ran without ${nameOf(missing)}, which its client had seen`,
+      );
+  }
+
+  /** Compares values, since a write without an effect is in no version, and so is not fetched. */
+  #checkFetched(process: SimProcess, key: string, dot: Dot, floor: readonly Dot[]): void {
+    const seen = this.#facts.truth.batch(dot)?.execution?.seen;
+    if (seen === undefined) return;
+    const [found, due] = [seen, this.#withPast(seen, floor)].map((vector) =>
+      describeValue(this.#states.history.valueAt(key, vector, process.leaderless?.reader.nowMs ?? 0)),
+    );
+    if (found !== due)
+      throw new Violation(
+        'quorum-read-freshness',
+        `${nameOf(dot)} found ${key} as ${found}; acknowledged writes make it ${due}`,
       );
   }
 

@@ -131,7 +131,7 @@ export class MergingClient {
   #write(attempt: Attempt, command: Command): void {
     const { asked, keyspace, process, reply } = attempt;
     const { level, seen } = asked;
-    const check = this.#context.checks.beforeWrite(process, asked, command);
+    const check = this.#context.checks.beforeWrite(process, asked, command, keyspace.defaultConsistency === 'quorum');
     const done = (counter: number, dot?: Dot, replies?: CommandResult['replies']): void => {
       guarded(this.#context.world, () => check(dot, replies));
       reply({ type: 'ok', version: dot === undefined ? null : { dots: [dot], counter } });

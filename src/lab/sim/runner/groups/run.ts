@@ -166,6 +166,7 @@ function keyspaceOf({ engine, knobs, leaderless, mixed, semisync }: Plan): Mixed
     partitions,
     ...(copies !== undefined && { replicationFactor: copies }),
     ...(knobs.repairs === true && leaderless !== undefined && { writes: 'quorum' }),
+    ...(leaderless?.reads !== undefined && { reads: leaderless.reads }),
     ...(leaderless?.conflicts === 'merge' && { conflicts: 'merge' }),
     ...(semisync !== undefined && { writeQuorum: semisync.writeQuorum, promotion: semisync.promotion }),
   };

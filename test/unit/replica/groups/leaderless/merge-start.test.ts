@@ -28,5 +28,6 @@ t.test('a restarted member of a merging group writes, although the only holder o
 
   const { error, result } = await increment('n1');
   t.equal(error, null);
+  t.ok(member.isServing, 'and passes its readiness check');
   t.equal(result?.operations[0]?.integer, 2n);
 });
