@@ -18,6 +18,9 @@ topology:
   repair: { auto: true }
   api: { redisStandalone: true }
 
+# The keyspaces that a ready pod must serve; all by default. Name the merging ones to keep a cut-off zone in the Service.
+readinessKeyspaces: []
+
 tls:
   # Whether clients present a certificate: required, optional or none. They always need a password or token.
   clients: required

@@ -21,7 +21,7 @@ import type { Storage } from '../storage/storage.js';
 import type { Certificates } from '../tls/certificates.js';
 import type { PeerLinkStatus, Transport } from '../transport/transport.js';
 import type { DatabaseSummary } from './messages.js';
-import { groupChecks, partitionChecks, repairChecks } from './readiness.js';
+import { groupChecks, keyspaceCheck, partitionChecks, repairChecks, type ReadinessSources } from './readiness.js';
 import { ReplicaAccess } from './replica-access.js';
 
 /** Duration of a stalled WAL fsync beyond which the liveness check fails. */
@@ -270,25 +270,27 @@ export class NodeRouter implements Router {
     ];
   }
 
-  readiness(): readonly HealthCheck[] {
+  readiness(names?: readonly string[]): readonly HealthCheck[] {
     const stalled = [...this.#options.replica.members.values()].find(({ stallTrouble }) => stallTrouble !== null);
     const full = this.#full()?.message ?? stalled?.stallTrouble ?? null;
-    const { unplaced } = this.#keyspaces.table;
+    const unplaced = this.#keyspaces.table.unplaced.filter((name) => names?.includes(name) !== false);
+    const sources: ReadinessSources = {
+      replica: this.#options.replica,
+      links: () => this.links(),
+      joining: () => this.#keyspaces.joining,
+      admissionError: () => this.#keyspaces.admissionError(),
+    };
+    const ofKeyspace = (name: string): HealthCheck => keyspaceCheck(sources, name, this.keyspace(name));
     const ofGroups = [
       ...repairChecks(this.#options.replica.repair.status()),
-      ...groupChecks({
-        replica: this.#options.replica,
-        links: () => this.links(),
-        joining: () => this.#keyspaces.joining,
-        admissionError: () => this.#keyspaces.admissionError(),
-      }),
+      ...(names === undefined ? groupChecks(sources) : [...new Set(names)].map(ofKeyspace)),
     ];
     return [
       ...this.liveness(),
       { name: 'draining', ok: !this.leaving, detail: this.leaving ? 'shutting down' : 'taking requests' },
       ...this.#options.replica.admission.checks(),
       ...ofGroups,
-      ...partitionChecks(this.#options.replica, ofGroups),
+      ...partitionChecks(this.#options.replica, ofGroups, names),
       ...(unplaced.length > 0
         ? [{ name: 'placement', ok: false, detail: `this replica knows no placement of ${unplaced.join(', ')} yet` }]
         : []),

@@ -4,7 +4,10 @@ import type { LeaderlessMember } from '../replica/groups/leaderless/member.js';
 import type { RaftMember } from '../replica/groups/raft/member.js';
 import type { Replica } from '../replica/loop/replica.js';
 import type { RepairStatus } from '../replica/repair-status.js';
-import type { HealthCheck } from '../replica/router.js';
+import type { HealthCheck, Keyspace } from '../replica/router.js';
+import { majority } from '../replica/groups/common/levels.js';
+import { LeaderlessKeyspace } from '../replica/groups/leaderless/keyspace.js';
+import { groupsOf, holdersOf } from '../replica/routing/keyspace-admin.js';
 import type { SemisyncMember } from '../replica/groups/semisync/member.js';
 import type { PeerLinkStatus } from '../transport/transport.js';
 import { unavailableText } from './partition-warnings.js';
@@ -29,13 +32,15 @@ type Ordered = RaftMember | SemisyncMember;
  * after the group if there is only one partition. A failed check names the cause, such as missing members, an
  * unreachable address or a slow disk.
  */
-export function groupChecks(sources: ReadinessSources): HealthCheck[] {
+export function groupChecks(sources: ReadinessSources, only?: ReadonlySet<GroupId>): HealthCheck[] {
   const { leaderlessMembers, raftMembers, semisyncMembers } = sources.replica;
   const links = sources.links();
   const asked = { ...sources, links: () => links };
   // Partitions that are moving to or from this replica, or are under repair, are served by other replicas, and are not checked.
   const isHeld = ({ group }: { readonly group: GroupId }): boolean =>
-    sources.replica.system?.holds(group) !== false && sources.replica.repair.serves(group);
+    only?.has(group) !== false &&
+    sources.replica.system?.holds(group) !== false &&
+    sources.replica.repair.serves(group);
   const all = new Map<string, HealthCheck[]>();
   const add = (member: { readonly group: GroupId }, trouble: string | null, detail: string): void => {
     const { keyspace } = parseGroupId(member.group);
@@ -56,6 +61,32 @@ export function groupChecks(sources: ReadinessSources): HealthCheck[] {
     add(member, admissionError ?? (member.isServing ? null : detail), detail);
   }
   return [...all].map(([keyspace, checks]) => ofPartitions(keyspace, checks));
+}
+
+/**
+ * The check for a probe that names a keyspace. No other group then reveals that the replica is cut off, so it also
+ * covers the partitions that are forwarded, and the members that the keyspace's consistency levels need.
+ */
+export function keyspaceCheck(sources: ReadinessSources, name: string, keyspace: Keyspace | undefined): HealthCheck {
+  if (keyspace === undefined)
+    return { name: `keyspace ${encodeURIComponent(name)}`, ok: false, detail: 'this replica knows no such keyspace' };
+  const groups = groupsOf(keyspace.unwritten?.like ?? keyspace);
+  const held = new Set(groups.flatMap(({ admin }) => admin?.status().group ?? []));
+  const connected = new Set(sources.links().flatMap((link) => (link.connected ? link.peer : [])));
+  const [trouble] = [
+    ...groupChecks(sources, held).flatMap(({ detail, ok }) => (ok ? [] : detail)),
+    ...groups.flatMap((group, partition) => shortageIn(group, partition, connected) ?? []),
+  ];
+  return { name: `keyspace ${name}`, ok: trouble === undefined, detail: trouble ?? 'all partitions are served' };
+}
+
+function shortageIn(group: Keyspace, partition: number, connected: ReadonlySet<ReplicaId>): string | undefined {
+  if (group.isRemote !== true)
+    return group.admin instanceof LeaderlessKeyspace ? group.admin.defaultShortage?.message : undefined;
+  const holders = holdersOf(group);
+  const needed = group.engine === 'raft' || group.defaultConsistency === 'quorum' ? majority(holders) : 1;
+  if (holders.filter((id) => connected.has(id)).length >= needed) return undefined;
+  return `partition ${partition} needs a connection to ${needed} of its holders: ${holders.join(', ')}`;
 }
 
 /**
@@ -80,8 +111,12 @@ export function repairChecks(status: RepairStatus): HealthCheck[] {
  * The check that names the partitions that cannot go on, and the way out. It does not take every replica out of service for one
  * partition: it fails where `others` fail already, where a copy is lost, and everywhere only if no holder is left to report it.
  */
-export function partitionChecks({ self, system }: Replica, others: readonly HealthCheck[]): HealthCheck[] {
-  const unavailable = system?.unavailable ?? [];
+export function partitionChecks(
+  { self, system }: Replica,
+  others: readonly HealthCheck[],
+  keyspaces?: readonly string[],
+): HealthCheck[] {
+  const unavailable = (system?.unavailable ?? []).filter(({ keyspace }) => keyspaces?.includes(keyspace) !== false);
   const isUnready = others.some(({ ok }) => !ok);
   if (!unavailable.some(({ isOrphaned, lost }) => isUnready || isOrphaned || lost.includes(self))) return [];
   return [{ name: 'partitions', ok: false, detail: unavailableText(unavailable) }];

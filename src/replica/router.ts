@@ -122,7 +122,8 @@ export interface Router {
   readonly sessions?: SessionTokens;
   /** The liveness checks, which use only local facts and never depend on a quorum. */
   liveness(): readonly HealthCheck[];
-  readiness(): readonly HealthCheck[];
+  /** The readiness checks of the replica, and of the named keyspaces; by default of all its groups. */
+  readiness(keyspaces?: readonly string[]): readonly HealthCheck[];
   /** The active warnings; absent if the replica is not monitored. */
   readonly warnings?: readonly Warning[];
   /** The local copies that are damaged, differ from their peers' or are being rebuilt. */

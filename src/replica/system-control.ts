@@ -76,6 +76,9 @@ export interface FunctionControl {
   ): Promise<Edited>;
 }
 
+/** Shortens a wait for the system group. Null: there is nothing to wait for. */
+export type LimitWait = (wait: Promise<void> | null) => Promise<void> | null;
+
 /** The scripts of SCRIPT LOAD, for the whole cluster. Hashes are in lower case. */
 export interface ScriptControl {
   /**
@@ -88,7 +91,7 @@ export interface ScriptControl {
   /** Copies a stored script into the local cache. Returns false if it is not stored. */
   fetch(sha: string): boolean;
   /** Looks for missing scripts in the system group and in the caches of the peers, and caches those that it finds. */
-  find(hashes: readonly string[]): Promise<void>;
+  find(hashes: readonly string[], limit?: LimitWait): Promise<void>;
   /**
    * Stores a script; resolves on success or failure, which `has` tells apart. Returns null if there is nothing to wait
    * for.

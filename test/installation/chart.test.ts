@@ -34,6 +34,12 @@ t.test('it passes helm lint, and refuses wrong values', WITH_HELM, async (t) => 
   await t.resolves(helm.render('--set=topology.keyspaces.jobs.database=2,tls.extraNames={kv.example}'));
 });
 
+t.test('the readiness probe can name keyspaces', WITH_HELM, async (t) => {
+  const manifests = await new Helm(testDirectory(t)).render(OWN_SECRETS, '--set=readinessKeyspaces={likes,carts}');
+  const [container] = find(manifests, 'StatefulSet').spec.template.spec.containers;
+  t.equal(container.readinessProbe.httpGet.path, '/readyz?keyspace=likes,carts');
+});
+
 t.test('its manifests fit together', WITH_HELM, async (t) => {
   const helm = new Helm(testDirectory(t));
   const closed = '--set-json=networkPolicy.clients=[],networkPolicy.scrapers=[]';

@@ -74,7 +74,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 900
           readinessProbe:
-            httpGet: { scheme: HTTPS, path: /readyz, port: http }
+            httpGet: { scheme: HTTPS, path: "/readyz{{ with .Values.readinessKeyspaces }}?keyspace={{ join "," . }}{{ end }}", port: http }
             periodSeconds: 2
             timeoutSeconds: 5
           livenessProbe:

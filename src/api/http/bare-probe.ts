@@ -11,7 +11,7 @@ const REQUEST_LINE = /^(GET|HEAD) \/(livez|readyz)(?:\?(\S{0,200}))? HTTP\/1\.[0
 
 export interface ProbedChecks {
   liveness(): readonly Check[];
-  readiness(): readonly Check[];
+  readiness(keyspaces?: readonly string[]): readonly Check[];
 }
 
 /** Passes on the first bytes of a connection without consuming them; the text is empty if the client sends none. */
@@ -31,8 +31,9 @@ export function peekRequest(socket: Socket, then: (request: string) => void): vo
 export function bareProbeResponse(request: string, checks: ProbedChecks): string | null {
   const [, method = '', endpoint, query] = REQUEST_LINE.exec(request) ?? [];
   if (endpoint === undefined) return null;
-  const excluded = new URLSearchParams(query).get('exclude')?.split(',') ?? [];
-  const all = endpoint === 'livez' ? checks.liveness() : checks.readiness();
+  const parameters = new URLSearchParams(query);
+  const excluded = parameters.get('exclude')?.split(',') ?? [];
+  const all = endpoint === 'livez' ? checks.liveness() : checks.readiness(parameters.get('keyspace')?.split(','));
   const isOk = allOk(all.filter(({ name }) => !excluded.includes(name)));
   return textResponse(method, isOk, isOk ? 'ok' : 'failed');
 }

@@ -141,13 +141,15 @@ function removeCommand(): Command {
     .addOption(yesOption())
     .addHelpText(
       'after',
-      '\nA leader hands over before it goes. Stop the process of the removed replica afterwards.\n\n' +
+      '\nA leader hands over before it goes. Stop the process of the removed replica afterwards.\n' +
+        'Removing a replica that is down or cut off discards the lww and causal writes that only it has.\n\n' +
         'Examples:\n  $ kvorum member remove n2',
     )
     .action(async (id: string, flags: ChangeFlags, command: Command) => {
       await confirm(
         command,
-        `${id} leaves the cluster for ever: it cannot come back, and its id cannot be used again.`,
+        `${id} leaves the cluster for ever: it cannot come back, and its id cannot be used again. ` +
+          'If it is down or cut off, the lww and causal writes that only it has are discarded.',
       );
       const changed = await clientOf(command).removeMember(id, changeOptions(flags));
       show(command, changed, 'was removed before');
@@ -157,6 +159,7 @@ function removeCommand(): Command {
         (member) => member.id === id && member.role === 'removed' && member.peer !== null,
       );
       process.stderr.write('stop its process; keep its data directory until you miss no data\n');
+      process.stderr.write(`if ${id} was down or cut off, the lww and causal writes that only it has are discarded\n`);
       if (listed) {
         process.stderr.write(
           `take ${id} out of the topology files as well: the next \`kvorum start\` with one that lists it starts a replica ` +

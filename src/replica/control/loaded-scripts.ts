@@ -15,7 +15,7 @@ import type { Item, KeyString, KvReader, Operation } from '../../kv/types.js';
 import type { ScriptCache } from '../../lua/cache.js';
 import type { Script } from '../../lua/index.js';
 import type { Keyspace } from '../keyspace.js';
-import type { ScriptControl } from '../system-control.js';
+import type { LimitWait, ScriptControl } from '../system-control.js';
 
 const PREFIX = 'script/';
 const FLUSH_KEY = 'scripts';
@@ -82,10 +82,10 @@ export class LoadedScripts implements ScriptControl {
     return item !== undefined;
   }
 
-  async find(hashes: readonly string[]): Promise<void> {
+  async find(hashes: readonly string[], limit: LimitWait = (wait) => wait): Promise<void> {
     const { cache, cachedAtPeers } = this.#options;
     const flushRevision = this.#flushRevision;
-    const [sources] = await Promise.all([cachedAtPeers(hashes.filter(isSha), flushRevision), this.catchUp()]);
+    const [sources] = await Promise.all([cachedAtPeers(hashes.filter(isSha), flushRevision), limit(this.catchUp())]);
     if (flushRevision === this.#flushRevision) for (const source of sources) cache.add(source);
     for (const sha of hashes) this.fetch(sha);
   }

@@ -97,8 +97,13 @@ export const HEALTH_ROUTES: readonly RouteSpec[] = [
   route('GET', '/readyz', {
     ...PROBE,
     id: 'readyz',
+    fields: {
+      ...PROBE_FIELDS,
+      keyspaces: queryText('keyspace', { description: 'Comma-separated names of the only keyspaces to check' }),
+    },
     needs: 'nothing',
     summary: 'Whether the replica takes reads and writes; ?verbose lists the checks, ?exclude=writes leaves one out',
-    handle: (exchange, asked) => probe(exchange, 'readyz', exchange.router.readiness(), asked),
+    handle: (exchange, asked) =>
+      probe(exchange, 'readyz', exchange.router.readiness(asked.keyspaces?.split(',')), asked),
   }),
 ];

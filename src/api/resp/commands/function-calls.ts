@@ -13,6 +13,7 @@ import { scriptsFailure } from '../../../lua/index.js';
 import { currentConsistency } from '../../../replica/routing/supply.js';
 import { needsCalls } from '../../leaderless.js';
 import { keyspaceOf, levelOf, type Client } from '../client.js';
+import { isCutOff, unlessCutOff } from '../cut-off.js';
 import { leaderlessRefusal } from '../leaderless.js';
 import { OUT_OF_MEMORY } from '../memory.js';
 import { Refusal } from '../replies.js';
@@ -48,7 +49,7 @@ function before(client: Client, request: Request): Promise<void> | null {
   const control = system.functions;
   return isSystemCurrent(client, system) && find(control.known, request.bytes(1)) !== undefined
     ? null
-    : control.catchUp();
+    : unlessCutOff(client, control.catchUp());
 }
 
 function unavailable(client: Client, name: string): Refusal | null {
@@ -74,7 +75,8 @@ function checkedCall(name: string, request: Request, client: Client): CallReques
   if (refusal !== null) return refusal;
   const call = { name, args: request.copyArguments() };
   const found = find(knownTo(client), call.args[0]);
-  if (found === undefined) return router.system?.functions.isCutOff === true ? NOT_KNOWN : NOT_FOUND;
+  if (found === undefined)
+    return router.system?.functions.isCutOff === true || isCutOff(client) ? NOT_KNOWN : NOT_FOUND;
   const { flags } = found.info;
   const [isRead, writes] = [name === 'fcall_ro', !flags.includes('no-writes')];
   const error = refusedScript(call) ?? (isRead && writes ? NOT_READ_ONLY : null);

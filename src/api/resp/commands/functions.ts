@@ -19,6 +19,7 @@ import type { FunctionControl } from '../../../replica/system-control.js';
 import { stepsPerByte } from '../../../replica/streams/pubsub/costs.js';
 import { functionsOf, mayUseLibraries } from '../../libraries.js';
 import type { Client } from '../client.js';
+import { unlessCutOff } from '../cut-off.js';
 import { subcommandNamed } from '../metadata.js';
 import { checkPattern, spendSteps } from '../patterns.js';
 import { errorLine } from '../replies.js';
@@ -365,7 +366,7 @@ async function answerLater(client: Client, asked: FunctionRequest): Promise<Answ
     const { reply } = await changeLibraries(client, control, (libraries, compiler) => asked.apply(libraries, compiler));
     return (out) => writeReply(out, reply());
   }
-  await control.catchUp();
+  await unlessCutOff(client, control.catchUp());
   return (out) => writeReply(out, asked.read(control.known));
 }
 

@@ -2,8 +2,9 @@ import { machine, release, type } from 'node:os';
 import { systemClock } from '../../../base/clock.js';
 import { anyNumber, string } from '../../../commands/syntax.js';
 import type { EngineStatus } from '../../../engines/engine.js';
+import type { MemberView } from '../../../engines/leaderless/events.js';
 import { scriptCache } from '../../../lua/index.js';
-import { statusOf } from '../../../replica/routing/keyspace-admin.js';
+import { heldGroups, statusOf } from '../../../replica/routing/keyspace-admin.js';
 import { VERSION } from '../../../version.js';
 import { keyspaceOf, type Client } from '../client.js';
 import { countExpired, type Count } from '../expiring-keys.js';
@@ -75,6 +76,35 @@ function replication(client: Client): Fields {
     ['connected_slaves', 0],
     ['master_repl_offset', committed],
   ];
+}
+
+/**
+ * The other holders of a leaderless keyspace's local partitions. `behind` counts the batches that a peer lacks, and `lag`
+ * the seconds since its last message.
+ */
+function peers(client: Client): Fields {
+  const selected = keyspaceOf(client);
+  if (selected.can.order) return [];
+  const { replicas, self } = client.server.router;
+  const views = heldGroups(selected).flatMap((group): readonly MemberView[] => {
+    const { engine } = statusOf(group);
+    return 'appliedIndex' in engine ? [] : engine.members;
+  });
+  const ids = [...new Set(views.map(({ id }) => id))].filter((id) => id !== self).sort();
+  const isOnline = (peer: string): boolean => views.every(({ alive, id }) => id !== peer || alive);
+  const lines = ids.map((peer, at) => {
+    const own = views.filter(({ id }) => id === peer);
+    const heardMs = Math.min(...own.map(({ lastHeardMs }) => lastHeardMs ?? Infinity));
+    const fields = [
+      `id=${peer}`,
+      `region=${replicas.find(({ id }) => id === peer)?.region ?? ''}`,
+      `state=${isOnline(peer) ? 'online' : 'down'}`,
+      `behind=${own.reduce((sum, { lag }) => sum + lag, 0)}`,
+      `lag=${heardMs === Infinity ? -1 : Math.floor(heardMs / 1000)}`,
+    ];
+    return [`peer${at}`, fields.join(',')] as const;
+  });
+  return [['connected_peers', ids.filter(isOnline).length], ...lines];
 }
 
 function server(client: Client): Fields {
@@ -296,7 +326,7 @@ const SECTIONS: readonly Section[] = [
   { title: 'Memory', fields: memory },
   { title: 'Persistence', fields: persistence },
   { title: 'Stats', fields: stats },
-  { title: 'Replication', fields: replication },
+  { title: 'Replication', fields: (client) => [...replication(client), ...peers(client)] },
   { title: 'CPU', fields: cpu },
   { title: 'Consensus', fields: consensus },
   { title: 'Commandstats', fields: commandStats, isExtra: true },

@@ -27,6 +27,7 @@ import { merges } from '../../../replica/capabilities.js';
 import type { ScriptControl } from '../../../replica/system-control.js';
 import { needsCalls } from '../../leaderless.js';
 import { keyspaceOf, type Client } from '../client.js';
+import { isCutOff, unlessCutOff } from '../cut-off.js';
 import { subcommandNamed } from '../metadata.js';
 import { Refusal, SYNTAX_ERROR } from '../replies.js';
 import { writeReply } from '../reply-writer.js';
@@ -83,15 +84,16 @@ export function callerOf(client: Client): ScriptCaller {
 }
 
 /** Whether a script may rely on this replica's copy of the libraries and settings. */
-export function isSystemCurrent(client: Client, { functions, group }: SystemControl): boolean {
-  // A merging keyspace takes writes while its replica is cut off, so it does not wait for an election.
-  return functions.isCaughtUp || (merges(keyspaceOf(client)) && group.leader() === null);
+export function isSystemCurrent(client: Client, { functions }: SystemControl): boolean {
+  return functions.isCaughtUp || isCutOff(client);
 }
 
 /** Catches up with the system group: a replica that has just started may lack the stored `lua-number-format`. */
 function awaitSettings(client: Client): Promise<void> | null {
   const { system } = client.server.router;
-  return system?.settings.isEnabled !== true || isSystemCurrent(client, system) ? null : system.functions.catchUp();
+  return system?.settings.isEnabled !== true || isSystemCurrent(client, system)
+    ? null
+    : unlessCutOff(client, system.functions.catchUp());
 }
 
 /** Gives the scripts among `calls` the database and the current rights of the client. */
@@ -120,7 +122,7 @@ function fetchScript(client: Client, request: Request): Promise<void> | null {
   const sha = request.byteString(1);
   const loaded = scriptCache.get(sha) === undefined ? loadedScripts(client) : null;
   if (loaded === null || loaded.fetch(sha.toLowerCase())) return null;
-  return loaded.find([sha.toLowerCase()]);
+  return loaded.find([sha.toLowerCase()], (catchUp) => unlessCutOff(client, catchUp));
 }
 
 function beforeEvalSha(client: Client, request: Request): Promise<void> | null {
@@ -301,9 +303,9 @@ function beforeScript(client: Client, request: Request): Promise<void> | null {
   const script = isLoad(request) ? compiled(request.bytes(2)) : null;
   const loaded = client.transaction === null ? loadedScripts(client) : null;
   if (loaded === null) return null;
-  if (script !== null) return loaded.load(script);
+  if (script !== null) return unlessCutOff(client, loaded.load(script));
   const missing = isExists(request) ? hashesOf(request).filter((sha) => !isKnown(client, sha)) : [];
-  return missing.length === 0 ? null : loaded.find(missing);
+  return missing.length === 0 ? null : loaded.find(missing, (catchUp) => unlessCutOff(client, catchUp));
 }
 
 /** Replicates the SCRIPT LOAD and SCRIPT FLUSH calls of a transaction, in order. Rejects if a flush fails. */
@@ -314,7 +316,7 @@ export async function replicateQueued(client: Client, calls: readonly CallReques
     const [, source] = args;
     if (source === undefined) await loaded.flush();
     const script = source === undefined ? null : compiled(source);
-    if (script !== null) await loaded.load(script);
+    if (script !== null) await unlessCutOff(client, loaded.load(script));
   }
 }
 

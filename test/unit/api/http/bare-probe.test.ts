@@ -11,3 +11,8 @@ t.test('a failed check gives 503 without its name or detail, unless it is exclud
   t.match(ask('GET /livez?%=%ff HTTP/1.1'), /^HTTP\/1.1 200 /);
   t.equal(ask('GET /status HTTP/1.1\r\n\r\nGET /livez HTTP/1.1'), null);
 });
+
+t.test('a probe can name keyspaces', async (t) => {
+  const readiness = (names?: readonly string[]) => [{ name: 'groups', ok: names?.join('+') === 'a+b', detail: '' }];
+  t.match(bareProbeResponse('GET /readyz?keyspace=a,b HTTP/1.1\r\n\r\n', { ...checks, readiness }), /^HTTP\/1.1 200 /);
+});

@@ -105,7 +105,7 @@ t.test('what a route reads is in the OpenAPI document', async (t) => {
   const paths = json['paths'] as Record<string, Record<string, { readonly parameters?: Named }>>;
   const namesOf = (method: string, path: string): readonly string[] =>
     (paths[path]?.[method]?.parameters ?? []).map(({ name }) => name);
-  t.same(namesOf('get', '/readyz'), ['verbose', 'exclude']);
+  t.same(namesOf('get', '/readyz'), ['verbose', 'exclude', 'keyspace']);
   t.match(await app.ask('GET', '/readyz?verbos'), { status: 200 }, 'a misspelt name does not end a process');
   const put = ['forward', 'consistency', 'client_id', 'seq', 'ttl_ms', 'context'];
   t.ok(put.every((name) => namesOf('put', '/kv/{key}').includes(name)));
