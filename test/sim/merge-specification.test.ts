@@ -55,6 +55,21 @@ for (const [past, first, second, expected] of TIMELINES) {
 t.equal(merged(MERGE_LEVEL, '', 'set k b', 'set k c pxat 50'), 'string b', 'a passed deadline is a DEL at level 4');
 t.equal(merged(GENERATIONS_LEVEL, '', 'set k b', 'set k c pxat 50'), 'absent', 'and is written at level 5');
 
+t.test('an older sibling from before a switch is shown once the newer one has expired', async (t) => {
+  const history = new MergeHistory(true);
+  const origin = originOf(replicaId('n0'), '0000000000000001');
+  for (const [seq, value, expiresAtMs] of [
+    [1, 'old', null],
+    [2, 'new', 50],
+  ] as const) {
+    const dot = { origin, seq };
+    const write = { dot, origin, counter: seq, kind: 'put', key: 'k', value, expiresAtMs, context: null } as const;
+    history.add({ dot, counter: seq, dependencies: new Map(), writes: [write] });
+  }
+  const shown = [49, 50].map((nowMs) => history.valueAt('k', new Map([[origin, 2]]), nowMs)?.elements.get(WHOLE));
+  t.same(shown, ['new', 'old']);
+});
+
 const READS: Record<string, (value: Value | null, args: string[], nowMs: number) => unknown> = {
   get: (value) => value?.elements.get(WHOLE) ?? null,
   exists: (value) => Number(value !== null),

@@ -33,8 +33,8 @@ interface Executed {
 /** Adds the two inputs that are local to the member, and that only the payload reveals. */
 export interface Execution extends Executed {
   readonly level: number;
-  /** The keys whose expired item from before a switch the member had not collected. */
-  readonly uncollected: readonly string[];
+  /** The expired items from before a switch that the member had not collected. */
+  readonly uncollected: readonly { readonly key: string; readonly deadlineMs: number }[];
 }
 
 /** One batch of an origin's log. */
@@ -266,7 +266,9 @@ export function executionOf(executed: Executed, payload: Uint8Array): Execution 
   const uncollected = effectsOf(payload)
     .flat()
     .flatMap((each) =>
-      each.kind === 'adopt' && each.deadlineMs > 0 && each.deadlineMs <= executed.nowMs ? each.key : [],
+      each.kind === 'adopt' && each.deadlineMs > 0 && each.deadlineMs <= executed.nowMs
+        ? { key: each.key, deadlineMs: each.deadlineMs }
+        : [],
     );
   return { ...executed, level: levelOfBatch(payload), uncollected };
 }

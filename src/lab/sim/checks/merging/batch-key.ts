@@ -6,8 +6,8 @@ import { NEVER, TYPES, WHOLE, ZERO, type Change } from './updates.js';
 export interface BatchKeyOptions {
   readonly nowMs: number;
   readonly isLegacy: boolean;
-  /** True if the member has an expired item of the key, and no merged state. */
-  readonly isUncollected: boolean;
+  /** The deadline of the key's expired item, if the member has that and no merged state. */
+  readonly uncollectedMs: number | undefined;
   /** The key with the batch's updates so far. */
   readonly state: () => KeyState;
   readonly append: (generation: string | null, change: Change, deadlineSeen?: number) => void;
@@ -94,14 +94,15 @@ export class BatchKey {
 
   /** Rules 8, 16 and 17: the first write. Returns the live generations. */
   #begin(): readonly string[] {
-    const { append, isLegacy, isUncollected, nowMs, state } = this.#options;
-    const { generations, item } = state();
+    const { append, isLegacy, nowMs, state, uncollectedMs } = this.#options;
+    const { generations, items } = state();
+    const uncollected = items.find(({ deadline }) => deadline === uncollectedMs);
     for (const { deadline, hasSetDeadline, id, types } of isLegacy ? [] : generations) {
       if (types.length === 0) append(id, CLEAR);
       else if (id === ZERO && deadline <= nowMs && hasSetDeadline) append(id, { kind: 'deadline', deadline });
     }
-    if (item !== null && item.deadline > nowMs) append(null, { kind: 'item', value: null, deadline: NEVER });
-    else if (item !== null && isUncollected) this.#adopt(item);
+    if (items.some(({ deadline }) => deadline > nowMs)) append(null, { kind: 'item', value: null, deadline: NEVER });
+    else if (uncollected !== undefined) this.#adopt(uncollected);
     return generations.filter((each) => isLive(each, nowMs)).map(({ id }) => id);
   }
 

@@ -81,7 +81,7 @@ export class MergeHistory {
         new BatchKey({
           nowMs,
           isLegacy,
-          isUncollected: uncollected.includes(name),
+          uncollectedMs: uncollected.find((each) => each.key === name)?.deadlineMs,
           state: () => this.stateAt(name, vector),
           append: (generation, change, deadlineSeen = NEVER) =>
             this.#append(name, { change, generation, stamp, deadlineSeen }),

@@ -2,6 +2,7 @@
  * The specification of a merging keyspace: a key's value as a function of the updates that a member has, and of which
  * had seen which (Burckhardt et al., "Replicated Data Types", 2014). It keeps every update, and shares no code with kv/merged.
  */
+import { compareTimestamps } from '../../../../base/dot.js';
 import { generationOf, type Datum, type Generation } from './generation.js';
 import { latest, only, rankOf, TYPES, unseen, WHOLE, type Type, type Update } from './updates.js';
 
@@ -16,13 +17,17 @@ export interface Value {
   readonly rank?: number;
 }
 
+interface Item extends Value {
+  /** True if the item is later than all merged updates. */
+  readonly isLater: boolean;
+}
+
 /** A key at one version vector, at any time. */
 export interface KeyState {
   /** Ordered by ID. */
   readonly generations: readonly Generation[];
-  /** The item from before a switch. */
-  readonly item: Value | null;
-  readonly isItemLater: boolean;
+  /** The item from before a switch, or its siblings, the latest first. */
+  readonly items: readonly Item[];
 }
 
 export function stateOf(updates: readonly Update[], hadSiblings: boolean): KeyState {
@@ -37,7 +42,7 @@ export function stateOf(updates: readonly Update[], hadSiblings: boolean): KeySt
   const generations = [...byId]
     .flatMap(([id, own]) => generationOf(id, own, lastSet) ?? [])
     .toSorted((a, b) => (a.id < b.id ? -1 : 1));
-  return { generations, ...itemOf(updates, hadSiblings) };
+  return { generations, items: itemsOf(updates, hadSiblings) };
 }
 
 export function isLive({ deadline, types }: Generation, nowMs: number): boolean {
@@ -49,9 +54,10 @@ export function isExpired({ deadline, types }: Generation, nowMs: number): boole
 }
 
 /** The later of the merged value and the item, of those that have not expired. */
-export function valueOf({ generations, isItemLater, item }: KeyState, nowMs: number): Value | null {
+export function valueOf({ generations, items }: KeyState, nowMs: number): Value | null {
   const merged = merge(generations.filter((each) => isLive(each, nowMs)));
-  return item !== null && item.deadline > nowMs && (isItemLater || merged === null) ? item : merged;
+  const item = items.find(({ deadline }) => deadline > nowMs);
+  return item !== undefined && (item.isLater || merged === null) ? item : merged;
 }
 
 /** Rules 6 and 7 of kv/merged/EXPIRY.md. */
@@ -86,16 +92,14 @@ function elementOf({ change }: Datum): string {
   return 'element' in change ? change.element : WHOLE;
 }
 
-function itemOf(updates: readonly Update[], hadSiblings: boolean): Omit<KeyState, 'generations'> {
-  const writes = only(updates, 'item');
+function itemsOf(updates: readonly Update[], hadSiblings: boolean): readonly Item[] {
+  const writes = only(updates, 'item').toSorted((a, b) => compareTimestamps(b.stamp, a.stamp));
   const deletes = writes.filter(({ change }) => change.value === null);
-  const item = latest(hadSiblings ? unseen(writes, deletes).filter((write) => !deletes.includes(write)) : writes);
-  if (item === undefined || item.change.value === null) return { item: null, isItemLater: false };
-  const { deadline, value } = item.change;
-  const rank = Math.floor(Math.max(...[item, ...only(updates, 'set')].map(rankOf))) + 0.5;
-  const elements = new Map([[WHOLE, value]]);
-  const isItemLater = updates.every(
-    ({ change, stamp }) => change.kind === 'item' || stamp.counter < item.stamp.counter,
-  );
-  return { item: { type: 'string', elements, deadline, hidden: [], rank }, isItemLater };
+  return (hadSiblings ? unseen(writes, deletes) : writes.slice(0, 1)).flatMap((item): Item[] => {
+    const { deadline, value } = item.change;
+    if (value === null) return [];
+    const rank = Math.floor(Math.max(...[item, ...only(updates, 'set')].map(rankOf))) + 0.5;
+    const isLater = updates.every(({ change, stamp }) => change.kind === 'item' || stamp.counter < item.stamp.counter);
+    return [{ type: 'string', elements: new Map([[WHOLE, value]]), deadline, hidden: [], rank, isLater }];
+  });
 }
