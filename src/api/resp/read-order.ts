@@ -53,7 +53,7 @@ export function isHeavyRead(command: AnyReadCommand): boolean {
  * from the current local state, or from its fetched state unless that is below the floor. If the first read has no usable
  * answer, it is repeated together with the later ones, once all have come back.
  *
- * A **pinned** read stands in the log before a later write of the connection, and is served there at once.
+ * A **pinned** read precedes a started write of the connection. The write path orders it, and it is served at once.
  *
  * Invariant (program order): within a partition, a read sees no older state than an earlier read, and no later write.
  */
@@ -124,7 +124,7 @@ export class ReadOrder {
   }
 
   #isPinned(token: number): boolean {
-    return token < this.lastWrite && !this.#detached.has(token);
+    return token < this.lastWrite;
   }
 
   /** The slot of the first pending read. */

@@ -120,13 +120,22 @@ t.test('a read is never postponed behind a later write', async (t) => {
   t.same(log, ['0 sees 1']);
 });
 
-t.test('a read that fails before a pipelined write is refused as one to retry, unless it was detached', async (t) => {
-  const { log, order, settle } = pipeline(GET, GET, WRITE);
+t.test('a detached read holds new writes back, and never waits behind one that has started', async (t) => {
+  const { answer, log, order } = pipeline(GET, GET, WRITE);
   order.onDetached(1);
   t.ok(order.holdsWrites);
-  order.onFailedAtCopy(0, new KvorumError('checkpoint_corrupt', 'a wrong checksum'), null);
-  order.onFailedAtCopy(1, new UnderRepair(), null);
-  settle(2, 'done');
-  order.serveWaiting();
-  t.same(log, ['2 done', '0 unconfirmed', '1 repeated']);
+  answer(1);
+  t.same([log, order.holdsWrites], [['1 sees 1'], false]);
 });
+
+t.test(
+  'a read that fails before a pipelined write is refused as one to retry, and one after it is repeated',
+  async (t) => {
+    const { log, order, settle } = pipeline(GET, WRITE, GET);
+    order.onFailedAtCopy(0, new KvorumError('checkpoint_corrupt', 'a wrong checksum'), null);
+    order.onFailedAtCopy(2, new UnderRepair(), null);
+    settle(1, 'done');
+    order.serveWaiting();
+    t.same(log, ['1 done', '0 unconfirmed', '2 repeated']);
+  },
+);
