@@ -145,8 +145,18 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     const damage = this.#damageAt(command.operations.flatMap((each) => ('key' in each ? each.key : [])));
     if (damage !== null) return this.#divert(command, damage, waiter, token, { ...options, level });
     const reporting = options?.onAcknowledged === undefined ? waiter : this.#reporting(waiter, level, options);
-    if (deletes === null) return this.#submit(withOptions(command, options), reporting, token, level, options);
+    if (deletes === null)
+      return this.#submit(withOptions(this.#withDeadline(command), options), reporting, token, level, options);
     deletes.run(reporting, token, (one, part, at) => this.#submit(one, part, at, level, options));
+  }
+
+  /** Converts the time to live of a plain put to a deadline. Peers reject a batch with the former, and all behind it. */
+  #withDeadline(command: Command): Command {
+    const [first] = command.operations;
+    if (first?.op !== 'put' || first.ttlMs === undefined || this.#member.merges) return command;
+    const { ttlMs, ...put } = first;
+    const expiresAtMs = Math.min(this.leaderless.expiryMs(ttlMs), Number.MAX_SAFE_INTEGER);
+    return { ...command, operations: [{ ...put, expiresAtMs }] };
   }
 
   /** Looks keys up before they are written: once a write is logged, a damaged copy cannot tell whether its key existed. */

@@ -1,0 +1,15 @@
+import t from 'tap';
+import { read, submit } from '../../../../fixtures/replica/leaderless-caller.js';
+import { LeaderlessCluster } from '../../../../fixtures/replica/leaderless-cluster.js';
+import { until } from '../../../../fixtures/replica/local-cluster.js';
+
+t.test('a put with a time to live is logged with a deadline, which the peers accept', async (t) => {
+  const cluster = await LeaderlessCluster.start({ engine: 'lww', keyspace: { writes: 'all' } });
+  t.teardown(() => cluster.close());
+  await until('the start', () => cluster.running.every(({ member }) => member.caughtUp) || undefined);
+  const operation = { op: 'put', key: 'k', value: Buffer.from('v'), ttlMs: 3_600_000 } as const;
+  await submit(cluster.node('n1').keyspace, { operations: [operation] });
+  const { keyspace, member } = cluster.node('n2');
+  t.equal((await read(keyspace, 'k', 'one')).value, 'v');
+  t.equal(Math.round(((member.reader.get('k')?.expiresAtMs ?? 0) - member.time.nowMs()) / 3_600_000), 1);
+});
