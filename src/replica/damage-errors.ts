@@ -1,5 +1,6 @@
 /** The errors after which another replica's copy of a group can serve a request. */
 import { KvorumError } from '../base/errors/error.js';
+import { KeyBusy } from '../kv/merged/key-busy.js';
 
 /** The refusal of a member that was stopped to be repaired. The request had no effect, and is routed anew. */
 export class UnderRepair extends KvorumError {
@@ -24,9 +25,9 @@ export function namingDamage(refusal: KvorumError, damage: KvorumError | null): 
   return new KvorumError(code, `${message}. One copy is damaged: ${damage.message}`, extra && { extra });
 }
 
-/** Returns a caught error if it is damage, and throws any other one again. */
-export function asDamage(error: unknown): KvorumError {
-  if (isDamage(error)) return error;
+/** Returns a caught error if it fails only the request (damage or KeyBusy), and throws any other one again. */
+export function asReadError(error: unknown): KvorumError {
+  if (isDamage(error) || error instanceof KeyBusy) return error;
   throw error;
 }
 

@@ -38,7 +38,7 @@ import { ClientSubscriber } from './subscriber.js';
 import type { SubscriptionBudget } from './subscription-budget.js';
 import { Watches, type Transaction } from './transaction.js';
 import type { ClientSocket } from './types.js';
-import { asDamage, isOfLocalCopy } from '../../replica/damage-errors.js';
+import { asReadError, isOfLocalCopy } from '../../replica/damage-errors.js';
 
 /**
  * The unsent bytes above which pushed messages are charged to the buffer pool immediately, not at the end of the turn.
@@ -434,7 +434,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     try {
       this.#data.reads.onReadable(token, reader, reply);
     } catch (error) {
-      this.#data.reads.onFailedAtCopy(token, asDamage(error), reader.revision);
+      this.#data.reads.onFailedAtCopy(token, asReadError(error), reader.revision);
     }
   }
 

@@ -1,7 +1,7 @@
 import { KvorumError } from '../../base/errors/error.js';
 import type { Reply } from '../../commands/types.js';
 import type { KeyString, KvReader } from '../../kv/types.js';
-import { asDamage } from '../../replica/damage-errors.js';
+import { asReadError } from '../../replica/damage-errors.js';
 import type { Keyspace, ReadWaiter } from '../../replica/router.js';
 import { isFetched, isStillValid, ReadFloor } from '../../replica/routing/route/read-floor.js';
 import type { TimeShare } from '../../replica/time-share.js';
@@ -213,7 +213,7 @@ export class ReadOrder {
         this.#waiting.delete(token);
         this.#isRepeatDue &&= this.#waiting.size > 0;
       } catch (error) {
-        this.onFailedAtCopy(token, asDamage(error), reader.revision);
+        this.onFailedAtCopy(token, asReadError(error), reader.revision);
       }
     }
   }

@@ -276,7 +276,8 @@ export class DottedKv implements DottedStateMachine {
       return sink?.onFailed?.(position, new KvorumError('unsupported_operation', detail));
     }
     const revision = (context.counter + position) as Revision;
-    const previous = sink !== null && operation.returnPrevious === true ? this.reader.get(operation.key) : undefined;
+    const previous =
+      sink !== null && operation.returnPrevious === true ? this.reader.outline(operation.key) : undefined;
     const existed =
       operation.op === 'put'
         ? this.#take(
@@ -350,11 +351,12 @@ export class DottedKv implements DottedStateMachine {
    */
   promote(branch: DottedKv, meta: Uint8Array, later: readonly AppliedBatch[]): void {
     const { nowMs } = this.#state;
-    const { onProgress } = this.merged;
+    const { onProgress, onUnarranged } = this.merged;
     this.#load(decodeDottedMeta(meta));
     this.#inherit(branch);
     this.#state.nowMs = nowMs;
     this.merged.onProgress = onProgress;
+    this.merged.onUnarranged = onUnarranged;
     for (const batch of later) if (!covers(this.#vector, batch)) this.apply(batch, null);
     this.observe(this.#observer);
     if (this.#observer !== null) branch.#joined.report(this.#observer);

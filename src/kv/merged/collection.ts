@@ -3,7 +3,7 @@ import { ByteWriter } from '../byte-writer.js';
 import type { Collection } from '../collections/collection.js';
 import { Hash } from '../collections/hash.js';
 import { PACKED } from '../collections/header.js';
-import { MemberTable, type Entry, type EntryPage } from '../collections/member-table.js';
+import { ELEMENT_BYTES_MAX_FIELD, MemberTable, type Entry, type EntryPage } from '../collections/member-table.js';
 import { OpenCollection, type ElementAccess } from '../collections/open-collection.js';
 import { detach } from '../collections/record-slabs.js';
 import { MemberSet } from '../collections/set.js';
@@ -22,8 +22,6 @@ const BORROWED_PREFIX = 0xfd;
 const PAGE_ELEMENTS = 1024;
 /** The elements that are added in one pass, within some ten milliseconds. */
 const PENDING_MAX = 4096;
-/** The cost of removing an element from a stored layout, which reads at random, in elements copied to a new one. */
-const COPIES_PER_REMOVAL = 8;
 
 /** The element map of a merged state. */
 export interface MergedElements extends ElementAccess {
@@ -108,6 +106,11 @@ export class MergedCollection {
 
   get borrows(): boolean {
     return this.#borrowed > 0;
+  }
+
+  /** The bytes of the longest member or value that the layout has had. */
+  get elementBytesMax(): number {
+    return this.flush().field(ELEMENT_BYTES_MAX_FIELD);
   }
 
   get #borrowedTable(): MemberTable {
@@ -214,19 +217,18 @@ export class MergedCollection {
     this.#store(member, own, register, added > 0 && isEmptyRegister(own));
   }
 
-  /** Leaves only the own elements, by a pass over these or over the borrowed ones, whichever costs less. */
-  returnBorrowed(): void {
-    if (!this.borrows) return;
-    if (this.#borrowed * COPIES_PER_REMOVAL > this.length) return this.#rebuild();
-    for (const page of this.#borrowedTable.pages()) {
-      for (const { member } of page) {
-        this.#elements.onStep();
-        this.borrow(member, EMPTY_REGISTER);
-      }
+  /** Calls `onMember` for a page of a table, and returns the next cursor, as MemberTable does. */
+  visit(table: 'borrowed' | 'own', cursor: number, count: number, onMember: (member: Uint8Array) => void): number {
+    const page = (table === 'own' ? this.#registers : this.#borrowedTable).page(cursor, count);
+    for (const { member } of page.entries) {
+      this.#elements.onStep();
+      onMember(member);
     }
+    return page.cursor;
   }
 
-  #rebuild(): void {
+  /** Copies the own elements to a new layout, at a cost that does not depend on the borrowed ones. */
+  dropBorrowed(): void {
     const old = new MergedCollection(this.#elements, this.#collection.key, this.type, this.encode());
     this.#reset();
     for (const [member, register] of old.entries())

@@ -158,8 +158,11 @@ export class KeyDraft implements GenerationOwner {
     this.#union?.leave(id, type);
   }
 
-  /** Lays out an otherwise unchanged key so that `shownItem` can read it at `nowMs`. The replicated state stays the same. */
-  arrange(nowMs: number): void {
+  /**
+   * Takes a step of about `limit` elements towards the layout that `shownItem` can read at `nowMs`, and returns true after the
+   * last one. The draft must have no other change. The replicated state stays the same.
+   */
+  arrange(nowMs: number, limit: number): boolean {
     this.#arrangedMs = nowMs;
     for (const { id } of this.#storedArchive?.expiring(nowMs, Infinity, Infinity) ?? []) {
       this.host.elements.onStep();
@@ -170,12 +173,11 @@ export class KeyDraft implements GenerationOwner {
       nowMs,
     );
     const [part] = partsOf(shown);
-    if (part === undefined || part === 'string' || part === 'hyperloglog') return;
-    this.#openUnion().show(
-      shown.map(({ id }) => id),
-      part,
-    );
+    if (part === undefined || part === 'string' || part === 'hyperloglog') return true;
+    const ids = shown.map(({ id }) => id);
+    const isDone = this.#openUnion().show(ids, part, limit);
     this.flush();
+    return isDone;
   }
 
   /** Joins another member's state of the key, except for its generations. */

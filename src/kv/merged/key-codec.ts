@@ -3,8 +3,9 @@
  * a varint length.
  *
  *   key        byte 0 | writes: list of stamps | string | varint announcedMs | list of generations |
- *              varint lastMs of the archive, or 0 | [varint firstMs | header] | list of guests' ids | [host's id | byte type]
+ *              varint lastMs of the archive, or 0 | [varint firstMs | header] | union
  *              or, if it has nothing beyond feature level 4: writes | history | string | data, both of generation 0
+ *   union      list of ids, the host's first | [byte type | unvisited: list of ids | varint cursor]
  *   generation id (generation-id.ts) | history | data
  *   history    clears: list of stamps | additions | deadlines
  *   data       shares | list of (stamp, sketch) | list of (byte type, byte flags, [varint borrowed, varint foreign], header)
@@ -111,7 +112,7 @@ export class KeyCodec {
   writeKey(writer: ByteWriter, key: MergedKey): void {
     const { announcedMs, archive, generations, string, union, writes } = key;
     this.#begin(true);
-    if (announcedMs === 0 && archive === null && generations.every(({ id }) => id === GENERATION_0)) {
+    if (announcedMs === 0 && archive === null && union === null && generations.every(({ id }) => id === GENERATION_0)) {
       this.#writeStamps(writer, writes);
       this.#writeHistory(writer, generation0Of(key));
       this.#writeString(writer, string);
@@ -226,15 +227,28 @@ export class KeyCodec {
   }
 
   #writeUnion(writer: ByteWriter, union: StoredUnion | null): void {
-    writer.varint(union?.guests.length ?? 0);
-    if (union === null) return;
-    for (const id of [...union.guests, union.host]) writeId(writer, id, this.#origins);
+    if (union === null) return writer.varint(0);
+    this.#writeIds(writer, [union.host, ...union.guests]);
     writePart(writer, union.type);
+    this.#writeIds(writer, union.unvisited);
+    writer.varint(union.cursor);
   }
 
   #readUnion(reader: ByteReader): StoredUnion | null {
-    const guests = readList(reader, () => readId(reader, this.#origins));
-    return guests.length === 0 ? null : { guests, host: readId(reader, this.#origins), type: readElementType(reader) };
+    const ids = this.#readIds(reader);
+    const host = ids[0];
+    if (host === undefined) return null;
+    const type = readElementType(reader);
+    return { type, host, guests: ids.slice(1), unvisited: this.#readIds(reader), cursor: reader.varint() };
+  }
+
+  #writeIds(writer: ByteWriter, ids: readonly GenerationId[]): void {
+    writer.varint(ids.length);
+    for (const id of ids) writeId(writer, id, this.#origins);
+  }
+
+  #readIds(reader: ByteReader): readonly GenerationId[] {
+    return readList(reader, () => readId(reader, this.#origins));
   }
 
   #writeDeadlines(writer: ByteWriter, deadlines: readonly (Deadline & Partial<Addition>)[]): void {

@@ -18,6 +18,10 @@ export interface StoredUnion {
   readonly type: ElementType;
   readonly host: GenerationId;
   readonly guests: readonly GenerationId[];
+  /** The tables that a pass has yet to visit: the host's borrowed elements, and guests' registers. Reads need an empty list. */
+  readonly unvisited: readonly GenerationId[];
+  /** The position of the pass in the first of these tables. */
+  readonly cursor: number;
 }
 
 export interface MergedKey {
@@ -105,6 +109,7 @@ export function layoutOf({ union }: MergedKey, shown: readonly Generation[]): St
   const first = shown[0]?.collections[0];
   if (shown.length === 1) return first?.borrowed === 0 ? first : undefined;
   if (union === null || union.type !== first?.type || union.guests.length !== shown.length - 1) return undefined;
+  if (union.unvisited.length > 0) return undefined;
   const guests = shown.filter(({ id }) => !isSameId(id, union.host));
   if (!union.guests.every((id, at) => isSameId(id, (guests[at] as Generation).id))) return undefined;
   return shown.find(({ id }) => isSameId(id, union.host))?.collections[0];
@@ -116,13 +121,17 @@ export function layoutOf({ union }: MergedKey, shown: readonly Generation[]): St
  */
 export function shownItem(key: MergedKey, nowMs: number): Item | null | undefined {
   if (key.archive !== null && key.archive.lastMs > nowMs) return undefined;
-  const shown = shownOf(key.generations, nowMs);
+  return itemOf(key, shownOf(key.generations, nowMs), layoutOf);
+}
+
+/** The item of the `shown` generations. Undefined if they are collections for which `layout` finds no header. */
+export function itemOf(key: MergedKey, shown: readonly Generation[], layout: typeof layoutOf): Item | null | undefined {
   let expiresAtMs: number | null = null;
   for (const each of shown) expiresAtMs = laterDeadline(deadlineOf(each), expiresAtMs);
   if (expiresAtMs === null) return null;
   const string = stringOf(shown);
   const value = string ?? sketchOf(shown);
-  const collection = value === undefined ? layoutOf(key, shown) : undefined;
+  const collection = value === undefined ? layout(key, shown) : undefined;
   const source = value ?? collection?.header;
   if (source === undefined) return undefined;
   const { counter, origin, seq } = latestWrite(key);

@@ -9,6 +9,7 @@ import type { Item, KeyString, KeyVersion, ScanOptions, ScanPage } from '../type
 import { NO_BYTES } from './fields.js';
 import { latestWrite, shownItem, type MergedKey } from './key.js';
 import type { MergedState } from './state.js';
+import { outlineOf } from './unarranged.js';
 
 /** The most keys in both states that `size` counts once. */
 const COUNTED_MAX = 10_000;
@@ -116,7 +117,23 @@ export class GroupReader extends StateReader {
   }
 
   override has(key: KeyString): boolean {
-    return this.#merged.isUsed ? this.get(key) !== undefined : super.has(key);
+    if (!this.#merged.isUsed) return super.has(key);
+    const stored = this.stored(key);
+    return (stored !== null && shownItem(stored, this.nowMs) !== null) || this.plainItem(key) !== null;
+  }
+
+  /** As `get`, but arranges no key, so a collection's header may be that of one generation. */
+  outline(key: KeyString): Item | undefined {
+    if (!this.#merged.isUsed) return super.get(key);
+    const stored = this.stored(key);
+    return laterOf(stored && outlineOf(this.#merged, key, stored, this.nowMs), this.plainItem(key)) ?? undefined;
+  }
+
+  /** As `scan`, with the items of `outline`. */
+  scanOutlines(options: ScanOptions): ScanPage {
+    const merged = this.#merged;
+    const page = scanLayers(merged.keys, options, (stored, key) => outlineOf(merged, key, stored, this.nowMs));
+    return this.#withPlainItems(page, options);
   }
 
   elementsOf(): ElementStore {
@@ -125,7 +142,10 @@ export class GroupReader extends StateReader {
 
   override scan(options: ScanOptions): ScanPage {
     if (!this.#merged.isUsed) return super.scan(options);
-    const page = this.#scanMerged(options);
+    return this.#withPlainItems(this.#scanMerged(options), options);
+  }
+
+  #withPlainItems(page: ScanPage, options: ScanOptions): ScanPage {
     return this.#hasPlainItems ? mergePages(page, super.scan(options), options, laterOf) : page;
   }
 

@@ -1,4 +1,4 @@
-import { assertDefined } from '../../base/assert.js';
+import { assert, assertDefined } from '../../base/assert.js';
 import type { OriginId } from '../../base/brand.js';
 import { LIMITS } from '../../base/limits.js';
 import { Cache, type CacheBudget } from '../cache.js';
@@ -44,6 +44,9 @@ const KEY_OVERHEAD = { bytes: 48, heapBytes: 490 } as const;
 /** The most open drafts. */
 const DRAFTS_MAX = 1024;
 
+/** The elements of a step that arranges a key, and the written bytes that cost as much as one element. */
+const STEP = { elements: 128, bytesPerElement: 4096 } as const;
+
 /** The parts that a merged state shares with the dotted state of its group. */
 export interface SharedParts {
   readonly base: KvBase;
@@ -72,6 +75,8 @@ export class MergedState implements DraftHost {
   onCommand: ((keys: ReadonlySet<KeyString>, events: readonly KeyNotice[] | null) => void) | null = null;
   /** Callback for every few milliseconds of long work, so that the replica keeps sending heartbeats. */
   onProgress: (() => void) | undefined;
+  /** Arranges a key for a reader, or throws KeyBusy. Without this callback, a read runs the whole pass. */
+  onUnarranged: ((key: KeyString, nowMs: number) => void) | undefined;
   /** See MergedMeta. */
   readonly orphans: number[];
   readonly settledOrigins: Set<OriginId>;
@@ -164,19 +169,37 @@ export class MergedState implements DraftHost {
     return { ...this.counts, hasGenerations: this.hasGenerations, settled: this.settled, orphans: this.orphans };
   }
 
-  /** The item that a key shows at `nowMs`. This may change the key's layout, and so invalidates open cursors. */
+  /** The item that a key shows at `nowMs`. This may change the key's layout, and so invalidates open cursors. Throws KeyBusy. */
   itemAt(key: KeyString, nowMs: number): Item | null {
-    const stored = this.keys.find(key);
-    const item = stored && shownItem(stored, nowMs);
+    const item = this.#shownItem(key, nowMs);
     if (item !== undefined) return item;
+    this.onUnarranged?.(key, nowMs);
+    while (!this.isArranged(key, nowMs)) this.arrange(key, nowMs);
+    return assertDefined(this.#shownItem(key, nowMs), 'an unarranged key is live');
+  }
+
+  #shownItem(key: KeyString, nowMs: number): Item | null | undefined {
+    const stored = this.keys.find(key);
+    return stored && shownItem(stored, nowMs);
+  }
+
+  isArranged(key: KeyString, nowMs: number): boolean {
+    return this.#shownItem(key, nowMs) !== undefined;
+  }
+
+  /** Takes one step for a key that is not arranged, and returns its cost in elements. Anything may happen between two steps. */
+  arrange(key: KeyString, nowMs: number, limit: number = STEP.elements): number {
+    const [steps, bytes] = [this.#steps, this.valueBytes];
+    let isDone: boolean;
     try {
-      this.draft(key).arrange(nowMs);
+      isDone = this.draft(key).arrange(nowMs, limit);
     } catch (error) {
       this.discard(key);
       throw error;
     }
     this.commit();
-    return assertDefined(shownItem(this.#keys.find(key) ?? NO_KEY, nowMs), 'an arranged key can be read');
+    assert(!isDone || this.isArranged(key, nowMs), 'a key can be read after its pass');
+    return Math.max(1, this.#steps - steps, (this.valueBytes - bytes) / STEP.bytesPerElement);
   }
 
   /** Opens a collection for reading. */

@@ -1,7 +1,7 @@
 import type { KvorumError } from '../../base/errors/error.js';
 import type { Reply } from '../../commands/types.js';
 import type { KvReader } from '../../kv/types.js';
-import { asDamage, isDamage, isOfLocalCopy, namingDamage } from '../damage-errors.js';
+import { asReadError, isDamage, isOfLocalCopy, namingDamage } from '../damage-errors.js';
 import type { Consistency, ReadOptions, ReadWaiter } from '../router.js';
 import { isRefusal } from './forwarding/index.js';
 
@@ -31,7 +31,7 @@ export class RepeatedRead implements ReadWaiter {
     try {
       this.#waiter.onReadable(token, reader, reply);
     } catch (error) {
-      this.onError(token, asDamage(error));
+      this.onError(token, asReadError(error));
     }
   }
 

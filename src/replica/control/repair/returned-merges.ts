@@ -15,7 +15,7 @@ import type { OriginBatch, Vector } from '../../../engines/leaderless/types.js';
 import { dotsOf } from '../../../engines/leaderless/vector.js';
 import { isMergeBatch } from '../../../kv/merged/effects.js';
 import type { CallRequest, CommandResult, Operation } from '../../../kv/types.js';
-import { asDamage } from '../../damage-errors.js';
+import { asReadError } from '../../damage-errors.js';
 import type { LeaderlessMember } from '../../groups/leaderless/member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import { submitTo } from '../system/record-store.js';
@@ -93,7 +93,7 @@ export class ReturnedMerges {
         this.#keys.pop();
       }
     } catch (error) {
-      asDamage(error); // The key is taken again after the rebuild.
+      asReadError(error); // The key is taken again once it can be read.
     }
   }
 

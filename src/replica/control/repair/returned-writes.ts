@@ -15,7 +15,7 @@ import { decodeBatch } from '../../../kv/batch-reader.js';
 import { isMergeBatch } from '../../../kv/merged/effects.js';
 import type { KeyString, Operation, ValueRef } from '../../../kv/types.js';
 import type { Storage } from '../../../storage/storage.js';
-import { asDamage } from '../../damage-errors.js';
+import { asReadError } from '../../damage-errors.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { LeaderlessMember } from '../../groups/leaderless/member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
@@ -141,7 +141,7 @@ export class ReturnedWrites {
         Buffer.compare(source.subarray(start, end), operation.value) === 0;
       return item === undefined || operation.context !== undefined || !(item.siblings ?? [item]).some(isSame);
     } catch (error) {
-      asDamage(error);
+      asReadError(error);
       return null;
     }
   }

@@ -5,8 +5,10 @@ import type { PlainRule } from '../../../config/topology.js';
 import { chunksOf } from '../../../kv/collections/chunk-copy.js';
 import { collectionIn } from '../../../kv/collections/open-collection.js';
 import { DottedKv } from '../../../kv/dotted/index.js';
+import type { GroupReader } from '../../../kv/merged/reader.js';
+import { chunksOfGenerations } from '../../../kv/merged/unarranged.js';
 import type { KvBase } from '../../../kv/records.js';
-import type { Item, KeyString, KvReader } from '../../../kv/types.js';
+import type { Item, KeyString } from '../../../kv/types.js';
 import type { SnapshotSource } from '../../../storage/storage.js';
 import type { CopiedCollection, KeyKind, StateCopy } from '../../group-admin.js';
 
@@ -15,7 +17,8 @@ const PAGE = { end: null, limit: 1024, maxBytes: 4 * 1024 * 1024 } as const;
 /** Copies the keys that a merging group shows at `nowMs`. A restore makes new writes of them, so no metadata is needed. */
 export function copyOfMerged(source: SnapshotSource, conflicts: PlainRule, nowMs: number): StateCopy {
   const base = assertDefined(source.reader, 'a snapshot of pairs has a reader');
-  const { reader } = DottedKv.open(base, source.mark.meta, { conflicts, conflictLog: 0 });
+  const kv = DottedKv.open(base, source.mark.meta, { conflicts, conflictLog: 0 });
+  const { reader } = kv;
   reader.nowMs = nowMs;
   let start: KeyString | null = '';
   return {
@@ -24,9 +27,9 @@ export function copyOfMerged(source: SnapshotSource, conflicts: PlainRule, nowMs
     history: '',
     next(maxBytes) {
       if (start === null) return null;
-      const page = reader.scan({ ...PAGE, start, maxBytes });
+      const page = reader.scanOutlines({ ...PAGE, start, maxBytes });
       start = page.next;
-      return page.items.map(([key, item]) => copyOfItem(base, key, item));
+      return page.items.map(([key, item]) => copyOfItem(base, kv, key, item));
     },
     search: (wanted) => search(reader, wanted),
     hasExpiringFields: () => false,
@@ -34,17 +37,26 @@ export function copyOfMerged(source: SnapshotSource, conflicts: PlainRule, nowMs
   };
 }
 
-function copyOfItem(base: KvBase, key: KeyString, item: Item): BackupItem | CopiedCollection {
+function copyOfItem(
+  base: KvBase,
+  { merged, reader }: DottedKv,
+  key: KeyString,
+  item: Item,
+): BackupItem | CopiedCollection {
   const { expiresAtMs = null, modRevision: revision, siblings = [item], type } = item;
   if (type === undefined)
     return { key, revision, values: siblings.map(({ end, source, start }) => ({ source, start, end, expiresAtMs })) };
-  return { key, revision, type, expiresAtMs, chunks: () => chunksOf(() => collectionIn(base, key, item), expiresAtMs) };
+  const chunks: CopiedCollection['chunks'] = () =>
+    merged.isArranged(key, reader.nowMs)
+      ? chunksOf(() => collectionIn(base, key, item), expiresAtMs)
+      : chunksOfGenerations(merged, key, reader.nowMs, { type, expiresAtMs });
+  return { key, revision, type, expiresAtMs, chunks };
 }
 
-function* search(reader: KvReader, wanted: readonly KeyKind[]): Generator<void, readonly KeyKind[], undefined> {
+function* search(reader: GroupReader, wanted: readonly KeyKind[]): Generator<void, readonly KeyKind[], undefined> {
   const missing = new Set(wanted);
   for (let start: KeyString | null = ''; start !== null && missing.size > 0; yield) {
-    const { items, next } = reader.scan({ ...PAGE, start });
+    const { items, next } = reader.scanOutlines({ ...PAGE, start });
     if (items.some(([key]) => key.length > LIMITS.shortKeyBytes)) missing.delete('long');
     if (items.some(([, { type }]) => type !== undefined)) missing.delete('collection');
     start = next;

@@ -2,7 +2,6 @@ import { createHash } from 'node:crypto';
 import { assertDefined } from '../../../base/assert.js';
 import type { GroupId, OriginId, Revision, Term } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
-import { isKvorumError } from '../../../base/errors/error.js';
 import { EVENT } from '../../../commands/values.js';
 import { copyOfValue } from '../../../kv/byte-writer.js';
 import { collectionLength, summaryOfLength } from '../../../kv/collections/header.js';
@@ -11,6 +10,7 @@ import { EXPIRED_EVENT, type Cause, type Change } from '../../../kv/history.js';
 import { isMergeBatch } from '../../../kv/merged/effects.js';
 import type { Item, KeyEvent, KeyNotice, KeyString, KvReader } from '../../../kv/types.js';
 import { notifyListeners, type ChangeFeed } from '../../change-feed.js';
+import { asReadError } from '../../damage-errors.js';
 
 /** The least history per partition, and all that a new group keeps for a watch that began before its creation. */
 const BYTES_MIN = 64 * 1024;
@@ -147,8 +147,8 @@ export class LocalChanges implements ChangeFeed, ChangeObserver {
         if (bytes > REVISION_BYTES_MAX) return this.#skip();
       }
     } catch (error) {
-      if (!isKvorumError(error) || error.code !== 'checkpoint_corrupt') throw error;
-      return this.#skip(); // The store reports the damage itself.
+      asReadError(error);
+      return this.#skip(); // The store reports any damage itself.
     }
     if (bytes === 0) return;
     this.#revisions.set(revision, { changes, events: events ?? changes.map(noticeOf), bytes });

@@ -30,7 +30,7 @@ import { acknowledgedBy, isLocal, requirementOf, shortageOf } from '../common/le
 import type { LeaderlessMember } from './member.js';
 import { SplitDeletes } from './split-deletes.js';
 import type { GroupDisks } from '../../disks/group-disks.js';
-import { asDamage } from '../../damage-errors.js';
+import { asReadError } from '../../damage-errors.js';
 import { storableKeys } from '../../../commands/table.js';
 import { keysOfCommand } from '../../../commands/command-keys.js';
 import { MergeRequest } from './merge-queue.js';
@@ -165,7 +165,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
       for (const key of keys) this.#member.reader.has(key);
       return null;
     } catch (error) {
-      return asDamage(error);
+      return asReadError(error);
     }
   }
 
@@ -256,7 +256,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     try {
       prepared = this.#isVoid(command) ? null : this.#withContext(command, options);
     } catch (error) {
-      return asDamage(error);
+      return asReadError(error);
     }
     if (prepared !== null) writes.submit(prepared, waiter, token, level, options?.seen?.counter ?? 0);
     else waiter.onResult(token, { revision: reader.revision, operations: ABSENT, error: null, duplicate: false });

@@ -19,6 +19,7 @@ import type { GroupReader } from '../../../kv/merged/reader.js';
 import type { PageDigest } from '../../../kv/page-digest.js';
 import type { GroupMember, MemberOutput } from '../group-member.js';
 import type { Level } from '../../router.js';
+import { Arranger } from './arranger.js';
 import type { ClusterTime } from './cluster-time.js';
 import { TombstoneCollector } from './collection.js';
 import { BoundedReads } from './bounded-reads.js';
@@ -78,6 +79,7 @@ export class LeaderlessMember implements GroupMember {
   readonly #intake: Intake | null = null;
   readonly #collector: TombstoneCollector;
   readonly #settler: Settler;
+  readonly #arranger: Arranger;
   readonly #digests: Digests;
   readonly #kv: DottedKv;
   readonly #core: Leaderless;
@@ -167,6 +169,7 @@ export class LeaderlessMember implements GroupMember {
     });
     const mayWrite = (): boolean => !this.#removed && options.maySettle?.() !== false;
     this.#settler = new Settler({ self, core, kv, time: options.time, writes: this.writes, mayWrite });
+    this.#arranger = new Arranger(options, kv, this.#transfers, () => this.closed || this.#isHalted);
     this.feed = this.#createFeed();
     this.#applyRecovered();
     const admitAgain = (): void => step({ type: 'admitAgain' });
@@ -452,7 +455,7 @@ export class LeaderlessMember implements GroupMember {
   }
 
   get waitsForTime(): boolean {
-    return this.#collector.hasGarbage || this.#settler.needsTicks;
+    return this.#collector.hasGarbage || this.#settler.needsTicks || this.#arranger.hasWork;
   }
 
   #mayQuiesce(members: readonly ReplicaId[]): boolean {
@@ -478,6 +481,7 @@ export class LeaderlessMember implements GroupMember {
     this.#replicationWaits.expire(dueMs);
     this.#transfers.check(nowMs);
     this.#intake?.check();
+    this.#arranger.resume();
     this.scrubber.check(nowMs);
     this.#retryParked();
   }

@@ -28,7 +28,7 @@ import type {
 } from '../../../kv/types.js';
 import { scriptsFailure } from '../../../lua/index.js';
 import { stageOperations } from '../../../state-machine/operations.js';
-import { asDamage } from '../../damage-errors.js';
+import { asReadError } from '../../damage-errors.js';
 import type { GroupDisks } from '../../disks/group-disks.js';
 import { admitStaged } from '../execution/disk-admission.js';
 import { Projection } from '../execution/projection.js';
@@ -127,7 +127,7 @@ export class MergeExecutor {
       this.#recorder.effects.budget = new Budget(UNLIMITED);
       return upkeep === undefined ? this.#operate(operations) : this.#reclaim(upkeep);
     } catch (error) {
-      if (!(error instanceof BudgetExceeded)) return asDamage(error);
+      if (!(error instanceof BudgetExceeded)) return asReadError(error);
       return new KvorumError('request_too_large', error.message.slice('ERR '.length));
     }
   }

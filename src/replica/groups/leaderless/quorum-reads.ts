@@ -14,7 +14,7 @@ import type { Level, ReadWaiter } from '../../router.js';
 import type { WaitOutcome, ReplicationWaits } from './replication-waits.js';
 import { countOf, isMet, membersOf } from '../common/levels.js';
 import type { LeaderlessStats } from './stats.js';
-import { asDamage, isDamage } from '../../damage-errors.js';
+import { asReadError, isDamage } from '../../damage-errors.js';
 
 /** Interval at which unanswered probes are repeated, since messages lost with a link are not retransmitted. */
 const PROBE_AGAIN_MS = 250;
@@ -187,7 +187,7 @@ export class QuorumReads extends Reads {
     try {
       dots = this.#unevenDots(probe).filter(({ origin, seq }) => seq > (repaired.get(origin) ?? 0));
     } catch (error) {
-      return this.fail(batch, asDamage(error));
+      return this.fail(batch, asReadError(error));
     }
     if (dots.length === 0) return this.serve(batch, this.#options.reader());
     for (const { origin, seq } of dots) repaired.set(origin, seq);
@@ -244,7 +244,7 @@ export class QuorumReads extends Reads {
       this.#unevenDots(probe);
     } catch (error) {
       this.#probes.delete(probe.id);
-      return this.fail(probe.batch, asDamage(error));
+      return this.fail(probe.batch, asReadError(error));
     }
     this.#send(probe);
   }

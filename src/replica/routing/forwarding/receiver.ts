@@ -35,7 +35,7 @@ import { HeldReads } from './held-reads.js';
 import { stateOf } from './partial-state.js';
 import { encodePlainPutAnswer } from './plain-write.js';
 import { decodeRequest, type ForwardedRead, type ForwardedWrite } from './request.js';
-import { asDamage } from '../../damage-errors.js';
+import { asReadError } from '../../damage-errors.js';
 import type { TimeShare } from '../../time-share.js';
 
 export interface ReceiverHost {
@@ -138,7 +138,7 @@ export class ForwardedRequests {
         try {
           this.#serve(keyspace, request, answer, untilMs, reader);
         } catch (error) {
-          answer.fail(asDamage(error)); // The sender asks another holder.
+          answer.fail(asReadError(error)); // The sender asks another holder.
         }
       },
       onError: (_token, error) => answer.fail(error),

@@ -8,7 +8,7 @@ import type { Keyspace, ReadWaiter } from '../../router.js';
 import { listenToKey } from '../../routing/key-listeners.js';
 import { currentConsistency, localConsistency, suppliesOf, supplyCall } from '../../routing/supply.js';
 import type { Runtime } from './runtime.js';
-import { asDamage } from '../../damage-errors.js';
+import { asReadError } from '../../damage-errors.js';
 
 /** How long the count of another replica justifies pops without a new read. */
 const ESTIMATE_MS = 1000;
@@ -181,8 +181,8 @@ export class WaitQueue {
           const count = suppliesOf(reader, [this.#source])[0]?.[0] ?? 0;
           supply = isError(count) ? count : count - this.#claimed;
         } catch (error) {
-          const { message, spec } = asDamage(error);
-          if (this.group.expectsHandover === true) this.#retryLater();
+          const { code, message, spec } = asReadError(error);
+          if (code === 'busy' || this.group.expectsHandover === true) this.#retryLater();
           else supply = { error: `${spec.resp} ${message}` };
         }
       },

@@ -13,7 +13,7 @@ import type { Filter } from './filter.js';
 import { hubOf, type Watch, type Watcher, type WatchHub } from './hub.js';
 import { foreignPosition, openedAt, openGroup, positionAt, type Opened } from './open.js';
 import { findStart, type WatchRequest, type WatchStart } from './start.js';
-import { asDamage } from '../../damage-errors.js';
+import { asReadError } from '../../damage-errors.js';
 
 /** The limits of one page of the initial state, similar to a lagging watcher's share of a turn. */
 const STATE_PAGE = { limit: 1000, maxBytes: 1024 * 1024, expiredMax: LIMITS.scanKeys } as const;
@@ -309,8 +309,8 @@ export class KeyspaceWatch {
     try {
       page = reader.scan(pageOf(this.#options.filter, unsent));
     } catch (error) {
-      const damage = asDamage(error);
-      return this.#opened.some(({ group }) => group.expectsHandover === true) ? this.#handOver() : this.#end(damage);
+      const failure = asReadError(error);
+      return this.#opened.some(({ group }) => group.expectsHandover === true) ? this.#handOver() : this.#end(failure);
     }
     const { items, next } = page;
     this.#unsent = next;

@@ -37,6 +37,7 @@ function differences(seed: number): string[] {
     group.nowMs += prng.between(0, 60);
     if (step === 30) member.level = FORMAT_LEVEL;
     if (step % 10 === 0) group.members[2].aheadMs = pick([0, 0, -900, 900]);
+    for (const each of seed % 2 === 0 ? group.members : []) each.stepPasses(['j', 'k']);
     if (action < 22) found.push(...(/.*A bug.*/.exec(member.run(...batch())) ?? []));
     else if (action < 31) member.receive(() => prng.between(0, 3) > 0);
     else if (action < 34) member.restart();

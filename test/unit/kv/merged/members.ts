@@ -110,6 +110,12 @@ export class Member {
     return textOf(readCall(this.reader, callNamed(name), args));
   }
 
+  /** Takes the smallest step for each key that is not arranged, and so leaves passes incomplete. */
+  stepPasses(keys: Iterable<string>): void {
+    const [{ merged }, { nowMs }] = [this.kv, this.reader];
+    for (const key of keys) if (!merged.isArranged(key, nowMs)) merged.arrange(key, nowMs, 1);
+  }
+
   /** Applies the batches that `selects` picks and whose dependencies are here. */
   receive(selects: (batch: AppliedBatch) => boolean = () => true): void {
     const { vector } = this.kv;

@@ -49,6 +49,7 @@ function check(seed: number): number {
       prng,
       group.members.filter((each) => each !== member),
     );
+    for (const each of seed % 2 === 0 ? group.members : []) each.stepPasses(requests.keys);
     weighted<() => unknown>(prng, [
       [
         () =>

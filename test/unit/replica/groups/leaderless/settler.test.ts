@@ -37,6 +37,21 @@ t.test('queued increments see each other, and add up', async (t) => {
   for (const id of cluster.ids) t.equal(await get(id, 'k'), '6');
 });
 
+t.test('a long pass refuses only its key, and ends without further requests', async (t) => {
+  const { cluster, pass, run } = await start(t);
+  const sadd = (prefix: string) => `sadd k ${Array.from({ length: 1500 }, (_, at) => prefix + at).join(' ')}`;
+  await Promise.all([run('n1', sadd('a')), run('n2', sadd('b'), 'pexpire k 3000')]);
+  await cluster.converged();
+  t.equal(await run('n1', 'scard k'), 3000);
+  await pass(3000);
+  const { member } = cluster.node('n1');
+  const [refused, other] = await Promise.allSettled([run('n1', 'incr n', 'sadd k late'), run('n1', 'incr n')]);
+  t.has(refused, { reason: { code: 'busy' } });
+  t.same(other, { status: 'fulfilled', value: 1n });
+  await until('the pass', () => member.kv.merged.isArranged('k', member.reader.nowMs) || undefined);
+  t.equal(await run('n1', 'scard k'), 1500);
+});
+
 t.test('deleted and expired keys are dropped, and the group then rests', async (t) => {
   const { all, cluster, pass, run } = await start(t);
   await run('n2', 'incr gone', 'hincrby expiring f 1', 'pexpire expiring 3000');
