@@ -11,5 +11,5 @@ t.test('a put with a time to live is logged with a deadline, which the peers acc
   await submit(cluster.node('n1').keyspace, { operations: [operation] });
   const { keyspace, member } = cluster.node('n2');
   t.equal((await read(keyspace, 'k', 'one')).value, 'v');
-  t.equal(Math.round(((member.reader.get('k')?.expiresAtMs ?? 0) - member.time.nowMs()) / 3_600_000), 1);
+  t.equal(Math.round(((member.reader.get('k')?.expiresAtMs ?? 0) - member.reader.nowMs) / 3_600_000), 1);
 });
