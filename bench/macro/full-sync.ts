@@ -261,4 +261,5 @@ try {
   rmSync(join(folder, 'data'), { recursive: true, force: true });
   print(rows, { what: 'full-sync', ...KEYSPACE, keys: KEYS, members: MEMBERS, type: TYPE_NAME, heapMiB: HEAP_MIB });
 }
-rmSync(folder, { recursive: true }); // A failure leaves the logs.
+// A failure or an election leaves the logs.
+if (rows.every(({ elections }) => elections === 0)) rmSync(folder, { recursive: true });
