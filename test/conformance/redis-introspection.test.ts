@@ -185,6 +185,7 @@ t.test('settings that are known here are settings of redis-server', async (t) =>
   const ours = mapOf((await both.ours.call('CONFIG', 'GET', '*')) as Tree);
   const theirs = mapOf((await both.theirs.call('CONFIG', 'GET', '*')) as Tree);
   t.ok(ours.size > 30);
+  t.ok(ours.delete('lua-number-format'), "Kvorum's only setting of its own");
   for (const name of ours.keys()) t.ok(theirs.has(name), name);
   for (const name of ['cluster-enabled', 'maxmemory-policy', 'replicaof', 'requirepass', 'tcp-keepalive', 'timeout']) {
     t.equal(ours.get(name), theirs.get(name), name);
