@@ -102,6 +102,8 @@ for (const layout of LAYOUTS) {
     const finish = await emptyMembers(cluster, id);
     t.match(await watch.text(), /watch_ended/);
     t.equal(await subscriber.untilClosed(), '', 'a subscriber learns of the gap in the events');
+    // A write reveals the new leaders. Once SENTINEL is in use, that news disconnects the clients of a demoted master.
+    for (const name of NAMES) await cluster.ask(id, 'PUT', `/keyspaces/${name}/kv/a`, { value: 'a' });
     for (const name of NAMES) await checkData(t, cluster, id, name);
     for (const path of [...ADMIN_PATHS, ...MORE_ADMIN_PATHS.map((name) => `admin/${name}`)]) {
       const { status, text } = await cluster.ask(id, 'GET', `/${path}`);
