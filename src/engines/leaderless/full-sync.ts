@@ -26,7 +26,7 @@ export function wantFullSync(state: LeaderlessState, { origin }: TrackedOrigin, 
   if (isBackingOff(state, best)) return;
   const knows = best.collectedTo !== null && best.collectedTo <= closedTo(state);
   // A member that has kept its data has held collection back, although a restart forgets how far. The sync's end tells.
-  const isNew = state.options.fresh && state.stable === 0;
+  const isNew = state.options.fresh && state.stable === 0 && state.counters.fullSyncsDone === 0;
   state.sync = {
     from: best.id,
     whole: state.syncWhole || (isNew && !knows),

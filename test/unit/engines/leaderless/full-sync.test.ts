@@ -221,3 +221,28 @@ t.test('a state that was pinned before more was collected is refused, and fetche
   t.ok(net.converged);
   t.end();
 });
+
+t.test('a new member that the logs have left behind during its first sync fetches only the difference', async (t) => {
+  const net = new Network(['a', 'b', 'c'], 1, { engine: 'lww' });
+  const writeAndCompact = (): void => {
+    net.write('a', 'k=1');
+    settleWithoutSync(net);
+    for (const id of ['a', 'b']) net.checkpoint(id);
+  };
+  net.run(60);
+  net.crash('c');
+  writeAndCompact();
+  net.wipe('c');
+  ticksToSync(net);
+  const { id: c } = net.member('c');
+  const deliver = net.deliver.bind(net);
+  // Without a root, a digest does not tell how far its sender has collected.
+  net.deliver = (message) => {
+    if (message.to !== c) deliver(message);
+    else if (message.type === 'gossipDigest') deliver({ ...message, root: null });
+  };
+  writeAndCompact();
+  net.finishSync('c');
+  ticksToSync(net);
+  t.equal(net.member('c').sync?.whole, false);
+});
