@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, statSync, type Stats } from 'node:fs';
 import { dirname, join } from 'node:path';
 
-/** What a test process has used besides its imports (traced.ts). Paths are relative to the project. */
+/** The inputs of a test process besides its imports (traced.ts). Paths are relative to the project. */
 export interface Trace {
   /** The files and directories that it read, or passed to a program. */
   readonly reads: readonly string[];

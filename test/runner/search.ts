@@ -43,7 +43,7 @@ export interface SearchReport {
   readonly isCovered: boolean;
 }
 
-/** What the ledger proves about the present content. Only a search that `isWhole` must reach the breadth. */
+/** The ledger's coverage of the present content. Only a search that `isWhole` must reach the breadth. */
 export function searchReport(processes: readonly TestProcess[], ledger: Ledger, isWhole: boolean): SearchReport {
   const hasPassed = (each: TestProcess): boolean => ledger.passes(each).length > 0;
   const share = (some: readonly TestProcess[]): string => `${some.filter(hasPassed).length} of ${some.length}`;
