@@ -122,6 +122,15 @@ t.test('a replica that was down learns loads and flushes, which outlast a checkp
   }
 });
 
+t.test('a loaded script runs although the cache is emptied while its replica catches up', async (t) => {
+  await askUncached('n1', 'SCRIPT', 'LOAD', 'return 302');
+  const { functions } = assertDefined(nodes.node('n1').router.system, 'a system group');
+  t.intercept(functions, 'isCaughtUp', { value: false });
+  const catchUps = t.capture(functions, 'catchUp', async () => scriptCache.clear());
+  t.equal(await askUncached('n1', 'EVALSHA', shaOf('return 302'), '0'), ':302\r\n');
+  t.equal(catchUps().length, 1);
+});
+
 t.test('a follower of a semisync keyspace loads scripts for its leader', async (t) => {
   for (const id of ['n1', 'n2']) await nodes.client(id).ask('SELECT', '1');
   t.match(await askUncached('n2', 'SCRIPT', 'LOAD', 'return 400'), containing(shaOf('return 400')));

@@ -64,14 +64,26 @@ function loadedScripts({ server }: Client): ScriptControl | null {
   return scripts?.isEnabled === true ? scripts : null;
 }
 
+/** While a request is held, a flush or an eviction may take the script that it has fetched out of the cache again. */
+function scriptOf(client: Client, sha: string): Script | undefined {
+  return (
+    scriptCache.get(sha) ??
+    (loadedScripts(client)?.fetch(sha.toLowerCase()) === true ? scriptCache.get(sha) : undefined)
+  );
+}
+
 /**
  * The call for EVAL, EVALSHA and their read-only forms, with its first argument only. It shares the cached source. EVAL
  * fills the cache at once, because an EVALSHA may follow in the same pipeline or transaction. An unknown hash stays
  * `evalsha`, which answers NOSCRIPT.
  */
-export function scriptHead(name: string, request: Request): CallRequest & { readonly args: Uint8Array[] } {
+export function scriptHead(
+  name: string,
+  request: Request,
+  client: Client,
+): CallRequest & { readonly args: Uint8Array[] } {
   const script = name.startsWith('evalsha')
-    ? scriptCache.get(request.byteString(1))
+    ? scriptOf(client, request.byteString(1))
     : scriptCache.add(request.bytes(1));
   if (script === undefined) return { name, args: [request.copy(1)] };
   const args = [script.source];
@@ -111,7 +123,7 @@ function calledBy(call: CallRequest, client: Client): CallRequest {
 function checkedCall(name: string, request: Request, client: Client): CallRequest | Refusal {
   const failure = scriptsFailure();
   if (failure !== null) return Refusal.of(failure);
-  const call = scriptHead(name, request);
+  const call = scriptHead(name, request, client);
   request.copyArguments(2, call.args);
   const refusal = refusedScript(call) ?? (call.script === undefined ? NO_SCRIPT : null);
   return refusal === null ? calledBy(call, client) : new Refusal(refusal.error);

@@ -92,7 +92,7 @@ function enqueueCall(client: Client, transaction: Transaction, command: RespComm
   }
   if (!isScript(name)) return NOT_INSIDE;
   if (isFunctionCall(name)) return transaction.addCall(command, request, { name, args: [request.copy(1)] }, 2);
-  if (name !== 'script') return transaction.addCall(command, request, scriptHead(name, request), 2);
+  if (name !== 'script') return transaction.addCall(command, request, scriptHead(name, request, client), 2);
   const call = scriptEntry(request);
   if (call === null) return NOT_INSIDE;
   if (isForeignFlush(client, call)) return transaction.addLocal(command, request, (_kept, out) => out.ok());
