@@ -50,6 +50,8 @@ export interface MemberHost {
   wakerOf(group: GroupId): () => void;
   /** Sends heartbeats during long work that blocks the event loop (loop/keep-alive.ts). */
   keepAlive(): void;
+  /** Called repeatedly while a leaderless member catches up, or sends a full sync. */
+  onCatchUp(): void;
   readonly share: TimeShare;
   dueMs(nowMs: number): number;
   send(group: GroupId, message: EngineMessage): void;
@@ -109,7 +111,7 @@ export class MemberFactory {
     this.#isNew = options.storage.formation === null && options.storage.log.recovered.size === 0;
     const pace = new Set(options.topology.replicas.map(({ region }) => region)).size > 1 ? REGIONS_PACE : PACE;
     this.#pacer = new BatchPacer(host.clock, host.scheduler, options.sharedPace ?? pace);
-    this.#syncSlices = new SyncSlices(host.clock, host.scheduler, options.syncTuning);
+    this.#syncSlices = new SyncSlices(host.clock, host.scheduler, () => host.onCatchUp(), options.syncTuning);
     this.#rateLimiter = new RateLimiter(options.topology.network.moveRateBytes, () => host.clock.monotonicMs());
   }
 

@@ -21,6 +21,8 @@ export interface KeepAliveOptions {
 
 /** The time after a large value for which the replica may stall on it: in its copies, the WAL, the links and the flush. */
 const LARGE_DATA_MS = 1000;
+/** The longest pause that peers bridge during a catch-up, and so the most that it adds to the failover of a silent host. */
+const CATCH_UP_PAUSE_MS = 1500;
 
 /**
  * Keeps a replica's leaderships while its event loop is blocked. It sends heartbeats for the groups that this replica
@@ -37,6 +39,7 @@ export class KeepAlive {
   #lastTickMs = Number.NaN;
   #blockedSinceMs = 0;
   #largeUntilMs = Number.NEGATIVE_INFINITY;
+  #catchUpUntilMs = Number.NEGATIVE_INFINITY;
   #announcedMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: KeepAliveOptions) {
@@ -56,7 +59,7 @@ export class KeepAlive {
     for (const [peer, envelopes] of this.#byPeer()) {
       if (envelopes.length === 0) transport.ping(peer, true);
       else transport.send(peer, envelopes);
-      if (blockedMs > 0) this.#notify(peer, blockedMs, envelopes);
+      if (blockedMs > 0) this.#notify(peer, blockedMs, envelopes, this.#commandPauseMs);
     }
   };
 
@@ -70,22 +73,36 @@ export class KeepAlive {
     this.tick(nowMs);
   }
 
+  /**
+   * Notifies the peers in advance while a leaderless member catches up. Its slices are short, but they keep the garbage
+   * collector and the compiler busy, whose threads can deschedule the event loop for longer than an election timeout.
+   */
+  onCatchUp(): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    this.#catchUpUntilMs = nowMs + CATCH_UP_PAUSE_MS;
+    this.tick(nowMs);
+  }
+
   tick(nowMs: number): void {
     const { heartbeatMs, transport } = this.#options;
-    if (nowMs >= this.#largeUntilMs || nowMs - this.#announcedMs < heartbeatMs) return;
+    const isLarge = nowMs < this.#largeUntilMs;
+    if ((!isLarge && nowMs >= this.#catchUpUntilMs) || nowMs - this.#announcedMs < heartbeatMs) return;
     this.#announcedMs = nowMs;
     for (const [peer, envelopes] of this.#byPeer()) {
       // A leader that cannot reach a follower must not hold up its election.
       if (!transport.isUp(peer)) continue;
-      if (transport.queuedBytes(peer) >= LIMITS.largeValueBytes) this.#largeUntilMs = nowMs + LARGE_DATA_MS;
-      this.#notify(peer, 1, envelopes);
+      if (isLarge && transport.queuedBytes(peer) >= LIMITS.largeValueBytes) this.#largeUntilMs = nowMs + LARGE_DATA_MS;
+      this.#notify(peer, 1, envelopes, isLarge ? this.#commandPauseMs : CATCH_UP_PAUSE_MS);
     }
   }
 
-  #notify(peer: ReplicaId, blockedMs: number, envelopes: readonly Envelope[]): void {
-    const { commandTimeMs, heartbeatMs, transport } = this.#options;
-    // One block may hold the run of a command and the application of another.
-    const repeatMs = Math.max(2 * commandTimeMs, LARGE_DATA_MS);
+  /** One block may hold the run of a command and the application of another. */
+  get #commandPauseMs(): number {
+    return Math.max(2 * this.#options.commandTimeMs, LARGE_DATA_MS);
+  }
+
+  #notify(peer: ReplicaId, blockedMs: number, envelopes: readonly Envelope[], repeatMs: number): void {
+    const { heartbeatMs, transport } = this.#options;
     transport.reportBlocked?.(peer, { blockedMs, intervalMs: Math.ceil(heartbeatMs / 2), repeatMs }, envelopes);
   }
 

@@ -222,6 +222,7 @@ export class Replica implements ReplicaView {
       systemGroup: SYSTEM_GROUP,
       wakerOf: (group) => this.#turns.wakerOf(group),
       keepAlive: this.keepAlive,
+      onCatchUp: () => this.#keepAlive.onCatchUp(),
       share: this.share,
       dueMs: (nowMs) => this.#deadlines.dueMs(nowMs),
       send: (group, message) => this.#send(group, message),

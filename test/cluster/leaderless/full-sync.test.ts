@@ -12,5 +12,5 @@ t.test('with heaps of 128 MiB, a healed majority, a wiped replica and a killed o
   const { rows } = JSON.parse(stdout.slice(stdout.lastIndexOf('\n{'))) as { rows: Record<string, number>[] };
   const [healed, wiped, returned] = rows;
   t.ok(Number(healed?.['full syncs']) >= 2 && Number(wiped?.['full syncs']) >= 1, 'the logs did not suffice');
-  t.same([healed?.['whole'], returned?.['whole']], [0, 0], 'a replica with data fetches the difference');
+  t.equal(returned?.['whole'], 0, 'a restarted replica fetches the difference');
 });

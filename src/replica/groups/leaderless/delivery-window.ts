@@ -9,13 +9,15 @@ const APPLY_MS = 20;
  */
 export class DeliveryWindow {
   readonly #bounds: SyncTuning['windowBytes'];
+  readonly #onFull: () => void;
   /** The callbacks of the groups that were refused, oldest first. */
   readonly #waiting = new Set<() => void>();
   #sizeBytes: number;
   #usedBytes = 0;
   #sample = { bytes: 0, ms: 0 };
 
-  constructor(bounds: SyncTuning['windowBytes']) {
+  constructor(bounds: SyncTuning['windowBytes'], onFull: () => void = () => undefined) {
+    this.#onFull = onFull;
     this.#bounds = bounds;
     this.#sizeBytes = bounds.min;
   }
@@ -25,6 +27,7 @@ export class DeliveryWindow {
     const hasRoom = this.#usedBytes < this.#sizeBytes;
     if (hasRoom) this.#usedBytes += bytes;
     else this.#waiting.add(retry);
+    if (this.#usedBytes >= this.#sizeBytes) this.#onFull();
     return hasRoom;
   }
 

@@ -16,11 +16,14 @@ export class SyncSlices {
   readonly window: DeliveryWindow;
   readonly #clock: Clock;
   readonly #scheduler: Scheduler;
+  readonly #onCatchUp: () => void;
   readonly #turns = new Semaphore(1);
 
-  constructor(clock: Clock, scheduler: Scheduler, tuning = DEFAULT_SYNC_TUNING) {
+  /** `onCatchUp` is called at each slice, and whenever the delivery window is full. */
+  constructor(clock: Clock, scheduler: Scheduler, onCatchUp: () => void, tuning = DEFAULT_SYNC_TUNING) {
     this.tuning = tuning;
-    this.window = new DeliveryWindow(tuning.windowBytes);
+    this.window = new DeliveryWindow(tuning.windowBytes, onCatchUp);
+    this.#onCatchUp = onCatchUp;
     this.#clock = clock;
     this.#scheduler = scheduler;
   }
@@ -30,6 +33,7 @@ export class SyncSlices {
     const { pauseMs, sliceSteps } = this.tuning;
     const clock = this.#clock;
     return this.#turns.run(async () => {
+      this.#onCatchUp();
       const pausedMs = clock.monotonicMs();
       await new Promise<void>((resume) => {
         if (pauseMs === 0) this.#scheduler.nextTurn(resume);

@@ -87,13 +87,17 @@ t.test(
 t.test('a large value is announced to the reachable peers, until it has left their links', async (t) => {
   const [up, down] = [replicaId('n2'), replicaId('n3')];
   const notices: string[] = [];
+  const repeats: number[] = [];
   let nowMs = 0;
   const keepAlive = new KeepAlive({
     members: new Map(),
     transport: {
       status: () => [up, down].map((peer) => ({ peer }) as PeerLinkStatus),
       send: () => true,
-      reportBlocked: (peer) => void notices.push(`${peer}@${nowMs}`),
+      reportBlocked: (peer, { repeatMs }) => {
+        notices.push(`${peer}@${nowMs}`);
+        repeats.push(repeatMs);
+      },
       isUp: (peer) => peer === up,
       queuedBytes: () => (nowMs <= 1000 ? 8 * 1024 * 1024 : 0),
       ping: () => undefined,
@@ -110,4 +114,10 @@ t.test('a large value is announced to the reachable peers, until it has left the
   keepAlive.onLargeData();
   for (; nowMs < 5000; nowMs += 100) keepAlive.tick(nowMs);
   t.same(notices, ['n2@0', 'n2@500', 'n2@1000', 'n2@1500']);
+  t.strictSame(new Set(repeats.splice(0)), new Set([2000]));
+
+  keepAlive.onCatchUp();
+  for (; nowMs < 10_000; nowMs += 100) keepAlive.tick(nowMs);
+  t.strictSame(notices.slice(4), ['n2@5000', 'n2@5500', 'n2@6000'], 'a catch-up is announced too');
+  t.strictSame(new Set(repeats), new Set([1500]), 'with a bound that no command time limit raises');
 });
