@@ -19,6 +19,8 @@ import { skipsRound } from './deferred-replication.js';
 const READ_AGE_TIMEOUTS_MAX = 4;
 /** Unconfirmed heartbeat rounds kept; further ones are merged. Enough for a round trip of several seconds. */
 const ROUNDS_MAX = 64;
+/** Bounds the timeout of a ReadIndex request at four minimum election timeouts. */
+const TIMEOUT_FACTOR_MAX = 8;
 
 /** Handles a local read request, with exactly one outcome. `lease` allows serving it under the leader's lease. */
 export function requestRead(state: RaftState, id: number, lease: boolean): void {
@@ -222,7 +224,12 @@ function sendRequest(state: RaftState): void {
 
 export function onReadIndexResponse(state: RaftState, message: ReadIndexResponse): void {
   const { request } = state.reads;
-  if (request === null || request.id !== message.id) return; // A response to an abandoned request is ignored (rules L2, L7).
+  if (request === null || request.id !== message.id) {
+    // A response to an abandoned request serves no read (rules L2, L7), but shows that the link is slow, not lossy.
+    state.reads.timeoutFactor = Math.min(TIMEOUT_FACTOR_MAX, 2 * state.reads.timeoutFactor);
+    return;
+  }
+  if (state.tick - request.sentTick < state.options.electionTicks[0] / 4) state.reads.timeoutFactor = 1;
   state.reads.request = null;
   for (const read of request.reads) {
     state.reads.count--;
@@ -260,7 +267,8 @@ export function releaseReads(state: RaftState): void {
 export function tickReads(state: RaftState): void {
   const { reads, options } = state;
   const [electionTicksMin, electionTicksMax] = options.electionTicks;
-  if (reads.request !== null && state.tick - reads.request.sentTick >= electionTicksMin / 2) abandonRequest(state);
+  const timeoutTicks = (reads.timeoutFactor * electionTicksMin) / 2;
+  if (reads.request !== null && state.tick - reads.request.sentTick >= timeoutTicks) abandonRequest(state);
   const oldest = reads.waiting[0];
   if (oldest === undefined) return;
   if (leaderlessForLong(state)) expireWaiting(state, Number.POSITIVE_INFINITY, 'no_leader');

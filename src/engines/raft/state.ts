@@ -46,6 +46,8 @@ export interface ReadState {
   /** Follower: the single ReadIndex request in flight to the leader. */
   request: { readonly id: number; readonly sentTick: number; readonly reads: readonly PendingRead[] } | null;
   nextRequestId: number;
+  /** Follower: the multiplier of the request's timeout, which grows while responses come too late. */
+  timeoutFactor: number;
   /** Reads in `waiting`, `rounds` and `request` together; bounded by limits.pendingReads. */
   count: number;
   /** Leader: the minimum read index, set by `holdReads`; may exceed the commit index. */
@@ -275,6 +277,7 @@ function createReadState(random: number): ReadState {
     rounds: [],
     lastRound: 0,
     request: null,
+    timeoutFactor: 1,
     nextRequestId: firstRequestId(random),
     count: 0,
     leaseTick: null,

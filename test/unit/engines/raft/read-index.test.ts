@@ -127,6 +127,25 @@ t.test('a follower asks the leader, and all reads of a turn share one request', 
   t.end();
 });
 
+t.test('a follower whose requests are answered late waits longer, until an answer is prompt again', async (t) => {
+  const solo = new Solo({ terms: [1] });
+  const requestsFor = (id: number, latencyTicks: number): number => {
+    const dueAt = new Map<number, number>();
+    solo.receive('b', 1, 'heartbeat', { commit: 1, readRound: 1 });
+    read(solo, id);
+    for (let tick = 0; tick < 60 && !solo.reads.some((outcome) => outcome.id === id); tick++) {
+      for (const request of solo.sent('readIndexRequest')) dueAt.set(tick + latencyTicks, request.id);
+      const due = dueAt.get(tick);
+      if (due !== undefined) solo.receive('b', 1, 'readIndexResponse', { id: due, ok: true, index: 1 });
+      solo.receive('b', 1, 'heartbeat', { commit: 1, readRound: 1 });
+      solo.tick(1);
+    }
+    t.has(solo.reads.at(-1), { id, index: 1 });
+    return dueAt.size;
+  };
+  t.strictSame([requestsFor(1, 12), requestsFor(2, 12), requestsFor(3, 1), requestsFor(4, 12)], [3, 1, 1, 3]);
+});
+
 t.test('rule L7: after silence or a leader change a follower asks again, with a new id', (t) => {
   const solo = new Solo({ terms: [1] });
   solo.receive('b', 1, 'heartbeat', { commit: 1, readRound: 1 });
