@@ -156,6 +156,8 @@ export const CAPABILITY = {
 
   /** Drains a member before a planned handover (`Drain` in peer.proto). */
   drains: since(RELEASE_0_6),
+  /** Carries out the intents of membership changes (replica/control/members). */
+  intents: since(RELEASE_0_6),
 } as const;
 
 /** The part of a transport that knows the protocol version of each peer: 0 while the peer is disconnected. */

@@ -23,6 +23,7 @@ import type { PeerLinkStatus, Transport } from '../transport/transport.js';
 import type { DatabaseSummary } from './messages.js';
 import { groupChecks, keyspaceCheck, partitionChecks, repairChecks, type ReadinessSources } from './readiness.js';
 import { ReplicaAccess } from './replica-access.js';
+import { SYSTEM_GROUP } from '../replica/control/system/records.js';
 
 /** Duration of a stalled WAL fsync beyond which the liveness check fails. */
 const STALL_MS_MAX = 10_000;
@@ -136,18 +137,17 @@ export class NodeRouter implements Router {
   }
 
   get hasSystemMembers(): boolean {
-    const { system } = this.#options.replica;
-    // A removed member receives no more entries, so it must not wait for any.
-    return system === null || system.member.membershipStatus === 'removed' || system.hasAllMembers;
+    return this.#options.replica.system?.reconciler.late.includes(SYSTEM_GROUP) !== true;
+  }
+
+  get lateKeyspaces(): readonly string[] {
+    const late = this.#options.replica.system?.reconciler.late ?? [];
+    return [...new Set(late.flatMap((group) => (group === SYSTEM_GROUP ? [] : parseGroupId(group).keyspace)))];
   }
 
   get skipsFsync(): boolean {
     const { memory, storage } = this.#options.topology;
     return memory || !storage.fsync;
-  }
-
-  get lateKeyspaces(): readonly string[] {
-    return this.#options.replica.system?.lateKeyspaces ?? [];
   }
 
   /** Holds back logins until the replica has read the latest users. Call it before accepting clients. */
@@ -285,9 +285,11 @@ export class NodeRouter implements Router {
       ...repairChecks(this.#options.replica.repair.status()),
       ...(names === undefined ? groupChecks(sources) : [...new Set(names)].map(ofKeyspace)),
     ];
+    const isDeparting = this.#options.replica.system?.reconciler.isDeparting === true;
+    const draining = this.leaving ? 'shutting down' : isDeparting ? 'leaving the cluster' : null;
     return [
       ...this.liveness(),
-      { name: 'draining', ok: !this.leaving, detail: this.leaving ? 'shutting down' : 'taking requests' },
+      { name: 'draining', ok: draining === null, detail: draining ?? 'taking requests' },
       ...this.#options.replica.admission.checks(),
       ...ofGroups,
       ...partitionChecks(this.#options.replica, ofGroups, names),

@@ -45,6 +45,7 @@ const DESCRIPTIONS: Readonly<Record<string, (fields: Fields) => Described | null
   full_sync_done: ({ from }) => [text`completed a full sync from ${from}`],
   feature_level_raised: ({ to }) => [text`reached feature level ${to}`],
   split_rolled_back: ({ keyspace, reason }) => [text`rolled back the split of ${keyspace}`, reason],
+  member_changed: ({ member, stage, state }) => [text`advanced the ${state} replica ${member}`, stage],
   replica_dead: ({ peer }) => [text`declared ${peer} dead`],
   replica_returned: ({ peer }) => [text`saw ${peer} return`],
   moves_planned: ({ keyspace, moves }) => [text`replanned the placement of ${keyspace}`, text`${moves} moves`],

@@ -105,11 +105,11 @@ export interface Router {
   readonly mintLoadId?: (() => number) | undefined;
   /** The replica's TLS certificates; absent without TLS. */
   readonly certificates?: Certificates;
-  /** Whether the system group's members match the cluster's; absent if there is no system group. */
+  /** @deprecated Use `system.members.changes`. Whether the system group's members match the cluster's. */
   readonly hasSystemMembers?: boolean;
   /** True if the topology has `memory: true` or `storage.fsync: false`, so that no write is known to be durable. */
   readonly skipsFsync?: boolean;
-  /** Keyspaces whose members do not yet match the cluster's voters. */
+  /** @deprecated Use `system.members.changes`. Keyspaces whose members do not yet match the cluster's voters. */
   readonly lateKeyspaces?: readonly string[];
   /** Authentication and authorization; if absent, every client may do everything. */
   readonly access?: AccessControl;

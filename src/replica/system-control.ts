@@ -8,6 +8,7 @@ import type { LibraryCompiler } from '../commands/library-compiler.js';
 import type { Json } from '../config/option.js';
 import type { Script } from '../lua/index.js';
 import type { Keyspace } from './keyspace.js';
+import type { MemberControl } from './member-control.js';
 
 /**
  * Management of the cluster metadata: keyspaces, splits, placement, users and scripts. Any replica accepts requests.
@@ -45,6 +46,7 @@ export interface SystemControl {
   lacking(capability: Capability): readonly ReplicaId[];
   /** Whether an operator has created the keyspace at run time. */
   isCreated(name: string): boolean;
+  readonly members: MemberControl;
   readonly databases: DatabaseControl;
   readonly settings: SettingControl;
   readonly placement: PlacementControl;

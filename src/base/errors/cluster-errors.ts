@@ -89,9 +89,7 @@ export const CLUSTER_ERRORS = {
     resp: 'TRYAGAIN',
     exit: 5,
     retry: 'after',
-    help:
-      'Membership changes run one at a time, and a new leader must first commit an entry of its term. The ' +
-      'request had no effect; retry it.',
+    help: 'A recorded change goes on by itself: `kvorum member list` shows what it waits for. The request may be repeated.',
   },
   unknown_member: {
     title: 'There is no such member',
@@ -133,9 +131,7 @@ export const CLUSTER_ERRORS = {
     resp: 'ERR',
     exit: 6,
     retry: 'after',
-    help:
-      'The change would leave the group without a quorum. Restore the unreachable replicas, or remove the dead ' +
-      'ones first.',
+    help: 'The change would leave a keyspace without its quorum, and had no effect. The message names the replicas or the write quorum that stand in the way.',
   },
   last_voter: {
     title: 'The last voter cannot be removed',

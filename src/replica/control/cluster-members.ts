@@ -6,7 +6,6 @@ import type { RaftMember } from '../groups/raft/member.js';
 import type { MembershipStatus } from '../groups/raft/membership-effect.js';
 import type { SemisyncMember } from '../groups/semisync/member.js';
 import { coreOf } from './system/move-driver.js';
-import { unplacedSemisyncMembers } from './system/semisync-members.js';
 import { SYSTEM_GROUP } from './system/records.js';
 
 type VotingMember = RaftMember | SemisyncMember;
@@ -37,7 +36,7 @@ export class ClusterMembers {
 
   /**
    * The groups that decide the cluster's membership: the topology's Raft groups that every replica holds, or else the
-   * system group. Semisync groups follow them (system/semisync-members.ts), and decide only if there is no Raft group.
+   * system group. Semisync groups follow them (members/DESIGN.md), and decide only if there is no Raft group.
    */
   get voting(): readonly VotingMember[] {
     return this.#groups.voting;
@@ -75,7 +74,10 @@ export class ClusterMembers {
     if (ofTopology.length > 0) return ofTopology;
     const system = raft.filter(({ group }) => group === SYSTEM_GROUP);
     if (system.length > 0) return system;
-    return raft.length > 0 ? raft.slice(0, 1) : unplacedSemisyncMembers(this.#members);
+    if (raft.length > 0) return raft.slice(0, 1);
+    return [...this.#members.values()]
+      .filter((member) => member.engine === 'semisync')
+      .filter(({ isPlaced }) => !isPlaced);
   }
 
   /**

@@ -2,7 +2,6 @@ import type { ReplicaId } from '../../base/brand.js';
 import type { Clock } from '../../base/clock.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { movesBetween } from '../../cluster/planner/moves.js';
-import { plan } from '../../cluster/planner/plan.js';
 import { estimate } from '../../cluster/planner/schedule.js';
 import type { Candidate, Move, Plan } from '../../cluster/planner/types.js';
 import type { Topology } from '../../config/topology.js';
@@ -20,10 +19,11 @@ import type {
 } from '../system-control.js';
 import type { ClusterMembers } from './cluster-members.js';
 import { downtimeAnnounced, downtimeEnded } from './system/absences.js';
-import { candidatesOf, factorOf } from './system/first-placement.js';
-import { assignmentAfter, sameReplicas } from './system/moves.js';
+import { candidatesOf, planOf, shortageOf } from './system/first-placement.js';
+import { assignmentAfter, retargeted } from './system/moves.js';
 import { drainedList, replacement, type KeyspaceRecord, type PlacedRecord } from './system/records.js';
 import type { SystemGroup } from './system/system-group.js';
+import { departing } from './members/intents.js';
 
 /** Maximum attempts at a compare-and-swap of a keyspace record, which running moves change frequently. */
 const ATTEMPTS_MAX = 64;
@@ -57,9 +57,12 @@ export class PlacementControl implements Control {
     const splitting = request.dryRun ? undefined : this.#recordsOf(request.keyspace).find(isBeingSplit);
     if (splitting !== undefined) throw isSplitting(splitting);
     const drained = this.#drainedWith(request);
-    const candidates = this.#candidates(drained);
+    const candidates = this.#candidates([...drained, ...departing(this.#options.group.reconciler.intents)]);
     const planned = this.#recordsOf(request.keyspace).map((record) => ({ record, plan: planOf(record, candidates) }));
-    for (const { plan: made, record } of planned) refuseImpossible(record, made);
+    for (const { plan: made, record } of planned) {
+      const shortage = shortageOf(record, made);
+      if (shortage !== null) throw new KvorumError('unsupported_operation', shortage);
+    }
     const result = await this.#described(planned, drained);
     if (request.dryRun) return result;
     if (request.drain.length + request.undrain.length > 0) await this.#options.submit(drainedList(drained));
@@ -123,8 +126,7 @@ export class PlacementControl implements Control {
   async #setTarget({ config, created }: PlacedRecord, { assignment }: Plan): Promise<void> {
     await this.#change(config.name, created, (record) => {
       if (isBeingSplit(record) || record.config.partitions !== assignment.length) throw isSplitting(record);
-      const isThere = sameReplicas(assignmentAfter(record), assignment);
-      return { ...record, target: isThere ? undefined : assignment, repairs: undefined };
+      return retargeted(record, assignment);
     });
   }
 
@@ -197,23 +199,6 @@ function isSplitting({ config }: KeyspaceRecord): KvorumError {
     'busy',
     `The partitions of ${config.name} are being split: wait for that, or run kvorum keyspace split ${config.name} --cancel`,
   );
-}
-
-function planOf({ config, ...record }: PlacedRecord, candidates: readonly Candidate[]): Plan {
-  const { name: keyspace, partitions, placement } = config;
-  const factor = placement === undefined ? candidates.length : factorOf(placement, candidates);
-  return plan({ partitions, factor, candidates, current: assignmentAfter({ config, ...record }), keyspace });
-}
-
-/** Refuses a plan that would leave a partition with fewer copies than its replication factor. */
-function refuseImpossible({ config }: PlacedRecord, { violations }: Plan): void {
-  for (const violation of violations) {
-    if (violation.rule !== 'copies') continue;
-    const { placed, region, required } = violation;
-    const where = region === null ? 'the cluster has' : `region ${region} has`;
-    const detail = `Each partition of ${config.name} needs ${required} replicas, and ${where} ${placed} that may hold it`;
-    throw new KvorumError('unsupported_operation', detail);
-  }
 }
 
 /** The size of a partition, from the local member or from a replica that holds it; 0 if unknown. */

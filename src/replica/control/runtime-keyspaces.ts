@@ -11,7 +11,7 @@ import type { Json } from '../../config/option.js';
 import { KEYSPACES_MAX, PARTITIONS_MAX } from '../../config/options.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
 import { EVICTION_LEVEL, MERGE_LEVEL } from '../../kv/feature-level.js';
-import type { Command, CommandResult, Operation } from '../../kv/types.js';
+import type { Command, CommandResult, Guard, Operation } from '../../kv/types.js';
 import { scriptCache } from '../../lua/index.js';
 import type { ClusterLevelView, Keyspace } from '../router.js';
 import type { SplitProgress, SystemControl } from '../system-control.js';
@@ -40,6 +40,9 @@ import { PlacementControl } from './placement-control.js';
 import { RecoveryControl } from './recovery-control.js';
 import { UserControl } from './user-control.js';
 import { boundChange, withoutBound } from './keyspace-bounds.js';
+import { MemberRequests } from './members/control.js';
+import { departing, intentsGuard, isFenced } from './members/intents.js';
+import { foundingMembership } from './members/situation.js';
 
 /** Timeout for a metadata change to take effect on this replica. */
 const READY_MS = 10_000;
@@ -55,7 +58,7 @@ export interface RuntimeKeyspacesOptions {
   readonly topology: Topology;
   readonly replica: {
     readonly self: ReplicaId;
-    readonly cluster: Pick<ClusterMembers, 'committed' | 'ids'>;
+    readonly cluster: Pick<ClusterMembers, 'committed' | 'ids' | 'voting'>;
     readonly level: ClusterLevelView;
     readonly smallestHeapBytes: number;
   };
@@ -76,6 +79,7 @@ export interface RuntimeKeyspacesOptions {
 
 /** Creates, drops and splits keyspaces at run time, by changing their records in the system group. */
 export class RuntimeKeyspaces implements SystemControl {
+  readonly members: MemberRequests;
   readonly databases: Databases;
   readonly settings: StoredSettings;
   readonly placement: PlacementControl;
@@ -98,6 +102,12 @@ export class RuntimeKeyspaces implements SystemControl {
       await this.#record(config, 'database');
       await Promise.all([this.#ready(config.name), options.awaitPropagation()]);
     };
+    this.members = new MemberRequests({
+      ...options,
+      clock: this.#clock,
+      until: this.#until.bind(this),
+      catchUp: () => this.#catchUp(),
+    });
     this.databases = new Databases({ ...options, until, create, catchUp: () => this.#catchUp() });
     this.settings = new StoredSettings({ ...options, member: options.group.member, level: options.replica.level });
     this.placement = new PlacementControl({ ...options, clock: this.#clock, submit, until });
@@ -160,16 +170,19 @@ export class RuntimeKeyspaces implements SystemControl {
    */
   async #record(config: KeyspaceConfig, origin: 'created' | 'database' | 'topology'): Promise<void> {
     const { name } = config;
-    const { group, replica, topology } = this.#options;
+    const { group, topology } = this.#options;
     for (let attempt = 1; ; attempt++) {
       if (origin !== 'topology') await this.databases.prepare();
       if (group.records.some((record) => record.config.name === name)) {
         if (origin === 'created') throw exists(name);
         return;
       }
-      const membership = replica.cluster.committed;
-      if (!membership?.voters.length) throw new KvorumError('starting', 'The cluster has no members yet');
-      const candidates = candidatesOf(membership, topology, group.drained, (id) => group.statedRack(id));
+      const { cluster, intents } = group.reconciler;
+      const membership = foundingMembership(cluster, intents);
+      if (membership.voters.length === 0) throw new KvorumError('starting', 'The cluster has no members yet');
+      const candidates = candidatesOf(membership, topology, [...group.drained, ...departing(intents)], (id) =>
+        group.statedRack(id),
+      );
       const placement = firstPlacement(config, candidates);
       const database = origin === 'topology' ? this.#positionOf(name) : this.databases.numberFor(config);
       const isCreated = origin === 'created' && database < KEYSPACES_MAX;
@@ -182,7 +195,7 @@ export class RuntimeKeyspaces implements SystemControl {
       };
       const claims = origin === 'topology' ? [] : [claim(group.claims, database, name)];
       const guard = origin === 'topology' ? [] : this.#admit(record);
-      const { operations } = await this.#submit([...creation(record), ...claims, ...guard]);
+      const { operations } = await this.#submit([...creation(record), ...claims, ...guard], [intentsGuard(intents)]);
       if (operations[0]?.status === 'created') return;
       if (attempt === ATTEMPTS_MAX)
         throw new KvorumError('busy', 'Other keyspaces are being created concurrently: try again');
@@ -278,9 +291,11 @@ export class RuntimeKeyspaces implements SystemControl {
       if (operations === null) return;
       if (attempt > ATTEMPTS_MAX)
         throw new KvorumError('busy', `Keyspace ${name} keeps being changed concurrently: try again`);
-      const result = await this.#submit(operations);
-      if (result.operations[0]?.status === 'skipped') continue; // Another key has changed, not the record.
-      await this.#until(() => this.#find(name)?.revision !== record?.revision);
+      const result = await this.#submit(operations, [intentsGuard(this.#options.group.reconciler.intents)]);
+      // Another key has changed, not the record.
+      if ((result.operations[0]?.status ?? 'skipped') === 'skipped')
+        await this.#until(() => this.#options.group.isFollowed);
+      else await this.#until(() => this.#find(name)?.revision !== record?.revision);
     }
   }
 
@@ -399,6 +414,8 @@ export class RuntimeKeyspaces implements SystemControl {
     if ((record?.target ?? record?.stranded ?? record?.recoveries) !== undefined || (record?.moves?.length ?? 0) > 0) {
       throw new KvorumError('busy', `Partitions of ${name} are being moved: kvorum rebalance --status`);
     }
+    const leaving = this.#options.group.reconciler.intents.list.find(isFenced);
+    if (leaving !== undefined) throw new KvorumError('busy', `${leaving.id} is being removed: kvorum member list`);
     this.#requireAll(record !== undefined && attemptOf(record) > 0 ? CAPABILITY.splitRollback : undefined);
   }
 
@@ -434,9 +451,9 @@ export class RuntimeKeyspaces implements SystemControl {
   }
 
   /** Submits a metadata change in a client session, so that retries after a leader change apply it only once. */
-  async #submit(operations: readonly Operation[]): Promise<CommandResult> {
+  async #submit(operations: readonly Operation[], guards?: readonly Guard[]): Promise<CommandResult> {
     const clientId = this.#options.mintClientId?.() ?? randomUUID();
-    const command: Command = { operations, session: { clientId, seq: 1 } };
+    const command: Command = { operations, ...(guards && { guards }), session: { clientId, seq: 1 } };
     const untilMs = this.#clock.monotonicMs() + READY_MS;
     for (;;) {
       try {
@@ -475,12 +492,12 @@ export class RuntimeKeyspaces implements SystemControl {
    * Waits for the condition, and also resolves on timeout, since a committed change will still arrive. Rejects if the
    * replica stops. Does not yield to the event loop if the condition already holds, so loops around it need a bound.
    */
-  #until(condition: () => boolean, timeoutMs = READY_MS): Promise<void> {
+  #until(condition: () => boolean, timeoutMs = READY_MS, pollMs = POLL_MS): Promise<void> {
     if (condition()) return Promise.resolve();
     return new Promise((resolve, reject) => {
       let waitedMs = 0;
-      const stop = this.#scheduler.every(POLL_MS, () => {
-        waitedMs += POLL_MS;
+      const stop = this.#scheduler.every(pollMs, () => {
+        waitedMs += pollMs;
         const hasStopped = this.#options.group.member.closed;
         if (!hasStopped && !condition() && waitedMs < timeoutMs) return;
         stop();

@@ -2,7 +2,7 @@ import type { GroupId, ReplicaId } from '../../base/brand.js';
 import { assert, assertDefined } from '../../base/assert.js';
 import { systemClock, type Clock } from '../../base/clock.js';
 import { KvorumError, toKvorumError } from '../../base/errors/error.js';
-import { CAPABILITY, peerSupports } from '../../base/releases.js';
+import { CAPABILITY, peerLacks, peerSupports } from '../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { limitsOf } from '../../commands/budget.js';
 import { NO_LIBRARIES } from '../../commands/libraries.js';
@@ -142,7 +142,10 @@ export class Replica implements ReplicaView {
       storage,
       transport,
       logger,
-      memberships: () => this.cluster.counting.flatMap(membershipsOf),
+      memberships: () => [
+        ...this.cluster.counting.flatMap(membershipsOf),
+        ...(this.system ? [this.system.reconciler.awaited] : []),
+      ],
       committed: () => this.cluster.counting.map(({ memberships }) => memberships.committed.membership),
       onBootstrapped: (membership) => this.#form(membership),
       onIntroduced: () => this.#checkPeers(),
@@ -416,6 +419,8 @@ export class Replica implements ReplicaView {
       onFailed: (error) => this.#fail(toKvorumError(error)),
       clusterMembership: () => this.cluster.committed,
       isUp: (replica) => this.#options.transport.isUp(replica),
+      isOlder: (replica) => peerLacks(this.#options.transport, replica, CAPABILITY.intents),
+      onIntents: () => this.#checkPeers(),
       forwarded: () => {
         const { heldReads = 0, pending = 0 } = this.#forwarding?.forwarder ?? {};
         return pending - heldReads - (this.peerApi?.pending ?? 0);

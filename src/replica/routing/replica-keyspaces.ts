@@ -69,7 +69,10 @@ export class ReplicaKeyspaces {
       draining: () => options.draining(),
       joining: () => this.joining,
       admissionError: () => this.admissionError(),
-      full: () => options.full(),
+      full: () =>
+        replica.system?.reconciler.isFenced === true
+          ? new KvorumError('draining', `${replica.self} is leaving the cluster, and takes no writes`)
+          : options.full(),
     });
     const forwarder = replica.forwardWith({
       holders: (group) => this.#nearestFirst(this.table.holders(group)),

@@ -203,12 +203,12 @@ export const SEMISYNC_MUTANTS: readonly Mutant[] = [
     engine: 'semisync',
     edits: [
       {
-        file: 'src/replica/control/system/semisync-members.js',
-        find: '!known.includes(id)',
-        replace: '!memberships.latest.membership.voters.includes(id)',
+        file: 'src/replica/control/members/group-steps.js',
+        find: 'membershipStatusOf(id, state.membership)',
+        replace: 'membershipStatusOf(id, { ...state.membership, removed: [] })',
       },
     ],
-    test: 'test/unit/replica/control/system/semisync-members.test.ts',
+    test: 'test/unit/replica/control/members/group-steps.test.ts',
   },
   {
     name: 'rebuilding-promises',

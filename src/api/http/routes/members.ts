@@ -2,22 +2,14 @@ import { replicaId, type ReplicaId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { parseAddress, formatAddress, isWildcard } from '../../../config/address.js';
 import type { MemberInfo } from '../../../engines/raft/membership.js';
-import type { Keyspace, MembershipRequest, ReplicaInfo } from '../../../replica/router.js';
-import { heldGroups, membershipsOf } from '../../../replica/routing/keyspace-admin.js';
+import type { Keyspace, ReplicaInfo } from '../../../replica/router.js';
+import type { KeyspaceOutcome, MemberRequest } from '../../../replica/member-control.js';
+import { changeMembers } from '../../../replica/routing/keyspace-members.js';
 import { textOfBytes } from '../format/bytes.js';
 import type { Exchange } from '../exchange.js';
 import { converted, flag, inQueryToo, integer, text, type Field } from '../schema/fields.js';
-import {
-  changeKeyspaces,
-  Deadline,
-  failureOf,
-  FollowingKeyspaces,
-  outcomeDocument,
-  systemFollows,
-  type KeyspaceOutcome,
-} from '../admin/member-changes.js';
+import { failureOf, outcomeDocument } from '../views/member-outcomes.js';
 import { membersDocument } from '../views/members.js';
-import { semisyncView, shortageOf } from '../views/semisync.js';
 import { printable } from '../format/query.js';
 import { route, type RouteSpec, type ValuesOf } from '../route.js';
 import * as part from '../schema/json-schema.js';
@@ -41,58 +33,6 @@ function idNamed(text: string | null | undefined): ReplicaId {
   throw new KvorumError('bad_request', `${shown} is no id: letters, digits, - and _, at most 64 of them`);
 }
 
-/**
- * Returns the keyspaces in which to change members: the named one, or all. Only unplaced raft keyspaces take such
- * changes; others follow the cluster's membership or their placement.
- */
-function keyspacesOf(name: string | undefined, exchange: Exchange): readonly Keyspace[] {
-  const { keyspaces, system } = exchange.router;
-  const all = name === undefined ? keyspaces : [exchange.keyspaceNamed(name)];
-  const able = all.filter(({ can, partitions }) => can.membership && partitions?.arePlaced !== true);
-  // The system group decides the cluster's membership if no keyspace of the topology does.
-  const isDecided = name !== undefined || able.some((keyspace) => system?.isCreated(keyspace.name) !== true);
-  if (!isDecided && system !== undefined) return [system.group, ...able];
-  if (able.length > 0) return able;
-  const fixed = all.find(({ can }) => can.writeQuorum);
-  const why =
-    fixed === undefined
-      ? `The members of a keyspace can be changed at run time where its engine is raft, not ${all[0]?.engine}`
-      : `The members of ${fixed.name} are the voters of the cluster: leave "keyspace" out to change those`;
-  throw new KvorumError('unsupported_operation', why);
-}
-
-/** Refuses to remove a replica that still holds placed partitions, which would lose copies. */
-function refuseHolder({ router }: Exchange, id: ReplicaId): void {
-  for (const { can, name, partitions } of router.keyspaces) {
-    if (partitions?.arePlaced !== true) continue;
-    // The source of a leaderless move stays a member until it has handed over its writes, which a dead one never does.
-    const held = can.order
-      ? partitions.groups.filter((group) => membershipsOf(group).latest.membership.voters.includes(id)).length
-      : (router.system?.placement.heldBy(id, name) ?? 0);
-    if (held === 0) continue;
-    const detail = `${id} holds ${held} of ${partitions.groups.length} partitions of keyspace ${name}: kvorum rebalance --drain ${id} moves them to others`;
-    throw new KvorumError('unsupported_operation', detail);
-  }
-}
-
-/**
- * Refuses a removal that would stop a working semisync keyspace whose write quorum needs every follower. Afterwards only a
- * forced promotion could lower that quorum. The last follower may leave, since it acknowledges its own removal.
- */
-function refuseNeededFollower({ router }: Exchange, id: ReplicaId): void {
-  for (const keyspace of router.keyspaces) {
-    const { can, name } = keyspace;
-    if (!can.writeQuorum || router.lateKeyspaces?.includes(name) === true || shortageOf(router, keyspace) !== null)
-      continue;
-    for (const { engine, members } of heldGroups(keyspace).flatMap((group) => semisyncView(group) ?? [])) {
-      const remaining = members.length - 2;
-      if (!members.includes(id) || remaining < 1 || remaining >= engine.writeQuorum) continue;
-      const detail = `Keyspace ${name} needs ${engine.writeQuorum} followers for each write, and would have ${remaining} without ${id}. Lower its write quorum first: kvorum quorum ${remaining} --keyspace ${name}`;
-      throw new KvorumError('would_lose_quorum', detail);
-    }
-  }
-}
-
 function addressOf(name: 'peer' | 'http' | 'redis', given: string | undefined): string | null {
   if (given === undefined) return null;
   const address = parseAddress(given.replace(/^http:\/\//, '').replace(/\/$/, ''));
@@ -108,7 +48,7 @@ function addressProblem({ host, port }: { readonly host: string; readonly port: 
 
 /** Builds the description of a new member. Omitted fields come from this replica's topology. */
 function memberInfo({ router }: Exchange, given: ValuesOf<typeof MEMBER_FIELDS>): MemberInfo {
-  const { http, id, peer, redis, region } = given;
+  const { http, id, peer, redis, region, replaces } = given;
   const known = router.replicas.find((replica) => replica.id === id);
   const info: MemberInfo = {
     id,
@@ -121,7 +61,9 @@ function memberInfo({ router }: Exchange, given: ValuesOf<typeof MEMBER_FIELDS>)
   if (info.peer === null) {
     throw new KvorumError('bad_request', `"peer" is missing: where the other replicas reach ${id}, as host:port`);
   }
-  const other = router.replicas.find((replica) => replica.id !== id && replica.peer === info.peer);
+  const other = router.replicas.find(
+    (replica) => replica.id !== id && replica.id !== replaces && replica.peer === info.peer,
+  );
   if (other !== undefined) throw addressTaken(other);
   return info;
 }
@@ -134,36 +76,30 @@ function addressTaken({ id, peer }: ReplicaInfo): KvorumError {
   return new KvorumError('already_member', `${peer} is the peer address of ${id}`, { extra: { member: { id, peer } } });
 }
 
-/** Applies a membership change, and responds when every keyspace has committed or refused it. */
-function change(
-  exchange: Exchange,
-  keyspaces: readonly Keyspace[],
-  id: ReplicaId,
-  requests: readonly MembershipRequest[],
-  timeoutMs: number,
-): void {
-  exchange.extendTimeout(timeoutMs + SOCKET_SLACK_MS);
-  const deadline = new Deadline(timeoutMs);
-  const following = new FollowingKeyspaces(exchange.router, id);
-  const changed = changeKeyspaces(keyspaces, requests, deadline).then(async (outcomes) => {
-    await systemFollows(exchange.router, deadline);
-    return outcomes.some(({ ok }) => ok) ? [...outcomes, ...(await following.outcomes(deadline))] : outcomes;
-  });
-  exchange.later(changed, (outcomes) => answer(exchange, [...keyspaces, ...following.keyspaces], id, outcomes));
+interface ChangeOptions {
+  readonly timeoutMs: number;
+  readonly keyspace: Keyspace | undefined;
+  readonly detach?: boolean;
 }
 
-function answer(
+function change(
   exchange: Exchange,
-  keyspaces: readonly Keyspace[],
-  id: ReplicaId,
-  outcomes: readonly KeyspaceOutcome[],
+  request: MemberRequest,
+  { detach = false, keyspace, timeoutMs }: ChangeOptions,
 ): void {
-  const failure = failureOf(id, keyspaces, outcomes);
+  exchange.extendTimeout(timeoutMs + SOCKET_SLACK_MS);
+  const changed = changeMembers(exchange.router, request, detach ? null : timeoutMs, keyspace);
+  exchange.later(changed, (outcomes) => answer(exchange, request.id, outcomes, detach));
+}
+
+function answer(exchange: Exchange, id: ReplicaId, outcomes: readonly KeyspaceOutcome[], isDetached = false): void {
+  const { router } = exchange;
+  const failure = failureOf(id, [...router.keyspaces, ...(router.system ? [router.system.group] : [])], outcomes);
   if (failure !== null) throw failure;
   const added = outcomes.some(({ done }) => done.includes('added'));
-  const { keyspaces: memberships, leaderless, members } = membersDocument(exchange.router);
+  const { changes, keyspaces, leaderless, members } = membersDocument(router);
   const results = outcomes.map(outcomeDocument);
-  exchange.json(added ? 201 : 200, { id, results, members, keyspaces: memberships, leaderless });
+  exchange.json(isDetached ? 202 : added ? 201 : 200, { id, results, members, keyspaces, leaderless, changes });
 }
 
 const ROLE = part.oneOf('leader', 'voter', 'leaving', 'learner', 'member', 'removed');
@@ -207,7 +143,21 @@ const KEYSPACE = part.record({
 
 const LEADERLESS = part.record({ keyspace: part.TEXT, engine: part.TEXT, members: ID_LIST });
 
+const CHANGE = part.record({
+  id: part.TEXT,
+  state: part.oneOf('joining', 'leaving'),
+  peer: part.MAYBE_TEXT,
+  replaced_by: part.MAYBE_TEXT,
+  waits_for: part.TEXT,
+  blocked: { ...part.FLAG, description: 'A replica must start, or an operator must act' },
+  may_lose: { ...ID_LIST, description: 'Keyspaces that lose the writes which only this unreachable replica has' },
+});
+
 const VIEW = {
+  changes: {
+    ...part.list(CHANGE),
+    description: 'The replicas that are joining or leaving; all other members are active',
+  },
   members: part.list(MEMBER),
   keyspaces: { ...part.list(KEYSPACE), description: 'Keyspaces with a leader' },
   leaderless: {
@@ -233,10 +183,12 @@ const CHANGED = part.record({ id: part.TEXT, results: part.list(RESULT), ...VIEW
 
 const PROBLEMS = [400, 404, 409, 503, 504];
 /** The `keyspace` field of membership routes, which defaults to all keyspaces. */
-const KEYSPACES = converted(
+const ONLY_KEYSPACE = converted(
   text('keyspace', { description: 'Only this keyspace; all of them when left out' }),
-  keyspacesOf,
+  (name, exchange) => (name === undefined ? undefined : exchange.keyspaceNamed(name)),
 );
+const DETACH = flag('detach', { description: 'Answer once the intent is recorded; `changes` shows its progress' });
+const RECORDED = part.document('The intent is recorded', CHANGED);
 
 const ID_IN_PATH: Field<ReplicaId> = {
   path: { id: { ...part.TEXT, description: 'Id of the replica' } },
@@ -250,7 +202,7 @@ function timeout(description?: string): Field<number | undefined> {
 
 const REPEATABLE =
   'Any replica takes the request. It is answered when the change is committed in every keyspace; `results` has what ' +
-  'happened in each, in a problem document, too. It may be repeated: what is done is no error.';
+  'happened in each, in a problem document, too. It may be repeated, and goes on after its timeout.';
 
 const MEMBER_FIELDS = {
   id: {
@@ -259,7 +211,11 @@ const MEMBER_FIELDS = {
   },
   promote: flag('promote', { description: 'Wait until it has caught up, and make it a voter' }),
   timeoutMs: timeout('Timeout of the whole change; 60000 by default with promote'),
-  keyspaces: KEYSPACES,
+  keyspace: ONLY_KEYSPACE,
+  detach: DETACH,
+  replaces: converted(text('replaces', { description: 'A member that leaves in exchange; implies promote' }), (id) =>
+    id === undefined ? undefined : idNamed(id),
+  ),
   peer: text('peer', { description: 'host:port where the other replicas reach it' }),
   http: text('http'),
   redis: text('redis'),
@@ -287,14 +243,17 @@ export const MEMBER_ROUTES: readonly RouteSpec[] = [
     response: part.responses([...PROBLEMS, 415], {
       200: part.document('The replica was a member already', CHANGED),
       201: part.document('Added', CHANGED),
+      202: RECORDED,
     }),
     handle: (exchange, values) => {
-      const { id, keyspaces, promote, timeoutMs = promote ? CATCH_UP_MS : CHANGE_MS } = values;
+      const { id, promote, replaces, timeoutMs = promote || replaces !== undefined ? CATCH_UP_MS : CHANGE_MS } = values;
       const refusal = exchange.router.featureLevel?.refusalOf(id) ?? null;
       if (refusal !== null) throw new KvorumError('unsupported_operation', `${id} cannot be added: ${refusal}`);
-      const requests: MembershipRequest[] = [{ op: 'add', member: memberInfo(exchange, values) }];
-      if (promote) requests.push({ op: 'promote', replica: id, untilCaughtUp: true });
-      change(exchange, keyspaces, id, requests, timeoutMs);
+      change(
+        exchange,
+        { op: 'add', id, member: memberInfo(exchange, values), promote, replaces },
+        { ...values, timeoutMs },
+      );
     },
   }),
   route('POST', '/admin/members/:id/promote', {
@@ -307,12 +266,27 @@ export const MEMBER_ROUTES: readonly RouteSpec[] = [
       id: ID_IN_PATH,
       wait: flag('wait', { description: 'Wait until it has caught up' }),
       timeoutMs: timeout('Timeout of the whole change; 60000 by default with wait'),
-      keyspaces: KEYSPACES,
+      keyspace: ONLY_KEYSPACE,
     },
     bodyIs: 'optional',
     response: part.responses([...PROBLEMS, 415], { 200: part.document('The replica is a voter', CHANGED) }),
-    handle: (exchange, { id, keyspaces, wait, timeoutMs = wait ? CATCH_UP_MS : CHANGE_MS }) =>
-      change(exchange, keyspaces, id, [{ op: 'promote', replica: id, untilCaughtUp: wait }], timeoutMs),
+    handle: (exchange, { id, keyspace, wait, timeoutMs = wait ? CATCH_UP_MS : CHANGE_MS }) =>
+      change(exchange, { op: 'promote', id, wait }, { keyspace, timeoutMs }),
+  }),
+  route('POST', '/admin/members/:id/cancel', {
+    id: 'cancelMemberChange',
+    needs: 'admin',
+    tag: 'admin',
+    summary: 'Withdraw the addition or removal of a replica',
+    description:
+      'A leaving replica stays, unless its removal is final. A joining one leaves, unless it is being promoted already.',
+    fields: { id: ID_IN_PATH },
+    bodyIs: 'optional',
+    response: part.responses(PROBLEMS, { 200: part.document('The intent is withdrawn, or there was none', CHANGED) }),
+    handle: (exchange, { id }) => {
+      exchange.extendTimeout(CHANGE_MS + SOCKET_SLACK_MS);
+      exchange.later(exchange.router.system?.members.cancel(id) ?? Promise.resolve(), () => answer(exchange, id, []));
+    },
   }),
   route('POST', '/admin/members/:id/downtime', {
     id: 'announceDowntime',
@@ -347,15 +321,16 @@ export const MEMBER_ROUTES: readonly RouteSpec[] = [
     needs: 'admin',
     tag: 'admin',
     summary: 'Remove a replica for ever',
-    description: `${REPEATABLE} Its id is never used again. A leader that is removed hands over first.`,
-    fields: { id: ID_IN_PATH, timeoutMs: inQueryToo(timeout()), keyspaces: inQueryToo(KEYSPACES) },
-    bodyIs: 'optional',
-    response: part.responses(PROBLEMS, { 200: part.document('The replica is removed', CHANGED) }),
-    handle: (exchange, { id, keyspaces, timeoutMs = CHANGE_MS }) => {
-      refuseHolder(exchange, id);
-      const leavesCluster = keyspaces.length === keyspacesOf(undefined, exchange).length;
-      if (leavesCluster) refuseNeededFollower(exchange, id);
-      change(exchange, keyspaces, id, [{ op: 'remove', replica: id }], timeoutMs);
+    description: `${REPEATABLE} Its id is never used again. It first hands over its leaderships, its partitions and the writes that only it has.`,
+    fields: {
+      id: ID_IN_PATH,
+      timeoutMs: inQueryToo(timeout()),
+      keyspace: inQueryToo(ONLY_KEYSPACE),
+      detach: inQueryToo(DETACH),
     },
+    bodyIs: 'optional',
+    response: part.responses(PROBLEMS, { 200: part.document('The replica is removed', CHANGED), 202: RECORDED }),
+    handle: (exchange, { detach, id, keyspace, timeoutMs = CHANGE_MS }) =>
+      change(exchange, { op: 'remove', id }, { detach, keyspace, timeoutMs }),
   }),
 ];

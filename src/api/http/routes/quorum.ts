@@ -18,11 +18,11 @@ import {
   notLeader,
   quorumMembers,
   shortageOf,
-  quorumRemedy,
   WITH_QUORUM,
   WITH_QUORUM_QUERY,
   type SemisyncView,
 } from '../views/semisync.js';
+import { quorumRemedy } from '../../../replica/groups/semisync/refusals.js';
 
 /** The status with which a follower refuses a leader-only request; clients of this API expect 403. */
 const FORBIDDEN = 403;

@@ -21,6 +21,17 @@ export function membersDocument(router: Router): Record<string, unknown> {
       engine: engine.engine,
       members,
     })),
+    changes: (router.system?.members.changes ?? []).map(
+      ({ id, isBlocked, mayLose, peer, replacedBy, state, waitsFor }) => ({
+        id,
+        state,
+        peer,
+        replaced_by: replacedBy,
+        waits_for: waitsFor,
+        blocked: isBlocked,
+        may_lose: mayLose,
+      }),
+    ),
   };
 }
 

@@ -99,12 +99,6 @@ export function shortageOf(router: Router, keyspace: Keyspace): QuorumShortage |
   return null;
 }
 
-/** Tells an operator how to recover when followers are lost for good. */
-export function quorumRemedy({ reachable }: QuorumShortage, self: ReplicaId, keyspace: string): string {
-  const command = `kvorum leader transfer --keyspace ${keyspace} --to ${self} --force --write-quorum ${reachable}`;
-  return `Bring the followers back, or, if they are gone for good: ${command}${reachable === 0 ? ' (0 takes allowAsync)' : ''}`;
-}
-
 export function followerLag({ durableIndex }: FollowerStatus, { lastIndex }: SemisyncStatus): number {
   return Math.max(0, lastIndex - durableIndex);
 }

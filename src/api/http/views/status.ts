@@ -5,7 +5,8 @@ import { statusOf } from '../../../replica/routing/keyspace-admin.js';
 import { VERSION } from '../../../version.js';
 import { absencesDocument } from './absences.js';
 import { ENGINE_VIEWS, partitionedStatus } from './engines.js';
-import { shortageOf, quorumRemedy } from './semisync.js';
+import { shortageOf } from './semisync.js';
+import { quorumRemedy } from '../../../replica/groups/semisync/refusals.js';
 
 /** Builds the /status document: this replica, its keyspaces, the topology and its peer links. */
 export function statusDocument(router: Router): Record<string, unknown> {

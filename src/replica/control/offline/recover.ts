@@ -39,6 +39,7 @@ import { groupBetween, participantsOf, startOf, SYSTEM_GROUP, type PlacedRecord 
 import type { StoppedDirectory, StoppedGroup } from './directory.js';
 import { recordsIn } from './state.js';
 import { NO_REPAIR, type RepairRecord } from '../../../storage/repair-record.js';
+import { INTENTS_DELETE } from '../members/intents.js';
 
 /** The state of one group on a surviving replica, and the WAL records that make the survivor its only voter. */
 export interface GroupPlan {
@@ -157,6 +158,7 @@ function planRaft({ identity, self }: StoppedDirectory, group: StoppedGroup): Gr
 function newIdentity(index: LogIndex, entryTerm: Term, folder: string): Entry {
   const builder = new BatchBuilder();
   builder.addCommand({ operations: [identityPut(folder)] });
+  builder.addCommand({ operations: [INTENTS_DELETE] }); // The survivor stays, even if it was leaving.
   return { index, term: entryTerm, kind: 'commands', payload: builder.take() };
 }
 

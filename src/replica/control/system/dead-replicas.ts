@@ -32,6 +32,7 @@ import { groupBetween, readDrained, type PlacedRecord } from './records.js';
 import { hasQuorum, planRepair, type Liveness } from './repair-plan.js';
 import { mayCancel } from './split.js';
 import { Steps } from './steps.js';
+import { departing, readIntents } from '../members/intents.js';
 
 /** Interval between checks of the links. */
 const CHECK_MS = 200;
@@ -154,7 +155,13 @@ export class DeadReplicas {
     const { reader } = this.#options.system;
     const isUp = (id: ReplicaId): boolean => this.#options.isUp(id);
     const led = new Set(this.#voters.filter(isUp).flatMap((id) => readLinkReport(reader, id).leads));
-    return { dead: this.ids, voters: this.#options.candidates(), drained: readDrained(reader), led, isUp };
+    return {
+      dead: this.ids,
+      voters: this.#options.candidates(),
+      drained: [...readDrained(reader), ...departing(readIntents(reader))],
+      led,
+      isUp,
+    };
   }
 
   #report(records: readonly PlacedRecord[]): void {

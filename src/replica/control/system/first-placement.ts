@@ -2,10 +2,11 @@ import type { ReplicaId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { preferredLeaders } from '../../../cluster/planner/leaders.js';
 import { plan } from '../../../cluster/planner/plan.js';
-import type { Candidate, Factor } from '../../../cluster/planner/types.js';
+import type { Candidate, Factor, Plan } from '../../../cluster/planner/types.js';
 import type { KeyspaceConfig, PlacementConfig, Topology } from '../../../config/topology.js';
 import type { Membership } from '../../../engines/raft/membership.js';
 import type { KeyspaceRecord } from './records.js';
+import { assignmentAfter } from './moves.js';
 
 /**
  * The replicas that may hold partitions: all voters that are not `drained`. Learners are excluded, since they may have
@@ -65,4 +66,24 @@ export function firstPlacement(
     keyspace: name,
   });
   return { assignment, leaders };
+}
+
+/** Plans a balanced assignment that keeps as many copies in place as it can. */
+export function planOf(record: KeyspaceRecord, candidates: readonly Candidate[]): Plan {
+  const { name: keyspace, partitions, placement } = record.config;
+  const factor = placement === undefined ? candidates.length : factorOf(placement, candidates);
+  return plan({ partitions, factor, candidates, current: assignmentAfter(record), keyspace });
+}
+
+/** Describes how a plan leaves a partition with fewer copies than its replication factor; null if it does not. */
+export function shortageOf({ config }: KeyspaceRecord, { assignment, violations }: Plan): string | null {
+  for (const violation of violations) {
+    if (violation.rule !== 'copies') continue;
+    const { placed, region, required } = violation;
+    const where = region === null ? 'the cluster has' : `region ${region} has`;
+    return `Each partition of ${config.name} needs ${required} replicas, and ${where} ${placed} that may hold it`;
+  }
+  return assignment.some((holders) => holders.length === 0)
+    ? `No region has a replica that may hold ${config.name}`
+    : null;
 }

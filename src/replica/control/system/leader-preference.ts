@@ -29,11 +29,12 @@ export class LeaderPreference {
   }
 }
 
-/** Transfers the leadership of a Raft group, if the member has it and the target is active and caught up. */
-export function handOver(member: AnyMember | undefined, target: ReplicaId): void {
-  if (member?.engine !== 'raft' || member.raft.role !== 'leader') return;
+/** Transfers the leadership of a Raft group, if the member has it and the target is active and caught up; returns whether it began. */
+export function handOver(member: AnyMember | undefined, target: ReplicaId): boolean {
+  if (member?.engine !== 'raft' || member.raft.role !== 'leader') return false;
   const { commitIndex, progress } = member.raft.status();
   const follower = progress.find(({ peer }) => peer === target);
-  if (follower?.recentlyActive !== true || follower.matchIndex < commitIndex) return;
+  if (follower?.recentlyActive !== true || follower.matchIndex < commitIndex) return false;
   member.step({ type: 'transfer', target });
+  return true;
 }

@@ -10,6 +10,11 @@ import type { KeyspaceRecord, Moved, StrandedCopy } from './records.js';
  * when the source has left the group and deletes its data.
  */
 
+/** Sets the assignment towards which the partitions move, in place of an earlier plan. */
+export function retargeted<Stored extends KeyspaceRecord>(record: Stored, target: Assignment): Stored {
+  return { ...record, target: sameReplicas(assignmentAfter(record), target) ? undefined : target, repairs: undefined };
+}
+
 /** Records the start of moves. A move that only removes a copy counts as arrived at once. */
 export function begun(record: KeyspaceRecord, moves: readonly Move[]): KeyspaceRecord {
   const { lastMove = 0, moves: running = [] } = record;

@@ -39,12 +39,13 @@ import {
   strandedOf,
   type PlacedRecord,
 } from './records.js';
-import { SemisyncMembers } from './semisync-members.js';
 import { Splitter, type SplitterOptions } from './splitter.js';
-import { SystemMembers } from './system-members.js';
+import { Reconciler } from '../members/reconciler.js';
 
 /** Polling interval of a split while writes are held. */
 const STEP_MS = 2;
+/** Interval of the leader's periodic work. */
+const LEADING_MS = 500;
 
 export const SYSTEM_CONFIG: OrderedKeyspaceConfig = {
   name: '~system',
@@ -70,6 +71,10 @@ export interface SystemGroupOptions extends Pick<SplitterOptions, 'isLost' | 'on
   /** The cluster's membership as agreed in a topology group; null if there is no such group. */
   clusterMembership(): Membership | null;
   isUp(replica: ReplicaId): boolean;
+  /** Whether the replica is connected, and runs a release that knows no intents. */
+  readonly isOlder: (replica: ReplicaId) => boolean;
+  /** Called when the joining or leaving replicas have changed. */
+  onIntents(): void;
   /** Whether the local member serves its group. One under repair takes no part in moves and splits. */
   serves?(group: GroupId): boolean;
   readonly lost?: LostCopies;
@@ -105,8 +110,7 @@ export class SystemGroup {
   readonly libraries: AppliedLibraries;
   /** The wire names of this replica's groups. */
   readonly names = new GroupNames();
-  readonly #membership: SystemMembers;
-  readonly #semisync: SemisyncMembers;
+  readonly reconciler: Reconciler;
   readonly #leaders: LeaderPreference;
   readonly #databaseLeaders: DatabaseLeaders;
   readonly #moves: MoveDriver;
@@ -115,6 +119,7 @@ export class SystemGroup {
   readonly #childElections: ChildElections;
   readonly #dropped: DroppedGroups;
   #hasStatedRack = false;
+  #ledMs = 0;
   #isPollScheduled = false;
   #revision = 0;
   /** Whether the data of groups that were dropped while this replica was down has been handed over for deletion. */
@@ -128,7 +133,6 @@ export class SystemGroup {
   constructor(options: SystemGroupOptions) {
     this.#options = options;
     this.member = options.system;
-    this.#membership = new SystemMembers(options.system, options.clock, () => options.clusterMembership());
     this.#leaders = new LeaderPreference(options.self, options.members);
     this.#databaseLeaders = new DatabaseLeaders(options.members);
     this.store = new RecordStore(options.system);
@@ -141,7 +145,6 @@ export class SystemGroup {
     const excused: DeadReplicas['excused'] = (record, partition) => this.dead.excused(record, partition);
     this.#moves = new MoveDriver({ ...options, members, store: this.store, cluster, excused });
     const isUp = (replica: ReplicaId): boolean => this.isUp(replica);
-    this.#semisync = new SemisyncMembers({ ...options, isUp, cluster });
     this.#splitter = new Splitter({
       ...options,
       members,
@@ -160,6 +163,12 @@ export class SystemGroup {
     this.dead = new DeadReplicas({ ...options, ...placing, awaitedBySplit: (record) => this.awaitedBySplit(record) });
     this.#rebalancer = new Rebalancer({ ...placing, dead: this.dead });
     this.recovery = new PartitionRecovery({ ...options, ...placing, cluster: () => cluster() ?? UNKNOWN_MEMBERSHIP });
+    this.reconciler = new Reconciler({
+      ...options,
+      ...placing,
+      records: () => this.#records,
+      isPlaced: (group) => this.isPlaced(group),
+    });
     this.#follow();
   }
 
@@ -181,15 +190,6 @@ export class SystemGroup {
   /** Whether the members are those of the applied metadata. */
   get isFollowed(): boolean {
     return this.#revision === this.member.revision;
-  }
-
-  get hasAllMembers(): boolean {
-    return this.#membership.agree;
-  }
-
-  /** Semisync keyspaces whose members do not yet match the cluster's. */
-  get lateKeyspaces(): readonly string[] {
-    return [...new Set(this.#semisync.late.map((group) => parseGroupId(group).keyspace))];
   }
 
   /** The drained replicas, which are to hold no partitions. */
@@ -257,7 +257,8 @@ export class SystemGroup {
   /** Runs the periodic work. It may add and remove members, so it must be called between turns. */
   tick(): void {
     const nowMs = this.#options.clock.monotonicMs();
-    if (this.#membership.tick()) {
+    if (this.store.leads && nowMs - this.#ledMs >= LEADING_MS) {
+      this.#ledMs = nowMs;
       this.#rebalancer.check(this.#records); // Replicas may have reconnected.
       this.onLeading();
     }
@@ -266,8 +267,8 @@ export class SystemGroup {
     this.#moves.check(this.#records, nowMs);
     this.dead.check(this.#records, nowMs);
     this.recovery.check(this.#records, nowMs);
-    this.#semisync.check(nowMs);
     this.#advance(nowMs);
+    this.reconciler.check(nowMs);
     if (this.member.caughtUp && this.isFollowed) {
       if (!this.#isClean) this.#removeDropped();
       if (!this.#hasStatedRack) this.#stateRack();
@@ -331,6 +332,7 @@ export class SystemGroup {
     const before = this.#records;
     this.#records = readRecords(this.member.reader);
     this.merging = new Set(this.#records.flatMap(({ config }) => (isMerging(config) ? config.name : [])));
+    if (this.reconciler.follow()) this.#options.onIntents();
     this.claims = readClaims(this.member.reader);
     this.#databaseLeaders.follow(this.#records);
     this.#childElections.follow(before, this.#records, self, clock.monotonicMs());

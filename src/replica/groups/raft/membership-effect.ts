@@ -75,10 +75,7 @@ export function refusalError(refusal: Refusal, request: MembershipRequest, statu
     case 'already_member':
       return alreadyMember(id, status.membership.membership);
     case 'id_removed':
-      return new KvorumError(
-        'id_removed',
-        `${id} was removed from the cluster: ids are never used again, choose another`,
-      );
+      return idRemoved(id);
     case 'not_caught_up':
       return notCaughtUp(id, status);
     case 'would_lose_quorum':
@@ -90,19 +87,22 @@ export function refusalError(refusal: Refusal, request: MembershipRequest, statu
   }
 }
 
-function alreadyMember(id: ReplicaId, { members }: Membership): KvorumError {
+export function idRemoved(id: ReplicaId): KvorumError {
+  return new KvorumError('id_removed', `${id} was removed from the cluster: ids are never used again, choose another`);
+}
+
+export function alreadyMember(id: ReplicaId, { members }: Membership): KvorumError {
   const info = members.find((member) => member.id === id);
   const { http = null, peer = null, redis = null, region = null } = info ?? {};
   return new KvorumError(
     'already_member',
-    `${id} is a member already, with other addresses (peer ${peer ?? 'as in the topology'}): to move it, write the ` +
-      'new address into the topologies of all replicas, and restart them one after the other',
+    `${id} is a member already, with other addresses (peer ${peer ?? 'as in the topology'}): to move it, start it at its new address`,
     { extra: { member: { id, peer, http, redis, region } } },
   );
 }
 
 /** The error for promoting a lagging learner. Only the leader can include the lag. */
-function notCaughtUp(id: ReplicaId, { lastIndex, progress }: RaftStatus): KvorumError {
+export function notCaughtUp(id: ReplicaId, { lastIndex, progress }: RaftStatus): KvorumError {
   const peer = progress.find((candidate) => candidate.peer === id);
   if (peer === undefined) return new KvorumError('not_caught_up', `${id} has not caught up with the leader yet`);
   const lag = Math.max(0, lastIndex - peer.matchIndex);

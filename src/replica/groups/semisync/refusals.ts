@@ -1,5 +1,5 @@
 import { unreachable } from '../../../base/assert.js';
-import type { Term } from '../../../base/brand.js';
+import type { ReplicaId, Term } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { WriteRefusal } from '../../../engines/semisync/events.js';
 
@@ -36,4 +36,10 @@ export function forcedEpoch(seen: Term, forced: Term): KvorumError {
     `The session has seen epoch ${seen}; epoch ${forced} began by force, and may lack what it has seen`,
     { extra: { seen_epoch: seen, forced_epoch: forced } },
   );
+}
+
+/** Tells an operator how to recover when followers are lost for good. */
+export function quorumRemedy({ reachable }: { readonly reachable: number }, self: ReplicaId, keyspace: string): string {
+  const command = `kvorum leader transfer --keyspace ${keyspace} --to ${self} --force --write-quorum ${reachable}`;
+  return `Bring the followers back, or, if they are gone for good: ${command}${reachable === 0 ? ' (0 takes allowAsync)' : ''}`;
 }

@@ -1,0 +1,275 @@
+/** Runs the pure rules of this directory on one replica: it observes the local groups, and takes the steps that fall to it. */
+import { parseGroupId, type GroupId, type ReplicaId } from '../../../base/brand.js';
+import type { Clock } from '../../../base/clock.js';
+import type { Logger } from '../../../base/logger.js';
+import type { Candidate } from '../../../cluster/planner/types.js';
+import { UNKNOWN_MEMBERSHIP, type Membership } from '../../../engines/raft/membership.js';
+import { ownerOf } from '../../../engines/semisync/ballot.js';
+import { CAPABILITIES } from '../../capabilities.js';
+import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
+import type { RaftMember } from '../../groups/raft/member.js';
+import type { SemisyncMember } from '../../groups/semisync/member.js';
+import { readReplacements } from '../repair/incarnations.js';
+import { readDead } from '../system/absences.js';
+import { Handover } from '../system/handover.js';
+import { handOver } from '../system/leader-preference.js';
+import { submitTo, type RecordStore } from '../system/record-store.js';
+import { readDrained, replacement, type PlacedRecord } from '../system/records.js';
+import { Steps } from '../system/steps.js';
+import { lateGroups, possibleSteps, successorIn } from './group-steps.js';
+import {
+  departing,
+  intentOf,
+  intentsPut,
+  isFenced,
+  leaversOf,
+  readIntents,
+  withIntent,
+  type Intent,
+  type Intents,
+} from './intents.js';
+import { joinMemberships, type GroupState, type Situation } from './situation.js';
+import { verdictOn, type Advance } from './stages.js';
+
+/** The interval between checks, with and without an intent. */
+const CHECK_MS = { changing: 50, steady: 250 } as const;
+/** The timeout of one change, after which the group tries another. A semisync addition includes the catch-up. */
+const CHANGE_MS = { raft: 2000, semisync: 10_000 } as const;
+/** The least time between two attempts to move a leadership, each of which holds the group's writes. */
+const SUCCESSION_MS = 1000;
+
+type Ordered = RaftMember | SemisyncMember;
+
+export interface ReconcilerOptions {
+  readonly self: ReplicaId;
+  readonly system: RaftMember;
+  readonly store: Pick<RecordStore, 'persist'>;
+  readonly members: ReadonlyMap<GroupId, AnyMember>;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly logger: Logger;
+  readonly isUp: Situation['isUp'];
+  readonly isOlder: Situation['isOlder'];
+  /** The membership of the group that older releases change first. */
+  clusterMembership(): Membership | null;
+  records(): readonly PlacedRecord[];
+  candidates(): readonly Candidate[];
+  isPlaced(group: GroupId): boolean;
+  /** False for a member under repair. */
+  serves?(group: GroupId): boolean;
+}
+
+export class Reconciler {
+  /** The intents, of the same revision as the keyspace records. */
+  intents: Intents;
+  /** Whether this replica must refuse writes. */
+  isFenced = false;
+  readonly #options: ReconcilerOptions;
+  readonly #steps: Steps;
+  /** Consecutive failed changes per group, which rotate it to another change. */
+  readonly #failures = new WeakMap<AnyMember, number>();
+  readonly #successionMs = new WeakMap<AnyMember, number>();
+  #handovers = new WeakMap<AnyMember, Handover>();
+  #absentSinceMs = new Map<ReplicaId, number>();
+  #checkedMs = 0;
+
+  constructor(options: ReconcilerOptions) {
+    this.#options = options;
+    this.#steps = new Steps(options.logger, 'move_step_failed');
+    this.intents = readIntents(options.system.reader);
+  }
+
+  /** Reloads the intents; returns whether they have changed. */
+  follow(): boolean {
+    const { self, system } = this.#options;
+    const { revision } = this.intents;
+    this.intents = readIntents(system.reader);
+    this.isFenced = isFenced(intentOf(this.intents, self));
+    if (this.intents.revision === revision) return false;
+    this.#handovers = new WeakMap();
+    this.#checkedMs = Number.NEGATIVE_INFINITY;
+    return true;
+  }
+
+  get isDeparting(): boolean {
+    return departing(this.intents).includes(this.#options.self);
+  }
+
+  /** The joining replicas as learners, so that their links are admitted before any group lists them. */
+  get awaited(): Membership {
+    const members = this.intents.list.flatMap((intent) => (intent.state === 'joining' ? intent.member : []));
+    return {
+      ...UNKNOWN_MEMBERSHIP,
+      learners: members.map(({ id }) => id),
+      members: members.map((info) => ({ ...info, folder: null })),
+    };
+  }
+
+  get cluster(): Membership {
+    const { membership } = this.#options.system.memberships.committed;
+    return joinMemberships(membership, this.#options.clusterMembership() ?? membership);
+  }
+
+  /** The groups whose members differ from the cluster's. */
+  get late(): readonly GroupId[] {
+    const situation = this.observe();
+    const { learners, removed, voters } = situation.cluster;
+    return [
+      ...new Set(
+        [...voters, ...learners, ...removed].flatMap((id) => lateGroups(situation, id).map(({ group }) => group)),
+      ),
+    ];
+  }
+
+  observe(): Situation {
+    const options = this.#options;
+    const { clock, isOlder, isUp, members, self, system } = options;
+    const records = options.records();
+    const drained = readDrained(system.reader);
+    const leaderless = new Set(records.flatMap(({ config }) => (CAPABILITIES[config.engine].order ? [] : config.name)));
+    const groups: GroupState[] = [];
+    for (const member of members.values()) {
+      if (isLeaderless(member)) leaderless.add(parseGroupId(member.group).keyspace);
+      else if (!member.isPlaced && member.membershipStatus !== 'removed') groups.push(stateOf(member));
+    }
+    return {
+      self,
+      intents: this.intents,
+      cluster: this.cluster,
+      groups,
+      records,
+      leaderless: [...leaderless],
+      candidates: options.candidates().filter(({ id }) => !drained.includes(id)),
+      dead: readDead(system.reader),
+      rebuilding: readReplacements(system.reader).rebuilding,
+      isUp,
+      isOlder,
+      absentMs: (id) => clock.monotonicMs() - (this.#absentSinceMs.get(id) ?? Infinity),
+    };
+  }
+
+  check(nowMs: number): void {
+    const { isUp, members, system } = this.#options;
+    if (nowMs - this.#checkedMs < (this.intents.list.length > 0 ? CHECK_MS.changing : CHECK_MS.steady)) return;
+    this.#checkedMs = nowMs;
+    // A replica that is cut off itself cannot tell who is absent.
+    const absent = system.caughtUp ? leaversOf(this.intents).filter(({ id }) => !isUp(id)) : [];
+    this.#absentSinceMs = new Map(absent.map(({ id }) => [id, this.#absentSinceMs.get(id) ?? nowMs]));
+    const situation = this.observe();
+    for (const state of situation.groups) {
+      if (this.#options.serves?.(state.group) === false) continue;
+      const member = members.get(state.group) as Ordered;
+      this.#steps.run(
+        state.group,
+        () => this.#succeed(situation, state, member, nowMs) ?? this.#change(situation, state, member),
+      );
+    }
+    if (system.caughtUp) this.#steps.run('intents', () => this.#report(situation) ?? this.#coordinate(situation));
+  }
+
+  /** Whether this replica acts for a raft group: as its leader, or as the first member that can stand in for an older one. */
+  #actsFor({ memberships, raft: { leader } }: RaftMember): boolean {
+    const { isOlder, isUp, self } = this.#options;
+    if (leader === null || !isOlder(leader)) return leader === self;
+    const { learners, voters } = memberships.latest.membership;
+    return [...voters, ...learners].find((id) => isUp(id) && !isOlder(id)) === self;
+  }
+
+  #change(situation: Situation, state: GroupState, member: Ordered): Promise<unknown> | null {
+    if (member.engine === 'raft' ? !this.#actsFor(member) : member.core?.role !== 'leader') return null;
+    const steps = possibleSteps(situation, state);
+    const failures = this.#failures.get(member) ?? 0;
+    const step = steps[failures % steps.length];
+    if (step === undefined) return null;
+    this.#failures.set(member, failures + 1);
+    return member.changeMembership(step, CHANGE_MS[member.engine]).then(() => this.#failures.delete(member));
+  }
+
+  /** Moves the leadership off a departing replica. A semisync successor promotes itself, even under manual promotion. */
+  #succeed(situation: Situation, state: GroupState, member: Ordered, nowMs: number): Promise<unknown> | null {
+    const successor = successorIn(situation, state);
+    if (successor === null || nowMs < (this.#successionMs.get(member) ?? 0)) return null;
+    // An outdated replica may show a removal that was withdrawn.
+    if (!this.#options.system.caughtUp && state.leader !== null && !situation.cluster.removed.includes(state.leader))
+      return null;
+    if (member.engine === 'raft' ? !handOver(member, successor) : successor !== situation.self) return null;
+    this.#successionMs.set(member, nowMs + SUCCESSION_MS);
+    return member.engine === 'raft' ? Promise.resolve() : member.operators.promote(false);
+  }
+
+  #coordinate(situation: Situation): Promise<unknown> | null {
+    if (!this.#actsFor(this.#options.system)) return null;
+    for (const intent of situation.intents.list) {
+      const verdict = verdictOn(situation, intent);
+      if ('next' in verdict) return this.#store(situation, intent, verdict);
+    }
+    return null;
+  }
+
+  /** Records the stages that only the joining or leaving replica can judge. */
+  #report(situation: Situation): Promise<unknown> | null {
+    const own = intentOf(situation.intents, situation.self);
+    if (own?.stage === 'learner' && own.votes && this.#hasCaughtUp())
+      return this.#store(situation, own, { next: { ...own, stage: 'caughtUp' } });
+    if (own?.stage !== 'fenced' || !this.#hasHandedOver(situation)) return null;
+    // The fence must outlast a restart, which knows only the checkpoint until it hears from a leader.
+    return this.#options.store
+      .persist()
+      .then(() => this.#store(situation, own, { next: { ...own, stage: 'handedOver' } }));
+  }
+
+  /** A raft group without a leader, which may be unknown to the cluster, delays only its own promotion. */
+  #hasCaughtUp(): boolean {
+    const { members, self } = this.#options;
+    if (this.#options.clusterMembership()?.members.some(({ id }) => id === self) === false) return false;
+    return [...members.values()].every((member) =>
+      isLeaderless(member)
+        ? member.isServing
+        : member.engine === 'semisync' || member.caughtUp || member.raft.leader === null,
+    );
+  }
+
+  /** Whether no write is in flight here, and all connected members, a majority of those that stay, have the leaderless ones. */
+  #hasHandedOver({ cluster, isUp, rebuilding, self }: Situation): boolean {
+    const staying = cluster.voters.filter((id) => id !== self && intentOf(this.intents, id)?.stage !== 'removed');
+    if (2 * staying.filter((id) => isUp(id) && id !== rebuilding).length <= staying.length) return false;
+    const done = [...this.#options.members.values()].map((member) => {
+      if (member === this.#options.system || this.#options.isPlaced(member.group)) return true;
+      if (member.writes.pendingWrites > 0 || member.writes.pendingBatches > 0) return false;
+      if (!isLeaderless(member)) return true;
+      if (member.sessions.waiting > 0 || this.#options.serves?.(member.group) === false) return false;
+      const handover = this.#handovers.get(member) ?? new Handover(member);
+      this.#handovers.set(member, handover);
+      return handover.advance(member.core.members.filter((id) => !isUp(id) || !staying.includes(id)));
+    });
+    return done.every(Boolean);
+  }
+
+  async #store({ intents }: Situation, { id, state }: Intent, { next, records = [] }: Advance): Promise<void> {
+    const { logger, system } = this.#options;
+    const changes = [
+      intentsPut(withIntent(intents, id, next)),
+      ...records.flatMap((record) => replacement(record, record)),
+    ];
+    const { operations } = await submitTo(system, { operations: changes });
+    if (operations[0]?.status === 'replaced')
+      logger.info('member_changed', { member: id, state, stage: next?.stage ?? 'done' });
+  }
+}
+
+function stateOf(member: Ordered): GroupState {
+  const { engine, group } = member;
+  const { committed, latest } = member.memberships;
+  const { index, membership } = committed;
+  const { keyspace } = parseGroupId(group);
+  const isSettled = index === latest.index && membership.outgoing.length === 0;
+  if (member.engine === 'raft')
+    return { group, keyspace, engine, index, isSettled, membership, leader: member.raft.leader, writeQuorum: 0 };
+  const { core } = member;
+  const slots = core?.members().latest.members?.slots ?? [];
+  const newest = core?.termOf(core.lastIndex) ?? null;
+  const leader = core?.leader ?? (newest === null ? null : ownerOf(slots, newest));
+  // A former member keeps its slot, and is never added again (rule M3).
+  const removed = slots.filter((id) => !latest.membership.voters.includes(id));
+  const writeQuorum = core?.status().writeQuorum ?? 0;
+  return { group, keyspace, engine, index, isSettled, membership: { ...membership, removed }, leader, writeQuorum };
+}

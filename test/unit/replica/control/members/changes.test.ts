@@ -1,0 +1,133 @@
+import t from 'tap';
+import { groupId, replicaId } from '../../../../../src/base/brand.js';
+import { add, GrowingCluster, remove } from './cluster.js';
+
+const LIKES = { likes: { engine: 'lww' } };
+const FEED = { feed: { engine: 'semisync', leader: 'n1', writeQuorum: 1 } };
+const PLACED = {
+  orders: { partitions: 2, replicationFactor: 3 },
+  carts: { engine: 'lww', partitions: 2, replicationFactor: 3 },
+};
+
+function has(cluster: GrowingCluster, id: string, key: string): boolean {
+  return cluster.at(id).replica.leaderlessMember(groupId('likes', 0)).reader.has(key);
+}
+
+t.test('an addition that precedes the start reaches a keyspace created meanwhile, and brings a share', async (t) => {
+  const cluster = await GrowingCluster.found(t, { ...FEED, ...PLACED });
+  t.match(await cluster.change('n1', add('n4'), 1000), /^not_caught_up: .*goes on by itself. It waits for n4 to run/);
+  await cluster.at('n2').system.create('later', {});
+  await cluster.start('n4');
+  await cluster.settle('n2');
+  t.strictSame([cluster.voters('n2'), cluster.holders('n2')], [['n1,n2,n3,n4'], 'n1,n2,n3,n4']);
+  t.equal(await cluster.change('n3', add('n4')), 'ok', 'a repetition');
+});
+
+t.test('a detached addition counts in no group before the start, and its withdrawal leaves the id free', async (t) => {
+  const cluster = await GrowingCluster.found(t);
+  await cluster.change('n1', add('n4'), null);
+  await cluster.sleep(1000);
+  t.has(cluster.at('n2').members.changes, [{ id: 'n4', state: 'joining', isBlocked: true }]);
+  t.strictSame(cluster.at('n2').replica.cluster.ids, ['n1', 'n2', 'n3']);
+  await cluster.at('n2').members.cancel(replicaId('n4'));
+  await cluster.start('n4');
+  await cluster.sleep(2000);
+  t.strictSame(cluster.at('n2').replica.cluster.ids, ['n1', 'n2', 'n3']);
+  t.equal(await cluster.change('n1', add('n4')), 'ok');
+});
+
+t.test('a replica that replaces itself keeps every write that it has acknowledged', async (t) => {
+  const cluster = await GrowingCluster.found(t, { ...LIKES, ...FEED, ...PLACED });
+  await cluster.start('n4');
+  const replaced = cluster.change('n1', add('n4', 'n1'));
+  const replies: Promise<string>[] = [];
+  let fewest = Infinity;
+  await cluster.until(() => {
+    replies.push(cluster.put('n1', 'likes', `k${replies.length}`));
+    fewest = Math.min(fewest, cluster.at('n2').reconciler.cluster.voters.length);
+    return cluster.at('n1').replica.cluster.ownStatus === 'removed';
+  });
+  t.equal(await replaced, 'ok');
+  await cluster.settle('n2');
+  const answers = await Promise.all(replies);
+  t.strictSame(new Set(answers.filter((answer) => answer !== 'not_member')), new Set(['ok', 'draining']));
+  t.ok(answers.every((answer, at) => has(cluster, 'n4', `k${at}`) === (answer === 'ok')));
+  t.strictSame([cluster.voters('n2'), cluster.holders('n2'), fewest], [['n2,n3,n4'], 'n2,n3,n4', 3]);
+  t.equal(await cluster.change('n1', remove('n1')), 'ok', 'the removed replica answers a repetition');
+});
+
+t.test('a replica that is cut off during its removal is awaited, also by a repeated request', async (t) => {
+  const cluster = await GrowingCluster.found(t, LIKES);
+  await cluster.change('n1', remove('n3'), null);
+  cluster.isolate('n3');
+  t.equal(await cluster.put('n3', 'likes', 'lone'), 'ok');
+  await cluster.sleep(8000);
+  t.match(cluster.at('n1').members.changes[0]?.waitsFor, /^n3 to return.*To discard them/);
+  t.match(await cluster.change('n1', remove('n3'), 5000), /^change_pending: .*absence of 30 s/);
+  cluster.isolate('n3', false);
+  await cluster.settle('n1');
+  t.strictSame([cluster.voters('n1'), has(cluster, 'n1', 'lone')], [['n1,n2'], true]);
+});
+
+for (const [keyspaces, most] of [
+  [{ ...LIKES, ...FEED }, 3],
+  [{ ...LIKES, ...PLACED }, 4],
+] as const) {
+  t.test(
+    `the replacement of a dead replica of ${Object.keys(keyspaces).join()} has at most ${most} voters`,
+    async (t) => {
+      const cluster = await GrowingCluster.found(t, keyspaces);
+      cluster.isolate('n1');
+      await cluster.sleep(4000);
+      await cluster.change('n2', add('n4', 'n1'), null);
+      t.ok(
+        cluster
+          .at('n2')
+          .members.changes.find(({ id }) => id === 'n1')
+          ?.mayLose.includes('likes'),
+      );
+      await cluster.start('n4');
+      const sizes: number[] = [];
+      await cluster.until(
+        () =>
+          sizes.push(cluster.at('n2').reconciler.cluster.voters.length) > 0 &&
+          cluster.at('n2').members.changes.length === 0,
+      );
+      await cluster.settle('n2');
+      t.strictSame(
+        [cluster.voters('n2'), Math.max(...sizes), cluster.holders('n2').includes('n1')],
+        [['n2,n3,n4'], most, false],
+      );
+    },
+  );
+}
+
+t.test('a withdrawn removal gives the replica its partitions back, and two removals run in turn', async (t) => {
+  const cluster = await GrowingCluster.found(t, { ...LIKES, ...PLACED });
+  t.match(await cluster.change('n1', remove('n3')), /^unsupported_operation: Each partition of orders needs 3/);
+  for (const id of ['n4', 'n5']) await cluster.start(id);
+  t.strictSame(await Promise.all(['n4', 'n5'].map((id) => cluster.change('n1', add(id)))), ['ok', 'ok']);
+  await cluster.settle('n1');
+  const removal = cluster.change('n1', remove('n5'));
+  await cluster.until(() => cluster.at('n1').records.some(({ target }) => target !== undefined));
+  for (const id of ['n2', 'n3']) await cluster.at(id).members.cancel(replicaId('n5'));
+  t.match(await removal, /withdrawn/);
+  await cluster.settle('n1');
+  t.strictSame([cluster.holders('n1'), await cluster.put('n5', 'likes', 'k')], ['n1,n2,n3,n4,n5', 'ok']);
+  t.strictSame(await Promise.all(['n4', 'n5'].map((id) => cluster.change('n1', remove(id)))), ['ok', 'ok']);
+  t.strictSame([cluster.voters('n1'), cluster.holders('n1')], [['n1,n2,n3'], 'n1,n2,n3']);
+  await t.rejects(cluster.at('n1').members.cancel(replicaId('n5')), { code: 'id_removed' });
+});
+
+t.test('a removal that a quorum cannot spare changes no group', async (t) => {
+  const cluster = await GrowingCluster.found(t, { feed: { ...FEED.feed, writeQuorum: 2 } });
+  t.match(await cluster.change('n1', remove('n3')), /^would_lose_quorum: .*kvorum quorum 1 --keyspace feed/);
+  t.match(await cluster.change('n1', remove('n9')), /^unknown_member/);
+  cluster.isolate('n3');
+  await cluster.sleep(4000);
+  t.match(await cluster.change('n1', remove('n2')), /^would_lose_quorum: .*no response from n3/);
+  t.strictSame(cluster.at('n1').members.changes, []);
+  t.match(await cluster.change('n1', remove('n3')), /^change_pending: .*--force --write-quorum 1/);
+  await cluster.sleep(4000);
+  t.strictSame(cluster.voters('n1'), ['n1,n2,n3']);
+});
