@@ -1,14 +1,22 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
-import { isMap, isSeq, parseDocument, type Document } from 'yaml';
-import { assertDefined } from '../base/assert.js';
+import { parseDocument, type Document } from 'yaml';
 import { KvorumError } from '../base/errors/error.js';
-import { formatAddress, parseAddress } from '../config/address.js';
+import { formatAddress } from '../config/address.js';
 import { REPLICAS_MAX } from '../config/options.js';
 import { issue, type Issued, type Validity } from '../tls/issue.js';
 import { OWN_TOPOLOGY } from './own-cluster.js';
 import type { NewFile } from './pem-files.js';
+import {
+  entriesIn,
+  forgetReplicasIn,
+  markJoining,
+  relisted,
+  sharesAddress,
+  type Address,
+  type Entry,
+} from './replica-list.js';
 
 /**
  * Generates the directories of a multi-host cluster: one per host, `ca`, `clients`, and a topology for CLI commands.
@@ -16,6 +24,8 @@ import type { NewFile } from './pem-files.js';
 
 /** The name of the client whose certificate commands use. */
 const OPERATOR = 'operator';
+/** The file with the highest id so far, which outlasts that replica's entry and folder. */
+const LAST_ID = 'last-id';
 const PORTS = { peer: 7101, http: 8101, redis: 6101 } as const;
 
 /** The copies of each partition when hosts run several replicas. */
@@ -29,6 +39,8 @@ export interface Host {
   /** A single replica has the id of its folder. Several are numbered: `n1-1`, `n1-2`. */
   readonly replicas: readonly Replica[];
 }
+
+type Folder = Pick<Host, 'id' | 'host'> & { readonly replicas: readonly Pick<Replica, 'id'>[] };
 
 interface Replica {
   readonly id: string;
@@ -68,58 +80,73 @@ export function filesOfCluster(
   ];
 }
 
-export function idsOf({ replicas }: Host): string[] {
+export function idsOf({ replicas }: Folder): string[] {
   return replicas.map(({ id }) => id);
 }
 
 /** One certificate serves all replicas of a process, and names each, so that no other host can pose as one of them. */
-function certificateOfHost(out: string, host: Host, authority: Issued, validity: Validity): NewFile[] {
+function certificateOfHost(out: string, host: Folder, authority: Issued, validity: Validity): NewFile[] {
   const names = [host.host, ...idsOf(host).filter((id) => id !== host.id)];
   return certificateFiles(join(out, host.id), host.id, names, authority, validity);
 }
 
 /** The folders that `kvorum init` has made in one directory. */
 interface Folders {
-  readonly authority: Issued;
-  /** The topologies by replica id; `.` is the one for CLI commands. */
+  readonly out: string;
+  /** The topology for commands. */
+  readonly own: Document;
+  /** The topologies of the hosts, by folder. */
   readonly topologies: ReadonlyMap<string, Document>;
   /** The replicas that the topology for commands lists. */
-  readonly known: readonly Pick<Host, 'id' | 'host'>[];
+  readonly known: readonly Entry[];
   /** The highest number of an id that was ever used. */
   readonly lastNumber: number;
   readonly replicasPerHost: number;
 }
 
-function readFolders(out: string): Folders {
-  const authority = { cert: readIn(out, 'ca', 'ca.crt'), key: readIn(out, 'ca', 'ca.key') };
+export function readFolders(out: string): Folders {
+  const own = parseDocument(readIn(out, OWN_TOPOLOGY));
   const folders = readdirSync(out, { withFileTypes: true })
     .filter((entry) => entry.isDirectory())
     .map(({ name }) => name);
-  const present = folders.filter((id) => readdirSync(join(out, id)).includes(OWN_TOPOLOGY));
-  const topologies = new Map(['.', ...present].map((id) => [id, parseDocument(readIn(out, id, OWN_TOPOLOGY))]));
-  const [own] = topologies.values();
-  const known = own === undefined ? [] : replicasIn(own);
-  const numbers = [...folders, ...known.map(({ id }) => id)].map((id) =>
-    Number(/^n(\d+)(?:-\d+)?$/.exec(id)?.[1] ?? 0),
-  );
+  const present = folders.filter((id) => existsSync(join(out, id, OWN_TOPOLOGY)));
+  const topologies = new Map(present.map((id) => [id, parseDocument(readIn(out, id, OWN_TOPOLOGY))]));
+  const known = entriesIn(own);
+  const numbers = [...folders, ...known.map(({ id }) => id), lastIdIn(out)].map(numberOf);
   const replicasPerHost = Math.max(1, ...known.map(({ id }) => Number(/^n\d+-(\d+)$/.exec(id)?.[1] ?? 1)));
-  return { authority, topologies, known, lastNumber: Math.max(0, ...numbers), replicasPerHost };
+  return { out, own, topologies, known, lastNumber: Math.max(...numbers), replicasPerHost };
+}
+
+function lastIdIn(out: string): string {
+  return existsSync(join(out, LAST_ID)) ? readIn(out, LAST_ID).trim() : '';
+}
+
+export function folderOf(id: string): string {
+  return /^(n\d+)-\d+$/.exec(id)?.[1] ?? id;
+}
+
+/** The number of a generated id, and 0 for any other. */
+export function numberOf(id: string): number {
+  return Number(/^n(\d+)$/.exec(folderOf(id))?.[1] ?? 0);
 }
 
 /** Assigns ids and port offsets to new hosts. `beside` lists the replicas whose ports are taken. */
-function hostsAfter(
+export function hostsAfter(
   lastNumber: number,
   names: readonly string[],
   beside: Folders['known'],
   replicasPerHost: number,
 ): Host[] {
   if (replicasPerHost > 1) checkSeveralPerHost(names, beside.length + names.length * replicasPerHost);
-  const taken = beside.map(({ host }) => host);
+  const taken: Pick<Entry, 'peer'>[] = [...beside];
+  const isTaken = (host: string, shift: number): boolean =>
+    taken.some((other) => sharesAddress(other, addressesOf({ host, shift })));
   return names.map((host, at) => {
     const id = `n${lastNumber + at + 1}`;
     const replicas = Array.from({ length: replicasPerHost }, (_, number): Replica => {
-      const shift = taken.filter((other) => other === host).length;
-      taken.push(host);
+      let shift = 0;
+      while (isTaken(host, shift)) shift++;
+      taken.push(addressesOf({ host, shift }));
       return replicasPerHost === 1
         ? { id, host, shift }
         : { id: `${id}-${number + 1}`, host, shift, rack: rackOf(host) };
@@ -158,39 +185,63 @@ function topologyFile(out: string, id: string, document: Document): NewFile {
   return { path: join(out, id, OWN_TOPOLOGY), text: document.toString({ lineWidth: 0 }) };
 }
 
-/** The files of each host: a certificate, and a copy of `model` with its own id and TLS paths. */
-function foldersOf(
-  out: string,
-  hosts: readonly Host[],
-  model: Document,
-  authority: Issued,
-  validity: Validity,
-): NewFile[] {
-  return hosts.flatMap((host) => {
-    const { id } = host;
-    const document = model.clone();
-    document.set('local', document.createNode(idsOf(host), { flow: true }));
-    for (const [file, path] of Object.entries(tlsFilesOf(id))) document.setIn(['tls', file], path);
-    return [...certificateOfHost(out, host, authority, validity), topologyFile(out, id, document)];
-  });
+/** The topologies of the hosts that the topology for commands still lists. */
+function listedTopologies({ known, topologies }: Folders): [string, Document][] {
+  return [...topologies].filter(([folder]) => known.some(({ id }) => folderOf(id) === folder));
 }
 
-/** The topology of the first host, or else the one for commands. */
-function modelOf({ topologies }: Folders): Document {
-  const [own, first = own] = topologies.values();
-  return assertDefined(first, 'there is a topology for commands');
+/** The files of a host: a certificate, and last a topology with the options of the first host and the replicas `listed`. */
+export function filesOfHost(folders: Folders, host: Folder, listed: readonly Entry[], validity: Validity): NewFile[] {
+  const { out, own } = folders;
+  const authority = { cert: readIn(out, 'ca', 'ca.crt'), key: readIn(out, 'ca', 'ca.key') };
+  const document = (listedTopologies(folders)[0]?.[1] ?? own).clone();
+  document.set('local', document.createNode(idsOf(host), { flow: true }));
+  for (const [file, path] of Object.entries(tlsFilesOf(host.id))) document.setIn(['tls', file], path);
+  return [...certificateOfHost(out, host, authority, validity), topologyFile(out, host.id, relisted(document, listed))];
+}
+
+/** The files that change when the topology for commands lists `entries`, and the cluster has `used` these ids. */
+export function filesOfList(
+  { known, lastNumber, out, own }: Folders,
+  entries: readonly Entry[],
+  used: readonly string[],
+): NewFile[] {
+  const document = relisted(own, entries);
+  const lastId = `n${Math.max(lastNumber, ...[...used, ...entries.map(({ id }) => id)].map(numberOf))}`;
+  return [
+    ...(JSON.stringify(entriesIn(document)) === JSON.stringify(known) ? [] : [topologyFile(out, '.', document)]),
+    ...(lastId === lastIdIn(out) ? [] : [{ path: join(out, LAST_ID), text: `${lastId}\n` }]),
+  ].map((file) => ({ ...file, replaces: true }));
+}
+
+/**
+ * Marks the founders' folders `joining` once the cluster has other replicas. A copy on a fresh host lacks the founding
+ * note, and could otherwise found a second cluster.
+ */
+export function filesOfFounders({ out, topologies }: Folders, ids: readonly string[]): NewFile[] {
+  return [...topologies].flatMap(([folder, document]) => {
+    const founders = entriesIn(document).flatMap(({ id, joining }) => (joining === true ? [] : id));
+    if (!founders.some((id) => folderOf(id) === folder) || ids.every((id) => founders.includes(id))) return [];
+    return { ...topologyFile(out, folder, markJoining(document.clone())), replaces: true };
+  });
 }
 
 /** The files for adding hosts: their new directories, and the existing topologies extended by the new replicas. */
 export function filesOfNewHosts(out: string, names: readonly string[], validity: Validity): [Host[], NewFile[]] {
   const folders = readFolders(out);
-  const { authority, known, lastNumber, replicasPerHost, topologies } = folders;
-  const hosts = hostsAfter(lastNumber, names, known, replicasPerHost);
-  for (const document of topologies.values()) {
-    for (const entry of entriesOf(hosts)) document.addIn(['replicas'], { ...entry, joining: true });
-  }
-  const changed = [...topologies].map(([id, document]) => ({ ...topologyFile(out, id, document), replaces: true }));
-  return [hosts, [...foldersOf(out, hosts, modelOf(folders), authority, validity), ...changed]];
+  const { known, lastNumber, replicasPerHost } = folders;
+  const topologies = listedTopologies(folders);
+  const everywhere = [...known, ...topologies.flatMap(([, document]) => entriesIn(document))];
+  const beside = everywhere.filter((entry) => everywhere.find((other) => sharesAddress(entry, other)) === entry);
+  const hosts = hostsAfter(lastNumber, names, beside, replicasPerHost);
+  const added = entriesOf(hosts).map((entry) => ({ ...entry, joining: true }));
+  const listed = [...known, ...added];
+  const changed = topologies.map(([id, document]) => ({
+    ...topologyFile(out, id, relisted(document, [...entriesIn(document), ...added])),
+    replaces: true,
+  }));
+  const created = hosts.flatMap((host) => filesOfHost(folders, host, listed, validity));
+  return [hosts, [...created, ...filesOfList(folders, listed, []), ...changed]];
 }
 
 export interface Successor {
@@ -207,26 +258,17 @@ export interface Successor {
  */
 export function filesOfSuccessor(out: string, names: readonly string[], validity: Validity): Successor {
   const folders = readFolders(out);
-  const { authority, lastNumber, replicasPerHost, topologies } = folders;
+  const { lastNumber, own, replicasPerHost, topologies } = folders;
   const hosts = hostsAfter(lastNumber, names, [], replicasPerHost);
-  for (const document of topologies.values()) {
+  for (const document of [own, ...topologies.values()]) {
     document.set('replicas', document.createNode(entriesOf(hosts)));
     forgetReplicasIn(document);
   }
-  const own = assertDefined(topologies.get('.'), 'there is a topology for commands');
   const files = [
-    ...foldersOf(out, hosts, modelOf(folders), authority, validity),
+    ...hosts.flatMap((host) => filesOfHost(folders, host, entriesOf(hosts), validity)),
     { ...topologyFile(out, '.', own), replaces: true },
   ];
-  return { hosts, files, lost: [...topologies.keys()].filter((id) => id !== '.') };
-}
-
-/** Removes the options of keyspaces that name a replica. */
-function forgetReplicasIn(document: Document): void {
-  const keyspaces = document.get('keyspaces');
-  for (const { value } of isMap(keyspaces) ? keyspaces.items : []) {
-    if (isMap(value)) for (const option of ['leader', 'forwardTo']) value.delete(option);
-  }
+  return { hosts, files, lost: [...topologies.keys()] };
 }
 
 function readIn(...path: readonly string[]): string {
@@ -237,17 +279,6 @@ function readIn(...path: readonly string[]): string {
     const detail = `This is no folder that kvorum init has made, or its authority is kept elsewhere: ${reason}`;
     throw new KvorumError('usage', detail, { cause: error });
   }
-}
-
-function replicasIn(document: Document): { readonly id: string; readonly host: string }[] {
-  const replicas = document.get('replicas');
-  if (!isSeq(replicas)) throw new KvorumError('usage', `${OWN_TOPOLOGY} lists no replicas`);
-  return replicas.items.flatMap((item) => {
-    if (!isMap(item)) return [];
-    const { id, peer } = item.toJSON() as { id: unknown; peer: string | { advertise: string } };
-    const address = parseAddress(typeof peer === 'string' ? peer : peer.advertise);
-    return [{ id: String(id), host: typeof address === 'string' ? '' : address.host }];
-  });
 }
 
 function certificateFiles(
@@ -310,7 +341,7 @@ repair: { auto: true, deadAfterMs: 600000 }
 # Redis clients see a standalone server. Cluster clients need \`redisCluster: true\` instead.
 api: { redisStandalone: true }
 
-# The same on all hosts.
+# How to find the cluster. Once it runs, kvorum member changes the members, and this list may be outdated.
 replicas:
 ${lines.join('')}
 keyspaces:
@@ -329,24 +360,22 @@ function keyspaceOf(hosts: number, replicas: number): string {
 }
 
 /** The entries of the topology's list of replicas. */
-function entriesOf(hosts: readonly Host[]): object[] {
+export function entriesOf(hosts: readonly Host[]): Entry[] {
   return hosts
     .flatMap(({ replicas }) => replicas)
     .map(({ id, rack, ...replica }) => ({ id, ...(rack !== undefined && { rack }), ...addressesOf(replica) }));
 }
 
-type Address = string | { readonly listen: string; readonly advertise: string };
-
 /**
  * A replica's addresses. With a host name the replica listens on all interfaces, because the name may resolve differently
  * on the host itself (127.0.1.1).
  */
-function addressesOf({ host, shift }: Pick<Replica, 'host' | 'shift'>): Readonly<Record<string, Address>> {
+function addressesOf({ host, shift }: Pick<Replica, 'host' | 'shift'>): Readonly<Record<keyof typeof PORTS, Address>> {
   const isName = isIP(host) === 0 && host !== 'localhost';
-  const addresses = Object.entries(PORTS).map(([kind, first]): [string, Address] => {
+  const from = (first: number): Address => {
     const port = first + shift;
     const advertise = formatAddress({ host, port });
-    return [kind, isName ? { listen: `0.0.0.0:${port}`, advertise } : advertise];
-  });
-  return Object.fromEntries(addresses);
+    return isName ? { listen: `0.0.0.0:${port}`, advertise } : advertise;
+  };
+  return { peer: from(PORTS.peer), http: from(PORTS.http), redis: from(PORTS.redis) };
 }

@@ -1,5 +1,5 @@
 import { Command, CommanderError, Option } from 'commander';
-import { isKvorumError } from '../base/errors/error.js';
+import { isKvorumError, toKvorumError } from '../base/errors/error.js';
 import { VERSION } from '../version.js';
 import { typedArguments } from './arguments.js';
 import { addCredentialOptions } from './credentials.js';
@@ -100,13 +100,18 @@ const WITHOUT_CLIENT: ReadonlySet<string | undefined> = new Set([
 ]);
 
 async function createProgram(args: readonly string[]): Promise<Command> {
-  const own = WITHOUT_CLIENT.has(args[0]) ? null : await ownCluster();
+  const found = WITHOUT_CLIENT.has(args[0]) ? null : await ownCluster().catch(toKvorumError);
+  const own = isKvorumError(found) ? null : found;
   const program = new Command('kvorum')
     .description('A replicated key-value store: each keyspace chooses its replication protocol.')
     .version(VERSION, '-V, --version')
     .addOption(
       new Option('--node <url>', 'HTTP address of a replica, or several separated by commas for failover')
-        .default(own?.node ?? 'http://127.0.0.1:8101')
+        // The error of an invalid file takes the place of the default, and stops any command that needs it (`nodesIn`).
+        .default(
+          isKvorumError(found) ? found : (own?.node ?? 'http://127.0.0.1:8101'),
+          isKvorumError(found) ? 'none' : undefined,
+        )
         .env('KVORUM_NODE'),
     )
     .addOption(pemOption('--ca <file>', 'trusted certificate authorities (https)', 'KVORUM_CA', own?.ca))

@@ -12,21 +12,23 @@ export interface OwnCluster {
   readonly key?: string;
 }
 
-/** Reads connection defaults from the local topology. Null if there is none with TLS; commands then use 127.0.0.1. */
+/**
+ * Reads connection defaults from the local topology. Null if there is none with TLS; commands then use 127.0.0.1.
+ * Rejects if the file is invalid, even without `tls`, which may be the misspelt word.
+ */
 export async function ownCluster(): Promise<OwnCluster | null> {
-  let text: string;
-  try {
-    text = readFileSync(OWN_TOPOLOGY, 'utf8');
-  } catch {
-    return null;
-  }
-  if (!/^["']?tls\b/m.test(text)) return null;
+  if (!existsSync(OWN_TOPOLOGY)) return null;
   // Imported lazily: loading the topology parser takes longer than most commands.
   const { loadTopology } = await import('../config/load.js');
+  return await settingsOf(loadTopology({ file: OWN_TOPOLOGY, env: process.env }).topology);
+}
+
+/** Whether the working directory has the topology that `kvorum init` writes for commands, which runs no replica. */
+export function isAdminDirectory(): boolean {
   try {
-    return settingsOf(loadTopology({ file: OWN_TOPOLOGY, env: process.env }).topology);
+    return /^local: *\[ *\]/m.test(readFileSync(OWN_TOPOLOGY, 'utf8'));
   } catch {
-    return null; // `kvorum config check` and `kvorum start` say what is wrong with it.
+    return false;
   }
 }
 

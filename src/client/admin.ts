@@ -5,7 +5,15 @@ import type { ClusterSettings } from '../backup/settings.js';
 import { isKvorumError, KvorumError } from '../base/errors/error.js';
 import type { Body } from './answers.js';
 import { percentEncode, toBytes } from './bytes.js';
-import type { MemberChangeOptions, MembersChanged, MembersView, NewMember } from './members.js';
+import { followed, isReliable, settled, type Goal } from './member-progress.js';
+import type {
+  MemberChangeOptions,
+  MemberIntentOptions,
+  MembersChanged,
+  MembersView,
+  MemberWaitOptions,
+  NewMember,
+} from './members.js';
 import { checkOptions, type CallOptions, type OptionName } from './options.js';
 import type {
   PartitionRecovery,
@@ -21,6 +29,8 @@ import type { Request, Requests } from './requests.js';
 import type { CertificateView, Health, KeyspaceView, Status } from './status.js';
 import type { NewUser, TokenCreated, TokenView, UserCreated, UserGrant, UserView } from './users.js';
 
+/** The server's default time limit for a membership change. */
+const CHANGE_MS = 8000;
 /** The server's default time limit for a learner to catch up. */
 const CATCH_UP_MS = 60_000;
 /** The timeout for creating a keyspace, which waits for its first leaders. */
@@ -35,7 +45,7 @@ const CHECKPOINT_MS = 600_000;
 const ANSWER_SLACK_MS = 2000;
 
 const CALL = ['signal', 'timeoutMs'] as const satisfies OptionName[];
-const MEMBER_CHANGE = [...CALL, 'keyspace'] as const satisfies OptionName[];
+const MEMBER_CHANGE = [...CALL, 'keyspace', 'onProgress'] as const satisfies OptionName[];
 
 export interface BackupOptions extends CallOptions {
   readonly since?: number | undefined;
@@ -322,10 +332,17 @@ export class AdminClient {
     return Number((await this.#change('DELETE', '/admin/rebalance', {}, options))['cancelled']);
   }
 
-  /** Returns the cluster membership, as known to the responding replica. */
+  /** Returns the cluster membership, if possible as known to a member that has a leader. */
   async members(options: CallOptions = {}): Promise<MembersView> {
     checkOptions('members', options, CALL);
-    return (await this.#ask('/admin/members', options)) as unknown as MembersView;
+    const isPreferred = (body: Body): boolean => isReliable(body as unknown as MembersView);
+    return (await this.requests.readPreferring('/admin/members', isPreferred, options)) as unknown as MembersView;
+  }
+
+  /** Resolves once no replica, or none of `ids`, is joining or leaving. Rejects with `change_pending` after `timeoutMs`, if given. */
+  async waitForMembers(options: MemberWaitOptions & { readonly ids?: readonly string[] } = {}): Promise<MembersView> {
+    checkOptions('waitForMembers', options, [...CALL, 'ids', 'onProgress']);
+    return await settled((call) => this.members(call), options, options.ids);
   }
 
   /**
@@ -334,12 +351,36 @@ export class AdminClient {
    */
   async addMember(
     member: NewMember,
-    options: MemberChangeOptions & { readonly promote?: boolean } = {},
+    options: MemberIntentOptions & { readonly promote?: boolean } = {},
   ): Promise<MembersChanged> {
-    checkOptions('addMember', options, [...MEMBER_CHANGE, 'promote']);
-    const { keyspace, promote = false, timeoutMs } = options;
-    const body = { ...member, ...defined({ keyspace, timeout_ms: timeoutMs }), ...(promote && { promote }) };
-    return await this.#changeMembers('POST', '/admin/members', body, options, promote);
+    checkOptions('addMember', options, [...MEMBER_CHANGE, 'detach', 'promote']);
+    const { detach = false, keyspace, promote = false, timeoutMs } = options;
+    const body = {
+      ...member,
+      ...defined({ keyspace, timeout_ms: timeoutMs }),
+      ...(promote && { promote }),
+      ...(detach && { detach }),
+    };
+    const goal = { id: member.id, step: promote ? 'promoted' : 'added' } as const;
+    return await this.#changeMembers({ method: 'POST', path: '/admin/members', body }, goal, options, promote);
+  }
+
+  /** Adds `member` as a voter and removes the replica `id`, in the order that keeps every quorum. */
+  async replaceMember(
+    id: string,
+    member: NewMember,
+    options: Omit<MemberIntentOptions, 'keyspace'> = {},
+  ): Promise<MembersChanged> {
+    checkOptions('replaceMember', options, [...CALL, 'detach', 'onProgress']);
+    const body = { ...member, replaces: id, ...defined({ detach: options.detach, timeout_ms: options.timeoutMs }) };
+    const goal = { id: member.id, step: 'promoted', replaces: id } as const;
+    return await this.#changeMembers({ method: 'POST', path: '/admin/members', body }, goal, options, true);
+  }
+
+  /** Withdraws the addition or removal of a replica. Rejects with `id_removed` once a removal is final. */
+  async cancelMemberChange(id: string, options: CallOptions = {}): Promise<MembersChanged> {
+    checkOptions('cancelMemberChange', options, CALL);
+    return (await this.#change('POST', `${memberPath(id)}/cancel`, {}, options)) as unknown as MembersChanged;
   }
 
   /** Makes a learner a voter; with `wait` once it has caught up. */
@@ -350,15 +391,19 @@ export class AdminClient {
     checkOptions('promoteMember', options, [...MEMBER_CHANGE, 'wait']);
     const { keyspace, timeoutMs, wait = false } = options;
     const body = { ...defined({ keyspace, timeout_ms: timeoutMs }), ...(wait && { wait }) };
-    return await this.#changeMembers('POST', `${memberPath(id)}/promote`, body, options, wait);
+    const path = `${memberPath(id)}/promote`;
+    return await this.#changeMembers({ method: 'POST', path, body }, { id, step: 'promoted' }, options, wait);
   }
 
-  /** Removes a replica permanently. Its id is never reused. */
-  async removeMember(id: string, options: MemberChangeOptions = {}): Promise<MembersChanged> {
-    checkOptions('removeMember', options, MEMBER_CHANGE);
-    const { keyspace, timeoutMs } = options;
-    const path = `${memberPath(id)}${query({ keyspace, timeout_ms: timeoutMs })}`;
-    return await this.#changeMembers('DELETE', path, {}, options, false);
+  /**
+   * Removes a replica permanently. Its id is never reused. A call made while the replica is unreachable gives up the
+   * `lww` and `causal` writes that only it has, so await a slow removal with `waitForMembers` instead of repeating it.
+   */
+  async removeMember(id: string, options: MemberIntentOptions = {}): Promise<MembersChanged> {
+    checkOptions('removeMember', options, [...MEMBER_CHANGE, 'detach']);
+    const { detach = false, keyspace, timeoutMs } = options;
+    const path = `${memberPath(id)}${query({ keyspace, timeout_ms: timeoutMs, ...(detach && { detach: 'true' }) })}`;
+    return await this.#changeMembers({ method: 'DELETE', path, body: {} }, { id, step: 'removed' }, options, false);
   }
 
   /**
@@ -488,15 +533,20 @@ export class AdminClient {
   }
 
   async #changeMembers(
-    method: 'POST' | 'DELETE',
-    path: string,
-    body: Body,
-    { signal, timeoutMs }: MemberChangeOptions,
+    { body, method, path }: Required<Pick<Request, 'body' | 'method' | 'path'>>,
+    goal: Goal,
+    { detach = false, onProgress, signal, timeoutMs }: MemberIntentOptions,
     catchesUp: boolean,
   ): Promise<MembersChanged> {
     const takesMs = timeoutMs ?? (catchesUp ? CATCH_UP_MS : null);
     const options = { ...(takesMs !== null && { timeoutMs: takesMs + ANSWER_SLACK_MS }), ...(signal && { signal }) };
-    return (await this.#change(method, path, body, options)) as unknown as MembersChanged;
+    const reply = this.#change(method, path, body, options) as Promise<unknown> as Promise<MembersChanged>;
+    if (detach || onProgress === undefined) return await reply;
+    return await followed(reply, (call) => this.members(call), goal, {
+      ...options,
+      onProgress,
+      timeoutMs: takesMs ?? CHANGE_MS,
+    });
   }
 }
 

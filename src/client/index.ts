@@ -56,11 +56,14 @@ export type {
 export type {
   KeyspaceMembers,
   KeyspaceResult,
+  MemberChange,
   MemberChangeOptions,
+  MemberIntentOptions,
   MemberRole,
   MembersChanged,
   MembersView,
   MemberView,
+  MemberWaitOptions,
   NewMember,
 } from './members.js';
 export type {

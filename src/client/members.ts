@@ -2,6 +2,11 @@ import type { CallOptions } from './options.js';
 
 /** The cluster membership, as one replica reports it in GET /admin/members. */
 export interface MembersView {
+  /** The responding replica, and the name of its cluster. */
+  readonly id?: string;
+  readonly cluster?: string;
+  /** The replicas that are joining or leaving. Replicas up to 0.5 omit the field. */
+  readonly changes?: readonly MemberChange[];
   readonly members: readonly MemberView[];
   /** The leader-based keyspaces. */
   readonly keyspaces: readonly KeyspaceMembers[];
@@ -11,6 +16,20 @@ export interface MembersView {
     readonly engine: string;
     readonly members: readonly string[];
   }[];
+}
+
+export interface MemberChange {
+  readonly id: string;
+  readonly state: 'joining' | 'leaving';
+  /** The peer address of a joining replica. */
+  readonly peer: string | null;
+  readonly replaced_by: string | null;
+  /** Completes the sentence "The change waits for". */
+  readonly waits_for: string;
+  /** True if a replica must start, or an operator must act. */
+  readonly blocked: boolean;
+  /** The keyspaces that lose the writes which only this unreachable replica has. */
+  readonly may_lose: readonly string[];
 }
 
 export type MemberRole = 'leader' | 'voter' | 'leaving' | 'learner' | 'member' | 'removed';
@@ -67,10 +86,20 @@ export interface NewMember {
   readonly region?: string;
 }
 
-export interface MemberChangeOptions extends CallOptions {
+export interface MemberWaitOptions extends CallOptions {
+  /** Receives the awaited changes twice a second. With it, a call also outlasts the failure of the replica that it went to. */
+  readonly onProgress?: (changes: readonly MemberChange[]) => void;
+}
+
+export interface MemberIntentOptions extends MemberChangeOptions {
+  /** Resolves once the intent is recorded, with empty `results`. */
+  readonly detach?: boolean;
+}
+
+export interface MemberChangeOptions extends MemberWaitOptions {
   /** Limits the change to one keyspace. By default it applies to all. */
   readonly keyspace?: string;
-  /** The timeout of the whole change. Defaults to 8 seconds, or a minute when waiting for a learner. */
+  /** How long to wait; a recorded change goes on afterwards. Defaults to 8 seconds, or a minute when waiting for a learner. */
   readonly timeoutMs?: number;
 }
 
@@ -87,4 +116,9 @@ export interface KeyspaceResult {
 export interface MembersChanged extends MembersView {
   readonly id: string;
   readonly results: readonly KeyspaceResult[];
+}
+
+export function describeChange({ blocked, id, may_lose: mayLose, state, waits_for: waitsFor }: MemberChange): string {
+  const loss = mayLose.length === 0 ? '' : `. The writes to ${mayLose.join(', ')} that only ${id} has will be lost`;
+  return `${id} is ${blocked ? `blocked from ${state}` : state}: it waits for ${waitsFor}${loss}`;
 }

@@ -66,6 +66,7 @@ const TLS: Kind = {
       ([name, pem]) => ['ca', 'cert', 'key'].includes(name) && (pem === undefined || KEY.fits(pem)),
     ),
 };
+const CALLBACK: Kind = { wanted: 'a function', fits: (value) => typeof value === 'function' };
 const ANY: Kind = { wanted: 'anything', fits: () => true };
 
 /** Every call option and its expected type. */
@@ -79,6 +80,7 @@ const KINDS = {
   context: TEXT,
   cursor: TEXT,
   dataDir: TEXT,
+  detach: FLAG,
   drain: IDS,
   lost: IDS,
   dryRun: FLAG,
@@ -86,6 +88,7 @@ const KINDS = {
   force: FLAG,
   from: POSITIVE,
   history: TEXT,
+  ids: IDS,
   ifAbsent: FLAG,
   ifRevision: COUNT,
   key: KEY,
@@ -97,6 +100,7 @@ const KINDS = {
   logger: ANY,
   node: TEXT,
   nodes: ADDRESSES,
+  onProgress: CALLBACK,
   partition: COUNT,
   partitions: POSITIVE,
   password: TEXT,

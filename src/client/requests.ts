@@ -178,6 +178,26 @@ export class Requests {
     }
   }
 
+  /** Reads from one replica after another until a response is preferred. If none is, returns the first. */
+  async readPreferring(path: string, isPreferred: (body: Body) => boolean, options: CallOptions): Promise<Body> {
+    const { signal, timeoutMs: totalMs = this.#options.timeoutMs } = options;
+    const untilMs = performance.now() + totalMs;
+    const first = await this.call({ kind: 'read', method: 'GET', path }, options);
+    if (this.#discovery === null || isPreferred(first)) return first;
+    const headers = { accept: 'application/json', ...this.#identity };
+    for (const { caller } of this.#endpoints.usable) {
+      const timeoutMs = Math.ceil(Math.min(untilMs - performance.now(), totalMs / ATTEMPTS_SHARE));
+      if (timeoutMs <= 0) break;
+      const answer = await caller
+        .send({ method: 'GET', path, headers, body: null, signal, timeoutMs })
+        .catch(() => null);
+      signal?.throwIfAborted();
+      const body = answer?.status === 200 ? parseObject(answer.body) : null;
+      if (body !== null && isPreferred(body)) return body;
+    }
+    return first;
+  }
+
   /**
    * Opens a streaming response at the first replica that serves it. Once it has begun, errors go to the reader and
    * nothing is retried.

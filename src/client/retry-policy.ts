@@ -13,7 +13,7 @@ const PAUSE_MS_MAX = 200;
 export interface RetryRules {
   /**
    * Whether the call may try other replicas and wait out elections until its deadline. `to-connect` fails over only
-   * until a replica accepts the connection.
+   * until a member accepts the connection.
    */
   readonly failover: boolean | 'to-connect';
   readonly isRead: boolean;
@@ -88,7 +88,7 @@ export class RetryPolicy {
     const { error, noAnswer, timedOut, wasSent } = failure;
     const { failover, isRead, repeats } = this.rules;
     const { retry } = error.spec;
-    if (failover === 'to-connect') return noAnswer && !wasSent && hasOthers;
+    if (failover === 'to-connect') return hasOthers && ((noAnswer && !wasSent) || error.code === 'not_member');
     if (isRead && DAMAGED.has(error.code)) return failover && hasOthers;
     // A request that caused an internal error must not be sent on to bring down the next replica.
     if (retry === 'never' || error.code === 'internal') return false;

@@ -1,3 +1,5 @@
+import type { MemberChange } from './members.js';
+
 /** A replica's GET /status. Fields that are not declared here are reachable through the index signature. */
 export interface Status extends Readonly<Record<string, unknown>> {
   readonly id: string;
@@ -21,6 +23,8 @@ export interface Status extends Readonly<Record<string, unknown>> {
   readonly keyspaces: readonly KeyspaceStatus[];
   /** The splits in progress. Older replicas omit the field. */
   readonly splits?: readonly SplitStatus[];
+  /** The replicas that are joining or leaving. Older replicas omit the field. */
+  readonly member_changes?: readonly MemberChange[];
   /** The announced stops, with their end in Unix milliseconds. Older replicas omit the field. */
   readonly downtimes?: readonly { readonly replica: string; readonly until_ms: number }[];
   /** The replicas that have been unreachable for `repair.deadAfterMs`. Older replicas omit the field. */

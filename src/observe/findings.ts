@@ -1,3 +1,4 @@
+import { describeChange } from '../client/members.js';
 import type { DeadReplicaStatus, SplitStatus, Status } from '../client/status.js';
 
 /** The fields of GET /status that the diagnosis reads. */
@@ -11,6 +12,7 @@ export interface ExaminedStatus extends Pick<
   | 'splits'
   | 'without_write_quorum'
   | 'downtimes'
+  | 'member_changes'
   | 'dead_replicas'
   | 'tombstones_held'
 > {
@@ -127,8 +129,13 @@ const STAY_REASONS: Readonly<Record<DeadReplicaStatus['staying'][number]['reason
   placement_rules: 'no replica is up in a region and rack that placement allows (kvorum member add)',
 };
 
-/** The announced stops and the dead replicas that one replica knows of. */
-export function absencesOf(status: Pick<Status, 'dead_replicas' | 'downtimes'>): Finding[] {
+/** The membership changes, the announced stops and the dead replicas that one replica knows of. */
+export function absencesOf(status: Pick<Status, 'dead_replicas' | 'downtimes' | 'member_changes'>): Finding[] {
+  const changes = (status.member_changes ?? []).map((change) => ({
+    replica: change.id,
+    finding: change.blocked ? 'member_change_blocked' : `member_${change.state}`,
+    detail: describeChange(change),
+  }));
   const announced = (status.downtimes ?? []).map(({ replica, until_ms: untilMs }) => {
     const detail = `it keeps its partitions until ${new Date(untilMs).toISOString()}; kvorum member downtime ${replica} --minutes 0 ends that`;
     return { replica, finding: 'downtime_announced', detail };
@@ -141,10 +148,10 @@ export function absencesOf(status: Pick<Status, 'dead_replicas' | 'downtimes'>):
           `partitions of ${keyspace} that stay: ${partitions}, because ${STAY_REASONS[reason]}`,
       ),
     ];
-    const done = `no placed partition is left on it. If it is gone for good: kvorum member remove ${replica}; if it returns: kvorum rebalance`;
+    const done = `no placed partition is left on it. If it is gone for good: kvorum member remove ${replica}, or member replace; if it returns: kvorum rebalance`;
     return { replica, finding: 'replica_dead', detail: parts.join('; ') || done };
   });
-  return [...announced, ...dead];
+  return [...changes, ...announced, ...dead];
 }
 
 /** Reports the absences as the replica with the most links sees them, since an isolated one has outdated metadata. */
@@ -291,6 +298,8 @@ function evictionOptions(answered: readonly Answered[]): Finding[] {
 
 /** Reports even numbers of voters, which tolerate no more failures than one voter fewer. */
 function voters(answered: readonly Answered[]): Finding[] {
+  // The number is about to change.
+  if (answered.some(({ status }) => (status.member_changes ?? []).length > 0)) return [];
   const found = new Map<string, number>();
   for (const { status } of answered) {
     for (const { engine, keyspace, membership } of status.keyspaces) {

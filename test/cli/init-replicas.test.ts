@@ -33,7 +33,7 @@ t.test(
     t.same(ids.filter(isProven), ['n1-1', 'n1-2'], 'a certificate proves the replicas of its host and no others');
 
     const added = await run(['init', '--hosts', 'db4', '--add'], { cwd });
-    t.match(added, { stdout: exactly('n4  for db4\n'), stderr: /add n4-1 --promote.*add n4-2 --promote.*rebalance/s });
+    t.match(added, { stdout: exactly('n4  for db4\n'), stderr: /add n4-1 --promote.*add n4-2 --promote\n$/s });
     t.same(listedIn('n1'), [...listed, 'n4-1 db4 7101', 'n4-2 db4 7102']);
     t.same(topologyIn('n4').local, ['n4-1', 'n4-2']);
 

@@ -125,7 +125,7 @@ t.test('without automatic moves, a drain and a removal release the tombstones', 
   await write(cluster, 'lww', 'one');
   await cluster.kill('n4');
   for (const key of KEYS) await eventually('a delete', PATIENCE_MS, () => clientOf(cluster, 'n1', 'lww').delete(key));
-  await finding(cluster, 'n4', 'tombstones_held', /kvorum rebalance --drain n4, .* kvorum member remove n4$/);
+  await finding(cluster, 'n4', 'tombstones_held', /has: kvorum member remove n4$/);
   await eventually('the drain', PATIENCE_MS, () => cluster.client('n1').rebalance({ drain: ['n4'] }));
   await eventually('the removal', PATIENCE_MS, () => cluster.client('n1').removeMember('n4'));
   await until('no tombstone is left', () => cluster.running.every(({ id }) => tombstonesAt(cluster, id) === 0));

@@ -4,6 +4,7 @@ import { RELEASES } from '../compat/build.js';
 export const LONG_FILES: readonly string[] = [
   ...RELEASES.slice(0, -1).map((release) => `compat/released-${release}`),
   'browser/lab',
+  'cli/admin-directory',
   'cli/bench',
   'cli/certs',
   'cli/check',
@@ -60,6 +61,7 @@ export const LONG_FILES: readonly string[] = [
   'cluster/mirror',
   'cluster/moves/moves',
   'cluster/procedures/procedures',
+  'cluster/procedures/turnover',
   'cluster/queues/bullmq-limits',
   'cluster/queues/other-languages',
   'cluster/repair/amid-changes',

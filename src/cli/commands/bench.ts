@@ -23,8 +23,7 @@ import {
 } from '../../lab/workload/targets.js';
 import { TargetMeter } from '../../lab/workload/target-meter.js';
 import { WARM_UP_OPERATIONS, type WarmUp } from '../../lab/workload/warm-up.js';
-import { nodesOf } from '../nodes.js';
-import { tlsOf } from './client-command.js';
+import { nodesIn, tlsOf } from './client-command.js';
 import { BenchProgress } from '../output/bench-progress.js';
 import {
   benchDocument,
@@ -82,7 +81,7 @@ export function benchCommand(): Command {
     .addHelpText('after', EXAMPLES)
     .action((flags: BenchFlags, self: Command) => {
       setCredentialsOfRun(credentialsOf(self));
-      return bench(flags, self.optsWithGlobals<{ node: string; output: string }>(), tlsOf(self));
+      return bench(flags, { ...self.optsWithGlobals<{ output: string }>(), nodes: nodesIn(self) }, tlsOf(self));
     });
 }
 
@@ -133,7 +132,7 @@ function addWorkloadFlags(command: Command): void {
 
 async function bench(
   flags: BenchFlags,
-  globals: { readonly node: string; readonly output: string },
+  globals: { readonly nodes: readonly string[]; readonly output: string },
   tls: TlsOptions | null,
 ): Promise<void> {
   const settings = settingsFromFlags(flags);
@@ -142,7 +141,7 @@ async function bench(
     throw new KvorumError('usage', '--hgrm has the distribution of one run: not with a --sweep of several');
   }
   const target = await resolveTarget({
-    nodes: nodesOf(globals.node, tls === null ? 'http' : 'https'),
+    nodes: globals.nodes,
     topology: flags.topology ?? null,
     protocol: flags.protocol,
     keyspace: settings.keyspace,

@@ -19,7 +19,8 @@ import { nodesOf } from '../nodes.js';
 /** The options shared by commands that talk to a replica. */
 
 interface ClientOptions {
-  readonly node: string;
+  /** An error if the default would come from an invalid topology. */
+  readonly node: string | KvorumError;
   readonly output: string;
   readonly keyspace?: string;
   readonly timeout?: number;
@@ -76,10 +77,10 @@ export function wantsJson(command: Command): boolean {
  * `inKeyspace` overrides --keyspace. Throws `usage` for an invalid address.
  */
 export function clientOf(command: Command, waitMs?: number, at?: string, inKeyspace?: string): KvorumClient {
-  const { keyspace: given, node, session, timeout = waitMs } = command.optsWithGlobals<ClientOptions>();
+  const { keyspace: given, session, timeout = waitMs } = command.optsWithGlobals<ClientOptions>();
   const keyspace = inKeyspace ?? given;
   const tls = tlsOf(command);
-  const [first = '', ...others] = nodesOf(at ?? node, tls === null ? 'http' : 'https');
+  const [first = '', ...others] = nodesOf(at ?? nodeOption(command), tls === null ? 'http' : 'https');
   const where: ConnectOptions = others.length === 0 ? { node: first } : { nodes: [first, ...others] };
   return connect({
     ...where,
@@ -93,7 +94,13 @@ export function clientOf(command: Command, waitMs?: number, at?: string, inKeysp
 
 /** The addresses in --node; never empty. */
 export function nodesIn(command: Command): readonly string[] {
-  return nodesOf(command.optsWithGlobals<ClientOptions>().node, tlsOf(command) === null ? 'http' : 'https');
+  return nodesOf(nodeOption(command), tlsOf(command) === null ? 'http' : 'https');
+}
+
+function nodeOption(command: Command): string {
+  const { node } = command.optsWithGlobals<ClientOptions>();
+  if (typeof node !== 'string') throw node;
+  return node;
 }
 
 interface TlsFlags {

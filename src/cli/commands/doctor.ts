@@ -9,6 +9,7 @@ import { printTable } from '../output/table.js';
 import { UNFINISHED } from '../transfer/follow/context.js';
 import { unfinishedKeyspaces } from '../transfer/follow/marker.js';
 import { clientCommand, clientOf, nodesIn, wantsJson } from './client-command.js';
+import { learnMembers } from './learn-members.js';
 
 const EXAMPLES = `
 Collects the health checks and warnings of every replica, then compares their versions, clocks, addresses and members.
@@ -30,6 +31,7 @@ export function doctorCommand(): Command {
       } else {
         printTable(['replica', 'finding', 'detail'], rowsOf(findings));
       }
+      await learnMembers(command);
       if (findings.length > 0) process.exitCode = ERRORS.check_failed.exit;
     });
 }

@@ -40,7 +40,7 @@ export function initCommand(): Command {
         .argParser(replicasPerHostOf)
         .conflicts(['add', 'anew']),
     )
-    .option('--add', 'add the hosts to the cluster whose folders are here, or in --out')
+    .option('--add', 'only write the folders of further hosts; kvorum member add --host also admits them')
     .addOption(
       new Option(
         '--anew',
@@ -55,7 +55,6 @@ export function initCommand(): Command {
       'after',
       '\nExamples:\n  $ kvorum init --hosts db1,db2,db3\n  $ kvorum init --hosts 10.0.0.1,10.0.0.2,10.0.0.3 --cluster shop' +
         '\n  $ kvorum init --hosts db1,db2,db3 --replicas-per-host 4' +
-        '\n  $ cd shop && kvorum init --hosts 10.0.0.4 --add' +
         '\n  $ cd shop && kvorum init --hosts db1,db2,db4 --anew',
     )
     .action((flags: Flags, command: Command) => {
@@ -142,5 +141,5 @@ function nextOfNew(out: string, hosts: readonly Host[]): string {
 function nextOfAdded(hosts: readonly Host[]): string {
   const commands = hosts.flatMap(idsOf).map((id) => `       kvorum member add ${id} --promote\n`);
   const start = `copy the folder to its host, and start the replica in it:  kvorum start\n       then here:\n${commands.join('')}`;
-  return `\nnext   ${start}${hasSeveral(hosts) ? '       kvorum rebalance --wait\n' : ''}`;
+  return `\nnext   ${start}`;
 }

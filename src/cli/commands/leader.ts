@@ -97,7 +97,10 @@ function printLeaders(leaders: readonly Leadership[]): void {
 function transferCommand(): Command {
   return clientCommand('transfer', 'Transfer leadership to another voter', PROMOTION_MS)
     .option('--to <id>', 'new leader (default: the most up-to-date voter)')
-    .option('--keyspace <name>', 'keyspace instead of the default one')
+    .option(
+      '--keyspace <name>',
+      'default: the default keyspace, or the first semisync one if the command cannot apply to that',
+    )
     .option('--force', 'engine semisync: promote with the members that answer, even if acknowledged writes may be lost')
     .option(
       '--write-quorum <n>',
@@ -107,9 +110,12 @@ function transferCommand(): Command {
     .addOption(yesOption())
     .addHelpText('after', TRANSFER_EXAMPLES)
     .action(async (flags: TransferFlags, command: Command) => {
-      const { force = false, keyspace, to, writeQuorum } = flags;
+      const { force = false, to, writeQuorum } = flags;
       if (writeQuorum !== undefined && !force) throw new KvorumError('usage', '--write-quorum needs --force');
-      if (force) await promoteByForce(command, flags);
+      if (force && to === undefined)
+        throw new KvorumError('usage', '--force needs --to: the most up-to-date replica is not known');
+      const keyspace = flags.keyspace ?? (await substituteKeyspace(command, force));
+      if (force) await promoteByForce(command, { ...flags, ...(keyspace !== undefined && { keyspace }) });
       else {
         const transferred = await clientOf(command, PROMOTION_MS).transferLeader(to, keyspace);
         const { keyspace: name, leader, partitions } = transferred;
@@ -119,13 +125,22 @@ function transferCommand(): Command {
     });
 }
 
+/** Picks the first semisync keyspace, and says so, if the default one has no leader or cannot be forced. */
+async function substituteKeyspace(command: Command, force: boolean): Promise<string | undefined> {
+  const [usual, ...others] = (await clientOf(command).status()).keyspaces;
+  if (usual === undefined || usual.engine === 'semisync' || (usual.engine === 'raft' && !force)) return undefined;
+  const name = others.find(({ engine }) => engine === 'semisync')?.keyspace;
+  if (name !== undefined)
+    process.stderr.write(`${usual.keyspace} has the engine ${usual.engine}, so this applies to keyspace ${name}\n`);
+  return name;
+}
+
 function shareOf(partitions: number | undefined): string {
   return partitions === undefined ? '' : ` ${partitions} partition${partitions === 1 ? '' : 's'}`;
 }
 
 /** Sends a forced promotion to the new leader itself, since the old leader and most others may be down. */
 async function promoteByForce(command: Command, { keyspace, to, writeQuorum }: TransferFlags): Promise<void> {
-  if (to === undefined) throw new KvorumError('usage', '--force needs --to: the most up-to-date replica is not known');
   await confirm(
     command,
     `${to} becomes leader with the members that answer: acknowledged writes may be lost for good.`,

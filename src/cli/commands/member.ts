@@ -1,20 +1,34 @@
 import { Command, Option } from 'commander';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import type { KvorumClient } from '../../client/client.js';
-import type { MemberChangeOptions, MembersChanged, MembersView, MemberView } from '../../client/members.js';
+import { hasLeft } from '../../client/member-progress.js';
+import {
+  describeChange,
+  type MemberIntentOptions,
+  type MembersChanged,
+  type MembersView,
+  type NewMember,
+} from '../../client/members.js';
 import { formatAddress } from '../../config/address.js';
-import { ownReplica } from '../own-cluster.js';
+import { isAdminDirectory, ownReplica } from '../own-cluster.js';
 import { printJson } from '../output/json.js';
-import { printTable } from '../output/table.js';
-import { clientOf, positiveNumber, wantsJson, wholeNumber } from './client-command.js';
+import { lossesOf, progressPrinter } from '../output/member-changes.js';
+import { clientCommand, clientOf, positiveNumber, wantsJson, wholeNumber } from './client-command.js';
 import { confirm, yesOption } from './confirm.js';
+import { learnMembers } from './learn-members.js';
+import { listCommand } from './member-list.js';
+
+/** The default wait for a removal, which may move partitions. */
+const REMOVAL_MS = 60_000;
 
 interface ChangeFlags {
   readonly keyspace?: string;
   readonly timeout?: number;
+  readonly detach?: boolean;
 }
 
 interface AddFlags extends ChangeFlags {
+  readonly host?: string;
   readonly peer?: string;
   readonly http?: string;
   readonly redis?: string;
@@ -24,15 +38,17 @@ interface AddFlags extends ChangeFlags {
 
 export function memberCommand(): Command {
   return new Command('member')
-    .description('Manage the cluster membership: add, promote, remove, list, downtime')
+    .description('Manage the cluster membership: add, replace, remove, list, downtime')
     .addCommand(listCommand())
     .addCommand(addCommand())
     .addCommand(promoteCommand())
+    .addCommand(replaceCommand())
     .addCommand(removeCommand())
+    .addCommand(cancelCommand())
     .addCommand(downtimeCommand())
     .addHelpText(
       'after',
-      '\nExamples:\n  $ kvorum member list\n  $ kvorum member add n4 --peer 10.0.0.4:7101 --http 10.0.0.4:8101 --promote\n' +
+      '\nExamples:\n  $ kvorum member list\n  $ kvorum member add --host db4\n  $ kvorum member replace n3 --host db5\n' +
         '  $ kvorum member remove n2',
     );
 }
@@ -41,22 +57,39 @@ export function memberCommand(): Command {
 function changeCommand(name: string, description: string, defaultMs: string): Command {
   return new Command(name)
     .description(description)
-    .option('--keyspace <name>', 'limit the change to this keyspace (default: all)')
     .addOption(
-      new Option('--timeout <ms>', `give up after this time (default: ${defaultMs})`)
+      new Option('--timeout <ms>', `stop waiting after this time; the change goes on (default: ${defaultMs})`)
         .argParser(positiveNumber)
         .env('KVORUM_TIMEOUT')
         .helpGroup('Connection:'),
     );
 }
 
-function changeOptions({ keyspace, timeout }: ChangeFlags): MemberChangeOptions {
-  return { ...(keyspace === undefined ? {} : { keyspace }), ...(timeout === undefined ? {} : { timeoutMs: timeout }) };
+function keyspaceOption(): Option {
+  return new Option('--keyspace <name>', 'limit the change to this keyspace (default: all)');
 }
 
-function addCommand(): Command {
-  return changeCommand('add', 'Add a replica as a learner', '8000, and 60000 with --promote')
-    .argument('<id>', 'a replica id that the cluster has never used')
+function detachOption(): Option {
+  return new Option('--detach', 'return once the change is recorded; kvorum member list --wait follows it');
+}
+
+function changeOptions({ detach, keyspace, timeout }: ChangeFlags): MemberIntentOptions {
+  return {
+    ...(keyspace === undefined ? { onProgress: progressPrinter() } : { keyspace }),
+    ...(timeout !== undefined && { timeoutMs: timeout }),
+    ...(detach !== undefined && { detach }),
+  };
+}
+
+/** Builds a subcommand that brings in a new replica. */
+function joinCommand(name: string, description: string, defaultMs: string): Command {
+  return changeCommand(name, description, defaultMs)
+    .addOption(
+      new Option(
+        '--host <name>',
+        'in the admin directory: write the folder of this host, which votes once it has started and caught up',
+      ).conflicts(['peer', 'http', 'redis', 'keyspace']),
+    )
     .option(
       '--peer <host:port>',
       'peer address; optional if the topology of this directory or of the contacted replica lists it',
@@ -64,38 +97,125 @@ function addCommand(): Command {
     .option('--http <host:port>', 'HTTP address of the replica')
     .option('--redis <host:port>', 'Redis address of the replica')
     .option('--region <name>', 'region or data center of the replica')
-    .option('--promote', 'wait until the learner has caught up, then make it a voter')
+    .addOption(detachOption());
+}
+
+const NEW_ID = 'a replica id that the cluster has never used; --host picks one';
+
+async function newMember(id: string | undefined, flags: AddFlags): Promise<NewMember> {
+  if (id === undefined) throw new KvorumError('usage', 'Name the new host with --host, or the id of the new replica');
+  const { http, peer, redis, region } = { ...(flags.peer === undefined && (await addressesOf(id))), ...flags };
+  return {
+    id,
+    ...(peer === undefined ? {} : { peer }),
+    ...(http === undefined ? {} : { http }),
+    ...(redis === undefined ? {} : { redis }),
+    ...(region === undefined ? {} : { region }),
+  };
+}
+
+function addCommand(): Command {
+  return joinCommand(
+    'add',
+    'Add a host, or a replica whose topology is written by hand',
+    '8000, and 60000 with --promote',
+  )
+    .argument('[id]', NEW_ID)
+    .addOption(keyspaceOption())
+    .option('--promote', 'make it a voter once it has caught up; otherwise it stays a learner')
     .addHelpText(
       'after',
       `
-Start the new replica first, with an empty data directory and a topology that names a present member (docs/members.md).
+The new replica may start before or after the command, which is safe to repeat (docs/members.md).
 
 Examples:
-  $ kvorum member add n4 --peer 10.0.0.4:7101 --http 10.0.0.4:8101
-  $ kvorum member add n4 --peer 10.0.0.4:7101 --promote
-  $ kvorum member add n4 --peer 10.0.0.4:7101 --promote    # again: goes on where it stopped`,
+  $ kvorum member add --host db4
+  $ kvorum member add n4 --peer 10.0.0.4:7101 --http 10.0.0.4:8101 --promote`,
     )
-    .action(async (id: string, flags: AddFlags, command: Command) => {
-      const { http, peer, promote, redis, region } = {
-        ...(flags.peer === undefined && (await addressesOf(id))),
-        ...flags,
-      };
-      const member = {
-        id,
-        ...(peer === undefined ? {} : { peer }),
-        ...(http === undefined ? {} : { http }),
-        ...(redis === undefined ? {} : { redis }),
-        ...(region === undefined ? {} : { region }),
-      };
-      const options = { ...changeOptions(flags), ...(promote === undefined ? {} : { promote }) };
+    .action(async (id: string | undefined, flags: AddFlags, command: Command) => {
+      const { host, promote = false, region } = flags;
       const client = clientOf(command);
-      const changed = await client.addMember(member, options).catch(withReasonOf(command, client, id, http));
-      show(command, changed, promote === true ? 'is a voter already' : 'is a member already');
-      if (promote === true) await warnOfAsync(command, client);
-      if (promote !== true && !wantsJson(command)) {
-        process.stderr.write(`${id} is a learner and does not vote yet: kvorum member promote ${id}\n`);
+      if (host !== undefined) {
+        const { admitHost } = await import('./member-host.js');
+        await admitHost(command, { host, id, region, replaces: [] });
+        await warnOfAsync(command, client);
+        return;
       }
+      const member = await newMember(id, flags);
+      const changed = await client
+        .addMember(member, { ...changeOptions(flags), promote })
+        .catch(withReasonOf(command, client, member.id, member.http));
+      show(command, changed, promote ? 'is a voter already' : 'is a member already');
+      if (promote) await warnOfAsync(command, client);
+      else if (!wantsJson(command))
+        process.stderr.write(`${id} is a learner and does not vote yet: kvorum member promote ${id}\n`);
+      await learnMembers(command);
     });
+}
+
+function replaceCommand(): Command {
+  return joinCommand('replace', 'Replace a replica, dead or alive, by a new one', '60000')
+    .argument('<id>', 'the replica that leaves, or the folder of a host with several')
+    .argument('[new-id]', NEW_ID)
+    .addOption(yesOption())
+    .addHelpText(
+      'after',
+      `
+A running replica leaves after the new one votes, and an unreachable one before.
+
+Examples:
+  $ kvorum member replace n3 --host db4
+  $ kvorum member replace n3 n4 --peer 10.0.0.4:7101 --http 10.0.0.4:8101`,
+    )
+    .action(async (old: string, id: string | undefined, flags: AddFlags, command: Command) => {
+      const { host, region } = flags;
+      const client = clientOf(command);
+      if (host !== undefined) {
+        const { admitHost } = await import('./member-host.js');
+        const { ids } = await confirmRemoval(command, client, old);
+        await admitHost(command, { host, id, region, replaces: ids });
+        return;
+      }
+      const member = await newMember(id, flags);
+      await confirmRemoval(command, client, old);
+      const changed = await client
+        .replaceMember(old, member, changeOptions(flags))
+        .catch(withReasonOf(command, client, member.id, member.http));
+      show(command, changed, 'is a voter already');
+      if (!wantsJson(command) && flags.detach !== true) process.stdout.write(`${old} removed\n`);
+      await learnMembers(command);
+    });
+}
+
+/** The replicas that a name stands for: in the admin directory, `n3` is also the host of `n3-1` and `n3-2`. */
+function replicasNamed({ changes = [], members }: MembersView, name: string): readonly string[] {
+  const all = [...new Set([...members, ...changes].map(({ id }) => id))];
+  const ofHost = all.filter((id) => /^(n\d+)-\d+$/.exec(id)?.[1] === name);
+  return ofHost.length === 0 || all.includes(name) || !isAdminDirectory()
+    ? [name]
+    : ofHost.toSorted((one, other) => one.localeCompare(other, 'en', { numeric: true }));
+}
+
+interface Removal {
+  readonly ids: readonly string[];
+  /** For each unreachable replica, the keyspaces in which it may have the only copy of a write. */
+  readonly atRisk: ReadonlyMap<string, readonly string[]>;
+}
+
+/** Says what a removal may lose, and asks for consent. */
+async function confirmRemoval(command: Command, client: KvorumClient, name: string): Promise<Removal> {
+  const view = await client.members();
+  const ids = replicasNamed(view, name);
+  const silent = view.members.filter(({ connected, id, role }) => ids.includes(id) && !connected && role !== 'removed');
+  // The view omits placed keyspaces.
+  const keyspaces = silent.length === 0 ? [] : (await client.status()).keyspaces;
+  const leaderless = keyspaces.flatMap(({ engine, keyspace }) =>
+    engine === 'lww' || engine === 'causal' ? keyspace : [],
+  );
+  const atRisk = new Map(silent.map(({ id }) => [id, leaderless]));
+  process.stderr.write(lossesOf(atRisk, 'before'));
+  await confirm(command, `${name} leaves the cluster for ever: it cannot come back, and its id cannot be used again.`);
+  return { ids, atRisk };
 }
 
 /** Names the `semisync` keyspaces that keep the write quorum 0 with which a cluster of one replica begins. */
@@ -124,6 +244,7 @@ async function addressesOf(id: string): Promise<AddFlags> {
 function promoteCommand(): Command {
   return changeCommand('promote', 'Make a learner a voter', '8000, and 60000 with --wait')
     .argument('<id>')
+    .addOption(keyspaceOption())
     .option('--wait', 'wait until the learner has caught up')
     .addHelpText('after', '\nExamples:\n  $ kvorum member promote n4\n  $ kvorum member promote n4 --wait')
     .action(async (id: string, flags: ChangeFlags & { readonly wait?: boolean }, command: Command) => {
@@ -136,41 +257,82 @@ function promoteCommand(): Command {
 }
 
 function removeCommand(): Command {
-  return changeCommand('remove', 'Remove a replica permanently; its id is never reused', '8000')
-    .argument('<id>')
+  return changeCommand('remove', 'Remove a replica permanently; its id is never reused', String(REMOVAL_MS))
+    .argument('<id>', 'the replica, or the folder of a host with several')
+    .addOption(keyspaceOption())
+    .addOption(detachOption())
     .addOption(yesOption())
     .addHelpText(
       'after',
-      '\nA leader hands over before it goes. Stop the process of the removed replica afterwards.\n' +
+      '\nThe replica hands over its leaderships, its partitions and the writes that only it has. Stop it afterwards.\n' +
         'Removing a replica that is down or cut off discards the lww and causal writes that only it has.\n\n' +
         'Examples:\n  $ kvorum member remove n2',
     )
-    .action(async (id: string, flags: ChangeFlags, command: Command) => {
-      await confirm(
-        command,
-        `${id} leaves the cluster for ever: it cannot come back, and its id cannot be used again. ` +
-          'If it is down or cut off, the lww and causal writes that only it has are discarded.',
-      );
-      const changed = await clientOf(command).removeMember(id, changeOptions(flags));
+    .action(async (name: string, flags: ChangeFlags, command: Command) => {
+      const client = clientOf(command);
+      const { atRisk, ids } = await confirmRemoval(command, client, name);
+      const lost = new Map(atRisk);
+      const print = progressPrinter();
+      const options: MemberIntentOptions = {
+        timeoutMs: REMOVAL_MS,
+        ...changeOptions(flags),
+        onProgress: (changes) => {
+          for (const { id, may_lose: keyspaces } of changes) lost.set(id, keyspaces);
+          print(changes);
+        },
+      };
+      const changed = await (ids.includes(name)
+        ? client.removeMember(name, options)
+        : removeHost(client, name, ids, options));
       show(command, changed, 'was removed before');
+      await learnMembers(command, undefined, ids);
+      if (flags.detach === true) return;
+      process.stderr.write(lossesOf(lost, 'after'));
       if (wantsJson(command)) return;
-      // A removed member still has an address only if the contacted replica's topology lists it.
-      const listed = changed.members.some(
-        (member) => member.id === id && member.role === 'removed' && member.peer !== null,
-      );
       process.stderr.write('stop its process; keep its data directory until you miss no data\n');
-      process.stderr.write(`if ${id} was down or cut off, the lww and causal writes that only it has are discarded\n`);
-      if (listed) {
-        process.stderr.write(
-          `take ${id} out of the topology files as well: the next \`kvorum start\` with one that lists it starts a replica ` +
-            'that all others refuse\n' +
-            'mark the replicas that remain `joining: true` there, or one that loses its disk may form a second cluster\n',
-        );
-      }
       for (const { keyspace, voters } of changed.keyspaces) {
         if (voters.length === 1 && changed.results.some((result) => result.keyspace === keyspace))
           process.stderr.write(`keyspace ${keyspace} now acknowledges writes that only ${voters[0]} has\n`);
       }
+    });
+}
+
+/** Records all removals of a host before it waits, so that an interrupted wait leaves none out. */
+async function removeHost(
+  client: KvorumClient,
+  name: string,
+  ids: readonly string[],
+  options: MemberIntentOptions,
+): Promise<MembersChanged> {
+  for (const id of ids) await client.removeMember(id, { ...options, detach: true });
+  const { detach = false, keyspace: _keyspace, ...waiting } = options;
+  if (detach) return { ...(await client.members()), id: name, results: [] };
+  const view = await client.waitForMembers({ ...waiting, ids });
+  if (view.members.some(({ id }) => ids.includes(id) && !hasLeft(view, id)))
+    throw new KvorumError('unsupported_operation', `The removal of ${name} was withdrawn meanwhile`);
+  return {
+    ...view,
+    id: name,
+    results: view.keyspaces.map(({ keyspace }) => ({ keyspace, ok: true, done: ['removed'] })),
+  };
+}
+
+function cancelCommand(): Command {
+  return clientCommand('cancel', 'Withdraw the addition or removal of a replica')
+    .argument('<id>', 'the replica, or the folder of a host with several')
+    .addHelpText(
+      'after',
+      '\nTo withdraw a replacement, name the new replica. A promotion or removal that is final goes on.\n\n' +
+        'Examples:\n  $ kvorum member cancel n4',
+    )
+    .action(async (name: string, _flags: unknown, command: Command) => {
+      const client = clientOf(command);
+      let view = await client.members();
+      const ids = replicasNamed(view, name);
+      for (const id of ids) view = await client.cancelMemberChange(id);
+      const stays = view.members.some(({ id }) => ids.includes(id));
+      show(command, { ...view, id: name, results: [] }, stays ? 'stays a member' : 'is not joining');
+      await learnMembers(command, undefined, ids);
     });
 }
 
@@ -225,119 +387,21 @@ async function notReadyBecause(command: Command, node: string): Promise<string |
   }
 }
 
-/** Prints the outcome of a membership change, one line per keyspace. */
+/** Prints the outcome of a membership change, one line per keyspace, or else what the recorded change waits for. */
 function show(command: Command, changed: MembersChanged, unchanged: string): void {
   if (wantsJson(command)) {
     printJson(changed);
     return;
   }
+  if (changed.results.length === 0) {
+    const ids: readonly unknown[] = replicasNamed(changed, changed.id);
+    const own = (changed.changes ?? []).filter(
+      ({ id, replaced_by: successor }) => ids.includes(id) || ids.includes(successor),
+    );
+    process.stdout.write(`${own.map(describeChange).join('\n') || `${changed.id} ${unchanged}`}\n`);
+  }
   for (const { done, keyspace } of changed.results) {
     const what = done.length === 0 ? unchanged : done.join(' and ');
     process.stdout.write(`${changed.id} ${what} (keyspace ${keyspace})\n`);
   }
-}
-
-function listCommand(): Command {
-  return new Command('list')
-    .description('List the members and their replication progress')
-    .addOption(
-      new Option('--timeout <ms>', 'give up after this time (default: 10000)')
-        .argParser(positiveNumber)
-        .env('KVORUM_TIMEOUT')
-        .helpGroup('Connection:'),
-    )
-    .option('--all', 'include removed members')
-    .addHelpText(
-      'after',
-      '\nExamples:\n  $ kvorum member list\n  $ kvorum member list --all\n  $ kvorum member list -o json',
-    )
-    .action(async ({ all = false }: { all?: boolean }, command: Command) => {
-      const view = await withProgress(await clientOf(command).members(), command);
-      if (wantsJson(command)) printJson(view);
-      else printMembers(view, all);
-    });
-}
-
-/** Adds replication progress to the view by querying the leaders, which alone know it. */
-async function withProgress(view: MembersView, command: Command): Promise<MembersView> {
-  const nodes = view.keyspaces.flatMap(({ keyspace, leader_http: http, leaders }) => {
-    if (leaders !== undefined)
-      return view.members.flatMap((member) => (member.id in leaders ? (member.http ?? []) : []));
-    return http !== null && view.members.some((member) => isUnknown(member, keyspace)) ? http : [];
-  });
-  const answers = await Promise.all([...new Set(nodes)].map((node) => membersAt(command, node)));
-  const ordered = new Set(view.keyspaces.map(({ keyspace }) => keyspace));
-  const members = view.members.map((member) => ({
-    ...member,
-    keyspaces: member.keyspaces.map((there) => {
-      const known = answers
-        .flatMap((answer) => answer?.members.find(({ id }) => id === member.id)?.keyspaces ?? [])
-        .filter(({ keyspace, lag }) => keyspace === there.keyspace && ordered.has(keyspace) && lag !== null);
-      // Each leader reports its own partitions; keep the greatest lag.
-      return known.toSorted((one, other) => (other.lag ?? 0) - (one.lag ?? 0))[0] ?? there;
-    }),
-  }));
-  return { ...view, members };
-}
-
-function isUnknown({ keyspaces }: MemberView, name: string): boolean {
-  return keyspaces.some(({ keyspace, lag, role }) => keyspace === name && lag === null && role !== 'removed');
-}
-
-function membersAt(command: Command, node: string): Promise<MembersView | null> {
-  const { timeout } = command.optsWithGlobals<{ timeout?: number }>();
-  return clientOf(command, timeout, node)
-    .members()
-    .catch(() => null);
-}
-
-function printMembers(view: MembersView, all: boolean): void {
-  const removed = view.members.filter(({ role }) => role === 'removed').map(({ id }) => id);
-  const shown = all ? view.members : view.members.filter(({ role }) => role !== 'removed');
-  // Show the match index only for a single log, since several groups have no common position.
-  const isOneLog =
-    view.keyspaces.length === 1 && view.leaderless.length === 0 && view.keyspaces[0]?.leaders === undefined;
-  printTable(
-    ['id', 'role', 'keyspaces', 'peer', 'http', ...(isOneLog ? ['match'] : []), 'lag', 'folder', 'connected'],
-    shown.map((member) => [
-      member.id,
-      roleCell(member),
-      member.keyspaces.map(({ keyspace }) => keyspace).join(' '),
-      member.peer ?? '-',
-      member.http ?? '-',
-      ...(isOneLog ? [String(member.keyspaces[0]?.match_index ?? '-')] : []),
-      lagCell(member),
-      member.folder_known ? 'known' : '-',
-      member.connected ? 'yes' : 'no',
-    ]),
-  );
-  if (!all && removed.length > 0) process.stderr.write(`removed, never to be used again: ${removed.join(', ')}\n`);
-  for (const { joint, keyspace } of view.keyspaces) {
-    if (joint) process.stderr.write(`keyspace ${keyspace}: a change is under way\n`);
-  }
-  const unknown = view.members.some(({ keyspaces }) =>
-    keyspaces.some(({ lag, role }) => lag === null && role !== 'removed'),
-  );
-  const leader = view.keyspaces.find(({ leader_http: http }) => http !== null);
-  if (unknown && leader !== undefined) {
-    process.stderr.write(`only the leader knows the progress of the members: --node ${leader.leader_http}\n`);
-  }
-}
-
-/** The highest role; one per keyspace while the replica is a full member of some only. */
-function roleCell({ keyspaces, role }: MemberView): string {
-  const isFull = keyspaces.every(
-    (there) => there.role === 'leader' || there.role === 'voter' || there.role === 'member',
-  );
-  const same = isFull || keyspaces.every((there) => there.role === role);
-  return same ? role : keyspaces.map((there) => `${there.keyspace}: ${there.role}`).join(', ');
-}
-
-/** The greatest lag, and its keyspace where there are several. */
-function lagCell({ keyspaces }: MemberView): string {
-  const [most] = keyspaces
-    .filter(({ lag }) => lag !== null)
-    .toSorted((one, other) => (other.lag ?? 0) - (one.lag ?? 0));
-  if (most === undefined) return '-';
-  return keyspaces.length === 1 || most.lag === 0 ? String(most.lag) : `${most.lag} (${most.keyspace})`;
 }

@@ -15,7 +15,7 @@ const EXAMPLES = `
 Examples:
   $ kvorum rebalance --dry-run             # what would move, and how much that is
   $ kvorum rebalance --wait                # after replicas were added
-  $ kvorum rebalance --drain n3 --wait     # before n3 is removed
+  $ kvorum rebalance --drain n3 --wait     # n3 stays a member, without partitions
   $ kvorum rebalance --status`;
 
 interface Flags {

@@ -94,7 +94,7 @@ function nextSteps({ missing, replica }: Survivor): string {
     '  kvorum import <file of kvorum export>';
   return (
     `${replica} is the only voter now. Start it, then add replicas under new ids, with empty data directories:\n` +
-    '  kvorum start <topology.yaml> --replica <new id>\n' +
+    '  kvorum member add --host <name>      # in the admin directory, or with topologies written by hand:\n' +
     '  kvorum member add <new id> --peer <host:port> --http <host:port> --promote' +
     (missing.length > 0 ? refill : '')
   );

@@ -6,6 +6,7 @@ import { absencesOf } from '../../observe/findings.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
 import { clientCommand, clientOf, wantsJson } from './client-command.js';
+import { learnMembers } from './learn-members.js';
 
 type Row = Readonly<Record<string, unknown>>;
 
@@ -117,6 +118,7 @@ export function statusCommand(): Command {
         printStatus(status);
         printAbsences(status);
       }
+      await learnMembers(command);
       if (status.ready) return;
       process.stderr.write(`replica ${status.id} is not ready: ${reasonOf(status, failed)}\n`);
       process.exitCode = ERRORS.no_leader.exit;

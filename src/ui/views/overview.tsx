@@ -177,6 +177,9 @@ function ReplicaDetails({ replica }: { readonly replica: ReplicaView }): JSX.Ele
 }
 
 /** Lists the findings of `doctor`. Equal findings of several replicas are one entry. */
+/** The findings that need no operator. */
+const PROGRESS: ReadonlySet<string> = new Set(['member_joining', 'member_leaving']);
+
 function Findings({ findings }: { readonly findings: readonly FindingView[] }): JSX.Element {
   const merged = new Map<string, FindingView & { readonly replicas: readonly string[] }>();
   for (const finding of findings) {
@@ -187,14 +190,14 @@ function Findings({ findings }: { readonly findings: readonly FindingView[] }): 
     <Card title="Findings" actions={<code class="hint">kvorum doctor</code>} isFlush>
       {findings.length === 0 ? (
         <Empty icon="check-circle" title="No findings">
-          <p>Failed health checks, warnings, and differing versions or clocks appear here.</p>
+          <p>Failed health checks, warnings, membership changes, and differing versions or clocks appear here.</p>
         </Empty>
       ) : (
         <Scroll label="List of findings">
           <ul class="feed">
             {[...merged].map(([key, { detail, finding, replicas }]) => (
-              <li key={key} class="warn">
-                <Icon name="alert" />
+              <li key={key} class={PROGRESS.has(finding) ? 'info' : 'warn'}>
+                <Icon name={PROGRESS.has(finding) ? 'info' : 'alert'} />
                 <div>
                   <b>{formatNames(replicas)}</b> <code class="tag">{finding}</code>
                   <p class="muted">{detail}</p>

@@ -29,8 +29,8 @@ systemctl() {
       (cd "$HOST" && exec $command > /dev/null 2>> "$2.log" < /dev/null) &
       echo $! > "$pid"
       ;;
-    stop)
-      kill "$(cat "$pid")"
+    stop | kill)
+      kill -s "$([ "$1" = stop ] && echo TERM || echo KILL)" "$(cat "$pid")"
       # A process that has ended may wait for its parent, which is not this shell.
       while grep -qs '^State:.[^Z]' "/proc/$(cat "$pid")/status"; do sleep 0.05; done
       rm "$pid"

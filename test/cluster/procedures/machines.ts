@@ -46,7 +46,7 @@ export class Machines {
     writeFileSync(join(bin, 'kvorum'), `#!/bin/sh\nexec node '${CURRENT_CLI}' "$@"\n`);
     chmodSync(join(bin, 'kvorum'), 0o755);
     const root = projectRoot();
-    for (let n = 1; n <= 8; n++) {
+    for (let n = 1; n <= 10; n++) {
       const modules = join(this.host(`${this.network}.${n}`), 'opt/kvorum/node_modules');
       mkdirSync(modules, { recursive: true });
       symlinkSync(build, join(modules, 'kvorum'));
@@ -60,6 +60,10 @@ export class Machines {
     writeFileSync(join(this.host('web1'), 'shop.service'), 'ExecStart=/usr/bin/node /opt/shop.js\n');
     const path = `${bin}:${process.env['PATH']}`;
     this.#env = { PATH: path, HOSTS: join(this.#folder, 'hosts'), PACKAGE: root, ...CALM, ...env };
+  }
+
+  address(n: number): string {
+    return `${this.network}.${n}`;
   }
 
   host(name: string): string {
@@ -79,14 +83,22 @@ export class Machines {
     await this.type(commandsOf(page, heading));
   }
 
-  /** All commands are typed in one shell, as it seems: variables and the directory stay. */
-  async type(commands: string): Promise<void> {
-    const named = (text: string): string => text.replaceAll(/\bdb(?=[\d$])/g, `${this.network}.`);
-    const here = named(commands);
-    const stand = join(projectRoot(), 'test/cluster/procedures/hosts.sh');
+  /** All commands are typed in one shell, as it seems: variables and the directory stay. Resolves to their output. */
+  type(commands: string): Promise<string> {
     const state = join(this.#folder, 'shell');
-    const before = `. '${stand}'; if [ -f '${state}' ]; then . '${state}'; fi`;
-    const script = `${before}\n${here}\n{ export -p; echo "cd '$PWD'"; } > '${state}'`;
+    return this.#run(
+      `if [ -f '${state}' ]; then . '${state}'; fi\n${commands}\n{ export -p; echo "cd '$PWD'"; } > '${state}'`,
+    );
+  }
+
+  /** Kills the replica of a host at once, and restarts it as its unit would. Commands may be running meanwhile. */
+  async crash(n: number): Promise<void> {
+    await this.#run(`ssh root@db${n} 'systemctl kill kvorum; systemctl start kvorum'`);
+  }
+
+  async #run(commands: string): Promise<string> {
+    const named = (text: string): string => text.replaceAll(/\bdb(?=[\d$])/g, `${this.network}.`);
+    const script = `. '${join(projectRoot(), 'test/cluster/procedures/hosts.sh')}'\n${named(commands)}`;
     const cwd = this.#folder;
     const child = spawn('bash', ['-euo', 'pipefail', '-c', script], {
       cwd,
@@ -99,6 +111,7 @@ export class Machines {
     }
     const [exit] = (await once(child, 'close')) as [number | null];
     if (exit !== 0) throw new Error(`exit code ${exit} after:\n${output}`);
+    return output;
   }
 
   /** Each key that the program was promised, with the milliseconds that it took, in their order. */

@@ -41,6 +41,22 @@ t.test('a healthy cluster has no findings', async (t) => {
   t.same(findingsOf([examined('n1'), examined('n2'), examined('n3')]), []);
 });
 
+t.test('a membership change is reported once, with what it waits for and may lose', async (t) => {
+  const common = { peer: null, replaced_by: null, waits_for: 'n4 to run' };
+  const changes = [
+    { ...common, id: 'n4', state: 'joining', blocked: true, may_lose: [] },
+    { ...common, id: 'n3', state: 'leaving', blocked: false, may_lose: ['likes'] },
+  ] as const;
+  const findings = findingsOf(['n1', 'n2'].map((id) => examined(id, { downtimes: [], member_changes: changes })));
+  t.same(
+    findings.map(({ detail, finding }) => `${finding}: ${detail}`),
+    [
+      'member_change_blocked: n4 is blocked from joining: it waits for n4 to run',
+      'member_leaving: n3 is leaving: it waits for n4 to run. The writes to likes that only n3 has will be lost',
+    ],
+  );
+});
+
 t.test('leaderless keyspaces whose options differ are reported', async (t) => {
   const carts = (id: string, options: object): Examined => {
     const usual = { keyspace: 'carts', engine: 'causal', conflicts: 'siblings', members: ['n1', 'n2', 'n3'] } as const;

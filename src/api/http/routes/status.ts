@@ -28,6 +28,7 @@ export const STATUS_ROUTES: readonly RouteSpec[] = [
         },
         keyspaces: part.OBJECTS,
         splits: part.OBJECTS,
+        member_changes: part.OBJECTS,
         downtimes: part.OBJECTS,
         dead_replicas: part.OBJECTS,
         tombstones_held: part.OBJECTS,

@@ -1,13 +1,15 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import type { Router } from '../../../replica/router.js';
 import { heldGroups, leaderlessControlOf, statusOf } from '../../../replica/routing/keyspace-admin.js';
+import { changesDocument } from './members.js';
 
-/** Builds the fields of /status about replicas that are down. */
+/** Builds the fields of /status about replicas that are down, joining or leaving. */
 export function absencesDocument(router: Router): Record<string, unknown> {
   const placement = router.system?.placement;
   return {
     downtimes: (placement?.downtimes ?? []).map(({ replica, untilMs }) => ({ replica, until_ms: untilMs })),
     dead_replicas: placement?.dead ?? [],
+    member_changes: changesDocument(router),
     tombstones_held: tombstonesHeld(router),
   };
 }
@@ -30,11 +32,9 @@ function tombstonesHeld(router: Router): readonly Record<string, unknown>[] {
 }
 
 /** How to take a member out of the leaderless groups for good. */
-function remedyOf({ keyspaces, system }: Router, id: ReplicaId): string {
+function remedyOf({ system }: Router, id: ReplicaId): string {
   if (system === undefined) {
     return `delete ${id} from \`replicas\` in every topology file, and restart the other replicas one at a time (kvorum start)`;
   }
-  const remove = `kvorum member remove ${id}`;
-  if (keyspaces.every(({ name }) => system.placement.heldBy(id, name) === 0)) return remove;
-  return `kvorum rebalance --drain ${id}, and when its partitions are copied, ${remove}`;
+  return `kvorum member remove ${id}`;
 }

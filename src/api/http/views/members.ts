@@ -21,18 +21,20 @@ export function membersDocument(router: Router): Record<string, unknown> {
       engine: engine.engine,
       members,
     })),
-    changes: (router.system?.members.changes ?? []).map(
-      ({ id, isBlocked, mayLose, peer, replacedBy, state, waitsFor }) => ({
-        id,
-        state,
-        peer,
-        replaced_by: replacedBy,
-        waits_for: waitsFor,
-        blocked: isBlocked,
-        may_lose: mayLose,
-      }),
-    ),
+    changes: changesDocument(router),
   };
+}
+
+export function changesDocument({ system }: Router): readonly Record<string, unknown>[] {
+  return (system?.members.changes ?? []).map(({ id, isBlocked, mayLose, peer, replacedBy, state, waitsFor }) => ({
+    id,
+    state,
+    peer,
+    replaced_by: replacedBy,
+    waits_for: waitsFor,
+    blocked: isBlocked,
+    may_lose: mayLose,
+  }));
 }
 
 /** True if every replica holds the keyspace. The holders of placed partitions are shown by /admin/placement instead. */

@@ -1,0 +1,69 @@
+import { isIPv6 } from 'node:net';
+import type { Command } from 'commander';
+import { KvorumError } from '../../base/errors/error.js';
+import { hasLeft } from '../../client/member-progress.js';
+import { prepareHost, type HostRequest } from '../admin-directory.js';
+import { printJson } from '../output/json.js';
+import { isAdminDirectory } from '../own-cluster.js';
+import { memberOf } from '../replica-list.js';
+import { CERTIFICATE_DAYS, hostsOf, validFor } from './certs.js';
+import { clientOf, wantsJson } from './client-command.js';
+
+/** Carries out `--host`: writes the folder, records an intent for each of its replicas, and prints the remaining steps. */
+export async function admitHost(command: Command, request: HostRequest): Promise<void> {
+  const host = checkedHost(request);
+  const { replaces } = request;
+  const client = clientOf(command);
+  const view = await client.members();
+  const { changes: before, members } = view;
+  if (before === undefined)
+    throw new KvorumError('unsupported_operation', `--host needs release 0.6: upgrade ${view.id} first`);
+  const unknown = replaces.find((old) => ![...members, ...before].some(({ id }) => id === old));
+  if (unknown !== undefined) throw new KvorumError('unknown_member', `There is no member ${unknown}`);
+
+  const { entries, folder } = prepareHost(command, view, { ...request, host }, validFor(CERTIFICATE_DAYS));
+  let changes = before;
+  for (const [at, entry] of entries.entries()) {
+    const old = replaces[at];
+    // A recorded replacement is not resent, since that would give up the writes of a replica that has failed meanwhile.
+    if (before.some(({ id, replaced_by: successor }) => id === old && successor === entry.id)) continue;
+    const member = members.some(({ id }) => id === entry.id) ? { id: entry.id } : memberOf(entry);
+    const isAddition = old === undefined || hasLeft(view, old);
+    if (isAddition && view.keyspaces.some(({ voters }) => voters.includes(entry.id))) continue;
+    ({ changes = [] } = await (isAddition
+      ? client.addMember(member, { detach: true, promote: true })
+      : client.replaceMember(old, member, { detach: true })));
+  }
+
+  const replicas = entries.map(({ id }) => id);
+  if (wantsJson(command)) {
+    printJson({ host, folder, replicas, changes });
+    return;
+  }
+  process.stdout.write(`${folder}  for ${host}\n`);
+  const isJoining = changes.some(({ id }) => replicas.includes(id));
+  process.stderr.write(isJoining ? nextSteps(folder, host, replaces) : `${folder} is a member already\n`);
+}
+
+function checkedHost({ host: text, id, region }: HostRequest): string {
+  if (!isAdminDirectory())
+    throw new KvorumError(
+      'usage',
+      '--host needs the directory that kvorum init wrote. Elsewhere, give an id and --peer',
+    );
+  const [host, ...others] = hostsOf(text);
+  if (host === undefined || others.length > 0) throw new KvorumError('usage', '--host takes one host');
+  if (id !== undefined && !/^n[1-9]\d{0,8}$/.test(id))
+    throw new KvorumError('usage', 'With --host, an id is n and a number, such as n4');
+  if (region !== undefined && !/^[\w-]{1,64}$/.test(region))
+    throw new KvorumError('usage', '--region takes a text of 1 to 64 characters A-Z a-z 0-9 _ -');
+  return host;
+}
+
+function nextSteps(folder: string, host: string, replaces: readonly string[]): string {
+  return (
+    `\nnext   scp ${folder}/* kvorum@${isIPv6(host) ? `[${host}]` : host}:\n` +
+    `       ssh root@${host} systemctl start kvorum      # or there, in the folder: kvorum start\n` +
+    `watch  kvorum member list --wait${replaces.length === 0 ? '' : `, and only then stop ${replaces.join(', ')}`}\n`
+  );
+}

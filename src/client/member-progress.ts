@@ -1,0 +1,106 @@
+/** Follows membership changes by polling. A change is never resent: a repeated removal gives up an unreachable replica's writes. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { KvorumError, toKvorumError } from '../base/errors/error.js';
+import {
+  describeChange,
+  type KeyspaceResult,
+  type MemberChange,
+  type MembersChanged,
+  type MembersView,
+  type MemberWaitOptions,
+} from './members.js';
+import type { CallOptions } from './options.js';
+
+const POLL_MS = 500;
+const ANSWER_MS = 10_000;
+
+type Ask = (options: CallOptions) => Promise<MembersView>;
+
+/** What a request is to achieve. */
+export interface Goal {
+  readonly id: string;
+  readonly step: KeyspaceResult['done'][number];
+  readonly replaces?: string | undefined;
+}
+
+export function hasLeft({ members }: MembersView, id: string | undefined): boolean {
+  return members.some((member) => member.id === id && member.role === 'removed');
+}
+
+/** False for the view of a replica that is removed, not yet added or without a leader, which may be outdated. */
+export function isCurrent({ id, keyspaces, members }: MembersView): boolean {
+  const isLed = keyspaces.some(({ leader, leaders = {} }) => leader !== null || Object.keys(leaders).length > 0);
+  return (isLed || keyspaces.length === 0) && members.some((member) => member.id === id && member.role !== 'removed');
+}
+
+/** Also false for the view of a replica that is changing itself: a leaving one may never hear that it has left. */
+export function isReliable(view: MembersView): boolean {
+  return isCurrent(view) && view.changes?.some(({ id }) => id === view.id) !== true;
+}
+
+/** Polls until none of `ids`, or no replica at all, is changing. Only the first poll must be answered. */
+export async function settled(ask: Ask, options: MemberWaitOptions, ids?: readonly string[]): Promise<MembersView> {
+  const { onProgress, signal, timeoutMs = Infinity } = options;
+  const endMs = performance.now() + timeoutMs;
+  const call = { timeoutMs: Math.min(timeoutMs, ANSWER_MS), ...(signal && { signal }) };
+  for (let view = await ask(call); ;) {
+    const changes = changesOf(view, ids);
+    onProgress?.(changes);
+    if (changes.length === 0 && isCurrent(view)) return view;
+    if (hasLeft(view, view.id)) throw new KvorumError('not_member', `${view.id} was removed: ask another replica`);
+    if (performance.now() >= endMs) {
+      if (changes.length === 0) throw new KvorumError('no_leader', `${view.id} may not know of every change`);
+      throw new KvorumError('change_pending', changes.map(describeChange).join('; '), { extra: { changes } });
+    }
+    await sleep(POLL_MS, undefined, { signal }).catch(() => signal?.throwIfAborted());
+    try {
+      view = await ask(call);
+    } catch (error) {
+      const { code, spec } = toKvorumError(error);
+      if (signal?.aborted === true || (spec.retry === 'never' && code !== 'cannot_connect')) throw error;
+    }
+  }
+}
+
+function changesOf({ changes = [] }: MembersView, ids: readonly string[] | undefined): readonly MemberChange[] {
+  return changes.filter(({ id }) => ids?.includes(id) ?? true);
+}
+
+/** Reports the progress of a request until its reply. If the replica fails first, the outcome is learned from the others. */
+export async function followed(
+  reply: Promise<MembersChanged>,
+  ask: Ask,
+  goal: Goal,
+  options: MemberWaitOptions & { readonly timeoutMs: number },
+): Promise<MembersChanged> {
+  const ids = [goal.id, goal.replaces ?? goal.id];
+  const endMs = performance.now() + options.timeoutMs;
+  const replied = new AbortController();
+  const report = async ({ signal }: AbortController): Promise<never> => {
+    for (;;) {
+      await sleep(POLL_MS, undefined, { signal });
+      const view = await ask({ signal }).catch(() => null);
+      if (view !== null && !signal.aborted) options.onProgress?.(changesOf(view, ids));
+    }
+  };
+  try {
+    return await Promise.race([reply, report(replied)]).finally(() => replied.abort());
+  } catch (error) {
+    const timeoutMs = Math.floor(endMs - performance.now());
+    if (toKvorumError(error).code !== 'outcome_unknown' || timeoutMs <= 0) throw error;
+    const view = await settled(ask, { ...options, timeoutMs }, ids).catch((later: unknown) => {
+      throw toKvorumError(later).code === 'change_pending' ? later : error;
+    });
+    if (view.changes === undefined || !isReached(view, goal)) throw error;
+    const results = view.keyspaces.map(({ keyspace }) => ({ keyspace, ok: true, done: [goal.step] }));
+    return { ...view, id: goal.id, results };
+  }
+}
+
+function isReached(view: MembersView, { id, replaces, step }: Goal): boolean {
+  if (step === 'removed') return hasLeft(view, id);
+  if (replaces !== undefined && !hasLeft(view, replaces)) return false;
+  return view.keyspaces.every(
+    ({ learners, voters }) => voters.includes(id) || (step === 'added' && learners.includes(id)),
+  );
+}

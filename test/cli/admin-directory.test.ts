@@ -1,0 +1,100 @@
+import { randomInt } from 'node:crypto';
+import { appendFileSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import t from 'tap';
+import { loadTopology } from '../../src/config/load.js';
+import { testDirectory } from '../fixtures/test-directory.js';
+import { run, Server, type Outcome } from './program.js';
+
+t.setTimeout(600_000);
+
+const NETWORK = `127.${randomInt(30, 250)}.${randomInt(0, 250)}`;
+const TIMING = 'timing: { tickMs: 50, heartbeatMs: 250, electionTimeoutMs: [1500, 3000] }\n';
+
+function commandsIn(cwd: string): (line: string) => Promise<Outcome> {
+  return (line) => run(line.replaceAll(/\bdb(?=\d)/g, `${NETWORK}.`).split(' '), { cwd });
+}
+
+t.test('an invalid topology stops the commands that would take their addresses from it', async (t) => {
+  const cwd = testDirectory(t);
+  const kvorum = commandsIn(cwd);
+  await kvorum('init --hosts db1 --out .');
+  const file = join(cwd, 'kvorum.yaml');
+  writeFileSync(file, readFileSync(file, 'utf8').replace('\ntls:', '\ntsl:'));
+  for (const line of ['backup saved', 'doctor', 'member list'])
+    t.match(await kvorum(line), { exit: 3, stderr: /tsl/ }, line);
+  t.has(await kvorum('status --node db1:8101'), { exit: 4 }, '--node needs no file');
+  t.has(await kvorum('member --help'), { exit: 0 });
+});
+
+t.test('hosts with two replicas are added, withdrawn, replaced and removed', { timeout: 600_000 }, async (t) => {
+  const servers: Server[] = [];
+  t.teardown(() => Promise.all(servers.map((server) => server.kill())));
+  const cwd = testDirectory(t);
+  const kvorum = commandsIn(cwd);
+  const fileOf = (folder: string): string => join(cwd, folder, 'kvorum.yaml');
+  const listedIn = (folder: string): string =>
+    loadTopology({ file: fileOf(folder) })
+      .topology.replicas.map(({ id }) => id)
+      .join(' ');
+  const start = (folder: string): void =>
+    void servers.push(new Server([fileOf(folder), '--data-dir', join(cwd, 'data')]));
+  const settle = async (): Promise<void> => {
+    const { exit, stderr } = await kvorum('member list --wait --timeout 120000');
+    if (exit !== 0) throw new Error(stderr);
+  };
+  t.match(await kvorum('member add --host db2 --node db1:8101'), { exit: 2, stderr: /needs the directory/ });
+  await kvorum('init --hosts db1 --replicas-per-host 2 --out .');
+  appendFileSync(fileOf('n1'), TIMING);
+  start('n1');
+  await servers[0]?.ready();
+  await settle();
+  t.has(await kvorum('put greeting hello'), { exit: 0 });
+
+  const added = { exit: 0, stdout: /^n2 {2}for 127/, stderr: /scp n2\/\* kvorum@/ };
+  t.match(await kvorum('member add --host db2'), added);
+  rmSync(fileOf('n2'));
+  t.match(await kvorum('member add --host db2'), added, 'a repetition completes the same folder');
+  t.match(
+    loadTopology({ file: fileOf('n1') }).topology.replicas,
+    [{ joining: true }, { joining: true }],
+    'a copy founds nothing',
+  );
+  t.equal(listedIn('n2'), 'n1-1 n1-2 n2-1 n2-2');
+  t.match(await kvorum('member list --wait --timeout 2000'), {
+    exit: 5,
+    stderr: /n2-2 is blocked from joining: it waits for n2-2 to run/,
+  });
+  t.match(await kvorum('doctor'), { exit: 9, stdout: /n2-1 +member_change_blocked/ });
+  t.has(await kvorum('member cancel n2'), { exit: 0, stdout: 'n2 is not joining\n' });
+  t.equal(listedIn('.'), 'n1-1 n1-2');
+
+  t.match(await kvorum('member replace n9 --host db3'), { exit: 7 });
+  t.notOk(existsSync(join(cwd, 'n3')));
+  t.match(await kvorum('member replace n1 --host db3'), { exit: 0, stdout: /^n3 / });
+  start('n3');
+  await settle();
+  t.match(await kvorum('member replace n1 --host db3'), { exit: 0, stderr: /n3 is a member already/ });
+  t.equal(listedIn('.'), 'n3-1 n3-2');
+  const viaRemoved = '--node db1:8101,db3:8101';
+  t.match(await kvorum(`member remove n1-2 ${viaRemoved}`), { exit: 0, stdout: /was removed before/ });
+  await servers[0]?.kill();
+
+  t.match(await kvorum('member add --host db4'), { exit: 0, stdout: /^n4 / });
+  start('n4');
+  await settle();
+  t.match(
+    await kvorum('member replace n3 --host db4'),
+    { exit: 6, stderr: /runs n4-1, n4-2/ },
+    'a member is no successor',
+  );
+  t.match(await kvorum('member remove n3 --timeout 120000'), { exit: 0, stdout: /^n3 removed/ });
+  await servers[1]?.kill();
+  t.has(await kvorum('get greeting'), { exit: 0, stdout: 'hello\n' });
+
+  const byHand = await kvorum('member replace n4-2 other --peer db5:7101 --detach');
+  t.match(byHand, { exit: 0, stdout: /^n4-2 is .*leaving: it waits for its replacement other/m });
+  await kvorum('member cancel other');
+  await settle();
+  t.equal(listedIn('.'), 'n4-1 n4-2');
+});

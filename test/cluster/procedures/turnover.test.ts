@@ -1,0 +1,195 @@
+import t, { type Test } from 'tap';
+import { connect, type KvorumClient } from '../../../src/client/client.js';
+import type { MembersView } from '../../../src/client/members.js';
+import { buildReleased, releasedCli } from '../../compat/build.js';
+import { projectRoot } from '../../fixtures/project-root.js';
+import { eventually, PATIENCE_MS } from '../eventually.js';
+import { Load, type Access } from './load.js';
+import { Machines } from './machines.js';
+
+t.setTimeout(1_800_000);
+
+const RELEASE_0_5 = '8d7ca481';
+const SLOW = { KVORUM_TIMING_TICK_MS: '50', KVORUM_TIMING_HEARTBEAT_MS: '250', KVORUM_TIMEOUT: '120000' };
+
+type Victim = 'command' | 'leader' | 'joiner' | 'leaver';
+
+/** The numbers of the hosts that join and leave. Host dbN runs replica nN. */
+interface Step {
+  readonly joins?: number;
+  readonly leaves?: number;
+  readonly isDead?: true;
+  readonly kills: Victim;
+}
+
+const STEPS: readonly Step[] = [
+  { joins: 2, kills: 'leader' },
+  { joins: 3, kills: 'command' },
+  { joins: 4, kills: 'joiner' },
+  { joins: 5, kills: 'leader' },
+  { joins: 6, leaves: 1, kills: 'leaver' },
+  { joins: 7, leaves: 2, isDead: true, kills: 'leader' },
+  { joins: 8, leaves: 3, kills: 'command' },
+  { joins: 9, leaves: 4, isDead: true, kills: 'joiner' },
+  { joins: 10, leaves: 5, kills: 'leader' },
+  { leaves: 6, kills: 'leaver' },
+  { leaves: 10, kills: 'command' },
+];
+
+interface Site {
+  readonly machines: Machines;
+  readonly access: Access;
+  readonly load: Load;
+  /** The numbers of the hosts that are members. */
+  readonly hosts: Set<number>;
+}
+
+const copyAndStart = (n: number): string => `scp n${n}/* kvorum@db${n}:; ssh root@db${n} systemctl start kvorum`;
+
+/** Deploys one host with TLS, a user and a merging keyspace, and puts it under load. */
+async function deploy(t: Test, build: string): Promise<Site> {
+  const machines = new Machines(build, SLOW);
+  let load: Load | null = null;
+  t.teardown(() => Promise.resolve(load?.close()).finally(() => machines.close()));
+  await machines.type(`node ${releasedCli(build)} init --hosts db1 --cluster shop; cd shop
+    echo '  likes: { engine: lww, conflicts: merge }' >> n1/kvorum.yaml
+    ${copyAndStart(1)}
+    until kvorum status; do sleep 1; done`);
+  await machines.follow('docs/deploy.md', '3. Create an administrator');
+  await machines.type('scp clients/* ann.password app@web1:');
+  const read = (file: string): string => machines.read('web1', file).trim();
+  const tls = { ca: read('ca.crt'), cert: read('operator.crt'), key: read('operator.key') };
+  const access = { tls, user: 'ann', password: read('ann.password') };
+  load = new Load(access, machines.address(1));
+  await load.goesOn();
+  return { machines, access, load, hosts: new Set([1]) };
+}
+
+/** Polls host `n` until `look` finds something. */
+function observe<T>(
+  { access, machines }: Site,
+  n: number,
+  what: string,
+  look: (client: KvorumClient) => Promise<T | undefined>,
+): Promise<T> {
+  const client = connect({ ...access, node: `https://${machines.address(n)}:8101` });
+  return eventually(what, PATIENCE_MS, () => look(client)).finally(() => client.close());
+}
+
+/** Resolves to the victim's host in the middle of the change: once the leaver is unready, or the joiner is a learner. */
+function victimOf(site: Site, { joins, kills, leaves = 0 }: Step, witness: number): Promise<number> {
+  if (kills === 'leaver')
+    return observe(site, leaves, 'the departure', async (client) =>
+      (await client.health()).ready ? undefined : leaves,
+    );
+  return observe(site, witness, 'the arrival', async (client) => {
+    const { keyspaces, members } = await client.members();
+    const leader = keyspaces[0]?.leader ?? null;
+    if (leader === null || !members.some(({ id }) => id === `n${joins}`)) return undefined;
+    return kills === 'joiner'
+      ? joins
+      : members.some(({ connected, id }) => id === leader && connected)
+        ? Number(leader.slice(1))
+        : undefined;
+  });
+}
+
+function commandOf({ joins, leaves }: Step): string {
+  if (joins === undefined) return `kvorum member remove n${leaves}`;
+  return `kvorum member ${leaves === undefined ? 'add' : `replace n${leaves}`} --host db${joins}`;
+}
+
+async function take(t: Test, site: Site, step: Step): Promise<void> {
+  const { hosts, load, machines } = site;
+  const { isDead = false, joins, kills, leaves } = step;
+  const command = commandOf(step);
+  hosts.delete(leaves ?? 0);
+  const witness = Math.max(...hosts);
+  if (leaves !== undefined && isDead) {
+    // A write that only a lost disk has is lost by design.
+    await load.exclude(machines.address(leaves));
+    await load.replicatedTo(machines.address(witness));
+    await machines.type(`ssh root@db${leaves} systemctl kill kvorum`);
+  }
+  if (kills === 'command') {
+    const hasBegun = joins === undefined ? '[ -s progress ]' : `[ -d n${joins} ]`;
+    await machines.type(
+      `${command} &> progress & until ${hasBegun} || ! kill -0 $!; do sleep 0.01; done; kill -9 $! || true; rm progress`,
+    );
+  }
+  const crash = async (): Promise<void> => {
+    if (kills !== 'command') await machines.crash(await victimOf(site, step, witness));
+  };
+  const [output] = await Promise.all([
+    machines.type(joins === undefined ? command : `${command}; ${copyAndStart(joins)}`),
+    crash(),
+  ]);
+  if (isDead) t.match(output, new RegExp(`discards any writes to likes that only n${leaves} has`));
+  else t.notMatch(output, /are discarded|will be lost/);
+  if (joins !== undefined) {
+    hosts.add(joins);
+    load.include(machines.address(joins));
+  }
+  const progress = await machines.type('kvorum member list --wait -o json > members; scp members app@web1:');
+  t.comment(output, progress);
+  if (leaves !== undefined && !isDead) {
+    await machines.type(`ssh root@db${leaves} systemctl kill kvorum`);
+    await load.exclude(machines.address(leaves));
+  }
+  await load.goesOn();
+  const { members } = JSON.parse(machines.read('web1', 'members')) as MembersView;
+  t.same(
+    new Set(members.flatMap(({ id, role }) => (role === 'removed' ? [] : `${id} ${role.replace('leader', 'voter')}`))),
+    new Set([...hosts].map((n) => `n${n} voter`)),
+    `${command}, with a kill of the ${kills}`,
+  );
+  for (const n of hosts)
+    await observe(site, n, `n${n} ready`, async (client) => (await client.health()).ready || undefined);
+}
+
+async function check(t: Test, { hosts, load, machines }: Site): Promise<void> {
+  t.same(await load.finish(), [], `all ${load.jobs.length} acknowledged jobs are completed`);
+  const { acknowledged, sent } = load.increments;
+  for (const n of hosts) {
+    const counter = await load.replicatedTo(machines.address(n));
+    t.ok(
+      counter <= sent,
+      `n${n} has all ${load.keys.length} keys, and ${counter} increments of ${acknowledged} to ${sent}`,
+    );
+  }
+  t.match(await machines.type('kvorum doctor || true'), /^3 replicas: nothing is wrong$/m);
+  t.match(
+    await machines.type('rm -r n10; kvorum init --add --hosts db11'),
+    /^n11 {2}for/m,
+    'no id was skipped, or is reissued',
+  );
+}
+
+t.test(
+  'one host grows to five, every host is replaced, and the cluster shrinks to three',
+  { timeout: 900_000 },
+  async (t) => {
+    const site = await deploy(t, projectRoot());
+    for (const step of STEPS) await take(t, site, step);
+    await check(t, site);
+  },
+);
+
+t.test('the same holds for a cluster that 0.5 grew, after its upgrade', { timeout: 900_000 }, async (t) => {
+  const released = buildReleased(RELEASE_0_5);
+  if (released === null) return t.plan(0, `the history of this repository does not hold ${RELEASE_0_5}`);
+  const site = await deploy(t, released);
+  const { hosts, load, machines } = site;
+  const old = `node ${releasedCli(released)}`;
+  for (const n of [2, 3]) {
+    await machines.type(`${old} init --hosts db${n} --add; ${copyAndStart(n)}; ${old} member add n${n} --promote
+      for n in ${[...hosts].join(' ')}; do scp n$n/kvorum.yaml kvorum@db$n:; done`);
+    hosts.add(n);
+    load.include(machines.address(n));
+  }
+  await machines.type('npm pack');
+  await machines.follow('docs/upgrading.md', 'Upgrade each host');
+  await machines.type('for n in {4..10}; do ssh root@db$n "cd /opt/kvorum && npm install $(echo $PWD/*.tgz)"; done');
+  for (const step of STEPS.slice(2)) await take(t, site, step);
+  await check(t, site);
+});

@@ -1,0 +1,56 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import t, { type Test } from 'tap';
+import { connect } from '../../../src/client/client.js';
+import type { MemberChange, MembersView } from '../../../src/client/members.js';
+import { memberView, membersView } from './members-view.js';
+
+const LEAVING: MemberChange = {
+  id: 'n2',
+  state: 'leaving',
+  peer: null,
+  replaced_by: null,
+  waits_for: 'n2 to return',
+  blocked: true,
+  may_lose: [],
+};
+const BEFORE = membersView({ members: [memberView('n1'), memberView('n2')] });
+const DURING = { ...BEFORE, changes: [LEAVING] };
+const AFTER = membersView({ members: [memberView('n1'), memberView('n2', { role: 'removed' })] });
+
+/** Serves the views in turn, the last one for ever, and breaks the connection of each removal. */
+async function replica(t: Test, ...views: MembersView[]): Promise<{ node: string; removals: number }> {
+  const state = { node: '', removals: 0 };
+  const server = createServer(({ method, socket, url }, response) => {
+    if (method === 'DELETE') {
+      state.removals++;
+      socket.destroy();
+    } else if (url === '/admin/members') response.end(JSON.stringify(views.length > 1 ? views.shift() : views[0]));
+    else response.writeHead(404).end();
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  t.teardown(() => server.close().closeAllConnections());
+  state.node = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return state;
+}
+
+t.test('a removal whose reply is lost is followed, and not resent', async (t) => {
+  const server = await replica(t, DURING, AFTER);
+  const seen: MemberChange[] = [];
+  const changed = await connect({ node: server.node }).removeMember('n2', {
+    onProgress: (changes) => void seen.push(...changes),
+  });
+  t.same([changed.members, seen, server.removals], [AFTER.members, [LEAVING], 1]);
+});
+
+t.test('a removal that left no trace has an unknown outcome', async (t) => {
+  const { node } = await replica(t, BEFORE);
+  await t.rejects(connect({ node }).removeMember('n2', { onProgress: () => undefined }), { code: 'outcome_unknown' });
+});
+
+t.test('a wait does not believe a removed replica, which knows of no change', async (t) => {
+  const [removed, member] = [await replica(t, { ...AFTER, id: 'n2' }), await replica(t, DURING)];
+  t.same((await connect({ nodes: [removed.node, member.node] }).members()).changes, [LEAVING]);
+  await t.rejects(connect({ node: removed.node }).waitForMembers(), { code: 'not_member' });
+});
