@@ -158,6 +158,8 @@ export const CAPABILITY = {
   drains: since(RELEASE_0_6),
   /** Carries out the intents of membership changes (replica/control/members). */
   intents: since(RELEASE_0_6),
+  /** Exchanges address statements (`AddressBook` in peer.proto). */
+  addresses: since(RELEASE_0_6),
 } as const;
 
 /** The part of a transport that knows the protocol version of each peer: 0 while the peer is disconnected. */

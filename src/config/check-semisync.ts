@@ -42,28 +42,20 @@ export function checkSemisync(context: CheckContext, name: string): void {
     report(context, 'error', reads, wrongReads(reads, 'semisync'));
   }
   refuseOptions(context, name, 'semisync', OF_OTHERS);
-  const first = firstReplicas(context);
-  checkLeader(context, name, first);
-  checkWriteQuorum(context, name, names(context.values, 'replicas').length - 1);
+  const replicas = names(context.values, 'replicas');
+  // With a joining replica, the file need not list the members that `leader` and `writeQuorum` were chosen for.
+  const listsMembers = replicas.every((id) => context.values.get(`replicas.${id}.joining`)?.value !== true);
+  if (listsMembers) checkLeader(context, name, replicas);
+  checkWriteQuorum(context, name, listsMembers ? replicas.length - 1 : Number.POSITIVE_INFINITY);
   checkLag(context, name);
 }
 
-/** The replicas that the cluster is bootstrapped with; all, once none of those is left. */
-function firstReplicas(context: CheckContext): readonly string[] {
-  const joins = (id: string): boolean => context.values.get(`replicas.${id}.joining`)?.value === true;
-  const all = names(context.values, 'replicas');
-  return all.every(joins) ? all : all.filter((id) => !joins(id));
-}
-
-function checkLeader(context: CheckContext, name: string, first: readonly string[]): void {
+function checkLeader(context: CheckContext, name: string, replicas: readonly string[]): void {
   const given = givenOf(context, name, 'leader');
   const leader = typeof given?.value === 'string' ? given.value : null;
-  if (given === null || leader === null || first.includes(leader)) return;
-  const known = names(context.values, 'replicas').includes(leader);
-  const problem = known
-    ? 'which joins later: only a replica that the cluster is bootstrapped with can lead'
-    : 'which is no replica of this topology';
-  report(context, 'error', given, `${given.path} is ${show(leader)}, ${problem}: those are ${first.join(', ')}`);
+  if (given === null || leader === null || replicas.includes(leader)) return;
+  const problem = `which is no replica of this topology: those are ${replicas.join(', ')}`;
+  report(context, 'error', given, `${given.path} is ${show(leader)}, ${problem}`);
 }
 
 function checkWriteQuorum(context: CheckContext, name: string, followers: number): void {

@@ -2,10 +2,16 @@ import type { ReplicaId } from '../base/brand.js';
 
 /** The regions of a group's members. Data for several members of a remote region is sent there once, to a relay. */
 export interface Regions {
+  /** True while all members are in one region. */
+  readonly isSingle?: boolean;
   /** The region of `member`, or null if unknown; such a member never relays and is served directly. */
   of(member: ReplicaId): string | null;
   /** True if `member` supports relaying; older versions do not. */
   relays(member: ReplicaId): boolean;
+}
+
+export function areSeveral(regions: Regions | undefined): regions is Regions {
+  return regions !== undefined && regions.isSingle !== true;
 }
 
 export function isSameRegion(regions: Regions, a: ReplicaId, b: ReplicaId): boolean {

@@ -106,7 +106,7 @@ export class Launcher {
   async waitForLeaders(): Promise<boolean> {
     const led = (): boolean =>
       this.waitingFor === null &&
-      [...this.replicas.values()].every(
+      this.members.every(
         ({ roles }) => [...roles.values()].filter(({ leader }) => leader !== null).length >= this.#led,
       );
     let waiting = true;
@@ -124,11 +124,17 @@ export class Launcher {
    */
   async untilServing(): Promise<boolean> {
     const serves = (): boolean => {
-      const rest = [...this.replicas.values()].filter(({ state }) => state !== 'failed');
+      const rest = this.members.filter(({ state }) => state !== 'failed');
       return rest.length > 0 && rest.every(({ state, waitingFor }) => state === 'ready' && waitingFor === null);
     };
     await this.until(() => this.#ending || serves());
     return !this.#ending;
+  }
+
+  /** The replicas that are expected to serve: those that the cluster has not removed, or all if it has removed all. */
+  get members(): readonly SupervisedReplica[] {
+    const all = [...this.replicas.values()];
+    return all.every(({ isRemoved }) => isRemoved) ? all : all.filter(({ isRemoved }) => !isRemoved);
   }
 
   /** Whether `drain` or `stop` has been called. */
@@ -138,7 +144,7 @@ export class Launcher {
 
   /** The reason why the first waiting replica does not serve yet; null if none is waiting. */
   get waitingFor(): string | null {
-    return [...this.replicas.values()].find(({ waitingFor }) => waitingFor !== null)?.waitingFor ?? null;
+    return this.members.find(({ waitingFor }) => waitingFor !== null)?.waitingFor ?? null;
   }
 
   /**

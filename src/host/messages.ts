@@ -64,7 +64,7 @@ export type ReplicaToHost =
    * Why the replica does not serve yet, such as `waiting for n2`. The last such message, with null, says that it
    * serves.
    */
-  | { readonly type: 'waiting'; readonly reason: string | null }
+  | { readonly type: 'waiting'; readonly reason: string | null; readonly isRemoved?: boolean }
   /** The replica failed or could not start, and its thread exits. `fatal` means that a restart would not help. */
   | { readonly type: 'failed'; readonly code: ErrorCode; readonly detail: string; readonly fatal: boolean }
   /** The replica has closed, and its thread exits. */

@@ -213,7 +213,7 @@ export class NodeRouter implements Router {
   get replicas(): readonly ReplicaInfo[] {
     const groups = this.system === undefined ? this.keyspaces : [...this.keyspaces, this.system.group];
     const memberships = groups.map((keyspace) => membershipsOf(keyspace).latest.membership);
-    return knownReplicas(this.#topologyReplicas, memberships);
+    return knownReplicas(this.#topologyReplicas, memberships, (id) => this.#options.replica.addresses.of(id));
   }
 
   keyspace(name: string): Keyspace | undefined {

@@ -227,6 +227,7 @@ function createReplica(
     disks: space?.rooms,
     clockMemory: clockFile,
     hasSystemGroup: votes(topology),
+    exchangesAddresses: true,
     heapBytes: oldSpaceBytes(),
     onBlocked: (blockedMs) => {
       if (blockedMs > 0) options.onLongWork?.();

@@ -4,7 +4,6 @@ import type { Warning } from '../observe/warnings.js';
 import { copiesOf } from '../replica/control/system/first-placement.js';
 import type { Replica } from '../replica/loop/replica.js';
 import type { UnavailablePartition } from '../replica/system-control.js';
-import type { Topology } from '../config/topology.js';
 
 /** Says which partitions cannot go on and why, and gives the command that recovers them with its price. */
 export function unavailableText(partitions: readonly UnavailablePartition[]): string {
@@ -36,7 +35,7 @@ export function unavailableText(partitions: readonly UnavailablePartition[]): st
 }
 
 /** The warnings about the cluster's placed partitions. Only the leader of the system group gives them, so that they appear once. */
-export function partitionWarnings({ cluster, system }: Replica, topology: Pick<Topology, 'replicas'>): Warning[] {
+export function partitionWarnings({ cluster, regions, system }: Replica): Warning[] {
   if (system?.store.leads !== true) return [];
   const { unavailable } = system;
   const warnings: Warning[] = [];
@@ -45,7 +44,7 @@ export function partitionWarnings({ cluster, system }: Replica, topology: Pick<T
   const short = system.records.flatMap(({ assignment = [], config, recoveries = [], target }) =>
     assignment.flatMap((holders, partition) => {
       const copies = holders.filter((id) => !removed.includes(id)).length;
-      if (copies === 0 || copies >= copiesOf(config, holders.length, topology)) return [];
+      if (copies === 0 || copies >= copiesOf(config, holders.length, regions)) return [];
       const planned = recoveries.find((each) => each.partition === partition)?.refill ?? target?.[partition];
       return { name: `${config.name}/${partition}`, isPlanned: (planned?.length ?? 0) > copies };
     }),

@@ -92,7 +92,7 @@ class ReplicaThread {
     this.#send({ type: 'ready', endpoints: node.endpoints, recovered: node.recovered });
     reportWaiting(node, (reason) => {
       this.#send({ type: 'databases', databases: node.router.describeDatabases() });
-      this.#send({ type: 'waiting', reason });
+      this.#send({ type: 'waiting', reason, isRemoved: node.replica.cluster.ownStatus === 'removed' });
     });
     systemScheduler.after(SCRIPTS_MS, () => this.#loadScripts());
   }

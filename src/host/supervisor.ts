@@ -64,6 +64,8 @@ export class SupervisedReplica {
   error: KvorumError | null = null;
   /** The reason why the replica does not serve yet; null if it serves or has not reported. */
   waitingFor: string | null = null;
+  /** Whether the replica has found at its start that it was removed from the cluster. */
+  isRemoved = false;
   readonly #options: SupervisorOptions;
   readonly #watch: ThreadWatch;
   #state: ReplicaState = 'stopped';
@@ -160,6 +162,7 @@ export class SupervisedReplica {
         return;
       case 'waiting':
         this.waitingFor = message.reason;
+        this.isRemoved = message.isRemoved === true;
         this.#hasServed ||= message.reason === null;
         this.#options.events.onChanged(this);
         return;

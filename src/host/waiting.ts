@@ -4,6 +4,7 @@ import type { HealthCheck } from '../replica/router.js';
 const POLL_MS = 100;
 
 export interface Readiness {
+  readonly replica?: { readonly cluster: { readonly ownStatus: string } };
   readonly router: {
     readiness(): readonly HealthCheck[];
     links(): readonly { readonly peer: string; readonly connected: boolean }[];
@@ -11,7 +12,8 @@ export interface Readiness {
 }
 
 /** The reason why the replica does not serve yet, including the unreachable peers; null if it serves. */
-export function reasonToWait({ router }: Readiness): string | null {
+export function reasonToWait({ replica, router }: Readiness): string | null {
+  if (replica?.cluster.ownStatus === 'removed') return 'the replica was removed from the cluster';
   const failed = router.readiness().find(({ ok }) => !ok);
   if (failed === undefined) return null;
   const missing = router.links().flatMap(({ connected, peer }) => (connected ? [] : [peer]));

@@ -2,7 +2,6 @@ import type { RespServer } from '../api/resp/index.js';
 import { systemClock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import { backgroundScheduler, type Scheduler } from '../base/scheduler.js';
-import type { Topology } from '../config/topology.js';
 import type { Metrics } from '../observe/metrics.js';
 import {
   certificateWarnings,
@@ -22,7 +21,6 @@ const POLL_MS = 5000;
 
 export interface WarningSources {
   readonly replica: Replica;
-  readonly topology: Pick<Topology, 'replicas'>;
   readonly transport: Pick<Transport, 'status'>;
   readonly metrics: Metrics;
   readonly logger: Logger;
@@ -68,10 +66,10 @@ export class Warnings {
   }
 
   #ofGroups(): readonly Warning[] {
-    const { replica, topology } = this.#sources;
+    const { replica } = this.#sources;
     return [
       ...repairWarnings(replica.repair.status()),
-      ...partitionWarnings(replica, topology),
+      ...partitionWarnings(replica),
       ...boundWarnings(replica, this.resp?.reachedMaxMemory ?? null),
     ];
   }

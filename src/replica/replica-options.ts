@@ -37,6 +37,8 @@ export interface ReplicaOptions {
   readonly scheduler?: Scheduler;
   /** Whether the replica takes part in the system group, which stores the cluster metadata. */
   readonly hasSystemGroup?: boolean;
+  /** Whether the replica states its addresses, and follows those that its peers state. */
+  readonly exchangesAddresses?: boolean;
   /** Called once when the replica fails. All pending requests have been answered, and the owner must close it. */
   onFailed(error: KvorumError): void;
   onChanged(group: GroupId, status: EngineStatus): void;

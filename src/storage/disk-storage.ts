@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
+import type { AddressEntry } from '../base/addresses.js';
 import { assert, InvariantViolation } from '../base/assert.js';
 import { parseOriginLog, replicaId, type GroupId, type OriginId } from '../base/brand.js';
 import { systemClock, type Clock } from '../base/clock.js';
@@ -405,6 +406,15 @@ class DiskStorage implements Storage {
   recordPeerHeaps(peerHeapsMiB: Readonly<Record<string, number>>): void {
     assert(!this.#closed, 'a closed storage records nothing');
     this.#record({ ...this.#file, peerHeapsMiB }, 'the heap limits of the peers');
+  }
+
+  get addresses(): readonly AddressEntry[] {
+    return this.#file.addresses ?? [];
+  }
+
+  recordAddresses(addresses: readonly AddressEntry[]): void {
+    assert(!this.#closed, 'a closed storage records nothing');
+    this.#record({ ...this.#file, addresses }, 'the addresses of the replicas');
   }
 
   beginWriting(): WritingIdentity {

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
+import { isAddressEntry, type AddressEntry } from '../base/addresses.js';
 import { assert } from '../base/assert.js';
 import { replicaId } from '../base/brand.js';
 import { KvorumError } from '../base/errors/error.js';
@@ -39,6 +40,8 @@ export interface IdentityFile {
   readonly featureLevel?: number;
   /** The heap limit that each peer has last reported; absent if none has. */
   readonly peerHeapsMiB?: Readonly<Record<string, number>>;
+  /** The addresses that the replicas have last stated. Malformed entries are left out, since peers state them again. */
+  readonly addresses?: readonly AddressEntry[];
   /** The longest time for which a lease promise of this replica may hold; absent means 0. */
   readonly promiseMs?: number;
   /** The state of self-repair; absent until the first repair or `kvorum recover` in the cluster. */
@@ -60,7 +63,7 @@ export function readIdentity(fs: FileSystem, dir: string): IdentityFile | null {
   const isNewer = typeof parsed['formatVersion'] === 'number' && parsed['formatVersion'] > RUNS_FORMAT_VERSION;
   const Invalid = isNewer ? KvorumError : DirectoryDamage;
   const { formatVersion, cluster, replica, createdBy, folder = null, formation = null, writing = null } = parsed;
-  const { featureLevel, promiseMs } = parsed;
+  const { addresses, featureLevel, promiseMs } = parsed;
   const layouts = readLayouts(parsed['layouts'] ?? []);
   const record = readBootstrap(formation);
   const writer = readWriting(writing);
@@ -96,6 +99,7 @@ export function readIdentity(fs: FileSystem, dir: string): IdentityFile | null {
     ...(layouts.length > 0 && { layouts }),
     ...(typeof featureLevel === 'number' && { featureLevel }),
     ...(typeof promiseMs === 'number' && { promiseMs }),
+    ...(Array.isArray(addresses) && { addresses: addresses.filter(isAddressEntry) }),
     ...readPeerHeaps(parsed['peerHeapsMiB']),
     ...(repair !== undefined && { repair }),
   };

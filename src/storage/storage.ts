@@ -1,3 +1,4 @@
+import type { AddressEntry } from '../base/addresses.js';
 import type { GroupId, LogIndex, OriginId, ReplicaId, Term } from '../base/brand.js';
 import type { KvorumError } from '../base/errors/error.js';
 import type { Entry } from '../engines/entry.js';
@@ -359,6 +360,10 @@ export interface Storage {
   readonly peerHeapsMiB: Readonly<Record<string, number>>;
   /** Durably replaces the heap limits of the peers. Throws storage_failed. */
   recordPeerHeaps(heapsMiB: Readonly<Record<string, number>>): void;
+  /** The addresses that the replicas have last stated. */
+  readonly addresses: readonly AddressEntry[];
+  /** Durably replaces the stated addresses. Throws storage_failed. */
+  recordAddresses(addresses: readonly AddressEntry[]): void;
   /**
    * Returns the identity under which this replica writes in leaderless groups. The first call durably increments the
    * boot count; later calls return the same identity. A new incarnation is generated for a new data directory, and

@@ -84,6 +84,7 @@ class DelayedTransport extends WrappedTransport {
     return this.inner.start({
       levels: handlers.levels,
       heaps: handlers.heaps,
+      addresses: handlers.addresses,
       onMessages: (from, envelopes) => this.#arrived(from, envelopes, null),
       onBootstrap: (message) => this.#arrived(message.from, null, message),
       admits: (peer, folder) => handlers.admits(peer, folder),

@@ -1,3 +1,4 @@
+import type { AddressStatement } from '../base/addresses.js';
 import type { GroupId, ReplicaId } from '../base/brand.js';
 import type { EngineMessage } from '../engines/messages.js';
 import type { Admission, FeatureLevels } from '../wire/handshake.js';
@@ -47,6 +48,21 @@ export interface HeapHandshake {
   onAccepted(peer: ReplicaId, heapMiB: number): void;
 }
 
+/** The exchange of addresses, by which a replica is followed to a new one (replica/control/addresses/DESIGN.md). */
+export interface AddressExchange {
+  /** The statements to send on every link: the same array until they change. */
+  statements(): readonly AddressStatement[];
+  onStatements(from: ReplicaId, statements: readonly AddressStatement[], isConnected: (id: ReplicaId) => boolean): void;
+  /** The peer address that `peer` has last stated; null if none is known. */
+  statedBy(peer: ReplicaId): string | null;
+  /** Whether the connected process of `peer` has an unknown data directory, and so yields to one at another address. */
+  isQuarantined(peer: ReplicaId): boolean;
+  /** Decides `Hello.toMember`. */
+  seeks(peer: ReplicaId): boolean;
+  /** Reports a Hello with `toMember` from an unknown replica. `admits` is then asked again. */
+  onSought(by: ReplicaId, address: string): void;
+}
+
 /** The notice of a replica whose event loop a long command blocks. All fields are whole milliseconds. */
 export interface BlockNotice {
   readonly blockedMs: number;
@@ -59,6 +75,7 @@ export interface TransportHandlers {
   /** The feature levels to exchange in the handshake; absent to exchange none. */
   readonly levels?: LevelHandshake | undefined;
   readonly heaps?: HeapHandshake | undefined;
+  readonly addresses?: AddressExchange | undefined;
   /** Messages of one frame, in the order they were sent. `Entry.payload` and `data` may be retained. */
   onMessages(from: ReplicaId, envelopes: readonly Envelope[]): void;
   onBootstrap(message: BootstrapMessage): void;
@@ -91,6 +108,8 @@ export interface PeerAddress {
   readonly id: ReplicaId;
   readonly host: string;
   readonly port: number;
+  /** A second address, which is tried in turn while the peer does not answer. */
+  readonly fallback?: { readonly host: string; readonly port: number };
 }
 
 /**

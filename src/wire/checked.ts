@@ -1,4 +1,5 @@
 import protobuf from 'protobufjs/light.js';
+import { FORMER_ADDRESSES_MAX, STATEMENTS_MAX } from '../base/addresses.js';
 import { LIMITS } from '../base/limits.js';
 import { ElementCount } from './frame.js';
 import { messageType, type MessageName, type Messages, type MessageType } from './protobuf.js';
@@ -22,6 +23,8 @@ type ElementsMax = { readonly [Name in MessageName]?: { readonly [Field in keyof
 const ELEMENTS_MAX: ElementsMax = {
   'peer.Hello': { layouts: LAYOUTS_MAX },
   'peer.Formation': { replicas: FIRST_REPLICAS_MAX, members: INTRODUCED_MEMBERS_MAX },
+  'peer.AddressBook': { statements: STATEMENTS_MAX },
+  'peer.AddressStatement': { former: FORMER_ADDRESSES_MAX },
   'peer.Tail': { quorums: TAIL_QUORUMS_MAX },
   'peer.FetchResponse': { entries: LIMITS.appendEntries },
   'peer.NeedFullSync': { origins: LIMITS.origins },
@@ -43,6 +46,9 @@ const BYTES_MAX: Readonly<Record<string, number>> = {
   address: PEER_ADDRESS_BYTES_MAX,
   dials: PEER_ADDRESS_BYTES_MAX,
   peer: PEER_ADDRESS_BYTES_MAX,
+  http: PEER_ADDRESS_BYTES_MAX,
+  redis: PEER_ADDRESS_BYTES_MAX,
+  region: REPLICA_ID_BYTES_MAX,
   origin: ORIGIN_BYTES_MAX,
   origins: ORIGIN_BYTES_MAX,
   about: REPLICA_ID_BYTES_MAX,

@@ -15,6 +15,7 @@ export {
   type EncodedFrames,
 } from './encode.js';
 export { isSupportedIn, type WireEnvelope } from './envelope.js';
+export { encodeStatements } from './addresses.js';
 export { encodeFormation, type WireFormation } from './formation.js';
 export { withoutCompression } from './uncompressed.js';
 export { WireError, type WireErrorReason } from './wire-error.js';

@@ -1,6 +1,8 @@
+import type { AddressStatement } from '../base/addresses.js';
 import { unreachable } from '../base/assert.js';
 import type { GroupId } from '../base/brand.js';
 import { LIMITS } from '../base/limits.js';
+import { readStatements } from './addresses.js';
 import { decodeChecked } from './checked.js';
 import {
   isFrequentName,
@@ -43,6 +45,7 @@ export interface DecodedFrame {
   readonly pong: number | null;
   /** The frame's last Formation message, or null. */
   readonly formation: WireFormation | null;
+  readonly statements?: readonly AddressStatement[];
 }
 
 const PingType = messageType('peer.Ping');
@@ -65,11 +68,12 @@ export function decodeFrame(body: Buffer, route: Route, ownsBody = false): Decod
   let blocked: Messages['peer.Blocked'] | null = null;
   let pong: number | null = null;
   let formation: WireFormation | null = null;
+  let statements: readonly AddressStatement[] | null = null;
   const reader = new FieldReader(body);
   while (reader.at < body.length) {
     const tag = reader.tag();
     const field = tag >>> 3;
-    if (field < 1 || field > 5 || (tag & 7) !== LENGTH_DELIMITED) {
+    if (field < 1 || field > 6 || (tag & 7) !== LENGTH_DELIMITED) {
       reader.skip(tag & 7);
     } else if (field === 1) {
       envelopes ??= [];
@@ -82,10 +86,12 @@ export function decodeFrame(body: Buffer, route: Route, ownsBody = false): Decod
       if (field === 2) ping = decodeChecked(PingType, bytes);
       else if (field === 3) pong = decodeChecked(PongType, bytes).receivedBytes;
       else if (field === 5) blocked = decodeChecked(BlockedType, bytes);
+      else if (field === 6) statements = readStatements(bytes);
       else formation = readFormation(bytes);
     }
   }
   const decoded = { envelopes: envelopes ?? NO_ENVELOPES, ping: ping?.sequence ?? null, pong, formation };
+  if (statements !== null) return { ...decoded, statements };
   if (blocked !== null) return { ...decoded, blocked };
   return ping?.busy === true ? { ...decoded, busy: true } : decoded;
 }

@@ -37,6 +37,8 @@ export interface Hello {
   readonly heapMib?: number;
   /** The data directory to which the sender has bound the recipient, if any. Older versions omit it. */
   readonly toFolder?: string;
+  /** Set if the sender is a member, and knows the recipient as a member or as joining. */
+  readonly toMember?: boolean;
 }
 
 /**
@@ -140,6 +142,7 @@ export function decodeHello(body: Buffer): Hello {
     ...levelsOf(hello.levels),
     ...(hello.heapMib > 0 && { heapMib: hello.heapMib }),
     ...(hello.toFolder !== '' && { toFolder: hello.toFolder }),
+    ...(hello.toMember && { toMember: true }),
   };
 }
 

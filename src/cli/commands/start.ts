@@ -78,7 +78,7 @@ async function run(file: string, command: Command): Promise<void> {
   launcher.gcModes.start(launcher.replicas.size);
   const serving = started && (await launcher.waitForLeaders());
   if (launcher.ending) return ended; // The launcher was stopped before it was ready.
-  const replicas = [...launcher.replicas.values()];
+  const replicas = launcher.members;
   const tookMs = (): number => performance.now() - startedMs;
   const waitingFor = serving ? null : (launcher.waitingFor ?? 'no leader is known');
   if (json) printJson(endpointsDocument(topology, replicas, { tookMs: tookMs(), waitingFor }));
@@ -91,7 +91,7 @@ async function run(file: string, command: Command): Promise<void> {
 
 async function printWhenServing(launcher: Launcher, tookMs: () => number): Promise<void> {
   if (await launcher.untilServing()) {
-    process.stdout.write(formatServing([...launcher.replicas.values()], tookMs()));
+    process.stdout.write(formatServing(launcher.members, tookMs()));
   }
 }
 

@@ -1,5 +1,5 @@
 import { replicaOf } from '../../base/brand.js';
-import { isSameRegion, preferredTo } from '../regions.js';
+import { areSeveral, isSameRegion, preferredTo } from '../regions.js';
 import type { Peer } from './peer.js';
 import type { LeaderlessState, TrackedOrigin } from './state.js';
 
@@ -12,7 +12,7 @@ import type { LeaderlessState, TrackedOrigin } from './state.js';
 export function placePeers(state: LeaderlessState): void {
   const { members, options, peers, self } = state;
   const { regions } = options;
-  if (regions === undefined) return;
+  if (!areSeveral(regions)) return;
   const known = (ids: readonly string[]): Peer[] => [...peers.values()].filter(({ id }) => ids.includes(id));
   for (const peer of peers.values()) {
     peer.near = isSameRegion(regions, self, peer.id);

@@ -1,3 +1,4 @@
+import { areSeveral } from '../regions.js';
 import type { Progress } from './progress.js';
 import { majorityHolds } from './quorum.js';
 import { membershipOf, type RaftState } from './state.js';
@@ -11,7 +12,7 @@ import { membershipOf, type RaftState } from './state.js';
  */
 function isThrifty({ options, tick, toAllUntilTick, transfer }: RaftState): boolean {
   // Deferral is off across regions, where relaying needs followers at the same index (relays.ts).
-  return options.thrifty === true && options.regions === undefined && transfer === null && tick >= toAllUntilTick;
+  return options.thrifty === true && !areSeveral(options.regions) && transfer === null && tick >= toAllUntilTick;
 }
 
 /** True if new entries for this follower are deferred to a later tick. */
@@ -48,7 +49,7 @@ function isServed({ log }: RaftState, progress: Progress | undefined): boolean {
  * heartbeat interval, which resets its election timer and counts for check-quorum. Only heartbeats renew a lease.
  */
 export function appendsReplaceHeartbeat({ isSaturated, log, options, progress, tick }: RaftState): boolean {
-  if (!isSaturated || options.leaseReads || options.regions !== undefined || progress.size === 0) return false;
+  if (!isSaturated || options.leaseReads || areSeveral(options.regions) || progress.size === 0) return false;
   for (const { activeTick, entriesTick, inflight, next, state } of progress.values()) {
     if (state !== 'replicate' || inflight.full || tick - activeTick > options.heartbeatTicks + 1) return false;
     if (tick - entriesTick >= options.heartbeatTicks && next > log.lastIndex) return false;

@@ -1,4 +1,5 @@
 import { followersByRegion, nextRelayedAppend } from '../log/relays.js';
+import { areSeveral } from '../regions.js';
 import { onAppendRequest } from './follower.js';
 import type { AppendRequest } from './messages.js';
 import { isListed } from './quorum.js';
@@ -9,7 +10,7 @@ import { membershipOf, type RaftState } from './state.js';
 /** Leader: sends the appends that followers of a remote region can share, before serving followers individually. */
 export function replicateByRelays(state: RaftState): void {
   const { regions } = state.options;
-  if (regions === undefined || state.role !== 'leader') return;
+  if (!areSeveral(regions) || state.role !== 'leader') return;
   const members = membershipOf(state);
   if (state.distant?.members !== members) {
     const ids = members.members.map(({ id }) => id);

@@ -1,5 +1,6 @@
 import type { ReplicaId } from '../../base/brand.js';
 import { followersByRegion, nextRelayedAppend } from '../log/relays.js';
+import { areSeveral } from '../regions.js';
 import { onAppendRequest } from './follower.js';
 import { membersOf } from './active-members.js';
 import { idsOf, idsOfBoth } from './members.js';
@@ -11,7 +12,7 @@ import type { SemisyncState } from './state.js';
 /** Leader: sends the appends that followers of a remote region can share, before serving followers individually. */
 export function replicateByRelays(state: SemisyncState): void {
   const { regions } = state.options;
-  if (regions === undefined || state.role !== 'leader') return;
+  if (!areSeveral(regions) || state.role !== 'leader') return;
   const members = membersOf(state);
   if (state.distant?.members !== members) {
     state.distant = { members, byRegion: followersByRegion(regions, idsOf(members), state.self) };

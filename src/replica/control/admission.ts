@@ -7,6 +7,7 @@ import type { Topology } from '../../config/topology.js';
 import { UNKNOWN_MEMBERSHIP, votersOnly, type Membership } from '../../engines/raft/membership.js';
 import type { FirstReplica, Storage } from '../../storage/storage.js';
 import type { AdmissionRefusal, BootstrapMessage, Transport, IntroducedMember } from '../../transport/transport.js';
+import type { AddressBook } from './addresses/address-book.js';
 import { AFTER_LOSS, Bootstrap } from './bootstrap.js';
 import { checkAdmission, foldersOf, isRemoved, peersToDial, type KnownPeers } from './peers.js';
 import type { HealthCheck } from '../router.js';
@@ -18,6 +19,7 @@ export interface ClusterAdmissionOptions {
   readonly storage: Storage;
   readonly transport: Transport;
   readonly logger: Logger;
+  readonly addresses: AddressBook;
   /** The latest and the committed membership of every group. */
   memberships(): readonly Membership[];
   /** The committed membership of every group. */
@@ -101,27 +103,7 @@ export class ClusterAdmission {
   /** Begins the bootstrap; call it after the transport has started. Throws storage_failed. */
   start(nowMs: number): void {
     this.#startedMs = this.#nowMs = nowMs;
-    this.#warnOfDifferentTopology();
     this.#advance(nowMs);
-  }
-
-  #warnOfDifferentTopology(): void {
-    const { logger, self, topology } = this.#options;
-    const formed = this.#bootstrap?.prepared.map(({ id }) => id) ?? [];
-    const first = initialReplicasOf(topology);
-    // Removed members may be missing from the topology, as `kvorum member remove` advises, and a first replica may use `--join`.
-    const removed = this.#options.memberships().flatMap((membership) => membership.removed);
-    const isSame =
-      first.every((id) => formed.includes(id)) &&
-      formed.every((id) => id === self || first.includes(id) || removed.includes(id));
-    if (formed.length === 0 || isSame) return;
-    logger.warn('topology_differs', {
-      formed,
-      topology: first,
-      detail:
-        'The topology lists other initial replicas than the cluster was formed with. Change members with ' +
-        '`kvorum member`; the topology only gives addresses. Mark replicas that were added later with joining: true',
-    });
   }
 
   /** With an empty disk, a replica whose topology lists no other member has nobody to ask before it forms a cluster. */
@@ -222,6 +204,18 @@ export class ClusterAdmission {
     return refusal ?? (sameDirectory ? null : 'foreign_folder');
   }
 
+  /** Whether this replica, as a member, looks for `peer` as a member or a joining replica. */
+  seeks(peer: ReplicaId): boolean {
+    return this.#open && this.#isMember(this.#options.self) && this.#isMember(peer);
+  }
+
+  /** Admits an unknown member that looks for this replica, unless this replica knows the members by itself. */
+  onSought(by: ReplicaId, address: string): void {
+    const { addresses, self, storage } = this.#options;
+    if (this.#bootstrap?.prepared.length !== 0) return;
+    if (!this.#isMember(self) || storage.repair.rebuildsAll) addresses.addContact(by, address);
+  }
+
   /** The data directories under which a member is known here. */
   foldersOf(peer: ReplicaId): readonly string[] {
     return foldersOf(peer, this.#known);
@@ -242,10 +236,11 @@ export class ClusterAdmission {
 
   /** Updates the peers to dial and the introductions, after a membership or the introduced members have changed. */
   onMembership(): void {
-    const { self, transport } = this.#options;
+    const { addresses, self, transport } = this.#options;
     const known = this.#known;
     this.#introductions.forget((by) => isRemoved(by, known));
-    const peers = peersToDial(self, known);
+    addresses.follow(known);
+    const peers = addresses.toDial(peersToDial(self, known));
     transport.setPeers(peers);
     this.#warnOfLoneTopology();
     const members = this.#membersToIntroduce;
@@ -277,6 +272,7 @@ export class ClusterAdmission {
       memberships,
       introductions: this.#introductions.list,
       former,
+      contacts: this.#options.addresses.contacts,
       incarnations: this.#options.storage.repair.incarnations,
     };
   }

@@ -17,6 +17,8 @@ export interface KnownPeers {
   readonly memberships: readonly Membership[];
   /** Peers' introductions, newest last; used only for ids that neither the topology nor a membership names. */
   readonly introductions: readonly Introduction[];
+  /** Members that found this replica while it was empty. They count like replicas of the topology. */
+  readonly contacts?: readonly ReplicaId[];
   /** Replicas that `kvorum recover` removed. */
   readonly former?: readonly ReplicaId[];
   /** The replaced data directories, which override those of all other sources. */
@@ -60,10 +62,19 @@ export function peersToDial(self: ReplicaId, known: KnownPeers): readonly PeerAd
   return [...peers.values()];
 }
 
+/** The replicas that may connect, and this replica unless it was removed. */
+export function knownIds(known: KnownPeers): readonly ReplicaId[] {
+  const { contacts = [], introductions, memberships, topology } = known;
+  const infos = [topology.replicas, ...[...memberships, ...introductions].map(({ members }) => members)].flat();
+  const ids = new Set([...infos.map(({ id }) => id), ...contacts]);
+  return [...ids].filter((id) => isKnown(id, known) || introducedAs(id, known).length > 0);
+}
+
 /** Whether a membership or the topology names the peer, without relying on introductions. */
 function isKnown(id: ReplicaId, known: KnownPeers): boolean {
   if (isMember(id, known)) return true;
-  return !isRemoved(id, known) && known.topology.replicas.some((replica) => replica.id === id);
+  const isListed = known.topology.replicas.some((replica) => replica.id === id) || known.contacts?.includes(id) === true;
+  return isListed && !isRemoved(id, known);
 }
 
 function isMember(id: ReplicaId, { memberships }: KnownPeers): boolean {

@@ -83,7 +83,7 @@ export class PlacementControl implements Control {
     const { group, replica, topology } = this.#options;
     const members = replica.cluster.committed;
     if (!members?.voters.length) throw new KvorumError('starting', 'The cluster has no members yet');
-    return candidatesOf(members, topology, drained, (id) => group.statedRack(id));
+    return candidatesOf(members, topology, drained, group);
   }
 
   #recordsOf(keyspace: Keyspace | undefined): readonly PlacedRecord[] {

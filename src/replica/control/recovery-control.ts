@@ -104,7 +104,7 @@ export class RecoveryControl implements Control {
     const { drained } = group;
     const runs = (id: ReplicaId): boolean => group.isUp(id) || group.recovery.presenceOf(id) === 'empty';
     const running = members.voters.filter((id) => runs(id) && !drained.includes(id));
-    return { voters: candidatesOf(members, topology, [], (id) => group.statedRack(id)), running };
+    return { voters: candidatesOf(members, topology, [], group), running };
   }
 
   /** Records the recoveries of one keyspace, and waits until their survivors have ended them. */

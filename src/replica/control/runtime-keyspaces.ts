@@ -180,9 +180,7 @@ export class RuntimeKeyspaces implements SystemControl {
       const { cluster, intents } = group.reconciler;
       const membership = foundingMembership(cluster, intents);
       if (membership.voters.length === 0) throw new KvorumError('starting', 'The cluster has no members yet');
-      const candidates = candidatesOf(membership, topology, [...group.drained, ...departing(intents)], (id) =>
-        group.statedRack(id),
-      );
+      const candidates = candidatesOf(membership, topology, [...group.drained, ...departing(intents)], group);
       const placement = firstPlacement(config, candidates);
       const database = origin === 'topology' ? this.#positionOf(name) : this.databases.numberFor(config);
       const isCreated = origin === 'created' && database < KEYSPACES_MAX;

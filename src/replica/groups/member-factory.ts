@@ -24,13 +24,13 @@ import { ClusterTime } from './leaderless/cluster-time.js';
 import { GossipRounds } from './leaderless/gossip-rounds.js';
 import { SyncSlices } from './leaderless/sync-slices.js';
 import { LeaderlessMember } from './leaderless/member.js';
-import { protocolOptions, regionsOf, stateOptions } from './leaderless/options.js';
+import { protocolOptions, stateOptions } from './leaderless/options.js';
 import type { WritableLevel } from './ordered/group-level.js';
 import { RaftMember } from './raft/member.js';
 import { raftOptions } from './raft/options.js';
 import { PromiseRecord } from './raft/promise-record.js';
 import type { SharedReadRounds } from './raft/shared-read-rounds.js';
-import { engineRegions } from './regions.js';
+import { EngineRegions, type KnownRegions } from './regions.js';
 import type { ReplicaOptions } from '../replica-options.js';
 import { SemisyncMember } from './semisync/member.js';
 import { semisyncOptions } from './semisync/options.js';
@@ -65,6 +65,7 @@ export interface MemberHost {
   onMembership(): void;
   /** The members of the cluster, which are also the members of its unplaced leaderless groups. */
   clusterMembers(): readonly ReplicaId[];
+  readonly regions: KnownRegions;
   smallestHeapBytes(group: GroupId): number;
   libraries(): Libraries;
   /** Returns the source of the bound of a keyspace's partition. */
@@ -95,6 +96,7 @@ export class MemberFactory {
   readonly #logBytesMax: number;
   readonly #rateLimiter: RateLimiter;
   readonly #syncSlices: SyncSlices;
+  readonly #regions: EngineRegions;
   readonly #pacer: BatchPacer;
 
   constructor(options: ReplicaOptions, host: MemberHost) {
@@ -109,7 +111,8 @@ export class MemberFactory {
     this.#host = host;
     this.promises = new PromiseRecord(options.storage, host.clock, options.topology);
     this.#isNew = options.storage.formation === null && options.storage.log.recovered.size === 0;
-    const pace = new Set(options.topology.replicas.map(({ region }) => region)).size > 1 ? REGIONS_PACE : PACE;
+    this.#regions = new EngineRegions(host.regions, options.transport);
+    const pace = host.regions.spansRegions ? REGIONS_PACE : PACE;
     this.#pacer = new BatchPacer(host.clock, host.scheduler, options.sharedPace ?? pace);
     this.#syncSlices = new SyncSlices(host.clock, host.scheduler, () => host.onCatchUp(), options.syncTuning);
     this.#rateLimiter = new RateLimiter(options.topology.network.moveRateBytes, () => host.clock.monotonicMs());
@@ -205,7 +208,7 @@ export class MemberFactory {
         limits: engineLimits,
         quiesces,
         ...this.promises.optionsFor(topology.raft.leaseReads || config.reads === 'lease'),
-        regions: engineRegions(topology, transport),
+        regions: this.#regions,
         // Only a partition that moves can return to a replica. In other groups a removed replica has left the cluster.
         ...(config.placement !== undefined && isOfRecord(group) && { returns: true }),
         ...(floor !== undefined && { floor }),
@@ -240,7 +243,7 @@ export class MemberFactory {
       tickMs: topology.timing.tickMs,
       semisync: {
         ...semisyncOptions(topology, config, prng.fork(group), engineLimits),
-        regions: engineRegions(topology, transport),
+        regions: this.#regions,
       },
       pacer: this.#shares(config) ? this.#pacer : undefined,
       tickedMs: () => this.#host.ticks.lastMs,
@@ -302,9 +305,9 @@ export class MemberFactory {
       state: stateOptions(config),
       protocol: {
         ...protocolOptions(topology, prng.fork(group), leaderlessLimits),
-        regions: engineRegions(topology, transport),
+        regions: this.#regions,
       },
-      regionOf: regionsOf(topology),
+      regionOf: (member) => this.#regions.of(member),
       mayLackWrites: () => this.#host.mayLackWrites(group),
       onJoinsLate: () => this.#host.onJoinsLate(group),
       merges: () => this.#host.merges(config.name),

@@ -1,10 +1,31 @@
+import type { ReplicaId } from '../../base/brand.js';
 import { CAPABILITY, peerSupports, type PeerVersions } from '../../base/releases.js';
-import type { Topology } from '../../config/topology.js';
 import type { Regions } from '../../engines/regions.js';
-import { regionsOf } from './leaderless/options.js';
 
-/** The region layout for an engine; undefined with a single region. */
-export function engineRegions(topology: Topology, transport: PeerVersions): Regions | undefined {
-  if (new Set(topology.replicas.map(({ region }) => region)).size < 2) return undefined;
-  return { of: regionsOf(topology), relays: (member) => peerSupports(transport, member, CAPABILITY.relays) };
+export interface KnownRegions {
+  readonly spansRegions: boolean;
+  regionOf(member: ReplicaId): string | null;
+}
+
+/** The region layout for the engines, which follows the cluster's members. */
+export class EngineRegions implements Regions {
+  readonly #known: KnownRegions;
+  readonly #transport: PeerVersions;
+
+  constructor(known: KnownRegions, transport: PeerVersions) {
+    this.#known = known;
+    this.#transport = transport;
+  }
+
+  get isSingle(): boolean {
+    return !this.#known.spansRegions;
+  }
+
+  of(member: ReplicaId): string | null {
+    return this.#known.regionOf(member);
+  }
+
+  relays(member: ReplicaId): boolean {
+    return !this.isSingle && peerSupports(this.#transport, member, CAPABILITY.relays);
+  }
 }

@@ -2,7 +2,7 @@ import type { GroupId, ReplicaId } from '../../base/brand.js';
 import { assert, assertDefined } from '../../base/assert.js';
 import { systemClock, type Clock } from '../../base/clock.js';
 import { KvorumError, toKvorumError } from '../../base/errors/error.js';
-import { CAPABILITY, peerLacks, peerSupports } from '../../base/releases.js';
+import { CAPABILITY, peerLacks, peerSupports, RELEASE_0_6 } from '../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { limitsOf } from '../../commands/budget.js';
 import { NO_LIBRARIES } from '../../commands/libraries.js';
@@ -16,7 +16,7 @@ import {
   type EngineMessage,
 } from '../../engines/messages.js';
 import type { Membership } from '../../engines/raft/membership.js';
-import type { Envelope, Transport } from '../../transport/transport.js';
+import type { AddressExchange, Envelope, Transport } from '../../transport/transport.js';
 import { isDamage } from '../damage-errors.js';
 import { isLeaderless, MemberMap, type AnyMember } from '../groups/any-member.js';
 import type { ReplicaView } from '../routing/replica-view.js';
@@ -26,6 +26,8 @@ import { Forwarding, PeerLinkApi, type Forwarder, type HeldGroups } from '../rou
 import { mergingIn } from '../../config/conflicts.js';
 import { MERGE_LEVEL } from '../../kv/feature-level.js';
 import { SUPPORTED_LEVEL } from '../../state-machine/supported-level.js';
+import { AddressBook } from '../control/addresses/address-book.js';
+import { AddressRecords } from '../control/addresses/records.js';
 import { ClusterLevel } from '../control/cluster-level.js';
 import { ClusterMembers } from '../control/cluster-members.js';
 import { MemberHeaps } from '../control/member-heaps.js';
@@ -67,6 +69,8 @@ export class Replica implements ReplicaView {
   readonly members: ReadonlyMap<GroupId, AnyMember>;
   /** The cluster's membership. */
   readonly cluster: ClusterMembers;
+  readonly addresses: AddressBook;
+  readonly #addressRecords: AddressRecords;
   readonly bounds: KeyspaceBounds;
   readonly level: ClusterLevel;
   /** The system group; null if this replica knows only the keyspaces of its topology. */
@@ -136,12 +140,11 @@ export class Replica implements ReplicaView {
     const { logger, self, storage, topology, transport } = options;
     this.#turns = this.#createTurns(options);
     this.disk = new FsyncMonitor({ timing: topology.timing, logger, stalledMs: () => storage.log.stalledMs() });
+    this.addresses = new AddressBook({ ...options, onChanged: () => this.#checkPeers() });
+    this.#addressRecords = new AddressRecords(self, this.addresses, (peer) => transport.isUp(peer));
     this.admission = new ClusterAdmission({
-      topology,
-      self,
-      storage,
-      transport,
-      logger,
+      ...options,
+      addresses: this.addresses,
       memberships: () => [
         ...this.cluster.counting.flatMap(membershipsOf),
         ...(this.system ? [this.system.reconciler.awaited] : []),
@@ -188,7 +191,7 @@ export class Replica implements ReplicaView {
       level: () => this.level,
       admission: () => this.admission,
       system: () => this.system,
-      copiesOf: (config) => copiesOf(config, this.cluster.ids.length, options.topology),
+      copiesOf: (config) => copiesOf(config, this.cluster.ids.length, this.regions),
       create: (group, config, start) => this.#factory.create(group, config, start),
       forget: (group) => this.#turns.forget(group),
       connected: (member) => this.#connect(member),
@@ -245,11 +248,17 @@ export class Replica implements ReplicaView {
       halts: (group, error) => this.repair.halt(group, error),
       onFailedAfterNotice: (error) => this.#failAfterNotice(error),
       onMembership: () => this.#checkPeers(),
+      regions: this.addresses,
       clusterMembers: () => this.cluster.ids,
       smallestHeapBytes: (group) => this.#smallestHeapBytes(group),
       boundOf: (config) => this.bounds.ofPartition(config),
       libraries: () => this.system?.libraries.current ?? NO_LIBRARIES,
     });
+  }
+
+  /** The number of regions that have a member. */
+  get regions(): number {
+    return new Set(this.cluster.ids.map((id) => this.addresses.regionOf(id))).size;
   }
 
   get smallestHeapBytes(): number {
@@ -399,6 +408,7 @@ export class Replica implements ReplicaView {
     return new SystemGroup({
       ...this.#options,
       system,
+      regionOf: (replica) => this.addresses.regionOf(replica),
       members,
       clock: this.#clock,
       create: (group, config, start) => {
@@ -492,10 +502,35 @@ export class Replica implements ReplicaView {
     }
   }
 
+  #createExchange(): AddressExchange {
+    const { addresses, admission } = this;
+    const { links } = this.repair;
+    addresses.stateOwn();
+    admission.onMembership(); // The first attempts to connect must not go to addresses that the peers have left.
+    return {
+      statements: () => addresses.statements,
+      onStatements: (from, statements, isConnected) => {
+        const credible = links.isQuarantined(from) ? statements.filter(({ id }) => id === from) : statements;
+        addresses.onStatements(from, credible, isConnected);
+      },
+      statedBy: (peer) => addresses.statementOf(peer)?.current.peer ?? null,
+      isQuarantined: (peer) => links.isQuarantined(peer),
+      seeks: (peer) => admission.seeks(peer),
+      onSought: (by, address) => admission.onSought(by, address),
+    };
+  }
+
+  #recordAddresses(): void {
+    const member = this.system?.member;
+    const mayWrite = this.#options.exchangesAddresses === true && this.level.current >= RELEASE_0_6.level;
+    if (mayWrite && member?.caughtUp === true && this.repair.serves(SYSTEM_GROUP)) this.#addressRecords.check(member);
+  }
+
   async start(): Promise<void> {
     await this.#options.transport.start({
       levels: this.level,
       heaps: this.#heaps,
+      addresses: this.#options.exchangesAddresses === true ? this.#createExchange() : undefined,
       onMessages: (from, envelopes) => {
         if (this.admission.accepts(from)) this.#onMessages(from, envelopes);
       },
@@ -564,6 +599,7 @@ export class Replica implements ReplicaView {
     const isWaiting = !isSettled || (this.#forwarding?.forwarder.pending ?? 0) > 0;
     this.#idleTicks.tick(all, suspended, isWaiting || !this.#turns.areAllQuiescent);
     this.#guarded(() => this.system?.tick());
+    this.#guarded(() => this.#recordAddresses());
     this.#forwarding?.forwarder.tick(this.#deadlines.dueMs(nowMs));
     this.#idleTicks.setTimer(this.#turns.areAllQuiescent && isSettled);
   }

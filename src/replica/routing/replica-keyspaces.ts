@@ -178,10 +178,9 @@ export class ReplicaKeyspaces {
    * Orders the holders of a partition for forwarding: connected ones first, then by whether they are in this region.
    */
   #nearestFirst(holders: readonly ReplicaId[]): readonly ReplicaId[] {
-    const { replica, topology, transport } = this.#options;
-    const regions = new Map(topology.replicas.map(({ id, region }) => [id, region]));
-    const own = regions.get(replica.self);
-    const distance = (id: ReplicaId): number => (transport.isUp(id) ? 0 : 2) + (regions.get(id) === own ? 0 : 1);
+    const { replica, transport } = this.#options;
+    const own = replica.addresses.regionOf(replica.self);
+    const distance = (id: ReplicaId): number => (transport.isUp(id) ? 0 : 2) + (replica.addresses.regionOf(id) === own ? 0 : 1);
     return holders.toSorted((one, other) => distance(one) - distance(other));
   }
 

@@ -1,5 +1,6 @@
 import type { GroupId, ReplicaId } from '../../base/brand.js';
 import type { KvorumError } from '../../base/errors/error.js';
+import type { AddressBook } from '../control/addresses/address-book.js';
 import type { ClusterMembers } from '../control/cluster-members.js';
 import type { ClusterAdmission } from '../control/admission.js';
 import type { SystemGroup } from '../control/system/system-group.js';
@@ -18,6 +19,7 @@ export interface ReplicaView {
   readonly self: ReplicaId;
   readonly members: ReadonlyMap<GroupId, AnyMember>;
   readonly cluster: ClusterMembers;
+  readonly addresses: Pick<AddressBook, 'of' | 'regionOf'>;
   readonly level: ClusterLevelView;
   /** The smallest old-space limit among the members of the cluster; Infinity if none is known. */
   readonly smallestHeapBytes: number;

@@ -1,3 +1,4 @@
+import type { AddressEntry } from '../../base/addresses.js';
 import { assert } from '../../base/assert.js';
 import type { GroupId, OriginId } from '../../base/brand.js';
 import { systemClock } from '../../base/clock.js';
@@ -29,6 +30,7 @@ class MemoryStorage implements Storage {
   featureLevel = 0;
   repair = NO_REPAIR;
   promiseMs = 0;
+  addresses: readonly AddressEntry[] = [];
   peerHeapsMiB: Readonly<Record<string, number>> = {};
   readonly #checkpoints = new Map<GroupId, MemoryCheckpoint>();
   readonly #options: MemoryStorageOptions;
@@ -104,6 +106,10 @@ class MemoryStorage implements Storage {
 
   recordPromise(promiseMs: number): void {
     this.promiseMs = promiseMs;
+  }
+
+  recordAddresses(addresses: readonly AddressEntry[]): void {
+    this.addresses = addresses;
   }
 
   recordPeerHeaps(heapsMiB: Readonly<Record<string, number>>): void {

@@ -8,11 +8,12 @@ import {
   encodeAnswer,
   judgeHello,
   NO_LEVELS,
+  type Admission,
   type FeatureLevels,
   type Hello,
   type HelloAnswer,
 } from '../../wire/handshake.js';
-import { FRAME_BODY_BYTES_MAX, FRAME_HEADER_BYTES } from '../../wire/protocol.js';
+import { FRAME_BODY_BYTES_MAX, FRAME_HEADER_BYTES, REPLICA_ID_BYTES_MAX } from '../../wire/protocol.js';
 import { LinkCounters } from '../link-counters.js';
 import type { BlockNotice, Envelope } from '../transport.js';
 import { PAUSE_MS_MAX } from './blocked-peer.js';
@@ -141,6 +142,10 @@ export class InboundLinks {
     return this.byPeer.get(peer)?.address ?? null;
   }
 
+  incarnationOf(peer: ReplicaId): number | null {
+    return this.byPeer.get(peer)?.incarnation ?? null;
+  }
+
   /** Closes connections of peers that would be refused now. */
   recheck(): void {
     const { handlers, identity } = this.context;
@@ -208,26 +213,19 @@ export class InboundLinks {
 
   private judge(hello: Hello, stream: ByteStream): HelloAnswer {
     const { handlers, identity } = this.context;
+    const { self: from, cluster, versions } = identity;
+    const refusal = { outcome: 'refused', from, cluster, versions } as const;
     const wrong = this.context.certificateProblem(stream, hello.from);
-    if (wrong !== null) {
-      const { self: from, cluster, versions } = identity;
-      return {
-        outcome: 'refused',
-        code: WRONG_CERTIFICATE,
-        text: `${from} refuses ${hello.from}: ${wrong}`,
-        from,
-        cluster,
-        versions,
-      };
-    }
-    const answer = judgeHello(hello, identity, (peer, folder) => handlers.admits(peer, folder));
+    if (wrong !== null) return { ...refusal, code: WRONG_CERTIFICATE, text: `${from} refuses ${hello.from}: ${wrong}` };
+    // Clones are refused before `admits`, which records the sender's data directory.
+    const clone = hello.cluster === cluster && hello.to === from ? this.context.cloneProblem(hello) : null;
+    if (clone !== null) return { ...refusal, code: 'duplicate_replica', text: clone };
+    const answer = judgeHello(hello, identity, () => this.admits(hello));
     // A replica that waits to be added is unknown, and must learn that adding it would not help.
     const isOfCluster = answer.outcome === 'accepted' || answer.code === 'unknown_replica';
     const { levels } = handlers;
     const conflict = isOfCluster ? (levels?.conflictWith(hello.from, hello.levels ?? NO_LEVELS) ?? null) : null;
-    const { self: from, cluster, versions } = identity;
-    if (conflict !== null)
-      return { outcome: 'refused', code: 'wrong_version', text: conflict, from, cluster, versions };
+    if (conflict !== null) return { ...refusal, code: 'wrong_version', text: conflict };
     if (answer.outcome === 'refused') return answer;
     const current = this.byPeer.get(hello.from as ReplicaId);
     if (current === undefined || hello.incarnation >= current.incarnation) {
@@ -241,7 +239,15 @@ export class InboundLinks {
       };
     }
     const text = `replica ${hello.from} is connected from ${current.remote} with a newer incarnation`;
-    return { outcome: 'refused', code: 'duplicate_replica', text, from, cluster, versions };
+    return { ...refusal, code: 'duplicate_replica', text };
+  }
+
+  private admits({ address, folder, from, toMember }: Hello): Admission {
+    const { handlers } = this.context;
+    const refusal = handlers.admits(from, folder);
+    if (refusal !== 'unknown_replica' || toMember !== true || address === undefined) return refusal;
+    if (Buffer.byteLength(from) <= REPLICA_ID_BYTES_MAX) handlers.addresses?.onSought(from as ReplicaId, address);
+    return handlers.admits(from, folder);
   }
 
   /** Refuses a handshake, and counts that under the claimed peer if it is a known one. */
@@ -270,6 +276,7 @@ export class InboundLinks {
     counters.receivedBytes += FRAME_HEADER_BYTES + body.length;
     const { handlers, identity } = this.context;
     if (frame.formation !== null) handlers.onBootstrap({ from: peer, to: identity.self, ...frame.formation });
+    if (frame.statements !== undefined) handlers.addresses?.onStatements(peer, frame.statements, (id) => this.has(id));
     if (frame.busy === true) handlers.onPeerBusy?.();
     if (frame.envelopes.length > 0) handlers.onMessages(peer, frame.envelopes);
   }

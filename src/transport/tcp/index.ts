@@ -6,6 +6,7 @@ import { PROTOCOL_VERSIONS } from '../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { formatAddress } from '../../config/address.js';
 import { identityProblem } from '../../tls/identity.js';
+import type { Hello } from '../../wire/handshake.js';
 import { LinkCounters } from '../link-counters.js';
 import type {
   AddressConflict,
@@ -15,6 +16,7 @@ import type {
   PeerLinkStatus,
   TransportHandlers,
 } from '../transport.js';
+import { Clones, type Holder } from './clones.js';
 import { InboundLinks } from './inbound-links.js';
 import type { LinkContext } from './link-context.js';
 import type { TcpAddress, TcpPeer, TcpTransport, TcpTransportOptions } from './options.js';
@@ -50,6 +52,7 @@ class TcpLinks implements TcpTransport {
     identifies: (stream, id) => this.peers.has(id as ReplicaId) && this.certificateProblem(stream, id) === null,
     onPulse: (peer) => this.outbound.get(peer)?.blocked.onPulse(),
   });
+  private readonly clones: Clones;
   private peers: ReadonlyMap<ReplicaId, TcpPeer>;
   private running: {
     readonly context: LinkContext;
@@ -65,6 +68,7 @@ class TcpLinks implements TcpTransport {
     this.timings = { ...DEFAULT_TIMINGS, ...options.timings };
     this.scheduler = options.scheduler ?? systemScheduler;
     this.peers = this.byId(options.peers);
+    this.clones = new Clones(this.timings, (peer) => this.holderOf(peer));
   }
 
   async start(handlers: TransportHandlers): Promise<void> {
@@ -123,7 +127,8 @@ class TcpLinks implements TcpTransport {
 
   status(): readonly PeerLinkStatus[] {
     return [...this.peers.values()].map(({ id, host, port }) => {
-      const status = this.countersOf(id).status(id, formatAddress({ host, port }), this.isUp(id), this.queuedBytes(id));
+      const address = this.outbound.get(id)?.address ?? formatAddress({ host, port });
+      const status = this.countersOf(id).status(id, address, this.isUp(id), this.queuedBytes(id));
       const addressConflict = this.conflictWith(id);
       const version = this.outbound.get(id)?.version ?? 0;
       return {
@@ -185,6 +190,7 @@ class TcpLinks implements TcpTransport {
       this.counters.delete(id);
     }
     for (const link of this.outbound.values()) link.recheck();
+    for (const link of this.outbound.values()) link.sendStatements();
     this.dialMissing(context);
   }
 
@@ -218,10 +224,11 @@ class TcpLinks implements TcpTransport {
       queueBytesMax: this.options.queueBytesMax ?? LIMITS.peerQueueBytes,
       handlers,
       certificateProblem: (stream, id) => this.certificateProblem(stream, id),
+      cloneProblem: (hello) => this.cloneProblem(hello),
       isPeer: (id) => this.peers.has(id as ReplicaId),
       addressOf: (id) => {
         const peer = this.peers.get(id as ReplicaId);
-        return peer === undefined ? null : formatAddress(peer);
+        return peer === undefined ? null : (this.outbound.get(peer.id)?.address ?? formatAddress(peer));
       },
       onPeerSeen: (peer) => this.outbound.get(peer)?.nudge(),
       onPeerBlocked: (peer) => this.running?.inbound.noteAlive(peer),
@@ -233,12 +240,29 @@ class TcpLinks implements TcpTransport {
     if (certificate === undefined) return null;
     if (certificate === null) return 'the connection has no certificate';
     const { self } = this.options;
-    const host = this.peers.get(id as ReplicaId)?.host ?? null;
-    return identityProblem(certificate, {
-      id,
-      host,
-      others: [self, ...this.peers.keys()].filter((each) => each !== id),
-    });
+    const peer = this.peers.get(id as ReplicaId);
+    const others = [self, ...this.peers.keys()].filter((each) => each !== id);
+    const problemAt = (host: string | null): string | null => identityProblem(certificate, { id, host, others });
+    if (peer?.fallback !== undefined && problemAt(peer.fallback.host) === null) return null;
+    return problemAt(peer?.host ?? null);
+  }
+
+  private cloneProblem({ address, from, incarnation }: Hello): string | null {
+    const peer = from as ReplicaId;
+    const link = this.outbound.get(peer);
+    const exchange = this.running?.context.handlers.addresses;
+    if (exchange === undefined || link === undefined || address === undefined) return null;
+    const stated = exchange.statedBy(peer) ?? this.running?.inbound.addressOf(peer) ?? null;
+    // At a first contact, an address that differs from the dialled one is no change: the link may run through a proxy.
+    if (address === stated || address === link.address || (stated === null && !link.isUp)) return null;
+    return this.clones.refusalOf(peer, incarnation, link.address);
+  }
+
+  private holderOf(peer: ReplicaId): Holder {
+    const link = this.outbound.get(peer);
+    if (link === undefined || this.running?.context.handlers.addresses?.isQuarantined(peer) === true) return null;
+    if (link.isUp) return link.incarnation;
+    return this.running?.inbound.incarnationOf(peer) ?? (link.hasFailed ? null : 'unasked');
   }
 
   /** Records a peer's data directory. If it changed, closes the old links, whose messages must not arrive any more. */
@@ -254,6 +278,9 @@ class TcpLinks implements TcpTransport {
     for (const link of this.outbound.values()) link.tick();
     if (this.running === null) return;
     this.running.inbound.tick();
+    this.clones.tick();
+    // A peer that does not dial back may lack this replica's address.
+    for (const [id, link] of this.outbound) link.sendStatements(!this.running.inbound.has(id));
     this.warnOfConflicts(this.running.context);
   }
 

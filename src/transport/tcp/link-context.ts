@@ -1,7 +1,7 @@
 import type { ReplicaId } from '../../base/brand.js';
 import type { Prng } from '../../base/prng.js';
 import type { Scheduler } from '../../base/scheduler.js';
-import type { Identity } from '../../wire/handshake.js';
+import type { Hello, Identity } from '../../wire/handshake.js';
 import type { TransportHandlers } from '../transport.js';
 import type { RateLimitedLog } from './rate-limited-log.js';
 import type { ByteStream, StreamNetwork } from './streams.js';
@@ -21,6 +21,8 @@ export interface LinkContext {
   isPeer(id: string): boolean;
   /** Why a connection's certificate does not identify `id`; null if it does, or the connection is plaintext. */
   certificateProblem(stream: ByteStream, id: string): string | null;
+  /** Why the sender of a Hello counts as a clone of a peer; null if it does not. */
+  cloneProblem(hello: Hello): string | null;
   /** The host:port at which this replica dials `peer`; null if it does not dial it. */
   addressOf(peer: string): string | null;
   /** Reports an admitted inbound connection, so that the peer is dialled back at once. */

@@ -1,10 +1,13 @@
+import type { AddressStatement } from '../../base/addresses.js';
 import { assert } from '../../base/assert.js';
+import { CAPABILITY, versionSupports } from '../../base/releases.js';
 import { formatAddress } from '../../config/address.js';
 import {
   decodeFrame,
   encodeFormation,
   encodeFrames,
   encodePing,
+  encodeStatements,
   WireError,
   type DecodedFrame,
   type EncodedFrames,
@@ -28,7 +31,7 @@ import { BlockedPeer } from './blocked-peer.js';
 import { Connection } from './connection.js';
 import { OTHER_DIRECTORY } from './inbound-links.js';
 import type { LinkContext } from './link-context.js';
-import type { TcpPeer } from './options.js';
+import type { TcpAddress, TcpPeer } from './options.js';
 import { WRONG_CERTIFICATE } from './streams.js';
 
 /** Close reasons that are normal while a peer restarts. */
@@ -42,12 +45,17 @@ const LASTING_REFUSALS: ReadonlySet<string> = new Set([
   'foreign_folder',
 ]);
 
+/** The ping intervals after which address statements are repeated: the peer ignores those of a replica that still seems connected. */
+const RESTATE_TICKS = 30;
+
 /**
  * The connection that this replica dials to one peer, and on which it sends. It reconnects for ever, with capped
  * exponential backoff and jitter so that replicas do not retry in lockstep.
  */
 export class OutboundLink {
   private peer: TcpPeer;
+  /** The peer's address or its fallback, whichever is being dialled. */
+  private target: TcpAddress;
   private readonly context: LinkContext;
   private readonly counters: LinkCounters;
   private connection: Connection | null = null;
@@ -66,6 +74,13 @@ export class OutboundLink {
   private folder: string | null = null;
   /** The address at which the peer dials this replica, from its HelloAnswer. */
   dialsUs: string | null = null;
+  /** The peer's incarnation, from its HelloAnswer. */
+  incarnation = 0;
+  /** True if the last attempt to connect has failed. */
+  hasFailed = false;
+  /** The address statements that were last sent on this connection. */
+  private stated: readonly AddressStatement[] | null = null;
+  private ticks = 0;
   private stopped = false;
   private everUp = false;
   private nonce: Buffer = Buffer.alloc(0);
@@ -74,7 +89,7 @@ export class OutboundLink {
   readonly blocked: BlockedPeer;
 
   constructor(peer: TcpPeer, context: LinkContext, counters: LinkCounters) {
-    this.peer = peer;
+    this.target = this.peer = peer;
     this.context = context;
     this.counters = counters;
     this.pauseMs = context.timings.reconnectMinMs;
@@ -104,7 +119,7 @@ export class OutboundLink {
   }
 
   get address(): string {
-    return formatAddress(this.peer);
+    return formatAddress(this.target);
   }
 
   /** Sends messages. Returns false, sending nothing, if disconnected, the queue is full, or one exceeds a frame. */
@@ -128,9 +143,19 @@ export class OutboundLink {
   }
 
   sendFormation(formation: WireFormation): boolean {
+    return this.isUp && this.sendFrame(encodeFormation(formation));
+  }
+
+  /** Sends the address statements if they have changed, or `again`. */
+  sendStatements(again = false): void {
+    const statements = this.context.handlers.addresses?.statements();
+    if (statements === undefined || !this.isUp || !versionSupports(this.version, CAPABILITY.addresses)) return;
+    if ((again || statements !== this.stated) && this.sendFrame(encodeStatements(statements))) this.stated = statements;
+  }
+
+  private sendFrame(frame: Buffer): boolean {
     const { connection } = this;
-    if (!this.isUp || connection === null || this.queuedBytes >= this.context.queueBytesMax) return false;
-    const frame = encodeFormation(formation);
+    if (connection === null || this.queuedBytes >= this.context.queueBytesMax) return false;
     this.write(connection, [frame]);
     this.counters.sentFrames++;
     this.counters.sentBytes += frame.length;
@@ -142,6 +167,7 @@ export class OutboundLink {
     const { connection } = this;
     if (connection === null) return;
     connection.tick();
+    if (++this.ticks % RESTATE_TICKS === 0 && this.stated?.some(({ former }) => former.length > 0) === true) this.stated = null;
     // A link with traffic needs no ping: the acceptor acknowledges any bytes.
     if (!this.sentSinceTick) this.ping();
     this.sentSinceTick = false;
@@ -186,8 +212,10 @@ export class OutboundLink {
   /** Redials the peer if a change of topology or membership gave it a new address. */
   moveTo(peer: TcpPeer): void {
     assert(peer.id === this.peer.id, 'a link belongs to one peer');
-    if (peer.host === this.peer.host && peer.port === this.peer.port) return;
+    const isAsBefore = addressesOf(peer).join() === addressesOf(this.peer).join();
     this.peer = peer;
+    if (isAsBefore || (this.isUp && addressesOf(peer).includes(this.address))) return;
+    this.target = peer;
     this.refused = false;
     this.pauseMs = this.context.timings.reconnectMinMs;
     if (this.connection !== null) this.connection.close('moved', `the peer moved to ${this.address}`);
@@ -209,7 +237,7 @@ export class OutboundLink {
   private dial(): void {
     this.cancelRetry = null;
     this.nudged = false;
-    const stream = this.context.network.connect(this.peer);
+    const stream = this.context.network.connect(this.target);
     const connection = new Connection(stream, this.context.timings, {
       onConnected: () => {
         const wrong = this.context.certificateProblem(stream, this.peer.id);
@@ -234,6 +262,7 @@ export class OutboundLink {
       ...(levels && { levels }),
       ...(heapMib > 0 && { heapMib }),
       ...(toFolder !== null && { toFolder }),
+      ...(handlers.addresses?.seeks(this.peer.id) === true && { toMember: true }),
     };
     return encodeHello({ ...hello, ...optional });
   }
@@ -271,6 +300,8 @@ export class OutboundLink {
     this.refused = false;
     this.nudged = false;
     this.folder = answer.folder;
+    this.incarnation = answer.incarnation;
+    this.hasFailed = false;
     this.dialsUs = answer.dials ?? null;
     this.version = answer.version;
     this.context.onFolder(this.peer.id, answer.folder);
@@ -278,6 +309,7 @@ export class OutboundLink {
     this.everUp = true;
     this.context.log.info('peer_connected', { peer: this.peer.id, address: this.address, version: answer.version });
     handlers.onPeerUp(this.peer.id);
+    this.sendStatements(true);
   }
 
   /** Takes a frame from the accepting side, which sends only pongs, and keep-alives while it is blocked. */
@@ -314,6 +346,8 @@ export class OutboundLink {
     } else this.context.log.warn('peer_connection_closed', this.peer.id, reason, fields);
     // After a nudge during the handshake, the refusal may be outdated: retry once without the long pause.
     this.refused = LASTING_REFUSALS.has(reason) && !this.nudged;
+    this.hasFailed = !connection.established && reason !== 'moved';
+    if (this.hasFailed) this.target = this.address === formatAddress(this.peer) ? (this.peer.fallback ?? this.peer) : this.peer;
     this.cancelRetry = this.context.scheduler.after(this.nextPauseMs(), () => this.dial());
     if (connection.established) this.context.handlers.onPeerDown(this.peer.id, reason);
     else this.context.handlers.onDialFailed?.(this.peer.id, connection.foundNoListener || reason === 'unknown_replica');
@@ -361,4 +395,8 @@ export class OutboundLink {
     this.sentSinceTick = true;
     connection.stream.write(buffers);
   }
+}
+
+function addressesOf(peer: TcpPeer): readonly string[] {
+  return (peer.fallback === undefined ? [peer] : [peer, peer.fallback]).map(formatAddress);
 }

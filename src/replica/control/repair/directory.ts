@@ -6,6 +6,7 @@ import type { Topology } from '../../../config/topology.js';
 import { DATA_DIR } from '../../../storage/data-directory.js';
 import type { StorageOptions } from '../../../storage/disk-storage.js';
 import { namesIn } from '../../../storage/file-system.js';
+import { readIdentity } from '../../../storage/identity.js';
 import { isDirectoryDamage, openStorage, setAsideDirectory } from '../../../storage/index.js';
 import { nodeFileSystem } from '../../../storage/node-file-system.js';
 import { NO_REPAIR } from '../../../storage/repair-record.js';
@@ -50,9 +51,18 @@ async function openOrExplain(options: StorageOptions, topology: Topology): Promi
     return abandoned;
   } catch (error) {
     // With fewer replicas, the others are no majority that could admit a new incarnation.
-    const hasPeers = topology.replicas.length >= (votes(topology) ? 3 : 2);
+    const hasPeers = Math.max(topology.replicas.length, replicasKnownTo(options)) >= (votes(topology) ? 3 : 2);
     if (topology.repair.auto && hasPeers && isDirectoryDamage(error)) return error.message;
     throw error;
+  }
+}
+
+/** The number of replicas in the directory's address book, which a topology need not list; 0 if it is unreadable. */
+function replicasKnownTo({ dir, fs = nodeFileSystem }: StorageOptions): number {
+  try {
+    return readIdentity(fs, dir)?.addresses?.length ?? 0;
+  } catch {
+    return 0;
   }
 }
 

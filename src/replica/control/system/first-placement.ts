@@ -16,7 +16,7 @@ export function candidatesOf(
   { members, voters }: Membership,
   { replicas }: Pick<Topology, 'replicas'>,
   drained: readonly ReplicaId[],
-  statedRack: (id: ReplicaId) => string | null,
+  stated: { statedRack(id: ReplicaId): string | null; regionOf(id: ReplicaId): string | null },
 ): readonly Candidate[] {
   const free = voters.filter((id) => !drained.includes(id));
   const hasRacks = replicas.some(({ rack }) => rack !== undefined);
@@ -25,7 +25,7 @@ export function candidatesOf(
     const member = members.find((each) => each.id === id);
     // Until a replica that the topology lacks has stated its rack, its host is the best guess.
     const host = hasRacks && known === undefined ? member?.peer?.replace(/:\d+$/, '') : undefined;
-    return { id, region: known?.region ?? member?.region ?? null, rack: known?.rack ?? statedRack(id) ?? host ?? null };
+    return { id, region: stated.regionOf(id) ?? member?.region ?? null, rack: known?.rack ?? stated.statedRack(id) ?? host ?? null };
   });
 }
 
@@ -38,10 +38,10 @@ export function factorOf({ copies, perRegion }: PlacementConfig, candidates: rea
 export function copiesOf(
   { placement }: KeyspaceConfig,
   replicas: number,
-  topology: { readonly replicas: readonly { readonly region: string | null }[] },
+  regions: number,
 ): number {
   if (placement === undefined) return replicas;
-  return placement.copies * (placement.perRegion ? new Set(topology.replicas.map(({ region }) => region)).size : 1);
+  return placement.copies * (placement.perRegion ? regions : 1);
 }
 
 /** Chooses the initial placement of a new keyspace. Throws bad_request if there are too few replicas. */

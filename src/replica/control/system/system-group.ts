@@ -71,6 +71,7 @@ export interface SystemGroupOptions extends Pick<SplitterOptions, 'isLost' | 'on
   /** The cluster's membership as agreed in a topology group; null if there is no such group. */
   clusterMembership(): Membership | null;
   isUp(replica: ReplicaId): boolean;
+  regionOf(replica: ReplicaId): string | null;
   /** Whether the replica is connected, and runs a release that knows no intents. */
   readonly isOlder: (replica: ReplicaId) => boolean;
   /** Called when the joining or leaving replicas have changed. */
@@ -158,7 +159,7 @@ export class SystemGroup {
       store: this.store,
       isUp,
       candidates: () =>
-        candidatesOf(cluster() ?? UNKNOWN_MEMBERSHIP, options.topology, [], (id) => this.statedRack(id)),
+        candidatesOf(cluster() ?? UNKNOWN_MEMBERSHIP, options.topology, [], this),
     };
     this.dead = new DeadReplicas({ ...options, ...placing, awaitedBySplit: (record) => this.awaitedBySplit(record) });
     this.#rebalancer = new Rebalancer({ ...placing, dead: this.dead });
@@ -195,6 +196,10 @@ export class SystemGroup {
   /** The drained replicas, which are to hold no partitions. */
   get drained(): readonly ReplicaId[] {
     return readDrained(this.member.reader);
+  }
+
+  regionOf(replica: ReplicaId): string | null {
+    return this.#options.regionOf(replica);
   }
 
   /** The rack that the replica has stated for itself; null if it has stated none. */

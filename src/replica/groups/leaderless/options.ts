@@ -95,12 +95,6 @@ export function protocolOptions(
   };
 }
 
-/** Builds a lookup of each member's region from the topology. */
-export function regionsOf({ replicas }: Topology): (member: ReplicaId) => string | null {
-  const regions = new Map(replicas.map(({ id, region }) => [id, region] as const));
-  return (member) => regions.get(member) ?? null;
-}
-
 export function stateOptions(config: LeaderlessKeyspaceConfig): DottedOptions {
   return { conflicts: plainRuleOf(config), conflictLog: config.conflictLog };
 }

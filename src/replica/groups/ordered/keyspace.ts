@@ -1,3 +1,4 @@
+import type { Addresses } from '../../../base/addresses.js';
 import type { ReplicaId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Membership, MembershipPair } from '../../../engines/raft/membership.js';
@@ -31,8 +32,8 @@ import { mayGrow } from '../../../commands/removals.js';
 export interface OrderedKeyspaceOptions extends GroupKeyspaceOptions {
   readonly self: ReplicaId;
   readonly replicas: readonly ReplicaInfo[];
-  /** The cluster's membership, for an engine whose own membership records no addresses or regions. */
-  readonly clusterMembership?: () => Membership | undefined;
+  /** A member's current addresses and region, which override `replicas`. */
+  readonly addressesOf?: (id: ReplicaId) => Addresses | undefined;
   /** Returns a replica among `members` that is known to run a version without transactions, if there is one. */
   older?(members: readonly ReplicaId[]): ReplicaId | undefined;
   /** The error that explains why the bootstrap has been waiting for a while; null otherwise. */
@@ -64,7 +65,7 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
   readonly #options: OrderedKeyspaceOptions;
   readonly #member: KeyspaceMember;
   /** The cached description of the leader, because every request to a semisync keyspace asks for it. */
-  #described: { readonly leader: NonNullable<ReturnType<Keyspace['leader']>>; readonly membership: Membership } | null =
+  #described: { readonly leader: NonNullable<ReturnType<Keyspace['leader']>>; readonly addresses: Addresses | undefined } | null =
     null;
 
   protected constructor(options: OrderedKeyspaceOptions, member: KeyspaceMember) {
@@ -173,13 +174,9 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
     return this.#member.levels.begin(options, scope, waiter);
   }
 
-  /**
-   * Looks up a member's region in the topology, then in the membership, which may have members that the topology lacks.
-   */
   #regionOf(id: ReplicaId): string | null {
-    const listed = this.#options.replicas.find((replica) => replica.id === id);
-    if (listed !== undefined) return listed.region;
-    return this.#addressBook.members.find((member) => member.id === id)?.region ?? null;
+    const { addressesOf, replicas } = this.#options;
+    return (addressesOf?.(id) ?? replicas.find((replica) => replica.id === id))?.region ?? null;
   }
 
   readInOrder(consistency: Consistency, waiter: ReadWaiter, token: number): boolean {
@@ -212,26 +209,18 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
   leader(): ReturnType<Keyspace['leader']> {
     const id = this.leaderId;
     if (id === null) return null;
-    const membership = this.#addressBook;
-    if (this.#described?.leader.id !== id || this.#described.membership !== membership) {
-      const leader = { id, http: this.#httpOf(id, membership), isSelf: id === this.#options.self };
-      this.#described = { leader, membership };
+    const addresses = this.#options.addressesOf?.(id);
+    if (this.#described?.leader.id !== id || this.#described.addresses !== addresses) {
+      const leader = { id, http: this.#httpOf(id, addresses), isSelf: id === this.#options.self };
+      this.#described = { leader, addresses };
     }
     return this.#described.leader;
   }
 
-  /** The membership that describes the members which were added at run time. */
-  get #addressBook(): Membership {
-    return this.#options.clusterMembership?.() ?? this.memberships().latest.membership;
-  }
-
-  /** A member's HTTP address. The topology's address wins, because editing the topology is how a member moves. */
-  #httpOf(id: ReplicaId, { members }: Membership): string | null {
+  #httpOf(id: ReplicaId, addresses: Addresses | undefined): string | null {
     const { replicas } = this.#options;
-    const added = members.find((member) => member.id === id)?.http ?? null;
-    return (
-      replicas.find((replica) => replica.id === id)?.http ?? (added === null ? null : httpUrlLike(replicas, added))
-    );
+    if (addresses === undefined) return replicas.find((replica) => replica.id === id)?.http ?? null;
+    return addresses.http === null ? null : httpUrlLike(replicas, addresses.http);
   }
 
   memberships(): MembershipPair {

@@ -1,48 +1,29 @@
+import { NO_ADDRESSES, type Addresses } from '../../../base/addresses.js';
 import type { ReplicaId } from '../../../base/brand.js';
-import type { MemberInfo, Membership } from '../../../engines/raft/membership.js';
+import type { Membership } from '../../../engines/raft/membership.js';
 import { httpUrlLike } from '../../member-url.js';
 import type { ReplicaInfo } from '../../router.js';
 
 /**
- * Lists all known replicas: those of the topology, and further members at the addresses that they were added with. The
- * topology's addresses win, as they do for dialling, because editing them is how a member moves. Removed replicas that
- * are left in no group are omitted; only raft groups record removed ids.
+ * Lists the replicas of the topology and all further members, at their current addresses. Removed replicas that are left
+ * in no group are omitted; only raft groups record removed ids.
  */
 export function knownReplicas(
   topology: readonly ReplicaInfo[],
   memberships: readonly Membership[],
+  addressesOf: (id: ReplicaId) => Addresses | undefined,
 ): readonly ReplicaInfo[] {
-  const added = new Map<string, MemberInfo>();
-  for (const { members } of memberships) {
-    // Leaderless groups and placed partitions know only the ids of their members.
-    for (const info of members) if ((added.get(info.id)?.peer ?? null) === null) added.set(info.id, info);
-  }
+  const infos = memberships.flatMap(({ members }) => members);
   const gone = (id: ReplicaId): boolean =>
     memberships.some(({ removed }) => removed.includes(id)) &&
     !memberships.some(({ learners, outgoing, voters }) => [voters, outgoing, learners].some((ids) => ids.includes(id)));
-  const url = (address: string): string => httpUrlLike(topology, address);
-  const listed = topology
-    .filter(({ id }) => !gone(id))
-    .map((replica) => withAddresses(replica, added.get(replica.id), url));
-  const others = [...added.values()].filter(({ id }) => !topology.some((replica) => replica.id === id));
-  return [...listed, ...others.map((info) => withAddresses(nowhere(info), info, url))];
-}
-
-function nowhere({ id }: MemberInfo): ReplicaInfo {
-  return { id, region: null, peer: '', http: null, redis: null };
-}
-
-function withAddresses(
-  replica: ReplicaInfo,
-  info: MemberInfo | undefined,
-  url: (address: string) => string,
-): ReplicaInfo {
-  if (info === undefined) return replica;
-  return {
-    id: replica.id,
-    region: replica.region ?? info.region,
-    peer: replica.peer === '' ? (info.peer ?? '') : replica.peer,
-    http: replica.http ?? (info.http === null ? null : url(info.http)),
-    redis: replica.redis ?? info.redis,
-  };
+  const ids = new Set([...topology.filter(({ id }) => !gone(id)), ...infos].map(({ id }) => id));
+  return [...ids].map((id) => {
+    const current = addressesOf(id);
+    const listed = topology.find((replica) => replica.id === id);
+    if (current === undefined && listed !== undefined) return listed;
+    // The address book follows a membership one turn later. Leaderless groups and placed partitions know only ids.
+    const { http, peer, redis, region } = current ?? infos.find((info) => info.id === id && info.peer !== null) ?? NO_ADDRESSES;
+    return { id, region, peer: peer ?? '', http: http === null ? null : httpUrlLike(topology, http), redis };
+  });
 }

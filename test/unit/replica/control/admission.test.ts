@@ -4,6 +4,7 @@ import { silentLogger } from '../../../../src/base/logger.js';
 import { loadTopology } from '../../../../src/config/load.js';
 import type { Topology } from '../../../../src/config/topology.js';
 import { votersOnly, type Membership } from '../../../../src/engines/raft/membership.js';
+import { AddressBook } from '../../../../src/replica/control/addresses/address-book.js';
 import { ClusterAdmission } from '../../../../src/replica/control/admission.js';
 import type { BootstrapRecord, Storage } from '../../../../src/storage/storage.js';
 import { LinkCounters } from '../../../../src/transport/link-counters.js';
@@ -70,12 +71,11 @@ class GateBench {
 
   constructor(record: BootstrapRecord | null, { engines = ['raft'], folder = 'n3-1' }: BenchOptions = {}) {
     if (!engines.includes('raft')) this.#memberships = [];
+    const shared = { topology: topologyOf(...engines), self: N3, storage: storageOf(record, folder), logger: silentLogger };
     this.gate = new ClusterAdmission({
-      topology: topologyOf(...engines),
-      self: N3,
-      storage: storageOf(record, folder),
+      ...shared,
+      addresses: new AddressBook({ ...shared, onChanged: () => undefined }),
       transport: this.#transport(),
-      logger: silentLogger,
       memberships: () => this.#memberships ?? [this.committed, this.latest],
       committed: () => this.#memberships ?? [this.committed],
       onBootstrapped: () => void this.formed++,
@@ -132,6 +132,8 @@ function storageOf(record: BootstrapRecord | null, folder: string | null): Stora
     recordFeatureLevel: () => undefined,
     promiseMs: 0,
     recordPromise: () => undefined,
+    addresses: [],
+    recordAddresses: () => undefined,
     peerHeapsMiB: {},
     recordPeerHeaps: () => undefined,
     repair: NO_REPAIR,

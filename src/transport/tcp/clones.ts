@@ -1,0 +1,56 @@
+import type { ReplicaId } from '../../base/brand.js';
+import type { LinkTimings } from './timings.js';
+
+/** The silence timeouts after which the link to a dead process has certainly closed. */
+const PROOF_TIMEOUTS = 3;
+/** The processes remembered per replica. */
+const CLONES_MAX = 8;
+
+/** The process that holds a replica's links: its incarnation, or `unasked` until the first attempt to connect has ended. */
+export type Holder = number | 'unasked' | null;
+
+interface Suspect {
+  readonly incarnation: number;
+  readonly original: number;
+  /** The ticks for which the original must stay connected to prove that both processes run. */
+  ticksLeft: number;
+}
+
+/** Tells a replica that has moved from a clone: a second process with its id, at another address. */
+export class Clones {
+  readonly #proofTicks: number;
+  readonly #holderOf: (peer: ReplicaId) => Holder;
+  readonly #suspects = new Map<ReplicaId, readonly Suspect[]>();
+
+  constructor({ pingIntervalMs, silenceTimeoutMs }: LinkTimings, holderOf: (peer: ReplicaId) => Holder) {
+    this.#proofTicks = Math.ceil((PROOF_TIMEOUTS * silenceTimeoutMs) / pingIntervalMs);
+    this.#holderOf = holderOf;
+  }
+
+  /** Why a process that states a new address for `peer` is refused; null if the replica has moved. */
+  refusalOf(peer: ReplicaId, incarnation: number, dialled: string): string | null {
+    const suspects = this.#suspects.get(peer) ?? [];
+    const suspect = suspects.find((each) => each.incarnation === incarnation);
+    // A clone lacks what the original has acknowledged since, so it must not take over when the original restarts.
+    if (suspect?.ticksLeft === 0)
+      return `this process has run beside replica ${peer} at ${dialled}: stop it. To move ${peer}, stop it before copying its data directory`;
+    const original = this.#holderOf(peer);
+    if (original === null || original === incarnation) return null;
+    if (original === 'unasked') return `replica ${peer} may still run at ${dialled}`;
+    if (suspect === undefined) {
+      const added = { incarnation, original, ticksLeft: this.#proofTicks };
+      this.#suspects.set(peer, [...suspects, added].slice(-CLONES_MAX));
+    }
+    return `replica ${peer} runs at ${dialled}`;
+  }
+
+  /** Called once per ping interval. */
+  tick(): void {
+    for (const [peer, suspects] of this.#suspects) {
+      const kept = suspects.filter(({ original, ticksLeft }) => ticksLeft === 0 || original === this.#holderOf(peer));
+      for (const suspect of kept) suspect.ticksLeft = Math.max(0, suspect.ticksLeft - 1);
+      if (kept.length === 0) this.#suspects.delete(peer);
+      else this.#suspects.set(peer, kept);
+    }
+  }
+}

@@ -1,0 +1,154 @@
+import { cpSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import t, { type Test } from 'tap';
+import { assertDefined } from '../../../src/base/assert.js';
+import { replicaId } from '../../../src/base/brand.js';
+import { silentLogger } from '../../../src/base/logger.js';
+import { loadTopology } from '../../../src/config/load.js';
+import { startNode, type ReplicaNode } from '../../../src/host/node.js';
+import { readStatement } from '../../../src/replica/control/addresses/records.js';
+import { SYSTEM_GROUP } from '../../../src/replica/control/system/records.js';
+import type { MemberRequest } from '../../../src/replica/member-control.js';
+import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { TestAuthority } from '../../fixtures/certificates.js';
+import { until } from '../../fixtures/replica/local-cluster.js';
+import { encodeRequest, RawClient } from '../../fixtures/resp-wire.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
+import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
+
+/** A topology file: the site, a number that stands for three ports, at which it lists each replica. */
+type File = Readonly<Record<string, number>>;
+const FOUNDERS: File = { n1: 1, n2: 2, n3: 3 };
+const SITES = 7;
+
+async function sites(t: Test, settings: (id: string, dir: string) => object = () => ({})) {
+  const ports = await portsBelowEphemeral(3 * SITES);
+  const dir = testDirectory(t);
+  const running = new Map<string, ReplicaNode>();
+  let incarnation = 0;
+  const at = (site: number) => {
+    const address = (offset: number): string => `127.0.0.1:${ports[3 * (site - 1) + offset]}`;
+    return { peer: address(0), http: address(1), redis: address(2) };
+  };
+  const node = (disk: string): ReplicaNode => assertDefined(running.get(disk), `${disk} runs`);
+  const stop = async (...disks: readonly string[]): Promise<void> => {
+    for (const disk of disks) {
+      await node(disk).close();
+      running.delete(disk);
+    }
+  };
+  const start = async (self: string, file: File = FOUNDERS, disk = self): Promise<void> => {
+    const replicas = Object.entries(file).map(([id, site]) => {
+      return { id, ...at(site), joining: !(id in FOUNDERS), region: id in FOUNDERS ? 'eu' : 'us' };
+    });
+    const shared = { cluster: 'c', keyspaces: { default: {} }, storage: { fsync: false }, repair: { auto: true } };
+    const text = JSON.stringify({ ...shared, dataDir: join(dir, disk), replicas, local: [self], ...settings(self, dir) });
+    const options = { topology: loadTopology({ text }).topology, logger: silentLogger, clock: THREAD_CLOCK };
+    running.set(disk, await startNode({ ...options, replica: replicaId(self), incarnation: ++incarnation }));
+  };
+  /** Waits until the replicas are ready and connected to each other. */
+  const meet = async (...disks: readonly string[]): Promise<void> => {
+    const nodes = disks.map(node);
+    const hasMet = ({ id, replica, router }: ReplicaNode): boolean =>
+      router.readiness().every(({ ok }) => ok) &&
+      nodes.every((other) => other.id === id || replica.transport.isUp(other.id));
+    await until(`${disks.join()} meet`, () => nodes.every(hasMet) || undefined, 30_000);
+  };
+  const call = async (disk: string, ...words: readonly string[]): Promise<string> => {
+    const client = await RawClient.open(Number(node(disk).endpoints.redis?.split(':')[1]));
+    client.send(encodeRequest(...words));
+    const replies = await client.replies(1);
+    client.close();
+    return replies.join();
+  };
+  const seen = (disk: string, id: string) => node(disk).router.replicas.find((each) => each.id === id);
+  t.teardown(() => stop(...running.keys()));
+  for (const id of Object.keys(FOUNDERS)) await start(id);
+  await meet('n1', 'n2', 'n3');
+  return { at, call, dir, meet, node, seen, start, stop };
+}
+
+t.test('peers follow a moved replica that the majority needs, and remember its address', async (t) => {
+  const { at, call, meet, node, seen, start, stop } = await sites(t);
+  await stop('n2', 'n3');
+  await start('n3', { ...FOUNDERS, n3: 4 });
+  await meet('n1', 'n3');
+  t.equal(await call('n1', 'SET', 'k', 'v'), '+OK\r\n');
+  t.has(seen('n1', 'n3'), { ...at(4), http: `http://${at(4).http}` });
+  const system = node('n1').replica.raftMember(SYSTEM_GROUP);
+  await until('the record', () => readStatement(system, replicaId('n3'))?.current.peer === at(4).peer || undefined);
+
+  await start('n2', { ...FOUNDERS, n2: 5 });
+  await meet('n1', 'n2', 'n3');
+  t.equal(seen('n2', 'n3')?.peer, at(4).peer, 'two moved replicas meet through the third');
+
+  await stop('n1', 'n2', 'n3');
+  await start('n2', { ...FOUNDERS, n2: 5 });
+  await start('n3', { ...FOUNDERS, n3: 4 });
+  await meet('n2', 'n3');
+  t.equal(await call('n2', 'GET', 'k'), '$1\r\nv\r\n', 'although neither file leads to the other');
+  const isThird = node('n3').router.defaultKeyspace.leader()?.isSelf === true;
+  const [follower, leader] = isThird ? ['n2', at(4)] : ['n3', at(5)];
+  t.equal(node(follower).router.defaultKeyspace.leader()?.http, `http://${leader.http}`);
+});
+
+t.test('a cluster without a system group follows a moved replica, under TLS', async (t) => {
+  let authority: TestAuthority | undefined;
+  const { at, meet, node, start, stop } = await sites(t, (id, dir) => ({
+    keyspaces: { default: { engine: 'lww' } },
+    tls: (authority ??= new TestAuthority(dir)).files(id),
+  }));
+  await stop('n2', 'n3');
+  await start('n3', { ...FOUNDERS, n3: 4 });
+  await meet('n1', 'n3');
+  t.has(node('n1').router.links()[1], { address: at(4).peer, connected: true, encrypted: true });
+});
+
+t.test('a clone does not displace a running original, and an empty disk succeeds a stopped one', async (t) => {
+  const { at, call, dir, meet, node, seen, start, stop } = await sites(t);
+  await call('n1', 'SET', 'k', 'v');
+  await stop('n3');
+  cpSync(join(dir, 'n3'), join(dir, 'copy'), { recursive: true });
+  await start('n3');
+  await meet('n1', 'n2', 'n3');
+  for (const disk of ['copy', 'empty']) {
+    await start('n3', { ...FOUNDERS, n3: 4 }, disk);
+    const { router } = node(disk);
+    await until('refusals', () => router.links().every(({ closedBy }) => 'duplicate_replica' in closedBy) || undefined);
+    await stop('n1');
+    await start('n1');
+    await meet('n1', 'n2', 'n3');
+    t.same([seen('n1', 'n3')?.peer, seen('n2', 'n3')?.peer], [at(3).peer, at(3).peer], disk);
+    await stop(disk);
+  }
+  await stop('n3');
+  await start('n3', { ...FOUNDERS, n3: 4 }, 'empty');
+  await meet('n1', 'n2', 'empty');
+  t.equal(await call('empty', 'GET', 'k'), '$1\r\nv\r\n');
+});
+
+t.test('the members find a joining and an emptied replica whose listed peers have gone', async (t) => {
+  const { at, call, dir, meet, node, seen, start, stop } = await sites(t);
+  const change = async (request: MemberRequest): Promise<void> => {
+    const results = await node('n1').router.system?.members.change(request, 30_000);
+    t.same(results?.filter(({ ok }) => !ok), [], `${request.op} ${request.id}`);
+  };
+  await call('n1', 'SET', 'k', 'v');
+  for (const site of [4, 5]) {
+    const id = replicaId(`n${site}`);
+    await start(id, { gone: 7, [id]: site });
+    const member = { id, folder: null, peer: at(site).peer, http: null, redis: null, region: null };
+    await change({ op: 'add', id, member, promote: true });
+  }
+  await meet('n1', 'n2', 'n3', 'n4', 'n5');
+  t.has(seen('n1', 'n4'), { redis: at(4).redis, region: 'us' }, 'what the addition omitted');
+  t.has(seen('n4', 'n2'), { redis: at(2).redis, region: 'eu' }, 'a founder, whose membership has no addresses');
+  t.equal(node('n1').replica.regions, 2);
+
+  for (const id of ['n2', 'n3']) await change({ op: 'remove', id: replicaId(id) });
+  await stop('n1', 'n2', 'n3');
+  rmSync(join(dir, 'n1'), { recursive: true });
+  await start('n1');
+  await meet('n1', 'n4', 'n5');
+  t.equal(await call('n1', 'GET', 'k'), '$1\r\nv\r\n');
+});

@@ -1,0 +1,38 @@
+import t from 'tap';
+import { NO_ADDRESSES, type AddressStatement } from '../../../src/base/addresses.js';
+import { replicaId } from '../../../src/base/brand.js';
+import { decodeFrame, encodeStatements } from '../../../src/wire/codec.js';
+import { decodeHello, encodeHello } from '../../../src/wire/handshake.js';
+import { FRAME_HEADER_BYTES } from '../../../src/wire/protocol.js';
+import { exactly } from '../../fixtures/patterns.js';
+import { ROUTE } from './arbitraries.js';
+
+const STATEMENT: AddressStatement = {
+  id: replicaId('n2'),
+  version: 7,
+  current: { peer: 'b:1', http: 'b:2', redis: 'b:3', region: 'eu' },
+  former: [{ ...NO_ADDRESSES, peer: 'a:1' }],
+};
+
+function bodyOf(...statements: readonly AddressStatement[]): Buffer {
+  return encodeStatements(statements).subarray(FRAME_HEADER_BYTES);
+}
+
+t.test('the bytes of version 11', async (t) => {
+  const hex = '32240a220a026e3210071a130a03623a311203623a321a03623a332202657522050a03613a31';
+  t.equal(bodyOf(STATEMENT).toString('hex'), hex);
+  t.strictSame(decodeFrame(Buffer.from(hex, 'hex'), ROUTE).statements, [STATEMENT]);
+  const names = { cluster: 'c', from: 'n1', to: 'n2', folder: null, versions: { min: 3, max: 11 } };
+  const hello = encodeHello({ ...names, incarnation: 1, nonce: new Uint8Array(16), toMember: true });
+  t.equal(hello.subarray(-2).toString('hex'), '7801');
+  t.equal(decodeHello(hello.subarray(FRAME_HEADER_BYTES)).toMember, true);
+});
+
+t.test('statements are complete and bounded', async (t) => {
+  const refuses = (reason: string, body: Buffer): unknown =>
+    t.throws(() => decodeFrame(body, ROUTE), { reason: exactly(reason) });
+  refuses('protocol_violation', Buffer.from('32060a040a026e32', 'hex'));
+  refuses('too_many_elements', bodyOf(...Array.from({ length: 129 }, () => STATEMENT)));
+  refuses('too_many_elements', bodyOf({ ...STATEMENT, former: Array.from({ length: 9 }, () => NO_ADDRESSES) }));
+  refuses('out_of_range', bodyOf({ ...STATEMENT, current: { ...NO_ADDRESSES, http: 'h'.repeat(260) } }));
+});
