@@ -1,3 +1,4 @@
+import { ADDRESS_MUTANTS } from './catalogue/addresses.js';
 import { REPAIR_MUTANTS } from './catalogue/repair.js';
 import type { Mutant } from './mutant.js';
 import { APPLICATION_MUTANTS } from './catalogue/applications.js';
@@ -49,6 +50,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TRANSFER_MUTANTS,
   ...DISK_MUTANTS,
   ...REPAIR_MUTANTS,
+  ...ADDRESS_MUTANTS,
   ...SAFEGUARD_MUTANTS,
   ...ORDER_MUTANTS,
   ...REGRESSION_MUTANTS,

@@ -74,6 +74,11 @@ export function repairing(actions: readonly Action[], { knobs, ...setting }: Set
   return directed(actions, { expected: 0, placed, knobs: { repairs: true, leaseReads: false, ...knobs }, ...setting });
 }
 
+/** A small cluster that repairs itself, whose replicas follow each other to new addresses. */
+export function readdressing(actions: readonly Action[]): Plan {
+  return repairing(actions, { knobs: { exchangesAddresses: true }, clients: 1, livenessMs: 5000 });
+}
+
 /** A small cluster that repairs itself, whose only clients are two busy leaderboards. */
 export function leaderboards(actions: readonly Action[], setting: Setting = {}): Plan {
   const clients = [1, 2].map((seed) => ({ kind: 'leaderboard' as const, seed, fromMs: 0, thinkMeanMs: 40 }));

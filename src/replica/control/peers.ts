@@ -73,7 +73,8 @@ export function knownIds(known: KnownPeers): readonly ReplicaId[] {
 /** Whether a membership or the topology names the peer, without relying on introductions. */
 function isKnown(id: ReplicaId, known: KnownPeers): boolean {
   if (isMember(id, known)) return true;
-  const isListed = known.topology.replicas.some((replica) => replica.id === id) || known.contacts?.includes(id) === true;
+  const isListed =
+    known.topology.replicas.some((replica) => replica.id === id) || known.contacts?.includes(id) === true;
   return isListed && !isRemoved(id, known);
 }
 

@@ -180,7 +180,8 @@ export class ReplicaKeyspaces {
   #nearestFirst(holders: readonly ReplicaId[]): readonly ReplicaId[] {
     const { replica, transport } = this.#options;
     const own = replica.addresses.regionOf(replica.self);
-    const distance = (id: ReplicaId): number => (transport.isUp(id) ? 0 : 2) + (replica.addresses.regionOf(id) === own ? 0 : 1);
+    const distance = (id: ReplicaId): number =>
+      (transport.isUp(id) ? 0 : 2) + (replica.addresses.regionOf(id) === own ? 0 : 1);
     return holders.toSorted((one, other) => distance(one) - distance(other));
   }
 

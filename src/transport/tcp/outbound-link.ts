@@ -167,7 +167,8 @@ export class OutboundLink {
     const { connection } = this;
     if (connection === null) return;
     connection.tick();
-    if (++this.ticks % RESTATE_TICKS === 0 && this.stated?.some(({ former }) => former.length > 0) === true) this.stated = null;
+    if (++this.ticks % RESTATE_TICKS === 0 && this.stated?.some(({ former }) => former.length > 0) === true)
+      this.stated = null;
     // A link with traffic needs no ping: the acceptor acknowledges any bytes.
     if (!this.sentSinceTick) this.ping();
     this.sentSinceTick = false;
@@ -347,7 +348,8 @@ export class OutboundLink {
     // After a nudge during the handshake, the refusal may be outdated: retry once without the long pause.
     this.refused = LASTING_REFUSALS.has(reason) && !this.nudged;
     this.hasFailed = !connection.established && reason !== 'moved';
-    if (this.hasFailed) this.target = this.address === formatAddress(this.peer) ? (this.peer.fallback ?? this.peer) : this.peer;
+    if (this.hasFailed)
+      this.target = this.address === formatAddress(this.peer) ? (this.peer.fallback ?? this.peer) : this.peer;
     this.cancelRetry = this.context.scheduler.after(this.nextPauseMs(), () => this.dial());
     if (connection.established) this.context.handlers.onPeerDown(this.peer.id, reason);
     else this.context.handlers.onDialFailed?.(this.peer.id, connection.foundNoListener || reason === 'unknown_replica');

@@ -1,5 +1,6 @@
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { assertDefined } from '../../../src/base/assert.js';
 import { replicaId } from '../../../src/base/brand.js';
@@ -11,7 +12,6 @@ import { SYSTEM_GROUP } from '../../../src/replica/control/system/records.js';
 import type { MemberRequest } from '../../../src/replica/member-control.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { TestAuthority } from '../../fixtures/certificates.js';
-import { until } from '../../fixtures/replica/local-cluster.js';
 import { encodeRequest, RawClient } from '../../fixtures/resp-wire.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
@@ -20,6 +20,13 @@ import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
 type File = Readonly<Record<string, number>>;
 const FOUNDERS: File = { n1: 1, n2: 2, n3: 3 };
 const SITES = 7;
+
+async function until(what: string, condition: () => boolean): Promise<void> {
+  for (let polls = 0; !condition(); polls++) {
+    if (polls === 3000) throw new Error(`Timed out: ${what}`);
+    await pause(20);
+  }
+}
 
 async function sites(t: Test, settings: (id: string, dir: string) => object = () => ({})) {
   const ports = await portsBelowEphemeral(3 * SITES);
@@ -42,7 +49,13 @@ async function sites(t: Test, settings: (id: string, dir: string) => object = ()
       return { id, ...at(site), joining: !(id in FOUNDERS), region: id in FOUNDERS ? 'eu' : 'us' };
     });
     const shared = { cluster: 'c', keyspaces: { default: {} }, storage: { fsync: false }, repair: { auto: true } };
-    const text = JSON.stringify({ ...shared, dataDir: join(dir, disk), replicas, local: [self], ...settings(self, dir) });
+    const text = JSON.stringify({
+      ...shared,
+      dataDir: join(dir, disk),
+      replicas,
+      local: [self],
+      ...settings(self, dir),
+    });
     const options = { topology: loadTopology({ text }).topology, logger: silentLogger, clock: THREAD_CLOCK };
     running.set(disk, await startNode({ ...options, replica: replicaId(self), incarnation: ++incarnation }));
   };
@@ -52,7 +65,7 @@ async function sites(t: Test, settings: (id: string, dir: string) => object = ()
     const hasMet = ({ id, replica, router }: ReplicaNode): boolean =>
       router.readiness().every(({ ok }) => ok) &&
       nodes.every((other) => other.id === id || replica.transport.isUp(other.id));
-    await until(`${disks.join()} meet`, () => nodes.every(hasMet) || undefined, 30_000);
+    await until(`${disks.join()} meet`, () => nodes.every(hasMet));
   };
   const call = async (disk: string, ...words: readonly string[]): Promise<string> => {
     const client = await RawClient.open(Number(node(disk).endpoints.redis?.split(':')[1]));
@@ -76,7 +89,7 @@ t.test('peers follow a moved replica that the majority needs, and remember its a
   t.equal(await call('n1', 'SET', 'k', 'v'), '+OK\r\n');
   t.has(seen('n1', 'n3'), { ...at(4), http: `http://${at(4).http}` });
   const system = node('n1').replica.raftMember(SYSTEM_GROUP);
-  await until('the record', () => readStatement(system, replicaId('n3'))?.current.peer === at(4).peer || undefined);
+  await until('the record', () => readStatement(system, replicaId('n3'))?.current.peer === at(4).peer);
 
   await start('n2', { ...FOUNDERS, n2: 5 });
   await meet('n1', 'n2', 'n3');
@@ -114,7 +127,7 @@ t.test('a clone does not displace a running original, and an empty disk succeeds
   for (const disk of ['copy', 'empty']) {
     await start('n3', { ...FOUNDERS, n3: 4 }, disk);
     const { router } = node(disk);
-    await until('refusals', () => router.links().every(({ closedBy }) => 'duplicate_replica' in closedBy) || undefined);
+    await until('refusals', () => router.links().every(({ closedBy }) => 'duplicate_replica' in closedBy));
     await stop('n1');
     await start('n1');
     await meet('n1', 'n2', 'n3');
@@ -131,7 +144,11 @@ t.test('the members find a joining and an emptied replica whose listed peers hav
   const { at, call, dir, meet, node, seen, start, stop } = await sites(t);
   const change = async (request: MemberRequest): Promise<void> => {
     const results = await node('n1').router.system?.members.change(request, 30_000);
-    t.same(results?.filter(({ ok }) => !ok), [], `${request.op} ${request.id}`);
+    t.same(
+      results?.filter(({ ok }) => !ok),
+      [],
+      `${request.op} ${request.id}`,
+    );
   };
   await call('n1', 'SET', 'k', 'v');
   for (const site of [4, 5]) {

@@ -15,7 +15,6 @@ t.test('a warning is logged when it begins and when it ends, and is a metric mea
   const heap = { share: 0.9 };
   const warnings = new Warnings({
     replica,
-    topology: { replicas: [] },
     metrics,
     heap,
     transport: { status: () => [] },

@@ -30,7 +30,7 @@ t.test('the bytes of version 11', async (t) => {
 
 t.test('statements are complete and bounded', async (t) => {
   const refuses = (reason: string, body: Buffer): unknown =>
-    t.throws(() => decodeFrame(body, ROUTE), { reason: exactly(reason) });
+    t.throws(() => decodeFrame(body, ROUTE), { name: exactly('WireError'), reason: exactly(reason) });
   refuses('protocol_violation', Buffer.from('32060a040a026e32', 'hex'));
   refuses('too_many_elements', bodyOf(...Array.from({ length: 129 }, () => STATEMENT)));
   refuses('too_many_elements', bodyOf({ ...STATEMENT, former: Array.from({ length: 9 }, () => NO_ADDRESSES) }));

@@ -130,7 +130,10 @@ function keyspaceView(router: Router, keyspace: Keyspace, known: Known): Keyspac
   const groups = groupsOf(keyspace);
   const members = groups.map((_, at): Members => known.groups.get(groupName(name, groups.length, at)) ?? new Map());
   const config = router.configOf(name);
-  const copiesMin = config?.placement === undefined ? 0 : copiesOf(config, 0, router);
+  const copiesMin =
+    config?.placement === undefined
+      ? 0
+      : copiesOf(config, 0, new Set(router.replicas.map(({ region }) => region)).size);
   const split = system?.splits.find((each) => each.keyspace === name);
   const moves = system?.placement.progress.keyspaces.find((each) => each.keyspace === name);
   return {

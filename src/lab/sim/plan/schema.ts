@@ -67,6 +67,7 @@ const KNOBS = exact(
     smallDisks: { type: 'boolean' },
     repairs: { type: 'boolean' },
     founding: { enum: ['grown', 'replaced'] },
+    exchangesAddresses: { type: 'boolean' },
     heapBytes: { type: 'integer', minimum: 1 },
     deadAfterMs: { type: 'integer', minimum: 0 },
     scrubRateBytes: { type: 'integer', minimum: 0 },

@@ -87,6 +87,8 @@ export interface Knobs {
   readonly engineLimits: Partial<RaftOptions['limits']>;
   /** Whether the cluster has a system group. By default only worlds with placed partitions do. */
   readonly hasSystemGroup?: boolean;
+  /** Whether replicas state their addresses and follow those of their peers, as in production; false by default. */
+  readonly exchangesAddresses?: boolean;
   /** Whether idle groups may become quiescent. By default only in worlds with placed partitions. */
   readonly quiesces?: boolean;
   /** The option `raft.thrifty`; false by default. */

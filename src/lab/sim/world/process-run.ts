@@ -3,7 +3,7 @@ import type { Dot } from '../../../base/dot.js';
 import type { KvorumError } from '../../../base/errors/error.js';
 import { silentLogger } from '../../../base/logger.js';
 import { createPrng, type Prng } from '../../../base/prng.js';
-import type { Release } from '../../../base/releases.js';
+import { RELEASE_0_6, type Release } from '../../../base/releases.js';
 import { votes } from '../../../cluster/placement.js';
 import { delaysOf } from '../../../config/region-delays.js';
 import type { Topology } from '../../../config/topology.js';
@@ -135,6 +135,7 @@ export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> 
     sharedPace: options.knobs.paced === true ? SLOW_PACE : undefined,
     supportedLevel: options.release.level,
     heapBytes: options.knobs.heapBytes,
+    exchangesAddresses: options.knobs.exchangesAddresses === true && options.release.protocol >= RELEASE_0_6.protocol,
     hasSystemGroup: options.knobs.hasSystemGroup === true || hasSystemGroup(topology),
     ...(leaderless === undefined ? {} : { leaderlessLimits: leaderless.limits }),
     onFailed: (error) => options.onFailed(error),

@@ -1,9 +1,9 @@
-import { assert } from '../../../base/assert.js';
+import { assert, assertDefined } from '../../../base/assert.js';
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import { toKvorumError, type KvorumError } from '../../../base/errors/error.js';
 import type { Prng } from '../../../base/prng.js';
 import { CURRENT_RELEASE, type Release } from '../../../base/releases.js';
-import type { Topology } from '../../../config/topology.js';
+import type { HostPort, Topology } from '../../../config/topology.js';
 import { RestartToRepair } from '../../../replica/control/repair/directory.js';
 import { isLeaderless, type AnyMember } from '../../../replica/groups/any-member.js';
 import type { LeaderlessMember } from '../../../replica/groups/leaderless/member.js';
@@ -148,6 +148,11 @@ export class Process implements SimProcess {
 
   inform(ids: readonly ReplicaId[]): void {
     this.#topology = ids.reduce(withLater, this.#topology);
+  }
+
+  get address(): HostPort {
+    const own = this.#topology.replicas.find(({ id }) => id === this.id);
+    return assertDefined(own, 'a replica is in its topology').peer.advertise;
   }
 
   configure(edit: (topology: Topology) => Topology): void {

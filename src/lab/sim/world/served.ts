@@ -24,6 +24,7 @@ export interface Served {
   /** False while the replica cannot know the cluster's users, so that src/host lets no client in. */
   readonly takesClients: boolean;
   readonly members: Replica['members'];
+  readonly addresses: Replica['addresses'];
   readonly admission: Replica['admission'];
   readonly repair: Replica['repair'];
   readonly scrubber: Storage['scrubber'];
@@ -116,6 +117,7 @@ export function placedKeyspaces(
       return replica.admission.open && !replica.repair.isRebuilding(SYSTEM_GROUP);
     },
     members: replica.members,
+    addresses: replica.addresses,
     admission: replica.admission,
     repair: replica.repair,
     scrubber: storage.scrubber,

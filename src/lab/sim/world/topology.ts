@@ -137,6 +137,13 @@ export function withLater(topology: Topology, id: ReplicaId): Topology {
   return { ...topology, replicas: [...topology.replicas, replica] };
 }
 
+/** Changes the peer port of a replica, if the topology lists it. */
+export function withPeerPort(topology: Topology, id: ReplicaId, port: number): Topology {
+  const address = { host: `${id}.sim`, port };
+  const peer = { listen: address, advertise: address };
+  return { ...topology, replicas: topology.replicas.map((each) => (each.id === id ? { ...each, peer } : each)) };
+}
+
 /** The description of a replica that is to be added to the group. */
 export function infoOf(id: ReplicaId): MemberInfo {
   return { id, folder: null, peer: `${id}.sim:${PEER_PORT}`, http: null, redis: null, region: null };

@@ -2,7 +2,7 @@ import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Dot } from '../../../base/dot.js';
 import type { Prng } from '../../../base/prng.js';
 import type { Release } from '../../../base/releases.js';
-import type { Topology } from '../../../config/topology.js';
+import type { HostPort, Topology } from '../../../config/topology.js';
 import type { MemberInfo } from '../../../engines/raft/membership.js';
 import type { OriginBatch } from '../../../engines/leaderless/types.js';
 import type { Discarded } from '../../../engines/semisync/events.js';
@@ -117,6 +117,8 @@ export interface Failure {
 /** A replica's process with its clock and disk. The object outlives crashes and keeps its id after a wipe. */
 export interface SimProcess {
   readonly id: ReplicaId;
+  /** The peer address in the process's own topology. */
+  readonly address: HostPort;
   readonly state: ProcessState;
   /** The end of the last pause; 0 if there was none. */
   readonly resumedAtMs: number;

@@ -18,8 +18,7 @@ export function mapFields(valueOf: (field: AddressField) => string | null): Addr
 
 /** The addresses in a topology's entry. */
 export function addressesIn({ http, peer, redis, region }: ReplicaConfig): Addresses {
-  const text = (address: Address | null): string | null =>
-    address === null ? null : formatAddress(address.advertise);
+  const text = (address: Address | null): string | null => (address === null ? null : formatAddress(address.advertise));
   return { peer: text(peer), http: text(http), redis: text(redis), region };
 }
 

@@ -25,7 +25,11 @@ export function candidatesOf(
     const member = members.find((each) => each.id === id);
     // Until a replica that the topology lacks has stated its rack, its host is the best guess.
     const host = hasRacks && known === undefined ? member?.peer?.replace(/:\d+$/, '') : undefined;
-    return { id, region: stated.regionOf(id) ?? member?.region ?? null, rack: known?.rack ?? stated.statedRack(id) ?? host ?? null };
+    return {
+      id,
+      region: stated.regionOf(id) ?? member?.region ?? null,
+      rack: known?.rack ?? stated.statedRack(id) ?? host ?? null,
+    };
   });
 }
 
@@ -35,11 +39,7 @@ export function factorOf({ copies, perRegion }: PlacementConfig, candidates: rea
 }
 
 /** The number of replicas that hold each partition of a keyspace, in a cluster of `replicas`. */
-export function copiesOf(
-  { placement }: KeyspaceConfig,
-  replicas: number,
-  regions: number,
-): number {
+export function copiesOf({ placement }: KeyspaceConfig, replicas: number, regions: number): number {
   if (placement === undefined) return replicas;
   return placement.copies * (placement.perRegion ? regions : 1);
 }

@@ -158,8 +158,7 @@ export class SystemGroup {
     const placing = {
       store: this.store,
       isUp,
-      candidates: () =>
-        candidatesOf(cluster() ?? UNKNOWN_MEMBERSHIP, options.topology, [], this),
+      candidates: () => candidatesOf(cluster() ?? UNKNOWN_MEMBERSHIP, options.topology, [], this),
     };
     this.dead = new DeadReplicas({ ...options, ...placing, awaitedBySplit: (record) => this.awaitedBySplit(record) });
     this.#rebalancer = new Rebalancer({ ...placing, dead: this.dead });

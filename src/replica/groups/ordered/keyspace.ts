@@ -1,7 +1,7 @@
 import type { Addresses } from '../../../base/addresses.js';
 import type { ReplicaId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
-import type { Membership, MembershipPair } from '../../../engines/raft/membership.js';
+import type { MembershipPair } from '../../../engines/raft/membership.js';
 import { needsTime } from '../../../state-machine/index.js';
 import { copyOfValue } from '../../../kv/byte-writer.js';
 import type { CallWords, Command, KvReader, PutValue, ValueRef } from '../../../kv/types.js';
@@ -65,8 +65,10 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
   readonly #options: OrderedKeyspaceOptions;
   readonly #member: KeyspaceMember;
   /** The cached description of the leader, because every request to a semisync keyspace asks for it. */
-  #described: { readonly leader: NonNullable<ReturnType<Keyspace['leader']>>; readonly addresses: Addresses | undefined } | null =
-    null;
+  #described: {
+    readonly leader: NonNullable<ReturnType<Keyspace['leader']>>;
+    readonly addresses: Addresses | undefined;
+  } | null = null;
 
   protected constructor(options: OrderedKeyspaceOptions, member: KeyspaceMember) {
     super(options);

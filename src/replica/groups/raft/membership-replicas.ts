@@ -23,7 +23,8 @@ export function knownReplicas(
     const listed = topology.find((replica) => replica.id === id);
     if (current === undefined && listed !== undefined) return listed;
     // The address book follows a membership one turn later. Leaderless groups and placed partitions know only ids.
-    const { http, peer, redis, region } = current ?? infos.find((info) => info.id === id && info.peer !== null) ?? NO_ADDRESSES;
+    const { http, peer, redis, region } =
+      current ?? infos.find((info) => info.id === id && info.peer !== null) ?? NO_ADDRESSES;
     return { id, region, peer: peer ?? '', http: http === null ? null : httpUrlLike(topology, http), redis };
   });
 }

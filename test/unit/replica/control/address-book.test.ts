@@ -1,5 +1,10 @@
 import t from 'tap';
-import { NO_ADDRESSES, STATEMENTS_MAX, type AddressEntry, type AddressStatement } from '../../../../src/base/addresses.js';
+import {
+  NO_ADDRESSES,
+  STATEMENTS_MAX,
+  type AddressEntry,
+  type AddressStatement,
+} from '../../../../src/base/addresses.js';
 import { replicaId } from '../../../../src/base/brand.js';
 import { silentLogger } from '../../../../src/base/logger.js';
 import { loadTopology } from '../../../../src/config/load.js';
@@ -16,10 +21,16 @@ function at(port: number, ...former: readonly number[]): AddressStatement {
 
 /** The address book of n1, whose topology lists n2 at `port`. */
 function open(port: number, addresses: readonly AddressEntry[] = []) {
-  const replicas = [{ id: N1, peer: '127.0.0.1:1' }, { id: N2, peer: `127.0.0.1:${port}` }];
+  const replicas = [
+    { id: N1, peer: '127.0.0.1:1' },
+    { id: N2, peer: `127.0.0.1:${port}` },
+  ];
   const text = JSON.stringify({ cluster: 'c', memory: true, replicas, keyspaces: { default: {} } });
   const { topology } = loadTopology({ text });
-  const storage = { addresses, recordAddresses: (next: readonly AddressEntry[]): void => void (storage.addresses = next) };
+  const storage = {
+    addresses,
+    recordAddresses: (next: readonly AddressEntry[]): void => void (storage.addresses = next),
+  };
   const book = new AddressBook({ self: N1, topology, storage, logger: silentLogger, onChanged: () => undefined });
   const known = { topology, folders: [], memberships: [], introductions: [] };
   /** Returns the ports that n1 then dials. */

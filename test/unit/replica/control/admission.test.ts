@@ -71,7 +71,12 @@ class GateBench {
 
   constructor(record: BootstrapRecord | null, { engines = ['raft'], folder = 'n3-1' }: BenchOptions = {}) {
     if (!engines.includes('raft')) this.#memberships = [];
-    const shared = { topology: topologyOf(...engines), self: N3, storage: storageOf(record, folder), logger: silentLogger };
+    const shared = {
+      topology: topologyOf(...engines),
+      self: N3,
+      storage: storageOf(record, folder),
+      logger: silentLogger,
+    };
     this.gate = new ClusterAdmission({
       ...shared,
       addresses: new AddressBook({ ...shared, onChanged: () => undefined }),

@@ -9,6 +9,7 @@ import type { DrawOptions } from './options.js';
 import { withMixedWorkload } from './mixed.js';
 import { withPlacement } from './placed.js';
 import { drawRaftPlan } from './raft.js';
+import { withNewAddresses } from './readdress.js';
 import { asSmallCluster, withFewCopies, withFounding, withRepairs } from './repair.js';
 import { drawSemisyncPlan } from './semisync.js';
 import { withOtherTiming } from './timing.js';
@@ -28,7 +29,7 @@ const DRAWS: Readonly<Record<SimulatedEngine, (seed: number, options: DrawOption
 
 /** Draws the plan of a seed. The same seed and options always give the same plan. */
 export function drawPlan(seed: number, options: DrawOptions = DEFAULT_DRAW): Plan {
-  const additions = [withCrashesInCheckpoints, withDeadReplicas, withFounding, withOtherTiming];
+  const additions = [withCrashesInCheckpoints, withDeadReplicas, withFounding, withOtherTiming, withNewAddresses];
   return additions.reduce((plan, add) => add(plan, seed), withMerging(drawWorld(seed, options), seed, options));
 }
 

@@ -5,6 +5,7 @@ import { DISK_NEMESES, PROCESS_NEMESES } from './machine.js';
 import { MIXED_NEMESES } from './mixed.js';
 import { NETWORK_NEMESES } from './network.js';
 import { OPERATOR_NEMESES } from './operators.js';
+import { READDRESS } from './readdress.js';
 import { REPAIR_NEMESES } from './repair.js';
 import { SEMISYNC_NEMESES } from './semisync.js';
 import { REGION_NEMESES } from './region.js';
@@ -27,6 +28,7 @@ export const NEMESES: ReadonlyMap<string, Nemesis> = new Map(
     ...SPLIT_NEMESES,
     ...MIXED_NEMESES,
     ...REPAIR_NEMESES,
+    READDRESS,
     ...TIMING_NEMESES,
   ].map((each) => [each.name, each]),
 );

@@ -15,6 +15,7 @@ export class Host implements StreamNetwork {
   readonly #machine: Machine;
   readonly #runId: number;
   #listener: ListenerHandlers | null = null;
+  #port = 0;
 
   constructor(network: Network, id: ReplicaId, machine: Machine, runId: number) {
     this.network = network;
@@ -37,14 +38,15 @@ export class Host implements StreamNetwork {
     this.#machine.deliver(this.#runId, task);
   }
 
-  connect({ host }: TcpAddress): ByteStream {
+  connect({ host, port }: TcpAddress): ByteStream {
     const stream = new SimStream(this, idAt(host), true);
-    this.network.dial(this, stream);
+    this.network.dial(this, stream, port);
     return stream;
   }
 
   listen(address: TcpAddress, handlers: ListenerHandlers): Promise<Listener> {
     this.#listener = handlers;
+    this.#port = address.port;
     if (this.isAlive) this.network.listen(this);
     const close = (): Promise<void> => {
       this.#listener = null;
@@ -53,9 +55,9 @@ export class Host implements StreamNetwork {
     return Promise.resolve({ address, close });
   }
 
-  /** Accepts a connection from `dialler`; returns null if no process listens. */
-  accept(dialler: Host): SimStream | null {
-    if (this.#listener === null) return null;
+  /** Accepts a connection from `dialler`; returns null if no process listens at `port`. */
+  accept(dialler: Host, port: number): SimStream | null {
+    if (this.#listener === null || port !== this.#port) return null;
     const stream = new SimStream(this, dialler.id, false);
     this.run(() => this.#listener?.onAccepted(stream));
     return stream;

@@ -41,7 +41,7 @@ export class Network implements SimNetwork {
     this.#listening.set(host.id, host);
   }
 
-  dial(host: Host, stream: SimStream): void {
+  dial(host: Host, stream: SimStream, port: number): void {
     const { id } = host;
     const to = stream.remote;
     if (this.paths.between(id, to).cut === 'loud') {
@@ -49,7 +49,7 @@ export class Network implements SimNetwork {
       return;
     }
     this.carry(id, to, () => {
-      const accepted = this.#listening.get(to)?.accept(host) ?? null;
+      const accepted = this.#listening.get(to)?.accept(host, port) ?? null;
       if (accepted === null) {
         this.carry(to, id, () => stream.fail('ECONNREFUSED'));
         return;

@@ -23,6 +23,10 @@ t.test('a removed replica is known until it has left every group', async (t) => 
 
 t.test('an added replica has its addresses, although groups that know only its id come first', async (t) => {
   const info = { id: N2, folder: null, peer: 'b:7101', http: 'b:8101', redis: null, region: 'eu' };
-  const known = knownReplicas(TOPOLOGY.slice(0, 1), [votersOnly([N2]), { ...votersOnly([N2]), members: [info] }], () => undefined);
+  const known = knownReplicas(
+    TOPOLOGY.slice(0, 1),
+    [votersOnly([N2]), { ...votersOnly([N2]), members: [info] }],
+    () => undefined,
+  );
   t.has(known[1], { id: 'n2', http: 'http://b:8101', region: 'eu' });
 });
