@@ -93,7 +93,7 @@ t.test('hosts with two replicas are added, withdrawn, replaced and removed', { t
   t.has(await kvorum('get greeting'), { exit: 0, stdout: 'hello\n' });
 
   const byHand = await kvorum('member replace n4-2 other --peer db5:7101 --detach');
-  t.match(byHand, { exit: 0, stdout: /^n4-2 is .*leaving: it waits for its replacement other/m });
+  t.match(byHand, { exit: 0, stdout: /^n4-2 is blocked from leaving: it waits for its replacement other/m });
   await kvorum('member cancel other');
   await settle();
   t.equal(listedIn('.'), 'n4-1 n4-2');

@@ -17,6 +17,24 @@ const DEPLOYMENT = [
   '7. Restore',
 ];
 
+/** The replacement of a lost host and of a running one, as the manual of 0.5 has them. */
+const REPLACEMENTS_OF_0_5 = `
+ssh root@db4 systemctl stop kvorum
+kvorum member remove n4 --yes
+kvorum init --hosts db9 --add
+scp n6/* kvorum@db9:
+ssh root@db9 systemctl start kvorum
+kvorum member add n6 --promote
+for n in 2 5; do scp n$n/kvorum.yaml kvorum@db$n:; done
+
+kvorum init --hosts db10 --add
+scp n7/* kvorum@db10:
+ssh root@db10 systemctl start kvorum
+kvorum member add n7 --promote
+scp n2/kvorum.yaml kvorum@db2:
+kvorum member remove n5 --yes
+ssh root@db5 systemctl stop kvorum`;
+
 /** Follows the page, and sees that the program goes on and had no error. */
 async function follow(t: Test, machines: Machines, page: string, heading: string): Promise<void> {
   await machines.follow(page, heading);
@@ -53,16 +71,20 @@ t.test('certificates, tokens, passwords and hosts are replaced while a program w
   await follow(t, machines, 'docs/rotation.md', 'The authority');
   await follow(t, machines, 'docs/rotation.md', 'Tokens');
   await follow(t, machines, 'docs/rotation.md', 'Passwords');
+  await follow(t, machines, 'docs/members.md', 'Add a replica');
   await machines.type('ssh root@db3 systemctl stop kvorum');
   rmSync(machines.host(`${machines.network}.3`), { recursive: true });
-  await follow(t, machines, 'docs/members.md', 'Replace a host that is lost');
-  await follow(t, machines, 'docs/members.md', 'Replace a host that still runs');
+  await follow(t, machines, 'docs/members.md', 'Replace a host');
+  await follow(t, machines, 'docs/members.md', 'Remove a replica');
+  await machines.type(REPLACEMENTS_OF_0_5);
+  await machines.writesGoOn();
+  t.same(machines.failed, [], 'the commands of 0.5');
   const read = (file: string): string => machines.read('web1', file);
   const tls = { ca: read('ca.crt'), cert: read('web1.crt'), key: read('web1.key') };
   await checkWrites(t, machines, nodes, { tls, user: 'shop', password: read('secret').trim() });
 
   await machines.follow('docs/deploy.md', '6. Back up');
-  await machines.type('for n in 2 4 5; do ssh root@db$n systemctl stop kvorum; done');
+  await machines.type('for n in 2 9 10; do ssh root@db$n systemctl stop kvorum; done');
   await machines.follow('docs/recovery.md', 'All hosts are lost');
   const successors = [6, 7, 8].map((n) => `https://${machines.network}.${n}:8101`);
   machines.write('web1', 'nodes', successors.join());

@@ -95,7 +95,7 @@ function waitToLeave(situation: Situation, intent: Leaving): Wait | null {
   const { id, replacedBy, stage } = intent;
   const successor = intentOf(intents, replacedBy);
   if (successor?.state === 'joining' && !(successor.stage === 'caughtUp' && leavesFirst(situation, intent)))
-    return { waitsFor: `its replacement ${successor.id} to join` };
+    return { waitsFor: `its replacement ${successor.id} to join`, isBlocked: !isUp(successor.id) };
   const unseen = waitForGroups(
     situation,
     groups.filter((state) => isUnseen(situation, state)),
