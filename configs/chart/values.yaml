@@ -3,12 +3,17 @@
 # Built from configs/service/Containerfile. The default tag is the version of the chart.
 image: { repository: kvorum, tag: '', pullPolicy: IfNotPresent, pullSecrets: [] }
 
-# These three are fixed at the first install.
+# 1, 3, 5, 7 or 9. An upgrade with another number adds or removes members.
 replicas: 3
+
+# These three are fixed at the first install. The name of all objects is that of the release by default.
+fullnameOverride: ''
 storage: { size: 20Gi, className: '' }
 clusterDomain: cluster.local
 
 ports: { peer: 7101, http: 8101, redis: 6101 }
+# Listens on [::], which takes IPv4 too, in place of 0.0.0.0.
+ipv6: false
 
 # Options of docs/configuration.md. The chart sets the replicas, the data directory, TLS and the first user.
 # Each further keyspace needs `database`, the number of its Redis database.

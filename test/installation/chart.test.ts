@@ -40,6 +40,14 @@ t.test('the readiness probe can name keyspaces', WITH_HELM, async (t) => {
   t.equal(container.readinessProbe.httpGet.path, '/readyz?keyspace=likes,carts');
 });
 
+t.test('as a dependency it takes a name of its own, and it can listen on IPv6', WITH_HELM, async (t) => {
+  const values = '--set=enabled=true,fullnameOverride=store,ipv6=true';
+  const manifests = await new Helm(testDirectory(t)).render(EVERYTHING, OWN_SECRETS, values);
+  t.notMatch(JSON.stringify(manifests), /\bkv\b/);
+  const { topology } = loadTopology({ text: find(manifests, 'ConfigMap', 'store-topology').data['topology.yaml'] });
+  t.has(topology.replicas[0], { id: 'store-0', peer: { listen: { host: '::' } } });
+});
+
 t.test('its manifests fit together', WITH_HELM, async (t) => {
   const helm = new Helm(testDirectory(t));
   const closed = '--set-json=networkPolicy.clients=[],networkPolicy.scrapers=[]';

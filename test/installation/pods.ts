@@ -1,10 +1,10 @@
-import { execFile, type PromiseWithChild } from 'node:child_process';
+import { spawn, type PromiseWithChild } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { request, type RequestOptions } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { promisify } from 'node:util';
 import type { Test } from 'tap';
 import { CURRENT_CLI } from '../compat/build.js';
 import { find, secretValue, type Manifest } from '../fixtures/helm.js';
@@ -34,16 +34,19 @@ export class Pods {
   /** The addresses of the StatefulSet's pods, by name. */
   readonly addresses = new Map<string, string>();
   readonly #folder: string;
-  readonly #manifests: readonly Manifest[];
+  /** The source of ConfigMaps and Secrets. */
+  manifests: readonly Manifest[];
   readonly #started: Running[] = [];
 
   constructor(t: Test, folder: string, manifests: readonly Manifest[]) {
     this.#folder = folder;
-    this.#manifests = manifests;
+    this.manifests = manifests;
     const { metadata, spec } = find(manifests, 'StatefulSet');
     for (let at = 0; at < spec.replicas; at++) this.addresses.set(`${metadata.name}-${at}`, `127.0.0.${21 + at}`);
     const domain = `${spec.serviceName}.${metadata.namespace}.svc.cluster.local`;
     const hosts = Object.fromEntries([...this.addresses].map(([pod, address]) => [`${pod}.${domain}`, address]));
+    // The Service leads to the last pod.
+    hosts[`${metadata.name}.${metadata.namespace}.svc.cluster.local`] = `127.0.0.${20 + spec.replicas}`;
     writeFileSync(join(folder, 'resolver.cjs'), resolverOf(hosts));
     const script = `#!/bin/sh\nexec '${process.execPath}' '${CURRENT_CLI}' "$@"\n`;
     writeFileSync(join(folder, 'kvorum'), script, { mode: 0o755 });
@@ -57,21 +60,25 @@ export class Pods {
 
   /** Mounts the volumes, and runs the container's command. A pod of the same name finds its earlier files. */
   start(pod: string, spec: Manifest): Running {
-    const [{ command, volumeMounts }] = spec.containers;
+    this.mount(pod, spec);
+    return this.exec(pod, spec, spec.containers[0].command);
+  }
+
+  mount(pod: string, spec: Manifest): void {
+    const [{ volumeMounts }] = spec.containers;
     for (const { mountPath, name } of volumeMounts) {
       const path = join(this.#folder, pod, mountPath);
       mkdirSync(path, { recursive: true });
       const { configMap, secret } = spec.volumes.find((volume: Manifest) => volume.name === name) ?? {};
       if (secret !== undefined) {
-        const files = Object.entries<string>(find(this.#manifests, 'Secret', secret.secretName).data);
+        const files = Object.entries<string>(find(this.manifests, 'Secret', secret.secretName).data);
         for (const [file, content] of files) writeFileSync(join(path, file), content, 'base64');
       } else if (configMap !== undefined) {
-        const files = Object.entries<string>(find(this.#manifests, 'ConfigMap', configMap.name).data);
+        const files = Object.entries<string>(find(this.manifests, 'ConfigMap', configMap.name).data);
         const address = this.addresses.get(pod) ?? '127.0.0.1';
         for (const [file, content] of files) writeFileSync(join(path, file), content.replaceAll('0.0.0.0', address));
       }
     }
-    return this.exec(pod, spec, command);
   }
 
   /** Like `kubectl exec`. Rejects unless the command exits with 0. */
@@ -79,7 +86,7 @@ export class Pods {
     const root = join(this.#folder, pod);
     const [container] = spec.containers;
     const rooted = (word: string): string => {
-      if (!word.startsWith('/')) return word;
+      if (!/^\/\w/.test(word)) return word;
       const isMounted = container.volumeMounts.some(({ mountPath }: Manifest) =>
         `${word}/`.startsWith(`${mountPath}/`),
       );
@@ -90,19 +97,35 @@ export class Pods {
       PATH: `${this.#folder}:${process.env['PATH']}`,
       NODE_OPTIONS: `--require "${join(this.#folder, 'resolver.cjs')}"`,
     };
+    const expanded = (word: string): string =>
+      rooted(word).replaceAll(/\$\((\w+)\)/g, (whole, name: string) => env[name] ?? whole);
     for (const { name, value, valueFrom } of container.env) {
-      if (valueFrom === undefined) env[name] = rooted(value);
+      if (valueFrom === undefined) env[name] = expanded(value);
       else if (valueFrom.fieldRef?.fieldPath === 'metadata.name') env[name] = pod;
-      else env[name] = secretValue(this.#manifests, valueFrom.secretKeyRef);
+      else env[name] = secretValue(this.manifests, valueFrom.secretKeyRef);
     }
-    const [program = '', ...args] = command.map((word) =>
-      rooted(word).replaceAll(/\$\((\w+)\)/g, (whole, name: string) => env[name] ?? whole),
-    );
-    const running = promisify(execFile)(program, args, { cwd: root, env });
+    const running = runContained(command.map(expanded), root, env);
     running.catch(() => undefined); // The teardown reports it.
     this.#started.push(running);
     return running;
   }
+}
+
+/** As in a container, the end of the first process ends its children. */
+function runContained([program = '', ...args]: readonly string[], cwd: string, env: NodeJS.ProcessEnv): Running {
+  const child = spawn(program, args, { cwd, env, detached: true });
+  child.on('exit', () => {
+    try {
+      if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL');
+    } catch {
+      // The process group is empty.
+    }
+  });
+  const ended = Promise.all([text(child.stdout), text(child.stderr), once(child, 'exit')]).then(([stdout, stderr]) => {
+    if (child.exitCode !== 0) throw new Error(`${program} in ${cwd} has failed: ${stderr}`);
+    return { stdout, stderr };
+  });
+  return Object.assign(ended, { child });
 }
 
 export async function https(options: RequestOptions, body?: object): Promise<{ status: number; body: string }> {

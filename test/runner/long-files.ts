@@ -92,6 +92,7 @@ export const LONG_FILES: readonly string[] = [
   'conformance/lamport-document',
   'installation/kube-apiserver',
   'installation/promtool',
+  'installation/scaling',
   'mutants/unit-test',
   'recovery/failing-entries',
   'recovery/legacy-lmdb-damage',

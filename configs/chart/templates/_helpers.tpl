@@ -1,6 +1,10 @@
+{{- define "kvorum.name" -}}
+{{ .Values.fullnameOverride | default .Release.Name }}
+{{- end }}
+
 {{- define "kvorum.selector" -}}
 app.kubernetes.io/name: kvorum
-app.kubernetes.io/instance: {{ .Release.Name | quote }}
+app.kubernetes.io/instance: {{ include "kvorum.name" . | quote }}
 {{- end }}
 
 {{/* Excludes the pods of backups. */}}
@@ -19,41 +23,63 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- define "kvorum.metadata" -}}
 {{- $root := first . -}}
 metadata:
-  name: {{ print $root.Release.Name (last .) | quote }}
+  name: {{ print (include "kvorum.name" $root) (last .) | quote }}
   namespace: {{ $root.Release.Namespace | quote }}
   labels: {{- include "kvorum.labels" $root | nindent 4 }}
 {{- end }}
 
 {{- define "kvorum.host" -}}
-{{ .Release.Name }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{ include "kvorum.name" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
 {{- define "kvorum.podDomain" -}}
-{{ .Release.Name }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{ include "kvorum.name" . }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
 {{- define "kvorum.authSecret" -}}
-{{ .Values.auth.existingSecret | default (print .Release.Name "-auth") }}
+{{ .Values.auth.existingSecret | default (print (include "kvorum.name" .) "-auth") }}
 {{- end }}
 
 {{- define "kvorum.clientSecret" -}}
-{{ .Values.tls.existingClientSecret | default (print .Release.Name "-client") }}
+{{ .Values.tls.existingClientSecret | default (print (include "kvorum.name" .) "-client") }}
 {{- end }}
 
+{{/* 0 at the first install, and without access to the cluster. */}}
+{{- define "kvorum.installedReplicas" -}}
+{{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (print (include "kvorum.name" .) "-topology") -}}
+{{ dig "data" "topology.yaml" "replicas: []" $installed | fromYaml | dig "replicas" list | len }}
+{{- end }}
+
+{{/* An unready pod below a ready one. The controller would stop the latter, since it waits only for higher ordinals. */}}
+{{- define "kvorum.rolloutBlocker" -}}
+{{- $unready := "" }}
+{{- $blocker := "" }}
+{{- range until (min (include "kvorum.installedReplicas" . | int) .Values.replicas | int) }}
+  {{- $name := printf "%s-%d" (include "kvorum.name" $) . }}
+  {{- $isReady := false }}
+  {{- range lookup "v1" "Pod" $.Release.Namespace $name | dig "status" "conditions" list }}
+    {{- if and (eq .type "Ready") (eq .status "True") }}{{ $isReady = true }}{{ end }}
+  {{- end }}
+  {{- if $isReady }}{{ $blocker = $unready }}{{ else }}{{ $unready = $name }}{{ end }}
+{{- end }}
+{{- $blocker }}
+{{- end }}
+
+{{/* Every pod is listed as a founder, so a new cluster forms only if all volumes are empty. */}}
 {{- define "kvorum.topology" -}}
 {{- $replicas := list }}
 {{- range until (int .Values.replicas) }}
-  {{- $replica := dict "id" (printf "%s-%d" $.Release.Name .) }}
+  {{- $replica := dict "id" (printf "%s-%d" (include "kvorum.name" $) .) }}
   {{- range $kind, $port := $.Values.ports }}
     {{- $advertise := printf "%s.%s:%d" $replica.id (include "kvorum.podDomain" $) (int $port) }}
-    {{- $_ := set $replica $kind (dict "listen" (printf "0.0.0.0:%d" (int $port)) "advertise" $advertise) }}
+    {{- $_ := set $replica $kind (dict "listen" (printf "%s:%d" (empty $.Values.ipv6 | ternary "0.0.0.0" "[::]") (int $port)) "advertise" $advertise) }}
   {{- end }}
   {{- $replicas = append $replicas $replica }}
 {{- end }}
 {{- $tls := dict "cert" "../tls/tls.crt" "key" "../tls/tls.key" "ca" "../tls/ca.crt" "clients" .Values.tls.clients }}
 {{- $openMetrics := and .Values.monitoring.enabled (not .Values.monitoring.tokenSecret) }}
 {{- $auth := dict "passwordFile" "../auth/password" "openMetrics" $openMetrics }}
-{{- $own := dict "cluster" .Release.Name "local" list "replicas" $replicas "tls" $tls "auth" $auth }}
+{{- $own := dict "cluster" (include "kvorum.name" .) "local" list "replicas" $replicas "tls" $tls "auth" $auth }}
 {{- mergeOverwrite $own .Values.topology | toYaml }}
 {{- end }}
 
@@ -91,13 +117,19 @@ volumeMounts:
   - { name: client, mountPath: /etc/kvorum/client, readOnly: true }
 {{- end }}
 
-{{/* Connects the kvorum command as the administrator. It names the pods, because the Service omits unready ones. */}}
+{{/* Connects the kvorum command of a job. It names the pods, because the Service omits unready ones. */}}
 {{- define "kvorum.commandEnv" -}}
 {{- $nodes := list }}
 {{- range (include "kvorum.topology" . | fromYaml).replicas }}
   {{- $nodes = append $nodes (print "https://" .http.advertise) }}
 {{- end -}}
 - { name: KVORUM_NODE, value: {{ join "," $nodes | quote }} }
+{{ include "kvorum.adminEnv" . }}
+{{- end }}
+
+{{- define "kvorum.adminEnv" -}}
+{{- $set := dict "name" (include "kvorum.name" .) "domain" (include "kvorum.podDomain" .) "ports" .Values.ports -}}
+- { name: STATEFUL_SET, value: {{ toJson $set | quote }} }
 - { name: KVORUM_CA, value: /etc/kvorum/client/ca.crt }
 - { name: KVORUM_CERT, value: /etc/kvorum/client/tls.crt }
 - { name: KVORUM_KEY, value: /etc/kvorum/client/tls.key }

@@ -43,7 +43,7 @@ spec:
                 - {{ $task }}
                 {{- if and $isRestore $.Values.backup.restoreArgs }}{{ toYaml $.Values.backup.restoreArgs | nindent 16 }}{{ end }}
               env:
-                - { name: DIRECTORY, value: /backups/{{ $.Release.Name }} }
+                - { name: DIRECTORY, value: /backups/{{ include "kvorum.name" $ }} }
                 - { name: KEEP, value: {{ int $.Values.backup.keep | quote }} }
                 {{- include "kvorum.commandEnv" $ | nindent 16 }}
               resources: {{ toJson $.Values.backup.resources }}

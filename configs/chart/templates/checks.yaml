@@ -1,6 +1,6 @@
 {{- /* The name of a Service is a DNS label, and that of a CronJob has at most 52 characters. */}}
-{{- if not (regexMatch "^[a-z][a-z0-9-]{0,43}$" .Release.Name) }}
-  {{- fail "The release name must begin with a letter, and have at most 44 characters of a-z, 0-9 and -" }}
+{{- if not (regexMatch "^[a-z][a-z0-9-]{0,43}$" (include "kvorum.name" .)) }}
+  {{- fail "The release name, or fullnameOverride, must begin with a letter, and have at most 44 characters of a-z, 0-9 and -" }}
 {{- end }}
 {{- if ne (empty .Values.tls.existingSecret) (empty .Values.tls.existingClientSecret) }}
   {{- fail "Set both tls.existingSecret and tls.existingClientSecret, or neither" }}
@@ -16,12 +16,16 @@
     {{- fail (printf "tls.extraNames takes host names: for the address %s, set tls.existingSecret" .) }}
   {{- end }}
 {{- end }}
-{{- /* The membership is in the log: fewer pods could lose the quorum, and further ones would not join. */}}
-{{- with lookup "v1" "ConfigMap" .Release.Namespace (print .Release.Name "-topology") }}
+{{- with lookup "v1" "ConfigMap" .Release.Namespace (print (include "kvorum.name" .) "-topology") }}
   {{- $installed := get .data "topology.yaml" | fromYaml }}
   {{- $new := include "kvorum.topology" $ | fromYaml }}
-  {{- if ne (len $installed.replicas) (len $new.replicas) }}
-    {{- fail (printf "replicas must stay %d: to resize, restore a backup into a new release" (len $installed.replicas)) }}
+  {{- $votes := empty $new.keyspaces }}
+  {{- range $new.keyspaces }}
+    {{- $options := . | default dict }}
+    {{- if or $options.replicationFactor (not (has $options.engine (list "lww" "causal"))) }}{{ $votes = true }}{{ end }}
+  {{- end }}
+  {{- if and (not $votes) (ne (len $installed.replicas) (len $new.replicas)) }}
+    {{- fail (printf "replicas must stay %d: only a cluster with a raft or semisync keyspace records its members" (len $installed.replicas)) }}
   {{- end }}
   {{- if ne $installed.cluster $new.cluster }}
     {{- fail (printf "topology.cluster must stay %s" $installed.cluster) }}

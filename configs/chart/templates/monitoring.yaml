@@ -24,7 +24,7 @@ spec:
       {{- end }}
 {{- /* files/alerts.yaml is a copy of configs/monitoring/alerts.yaml. Each selector is narrowed to this release. */}}
 {{- $alerts := .Files.Get "files/alerts.yaml" | fromYaml }}
-{{- $service := print .Release.Name "-peers" }}
+{{- $service := print (include "kvorum.name" .) "-peers" }}
 {{- $scoped := printf "${1}{namespace=%q,service=%q,${2}}" .Release.Namespace $service }}
 {{- range $alerts.groups }}
   {{- range .rules }}

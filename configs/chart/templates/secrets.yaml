@@ -3,7 +3,7 @@ Generated Secrets are hooks, rendered only while missing. They thus outlive the 
 brings back no expired certificate or former password.
 */}}
 {{- define "kvorum.secret" }}
-{{- if not (lookup "v1" "Secret" .root.Release.Namespace (print .root.Release.Name .suffix)) }}
+{{- if not (lookup "v1" "Secret" .root.Release.Namespace (print (include "kvorum.name" .root) .suffix)) }}
 ---
 apiVersion: v1
 kind: Secret
@@ -14,7 +14,7 @@ data: {{- toYaml .data | nindent 2 }}
 {{- end }}
 {{- end }}
 
-{{- $name := .Release.Name }}
+{{- $name := include "kvorum.name" . }}
 {{- $namespace := .Release.Namespace }}
 
 {{- if not .Values.auth.existingSecret }}
