@@ -27,6 +27,8 @@ import type { MergedState } from './state.js';
 
 /** The elements of a span. A page ends only between spans, and a value may have megabytes. */
 const SPAN_ELEMENTS = 4;
+/** The cost of an element's lookups in the checkpoint, as a number of hashed bytes. Uncounted, they let a page outlast an election timeout. */
+const LOOKUP_BYTES = 1024;
 
 type Fact = string | number | Uint8Array;
 
@@ -115,6 +117,7 @@ function hashSpan(
   const elements = entries.map(([member, register]) =>
     list(hasher, [key, type, member, ...stampsOf(register)], [member, collection.find(member) ?? 1]),
   );
+  hasher.charge(entries.length * LOOKUP_BYTES);
   // Large registers end a span early, and their sizes differ between members.
   list(hasher, [history, type, from, entries.length], elements);
   return cursor;

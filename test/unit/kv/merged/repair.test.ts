@@ -58,7 +58,7 @@ t.test('the comparison finds a wrong string, field or member, in bounded pages',
   c.run('hset hash written meanwhile');
   for (const member of group.members) member.restart();
   const { costs, differing } = compare(group);
-  t.same([differing, costs.length > 3, Math.max(...costs) < 1.1 * PAGE_BYTES], [[], true, true]);
+  t.same([differing, costs.length > 10, Math.max(...costs) < 1.1 * PAGE_BYTES], [[], true, true]);
   const sound = new Map(c.records);
   for (const text of ['value-7.', 'value-1999.', 'member.', 'text.']) {
     for (const [key, record] of sound)
