@@ -36,7 +36,7 @@ function situation(cluster: Membership, groups: readonly GroupState[], down = ''
   return {
     ...none,
     self: replicaId('n1'),
-    intents: NO_INTENTS,
+    intents: { ...NO_INTENTS, list },
     cluster,
     groups,
     isUp: (id) => !ids(down).includes(id),
