@@ -8,6 +8,7 @@ import { allowsRuns, checkFormat, readIdentity, type IdentityFile } from '../../
 import { nodeFileSystem as fs } from '../../../storage/node-file-system.js';
 import type { CheckpointMark, CheckpointStore, RecoveredGroup } from '../../../storage/storage.js';
 import { replayLog, type Replay } from '../../../storage/wal/replay.js';
+import { returnToOwner } from './owner.js';
 
 /**
  * A group in the data directory of a stopped replica. A leaderless group has one log per origin (`<group>@<origin>`).
@@ -50,6 +51,7 @@ export class StoppedDirectory {
     } catch (error) {
       for (const store of opened) await store.close();
       lock.release();
+      returnToOwner(dir);
       throw error;
     }
   }
@@ -107,6 +109,7 @@ export class StoppedDirectory {
       await this.#checkpoints.close();
     } finally {
       this.#lock.release();
+      returnToOwner(this.dir);
     }
   }
 }
