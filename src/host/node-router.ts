@@ -223,7 +223,9 @@ export class NodeRouter implements Router {
   configOf(name: string): KeyspaceConfig | undefined {
     const { replica, topology } = this.#options;
     const created = replica.system?.records.map(({ config }) => config) ?? [];
-    return [...topology.keyspaces, ...created].find((config) => config.name === name);
+    return (
+      [...topology.keyspaces, ...created].find((config) => config.name === name) ?? replica.declared?.adopted.get(name)
+    );
   }
 
   /** The groups of all partitions of all keyspaces. */

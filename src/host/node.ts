@@ -44,6 +44,7 @@ import { collectReplicaMetrics } from './collect-metrics.js';
 import { checkpointFilesMax, openFilesLimit } from './open-files.js';
 import { AdminReset, userOfTopology } from './first-user.js';
 import { NodeRouter, formatAddress } from './node-router.js';
+import { NoteFile } from './note-file.js';
 import type { StandIn } from './stand-in.js';
 import { Warnings } from './warnings.js';
 import { UnfinishedMoves } from '../api/resp/across/unfinished-moves.js';
@@ -226,6 +227,7 @@ function createReplica(
     wrapLinks: (links) => new PubSubTransport(links, { self: config.id, pubsub }),
     disks: space?.rooms,
     clockMemory: clockFile,
+    note: topology.memory ? undefined : new NoteFile(topology, config.id),
     hasSystemGroup: votes(topology),
     exchangesAddresses: true,
     heapBytes: oldSpaceBytes(),

@@ -42,7 +42,8 @@ export function groupChecks(sources: ReadinessSources, only?: ReadonlySet<GroupI
     sources.replica.system?.holds(group) !== false &&
     sources.replica.repair.serves(group);
   const all = new Map<string, HealthCheck[]>();
-  const add = (member: { readonly group: GroupId }, trouble: string | null, detail: string): void => {
+  const add = (member: { readonly group: GroupId }, own: string | null, detail: string): void => {
+    const trouble = sources.replica.declared?.waitsBecause(member.group) ?? own;
     const { keyspace } = parseGroupId(member.group);
     const checks = all.get(keyspace);
     const check = { name: `group ${groupLabel(member.group)}`, ok: trouble === null, detail: trouble ?? detail };

@@ -57,7 +57,7 @@ export class Warnings {
    */
   get all(): readonly Warning[] {
     const others = this.#all.filter(
-      ({ name }) => !/^(certificate_|copy_|copies_|partitions_|keyspace_full$|replica_empty$)/.test(name),
+      ({ name }) => !/^(certificate_|copy_|copies_|partitions_|keyspace_full$|replica_empty$|founder_)/.test(name),
     );
     const linked = this.#sources.transport.status().flatMap(({ connected, peer }) => (connected ? String(peer) : []));
     const lasting = others.filter(({ name, peer = '' }) => name !== 'peer_unreachable' || !linked.includes(peer));
@@ -67,7 +67,13 @@ export class Warnings {
 
   #ofGroups(): readonly Warning[] {
     const { replica } = this.#sources;
+    const { risk } = replica.note;
     return [
+      ...(risk === null ? [] : [{ name: 'founder_unguarded', detail: risk } as const]),
+      ...(replica.declared?.needRestart ?? []).map((keyspace): Warning => ({
+        name: 'copies_missing',
+        detail: `Keyspace ${keyspace} was declared again: restart ${replica.self} to open its copy`,
+      })),
       ...repairWarnings(replica.repair.status()),
       ...partitionWarnings(replica),
       ...boundWarnings(replica, this.resp?.reachedMaxMemory ?? null),

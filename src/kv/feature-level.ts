@@ -44,6 +44,9 @@ export const EVICTION_LEVEL = 4;
 /** The feature level from which each creation of a merged key begins a generation (merged/EXPIRY.md). */
 export const GENERATIONS_LEVEL = 5;
 
+/** The feature level from which a declared keyspace begins only once the system group has recorded it. */
+export const DECLARATIONS_LEVEL = 5;
+
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = 5;
 

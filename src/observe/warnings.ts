@@ -27,6 +27,7 @@ export const WARNING_NAMES = [
   'partitions_unavailable',
   'copies_missing',
   'keyspace_full',
+  'founder_unguarded',
 ] as const;
 export type WarningName = (typeof WARNING_NAMES)[number];
 

@@ -15,6 +15,7 @@ import type { Entry } from '../engines/raft/messages.js';
 import type { Discarded } from '../engines/semisync/events.js';
 import type { Storage } from '../storage/storage.js';
 import type { Transport } from '../transport/transport.js';
+import type { FoundingNote } from './control/founding-note.js';
 import type { DiskRooms } from './disks/disk-rooms.js';
 import type { SyncTuning } from './sync-tuning.js';
 
@@ -34,6 +35,8 @@ export interface ReplicaOptions {
   readonly clock?: Clock;
   /** Absent if the replica has no data directory. */
   readonly clockMemory?: ClockMemory | undefined;
+  /** Absent if the replica has no data directory. */
+  readonly note?: FoundingNote | undefined;
   readonly scheduler?: Scheduler;
   /** Whether the replica takes part in the system group, which stores the cluster metadata. */
   readonly hasSystemGroup?: boolean;

@@ -9,6 +9,7 @@ import type { FirstReplica, Storage } from '../../storage/storage.js';
 import type { AdmissionRefusal, BootstrapMessage, Transport, IntroducedMember } from '../../transport/transport.js';
 import type { AddressBook } from './addresses/address-book.js';
 import { AFTER_LOSS, Bootstrap } from './bootstrap.js';
+import type { FoundingNote } from './founding-note.js';
 import { checkAdmission, foldersOf, isRemoved, peersToDial, type KnownPeers } from './peers.js';
 import type { HealthCheck } from '../router.js';
 import { sameMembers, membersToIntroduce, Introductions } from './introductions.js';
@@ -20,6 +21,7 @@ export interface ClusterAdmissionOptions {
   readonly transport: Transport;
   readonly logger: Logger;
   readonly addresses: AddressBook;
+  readonly note?: FoundingNote | undefined;
   /** The latest and the committed membership of every group. */
   memberships(): readonly Membership[];
   /** The committed membership of every group. */
@@ -68,7 +70,6 @@ export class ClusterAdmission {
   #nowMs = 0;
   #sentAtMs = Number.NEGATIVE_INFINITY;
   #logged = '';
-  #hasWarnedOfLoneTopology = false;
 
   constructor(options: ClusterAdmissionOptions) {
     this.#options = options;
@@ -81,7 +82,15 @@ export class ClusterAdmission {
     const takesPart = folder !== null && votes(topology);
     this.#bootstrap = !takesPart
       ? null
-      : new Bootstrap({ self, folder, first, later, joining: record?.joining ?? joining, record });
+      : new Bootstrap({
+          self,
+          folder,
+          first,
+          later,
+          joining: record?.joining ?? joining,
+          record,
+          noted: options.note?.members,
+        });
     this.#open = this.#bootstrap?.done ?? true;
   }
 
@@ -104,16 +113,6 @@ export class ClusterAdmission {
   start(nowMs: number): void {
     this.#startedMs = this.#nowMs = nowMs;
     this.#advance(nowMs);
-  }
-
-  /** With an empty disk, a replica whose topology lists no other member has nobody to ask before it forms a cluster. */
-  #warnOfLoneTopology(): void {
-    const { logger, self, topology } = this.#options;
-    if (this.#hasWarnedOfLoneTopology || topology.replicas.some(({ id }) => id !== self)) return;
-    if (!this.#options.committed().some(({ voters }) => voters.some((id) => id !== self))) return;
-    this.#hasWarnedOfLoneTopology = true;
-    const detail = `Add the other members to the topology of ${self}, with joining: true. Without them it would form a new cluster if it lost its disk`;
-    logger.warn('topology_differs', { detail });
   }
 
   onTick(nowMs: number): void {
@@ -242,7 +241,6 @@ export class ClusterAdmission {
     addresses.follow(known);
     const peers = addresses.toDial(peersToDial(self, known));
     transport.setPeers(peers);
-    this.#warnOfLoneTopology();
     const members = this.#membersToIntroduce;
     if (!this.#open || sameMembers(members, this.#advertised)) return;
     this.#advertised = members;
@@ -285,6 +283,7 @@ export class ClusterAdmission {
     const blocker = this.#bootstrap?.blocker ?? null;
     // A blocker arises, for example, when a replica with a wiped disk meets a bootstrapped cluster.
     if (blocker !== null) return new KvorumError('no_leader', `${this.#options.self} takes no part: ${blocker}`);
+    if (this.#formerCluster !== null) return new KvorumError('no_leader', this.#formerCluster);
     const soon = this.#nowMs - this.#startedMs < BOOTSTRAP_GRACE_MS && this.#bootstrap !== null;
     return soon ? null : new KvorumError('no_leader', `The cluster is not formed yet: ${this.#detail()}`);
   }
@@ -329,7 +328,20 @@ export class ClusterAdmission {
     return `${why} ${self} waits to be added: kvorum member add ${self} --peer ${address}`;
   }
 
+  /** What an emptied founder waits for; null if it has no founding note, or a member has answered. */
+  get #formerCluster(): string | null {
+    const { note, self, topology } = this.#options;
+    if (note === undefined || this.#bootstrap?.awaitsFormerCluster !== true || this.#bootstrap.blocker !== null)
+      return null;
+    const others = note.members?.join(', ') || 'other members';
+    return (
+      `${self} has an empty data directory, but was in cluster ${topology.cluster} with ${others}, and waits for them. Mount its ` +
+      `disk, or start them. Only if no member has its data any more, delete ${note.place} and restart ${self} to found a new, empty cluster`
+    );
+  }
+
   #detail(): string {
+    if (this.#formerCluster !== null) return this.#formerCluster;
     const { missing = [], blocker = null, silent = [] } = this.#bootstrap ?? {};
     if (missing.length === 0 && blocker === null && silent.length > 0) {
       const cause = this.#causeOf(silent) ?? 'leave a replica out of the topology while its host does not exist';
@@ -369,11 +381,6 @@ export class ClusterAdmission {
     if (this.#open || !bootstrap.done) return;
     this.#open = true;
     logger.info('cluster_formed', { replicas: bootstrap.prepared, joining: bootstrap.joined });
-    const { absent } = bootstrap;
-    if (absent.length > 0) {
-      const detail = `A new cluster was formed while ${absent.join(', ')} did not run. If they are members of an earlier one, stop this replica, move its data directory away, and start it with --join`;
-      logger.warn('formed_without_peers', { detail });
-    }
     this.#options.onBootstrapped(this.membership);
   }
 
@@ -405,7 +412,7 @@ export class ClusterAdmission {
 
   /** Logs why the bootstrap is blocked, once per reason. */
   #report(): void {
-    const blocker = this.#bootstrap?.blocker ?? null;
+    const blocker = this.#bootstrap?.blocker ?? this.#formerCluster;
     if (blocker === null || blocker === this.#logged) return;
     this.#logged = blocker;
     this.#options.logger.error('formation_blocked', { detail: blocker });

@@ -13,6 +13,8 @@ export interface BootstrapOptions {
   readonly later: readonly ReplicaId[];
   /** Whether this replica joins later instead of being an initial replica. */
   readonly joining: boolean;
+  /** The members in this replica's founding note, if it has one; empty if the note is unreadable. */
+  readonly noted?: readonly ReplicaId[] | null | undefined;
   /** The bootstrap record found in the data directory, if any. */
   readonly record: BootstrapRecord | null;
 }
@@ -210,6 +212,7 @@ export class Bootstrap {
    * to a cluster or has prepared a different list.
    */
   #candidate(): readonly FirstReplica[] | null {
+    if (this.awaitsFormerCluster) return null;
     const list = this.#known();
     if (list.some(({ folder }) => folder === null) || this.#unasked.length > 0) return null;
     if ([...this.#reported.values()].some(({ members }) => members.length > 0)) return null;
@@ -223,6 +226,13 @@ export class Bootstrap {
       if (state.formed || (state.prepared && !sameList(state.replicas, list))) return null;
     }
     return list;
+  }
+
+  /** Whether the founding note forbids a bootstrap. It does until every member that it names has answered without data. */
+  get awaitsFormerCluster(): boolean {
+    const { noted = null } = this.#options;
+    if (noted === null || this.#record !== null) return false;
+    return noted.length === 0 || noted.some((id) => this.#reported.get(id)?.members.length !== 0);
   }
 
   /** The joining replicas that have neither answered nor proved absent. */
@@ -271,11 +281,6 @@ export class Bootstrap {
       if (list.length === 0) return state === undefined || this.#reportedFolderOf(id) === null;
       return state === undefined || !state.prepared || !sameList(state.replicas, list);
     });
-  }
-
-  /** The joining replicas of the topology that did not run when this replica formed a cluster by itself. */
-  get absent(): readonly ReplicaId[] {
-    return this.hasFormedAlone ? this.#options.later.filter((id) => this.#absent.has(id)) : [];
   }
 
   /** The joining replicas whose silence keeps this replica from preparing. */

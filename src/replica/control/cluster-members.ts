@@ -24,9 +24,16 @@ export class ClusterMembers {
   /** Names of the topology's Raft keyspaces that every replica holds. */
   readonly #unplaced: ReadonlySet<string>;
   readonly #isRebuilding: (group: GroupId) => boolean;
+  readonly #isLate: (group: GroupId) => boolean;
   #found: Groups | null = null;
 
-  constructor(members: MemberMap, topology: Topology, isRebuilding: (group: GroupId) => boolean = () => false) {
+  constructor(
+    members: MemberMap,
+    topology: Topology,
+    isRebuilding: (group: GroupId) => boolean = () => false,
+    isLate: (group: GroupId) => boolean = () => false,
+  ) {
+    this.#isLate = isLate;
     this.#isRebuilding = isRebuilding;
     this.#members = members;
     this.#topology = topology;
@@ -35,7 +42,7 @@ export class ClusterMembers {
   }
 
   /**
-   * The groups that decide the cluster's membership: the topology's Raft groups that every replica holds, or else the
+   * The groups that decide the cluster's membership: the topology's Raft groups that every replica has held from the start, or else the
    * system group. Semisync groups follow them (members/DESIGN.md), and decide only if there is no Raft group.
    */
   get voting(): readonly VotingMember[] {
@@ -70,7 +77,9 @@ export class ClusterMembers {
     // A member that is being rebuilt replays old memberships. The system group follows the cluster's, and stands in.
     const raft = all.filter(({ group }) => group === SYSTEM_GROUP || !this.#isRebuilding(group));
     // Match by keyspace name, since a split renames the groups.
-    const ofTopology = raft.filter(({ group }) => this.#unplaced.has(parseGroupId(group).keyspace));
+    const ofTopology = raft.filter(
+      ({ group }) => this.#unplaced.has(parseGroupId(group).keyspace) && !this.#isLate(group),
+    );
     if (ofTopology.length > 0) return ofTopology;
     const system = raft.filter(({ group }) => group === SYSTEM_GROUP);
     if (system.length > 0) return system;

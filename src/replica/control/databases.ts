@@ -145,7 +145,7 @@ export class Databases implements DatabaseControl {
   /** The options of the default keyspace as they are now, after splits and changes of its write quorum. */
   #configOf(database: number): KeyspaceConfig {
     const { group, replica, topology } = this.#options;
-    const configs = [...group.records.map(({ config }) => config), ...topology.keyspaces];
+    const configs = [...group.records.map(({ config }) => config), ...topology.keyspaces, ...group.adopted.values()];
     const like = assertDefined(
       configs.find(({ name }) => name === topology.defaultKeyspace),
       'the topology has its default keyspace',

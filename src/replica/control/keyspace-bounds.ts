@@ -12,7 +12,7 @@ export class KeyspaceBounds {
   #stored: ReadonlyMap<string, StoredSetting> | null = null;
   #ofSettings: Bound | null = null;
   #records: readonly KeyspaceRecord[] | null = null;
-  /** The current `maxBytes` of the keyspaces that were created at run time. */
+  /** The current `maxBytes` of the keyspaces that were created at run time, or that only other topologies declare. */
   #recorded: ReadonlyMap<string, number | undefined> = new Map();
 
   constructor(topology: Pick<Topology, 'keyspaces' | 'redis'>) {
@@ -30,10 +30,11 @@ export class KeyspaceBounds {
   }
 
   /** Takes the keyspaces' records. They must be current: a bound that was since raised would delete keys. */
-  followRecords(records: readonly KeyspaceRecord[]): void {
+  followRecords(records: readonly KeyspaceRecord[], adopted: Iterable<KeyspaceConfig> = []): void {
     if (records === this.#records) return;
     this.#records = records;
-    this.#recorded = new Map(records.map(({ config }) => [config.name, config.maxBytes]));
+    const configs = [...records.map(({ config }) => config), ...adopted];
+    this.#recorded = new Map(configs.map(({ maxBytes, name }) => [name, maxBytes]));
   }
 
   /** Returns the source of the bound of one partition. */

@@ -314,7 +314,9 @@ export class RuntimeKeyspaces implements SystemControl {
 
   async split(name: string): Promise<Keyspace> {
     if (this.#options.keyspace(name) === undefined) throw unknown(name);
-    const config = this.#find(name)?.config ?? this.#options.topology.keyspaces.find((each) => each.name === name);
+    const { group, topology } = this.#options;
+    const config =
+      this.#find(name)?.config ?? topology.keyspaces.find((each) => each.name === name) ?? group.adopted.get(name);
     // Wait for the initial placement, which follows the bootstrap: a record created now would put it on every replica.
     if (config?.placement !== undefined) await this.#until(() => this.#find(name) !== undefined);
     const before = this.#find(name);

@@ -30,6 +30,8 @@ import { AddressBook } from '../control/addresses/address-book.js';
 import { AddressRecords } from '../control/addresses/records.js';
 import { ClusterLevel } from '../control/cluster-level.js';
 import { ClusterMembers } from '../control/cluster-members.js';
+import { DeclaredGroups } from '../control/declared/declared-groups.js';
+import { NoteKeeper } from '../control/founding-note.js';
 import { MemberHeaps } from '../control/member-heaps.js';
 import { ClusterAdmission } from '../control/admission.js';
 import { groupsOfTopology, membershipsOf } from '../groups/groups.js';
@@ -45,8 +47,8 @@ import { Outbox } from './outbox.js';
 import type { ReplicaOptions } from '../replica-options.js';
 import { IdleTickScheduler } from './idle-tick-scheduler.js';
 import { createReplicaStats } from '../groups/common/stats.js';
-import { SYSTEM_CONFIG, SystemGroup } from '../control/system/system-group.js';
-import { isSplit, SYSTEM_GROUP } from '../control/system/records.js';
+import { SYSTEM_CONFIG, SystemGroup, type SystemGroupOptions } from '../control/system/system-group.js';
+import { SYSTEM_GROUP } from '../control/system/records.js';
 import { TickTimer } from './tick-timer.js';
 import { TimeShare } from '../time-share.js';
 import { Turns } from './turns.js';
@@ -75,6 +77,9 @@ export class Replica implements ReplicaView {
   readonly level: ClusterLevel;
   /** The system group; null if this replica knows only the keyspaces of its topology. */
   readonly system: SystemGroup | null = null;
+  /** Null without a system group. */
+  readonly declared: DeclaredGroups | null = null;
+  readonly note: NoteKeeper;
   readonly #merging: ReadonlySet<string>;
   readonly stats = createReplicaStats();
   /** The admission control, which decides whether this replica takes part and which peers may connect. */
@@ -134,7 +139,13 @@ export class Replica implements ReplicaView {
     this.#startedMs = this.#clock.monotonicMs();
     this.#timer = this.#createTimer(options);
     this.#idleTicks = new IdleTickScheduler(options, this.#timer, members);
-    this.cluster = new ClusterMembers(members, options.topology, (group) => this.repair.isRebuilding(group));
+    this.cluster = new ClusterMembers(
+      members,
+      options.topology,
+      (group) => this.repair.isRebuilding(group),
+      (group) => this.declared?.isLate(group) === true,
+    );
+    this.note = new NoteKeeper(this.self, options.topology, options.note);
     this.#merging = mergingIn(options.topology);
     this.level = this.#createLevel(options);
     const { logger, self, storage, topology, transport } = options;
@@ -169,12 +180,15 @@ export class Replica implements ReplicaView {
     const start = { membership: this.admission.membership, isUnformed: !this.admission.open };
     const isAgreed = options.hasSystemGroup === true;
     const system = isAgreed ? (this.repair.open(SYSTEM_GROUP, SYSTEM_CONFIG, start) as RaftMember) : null;
-    const isThere = (keyspace: string): boolean => system === null || !isSplit(system.reader, keyspace);
-    for (const { config, group } of groupsOfTopology(topology, isThere)) {
-      members.set(group, this.repair.open(group, config, start));
-    }
     this.#idleTicks.watchLinks(topology.keyspaces);
-    if (system !== null) this.system = this.#createSystemGroup(system, members);
+    if (system === null) {
+      for (const { config, group } of groupsOfTopology(topology, () => true))
+        members.set(group, this.repair.open(group, config, start));
+    } else {
+      this.declared = this.#createDeclared(system, members);
+      this.declared.open();
+      this.system = this.#createSystemGroup(system, members, this.declared);
+    }
     options.storage.onDamaged(({ error, foundBy, group }) => {
       // A store that no longer compacts would stall its writes.
       if (!this.repair.onDamaged(group, error) && foundBy === 'compaction') this.#fail(error);
@@ -403,14 +417,9 @@ export class Replica implements ReplicaView {
     return this.system === null ? group : this.system.names.sentTo(peer, group);
   }
 
-  #createSystemGroup(system: RaftMember, members: Map<GroupId, AnyMember>): SystemGroup {
-    members.set(SYSTEM_GROUP, system);
-    return new SystemGroup({
-      ...this.#options,
-      system,
-      regionOf: (replica) => this.addresses.regionOf(replica),
-      members,
-      clock: this.#clock,
+  /** The callbacks with which the control plane opens and closes members. */
+  #lifecycle(): Pick<SystemGroupOptions, 'closed' | 'connected' | 'create' | 'onFailed'> {
+    return {
       create: (group, config, start) => {
         this.#idleTicks.watchLinks([config]);
         return this.repair.open(group, config, start);
@@ -421,12 +430,41 @@ export class Replica implements ReplicaView {
         if (this.cluster.committed?.removed.some((id) => this.#options.transport.isUp(id)) === true) this.#checkPeers();
       },
       connected: (member) => this.#connect(member),
+      onFailed: (error) => this.#fail(toKvorumError(error)),
+    };
+  }
+
+  #createDeclared(system: RaftMember, members: MemberMap): DeclaredGroups {
+    return new DeclaredGroups({
+      ...this.#options,
+      ...this.#lifecycle(),
+      system,
+      members,
+      admission: this.admission,
+      level: this.level,
+      isRebuilding: (group) => this.repair.isRebuilding(group),
+      onChanged: () => {
+        members.version++;
+        this.#checkPeers();
+      },
+    });
+  }
+
+  #createSystemGroup(system: RaftMember, members: Map<GroupId, AnyMember>, declared: DeclaredGroups): SystemGroup {
+    members.set(SYSTEM_GROUP, system);
+    return new SystemGroup({
+      ...this.#options,
+      ...this.#lifecycle(),
+      system,
+      members,
+      declared,
+      regionOf: (replica) => this.addresses.regionOf(replica),
+      clock: this.#clock,
       serves: (group) => this.repair.serves(group),
       lost: this.repair,
       isLost: (child) => this.repair.isLost(child),
       onPrepared: (children) => this.repair.onPrepared(children),
       scheduler: this.#scheduler,
-      onFailed: (error) => this.#fail(toKvorumError(error)),
       clusterMembership: () => this.cluster.committed,
       isUp: (replica) => this.#options.transport.isUp(replica),
       isOlder: (replica) => peerLacks(this.#options.transport, replica, CAPABILITY.intents),
@@ -493,6 +531,7 @@ export class Replica implements ReplicaView {
 
   #onMembership(): void {
     this.#arePeersStale = false;
+    this.#keepNote();
     this.admission.onMembership();
     const members = this.cluster.ids;
     this.#factory.onClusterMembers(members);
@@ -524,6 +563,17 @@ export class Replica implements ReplicaView {
     const member = this.system?.member;
     const mayWrite = this.#options.exchangesAddresses === true && this.level.current >= RELEASE_0_6.level;
     if (mayWrite && member?.caughtUp === true && this.repair.serves(SYSTEM_GROUP)) this.#addressRecords.check(member);
+  }
+
+  #keepNote(): void {
+    const system = this.system?.member;
+    const members = [system?.memberships.latest.membership, this.cluster.committed].flatMap((of) => of?.members ?? []);
+    const isCurrent = system?.caughtUp === true && !this.repair.isRebuilding(SYSTEM_GROUP);
+    this.note.follow(
+      members.map(({ id }) => id),
+      isCurrent,
+      this.#clock.monotonicMs(),
+    );
   }
 
   async start(): Promise<void> {
@@ -610,6 +660,7 @@ export class Replica implements ReplicaView {
     this.#directoryCheckedMs = nowMs;
     const error = this.#options.exchanged?.() ?? null;
     if (error !== null) this.#fail(error);
+    else this.#keepNote();
   }
 
   #onMessages(from: ReplicaId, envelopes: readonly Envelope[]): void {
@@ -654,9 +705,8 @@ export class Replica implements ReplicaView {
   /** Like `#anyMemberNamed`, for the messages of engines, which neither a silent member (rule M10) nor a stopped one gets. */
   #memberNamed(name: GroupId, peer: ReplicaId): AnyMember | undefined {
     const member = this.#anyMemberNamed(name, peer);
-    return member === undefined || this.repair.isSilent(member) || this.repair.isStopped(member.group)
-      ? undefined
-      : member;
+    if (member === undefined || this.declared?.isWaiting(member.group) === true) return undefined;
+    return this.repair.isSilent(member) || this.repair.isStopped(member.group) ? undefined : member;
   }
 
   /** Finds the member for a group's wire name in messages between this replica and `peer`. */

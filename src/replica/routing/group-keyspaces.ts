@@ -72,13 +72,23 @@ export class GroupKeyspaces {
       older: (members) => this.#options.older(members),
       scheduler: scheduler ?? systemScheduler,
       transferTimeoutMs: 2 * topology.timing.electionTimeoutMs[1],
-      joining: () => this.#options.joining(),
-      unformed: () => replica.admission.notBootstrapped,
+      joining: () => this.#options.joining() && replica.declared?.isWaiting(group) !== true,
+      unformed: () => this.#unformed(group),
       draining: () => this.#options.draining(),
       failure: () => this.#failureOf(member),
-      full: () => this.#options.full(),
+      full: () => this.#options.full() ?? this.#tooNew(member),
       ...namesOf(config, group),
     };
+  }
+
+  #unformed(group: GroupId): KvorumError | null {
+    const { admission, declared } = this.#options.replica;
+    const reason = declared?.waitsBecause(group) ?? null;
+    return reason === null ? admission.notBootstrapped : new KvorumError('no_leader', reason);
+  }
+
+  #tooNew(member: AnyMember): KvorumError | null {
+    return this.#options.replica.declared?.writeRefusal(member) ?? null;
   }
 
   #createSemisync(config: SemisyncKeyspaceConfig, group: GroupId): GroupKeyspace {
@@ -92,11 +102,11 @@ export class GroupKeyspaces {
       replicas: this.#options.replicas,
       addressesOf: (id) => replica.addresses.of(id),
       older: (members) => this.#options.older(members),
-      unformed: () => replica.admission.notBootstrapped,
+      unformed: () => this.#unformed(group),
       draining: () => this.#options.draining(),
       failure: () => this.#failureOf(member),
       // Only a semisync leader accepts writes itself, so only its disk and heap matter.
-      full: () => (member.core?.leader === replica.self ? this.#options.full() : null),
+      full: () => (member.core?.leader === replica.self ? this.#options.full() : null) ?? this.#tooNew(member),
       ...namesOf(config, group),
     });
   }

@@ -153,10 +153,14 @@ export class KeyspaceTable {
   follow(): void {
     const records = this.#records;
     this.#isFollowing = true;
+    const adopted = this.#options.replica.declared?.adopted ?? new Map<string, KeyspaceConfig>();
+    for (const [name, { created }] of this.#created)
+      if (created === null && !adopted.has(name)) this.#created.delete(name);
+    for (const [name, config] of adopted) if (!this.#created.has(name)) this.#created.set(name, this.#open(config));
     for (const record of records) this.#followRecord(record);
     this.#isFollowing = false;
     for (const [name, { created }] of this.#created) {
-      if (!records.some((record) => record.created === created)) this.#created.delete(name);
+      if (created !== null && !records.some((record) => record.created === created)) this.#created.delete(name);
     }
     const ofTopology = [...this.#ofTopology.values()].map(({ keyspace }) => keyspace);
     this.all = [...ofTopology, ...[...this.#created.values()].map(({ keyspace }) => keyspace)];
@@ -175,7 +179,9 @@ export class KeyspaceTable {
     const { config, created } = record;
     const { name, partitions } = config;
     let entry = this.#ofTopology.get(name) ?? this.#created.get(name);
-    if (entry === undefined || (entry.created !== null && entry.created !== created)) {
+    // A created keyspace may take the name of one that was deleted from all topologies.
+    const awaitsRecord = entry?.created === null && (this.#ofTopology.has(name) || record.isOfTopology === true);
+    if (entry === undefined || (!awaitsRecord && entry.created !== created)) {
       entry = this.#create(config, groupsOfRecord(record), created);
       this.#created.set(name, entry);
     }

@@ -68,11 +68,13 @@ export class Lineages {
 
   /** Updates all trackers. Call it after the keyspaces have switched to the groups that the records name. */
   follow(): void {
+    const { replica, topology } = this.#options;
     const cluster = this.#identity;
     for (const [tracker, { created, name }] of this.#trackers) {
       const record = this.#recordOf(name);
       const unwritten = parseDatabaseName(name) === null ? undefined : tracker.current;
-      const config = record?.config ?? this.#options.topology.keyspaces.find((each) => each.name === name) ?? unwritten;
+      const declared = topology.keyspaces.find((each) => each.name === name) ?? replica.system?.adopted.get(name);
+      const config = record?.config ?? declared ?? unwritten;
       const lineage = config === undefined ? null : this.#lineageOf(config, record, cluster);
       if (lineage !== null && creationOf(record) === created) tracker.follow(lineage);
       else {

@@ -153,13 +153,13 @@ export class ReplicaKeyspaces {
       this.#options.onSystemChanged?.();
     };
     group.onChanged = () => {
-      if (group.member.hasCaughtUp) replica.bounds.followRecords(group.records);
+      if (group.member.hasCaughtUp) replica.bounds.followRecords(group.records, group.adopted.values());
       this.table.follow();
     };
     group.onCaughtUp = () => {
       control.databases.tick();
       replica.bounds.follow(control.settings.stored);
-      replica.bounds.followRecords(group.records);
+      replica.bounds.followRecords(group.records, group.adopted.values());
     };
     group.onLeading = () => {
       identity.propose();

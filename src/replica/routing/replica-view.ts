@@ -3,6 +3,7 @@ import type { KvorumError } from '../../base/errors/error.js';
 import type { AddressBook } from '../control/addresses/address-book.js';
 import type { ClusterMembers } from '../control/cluster-members.js';
 import type { ClusterAdmission } from '../control/admission.js';
+import type { DeclaredGroups } from '../control/declared/declared-groups.js';
 import type { SystemGroup } from '../control/system/system-group.js';
 import type { AnyMember } from '../groups/any-member.js';
 import type { LeaderlessMember } from '../groups/leaderless/member.js';
@@ -29,6 +30,7 @@ export interface ReplicaView {
   readonly keepAlive: () => void;
   /** The system group; null if the replica knows only the keyspaces of its topology. */
   readonly system: SystemGroup | null;
+  readonly declared: Pick<DeclaredGroups, 'adopted' | 'isWaiting' | 'waitsBecause' | 'writeRefusal'> | null;
   readonly admission: Pick<ClusterAdmission, 'notBootstrapped' | 'open'>;
   readonly repair: Pick<
     Repair,

@@ -4,6 +4,7 @@ import type { Prng } from '../../../base/prng.js';
 import type { Scheduler } from '../../../base/scheduler.js';
 import { EVENT, type EventKind } from './event-kinds.js';
 import type { WorldTime } from './virtual-time.js';
+import { MachineNote } from './machine-note.js';
 
 /** The range of the delay from requesting a turn to running it, which models other event loop work. */
 const TURN_MIN_US = 10;
@@ -28,6 +29,7 @@ interface Waiting {
 export class Machine {
   readonly ordinal: number;
   readonly clockMemory: MachineClockMemory;
+  readonly note = new MachineNote();
   /** The id of the current run of the process; 0 while it is down. */
   runId = 0;
   /** Called with the error that a task threw, which kills the process. */

@@ -118,7 +118,7 @@ export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> 
   const space = monitorOf(options, storage);
   const delayed = withDelay(options, space?.reportOver(transport) ?? transport);
   const replica = new Replica({
-    topology,
+    topology: { ...topology, local: [self] },
     self,
     storage,
     transport: delayed,
@@ -128,6 +128,7 @@ export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> 
     logger: silentLogger,
     clock: machine.clock,
     clockMemory: machine.clockMemory,
+    note: machine.note,
     scheduler,
     engineLimits: options.knobs.engineLimits,
     quiesces: options.knobs.quiesces === true || isRouted(topology),

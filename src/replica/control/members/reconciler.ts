@@ -54,6 +54,8 @@ export interface ReconcilerOptions {
   records(): readonly PlacedRecord[];
   candidates(): readonly Candidate[];
   isPlaced(group: GroupId): boolean;
+  /** Whether only this replica's topology knows the group. */
+  isUnrecorded(group: GroupId): boolean;
   /** False for a member under repair. */
   serves?(group: GroupId): boolean;
 }
@@ -128,6 +130,7 @@ export class Reconciler {
     const leaderless = new Set(records.flatMap(({ config }) => (CAPABILITIES[config.engine].order ? [] : config.name)));
     const groups: GroupState[] = [];
     for (const member of members.values()) {
+      if (options.isUnrecorded(member.group)) continue;
       if (isLeaderless(member)) leaderless.add(parseGroupId(member.group).keyspace);
       else if (!member.isPlaced && member.membershipStatus !== 'removed') groups.push(stateOf(member));
     }

@@ -37,7 +37,8 @@ import { identityPut } from '../cluster-identity.js';
 import { reconcile } from '../../groups/raft/recover.js';
 import { groupBetween, participantsOf, startOf, SYSTEM_GROUP, type PlacedRecord } from '../system/records.js';
 import type { StoppedDirectory, StoppedGroup } from './directory.js';
-import { recordsIn } from './state.js';
+import { declarationOf, foundersOf, readDeclarations } from '../declared/declarations.js';
+import { metadataIn, recordsIn } from './state.js';
 import { NO_REPAIR, type RepairRecord } from '../../../storage/repair-record.js';
 import { INTENTS_DELETE } from '../members/intents.js';
 
@@ -72,10 +73,18 @@ export function planRecovery(stopped: StoppedDirectory): readonly GroupPlan[] {
     throw new KvorumError('not_member', `${detail}: recover another survivor, or save its data with kvorum export`);
   }
   const records = recordsIn(stopped);
+  const metadata = metadataIn(stopped);
+  const declarations = metadata && readDeclarations(metadata);
   return stopped.groups.flatMap((group) => {
     const record = records.find(({ config }) => config.name === group.keyspace);
     if (group.engine === 'leaderless' || wasDeleted(stopped.self, group, record)) return [];
-    return group.engine === 'raft' ? planRaft(stopped, group) : planSemisync(stopped, group, record);
+    if (group.engine === 'raft') return planRaft(stopped, group);
+    // A group that was created or declared later began with the members of that time.
+    const founders = isOfRecord(group.group)
+      ? record && startOf(record, parseGroupId(group.group).partition, stopped.self, false).membership
+      : declarations &&
+        foundersOf(declarationOf(declarations, group.keyspace), stopped.identity.formation?.removed ?? []);
+    return planSemisync(stopped, group, founders ?? null);
   });
 }
 
@@ -234,16 +243,13 @@ function restartOf(
 function planSemisync(
   { identity, self }: StoppedDirectory,
   group: StoppedGroup,
-  record: PlacedRecord | undefined,
+  founders: Membership | null,
 ): GroupPlan {
   const recovered = recoverLog(group.group, group.log, group.mark, true);
   const last = recovered.entries.at(-1) ?? { index: recovered.baseIndex, term: recovered.baseTerm };
   const hardState = group.log?.hardState ?? null;
   const formed = group.log?.memberships?.committed.membership ?? group.mark?.membership.membership;
-  // A group that was created at run time began with the members of that time.
-  const created =
-    record && isOfRecord(group.group) ? startOf(record, parseGroupId(group.group).partition, self, false) : null;
-  const known = [formed, created?.membership].find((each) => (each?.voters.length ?? 0) > 0);
+  const known = [formed, founders].find((each) => (each?.voters.length ?? 0) > 0);
   const first = known?.voters ?? identity.formation?.prepared.map(({ id }) => id);
   const members = membersIn(recovered.entries, group.mark) ?? firstMembers(sortedMembers(first ?? []));
   const slot = slotOf(members, self);

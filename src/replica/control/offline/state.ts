@@ -38,11 +38,16 @@ export function stateOf(stopped: StoppedDirectory, group: StoppedGroup, options:
   return group.engine === 'leaderless' ? leaderlessState(stopped, group, options) : orderedState(group, options);
 }
 
-/** The keyspace records in the stopped replica's copy of the system group. */
-export function recordsIn(stopped: StoppedDirectory): readonly PlacedRecord[] {
+/** The stopped replica's copy of the system group; null if it has none. */
+export function metadataIn(stopped: StoppedDirectory): KvReader | null {
   const system = stopped.groups.find(({ group }) => group === SYSTEM_GROUP);
   // Records do not expire.
-  return system === undefined ? [] : readRecords(stateOf(stopped, system, { committedOnly: false, nowMs: 0 }).reader);
+  return system === undefined ? null : stateOf(stopped, system, { committedOnly: false, nowMs: 0 }).reader;
+}
+
+export function recordsIn(stopped: StoppedDirectory): readonly PlacedRecord[] {
+  const metadata = metadataIn(stopped);
+  return metadata === null ? [] : readRecords(metadata);
 }
 
 function orderedState({ group, log, mark, store }: StoppedGroup, { committedOnly, nowMs }: StateOptions): StoppedState {

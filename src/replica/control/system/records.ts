@@ -182,10 +182,14 @@ export function revisionOfRecord(reader: KvReader, keyspace: string): Revision |
   return reader.get(KEYSPACE_PREFIX + keyspace)?.modRevision;
 }
 
+export function recordOf(reader: KvReader, keyspace: string): KeyspaceRecord | undefined {
+  const item = reader.get(KEYSPACE_PREFIX + keyspace);
+  return item && (parse(item) as KeyspaceRecord);
+}
+
 /** Whether a keyspace has been split, so that its original groups have been replaced. */
 export function isSplit(reader: KvReader, keyspace: string): boolean {
-  const item = reader.get(KEYSPACE_PREFIX + keyspace);
-  return item !== undefined && (parse(item) as KeyspaceRecord).isSplit === true;
+  return recordOf(reader, keyspace)?.isSplit === true;
 }
 
 export function textOf({ end, source, start }: Item): string {

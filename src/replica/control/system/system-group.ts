@@ -40,6 +40,7 @@ import {
   type PlacedRecord,
 } from './records.js';
 import { Splitter, type SplitterOptions } from './splitter.js';
+import type { DeclaredGroups } from '../declared/declared-groups.js';
 import { Reconciler } from '../members/reconciler.js';
 
 /** Polling interval of a split while writes are held. */
@@ -56,6 +57,7 @@ export const SYSTEM_CONFIG: OrderedKeyspaceConfig = {
 
 export interface SystemGroupOptions extends Pick<SplitterOptions, 'isLost' | 'onPrepared'> {
   readonly system: RaftMember;
+  readonly declared: Pick<DeclaredGroups, 'adopted' | 'check' | 'follow' | 'isUnrecorded'>;
   readonly self: ReplicaId;
   /** This replica's members; the system group adds and removes entries. */
   readonly members: Map<GroupId, AnyMember>;
@@ -168,6 +170,7 @@ export class SystemGroup {
       ...placing,
       records: () => this.#records,
       isPlaced: (group) => this.isPlaced(group),
+      isUnrecorded: (group) => options.declared.isUnrecorded(group),
     });
     this.#follow();
   }
@@ -185,6 +188,11 @@ export class SystemGroup {
   /** The keyspace records that this replica has applied. */
   get records(): readonly PlacedRecord[] {
     return this.#records;
+  }
+
+  /** The declared keyspaces that this replica holds although its topology lacks them. */
+  get adopted(): ReadonlyMap<string, KeyspaceConfig> {
+    return this.#options.declared.adopted;
   }
 
   /** Whether the members are those of the applied metadata. */
@@ -276,6 +284,7 @@ export class SystemGroup {
     if (this.member.caughtUp && this.isFollowed) {
       if (!this.#isClean) this.#removeDropped();
       if (!this.#hasStatedRack) this.#stateRack();
+      if (this.#options.declared.check(this.reconciler)) this.onChanged();
       this.onCaughtUp();
     }
     this.#dropped.check(nowMs);
@@ -331,11 +340,13 @@ export class SystemGroup {
   }
 
   #follow(): void {
-    const { clock, members, self } = this.#options;
+    const { clock, declared, members, self } = this.#options;
     this.#revision = this.member.revision;
     const before = this.#records;
     this.#records = readRecords(this.member.reader);
-    this.merging = new Set(this.#records.flatMap(({ config }) => (isMerging(config) ? config.name : [])));
+    declared.follow();
+    const configs = [...this.#records.map(({ config }) => config), ...declared.adopted.values()];
+    this.merging = new Set(configs.flatMap((config) => (isMerging(config) ? config.name : [])));
     if (this.reconciler.follow()) this.#options.onIntents();
     this.claims = readClaims(this.member.reader);
     this.#databaseLeaders.follow(this.#records);

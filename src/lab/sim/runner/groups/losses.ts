@@ -17,7 +17,6 @@ import { coreOf, type KeyspaceView } from './view.js';
 const NOTICE_MS = 3000;
 /** The time for which a replica runs without a disk that has an only copy. */
 const UNMOUNTED_MS = 600;
-const FOUNDER_DELAY_MS = 50;
 
 export interface DiskLossesOptions {
   readonly plan: Plan;
@@ -77,9 +76,7 @@ export class DiskLosses implements Losses {
     return {
       onStarted: (process) => {
         if (this.#losses.some((loss) => loss.process === process)) triggers.fire('repairing', process);
-        this.#options.stage.world.time.after(0, () => this.#keepFounderLast());
       },
-      onCrashed: () => this.#options.stage.world.time.after(0, () => this.#keepFounderLast()),
       onRepair: (process) => {
         for (const [holder, folder] of this.#unmounted) checkKept(holder, folder, process);
         repair.replacements = Math.max(repair.replacements, process.repair.incarnations.epoch);
@@ -149,18 +146,6 @@ export class DiskLosses implements Losses {
     const { plan, view } = this.#options;
     if (plan.placed?.perRegion === true && plan.placed.regions > 1) return false;
     return view.record?.config.placement?.copies === 1 && view.groups.some((it) => view.holders(it).includes(process));
-  }
-
-  /**
-   * Starts an emptied sole initial replica only after another member, as the manual asks. With all of them refusing
-   * connections, nothing tells it from a new cluster.
-   */
-  #keepFounderLast(): void {
-    const { plan, stage } = this.#options;
-    const [first, ...others] = stage.members();
-    if (plan.knobs.founding === undefined || first === undefined || this.#losses.length === 0) return;
-    const isEmpty = first.served?.admission.open !== true && !this.isWhole(first);
-    if (isEmpty && others.every(({ served }) => served === null)) stage.crash(first, 'nothing', FOUNDER_DELAY_MS);
   }
 
   #add(process: SimProcess, group: GroupId | null, isLatent: () => boolean = () => false): void {

@@ -37,6 +37,7 @@ function holding(t: Test) {
     close: () => new Promise(() => undefined),
   };
   const group = new SystemGroup({
+    declared: { adopted: new Map(), check: () => false, follow: () => undefined, isUnrecorded: () => false },
     system,
     self: 'n1',
     members: new Map(),
