@@ -39,10 +39,25 @@ export interface Statistics {
   readonly semisync: SemisyncStatistics;
   readonly mixed: MixedStatistics;
   readonly repair: RepairStatistics;
+  readonly members: MemberStatistics;
   /** The number of runs that ended inconclusively, on a fault outside the fault model. */
   excused: number;
   /** Runs with fewer than POOR_RUN_OPERATIONS acknowledged operations. */
   poorRuns: number;
+}
+
+/** The completed membership changes of mixed worlds. */
+export interface MemberStatistics {
+  added: number;
+  removed: number;
+  replaced: number;
+  withdrawn: number;
+  /** The changes that ended before the faults did. */
+  endedInFaults: number;
+  /** The removed or replaced replicas whose hosts were lost. */
+  deadRemoved: number;
+  /** The replicas that left without a handover. */
+  givenUp: number;
 }
 
 export interface RepairStatistics {
@@ -194,6 +209,7 @@ export function createStatistics(): Statistics {
       unmounts: 0,
       grown: 0,
     },
+    members: { added: 0, removed: 0, replaced: 0, withdrawn: 0, endedInFaults: 0, deadRemoved: 0, givenUp: 0 },
     excused: 0,
     poorRuns: 0,
   };

@@ -21,6 +21,7 @@ export class SimulatedWorld implements World {
   readonly #dispatcher: ObserverDispatcher;
   readonly #prng: Prng;
   #ran: Process[] = [];
+  #created = 0;
 
   constructor(options: WorldOptions) {
     assert(options.replicas > 0, 'a world has a replica');
@@ -69,7 +70,7 @@ export class SimulatedWorld implements World {
     const { knobs, disk, leaderless, semisync } = this.#options;
     const process = new Process({
       id,
-      ordinal: this.processes.size + 1,
+      ordinal: ++this.#created,
       topology,
       knobs,
       ...(leaderless === undefined ? {} : { leaderless }),

@@ -13,7 +13,7 @@ import { desiredRole, type Situation } from './situation.js';
  * The absence after which a replica leaves without a handover. One that ran when its removal was first ordered gets the
  * time for a restart, since a script repeats the command without looking.
  */
-const GIVE_UP_MS = { first: 3000, repeated: 30_000 } as const;
+export const GIVE_UP_MS = { first: 3000, repeated: 30_000 } as const;
 
 /** With `awaitsStart`, a new replica becomes a learner, and so counts in leaderless quorums, only once it runs. */
 export function requested(before: Situation, request: MemberRequest, awaitsStart: boolean): Intents {

@@ -62,13 +62,15 @@ export class LeaderlessFacts implements Observer {
   damages = 0;
   /** The latest time by which any member has expired values. */
   timeMaxMs = 0;
+  readonly #givenUp: ReadonlySet<ReplicaId>;
   readonly #known = new Map<ReplicaId, Known>();
   readonly #rollbacks = new Rollbacks((id, origin) => this.of(id).image.seqOf(origin));
   readonly #onNew: ((batch: KnownBatch) => void)[] = [];
   readonly #onLost: ((dot: Dot, batch: KnownBatch | undefined, by: ReplicaId) => void)[] = [];
 
   /** `belongs` tells whether a key is in this group's partition. */
-  constructor(belongs?: (key: string) => boolean) {
+  constructor(belongs?: (key: string) => boolean, givenUp: ReadonlySet<ReplicaId> = new Set()) {
+    this.#givenUp = givenUp;
     this.truth = new GroundTruth(belongs);
     this.truth.onNew = (batch) => {
       for (const listener of this.#onNew) listener(batch);
@@ -92,6 +94,11 @@ export class LeaderlessFacts implements Observer {
   /** The members whose current disks hold `dot`. */
   holders(dot: Dot): ReplicaId[] {
     return [...this.#known].filter(([, { image, before }]) => (before ?? image).covers(dot)).map(([id]) => id);
+  }
+
+  /** True if the dot's origin was removed without a handover, and no other replica holds the dot. */
+  isGivenUp(dot: Dot): boolean {
+    return this.#givenUp.has(replicaOf(dot.origin)) && this.holders(dot).every((id) => this.#givenUp.has(id));
   }
 
   /** True if the member holds the dot, or held it on a disk that it has since lost. */

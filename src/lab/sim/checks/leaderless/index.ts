@@ -25,6 +25,8 @@ export interface LeaderlessCheckOptions {
   readonly members: (to?: SimProcess) => readonly ReplicaId[];
   /** Whether a key is in this group's partition. By default, all keys are. */
   readonly belongs?: (key: string) => boolean;
+  /** The replicas that were removed without a handover. */
+  readonly givenUp?: ReadonlySet<ReplicaId>;
 }
 
 /**
@@ -32,7 +34,7 @@ export interface LeaderlessCheckOptions {
  * each invariant at the moment it could break.
  */
 export function createLeaderlessChecks(options: LeaderlessCheckOptions): LeaderlessChecks {
-  const facts = new LeaderlessFacts(options.belongs);
+  const facts = new LeaderlessFacts(options.belongs, options.givenUp);
   const guarantees = new GuaranteeChecks(facts, options);
   const merged = new MergeStateChecks(facts, options);
   const observers = [

@@ -51,7 +51,7 @@ export class StabilityChecks implements Observer {
         `${nameOf(dot)} has counter ${counter}; after ${announcement.seq} its origin announced that all its counters exceed ${announcement.counter}`,
       );
     }
-    if (counter <= this.#collectedMax) {
+    if (counter <= this.#collectedMax && !this.#facts.isGivenUp(dot)) {
       throw new Violation(
         'above-what-was-collected',
         `${nameOf(dot)} has counter ${counter}; tombstones were collected up to ${this.#collectedMax}`,
@@ -88,7 +88,7 @@ export class StabilityChecks implements Observer {
     const { truth } = this.#facts;
     for (const batch of truth.upTo(collectedTo)) {
       for (const member of this.#members(process)) {
-        if (this.#facts.everHeld(member, batch.dot)) continue;
+        if (this.#facts.everHeld(member, batch.dot) || this.#facts.isGivenUp(batch.dot)) continue;
         throw new Violation(
           'collected-is-stable',
           `${process.id} collects tombstones up to ${collectedTo}; ${member} never had ${nameOf(batch.dot)} of counter ${batch.counter}`,

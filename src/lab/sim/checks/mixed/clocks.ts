@@ -20,13 +20,13 @@ export interface ClockError {
 export class ClockLimits {
   /** True once a leader has had to slew over an interval that it could not measure, by up to a tenth of each TTL. */
   hasSlewed = false;
-  readonly #machines: readonly Machine[];
+  readonly #machines: () => readonly Machine[];
   readonly #restarted = new Set<ReplicaId>();
   /** The last moments at which a replica knew a wrong clock and no other, or no majority against it. */
   #alone = { atMs: Number.NEGATIVE_INFINITY, errorMs: 0 };
   #disputed = this.#alone;
 
-  constructor(machines: readonly Machine[]) {
+  constructor(machines: () => readonly Machine[]) {
     this.#machines = machines;
   }
 
@@ -36,7 +36,7 @@ export class ClockLimits {
 
   /** Examines the restarted replicas after a turn. */
   note(atMs: number, leads: (served: Served) => boolean): void {
-    for (const machine of this.#machines) {
+    for (const machine of this.#machines()) {
       const { id, reboots, served } = machine;
       if (served === null || !this.#restarted.has(id)) continue;
       const { time } = served;
@@ -44,7 +44,7 @@ export class ClockLimits {
       if (isDisputed) this.#disputed = { atMs, errorMs: time.disputedMs() - time.nowMs() };
       const errorMs = time.agreedMs() === 0 && time.ahead().size === 1 ? this.#errorOf(machine) : 0;
       if (errorMs > RIGHT_MS) this.#alone = { atMs, errorMs };
-      const lacksWitness = reboots > 0 && this.#machines.filter((each) => each.reboots > 0).length > 1;
+      const lacksWitness = reboots > 0 && this.#machines().filter((each) => each.reboots > 0).length > 1;
       this.hasSlewed ||= (isDisputed || lacksWitness) && leads(served);
     }
   }
@@ -56,7 +56,7 @@ export class ClockLimits {
   }
 
   #errorOf({ wallMs }: Machine): number {
-    const sorted = this.#machines.map((each) => each.wallMs).sort((a, b) => a - b);
+    const sorted = this.#machines().map((each) => each.wallMs).sort((a, b) => a - b);
     return Math.abs(wallMs - (sorted[sorted.length >> 1] ?? wallMs));
   }
 }

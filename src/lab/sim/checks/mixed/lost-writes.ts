@@ -27,11 +27,16 @@ interface LostRange {
   readonly last: number;
 }
 
-/** Tracks the leaderless writes whose only copy was wiped or set aside before they had reached their quorum. */
+/** Tracks the leaderless writes whose only copy was wiped or set aside before they had reached their quorum, or was given up with its replica. */
 export class LostWrites implements Observer {
   readonly #groups = new Map<GroupId, Map<OriginId, OriginLog>>();
   /** The losses at the time that a disk returned, which a response in flight may still report. */
   readonly #beforeReturn: LostRange[] = [];
+  readonly #givenUp: ReadonlySet<string>;
+
+  constructor(givenUp: ReadonlySet<string> = new Set()) {
+    this.#givenUp = givenUp;
+  }
 
   onDelivered({ id }: Holder, stay: GroupId, { origin, seq }: Dot): void {
     const group = partitionOfGroup(stay);
@@ -65,7 +70,7 @@ export class LostWrites implements Observer {
   get #unheld(): readonly LostRange[] {
     return [...this.#groups.values()]
       .flatMap((logs) => [...logs])
-      .map(([origin, { held, last }]) => ({ origin, last, kept: Math.max(0, ...held.values()) }))
+      .map(([origin, { held, last }]) => ({ origin, last, kept: Math.max(0, ...[...held].map(([id, seq]) => (this.#givenUp.has(id) ? 0 : seq))) }))
       .filter(({ kept, last }) => kept < last);
   }
 

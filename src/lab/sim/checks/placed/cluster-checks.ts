@@ -1,4 +1,4 @@
-import type { GroupId } from '../../../../base/brand.js';
+import type { GroupId, ReplicaId } from '../../../../base/brand.js';
 import type { SimulatedEngine } from '../../plan/plan.js';
 import { forwardTo } from '../../world/forward.js';
 import { groupOf, partitionNamed, partitionOfGroup, type KeyspaceShape } from '../../world/group-names.js';
@@ -12,6 +12,8 @@ export interface ClusterChecksOptions {
   /** The keyspaces that use `engine`, beginning with that of the clients. */
   readonly shapes: readonly [KeyspaceShape, ...KeyspaceShape[]];
   readonly records: RecordChecks;
+  /** The replicas that were removed without a handover. */
+  readonly givenUp: ReadonlySet<ReplicaId>;
   /** Creates a further observer for a group of these keyspaces. */
   readonly observerOf: (group: GroupId) => Observer;
 }
@@ -62,19 +64,19 @@ export class ClusterChecks {
   }
 
   #add(group: GroupId): GroupChecks {
-    const { engine, observerOf, records, shapes, world } = this.#options;
+    const { engine, givenUp, observerOf, records, shapes, world } = this.#options;
     const shape = shapes.find((each) => partitionNamed(each, group) !== null) ?? shapes[0];
     const partition = partitionNamed(shape, group);
-    const everyone = [...world.processes.keys()];
+    const founders = records.records.find(({ config }) => config.name === shape.name)?.membership.voters;
     const checks = createGroupChecks({
       group,
       partition,
       engine: partition === null ? 'raft' : engine,
       parent: partition?.parent ? this.of(partition.parent) : null,
-      copies: shape.copies ?? everyone.length,
-
+      copies: shape.copies ?? (founders ?? world.topology.replicas).length,
+      givenUp,
       nowMs: () => world.time.nowMs,
-      holders: () => (shape.copies === undefined ? everyone : records.holders(group)),
+      holders: () => (shape.copies === undefined ? [...world.processes.keys()] : records.holders(group)),
       coming: () => records.coming(group),
       observers: partition === null ? [] : [observerOf(group)],
     });

@@ -24,6 +24,8 @@ export interface GroupChecksOptions {
   readonly parent: GroupChecks | null;
   /** The replication factor. */
   readonly copies: number;
+  /** The replicas that were removed without a handover. */
+  readonly givenUp: ReadonlySet<ReplicaId>;
   readonly nowMs: () => number;
   /** The replicas that hold the group according to the newest cluster metadata. */
   readonly holders: () => readonly ReplicaId[];
@@ -104,6 +106,7 @@ function leaderlessChecksOf(engine: 'lww' | 'causal', options: GroupChecksOption
   const checks = createLeaderlessChecks({
     engine,
     conflicts: 'lww',
+    givenUp: options.givenUp,
     // A joining member does not count, because it starts from the already collected state.
     members: (to) => (to?.leaderless?.core.members ?? holders()).filter((id) => id !== coming()),
     belongs: (key) => partition === null || isIn(partition, key),
@@ -134,7 +137,8 @@ function leaderlessChecksOf(engine: 'lww' | 'causal', options: GroupChecksOption
     observers: [...checks.observers, noted],
     leaderless: { each, acknowledged, whenLost },
     atEnd: (world) => {
-      checkAgreement(world, holders(), acknowledged(), truth);
+      const owed = acknowledged().filter((dot) => !checks.facts.isGivenUp(dot));
+      checkAgreement(world, holders(), owed, truth);
       for (const process of world.processes.values())
         if (holders().includes(process.id)) checks.merged.compareAll(process);
     },

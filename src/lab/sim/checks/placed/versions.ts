@@ -37,11 +37,11 @@ const CHUNK_KIND_MAX_IN_0_2 = 3;
  * that supports it, and no replica receives a message or a log entry that its release cannot read.
  */
 export class VersionChecks implements Observer {
-  readonly #processes: readonly SimProcess[];
+  readonly #processes: () => readonly SimProcess[];
   /** The level of each data directory. A directory that returns after its replacement has kept its own. */
   readonly #levels = new Map<string, number>();
 
-  constructor(processes: readonly SimProcess[]) {
+  constructor(processes: () => readonly SimProcess[]) {
     this.#processes = processes;
   }
 
@@ -56,7 +56,7 @@ export class VersionChecks implements Observer {
     if (level === undefined || level === before) return;
     if (level < before) throw new Violation('level-never-falls', `${id} goes from feature level ${before} to ${level}`);
     this.#levels.set(directory, level);
-    const older = this.#processes.find(({ release }) => release.level < level);
+    const older = this.#processes().find(({ release }) => release.level < level);
     if (older === undefined) return;
     throw new Violation(
       'level-supported',

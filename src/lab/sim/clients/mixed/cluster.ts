@@ -1,4 +1,4 @@
-import type { GroupId } from '../../../../base/brand.js';
+import type { GroupId, ReplicaId } from '../../../../base/brand.js';
 import { KvorumError } from '../../../../base/errors/error.js';
 import type { Prng } from '../../../../base/prng.js';
 import { SUPPORTED_LEVEL } from '../../../../state-machine/supported-level.js';
@@ -30,6 +30,8 @@ export interface ClusterOptions {
   readonly world: World;
   readonly prng: Prng;
   readonly statistics: Statistics;
+  /** The replicas that were removed without a handover. */
+  readonly givenUp: ReadonlySet<ReplicaId>;
   /** Whether the system group has committed the drop of `history`. */
   readonly isDropped: (history: HistoryId) => boolean;
   /** Whether a split is in progress, so that clients can aim requests at it. */
@@ -48,12 +50,11 @@ export class Cluster {
   readonly isOrdered: boolean;
   readonly ledger: Ledger;
   readonly locks = new LockCheck();
-  readonly lostWrites = new LostWrites();
+  readonly lostWrites: LostWrites;
   /** The job queues, which the first split puts into different partitions. */
   readonly queues = [new QueueCheck('{b}jobs', false), new QueueCheck('{d}jobs', true)];
   readonly expiryRules: ExpiryRules;
   readonly clientNetwork: ClientNetwork;
-  readonly replicas: readonly SimProcess[];
   readonly statistics: Statistics;
   readonly isDropped: ClusterOptions['isDropped'];
   readonly isSplitting: ClusterOptions['isSplitting'];
@@ -76,14 +77,19 @@ export class Cluster {
     this.ledger = new Ledger(this.isOrdered);
     const delayMs = plan.faults.includes('network') ? BAD_LINK_DELAY_MS : LINK_DELAY_MS;
     this.clientNetwork = new ClientNetwork(world, plan.clientLinks, prng.fork('courier'));
-    this.replicas = [...world.processes.values()];
-    this.#clocks = new ClockLimits(this.replicas);
+    this.lostWrites = new LostWrites(options.givenUp);
+    this.#clocks = new ClockLimits(() => this.replicas);
     this.expiryRules = { isOrdered: this.isOrdered, skewMs: skewOf(plan, mixed), delayMs, clocks: this.#clocks };
     this.statistics = options.statistics;
     this.isDropped = options.isDropped;
     this.isSplitting = options.isSplitting;
     this.isMoving = options.isMoving;
     this.trace = options.trace;
+  }
+
+  /** Includes the replicas that are joining or leaving. */
+  get replicas(): readonly SimProcess[] {
+    return [...this.#options.world.processes.values()];
   }
 
   get observer(): Observer {

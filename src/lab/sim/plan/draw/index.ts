@@ -4,6 +4,7 @@ import { withCrashesInCheckpoints } from './checkpoints.js';
 import { withComparison } from './comparison.js';
 import { withDeadReplicas } from './dead-replicas.js';
 import { drawLeaderlessPlan } from './leaderless.js';
+import { withMemberChanges } from './members.js';
 import { withMerging } from './merging.js';
 import type { DrawOptions } from './options.js';
 import { withMixedWorkload } from './mixed.js';
@@ -29,7 +30,7 @@ const DRAWS: Readonly<Record<SimulatedEngine, (seed: number, options: DrawOption
 
 /** Draws the plan of a seed. The same seed and options always give the same plan. */
 export function drawPlan(seed: number, options: DrawOptions = DEFAULT_DRAW): Plan {
-  const additions = [withCrashesInCheckpoints, withDeadReplicas, withFounding, withOtherTiming, withNewAddresses];
+  const additions = [withCrashesInCheckpoints, withDeadReplicas, withFounding, withOtherTiming, withNewAddresses, withMemberChanges];
   return additions.reduce((plan, add) => add(plan, seed), withMerging(drawWorld(seed, options), seed, options));
 }
 

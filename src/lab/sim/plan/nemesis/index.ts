@@ -2,6 +2,7 @@ import { CRASH_NEMESES } from './crash.js';
 import { DIRECTED_NEMESES } from './directed.js';
 import { LEADERLESS_NEMESES } from './leaderless.js';
 import { DISK_NEMESES, PROCESS_NEMESES } from './machine.js';
+import { MEMBER_NEMESES } from './members.js';
 import { MIXED_NEMESES } from './mixed.js';
 import { NETWORK_NEMESES } from './network.js';
 import { OPERATOR_NEMESES } from './operators.js';
@@ -27,6 +28,7 @@ export const NEMESES: ReadonlyMap<string, Nemesis> = new Map(
     ...REGION_NEMESES,
     ...SPLIT_NEMESES,
     ...MIXED_NEMESES,
+    ...MEMBER_NEMESES,
     ...REPAIR_NEMESES,
     READDRESS,
     ...TIMING_NEMESES,

@@ -21,6 +21,8 @@ export type Trigger =
   | 'joining'
   /** The next step of a split has just been committed. */
   | 'splitting'
+  /** The intent of this joining or leaving replica has just reached its next stage. */
+  | 'changing'
   /** A replica has just taken a durable step of its own repair. */
   | 'repairing'
   /** A replica has just sent a vote or a promise. */
@@ -60,6 +62,8 @@ export interface Stage {
   readonly quorums?: QuorumOperator;
   /** The operator of placed partitions; absent in other worlds. */
   readonly placements?: PlacementOperator;
+  /** The operator who changes the members through the system group; absent in single-group worlds. */
+  readonly changes?: { begin(order: MemberOrder, prng: Prng): void };
   /** The disks of a world whose replicas repair themselves; absent in other worlds. */
   readonly losses?: Losses | undefined;
   /** Drops the keyspace, and creates it again after `absentMs`. Only in the mixed workload. */
@@ -138,6 +142,16 @@ export interface PlacementOperator {
   split(): void;
   /** Cancels the running split, which the operator then requests again. */
   cancelSplit(): void;
+}
+
+/** A membership change: an addition, a removal or, with both replicas, a replacement. */
+export interface MemberOrder {
+  readonly joiner?: { readonly startMs: number };
+  readonly leaver?: { readonly target: Target; readonly isDead: boolean };
+  /** Whether the first request only records the intent. */
+  readonly isDetached: boolean;
+  /** The number of stages after which the operator withdraws the intent; 0 for never. */
+  readonly withdrawsAfter: number;
 }
 
 /** The possible values of each option of a nemesis. */

@@ -1,4 +1,4 @@
-import type { GroupId } from '../../../../base/brand.js';
+import type { GroupId, ReplicaId } from '../../../../base/brand.js';
 import type { Prng } from '../../../../base/prng.js';
 import type { ClusterChecks } from '../../checks/placed/cluster-checks.js';
 import type { RecordChecks } from '../../checks/placed/records.js';
@@ -29,6 +29,8 @@ export interface ClientsOptions extends LivenessWait {
   readonly statistics: Statistics;
   readonly options: RunOptions;
   readonly prng: Prng;
+  /** The replicas that were removed without a handover. */
+  readonly givenUp: ReadonlySet<ReplicaId>;
   /** The group of which every copy was damaged; null if none. */
   readonly beyondRepair: () => GroupId | null;
   /** Waits until moves and splits have finished and each group's replicas agree. Throws Violation. */

@@ -20,7 +20,7 @@ const UNMOUNTED_MS = 600;
 
 export interface DiskLossesOptions {
   readonly plan: Plan;
-  readonly stage: Pick<Stage, 'after' | 'crash' | 'members' | 'world'>;
+  readonly stage: Pick<Stage, 'after' | 'crash' | 'members' | 'world'> & { readonly changes: { readonly dead: SimProcess | null } };
   readonly view: KeyspaceView;
   readonly statistics: Statistics;
   readonly triggers: Pick<Triggers, 'fire'>;
@@ -110,7 +110,8 @@ export class DiskLosses implements Losses {
   }
 
   get #unrepaired(): readonly Loss[] {
-    return (this.#losses = this.#losses.filter((loss) => loss.isLatent() || !reportsWhole(loss.process)));
+    const { processes } = this.#options.stage.world;
+    return (this.#losses = this.#losses.filter((loss) => processes.has(loss.process.id) && (loss.isLatent() || !reportsWhole(loss.process))));
   }
 
   isWhole(process: SimProcess): boolean {
@@ -124,6 +125,7 @@ export class DiskLosses implements Losses {
     const { stage, view } = this.#options;
     this.#hasRepairLevel ||= stage.members().every((each) => this.#atRepairLevel.has(each));
     if (!this.#hasRepairLevel || this.#outage !== null || this.beyondRepair !== null) return false;
+    if (stage.changes.dead !== null || !victims.every((each) => stage.members().includes(each))) return false;
     if (group === null && victims.some((each) => (this.#replacements.get(each) ?? 0) >= REPLACEMENTS_MAX - 1))
       return false;
     // An empty directory learns the feature level from its peers, and repairs nothing before that.

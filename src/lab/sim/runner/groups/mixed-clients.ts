@@ -1,3 +1,4 @@
+import { replicaOf } from '../../../../base/brand.js';
 import type { Prng } from '../../../../base/prng.js';
 import { keysOfCommand } from '../../../../commands/command-keys.js';
 import { Cluster } from '../../clients/mixed/cluster.js';
@@ -26,6 +27,7 @@ export function mixedClients(parts: ClientsOptions, mixed: MixedPlan): Clients {
     isDropped: (history) => mixed.isCreated && history !== view.record?.created,
     isSplitting: () => view.splitting,
     isMoving: () => (view.record?.moves?.length ?? 0) > 0,
+    givenUp: parts.givenUp,
     beyondRepair: parts.beyondRepair,
     onRequest: (at, request) => acknowledging(parts, at, request),
     trace: options.onClient,
@@ -52,6 +54,9 @@ export function mixedClients(parts: ClientsOptions, mixed: MixedPlan): Clients {
     async finish() {
       await mustEnd('finish');
       await converge();
+      // Clients cannot tell which writes at level `one` the operator has given up. The checks of each group can.
+      const isGivenUp = cluster.lostWrites.ranges.some(({ origin }) => parts.givenUp.has(replicaOf(origin)));
+      if (isGivenUp && plan.knobs.repairs !== true) return;
       const history = mixed.isCreated ? (view.record?.created ?? 0) : 0;
       workload.track('last', readBack(cluster, history, prng.fork('last reads')));
       await mustEnd('complete their final reads');

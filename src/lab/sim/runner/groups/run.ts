@@ -2,10 +2,12 @@ import { assertDefined } from '../../../../base/assert.js';
 import type { GroupId } from '../../../../base/brand.js';
 import { createPrng, type Prng } from '../../../../base/prng.js';
 import { CURRENT_RELEASE, RELEASES } from '../../../../base/releases.js';
+import { GIVE_UP_MS } from '../../../../replica/control/members/requests.js';
 import { SYSTEM_GROUP } from '../../../../replica/control/system/records.js';
 import { ClusterChecks } from '../../checks/placed/cluster-checks.js';
 import { RecordChecks } from '../../checks/placed/records.js';
 import { CopyChecks } from '../../checks/placed/copies.js';
+import { MemberChecks } from '../../checks/placed/members.js';
 import { RepairChecks } from '../../checks/placed/repairs.js';
 import { VersionChecks } from '../../checks/placed/versions.js';
 import { CACHE_KEYSPACE, flushedCopiesOf } from '../../plan/mixed-clients.js';
@@ -40,7 +42,6 @@ export class GroupsRun implements EngineRun {
   readonly #options: RunOptions;
   readonly #run: RunUntil;
   readonly #checks: ClusterChecks;
-  readonly #records: RecordChecks;
   readonly #view: KeyspaceView;
   readonly #stage: GroupsStage;
   readonly #clients: Clients;
@@ -52,7 +53,7 @@ export class GroupsRun implements EngineRun {
     const prng = createPrng(plan.seed);
     const shape = shapeOf(plan);
     const keyspace = keyspaceOf(plan);
-    const records = (this.#records = new RecordChecks());
+    const records = new RecordChecks();
     const late: Observer[] = [];
     const observers = [records, forwardTo(late), ...(options.observers ?? [])];
     const world = (this.world = worldOf(plan, keyspace, prng.fork('world'), observers));
@@ -63,6 +64,9 @@ export class GroupsRun implements EngineRun {
       if (records.splitting) triggers.fire('splitting', process);
       view.count(statistics, before);
     };
+    const members = new MemberChecks(world, records);
+    members.onStage = (subject) => triggers.fire('changing', subject);
+    const { givenUp } = members;
     // A group's observers see a process only as its member of that group, and nemeses need the whole process.
     const fire: Triggers['fire'] = (trigger, { id }) =>
       triggers.fire(trigger, assertDefined(world.processes.get(id), 'the process exists'));
@@ -70,13 +74,14 @@ export class GroupsRun implements EngineRun {
       world,
       shapes: [shape, ...['flushed', CACHE_KEYSPACE].map((name) => createdShapeOf(name, shape, plan))],
       records,
+      givenUp,
       engine: plan.engine,
       observerOf: (group) => new OrderedTriggers({ fire }, statistics, (at) => coreOf(at.memberOf(group))).observer,
     }));
-    this.#stage = new GroupsStage({ plan, world, view, keyspace, statistics, triggers, prng: prng.fork('stage') });
+    this.#stage = new GroupsStage({ plan, world, view, records, members, keyspace, statistics, triggers, prng: prng.fork('stage') });
     const converge = (): Promise<void> => this.#converge();
     const beyondRepair = (): GroupId | null => this.#stage.losses?.beyondRepair ?? null;
-    const parts = { plan, world, view, checks, records, statistics, options, run, prng, converge, beyondRepair };
+    const parts = { plan, world, view, checks, records, statistics, options, run, prng, converge, beyondRepair, givenUp };
     this.#clients = plan.mixed === undefined ? registerClients(parts) : mixedClients(parts, plan.mixed);
     const processes = this.#stage.members();
     for (const [at, process] of processes.entries()) {
@@ -86,7 +91,8 @@ export class GroupsRun implements EngineRun {
     if (plan.knobs.founding !== undefined) statistics.repair.grown++;
     const { losses } = this.#stage;
     if (losses !== undefined) late.push(new RepairChecks(world), losses.observer);
-    late.push(checks.observer, new VersionChecks(processes), new CopyChecks(), ...this.#clients.observers);
+    const versions = new VersionChecks(() => this.#stage.members().filter(({ id }) => !members.removed.has(id)));
+    late.push(members, checks.observer, versions, new CopyChecks(), ...this.#clients.observers);
     options.onWorld?.(world);
   }
 
@@ -95,7 +101,7 @@ export class GroupsRun implements EngineRun {
     const [plan, run, stage, view, workload] = [this.#plan, this.#run, this.#stage, this.#view, this.#clients];
     const phase = { plan, world, stage, workload, run, options: this.#options };
     const { founding } = plan.knobs;
-    if (founding !== undefined) await found({ world, records: this.#records, run }, founding);
+    if (founding !== undefined) await found({ world, run }, founding);
     await safetyPhase({
       ...phase,
       settledWithinMs: world.time.nowMs + SETTLED_WITHIN_MS,
@@ -103,11 +109,13 @@ export class GroupsRun implements EngineRun {
     });
     if (stage.losses !== undefined) await run(world.time.nowMs + OVERTIME_MS, () => stage.losses?.scripts === 0);
     stage.end();
+    stage.changes.heal();
     stage.losses?.endOutages();
     for (const process of stage.members()) stage.upgrade(process, 0);
     healOrdered({ plan, world, stage, core: stage.members() }, () => 'dead');
     workload.heal();
     if (stage.losses !== undefined && stage.losses.beyondRepair !== null) return workload.finishBeyondRepair();
+    if (stage.changes.dead !== null) await run(world.time.nowMs + GIVE_UP_MS.repeated, () => stage.changes.dead === null);
     await run(world.time.nowMs + plan.livenessMs, () => stage.pending === null);
     if (stage.pending !== null) throw new Violation('liveness', `${stage.pending} within ${plan.livenessMs} ms`);
     await workload.finish();

@@ -11,6 +11,7 @@ import { DiskAtlas } from '../atlas.js';
 import { FaultStage, IDLE_OPERATOR, pickTarget, type FaultStageOptions } from '../fault-stage.js';
 import { Supervisor } from '../supervisor.js';
 import { DiskLosses } from './losses.js';
+import { MemberChanges, type MemberChangesOptions } from './member-changes.js';
 import type { KeyspaceView } from './view.js';
 
 const POLL_MS = 50;
@@ -24,7 +25,7 @@ interface Asked {
   readonly atMs: number;
 }
 
-export interface GroupsStageOptions extends FaultStageOptions {
+export interface GroupsStageOptions extends FaultStageOptions, Pick<MemberChangesOptions, 'members' | 'records'> {
   readonly view: KeyspaceView;
   readonly keyspace: MixedKeyspace | undefined;
   readonly prng: Prng;
@@ -46,6 +47,7 @@ export class GroupsStage extends FaultStage implements Stage {
     split: () => this.#split(this.#options.view.groups.length),
     cancelSplit: () => this.#ask((system) => system.cancelSplit(this.#options.view.keyspace)),
   };
+  readonly changes: MemberChanges;
   readonly supervisor: Supervisor;
   readonly losses: DiskLosses | undefined;
   readonly #options: GroupsStageOptions;
@@ -63,6 +65,7 @@ export class GroupsStage extends FaultStage implements Stage {
     this.#prng = options.prng.fork('keyspace');
     this.atlas = new DiskAtlas(options.statistics, () => false);
     this.supervisor = new Supervisor(options.world, options.statistics, this.atlas.isDamaged);
+    this.changes = new MemberChanges({ ...options, stage: this });
     this.losses = options.plan.knobs.repairs === true ? new DiskLosses({ ...options, stage: this }) : undefined;
     if (this.losses !== undefined) this.supervisor.mayStop = this.losses.isDamaged;
   }
@@ -72,8 +75,8 @@ export class GroupsStage extends FaultStage implements Stage {
     const { keyspace, view } = this.#options;
     const exists = view.record !== undefined && this.#historyToDrop === null && this.#underWay.length === 0;
     if (keyspace?.isCreated === true && !exists) return 'the keyspace is not created again';
-    const unrepaired = this.losses?.pending ?? null;
-    if (unrepaired !== null) return unrepaired;
+    const unfinished = this.changes.pending ?? this.losses?.pending ?? this.#options.members.pending;
+    if (unfinished !== null) return unfinished;
     const { level } = CURRENT_RELEASE;
     const below = this.members().find(({ served }) => served?.level.current !== level);
     return below === undefined ? null : `${below.id} does not reach feature level ${level}`;

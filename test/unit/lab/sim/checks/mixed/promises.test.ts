@@ -186,7 +186,7 @@ t.test('only a replica that has restarted widens the bounds of expiry', async (t
   const time = { agreedMs: () => 0, disputedMs: () => 9000, nowMs: () => 0, ahead: () => new Map([['n1', 0]]) };
   const served = { time } as unknown as Served;
   const machines = [9000, 0, 0].map((wallMs, at) => ({ id: replicaId(`n${at + 1}`), wallMs, served, reboots: 0 }));
-  const limits = new ClockLimits(machines);
+  const limits = new ClockLimits(() => machines);
   const bounds = () => {
     limits.note(5, () => true);
     return [limits.hasSlewed, limits.errorSince(5)];

@@ -17,14 +17,14 @@ function appendOf(command: Command): object {
 }
 
 t.test('the feature level neither passes the release of a stopped replica nor falls', async (t) => {
-  const checks = new VersionChecks([processOf(RELEASE_0_3)]);
+  const checks = new VersionChecks(() => [processOf(RELEASE_0_3)]);
   checks.onTurn(processOf(CURRENT_RELEASE, 2));
   t.throws(() => checks.onTurn(processOf(CURRENT_RELEASE, 1)), /level-never-falls/);
   t.throws(() => checks.onTurn(processOf(CURRENT_RELEASE, 3)), /level-supported/);
 });
 
 t.test('a data directory that returns after its replacement is held to its own level', async (t) => {
-  const checks = new VersionChecks([]);
+  const checks = new VersionChecks(() => []);
   checks.onTurn(processOf(CURRENT_RELEASE, 3, 'old'));
   checks.onWiped(processOf(CURRENT_RELEASE));
   checks.onTurn(processOf(CURRENT_RELEASE, 4, 'new'));
@@ -46,7 +46,7 @@ t.test('a message is unreadable for the releases before the one that introduced 
   for (const [message, first] of firstReaders) {
     for (const release of releases) {
       const receive = (): void =>
-        new VersionChecks([]).onReceived(processOf(release), 'app/0' as GroupId, message as EngineMessage);
+        new VersionChecks(() => []).onReceived(processOf(release), 'app/0' as GroupId, message as EngineMessage);
       if (release.protocol < first.protocol) t.throws(receive, /readable-by-release/);
       else t.doesNotThrow(receive);
     }
