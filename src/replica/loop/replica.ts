@@ -535,6 +535,8 @@ export class Replica implements ReplicaView {
     this.admission.onMembership();
     const members = this.cluster.ids;
     this.#factory.onClusterMembers(members);
+    // A joining replica replays memberships from before its addition, which do not mean its removal.
+    if (!members.includes(this.self) && this.cluster.ownStatus === 'unknown') return;
     for (const member of this.leaderlessMembers) {
       if (!members.includes(this.self)) member.onRemoved();
       else if (this.system?.isPlaced(member.group) !== true) member.onMembers(members);

@@ -15,6 +15,7 @@ import { Handover } from '../system/handover.js';
 import { handOver } from '../system/leader-preference.js';
 import { submitTo, type RecordStore } from '../system/record-store.js';
 import { readDrained, replacement, type PlacedRecord } from '../system/records.js';
+import { cancellation } from '../system/split.js';
 import { Steps } from '../system/steps.js';
 import { lateGroups, possibleSteps, successorIn } from './group-steps.js';
 import {
@@ -247,11 +248,16 @@ export class Reconciler {
     return done.every(Boolean);
   }
 
-  async #store({ intents }: Situation, { id, state }: Intent, { next, records = [] }: Advance): Promise<void> {
+  async #store(
+    { intents }: Situation,
+    { id, state }: Intent,
+    { cancels = [], next, records = [] }: Advance,
+  ): Promise<void> {
     const { logger, system } = this.#options;
     const changes = [
       intentsPut(withIntent(intents, id, next)),
       ...records.flatMap((record) => replacement(record, record)),
+      ...cancels.flatMap((record) => cancellation(record, `${id} is unreachable, and is being removed`)),
     ];
     const { operations } = await submitTo(system, { operations: changes });
     if (operations[0]?.status === 'replaced')

@@ -3,6 +3,7 @@ import type { ReplicaId } from '../../../base/brand.js';
 import type { KvorumError } from '../../../base/errors/error.js';
 import { membershipStatusOf } from '../../groups/raft/membership-effect.js';
 import type { PlacedRecord } from '../system/records.js';
+import { mayCancel, toleratesMinority } from '../system/split.js';
 import { isUnseen, lateGroups } from './group-steps.js';
 import { intentOf, leaversOf, type Intent, type Joining, type Leaving } from './intents.js';
 import { obstacleTo } from './obstacles.js';
@@ -24,6 +25,8 @@ export interface Advance {
   /** Null ends the intent. */
   readonly next: Intent | null;
   readonly records?: readonly PlacedRecord[];
+  /** The keyspaces whose splits are cancelled. */
+  readonly cancels?: readonly PlacedRecord[];
 }
 
 export function verdictOn(situation: Situation, intent: Intent): Advance | Wait {
@@ -73,6 +76,8 @@ function leave(situation: Situation, intent: Leaving): Advance | Wait {
   if (stage === 'removed') return waitForGroups(situation, lateGroups(situation, id)) ?? { next: null };
   // A replica that has returned may take writes again, which the operator has not given up.
   if (isUp(id) && givesUpAfterMs !== undefined) return { next: { ...intent, givesUpAfterMs: undefined } };
+  const cancels = splitsStalledBy(situation, intent);
+  if (cancels.length > 0) return { next: intent, cancels };
 
   const hindrance = waitToLeave(situation, intent);
   if (hindrance !== null) return stage === 'waiting' ? hindrance : to('waiting');
@@ -84,9 +89,18 @@ function leave(situation: Situation, intent: Leaving): Advance | Wait {
   if (work !== null) return stage === 'draining' ? work : to('draining');
   if (stage === 'draining') return to('fenced');
 
-  if (stage === 'handedOver' || isOlder(id) || membershipStatusOf(id, cluster) === 'unknown') return to('removed');
+  // The report covers no placed partition, and the replica may have gone down again before its moves had ended.
+  const isSource = records.some((record) => heldBy({ ...situation, isUp: () => true }, record, id) > 0);
+  if ((stage === 'handedOver' && !isSource) || isOlder(id) || membershipStatusOf(id, cluster) === 'unknown')
+    return to('removed');
   if (isUp(id)) return { waitsFor: `${id} to answer its writes in flight, and to hand over those that only it has` };
   return waitForReturn(situation, intent) ?? to('removed');
+}
+
+/** The splits that need a replica which the operator has given up. Its partitions cannot move while they run. */
+function splitsStalledBy(situation: Situation, { givesUpAfterMs = Infinity, id }: Leaving): readonly PlacedRecord[] {
+  if (situation.absentMs(id) < givesUpAfterMs) return [];
+  return plannedOn(situation, id).filter((record) => mayCancel(record) && !toleratesMinority(record));
 }
 
 /** Keeps the replica in service while its removal could not be completed. */

@@ -118,9 +118,10 @@ export class DeadReplicas {
       !hasQuorum(record, partition, liveness);
   }
 
-  /** The dead holders that the source of a leaderless move need not wait for, because the others suffice. */
+  /** The holders that the source of a leaderless move need not wait for, if the others suffice: dead, or departing and down. */
   excused(record: PlacedRecord, partition: number): readonly ReplicaId[] {
-    const { ids } = this;
+    const absent = departing(readIntents(this.#options.system.reader)).filter((id) => !this.#options.isUp(id));
+    const ids = [...this.ids, ...absent];
     return ids.length > 0 && hasQuorum(record, partition, this.#liveness()) ? ids : [];
   }
 

@@ -8,18 +8,29 @@ import { Violation, type Observer, type SimProcess, type World } from '../../wor
 /** Checks self-repair (rule M10): no vote without the lost state's floor, no second cluster, and no loss of a last copy. */
 export class RepairChecks implements Observer {
   readonly #world: Pick<World, 'processes'>;
-  /** The data directory with which each replica formed the cluster. */
+  /** The data directory with which each replica formed the cluster, or was promoted. */
   readonly #founding = new Map<ReplicaId, string | null>();
+  /** The replicas whose promotion is committed. A learner has no vote to lose, and may change its directory. */
+  readonly #bound = new Set<ReplicaId>();
 
   constructor(world: Pick<World, 'processes'>) {
     this.#world = world;
   }
 
   onStarted({ folder, id }: SimProcess): void {
-    if (!this.#founding.has(id)) this.#founding.set(id, folder);
+    if (!this.#founding.has(id) || this.#mayRebind(id)) this.#founding.set(id, folder);
+  }
+
+  #mayRebind(id: ReplicaId): boolean {
+    return this.#bound.size > 0 && !this.#bound.has(id);
   }
 
   onTurn({ folder, id, member }: SimProcess): void {
+    for (const info of member?.memberships.committed.membership.members ?? []) {
+      if (info.folder === null || this.#bound.has(info.id)) continue;
+      this.#bound.add(info.id);
+      this.#founding.set(info.id, info.folder);
+    }
     if (folder === this.#founding.get(id) || member?.raft.role !== 'leader') return;
     if (member.memberships.latest.membership.voters.length === 1)
       throw new Violation('no-second-cluster', `${id} forms a cluster by itself with a new data directory`);

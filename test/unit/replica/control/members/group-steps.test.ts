@@ -1,47 +1,10 @@
 import t from 'tap';
-import { groupId, replicaId } from '../../../../../src/base/brand.js';
-import { votersOnly, type Membership } from '../../../../../src/engines/raft/membership.js';
+import { replicaId } from '../../../../../src/base/brand.js';
 import { lateGroups, possibleSteps, successorIn } from '../../../../../src/replica/control/members/group-steps.js';
 import { NO_INTENTS } from '../../../../../src/replica/control/members/intents.js';
-import type { GroupState, Situation } from '../../../../../src/replica/control/members/situation.js';
+import type { Situation } from '../../../../../src/replica/control/members/situation.js';
 import { targetOf } from '../../../../../src/replica/groups/raft/membership-effect.js';
-
-const ids = (digits: string) => Array.from(digits, (digit) => replicaId(`n${digit}`));
-const members = (voters: string, removed = ''): Membership => ({ ...votersOnly(ids(voters)), removed: ids(removed) });
-
-function group(keyspace: string, membership = members('123')): GroupState {
-  const engine = keyspace === 'feed' ? 'semisync' : 'raft';
-  return {
-    group: groupId(keyspace, 0),
-    keyspace,
-    engine,
-    membership,
-    index: 1,
-    isSettled: true,
-    leader: replicaId('n1'),
-    writeQuorum: 1,
-  };
-}
-
-function situation(cluster: Membership, groups: readonly GroupState[], down = ''): Situation {
-  const none = {
-    records: [],
-    leaderless: [],
-    candidates: [],
-    dead: [],
-    rebuilding: null,
-    isOlder: () => false,
-    absentMs: () => 0,
-  };
-  return {
-    ...none,
-    self: replicaId('n1'),
-    intents: { ...NO_INTENTS, list },
-    cluster,
-    groups,
-    isUp: (id) => !ids(down).includes(id),
-  };
-}
+import { group, ids, members, situation } from './situations.js';
 
 function steps(of: Situation): readonly string[] {
   return of.groups.flatMap((state) =>

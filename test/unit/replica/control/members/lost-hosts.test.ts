@@ -1,0 +1,41 @@
+import t from 'tap';
+import { assertDefined } from '../../../../../src/base/assert.js';
+import { replicaId } from '../../../../../src/base/brand.js';
+import { splitBegun } from '../../../../../src/replica/control/system/split.js';
+import { add, GrowingCluster, remove } from './cluster.js';
+
+const CARTS = { carts: { engine: 'lww', replicationFactor: 3 } };
+
+t.test('the replacement of a lost host cancels the split that waits for that host', async (t) => {
+  const cluster = await GrowingCluster.found(t, CARTS);
+  const lost = cluster.at('n1').replica.system?.store.leads === true ? 'n3' : 'n1';
+  const { store } = assertDefined(cluster.at('n2').replica.system, 'there is a system group');
+  const record = assertDefined(
+    cluster.at('n2').records.find(({ config }) => config.name === 'carts'),
+    'it is placed',
+  );
+  cluster.isolate(lost);
+  t.ok(await store.replace(record, splitBegun(record, true)));
+  await cluster.start('n4');
+  t.equal(await cluster.change('n2', add('n4', lost), 20_000), 'ok');
+  t.strictSame(
+    cluster.at('n2').records.flatMap(({ cancelledSplit }) => cancelledSplit?.reason ?? []),
+    [`${lost} is unreachable, and is being removed`],
+  );
+});
+
+t.test('a leaderless move does not wait for a lost holder that is being removed', async (t) => {
+  const cluster = await GrowingCluster.found(t, CARTS);
+  for (const id of ['n4', 'n5']) {
+    await cluster.start(id);
+    await cluster.change('n1', add(id));
+  }
+  await cluster.settle('n1');
+  const [staying = '', source = '', lost = ''] = cluster.holders('n1').split(',');
+  cluster.isolate(lost);
+  await cluster.sleep(4000);
+  t.equal(await cluster.put(source, 'carts', 'k'), 'ok');
+  await cluster.at(staying).system.placement.rebalance({ drain: [replicaId(source)], undrain: [], dryRun: false });
+  await cluster.until(() => !cluster.holders(staying).includes(source));
+  t.equal(await cluster.change(staying, remove(lost), 20_000), 'ok');
+});
