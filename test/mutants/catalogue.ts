@@ -8,6 +8,7 @@ import { DURABILITY_MUTANTS } from './catalogue/durability.js';
 import { LEADERLESS_MUTANTS } from './catalogue/leaderless.js';
 import { LIGHT_MUTANTS } from './catalogue/light.js';
 import { MEMBERSHIP_MUTANTS } from './catalogue/membership.js';
+import { RECONCILER_MUTANTS } from './catalogue/reconciler.js';
 import { FULL_SYNC_MUTANTS } from './catalogue/full-sync.js';
 import { MERGING_MUTANTS } from './catalogue/merging.js';
 import { MIXED_MUTANTS } from './catalogue/mixed.js';
@@ -34,6 +35,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...CONSENSUS_MUTANTS,
   ...READ_MUTANTS,
   ...MEMBERSHIP_MUTANTS,
+  ...RECONCILER_MUTANTS,
   ...STATE_MUTANTS,
   ...LEADERLESS_MUTANTS,
   ...ORIGIN_MUTANTS,

@@ -166,3 +166,34 @@ export function semisyncReading(level: 'strong' | 'bounded'): Setting {
     client: { ...READERS.client, semisync: { reads, boundMs: 40, tokens: false } },
   };
 }
+
+/** A small cluster with two sessions, in which all `actions` begin at once. `copies` places the keyspace. */
+export function changing(actions: readonly Action[], setting: Setting = {}, copies?: number): Plan {
+  const clients = [1, 2].map((seed) => ({ kind: 'session' as const, seed, fromMs: 0, thinkMeanMs: 60 }));
+  const mixed = { isCreated: false, partitions: 1, clocksAheadMs: [], clients, ...(copies && { copies }) };
+  const knobs = { tickMs: 25, heartbeatMs: 50, electionTimeoutMs: [200, 400] as const, ...setting.knobs };
+  const times = { everyMs: 0, safetyMs: 1500, livenessMs: 8000 };
+  return directed(actions, { ...times, ...setting, knobs, expected: 0, clients: 0, mixed });
+}
+
+const ORDER = { isDetached: false, withdrawsAfter: 0 };
+
+export function replacement(options: Readonly<Record<string, Scalar>> = {}): Action {
+  return ['replace-member', { ...ORDER, startMs: 0, target: 'leader', isDead: false, ...options }];
+}
+
+/** A replica is cut off when its removal is recorded, and goes on acknowledging writes at level `one`. */
+export const CUT_OFF_LEAVER: Plan = changing(
+  [
+    ['isolate-in-change', { steps: 1, target: 'subject', direction: 'both', durationMs: 4000, silent: false }],
+    ['remove-member', { ...ORDER, target: 'any', isDead: false }],
+  ],
+  { ...LEADERLESS, replicas: 4, safetyMs: 2500 },
+);
+
+/** A joining replica gets the system group's log one entry at a time. */
+export const LATE_JOINER: Plan = changing([['add-member', { ...ORDER, isDetached: true, startMs: 100 }]], {
+  ...LEADERLESS,
+  safetyMs: 500,
+  knobs: { engineLimits: { appendEntries: 1, inflightMessages: 1 } },
+});

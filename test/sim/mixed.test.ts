@@ -22,7 +22,7 @@ for (const engine of SIMULATED_ENGINES) {
       };
       return { ...busy(statistics), ...above(often, 1, statistics.runs), ...above({ splits: statistics.splits }) };
     },
-    rare: ({ crashes, cuts, mixed, pauses }) => {
+    rare: ({ crashes, cuts, members, mixed, pauses }) => {
       const { collectionsRenamed, drops, historiesRefused, jobsPopped, jobsPoppedBlocking, locksLost } = mixed;
       const { firstWrites, moves, transfersOverLimit } = mixed;
       const ordered = {
@@ -37,7 +37,8 @@ for (const engine of SIMULATED_ENGINES) {
         locksLost,
         transfersOverLimit,
       };
-      return above({ crashes, cuts, drops, historiesRefused, moves, pauses, ...(isOrdered && ordered) });
+      const changes = { left: members.removed + members.replaced };
+      return above({ ...changes, crashes, cuts, drops, historiesRefused, moves, pauses, ...(isOrdered && ordered) });
     },
   });
 }

@@ -99,10 +99,17 @@ function semisyncRows({ semisync }: Statistics): (readonly [string, number])[] {
   ];
 }
 
-function mixedRows({ mixed }: Statistics): (readonly [string, number])[] {
+function mixedRows({ members, mixed }: Statistics): (readonly [string, number])[] {
   return [
     ['keyspaces dropped', mixed.drops],
     ['partitions moved', mixed.moves],
+    ['replicas added', members.added],
+    ['replicas removed', members.removed],
+    ['replicas replaced', members.replaced],
+    ['member changes that ended amid faults', members.endedInFaults],
+    ['member changes withdrawn', members.withdrawn],
+    ['lost hosts removed', members.deadRemoved],
+    ['removals without a handover', members.givenUp],
     ['local reads that depended on a session', mixed.sessionReads],
     ['positions of a dropped keyspace refused', mixed.historiesRefused],
     ['watch events', mixed.watchEvents],

@@ -56,7 +56,9 @@ export class ClockLimits {
   }
 
   #errorOf({ wallMs }: Machine): number {
-    const sorted = this.#machines().map((each) => each.wallMs).sort((a, b) => a - b);
+    const sorted = this.#machines()
+      .map((each) => each.wallMs)
+      .sort((a, b) => a - b);
     return Math.abs(wallMs - (sorted[sorted.length >> 1] ?? wallMs));
   }
 }

@@ -70,7 +70,11 @@ export class LostWrites implements Observer {
   get #unheld(): readonly LostRange[] {
     return [...this.#groups.values()]
       .flatMap((logs) => [...logs])
-      .map(([origin, { held, last }]) => ({ origin, last, kept: Math.max(0, ...[...held].map(([id, seq]) => (this.#givenUp.has(id) ? 0 : seq))) }))
+      .map(([origin, { held, last }]) => ({
+        origin,
+        last,
+        kept: Math.max(0, ...[...held].map(([id, seq]) => (this.#givenUp.has(id) ? 0 : seq))),
+      }))
       .filter(({ kept, last }) => kept < last);
   }
 

@@ -1,6 +1,12 @@
 import type { ReplicaId } from '../../../../base/brand.js';
 import { CAPABILITY } from '../../../../base/releases.js';
-import { intentOf, NO_INTENTS, readIntents, type Intents, type Leaving } from '../../../../replica/control/members/intents.js';
+import {
+  intentOf,
+  NO_INTENTS,
+  readIntents,
+  type Intents,
+  type Leaving,
+} from '../../../../replica/control/members/intents.js';
 import { isLeaderless } from '../../../../replica/groups/any-member.js';
 import { unlessDamaged } from '../../world/damaged-reads.js';
 import { partitionOfGroup } from '../../world/group-names.js';
@@ -55,7 +61,8 @@ export class MemberChecks implements Observer {
 
   #onLeaving({ givesUpAfterMs = Infinity, id, stage }: Leaving, hasHandedOver: boolean): void {
     const { processes, time } = this.#world;
-    if (stage === 'fenced' && (processes.get(id)?.release.protocol ?? Infinity) < CAPABILITY.intents) this.#older.add(id);
+    if (stage === 'fenced' && (processes.get(id)?.release.protocol ?? Infinity) < CAPABILITY.intents)
+      this.#older.add(id);
     if (stage !== 'removed' || this.removed.has(id)) return;
     this.removed.add(id);
     const isOverdue = time.nowMs - (this.#begunMs.get(id) ?? 0) >= givesUpAfterMs;
@@ -66,7 +73,9 @@ export class MemberChecks implements Observer {
   get pending(): string | null {
     const { processes } = this.#world;
     if (this.intents.list.length > 0) return `the intents ${JSON.stringify(this.intents.list)} do not end`;
-    const gone = this.#records.records.flatMap(({ assignment = [] }) => assignment.flat()).find((id) => !processes.has(id));
+    const gone = this.#records.records
+      .flatMap(({ assignment = [] }) => assignment.flat())
+      .find((id) => !processes.has(id));
     if (gone !== undefined) return `${gone} has left, and does not lose its partitions`;
     for (const { id, served } of processes.values()) {
       for (const member of served?.members.values() ?? []) {

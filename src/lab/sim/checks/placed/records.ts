@@ -8,6 +8,7 @@ import {
   groupsOfRecord,
   readRecords,
   strandedOf,
+  SYSTEM_GROUP,
   type PlacedRecord,
 } from '../../../../replica/control/system/records.js';
 import type { CheckpointMark } from '../../../../storage/storage.js';
@@ -101,7 +102,8 @@ export class RecordChecks implements Observer {
         : isLeaderless(member)
           ? this.#statusIn(process, group)
           : this.#statusOf(process, member);
-    if (status === 'voter') return;
+    // Metadata changes are propagated by a read at every replica, learners included.
+    if (status === 'voter' || (status === 'learner' && group === SYSTEM_GROUP)) return;
     // The turn that removes a member also completes the reads whose read index it requested as a voter.
     if (member?.engine === 'raft' && this.#voters.has(member)) return;
     if (member?.engine === 'semisync' && this.#isRemovedUnawares(process, group)) return;

@@ -54,7 +54,7 @@ function withFormerMembers(topology: Topology): Topology {
 async function change({ run, world }: FoundingOptions, at: SimProcess, request: MemberRequest): Promise<void> {
   const { time } = world;
   const last: { outcome?: 'ok' | Error } = {};
-  for (const untilMs = time.nowMs + STEP_MS_MAX; time.nowMs < untilMs; ) {
+  for (const untilMs = time.nowMs + STEP_MS_MAX; time.nowMs < untilMs;) {
     at.request(() => {
       time.settle();
       changeMembers(assertDefined(at.system, 'the cluster has a system group'), request, ASK_MS).then(
@@ -65,5 +65,8 @@ async function change({ run, world }: FoundingOptions, at: SimProcess, request: 
     await run(time.nowMs + ASK_MS, () => last.outcome === 'ok');
     if (last.outcome === 'ok') return;
   }
-  throw new Violation('liveness', `${request.op} ${request.id} does not complete without faults: ${String(last.outcome)}`);
+  throw new Violation(
+    'liveness',
+    `${request.op} ${request.id} does not complete without faults: ${String(last.outcome)}`,
+  );
 }

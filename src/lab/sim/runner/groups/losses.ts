@@ -20,7 +20,9 @@ const UNMOUNTED_MS = 600;
 
 export interface DiskLossesOptions {
   readonly plan: Plan;
-  readonly stage: Pick<Stage, 'after' | 'crash' | 'members' | 'world'> & { readonly changes: { readonly dead: SimProcess | null } };
+  readonly stage: Pick<Stage, 'after' | 'crash' | 'members' | 'world'> & {
+    readonly changes: { readonly dead: SimProcess | null };
+  };
   readonly view: KeyspaceView;
   readonly statistics: Statistics;
   readonly triggers: Pick<Triggers, 'fire'>;
@@ -111,7 +113,9 @@ export class DiskLosses implements Losses {
 
   get #unrepaired(): readonly Loss[] {
     const { processes } = this.#options.stage.world;
-    return (this.#losses = this.#losses.filter((loss) => processes.has(loss.process.id) && (loss.isLatent() || !reportsWhole(loss.process))));
+    return (this.#losses = this.#losses.filter(
+      (loss) => processes.has(loss.process.id) && (loss.isLatent() || !reportsWhole(loss.process)),
+    ));
   }
 
   isWhole(process: SimProcess): boolean {

@@ -38,7 +38,11 @@ export interface MemberChangesOptions {
 }
 
 /** Sends a request as `kvorum member` does, and rejects with the first error among its outcomes. */
-export async function changeMembers(system: SystemControl, request: MemberRequest, timeoutMs: number | null): Promise<void> {
+export async function changeMembers(
+  system: SystemControl,
+  request: MemberRequest,
+  timeoutMs: number | null,
+): Promise<void> {
   const error = (await system.members.change(request, timeoutMs)).find(({ ok }) => !ok)?.error;
   if (error !== undefined) throw error;
 }
@@ -78,13 +82,15 @@ export class MemberChanges {
   heal(): void {
     const { plan, records, stage } = this.#options;
     this.#isHealed = true;
-this.#undrain();
+    this.#undrain();
     if (this.dead === null) return;
     const { id } = this.dead;
     const { clients = [], copies } = plan.mixed ?? {};
     const created = clients.some(({ kind }) => kind === 'flush' || kind === 'cache') ? flushedCopiesOf(plan) : Infinity;
     const isNeeded = records.records.some((record) =>
-      record.assignment?.some((holders, at) => holders.length < SURVIVING_MIN && participantsOf(record, at).includes(id)),
+      record.assignment?.some(
+        (holders, at) => holders.length < SURVIVING_MIN && participantsOf(record, at).includes(id),
+      ),
     );
     if (isNeeded || (copies !== undefined && Math.min(copies, created) < SURVIVING_MIN)) this.#revive();
     else stage.world.removeProcess(id);
@@ -131,7 +137,10 @@ this.#undrain();
     const { world } = stage;
     const id = replicaId(`a${++this.#added}`);
     world.time.after(startMs, () => {
-      const clocks = stage.members().map(({ wallMs }) => wallMs).toSorted((one, other) => one - other);
+      const clocks = stage
+        .members()
+        .map(({ wallMs }) => wallMs)
+        .toSorted((one, other) => one - other);
       const process = world.addProcess(id);
       process.setClock(1, (clocks[clocks.length >> 1] ?? 0) - process.wallMs);
       if (this.#isHealed) process.disk.faults = HEALED_DISK;

@@ -78,10 +78,33 @@ export class GroupsRun implements EngineRun {
       engine: plan.engine,
       observerOf: (group) => new OrderedTriggers({ fire }, statistics, (at) => coreOf(at.memberOf(group))).observer,
     }));
-    this.#stage = new GroupsStage({ plan, world, view, records, members, keyspace, statistics, triggers, prng: prng.fork('stage') });
+    this.#stage = new GroupsStage({
+      plan,
+      world,
+      view,
+      records,
+      members,
+      keyspace,
+      statistics,
+      triggers,
+      prng: prng.fork('stage'),
+    });
     const converge = (): Promise<void> => this.#converge();
     const beyondRepair = (): GroupId | null => this.#stage.losses?.beyondRepair ?? null;
-    const parts = { plan, world, view, checks, records, statistics, options, run, prng, converge, beyondRepair, givenUp };
+    const parts = {
+      plan,
+      world,
+      view,
+      checks,
+      records,
+      statistics,
+      options,
+      run,
+      prng,
+      converge,
+      beyondRepair,
+      givenUp,
+    };
     this.#clients = plan.mixed === undefined ? registerClients(parts) : mixedClients(parts, plan.mixed);
     const processes = this.#stage.members();
     for (const [at, process] of processes.entries()) {
@@ -115,7 +138,8 @@ export class GroupsRun implements EngineRun {
     healOrdered({ plan, world, stage, core: stage.members() }, () => 'dead');
     workload.heal();
     if (stage.losses !== undefined && stage.losses.beyondRepair !== null) return workload.finishBeyondRepair();
-    if (stage.changes.dead !== null) await run(world.time.nowMs + GIVE_UP_MS.repeated, () => stage.changes.dead === null);
+    if (stage.changes.dead !== null)
+      await run(world.time.nowMs + GIVE_UP_MS.repeated, () => stage.changes.dead === null);
     await run(world.time.nowMs + plan.livenessMs, () => stage.pending === null);
     if (stage.pending !== null) throw new Violation('liveness', `${stage.pending} within ${plan.livenessMs} ms`);
     await workload.finish();

@@ -9,7 +9,15 @@ const id = replicaId('n1');
 
 function checksOf(group: GroupId, parent: GroupChecks | null): GroupChecks {
   const placement = { partition: null, copies: 1, holders: () => [id], coming: () => null };
-  return createGroupChecks({ group, parent, engine: 'causal', givenUp: new Set(), nowMs: () => 0, observers: [], ...placement });
+  return createGroupChecks({
+    group,
+    parent,
+    engine: 'causal',
+    givenUp: new Set(),
+    nowMs: () => 0,
+    observers: [],
+    ...placement,
+  });
 }
 
 t.test('the checks of a child partition know of a batch that was lost before the split', async (t) => {
