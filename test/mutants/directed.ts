@@ -171,7 +171,13 @@ export function semisyncReading(level: 'strong' | 'bounded'): Setting {
 export function changing(actions: readonly Action[], setting: Setting = {}, copies?: number): Plan {
   const clients = [1, 2].map((seed) => ({ kind: 'session' as const, seed, fromMs: 0, thinkMeanMs: 60 }));
   const mixed = { isCreated: false, partitions: 1, clocksAheadMs: [], clients, ...(copies && { copies }) };
-  const knobs = { tickMs: 25, heartbeatMs: 50, electionTimeoutMs: [200, 400] as const, ...setting.knobs };
+  const knobs = {
+    tickMs: 25,
+    heartbeatMs: 50,
+    electionTimeoutMs: [200, 400] as const,
+    exchangesAddresses: true,
+    ...setting.knobs,
+  };
   const times = { everyMs: 0, safetyMs: 1500, livenessMs: 8000 };
   return directed(actions, { ...times, ...setting, knobs, expected: 0, clients: 0, mixed });
 }

@@ -30,7 +30,14 @@ const DRAWS: Readonly<Record<SimulatedEngine, (seed: number, options: DrawOption
 
 /** Draws the plan of a seed. The same seed and options always give the same plan. */
 export function drawPlan(seed: number, options: DrawOptions = DEFAULT_DRAW): Plan {
-  const additions = [withCrashesInCheckpoints, withDeadReplicas, withFounding, withOtherTiming, withNewAddresses, withMemberChanges];
+  const additions = [
+    withCrashesInCheckpoints,
+    withDeadReplicas,
+    withFounding,
+    withOtherTiming,
+    withNewAddresses,
+    withMemberChanges,
+  ];
   return additions.reduce((plan, add) => add(plan, seed), withMerging(drawWorld(seed, options), seed, options));
 }
 

@@ -22,5 +22,9 @@ export function withMemberChanges(plan: Plan, seed: number): Plan {
   // A split during a change takes the place of the others, since each one doubles the cost of the run.
   const split = script.actions.find(({ nemesis }) => nemesis === 'split-in-change');
   const actions = script.actions.filter((each) => (split ?? each) === each || !each.nemesis.startsWith('split'));
-  return { ...plan, knobs: { ...plan.knobs, exchangesAddresses: true }, nemeses: actions.toSorted((one, other) => one.atMs - other.atMs) };
+  return {
+    ...plan,
+    knobs: { ...plan.knobs, exchangesAddresses: true },
+    nemeses: actions.toSorted((one, other) => one.atMs - other.atMs),
+  };
 }

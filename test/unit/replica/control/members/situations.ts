@@ -24,6 +24,7 @@ export function group(keyspace: string, membership = members('123')): GroupState
 }
 
 export function situation(cluster: Membership, groups: readonly GroupState[], down = ''): Situation {
+  const list = cluster.removed.map((id) => ({ id, state: 'leaving', stage: 'removed' }) as const);
   const none = {
     records: [],
     leaderless: [],
@@ -36,7 +37,7 @@ export function situation(cluster: Membership, groups: readonly GroupState[], do
   return {
     ...none,
     self: replicaId('n1'),
-    intents: NO_INTENTS,
+    intents: { ...NO_INTENTS, list },
     cluster,
     groups,
     isUp: (id) => !ids(down).includes(id),
