@@ -8,6 +8,7 @@ import { fewestMoves, movesBetween } from './fewest-moves.js';
 
 /** Between two looks at moves that are under way. */
 const LOOK_MS = 50;
+const REMOVAL_MS = 600_000;
 
 export interface Phase {
   readonly name: string;
@@ -26,7 +27,7 @@ export interface MovesReport {
   readonly lost: readonly string[];
 }
 
-/** 6 replicas become 8 and then 6 again, while clients write and read. `restSeconds`: how long is measured before and after. */
+/** Two replicas join six, are drained and refilled, and leave again, while clients write and read. `restSeconds`: how long is measured before and after. */
 export async function growAndShrink(options: GeoOptions, load: Load, restSeconds: number): Promise<MovesReport> {
   const cluster = await geoCluster(options);
   const nodes = cluster.members.map(({ http }) => http);
@@ -46,14 +47,15 @@ export async function growAndShrink(options: GeoOptions, load: Load, restSeconds
     await phase('before', rest);
     await phase('2 join', async () => {
       for (const id of COMING) await add(cluster, client, id);
+      await settled(client);
       return null;
     });
-    await phase('6 → 8', () => rebalance(cluster, client, []));
-    await phase('between', rest);
     await phase('8 → 6', () => rebalance(cluster, client, COMING));
+    await phase('between', rest);
+    await phase('6 → 8', () => rebalance(cluster, client, []));
     await phase('2 are removed', async () => {
       for (const id of COMING) {
-        await client.removeMember(id);
+        await client.removeMember(id, { timeoutMs: REMOVAL_MS });
         await cluster.kill(id);
       }
       return null;
@@ -75,6 +77,10 @@ export async function growAndShrink(options: GeoOptions, load: Load, restSeconds
   }
 }
 
+async function settled(client: KvorumClient): Promise<void> {
+  while (!(await client.rebalanceProgress()).done) await sleep(LOOK_MS);
+}
+
 /** Resolves when all moves are done. */
 async function rebalance(
   cluster: TestCluster,
@@ -82,8 +88,8 @@ async function rebalance(
   drain: readonly string[],
 ): Promise<Phase['moves']> {
   const before = await holdersOf(cluster);
-  const plan = await client.rebalance({ drain });
-  while (!(await client.rebalanceProgress()).done) await sleep(LOOK_MS);
+  const plan = await client.rebalance({ drain, undrain: COMING.filter((id) => !drain.includes(id)) });
+  await settled(client);
   const after = await holdersOf(cluster);
   const staying = REPLICAS.filter((id) => !drain.includes(id));
   return {
