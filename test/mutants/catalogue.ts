@@ -1,4 +1,5 @@
 import { ADDRESS_MUTANTS } from './catalogue/addresses.js';
+import { FOUNDING_MUTANTS } from './catalogue/founding.js';
 import { REPAIR_MUTANTS } from './catalogue/repair.js';
 import type { Mutant } from './mutant.js';
 import { APPLICATION_MUTANTS } from './catalogue/applications.js';
@@ -52,6 +53,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TRANSFER_MUTANTS,
   ...DISK_MUTANTS,
   ...REPAIR_MUTANTS,
+  ...FOUNDING_MUTANTS,
   ...ADDRESS_MUTANTS,
   ...SAFEGUARD_MUTANTS,
   ...ORDER_MUTANTS,

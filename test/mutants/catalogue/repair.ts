@@ -32,15 +32,6 @@ function besideLaggard(restarts: boolean): Plan {
 /** Bugs of self-repair. */
 export const REPAIR_MUTANTS: readonly Mutant[] = [
   {
-    name: 'founder-asks-nobody',
-    title: 'the first replica of a grown cluster forms another one after the loss of its disk',
-    rule: 'M4',
-    repair: true,
-    by: ['no-second-cluster'],
-    plan: repairing([['lose-first-replica', { isolatedMs: 300 }]], { knobs: { founding: 'grown' } }),
-    edits: [{ file: 'src/replica/control/bootstrap.js', find: ' || this.#unasked.length > 0', replace: '' }],
-  },
-  {
     name: 'only-copy-retired',
     title: 'a start without the disk retires the directory with the only copy of a partition',
     rule: 'M10',

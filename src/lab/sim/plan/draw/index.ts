@@ -3,6 +3,7 @@ import type { Plan, SimulatedEngine } from '../plan.js';
 import { withCrashesInCheckpoints } from './checkpoints.js';
 import { withComparison } from './comparison.js';
 import { withDeadReplicas } from './dead-replicas.js';
+import { withDeclaration } from './declaration.js';
 import { drawLeaderlessPlan } from './leaderless.js';
 import { withMemberChanges } from './members.js';
 import { withMerging } from './merging.js';
@@ -37,6 +38,7 @@ export function drawPlan(seed: number, options: DrawOptions = DEFAULT_DRAW): Pla
     withOtherTiming,
     withNewAddresses,
     withMemberChanges,
+    withDeclaration,
   ];
   return additions.reduce((plan, add) => add(plan, seed), withMerging(drawWorld(seed, options), seed, options));
 }

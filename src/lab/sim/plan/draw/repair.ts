@@ -134,6 +134,7 @@ export function withFounding(plan: Plan, seed: number): Plan {
   const script = new Script(plan.faults, plan);
   script.add(prng, 'lose-first-replica', prng.between(0, plan.safetyMs));
   const drawn = pick(prng, ['grown', 'grown', 'replaced'] as const);
+  if (chance(prng, 1 / 2)) script.add(prng, 'lose-first-in-outage', prng.between(0, plan.safetyMs));
   // Expiry and locks need most clocks to be right, and the clock of a sole founder is all of them.
   const isFirstWrong = Math.abs(plan.mixed?.clocksAheadMs[0] ?? 0) > AGREE_MS;
   return {

@@ -10,6 +10,9 @@ export const WRONG_CLOCKS_MS = [-HOUR_MS, HOUR_MS, -8000, 8000, -4500, 4500] as 
 /** The nemeses of the mixed workload. The plan fixes their option `replica`, to keep wrong clocks a minority. */
 export const MIXED_NEMESES: readonly Nemesis[] = [
   nemesis('recreate', [], { absentMs: [0, 0, 100, 600] }, (stage, { absentMs }) => stage.recreate?.(absentMs)),
+  nemesis('declare', ['crash'], { files: [1, 2, 9, 9], stepMs: [0, 100, 400] }, (stage, { files, stepMs }, prng) =>
+    stage.late?.declare(files, stepMs, prng),
+  ),
   nemesis('upgrade', [], { replica: [0], restartMs: [50, 400, 800, 1200] }, (stage, { replica, restartMs }) => {
     const process = stage.members()[replica];
     if (process !== undefined) stage.upgrade?.(process, restartMs);

@@ -356,6 +356,13 @@ export const REPAIR_NEMESES: readonly Nemesis[] = [
     if (isolatedMs > 0) isolate(stage, [first.id], 'both', isolatedMs, false);
     losses.wipe(first, 'nothing', 2);
   }),
+  // Nothing but its note tells the first replica that its absent peers have a cluster.
+  repairing('lose-first-in-outage', { downMs: [100, 300] }, function* ({ losses, stage }, { downMs }) {
+    yield () => losses.mayLose(stage.members().slice(0, 1), null);
+    const [first, ...others] = stage.members();
+    for (const process of others) stage.crash(process, 'nothing', downMs);
+    if (first !== undefined) losses.wipe(first, 'nothing', 2);
+  }),
   repairing('damage-all-copies', {}, function* (cast) {
     const { group, losses, prng } = cast;
     yield* checkpointed(cast, losses.holders(group));

@@ -66,6 +66,8 @@ export interface Stage {
   readonly changes?: { begin(order: MemberOrder, prng: Prng): void };
   /** The disks of a world whose replicas repair themselves; absent in other worlds. */
   readonly losses?: Losses | undefined;
+  /** Adds a keyspace to the topologies of up to `files` replicas, by a rolling restart. Needs a system group. */
+  readonly late?: { declare(files: number, stepMs: number, prng: Prng): void };
   /** Drops the keyspace, and creates it again after `absentMs`. Only in the mixed workload. */
   recreate?(absentMs: number): void;
   /** Switches a keyspace that was created at run time to `conflicts: merge`. Returns false for one of the topology. */

@@ -26,6 +26,7 @@ import { createStatistics, type Statistics } from '../statistics.js';
 import { Triggers } from '../triggers.js';
 import type { Clients } from './clients.js';
 import { found } from './founding.js';
+import { LATE_SHAPE } from './late-keyspace.js';
 import { mixedClients } from './mixed-clients.js';
 import { registerClients } from './register-clients.js';
 import { GroupsStage } from './stage.js';
@@ -72,7 +73,11 @@ export class GroupsRun implements EngineRun {
       triggers.fire(trigger, assertDefined(world.processes.get(id), 'the process exists'));
     const checks = (this.#checks = new ClusterChecks({
       world,
-      shapes: [shape, ...['flushed', CACHE_KEYSPACE].map((name) => createdShapeOf(name, shape, plan))],
+      shapes: [
+        shape,
+        ...['flushed', CACHE_KEYSPACE].map((name) => createdShapeOf(name, shape, plan)),
+        ...(plan.engine === 'semisync' ? [LATE_SHAPE] : []),
+      ],
       records,
       givenUp,
       engine: plan.engine,
@@ -113,6 +118,7 @@ export class GroupsRun implements EngineRun {
     statistics.upgrades = processes.filter(({ release }) => release !== CURRENT_RELEASE).length;
     if (plan.knobs.founding !== undefined) statistics.repair.grown++;
     const { losses } = this.#stage;
+    late.push(this.#stage.late);
     if (losses !== undefined) late.push(new RepairChecks(world), losses.observer);
     const versions = new VersionChecks(() => this.#stage.members().filter(({ id }) => !members.removed.has(id)));
     late.push(members, checks.observer, versions, new CopyChecks(), ...this.#clients.observers);

@@ -10,6 +10,7 @@ import type { CrashLoss, SimProcess } from '../../world/types.js';
 import { DiskAtlas } from '../atlas.js';
 import { FaultStage, IDLE_OPERATOR, pickTarget, type FaultStageOptions } from '../fault-stage.js';
 import { Supervisor } from '../supervisor.js';
+import { LateKeyspace } from './late-keyspace.js';
 import { DiskLosses } from './losses.js';
 import { MemberChanges, type MemberChangesOptions } from './member-changes.js';
 import type { KeyspaceView } from './view.js';
@@ -50,6 +51,7 @@ export class GroupsStage extends FaultStage implements Stage {
   readonly changes: MemberChanges;
   readonly supervisor: Supervisor;
   readonly losses: DiskLosses | undefined;
+  readonly late: LateKeyspace;
   readonly #options: GroupsStageOptions;
   /** The PRNG of creations and drops. */
   readonly #prng: Prng;
@@ -63,6 +65,7 @@ export class GroupsStage extends FaultStage implements Stage {
     super(options);
     this.#options = options;
     this.#prng = options.prng.fork('keyspace');
+    this.late = new LateKeyspace(this, options.plan);
     this.atlas = new DiskAtlas(options.statistics, () => false);
     this.supervisor = new Supervisor(options.world, options.statistics, this.atlas.isDamaged);
     this.changes = new MemberChanges({ ...options, stage: this });
@@ -79,7 +82,7 @@ export class GroupsStage extends FaultStage implements Stage {
     if (unfinished !== null) return unfinished;
     const { level } = CURRENT_RELEASE;
     const below = this.members().find(({ served }) => served?.level.current !== level);
-    return below === undefined ? null : `${below.id} does not reach feature level ${level}`;
+    return below === undefined ? this.late.pending : `${below.id} does not reach feature level ${level}`;
   }
 
   get #underWay(): readonly Asked[] {
