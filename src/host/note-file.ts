@@ -4,7 +4,7 @@ import { dirname, resolve } from 'node:path';
 import { replicaId, type ReplicaId } from '../base/brand.js';
 import { formatAddress } from '../config/address.js';
 import type { Topology } from '../config/topology.js';
-import type { FoundingNote } from '../replica/control/founding-note.js';
+import type { FoundingNote } from '../replica/founding-note.js';
 import { replaceFileSync } from '../storage/file-system.js';
 import { nodeFileSystem } from '../storage/node-file-system.js';
 

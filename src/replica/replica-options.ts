@@ -15,7 +15,7 @@ import type { Entry } from '../engines/raft/messages.js';
 import type { Discarded } from '../engines/semisync/events.js';
 import type { Storage } from '../storage/storage.js';
 import type { Transport } from '../transport/transport.js';
-import type { FoundingNote } from './control/founding-note.js';
+import type { FoundingNote } from './founding-note.js';
 import type { DiskRooms } from './disks/disk-rooms.js';
 import type { SyncTuning } from './sync-tuning.js';
 

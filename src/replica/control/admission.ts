@@ -9,7 +9,7 @@ import type { FirstReplica, Storage } from '../../storage/storage.js';
 import type { AdmissionRefusal, BootstrapMessage, Transport, IntroducedMember } from '../../transport/transport.js';
 import type { AddressBook } from './addresses/address-book.js';
 import { AFTER_LOSS, Bootstrap } from './bootstrap.js';
-import type { FoundingNote } from './founding-note.js';
+import type { FoundingNote } from '../founding-note.js';
 import { checkAdmission, foldersOf, isRemoved, peersToDial, type KnownPeers } from './peers.js';
 import type { HealthCheck } from '../router.js';
 import { sameMembers, membersToIntroduce, Introductions } from './introductions.js';

@@ -31,7 +31,7 @@ import { AddressRecords } from '../control/addresses/records.js';
 import { ClusterLevel } from '../control/cluster-level.js';
 import { ClusterMembers } from '../control/cluster-members.js';
 import { DeclaredGroups } from '../control/declared/declared-groups.js';
-import { NoteKeeper } from '../control/founding-note.js';
+import { NoteKeeper } from '../control/note-keeper.js';
 import { MemberHeaps } from '../control/member-heaps.js';
 import { ClusterAdmission } from '../control/admission.js';
 import { groupsOfTopology, membershipsOf } from '../groups/groups.js';
@@ -189,6 +189,10 @@ export class Replica implements ReplicaView {
       this.declared.open();
       this.system = this.#createSystemGroup(system, members, this.declared);
     }
+    this.#watchStorage(options);
+  }
+
+  #watchStorage(options: ReplicaOptions): void {
     options.storage.onDamaged(({ error, foundBy, group }) => {
       // A store that no longer compacts would stall its writes.
       if (!this.repair.onDamaged(group, error) && foundBy === 'compaction') this.#fail(error);

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, renameSync } from 'node:fs';
+import { readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { run } from '../../cli/program.js';
@@ -20,6 +20,12 @@ async function grown(t: Test): Promise<RepairingCluster> {
   await cluster.ready();
   await repairing.write('n1');
   return repairing;
+}
+
+/** Loses the whole host of n1, and with it the founding note. */
+function loseFirstHost({ cluster }: RepairingCluster): void {
+  cluster.wipe('n1');
+  for (const name of readdirSync(cluster.folder)) if (name.endsWith('.founded')) rmSync(join(cluster.folder, name));
 }
 
 async function stopsAsSecondCluster({ cluster }: RepairingCluster): Promise<void> {
@@ -58,13 +64,17 @@ t.test('the returning disk of a replica that has joined repeats no write that th
   t.equal((await cluster.ask('n1', 'GET', path)).status, 404);
 });
 
-t.test('the first replica waits for silent members, and forms no cluster', async (t) => {
+t.test('the first replica waits for the members in its note, and without one for silent members', async (t) => {
   const repairing = await grown(t);
   const { cluster } = repairing;
   await cluster.kill('n1');
   await cluster.kill('n2');
   cluster.wipe('n1');
   cluster.process('n3').pause();
+  await cluster.start('n1');
+  await repairing.readyzMatches('n1', /with n2, n3, and waits for them/);
+  await cluster.kill('n1');
+  loseFirstHost(repairing);
   await cluster.start('n1');
   await repairing.readyzMatches('n1', /waiting for an answer from n3,/);
   cluster.process('n3').resume();
@@ -77,7 +87,7 @@ t.test('a cluster that was formed while all members were down stops when it meet
   const repairing = await grown(t);
   const { cluster } = repairing;
   await cluster.stopAll('kill');
-  cluster.wipe('n1');
+  loseFirstHost(repairing);
   await cluster.start('n1');
   await cluster.ready(['n1']);
   await cluster.start('n2');
@@ -89,11 +99,11 @@ t.test('a cluster that was formed while all members were down stops when it meet
   await cluster.ready(['n1']);
 });
 
-t.test('a first replica whose topology lists no other stops when a member dials it', async (t) => {
+t.test('a first replica with neither a note nor a listed peer stops when a member dials it', async (t) => {
   const repairing = await grown(t);
   const { cluster } = repairing;
   await cluster.kill('n1');
-  cluster.wipe('n1');
+  loseFirstHost(repairing);
   const { replicas } = JSON.parse(readFileSync(cluster.file('n1'), 'utf8')) as { replicas: object[] };
   await cluster.start('n1', { settings: { replicas: replicas.slice(0, 1) } }).catch(() => undefined);
   await stopsAsSecondCluster(repairing);

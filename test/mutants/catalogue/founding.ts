@@ -43,7 +43,7 @@ export const FOUNDING_MUTANTS: readonly Mutant[] = [
     plan: LATE_DECLARATION,
     edits: [
       edit(DECLARED, 'if (level.current >= DECLARATIONS_LEVEL)', 'if (false)'),
-      edit(DECLARED, 'lacked.length === 0 || hasGrown', 'true'),
+      edit(DECLARED, 'lacked.length === 0 || isEnough', 'true'),
     ],
   },
 ];

@@ -1,5 +1,5 @@
 import type { ReplicaId } from '../../../base/brand.js';
-import type { FoundingNote } from '../../../replica/control/founding-note.js';
+import type { FoundingNote } from '../../../replica/founding-note.js';
 
 /** The founding note of a simulated machine, which outlasts the loss of its data directory. */
 export class MachineNote implements FoundingNote {

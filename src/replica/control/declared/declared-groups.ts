@@ -5,12 +5,13 @@ import type { KeyspaceConfig, Topology } from '../../../config/topology.js';
 import { UNKNOWN_MEMBERSHIP, type Membership } from '../../../engines/raft/membership.js';
 import { DECLARATIONS_LEVEL } from '../../../kv/feature-level.js';
 import type { Storage } from '../../../storage/storage.js';
+import type { Transport } from '../../../transport/transport.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import { groupsOfTopology, type MemberStart } from '../../groups/groups.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { ClusterAdmission } from '../admission.js';
 import type { ClusterLevel } from '../cluster-level.js';
-import { intentsGuard } from '../members/intents.js';
+import { intentsGuard, readIntents } from '../members/intents.js';
 import type { Reconciler } from '../members/reconciler.js';
 import { foundingMembership } from '../members/situation.js';
 import { coreOf } from '../system/move-driver.js';
@@ -38,6 +39,7 @@ export interface DeclaredGroupsOptions {
   readonly storage: Pick<Storage, 'folder' | 'formation' | 'log'>;
   readonly admission: Pick<ClusterAdmission, 'membership' | 'open'>;
   readonly level: Pick<ClusterLevel, 'current' | 'raiseTo'>;
+  readonly transport: Pick<Transport, 'isUp'>;
   readonly logger: Logger;
   create(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember;
   connected(member: AnyMember): void;
@@ -67,6 +69,7 @@ export class DeclaredGroups {
   /** The inputs of the last report that changed nothing; null before the first. */
   #settled: string | null = null;
   #hasStatedOptions = false;
+  #exempt: readonly ReplicaId[] = [];
 
   constructor(options: DeclaredGroupsOptions) {
     this.#options = options;
@@ -172,12 +175,13 @@ export class DeclaredGroups {
   /** Refuses the first write to a group whose only voters are the founders of a cluster that has grown. */
   writeRefusal(member: AnyMember): KvorumError | null {
     if (!this.#behind.has(member.group) || isLeaderless(member) || member.revision > 0) return null;
-    const lacked = this.#lackedBy(member);
-    const founders = this.#options.admission.membership.voters;
+    const { admission, transport } = this.#options;
+    const lacked = this.#lackedBy(member).filter((id) => member.engine !== 'raft' || !this.#exempt.includes(id));
     const { voters } = member.memberships.committed.membership;
-    // A replica that has joined does not know the founders, and goes by the numbers alone.
-    const hasGrown = voters.length > lacked.length && voters.some((id) => !founders.includes(id));
-    if (lacked.length === 0 || hasGrown) return null;
+    const hasGrown = voters.some((id) => !admission.membership.voters.includes(id));
+    // Founders that are a majority do not wait for replicas that are down.
+    const isEnough = voters.length > lacked.length && (hasGrown || !lacked.some((id) => transport.isUp(id)));
+    if (lacked.length === 0 || isEnough) return null;
     const { keyspace } = parseGroupId(member.group);
     return new KvorumError('starting', `Keyspace ${keyspace} is new, and has yet to add ${lacked.join(', ')}`);
   }
@@ -191,14 +195,17 @@ export class DeclaredGroups {
 
   /** Reloads the record, and opens the keyspaces that only other topologies declare. Call it between turns. */
   follow(): void {
-    const { members, system, topology } = this.#options;
+    const { members, self, system, topology } = this.#options;
+    this.#exempt = readIntents(system.reader).exempt;
     const { revision } = this.#applied;
     this.#applied = readDeclarations(system.reader);
-    for (const { config, keptBy, name } of this.#applied.list) {
+    for (const { config, keptBy, listedBy, name } of this.#applied.list) {
       const isOwn = topology.keyspaces.some((each) => each.name === name);
       if (config === null || isOwn || this.#closed.has(name) || isSplit(system.reader, name)) continue;
+      // The next report retires a keyspace that only this replica listed. A rebuild must still cover it.
+      const isRetiring = listedBy.join() === self && !this.#options.isRebuilding(system.group);
       // The record of a cancelled split keeps the groups of a retired keyspace open.
-      if (keptBy !== undefined && !this.#hasSplitRecord(name)) continue;
+      if ((keptBy !== undefined || isRetiring) && !this.#hasSplitRecord(name)) continue;
       this.adopted.set(name, config);
       for (const group of groupsOf(config)) if (!members.has(group)) this.#options.connected(this.#open(group, config));
     }

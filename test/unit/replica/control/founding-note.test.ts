@@ -5,7 +5,8 @@ import { replicaId } from '../../../../src/base/brand.js';
 import { loadTopology } from '../../../../src/config/load.js';
 import type { Topology } from '../../../../src/config/topology.js';
 import { NoteFile } from '../../../../src/host/note-file.js';
-import { NoteKeeper } from '../../../../src/replica/control/founding-note.js';
+import { NoteKeeper } from '../../../../src/replica/control/note-keeper.js';
+import { testDirectory } from '../../../fixtures/test-directory.js';
 import { GrownCluster, THREE } from './declared/cluster.js';
 
 const N1 = replicaId('n1');
@@ -29,7 +30,7 @@ void t.test('an emptied founder waits for its cluster, and founds another only i
   await cluster.wipe('n1');
   await cluster.start('n1');
   await cluster.sleep(2000);
-  t.match(cluster.at('n1').admission.notBootstrapped?.message, 'was in cluster c with n2, n3, and waits for them');
+  t.match(cluster.at('n1').admission.notBootstrapped?.message, /was in cluster c with n2, n3, and waits for them/);
   for (const id of ['n2', 'n3']) await cluster.start(id);
   await cluster.holds('n1', 'default');
 
@@ -43,7 +44,7 @@ void t.test('an emptied founder waits for its cluster, and founds another only i
 });
 
 void t.test('the note exists only while a bootstrap would miss a member', async (t) => {
-  const dir = t.testdir();
+  const dir = testDirectory(t);
   for (const options of [{ joining: false }, { local: PAIR }]) keeperOf(topologyIn(dir, options)).follow(PAIR, true, 0);
   t.same(readdirSync(dir), ['kvorum.yaml'], 'founders and local replicas need none');
   const keeper = keeperOf(topologyIn(dir));
@@ -60,7 +61,7 @@ void t.test('the note exists only while a bootstrap would miss a member', async 
 });
 
 void t.test('a founder that cannot write its note names the remedy, and tries again', async (t) => {
-  const dir = t.testdir();
+  const dir = testDirectory(t);
   const keeper = keeperOf(topologyIn(dir));
   const obstacle = join(dir, 'c.n1.founded.tmp');
   mkdirSync(obstacle);

@@ -73,11 +73,7 @@ export class GroupsRun implements EngineRun {
       triggers.fire(trigger, assertDefined(world.processes.get(id), 'the process exists'));
     const checks = (this.#checks = new ClusterChecks({
       world,
-      shapes: [
-        shape,
-        ...['flushed', CACHE_KEYSPACE].map((name) => createdShapeOf(name, shape, plan)),
-        ...(plan.engine === 'semisync' ? [LATE_SHAPE] : []),
-      ],
+      shapes: [shape, ...otherShapesOf(shape, plan)],
       records,
       givenUp,
       engine: plan.engine,
@@ -118,10 +114,9 @@ export class GroupsRun implements EngineRun {
     statistics.upgrades = processes.filter(({ release }) => release !== CURRENT_RELEASE).length;
     if (plan.knobs.founding !== undefined) statistics.repair.grown++;
     const { losses } = this.#stage;
-    late.push(this.#stage.late);
     if (losses !== undefined) late.push(new RepairChecks(world), losses.observer);
     const versions = new VersionChecks(() => this.#stage.members().filter(({ id }) => !members.removed.has(id)));
-    late.push(members, checks.observer, versions, new CopyChecks(), ...this.#clients.observers);
+    late.push(members, this.#stage.late, checks.observer, versions, new CopyChecks(), ...this.#clients.observers);
     options.onWorld?.(world);
   }
 
@@ -184,6 +179,12 @@ function shapeOf({ mixed, placed }: Plan): KeyspaceShape {
     partitions,
     ...(copies !== undefined && { copies: perRegion ? copies * regions : copies }),
   };
+}
+
+/** The other keyspaces that use the world's engine. */
+function otherShapesOf(shape: KeyspaceShape, plan: Plan): readonly KeyspaceShape[] {
+  const created = ['flushed', CACHE_KEYSPACE].map((name) => createdShapeOf(name, shape, plan));
+  return plan.engine === 'semisync' ? [...created, LATE_SHAPE] : created;
 }
 
 /** A keyspace that the `flush` or `cache` client creates. */

@@ -1,19 +1,10 @@
 /** The evidence, kept outside the data directory, that stops emptied founders from founding a second cluster (FOUNDING.md). */
 import type { ReplicaId } from '../../base/brand.js';
 import type { Topology } from '../../config/topology.js';
+import type { FoundingNote } from '../founding-note.js';
 
 /** Pause before a note that could not be written is tried again. */
 const RETRY_MS = 5000;
-
-/** Names the members that a bootstrap from the replica's topology would not need. */
-export interface FoundingNote {
-  /** Where an operator finds the note. */
-  readonly place: string;
-  /** Null if there is no note; empty if it is unreadable. */
-  readonly members: readonly ReplicaId[] | null;
-  /** Durably replaces the note; null deletes it. Throws if that is impossible. */
-  write(members: readonly ReplicaId[] | null): void;
-}
 
 /** Keeps a founder's note equal to the cluster's membership. */
 export class NoteKeeper {
