@@ -1,5 +1,4 @@
 /** The pure rules that advance an intent. The same verdict tells an operator what the change waits for. */
-import type { ReplicaId } from '../../../base/brand.js';
 import type { KvorumError } from '../../../base/errors/error.js';
 import { membershipStatusOf } from '../../groups/raft/membership-effect.js';
 import type { PlacedRecord } from '../system/records.js';
@@ -89,6 +88,9 @@ function leave(situation: Situation, intent: Leaving): Advance | Wait {
   if (work !== null) return stage === 'draining' ? work : to('draining');
   if (stage === 'draining') return to('fenced');
 
+  // A promotion may need this replica's promise, and a removed replica learns of no group that it has missed.
+  const unled = waitForGroups(situation, situation.groups.filter((state) => state.engine === 'semisync' && state.membership.voters.includes(id) && !isLed(situation, state)));
+  if (unled !== null) return unled;
   // The report covers no placed partition, and the replica may have gone down again before its moves had ended.
   const isSource = records.some((record) => heldBy({ ...situation, isUp: () => true }, record, id) > 0);
   if ((stage === 'handedOver' && !isSource) || isOlder(id) || membershipStatusOf(id, cluster) === 'unknown')
@@ -150,11 +152,14 @@ function waitForSplits(records: readonly PlacedRecord[]): Wait | null {
   return names.length === 0 ? null : { waitsFor: `the split of ${listOf(names)}` };
 }
 
-function waitForGroups({ isUp }: Situation, late: readonly GroupState[]): Wait | null {
+function isLed({ isUp }: Situation, { leader }: GroupState): boolean {
+ return leader !== null && isUp(leader);
+}
+
+function waitForGroups(situation: Situation, late: readonly GroupState[]): Wait | null {
   if (late.length === 0) return null;
   const namesOf = (groups: readonly GroupState[]): string => listOf(groups.map(({ keyspace }) => keyspace));
-  const isLed = (leader: ReplicaId | null): boolean => leader !== null && isUp(leader);
-  const unled = late.filter(({ leader }) => !isLed(leader));
+  const unled = late.filter((state) => !isLed(situation, state));
   return { waitsFor: unled.length > 0 ? `a leader in ${namesOf(unled)}` : `the members of ${namesOf(late)} to change` };
 }
 

@@ -28,6 +28,11 @@ t.test('the quorums are checked again after the handover', async (t) => {
   t.strictSame(next([leaving('handedOver')], '2'), leaving('waiting'));
 });
 
+t.test('a removal is not final while a semisync group may need the replica for a promotion', async (t) => {
+  const groups = [group('~system'), { ...group('feed'), leader: null }];
+  t.equal(next([leaving('handedOver')], '', { groups }), 'a leader in keyspace feed');
+});
+
 t.test('the source of a leaderless move is awaited although it has reported its handover', async (t) => {
   const moves = [{ number: 1, partition: 0, from: 'n3', to: 'n2', arrived: true }];
   const record = {
