@@ -112,8 +112,9 @@ export function placedKeyspaces(
     time: replica.time,
     level: replica.level,
     get takesClients() {
+      const isNew = replica.system?.member.hasCaughtUp === false || replica.cluster.ownStatus === 'unknown';
+      if (isJoining && isNew) return false;
       if (!topology.repair.auto) return true;
-      if (isJoining && replica.system?.member.hasCaughtUp === false) return false;
       return replica.admission.open && !replica.repair.isRebuilding(SYSTEM_GROUP);
     },
     members: replica.members,

@@ -4,13 +4,14 @@ import type { Plan } from '../plan.js';
 import { chance, pick } from '../random.js';
 import { Script } from './groups.js';
 
-const SHARE = 1 / 2;
+/** The share of the mixed worlds that keep their members. */
+const FIXED_SHARE = 1 / 2;
 const CHANGES = ['add-member', 'remove-member', 'remove-member', 'replace-member', 'replace-member'];
 
 /** Adds membership changes to some mixed worlds, and faults that strike at their stages. Drawn from a separate PRNG fork. */
 export function withMemberChanges(plan: Plan, seed: number): Plan {
   const prng = createPrng(seed).fork('member changes');
-  if (plan.mixed === undefined || !plan.faults.includes('membership') || !chance(prng, SHARE)) return plan;
+  if (plan.mixed === undefined || !plan.faults.includes('membership') || chance(prng, FIXED_SHARE)) return plan;
   const script = new Script(plan.faults, plan);
   for (let changes = pick(prng, [1, 1, 2, 3]); changes > 0; changes--) {
     // An early start lets most stages fall into the fault phase.
