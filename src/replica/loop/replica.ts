@@ -544,6 +544,9 @@ export class Replica implements ReplicaView {
     for (const member of this.leaderlessMembers) {
       if (!members.includes(this.self)) member.onRemoved();
       else if (this.system?.isPlaced(member.group) !== true) member.onMembers(members);
+      // An engine ignores the link of a replica that is not its member yet, and would never gossip over it.
+      for (const peer of member.core.members)
+        if (this.#options.transport.isUp(peer) && !member.core.isConnected(peer)) member.onPeerUp(peer);
     }
   }
 

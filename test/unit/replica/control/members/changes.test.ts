@@ -131,3 +131,14 @@ t.test('a removal that a quorum cannot spare changes no group', async (t) => {
   await cluster.sleep(4000);
   t.strictSame(cluster.voters('n1'), ['n1,n2,n3']);
 });
+
+t.test('replicas whose link is older than their membership gossip with each other', async (t) => {
+  const cluster = await GrowingCluster.found(t, LIKES);
+  await cluster.put('n1', 'likes', 'k');
+  await cluster.start('n4', 'n5');
+  await cluster.change('n1', add('n4'));
+  await cluster.start('n5', 'n4');
+  await cluster.change('n1', add('n5'), null);
+  await cluster.settle('n1');
+  t.equal(await cluster.change('n1', remove('n5'), 10_000), 'ok');
+});

@@ -74,9 +74,10 @@ export class GrowingCluster {
     return cluster;
   }
 
-  async start(id: string): Promise<void> {
+  /** The replica's topology lacks `unlisted`. */
+  async start(id: string, unlisted?: string): Promise<void> {
     const self = replicaId(id);
-    const topology = this.#topology;
+    const topology = { ...this.#topology, replicas: this.#topology.replicas.filter((each) => each.id !== unlisted) };
     const storage = await openMemoryStorage({ identity: { cluster: 'c', replica: self } });
     const transport = this.#network.transport(
       self,
