@@ -207,11 +207,12 @@ export function filesOfList(
   used: readonly string[],
 ): NewFile[] {
   const document = relisted(own, entries);
-  const lastId = `n${Math.max(lastNumber, ...[...used, ...entries.map(({ id }) => id)].map(numberOf))}`;
+  const highest = Math.max(lastNumber, ...[...used, ...entries.map(({ id }) => id)].map(numberOf));
+  if (highest === lastNumber && JSON.stringify(entriesIn(document)) === JSON.stringify(known)) return [];
   return [
-    ...(JSON.stringify(entriesIn(document)) === JSON.stringify(known) ? [] : [topologyFile(out, '.', document)]),
-    ...(lastId === lastIdIn(out) ? [] : [{ path: join(out, LAST_ID), text: `${lastId}\n` }]),
-  ].map((file) => ({ ...file, replaces: true }));
+    { ...topologyFile(out, '.', document), replaces: true },
+    { path: join(out, LAST_ID), text: `n${highest}\n`, replaces: true },
+  ];
 }
 
 /**

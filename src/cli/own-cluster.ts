@@ -23,10 +23,10 @@ export async function ownCluster(): Promise<OwnCluster | null> {
   return await settingsOf(loadTopology({ file: OWN_TOPOLOGY, env: process.env }).topology);
 }
 
-/** Whether the working directory has the topology that `kvorum init` writes for commands, which runs no replica. */
+/** Whether the working directory is one that `kvorum init` has written for commands, where the topology runs no replica. */
 export function isAdminDirectory(): boolean {
   try {
-    return /^local: *\[ *\]/m.test(readFileSync(OWN_TOPOLOGY, 'utf8'));
+    return existsSync('clients') && /^local: *\[ *\]/m.test(readFileSync(OWN_TOPOLOGY, 'utf8'));
   } catch {
     return false;
   }

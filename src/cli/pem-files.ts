@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { KvorumError } from '../base/errors/error.js';
 
@@ -17,12 +17,14 @@ export function writeNew(files: readonly NewFile[], force: boolean): void {
   if (existing.length > 0 && !force) {
     throw new KvorumError('usage', `${existing.join(', ')} exists already: --force replaces it`);
   }
-  for (const { path, secret, text } of files) {
+  for (const { path, replaces, secret, text } of files) {
     mkdirSync(dirname(path), { recursive: true });
     // Write and rename, so that a running replica reads either the old file or the new one.
     const part = `${path}.part`;
     rmSync(part, { force: true });
-    writeFileSync(part, text, { flag: 'wx', mode: secret === true ? 0o600 : 0o644 });
+    // A topology may hold a secret, and keeps the permissions that its owner chose.
+    const kept = replaces === true ? statSync(path, { throwIfNoEntry: false })?.mode : undefined;
+    writeFileSync(part, text, { flag: 'wx', mode: secret === true ? 0o600 : (kept ?? 0o644) });
     renameSync(part, path);
   }
 }

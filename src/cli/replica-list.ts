@@ -53,9 +53,9 @@ export function entriesIn(document: Document): readonly Entry[] {
 export function currentEntries(listed: readonly Entry[], view: MembersView): readonly Entry[] {
   const entries = new Map(listed.filter(({ id }) => !hasLeft(view, id)).map((entry) => [entry.id, entry]));
   for (const member of view.members) {
-    const { connected, id, peer, role } = member;
+    const { connected, id, peer } = member;
     const known = entries.get(id);
-    if (role === 'removed' || peer === null || peer === '') continue;
+    if (hasLeft(view, id) || peer === null || peer === '') continue;
     if (known !== undefined && (!connected || advertised(known.peer) === peer)) continue;
     entries.set(id, { id, ...(known ?? { joining: true }), peer, ...detailsOf(member) });
   }

@@ -23,19 +23,28 @@ export interface Goal {
   readonly replaces?: string | undefined;
 }
 
-export function hasLeft({ members }: MembersView, id: string | undefined): boolean {
-  return members.some((member) => member.id === id && member.role === 'removed');
+/** A removed replica's own leaderless groups go on listing it as a `member`. */
+export function hasLeft(view: MembersView, id: string | undefined): boolean {
+  const role = view.members.find((member) => member.id === id)?.role;
+  return role === 'removed' || (role === 'member' && isRemovedSomewhere(view, id));
+}
+
+function isRemovedSomewhere({ keyspaces }: MembersView, id: string | undefined): boolean {
+  return keyspaces.some(({ removed }) => removed.some((each) => each === id));
 }
 
 /** False for the view of a replica that is removed, not yet added or without a leader, which may be outdated. */
-export function isCurrent({ id, keyspaces, members }: MembersView): boolean {
+export function isCurrent(view: MembersView): boolean {
+  const { id, keyspaces, members } = view;
   const isLed = keyspaces.some(({ leader, leaders = {} }) => leader !== null || Object.keys(leaders).length > 0);
-  return (isLed || keyspaces.length === 0) && members.some((member) => member.id === id && member.role !== 'removed');
+  return (isLed || keyspaces.length === 0) && members.some((member) => member.id === id) && !hasLeft(view, id);
 }
 
 /** Also false for the view of a replica that is changing itself: a leaving one may never hear that it has left. */
 export function isReliable(view: MembersView): boolean {
-  return isCurrent(view) && view.changes?.some(({ id }) => id === view.id) !== true;
+  return (
+    isCurrent(view) && !isRemovedSomewhere(view, view.id) && view.changes?.some(({ id }) => id === view.id) !== true
+  );
 }
 
 /** Polls until none of `ids`, or no replica at all, is changing. Only the first poll must be answered. */

@@ -1,8 +1,9 @@
 import { randomInt } from 'node:crypto';
-import { appendFileSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, chmodSync, existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { loadTopology } from '../../src/config/load.js';
+import { eventually, PATIENCE_MS } from '../cluster/eventually.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { run, Server, type Outcome } from './program.js';
 
@@ -13,6 +14,28 @@ const TIMING = 'timing: { tickMs: 50, heartbeatMs: 250, electionTimeoutMs: [1500
 
 function commandsIn(cwd: string): (line: string) => Promise<Outcome> {
   return (line) => run(line.replaceAll(/\bdb(?=\d)/g, `${NETWORK}.`).split(' '), { cwd });
+}
+
+function adminDirectory(t: Test) {
+  const servers: Server[] = [];
+  t.teardown(() => Promise.all(servers.map((server) => server.kill())));
+  const cwd = testDirectory(t);
+  const kvorum = commandsIn(cwd);
+  const fileOf = (folder: string): string => join(cwd, folder, 'kvorum.yaml');
+  const listedIn = (folder: string): string =>
+    loadTopology({ file: fileOf(folder) })
+      .topology.replicas.map(({ id }) => id)
+      .join(' ');
+  const start = (folder: string): Server => {
+    const server = new Server([fileOf(folder), '--data-dir', join(cwd, 'data')]);
+    servers.push(server);
+    return server;
+  };
+  const settle = async (): Promise<void> => {
+    const { exit, stderr } = await kvorum('member list --wait --timeout 120000');
+    if (exit !== 0) throw new Error(stderr);
+  };
+  return { cwd, fileOf, kvorum, listedIn, servers, settle, start };
 }
 
 t.test('an invalid topology stops the commands that would take their addresses from it', async (t) => {
@@ -28,29 +51,15 @@ t.test('an invalid topology stops the commands that would take their addresses f
 });
 
 t.test('hosts with two replicas are added, withdrawn, replaced and removed', { timeout: 600_000 }, async (t) => {
-  const servers: Server[] = [];
-  t.teardown(() => Promise.all(servers.map((server) => server.kill())));
-  const cwd = testDirectory(t);
-  const kvorum = commandsIn(cwd);
-  const fileOf = (folder: string): string => join(cwd, folder, 'kvorum.yaml');
-  const listedIn = (folder: string): string =>
-    loadTopology({ file: fileOf(folder) })
-      .topology.replicas.map(({ id }) => id)
-      .join(' ');
-  const start = (folder: string): void =>
-    void servers.push(new Server([fileOf(folder), '--data-dir', join(cwd, 'data')]));
-  const settle = async (): Promise<void> => {
-    const { exit, stderr } = await kvorum('member list --wait --timeout 120000');
-    if (exit !== 0) throw new Error(stderr);
-  };
+  const { cwd, fileOf, kvorum, listedIn, servers, settle, start } = adminDirectory(t);
   t.match(await kvorum('member add --host db2 --node db1:8101'), { exit: 2, stderr: /needs the directory/ });
   await kvorum('init --hosts db1 --replicas-per-host 2 --out .');
   appendFileSync(fileOf('n1'), TIMING);
-  start('n1');
-  await servers[0]?.ready();
+  await start('n1').ready();
   await settle();
   t.has(await kvorum('put greeting hello'), { exit: 0 });
 
+  chmodSync(fileOf('.'), 0o600);
   const added = { exit: 0, stdout: /^n2 {2}for 127/, stderr: /scp n2\/\* kvorum@/ };
   t.match(await kvorum('member add --host db2'), added);
   rmSync(fileOf('n2'));
@@ -68,6 +77,7 @@ t.test('hosts with two replicas are added, withdrawn, replaced and removed', { t
   t.match(await kvorum('doctor'), { exit: 9, stdout: /n2-1 +member_change_blocked/ });
   t.has(await kvorum('member cancel n2'), { exit: 0, stdout: 'n2 is not joining\n' });
   t.equal(listedIn('.'), 'n1-1 n1-2');
+  t.equal(statSync(fileOf('.')).mode & 0o777, 0o600);
 
   t.match(await kvorum('member replace n9 --host db3'), { exit: 7 });
   t.notOk(existsSync(join(cwd, 'n3')));
@@ -97,4 +107,42 @@ t.test('hosts with two replicas are added, withdrawn, replaced and removed', { t
   await kvorum('member cancel other');
   await settle();
   t.equal(listedIn('.'), 'n4-1 n4-2');
+});
+
+t.test('after a recovery, a former host is added, replaced in place, and moved', { timeout: 600_000 }, async (t) => {
+  const { cwd, fileOf, kvorum, listedIn, servers, settle, start } = adminDirectory(t);
+  const peerOf = (id: string): unknown =>
+    loadTopology({ file: fileOf('.') }).topology.replicas.find((replica) => replica.id === id)?.peer.advertise;
+  await kvorum('init --hosts db1,db2 --out .');
+  for (const folder of ['n1', 'n2']) appendFileSync(fileOf(folder), TIMING);
+  await Promise.all(['n1', 'n2'].map((folder) => start(folder).ready()));
+  await settle();
+  t.has(await kvorum('put greeting hello'), { exit: 0 });
+  await Promise.all(servers.map((server) => server.kill()));
+  t.has(await kvorum(`recover ${join(cwd, 'data/n1')}`), { exit: 0 });
+  await start('n1').ready();
+  await settle();
+
+  for (const host of ['db2', 'db3']) t.has(await kvorum(`member add --host ${host}`), { exit: 0 });
+  const [lost, moving] = [start('n3'), start('n4')];
+  await settle();
+  await lost.kill();
+  await settle();
+  t.match(await kvorum('member replace n3 --host db2'), { exit: 0, stdout: /^n5 / });
+  start('n5');
+  await settle();
+  t.equal(listedIn('.'), 'n1 n4 n5');
+  t.same(peerOf('n5'), { host: `${NETWORK}.2`, port: 7101 }, 'the host keeps its ports');
+
+  await moving.kill();
+  await kvorum('certs issue n4 --hosts db6,localhost,127.0.0.1 --out n4 --force');
+  writeFileSync(fileOf('n4'), readFileSync(fileOf('n4'), 'utf8').replaceAll(`${NETWORK}.3:`, `${NETWORK}.6:`));
+  await start('n4').ready();
+  await eventually(
+    'the new address',
+    PATIENCE_MS,
+    async () => /^n4 .*\.6:7101 .* yes$/m.test((await kvorum('member list')).stdout) || undefined,
+  );
+  t.same(peerOf('n4'), { host: `${NETWORK}.6`, port: 7101 }, 'the directory learns it');
+  t.has(await kvorum('get greeting --node db6:8101'), { stdout: 'hello\n' });
 });

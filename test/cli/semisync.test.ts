@@ -63,3 +63,20 @@ t.test('write quorums and promotions from the command line', async (t) => {
   t.has(JSON.parse((await kvorum(first, 'quorum -o json')).stdout), { write_quorum: 1, leader: 'n3' });
   t.match(await kvorum(second, 'failovers --file none'), { exit: 7, stderr: /lost_writes_not_found/ });
 });
+
+t.test('with a leaderless default, a transfer takes the semisync keyspace, forced or not', async (t) => {
+  const { file, http } = await writeTopology(testDirectory(t));
+  writeFileSync(
+    file,
+    `${readFileSync(file, 'utf8')}keyspaces: { default: { engine: lww }, feed: { engine: semisync } }\n`,
+  );
+  const server = await new Server([file, '--memory']).ready();
+  t.teardown(() => server.kill());
+  for (const flags of [
+    ['--to', 'n2'],
+    ['--to', 'n3', '--force'],
+  ]) {
+    const outcome = await run(['leader', 'transfer', ...flags, '--node', http.join()]);
+    t.match(outcome, { exit: 0, stdout: /leads \(keyspace feed\)/, stderr: /applies to keyspace feed/ });
+  }
+});

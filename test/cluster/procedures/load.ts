@@ -3,9 +3,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Queue, Worker } from 'bullmq';
 import { AbstractConnector, Redis } from 'ioredis';
 import { connect, type KvorumClient } from '../../../src/client/client.js';
-import { eventually, PATIENCE_MS } from '../eventually.js';
+import { eventually } from '../eventually.js';
+import { PATIENCE_MS } from './machines.js';
 
-const PAUSE_MS = 200;
+const PAUSE_MS = 700;
 const COUNTER = 'counter';
 
 export interface Access {

@@ -22,7 +22,7 @@ import { eventually } from '../eventually.js';
 import { commandsOf } from './page.js';
 
 /** What comes at once comes later on a machine with too much to do. */
-const PATIENCE_MS = 120_000;
+export const PATIENCE_MS = 180_000;
 const PROGRAM = fileURLToPath(new URL('program.js', import.meta.url));
 const WRITES = 50;
 
@@ -59,7 +59,14 @@ export class Machines {
     symlinkSync(PROGRAM, join(this.host('web1'), 'opt/shop.js'));
     writeFileSync(join(this.host('web1'), 'shop.service'), 'ExecStart=/usr/bin/node /opt/shop.js\n');
     const path = `${bin}:${process.env['PATH']}`;
-    this.#env = { PATH: path, HOSTS: join(this.#folder, 'hosts'), PACKAGE: root, ...CALM, ...env };
+    this.#env = {
+      PATH: path,
+      HOSTS: join(this.#folder, 'hosts'),
+      PACKAGE: root,
+      NODE_COMPILE_CACHE: join(this.#folder, 'compiled'),
+      ...CALM,
+      ...env,
+    };
   }
 
   address(n: number): string {

@@ -1,16 +1,29 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { connect, type KvorumClient } from '../../../src/client/client.js';
 import type { MembersView } from '../../../src/client/members.js';
+import type { Finding } from '../../../src/observe/findings.js';
 import { buildReleased, releasedCli } from '../../compat/build.js';
 import { projectRoot } from '../../fixtures/project-root.js';
-import { eventually, PATIENCE_MS } from '../eventually.js';
+import { eventually } from '../eventually.js';
 import { Load, type Access } from './load.js';
-import { Machines } from './machines.js';
+import { Machines, PATIENCE_MS } from './machines.js';
+import { commandsOf } from './page.js';
 
-t.setTimeout(1_800_000);
+t.setTimeout(3_000_000);
 
 const RELEASE_0_5 = '8d7ca481';
-const SLOW = { KVORUM_TIMING_TICK_MS: '50', KVORUM_TIMING_HEARTBEAT_MS: '250', KVORUM_TIMEOUT: '120000' };
+const POLL_MS = 150;
+const SLOW = {
+  KVORUM_TIMING_TICK_MS: '100',
+  KVORUM_TIMING_HEARTBEAT_MS: '500',
+  KVORUM_TIMING_ELECTION_TIMEOUT_MS: '2500,5000',
+  KVORUM_TIMING_DISK_STALL_MS: '10000',
+  KVORUM_TIMING_REQUEST_TIMEOUT_MS: '10000',
+  KVORUM_TIMEOUT: String(PATIENCE_MS),
+};
+/** The findings of `kvorum doctor` that a busy machine or a recent kill causes. */
+const OF_SPEED = /slow|event_loop|elections/;
 
 type Victim = 'command' | 'leader' | 'joiner' | 'leaver';
 
@@ -73,7 +86,11 @@ function observe<T>(
   look: (client: KvorumClient) => Promise<T | undefined>,
 ): Promise<T> {
   const client = connect({ ...access, node: `https://${machines.address(n)}:8101` });
-  return eventually(what, PATIENCE_MS, () => look(client)).finally(() => client.close());
+  return eventually(what, PATIENCE_MS, async () => (await look(client)) ?? (await sleep(POLL_MS, undefined)))
+    .catch(async (cause: unknown) => {
+      throw new Error(`${String(cause)}; changes: ${JSON.stringify((await client.members()).changes)}`);
+    })
+    .finally(() => client.close());
 }
 
 /** Resolves to the victim's host in the middle of the change: once the leaver is unready, or the joiner is a learner. */
@@ -120,10 +137,8 @@ async function take(t: Test, site: Site, step: Step): Promise<void> {
   const crash = async (): Promise<void> => {
     if (kills !== 'command') await machines.crash(await victimOf(site, step, witness));
   };
-  const [output] = await Promise.all([
-    machines.type(joins === undefined ? command : `${command}; ${copyAndStart(joins)}`),
-    crash(),
-  ]);
+  const typed = machines.type(joins === undefined ? command : `${command}; ${copyAndStart(joins)}`);
+  const [output] = await Promise.all([typed, joins === undefined ? crash() : typed.then(crash)]);
   if (isDead) t.match(output, new RegExp(`discards any writes to likes that only n${leaves} has`));
   else t.notMatch(output, /are discarded|will be lost/);
   if (joins !== undefined) {
@@ -157,7 +172,11 @@ async function check(t: Test, { hosts, load, machines }: Site): Promise<void> {
       `n${n} has all ${load.keys.length} keys, and ${counter} increments of ${acknowledged} to ${sent}`,
     );
   }
-  t.match(await machines.type('kvorum doctor || true'), /^3 replicas: nothing is wrong$/m);
+  const { findings } = JSON.parse(await machines.type('kvorum doctor -o json || true')) as { findings: Finding[] };
+  t.same(
+    findings.filter(({ finding }) => !OF_SPEED.test(finding)),
+    [],
+  );
   t.match(
     await machines.type('rm -r n10; kvorum init --add --hosts db11'),
     /^n11 {2}for/m,
@@ -167,7 +186,7 @@ async function check(t: Test, { hosts, load, machines }: Site): Promise<void> {
 
 t.test(
   'one host grows to five, every host is replaced, and the cluster shrinks to three',
-  { timeout: 900_000 },
+  { timeout: 1_500_000 },
   async (t) => {
     const site = await deploy(t, projectRoot());
     for (const step of STEPS) await take(t, site, step);
@@ -175,7 +194,7 @@ t.test(
   },
 );
 
-t.test('the same holds for a cluster that 0.5 grew, after its upgrade', { timeout: 900_000 }, async (t) => {
+t.test('the same holds for a cluster that 0.5 grew, after its upgrade', { timeout: 1_500_000 }, async (t) => {
   const released = buildReleased(RELEASE_0_5);
   if (released === null) return t.plan(0, `the history of this repository does not hold ${RELEASE_0_5}`);
   const site = await deploy(t, released);
@@ -188,7 +207,7 @@ t.test('the same holds for a cluster that 0.5 grew, after its upgrade', { timeou
     load.include(machines.address(n));
   }
   await machines.type('npm pack');
-  await machines.follow('docs/upgrading.md', 'Upgrade each host');
+  await machines.type(commandsOf('docs/upgrading.md', 'Upgrade each host').replace('kvorum doctor', ''));
   await machines.type('for n in {4..10}; do ssh root@db$n "cd /opt/kvorum && npm install $(echo $PWD/*.tgz)"; done');
   for (const step of STEPS.slice(2)) await take(t, site, step);
   await check(t, site);

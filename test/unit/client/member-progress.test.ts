@@ -50,7 +50,10 @@ t.test('a removal that left no trace has an unknown outcome', async (t) => {
 });
 
 t.test('a wait does not believe a removed replica, which knows of no change', async (t) => {
-  const [removed, member] = [await replica(t, { ...AFTER, id: 'n2' }), await replica(t, DURING)];
+  const log = { keyspace: 'default', leader: 'n1', leader_http: null, index: 9, committed_index: 9, committed: true };
+  const keyspaces = [{ ...log, joint: false, voters: ['n1'], outgoing: [], learners: [], removed: ['n2'] }];
+  const own = membersView({ id: 'n2', keyspaces, members: [memberView('n1'), memberView('n2', { role: 'member' })] });
+  const [removed, member] = [await replica(t, own), await replica(t, DURING)];
   t.same((await connect({ nodes: [removed.node, member.node] }).members()).changes, [LEAVING]);
   await t.rejects(connect({ node: removed.node }).waitForMembers(), { code: 'not_member' });
 });
