@@ -193,11 +193,14 @@ export class DeclaredGroups {
     );
   }
 
-  /** Reloads the record, and opens the keyspaces that only other topologies declare. Call it between turns. */
-  follow(): void {
+  /**
+   * Reloads the record, and opens the keyspaces that only other topologies declare. Call it between turns.
+   * Returns how many of the applied changes need no checkpoint: the first reports, unless they have such a keyspace.
+   */
+  follow(): number {
     const { members, self, system, topology } = this.#options;
     this.#exempt = readIntents(system.reader).exempt;
-    const { revision } = this.#applied;
+    const { reported, revision } = this.#applied;
     this.#applied = readDeclarations(system.reader);
     for (const { config, keptBy, listedBy, name } of this.#applied.list) {
       const isOwn = topology.keyspaces.some((each) => each.name === name);
@@ -210,6 +213,7 @@ export class DeclaredGroups {
       for (const group of groupsOf(config)) if (!members.has(group)) this.#options.connected(this.#open(group, config));
     }
     if (revision !== this.#applied.revision) this.#options.onChanged();
+    return this.adopted.size > 0 ? 0 : this.#applied.reported.length - reported.length;
   }
 
   #hasSplitRecord(name: string): boolean {

@@ -300,12 +300,13 @@ export class SystemGroup {
     if (isNew) this.onApplied(); // User changes apply even during a split.
     if (isNew && !this.#isPreparing()) {
       const before = this.#records;
-      this.#follow();
+      const needsCheckpoint = this.#follow();
       this.#childElections.followDatabases(before, this.#records, this.#options.self, nowMs);
       this.#rebalancer.check(this.#records);
       // Checkpoint the records, since a restart knows only the checkpoint until there is a leader. Split reports can be
       // repeated, so they need none during a hold.
-      if (!areSame(before, this.#records) || !this.#splitter.isUrgent(nowMs)) void this.member.checkpointNow();
+      if (!areSame(before, this.#records) || (needsCheckpoint && !this.#splitter.isUrgent(nowMs)))
+        void this.member.checkpointNow();
       this.onChanged();
     }
     // By now `onChanged` has started the write hold, as the splitter assumes.
@@ -339,12 +340,14 @@ export class SystemGroup {
     }
   }
 
-  #follow(): void {
+  /** Applies the metadata to the members; returns whether it has a change that a restart should find. */
+  #follow(): boolean {
     const { clock, declared, members, self } = this.#options;
+    const changes = this.member.revision - this.#revision;
     this.#revision = this.member.revision;
     const before = this.#records;
     this.#records = readRecords(this.member.reader);
-    declared.follow();
+    const reports = declared.follow();
     const configs = [...this.#records.map(({ config }) => config), ...declared.adopted.values()];
     this.merging = new Set(configs.flatMap((config) => (isMerging(config) ? config.name : [])));
     if (this.reconciler.follow()) this.#options.onIntents();
@@ -367,6 +370,7 @@ export class SystemGroup {
       if (mayClose && !wanted.has(group)) this.#close(member);
     }
     this.names.follow(this.#records, self);
+    return changes !== reports;
   }
 
   /** Opens or updates this replica's member of a partition, and returns its group id. */

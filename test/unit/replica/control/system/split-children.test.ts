@@ -37,7 +37,7 @@ function holding(t: Test) {
     close: () => new Promise(() => undefined),
   };
   const group = new SystemGroup({
-    declared: { adopted: new Map(), check: () => false, follow: () => undefined, isUnrecorded: () => false },
+    declared: { adopted: new Map(), check: () => false, follow: () => 0, isUnrecorded: () => false },
     system,
     self: 'n1',
     members: new Map(),

@@ -36,7 +36,7 @@ t.test('a start deletes only what the newest records do not list', async (t) => 
   const forgotten: GroupId[] = [];
   const members = new Map<GroupId, AnyMember>();
   const group = new SystemGroup({
-    declared: { adopted: new Map(), check: () => false, follow: () => undefined, isUnrecorded: () => false },
+    declared: { adopted: new Map(), check: () => false, follow: () => 0, isUnrecorded: () => false },
     system,
     self: SELF,
     members,
