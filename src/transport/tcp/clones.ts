@@ -6,6 +6,8 @@ const PROOF_TIMEOUTS = 3;
 /** The processes remembered per replica. */
 const CLONES_MAX = 8;
 
+export const DISPUTED = 'a peer is connected to another process of this replica';
+
 /** The process that holds a replica's links: its incarnation, or `unasked` until the first attempt to connect has ended. */
 export type Holder = number | 'unasked' | null;
 

@@ -17,6 +17,7 @@ import { FRAME_BODY_BYTES_MAX, FRAME_HEADER_BYTES, REPLICA_ID_BYTES_MAX } from '
 import { LinkCounters } from '../link-counters.js';
 import type { BlockNotice, Envelope } from '../transport.js';
 import { PAUSE_MS_MAX } from './blocked-peer.js';
+import { DISPUTED } from './clones.js';
 import { Connection } from './connection.js';
 import type { LinkContext } from './link-context.js';
 import { WRONG_CERTIFICATE, type ByteStream } from './streams.js';
@@ -163,6 +164,10 @@ export class InboundLinks {
     if (inbound !== undefined && inbound.folder !== folder) inbound.connection.close('replaced', OTHER_DIRECTORY);
   }
 
+  withdraw(): void {
+    for (const { connection } of this.byPeer.values()) connection.close('duplicate_replica', DISPUTED);
+  }
+
   stop(): void {
     this.stopped = true;
     for (const { connection } of this.open) connection.close('shutdown', 'the transport was closed');
@@ -182,6 +187,7 @@ export class InboundLinks {
       connection.fail(error);
       return;
     }
+    if (this.context.isDisputed()) return connection.close('duplicate_replica', DISPUTED);
     const answer = this.judge(hello, connection.stream);
     const frame = encodeAnswer(answer, hello.nonce);
     if (answer.outcome === 'refused') {

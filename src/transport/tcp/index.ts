@@ -225,6 +225,11 @@ class TcpLinks implements TcpTransport {
       handlers,
       certificateProblem: (stream, id) => this.certificateProblem(stream, id),
       cloneProblem: (hello) => this.cloneProblem(hello),
+      isDisputed: (except) => [...this.outbound].some(([id, link]) => link.isDisputed && id !== except),
+      onDisputed: () => {
+        this.running?.inbound.withdraw();
+        for (const link of this.outbound.values()) link.withdraw();
+      },
       isPeer: (id) => this.peers.has(id as ReplicaId),
       addressOf: (id) => {
         const peer = this.peers.get(id as ReplicaId);

@@ -23,6 +23,9 @@ export interface LinkContext {
   certificateProblem(stream: ByteStream, id: string): string | null;
   /** Why the sender of a Hello counts as a clone of a peer; null if it does not. */
   cloneProblem(hello: Hello): string | null;
+  /** Whether a peer other than `except` refuses this process as a duplicate. This process then keeps no link. */
+  isDisputed(except?: ReplicaId): boolean;
+  onDisputed(): void;
   /** The host:port at which this replica dials `peer`; null if it does not dial it. */
   addressOf(peer: string): string | null;
   /** Reports an admitted inbound connection, so that the peer is dialled back at once. */

@@ -28,6 +28,7 @@ import { FRAME_BODY_BYTES_MAX, NONCE_BYTES } from '../../wire/protocol.js';
 import type { LinkCounters } from '../link-counters.js';
 import type { Envelope } from '../transport.js';
 import { BlockedPeer } from './blocked-peer.js';
+import { DISPUTED } from './clones.js';
 import { Connection } from './connection.js';
 import { OTHER_DIRECTORY } from './inbound-links.js';
 import type { LinkContext } from './link-context.js';
@@ -78,6 +79,8 @@ export class OutboundLink {
   incarnation = 0;
   /** True if the last attempt to connect has failed. */
   hasFailed = false;
+  /** True if the peer has refused the last attempt as a duplicate, and has never accepted this process. */
+  isDisputed = false;
   /** The address statements that were last sent on this connection. */
   private stated: readonly AddressStatement[] | null = null;
   private ticks = 0;
@@ -210,6 +213,10 @@ export class OutboundLink {
     if (this.isUp && this.folder !== folder) this.connection?.close('replaced', OTHER_DIRECTORY);
   }
 
+  withdraw(): void {
+    if (this.isUp) this.connection?.close('duplicate_replica', DISPUTED);
+  }
+
   /** Redials the peer if a change of topology or membership gave it a new address. */
   moveTo(peer: TcpPeer): void {
     assert(peer.id === this.peer.id, 'a link belongs to one peer');
@@ -279,9 +286,13 @@ export class OutboundLink {
     const { handlers, identity } = this.context;
     if (answer.outcome === 'refused') {
       connection.close(answer.code, answer.text);
+      // A clone must not form a quorum with a peer that is cut off from the original.
+      this.isDisputed = answer.code === 'duplicate_replica' && !this.everUp && handlers.addresses !== undefined;
+      if (this.isDisputed) this.context.onDisputed();
       if (LASTING_REFUSALS.has(answer.code)) handlers.onRefused(this.peer.id, answer.code, answer.text);
       return;
     }
+    if (this.context.isDisputed(this.peer.id)) return connection.close('duplicate_replica', DISPUTED);
     const admits = (peer: string, folder: string | null) => handlers.admits(peer, folder);
     const wrong = judgeAcceptance(answer, identity, this.peer.id, admits);
     if (wrong !== null) {
@@ -302,7 +313,7 @@ export class OutboundLink {
     this.nudged = false;
     this.folder = answer.folder;
     this.incarnation = answer.incarnation;
-    this.hasFailed = false;
+    this.hasFailed = this.isDisputed = false;
     this.dialsUs = answer.dials ?? null;
     this.version = answer.version;
     this.context.onFolder(this.peer.id, answer.folder);
@@ -333,6 +344,7 @@ export class OutboundLink {
   private onClosed(connection: Connection, reason: string, detail: string): void {
     assert(this.connection === connection, 'a link has one connection at a time');
     this.connection = null;
+    this.isDisputed = false;
     this.blocked.end();
     if (this.stopped) {
       if (connection.established) this.context.handlers.onPeerDown(this.peer.id, reason);

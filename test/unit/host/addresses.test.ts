@@ -88,6 +88,7 @@ t.test('peers follow a moved replica that the majority needs, and remember its a
   await meet('n1', 'n3');
   t.equal(await call('n1', 'SET', 'k', 'v'), '+OK\r\n');
   t.has(seen('n1', 'n3'), { ...at(4), http: `http://${at(4).http}` });
+  t.match(await call('n1', 'CLUSTER', 'NODES'), new RegExp(` ${at(4).redis}@`));
   const system = node('n1').replica.raftMember(SYSTEM_GROUP);
   await until('the record', () => readStatement(system, replicaId('n3'))?.current.peer === at(4).peer);
 
@@ -134,7 +135,17 @@ t.test('a clone does not displace a running original, and an empty disk succeeds
     t.same([seen('n1', 'n3')?.peer, seen('n2', 'n3')?.peer], [at(3).peer, at(3).peer], disk);
     await stop(disk);
   }
-  await stop('n3');
+  await stop('n2', 'n3');
+  await start('n3', { ...FOUNDERS, n2: 7 });
+  await meet('n1', 'n3');
+  await start('n3', { ...FOUNDERS, n3: 4 }, 'copy');
+  const closings = (link: number): number => node('copy').router.links()[link]?.closedBy['duplicate_replica'] ?? 0;
+  await until('the refusal by n1', () => closings(0) > 0);
+  await start('n2', { ...FOUNDERS, n3: 7 });
+  await until('the clone withdraws from n2, which is cut off from the original', () => closings(1) > 1);
+  t.has(node('n2').router.links()[1], { address: at(7).peer, connected: false });
+
+  await stop('copy', 'n3');
   await start('n3', { ...FOUNDERS, n3: 4 }, 'empty');
   await meet('n1', 'n2', 'empty');
   t.equal(await call('empty', 'GET', 'k'), '$1\r\nv\r\n');
