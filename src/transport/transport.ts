@@ -57,6 +57,7 @@ export interface AddressExchange {
   statedBy(peer: ReplicaId): string | null;
   /** Whether the connected process of `peer` has an unknown data directory, and so yields to one at another address. */
   isQuarantined(peer: ReplicaId): boolean;
+  isRemoved(peer: ReplicaId): boolean;
   /** Decides `Hello.toMember`. */
   seeks(peer: ReplicaId): boolean;
   /** Reports a Hello with `toMember` from an unknown replica. `admits` is then asked again. */

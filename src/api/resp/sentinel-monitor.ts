@@ -245,6 +245,8 @@ export class SentinelMonitor {
     master: Instance,
   ): void {
     if (old.id === master.id) {
+      const hasMoved = old.id !== this.#host.router.self && (old.host !== master.host || old.port !== master.port);
+      if (hasMoved) this.#scheduleSwitch(keyspace, old, master, SWITCH_DELAY_MS.outage);
       if (downSinceMs !== null) this.#publish(keyspace, '-sdown', (name) => masterText(name, master));
       return;
     }

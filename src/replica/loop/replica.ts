@@ -563,6 +563,7 @@ export class Replica implements ReplicaView {
       },
       statedBy: (peer) => addresses.statementOf(peer)?.current.peer ?? null,
       isQuarantined: (peer) => links.isQuarantined(peer),
+      isRemoved: (peer) => addresses.isRemoved(peer),
       seeks: (peer) => admission.seeks(peer),
       onSought: (by, address) => admission.onSought(by, address),
     };

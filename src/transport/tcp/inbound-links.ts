@@ -13,7 +13,7 @@ import {
   type Hello,
   type HelloAnswer,
 } from '../../wire/handshake.js';
-import { FRAME_BODY_BYTES_MAX, FRAME_HEADER_BYTES, REPLICA_ID_BYTES_MAX } from '../../wire/protocol.js';
+import { FRAME_BODY_BYTES_MAX, FRAME_HEADER_BYTES } from '../../wire/protocol.js';
 import { LinkCounters } from '../link-counters.js';
 import type { BlockNotice, Envelope } from '../transport.js';
 import { PAUSE_MS_MAX } from './blocked-peer.js';
@@ -221,7 +221,11 @@ export class InboundLinks {
     const { handlers, identity } = this.context;
     const { self: from, cluster, versions } = identity;
     const refusal = { outcome: 'refused', from, cluster, versions } as const;
-    const wrong = this.context.certificateProblem(stream, hello.from);
+    // A removed replica must learn of its removal, although the host that its certificate names is forgotten.
+    const isRemoved =
+      handlers.addresses?.isRemoved(hello.from as ReplicaId) === true &&
+      handlers.admits(hello.from, hello.folder) !== null;
+    const wrong = isRemoved ? null : this.context.certificateProblem(stream, hello.from, hello.address);
     if (wrong !== null) return { ...refusal, code: WRONG_CERTIFICATE, text: `${from} refuses ${hello.from}: ${wrong}` };
     // Clones are refused before `admits`, which records the sender's data directory.
     const clone = hello.cluster === cluster && hello.to === from ? this.context.cloneProblem(hello) : null;
@@ -252,7 +256,7 @@ export class InboundLinks {
     const { handlers } = this.context;
     const refusal = handlers.admits(from, folder);
     if (refusal !== 'unknown_replica' || toMember !== true || address === undefined) return refusal;
-    if (Buffer.byteLength(from) <= REPLICA_ID_BYTES_MAX) handlers.addresses?.onSought(from as ReplicaId, address);
+    handlers.addresses?.onSought(from as ReplicaId, address);
     return handlers.admits(from, folder);
   }
 

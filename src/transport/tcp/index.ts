@@ -4,7 +4,7 @@ import { systemClock } from '../../base/clock.js';
 import { LIMITS } from '../../base/limits.js';
 import { PROTOCOL_VERSIONS } from '../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
-import { formatAddress } from '../../config/address.js';
+import { formatAddress, parseAddress } from '../../config/address.js';
 import { identityProblem } from '../../tls/identity.js';
 import type { Hello } from '../../wire/handshake.js';
 import { LinkCounters } from '../link-counters.js';
@@ -223,7 +223,7 @@ class TcpLinks implements TcpTransport {
       log: new RateLimitedLog(logger, this.options.clock ?? systemClock),
       queueBytesMax: this.options.queueBytesMax ?? LIMITS.peerQueueBytes,
       handlers,
-      certificateProblem: (stream, id) => this.certificateProblem(stream, id),
+      certificateProblem: (stream, id, stated) => this.certificateProblem(stream, id, stated),
       cloneProblem: (hello) => this.cloneProblem(hello),
       isDisputed: (except) => [...this.outbound].some(([id, link]) => link.isDisputed && id !== except),
       onDisputed: () => {
@@ -241,7 +241,7 @@ class TcpLinks implements TcpTransport {
     };
   }
 
-  private certificateProblem({ certificate }: ByteStream, id: string): string | null {
+  private certificateProblem({ certificate }: ByteStream, id: string, stated = ''): string | null {
     if (certificate === undefined) return null;
     if (certificate === null) return 'the connection has no certificate';
     const { self } = this.options;
@@ -249,7 +249,11 @@ class TcpLinks implements TcpTransport {
     const others = [self, ...this.peers.keys()].filter((each) => each !== id);
     const problemAt = (host: string | null): string | null => identityProblem(certificate, { id, host, others });
     if (peer?.fallback !== undefined && problemAt(peer.fallback.host) === null) return null;
-    return problemAt(peer?.host ?? null);
+    if (peer !== undefined) return problemAt(peer.host);
+    // A stated host proves nothing, unless the certificate is also good for this replica's own.
+    const address = parseAddress(stated);
+    const isShared = problemAt(this.options.advertise?.host ?? null) === null;
+    return problemAt(isShared && typeof address !== 'string' ? address.host : null);
   }
 
   private cloneProblem({ address, from, incarnation }: Hello): string | null {

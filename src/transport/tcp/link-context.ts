@@ -20,7 +20,7 @@ export interface LinkContext {
   /** True if `id` is a configured peer, which is dialled and has its own counters. */
   isPeer(id: string): boolean;
   /** Why a connection's certificate does not identify `id`; null if it does, or the connection is plaintext. */
-  certificateProblem(stream: ByteStream, id: string): string | null;
+  certificateProblem(stream: ByteStream, id: string, stated?: string): string | null;
   /** Why the sender of a Hello counts as a clone of a peer; null if it does not. */
   cloneProblem(hello: Hello): string | null;
   /** Whether a peer other than `except` refuses this process as a duplicate. This process then keeps no link. */

@@ -106,6 +106,20 @@ t.test('peers follow a moved replica that the majority needs, and remember its a
   t.equal(node(follower).router.defaultKeyspace.leader()?.http, `http://${leader.http}`);
 });
 
+t.test('Sentinel announces a master that has moved', async (t) => {
+  const keyspaces = { default: { engine: 'semisync', leader: 'n3', promotion: 'manual' } };
+  const { at, call, start, stop } = await sites(t, () => ({ keyspaces }));
+  const portAt = (site: number): number => Number(at(site).redis.split(':')[1]);
+  const subscriber = await RawClient.open(portAt(1));
+  t.teardown(() => subscriber.close());
+  subscriber.send(encodeRequest('SUBSCRIBE', '+switch-master'));
+  await subscriber.replies(1);
+  await stop('n3');
+  await start('n3', { ...FOUNDERS, n3: 4 });
+  t.match((await subscriber.replies(1)).join(), new RegExp(` ${portAt(3)} 127.0.0.1 ${portAt(4)}\r`));
+  t.match(await call('n1', 'SENTINEL', 'get-master-addr-by-name', 'default'), new RegExp(`\n${portAt(4)}\r`));
+});
+
 t.test('a cluster without a system group follows a moved replica, under TLS', async (t) => {
   let authority: TestAuthority | undefined;
   const { at, meet, node, start, stop } = await sites(t, (id, dir) => ({
@@ -178,5 +192,6 @@ t.test('the members find a joining and an emptied replica whose listed peers hav
   rmSync(join(dir, 'n1'), { recursive: true });
   await start('n1');
   await meet('n1', 'n4', 'n5');
+  await until('the end of the contacts', () => node('n1').replica.addresses.contacts.length === 0);
   t.equal(await call('n1', 'GET', 'k'), '$1\r\nv\r\n');
 });

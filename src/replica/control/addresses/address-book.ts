@@ -67,6 +67,10 @@ export class AddressBook {
     return (this.of(id) ?? this.#listed.get(id))?.region ?? null;
   }
 
+  isRemoved(id: ReplicaId): boolean {
+    return isRemoved(id, this.#known);
+  }
+
   statementOf(id: ReplicaId): AddressStatement | undefined {
     return this.#entries.get(id)?.statement;
   }
@@ -110,10 +114,19 @@ export class AddressBook {
     this.#options.onChanged();
   }
 
+  /** Ends the admission of contacts, once the memberships are current. */
+  dropContacts(): void {
+    for (const [id, { isContact, ...entry }] of this.#entries) {
+      if (isContact !== true) continue;
+      this.#entries.set(id, entry);
+      this.#options.onChanged();
+    }
+  }
+
   #enter(statement: AddressStatement): void {
     const { current, id } = statement;
     const before = this.#entries.get(id);
-    if (!isValid(current) || isRemoved(id, this.#known)) return;
+    if (!isValid(statement) || this.isRemoved(id)) return;
     if (before === undefined && !this.#makeRoom(id)) return;
     const entry = withStatement(before, statement, this.#listed.get(id) ?? NO_ADDRESSES);
     if (before?.statement === statement && areSame(before.outdated, entry.outdated)) return;

@@ -30,6 +30,7 @@ export class AddressRecords {
       const { members } = system.memberships.committed.membership;
       const recorded = members.flatMap(({ id }) => readStatement(system, id) ?? []);
       this.#book.onStatements(null, recorded, this.#isUp);
+      if (members.some(({ id }) => id === this.#self)) this.#book.dropContacts();
     }
     const own = this.#book.statementOf(this.#self);
     if (this.#hasStated || own === undefined) return;

@@ -9,7 +9,10 @@ import {
 } from '../../../base/addresses.js';
 import { formatAddress, isLoopback, parseAddress } from '../../../config/address.js';
 import type { Address, ReplicaConfig } from '../../../config/topology.js';
+import { PEER_ADDRESS_BYTES_MAX } from '../../../wire/protocol.js';
 
+/** The syntax of ids and regions. */
+const NAME = /^[\w-]{1,64}$/;
 const VERSION_MAX = 0xffff_ffff;
 
 export function mapFields(valueOf: (field: AddressField) => string | null): Addresses {
@@ -26,10 +29,13 @@ export function areSame(one: Addresses, other: Addresses): boolean {
   return ADDRESS_FIELDS.every((field) => one[field] === other[field]);
 }
 
-/** Whether the values are safe to dial, and to put into redirects and INFO. */
-export function isValid({ http, peer, redis, region }: Addresses): boolean {
-  const arePorts = [peer, http, redis].every((text) => text === null || typeof parseAddress(text) !== 'string');
-  return arePorts && (region === null || /^[!-~]+$/.test(region));
+/** Whether a topology could hold the values, which makes them safe to pass on, to dial, and to put into replies. */
+export function isValid({ current, former, id }: AddressStatement): boolean {
+  const isAddress = (text: string | null): boolean =>
+    text === null || (text.length <= PEER_ADDRESS_BYTES_MAX && typeof parseAddress(text) !== 'string');
+  const areValid = ({ http, peer, redis, region }: Addresses): boolean =>
+    [peer, http, redis].every(isAddress) && (region === null || NAME.test(region));
+  return NAME.test(id) && [current, ...former].every(areValid);
 }
 
 /** Applies a replica's own statement. It holds at any version, since an emptied replica has forgotten its earlier ones. */

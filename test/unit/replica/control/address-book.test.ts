@@ -39,7 +39,7 @@ function open(port: number, addresses: readonly AddressEntry[] = []) {
     book.follow(known);
     return book.toDial(peersToDial(N1, known)).flatMap((peer) => [peer.port, peer.fallback?.port ?? []].flat());
   };
-  return { hear, storage };
+  return { book, hear, storage };
 }
 
 t.test('a proxy is the only way to a peer until that peer moves', async (t) => {
@@ -69,7 +69,18 @@ t.test('a replica speaks for itself, and others only with a higher version while
 t.test('invalid statements and those of unknown replicas change nothing, and are bounded', async (t) => {
   const { hear, storage } = open(20);
   const unknown = Array.from({ length: 2 * STATEMENTS_MAX }, (_, n) => ({ ...at(40), id: replicaId(`x${n}`) }));
-  t.same(hear([...unknown, at(70_000, 20)]), [20]);
+  t.same(hear([...unknown, at(70_000, 20), at(22, 20, 70_000)]), [20]);
   t.same(hear([at(21, 20)]), [21]);
   t.equal(storage.addresses.length, STATEMENTS_MAX);
+});
+
+t.test('a contact needs a valid id and address, and lasts until it is dropped', async (t) => {
+  const { book, hear, storage } = open(20);
+  book.addContact(replicaId('Kvorum kv-client'), 'db3:1');
+  book.addContact(replicaId('n4'), `[fe80::1%${'e'.repeat(300)}]:1`);
+  book.addContact(N3, 'db3:1');
+  hear();
+  t.same(open(20, storage.addresses).book.contacts, [N3]);
+  book.dropContacts();
+  t.same(book.contacts, []);
 });

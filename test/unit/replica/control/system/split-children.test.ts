@@ -20,7 +20,7 @@ function holding(t: Test) {
     revision: 0,
     checkpointNow: () => Promise.resolve(),
     memberships: { committed: { index: 0, membership }, latest: { index: 0, membership } },
-    raft: { role: 'follower' },
+    raft: { role: 'follower', leader: null },
     reader: {
       get: () => undefined,
       has: () => false,
@@ -38,6 +38,7 @@ function holding(t: Test) {
   };
   const group = new SystemGroup({
     declared: { adopted: new Map(), check: () => false, follow: () => 0, isUnrecorded: () => false },
+    regionOf: () => null,
     system,
     self: 'n1',
     members: new Map(),

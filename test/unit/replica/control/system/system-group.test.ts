@@ -23,7 +23,7 @@ t.test('a start deletes only what the newest records do not list', async (t) => 
     checkpointIndex: 1,
     checkpointNow: () => Promise.resolve(),
     memberships: { committed: { index: 0, membership }, latest: { index: 0, membership } },
-    raft: { role: 'follower' },
+    raft: { role: 'follower', leader: null },
     reader: {
       get: () => undefined,
       has: () => false,
@@ -37,6 +37,7 @@ t.test('a start deletes only what the newest records do not list', async (t) => 
   const members = new Map<GroupId, AnyMember>();
   const group = new SystemGroup({
     declared: { adopted: new Map(), check: () => false, follow: () => 0, isUnrecorded: () => false },
+    regionOf: () => null,
     system,
     self: SELF,
     members,
