@@ -89,10 +89,8 @@ t.test('members are added, promoted, listed and removed', async (t) => {
   t.has(lastFollower, { exit: 0, stdout: 'n3 removed (keyspace other)\n' });
   t.match(lastFollower.stderr, /^keyspace other now acknowledges writes that only n1 has$/m);
   t.match(await kvorum('member remove n1 --keyspace other'), { exit: 6, stderr: /n1 is the only voter/ });
-  const partly = await kvorum('member remove n1');
-  t.match(partly, { exit: 6, stderr: /last_voter/ });
-  t.match(partly.stderr, /^ {2}done {5}default: removed$/m, 'it lists what was done');
-  t.match(partly.stderr, /^ {2}failed {3}other: last_voter$/m);
+  t.match(await kvorum('member remove n1'), { exit: 6, stderr: /last_voter/ });
+  t.same((await shown()).keyspaces[0]?.voters, ['n1', 'n3'], 'a removal that one keyspace refuses changes no other');
 });
 
 t.test('a learner is never handed leadership when the only voter drains', async (t) => {
