@@ -97,6 +97,7 @@ export const LONG_FILES: readonly string[] = [
   'recovery/failing-entries',
   'recovery/legacy-lmdb-damage',
   'recovery/legacy-lmdb-kill',
+  'sim/founding',
   'sim/order-statistic',
   'sim/runs',
   'sim/sweeps',
@@ -116,6 +117,7 @@ export const LONG_FILES: readonly string[] = [
   'unit/lab/check/parallel',
   'unit/lab/report/quorum',
   'unit/lab/sim/world/regions',
+  'unit/replica/control/declared/life-cycle',
   'unit/replica/groups/leaderless/quiescence',
   'unit/replica/log-bounds',
 ];

@@ -12,7 +12,10 @@ t.test('an emptied founder that returns first is rebuilt', async (t) => {
 t.test('a keyspace that a grown cluster declares outlasts the founder’s disk', async (t) => {
   let writes = 0;
   const observer: Observer = {
-    onTurn: (process) => (writes = Math.max(writes, process.memberOf(groupId('late', 0))?.revision ?? 0)),
+    onTurn: (process) => {
+      const member = process.memberOf(groupId('late', 0));
+      if (member?.engine === 'raft') writes = Math.max(writes, member.revision);
+    },
   };
   const { statistics, violation } = await runPlan(LATE_DECLARATION, { observers: [observer] });
   t.same([violation, statistics.repair.replacements, writes > 0], [null, 1, true]);

@@ -1,0 +1,62 @@
+import t from 'tap';
+import { groupId } from '../../../../../src/base/brand.js';
+import { DECLARATIONS_LEVEL } from '../../../../../src/kv/feature-level.js';
+import { add, remove } from '../members/cluster.js';
+import { GrownCluster, THREE } from './cluster.js';
+
+const ORDERED = { orders: { engine: 'raft' }, feed: { engine: 'semisync', writeQuorum: 1, promotion: 'auto' } };
+const ALL = { ...ORDERED, carts: { engine: 'lww' } };
+
+void t.test('a host joins with a topology that lacks keyspaces, and has another', async (t) => {
+  const first = { default: { engine: 'lww' } };
+  const cluster = await GrownCluster.grow(t, { ...first, ...ALL });
+  for (const name of Object.keys(ALL)) await cluster.put(THREE, name);
+  await cluster.start('n4', { ...first, extra: {} });
+  await cluster.change('n2', add('n4', 'n1'));
+  for (const name of Object.keys(ALL)) await cluster.holds('n4', name);
+  await cluster.until(() => [...Object.keys(ALL), 'extra'].every((name) => cluster.voters('n2', name) === 'n2,n3,n4'));
+  t.equal(await cluster.put(['n3'], 'extra'), 'n2,n3,n4');
+  const [own, other] = ['n4', 'n2'].map((id) => cluster.keyspaces(id).table.databases.map((each) => each?.name));
+  t.same([own, own?.filter(Boolean).length], [other, 5], 'the database numbers agree');
+});
+
+void t.test('a keyspace closes once it has left all topologies, and returns with its data', async (t) => {
+  const cluster = await GrownCluster.grow(t, ALL);
+  await cluster.put(THREE, 'orders');
+  for (const id of ['n1', 'n2']) await cluster.start(id);
+  t.equal(await cluster.put(['n1'], 'orders'), 'n1,n2,n3', 'it serves while a topology lists it');
+  await cluster.start('n3');
+  await cluster.until(() => THREE.every((id) => cluster.keyspaces(id).table.all.length === 1));
+  t.equal(cluster.at('n1').members.size, 2);
+  await cluster.wipe('n3');
+  await cluster.start('n3');
+  await cluster.until(() => cluster.at('n3').repair.status().rebuilt === 2);
+  await cluster.start('n4');
+  await cluster.change('n1', add('n4'));
+  await cluster.start('n1', ALL);
+  await cluster.until(() => cluster.at('n2').declared?.needRestart.includes('orders') === true);
+  for (const id of ['n2', 'n3']) await cluster.start(id, ALL);
+  for (const id of ['n3', 'n4']) await cluster.holds(id, 'orders');
+});
+
+void t.test('a keyspace whose founders were removed before it ran begins after the upgrade', async (t) => {
+  const cluster = await GrownCluster.grow(t, {}, DECLARATIONS_LEVEL - 1);
+  await cluster.change('n2', remove('n1'));
+  await cluster.stop('n1');
+  for (const id of ['n2', 'n3']) await cluster.start(id, ORDERED);
+  await cluster.sleep(3000);
+  cluster.level = DECLARATIONS_LEVEL;
+  for (const id of ['n2', 'n3']) await cluster.start(id, ORDERED);
+  for (const name of Object.keys(ORDERED)) t.equal(await cluster.put(['n2', 'n3'], name), 'n2,n3');
+});
+
+void t.test('a topology that contradicts the record is named, and its group stays silent', async (t) => {
+  const cluster = await GrownCluster.grow(t);
+  await cluster.stop('n3');
+  await cluster.start('n1', ORDERED);
+  t.equal(await cluster.put(['n1'], 'orders'), 'n1,n2,n3', 'a majority suffices');
+  await cluster.start('n3', { orders: { partitions: 2 } });
+  const reason = (): string => cluster.at('n3').declared?.waitsBecause(groupId('orders', 0)) ?? '';
+  await cluster.until(() => reason().includes('correct the topology of n3'));
+  t.equal(cluster.voters('n3', 'orders'), '');
+});
