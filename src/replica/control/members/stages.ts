@@ -89,7 +89,12 @@ function leave(situation: Situation, intent: Leaving): Advance | Wait {
   if (stage === 'draining') return to('fenced');
 
   // A promotion may need this replica's promise, and a removed replica learns of no group that it has missed.
-  const unled = waitForGroups(situation, situation.groups.filter((state) => state.engine === 'semisync' && state.membership.voters.includes(id) && !isLed(situation, state)));
+  const unled = waitForGroups(
+    situation,
+    situation.groups.filter(
+      (state) => state.engine === 'semisync' && state.membership.voters.includes(id) && !isLed(situation, state),
+    ),
+  );
   if (unled !== null) return unled;
   // The report covers no placed partition, and the replica may have gone down again before its moves had ended.
   const isSource = records.some((record) => heldBy({ ...situation, isUp: () => true }, record, id) > 0);
@@ -153,7 +158,7 @@ function waitForSplits(records: readonly PlacedRecord[]): Wait | null {
 }
 
 function isLed({ isUp }: Situation, { leader }: GroupState): boolean {
- return leader !== null && isUp(leader);
+  return leader !== null && isUp(leader);
 }
 
 function waitForGroups(situation: Situation, late: readonly GroupState[]): Wait | null {

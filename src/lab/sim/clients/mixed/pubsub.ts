@@ -47,7 +47,8 @@ export function pubSubClient(parts: ClientParts): MixedClient {
     async finish() {
       const { replicas } = cluster;
       const isLinked = ({ served }: SimProcess): boolean =>
-        served?.router.links().every((link) => link.connected) === true;
+        served?.router.links().every(({ connected, peer }) => connected || replicas.every(({ id }) => id !== peer)) ===
+        true;
       while (!replicas.every(isLinked)) await cluster.sleep(POLL_MS);
       // A peer that was late is not awaited until it answers again, which the first exchange makes it do.
       for (const to of replicas) {
