@@ -447,6 +447,7 @@ export class Replica implements ReplicaView {
       admission: this.admission,
       level: this.level,
       isRebuilding: (group) => this.repair.isRebuilding(group),
+      onSkipped: (group) => this.repair.onSkipped(group),
       onChanged: () => {
         members.version++;
         this.#checkPeers();

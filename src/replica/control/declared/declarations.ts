@@ -21,6 +21,8 @@ export interface Declaration {
   readonly isWithdrawn?: true | undefined;
   /** Set once it is withdrawn from all topologies: the members that may still store its data. */
   readonly keptBy?: readonly ReplicaId[] | undefined;
+  /** Set for good with `keptBy`: a data directory that was rebuilt meanwhile has skipped the keyspace. */
+  readonly wasRetired?: true | undefined;
 }
 
 export interface Declarations {
@@ -109,7 +111,7 @@ function relisted(before: Declaration, { cluster, listed, self, statesOptions }:
   const isRetired = isWithdrawn === true && listedBy.length === 0;
   const keptBy = isRetired ? (before.keptBy ?? cluster.members.map(({ id }) => id)) : undefined;
   const config = isListed && (isEdited || statesOptions) ? own : before.config;
-  return { name, config, founders, listedBy, isWithdrawn, keptBy };
+  return { name, config, founders, listedBy, isWithdrawn, keptBy, wasRetired: isRetired || before.wasRetired };
 }
 
 function remaining(ids: readonly ReplicaId[], { removed }: Membership): readonly ReplicaId[] {

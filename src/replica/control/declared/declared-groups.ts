@@ -45,6 +45,8 @@ export interface DeclaredGroupsOptions {
   connected(member: AnyMember): void;
   closed(group: GroupId): void;
   isRebuilding(group: GroupId): boolean;
+  /** Called before an empty group opens that an earlier data directory of this replica may have held. */
+  onSkipped(group: GroupId): void;
   /** Called when the groups that decide the cluster's membership may be others. */
   onChanged(): void;
   onFailed(error: unknown): void;
@@ -90,6 +92,8 @@ export class DeclaredGroups {
     const membership =
       this.#recordedMembership(config) ?? (this.#mayBegin(group, config) ? admission.membership : null);
     const start = membership === null ? UNFORMED : { membership, isUnformed: !admission.open };
+    const wasRetired = declarationOf(this.#applied, config.name)?.wasRetired === true;
+    if (wasRetired && hasLeader(config) && !this.#isStored(group)) this.#options.onSkipped(group);
     const member = this.#options.create(group, config, start);
     members.set(group, member);
     if (membership === null) this.#waiting.set(group, config);

@@ -146,6 +146,11 @@ export class Rebuilds {
     this.#record({ ...groups, [group]: { ...rest, ...vote, mustSetAside: true } });
   }
 
+  /** Records that a group, which is not open yet, needs a rebuild. Throws storage_failed. */
+  add(group: GroupId): void {
+    if (!this.isRebuilding(group)) this.#record({ ...this.#options.storage.repair.groups, [group]: {} });
+  }
+
   /** Records that a group needs no rebuild. Throws storage_failed. */
   remove(group: GroupId): void {
     const { [group]: _, ...groups } = this.#options.storage.repair.groups;

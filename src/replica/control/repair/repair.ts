@@ -352,6 +352,11 @@ export class Repair {
     return this.#rebuilds.lacksFloor(group) && this.#options.storage.repair.groups[group]?.isFromDamage !== true;
   }
 
+  /** Rebuilds a group that was closed when this directory replaced an earlier one. Throws storage_failed. */
+  onSkipped(group: GroupId): void {
+    if (this.isReplacement) this.#rebuilds.add(group);
+  }
+
   /** Notes that this directory has copied the children of a running split, which thus need no rebuild. */
   onPrepared(children: readonly GroupId[]): void {
     for (const child of children) if (this.isLost(child)) this.#rebuilds.remove(child);

@@ -60,3 +60,23 @@ void t.test('a topology that contradicts the record is named, and its group stay
   await cluster.until(() => reason().includes('correct the topology of n3'));
   t.equal(cluster.voters('n3', 'orders'), '');
 });
+
+void t.test('a copy that was lost while its keyspace was retired is rebuilt before it votes', async (t) => {
+  const orders = { orders: {} };
+  const cluster = await GrownCluster.grow(t);
+  await cluster.stop('n3');
+  await cluster.start('n1', orders);
+  await cluster.put(['n1'], 'orders');
+  await cluster.start('n1');
+  await cluster.until(() => cluster.at('n2').members.size === 2);
+  await cluster.start('n3');
+  await cluster.wipe('n2');
+  await cluster.start('n2');
+  await cluster.until(() => cluster.at('n2').repair.status().rebuilt === 2);
+  await cluster.stop('n1');
+  for (const id of ['n2', 'n3']) await cluster.start(id, orders);
+  await cluster.sleep(8000);
+  t.equal(cluster.at('n3').raftMember(groupId('orders', 0)).raft.leader, null, 'only n1 has the write');
+  await cluster.start('n1', orders);
+  for (const id of THREE) await cluster.holds(id, 'orders');
+});
