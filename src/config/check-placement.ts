@@ -9,18 +9,18 @@ export function checkPlacement(context: CheckContext, name: string, engine: Engi
   const all = givenOf(context, name, 'replicationFactor');
   const each = givenOf(context, name, 'replicasPerRegion');
   const leaderRegion = givenOf(context, name, 'leaderRegion');
-  // Joining replicas count too, because they replace the initial ones over time.
   const replicas = names(context.values, 'replicas');
-  const initial = replicas.filter((id) => context.values.get(`replicas.${id}.joining`)?.value !== true);
+  // With a joining replica, the file need not list all members.
+  const listsMembers = replicas.every((id) => context.values.get(`replicas.${id}.joining`)?.value !== true);
   const regionOf = (id: string): string | null =>
     (context.values.get(`replicas.${id}.region`)?.value ?? null) as string | null;
   if (all !== null && each !== null) {
     report(context, 'error', each, `${each.path} and ${all.path} are set: only one of them can be`);
-  } else if (all !== null && Number(all.value) > replicas.length) {
+  } else if (listsMembers && all !== null && Number(all.value) > replicas.length) {
     const message = `${all.path} is ${show(all.value)}, but the topology lists ${replicas.length} replicas`;
     report(context, 'error', all, message);
-  } else if (each !== null) {
-    for (const region of new Set(initial.map(regionOf))) {
+  } else if (listsMembers && each !== null) {
+    for (const region of new Set(replicas.map(regionOf))) {
       const there = replicas.filter((id) => regionOf(id) === region);
       if (region !== null && there.length >= Number(each.value)) continue;
       const what = region === null ? `${there.join(', ')} have no region` : `region ${region} has ${there.length}`;
@@ -34,7 +34,7 @@ export function checkPlacement(context: CheckContext, name: string, engine: Engi
   } else if (all === null && each === null) {
     const message = `${read}, but every replica holds the keyspace: set replicationFactor or replicasPerRegion as well`;
     report(context, 'error', leaderRegion, message);
-  } else if (!replicas.some((id) => regionOf(id) === leaderRegion.value)) {
+  } else if (listsMembers && !replicas.some((id) => regionOf(id) === leaderRegion.value)) {
     report(context, 'error', leaderRegion, `${read}, but no replica is in that region`);
   }
 }

@@ -21,10 +21,11 @@ t.test('a semisync keyspace loads after all initial replicas have been replaced'
   t.throws(() => keyspaceWith(0, { engine: 'semisync', leader: 'n1' }), /those are n4, n5, n6/);
 });
 
-t.test('replacements count towards the copies of a placed keyspace', async (t) => {
+t.test('a file with a joining replica need not list all holders of a placed keyspace', async (t) => {
   for (const joining of [1, 3]) {
     t.ok(keyspaceWith(joining, { engine: 'raft', replicationFactor: 3, leaderRegion: 'eu' }));
     t.ok(keyspaceWith(joining, { engine: 'lww', replicasPerRegion: 3 }));
-    t.throws(() => keyspaceWith(joining, { engine: 'raft', replicationFactor: 4 }), /lists 3 replicas/);
+    t.ok(keyspaceWith(joining, { engine: 'raft', replicationFactor: 4, leaderRegion: 'us' }));
   }
+  t.throws(() => keyspaceWith(0, { engine: 'raft', replicationFactor: 4 }), /lists 3 replicas/);
 });
