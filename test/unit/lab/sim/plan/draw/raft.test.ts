@@ -9,7 +9,9 @@ import {
 } from '../../../../../../src/lab/sim/plan/faults.js';
 import { NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/index.js';
 import { LEADERLESS_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/leaderless.js';
+import { MEMBER_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/members.js';
 import { MIXED_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/mixed.js';
+import { READDRESS } from '../../../../../../src/lab/sim/plan/nemesis/readdress.js';
 import { REGION_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/region.js';
 import { REPAIR_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/repair.js';
 import { SPLIT_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/split.js';
@@ -67,7 +69,9 @@ t.test('the swarm is varied: every class, every nemesis and every size of group 
     ...REGION_NEMESES,
     ...SPLIT_NEMESES,
     ...MIXED_NEMESES,
+    ...MEMBER_NEMESES,
     ...REPAIR_NEMESES,
+    READDRESS,
   ];
   for (const each of NEMESES.values()) {
     const drawn = share(({ nemeses }) => nemeses.some(({ nemesis }) => nemesis === each.name));
