@@ -149,13 +149,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     rule: 'none',
     plan: 'test/regressions/keyspace-created-in-bootstrap.json',
     by: ['convergence'],
-    edits: [
-      edit(
-        'replica/control/runtime-keyspaces',
-        'if (!membership?.voters.length)\n                throw',
-        'if (membership === null) throw',
-      ),
-    ],
+    edits: [edit('replica/control/runtime-keyspaces', 'if (membership.voters.length === 0)', 'if (false)')],
   },
   {
     name: 'late-write-after-demotion',
