@@ -259,7 +259,7 @@ export function admissionText(refusal: Exclude<Admission, null>, self: string, p
   }
   return (
     `replica ${self} knows replica ${peer} with another data directory: its disk was wiped or replaced, so it has no vote ` +
-    `any more. Mount its disk or, if that is lost, take the replica out with \`kvorum member remove ${peer}\`, and add a replica under a new id`
+    `any more. Mount its disk or, if that is lost, bring its host back under a new id with \`kvorum member replace ${peer}\``
   );
 }
 

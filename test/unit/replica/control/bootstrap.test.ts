@@ -143,7 +143,7 @@ t.test('data directories that a member has refused never bootstrap a cluster (ru
   for (const each of wiped) settle(each);
   exchange(...wiped);
   for (const each of wiped) t.notOk(each.done);
-  t.match(first?.blocker, /n2 knows replica n1 with another data directory.*member remove/);
+  t.match(first?.blocker, /n2 knows replica n1 with another data directory.*member replace/);
   t.equal(first?.blocker?.split('under a new id').length, 2, 'says once what to do');
   const refused = text;
   const again = formation(N1, { folder: 'n1-2', record: { ...record([], false), refused } });
@@ -159,7 +159,7 @@ t.test('a wiped disk is reported by the formed replicas (rule M4)', async (t) =>
   t.equal(settle(wiped), 0);
   t.match(
     wiped.blocker,
-    /n2 has formed the cluster with another data directory of n1: its disk was wiped.*member remove/,
+    /n2 has formed the cluster with another data directory of n1: its disk was wiped.*member replace/,
   );
 });
 
