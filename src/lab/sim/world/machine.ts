@@ -96,6 +96,11 @@ export class Machine {
     };
   }
 
+  /** Runs the pending microtasks at the end of the current event. */
+  settle(): void {
+    this.#time.settle();
+  }
+
   /** Wraps a scheduler for code that awaits its timers. */
   settling(scheduler: Scheduler): Scheduler {
     const after: Scheduler['after'] = (delayMs, task) =>

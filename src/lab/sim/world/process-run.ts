@@ -259,7 +259,11 @@ export function openDirectory(options: DirectoryOptions): Promise<Storage> {
     mintDirectoryId: () => newDirectoryId(prng),
     mintIncarnation: () => incarnationAt(machine.clock.wallMs(), prng.uint32()),
     runTuning: TINY_TUNING,
-    hidesDamage: isCheckerReading,
+    hidesDamage: () => {
+      if (isCheckerReading()) return true;
+      machine.settle(); // Damage is reported in a microtask, which must precede the turn that repeats the read.
+      return false;
+    },
     wrapCheckpoint: (store, group) =>
       new ObservedCheckpoint(store, createPrng(runId).fork(`${self} ${group}`), {
         onWritten: (mark, installed, digest) => options.onCheckpoint(group, mark, installed, digest),
