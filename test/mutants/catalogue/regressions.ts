@@ -148,7 +148,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     title: 'a keyspace that is created during the bootstrap records an empty membership',
     rule: 'none',
     plan: 'test/regressions/keyspace-created-in-bootstrap.json',
-    by: ['convergence'],
+    test: 'test/unit/replica/control/founding-note.test.ts',
     edits: [edit('replica/control/runtime-keyspaces', 'if (membership.voters.length === 0)', 'if (false)')],
   },
   {

@@ -31,6 +31,8 @@ void t.test('an emptied founder waits for its cluster, and founds another only i
   await cluster.start('n1');
   await cluster.sleep(2000);
   t.match(cluster.at('n1').admission.notBootstrapped?.message, /was in cluster c with n2, n3, and waits for them/);
+  const creation = cluster.keyspaces('n1').system?.create('early', {}).catch(String);
+  t.match(await Promise.race([creation, cluster.sleep(100)]), /has no members yet/, 'it records no keyspace');
   for (const id of ['n2', 'n3']) await cluster.start(id);
   await cluster.holds('n1', 'default');
 
