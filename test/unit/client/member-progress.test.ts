@@ -46,7 +46,7 @@ t.test('a removal whose reply is lost is followed, and not resent', async (t) =>
 
 t.test('a removal that left no trace has an unknown outcome', async (t) => {
   const { node } = await replica(t, BEFORE);
-  await t.rejects(connect({ node }).removeMember('n2', { onProgress: () => undefined }), { code: 'outcome_unknown' });
+  await t.rejects(connect({ node }).removeMember('n2', { onProgress: () => undefined }), { code: /^outcome_unknown$/ });
 });
 
 t.test('a wait does not believe a removed replica, which knows of no change', async (t) => {
@@ -55,5 +55,5 @@ t.test('a wait does not believe a removed replica, which knows of no change', as
   const own = membersView({ id: 'n2', keyspaces, members: [memberView('n1'), memberView('n2', { role: 'member' })] });
   const [removed, member] = [await replica(t, own), await replica(t, DURING)];
   t.same((await connect({ nodes: [removed.node, member.node] }).members()).changes, [LEAVING]);
-  await t.rejects(connect({ node: removed.node }).waitForMembers(), { code: 'not_member' });
+  await t.rejects(connect({ node: removed.node }).waitForMembers(), { code: /^not_member$/ });
 });

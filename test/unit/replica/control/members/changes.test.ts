@@ -116,7 +116,7 @@ t.test('a withdrawn removal gives the replica its partitions back, and two remov
   t.strictSame([cluster.holders('n1'), await cluster.put('n5', 'likes', 'k')], ['n1,n2,n3,n4,n5', 'ok']);
   t.strictSame(await Promise.all(['n4', 'n5'].map((id) => cluster.change('n1', remove(id)))), ['ok', 'ok']);
   t.strictSame([cluster.voters('n1'), cluster.holders('n1')], [['n1,n2,n3'], 'n1,n2,n3']);
-  await t.rejects(cluster.at('n1').members.cancel(replicaId('n5')), { code: 'id_removed' });
+  await t.rejects(cluster.at('n1').members.cancel(replicaId('n5')), { code: /^id_removed$/ });
 });
 
 t.test('a removal that a quorum cannot spare changes no group', async (t) => {
