@@ -145,7 +145,9 @@ export class ClusterAdmission {
   }
 
   onPeerUp(peer: ReplicaId): void {
-    this.#refusals.delete(peer);
+    // No link comes up while any peer refuses this process as a duplicate.
+    for (const [by, { code }] of this.#refusals)
+      if (by === peer || code === 'duplicate_replica') this.#refusals.delete(by);
     this.#bootstrap?.onAbsent(peer, false);
     // Introductions must be the first message on a link: the peer drops messages from unknown replicas.
     if (this.#bootstrap !== null && !this.#send(this.#bootstrap, peer)) this.#unsent.add(peer);
@@ -201,6 +203,15 @@ export class ClusterAdmission {
     const sameDirectory = refusal === 'unknown_replica' || this.#bootstrap.checkDirectory(peer as ReplicaId, folder);
     this.#report();
     return refusal ?? (sameDirectory ? null : 'foreign_folder');
+  }
+
+  /** The error for requests to a clone, whose leaderless writes would never reach the cluster; null for any other replica. */
+  get duplicated(): KvorumError | null {
+    if (this.#refusals.size === 0) return null;
+    const { self } = this.#options;
+    const refusal = [...this.#refusals.values()].find(({ code }) => code === 'duplicate_replica');
+    if (refusal === undefined) return null;
+    return new KvorumError('not_member', `The peers refuse this process as a second ${self}: ${refusal.text}`);
   }
 
   /** Whether this replica, as a member, looks for `peer` as a member or a joining replica. */

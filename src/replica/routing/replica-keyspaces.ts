@@ -198,7 +198,7 @@ export class ReplicaKeyspaces {
     const { cluster, admission, self } = replica;
     const { ownStatus: status } = cluster;
     if (status === 'voter' || status === 'learner') {
-      if (this.#options.knowsUsers?.() !== false) return null;
+      if (this.#options.knowsUsers?.() !== false) return admission.duplicated;
       return new KvorumError('starting', `${self} has just joined the cluster, and does not know its users yet`);
     }
     if (status === 'removed') return new KvorumError('not_member', `${self} was removed from the cluster`);

@@ -31,7 +31,7 @@ export interface ReplicaView {
   /** The system group; null if the replica knows only the keyspaces of its topology. */
   readonly system: SystemGroup | null;
   readonly declared: Pick<DeclaredGroups, 'adopted' | 'isWaiting' | 'waitsBecause' | 'writeRefusal'> | null;
-  readonly admission: Pick<ClusterAdmission, 'notBootstrapped' | 'open'>;
+  readonly admission: Pick<ClusterAdmission, 'duplicated' | 'notBootstrapped' | 'open'>;
   readonly repair: Pick<
     Repair,
     'damageOfLastCopy' | 'expectsHandover' | 'isDamaged' | 'isHalted' | 'isReplacement' | 'isStopped' | 'serves'

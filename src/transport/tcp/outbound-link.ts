@@ -289,7 +289,8 @@ export class OutboundLink {
       // A clone must not form a quorum with a peer that is cut off from the original.
       this.isDisputed = answer.code === 'duplicate_replica' && !this.everUp && handlers.addresses !== undefined;
       if (this.isDisputed) this.context.onDisputed();
-      if (LASTING_REFUSALS.has(answer.code)) handlers.onRefused(this.peer.id, answer.code, answer.text);
+      if (this.isDisputed || LASTING_REFUSALS.has(answer.code))
+        handlers.onRefused(this.peer.id, answer.code, answer.text);
       return;
     }
     if (this.context.isDisputed(this.peer.id)) return connection.close('duplicate_replica', DISPUTED);

@@ -40,7 +40,7 @@ t.test('a shorter list leaves a valid topology, whose remaining founder cannot f
       loadTopology({ text: document.toString() }).topology.replicas.every(({ joining }) => joining),
       keyspace,
     );
-    t.match(entriesIn(document), [{ id: 'n3' }, { id: 'n4' }]);
+    t.has(entriesIn(document), [{ id: 'n3' }, { id: 'n4' }]);
     t.match(document.toString(), /# ours/);
   }
 });

@@ -165,6 +165,26 @@ t.test('a clone does not displace a running original, and an empty disk succeeds
   t.equal(await call('empty', 'GET', 'k'), '$1\r\nv\r\n');
 });
 
+t.test('a refused clone takes no leaderless write, and a closed replica still answers probes', async (t) => {
+  const keyspaces = { default: { engine: 'lww' }, orders: { partitions: 1, replicationFactor: 2 } };
+  const { call, dir, meet, node, start, stop } = await sites(t, () => ({ keyspaces }));
+  await call('n3', 'SET', 'k', 'v');
+  const { replica, router } = node('n3');
+  await replica.raftMember(SYSTEM_GROUP).checkpointNow();
+  await stop('n3');
+  t.doesNotThrow(() => router.readiness());
+  cpSync(join(dir, 'n3'), join(dir, 'copy'), { recursive: true });
+  await start('n3');
+  await meet('n1', 'n2', 'n3');
+  await start('n3', { ...FOUNDERS, n3: 4 }, 'copy');
+  await until('refusals', () =>
+    node('copy')
+      .router.links()
+      .every(({ closedBy }) => 'duplicate_replica' in closedBy),
+  );
+  t.match(await call('copy', 'SET', 'k', 'lost'), /^-.*a second n3/);
+});
+
 t.test('the members find a joining and an emptied replica whose listed peers have gone', async (t) => {
   const { at, call, dir, meet, node, seen, start, stop } = await sites(t);
   const change = async (request: MemberRequest): Promise<void> => {

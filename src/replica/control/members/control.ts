@@ -51,7 +51,8 @@ export class MemberRequests implements MemberControl {
   }
 
   get changes(): readonly MemberChange[] {
-    if (this.#isRemoved || this.#options.group.reconciler.intents.list.length === 0) return [];
+    const { member, reconciler } = this.#options.group;
+    if (member.closed || this.#isRemoved || reconciler.intents.list.length === 0) return [];
     const situation = this.#observe();
     return situation.intents.list.map((intent) => {
       const { id, state } = intent;
@@ -97,6 +98,7 @@ export class MemberRequests implements MemberControl {
       await this.#options.until(isOver, Infinity, POLL_MS);
       return this.#outcomes(before, request, hasLeft() ? null : this.#failure(request, ids, leaver));
     } catch (error) {
+      if (this.#options.group.member.closed) throw error;
       return this.#outcomes(before, request, hasLeft() && request.op === 'remove' ? null : toKvorumError(error));
     }
   }

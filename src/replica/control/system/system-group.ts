@@ -182,7 +182,8 @@ export class SystemGroup {
 
   /** The placed partitions that cannot go on with the holders that are up. */
   get unavailable(): readonly UnavailablePartition[] {
-    return this.recovery.unavailable(this.#records);
+    // Probes may outlast the storage of a replica that has failed.
+    return this.member.closed ? [] : this.recovery.unavailable(this.#records);
   }
 
   /** The keyspace records that this replica has applied. */
