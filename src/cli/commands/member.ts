@@ -138,7 +138,6 @@ Examples:
       if (host !== undefined) {
         const { admitHost } = await import('./member-host.js');
         await admitHost(command, { host, id, region, replaces: [] });
-        await warnOfAsync(command, client);
         return;
       }
       const member = await newMember(id, flags);
