@@ -131,7 +131,7 @@ export const CLUSTER_ERRORS = {
     resp: 'ERR',
     exit: 6,
     retry: 'after',
-    help: 'The change would leave a keyspace without its quorum, and had no effect. The message names the replicas or the write quorum that stand in the way.',
+    help: 'The change would leave a keyspace without its quorum: the message names the replicas or the write quorum that stand in the way. The request had no effect.',
   },
   last_voter: {
     title: 'The last voter cannot be removed',

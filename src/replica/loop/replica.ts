@@ -27,7 +27,7 @@ import { mergingIn } from '../../config/conflicts.js';
 import { MERGE_LEVEL } from '../../kv/feature-level.js';
 import { SUPPORTED_LEVEL } from '../../state-machine/supported-level.js';
 import { AddressBook } from '../control/addresses/address-book.js';
-import { AddressRecords } from '../control/addresses/records.js';
+import { AddressRecords, mayMove } from '../control/addresses/records.js';
 import { ClusterLevel } from '../control/cluster-level.js';
 import { ClusterMembers } from '../control/cluster-members.js';
 import { DeclaredGroups } from '../control/declared/declared-groups.js';
@@ -565,6 +565,7 @@ export class Replica implements ReplicaView {
       statedBy: (peer) => addresses.statementOf(peer)?.current.peer ?? null,
       isQuarantined: (peer) => links.isQuarantined(peer),
       isRemoved: (peer) => addresses.isRemoved(peer),
+      mayMove: (peer) => mayMove(this.system?.member, peer, (id) => this.transport.isUp(id)),
       seeks: (peer) => admission.seeks(peer),
       onSought: (by, address) => admission.onSought(by, address),
     };

@@ -11,6 +11,12 @@ export const DISPUTED = 'a peer is connected to another process of this replica'
 /** The process that holds a replica's links: its incarnation, or `unasked` until the first attempt to connect has ended. */
 export type Holder = number | 'unasked' | null;
 
+/** The answer to a process that states a new address. Only a duplicate gives up its other links. */
+export interface MoveRefusal {
+  readonly code: 'duplicate_replica' | 'wrong_recipient';
+  readonly text: string;
+}
+
 interface Suspect {
   readonly incarnation: number;
   readonly original: number;

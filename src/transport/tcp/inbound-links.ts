@@ -229,7 +229,7 @@ export class InboundLinks {
     if (wrong !== null) return { ...refusal, code: WRONG_CERTIFICATE, text: `${from} refuses ${hello.from}: ${wrong}` };
     // Clones are refused before `admits`, which records the sender's data directory.
     const clone = hello.cluster === cluster && hello.to === from ? this.context.cloneProblem(hello) : null;
-    if (clone !== null) return { ...refusal, code: 'duplicate_replica', text: clone };
+    if (clone !== null) return { ...refusal, ...clone };
     const answer = judgeHello(hello, identity, () => this.admits(hello));
     // A replica that waits to be added is unknown, and must learn that adding it would not help.
     const isOfCluster = answer.outcome === 'accepted' || answer.code === 'unknown_replica';

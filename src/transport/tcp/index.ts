@@ -16,7 +16,7 @@ import type {
   PeerLinkStatus,
   TransportHandlers,
 } from '../transport.js';
-import { Clones, type Holder } from './clones.js';
+import { Clones, type Holder, type MoveRefusal } from './clones.js';
 import { InboundLinks } from './inbound-links.js';
 import type { LinkContext } from './link-context.js';
 import type { TcpAddress, TcpPeer, TcpTransport, TcpTransportOptions } from './options.js';
@@ -256,7 +256,7 @@ class TcpLinks implements TcpTransport {
     return problemAt(isShared && typeof address !== 'string' ? address.host : null);
   }
 
-  private cloneProblem({ address, from, incarnation }: Hello): string | null {
+  private cloneProblem({ address, from, incarnation }: Hello): MoveRefusal | null {
     const peer = from as ReplicaId;
     const link = this.outbound.get(peer);
     const exchange = this.running?.context.handlers.addresses;
@@ -264,7 +264,15 @@ class TcpLinks implements TcpTransport {
     const stated = exchange.statedBy(peer) ?? this.running?.inbound.addressOf(peer) ?? null;
     // At a first contact, an address that differs from the dialled one is no change: the link may run through a proxy.
     if (address === stated || address === link.address || (stated === null && !link.isUp)) return null;
-    return this.clones.refusalOf(peer, incarnation, link.address);
+    const duplicate = this.clones.refusalOf(peer, incarnation, link.address);
+    if (duplicate !== null) return { code: 'duplicate_replica', text: duplicate };
+    // A process that answers at the dialled address, as behind a proxy, has not moved for this replica.
+    if ((link.isUp && link.incarnation === incarnation) || exchange.mayMove(peer)) return null;
+    const { self } = this.options;
+    const text =
+      `${self} follows ${peer} to a new address only while the other members have a leader: start them. If that is impossible, ` +
+      `and this is the latest data directory of ${peer}, put its address into the topology of ${self}, and restart ${self}`;
+    return { code: 'wrong_recipient', text };
   }
 
   private holderOf(peer: ReplicaId): Holder {

@@ -6,6 +6,7 @@ import type { TransportHandlers } from '../transport.js';
 import type { RateLimitedLog } from './rate-limited-log.js';
 import type { ByteStream, StreamNetwork } from './streams.js';
 import type { LinkTimings } from './timings.js';
+import type { MoveRefusal } from './clones.js';
 
 /** The configuration and callbacks that all links of one transport share. */
 export interface LinkContext {
@@ -21,8 +22,8 @@ export interface LinkContext {
   isPeer(id: string): boolean;
   /** Why a connection's certificate does not identify `id`; null if it does, or the connection is plaintext. */
   certificateProblem(stream: ByteStream, id: string, stated?: string): string | null;
-  /** Why the sender of a Hello counts as a clone of a peer; null if it does not. */
-  cloneProblem(hello: Hello): string | null;
+  /** Why the sender of a Hello may be a clone of a peer; null if it counts as that peer. */
+  cloneProblem(hello: Hello): MoveRefusal | null;
   /** Whether a peer other than `except` refuses this process as a duplicate. This process then keeps no link. */
   isDisputed(except?: ReplicaId): boolean;
   onDisputed(): void;

@@ -81,11 +81,18 @@ async function sites(t: Test, settings: (id: string, dir: string) => object = ()
   return { at, call, dir, meet, node, seen, start, stop };
 }
 
-t.test('peers follow a moved replica that the majority needs, and remember its address', async (t) => {
+t.test('peers follow a moved replica once they have a leader without it, and remember its address', async (t) => {
   const { at, call, meet, node, seen, start, stop } = await sites(t);
   await stop('n2', 'n3');
   await start('n3', { ...FOUNDERS, n3: 4 });
+  const isRefused = (): boolean =>
+    /only while the other members have a leader/.test(node('n3').router.links()[0]?.lastError ?? '');
+  await until('the refusal of what may be an outdated copy', isRefused);
+  await start('n2');
+  await meet('n1', 'n2', 'n3');
+  await stop('n2');
   await meet('n1', 'n3');
+  await until('a leader that runs', () => !['n2', undefined].includes(node('n1').router.defaultKeyspace.leader()?.id));
   t.equal(await call('n1', 'SET', 'k', 'v'), '+OK\r\n');
   t.has(seen('n1', 'n3'), { ...at(4), http: `http://${at(4).http}` });
   t.match(await call('n1', 'CLUSTER', 'NODES'), new RegExp(` ${at(4).redis}@`));
@@ -94,7 +101,7 @@ t.test('peers follow a moved replica that the majority needs, and remember its a
 
   await start('n2', { ...FOUNDERS, n2: 5 });
   await meet('n1', 'n2', 'n3');
-  t.equal(seen('n2', 'n3')?.peer, at(4).peer, 'two moved replicas meet through the third');
+  t.equal(seen('n2', 'n3')?.peer, at(4).peer, 'two moved replicas meet');
 
   await stop('n1', 'n2', 'n3');
   await start('n2', { ...FOUNDERS, n2: 5 });

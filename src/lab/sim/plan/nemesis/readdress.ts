@@ -1,10 +1,13 @@
 import { CURRENT_RELEASE } from '../../../../base/releases.js';
 import { formatAddress } from '../../../../config/address.js';
-import { withPeerPort } from '../../world/topology.js';
+import { withLater, withPeerPort } from '../../world/topology.js';
 import type { SimProcess } from '../../world/types.js';
 import { nemesis, type Nemesis, type Stage } from './stage.js';
+import { SYSTEM_GROUP } from '../../../../replica/control/system/records.js';
 
 const POLL_MS = 50;
+/** The time without a leader after which the operator edits the other topologies. */
+const PATIENCE_MS = 1200;
 
 function knowsAddress({ served }: SimProcess, { id, address }: SimProcess): boolean {
   return served?.addresses.statementOf(id)?.current.peer === formatAddress(address);
@@ -20,6 +23,21 @@ function mayMove(stage: Stage, process: SimProcess): boolean {
         knowsAddress(process, other) &&
         (other.served === null || knowsAddress(other, process)),
     );
+}
+
+/** Follows the manual where the others are no majority without the moved replica. Goes on after the faults have ended. */
+function vouchFor(stage: Stage, moved: SimProcess, leaderlessMs = 0): void {
+  const { processes, time } = stage.world;
+  const others = [...processes.values()].filter((other) => other !== moved);
+  const unaware = others.filter((other) => other.served !== null && !knowsAddress(other, moved));
+  if (!processes.has(moved.id) || others.every((other) => knowsAddress(other, moved))) return;
+  const isLed = others.some((other) => other.memberOf(SYSTEM_GROUP)?.caughtUp !== false && other.served !== null);
+  const { address, id } = moved;
+  for (const other of leaderlessMs >= PATIENCE_MS ? unaware : []) {
+    other.configure((topology) => withPeerPort(withLater(topology, id), id, address.port));
+    stage.crash(other, 'nothing', 2);
+  }
+  time.after(POLL_MS, () => vouchFor(stage, moved, isLed || leaderlessMs >= PATIENCE_MS ? 0 : leaderlessMs + POLL_MS));
 }
 
 /** Restarts a replica at a new address, which only its own topology names. Needs the knob `exchangesAddresses`. */
@@ -39,6 +57,7 @@ export const READDRESS: Nemesis = nemesis(
       stage.crash(process, 'nothing', restartMs);
       // In a cluster of three, the majority then needs the moved replica.
       if (otherDownMs > 0 && others[0] !== undefined) stage.crash(others[0], 'nothing', otherDownMs);
+      vouchFor(stage, process);
     };
     move();
   },
