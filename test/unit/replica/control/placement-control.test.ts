@@ -12,7 +12,13 @@ const SPLIT = { ...WHOLE, config: { ...config, partitions: 2 }, assignment: [['n
 
 /** Drains n1. The keyspace's record is `before` while the moves are planned, and `after` when they are recorded. */
 function drain(before: object, after: object): Promise<unknown> {
-  const group = { records: [before], drained: [], reconciler: { intents: { list: [] } }, statedRack: () => null };
+  const group = {
+    records: [before],
+    drained: [],
+    regionOf: () => null,
+    reconciler: { intents: { list: [] } },
+    statedRack: () => null,
+  };
   const control = new PlacementControl({
     topology: { replicas: IDS.map((id) => ({ id })), network: { moveRateBytes: 1 } },
     replica: { cluster: { committed: { ...votersOnly(IDS), members: IDS.map((id) => ({ id })) } } },
