@@ -5,7 +5,7 @@ import type { ClusterSettings } from '../backup/settings.js';
 import { isKvorumError, KvorumError } from '../base/errors/error.js';
 import type { Body } from './answers.js';
 import { percentEncode, toBytes } from './bytes.js';
-import { followed, isReliable, settled, type Goal } from './member-progress.js';
+import { followed, rankOfView, settled, type Goal } from './member-progress.js';
 import type {
   MemberChangeOptions,
   MemberIntentOptions,
@@ -335,8 +335,8 @@ export class AdminClient {
   /** Returns the cluster membership, if possible as known to a member that has a leader. */
   async members(options: CallOptions = {}): Promise<MembersView> {
     checkOptions('members', options, CALL);
-    const isPreferred = (body: Body): boolean => isReliable(body as unknown as MembersView);
-    return (await this.requests.readPreferring('/admin/members', isPreferred, options)) as unknown as MembersView;
+    const rankOf = (body: Body): number => rankOfView(body as unknown as MembersView);
+    return (await this.requests.readPreferring('/admin/members', rankOf, options)) as unknown as MembersView;
   }
 
   /** Resolves once no replica, or none of `ids`, is joining or leaving. Rejects with `change_pending` after `timeoutMs`, if given. */

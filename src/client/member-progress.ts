@@ -41,10 +41,15 @@ export function isCurrent(view: MembersView): boolean {
 }
 
 /** Also false for the view of a replica that is changing itself: a leaving one may never hear that it has left. */
-export function isReliable(view: MembersView): boolean {
+function isReliable(view: MembersView): boolean {
   return (
     isCurrent(view) && !isRemovedSomewhere(view, view.id) && view.changes?.some(({ id }) => id === view.id) !== true
   );
+}
+
+/** Lower is better. During an election no view is reliable, and a member's still beats that of a removed replica. */
+export function rankOfView(view: MembersView): number {
+  return isReliable(view) ? 0 : hasLeft(view, view.id) ? 2 : 1;
 }
 
 /** Polls until none of `ids`, or no replica at all, is changing. Only the first poll must be answered. */

@@ -178,12 +178,12 @@ export class Requests {
     }
   }
 
-  /** Reads from one replica after another until a response is preferred. If none is, returns the first. */
-  async readPreferring(path: string, isPreferred: (body: Body) => boolean, options: CallOptions): Promise<Body> {
+  /** Reads from one replica after another until a response has rank 0. If none has, returns the first of the lowest rank. */
+  async readPreferring(path: string, rankOf: (body: Body) => number, options: CallOptions): Promise<Body> {
     const { signal, timeoutMs: totalMs = this.#options.timeoutMs } = options;
     const untilMs = performance.now() + totalMs;
-    const first = await this.call({ kind: 'read', method: 'GET', path }, options);
-    if (this.#discovery === null || isPreferred(first)) return first;
+    let best = await this.call({ kind: 'read', method: 'GET', path }, options);
+    if (this.#discovery === null || rankOf(best) === 0) return best;
     const headers = { accept: 'application/json', ...this.#identity };
     for (const { caller } of this.#endpoints.usable) {
       const timeoutMs = Math.ceil(Math.min(untilMs - performance.now(), totalMs / ATTEMPTS_SHARE));
@@ -193,9 +193,10 @@ export class Requests {
         .catch(() => null);
       signal?.throwIfAborted();
       const body = answer?.status === 200 ? parseObject(answer.body) : null;
-      if (body !== null && isPreferred(body)) return body;
+      if (body !== null && rankOf(body) < rankOf(best)) best = body;
+      if (rankOf(best) === 0) break;
     }
-    return first;
+    return best;
   }
 
   /**

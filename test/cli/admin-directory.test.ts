@@ -98,7 +98,11 @@ t.test('hosts with two replicas are added, withdrawn, replaced and removed', { t
     { exit: 6, stderr: /runs n4-1, n4-2/ },
     'a member is no successor',
   );
-  t.match(await kvorum('member remove n3 --timeout 120000'), { exit: 0, stdout: /^n3 removed/ });
+  t.match(await kvorum('member remove n3 --timeout 120000'), {
+    exit: 0,
+    stdout: /^n3 removed/,
+    stderr: /stop its process/,
+  });
   await servers[1]?.kill();
   t.has(await kvorum('get greeting'), { exit: 0, stdout: 'hello\n' });
 

@@ -56,4 +56,6 @@ t.test('a wait does not believe a removed replica, which knows of no change', as
   const [removed, member] = [await replica(t, own), await replica(t, DURING)];
   t.same((await connect({ nodes: [removed.node, member.node] }).members()).changes, [LEAVING]);
   await t.rejects(connect({ node: removed.node }).waitForMembers(), { code: /^not_member$/ });
+  const electing = await replica(t, { ...DURING, keyspaces: keyspaces.map((each) => ({ ...each, leader: null })) });
+  t.same((await connect({ nodes: [removed.node, electing.node] }).members()).changes, [LEAVING], 'during an election');
 });
