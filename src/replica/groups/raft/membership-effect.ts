@@ -47,10 +47,12 @@ export function effectOf(
  */
 export function sameAddresses(info: MemberInfo, membership: Membership): boolean {
   const there = membership.members.find(({ id }) => id === info.id);
-  const same = (given: string | null, present: string | null): boolean => given === null || given === present;
+  // A field that the addition omitted is stated by the replica itself, so a repeated request may carry it.
+  const same = (given: string | null, present: string | null): boolean =>
+    given === null || present === null || given === present;
   return (
     there !== undefined &&
-    same(info.peer, there.peer) &&
+    (info.peer === null || info.peer === there.peer) &&
     same(info.http, there.http) &&
     same(info.redis, there.redis) &&
     same(info.region, there.region)

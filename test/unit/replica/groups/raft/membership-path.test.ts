@@ -199,6 +199,10 @@ t.test('what is done already is done', async (t) => {
   harness.refuse('already_member');
   harness.pass(0);
   t.equal(await code(add), 'unchanged');
+  const stated = harness.start({ op: 'add', member: { ...INFO, http: '10.0.0.4:2' } });
+  harness.refuse('already_member');
+  harness.pass(0);
+  t.equal(await code(stated), 'unchanged', 'an address that the addition omitted is no conflict');
   const elsewhere = harness.start({ op: 'add', member: { ...INFO, peer: '10.0.0.9:1' } });
   harness.refuse('already_member');
   harness.pass(0);
