@@ -18,6 +18,8 @@ import { verdictOn, type Wait } from './stages.js';
 /** Maximum attempts at a compare-and-swap of the intents. */
 const ATTEMPTS_MAX = 16;
 const POLL_MS = 25;
+/** The longest wait for a leader of the system group, after which the operator learns that the majority is lost. */
+const FAILOVER_MS = 12_000;
 
 export interface MemberRequestsOptions {
   readonly group: SystemGroup;
@@ -104,19 +106,37 @@ export class MemberRequests implements MemberControl {
   }
 
   async #record(request: MemberRequest, timeoutMs: number | null): Promise<void> {
+    const patienceMs = Math.min(timeoutMs ?? 0, FAILOVER_MS);
     if (request.op !== 'promote' || request.wait) {
       const awaitsStart = timeoutMs === null || (request.op === 'add' && request.replaces !== undefined);
-      return await this.#update((situation) => requested(situation, request, awaitsStart));
+      return await this.#update((situation) => requested(situation, request, awaitsStart), patienceMs);
     }
     // Only a leader can tell at once whether a learner lags, so the first promotion precedes the intent.
     const { id } = request;
-    await this.#options.catchUp();
+    await this.#catchUp(patienceMs);
     const intent = intentOf(requested(this.#observe(), request, false), id);
     await this.#deciding.changeMembership({ op: 'promote', replica: id, untilCaughtUp: false }, timeoutMs ?? undefined);
     await this.#update((situation) => {
       const intents = requested(situation, request, false);
       return intent?.state === 'joining' ? withIntent(intents, id, { ...intent, stage: 'voter' }) : intents;
     });
+  }
+
+  /** Repeats the read while another attempt fits into `patienceMs`: a removal often follows the loss of the leader. */
+  async #catchUp(patienceMs: number): Promise<void> {
+    const { clock } = this.#options;
+    const endMs = clock.monotonicMs() + patienceMs;
+    for (;;) {
+      const startMs = clock.monotonicMs();
+      try {
+        return await this.#options.catchUp();
+      } catch (error) {
+        const attemptMs = clock.monotonicMs() - startMs + POLL_MS;
+        const isFailover = ['no_leader', 'read_timeout'].includes(toKvorumError(error).code);
+        if (!isFailover || clock.monotonicMs() + attemptMs > endMs) throw error;
+      }
+      await this.#options.until(() => false, POLL_MS, POLL_MS);
+    }
   }
 
   get #deciding(): Extract<AnyMember, { engine: 'raft' }> {
@@ -133,12 +153,12 @@ export class MemberRequests implements MemberControl {
   }
 
   /** Stores what `edit` derives from the latest intents. It writes past the keyspace, which a full disk or the fence closes. */
-  async #update(edit: (situation: Situation) => Intents): Promise<void> {
+  async #update(edit: (situation: Situation) => Intents, patienceMs = 0): Promise<void> {
     const { group } = this.#options;
     let doubt: KvorumError | null = null;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       try {
-        await this.#options.catchUp();
+        await this.#catchUp(patienceMs);
       } catch (error) {
         throw doubt ?? error;
       }

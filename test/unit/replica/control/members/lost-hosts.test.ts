@@ -39,3 +39,16 @@ t.test('a leaderless move does not wait for a lost holder that is being removed'
   await cluster.until(() => !cluster.holders(staying).includes(source));
   t.equal(await cluster.change(staying, remove(lost), 20_000), 'ok');
 });
+
+t.test('a request outwaits a failover that takes longer than one read', async (t) => {
+  const cluster = await GrowingCluster.found(t);
+  cluster.isolate('n3');
+  cluster.isolate('n1');
+  const removal = cluster.change('n2', remove('n3'));
+  await cluster.sleep(5500);
+  cluster.isolate('n1', false);
+  cluster.isolate('n3');
+  t.equal(await removal, 'ok');
+  cluster.isolate('n1');
+  t.match(await cluster.change('n2', add('n4')), /^(no_leader|read_timeout)/, 'a lost majority is still reported');
+});
