@@ -25,8 +25,7 @@ type PeerState = Omit<BootstrapMessage, 'from' | 'to'>;
 
 /** Hint for operators who reuse the topologies of a cluster whose members have changed: these cannot bootstrap anew. */
 export const AFTER_LOSS = 'If all hosts of an earlier cluster were lost, `kvorum init --anew` writes new topologies';
-const REMEDY =
-  'mount its disk, or, if that is lost, bring its host back under a new id with `kvorum member replace`';
+const REMEDY = 'mount its disk, or, if that is lost, bring its host back under a new id with `kvorum member replace`';
 const START_OVER =
   'If this is the first start of the cluster, move the data directories of all replicas away and start again';
 
