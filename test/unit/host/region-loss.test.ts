@@ -108,9 +108,12 @@ t.test('the same, with partitions on one replica of each region, through a repli
         );
       }
       const keyspace = engine === 'raft' ? 'default' : engine;
-      const listed = (await available(cluster, 'b1')).find((each) => each.keyspace === keyspace);
-      t.equal(listed?.writes.includes(level), cells[engine].includes('writes'), `writes, ${engine} ${level}`);
-      t.equal(listed?.reads.includes(level), cells[engine].includes('reads'), `reads, ${engine} ${level}`);
+      // Leadership is rebalanced after the loss, and a partition between two leaders lists no write level.
+      const listed = await eventually(`leaders of ${keyspace}`, 30_000, async () =>
+        (await available(cluster, 'b1')).find((each) => each.keyspace === keyspace && each.writes.length > 0),
+      );
+      t.equal(listed.writes.includes(level), cells[engine].includes('writes'), `writes, ${engine} ${level}`);
+      t.equal(listed.reads.includes(level), cells[engine].includes('reads'), `reads, ${engine} ${level}`);
     }
   }
 });
