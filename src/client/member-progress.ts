@@ -16,7 +16,7 @@ const ANSWER_MS = 10_000;
 
 type Ask = (options: CallOptions) => Promise<MembersView>;
 
-/** What a request is to achieve. */
+/** The target state of a membership request. */
 export interface Goal {
   readonly id: string;
   readonly step: KeyspaceResult['done'][number];

@@ -339,7 +339,7 @@ export class ClusterAdmission {
     return `${why} ${self} waits to be added: kvorum member add ${self} --peer ${address}`;
   }
 
-  /** What an emptied founder waits for; null if it has no founding note, or a member has answered. */
+  /** The reason why an emptied founder waits; null if it has no founding note, or a member has answered. */
   get #formerCluster(): string | null {
     const { note, self, topology } = this.#options;
     if (note === undefined || this.#bootstrap?.awaitsFormerCluster !== true || this.#bootstrap.blocker !== null)

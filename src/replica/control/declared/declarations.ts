@@ -33,7 +33,7 @@ export interface Declarations {
   readonly revision: Revision | null;
 }
 
-/** What one replica knows. */
+/** One replica's view of the declared keyspaces. */
 export interface Report {
   readonly self: ReplicaId;
   /** The unplaced keyspaces of its topology. */

@@ -1,4 +1,4 @@
-/** What one replica knows when it judges membership changes: the input of the pure rules in this directory. */
+/** One replica's view of the members and groups: the input of the pure rules in this directory. */
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Candidate } from '../../../cluster/planner/types.js';
 import type { MemberInfo, Membership } from '../../../engines/raft/membership.js';
