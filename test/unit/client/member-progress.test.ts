@@ -19,14 +19,14 @@ const BEFORE = membersView({ members: [memberView('n1'), memberView('n2')] });
 const DURING = { ...BEFORE, changes: [LEAVING] };
 const AFTER = membersView({ members: [memberView('n1'), memberView('n2', { role: 'removed' })] });
 
-/** Serves the views in turn, the last one for ever, and breaks the connection of each removal. */
-async function replica(t: Test, ...views: MembersView[]): Promise<{ node: string; removals: number }> {
-  const state = { node: '', removals: 0 };
+/** Serves a view, and breaks the connection of each removal. */
+async function replica(t: Test, view: MembersView): Promise<{ node: string; removals: number; view: MembersView }> {
+  const state = { node: '', removals: 0, view };
   const server = createServer(({ method, socket, url }, response) => {
     if (method === 'DELETE') {
       state.removals++;
       socket.destroy();
-    } else if (url === '/admin/members') response.end(JSON.stringify(views.length > 1 ? views.shift() : views[0]));
+    } else if (url === '/admin/members') response.end(JSON.stringify(state.view));
     else response.writeHead(404).end();
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
@@ -36,10 +36,13 @@ async function replica(t: Test, ...views: MembersView[]): Promise<{ node: string
 }
 
 t.test('a removal whose reply is lost is followed, and not resent', async (t) => {
-  const server = await replica(t, DURING, AFTER);
+  const server = await replica(t, DURING);
   const seen: MemberChange[] = [];
   const changed = await connect({ node: server.node }).removeMember('n2', {
-    onProgress: (changes) => void seen.push(...changes),
+    onProgress: (changes) => {
+      seen.push(...changes);
+      server.view = AFTER;
+    },
   });
   t.same([changed.members, seen, server.removals], [AFTER.members, [LEAVING], 1]);
 });

@@ -12,11 +12,11 @@ function shaOf(source: string): string {
   return createHash('sha1').update(source).digest('hex');
 }
 
-/** A raft keyspace (database 0), and a semisync keyspace that n1 can write alone (database 1). */
+/** A raft keyspace (database 0), and a semisync keyspace that n1 leads across restarts and can write alone (database 1). */
 const nodes = await Nodes.create(t, {
   keyspaces: {
     default: { engine: 'raft' },
-    feed: { engine: 'semisync', leader: 'n1', writeQuorum: 0, allowAsync: true },
+    feed: { engine: 'semisync', leader: 'n1', writeQuorum: 0, allowAsync: true, promotion: 'manual' },
   },
 });
 
@@ -109,6 +109,12 @@ t.test('a load in a transaction is replicated by EXEC, and a flush is not by DIS
 t.test('a replica that was down learns loads and flushes, which outlast a checkpoint and a restart', async (t) => {
   await askUncached('n1', 'SCRIPT', 'LOAD', 'return 300');
   await nodes.stop('n3');
+  // The survivors stay ready until they notice the loss of their leader.
+  for (const id of ['n1', 'n2'])
+    await until(
+      `${id} does not follow n3`,
+      () => nodes.node(id).router.system?.group.leader()?.id !== 'n3' || undefined,
+    );
   await nodes.start();
   t.equal(await nodes.client('n2').ask('SCRIPT', 'FLUSH'), '+OK\r\n');
   t.match(await nodes.client('n1').ask('EVALSHA', shaOf('return 300'), '0'), NO_SCRIPT, 'the caches are flushed too');
