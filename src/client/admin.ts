@@ -339,7 +339,10 @@ export class AdminClient {
     return (await this.requests.readPreferring('/admin/members', rankOf, options)) as unknown as MembersView;
   }
 
-  /** Resolves once no replica, or none of `ids`, is joining or leaving. Rejects with `change_pending` after `timeoutMs`, if given. */
+  /**
+   * Resolves once no replica is joining or leaving and no partition moves; with `ids`, once those replicas have joined
+   * or left. Rejects with `change_pending` after `timeoutMs`, if given.
+   */
   async waitForMembers(options: MemberWaitOptions & { readonly ids?: readonly string[] } = {}): Promise<MembersView> {
     checkOptions('waitForMembers', options, [...CALL, 'ids', 'onProgress']);
     return await settled((call) => this.members(call), options, options.ids);

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KvorumError, toKvorumError } from '../base/errors/error.js';
 import {
-  describeChange,
+  describeProgress,
   type KeyspaceResult,
   type MemberChange,
   type MembersChanged,
@@ -52,19 +52,21 @@ export function rankOfView(view: MembersView): number {
   return isReliable(view) ? 0 : hasLeft(view, view.id) ? 2 : 1;
 }
 
-/** Polls until none of `ids`, or no replica at all, is changing. Only the first poll must be answered. */
+/** Polls until none of `ids` is changing; without `ids`, until no replica changes and no partition moves. Only the first poll must be answered. */
 export async function settled(ask: Ask, options: MemberWaitOptions, ids?: readonly string[]): Promise<MembersView> {
   const { onProgress, signal, timeoutMs = Infinity } = options;
   const endMs = performance.now() + timeoutMs;
   const call = { timeoutMs: Math.min(timeoutMs, ANSWER_MS), ...(signal && { signal }) };
   for (let view = await ask(call); ;) {
     const changes = changesOf(view, ids);
-    onProgress?.(changes);
-    if (changes.length === 0 && isCurrent(view)) return view;
+    const moves = ids === undefined ? (view.moves ?? 0) : 0;
+    onProgress?.(changes, moves);
+    const pending = describeProgress(changes, moves);
+    if (pending.length === 0 && isCurrent(view)) return view;
     if (hasLeft(view, view.id)) throw new KvorumError('not_member', `${view.id} was removed: ask another replica`);
     if (performance.now() >= endMs) {
-      if (changes.length === 0) throw new KvorumError('no_leader', `${view.id} may not know of every change`);
-      throw new KvorumError('change_pending', changes.map(describeChange).join('; '), { extra: { changes } });
+      if (pending.length === 0) throw new KvorumError('no_leader', `${view.id} may not know of every change`);
+      throw new KvorumError('change_pending', pending.join('; '), { extra: { changes } });
     }
     await sleep(POLL_MS, undefined, { signal }).catch(() => signal?.throwIfAborted());
     try {
@@ -94,7 +96,7 @@ export async function followed(
     for (;;) {
       await sleep(POLL_MS, undefined, { signal });
       const view = await ask({ signal }).catch(() => null);
-      if (view !== null && !signal.aborted) options.onProgress?.(changesOf(view, ids));
+      if (view !== null && !signal.aborted) options.onProgress?.(changesOf(view, ids), 0);
     }
   };
   try {

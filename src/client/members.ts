@@ -7,6 +7,8 @@ export interface MembersView {
   readonly cluster?: string;
   /** The replicas that are joining or leaving. Replicas up to 0.5 omit the field. */
   readonly changes?: readonly MemberChange[];
+  /** The unfinished partition moves, such as those to a new voter. Only `members` and `waitForMembers` report them, from 0.6 on. */
+  readonly moves?: number;
   readonly members: readonly MemberView[];
   /** The leader-based keyspaces. */
   readonly keyspaces: readonly KeyspaceMembers[];
@@ -87,8 +89,8 @@ export interface NewMember {
 }
 
 export interface MemberWaitOptions extends CallOptions {
-  /** Receives the awaited changes twice a second. With it, a call also outlasts the failure of the replica that it went to. */
-  readonly onProgress?: (changes: readonly MemberChange[]) => void;
+  /** Receives the awaited changes and partition moves twice a second. With it, a call also outlasts the failure of the replica that it went to. */
+  readonly onProgress?: (changes: readonly MemberChange[], moves: number) => void;
 }
 
 export interface MemberIntentOptions extends MemberChangeOptions {
@@ -121,4 +123,10 @@ export interface MembersChanged extends MembersView {
 export function describeChange({ blocked, id, may_lose: mayLose, state, waits_for: waitsFor }: MemberChange): string {
   const loss = mayLose.length === 0 ? '' : `. The writes to ${mayLose.join(', ')} that only ${id} has will be lost`;
   return `${id} is ${blocked ? `blocked from ${state}` : state}: it waits for ${waitsFor}${loss}`;
+}
+
+/** One line per change, or else one for the partition moves that follow the changes. */
+export function describeProgress(changes: readonly MemberChange[], moves: number): readonly string[] {
+  if (changes.length > 0 || moves === 0) return changes.map(describeChange);
+  return [`partitions are moving, ${moves} left: kvorum rebalance --status`];
 }

@@ -1,5 +1,5 @@
 import { Command, Option } from 'commander';
-import { describeChange, type MembersView, type MemberView } from '../../client/members.js';
+import { describeProgress, type MembersView, type MemberView } from '../../client/members.js';
 import { printJson } from '../output/json.js';
 import { progressPrinter } from '../output/member-changes.js';
 import { printTable } from '../output/table.js';
@@ -22,7 +22,7 @@ export function listCommand(): Command {
         .helpGroup('Connection:'),
     )
     .option('--all', 'include removed members')
-    .option('--wait', 'first wait until no replica is joining or leaving')
+    .option('--wait', 'first wait until no replica is joining or leaving, and no partition moves')
     .addHelpText(
       'after',
       '\nExamples:\n  $ kvorum member list\n  $ kvorum member list --wait\n  $ kvorum member list -o json',
@@ -90,7 +90,7 @@ function printMembers(view: MembersView, all: boolean): void {
       member.connected ? 'yes' : 'no',
     ]),
   );
-  for (const change of view.changes ?? []) process.stderr.write(`${describeChange(change)}\n`);
+  for (const line of describeProgress(view.changes ?? [], view.moves ?? 0)) process.stderr.write(`${line}\n`);
   if (!all && removed.length > 0) process.stderr.write(`removed, never to be used again: ${removed.join(', ')}\n`);
   for (const { joint, keyspace } of view.keyspaces) {
     if (joint && (view.changes ?? []).length === 0)

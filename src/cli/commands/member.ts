@@ -275,9 +275,9 @@ function removeCommand(): Command {
       const options: MemberIntentOptions = {
         timeoutMs: REMOVAL_MS,
         ...changeOptions(flags),
-        onProgress: (changes) => {
+        onProgress: (changes, moves) => {
           for (const { id, may_lose: keyspaces } of changes) lost.set(id, keyspaces);
-          print(changes);
+          print(changes, moves);
         },
       };
       const changed = await (ids.includes(name)

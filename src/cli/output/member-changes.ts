@@ -1,10 +1,10 @@
-import { describeChange, type MemberChange } from '../../client/members.js';
+import { describeProgress, type MemberChange } from '../../client/members.js';
 
 /** Returns a function that prints what each change waits for, whenever that differs from before. */
-export function progressPrinter(): (changes: readonly MemberChange[]) => void {
+export function progressPrinter(): (changes: readonly MemberChange[], moves: number) => void {
   let shown: readonly string[] = [];
-  return (changes) => {
-    const lines = changes.map(describeChange);
+  return (changes, moves) => {
+    const lines = describeProgress(changes, moves);
     for (const line of lines) if (!shown.includes(line)) process.stderr.write(`${line}\n`);
     shown = lines;
   };

@@ -3,6 +3,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import t, { type Test } from 'tap';
 import { connect } from '../../../src/client/client.js';
+import { settled } from '../../../src/client/member-progress.js';
 import type { MemberChange, MembersView } from '../../../src/client/members.js';
 import { memberView, membersView } from './members-view.js';
 
@@ -61,4 +62,22 @@ t.test('a wait does not believe a removed replica, which knows of no change', as
   await t.rejects(connect({ node: removed.node }).waitForMembers(), { code: /^not_member$/ });
   const electing = await replica(t, { ...DURING, keyspaces: keyspaces.map((each) => ({ ...each, leader: null })) });
   t.same((await connect({ nodes: [removed.node, electing.node] }).members()).changes, [LEAVING], 'during an election');
+});
+
+t.test('a wait for all members lasts until the partitions have moved', async (t) => {
+  const server = await replica(t, { ...BEFORE, moves: 2 });
+  const client = connect({ node: server.node });
+  t.has(await client.waitForMembers({ ids: ['n2'] }), { moves: 2 }, 'a wait for named members does not');
+  await t.rejects(
+    settled(async () => server.view, { timeoutMs: 0 }),
+    { code: /^change_pending$/, message: /2 left/ },
+  );
+  const seen: number[] = [];
+  await client.waitForMembers({
+    onProgress: (_changes, moves) => {
+      seen.push(moves);
+      server.view = { ...BEFORE, moves: 0 };
+    },
+  });
+  t.strictSame(seen, [2, 0]);
 });

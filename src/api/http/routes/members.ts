@@ -166,6 +166,8 @@ const VIEW = {
   },
 } as const;
 
+const MOVES = { ...part.COUNT, description: 'Unfinished partition moves, such as those to a new voter' } as const;
+
 const RESULT = part.record({
   keyspace: part.TEXT,
   ok: part.FLAG,
@@ -230,7 +232,7 @@ export const MEMBER_ROUTES: readonly RouteSpec[] = [
     summary: 'The members of every keyspace, as far as this replica knows',
     description:
       'A follower may show a stale membership. Only the leader knows the replication progress of each member.',
-    response: { 200: part.json('Members', { id: part.TEXT, cluster: part.TEXT, ...VIEW }) },
+    response: { 200: part.json('Members', { id: part.TEXT, cluster: part.TEXT, ...VIEW, moves: MOVES }) },
     handle: (exchange) => exchange.json(200, membersDocument(exchange.router)),
   }),
   route('POST', '/admin/members', {

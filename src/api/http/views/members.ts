@@ -22,7 +22,16 @@ export function membersDocument(router: Router): Record<string, unknown> {
       members,
     })),
     changes: changesDocument(router),
+    moves: unfinishedMoves(router),
   };
+}
+
+/** The entry that ends an addition also plans the new voter's share, so no view shows a gap between the two. */
+function unfinishedMoves({ system }: Router): number {
+  return (system?.placement.progress.keyspaces ?? []).reduce(
+    (sum, { left, running }) => sum + left + running.length,
+    0,
+  );
 }
 
 export function changesDocument({ system }: Router): readonly Record<string, unknown>[] {

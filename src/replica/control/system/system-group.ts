@@ -203,7 +203,7 @@ export class SystemGroup {
 
   /** The drained replicas, which are to hold no partitions. */
   get drained(): readonly ReplicaId[] {
-    return readDrained(this.member.reader);
+    return this.member.closed ? [] : readDrained(this.member.reader);
   }
 
   regionOf(replica: ReplicaId): string | null {

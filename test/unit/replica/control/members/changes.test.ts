@@ -1,5 +1,7 @@
 import t from 'tap';
+import { membersDocument } from '../../../../../src/api/http/views/members.js';
 import { groupId, replicaId } from '../../../../../src/base/brand.js';
+import type { Router } from '../../../../../src/replica/router.js';
 import { add, GrowingCluster, remove } from './cluster.js';
 
 const LIKES = { likes: { engine: 'lww' } };
@@ -18,7 +20,12 @@ t.test('an addition that precedes the start reaches a keyspace created meanwhile
   t.match(await cluster.change('n1', add('n4'), 1000), /^not_caught_up: .*goes on by itself. It waits for n4 to run/);
   await cluster.at('n2').system.create('later', {});
   await cluster.start('n4');
+  const { members, system } = cluster.at('n2');
+  const router = { self: 'n2', system, keyspaces: [], replicas: [], links: () => [] } as unknown as Router;
+  await cluster.until(() => members.changes.length === 0);
+  t.equal(membersDocument(router)['moves'], 2, 'the share is reported as soon as the intent has ended');
   await cluster.settle('n2');
+  t.equal(membersDocument(router)['moves'], 0);
   t.strictSame([cluster.voters('n2'), cluster.holders('n2')], [['n1,n2,n3,n4'], 'n1,n2,n3,n4']);
   t.equal(await cluster.change('n3', add('n4')), 'ok', 'a repetition');
 });
