@@ -125,12 +125,12 @@ export const REQUEST_ERRORS = {
     help: 'Choose another name, or drop the keyspace first.',
   },
   unsupported_operation: {
-    title: 'The engine does not support this operation',
+    title: 'The operation is not possible here',
     http: 400,
     resp: 'ERR',
     exit: 2,
     retry: 'never',
-    help: 'The detail gives the reason and an engine that supports it.',
+    help: 'The detail gives the reason, such as the engine, the members or an older replica.',
   },
   unauthenticated: {
     title: 'Authentication required',

@@ -249,6 +249,7 @@ t.test('status and members show who follows how far', async (t) => {
   );
   const add = await ask('POST', '/admin/members', { body: { id: 'n4', peer: '127.0.0.1:7104', keyspace: 'feed' } });
   t.match(add.json, { code: exactly('unsupported_operation'), detail: /are the voters of the cluster/ });
+  t.has(add.json, { title: 'The operation is not possible here' });
   t.has((await ask('DELETE', '/admin/members/n3?keyspace=feed')).json, { code: 'unsupported_operation' });
   t.same(router.feed.changes, []);
 });
