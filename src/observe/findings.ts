@@ -217,18 +217,25 @@ function versions(answered: readonly Answered[]): Finding[] {
   return [{ replica: 'cluster', finding: 'versions_differ', detail }];
 }
 
-/** Reports clocks that are off the median by more than the round-trip uncertainty and the tolerance. */
+/** Reports clocks that are off the median by more than the tolerance, whenever in its round trip each clock was read. */
 function clocks(answered: readonly Answered[]): Finding[] {
   const ahead = answered.flatMap(({ answeredMs, askedMs, id, status: { time_ms: timeMs } }) =>
     timeMs === undefined ? [] : [{ id, ms: timeMs - (askedMs + answeredMs) / 2, doubtMs: (answeredMs - askedMs) / 2 }],
   );
-  const middle = ahead.map(({ ms }) => ms).toSorted((a, b) => a - b)[(ahead.length - 1) >> 1] ?? 0;
+  const middle = medianOf(ahead.map(({ ms }) => ms));
+  // A slow response makes the median uncertain too.
+  const earliest = medianOf(ahead.map(({ doubtMs, ms }) => ms - doubtMs));
+  const latest = medianOf(ahead.map(({ doubtMs, ms }) => ms + doubtMs));
   return ahead.flatMap(({ doubtMs, id, ms }) => {
+    if (Math.max(ms - latest, earliest - ms) - doubtMs <= CLOCK_MS_MAX) return [];
     const difference = ms - middle;
-    if (Math.abs(difference) - doubtMs <= CLOCK_MS_MAX) return [];
     const by = `${(Math.abs(difference) / 1000).toFixed(1)} s ${difference > 0 ? 'ahead of' : 'behind'}`;
     return [{ replica: id, finding: 'clock_differs', detail: `its clock is ${by} the others: does NTP run there?` }];
   });
+}
+
+function medianOf(values: readonly number[]): number {
+  return values.toSorted((a, b) => a - b)[(values.length - 1) >> 1] ?? 0;
 }
 
 /** Reports replicas whose peer address differs between their peers' topologies or logs. */

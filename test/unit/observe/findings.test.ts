@@ -106,6 +106,19 @@ t.test('replicas are compared', async (t) => {
   ]);
 });
 
+t.test('slow responses are no clock offset, and hide no larger one', async (t) => {
+  const beside = (slowMs: number, ownMs: number): readonly string[] => {
+    const slow = ['n2', 'n3'].map((id) => ({ ...examined(id, { time_ms: slowMs }), answeredMs: 1_004_000 }));
+    return findingsOf([examined('n1', { time_ms: ownMs }), ...slow]).map(
+      ({ finding, replica }) => `${replica} ${finding}`,
+    );
+  };
+  t.strictSame(beside(1_003_990, 1_000_050), [], 'the requests were delayed');
+  t.strictSame(beside(1_000_010, 1_000_050), [], 'the responses were delayed');
+  t.strictSame(beside(1_002_000, 1_004_000), ['n1 clock_differs']);
+  t.strictSame(beside(1_002_000, 996_000), ['n1 clock_differs']);
+});
+
 const LINK = { address: null, connected: false };
 
 t.test('a lost region is one finding, without what the others say about its replicas', async (t) => {
