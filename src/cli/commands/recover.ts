@@ -73,13 +73,13 @@ async function recover(dir: string, command: Command): Promise<void> {
   const stopped = await StoppedDirectory.open(dir);
   try {
     const survivor = survivorOf(stopped);
-    const others = othersOf([survivor]);
     if (!wantsJson(command)) printSurvivors([survivor]);
-    const price = describeLoss(survivor, others);
+    const price = describeLoss(survivor);
     process.stderr.write(`${price}\n`);
     await confirm(command, `${survivor.replica} becomes the only voter of cluster ${survivor.cluster}.`);
     const copy = await recoverAlone(stopped, survivor.groups, randomBytes(16).toString('hex'));
-    if (wantsJson(command)) printJson({ ...documentOf(survivor), removed: others, identity_before: copy });
+    const removed = distinct(survivor.groups.flatMap(({ others }) => others));
+    if (wantsJson(command)) printJson({ ...documentOf(survivor), removed, identity_before: copy });
     else process.stdout.write(`\n${nextSteps(survivor)}\n`);
   } finally {
     await stopped.close();
@@ -109,8 +109,10 @@ function describeMissing({ missing, replica }: Survivor): readonly string[] {
   ];
 }
 
-function describeLoss(survivor: Survivor, others: readonly string[]): string {
+/** Describes the writes and the members that a recovery gives up. */
+export function describeLoss(survivor: Survivor): string {
   const { groups, replica, writtenAt } = survivor;
+  const others = distinct(groups.flatMap(({ members }) => members)).filter((id) => id !== replica);
   const lines = [
     `Lost: every write that was acknowledged after these entries and is only on ${others.join(', ') || 'no other replica'}.`,
     `The log of ${replica} was written last at ${writtenAt}.`,
@@ -128,9 +130,8 @@ function describeLoss(survivor: Survivor, others: readonly string[]): string {
   return [...lines, ...describeMissing(survivor)].join('\n');
 }
 
-function othersOf(survivors: readonly Survivor[]): readonly string[] {
-  const all = survivors.flatMap(({ groups }) => groups.flatMap(({ others }) => others.map(String)));
-  return [...new Set(all)].sort();
+function distinct(ids: readonly string[]): readonly string[] {
+  return [...new Set(ids)].sort();
 }
 
 async function showPlan(dirs: readonly string[], json: boolean): Promise<void> {

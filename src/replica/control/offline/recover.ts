@@ -53,6 +53,8 @@ export interface GroupPlan {
   /** The commit index known to the survivor. Entries after it are kept too. */
   readonly committed: LogIndex;
   readonly voters: readonly ReplicaId[];
+  /** The current voters and learners. */
+  readonly members: readonly ReplicaId[];
   /** All other replicas that were ever members of the group. */
   readonly others: readonly ReplicaId[];
   /** Builds the WAL records of the recovery; `folder` is the new identity of the data directory. */
@@ -137,6 +139,7 @@ function planRaft({ identity, self }: StoppedDirectory, group: StoppedGroup): Gr
     lastTerm,
     committed: raft.commitIndex,
     voters: [...new Set([...membership.voters, ...membership.outgoing])],
+    members: [...new Set(own)],
     others: [...own, ...membership.removed].filter((id) => id !== self),
     formedWith: group.mark === null && first.voters.length > 0 ? first : null,
     records: (folder) => {
@@ -266,6 +269,7 @@ function planSemisync(
     lastTerm: last.term,
     committed: logIndex(Math.min(last.index, Math.max(hardState?.commit ?? 0, recovered.appliedIndex))),
     voters,
+    members: voters,
     others: members.slots.filter((id) => id !== self),
     formedWith: null,
     records: () => [

@@ -1,10 +1,10 @@
 import t, { type Test } from 'tap';
 import { logIndex, replicaId, term, type GroupId } from '../../../../../src/base/brand.js';
-import { mostComplete } from '../../../../../src/cli/commands/recover.js';
+import { describeLoss, mostComplete } from '../../../../../src/cli/commands/recover.js';
 import { votersOnly, type Membership } from '../../../../../src/engines/raft/membership.js';
 import { faultOf, mayFollow } from '../../../../../src/engines/raft/membership-rules.js';
 import type { StoppedDirectory, StoppedGroup } from '../../../../../src/replica/control/offline/directory.js';
-import { planRecovery, stepsTo } from '../../../../../src/replica/control/offline/recover.js';
+import { planRecovery, stepsTo, type GroupPlan } from '../../../../../src/replica/control/offline/recover.js';
 import { EMPTY, exactly } from '../../../../fixtures/patterns.js';
 
 const [N1, N2, N3, N4, N5] = ['n1', 'n2', 'n3', 'n4', 'n5'].map(replicaId) as [never, never, never, never, never];
@@ -33,8 +33,9 @@ t.test('the survivor becomes the only voter by ordinary steps, whatever was in f
   t.throws(() => stepsTo(N1, leaving, 'new'), { code: exactly('not_member') }, 'its removal was under way');
 });
 
-t.test('a partition without a checkpoint begins with its own holders, not with all replicas', async (t) => {
-  const placed = { index: logIndex(0), membership: votersOnly([N1, N2]) };
+/** Plans the recovery of n1, which holds one partition with this initial membership. */
+function plansWith(membership: Membership): readonly GroupPlan[] {
+  const placed = { index: logIndex(0), membership };
   const log = {
     hardState: { term: term(1), vote: N1, commit: logIndex(0) },
     memberships: { committed: placed, latest: placed },
@@ -45,7 +46,18 @@ t.test('a partition without a checkpoint begins with its own holders, not with a
   const group = 'orders~0/1' as GroupId;
   const groups: StoppedGroup[] = [{ group, keyspace: 'orders', engine: 'raft', log, store: null, mark: null }];
   const formation = { prepared: [N1, N2, N3].map((id) => ({ id, folder: id })), formed: true, joining: false };
-  const [plan] = planRecovery({ self: N1, identity: { formation }, groups } as unknown as StoppedDirectory);
+  return planRecovery({ self: N1, identity: { formation }, groups } as unknown as StoppedDirectory);
+}
+
+t.test('the loss names the current members, and earlier ones stay removed', async (t) => {
+  const groups = plansWith({ ...votersOnly([N1, N2, N4]), voters: [N1, N2], learners: [N4], removed: [N3] });
+  const loss = describeLoss({ dir: 'data/n1', replica: N1, cluster: 'c', writtenAt: '-', groups, missing: [] });
+  t.match(loss, /is only on n2, n4\.\n.*\nn2, n4 cannot come back/);
+  t.strictSame(groups[0]?.others, [N2, N4, N3]);
+});
+
+t.test('a partition without a checkpoint begins with its own holders, not with all replicas', async (t) => {
+  const [plan] = plansWith(votersOnly([N1, N2]));
   t.same([plan?.voters, plan?.others, plan?.formedWith?.voters], [[N1, N2], [N2], [N1, N2]]);
 });
 
