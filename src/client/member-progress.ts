@@ -23,7 +23,7 @@ export interface Goal {
   readonly replaces?: string | undefined;
 }
 
-/** A removed replica's own leaderless groups go on listing it as a `member`. */
+/** Whether the replica was removed. A removed replica's own leaderless groups go on listing it as a `member`. */
 export function hasLeft(view: MembersView, id: string | undefined): boolean {
   const role = view.members.find((member) => member.id === id)?.role;
   return role === 'removed' || (role === 'member' && isRemovedSomewhere(view, id));
@@ -40,14 +40,14 @@ export function isCurrent(view: MembersView): boolean {
   return (isLed || keyspaces.length === 0) && members.some((member) => member.id === id) && !hasLeft(view, id);
 }
 
-/** Also false for the view of a replica that is changing itself: a leaving one may never hear that it has left. */
+/** Whether the view is current, and its replica is neither joining nor leaving: a leaving replica may never hear that it has left. */
 function isReliable(view: MembersView): boolean {
   return (
     isCurrent(view) && !isRemovedSomewhere(view, view.id) && view.changes?.some(({ id }) => id === view.id) !== true
   );
 }
 
-/** Lower is better. During an election no view is reliable, and a member's still beats that of a removed replica. */
+/** Ranks a view, with 0 as the best. During an election no view is reliable, and a member's still beats that of a removed replica. */
 export function rankOfView(view: MembersView): number {
   return isReliable(view) ? 0 : hasLeft(view, view.id) ? 2 : 1;
 }

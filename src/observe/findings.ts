@@ -305,7 +305,7 @@ function evictionOptions(answered: readonly Answered[]): Finding[] {
 
 /** Reports even numbers of voters, which tolerate no more failures than one voter fewer. */
 function voters(answered: readonly Answered[]): Finding[] {
-  // The number is about to change.
+  // The number of voters is about to change.
   if (answered.some(({ status }) => (status.member_changes ?? []).length > 0)) return [];
   const found = new Map<string, number>();
   for (const { status } of answered) {

@@ -14,7 +14,7 @@ const POLL_MS = 200;
 const EXAMPLES = `
 Examples:
   $ kvorum rebalance --dry-run             # what would move, and how much that is
-  $ kvorum rebalance --wait                # after replicas were added
+  $ kvorum rebalance --wait                # evens out the shares
   $ kvorum rebalance --drain n3 --wait     # n3 stays a member, without partitions
   $ kvorum rebalance --status`;
 

@@ -64,7 +64,7 @@ function loadedScripts({ server }: Client): ScriptControl | null {
   return scripts?.isEnabled === true ? scripts : null;
 }
 
-/** While a request is held, a flush or an eviction may take the script that it has fetched out of the cache again. */
+/** Looks in the cache, then in the system group: a flush or an eviction may empty the cache while a request is held. */
 function scriptOf(client: Client, sha: string): Script | undefined {
   return (
     scriptCache.get(sha) ??

@@ -13,7 +13,7 @@ export interface Declaration {
   readonly name: string;
   /** The options for replicas whose topology lacks the keyspace; null if only its data was found. */
   readonly config: KeyspaceConfig | null;
-  /** The initial membership of its groups, which never changes. Null: the cluster's founders, or no leader. */
+  /** The initial membership of its groups, which never changes. Null for the cluster's founders, and for a leaderless keyspace. */
   readonly founders: Membership | null;
   /** The members whose topology declares it. */
   readonly listedBy: readonly ReplicaId[];

@@ -47,7 +47,7 @@ export interface DeclaredGroupsOptions {
   isRebuilding(group: GroupId): boolean;
   /** Called before an empty group opens that an earlier data directory of this replica may have held. */
   onSkipped(group: GroupId): void;
-  /** Called when the groups that decide the cluster's membership may be others. */
+  /** Called when the groups that decide the cluster's membership may have changed. */
   onChanged(): void;
   onFailed(error: unknown): void;
 }

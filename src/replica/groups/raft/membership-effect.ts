@@ -43,7 +43,8 @@ export function effectOf(
 }
 
 /**
- * True if the membership lists the member with the addresses of `info`. Addresses that `info` omits are not compared.
+ * True if the membership lists the member with the addresses of `info`. Addresses that `info` omits are not compared,
+ * nor are the client addresses and the region if the membership lacks them.
  */
 export function sameAddresses(info: MemberInfo, membership: Membership): boolean {
   const there = membership.members.find(({ id }) => id === info.id);

@@ -12,7 +12,7 @@ import { Violation, type Observer, type SimProcess } from '../../world/types.js'
 
 export const LATE_SHAPE: KeyspaceShape = { name: 'late', isCreated: false, partitions: 1 };
 const GROUP = groupId(LATE_SHAPE.name, 0);
-/** A number that no client selects. */
+/** A database number that no client selects. */
 const DATABASE = 40;
 const RESTART_MS = 20;
 const WRITES = 30;
