@@ -59,7 +59,7 @@ async function checkServing(t: Test, count: number): Promise<void> {
 
   await until(
     'the failure detector',
-    () => (isReady('likes') && isReady('everywhere') && !isReady('strict')) || undefined,
+    () => (isReady('likes') && isReady('everywhere') && !['default', 'strict', 'spread'].some(isReady)) || undefined,
   );
   t.equal(await statusOf('?keyspace=likes,everywhere'), 200);
   t.equal(await statusOf(''), 503);
