@@ -20,6 +20,8 @@ const ATTEMPTS_MAX = 16;
 const POLL_MS = 25;
 /** The longest wait for a leader of the system group, after which the operator learns that the majority is lost. */
 const FAILOVER_MS = 12_000;
+/** The same for a request without a timeout, whose client waits for 10 s by default. */
+const DETACHED_FAILOVER_MS = 8000;
 
 export interface MemberRequestsOptions {
   readonly group: SystemGroup;
@@ -106,26 +108,29 @@ export class MemberRequests implements MemberControl {
   }
 
   async #record(request: MemberRequest, timeoutMs: number | null): Promise<void> {
-    const patienceMs = Math.min(timeoutMs ?? 0, FAILOVER_MS);
+    const endMs = this.#leaderDeadline(timeoutMs);
     if (request.op !== 'promote' || request.wait) {
       const awaitsStart = timeoutMs === null || (request.op === 'add' && request.replaces !== undefined);
-      return await this.#update((situation) => requested(situation, request, awaitsStart), patienceMs);
+      return await this.#update((situation) => requested(situation, request, awaitsStart), endMs);
     }
     // Only a leader can tell at once whether a learner lags, so the first promotion precedes the intent.
     const { id } = request;
-    await this.#catchUp(patienceMs);
+    await this.#catchUp(endMs);
     const intent = intentOf(requested(this.#observe(), request, false), id);
     await this.#deciding.changeMembership({ op: 'promote', replica: id, untilCaughtUp: false }, timeoutMs ?? undefined);
     await this.#update((situation) => {
       const intents = requested(situation, request, false);
       return intent?.state === 'joining' ? withIntent(intents, id, { ...intent, stage: 'voter' }) : intents;
-    });
+    }, endMs);
   }
 
-  /** Repeats the read while another attempt fits into `patienceMs`: a removal often follows the loss of the leader. */
-  async #catchUp(patienceMs: number): Promise<void> {
+  #leaderDeadline(timeoutMs: number | null): number {
+    return this.#options.clock.monotonicMs() + Math.min(timeoutMs ?? DETACHED_FAILOVER_MS, FAILOVER_MS);
+  }
+
+  /** Repeats the read while another attempt would end by `endMs`: a removal often follows the loss of the leader. */
+  async #catchUp(endMs: number): Promise<void> {
     const { clock } = this.#options;
-    const endMs = clock.monotonicMs() + patienceMs;
     for (;;) {
       const startMs = clock.monotonicMs();
       try {
@@ -153,12 +158,12 @@ export class MemberRequests implements MemberControl {
   }
 
   /** Stores what `edit` derives from the latest intents. It writes past the keyspace, which a full disk or the fence closes. */
-  async #update(edit: (situation: Situation) => Intents, patienceMs = 0): Promise<void> {
+  async #update(edit: (situation: Situation) => Intents, endMs = this.#leaderDeadline(null)): Promise<void> {
     const { group } = this.#options;
     let doubt: KvorumError | null = null;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       try {
-        await this.#catchUp(patienceMs);
+        await this.#catchUp(endMs);
       } catch (error) {
         throw doubt ?? error;
       }
@@ -171,6 +176,7 @@ export class MemberRequests implements MemberControl {
         if (['created', 'replaced'].includes(operations[0]?.status ?? ''))
           return await this.#options.until(() => group.isFollowed);
       } catch (error) {
+        if (toKvorumError(error).code === 'no_leader' && this.#options.clock.monotonicMs() < endMs) continue;
         if (toKvorumError(error).spec.retry !== 'outcome-unknown') throw doubt ?? error;
         doubt = toKvorumError(error);
       }

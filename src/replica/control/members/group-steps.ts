@@ -52,9 +52,9 @@ export function possibleSteps(situation: Situation, state: GroupState): readonly
   const isPossible = ({ op }: MembershipRequest, id: ReplicaId): boolean => {
     if (op !== 'remove') return isUp(id) || (op === 'add' && state.engine === 'raft');
     if (state.engine === 'semisync') return id !== state.leader;
-    if (state.group !== SYSTEM_GROUP || !isUp(id) || intentOf(intents, id) === undefined) return true;
-    // The system group goes last, since it tells the replica of new groups that need its vote. An older semisync leader
-    // may follow the system group instead.
+    if (state.group !== SYSTEM_GROUP || intentOf(intents, id) === undefined) return true;
+    // The system group goes last, since it tells the replica of new groups that need its vote, also after an absence. An
+    // older semisync leader may follow the system group instead.
     return lateGroups(situation, id).every(
       ({ engine, group, leader }) =>
         group === SYSTEM_GROUP || (engine === 'semisync' && leader !== null && isOlder(leader)),

@@ -29,6 +29,7 @@ import {
   type Intent,
   type Intents,
 } from './intents.js';
+import { OlderLeaver } from './older-leaver.js';
 import { joinMemberships, type GroupState, type Situation } from './situation.js';
 import { verdictOn, type Advance } from './stages.js';
 
@@ -73,6 +74,7 @@ export class Reconciler {
   readonly #successionMs = new WeakMap<AnyMember, number>();
   #handovers = new WeakMap<AnyMember, Handover>();
   #absentSinceMs = new Map<ReplicaId, number>();
+  #olderLeavers = new Map<ReplicaId, OlderLeaver>();
   #checkedMs = 0;
 
   constructor(options: ReconcilerOptions) {
@@ -147,6 +149,7 @@ export class Reconciler {
       rebuilding: readReplacements(system.reader).rebuilding,
       isUp,
       isOlder,
+      isQuiet: (id) => this.#olderLeavers.get(id)?.isQuiet === true,
       absentMs: (id) => clock.monotonicMs() - (this.#absentSinceMs.get(id) ?? Infinity),
     };
   }
@@ -158,6 +161,7 @@ export class Reconciler {
     // A replica that is cut off itself cannot tell who is absent.
     const absent = system.caughtUp ? leaversOf(this.intents).filter(({ id }) => !isUp(id)) : [];
     this.#absentSinceMs = new Map(absent.map(({ id }) => [id, this.#absentSinceMs.get(id) ?? nowMs]));
+    this.#watchOlderLeavers(nowMs);
     const situation = this.observe();
     for (const state of situation.groups) {
       if (this.#options.serves?.(state.group) === false) continue;
@@ -168,6 +172,17 @@ export class Reconciler {
       );
     }
     if (system.caughtUp) this.#steps.run('intents', () => this.#report(situation) ?? this.#coordinate(situation));
+  }
+
+  #watchOlderLeavers(nowMs: number): void {
+    const { isOlder, members } = this.#options;
+    const older = departing(this.intents).filter(isOlder);
+    this.#olderLeavers = new Map(older.map((id) => [id, this.#olderLeavers.get(id) ?? new OlderLeaver(id)]));
+    if (older.length === 0) return;
+    const unplaced = [...members.values()]
+      .filter(isLeaderless)
+      .filter(({ group }) => !this.#options.isPlaced(group) && !this.#options.isUnrecorded(group));
+    for (const leaver of this.#olderLeavers.values()) leaver.check(unplaced, nowMs);
   }
 
   /** Whether this replica acts for a raft group: as its leader, or as the first member that can stand in for an older one. */

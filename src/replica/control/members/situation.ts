@@ -40,6 +40,8 @@ export interface Situation {
   readonly isUp: (id: ReplicaId) => boolean;
   /** Whether the replica is connected, and runs a release that knows no intents. */
   readonly isOlder: (id: ReplicaId) => boolean;
+  /** Whether a leaving replica of such a release takes no more leaderless writes, and has passed on the earlier ones. */
+  readonly isQuiet: (id: ReplicaId) => boolean;
   /** The time for which a leaving replica has been unreachable. */
   readonly absentMs: (id: ReplicaId) => number;
 }

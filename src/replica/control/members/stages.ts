@@ -56,7 +56,7 @@ function join(situation: Situation, intent: Joining): Advance | Wait {
   if (
     predecessor !== undefined &&
     leavesFirst(situation, predecessor) &&
-    situation.cluster.voters.includes(predecessor.id)
+    situation.groups.some(({ engine, membership }) => engine === 'raft' && membership.voters.includes(predecessor.id))
   )
     return { waitsFor: `the removal of ${predecessor.id}, which is unreachable and would raise the quorum` };
   return { next: { ...intent, stage: 'voter' } };
@@ -69,7 +69,7 @@ function leavesFirst(situation: Situation, { givesUpAfterMs, id }: Leaving): boo
 }
 
 function leave(situation: Situation, intent: Leaving): Advance | Wait {
-  const { cluster, isOlder, isUp, records } = situation;
+  const { cluster, isOlder, isQuiet, isUp, leaderless, records } = situation;
   const { givesUpAfterMs, id, stage } = intent;
   const to = (next: Leaving['stage']): Advance => ({ next: { ...intent, stage: next } });
   if (stage === 'removed') return waitForGroups(situation, lateGroups(situation, id)) ?? { next: null };
@@ -88,7 +88,7 @@ function leave(situation: Situation, intent: Leaving): Advance | Wait {
   if (work !== null) return stage === 'draining' ? work : to('draining');
   if (stage === 'draining') return to('fenced');
 
-  // A promotion may need this replica's promise, and a removed replica learns of no group that it has missed.
+  // A promotion may need this replica's promise, so the removal can still be withdrawn while a group has no leader.
   const unled = waitForGroups(
     situation,
     situation.groups.filter(
@@ -98,8 +98,12 @@ function leave(situation: Situation, intent: Leaving): Advance | Wait {
   if (unled !== null) return unled;
   // The report covers no placed partition, and the replica may have gone down again before its moves had ended.
   const isSource = records.some((record) => heldBy({ ...situation, isUp: () => true }, record, id) > 0);
-  if ((stage === 'handedOver' && !isSource) || isOlder(id) || membershipStatusOf(id, cluster) === 'unknown')
-    return to('removed');
+  if ((stage === 'handedOver' && !isSource) || membershipStatusOf(id, cluster) === 'unknown') return to('removed');
+  if (isOlder(id) && (leaderless.length === 0 || isQuiet(id))) return to('removed');
+  if (isOlder(id))
+    return {
+      waitsFor: `${id} to take no more writes in ${listOf(leaderless)}. Its release cannot refuse them: move its clients away, or upgrade it`,
+    };
   if (isUp(id)) return { waitsFor: `${id} to answer its writes in flight, and to hand over those that only it has` };
   return waitForReturn(situation, intent) ?? to('removed');
 }

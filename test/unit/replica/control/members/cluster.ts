@@ -4,6 +4,7 @@ import { assertDefined } from '../../../../../src/base/assert.js';
 import { replicaId } from '../../../../../src/base/brand.js';
 import { silentLogger } from '../../../../../src/base/logger.js';
 import { createPrng } from '../../../../../src/base/prng.js';
+import { CURRENT_RELEASE, type Release } from '../../../../../src/base/releases.js';
 import { loadTopology } from '../../../../../src/config/load.js';
 import type { Topology } from '../../../../../src/config/topology.js';
 import { Replica } from '../../../../../src/replica/loop/replica.js';
@@ -62,9 +63,10 @@ export class GrowingCluster {
     t.teardown(() => Promise.all([...this.#nodes.values()].map(({ replica }) => replica.close())));
   }
 
-  static async found(t: Test, keyspaces: object = {}): Promise<GrowingCluster> {
+  /** n3 states the protocol and feature level of `third`. */
+  static async found(t: Test, keyspaces: object = {}, third?: Release): Promise<GrowingCluster> {
     const cluster = new GrowingCluster(t, keyspaces);
-    for (const id of ['n1', 'n2', 'n3']) await cluster.start(id);
+    for (const id of ['n1', 'n2', 'n3']) await cluster.start(id, undefined, id === 'n3' ? third : undefined);
     await cluster.until(() =>
       [...cluster.#nodes.values()].every(
         ({ keyspaces: { table }, replica }) =>
@@ -75,7 +77,7 @@ export class GrowingCluster {
   }
 
   /** The replica's topology lacks `unlisted`. */
-  async start(id: string, unlisted?: string): Promise<void> {
+  async start(id: string, unlisted?: string, { level, protocol } = CURRENT_RELEASE): Promise<void> {
     const self = replicaId(id);
     const topology = { ...this.#topology, replicas: this.#topology.replicas.filter((each) => each.id !== unlisted) };
     const storage = await openMemoryStorage({ identity: { cluster: 'c', replica: self } });
@@ -83,8 +85,9 @@ export class GrowingCluster {
       self,
       topology.replicas.map((each) => each.id),
       storage.folder,
+      protocol,
     );
-    const shared = { topology, storage, transport, ...this.#time };
+    const shared = { topology, storage, transport, supportedLevel: level, ...this.#time };
     const quiet = {
       logger: silentLogger,
       onChanged: () => undefined,

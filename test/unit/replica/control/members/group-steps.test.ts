@@ -35,11 +35,11 @@ t.test('a leader that has left is succeeded by the first voter that is up', asyn
   t.equal(successorIn(situation(members('123'), [feed], '1'), feed), null);
 });
 
-t.test('the system group removes a running replica last, and is late until joint consensus ends', async (t) => {
+t.test('the system group removes a replica last, and is late until joint consensus ends', async (t) => {
   const after = members('12', '3');
   t.strictSame(steps(situation(after, [group('~system'), group('default')])), ['remove n3 default']);
   t.strictSame(steps(situation(after, [group('~system'), group('default', after)])), ['remove n3 ~system']);
-  t.equal(steps(situation(after, [group('~system'), group('default')], '3')).length, 2);
+  t.strictSame(steps(situation(after, [group('~system'), group('default')], '3')), ['remove n3 default']);
   const joint = { ...group('~system', { ...members('12'), outgoing: ids('123') }), isSettled: false };
   t.strictSame(
     [joint, group('~system', after)].map((state) => lateGroups(situation(after, [state]), replicaId('n3')).length),

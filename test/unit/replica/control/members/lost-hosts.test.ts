@@ -52,3 +52,35 @@ t.test('a request outwaits a failover that takes longer than one read', async (t
   cluster.isolate('n1');
   t.match(await cluster.change('n2', add('n4')), /^(no_leader|read_timeout)/, 'a lost majority is still reported');
 });
+
+t.test('a detached request outwaits a failover too', async (t) => {
+  const cluster = await GrowingCluster.found(t);
+  for (const id of ['n1', 'n3']) cluster.isolate(id);
+  await cluster.sleep(4000);
+  const addition = cluster.change('n2', add('n4'), null);
+  await cluster.sleep(3500);
+  cluster.isolate('n1', false);
+  t.equal(await addition, 'ok');
+});
+
+t.test('a leaver returns to promise in a semisync group that it has missed, whose leader is lost', async (t) => {
+  const cluster = await GrowingCluster.found(t);
+  for (const id of ['n4', 'n5']) {
+    await cluster.start(id);
+    await cluster.change('n1', add(id));
+  }
+  cluster.isolate('n5');
+  await cluster.at('n1').system.create('feed', { engine: 'semisync', leader: 'n1', promotion: 'auto', writeQuorum: 1 });
+  const { reconciler } = cluster.at('n1');
+  const check = reconciler.check.bind(reconciler);
+  const isFinal = (): boolean => reconciler.intents.list[0]?.stage === 'removed';
+  reconciler.check = (nowMs) => (isFinal() ? cluster.isolate('n1') : check(nowMs));
+  await cluster.change('n2', remove('n5'), null);
+  await cluster.until(isFinal);
+  await cluster.sleep(5000);
+  t.match(cluster.at('n2').members.changes, [{ waitsFor: 'a leader in keyspace feed' }]);
+  cluster.isolate('n5', false);
+  cluster.isolate('n1');
+  await cluster.settle('n2');
+  t.strictSame(cluster.voters('n2'), ['n1,n2,n3,n4']);
+});

@@ -1,0 +1,37 @@
+import { replicaOf, type ReplicaId } from '../../../base/brand.js';
+import type { LeaderlessMember } from '../../groups/leaderless/member.js';
+
+/** The time without a write after which the replica's clients count as gone. */
+const QUIET_MS = 1000;
+const ASK_MS = 250;
+
+/**
+ * Stands in for the handover of a release that knows no intents, and so neither refuses writes nor reports. Its digests show
+ * when it has stopped taking leaderless writes, and when they have all arrived here.
+ */
+export class OlderLeaver {
+  isQuiet = false;
+  readonly #id: ReplicaId;
+  #batches = -1;
+  #wroteMs = 0;
+  #askedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(id: ReplicaId) {
+    this.#id = id;
+  }
+
+  check(members: readonly LeaderlessMember[], nowMs: number): void {
+    const id = this.#id;
+    const shared = members.filter(({ core }) => core.members.includes(id));
+    const batches = shared
+      .flatMap(({ kv }) => [...kv.vector])
+      .reduce((sum, [origin, seq]) => sum + (replicaOf(origin) === id ? seq : 0), 0);
+    if (batches !== this.#batches) [this.#batches, this.#wroteMs] = [batches, nowMs];
+    // An old digest says nothing about the writes behind a link that has stalled since.
+    const neededMs = Math.max(this.#wroteMs + QUIET_MS, nowMs - QUIET_MS);
+    this.isQuiet = shared.every(({ bounded }) => bounded.freshness.sinceMs([id]) >= neededMs);
+    if (nowMs - this.#askedMs < ASK_MS) return;
+    this.#askedMs = nowMs;
+    for (const member of shared) member.step({ type: 'askAll' });
+  }
+}
