@@ -117,7 +117,7 @@ export interface RebuildRequest {
   /** True while the sender still runs on its damaged copy. */
   readonly isDamaged: boolean;
   readonly needsFloor: boolean;
-  /** Asks the receiver to take over if the sender led the group last. */
+  /** Asks the receiver to take over if the sender led the group last. With `about`: that replica has a new address. */
   readonly handsOver: boolean;
   readonly lastIndex: LogIndex;
   /** Asks only for the size of the receiver's copy, and that it be verified. */

@@ -58,8 +58,8 @@ export interface AddressExchange {
   /** Whether the connected process of `peer` has an unknown data directory, and so yields to one at another address. */
   isQuarantined(peer: ReplicaId): boolean;
   isRemoved(peer: ReplicaId): boolean;
-  /** Whether `peer` may connect from a new address now. */
-  mayMove(peer: ReplicaId): boolean;
+  /** Why this process of `peer` may not connect from a new address yet; null if it may. */
+  obstacleToMove(peer: ReplicaId, incarnation: number): string | null;
   /** Decides `Hello.toMember`. */
   seeks(peer: ReplicaId): boolean;
   /** Reports a Hello with `toMember` from an unknown replica. `admits` is then asked again. */

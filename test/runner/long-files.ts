@@ -105,6 +105,7 @@ export const LONG_FILES: readonly string[] = [
   'unit/host/levels',
   'unit/host/moved-and-lost',
   'unit/host/moves',
+  'unit/host/outdated-copies',
   'unit/host/partition-leaders',
   'unit/host/placed-keyspaces',
   'unit/host/region-loss',

@@ -27,7 +27,9 @@ import { mergingIn } from '../../config/conflicts.js';
 import { MERGE_LEVEL } from '../../kv/feature-level.js';
 import { SUPPORTED_LEVEL } from '../../state-machine/supported-level.js';
 import { AddressBook } from '../control/addresses/address-book.js';
-import { AddressRecords, mayMove } from '../control/addresses/records.js';
+import { openExchange } from '../control/addresses/exchange.js';
+import { MoveGuard } from '../control/addresses/move-guard.js';
+import { AddressRecords } from '../control/addresses/records.js';
 import { ClusterLevel } from '../control/cluster-level.js';
 import { ClusterMembers } from '../control/cluster-members.js';
 import { DeclaredGroups } from '../control/declared/declared-groups.js';
@@ -73,6 +75,8 @@ export class Replica implements ReplicaView {
   readonly cluster: ClusterMembers;
   readonly addresses: AddressBook;
   readonly #addressRecords: AddressRecords;
+  /** Null for a replica that exchanges no addresses. */
+  #moveGuard: MoveGuard | null = null;
   readonly bounds: KeyspaceBounds;
   readonly level: ClusterLevel;
   /** The system group; null if this replica knows only the keyspaces of its topology. */
@@ -552,23 +556,14 @@ export class Replica implements ReplicaView {
   }
 
   #createExchange(): AddressExchange {
-    const { addresses, admission } = this;
-    const { links } = this.repair;
-    addresses.stateOwn();
-    admission.onMembership(); // The first attempts to connect must not go to addresses that the peers have left.
-    return {
-      statements: () => addresses.statements,
-      onStatements: (from, statements, isConnected) => {
-        const credible = links.isQuarantined(from) ? statements.filter(({ id }) => id === from) : statements;
-        addresses.onStatements(from, credible, isConnected);
-      },
-      statedBy: (peer) => addresses.statementOf(peer)?.current.peer ?? null,
-      isQuarantined: (peer) => links.isQuarantined(peer),
-      isRemoved: (peer) => addresses.isRemoved(peer),
-      mayMove: (peer) => mayMove(this.system?.member, peer, (id) => this.transport.isUp(id)),
-      seeks: (peer) => admission.seeks(peer),
-      onSought: (by, address) => admission.onSought(by, address),
-    };
+    const guard = (this.#moveGuard = new MoveGuard({
+      ...this.#options,
+      members: this.members,
+      voters: () => this.system?.member.memberships.latest.membership.voters ?? [],
+      records: () => this.system?.records ?? [],
+      send: (message) => this.#send(SYSTEM_GROUP, message),
+    }));
+    return openExchange({ addresses: this.addresses, admission: this.admission, links: this.repair.links, guard });
   }
 
   #recordAddresses(): void {
@@ -609,6 +604,7 @@ export class Replica implements ReplicaView {
       },
       onPeerUp: (peer) => {
         this.admission.onPeerUp(peer);
+        this.#moveGuard?.onPeerUp(peer);
         this.#factory.onPeerUp(peer);
         for (const member of this.members.values()) member.onPeerUp(peer);
         this.#guarded(() => this.#checkLevel());
@@ -686,6 +682,7 @@ export class Replica implements ReplicaView {
         continue;
       }
       if (isRebuildMessage(message) || isDigestMessage(message)) {
+        if (isRebuildMessage(message) && this.#moveGuard?.onMessage(message) === true) continue;
         const member = this.#anyMemberNamed(group, from);
         if (member !== undefined) this.#guarded(() => this.repair.onMessage(member, message));
         continue;

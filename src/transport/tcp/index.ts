@@ -267,10 +267,12 @@ class TcpLinks implements TcpTransport {
     const duplicate = this.clones.refusalOf(peer, incarnation, link.address);
     if (duplicate !== null) return { code: 'duplicate_replica', text: duplicate };
     // A process that answers at the dialled address, as behind a proxy, has not moved for this replica.
-    if ((link.isUp && link.incarnation === incarnation) || exchange.mayMove(peer)) return null;
+    if (link.isUp && link.incarnation === incarnation) return null;
+    const obstacle = exchange.obstacleToMove(peer, incarnation);
+    if (obstacle === null) return null;
     const { self } = this.options;
     const text =
-      `${self} follows ${peer} to a new address only while the other members have a leader: start them. If that is impossible, ` +
+      `${peer} is followed to a new address once its groups have other leaders, but ${obstacle}. If this lasts, start the members that are down. If that is impossible, ` +
       `and this is the latest data directory of ${peer}, put its address into the topology of ${self}, and restart ${self}`;
     return { code: 'wrong_recipient', text };
   }

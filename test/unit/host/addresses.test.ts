@@ -1,92 +1,20 @@
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
-import t, { type Test } from 'tap';
-import { assertDefined } from '../../../src/base/assert.js';
+import t from 'tap';
 import { replicaId } from '../../../src/base/brand.js';
-import { silentLogger } from '../../../src/base/logger.js';
-import { loadTopology } from '../../../src/config/load.js';
-import { startNode, type ReplicaNode } from '../../../src/host/node.js';
 import { readStatement } from '../../../src/replica/control/addresses/records.js';
 import { SYSTEM_GROUP } from '../../../src/replica/control/system/records.js';
 import type { MemberRequest } from '../../../src/replica/member-control.js';
-import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { TestAuthority } from '../../fixtures/certificates.js';
 import { encodeRequest, RawClient } from '../../fixtures/resp-wire.js';
-import { testDirectory } from '../../fixtures/test-directory.js';
-import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
-
-/** A topology file: the site, a number that stands for three ports, at which it lists each replica. */
-type File = Readonly<Record<string, number>>;
-const FOUNDERS: File = { n1: 1, n2: 2, n3: 3 };
-const SITES = 7;
-
-async function until(what: string, condition: () => boolean): Promise<void> {
-  for (let polls = 0; !condition(); polls++) {
-    if (polls === 3000) throw new Error(`Timed out: ${what}`);
-    await pause(20);
-  }
-}
-
-async function sites(t: Test, settings: (id: string, dir: string) => object = () => ({})) {
-  const ports = await portsBelowEphemeral(3 * SITES);
-  const dir = testDirectory(t);
-  const running = new Map<string, ReplicaNode>();
-  let incarnation = 0;
-  const at = (site: number) => {
-    const address = (offset: number): string => `127.0.0.1:${ports[3 * (site - 1) + offset]}`;
-    return { peer: address(0), http: address(1), redis: address(2) };
-  };
-  const node = (disk: string): ReplicaNode => assertDefined(running.get(disk), `${disk} runs`);
-  const stop = async (...disks: readonly string[]): Promise<void> => {
-    for (const disk of disks) {
-      await node(disk).close();
-      running.delete(disk);
-    }
-  };
-  const start = async (self: string, file: File = FOUNDERS, disk = self): Promise<void> => {
-    const replicas = Object.entries(file).map(([id, site]) => {
-      return { id, ...at(site), joining: !(id in FOUNDERS), region: id in FOUNDERS ? 'eu' : 'us' };
-    });
-    const shared = { cluster: 'c', keyspaces: { default: {} }, storage: { fsync: false }, repair: { auto: true } };
-    const text = JSON.stringify({
-      ...shared,
-      dataDir: join(dir, disk),
-      replicas,
-      local: [self],
-      ...settings(self, dir),
-    });
-    const options = { topology: loadTopology({ text }).topology, logger: silentLogger, clock: THREAD_CLOCK };
-    running.set(disk, await startNode({ ...options, replica: replicaId(self), incarnation: ++incarnation }));
-  };
-  /** Waits until the replicas are ready and connected to each other. */
-  const meet = async (...disks: readonly string[]): Promise<void> => {
-    const nodes = disks.map(node);
-    const hasMet = ({ id, replica, router }: ReplicaNode): boolean =>
-      router.readiness().every(({ ok }) => ok) &&
-      nodes.every((other) => other.id === id || replica.transport.isUp(other.id));
-    await until(`${disks.join()} meet`, () => nodes.every(hasMet));
-  };
-  const call = async (disk: string, ...words: readonly string[]): Promise<string> => {
-    const client = await RawClient.open(Number(node(disk).endpoints.redis?.split(':')[1]));
-    client.send(encodeRequest(...words));
-    const replies = await client.replies(1);
-    client.close();
-    return replies.join();
-  };
-  const seen = (disk: string, id: string) => node(disk).router.replicas.find((each) => each.id === id);
-  t.teardown(() => stop(...running.keys()));
-  for (const id of Object.keys(FOUNDERS)) await start(id);
-  await meet('n1', 'n2', 'n3');
-  return { at, call, dir, meet, node, seen, start, stop };
-}
+import { FOUNDERS, sites, until } from './sites.js';
 
 t.test('peers follow a moved replica once they have a leader without it, and remember its address', async (t) => {
   const { at, call, meet, node, seen, start, stop } = await sites(t);
   await stop('n2', 'n3');
   await start('n3', { ...FOUNDERS, n3: 4 });
   const isRefused = (): boolean =>
-    /only while the other members have a leader/.test(node('n3').router.links()[0]?.lastError ?? '');
+    /once its groups have other leaders/.test(node('n3').router.links()[0]?.lastError ?? '');
   await until('the refusal of what may be an outdated copy', isRefused);
   await start('n2');
   await meet('n1', 'n2', 'n3');
@@ -114,7 +42,7 @@ t.test('peers follow a moved replica once they have a leader without it, and rem
 });
 
 t.test('Sentinel announces a master that has moved', async (t) => {
-  const keyspaces = { default: { engine: 'semisync', leader: 'n3', promotion: 'manual' } };
+  const keyspaces = { default: { engine: 'semisync', leader: 'n3', promotion: 'manual', writeQuorum: 2 } };
   const { at, call, start, stop } = await sites(t, () => ({ keyspaces }));
   const portAt = (site: number): number => Number(at(site).redis.split(':')[1]);
   const subscriber = await RawClient.open(portAt(1));
@@ -131,6 +59,8 @@ t.test('a cluster without a system group follows a moved replica, under TLS', as
   let authority: TestAuthority | undefined;
   const { at, meet, node, start, stop } = await sites(t, (id, dir) => ({
     keyspaces: { default: { engine: 'lww' } },
+    // With repair, a new directory that has not met n2 yet would wait for it.
+    repair: { auto: false },
     tls: (authority ??= new TestAuthority(dir)).files(id),
   }));
   await stop('n2', 'n3');

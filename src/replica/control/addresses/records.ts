@@ -48,16 +48,3 @@ export function readStatement({ reader }: RaftMember, id: ReplicaId): AddressSta
   const item = reader.get(ADDRESS_PREFIX + id);
   return item === undefined ? undefined : (parse(item) as AddressStatement);
 }
-
-/**
- * Whether a replica may connect from a new address. An outdated copy of its data directory could help elect a leader that
- * lacks acknowledged writes, so the other voters must have one already. Of two voters, each has every committed entry.
- */
-export function mayMove(system: RaftMember | undefined, id: ReplicaId, isUp: (replica: ReplicaId) => boolean): boolean {
-  if (system === undefined) return true;
-  const { voters } = system.memberships.latest.membership;
-  if (voters.length <= 2 || !voters.includes(id)) return true;
-  // The links show the loss of a majority before an election timeout does.
-  const reachable = 1 + voters.filter((other) => other !== id && isUp(other)).length;
-  return 2 * reachable > voters.length && (system.raft.leader ?? id) !== id;
-}

@@ -98,7 +98,6 @@ export class LoneWrites {
     const { links, prng, self } = this.#options;
     const { quarantined } = links;
     for (const id of this.#inquiries.keys()) if (!quarantined.includes(id)) this.#inquiries.delete(id);
-    const nothing = { isDamaged: false, needsFloor: false, handsOver: false, lastIndex: 0 as LogIndex };
     for (const about of quarantined) {
       for (const to of this.#witnessesOf(about)) {
         const inquiry = this.#inquiryOf(about) ?? {
@@ -107,27 +106,15 @@ export class LoneWrites {
           answers: new Map(),
         };
         this.#inquiries.set(about, inquiry);
-        this.#options.send({ type: 'rebuildRequest', from: self, to, id: inquiry.id, about, ...nothing });
+        this.#options.send(inquiryAbout(about, self, to, inquiry.id));
       }
     }
   }
 
   /** Answers the request if it is an inquiry, and returns whether it is. */
-  onRequest({ about, from, id }: RebuildRequest): boolean {
-    if (typeof about !== 'string') return false;
-    const loneWrites = this.#objectionTo(about);
-    this.#options.send({
-      type: 'rebuildResponse',
-      from: this.#options.self,
-      to: from,
-      id,
-      ...(loneWrites !== undefined && { loneWrites }),
-      isSound: false,
-      isVerified: false,
-      founders: membershipCodec.encode(UNKNOWN_MEMBERSHIP),
-      vector: [],
-      ...NO_FLOOR,
-    });
+  onRequest(request: RebuildRequest): boolean {
+    if (typeof request.about !== 'string') return false;
+    this.#options.send(answerTo(request, this.#objectionTo(request.about)));
     return true;
   }
 
@@ -137,4 +124,24 @@ export class LoneWrites {
     inquiry?.answers.set(from, loneWrites ?? null);
     return inquiry !== undefined;
   }
+}
+
+export function inquiryAbout(about: ReplicaId, from: ReplicaId, to: ReplicaId, id: number): RebuildRequest {
+  const nothing = { isDamaged: false, needsFloor: false, handsOver: false, lastIndex: 0 as LogIndex };
+  return { type: 'rebuildRequest', from, to, id, about, ...nothing };
+}
+
+export function answerTo({ from, id, to }: RebuildRequest, objection: string | undefined): RebuildResponse {
+  return {
+    type: 'rebuildResponse',
+    from: to,
+    to: from,
+    id,
+    ...(objection !== undefined && { loneWrites: objection }),
+    isSound: false,
+    isVerified: false,
+    founders: membershipCodec.encode(UNKNOWN_MEMBERSHIP),
+    vector: [],
+    ...NO_FLOOR,
+  };
 }

@@ -31,7 +31,7 @@ async function start(id: string, options: Partial<TcpTransportOptions>) {
     onStatements: () => undefined,
     statedBy: () => null,
     isQuarantined: () => false,
-    mayMove: () => true,
+    obstacleToMove: () => null,
     isRemoved: (peer) => peer === 'n9',
     seeks: () => true,
     onSought: (by) => void known.add(by),

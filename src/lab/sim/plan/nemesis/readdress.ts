@@ -25,13 +25,14 @@ function mayMove(stage: Stage, process: SimProcess): boolean {
     );
 }
 
-/** Follows the manual where the others are no majority without the moved replica. Goes on after the faults have ended. */
+/** Follows the manual where a group has no majority without the moved replica. Goes on after the faults have ended. */
 function vouchFor(stage: Stage, moved: SimProcess, leaderlessMs = 0): void {
   const { processes, time } = stage.world;
   const others = [...processes.values()].filter((other) => other !== moved);
   const unaware = others.filter((other) => other.served !== null && !knowsAddress(other, moved));
   if (!processes.has(moved.id) || others.every((other) => knowsAddress(other, moved))) return;
-  const isLed = others.some((other) => other.memberOf(SYSTEM_GROUP)?.caughtUp !== false && other.served !== null);
+  const isWhole = others.every(({ served }) => served?.repair.isBusy === false);
+  const isLed = isWhole && others.some((other) => other.memberOf(SYSTEM_GROUP)?.caughtUp !== false);
   const { address, id } = moved;
   for (const other of leaderlessMs >= PATIENCE_MS ? unaware : []) {
     other.configure((topology) => withPeerPort(withLater(topology, id), id, address.port));

@@ -1,0 +1,58 @@
+import { cpSync } from 'node:fs';
+import { join } from 'node:path';
+import t from 'tap';
+import { FOUNDERS, sites, until } from './sites.js';
+
+const FIVE = { ...FOUNDERS, n4: 4, n5: 5 };
+const NEW_SITE = 6;
+
+type Sites = Awaited<ReturnType<typeof sites>>;
+
+/** Acknowledges a write at `mover` and `holder` alone, after the directory of `mover` was copied. Stops `mover` and `lagging`. */
+async function outdate({ call, dir, meet, node, start, stop }: Sites, mover: string, holder: string, lagging: string) {
+  await stop(mover);
+  cpSync(join(dir, mover), join(dir, 'copy'), { recursive: true });
+  await start(mover);
+  await meet(mover, holder, lagging);
+  await stop(lagging);
+  await until('a leader', () => [mover, holder].includes(node(mover).router.defaultKeyspace.leader()?.id ?? ''));
+  await meet(mover, holder);
+  const reply = await call(mover, 'SET', 'k', 'v');
+  await stop(mover);
+  return reply;
+}
+
+t.test('an outdated copy at a new address elects no leader in a placed partition', async (t) => {
+  const cluster = await sites(t, () => ({ keyspaces: { default: { replicationFactor: 3 } } }), FIVE);
+  const { at, call, meet, node, seen, start, stop } = cluster;
+  const holders = node('n1').replica.system?.records.flatMap(({ assignment = [] }) => assignment.flat()) ?? [];
+  const [mover = '', holder = '', lagging = ''] = holders;
+  const [bystander = '', other = ''] = Object.keys(FIVE).filter((id) => !holders.some((each) => each === id));
+  t.equal(await outdate(cluster, mover, holder, lagging), '+OK\r\n');
+  await stop(holder);
+  await start(lagging);
+  await start(mover, { ...FIVE, [mover]: NEW_SITE }, 'copy');
+  const isRefusedBy = (id: string): boolean =>
+    node('copy')
+      .router.links()
+      .some(({ lastError, peer }) => peer === id && lastError?.includes('no other leader of default') === true);
+  await until('refusals, also by replicas without the partition', () => [lagging, bystander, other].every(isRefusedBy));
+  await start(holder);
+  await until('the move', () => seen(lagging, mover)?.peer === at(NEW_SITE).peer);
+  await meet(holder, lagging);
+  t.equal(await call(lagging, 'GET', 'k'), '$1\r\nv\r\n');
+});
+
+t.test('an outdated copy of a semisync leader does not resume at a new address', async (t) => {
+  const keyspaces = { default: { engine: 'semisync', leader: 'n3', promotion: 'manual', writeQuorum: 1 } };
+  const cluster = await sites(t, () => ({ keyspaces }));
+  const { at, call, meet, node, seen, start } = cluster;
+  t.equal(await outdate(cluster, 'n3', 'n2', 'n1'), '+OK\r\n');
+  await start('n1');
+  await start('n3', { ...FOUNDERS, n3: NEW_SITE }, 'copy');
+  await until('the move', () => seen('n1', 'n3')?.peer === at(NEW_SITE).peer);
+  await meet('n1', 'n2');
+  const leader = node('n1').router.defaultKeyspace.leader()?.id ?? '';
+  t.match(leader, /n[12]/);
+  t.equal(await call(leader, 'GET', 'k'), '$1\r\nv\r\n');
+});
