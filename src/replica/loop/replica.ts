@@ -604,13 +604,14 @@ export class Replica implements ReplicaView {
       },
       onPeerUp: (peer) => {
         this.admission.onPeerUp(peer);
-        this.#moveGuard?.onPeerUp(peer);
+        this.#moveGuard?.onLinkChanged(peer);
         this.#factory.onPeerUp(peer);
         for (const member of this.members.values()) member.onPeerUp(peer);
         this.#guarded(() => this.#checkLevel());
       },
       onPeerDown: (peer) => {
         this.admission.onPeerDown(peer);
+        this.#moveGuard?.onLinkChanged(peer);
         this.#forwarding?.forwarder.onPeerDown(peer);
         for (const member of this.members.values()) member.onPeerDown(peer);
         this.#readRounds.onPeerDown(peer);

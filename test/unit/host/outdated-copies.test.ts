@@ -56,3 +56,17 @@ t.test('an outdated copy of a semisync leader does not resume at a new address',
   t.match(leader, /n[12]/);
   t.equal(await call(leader, 'GET', 'k'), '$1\r\nv\r\n');
 });
+
+t.test('a moved semisync leader is succeeded although one follower has missed its promotion', async (t) => {
+  const keyspaces = { default: { engine: 'semisync', leader: 'n2', promotion: 'manual', writeQuorum: 1 } };
+  const { call, meet, node, start, stop } = await sites(t, () => ({ keyspaces }));
+  await stop('n1');
+  await node('n3').replica.semisyncMembers[0]?.operators.promote(false);
+  await meet('n2', 'n3');
+  t.equal(await call('n3', 'SET', 'k', 'v'), '+OK\r\n');
+  await stop('n3');
+  await start('n1');
+  await start('n3', { ...FOUNDERS, n3: NEW_SITE });
+  await meet('n1', 'n2', 'n3');
+  t.equal(await call('n2', 'GET', 'k'), '$1\r\nv\r\n');
+});

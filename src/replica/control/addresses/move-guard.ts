@@ -2,9 +2,10 @@
  * Decides when a voter is followed to a new address. While the original is down, an outdated copy of its data directory looks
  * like a move, and could help elect a leader that lacks acknowledged writes (DESIGN.md).
  */
-import { groupLabel, type GroupId, type ReplicaId } from '../../../base/brand.js';
+import { groupLabel, type GroupId, type LogIndex, type ReplicaId } from '../../../base/brand.js';
 import type { Prng } from '../../../base/prng.js';
 import { CAPABILITY, peerSupports } from '../../../base/releases.js';
+import type { Position } from '../../../engines/log/log.js';
 import type { RebuildMessage } from '../../../engines/messages.js';
 import type { Transport } from '../../../transport/transport.js';
 import { CAPABILITIES } from '../../capabilities.js';
@@ -41,6 +42,8 @@ interface Inquiry {
 export class MoveGuard {
   readonly #options: MoveGuardOptions;
   readonly #inquiries = new Map<ReplicaId, Inquiry>();
+  /** Per mover, the end of each log that this replica led when it was first asked. */
+  readonly #logEnds = new Map<ReplicaId, WeakMap<Ordered, Position>>();
   readonly #promoting = new WeakSet<SemisyncMember>();
 
   constructor(options: MoveGuardOptions) {
@@ -52,16 +55,14 @@ export class MoveGuard {
    * they all adopt the address that one of them has accepted.
    */
   obstacleTo(mover: ReplicaId, incarnation: number): string | null {
-    const { prng, self, transport } = this.#options;
+    const { prng, self } = this.#options;
     const voters = this.#options.voters();
     if (!voters.includes(mover)) return null;
     const known = this.#inquiries.get(mover);
     const inquiry: Inquiry =
       known?.incarnation === incarnation ? known : { id: requestId(prng), incarnation, answers: new Map() };
     this.#inquiries.set(mover, inquiry);
-    const witnesses = voters.filter(
-      (id) => id !== mover && id !== self && transport.isUp(id) && peerSupports(transport, id, CAPABILITY.addresses),
-    );
+    const witnesses = this.#witnesses(voters, mover).filter((id) => id !== self);
     for (const to of witnesses) this.#options.send({ ...inquiryAbout(mover, self, to, inquiry.id), handsOver: true });
     const objections = witnesses.flatMap((id) =>
       inquiry.answers.has(id) ? (inquiry.answers.get(id) ?? []) : `${id} has not answered yet`,
@@ -69,9 +70,10 @@ export class MoveGuard {
     return this.#examine(mover) ?? this.#unwitnessed(mover) ?? objections[0] ?? null;
   }
 
-  /** Voids the answers about a peer, which may acknowledge further writes from now on. */
-  onPeerUp(peer: ReplicaId): void {
+  /** Voids the findings about a peer, which may acknowledge further writes while it is connected. */
+  onLinkChanged(peer: ReplicaId): void {
     this.#inquiries.delete(peer);
+    this.#logEnds.delete(peer);
   }
 
   /** Takes the message if it belongs to an inquiry about a move, and returns whether it does. */
@@ -95,24 +97,35 @@ export class MoveGuard {
       const { voters } = member.memberships.latest.membership;
       const running = this.#running(voters, mover);
       if (!voters.includes(self)) continue;
-      if (member.engine === 'semisync' && running[0] === self) this.#takeOver(member, mover);
+      if (member.engine === 'semisync') this.#takeOver(member, mover, running.length);
       const leader = coreOf(member)?.leader ?? mover;
       // The links show the loss of a majority before an election timeout does.
-      if (2 * running.length > voters.length && running.includes(leader) && member.caughtUp) continue;
+      const isLed = 2 * running.length > voters.length && running.includes(leader) && member.caughtUp;
+      const lagging = !isLed ? self : leader === self ? this.#laggard(member, mover, running) : undefined;
+      if (lagging === undefined) continue;
       const name = member.group === SYSTEM_GROUP ? 'the system group' : groupLabel(member.group);
-      objection ??= `${self} has caught up with no other leader of ${name}`;
+      objection ??= `${lagging} has caught up with no other leader of ${name}`;
     }
     return objection;
+  }
+
+  /** A follower that may lack an entry which `mover` has acknowledged. Only the leader can tell, since a follower's view trails. */
+  #laggard(leader: Ordered, mover: ReplicaId, running: readonly ReplicaId[]): ReplicaId | undefined {
+    const ends = this.#logEnds.get(mover) ?? new WeakMap<Ordered, Position>();
+    const known = ends.get(leader);
+    const end = known?.term === leader.logEnd.term ? known : leader.logEnd;
+    this.#logEnds.set(mover, ends.set(leader, end));
+    return running.find((id) => id !== this.#options.self && !leader.countsBeyond(id, (end.index - 1) as LogIndex));
   }
 
   /** Describes a placed partition of `mover` for which no other holder runs to object. */
   #unwitnessed(mover: ReplicaId): string | undefined {
     for (const { assignment = [], config } of this.#options.records()) {
       const partition = assignment.findIndex(
-        (holders) => holders.length > 2 && holders.includes(mover) && this.#running(holders, mover).length === 0,
+        (holders) => holders.length > 2 && holders.includes(mover) && this.#witnesses(holders, mover).length === 0,
       );
       if (partition >= 0 && CAPABILITIES[config.engine].order)
-        return `the other holders of ${config.name}/${partition} are down`;
+        return `the other holders of ${config.name}/${partition} are down, or run an older release`;
     }
     return undefined;
   }
@@ -122,9 +135,17 @@ export class MoveGuard {
     return ids.filter((id) => id !== mover && (id === self || transport.isUp(id)));
   }
 
+  #witnesses(ids: readonly ReplicaId[], mover: ReplicaId): readonly ReplicaId[] {
+    const { self, transport } = this.#options;
+    return this.#running(ids, mover).filter((id) => id === self || peerSupports(transport, id, CAPABILITY.addresses));
+  }
+
   /** Promotes the member also under manual promotion: without force, no write can be lost. */
-  #takeOver(member: SemisyncMember, mover: ReplicaId): void {
-    if (incumbentOf(member) !== mover || this.#options.transport.isUp(mover) || this.#promoting.has(member)) return;
+  #takeOver(member: SemisyncMember, mover: ReplicaId, rivals: number): void {
+    const { prng, transport } = this.#options;
+    if ((incumbentOf(member) ?? mover) !== mover || transport.isUp(mover) || this.#promoting.has(member)) return;
+    // Any voter may be the only one that knows the incumbent. Chance keeps them from all campaigning at once.
+    if (prng.between(1, rivals) > 1) return;
     this.#promoting.add(member);
     void member.operators
       .promote(false)
@@ -142,5 +163,5 @@ function isExposedTo(member: Ordered, mover: ReplicaId): boolean {
   if (!voters.includes(mover) || voters.length <= 2) return false;
   if (member.engine === 'raft') return true;
   const writeQuorum = member.core?.status().writeQuorum ?? 0;
-  return writeQuorum > 0 && writeQuorum < voters.length - 1 && incumbentOf(member) !== null;
+  return writeQuorum > 0 && writeQuorum < voters.length - 1;
 }

@@ -1,0 +1,49 @@
+import t from 'tap';
+import { replicaId } from '../../../../../src/base/brand.js';
+import { createPrng } from '../../../../../src/base/prng.js';
+import { MoveGuard } from '../../../../../src/replica/control/addresses/move-guard.js';
+import { GrowingCluster } from '../members/cluster.js';
+
+const MOVER = replicaId('n3');
+const FEED = { engine: 'semisync', leader: 'n1', promotion: 'manual', writeQuorum: 1 };
+
+/** A guard that judges by the groups of one replica, and asks no peer. */
+function guardAt(cluster: GrowingCluster, id: string): () => string | null {
+  const { members, self, transport } = cluster.at(id).replica;
+  const alone = { voters: () => [self, MOVER], records: () => [], send() {} };
+  const guard = new MoveGuard({ ...alone, members, self, transport, prng: createPrng(1) });
+  return () => guard.obstacleTo(MOVER, 1);
+}
+
+/** Drops the messages of the keyspace `feed` to n2, until the result is called. */
+function starveSecond(cluster: GrowingCluster): () => void {
+  const { transport } = cluster.at('n1').replica;
+  const send = transport.send.bind(transport);
+  transport.send = (to, envelopes) => {
+    const passing = envelopes.filter(({ group }) => to !== 'n2' || !group.startsWith('feed'));
+    return passing.length === 0 || send(to, passing);
+  };
+  return () => void (transport.send = send);
+}
+
+t.test('a leader objects until its followers have the entries that the mover has acknowledged', async (t) => {
+  const cluster = await GrowingCluster.found(t, { feed: FEED });
+  const heal = starveSecond(cluster);
+  t.equal(await cluster.put('n1', 'feed', 'k'), 'ok');
+  cluster.isolate('n3');
+  await cluster.sleep(4000);
+  const obstacle = guardAt(cluster, 'n1');
+  t.match(obstacle(), /^n2 has caught up with no other leader of feed/);
+  heal();
+  await cluster.until(() => obstacle() === null);
+});
+
+t.test('a holder whose log is still empty objects', async (t) => {
+  const cluster = await GrowingCluster.found(t);
+  starveSecond(cluster);
+  await cluster.at('n1').system.create('feed', FEED);
+  t.equal(await cluster.put('n1', 'feed', 'k'), 'ok');
+  cluster.isolate('n3');
+  await cluster.sleep(4000);
+  t.match(guardAt(cluster, 'n2')(), /^n2 has caught up with no other leader of feed/);
+});
