@@ -57,7 +57,8 @@ export class Warnings {
    */
   get all(): readonly Warning[] {
     const others = this.#all.filter(
-      ({ name }) => !/^(certificate_|copy_|copies_|partitions_|keyspace_full$|replica_empty$|founder_)/.test(name),
+      ({ name }) =>
+        !/^(certificate_|copy_|copies_|partitions_|keyspace_full$|replica_empty$|founder_|address_not_)/.test(name),
     );
     const linked = this.#sources.transport.status().flatMap(({ connected, peer }) => (connected ? String(peer) : []));
     const lasting = others.filter(({ name, peer = '' }) => name !== 'peer_unreachable' || !linked.includes(peer));
@@ -73,6 +74,12 @@ export class Warnings {
       ...(replica.declared?.needRestart ?? []).map((keyspace): Warning => ({
         name: 'copies_missing',
         detail: `Keyspace ${keyspace} was declared again: restart ${replica.self} to open its copy`,
+      })),
+      ...(replica.moveGuard?.refused ?? []).map(([id, address]): Warning => ({
+        name: 'address_not_followed',
+        detail:
+          `${id} runs at the new address ${address}, but one of its groups has no leader without it. Start the members that are down. ` +
+          `Otherwise, if this is the latest data directory of ${id}, put the address into one running member's topology, and restart that member`,
       })),
       ...repairWarnings(replica.repair.status()),
       ...partitionWarnings(replica),

@@ -53,8 +53,10 @@ export function findingsOf(examined: readonly Examined[]): readonly Finding[] {
   const inRegions = new Set([...regions.values()].flat());
   return [
     ...[...regions].map(regionDown),
-    ...causesFirst(examined.flatMap((each) => (inRegions.has(each.id) ? [] : ofReplica(each, down)))),
-    ...absences(answered),
+    ...causesFirst([
+      ...examined.flatMap((each) => (inRegions.has(each.id) ? [] : ofReplica(each, down))),
+      ...absences(answered),
+    ]),
     ...tombstones(answered, down),
     ...writeQuorums(answered),
     ...splits(answered, down),
@@ -67,17 +69,19 @@ export function findingsOf(examined: readonly Examined[]): readonly Finding[] {
   ];
 }
 
-/** The findings about the cluster that one replica gives for all. */
-const OF_CLUSTER: readonly string[] = ['partitions_unavailable', 'copies_missing'];
+/** The findings about the cluster that one replica gives for all. The remedy of each may end the later ones. */
+const OF_CLUSTER: readonly string[] = ['address_not_followed', 'partitions_unavailable', 'copies_missing'];
+const OF_CHANGES: readonly string[] = ['member_change_blocked', 'member_joining', 'member_leaving'];
 
-/** Puts the findings about the whole cluster before their symptoms, and drops the failed checks that repeat them. */
+/** Puts the findings about the whole cluster and the membership changes before their symptoms, and drops repetitions of them. */
 function causesFirst(findings: readonly Finding[]): readonly Finding[] {
-  const causes = findings.filter(({ finding }) => OF_CLUSTER.includes(finding));
-  const isRepeated = ({ detail }: Finding): boolean => causes.some((cause) => cause.detail === detail);
-  return [
-    ...causes.map((cause) => ({ ...cause, replica: 'cluster' })),
-    ...findings.filter((each) => !isRepeated(each)),
+  const ofCluster = OF_CLUSTER.flatMap((name) => findings.filter(({ finding }) => finding === name));
+  const causes = [
+    ...ofCluster.map((cause) => ({ ...cause, replica: 'cluster' })),
+    ...findings.filter(({ finding }) => OF_CHANGES.includes(finding)),
   ];
+  const byDetail = new Map(causes.map((cause) => [cause.detail, cause]));
+  return [...byDetail.values(), ...findings.filter(({ detail }) => !byDetail.has(detail))];
 }
 
 /** The replicas that neither we nor any reachable replica can reach. Peers' warnings about them are redundant. */

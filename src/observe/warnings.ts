@@ -28,6 +28,7 @@ export const WARNING_NAMES = [
   'copies_missing',
   'keyspace_full',
   'founder_unguarded',
+  'address_not_followed',
 ] as const;
 export type WarningName = (typeof WARNING_NAMES)[number];
 

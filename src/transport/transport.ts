@@ -59,7 +59,7 @@ export interface AddressExchange {
   isQuarantined(peer: ReplicaId): boolean;
   isRemoved(peer: ReplicaId): boolean;
   /** Why this process of `peer` may not connect from a new address yet; null if it may. */
-  obstacleToMove(peer: ReplicaId, incarnation: number): string | null;
+  obstacleToMove(peer: ReplicaId, incarnation: number, address: string): string | null;
   /** Decides `Hello.toMember`. */
   seeks(peer: ReplicaId): boolean;
   /** Reports a Hello with `toMember` from an unknown replica. `admits` is then asked again. */

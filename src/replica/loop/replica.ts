@@ -76,7 +76,7 @@ export class Replica implements ReplicaView {
   readonly addresses: AddressBook;
   readonly #addressRecords: AddressRecords;
   /** Null for a replica that exchanges no addresses. */
-  #moveGuard: MoveGuard | null = null;
+  moveGuard: MoveGuard | null = null;
   readonly bounds: KeyspaceBounds;
   readonly level: ClusterLevel;
   /** The system group; null if this replica knows only the keyspaces of its topology. */
@@ -556,8 +556,9 @@ export class Replica implements ReplicaView {
   }
 
   #createExchange(): AddressExchange {
-    const guard = (this.#moveGuard = new MoveGuard({
+    const guard = (this.moveGuard = new MoveGuard({
       ...this.#options,
+      clock: this.#clock,
       members: this.members,
       voters: () => this.system?.member.memberships.latest.membership.voters ?? [],
       records: () => this.system?.records ?? [],
@@ -604,14 +605,14 @@ export class Replica implements ReplicaView {
       },
       onPeerUp: (peer) => {
         this.admission.onPeerUp(peer);
-        this.#moveGuard?.onLinkChanged(peer);
+        this.moveGuard?.onLinkChanged(peer);
         this.#factory.onPeerUp(peer);
         for (const member of this.members.values()) member.onPeerUp(peer);
         this.#guarded(() => this.#checkLevel());
       },
       onPeerDown: (peer) => {
         this.admission.onPeerDown(peer);
-        this.#moveGuard?.onLinkChanged(peer);
+        this.moveGuard?.onLinkChanged(peer);
         this.#forwarding?.forwarder.onPeerDown(peer);
         for (const member of this.members.values()) member.onPeerDown(peer);
         this.#readRounds.onPeerDown(peer);
@@ -683,7 +684,7 @@ export class Replica implements ReplicaView {
         continue;
       }
       if (isRebuildMessage(message) || isDigestMessage(message)) {
-        if (isRebuildMessage(message) && this.#moveGuard?.onMessage(message) === true) continue;
+        if (isRebuildMessage(message) && this.moveGuard?.onMessage(message) === true) continue;
         const member = this.#anyMemberNamed(group, from);
         if (member !== undefined) this.#guarded(() => this.repair.onMessage(member, message));
         continue;

@@ -268,7 +268,7 @@ class TcpLinks implements TcpTransport {
     if (duplicate !== null) return { code: 'duplicate_replica', text: duplicate };
     // A process that answers at the dialled address, as behind a proxy, has not moved for this replica.
     if (link.isUp && link.incarnation === incarnation) return null;
-    const obstacle = exchange.obstacleToMove(peer, incarnation);
+    const obstacle = exchange.obstacleToMove(peer, incarnation, address);
     if (obstacle === null) return null;
     const { self } = this.options;
     const text =

@@ -57,6 +57,24 @@ t.test('a membership change is reported once, with what it waits for and may los
   );
 });
 
+t.test('a refused address and a membership change precede their symptoms', async (t) => {
+  const names = ['slow_requests', 'partitions_unavailable', 'address_not_followed'];
+  const change = {
+    id: 'n4',
+    state: 'joining',
+    peer: null,
+    replaced_by: null,
+    waits_for: 'n4 to run',
+    blocked: true,
+    may_lose: [],
+  } as const;
+  const status = { warnings: names.map((name) => ({ name, detail: name })), downtimes: [], member_changes: [change] };
+  t.same(
+    findingsOf([examined('n1', status), examined('n2', status)]).map(({ finding }) => finding),
+    ['address_not_followed', 'partitions_unavailable', 'member_change_blocked', 'slow_requests', 'slow_requests'],
+  );
+});
+
 t.test('leaderless keyspaces whose options differ are reported', async (t) => {
   const carts = (id: string, options: object): Examined => {
     const usual = { keyspace: 'carts', engine: 'causal', conflicts: 'siblings', members: ['n1', 'n2', 'n3'] } as const;

@@ -24,7 +24,7 @@ export function openExchange({ addresses, admission, guard, links }: ExchangePar
     statedBy: (peer) => addresses.statementOf(peer)?.current.peer ?? null,
     isQuarantined: (peer) => links.isQuarantined(peer),
     isRemoved: (peer) => addresses.isRemoved(peer),
-    obstacleToMove: (peer, incarnation) => guard.obstacleTo(peer, incarnation),
+    obstacleToMove: (peer, incarnation, address) => guard.obstacleTo(peer, incarnation, address),
     seeks: (peer) => admission.seeks(peer),
     onSought: (by, address) => admission.onSought(by, address),
   };

@@ -3,8 +3,10 @@
  * like a move, and could help elect a leader that lacks acknowledged writes (DESIGN.md).
  */
 import { groupLabel, type GroupId, type LogIndex, type ReplicaId } from '../../../base/brand.js';
+import type { Clock } from '../../../base/clock.js';
 import type { Prng } from '../../../base/prng.js';
 import { CAPABILITY, peerSupports } from '../../../base/releases.js';
+import { parseAddress } from '../../../config/address.js';
 import type { Position } from '../../../engines/log/log.js';
 import type { RebuildMessage } from '../../../engines/messages.js';
 import type { Transport } from '../../../transport/transport.js';
@@ -18,10 +20,14 @@ import { requestId } from '../repair/rebuilds.js';
 import { coreOf } from '../system/move-driver.js';
 import { SYSTEM_GROUP, type KeyspaceRecord } from '../system/records.js';
 
+/** Longer than a failover, and than the pause between two attempts to connect. */
+const LASTING_MS = 5000;
+
 type Ordered = RaftMember | SemisyncMember;
 
 export interface MoveGuardOptions {
   readonly self: ReplicaId;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly prng: Prng;
   readonly members: ReadonlyMap<GroupId, AnyMember>;
   readonly transport: Pick<Transport, 'isUp' | 'versionOf'>;
@@ -36,7 +42,10 @@ export interface MoveGuardOptions {
 interface Inquiry {
   readonly id: number;
   readonly incarnation: number;
+  readonly address: string;
   readonly answers: Map<ReplicaId, string | null>;
+  readonly firstMs: number;
+  readonly lastMs: number;
 }
 
 export class MoveGuard {
@@ -54,13 +63,16 @@ export class MoveGuard {
    * Why the process of `mover` is not followed yet; null if it may connect. Each call asks the connected voters anew, because
    * they all adopt the address that one of them has accepted.
    */
-  obstacleTo(mover: ReplicaId, incarnation: number): string | null {
-    const { prng, self } = this.#options;
+  obstacleTo(mover: ReplicaId, incarnation: number, address: string): string | null {
+    const { clock, prng, self } = this.#options;
     const voters = this.#options.voters();
     if (!voters.includes(mover)) return null;
     const known = this.#inquiries.get(mover);
+    const lastMs = clock.monotonicMs();
     const inquiry: Inquiry =
-      known?.incarnation === incarnation ? known : { id: requestId(prng), incarnation, answers: new Map() };
+      known?.incarnation === incarnation
+        ? { ...known, lastMs }
+        : { id: requestId(prng), incarnation, address, answers: new Map(), firstMs: lastMs, lastMs };
     this.#inquiries.set(mover, inquiry);
     const witnesses = this.#witnesses(voters, mover).filter((id) => id !== self);
     for (const to of witnesses) this.#options.send({ ...inquiryAbout(mover, self, to, inquiry.id), handsOver: true });
@@ -68,6 +80,15 @@ export class MoveGuard {
       inquiry.answers.has(id) ? (inquiry.answers.get(id) ?? []) : `${id} has not answered yet`,
     );
     return this.#examine(mover) ?? this.#unwitnessed(mover) ?? objections[0] ?? null;
+  }
+
+  /** The replicas that keep dialling from a new address in vain, with that address. */
+  get refused(): readonly (readonly [ReplicaId, string])[] {
+    const nowMs = this.#options.clock.monotonicMs();
+    return [...this.#inquiries]
+      .filter(([, { firstMs, lastMs }]) => lastMs - firstMs >= LASTING_MS && nowMs - lastMs < LASTING_MS)
+      .filter(([, { address }]) => typeof parseAddress(address) !== 'string')
+      .map(([id, { address }]) => [id, address]);
   }
 
   /** Voids the findings about a peer, which may acknowledge further writes while it is connected. */

@@ -8,11 +8,11 @@ const MOVER = replicaId('n3');
 const FEED = { engine: 'semisync', leader: 'n1', promotion: 'manual', writeQuorum: 1 };
 
 /** A guard that judges by the groups of one replica, and asks no peer. */
-function guardAt(cluster: GrowingCluster, id: string): () => string | null {
+function guardAt(cluster: GrowingCluster, id: string, monotonicMs = (): number => 0) {
   const { members, self, transport } = cluster.at(id).replica;
   const alone = { voters: () => [self, MOVER], records: () => [], send() {} };
-  const guard = new MoveGuard({ ...alone, members, self, transport, prng: createPrng(1) });
-  return () => guard.obstacleTo(MOVER, 1);
+  const guard = new MoveGuard({ ...alone, members, self, transport, clock: { monotonicMs }, prng: createPrng(1) });
+  return { guard, obstacle: () => guard.obstacleTo(MOVER, 1, 'db6:7101') };
 }
 
 /** Drops the messages of the keyspace `feed` to n2, until the result is called. */
@@ -32,8 +32,15 @@ t.test('a leader objects until its followers have the entries that the mover has
   t.equal(await cluster.put('n1', 'feed', 'k'), 'ok');
   cluster.isolate('n3');
   await cluster.sleep(4000);
-  const obstacle = guardAt(cluster, 'n1');
+  let nowMs = 0;
+  const { guard, obstacle } = guardAt(cluster, 'n1', () => nowMs);
   t.match(obstacle(), /^n2 has caught up with no other leader of feed/);
+  t.same(guard.refused, []);
+  nowMs += 5000;
+  obstacle();
+  t.same(guard.refused, [['n3', 'db6:7101']], 'a lasting refusal is reported');
+  nowMs += 5000;
+  t.same(guard.refused, [], 'until the mover stops dialling');
   heal();
   await cluster.until(() => obstacle() === null);
 });
@@ -45,5 +52,5 @@ t.test('a holder whose log is still empty objects', async (t) => {
   t.equal(await cluster.put('n1', 'feed', 'k'), 'ok');
   cluster.isolate('n3');
   await cluster.sleep(4000);
-  t.match(guardAt(cluster, 'n2')(), /^n2 has caught up with no other leader of feed/);
+  t.match(guardAt(cluster, 'n2').obstacle(), /^n2 has caught up with no other leader of feed/);
 });
