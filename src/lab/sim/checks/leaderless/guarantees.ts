@@ -209,9 +209,11 @@ export class GuaranteeChecks {
     );
   }
 
-  /** True if no member holds the dot. */
-  #isGone(dot: Dot): boolean {
+  /** True if no member holds the write that a session with `counter` knows as `dot`. */
+  #isGone(dot: Dot, counter = Infinity): boolean {
     const { truth } = this.#facts;
+    // After a rollback, a batch that the session cannot have seen may reuse the dot while the request waits.
+    if (truth.wasLost(dot) && (truth.batch(dot)?.counter ?? 0) > counter) return true;
     return truth.isLost(dot) || this.#facts.holders(dot).length === 0;
   }
 
@@ -228,7 +230,7 @@ export class GuaranteeChecks {
       );
     }
     if (code === 'dependencies_not_satisfied') return;
-    if (missing.some((dot) => this.#isGone(dot))) return;
+    if (missing.some((dot) => this.#isGone(dot, seen?.counter))) return;
     throw new Violation(
       'refused-with-reason',
       `${process.id} says that ${missing.map(nameOf).join(', ')} is lost; it is on the disks of ` +
