@@ -6,15 +6,17 @@ import { amountOf, encodedBytesOf, subtract } from '../../kv/merged/amount.js';
 import { Archive } from '../../kv/merged/archive.js';
 import { ALL_VALUES, EVERYTHING, RECLAIMED, scopeOf, type Effect } from '../../kv/merged/effects.js';
 import { NO_BYTES } from '../../kv/merged/fields.js';
-import { collectionOf, deadlineOf, hasPassed, isExpired, isLive, lapsedAt, partCount, partsOf, rankOf, type ElementType, type Generation, type Part, type RegisterPart } from '../../kv/merged/generation.js'; // prettier-ignore
+import { collectionOf, deadlineOf, hasPassed, isExpired, isLive, lapsedAt, laterDeadline, partCount, partsOf, rankOf, type ElementType, type Generation, type Part, type RegisterPart } from '../../kv/merged/generation.js'; // prettier-ignore
 import { GENERATION_0, isSameId, type GenerationId } from '../../kv/merged/generation-id.js';
 import { generation0Of, generationOf, lastDeadlineOf, NO_KEY, shownOf, type MergedKey } from '../../kv/merged/key.js';
 import type { GroupReader } from '../../kv/merged/reader.js';
+import type { Straggler } from '../../kv/merged/records.js';
 import { isEmptyRegister, shareOf, type Share } from '../../kv/merged/register.js';
 import { NONE } from '../../kv/merged/stamp.js';
 import type { MergedState } from '../../kv/merged/state.js';
 import type { Item, KeyEvent, KeyString } from '../../kv/types.js';
 import { valueOf } from '../arguments.js';
+import { EVENT } from '../values.js';
 import { EffectList } from './effect-list.js';
 
 /** The counters of an expired collection, and the archived generations of a key, that one command removes. */
@@ -157,6 +159,21 @@ export class EffectRecorder {
     const [value, deadlineMs] = [valueOf(item), item.expiresAtMs ?? 0];
     this.#clear(key, GENERATION_0, EVERYTHING);
     this.effects.add({ kind: 'adopt', key, generation: GENERATION_0, deadlineMs, ranksAfter, value }, value.length);
+  }
+
+  /** Makes a plain write the last SET, at its original rank. Increments and longer renewals stay. The batch must have no other command. */
+  restate(key: KeyString, { counter: ranksAfter, deadlineMs, value }: Straggler): void {
+    const stored = this.#reader.stored(key) ?? NO_KEY;
+    if (value === null) {
+      this.effects.add({ kind: 'revoke', key, ranksAfter });
+      if (stored.string !== null && stored.string.value !== null) this.notify(EVENT.del, key);
+    } else {
+      this.effects.add({ kind: 'adopt', key, generation: GENERATION_0, deadlineMs, ranksAfter, value }, value.length);
+      const oldMs = deadlineOf(generation0Of(stored));
+      if (laterDeadline(deadlineMs, oldMs) !== oldMs)
+        this.effects.add({ kind: 'expire', key, generation: GENERATION_0, deadlineMs });
+      this.notify(EVENT.set, key);
+    }
   }
 
   #dropItem(key: KeyString): void {

@@ -65,7 +65,7 @@ export class Join {
         keys ??= new MergedJoin(merged, { mine, theirs }, whole, (key) => this.#target.onKey(key));
         yield* keys.add(piece);
       } else {
-        // The index of overlaps looks up the merged key of each changed item.
+        // The indexes of overlaps and stragglers look up the merged key of each changed item.
         if (keys !== null) yield* keys.commit();
         yield* this.#joinItems(piece);
       }
@@ -81,9 +81,11 @@ export class Join {
 
   *#joinItems(piece: Uint8Array): Generator<void> {
     const { items, seen } = decodePiece(piece);
+    const { merged, vector } = this.#target;
     this.#target.learn(seen);
     for (const [key, theirs] of items) {
       yield* this.#dropUnsent(key);
+      if (merged.isUsed) merged.stragglers.onReceived(key, theirs, vector);
       const mine = this.#target.state.items.peek(key);
       const joined = this.#merge(key, mine, theirs, this.#end.vector);
       if (joined !== mine) this.#replace(key, mine, joined);

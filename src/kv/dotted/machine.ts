@@ -216,11 +216,18 @@ export class DottedKv implements DottedStateMachine {
   }
 
   #hostOf(write: Write): ApplyHost {
+    const hasSeen = (dot: Dot): boolean => this.#seen.had(write.origin, dot);
     return {
-      hasSeen: (dot) => this.#seen.had(write.origin, dot),
+      hasSeen,
       unreadable: this.#state.unreadable,
-      dropItem: (key, counter) =>
-        this.#take(key, { source: DELETED, start: 0, end: 0, write, counter, expiresAtMs: 0 }, undefined),
+      dropItem: (key, counter) => {
+        try {
+          this.merged.stragglers.beforeDrop(key, hasSeen, this.merged.isNew(key));
+          this.#merge.take(key, { source: DELETED, start: 0, end: 0, write, counter, expiresAtMs: 0 }, undefined);
+        } catch (error) {
+          this.#skip(key, error, true);
+        }
+      },
       skip: (key, error) => this.#skip(key, error, false),
     };
   }
@@ -252,6 +259,7 @@ export class DottedKv implements DottedStateMachine {
   /** A skipped write counts as replacing a value. No client sees that guess: writes that report it look their keys up first. */
   #take(key: KeyString, version: Version, context: readonly Dot[] | undefined): boolean {
     try {
+      if (this.merged.isUsed) this.merged.stragglers.onWrite(key, version);
       return this.#merge.take(key, version, context);
     } catch (error) {
       return this.#skip(key, error, version.source === DELETED);

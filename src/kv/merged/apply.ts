@@ -63,6 +63,7 @@ function applyToKey(state: MergedState, effect: KeyEffect, stamp: Stamp, host: A
   if (host.unreadable.size > 0 && host.unreadable.has(key)) return;
   try {
     const draft = state.draft(key);
+    if (draft.isNew) state.stragglers.beforeCreate(key, stamp);
     draft.apply(effect, stamp, host.hasSeen);
     if (!hasMore) draft.flush();
   } catch (error) {

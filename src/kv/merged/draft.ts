@@ -104,8 +104,19 @@ export class KeyDraft implements GenerationOwner {
     if (effect.kind === 'cut') return this.cut(effect.cuts);
     if (effect.kind === 'unset')
       this.setString({ stamp, generation: GENERATION_0, value: null, deadlineMs: null }, hasSeen);
+    else if (effect.kind === 'revoke') this.#revoke(effect.ranksAfter, stamp);
     else if (effect.kind === 'announce') this.#announcedMs = Math.max(this.#announcedMs, effect.untilMs);
     else this.generation(effect.generation).apply(effect, stamp, hasSeen);
+  }
+
+  /** The plain delete had seen no merged write, so a SET that loses to it is a conflict. */
+  #revoke(ranksAfter: number, stamp: Stamp): void {
+    this.setString({ stamp, generation: GENERATION_0, value: null, deadlineMs: null, ranksAfter }, () => false);
+  }
+
+  /** True until the key has a write. */
+  get isNew(): boolean {
+    return this.#writes.length === 0;
   }
 
   /** True if the draft should end. Each effect visits all its generations, and only `finish` sheds cleared and expired ones. */

@@ -66,6 +66,8 @@ export type KeyEffect =
   | { readonly kind: 'cut'; readonly key: KeyString; readonly cuts: Uint8Array }
   /** The DEL of a string, which also beats earlier concurrent SETs. */
   | { readonly kind: 'unset'; readonly key: KeyString }
+  /** Restates a plain delete: an `unset` that ranks just after that delete. */
+  | { readonly kind: 'revoke'; readonly key: KeyString; readonly ranksAfter: number }
   /** No `expired` event is owed for the deadlines up to `untilMs`. */
   | { readonly kind: 'announce'; readonly key: KeyString; readonly untilMs: number };
 
@@ -89,7 +91,7 @@ const GENERATIONS_FORMAT = RELEASE_0_6.formats.mergeBatch;
 const END = 0;
 const KEY = 1;
 const GENERATION = 17;
-const CODE = { clear: 2, cut: 3, set: 4, unset: 5, expire: 6, assign: 7, remove: 8, increment: 9, sketch: 10, raise: 11, dropItem: 12, event: 13, settle: 14, adopt: 15, lapse: 16, announce: 18 } as const; // prettier-ignore
+const CODE = { clear: 2, cut: 3, set: 4, unset: 5, expire: 6, assign: 7, remove: 8, increment: 9, sketch: 10, raise: 11, dropItem: 12, event: 13, settle: 14, adopt: 15, lapse: 16, announce: 18, revoke: 19 } as const; // prettier-ignore
 /** A register of a HyperLogLog has six bits. */
 const RANKS = 64;
 
@@ -180,6 +182,8 @@ function writeEffect(writer: ByteWriter, effect: Effect): void {
       return writeOrigins(writer, effect.origins);
     case 'announce':
       return writer.varint(effect.untilMs);
+    case 'revoke':
+      return writer.varint(effect.ranksAfter);
     case 'cut':
       return writeBytes(writer, effect.cuts);
     case 'set':
@@ -273,6 +277,7 @@ export class EffectReader {
     if (code === CODE.clear)
       return { kind: 'clear', key, generation, scope: reader.byte(), lapses: !this.hasGenerations };
     if (code === CODE.announce && this.hasGenerations) return { kind: 'announce', key, untilMs: reader.varint() };
+    if (code === CODE.revoke && this.hasGenerations) return { kind: 'revoke', key, ranksAfter: reader.varint() };
     return readEffect(reader, code, key, generation);
   }
 }

@@ -20,7 +20,7 @@ export interface StringVersion {
   readonly value: Uint8Array | null;
   /** The deadline that the SET has stated, with 0 for none; null after KEEPTTL, and once it is replaced. */
   readonly deadlineMs: number | null;
-  /** For the adopted value of an item from before a switch: the Lamport counter just after which it ranks. */
+  /** For an adopted item or a restated plain write: the Lamport counter just after which it ranks. */
   readonly ranksAfter?: number | undefined;
 }
 

@@ -95,6 +95,8 @@ export class MergedJoin {
   *#joinKey(key: KeyString, theirs: MergedKey): Generator<void> {
     yield* this.#advanceTo(key);
     if (theirs.writes.some(({ stamp }) => !covers(this.#sides.mine, stamp))) this.#onChanged(key);
+    const state = this.#state;
+    state.stragglers.beforeDrop(key, (dot) => covers(this.#sides.theirs, dot), state.draft(key).isNew);
     this.#beginKey(key, theirs);
     yield;
   }

@@ -1,6 +1,7 @@
 /**
  * The checkpoint records of a merged state, beside those of the dotted state (../dotted/records.ts):
  *
+ *   'a' 1 key             a straggler (stragglers.ts): varint counter | varint deadline | [value, unless it is a delete]
  *   'b' 1 key             0: the key may also have an item in the dotted state (overlaps.ts)
  *   'c' counter id key    the cuts of a removal (cut-log.ts)
  *   'd' time key          0: the first generation of the key expires at `time`, and another one later
@@ -15,7 +16,7 @@ import type { LayerCodec } from '../layers.js';
 import { marks } from '../marks.js';
 import { decodeRecord } from '../records.js';
 import type { Settled } from './effects.js';
-import { numberedOrigins } from './fields.js';
+import { numberedOrigins, readBytes, writeBytes } from './fields.js';
 import { KeyCodec } from './key-codec.js';
 import type { MergedKey } from './key.js';
 
@@ -32,6 +33,30 @@ export interface MergedMeta {
   /** The ids of deleted collections whose records a full sync of 0.5 was still reading. */
   readonly orphans: readonly number[];
 }
+
+/** A plain put, or with a null value a plain delete, of a key that has merged state. */
+export interface Straggler {
+  readonly counter: number;
+  readonly deadlineMs: number;
+  readonly value: Uint8Array | null;
+}
+
+export const STRAGGLERS: LayerCodec<Straggler> = {
+  prefix: 'a',
+  prefixEnd: 'b',
+  encode({ counter, deadlineMs, value }, writer) {
+    writer.varint(counter);
+    writer.varint(deadlineMs);
+    if (value !== null) writeBytes(writer, value);
+    return writer.lend();
+  },
+  decode: (key, record) =>
+    decodeRecord({ key }, record, (reader) => ({
+      counter: reader.varint(),
+      deadlineMs: reader.varint(),
+      value: reader.done ? null : readBytes(reader),
+    })),
+};
 
 export const OVERLAPPING_KEYS = marks('b', 'c');
 export const PARTLY_EXPIRING_KEYS = marks('d', 'e');

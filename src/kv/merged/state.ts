@@ -38,6 +38,7 @@ import {
 } from './key.js';
 import { OVERLAP, Overlaps } from './overlaps.js';
 import { EMPTY_KEYS, EXPIRING_KEYS, keyRecords, PARTLY_EXPIRING_KEYS, type MergedMeta } from './records.js';
+import { Stragglers } from './stragglers.js';
 
 /** The bytes of a key's record besides its values, and the heap of its objects beyond those of a plain item. */
 const KEY_OVERHEAD = { bytes: 48, heapBytes: 490 } as const;
@@ -81,6 +82,7 @@ export class MergedState implements DraftHost {
   readonly orphans: number[];
   readonly settledOrigins: Set<OriginId>;
   readonly cutLog: Layers<LoggedCuts>;
+  readonly stragglers: Stragglers;
   readonly elements: MergedElements;
   readonly #shared: SharedParts;
   readonly #keys: Layers<MergedKey>;
@@ -119,6 +121,7 @@ export class MergedState implements DraftHost {
     this.#empty = new Layers(base, EMPTY_KEYS, ObjectMemtable<true>);
     this.#overlaps = new Overlaps(base, this.#keys, shared.plain);
     if (this.isUsed) this.#overlaps.follow();
+    this.stragglers = new Stragglers(base, this.#keys, shared.plain);
     this.#counts = { size, tombstones, tombstoneBytes };
     this.#settledTo = settled?.counter ?? 0;
     this.elements = this.#createAccess();
@@ -221,6 +224,11 @@ export class MergedState implements DraftHost {
     if (draft.before === null) this.#overlaps.beforeCreate(key);
     this.#drafts.set(key, draft);
     return draft;
+  }
+
+  /** Whether a key has no state, stored or drafted. */
+  isNew(key: KeyString): boolean {
+    return this.#drafts.get(key)?.isNew ?? this.#keys.peek(key) === null;
   }
 
   /** Numbers received origins. A checkpoint encodes its table of origins before its keys. */
@@ -381,6 +389,7 @@ export class MergedState implements DraftHost {
       this.#partlyExpiring.marks[field] +
       this.#empty[field] +
       this.#overlaps.index[field] +
+      this.stragglers.index[field] +
       this.cutLog[field] +
       (this.#store?.[field] ?? 0)
     );
@@ -414,6 +423,7 @@ export class MergedState implements DraftHost {
       this.#partlyExpiring.marks,
       this.#empty,
       this.#overlaps.index,
+      this.stragglers.index,
       this.cutLog,
       ...(this.#isStoreFrozen ? [this.store] : []),
     ];

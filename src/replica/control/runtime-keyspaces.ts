@@ -220,20 +220,9 @@ export class RuntimeKeyspaces implements SystemControl {
     if (keyspace === undefined) throw unknown(name);
     if (keyspace.can.order) throw withoutConflicts(name, keyspace.engine);
     if (conflicts === 'merge') await this.#requireLevel('conflicts: merge', MERGE_LEVEL);
-    if (conflictsChange(name, this.#find(name), conflicts) !== null) await this.#requireReachable();
     await this.#change(name, (record) => conflictsChange(name, record, conflicts));
     await this.#options.awaitPropagation();
     return await this.#ready(name);
-  }
-
-  /** A replica that misses a switch goes on deleting plain items, which does not reach the values that others have adopted. */
-  async #requireReachable(): Promise<void> {
-    const absent = new Set([...(await this.#options.awaitPropagation()), ...this.#absent()]);
-    if (absent.size === 0) return;
-    throw new KvorumError(
-      'not_enough_replicas',
-      `A switch needs all replicas. Down or cut off: ${[...absent].join(', ')}`,
-    );
   }
 
   async setMaxBytes(name: string, maxBytes: number): Promise<Keyspace> {

@@ -1,5 +1,6 @@
 import { HEALED_LINKS } from '../../../src/lab/sim/plan/healed.js';
 import type { MergingMix, Plan } from '../../../src/lab/sim/plan/plan.js';
+import { cutOffSwitch } from '../../sim/switch-plan.js';
 import { directed, type Action } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
@@ -127,6 +128,14 @@ export const MERGING_MUTANTS: readonly Mutant[] = [
     rule: 'G6',
     by: ['merged-as-specified', 'version-names-value'],
     edits: [{ file: 'src/kv/merged/state.js', find: 'Math.min(counter, this.#settledTo)', replace: '2 ** 40' }],
+  },
+  {
+    ...MERGING,
+    name: 'adoption-undoes-straggler',
+    title: 'an adopted value outlives the write of a member that has not switched yet',
+    by: ['stragglers-restated'],
+    plan: cutOffSwitch('lww'),
+    edits: [{ file: 'src/kv/merged/stragglers.js', find: 'isDue(straggler, stored)', replace: 'false' }],
   },
   {
     ...MERGING,

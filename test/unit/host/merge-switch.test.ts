@@ -81,7 +81,7 @@ t.test('a keyspace of run time is switched online, and not back', async (t) => {
   await untilReplies(await talkTo(t, cluster, 'n2', 'SELECT 7'), { 'GET count': '13' });
   await cluster.client('n1').createKeyspace('plain', { engine: 'lww' });
   await cluster.drain('n3');
-  await t.rejects(cluster.client('n1').setConflicts('plain', 'merge'), { message: /needs all replicas.*n3/ });
+  t.has(await cluster.client('n1').setConflicts('plain', 'merge'), { conflicts: 'merge' }, 'with a replica down');
 });
 
 t.test('a new cluster merges as soon as it is ready', async (t) => {

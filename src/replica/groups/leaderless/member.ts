@@ -13,6 +13,7 @@ import type { GossipDelta, GossipDigest, LeaderlessMessage } from '../../../engi
 import type { OriginBatch } from '../../../engines/leaderless/types.js';
 import type { ClockMessage, EngineMessage } from '../../../engines/messages.js';
 import { DottedKv, type DottedView } from '../../../kv/dotted/index.js';
+import { FORMAT_LEVEL } from '../../../kv/feature-level.js';
 import { isMergeBatch, levelOfBatch } from '../../../kv/merged/effects.js';
 import { isMergedPiece, levelOfPiece } from '../../../kv/merged/pieces.js';
 import type { GroupReader } from '../../../kv/merged/reader.js';
@@ -39,6 +40,7 @@ import { Scrub } from './scrub.js';
 import { Sessions } from './sessions.js';
 import { createLeaderlessStats } from './stats.js';
 import { Transfers } from './transfers.js';
+import { Restater } from './restater.js';
 import { Settler } from './settler.js';
 import { WritePath, type WritePathOptions } from './write-path.js';
 import { GroupDisks } from '../../disks/group-disks.js';
@@ -79,6 +81,7 @@ export class LeaderlessMember implements GroupMember {
   readonly #intake: Intake | null = null;
   readonly #collector: TombstoneCollector;
   readonly #settler: Settler;
+  readonly #restater: Restater;
   readonly #arranger: Arranger;
   readonly #digests: Digests;
   readonly #kv: DottedKv;
@@ -169,6 +172,8 @@ export class LeaderlessMember implements GroupMember {
     });
     const mayWrite = (): boolean => !this.#removed && options.maySettle?.() !== false;
     this.#settler = new Settler({ self, core, kv, time: options.time, writes: this.writes, mayWrite });
+    const level = (): number => options.featureLevel?.() ?? FORMAT_LEVEL;
+    this.#restater = new Restater({ kv, writes: this.writes, level, mayWrite });
     this.#arranger = new Arranger(options, kv, this.#transfers, () => this.closed || this.#isHalted);
     this.feed = this.#createFeed();
     this.#applyRecovered();
@@ -455,7 +460,7 @@ export class LeaderlessMember implements GroupMember {
   }
 
   get waitsForTime(): boolean {
-    return this.#collector.hasGarbage || this.#settler.needsTicks || this.#arranger.hasWork;
+    return this.#collector.hasGarbage || this.#settler.needsTicks || this.#restater.hasWork || this.#arranger.hasWork;
   }
 
   #mayQuiesce(members: readonly ReplicaId[]): boolean {
@@ -472,6 +477,7 @@ export class LeaderlessMember implements GroupMember {
     else if (ticks > 0) this.#tickActive(ticks, nowMs);
     // A join relies on the tombstones and cuts that the member had at its request.
     if (!this.#transfers.isReceiving && !this.#isHalted) this.#collect(nowMs);
+    this.#restate();
     if (this.#core.hasEffects || this.#first !== null) this.#options.wake(); // Most ticks need no turn.
     const dueMs = this.#options.dueMs?.(nowMs) ?? nowMs;
     if (this.writes.pendingWrites > 0) this.writes.expire(dueMs);
@@ -491,6 +497,14 @@ export class LeaderlessMember implements GroupMember {
       this.#collector.run(nowMs);
       this.feed.announce();
       if (this.#kv.merged.isUsed) this.#settler.check(nowMs);
+    } catch (error) {
+      if (this.#options.halts?.(error) !== true) throw error;
+    }
+  }
+
+  #restate(): void {
+    try {
+      if (!this.closed && !this.#isHalted) this.#restater.check();
     } catch (error) {
       if (this.#options.halts?.(error) !== true) throw error;
     }
@@ -543,6 +557,7 @@ export class LeaderlessMember implements GroupMember {
     this.#first = null;
     if (effects.persist !== null) this.#intake?.onAppended(effects.persist.batch);
     this.#take(effects);
+    if (effects.deliver.length > 0) this.#restate();
     this.#execute();
     this.bounded.check();
     const { afterPersist, persist } = effects;

@@ -15,6 +15,7 @@ import { FORMAT_LEVEL, GENERATIONS_LEVEL } from '../../../kv/feature-level.js';
 import type { EffectWriter, Settled } from '../../../kv/merged/effects.js';
 import type { GroupReader } from '../../../kv/merged/reader.js';
 import type { MergedState } from '../../../kv/merged/state.js';
+import type { StragglerEntry } from '../../../kv/merged/stragglers.js';
 import { scanAbove } from '../../../kv/scan.js';
 import type {
   Calls,
@@ -53,6 +54,8 @@ export interface Upkeep {
 
 export interface MergeCommand extends Command {
   readonly upkeep?: Upkeep;
+  /** Marks a command of the restater, which needs a batch of its own. Filled with the stragglers that it logs. */
+  readonly restated?: StragglerEntry[];
 }
 
 /** A command's result before the command has a position. */
@@ -121,10 +124,11 @@ export class MergeExecutor {
     return outcome;
   }
 
-  #stage({ calls, operations, upkeep }: MergeCommand): Outcome | KvorumError {
+  #stage({ calls, operations, restated, upkeep }: MergeCommand): Outcome | KvorumError {
     try {
       if (calls !== undefined) return this.#call(calls);
       this.#recorder.effects.budget = new Budget(UNLIMITED);
+      if (restated !== undefined) return this.#restate(restated);
       return upkeep === undefined ? this.#operate(operations) : this.#reclaim(upkeep);
     } catch (error) {
       if (!(error instanceof BudgetExceeded)) return asReadError(error);
@@ -181,6 +185,14 @@ export class MergeExecutor {
     recorder.notify(isPut ? EVENT.set : EVENT.incrby, key);
     if (statesDeadline && after.expiresAtMs !== undefined) recorder.notify(EVENT.expire, key);
   };
+
+  #restate(restated: StragglerEntry[]): Outcome {
+    for (const entry of this.#options.state().stragglers.nextPage()) {
+      this.#recorder.restate(...entry);
+      restated.push(entry);
+    }
+    return NOTHING;
+  }
 
   #reclaim({ expired, expiring }: Upkeep): Outcome {
     if (expiring === undefined) return NOTHING;

@@ -145,12 +145,15 @@ export class MergeQueue {
     const startMs = clock.monotonicMs();
     let count = 0;
     for (const request of this.#requests) {
+      // A restatement reads the applied state, and stages nothing for later commands.
+      const runsAlone = request.command.restated !== undefined;
+      if (runsAlone && count > 0) break;
       request.outcome = executor.run(request.command);
       // The request stays queued, with all behind it, so that a peer gets them in order.
       if (isDamage(request.outcome) && this.#options.expectsHandover?.(request.outcome) === true) break;
       count++;
       const isFull = this.#writer.bytes >= BATCH.effectBytes || executor.heldBytes >= BATCH.heldBytes;
-      if (isFull || allowance.isOver(clock.monotonicMs())) break;
+      if (runsAlone || isFull || allowance.isOver(clock.monotonicMs())) break;
     }
     share?.charge(EXECUTED, clock.monotonicMs() - startMs);
     if (count > 0) this.#finish(this.#take(count), executor.nowMs, append);

@@ -7,14 +7,16 @@ import { NO_LIBRARIES } from '../../../../src/commands/libraries.js';
 import { readCall } from '../../../../src/commands/read.js';
 import { callNamed } from '../../../../src/commands/table.js';
 import { DottedKv, validateDottedBatch } from '../../../../src/kv/dotted/index.js';
-import type { AppliedBatch } from '../../../../src/kv/dotted/types.js';
+import type { AppliedBatch, DottedOptions } from '../../../../src/kv/dotted/types.js';
 import { FORMAT_LEVEL } from '../../../../src/kv/feature-level.js';
 import { EffectWriter } from '../../../../src/kv/merged/effects.js';
 import type { KvBase } from '../../../../src/kv/records.js';
+import type { Operation } from '../../../../src/kv/types.js';
 import { MergeExecutor, type MergeCommand } from '../../../../src/replica/groups/leaderless/merge-executor.js';
+import { Restater } from '../../../../src/replica/groups/leaderless/restater.js';
+import type { WriteWaiter } from '../../../../src/replica/router.js';
+import { BatchBuilder } from '../../../../src/state-machine/index.js';
 import { joinAll, sentBy } from '../../../fixtures/full-sync.js';
-
-const OPTIONS = { conflicts: 'lww', conflictLog: 10 } as const;
 
 function callOf(line: string) {
   const [name = '', ...words] = line.split(' ');
@@ -53,7 +55,7 @@ export class Member {
     this.#group = group;
     this.level = group.level;
     this.origin = originOf(replicaId(name), '0'.repeat(16));
-    this.kv = DottedKv.open(this.base, null, OPTIONS);
+    this.kv = DottedKv.open(this.base, null, group.options);
   }
 
   get reader() {
@@ -84,6 +86,23 @@ export class Member {
     });
     this.append(writer.take(), commands.length);
     return replies.join(', ');
+  }
+
+  /** Writes by the rules from before a switch. */
+  writePlain(operation: Operation): void {
+    const builder = new BatchBuilder();
+    builder.addCommand({ operations: [operation] });
+    this.append(builder.take(), 1);
+  }
+
+  /** Runs the restater until it has no work. */
+  restate(): void {
+    const submit = (command: MergeCommand, waiter: WriteWaiter): void => {
+      this.run(command);
+      waiter.onPut(0, false, this.reader.revision);
+    };
+    const restater = new Restater({ kv: this.kv, writes: { submit }, level: () => this.level, mayWrite: () => true });
+    while (restater.hasWork) restater.check();
   }
 
   append(payload: Uint8Array, commands: number): void {
@@ -141,7 +160,7 @@ export class Member {
   open(meta = this.meta): void {
     this.meta = meta;
     this.#sorted = [...this.records.keys()].sort();
-    this.kv = DottedKv.open(this.base, meta, OPTIONS);
+    this.kv = DottedKv.open(this.base, meta, this.#group.options);
   }
 
   /** Writes a checkpoint. */
@@ -172,9 +191,11 @@ export class Group {
   limits = DEFAULT_LIMITS;
   readonly batches: AppliedBatch[] = [];
   readonly level: number;
+  readonly options: DottedOptions;
   readonly members: readonly [Member, Member, Member];
 
-  constructor(level = FORMAT_LEVEL) {
+  constructor(level = FORMAT_LEVEL, conflicts: DottedOptions['conflicts'] = 'lww') {
+    this.options = { conflicts, conflictLog: 10 };
     this.level = level;
     this.members = [new Member(this, 'a'), new Member(this, 'b'), new Member(this, 'c')];
   }

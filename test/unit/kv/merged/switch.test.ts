@@ -1,12 +1,9 @@
 /** Merge batches that meet the items of plain batches. */
 import t from 'tap';
-import { BatchBuilder } from '../../../../src/state-machine/index.js';
 import { Group, type Member } from './members.js';
 
 function putPlain(member: Member, key: string, value: string, expiry: { expiresAtMs?: number } = {}): void {
-  const builder = new BatchBuilder();
-  builder.addCommand({ operations: [{ op: 'put', key, value: Buffer.from(value), ...expiry }] });
-  member.append(builder.take(), 1);
+  member.writePlain({ op: 'put', key, value: Buffer.from(value), ...expiry });
 }
 
 /** The concurrent commands of `a` and then `b` on an item of value 10, a read, and its reply. `b` wins ties. */
@@ -44,6 +41,7 @@ t.test('a key with a value in both states counts once', async (t) => {
     member.restart();
     t.equal(member.reader.size, 1);
   }
+  for (const member of group.members) member.restate();
   a.run('del k');
   group.settle();
   for (const member of group.members) t.equal(member.restart(), 0, 'no record is left');

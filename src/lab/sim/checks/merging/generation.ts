@@ -75,13 +75,14 @@ function claimOf({ change, deadlineSeen }: Update): number {
 function claimsOf(live: readonly Update[], set: UpdateOf<'set'> | undefined, taken: readonly Update[]): Claims {
   const renewals = only(live, 'deadline');
   const keepers = [
-    ...only(live, 'set').filter(({ change }) => change.deadline === undefined),
+    ...only(live, 'set').filter(({ change }) => change.deadline === undefined && change.rank === undefined),
     ...only(live, 'count').filter(({ change }) => change.sketches.length === 0),
   ];
   const stated = unseen([...renewals, ...(set === undefined ? [] : [set])], renewals)
     .filter((each) => !keepers.some((keeper) => hasSeen(keeper, each) && keeper.deadlineSeen !== each.change.deadline))
     .filter((each) => each.change.deadline !== undefined && !taken.includes(each));
-  const additions = [...keepers, ...only(live, 'assign', 'increment', 'count')];
+  const adoptions = only(live, 'set').filter(({ change }) => change.rank !== undefined);
+  const additions = [...keepers, ...adoptions, ...only(live, 'assign', 'increment', 'count')];
   return { stated, additions: unseen(additions, additions) };
 }
 

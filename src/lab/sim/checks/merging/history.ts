@@ -1,12 +1,13 @@
 import { covers, type Dot, type Vector } from '../../../../base/dot.js';
 import { GENERATIONS_LEVEL } from '../../../../kv/feature-level.js';
 import type { MergeCommand } from '../../../../replica/groups/leaderless/merge-executor.js';
+import type { StragglerEntry } from '../../../../kv/merged/stragglers.js';
 import { Violation } from '../../world/types.js';
 import { nameOf, type Execution, type KnownBatch } from '../leaderless/truth.js';
 import { BatchKey } from './batch-key.js';
 import { callsIn, run, type View } from './commands.js';
 import { stateOf, valueOf, type KeyState, type Value } from './specification.js';
-import { NEVER, type Stamp, type Update } from './updates.js';
+import { hasSeen, latest, NEVER, only, ZERO, type Stamp, type Update, type UpdateOf } from './updates.js';
 
 /** Every update of a group, derived from the commands of its batches and never from their effects. */
 export class MergeHistory {
@@ -15,6 +16,8 @@ export class MergeHistory {
   readonly #keys = new Map<string, Set<string>>();
   /** The states that were computed, by key and the steps of its updates. Most are needed once per member. */
   readonly #states = new Map<string, KeyState>();
+  /** The stamps of the commands of plain batches. */
+  readonly #plain = new WeakSet<Stamp>();
   readonly #hadSiblings: boolean;
   #steps = 0;
 
@@ -36,7 +39,7 @@ export class MergeHistory {
   }
 
   stateAt(key: string, vector: Vector): KeyState {
-    const updates = this.#updates.get(key)?.filter(({ stamp }) => covers(vector, stamp.dot)) ?? [];
+    const updates = this.#updatesAt(key, vector);
     const lastSteps = new Map<string, number>();
     for (const { stamp, step } of updates) lastSteps.set(stamp.origin, step);
     const name = [...lastSteps.values()].join();
@@ -66,7 +69,9 @@ export class MergeHistory {
     if (execution !== undefined) return this.#execute(execution, stampAt);
     for (const [at, { expiresAtMs, key, value }] of writes.entries()) {
       const change = { kind: 'item', value, deadline: expiresAtMs ?? NEVER } as const;
-      this.#append(key, { change, generation: null, stamp: stampAt(at), deadlineSeen: NEVER });
+      const stamp = stampAt(at);
+      this.#plain.add(stamp);
+      this.#append(key, { change, generation: null, stamp, deadlineSeen: NEVER });
     }
   }
 
@@ -92,12 +97,49 @@ export class MergeHistory {
     };
     for (const [at, command] of commands.entries()) {
       stamp = stampAt(at);
+      for (const entry of (command as MergeCommand).restated ?? []) this.#restate(entry, stamp);
       const opened = new Map([...keys].map(([name, { open }]) => [name, open]));
       if (this.#run(command, { nowMs, isLegacy, key }, dot)) continue;
       const failed = stamp;
       this.#remove(dot, (update) => update.stamp === failed);
       for (const [name, each] of keys) each.open = opened.get(name) ?? null;
     }
+  }
+
+  /** Rule 18. The member chooses the time, but only a plain write that it has may be restated. */
+  #restate([key, { counter, deadlineMs, value: bytes }]: StragglerEntry, stamp: Stamp): void {
+    const [value, deadline] = [bytes && Buffer.from(bytes).toString('latin1'), deadlineMs || NEVER];
+    const wasWritten = this.#plainWrites(key, stamp.seen).some(
+      (each) => each.stamp.counter === counter && each.change.value === value && each.change.deadline === deadline,
+    );
+    if (!wasWritten)
+      throw new Violation('stragglers-restated', `${nameOf(stamp.dot)} restates a write of ${key} that no client made`);
+    const change = { kind: 'set', type: 'string', value, rank: counter + 0.5 } as const;
+    this.#append(key, { change, generation: value === null ? null : ZERO, stamp, deadlineSeen: deadline });
+    const before = this.stateAt(key, stamp.seen).generations.find(({ id }) => id === ZERO);
+    if (value !== null && deadline > (before?.deadline ?? NEVER))
+      this.#append(key, { change: { kind: 'deadline', deadline }, generation: ZERO, stamp, deadlineSeen: deadline });
+  }
+
+  #plainWrites(key: string, vector: Vector): readonly UpdateOf<'item'>[] {
+    return only(this.#updatesAt(key, vector), 'item').filter(({ stamp }) => this.#plain.has(stamp));
+  }
+
+  #updatesAt(key: string, vector: Vector): readonly Update[] {
+    return this.#updates.get(key)?.filter(({ stamp }) => covers(vector, stamp.dot)) ?? [];
+  }
+
+  /** A plain write that an adopted value has outlived, although it is later than the item and concurrent with the adoption. */
+  undoneWrite(key: string, vector: Vector): Dot | undefined {
+    const set = latest(
+      only(
+        this.stateAt(key, vector).generations.flatMap(({ data }) => data),
+        'set',
+      ),
+    );
+    const rank = set?.change.rank;
+    if (set === undefined || rank === undefined) return undefined;
+    return this.#plainWrites(key, vector).find((each) => each.stamp.counter > rank && !hasSeen(set, each))?.stamp.dot;
   }
 
   /** Returns false if the command consists of operations, which fail together, and one has failed. */

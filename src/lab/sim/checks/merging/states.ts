@@ -7,6 +7,7 @@ import { Violation, type Observer, type SimProcess } from '../../world/types.js'
 import { stateOf } from '../leaderless/convergence.js';
 import type { LeaderlessFacts } from '../leaderless/facts.js';
 import type { LeaderlessCheckOptions } from '../leaderless/index.js';
+import { nameOf } from '../leaderless/truth.js';
 import { ABSENT, describeKey, describeValue } from './describe.js';
 import { MergeHistory } from './history.js';
 
@@ -51,6 +52,18 @@ export class MergeStateChecks implements Observer {
         for (const key of this.history.keysOf({ origin, seq })) keys.add(key);
     }
     for (const key of keys) this.compare(process, key);
+  }
+
+  /** Checks a member of a group that has converged. */
+  atEnd(process: SimProcess): void {
+    this.compareAll(process);
+    const kv = process.leaderless?.kv;
+    if (kv?.merged.hasGenerations !== true) return;
+    for (const key of [...this.history.keys].filter(this.#belongs)) {
+      const undone = this.history.undoneWrite(key, kv.vector);
+      if (undone !== undefined)
+        throw new Violation('stragglers-restated', `an adoption of ${key} undoes ${nameOf(undone)} at ${process.id}`);
+    }
   }
 
   /** Compares every key, and the listing of keys. */

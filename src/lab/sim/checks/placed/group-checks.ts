@@ -139,8 +139,7 @@ function leaderlessChecksOf(engine: 'lww' | 'causal', options: GroupChecksOption
     atEnd: (world) => {
       const owed = acknowledged().filter((dot) => !checks.facts.isGivenUp(dot));
       checkAgreement(world, holders(), owed, truth);
-      for (const process of world.processes.values())
-        if (holders().includes(process.id)) checks.merged.compareAll(process);
+      for (const process of world.processes.values()) if (holders().includes(process.id)) checks.merged.atEnd(process);
     },
   };
 }

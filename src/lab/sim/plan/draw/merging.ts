@@ -25,7 +25,13 @@ export function withMerging(given: Plan, seed: number, options: DrawOptions): Pl
   const thinkMeanMs = chance(prng, 0.5) ? 80 : 40;
   const isSwitched = chance(prng, 0.25) || mixed?.releases !== undefined;
   const script = new Script(plan.faults, plan);
-  if (isSwitched) script.add(prng, 'switch-to-merge', prng.between(0, Math.floor(safetyMs / 2)));
+  if (isSwitched) {
+    const atMs = prng.between(0, Math.floor(safetyMs / 2));
+    script.add(prng, 'switch-to-merge', atMs);
+    // A member switches at its first merge batch, so only a cut-off one goes on writing plain batches.
+    const apart = createPrng(seed).fork('switch');
+    if (mixed === undefined && chance(apart, 0.5)) script.add(apart, 'compact-apart', atMs);
+  }
   if (mixed === undefined && chance(prng, 0.5))
     script.add(prng, 'compact-apart', prng.between(0, Math.floor(safetyMs / 2)));
   const added = Array.from({ length: MIXED_CLIENTS }, () => ({ seed: prng.uint32(), fromMs: 0, thinkMeanMs }));

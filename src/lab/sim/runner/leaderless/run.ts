@@ -109,7 +109,7 @@ export class LeaderlessRun implements EngineRun {
     await this.#liveness.run();
     await this.#liveness.converge();
     await this.#liveness.readBack();
-    for (const process of this.#liveness.core) this.#checks.merged.compareAll(process);
+    for (const process of this.#liveness.core) this.#checks.merged.atEnd(process);
     this.statistics.undecidedKeys = this.#history.check().undecided;
     this.world.time.fold(this.#history.operations.length);
   }
