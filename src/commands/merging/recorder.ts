@@ -9,6 +9,7 @@ import { NO_BYTES } from '../../kv/merged/fields.js';
 import { collectionOf, deadlineOf, hasPassed, isExpired, isLive, lapsedAt, laterDeadline, partCount, partsOf, rankOf, type ElementType, type Generation, type Part, type RegisterPart } from '../../kv/merged/generation.js'; // prettier-ignore
 import { GENERATION_0, isSameId, type GenerationId } from '../../kv/merged/generation-id.js';
 import { generation0Of, generationOf, lastDeadlineOf, NO_KEY, shownOf, type MergedKey } from '../../kv/merged/key.js';
+import { KeyBusy } from '../../kv/merged/key-busy.js';
 import type { GroupReader } from '../../kv/merged/reader.js';
 import type { Straggler } from '../../kv/merged/records.js';
 import { isEmptyRegister, shareOf, type Share } from '../../kv/merged/register.js';
@@ -42,13 +43,21 @@ export class EffectRecorder {
   readonly #state: MergedState;
   readonly #reader: GroupReader;
   readonly #origin: OriginId;
+  readonly #closedTo: () => number;
   /** At feature level 4: for each key, the clear that has listed all its cuts, with its position. A rollback may have removed it. */
   readonly #cleared = new Map<KeyString, readonly [at: number, clear: Effect]>();
   /** The deadlines that the settler has announced in this batch. */
   readonly #reclaimedMs = new Map<KeyString, number>();
   #creations = 0;
 
-  constructor(state: MergedState, reader: GroupReader, origin: OriginId, hasGenerations: boolean) {
+  constructor(
+    state: MergedState,
+    reader: GroupReader,
+    origin: OriginId,
+    hasGenerations: boolean,
+    closedTo: () => number,
+  ) {
+    this.#closedTo = closedTo;
     this.effects = new EffectList(state, origin);
     this.hasGenerations = hasGenerations;
     this.#state = state;
@@ -156,6 +165,11 @@ export class EffectRecorder {
   #adopt(key: KeyString, item: Item): void {
     const string = this.#reader.stored(key)?.string ?? null;
     const ranksAfter = Math.max(item.modRevision, string === null ? 0 : Math.floor(rankOf(string)));
+    // An adoption that must outrank a later write would also outrank a DEL of the item that has yet to arrive.
+    if (ranksAfter > item.modRevision && ranksAfter > this.#closedTo())
+      throw new KeyBusy(
+        'The key was written under both rules of a switch. It can only be read, set or deleted until all members have those writes',
+      );
     const [value, deadlineMs] = [valueOf(item), item.expiresAtMs ?? 0];
     this.#clear(key, GENERATION_0, EVERYTHING);
     this.effects.add({ kind: 'adopt', key, generation: GENERATION_0, deadlineMs, ranksAfter, value }, value.length);

@@ -223,6 +223,7 @@ export class LeaderlessMember implements GroupMember {
         state: () => this.#kv.merged,
         disks: this.disks,
         origin: () => core.origin,
+        closedTo: () => core.closedTo,
         reader,
         read,
       }),

@@ -66,6 +66,8 @@ export interface MergeExecutorOptions {
   state(): MergedState;
   readonly disks: GroupDisks | null;
   origin(): OriginId;
+  /** The Lamport counter up to which every write is applied here, and no further one can arrive. */
+  readonly closedTo: () => number;
   /** The feature level of the cluster, as far as this replica knows. */
   level(): number;
   /** The applied state at the current cluster time. */
@@ -91,7 +93,7 @@ export class MergeExecutor {
     const reader = options.reader();
     const state = options.state();
     const hasGenerations = state.hasGenerations || options.level() >= GENERATIONS_LEVEL;
-    const recorder = new EffectRecorder(state, reader, options.origin(), hasGenerations);
+    const recorder = new EffectRecorder(state, reader, options.origin(), hasGenerations, options.closedTo);
     writer.begin(options.origin(), hasGenerations);
     this.nowMs = reader.nowMs;
     this.#options = options;

@@ -102,7 +102,7 @@ export function stateOptions(config: LeaderlessKeyspaceConfig): DottedOptions {
 /** Completes the options of a member's merge queue. */
 export function mergeQueueOptions(
   options: LeaderlessMemberOptions,
-  own: Pick<MergeQueueOptions, 'disks' | 'origin' | 'read' | 'reader' | 'state'>,
+  own: Pick<MergeQueueOptions, 'closedTo' | 'disks' | 'origin' | 'read' | 'reader' | 'state'>,
 ): MergeQueueOptions {
   const {
     clock,

@@ -70,6 +70,7 @@ export class Member {
     const fixed = {
       self: replicaId('n1'),
       disks: null,
+      closedTo: () => kv.collectedTo,
       level: () => this.level,
       limits: () => this.#group.limits,
       libraries: () => NO_LIBRARIES,

@@ -127,3 +127,18 @@ t.test('stragglers wait on disk for feature level 5, and are then restated in pa
   group.heal();
   for (const member of group.members) t.equal(member.read('dbsize'), '1');
 });
+
+t.test('an item behind a later DEL is adopted only once no earlier delete can arrive', async (t) => {
+  const group = new Group();
+  const [a, , c] = group.members;
+  a.run('set deleted 1', 'set kept 1', 'set other 1', 'set other 2', 'del deleted kept');
+  for (const key of ['deleted', 'kept']) write(c, key, 'v');
+  a.receive();
+  t.throws(() => a.run('set other 3; expire deleted 60'), { code: 'busy' });
+  write(c, 'deleted', null);
+  restateAll(group);
+  a.kv.collect(a.kv.counter, group.nowMs, Infinity);
+  t.equal(a.run('expire kept 60'), '1');
+  restateAll(group);
+  for (const member of group.members) t.equal(member.run('get deleted; get kept; get other'), 'null v 2');
+});
