@@ -56,6 +56,9 @@ export class SemisyncKeyspace extends OrderedKeyspace {
       },
       onError: (_token, error) => waiter.onError(token, error),
     };
+    // A follower learns the commit index up to a heartbeat late, and would wait that long only to refuse the read.
+    const isForLeader = (consistency === 'leader' || consistency === 'strong') && this.leader()?.isSelf === false;
+    if (isForLeader && this.#lost(options) === null) return this.#readNow(consistency, checking, token, options);
     this.whenSeen(options, waiter, token, () => this.#readNow(consistency, checking, token, options));
   }
 

@@ -83,6 +83,7 @@ export class RemotePartition implements Keyspace {
   isAnswering = false;
   /** Rises when the fetched states cease to be comparable with those that later reads see. */
   generation = 0;
+  #followerRevision = 0 as Revision;
   #fetches = 0;
   #isRetired = false;
   readonly #shownDots = new Map<OriginId, number>();
@@ -121,10 +122,16 @@ export class RemotePartition implements Keyspace {
     return this.can.order ? { revision: this.revision } : { dots: dotsOf(this.#shownDots) };
   }
 
+  /** The floor of `follower` reads. It omits the leader's answers, which a follower applies up to a heartbeat late. */
+  get shownByFollowers(): Seen {
+    return { revision: this.#followerRevision };
+  }
+
   /** Takes over from a local member that has shown `seen`. */
   succeed({ dots = [], revision = this.revision }: Seen): void {
     this.isUsed = true;
     this.#observe(revision);
+    this.#followerRevision = this.revision;
     for (const dot of dots) this.#observeDot(dot);
   }
 
@@ -134,7 +141,7 @@ export class RemotePartition implements Keyspace {
   }
 
   forgetShown(): void {
-    this.revision = 0 as Revision;
+    this.revision = this.#followerRevision = 0 as Revision;
     this.#shownDots.clear();
   }
 
@@ -232,6 +239,8 @@ export class RemotePartition implements Keyspace {
         if (reader instanceof KvorumError) return waiter.onError(token, reader);
         this.keys = reader.size;
         this.#observe(reader.revision);
+        if (consistency === 'follower' && reader.revision > this.#followerRevision)
+          this.#followerRevision = reader.revision;
         if (!this.can.order) for (const dot of shownByRead(this, reader, options).dots ?? []) this.#observeDot(dot);
         reader.origin = { partition: this, generation, holder, sequence: ++this.#fetches };
         options.onFetched?.(reader.misses);

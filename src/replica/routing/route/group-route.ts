@@ -396,7 +396,8 @@ export class GroupRoute implements PartitionKeyspace {
         else waiter.onError(token, refusal);
       },
     };
-    this.remote.read(consistency, observing, token, after(this.remote.shown, options));
+    const floor = consistency === 'follower' && !this.isUnderRepair ? this.remote.shownByFollowers : this.remote.shown;
+    this.remote.read(consistency, observing, token, after(floor, options));
   }
 
   /** Drops a floor that no holder reaches, and returns the error for the client. */

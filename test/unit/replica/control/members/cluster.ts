@@ -151,6 +151,10 @@ export class GrowingCluster {
     }
   }
 
+  get nowMs(): number {
+    return this.#time.clock.monotonicMs();
+  }
+
   sleep(ms: number): Promise<void> {
     return new Promise((resolve) => void this.#time.scheduler.after(ms, resolve));
   }
