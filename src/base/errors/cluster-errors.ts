@@ -89,7 +89,7 @@ export const CLUSTER_ERRORS = {
     resp: 'TRYAGAIN',
     exit: 5,
     retry: 'after',
-    help: 'A recorded change goes on by itself: `kvorum member list` shows what it waits for. The request may be repeated.',
+    help: 'A recorded change goes on by itself: `kvorum member list` shows what it waits for. Repeat a request only if it is not listed there.',
   },
   unknown_member: {
     title: 'There is no such member',

@@ -6,6 +6,7 @@ import type { Candidate } from '../../../cluster/planner/types.js';
 import { UNKNOWN_MEMBERSHIP, type Membership } from '../../../engines/raft/membership.js';
 import { ownerOf } from '../../../engines/semisync/ballot.js';
 import { CAPABILITIES } from '../../capabilities.js';
+import type { DiskRooms } from '../../disks/disk-rooms.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
@@ -29,7 +30,7 @@ import {
   type Intent,
   type Intents,
 } from './intents.js';
-import { OlderLeaver } from './older-leaver.js';
+import { SilentLeaver } from './silent-leaver.js';
 import { joinMemberships, type GroupState, type Situation } from './situation.js';
 import { verdictOn, type Advance } from './stages.js';
 
@@ -51,6 +52,7 @@ export interface ReconcilerOptions {
   readonly logger: Logger;
   readonly isUp: Situation['isUp'];
   readonly isOlder: Situation['isOlder'];
+  readonly disks?: Pick<DiskRooms, 'bytesOf'> | undefined;
   /** The membership of the group that older releases change first. */
   clusterMembership(): Membership | null;
   records(): readonly PlacedRecord[];
@@ -74,7 +76,7 @@ export class Reconciler {
   readonly #successionMs = new WeakMap<AnyMember, number>();
   #handovers = new WeakMap<AnyMember, Handover>();
   #absentSinceMs = new Map<ReplicaId, number>();
-  #olderLeavers = new Map<ReplicaId, OlderLeaver>();
+  #silentLeavers = new Map<ReplicaId, SilentLeaver>();
   #checkedMs = 0;
 
   constructor(options: ReconcilerOptions) {
@@ -149,7 +151,8 @@ export class Reconciler {
       rebuilding: readReplacements(system.reader).rebuilding,
       isUp,
       isOlder,
-      isQuiet: (id) => this.#olderLeavers.get(id)?.isQuiet === true,
+      isFull: (id) => this.#isFull(id),
+      isQuiet: (id) => this.#silentLeavers.get(id)?.isQuiet === true,
       absentMs: (id) => clock.monotonicMs() - (this.#absentSinceMs.get(id) ?? Infinity),
     };
   }
@@ -161,7 +164,7 @@ export class Reconciler {
     // A replica that is cut off itself cannot tell who is absent.
     const absent = system.caughtUp ? leaversOf(this.intents).filter(({ id }) => !isUp(id)) : [];
     this.#absentSinceMs = new Map(absent.map(({ id }) => [id, this.#absentSinceMs.get(id) ?? nowMs]));
-    this.#watchOlderLeavers(nowMs);
+    this.#watchSilentLeavers(nowMs);
     const situation = this.observe();
     for (const state of situation.groups) {
       if (this.#options.serves?.(state.group) === false) continue;
@@ -174,15 +177,19 @@ export class Reconciler {
     if (system.caughtUp) this.#steps.run('intents', () => this.#report(situation) ?? this.#coordinate(situation));
   }
 
-  #watchOlderLeavers(nowMs: number): void {
+  #isFull(id: ReplicaId): boolean {
+    return (this.#options.disks?.bytesOf(id, 'deleteBytes') ?? Infinity) <= 0;
+  }
+
+  #watchSilentLeavers(nowMs: number): void {
     const { isOlder, members } = this.#options;
-    const older = departing(this.intents).filter(isOlder);
-    this.#olderLeavers = new Map(older.map((id) => [id, this.#olderLeavers.get(id) ?? new OlderLeaver(id)]));
-    if (older.length === 0) return;
+    const silent = departing(this.intents).filter((id) => isOlder(id) || this.#isFull(id));
+    this.#silentLeavers = new Map(silent.map((id) => [id, this.#silentLeavers.get(id) ?? new SilentLeaver(id)]));
+    if (silent.length === 0) return;
     const unplaced = [...members.values()]
       .filter(isLeaderless)
       .filter(({ group }) => !this.#options.isPlaced(group) && !this.#options.isUnrecorded(group));
-    for (const leaver of this.#olderLeavers.values()) leaver.check(unplaced, nowMs);
+    for (const leaver of this.#silentLeavers.values()) leaver.check(unplaced, nowMs);
   }
 
   /** Whether this replica acts for a raft group: as its leader, or as the first member that can stand in for an older one. */

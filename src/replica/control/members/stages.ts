@@ -69,7 +69,7 @@ function leavesFirst(situation: Situation, { givesUpAfterMs, id }: Leaving): boo
 }
 
 function leave(situation: Situation, intent: Leaving): Advance | Wait {
-  const { cluster, isOlder, isQuiet, isUp, leaderless, records } = situation;
+  const { cluster, isFull, isOlder, isQuiet, isUp, leaderless, records } = situation;
   const { givesUpAfterMs, id, stage } = intent;
   const to = (next: Leaving['stage']): Advance => ({ next: { ...intent, stage: next } });
   if (stage === 'removed') return waitForGroups(situation, lateGroups(situation, id)) ?? { next: null };
@@ -99,7 +99,9 @@ function leave(situation: Situation, intent: Leaving): Advance | Wait {
   // The report covers no placed partition, and the replica may have gone down again before its moves had ended.
   const isSource = records.some((record) => heldBy({ ...situation, isUp: () => true }, record, id) > 0);
   if ((stage === 'handedOver' && !isSource) || membershipStatusOf(id, cluster) === 'unknown') return to('removed');
-  if (isOlder(id) && (leaderless.length === 0 || isQuiet(id))) return to('removed');
+  if ((isOlder(id) || isFull(id)) && (leaderless.length === 0 || isQuiet(id))) return to('removed');
+  if (isFull(id))
+    return { waitsFor: `the writes that only ${id} has. If this lasts, free some space on its full disk` };
   if (isOlder(id))
     return {
       waitsFor: `${id} to take no more writes in ${listOf(leaderless)}. Its release cannot refuse them: move its clients away, or upgrade it`,

@@ -41,7 +41,7 @@ import {
 } from './records.js';
 import { Splitter, type SplitterOptions } from './splitter.js';
 import type { DeclaredGroups } from '../declared/declared-groups.js';
-import { Reconciler } from '../members/reconciler.js';
+import { Reconciler, type ReconcilerOptions } from '../members/reconciler.js';
 
 /** Polling interval of a split while writes are held. */
 const STEP_MS = 2;
@@ -76,6 +76,7 @@ export interface SystemGroupOptions extends Pick<SplitterOptions, 'isLost' | 'on
   regionOf(replica: ReplicaId): string | null;
   /** Whether the replica is connected, and runs a release that knows no intents. */
   readonly isOlder: (replica: ReplicaId) => boolean;
+  readonly disks?: ReconcilerOptions['disks'];
   /** Called when the joining or leaving replicas have changed. */
   onIntents(): void;
   /** Whether the local member serves its group. One under repair takes no part in moves and splits. */

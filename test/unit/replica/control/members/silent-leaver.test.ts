@@ -1,6 +1,9 @@
 import t from 'tap';
+import { replicaId } from '../../../../../src/base/brand.js';
 import { RELEASE_0_5 } from '../../../../../src/base/releases.js';
+import { verdictOn } from '../../../../../src/replica/control/members/stages.js';
 import { GrowingCluster, remove } from './cluster.js';
+import { group, members, situation } from './situations.js';
 
 t.test('a leaver of 0.5 stays while it takes leaderless writes, and until they have arrived', async (t) => {
   const cluster = await GrowingCluster.found(t, { likes: { engine: 'lww' } }, RELEASE_0_5);
@@ -29,4 +32,11 @@ t.test('a leaver of 0.5 stays while it takes leaderless writes, and until they h
   await cluster.settle('n1');
   t.strictSame(cluster.voters('n1'), ['n1,n2']);
   await cluster.until(() => cluster.at('n1').replica.leaderlessMembers[0]?.reader.get('last') !== undefined);
+});
+
+t.test('a leaver with a full disk needs no report once its writes have arrived', async (t) => {
+  const intent = { id: replicaId('n3'), state: 'leaving', stage: 'fenced' } as const;
+  const full = { ...situation(members('123'), [group('default')]), leaderless: ['likes'], isFull: () => true };
+  t.match(verdictOn(full, intent), { waitsFor: /full disk/ });
+  t.match(verdictOn({ ...full, isQuiet: () => true }, intent), { next: { stage: 'removed' } });
 });

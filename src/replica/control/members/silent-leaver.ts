@@ -8,10 +8,10 @@ const QUIET_MS = 1000;
 const ASK_MS = 250;
 
 /**
- * Stands in for the handover of a release that knows no intents, and so neither refuses writes nor reports. Its digests show
- * when it has stopped taking leaderless writes, and when they have all reached the connected members.
+ * Stands in for the report of a leaver that can make none: its release knows no intents, or its disk has no room for the fence.
+ * Its digests show when it has stopped taking leaderless writes, and when they have all reached the connected members.
  */
-export class OlderLeaver {
+export class SilentLeaver {
   isQuiet = false;
   readonly #id: ReplicaId;
   #batches = -1;
