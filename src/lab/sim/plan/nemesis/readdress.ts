@@ -1,8 +1,10 @@
+import { parseGroupId } from '../../../../base/brand.js';
 import { CURRENT_RELEASE } from '../../../../base/releases.js';
 import { formatAddress } from '../../../../config/address.js';
 import { withLater, withPeerPort } from '../../world/topology.js';
 import type { SimProcess } from '../../world/types.js';
 import { nemesis, type Nemesis, type Stage } from './stage.js';
+import { isLeaderless } from '../../../../replica/groups/any-member.js';
 import { SYSTEM_GROUP } from '../../../../replica/control/system/records.js';
 
 const POLL_MS = 50;
@@ -25,13 +27,28 @@ function mayMove(stage: Stage, process: SimProcess): boolean {
     );
 }
 
+/** Whether a group is changing from or to two voters, and so can elect no leader without `moved`. */
+function isMidChange(others: readonly SimProcess[], moved: SimProcess): boolean {
+  const sizes = new Map<string, number[]>();
+  for (const member of others.flatMap(({ served }) => [...(served?.members.values() ?? [])])) {
+    if (isLeaderless(member)) continue;
+    const { keyspace, partition } = parseGroupId(member.group);
+    const name = `${keyspace}/${partition}`;
+    for (const { membership } of [member.memberships.committed, member.memberships.latest]) {
+      for (const voters of [membership.voters, membership.outgoing])
+        if (voters.includes(moved.id)) sizes.set(name, [...(sizes.get(name) ?? []), voters.length]);
+    }
+  }
+  return [...sizes.values()].some((seen) => Math.min(...seen) <= 2 && Math.max(...seen) > 2);
+}
+
 /** Follows the manual where a group has no majority without the moved replica. Goes on after the faults have ended. */
 function vouchFor(stage: Stage, moved: SimProcess, leaderlessMs = 0): void {
   const { processes, time } = stage.world;
   const others = [...processes.values()].filter((other) => other !== moved);
   const unaware = others.filter((other) => other.served !== null && !knowsAddress(other, moved));
   if (!processes.has(moved.id) || others.every((other) => knowsAddress(other, moved))) return;
-  const isWhole = others.every(({ served }) => served?.repair.isBusy === false);
+  const isWhole = others.every(({ served }) => served?.repair.isBusy === false) && !isMidChange(others, moved);
   const isLed = isWhole && others.some((other) => other.memberOf(SYSTEM_GROUP)?.caughtUp !== false);
   const { address, id } = moved;
   for (const other of leaderlessMs >= PATIENCE_MS ? unaware : []) {
