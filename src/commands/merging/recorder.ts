@@ -168,7 +168,7 @@ export class EffectRecorder {
     // An adoption that must outrank a later write would also outrank a DEL of the item that has yet to arrive.
     if (ranksAfter > item.modRevision && ranksAfter > this.#closedTo())
       throw new KeyBusy(
-        'The key was written under both rules of a switch. It can only be read, set or deleted until all members have those writes',
+        'The key was written under both rules of a switch. Writes that keep its value or TTL are refused until all members have both',
       );
     const [value, deadlineMs] = [valueOf(item), item.expiresAtMs ?? 0];
     this.#clear(key, GENERATION_0, EVERYTHING);

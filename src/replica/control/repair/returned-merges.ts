@@ -46,6 +46,8 @@ export class ReturnedMerges {
   readonly #keys: LateKey[];
   /** The calls that are left of the keys taken so far. */
   #calls: CallRequest[] = [];
+  /** The keys of the current plan, each with its number of calls. */
+  #planned: (readonly [LateKey, number])[] = [];
   #isWaiting = false;
 
   constructor(batches: readonly OriginBatch[]) {
@@ -86,14 +88,26 @@ export class ReturnedMerges {
   }
 
   #plan({ kv, reader }: LeaderlessMember): void {
+    this.#planned = [];
     try {
       for (const late of this.#keys.slice(-WINDOW.calls).reverse()) {
         if (this.#calls.length >= WINDOW.calls) return;
-        this.#calls = this.#calls.concat(compensatingCommands(kv.merged, reader, late));
+        const calls = compensatingCommands(kv.merged, reader, late);
+        this.#calls = this.#calls.concat(calls);
+        this.#planned.push([late, calls.length]);
         this.#keys.pop();
       }
     } catch (error) {
       asReadError(error); // The key is taken again once it can be read.
+    }
+  }
+
+  /** Takes back the keys of which no call has run. A refusal may last, and their calls would overwrite what clients write meanwhile. */
+  #unplan(): void {
+    for (const [late, calls] of this.#planned.splice(0).reverse()) {
+      if (calls > this.#calls.length) return;
+      this.#calls.length -= calls;
+      this.#keys.push(late);
     }
   }
 
@@ -116,8 +130,11 @@ export class ReturnedMerges {
       this.written += replies.filter((reply) => !isError(reply)).length;
       end(list.length, replies.find((reply) => isError(reply))?.error);
     };
-    const onError = (_token: number, { code, message }: KvorumError): void =>
-      PASSING.has(code) ? end(0) : end(list.length, message);
+    const onError = (_token: number, { code, message }: KvorumError): void => {
+      if (!PASSING.has(code)) return end(list.length, message);
+      this.#unplan();
+      end(0);
+    };
     this.#isWaiting = true;
     member.writes.submit(
       { operations: [], calls: { list, ...CEILINGS } },

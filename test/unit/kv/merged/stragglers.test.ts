@@ -134,7 +134,7 @@ t.test('an item behind a later DEL is adopted only once no earlier delete can ar
   a.run('set deleted 1', 'set kept 1', 'set other 1', 'set other 2', 'del deleted kept');
   for (const key of ['deleted', 'kept']) write(c, key, 'v');
   a.receive();
-  t.throws(() => a.run('set other 3; expire deleted 60'), { code: 'busy' });
+  t.throws(() => a.run('set other 3; expire deleted 60'), { code: /^busy$/ });
   write(c, 'deleted', null);
   restateAll(group);
   a.kv.collect(a.kv.counter, group.nowMs, Infinity);
