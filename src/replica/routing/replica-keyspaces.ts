@@ -69,10 +69,7 @@ export class ReplicaKeyspaces {
       draining: () => options.draining(),
       joining: () => this.joining,
       admissionError: () => this.admissionError(),
-      full: () =>
-        replica.system?.reconciler.isFenced === true
-          ? new KvorumError('draining', `${replica.self} is leaving the cluster, and takes no writes`)
-          : options.full(),
+      full: () => this.#writeRefusal(),
     });
     const forwarder = replica.forwardWith({
       holders: (group) => this.#nearestFirst(this.table.holders(group)),
@@ -114,6 +111,15 @@ export class ReplicaKeyspaces {
     replica.onRepairChanged = () => this.table.followRepair();
     if (replica.system !== null)
       this.system = this.#followSystem(replica.system, groups.createSystem(replica.system), forwarder);
+  }
+
+  #writeRefusal(): KvorumError | null {
+    const { self, system } = this.#options.replica;
+    if (system?.reconciler.isFenced === true)
+      return new KvorumError('draining', `${self} is leaving the cluster, and takes no writes`);
+    const full = this.#options.full();
+    if (full !== null || system?.reconciler.mayBeFenced !== true) return full;
+    return new KvorumError('disk_full', `The disk of ${self} was full, and writes resume once it has caught up`);
   }
 
   #followSystem(group: SystemGroup, store: Keyspace, forwarder: Forwarder): SystemControl {

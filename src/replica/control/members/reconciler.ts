@@ -77,6 +77,8 @@ export class Reconciler {
   #handovers = new WeakMap<AnyMember, Handover>();
   #absentSinceMs = new Map<ReplicaId, number>();
   #silentLeavers = new Map<ReplicaId, SilentLeaver>();
+  /** The commit index of the system group when this replica's disk was last seen full. */
+  #commitWhenFull = 0;
   #checkedMs = 0;
 
   constructor(options: ReconcilerOptions) {
@@ -95,6 +97,11 @@ export class Reconciler {
     this.#handovers = new WeakMap();
     this.#checkedMs = Number.NEGATIVE_INFINITY;
     return true;
+  }
+
+  /** Whether entries that did not fit on the disk may fence this replica, whose peers then rely on it refusing writes. */
+  get mayBeFenced(): boolean {
+    return this.#commitWhenFull > this.#options.system.appliedIndex;
   }
 
   get isDeparting(): boolean {
@@ -165,6 +172,7 @@ export class Reconciler {
     const absent = system.caughtUp ? leaversOf(this.intents).filter(({ id }) => !isUp(id)) : [];
     this.#absentSinceMs = new Map(absent.map(({ id }) => [id, this.#absentSinceMs.get(id) ?? nowMs]));
     this.#watchSilentLeavers(nowMs);
+    if (this.#isFull(this.#options.self)) this.#commitWhenFull = system.raft.groupCommitIndex ?? this.#commitWhenFull;
     const situation = this.observe();
     for (const state of situation.groups) {
       if (this.#options.serves?.(state.group) === false) continue;

@@ -78,7 +78,7 @@ t.test('a leaver returns to promise in a semisync group that it has missed, whos
   await cluster.change('n2', remove('n5'), null);
   await cluster.until(isFinal);
   await cluster.sleep(5000);
-  t.match(cluster.at('n2').members.changes, [{ waitsFor: 'a leader in keyspace feed' }]);
+  t.has(cluster.at('n2').members.changes, [{ waitsFor: 'a leader in keyspace feed' }]);
   cluster.isolate('n5', false);
   cluster.isolate('n1');
   await cluster.settle('n2');

@@ -1,6 +1,7 @@
 import t from 'tap';
 import { replicaId } from '../../../../../src/base/brand.js';
 import { RELEASE_0_5 } from '../../../../../src/base/releases.js';
+import { Reconciler, type ReconcilerOptions } from '../../../../../src/replica/control/members/reconciler.js';
 import { verdictOn } from '../../../../../src/replica/control/members/stages.js';
 import { GrowingCluster, remove } from './cluster.js';
 import { group, members, situation } from './situations.js';
@@ -38,5 +39,35 @@ t.test('a leaver with a full disk needs no report once its writes have arrived',
   const intent = { id: replicaId('n3'), state: 'leaving', stage: 'fenced' } as const;
   const full = { ...situation(members('123'), [group('default')]), leaderless: ['likes'], isFull: () => true };
   t.match(verdictOn(full, intent), { waitsFor: /full disk/ });
-  t.match(verdictOn({ ...full, isQuiet: () => true }, intent), { next: { stage: 'removed' } });
+  t.has(verdictOn({ ...full, isQuiet: () => true }, intent), { next: { stage: 'removed' } });
+});
+
+t.test('a replica that has missed system entries for lack of room takes no write until it has them', async (t) => {
+  const memberships = { committed: { membership: members('123') } };
+  const system = { appliedIndex: 5, raft: { groupCommitIndex: 7 }, reader: new Map(), memberships };
+  let room = 1;
+  const none = {
+    members: new Map(),
+    records: () => [],
+    candidates: () => [],
+    isOlder: () => false,
+    clusterMembership: () => null,
+  };
+  const reconciler = new Reconciler({
+    ...none,
+    system,
+    disks: { bytesOf: () => room },
+  } as unknown as ReconcilerOptions);
+  const seen = [1, 0, 1].map((bytes, step) => {
+    room = bytes;
+    reconciler.check(1000 * (step + 1));
+    return reconciler.mayBeFenced;
+  });
+  t.same(seen, [false, true, true]);
+
+  const cluster = await GrowingCluster.found(t, { likes: { engine: 'lww' } });
+  Object.defineProperty(cluster.at('n3').reconciler, 'mayBeFenced', { get: () => reconciler.mayBeFenced });
+  t.equal(await cluster.put('n3', 'likes', 'k'), 'disk_full');
+  system.appliedIndex = 7;
+  t.equal(await cluster.put('n3', 'likes', 'k'), 'ok');
 });
