@@ -90,10 +90,13 @@ t.test('a clone does not displace a running original, and an empty disk succeeds
   await start('n3', { ...FOUNDERS, n2: 7 });
   await meet('n1', 'n3');
   await start('n3', { ...FOUNDERS, n3: 4 }, 'copy');
-  const closings = (link: number): number => node('copy').router.links()[link]?.closedBy['duplicate_replica'] ?? 0;
+  const closings = (link: number, reason = 'duplicate_replica'): number =>
+    node('copy').router.links()[link]?.closedBy[reason] ?? 0;
   await until('the refusal by n1', () => closings(0) > 0);
   await start('n2', { ...FOUNDERS, n3: 7 });
-  await until('the clone withdraws from n2, which is cut off from the original', () => closings(1) > 1);
+  // If the original leads a group, n2 refuses the clone before the clone can withdraw.
+  const isKeptOut = (): boolean => closings(1) > 1 || closings(1, 'wrong_recipient') > 3;
+  await until('no link between the clone and n2, which is cut off from the original', isKeptOut);
   t.has(node('n2').router.links()[1], { address: at(7).peer, connected: false });
 
   await stop('copy', 'n3');
