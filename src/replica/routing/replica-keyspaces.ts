@@ -117,9 +117,7 @@ export class ReplicaKeyspaces {
     const { self, system } = this.#options.replica;
     if (system?.reconciler.isFenced === true)
       return new KvorumError('draining', `${self} is leaving the cluster, and takes no writes`);
-    const full = this.#options.full();
-    if (full !== null || system?.reconciler.mayBeFenced !== true) return full;
-    return new KvorumError('disk_full', `The disk of ${self} was full, and writes resume once it has caught up`);
+    return this.#options.full();
   }
 
   #followSystem(group: SystemGroup, store: Keyspace, forwarder: Forwarder): SystemControl {

@@ -30,6 +30,13 @@ export const RECONCILER_MUTANTS: readonly Mutant[] = [
     edits: [edit(STAGES, 'if (isUp(id) && givesUpAfterMs !== undefined)', 'if (false)')],
   },
   {
+    name: 'unfenced-leaver-removed',
+    title: 'a leaver that cannot record the fence is removed without a handover',
+    rule: 'M11',
+    test: 'test/unit/replica/control/members/unfenced-leaver.test.ts',
+    edits: [edit(STAGES, 'waitForFence(situation, id);', 'null;')],
+  },
+  {
     name: 'quorums-checked-once',
     title: 'a removal that has begun ignores the loss of another voter',
     rule: 'M8',

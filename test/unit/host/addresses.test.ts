@@ -8,6 +8,7 @@ import type { MemberRequest } from '../../../src/replica/member-control.js';
 import { TestAuthority } from '../../fixtures/certificates.js';
 import { encodeRequest, RawClient } from '../../fixtures/resp-wire.js';
 import { FOUNDERS, sites, until } from './sites.js';
+import { handOver } from '../../../src/replica/control/system/leader-preference.js';
 
 t.test('peers follow a moved replica once they have a leader without it, and remember its address', async (t) => {
   const { at, call, meet, node, seen, start, stop } = await sites(t);
@@ -89,14 +90,16 @@ t.test('a clone does not displace a running original, and an empty disk succeeds
   await stop('n2', 'n3');
   await start('n3', { ...FOUNDERS, n2: 7 });
   await meet('n1', 'n3');
+  // If the original led a group, n2 would refuse the clone before the clone could withdraw.
+  await until('n1 leads', () => {
+    for (const member of node('n3').replica.raftMembers) handOver(member, replicaId('n1'));
+    return node('n1').replica.raftMembers.every(({ raft }) => raft.leader === 'n1');
+  });
   await start('n3', { ...FOUNDERS, n3: 4 }, 'copy');
-  const closings = (link: number, reason = 'duplicate_replica'): number =>
-    node('copy').router.links()[link]?.closedBy[reason] ?? 0;
+  const closings = (link: number): number => node('copy').router.links()[link]?.closedBy['duplicate_replica'] ?? 0;
   await until('the refusal by n1', () => closings(0) > 0);
   await start('n2', { ...FOUNDERS, n3: 7 });
-  // If the original leads a group, n2 refuses the clone before the clone can withdraw.
-  const isKeptOut = (): boolean => closings(1) > 1 || closings(1, 'wrong_recipient') > 3;
-  await until('no link between the clone and n2, which is cut off from the original', isKeptOut);
+  await until('the clone withdraws from n2, which is cut off from the original', () => closings(1) > 1);
   t.has(node('n2').router.links()[1], { address: at(7).peer, connected: false });
 
   await stop('copy', 'n3');

@@ -76,8 +76,11 @@ export class MemberRequests implements MemberControl {
 
   #waitOf(situation: Situation, intent: Intent): Wait {
     const { group, replica } = this.#options;
-    if (group.member.raft.leader === null)
+    if (group.member.raft.leader === null) {
+      const { voters } = situation.cluster;
+      if (2 * voters.filter(situation.isUp).length > voters.length) return { waitsFor: 'the election of a leader' };
       return { waitsFor: `a majority of the voters, which ${replica.self} does not reach`, isBlocked: true };
+    }
     const refusal = replica.level.refusalOf(intent.id);
     if (refusal !== null) return { waitsFor: `an upgrade: ${refusal}`, isBlocked: true };
     const verdict = verdictOn(situation, intent);

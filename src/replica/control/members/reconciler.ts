@@ -30,7 +30,6 @@ import {
   type Intent,
   type Intents,
 } from './intents.js';
-import { SilentLeaver } from './silent-leaver.js';
 import { joinMemberships, type GroupState, type Situation } from './situation.js';
 import { verdictOn, type Advance } from './stages.js';
 
@@ -76,9 +75,6 @@ export class Reconciler {
   readonly #successionMs = new WeakMap<AnyMember, number>();
   #handovers = new WeakMap<AnyMember, Handover>();
   #absentSinceMs = new Map<ReplicaId, number>();
-  #silentLeavers = new Map<ReplicaId, SilentLeaver>();
-  /** The commit index of the system group when this replica's disk was last seen full. */
-  #commitWhenFull = 0;
   #checkedMs = 0;
 
   constructor(options: ReconcilerOptions) {
@@ -97,11 +93,6 @@ export class Reconciler {
     this.#handovers = new WeakMap();
     this.#checkedMs = Number.NEGATIVE_INFINITY;
     return true;
-  }
-
-  /** Whether entries that did not fit on the disk may fence this replica, whose peers then rely on it refusing writes. */
-  get mayBeFenced(): boolean {
-    return this.#commitWhenFull > this.#options.system.appliedIndex;
   }
 
   get isDeparting(): boolean {
@@ -158,8 +149,7 @@ export class Reconciler {
       rebuilding: readReplacements(system.reader).rebuilding,
       isUp,
       isOlder,
-      isFull: (id) => this.#isFull(id),
-      isQuiet: (id) => this.#silentLeavers.get(id)?.isQuiet === true,
+      isFull: (id) => (options.disks?.bytesOf(id, 'deleteBytes') ?? Infinity) <= 0,
       absentMs: (id) => clock.monotonicMs() - (this.#absentSinceMs.get(id) ?? Infinity),
     };
   }
@@ -171,8 +161,6 @@ export class Reconciler {
     // A replica that is cut off itself cannot tell who is absent.
     const absent = system.caughtUp ? leaversOf(this.intents).filter(({ id }) => !isUp(id)) : [];
     this.#absentSinceMs = new Map(absent.map(({ id }) => [id, this.#absentSinceMs.get(id) ?? nowMs]));
-    this.#watchSilentLeavers(nowMs);
-    if (this.#isFull(this.#options.self)) this.#commitWhenFull = system.raft.groupCommitIndex ?? this.#commitWhenFull;
     const situation = this.observe();
     for (const state of situation.groups) {
       if (this.#options.serves?.(state.group) === false) continue;
@@ -183,21 +171,6 @@ export class Reconciler {
       );
     }
     if (system.caughtUp) this.#steps.run('intents', () => this.#report(situation) ?? this.#coordinate(situation));
-  }
-
-  #isFull(id: ReplicaId): boolean {
-    return (this.#options.disks?.bytesOf(id, 'deleteBytes') ?? Infinity) <= 0;
-  }
-
-  #watchSilentLeavers(nowMs: number): void {
-    const { isOlder, members } = this.#options;
-    const silent = departing(this.intents).filter((id) => isOlder(id) || this.#isFull(id));
-    this.#silentLeavers = new Map(silent.map((id) => [id, this.#silentLeavers.get(id) ?? new SilentLeaver(id)]));
-    if (silent.length === 0) return;
-    const unplaced = [...members.values()]
-      .filter(isLeaderless)
-      .filter(({ group }) => !this.#options.isPlaced(group) && !this.#options.isUnrecorded(group));
-    for (const leaver of this.#silentLeavers.values()) leaver.check(unplaced, nowMs);
   }
 
   /** Whether this replica acts for a raft group: as its leader, or as the first member that can stand in for an older one. */

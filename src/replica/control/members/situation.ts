@@ -42,8 +42,6 @@ export interface Situation {
   readonly isOlder: (id: ReplicaId) => boolean;
   /** Whether the replica is connected, and its disk is so full that it refuses even deletes. */
   readonly isFull: (id: ReplicaId) => boolean;
-  /** Whether an older or full leaver takes no more leaderless writes, and has passed on the earlier ones. */
-  readonly isQuiet: (id: ReplicaId) => boolean;
   /** The time for which a leaving replica has been unreachable. */
   readonly absentMs: (id: ReplicaId) => number;
 }

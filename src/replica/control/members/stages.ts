@@ -69,7 +69,7 @@ function leavesFirst(situation: Situation, { givesUpAfterMs, id }: Leaving): boo
 }
 
 function leave(situation: Situation, intent: Leaving): Advance | Wait {
-  const { cluster, isFull, isOlder, isQuiet, isUp, leaderless, records } = situation;
+  const { cluster, isFull, isOlder, isUp, records } = situation;
   const { givesUpAfterMs, id, stage } = intent;
   const to = (next: Leaving['stage']): Advance => ({ next: { ...intent, stage: next } });
   if (stage === 'removed') return waitForGroups(situation, lateGroups(situation, id)) ?? { next: null };
@@ -84,7 +84,8 @@ function leave(situation: Situation, intent: Leaving): Advance | Wait {
 
   const planned = plannedOn(situation, id);
   // The children of a split start with the members that their parent had when it was closed.
-  const work = waitForSplits(isUp(id) ? records : planned) ?? moveAway(situation, intent, planned);
+  const work =
+    waitForSplits(isUp(id) ? records : planned) ?? moveAway(situation, intent, planned) ?? waitForFence(situation, id);
   if (work !== null) return stage === 'draining' ? work : to('draining');
   if (stage === 'draining') return to('fenced');
 
@@ -99,13 +100,8 @@ function leave(situation: Situation, intent: Leaving): Advance | Wait {
   // The report covers no placed partition, and the replica may have gone down again before its moves had ended.
   const isSource = records.some((record) => heldBy({ ...situation, isUp: () => true }, record, id) > 0);
   if ((stage === 'handedOver' && !isSource) || membershipStatusOf(id, cluster) === 'unknown') return to('removed');
-  if ((isOlder(id) || isFull(id)) && (leaderless.length === 0 || isQuiet(id))) return to('removed');
-  if (isFull(id))
-    return { waitsFor: `the writes that only ${id} has. If this lasts, free some space on its full disk` };
-  if (isOlder(id))
-    return {
-      waitsFor: `${id} to take no more writes in ${listOf(leaderless)}. Its release cannot refuse them: move its clients away, or upgrade it`,
-    };
+  // Such a replica cannot report, and gets here only without leaderless keyspaces.
+  if (isOlder(id) || isFull(id)) return to('removed');
   if (isUp(id)) return { waitsFor: `${id} to answer its writes in flight, and to hand over those that only it has` };
   return waitForReturn(situation, intent) ?? to('removed');
 }
@@ -148,6 +144,16 @@ function moveAway(situation: Situation, intent: Leaving, planned: readonly Place
   return held === 0
     ? null
     : { waitsFor: `the partitions of ${intent.id} to move, ${held} left: kvorum rebalance --status` };
+}
+
+/** Holds a leaver that cannot record the fence, because it could acknowledge a leaderless write after any handover. */
+function waitForFence({ isFull, isOlder, leaderless }: Situation, id: ReplicaId): Wait | null {
+  if (leaderless.length === 0 || !(isOlder(id) || isFull(id))) return null;
+  const need = isOlder(id) ? `the upgrade of ${id}` : `free space on the full disk of ${id}`;
+  return {
+    waitsFor: `${need}, so that it can hand over the writes that only it has in ${listOf(leaderless)}. To discard those, stop it and run: kvorum member remove ${id}`,
+    isBlocked: true,
+  };
 }
 
 function waitForReturn({ absentMs, leaderless }: Situation, { givesUpAfterMs, id }: Leaving): Wait | null {

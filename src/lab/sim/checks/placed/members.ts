@@ -1,5 +1,4 @@
 import type { ReplicaId } from '../../../../base/brand.js';
-import { CAPABILITY } from '../../../../base/releases.js';
 import {
   intentOf,
   NO_INTENTS,
@@ -27,8 +26,6 @@ export class MemberChecks implements Observer {
   readonly #records: RecordChecks;
   readonly #begunMs = new Map<ReplicaId, number>();
   readonly #stages = new Map<ReplicaId, number>();
-  /** The replicas that have run a release without handovers while they were fenced. */
-  readonly #older = new Set<ReplicaId>();
   #revision = 0;
 
   constructor(world: Pick<World, 'processes' | 'time'>, records: RecordChecks) {
@@ -60,13 +57,10 @@ export class MemberChecks implements Observer {
   }
 
   #onLeaving({ givesUpAfterMs = Infinity, id, stage }: Leaving, hasHandedOver: boolean): void {
-    const { processes, time } = this.#world;
-    if (stage === 'fenced' && (processes.get(id)?.release.protocol ?? Infinity) < CAPABILITY.intents)
-      this.#older.add(id);
     if (stage !== 'removed' || this.removed.has(id)) return;
     this.removed.add(id);
-    const isOverdue = time.nowMs - (this.#begunMs.get(id) ?? 0) >= givesUpAfterMs;
-    if (!hasHandedOver && (isOverdue || this.#older.has(id))) this.givenUp.add(id);
+    const isOverdue = this.#world.time.nowMs - (this.#begunMs.get(id) ?? 0) >= givesUpAfterMs;
+    if (!hasHandedOver && isOverdue) this.givenUp.add(id);
   }
 
   /** Describes an intent that has not ended, or a group whose members are not the cluster's; null if there is none. */

@@ -33,7 +33,6 @@ export function situation(cluster: Membership, groups: readonly GroupState[], do
     rebuilding: null,
     isOlder: () => false,
     isFull: () => false,
-    isQuiet: () => false,
     absentMs: () => 0,
   };
   return {
