@@ -21,6 +21,8 @@ export class StabilityChecks implements Observer {
   readonly #members: LeaderlessCheckOptions['members'];
   readonly #collected = new Map<ReplicaId, number>();
   #collectedMax = 0;
+  /** The highest counter that a member has taken for stable. */
+  #claimedMax = 0;
   /** All batches up to this counter were checked. A member that joins later starts from the collected state, without them. */
   #checkedTo = 0;
 
@@ -69,19 +71,22 @@ export class StabilityChecks implements Observer {
   #forget(id: ReplicaId): void {
     this.#collected.delete(id);
     this.#collectedMax = Math.max(0, ...this.#collected.values());
+    this.#claimedMax = this.#collectedMax;
   }
 
   onTurn(process: SimProcess): void {
     const { id, leaderless } = process;
     if (leaderless === null) return;
     const { collectedTo } = leaderless.kv;
-    if (collectedTo === this.#collected.get(id)) return;
     this.#collected.set(id, collectedTo);
-    if (collectedTo <= this.#collectedMax) return;
-    this.#collectedMax = collectedTo;
-    if (collectedTo <= this.#checkedTo) return;
-    this.#checkStable(process, collectedTo);
-    this.#checkedTo = collectedTo;
+    this.#collectedMax = Math.max(this.#collectedMax, collectedTo);
+    // The stable counter is checked when it rises, because a member may join before the collection that follows.
+    const claimed = Math.max(collectedTo, leaderless.core.stable);
+    const hasRisen = claimed > this.#claimedMax;
+    this.#claimedMax = Math.max(this.#claimedMax, claimed);
+    if (!hasRisen || claimed <= this.#checkedTo) return;
+    this.#checkStable(process, claimed);
+    this.#checkedTo = claimed;
   }
 
   #checkStable(process: SimProcess, collectedTo: number): void {
