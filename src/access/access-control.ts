@@ -32,6 +32,8 @@ export interface AccessControlOptions {
   readonly first: User | null;
   /** True if metrics can be read without authentication. Default: false. */
   readonly openMetrics?: boolean;
+  /** True if Sentinel's discovery needs no authentication. Default: false. */
+  readonly openSentinel?: boolean;
   readonly clock?: Clock;
   readonly scheduler?: Scheduler;
 }
@@ -129,6 +131,10 @@ export class AccessControl {
 
   get openMetrics(): boolean {
     return this.#options.openMetrics === true;
+  }
+
+  get openSentinel(): boolean {
+    return this.#options.openSentinel === true;
   }
 
   /** Applies a new version of the cluster's users and tokens. */

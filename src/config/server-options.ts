@@ -345,6 +345,15 @@ export const SERVER_OPTIONS: readonly OptionSpec[] = [
     doc: 'Serve `/metrics` without authentication even if users exist, for a Prometheus without credentials.',
   },
   {
+    path: 'auth.openSentinel',
+    scope: 'auth',
+    type: 'boolean',
+    default: false,
+    doc:
+      "Answer Sentinel's discovery and failover events without a login, for clients that send sentinels none. " +
+      'This reveals the names of keyspaces and the addresses of replicas.',
+  },
+  {
     path: 'api.connectionsMax',
     scope: 'api',
     type: 'integer',

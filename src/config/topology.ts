@@ -265,6 +265,8 @@ export interface AuthConfig {
   readonly anonymous: (typeof ANONYMOUS)[number];
   /** Whether `/metrics` is readable without authentication. */
   readonly openMetrics: boolean;
+  /** True if Sentinel's discovery needs no login. */
+  readonly openSentinel: boolean;
 }
 
 export interface ApiConfig {

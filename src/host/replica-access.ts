@@ -38,8 +38,13 @@ export class ReplicaAccess {
   constructor(options: ReplicaAccessOptions) {
     this.#options = options;
     const { first, replica, topology } = options;
-    const { anonymous, openMetrics } = topology.auth;
-    this.control = new AccessControl({ anonymous: anonymous === 'none' ? null : anonymous, openMetrics, first });
+    const { anonymous, openMetrics, openSentinel } = topology.auth;
+    this.control = new AccessControl({
+      anonymous: anonymous === 'none' ? null : anonymous,
+      openMetrics,
+      openSentinel,
+      first,
+    });
     this.follow();
     const { learners = [], voters = [] } = replica.system?.member.memberships.committed.membership ?? {};
     const isListed = [...voters, ...learners].includes(replica.self);

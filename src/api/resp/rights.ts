@@ -119,18 +119,35 @@ export function checkRightsKept(client: Client): void {
 }
 
 /** True if the client's rights still cover all of its subscriptions. */
-export function maySubscribe({ principal, subscriber }: Pick<Client, 'principal' | 'subscriber'>): boolean {
+export function maySubscribe({
+  principal,
+  server,
+  subscriber,
+}: Pick<Client, 'principal' | 'server' | 'subscriber'>): boolean {
   if (principal.unlimited) return true;
+  const isOpen = (name: string): boolean => server.access.openSentinel && isSentinelEvent(name);
   return (['channel', 'pattern', 'shard'] as const).every((kind) =>
-    subscriber.names(kind).every((name) => mayUseChannel(principal, 'read', name, kind === 'pattern')),
+    subscriber
+      .names(kind)
+      .every(
+        (name) => (kind !== 'shard' && isOpen(name)) || mayUseChannel(principal, 'read', name, kind === 'pattern'),
+      ),
   );
+}
+
+/** True for the queries of SENTINEL, and for the commands that begin, check and end a subscription to its events. */
+function isDiscovery({ subscriber }: Client, { channels, flags, name }: AccessRequest): boolean {
+  if (name === 'subscribe' || name === 'psubscribe') return channels.every(isSentinelEvent);
+  if (name === 'ping' || name === 'unsubscribe' || name === 'punsubscribe') return subscriber.active;
+  return name.startsWith('sentinel|') && !flags.includes('admin');
 }
 
 /** Refuses a command that a restricted client may not run, and records the denial. */
 export function refusedTo(client: Client, command: CommandMetadata, request: Request): Refusal | null {
   const asked = accessRequestOf(command, request);
   const { principal, server } = client;
-  const { missing } = server.access;
+  const { missing, openSentinel } = server.access;
+  if (openSentinel && isDiscovery(client, asked)) return null;
   if (missing !== null) {
     // FUNCTION shows library names to any user, so it must not answer a client that may turn out to need a login.
     const needsUser = command.name === 'function' || denialOf(principal, keyspaceOf(client).name, asked) !== null;

@@ -160,3 +160,17 @@ t.test('every user may discover masters and subscribe to events, but only after 
     'psubscribe +slave',
   ]);
 });
+
+t.test('openSentinel answers discovery without a login, and nothing else', async (t) => {
+  const access = accessWith({ users: USERS }, { openSentinel: true });
+  const client = await (await start(t, LONG_MS, { access })).open();
+  t.equal(await masterOf(client), N1);
+  for (const query of ['masters', 'master mymaster', 'slaves mymaster', 'sentinels mymaster'])
+    t.match(await client.ask('SENTINEL', ...query.split(' ')), /^\*\d/, query);
+  const refused = `GET k; SET k v; PING; INFO; ROLE; HELLO 3; MULTI; CLIENT LIST; PUBSUB CHANNELS; SENTINEL failover mymaster;
+    PUBLISH +sdown x; SUBSCRIBE +sdown news; SUBSCRIBE __sentinel__:hello; PSUBSCRIBE *; SSUBSCRIBE +sdown`;
+  for (const line of refused.split(/;\s+/)) t.match(await client.ask(...line.split(' ')), /^-NOAUTH /, line);
+  t.equal(words(await client.ask('SUBSCRIBE', '+switch-master')), 'subscribe +switch-master');
+  t.equal(words(await client.ask('PING', 'x')), 'pong x');
+  t.equal(words(await client.ask('UNSUBSCRIBE')), 'unsubscribe +switch-master');
+});
