@@ -1,8 +1,14 @@
 /** The commands that add, remove and list the entries of a stream. */
 import { compareIds, idAfter, idText, isMinId, uint64, type StreamId } from '../kv/collections/stream-id.js';
 import { SEGMENT_ENTRIES_MAX, stringsSize } from '../kv/collections/stream-segment.js';
-import { ENTRY_BYTES_MAX, ENTRY_STRINGS_MAX, Stream, type TrimRule } from '../kv/collections/stream.js';
-import { REDIS_7_4_LEVEL } from '../kv/feature-level.js';
+import {
+  ENTRY_BYTES_MAX,
+  ENTRY_STRINGS_MAX,
+  Stream,
+  type ReferencePolicy,
+  type TrimRule,
+} from '../kv/collections/stream.js';
+import { REDIS_7_4_LEVEL, STREAM_REFERENCES_LEVEL } from '../kv/feature-level.js';
 import { integerOf, stringOf, wordOf } from './arguments.js';
 import { defineCommands, type Arguments, type Definition, type Run } from './definition.js';
 import {
@@ -17,6 +23,7 @@ import {
   type ErrorReply,
 } from './replies.js';
 import { ReplyRoom } from './reply-limit.js';
+import { DELETION_COMMANDS, isReferencePolicy, REFERENCE_POLICY } from './stream-deletions.js';
 import { XINFO } from './stream-info.js';
 import { READ_COMMANDS } from './stream-reads.js';
 import {
@@ -57,6 +64,7 @@ interface Options {
   threshold: TrimRule['threshold'] | null;
   isApproximate: boolean;
   limit: number | null;
+  policy: ReferencePolicy | null;
   mayCreate: boolean;
   /** The id argument of XADD; null for `*`. */
   id: IdPattern | null;
@@ -64,8 +72,16 @@ interface Options {
   end: number;
 }
 
-function parseOptions(args: Arguments, isAdd: boolean): Options | ErrorReply {
-  const options: Options = { threshold: null, isApproximate: false, limit: null, mayCreate: true, id: null, end: 1 };
+function parseOptions(args: Arguments, isAdd: boolean, level: number): Options | ErrorReply {
+  const options: Options = {
+    threshold: null,
+    isApproximate: false,
+    limit: null,
+    policy: null,
+    mayCreate: true,
+    id: null,
+    end: 1,
+  };
   for (; options.end < args.length; options.end++) {
     const option = wordOf(args[options.end]);
     const hasValue = options.end + 1 < args.length;
@@ -78,6 +94,8 @@ function parseOptions(args: Arguments, isAdd: boolean): Options | ErrorReply {
       if (limit === null) return NOT_AN_INTEGER;
       if (limit < 0n) return { error: 'ERR The LIMIT argument must be >= 0.' };
       options.limit = Number(limit);
+    } else if (level >= STREAM_REFERENCES_LEVEL && options.policy === null && isReferencePolicy(option)) {
+      options.policy = option;
     } else if (!isAdd) return SYNTAX_ERROR;
     else if (option === 'nomkstream') options.mayCreate = false;
     else {
@@ -110,14 +128,15 @@ function parseThreshold(args: Arguments, strategy: 'maxlen' | 'minid', options: 
   return length < 0n ? { error: 'ERR The MAXLEN argument must be >= 0.' } : null;
 }
 
-function trim(stream: Stream, { isApproximate, limit, threshold }: Options): number {
+function trim(stream: Stream, { isApproximate, limit, policy, threshold }: Options): number {
   if (threshold === null) return 0;
   // LIMIT 0 lifts the limit.
-  return stream.trim({
+  const rule = {
     threshold,
     isApproximate,
     limit: isApproximate ? (limit ?? DEFAULT_TRIM_LIMIT) || Infinity : Infinity,
-  });
+  };
+  return policy === null || policy === 'keepref' ? stream.trim(rule) : stream.trimWithGroups(rule, policy);
 }
 
 /** The id of a new entry. `wanted` is the id argument, or the current time for `*`. */
@@ -131,7 +150,7 @@ function newId(lastId: StreamId, wanted: IdPattern | number): StreamId | ErrorRe
 }
 
 const xadd: Run = (tx, args) => {
-  const options = parseOptions(args, true);
+  const options = parseOptions(args, true, tx.level);
   if (isError(options)) return options;
   const fields = args.slice(options.end + 1);
   if (fields.length === 0 || fields.length % 2 === 1) return wrongArity('xadd');
@@ -152,7 +171,7 @@ const xadd: Run = (tx, args) => {
 };
 
 const xtrim: Run = (tx, args) => {
-  const options = parseOptions(args, false);
+  const options = parseOptions(args, false, tx.level);
   if (isError(options)) return options;
   const stream = openStream(tx, args[0]);
   if (stream === null) return 0;
@@ -238,6 +257,7 @@ const TRIM = block('trim', [
   string('threshold'),
   optional(integer('count', 'LIMIT')),
 ]);
+const POLICY: Argument = { ...REFERENCE_POLICY, since: '8.2.0' };
 const COUNT = optional(integer('count', 'COUNT'));
 const COMMON = { level: 2, since: '5.0.0' } as const satisfies Partial<Definition>;
 
@@ -250,6 +270,7 @@ export const STREAM_COMMANDS = defineCommands('stream', [
     arguments: [
       key('RW update'),
       optional(word('NOMKSTREAM')),
+      POLICY,
       optional(TRIM),
       oneOf('id_or_auto', [symbol('auto-id', '*'), string('id')]),
       multiple(block('field_value', [stored('field'), stored('value')])),
@@ -263,7 +284,7 @@ export const STREAM_COMMANDS = defineCommands('stream', [
     ...COMMON,
     summary: 'Remove the oldest entries of a stream',
     flags: ['write'],
-    arguments: [key('RW delete'), TRIM],
+    arguments: [key('RW delete'), TRIM, POLICY],
     work: 'value',
     run: xtrim,
   },
@@ -315,6 +336,7 @@ export const STREAM_COMMANDS = defineCommands('stream', [
     work: 'value',
     run: range(true),
   },
+  ...DELETION_COMMANDS,
   ...READ_COMMANDS,
   XINFO,
 ]);

@@ -34,6 +34,7 @@ export type KeyAccess =
   | 'RW delete'
   | 'RW insert'
   | 'RW update'
+  | 'RW update delete'
   | 'OW insert'
   | 'OW update'
   | 'RM delete';

@@ -1,6 +1,7 @@
 import t from 'tap';
 import {
   compareWithRedis,
+  compareWithRedis8,
   sorted,
   type Draw,
   type Family,
@@ -169,3 +170,36 @@ t.test('streams behave as in redis-server', (t) =>
     'segments of 4 KiB': family(segmentShapes(new Ids(0n, 150), 300), { ...KEEPS_STREAM, length: 200 }),
   }),
 );
+
+/** Removals among entries that two groups have read and acknowledged in part. A few large values fill a segment. */
+function referenceShapes(ids: Ids, valueBytes: number, kept: number): Family['shapes'] {
+  const group = (d: Draw): string => d.one('g', 'h');
+  const policy = (d: Draw): Words => d.one([], ['KEEPREF'], ['delref'], ['DELREF'], ['ACKED'], ['ACKED'], ['acked']);
+  const withPolicy = (d: Draw, words: Words): Words =>
+    d.prng.between(0, 5) > 0 ? [...policy(d), ...words] : [...d.maybe(...policy(d)), ...words, ...policy(d)];
+  const idList = (d: Draw): Words => {
+    const list = d.times(1, 5, () => ids.recent(d));
+    return withPolicy(d, ['IDS', d.prng.between(0, 11) > 0 ? String(list.length) : d.integer(-1, 6), ...list]);
+  };
+  const fields = (d: Draw): Words => ['f', 'v'.repeat(d.prng.between(0, valueBytes))];
+  const trim = (d: Draw): Words => withPolicy(d, trimOptions(d, ids, kept));
+  return [
+    ...Array.from({ length: 7 }, () => add(ids, fields)),
+    (d) => ['XGROUP', ...d.one(['CREATE', d.key(), group(d), '0'], ['CREATE', d.key(), group(d), '$'], ['SETID', d.key(), group(d), ids.recent(d)])], // prettier-ignore
+    (d) => ['XREADGROUP', 'GROUP', group(d), d.one('ann', 'bob'), 'COUNT', d.one('2', '20'), 'STREAMS', d.key(), '>'],
+    (d) => ['XREADGROUP', 'GROUP', group(d), 'ann', ...d.maybe('NOACK'), 'STREAMS', d.key(), '>'],
+    (d) => ['XACK', d.key(), group(d), ...d.times(1, 12, () => ids.recent(d))],
+    (d) => ['XACKDEL', d.key(), group(d), ...idList(d)],
+    (d) => ['XDELEX', d.key(), ...idList(d)],
+    (d) => d.one(['XTRIM', d.key(), ...trim(d)], ['XADD', d.key(), ...trim(d), ids.next(d), ...fields(d)]),
+    (d) => d.one(['XPENDING', d.key(), group(d)], ['XLEN', d.key()], ['XINFO', 'GROUPS', d.key()]),
+  ];
+}
+
+t.test('removals treat consumer groups as in Redis 8', (t) => {
+  const inspect = (key: string): Words[] => ['g', 'h'].map((group) => ['XPENDING', key, group, '-', '+', '999']);
+  return compareWithRedis8(t, {
+    'one segment': family(referenceShapes(new Ids(0n, 8), 2, 9), { inspect, keys: ['a', 'b'] }),
+    'many segments': family(referenceShapes(new Ids(0n, 25), 1500, 40), { ...KEEPS_STREAM, inspect }),
+  });
+});

@@ -16,6 +16,7 @@ function run(t: Test, npm: string): { readonly status: number | null; readonly l
       node24: '',
       'redis-server': '',
       'redis-server-7.4': '',
+      'redis-server-8': '',
       'apt-get': '#!/bin/sh\n',
     },
   });
@@ -27,6 +28,7 @@ function run(t: Test, npm: string): { readonly status: number | null; readonly l
     join(bin, 'node24'),
     join(bin, 'redis-server'),
     join(bin, 'redis-server-7.4'),
+    join(bin, 'redis-server-8'),
     join(bin, 'apt-get'),
   ]);
   const env = { PATH: `${bin}:${process.env['PATH']}` };

@@ -20,6 +20,7 @@ import { CountedTree, type TreeEdit } from './counted-tree.js';
 import { HEAP, mapMetered, sortMetered } from './meter.js';
 import {
   ID_BYTES,
+  MAX_ID,
   MIN_ID,
   UINT64_MAX,
   compareIds,
@@ -127,7 +128,7 @@ class Directory {
   }
 }
 
-/** The groups of one stream. A call takes one handle of each group, by `get`, `create` or iteration. */
+/** The groups of one stream. A call uses one handle of a group at a time, from `get`, `create` or iteration. */
 export class ConsumerGroups {
   readonly #stream: GroupStorage;
 
@@ -151,10 +152,40 @@ export class ConsumerGroups {
     return new ConsumerGroup(this.#stream, name, state);
   }
 
+  /** The largest id up to which every group has read. */
+  get deliveredToAll(): StreamId {
+    let least = MAX_ID;
+    for (const { position } of this)
+      if (compareIds(position.lastDeliveredId, least) < 0) least = position.lastDeliveredId;
+    return least;
+  }
+
+  /** Returns the ids that every group has read and acknowledged. */
+  acknowledged(ids: readonly StreamId[]): readonly StreamId[] {
+    let left = ids;
+    for (const group of this) {
+      const { lastDeliveredId } = group.position;
+      left = left.filter((id) => group.pendingEntry(id) === null && compareIds(id, lastDeliveredId) <= 0);
+      if (left.length === 0) break;
+    }
+    return left;
+  }
+
+  /** Removes pending entries from every group, and returns how many there were. */
+  removePending(ids: readonly StreamId[]): number {
+    let removed = 0;
+    for (const group of this) {
+      const pending = group.pendingCount() === 0 ? [] : ids.filter((id) => group.pendingEntry(id) !== null);
+      if (pending.length > 0) removed += group.removePending(pending);
+    }
+    return removed;
+  }
+
   /** Reads the groups in the order of their names. */
   *[Symbol.iterator](): Generator<ConsumerGroup, void, undefined> {
     for (const [name, state] of this.#stream.groups.entries()) {
       this.#stream.collection.charge(WORK.read);
+      this.#stream.collection.chargeLocal(SURCHARGE.search);
       yield new ConsumerGroup(this.#stream, name, state);
     }
   }

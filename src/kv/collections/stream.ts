@@ -58,6 +58,13 @@ const WORK = { append: 100, read: 30, string: 10, search: 100 } as const;
 /** The measured costs beyond WORK. */
 const SURCHARGE = { append: 500, read: 200, string: 30, search: 400 } as const;
 
+/**
+ * The ways in which a removal treats consumer groups: it keeps their pending entries, removes them too, or spares the
+ * entries that a group has yet to read or acknowledge.
+ */
+export const REFERENCE_POLICIES = ['keepref', 'delref', 'acked'] as const;
+export type ReferencePolicy = (typeof REFERENCE_POLICIES)[number];
+
 /** Which entries a trim removes from the start of a stream. */
 export interface TrimRule {
   /** The number of entries to keep, or the smallest id to keep. */
@@ -241,6 +248,35 @@ export class Stream {
     return before - this.length;
   }
 
+  /**
+   * Trims entry by entry, even if the rule is approximate, and returns the number removed. As in Redis, the trim ends
+   * with the first segment that the threshold does not cover whole, even if entries were spared.
+   */
+  trimWithGroups({ limit, threshold }: TrimRule, policy: Exclude<ReferencePolicy, 'keepref'>): number {
+    const { groups, length: before } = this;
+    const kept = typeof threshold === 'number' ? threshold : 0;
+    const isOld = (id: StreamId): boolean => typeof threshold === 'number' || compareIds(id, threshold) < 0;
+    const lastRemovable = policy === 'acked' ? groups.deliveredToAll : MAX_ID;
+    for (let position = 0; position < this.#index.length && this.length > kept;) {
+      const segment = this.#segmentAt(position);
+      if (before - this.length + segment.length > limit || compareIds(segment.idAt(0), lastRemovable) > 0) break;
+      this.collection.charge(WORK.read * segment.length);
+      this.collection.chargeLocal(SURCHARGE.search + SURCHARGE.string * segment.length);
+      const excess = this.length - kept;
+      const old = Array.from({ length: segment.rank(isOld) }, (_, at) => segment.idAt(at));
+      const removed = (policy === 'acked' ? groups.acknowledged(old) : old).slice(0, excess);
+      if (policy === 'delref') groups.removePending(removed);
+      if (removed.length === segment.length) this.#dropSegments(position, 1, segment.length);
+      else
+        this.#cutEach(
+          position++,
+          removed.map((id) => old.indexOf(id)),
+        );
+      if (segment.length > excess || !isOld(segment.lastAddedId)) break;
+    }
+    return before - this.length;
+  }
+
   /** The position of a group after it has read the entry `id`, which follows its position. */
   positionAfter({ entriesRead, lastDeliveredId }: GroupPosition, id: StreamId): GroupPosition {
     // Redis 7.0 overlooks the entries that were trimmed or deleted before the group could read them.
@@ -345,6 +381,16 @@ export class Stream {
     this.#index.replace(position, indexElement(segment, number));
     this.collection.length -= to - from;
     this.#firstId = null;
+  }
+
+  /** Removes the entries at ascending indexes of a segment that has others, with one cut for each run. */
+  #cutEach(position: number, indexes: number[]): void {
+    for (let last = indexes.pop(); last !== undefined; last = indexes.pop()) {
+      let first = last;
+      for (; indexes.at(-1) === first - 1; first--) indexes.pop();
+      this.collection.chargeLocal(SURCHARGE.append);
+      this.#cut(position, first, last + 1);
+    }
   }
 
   /** Removes `count` segments that hold `entries` entries together. */

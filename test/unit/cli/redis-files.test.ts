@@ -373,7 +373,7 @@ t.test('an append-only file is replayed as Redis loads it', async (t) => {
       'XADD s 1-0 limit 1',
       'XADD s 2-0 f v',
       'XADD s NOMKSTREAM MAXLEN = 2 LIMIT 100 3-0 limit 3',
-      'XTRIM s LIMIT 100 MINID = 3-0',
+      'XTRIM s DELREF LIMIT 100 MINID = 3-0',
     ],
     ['0/s stream 3-0 limit 3 counters'],
     'an approximate trim is logged as an exact one with its LIMIT',

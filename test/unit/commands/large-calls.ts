@@ -70,6 +70,8 @@ export const LARGE_CALLS: readonly string[] = `
   xrevrange stream + - count <quarter>; xread count <quarter> streams stream 0; xread streams <keysAbsent> <ones>
   xreadgroup group idle reader streams stream >; xreadgroup group busy reader streams stream 0
   xinfo stream stream full count <tenth>; xgroup destroy stream busy; xgroup delconsumer stream busy reader
+  xdelex stream acked ids <n> <ids>; xdelex stream delref ids <n> <ids>; xackdel stream busy acked ids <n> <ids>
+  xtrim stream maxlen 0 acked; xtrim stream maxlen 0 delref
   xack stream busy <ids>; xpending stream busy - + <quarter>; xpending stream busy idle 999999 - + 1 reader
   xclaim stream busy other 0 <ids> justid; xautoclaim stream busy other 0 0 count <n> justid
   blpop <keysAbsent> 0; brpop list 0; blmove list same left left 0; brpoplpush list same 0

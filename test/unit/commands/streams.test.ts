@@ -84,9 +84,15 @@ t.test('a call without a consumer that finds nothing to do writes nothing', asyn
   const tx = new MemoryCallState();
   for (const line of ['XADD s 1 f v', 'XGROUP CREATE s g $']) ask(tx, line);
   const { writeCount } = tx;
-  const lines = ['XACK s g 1', 'XDEL s 2', 'XTRIM s MINID ~ 1', 'XADD s 1 f v']; // prettier-ignore
+  const lines = ['XACK s g 1', 'XDEL s 2', 'XACKDEL s g IDS 1 1', 'XDELEX s DELREF IDS 1 2', 'XTRIM s MINID 1 ACKED', 'XTRIM s MINID ~ 1', 'XADD s 1 f v']; // prettier-ignore
   for (const line of lines) ask(tx, line);
   t.equal(tx.writeCount, writeCount);
+});
+
+t.test('logged calls below feature level 5 know no reference policy', async (t) => {
+  const tx = Object.assign(new MemoryCallState(), { level: 4 });
+  t.match(ask(tx, 'XADD s KEEPREF 1 f v'), /^-ERR Invalid stream ID/);
+  t.equal(ask(tx, 'XTRIM s MAXLEN 0 ACKED'), '-ERR syntax error');
 });
 
 t.test('entries and names above their limits are refused, and change nothing', async (t) => {

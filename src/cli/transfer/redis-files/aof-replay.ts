@@ -7,6 +7,7 @@ import { stringOf, wordOf } from '../../../commands/arguments.js';
 import { check } from '../../../commands/algorithms/rdb.js';
 import { decodeLibraries } from '../../../commands/function-dump.js';
 import { isError } from '../../../commands/replies.js';
+import { isReferencePolicy } from '../../../commands/stream-deletions.js';
 import { CALLS, hasArity, keysOf } from '../../../commands/table.js';
 import { UNMETERED } from '../../../kv/collections/meter.js';
 import { DEFAULT_CALLER } from '../../../kv/script-caller.js';
@@ -56,7 +57,7 @@ export function withoutTrimLimit(args: Words): Words {
     const option = wordOf(args[at]);
     if (option === 'limit') return args.toSpliced(at, 2);
     if (option === 'maxlen' || option === 'minid') at += /^[=~]$/.test(wordOf(args[at + 1])) ? 2 : 1;
-    else if (option !== 'nomkstream') break;
+    else if (option !== 'nomkstream' && !isReferencePolicy(option)) break;
   }
   return args;
 }

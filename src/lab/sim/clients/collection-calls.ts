@@ -50,6 +50,28 @@ export const COLLECTION_CALLS: Readonly<Record<CollectionType, TypeCalls>> = {
 
 export const COLLECTION_TYPES = Object.keys(COLLECTION_CALLS) as readonly CollectionType[];
 
+/** A time in stream ids that no clock of a world reaches. */
+const LATE_MS = 2e15;
+
+/**
+ * Removes the `count` oldest entries of a stream through a consumer group, and two new ones by their ids. `step` must
+ * rise from call to call.
+ */
+export function consumeStream(key: string, count: number, step: number): readonly Words[] {
+  const [first, second] = [`${LATE_MS + step}-0`, `${LATE_MS + step}-1`];
+  return [
+    ['xgroup', 'create', key, 'g', '0'],
+    ['xreadgroup', 'group', 'g', 'c', 'count', String(count), 'noack', 'streams', key, '>'],
+    ['xadd', key, 'keepref', first, 'element', 'acknowledged'],
+    ['xadd', key, second, 'element', 'deleted'],
+    ['xreadgroup', 'group', 'g', 'c', 'streams', key, '>'],
+    ['xtrim', key, 'maxlen', '0', 'acked'],
+    ['xackdel', key, 'g', 'acked', 'ids', '1', first],
+    ['xdelex', key, 'delref', 'ids', '1', second],
+    ['xgroup', 'destroy', key, 'g'],
+  ];
+}
+
 const PADDING = '~';
 
 /** Pads a name to an element of at least `bytes`. Large elements make a collection unpacked, and its tree tall. */

@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { isKvorumError } from '../../../../base/errors/error.js';
+import { STREAM_REFERENCES_LEVEL } from '../../../../kv/feature-level.js';
 import type { CollectionType, Condition } from '../../../../kv/types.js';
 import type { HistoryId } from '../../checks/mixed/ledger.js';
 import { chance, pick, weighted } from '../../plan/random.js';
@@ -9,6 +10,7 @@ import {
   checkSucceeded,
   COLLECTION_CALLS,
   COLLECTION_TYPES,
+  consumeStream,
   elementsIn,
   padded,
   type Words,
@@ -130,6 +132,14 @@ export class CollectionsClient implements MixedClient {
     return key;
   }
 
+  #hasLevel(level: number): boolean {
+    const { cluster } = this.#parts;
+    return (
+      !cluster.mayBeOldAt(cluster.nowMs) &&
+      cluster.replicas.every(({ served }) => (served?.level.current ?? 0) >= level)
+    );
+  }
+
   #drawChange({ elements, expires, tag, type }: Slot): Change {
     const { cluster, prng } = this.#parts;
     const key = this.#keyOf(tag, type);
@@ -151,7 +161,11 @@ export class CollectionsClient implements MixedClient {
     if (kind === 'shrink') {
       const count = prng.between(1, elements.length);
       const call = COLLECTION_CALLS[type].shrink(key, elements.slice(0, count), elements.length - count);
-      return { calls: [call], after: { elements: elements.slice(count) } };
+      const isConsumed = type === 'stream' && count % 3 > 0 && this.#hasLevel(STREAM_REFERENCES_LEVEL);
+      return {
+        calls: isConsumed ? consumeStream(key, count, this.#step) : [call],
+        after: { elements: elements.slice(count) },
+      };
     }
     const isBulk = chance(prng, 0.04);
     const added = Array.from({ length: isBulk ? BULK_ELEMENTS : prng.between(4, 12) }, () =>
