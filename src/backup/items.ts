@@ -9,7 +9,12 @@ import { COLLECTION_TYPES, type KeyString, type ValueRef } from '../kv/types.js'
 export interface BackupValue extends ValueRef {
   /** Expiry time in Unix milliseconds; null if the value never expires. */
   readonly expiresAtMs: number | null;
+  /** Marks the lease of a lock, which is the only value of its key. */
+  readonly isLock?: true;
 }
+
+/** The value count of a lock: 1, padded to two bytes. Earlier releases read the key as a plain one. */
+const LOCK_COUNT = Uint8Array.of(0x81, 0);
 
 /** A key as it was when the backup was taken. A collection is one such item for each of its chunks, in order. */
 export interface BackupItem {
@@ -50,7 +55,8 @@ export class ItemWriter {
     writer.varint(key.length);
     writer.text(key);
     writer.varint(revision);
-    writer.varint(values.length);
+    if (values[0]?.isLock === true) writer.bytes(LOCK_COUNT, 0, LOCK_COUNT.length);
+    else writer.varint(values.length);
     for (const { end, expiresAtMs, source, start } of values) {
       writer.varint(expiresAtMs ?? 0);
       writer.varint(end - start);
@@ -82,6 +88,7 @@ export function* readItems(body: Uint8Array): Generator<BackupItem, void, undefi
     if (keyBytes === 0 || keyBytes > LIMITS.keyBytesCeiling) throw new DecodeError('a key of an impossible length');
     const keyStart = reader.take(keyBytes);
     const revision = reader.varint();
+    const isLock = body[reader.at] === LOCK_COUNT[0] && body[reader.at + 1] === LOCK_COUNT[1];
     const count = reader.varint();
     if (count > reader.end - reader.at) throw new DecodeError('an impossible number of values');
     const values: BackupValue[] = [];
@@ -89,7 +96,8 @@ export function* readItems(body: Uint8Array): Generator<BackupItem, void, undefi
       const expiresAtMs = reader.varint();
       const length = reader.varint();
       const start = reader.take(length);
-      values.push({ source: body, start, end: start + length, expiresAtMs: expiresAtMs === 0 ? null : expiresAtMs });
+      const value = { source: body, start, end: start + length, expiresAtMs: expiresAtMs === 0 ? null : expiresAtMs };
+      values.push(isLock ? { ...value, isLock } : value);
     }
     const key = bytes.toString('latin1', keyStart, keyStart + keyBytes);
     yield count > 0 ? { key, revision, values } : { key, revision, values, chunk: readChunk(reader) };

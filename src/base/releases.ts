@@ -60,7 +60,7 @@ export const RELEASE_0_6: Release = {
   commit: null,
   protocol: 11,
   level: 5,
-  formats: { ...RELEASE_0_5.formats, leaderless: 3, mergeBatch: 2 },
+  formats: { ...RELEASE_0_5.formats, checkpoint: 5, leaderless: 3, mergeBatch: 2 },
 };
 
 /** All versions, oldest first. */

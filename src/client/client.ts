@@ -20,7 +20,7 @@ import type { Command, ElementPage, Elements, Reply } from './collections.js';
 import { CONNECT, type ConnectOptions } from './connect-options.js';
 import { KeyPrefix, type KeyRange } from './key-prefix.js';
 import type { Level, ReadConsistency } from './levels.js';
-import { systemLockContext } from './lock-context.js';
+import { systemLockContext, type LockContext, type LockStore } from './lock-context.js';
 import {
   acquire,
   holders,
@@ -223,11 +223,20 @@ export class KvorumClient extends AdminClient implements Disposable {
   /** Writes a key. An object or array is stored as JSON text, which the item's `json()` parses. */
   async put(key: Bytes, value: Value, options: WriteOptions = {}): Promise<WriteResult> {
     checkOptions('put', options, WRITE);
+    return await this.#put(key, value, options, conditions(options));
+  }
+
+  async #put(
+    key: Bytes,
+    value: Value,
+    options: WriteOptions,
+    headers: Readonly<Record<string, string>>,
+  ): Promise<WriteResult> {
     const stored = this.#keyPrefix.key(key);
     const path = `${this.#path(stored)}${levelOf(options)}`;
     const body = { ...bytesMember('value', valueBytes(value)), ...writeBody(options) };
     const request = { ...write('PUT', path, body, options), keys: [stored] };
-    return toWriteResult(await this.requests.call({ ...request, headers: conditions(options) }, options));
+    return toWriteResult(await this.requests.call({ ...request, headers }, options));
   }
 
   /** Writes several keys atomically. A leaderless keyspace needs `conflicts: merge`. */
@@ -590,27 +599,38 @@ export class KvorumClient extends AdminClient implements Disposable {
     });
   }
 
+  #lockContext(): LockContext {
+    const store: LockStore = {
+      put: (key, value, options) => this.#put(key, value, options, { ...conditions(options), 'x-kvorum-lock': 'true' }),
+      get: (key, options) => this.get(key, options),
+      delete: (key) => this.delete(key),
+      entries: (options) => this.entries(options),
+      watch: (options) => this.watch(options),
+    };
+    return systemLockContext(store, this.requests);
+  }
+
   /** Waits for the lock, and keeps it until it is released. */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
     checkOptions('lock', options, LOCK, { timeoutMs: 'waitMs' });
-    return await acquire(systemLockContext(this, this.requests), 'lock', name, options);
+    return await acquire(this.#lockContext(), 'lock', name, options);
   }
 
   /** Takes the lock if it is free, and resolves to null otherwise. */
   async tryLock(name: string, options: Omit<LockOptions, 'timeoutMs'> = {}): Promise<Lock | null> {
     checkOptions('tryLock', options, ['ttlMs', 'signal']);
-    return await tryAcquire(systemLockContext(this, this.requests), name, options);
+    return await tryAcquire(this.#lockContext(), name, options);
   }
 
   /** Campaigns in an election, and resolves once this client leads. It leads until `release`. */
   async elect(name: string, options: ElectionOptions = {}): Promise<Lock> {
     checkOptions('elect', options, [...LOCK, 'value'], { timeoutMs: 'waitMs' });
-    return await acquire(systemLockContext(this, this.requests), 'election', name, options);
+    return await acquire(this.#lockContext(), 'election', name, options);
   }
 
   /** Yields the current leader of an election and each successor; null while there is none. */
   leaders(name: string, { signal }: Pick<CallOptions, 'signal'> = {}): AsyncGenerator<Leader | null, void, undefined> {
-    return holders(systemLockContext(this, this.requests), 'election', name, signal);
+    return holders(this.#lockContext(), 'election', name, signal);
   }
 
   /** Closes all connections and aborts calls in progress. Idle connections never keep the process alive. */

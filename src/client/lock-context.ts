@@ -28,6 +28,7 @@ interface Read {
 
 /** The calls of KvorumClient that locks use. They fail with a KvorumError. */
 export interface LockStore {
+  /** Writes a lease, with the lock mark. */
   put(
     key: string,
     value: string,
@@ -70,7 +71,7 @@ export function systemLockContext(
     clock: systemClock,
     scheduler: systemScheduler,
     background: backgroundScheduler,
-    // The capital keeps a cache from taking the name for a word of an application's key (base/reserved-keys.ts).
+    // A cache of 0.5 knows a lease only by its key: twelve such characters, which the capital keeps from being a word.
     uniqueName: () => `K${randomBytes(9).toString('base64url').slice(1)}`,
     hadContact: () => requests.hadContact,
   };

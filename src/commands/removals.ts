@@ -1,6 +1,6 @@
 // Tells from a request alone whether it can free space, for a disk that refuses other writes.
 
-import { isLockKey } from '../base/reserved-keys.js';
+import { writesLock } from '../kv/locks.js';
 import type { CallRequest, Calls, Command, Operation } from '../kv/types.js';
 import { isLight } from './light.js';
 import { ALL_CALLS } from './table.js';
@@ -66,7 +66,7 @@ export function mayGrow({ calls, operations, otherwise = [] }: Command): boolean
 
 /** The renewal of a lock only replaces its lease, like the PEXPIRE of a Redis lock. A refusal would end a held lock. */
 function addsData(operation: Operation): boolean {
-  if (operation.op === 'put' && operation.condition?.kind === 'revision') return !isLockKey(operation.key);
+  if (operation.op === 'put' && operation.condition?.kind === 'revision') return !writesLock(operation);
   return operation.op !== 'get' && operation.op !== 'delete';
 }
 

@@ -173,6 +173,8 @@ export interface KeysBelow {
   /** The time that the leader gave the entry, in milliseconds since 1970; 0 if it has none. */
   readonly entryMs: number;
   readonly elements: ElementReader;
+  /** True if puts mark the items of locks. Absent in a projection, so no logged command may depend on the mark. */
+  readonly marksLocks?: boolean;
   /** Returns milliseconds since 1970. Called only by commands that depend on the time. */
   useTime(): number;
   find(key: KeyString): Item | null;

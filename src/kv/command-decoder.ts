@@ -115,6 +115,7 @@ interface OperationFields {
   expiresAtMs: number;
   ttlMs: number;
   keepsExpiry: boolean;
+  isLock: boolean;
   context: Dot[];
 }
 
@@ -143,6 +144,7 @@ function readOperation(reader: ByteReader): OperationFields {
     expiresAtMs: 0,
     ttlMs: 0,
     keepsExpiry: false,
+    isLock: false,
     context: [],
   };
   while (!reader.done) {
@@ -178,6 +180,9 @@ function readOperation(reader: ByteReader): OperationFields {
       case OPERATION.keepsExpiry:
         fields.keepsExpiry = reader.varint() !== 0;
         break;
+      case OPERATION.isLock:
+        fields.isLock = reader.varint() !== 0;
+        break;
       case OPERATION.context:
         if (fields.context.length >= LIMITS.contextDots) throw new DecodeError('too many dots in a context');
         fields.context.push(decodeDot(nested(reader)));
@@ -206,7 +211,7 @@ function decodeOperation(reader: ByteReader): Operation {
   switch (op) {
     case 'put':
       if (isPlain) return { op, key, value };
-      return { op, key, value, ...options, ...expiry };
+      return { op, key, value, ...options, ...expiry, ...(fields.isLock && { isLock: true }) };
     case 'delete':
       return isPlain ? { op, key } : { op, key, ...options };
     case 'increment':

@@ -82,7 +82,7 @@ function operationSize(operation: Operation, hasLeader: boolean): number {
 function optionsSize(operation: Operation & { readonly op: 'put' | 'delete' }): number {
   const condition = operation.condition === undefined ? 0 : fieldSize(conditionSize(operation.condition));
   let size = condition + (operation.returnPrevious === true ? 2 : 0);
-  if (operation.op === 'put') size += expirySize(operation);
+  if (operation.op === 'put') size += expirySize(operation) + (operation.isLock === true ? 2 : 0);
   for (const dot of operation.context ?? []) size += fieldSize(dotSize(dot));
   return size;
 }
@@ -156,6 +156,7 @@ function writeOperation(writer: ByteWriter, operation: Operation, tag: number, h
       }
       if (operation.context !== undefined) writeContext(writer, operation.context);
       if (operation.op === 'put') writeRelativeExpiry(writer, operation);
+      if (operation.op === 'put' && operation.isLock === true) writer.head(OPERATION.isLock, 1);
       return;
     case 'increment':
       writer.byte(OPERATION.delta);

@@ -48,6 +48,7 @@ export const OPERATION = {
   context: 0x4a,
   ttlMs: 0x50,
   keepsExpiry: 0x58,
+  isLock: 0x68,
 } as const;
 export const DOT = { origin: 0x0a, seq: 0x10 } as const;
 export const CONDITION = { absent: 0x08, present: 0x10, revision: 0x18, value: 0x22 } as const;

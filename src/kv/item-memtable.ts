@@ -18,13 +18,14 @@ const EXPIRES_AT_MS = 3;
 const EXPIRY_BELOW_MS = 4;
 const START = 10;
 const END = 11;
-/** The trait of the value: RAW, HAS_EXPIRING_FIELDS or 0. */
+/** The trait of the value: RAW, HAS_EXPIRING_FIELDS, LOCK or 0. */
 const TRAIT = 12;
 /** The position of a collection's type in COLLECTION_TYPES plus 1; 0 for a string or a tombstone. */
 const TYPE = 13;
 
 const RAW = 1;
 const HAS_EXPIRING_FIELDS = 2;
+const LOCK = 3;
 
 /** The change of an entry's mark in an expiry index: its time in the layers below and now, or 0 for none. */
 export type MarkChange = readonly [entry: number, oldMs: number, newMs: number];
@@ -137,7 +138,9 @@ export class ItemMemtable extends Memtable<Item> {
       expiresAtMs === 0
         ? { source, start, end, createRevision, modRevision, version }
         : { source, start, end, createRevision, modRevision, version, expiresAtMs };
-    if (integers[entry * INTEGERS + TRAIT] === RAW) item.isRaw = true;
+    const trait = integers[entry * INTEGERS + TRAIT];
+    if (trait === RAW) item.isRaw = true;
+    else if (trait === LOCK) item.isLock = true;
     const type = integers[entry * INTEGERS + TYPE] as number;
     if (type !== 0) item.type = COLLECTION_TYPES[type - 1] as CollectionType;
     return item;
@@ -153,6 +156,7 @@ export class ItemMemtable extends Memtable<Item> {
     this.setValue(entry, item.source, item.start, item.end);
     this.setMetadata(entry, item.createRevision, item.modRevision, item.version, item.expiresAtMs ?? 0);
     if (item.isRaw === true) this.#integers[entry * INTEGERS + TRAIT] = RAW;
+    else if (item.isLock === true) this.#integers[entry * INTEGERS + TRAIT] = LOCK;
     if (item.type === undefined) return;
     this.#integers[entry * INTEGERS + TYPE] = COLLECTION_TYPES.indexOf(item.type) + 1;
     this.#inSlabs.add(entry);

@@ -1,7 +1,7 @@
 import { assert } from '../base/assert.js';
 import type { Revision } from '../base/brand.js';
 import { KvorumError } from '../base/errors/error.js';
-import { RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4 } from '../base/releases.js';
+import { RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4, RELEASE_0_6 } from '../base/releases.js';
 import { ByteReader } from './byte-reader.js';
 import { ByteWriter } from './byte-writer.js';
 import { DecodeError } from './decode-error.js';
@@ -13,6 +13,7 @@ import { COLLECTION_TYPES, type Item, type KeyString } from './types.js';
  *   'd' key        varint createRevision | varint modRevision | varint version | value bytes to the end
  *                  of a key that expires: 0 | varint time, then the same
  *                  of a collection: 0 | 0 | varint type (COLLECTION_TYPES), then one of these; the value is its header
+ *                  of a lock: 0 | 0 | 127, then the record of a key that expires
  *   'e' time key   0: the key, or its last field, expires at `time` (milliseconds since 1970, 8 bytes, big endian)
  *   'f' time key   0: the first field of the hash `key` expires at `time`
  *   'm' id ...     the records of unpacked collections (collections/elements.ts)
@@ -23,7 +24,8 @@ import { COLLECTION_TYPES, type Item, type KeyString } from './types.js';
  *
  *     format | revision | keys | session clock | sessions evicted so far |
  *     2 x closing level (closing.ts), plus 1 if an evicted id was dropped |
- *     from format 2: the state's time | from format 3: feature level | in format 4: the time's lag
+ *     from format 2: the state's time | from format 3: feature level | from format 4: the time's lag |
+ *     in format 5: the last revision without lock marks
  *
  * The lowest format that fits is written, so that older versions can read it.
  */
@@ -68,22 +70,27 @@ export interface KvMeta {
   readonly lag?: number;
   /** The group's feature level; 0 if absent. */
   readonly level?: number;
+  /** The revision at which the group reached LOCK_MARK_LEVEL; 0 if absent. */
+  readonly unmarkedRevision?: number;
 }
 
 const FORMAT = RELEASE_0_1.formats.checkpoint;
 const FORMAT_WITH_TIME = RELEASE_0_2.formats.checkpoint;
 const FORMAT_WITH_LEVEL = RELEASE_0_3.formats.checkpoint;
 const FORMAT_WITH_LAG = RELEASE_0_4.formats.checkpoint;
+const FORMAT_WITH_MARKS = RELEASE_0_6.formats.checkpoint;
+/** Takes the place of a collection's type in the record of a lock. */
+const LOCK_TYPE = 127;
 
 /** Encodes the checkpoint record of a key, as a view of `writer`'s buffer. */
 export function encodeItem(item: Item, writer = new ByteWriter()): Uint8Array {
   const { createRevision, modRevision, version, source, start, end, expiresAtMs } = item;
   assert(createRevision >= 1 && createRevision <= modRevision, 'an item is changed after it was created');
   assert(version >= 1, 'an item is created as version 1');
-  if (item.type !== undefined) {
+  if (item.type !== undefined || item.isLock === true) {
     writer.byte(0);
     writer.byte(0);
-    writer.varint(COLLECTION_TYPES.indexOf(item.type));
+    writer.varint(item.type === undefined ? LOCK_TYPE : COLLECTION_TYPES.indexOf(item.type));
   }
   if (expiresAtMs !== undefined) {
     writer.byte(0);
@@ -104,7 +111,7 @@ export function decodeItem(key: KeyString, record: Uint8Array): Item {
 function readItem(reader: ByteReader): Item {
   const first = reader.varint();
   const expiresAtMs = first === 0 ? reader.varint() : 0;
-  if (first === 0 && expiresAtMs === 0) return readCollectionItem(reader);
+  if (first === 0 && expiresAtMs === 0) return readTypedItem(reader);
   const createRevision = (first === 0 ? reader.varint() : first) as Revision;
   const modRevision = reader.varint() as Revision;
   const version = reader.varint();
@@ -114,16 +121,23 @@ function readItem(reader: ByteReader): Item {
     : { source, start, end, createRevision, modRevision, version };
 }
 
-function readCollectionItem(reader: ByteReader): Item {
-  const type = COLLECTION_TYPES[reader.varint()];
+function readTypedItem(reader: ByteReader): Item {
+  const code = reader.varint();
+  if (code === LOCK_TYPE) return { ...readItem(reader), isLock: true };
+  const type = COLLECTION_TYPES[code];
   if (type === undefined) throw new DecodeError('an unknown type of collection');
   return Object.assign(readItem(reader), { type });
 }
 
+function formatOf({ lag = 0, level = 0, timeMs, unmarkedRevision = 0 }: KvMeta): number {
+  if (unmarkedRevision > 0) return FORMAT_WITH_MARKS;
+  return lag > 0 ? FORMAT_WITH_LAG : level > 0 ? FORMAT_WITH_LEVEL : timeMs > 0 ? FORMAT_WITH_TIME : FORMAT;
+}
+
 export function encodeMeta(meta: KvMeta): Uint8Array {
   const writer = new ByteWriter();
-  const { lag = 0, level = 0, timeMs } = meta;
-  const format = lag > 0 ? FORMAT_WITH_LAG : level > 0 ? FORMAT_WITH_LEVEL : timeMs > 0 ? FORMAT_WITH_TIME : FORMAT;
+  const { lag = 0, level = 0, timeMs, unmarkedRevision = 0 } = meta;
+  const format = formatOf(meta);
   writer.varint(format);
   writer.varint(meta.revision);
   writer.varint(meta.size);
@@ -133,14 +147,15 @@ export function encodeMeta(meta: KvMeta): Uint8Array {
   if (format >= FORMAT_WITH_TIME) writer.varint(timeMs);
   if (format >= FORMAT_WITH_LEVEL) writer.varint(level);
   if (format >= FORMAT_WITH_LAG) writer.varint(lag);
+  if (format >= FORMAT_WITH_MARKS) writer.varint(unmarkedRevision);
   return writer.take();
 }
 
 export function decodeMeta(bytes: Uint8Array): KvMeta {
   return decodeRecord('meta', bytes, (reader) => {
     const format = reader.varint();
-    if (format < FORMAT || format > FORMAT_WITH_LAG) {
-      throw new DecodeError(`format ${format}, this version reads ${FORMAT} to ${FORMAT_WITH_LAG}`);
+    if (format < FORMAT || format > FORMAT_WITH_MARKS) {
+      throw new DecodeError(`format ${format}, this version reads ${FORMAT} to ${FORMAT_WITH_MARKS}`);
     }
     const meta = {
       revision: reader.varint() as Revision,
@@ -151,7 +166,11 @@ export function decodeMeta(bytes: Uint8Array): KvMeta {
     const flags = reader.varint();
     const timeMs = format === FORMAT ? 0 : reader.varint();
     const level = format >= FORMAT_WITH_LEVEL ? reader.varint() : 0;
-    const optional = { ...(level > 0 && { level }), ...(format >= FORMAT_WITH_LAG && { lag: reader.varint() }) };
+    const optional = {
+      ...(level > 0 && { level }),
+      ...(format >= FORMAT_WITH_LAG && { lag: reader.varint() }),
+      ...(format >= FORMAT_WITH_MARKS && { unmarkedRevision: reader.varint() }),
+    };
     return { ...meta, hasForgotten: (flags & 1) === 1, closed: flags >> 1, timeMs, ...optional };
   });
 }

@@ -23,6 +23,8 @@ import { scanLayers } from './scan.js';
 import type { Closing, Item, KeyString, KvReader, ScanOptions, ScanPage } from './types.js';
 import { LIMITS } from '../base/limits.js';
 import type { EvictionPolicy } from '../base/eviction.js';
+import { LOCK_MARK_LEVEL } from './feature-level.js';
+import { holdsLock } from './locks.js';
 import { Usage } from './eviction/usage.js';
 
 const ITEMS: LayerCodec<Item> = {
@@ -95,6 +97,8 @@ function liveAt(timeMs: number, item: Item | null): Item | null {
 export class KvState implements KvReader {
   closingLevel: number;
   level: number;
+  /** The revision at which the group reached LOCK_MARK_LEVEL; 0 before. */
+  unmarkedRevision: number;
   /** The number of expired keys removed since the state was opened, including during replay. */
   expiredKeys = 0;
   /** The number of expired hash fields removed. A hash that ends with its last field is not an expired key. */
@@ -138,7 +142,15 @@ export class KvState implements KvReader {
 
   constructor(
     base: KvBase,
-    { closed = 0, lag = 0, level = 0, revision, size, timeMs = 0 }: Pick<KvMeta, 'revision' | 'size'> & Partial<KvMeta>,
+    {
+      closed = 0,
+      lag = 0,
+      level = 0,
+      revision,
+      size,
+      timeMs = 0,
+      unmarkedRevision = 0,
+    }: Pick<KvMeta, 'revision' | 'size'> & Partial<KvMeta>,
     cacheBudget?: CacheBudget,
   ) {
     assert(Number.isSafeInteger(size) && size >= 0, 'a state has a number of keys');
@@ -155,6 +167,7 @@ export class KvState implements KvReader {
     this.#lag = lag;
     this.closingLevel = closed;
     this.level = level;
+    this.unmarkedRevision = unmarkedRevision;
   }
 
   /** The number of keys. As in Redis, expired keys count until they are removed. Settles all blind puts. */
@@ -183,9 +196,23 @@ export class KvState implements KvReader {
     return this.#layers;
   }
 
+  raiseLevel(level: number): void {
+    if (level <= this.level) return;
+    if (!this.marksLocks && level >= LOCK_MARK_LEVEL) this.unmarkedRevision = this.#revision;
+    this.level = level;
+  }
+
+  get marksLocks(): boolean {
+    return this.level >= LOCK_MARK_LEVEL;
+  }
+
+  /** Raising the level changes the answer for no stored item, so the count of evictable keys stays exact. */
+  readonly #isLock = (key: KeyString, item: Item): boolean =>
+    holdsLock(key, item, this.marksLocks ? this.unmarkedRevision : Number.POSITIVE_INFINITY);
+
   /** Begins to track the usage anew for `policy`, or ends that with null. */
   trackUsage(policy: EvictionPolicy | null): Usage | null {
-    this.usage = this.elements.usage = policy && new Usage(this.#layers, this.elements.layers, policy);
+    this.usage = this.elements.usage = policy && new Usage(this.#layers, this.elements.layers, policy, this.#isLock);
     return this.usage;
   }
 

@@ -57,6 +57,8 @@ export interface Item extends ValueRef {
    * may depend on it.
    */
   readonly isRaw?: true;
+  /** Marks the lease of a lock or election (locks.ts). Each write sets or clears the mark. */
+  readonly isLock?: true;
   /** The type of a collection, whose value is an internal header (collections/header.ts); absent for a string. */
   readonly type?: CollectionType;
 }
@@ -85,6 +87,8 @@ export type Operation =
       readonly ttlMs?: number;
       /** Leader-based keyspaces: keeps the expiry of the replaced value. */
       readonly keepsExpiry?: boolean;
+      /** Leader-based keyspaces: marks an expiring value as a lock. A group below LOCK_MARK_LEVEL ignores it. */
+      readonly isLock?: boolean;
       /** Keyspaces that keep siblings: the writes that this one has seen and supersedes. */
       readonly context?: readonly Dot[];
     }

@@ -4,6 +4,7 @@ import { LIMITS } from '../base/limits.js';
 import { Budget, UNLIMITED, WORK } from '../commands/budget.js';
 import { StagedTransaction, type KeysBelow } from '../commands/transaction.js';
 import { integerBytes, isInt64, parseInt64 } from '../kv/integer.js';
+import { writesLock } from '../kv/locks.js';
 import type { Condition, Item, Operation, OperationResult, OperationStatus, ValueRef } from '../kv/types.js';
 
 export interface StagedOperations {
@@ -72,18 +73,15 @@ function isFailure(status: OperationStatus): boolean {
   return FAILED.has(status);
 }
 
-/** The source of the time for operations with an expiry. */
-interface CommandTime {
-  useTime(): number;
-}
+type GroupState = Pick<KeysBelow, 'marksLocks' | 'useTime'>;
 
 /** Evaluates `operation` on the key's current item. `revision` is the command's revision if it succeeds. */
-function evaluate(operation: Operation, current: Item | null, revision: Revision, time: CommandTime): Outcome {
+function evaluate(operation: Operation, current: Item | null, revision: Revision, state: GroupState): Outcome {
   if (current?.type !== undefined && readsValue(operation)) return failure('wrong_type');
   switch (operation.op) {
     case 'put':
       if (!isMet(operation.condition, current)) return failure('unmet');
-      return put(operation, current, revision, time);
+      return put(operation, current, revision, state);
     case 'delete':
       if (!isMet(operation.condition, current)) return failure('unmet');
       if (current === null) return { status: 'absent', next: undefined, integer: null };
@@ -141,19 +139,21 @@ function whole(value: Uint8Array): ValueRef {
 type Put = Extract<Operation, { readonly op: 'put' }>;
 
 /** Evaluates a put. One whose expiry has already passed deletes the key. */
-function put(operation: Put, current: Item | null, revision: Revision, time: CommandTime): Outcome {
-  const expiresAtMs = expiryOf(operation, current, time);
+function put(operation: Put, current: Item | null, revision: Revision, state: GroupState): Outcome {
+  const expiresAtMs = expiryOf(operation, current, state);
   const outcome = write(current, whole(operation.value), revision, null, expiresAtMs);
-  const isOver = expiresAtMs !== undefined && expiresAtMs <= time.useTime();
-  return isOver ? { ...outcome, next: null } : outcome;
+  const isOver = expiresAtMs !== undefined && expiresAtMs <= state.useTime();
+  if (isOver) return { ...outcome, next: null };
+  const isLock = expiresAtMs !== undefined && state.marksLocks === true && writesLock(operation);
+  return isLock ? { ...outcome, next: { ...(outcome.next as Item), isLock } } : outcome;
 }
 
 function expiryOf(
   { expiresAtMs, keepsExpiry, ttlMs }: Put,
   current: Item | null,
-  time: CommandTime,
+  state: GroupState,
 ): number | undefined {
-  if (ttlMs !== undefined) return Math.min(time.useTime() + ttlMs, Number.MAX_SAFE_INTEGER);
+  if (ttlMs !== undefined) return Math.min(state.useTime() + ttlMs, Number.MAX_SAFE_INTEGER);
   return keepsExpiry === true ? current?.expiresAtMs : expiresAtMs;
 }
 

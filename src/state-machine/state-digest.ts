@@ -67,5 +67,6 @@ export function hashItem(hasher: Hasher, key: KeyString, item: Item): void {
   for (const value of [item.createRevision, item.modRevision, item.version]) hasher.number(value);
   if (item.expiresAtMs !== undefined) hasher.number(item.expiresAtMs);
   if (item.type !== undefined) hasher.text(item.type);
+  if (item.isLock === true) hasher.text('lock');
   hasher.bytes(item.source, item.start, item.end);
 }

@@ -164,7 +164,7 @@ export class KvStateMachine {
     const spec = call && lightSpecOf(call);
     if (call === null || spec === null || spec.level > level) return false;
     state.showAll();
-    state.level = Math.max(state.level, level);
+    state.raiseLevel(level);
     const tx = this.#light?.level === level ? this.#light : (this.#light = new LightTransaction(state, level));
     const { spent } = tx.budget;
     const reply = tx.apply(spec, call);
@@ -187,7 +187,7 @@ export class KvStateMachine {
     if (minRevision !== undefined && this.#state.closed === 0) this.#state.raise(minRevision);
     if (closes !== undefined) this.#state.closingLevel = Math.max(this.#state.closingLevel, closes);
     else if (this.#state.closed !== 0) return sink?.onClosed?.(position);
-    else this.#state.level = Math.max(this.#state.level, levelOf(command));
+    else this.#state.raiseLevel(levelOf(command));
     const result = session === null ? this.#run(command, sink !== null) : this.#executeOnce(command, session);
     if (sink === null) return;
     if (result instanceof CommandFailure) return sink.onFailed?.(position, new KvorumError('internal', result.error));
@@ -205,7 +205,7 @@ export class KvStateMachine {
     const state = this.#state;
     assert(state.closed === 0, 'a leader executes no call in a closed group');
     state.showAll();
-    state.level = Math.max(state.level, level);
+    state.raiseLevel(level);
     const revisions = state.commitSet(set);
     this.#addWork(WORK.write * set.changeCount + WORK.elementWrite * set.elements.size);
     if (sink === null) return;
@@ -319,12 +319,12 @@ export class KvStateMachine {
    * written. Either `thaw` or `abandonFreeze` must follow before the next freeze.
    */
   freeze(): FrozenState {
-    const { closingLevel: closed, lag, level, revision, size, timeMs } = this.#state;
+    const { closingLevel: closed, lag, level, revision, size, timeMs, unmarkedRevision } = this.#state;
     const data = this.#state.freeze();
     const sessions = { dropped: [], changes: this.#sessions.freeze() };
     return {
       ...allOf([data, sessions]),
-      meta: encodeMeta({ revision, size, closed, timeMs, lag, level, ...this.#sessions.meta }),
+      meta: encodeMeta({ revision, size, closed, timeMs, lag, level, unmarkedRevision, ...this.#sessions.meta }),
       revision,
     };
   }

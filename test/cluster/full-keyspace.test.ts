@@ -77,7 +77,7 @@ t.test('a raised bound takes writes again', async (t) => {
 
 t.test('a full keyspace renews a held lock, and grants no new one', async (t) => {
   using client = connect({ node: cluster.url('n1'), keyspace: 'capped' });
-  const lease = 'lock:{job}:0123456789_-';
+  const lease = 'election:{job}:0123456789_-';
   const [{ revision }, other] = [await client.put(lease, 'me', { ttlMs: 600_000 }), await client.put('other', 'v')];
   await cluster.client('n1').setMaxBytes('capped', 400);
   await untilAllAnswer(/^-OOM/);

@@ -6,7 +6,7 @@ import type { Layers } from '../layers.js';
 import { PROGRESS_CHANGES } from '../overlay.js';
 import type { Item, KeyString } from '../types.js';
 import { useHashOf } from './use-sketch.js';
-import { Victims } from './victims.js';
+import { Victims, type LockTest } from './victims.js';
 
 /** V8 rehashes a Map in one step, so the sizes of millions of collections are spread over several. */
 const SHARDS = 64;
@@ -72,9 +72,9 @@ export class Usage {
   /** The bytes of each unpacked collection by its id, because a range tombstone does not know what it frees. */
   #collections: (Map<number, number> | undefined)[] = [];
 
-  constructor(items: Layers<Item>, elements: Layers<Uint8Array>, policy: EvictionPolicy) {
+  constructor(items: Layers<Item>, elements: Layers<Uint8Array>, policy: EvictionPolicy, isLock: LockTest) {
     this.policy = policy;
-    this.victims = policy === 'noeviction' ? null : new Victims(items, policy);
+    this.victims = policy === 'noeviction' ? null : new Victims(items, policy, isLock);
     this.#elements = elements;
     this.#items = new Census(items, (key, item) => this.#countItem(key, item));
     this.#records = new Census(elements, (key, value) => this.#grow(idOf(key), recordBytes(key, value)));

@@ -1,6 +1,6 @@
 import type { EvictionPolicy } from '../../base/eviction.js';
 import { LIMITS } from '../../base/limits.js';
-import { isLockKey, MOVE_PREFIX, STAGING_PREFIX } from '../../base/reserved-keys.js';
+import { MOVE_PREFIX, STAGING_PREFIX } from '../../base/reserved-keys.js';
 import type { Layers } from '../layers.js';
 import type { Item, KeyString } from '../types.js';
 import { scramble, useHashOf, UseSketch } from './use-sketch.js';
@@ -16,6 +16,8 @@ interface Candidate {
   readonly hash: number;
   readonly expiresAtMs: number;
 }
+
+export type LockTest = (key: KeyString, item: Item) => boolean;
 
 export interface Victim {
   readonly key: KeyString;
@@ -33,6 +35,7 @@ export class Victims {
   /** Null unless the policy is LRU or LFU. */
   readonly uses: UseSketch | null;
   readonly isVolatile: boolean;
+  readonly #isLock: LockTest;
   readonly #policy: EvictionPolicy;
   readonly #layers: Pick<Layers<Item>, 'cursor'>;
   /** Evictable keys whose hashes are in the lowest 1 / #spacing of the range. */
@@ -42,7 +45,8 @@ export class Victims {
   /** The seed of random ranks, which changes with each victim. */
   #salt = 0;
 
-  constructor(layers: Pick<Layers<Item>, 'cursor'>, policy: Exclude<EvictionPolicy, 'noeviction'>) {
+  constructor(layers: Pick<Layers<Item>, 'cursor'>, policy: Exclude<EvictionPolicy, 'noeviction'>, isLock: LockTest) {
+    this.#isLock = isLock;
     this.#layers = layers;
     this.#policy = policy;
     this.isVolatile = policy.startsWith('volatile-');
@@ -50,8 +54,8 @@ export class Victims {
   }
 
   /** No policy evicts the lease of a lock, or the keys on which an unfinished MOVE or load depends. */
-  #mayEvict(key: KeyString, { expiresAtMs }: Item): boolean {
-    if (expiresAtMs === undefined ? this.isVolatile : isLockKey(key)) return false;
+  #mayEvict(key: KeyString, item: Item): boolean {
+    if (item.expiresAtMs === undefined ? this.isVolatile : this.#isLock(key, item)) return false;
     return !key.startsWith(MOVE_PREFIX) && !key.startsWith(STAGING_PREFIX);
   }
 

@@ -87,6 +87,14 @@ export const LATER_CALLS = callsOf(`
   MSETEX 2 a 1 b 2 EX 100; MSETEX 2 b 3 c 4 NX; MSETEX 2 a 5 b 6 XX KEEPTTL; MSETEX 1 a 7 PXAT 1
 `);
 
+/** Removals from a stream of several segments with two consumer groups. */
+export const STREAM_REFERENCE_CALLS = callsOf(`
+  XADD s 1 f v; XADD s 2 f v; XADD s 3 f v; XADD s 4 f LONG; XADD s 5 f v; XADD s 6 f v; XADD s KEEPREF 7 f v
+  XGROUP CREATE s g 0; XGROUP CREATE s h 2; XREADGROUP GROUP g c STREAMS s >; XREADGROUP GROUP h c COUNT 4 STREAMS s >
+  XACKDEL s g ACKED IDS 4 2 4 4 9; XACK s h 4; XTRIM s MAXLEN 0 ACKED; XDELEX s ACKED IDS 2 1 2; XDELEX s IDS 1 1
+  XDELEX s DELREF IDS 1 1; XACKDEL s h DELREF IDS 1 5; XADD s DELREF MINID ~ 7 8 f v; XINFO STREAM s FULL
+`);
+
 /** Calls that take a collection of any type in the key `a`. */
 export const WHOLE_KEY_CALLS = callsOf(`
   TYPE a; OBJECT ENCODING a; GET a; COPY a copy; RENAME copy b; PEXPIRE b 10; SCAN 0; DBSIZE; COPY a copy; SET copy text

@@ -12,6 +12,7 @@ import {
   GEO_CALLS,
   LATER_CALLS,
   HYPERLOGLOG_CALLS,
+  STREAM_REFERENCE_CALLS,
   STRING_CALLS,
   WHOLE_KEY_CALLS,
 } from './calls.js';
@@ -131,6 +132,15 @@ function eviction(log: Recorder): void {
     log.entry(log.command([callOf(['key.evict', scope, ...['a', 'b', 'c', 'd', 'e'].flatMap((key) => [key, '1'])])]));
 }
 
+/** Puts that ask for the mark, that have the form of a released client's lease, and that only resemble one. */
+function lockMarks(log: Recorder): void {
+  log.multi(['SET', 'a', '1']);
+  const lease = { op: 'put', value: latin1ToBytes('v'), ttlMs: 9000, condition: { kind: 'absent' } } as const;
+  for (const key of ['asked', 'election:{a}:0123456789_-', 'lock:{a}:0123456789_-']) {
+    log.entry({ operations: [{ ...lease, key, isLock: key === 'asked' }] });
+  }
+}
+
 /** Hashes whose sizes differ by one byte, on both sides of the packing bound. */
 function packingBound(log: Recorder): void {
   log.multi(...times(64, (at) => ['HSET', `h${at}`, 'f', 'v'.repeat(4050 + at)]));
@@ -222,6 +232,12 @@ export const SCENARIOS: readonly Scenario[] = [
   { name: 'later options', levels: [3, Infinity], record: (log) => LATER_CALLS.forEach((words) => log.multi(words)) },
   { name: 'Redis 7.4', levels: [4, Infinity], record: redis74 },
   { name: 'eviction', levels: [4, Infinity], record: eviction },
+  {
+    name: 'stream references',
+    levels: [5, Infinity],
+    record: (log) => STREAM_REFERENCE_CALLS.forEach((words) => log.multi(words)),
+  },
+  { name: 'lock marks', levels: [5, Infinity], record: lockMarks },
   { name: 'size limits', levels: [1, 2], record: sizeLimits },
   { name: 'the work budget', levels: [1, 2], record: workBudget },
   { name: 'the staging budget', levels: [1, 2], record: stagingBudget },

@@ -10,6 +10,27 @@ export const SAFEGUARD_MUTANTS: readonly Mutant[] = [
     edits: [edit('kv/eviction/victims', '!key.startsWith(MOVE_PREFIX) && ', '')],
   },
   {
+    name: 'checkpoint-loses-lock-mark',
+    title: 'a lease becomes evictable at a checkpoint',
+    rule: 'none',
+    test: 'test/unit/kv/locks.test.ts',
+    edits: [edit('kv/records', ' || item.isLock === true', '')],
+  },
+  {
+    name: 'upgrade-exposes-leases',
+    title: 'a lease from before feature level 5 is evictable until its renewal',
+    rule: 'none',
+    test: 'test/unit/kv/locks.test.ts',
+    edits: [edit('kv/locks', 'item.modRevision > unmarkedRevision', 'Number.isFinite(unmarkedRevision)')],
+  },
+  {
+    name: 'lock-marked-beside-older-members',
+    title: 'a group below feature level 5 marks locks, so that its members diverge',
+    rule: 'none',
+    test: 'test/unit/kv/locks.test.ts',
+    edits: [edit('state-machine/operations', 'state.marksLocks === true && ', '')],
+  },
+  {
     name: 'handover-with-pending-writes',
     title: 'the source of a leaderless move leaves while it has pending writes',
     rule: 'none',

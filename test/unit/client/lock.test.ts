@@ -1,6 +1,10 @@
 import t from 'tap';
+import { FRAME } from '../../../src/backup/frames.js';
+import { readItems } from '../../../src/backup/items.js';
+import { readPart } from '../../../src/cli/transfer/take-backup.js';
 import type { Leader, Lock } from '../../../src/client/client.js';
 import { createCluster } from '../../../src/host/cluster.js';
+import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
 import { exactly } from '../../fixtures/patterns.js';
 
 t.test('locks and elections', async (t) => {
@@ -29,6 +33,26 @@ t.test('locks and elections', async (t) => {
     await Promise.all(waiting);
     t.same(got, [1, 2, 3]);
     t.equal(first.lost.aborted, false);
+  });
+
+  await t.test('the mark of a lease survives a backup and its restore', async (t) => {
+    const saved = async (keyspace: string): Promise<Uint8Array> => {
+      const bodies: Uint8Array[] = [];
+      for await (const { body, kind } of readPart(kv, keyspace)) if (kind === FRAME.items) bodies.push(body);
+      return Buffer.concat(bodies);
+    };
+    const isMarked = (items: Uint8Array, name: string): boolean =>
+      [...readItems(items)].some(({ key, values }) => key === name && values[0]?.isLock === true);
+    await eventually('leases are marked', PATIENCE_MS, async () => {
+      await using probe = await kv.lock('probe');
+      return isMarked(await saved('default'), probe.key) || undefined;
+    });
+    await using leader = await kv.elect('saved', { value: 'me', ttlMs: 600_000 });
+    const items = await saved('default');
+    await leader.release();
+    await kv.restoreItems('default', items);
+    t.ok(isMarked(await saved('default'), leader.key));
+    await kv.delete(leader.key);
   });
 
   await t.test('who does not wait any more is out of the way', async (t) => {

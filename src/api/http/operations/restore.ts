@@ -141,7 +141,8 @@ function write(keyspace: Keyspace, key: string, value: BackupValue, waiter: Writ
     waiter.onError(0, new KvorumError('unsupported_by_engine', detail));
   } else {
     const bytes = value.source.slice(value.start, value.end);
-    keyspace.submit({ operations: [{ op: 'put', key, value: bytes, expiresAtMs }] }, waiter, 0, options);
+    const isLock = value.isLock === true && keyspace.can.order;
+    keyspace.submit({ operations: [{ op: 'put', key, value: bytes, expiresAtMs, isLock }] }, waiter, 0, options);
   }
 }
 

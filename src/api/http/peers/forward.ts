@@ -24,6 +24,7 @@ const REQUEST_HEADERS = [
   'x-kvorum-seq',
   'x-kvorum-session',
   'x-kvorum-context',
+  'x-kvorum-lock',
   'x-request-id',
   'prefer',
 ] as const;

@@ -11,7 +11,7 @@ import { keyMembers } from '../format/bytes.js';
 import { CONDITION, matchesWeakly, tagOfForm } from '../schema/conditions.js';
 import { read } from '../operations/read.js';
 import type { Exchange } from '../exchange.js';
-import { given } from '../schema/fields.js';
+import { given, type Field } from '../schema/fields.js';
 import { checkedValue, CONTEXT, EXPIRY, KEY_IN_PATH, READ, SESSION, VALUE, WRITE } from '../schema/item-fields.js';
 import { answerItem, stateName, versionName, writtenMembers } from '../views/item.js';
 import type { JsonObject } from '../format/json.js';
@@ -44,6 +44,21 @@ const PUT_VALUE = {
   },
 } as const;
 
+/** A header, because a body field `lock` would turn ignored names such as `clock` into refused misspellings. */
+const LOCK: Field<boolean> = {
+  header: {
+    'X-Kvorum-Lock': {
+      ...part.oneOf('true'),
+      description: 'Marks the lease of a lock, which no cache evicts. Needs ttl_ms and a condition',
+    },
+  },
+  read: (exchange) => {
+    const sent = exchange.header('x-kvorum-lock');
+    if (sent !== undefined && sent !== 'true') throw new KvorumError('bad_request', 'X-Kvorum-Lock must be true');
+    return sent !== undefined;
+  },
+};
+
 const PUT_FIELDS = {
   shared: WRITE,
   key: KEY_IN_PATH,
@@ -51,11 +66,15 @@ const PUT_FIELDS = {
   session: SESSION,
   condition: CONDITION,
   expiry: EXPIRY,
+  isLock: LOCK,
   context: CONTEXT,
 } as const;
 
 function put(exchange: Exchange, values: ValuesOf<typeof PUT_FIELDS>, keyspace: Keyspace): void {
-  const { condition, context, expiry, key, sent, session } = values;
+  const { condition, context, expiry, isLock, key, sent, session } = values;
+  if (isLock && (condition === null || (expiry.ttlMs ?? expiry.expiresAtMs) === undefined)) {
+    throw new KvorumError('bad_request', 'X-Kvorum-Lock needs ttl_ms, and If-Match or If-None-Match');
+  }
   const { isWhole, value } = sent;
   const options = writeOptions(exchange, keyspace, context === null ? undefined : { context });
   if (condition === null && session === null && expiry.expiresAtMs === undefined) {
@@ -70,7 +89,7 @@ function put(exchange: Exchange, values: ValuesOf<typeof PUT_FIELDS>, keyspace: 
     answerPut(exchange, key, status === 'created', revision, result.dot, [...headers, ...tag]);
   };
   submitWhen(exchange, keyspace, {
-    operation: { op: 'put', key, value, ...expiry },
+    operation: { op: 'put', key, value, ...expiry, ...(isLock && { isLock }) },
     condition,
     session,
     options,

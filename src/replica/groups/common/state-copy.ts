@@ -49,8 +49,9 @@ export function copyOfOrdered(source: SnapshotSource | null, group: GroupId): St
   const contents = contentsOf(base, level);
   return new RecordCopy(source, { revision, keys: size, history, ...contents }, PREFIX.data, (key, record) => {
     const item = decodeItem(key, record);
-    const { end, expiresAtMs = null, modRevision, source: bytes, start, type } = item;
-    if (type === undefined) return { key, revision: modRevision, values: [{ source: bytes, start, end, expiresAtMs }] };
+    const { end, expiresAtMs = null, isLock, modRevision, source: bytes, start, type } = item;
+    const value = { source: bytes, start, end, expiresAtMs };
+    if (type === undefined) return { key, revision: modRevision, values: [isLock ? { ...value, isLock } : value] };
     const chunks = (): Iterable<CollectionChunk> => chunksOf(() => collectionIn(base, key, item), expiresAtMs);
     return { key, revision: modRevision, type, expiresAtMs, chunks };
   });

@@ -1,8 +1,7 @@
 import t from 'tap';
 import { groupId, replicaId, type LogIndex, type Term } from '../../../../src/base/brand.js';
 import { OVERHEAD_BYTES, type Bound, type EvictionPolicy } from '../../../../src/base/eviction.js';
-import { FOLLOW_PREFIX, isLockKey, MOVE_PREFIX, STAGING_PREFIX } from '../../../../src/base/reserved-keys.js';
-import { systemLockContext } from '../../../../src/client/lock-context.js';
+import { FOLLOW_PREFIX, MOVE_PREFIX, STAGING_PREFIX } from '../../../../src/base/reserved-keys.js';
 import type { Entry } from '../../../../src/engines/entry.js';
 import { withTime } from '../../../../src/kv/batch-time.js';
 import type { Operation } from '../../../../src/kv/types.js';
@@ -184,24 +183,4 @@ t.test('a full keyspace takes the writes of import --follow until its marker is 
   leader.append([{ op: 'delete', key: marker }]);
   while (leader.index < leader.lastIndex) leader.applyNext();
   t.equal(leader.evictor.refusal?.code, 'keyspace_full');
-});
-
-t.test('the leases of locks are kept, also behind a key prefix, and similar keys are not', async (t) => {
-  const leader = new Leader('allkeys-lru', 100);
-  const leases = ['lock:{a}:', 'shop/lock:{a}:', 'shop_election:{a}:', 'team-block:{a}:'].map(
-    (prefix) => `${prefix}0123456789_-`,
-  );
-  leader.write([...leases, 'block:{a}:transactions'], 9000);
-  leader.write(keys('a', 2000));
-  t.same([leader.read(leases), leader.read(['block:{a}:transactions'])], [4, 0]);
-});
-
-t.test('no random name makes the lease of a lock look like the key of an application', async (t) => {
-  const context = systemLockContext({} as never, { closing: new AbortController().signal, hadContact: true });
-  // One in 30,000 names of twelve random characters is a word.
-  const leases = Array.from({ length: 200_000 }, () => `block:{a}:${context.uniqueName()}`);
-  t.same(
-    leases.filter((key) => !isLockKey(key)),
-    [],
-  );
 });

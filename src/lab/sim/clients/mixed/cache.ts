@@ -1,11 +1,12 @@
 import { EVICTION_POLICIES, type EvictionPolicy } from '../../../../base/eviction.js';
+import type { WriteWaiter } from '../../../../replica/router.js';
 import type { SystemControl } from '../../../../replica/system-control.js';
 import { recount } from '../../checks/mixed/cache.js';
 import { CACHE_KEYSPACE, flushedCopiesOf } from '../../plan/mixed-clients.js';
 import { chance, pick } from '../../plan/random.js';
 import { Violation, type SimProcess } from '../../world/types.js';
 import { COLLECTION_CALLS, COLLECTION_TYPES, padded, partsOf, type Words } from '../collection-calls.js';
-import { TAGS, type ClientParts, type MixedClient } from './client.js';
+import { putOf, TAGS, type ClientParts, type MixedClient } from './client.js';
 import { reconnecting, type RedisConnection } from './redis.js';
 import type { KeyspaceStatus } from '../../../../replica/group-admin.js';
 
@@ -19,6 +20,7 @@ const TTL_SECONDS = String(100 * 365 * 86_400);
 const NAMES = 4;
 /** The persistent keys together fit the smallest partition. */
 const PERSISTENT_MAX = 40;
+const LEASES = 4;
 const ELEMENTS = ['a', 'b', 'c', 'd', 'e', 'f'].map((name) => padded(name, 900));
 /** The time within which a healed cluster must have counted its keys and evicted. */
 const SETTLE_MS = 8000;
@@ -29,9 +31,10 @@ export class CacheClient implements MixedClient {
   readonly #parts: ClientParts;
   readonly #connect: () => Promise<RedisConnection>;
   readonly #policy: EvictionPolicy;
-  /** The keys without an expiry, which a volatile policy must keep. */
+  /** The keys that must stay: leases, and under a volatile policy those without an expiry. */
   readonly #persistent: string[] = [];
   #persisted = 0;
+  #leases = 0;
 
   constructor(parts: ClientParts) {
     this.#parts = parts;
@@ -56,6 +59,7 @@ export class CacheClient implements MixedClient {
     }
     const redis = await this.#connect();
     await redis.send(Array.from({ length: 8 }, () => this.#draw()).flat());
+    if (this.#leases < LEASES) this.#takeLease(this.#leases++);
     if (!this.#policy.startsWith('volatile-') || this.#persisted === PERSISTENT_MAX) return;
     const key = `${pick(prng, TAGS)}kept${++this.#persisted}`;
     const [, persisted] = await redis.send([
@@ -80,11 +84,29 @@ export class CacheClient implements MixedClient {
     );
     if (this.#persistent.length === 0) return;
     // A transaction is ordered in the log, whereas a deposed semisync leader may serve a stale read.
-    const reads = this.#persistent.flatMap((key) => [['multi'], ['exists', key], ['exec']]);
+    const kept = [...this.#persistent];
+    const reads = kept.flatMap((key) => [['multi'], ['exists', key], ['exec']]);
     const replies = await connection.retryUntilDone(async () => (await this.#connect()).call(...reads));
-    const lost = this.#persistent.find((_, at) => partsOf(replies[3 * at + 2])[0] !== 1);
+    const lost = kept.find((_, at) => partsOf(replies[3 * at + 2])[0] !== 1);
     if (lost !== undefined)
-      throw new Violation('cache-keeps', `${this.#policy} has evicted ${lost}, which has no expiry`);
+      throw new Violation('cache-keeps', `${this.#policy} has evicted ${lost}, which it must keep`);
+  }
+
+  /** Writes a lease that is never renewed, as the current client and a released one do in turn. */
+  #takeLease(number: number): void {
+    const { replicas } = this.#parts.cluster;
+    const at = replicas[number % replicas.length] as SimProcess;
+    const key = `lock:{${number}}:0123456789_-`;
+    const lease = {
+      ttlMs: 1000 * Number(TTL_SECONDS),
+      condition: { kind: 'absent' },
+      isLock: number % 2 === 0,
+    } as const;
+    const keep = (): void => void this.#persistent.push(key);
+    const waiter: WriteWaiter = { onPut: keep, onResult: keep, onError: () => undefined };
+    at.request(() =>
+      at.served?.keyspace(CACHE_KEYSPACE)?.submit({ operations: [{ ...putOf(key, ''), ...lease }] }, waiter, 0),
+    );
   }
 
   #create(): void {

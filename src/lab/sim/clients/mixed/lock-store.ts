@@ -20,7 +20,7 @@ export class SimulatedLockStore implements LockStore {
     const { ifRevision, timeoutMs, ttlMs } = options;
     const condition: Condition =
       ifRevision === undefined ? { kind: 'absent' } : { kind: 'revision', revision: ifRevision as Revision };
-    const command = { operations: [{ ...putOf(key, value), ttlMs, condition }] };
+    const command = { operations: [{ ...putOf(key, value), ttlMs, condition, isLock: true }] };
     const { history, result } = await this.#parts.connection.write(command, { timeoutMs });
     const [put] = result.operations;
     if (put === undefined || put.status === 'unmet') throw new KvorumError('precondition_failed');
