@@ -19,6 +19,29 @@ export function policyNamed(text: string): EvictionPolicy | undefined {
 export interface Bound {
   readonly maxBytes: number;
   readonly policy: EvictionPolicy;
+  /**
+   * Set for `maxmemory` under `noeviction`, which refuses writes only while the replica's memory exceeds it too.
+   * Every release has stored more than that on disk.
+   */
+  readonly isSoft?: true;
+}
+
+/** The options of a keyspace that define its bound. In a change, an absent one stays, and `maxBytes: 0` removes the bound. */
+export interface BoundOptions {
+  readonly maxBytes?: number | undefined;
+  readonly eviction?: EvictionPolicy | undefined;
+  readonly boundScripts?: boolean | undefined;
+}
+
+/** The bound in force and the size of a whole keyspace, as the HTTP API shows them. */
+export interface BoundView {
+  readonly max_bytes: number;
+  readonly policy: EvictionPolicy;
+  /** Whether the bound holds for scripts. */
+  readonly scripts: boolean;
+  readonly stored_bytes: number;
+  /** True while `stored_bytes` is too low, because a partition is being counted or has not reported its size. */
+  readonly counting: boolean;
 }
 
 export const BOUND_BYTES_MAX: number = 10 ** 15 - 1;

@@ -20,6 +20,8 @@ export interface Ending {
   drain(): Promise<void>;
   /** Shuts down without waiting for requests. */
   stop(): Promise<void>;
+  /** Replaces `drain` and `reload` for a hangup and for the end of npm, which nobody may have intended. */
+  readonly hangUp?: () => void;
 }
 
 /**
@@ -37,6 +39,7 @@ export function drainWhenSignalled(ending: Ending): Promise<void> {
     };
     const onSignal = (signal: EndSignal): void => {
       if (signal === 'SIGHUP' && startedWithNohup()) return;
+      if (signal === 'SIGHUP' && ending.hangUp !== undefined) return ending.hangUp();
       if (signal === 'SIGHUP' && !terminal) {
         process.stderr.write('SIGHUP: looking at the certificates\n');
         ending.reload();
@@ -52,7 +55,9 @@ export function drainWhenSignalled(ending: Ending): Promise<void> {
     };
     for (const signal of Object.keys(EXIT_CODES) as EndSignal[]) process.on(signal, () => onSignal(signal));
     whenNpmIsGone(() => {
-      if (drainingSinceMs === null) drain('npm has ended');
+      if (drainingSinceMs !== null) return;
+      if (ending.hangUp === undefined) drain('npm has ended');
+      else ending.hangUp();
     });
   });
 }

@@ -1,4 +1,5 @@
 import type { MemberChange } from './members.js';
+import type { BoundView } from '../base/eviction.js';
 
 /** A replica's GET /status. Fields that are not declared here are reachable through the index signature. */
 export interface Status extends Readonly<Record<string, unknown>> {
@@ -141,6 +142,10 @@ export interface KeyspaceView {
   readonly eviction?: string;
   /** The option `maxBytes`. */
   readonly max_bytes?: number;
+  /** The option `boundScripts`. */
+  readonly bound_scripts?: true;
+  /** The bound in force, from these options or from `maxmemory`. Absent without one, and before 0.6. */
+  readonly bound?: BoundView;
   /**
    * The id of this creation of the keyspace, unique across clusters. Null or absent if the replica does not know it.
    */

@@ -13,7 +13,7 @@ import { RestoreLogin } from '../../src/cli/transfer/restore-users.js';
 import { connect, type KvorumClient } from '../../src/client/client.js';
 import { startReferenceRedis } from '../fixtures/redis-server.js';
 import { testDirectory } from '../fixtures/test-directory.js';
-import { AT_ONCE, failure, inSync, moveFrom, say, sourceOf } from './following.js';
+import { arrived, AT_ONCE, failure, inSync, moveFrom, say, sourceOf } from './following.js';
 
 t.test('without Redis, Ctrl-C ends the importer, and --finish restores the expiries', async (t) => {
   const [redis, url] = await sourceOf(t, startReferenceRedis, AT_ONCE);
@@ -30,7 +30,8 @@ t.test('without Redis, Ctrl-C ends the importer, and --finish restores the expir
   clearInterval(pressing);
   await say(redis, 'CONFIG SET maxclients 100');
   const importer = await inSync(follow());
-  await say(redis, 'SET last 1; WAIT 1 0');
+  await say(redis, 'SET last 1');
+  await arrived(client, 'last');
   redis.call('SHUTDOWN', 'NOSAVE').catch(() => undefined);
   await importer.until('stderr', /reconnecting/);
   redis.disconnect();

@@ -49,13 +49,15 @@ t.test('--overwrite keeps a database that is empty at the source, and says so', 
   await finish(await inSync(follow()));
 });
 
-t.test('a writer that still runs at Ctrl-C is reported', async (t) => {
+t.test('a writer that still runs at Ctrl-C leaves the import unfinished', async (t) => {
   const [redis, url] = await sourceOf(t, startReferenceRedis, [...AT_ONCE, '--save', '']);
-  const importer = await inSync((await moveFrom(t, url)).follow());
+  const { finish, follow } = await moveFrom(t, url);
+  const importer = await inSync(follow());
   const ended = failure(importer);
   importer.signal('SIGINT');
   while (typeof (await Promise.race([ended, redis.incr('n')])) === 'number');
-  t.match(await ended, /^0[^]*a writer still runs/);
+  t.match(await ended, /^2[^]*a writer still runs/);
+  await finish(await inSync(follow()));
 });
 
 t.test('a split stops the importer with its cause, and --overwrite starts over', async (t) => {

@@ -15,6 +15,7 @@ export interface Move {
   readonly cluster: Cluster;
   readonly client: KvorumClient;
   readonly follow: (...flags: string[]) => Server;
+  readonly followAt: (source: string, ...flags: string[]) => Server;
   /** Runs a command of the CLI against the cluster. */
   readonly cli: (...words: string[]) => ReturnType<typeof run>;
   /** Presses Ctrl-C, and compares both sides. */
@@ -27,8 +28,8 @@ export async function moveFrom(t: Test, url: string, replicas = 1, partitions = 
   const client = cluster.client();
   await client.command(['HDEL', 'absent', 'field']);
   const args = [url, '--node', cluster.nodes.map(({ endpoints }) => endpoints.http).join()];
-  const follow = (...flags: string[]): Server => {
-    const importer = new Server([...args, '--follow', ...flags], {}, undefined, 'import');
+  const followAt = (source: string, ...flags: string[]): Server => {
+    const importer = new Server([source, ...args.slice(1), '--follow', ...flags], {}, undefined, 'import');
     t.teardown(() => importer.kill());
     return importer;
   };
@@ -38,7 +39,14 @@ export async function moveFrom(t: Test, url: string, replicas = 1, partitions = 
     t.match(await run(['import', ...args, '--verify']), { exit: 0, stdout: /equal, 0 differ/ });
     t.equal(await client.count({ prefix: 'kvorum:' }), 0, 'no marker is left');
   };
-  return { cluster, client, follow, finish, cli: (...words) => run([...words, ...args.slice(1)]) };
+  return {
+    cluster,
+    client,
+    followAt,
+    finish,
+    follow: (...flags) => followAt(url, ...flags),
+    cli: (...words) => run([...words, ...args.slice(1)]),
+  };
 }
 
 export function connectTo(t: Test, url: string): Redis {

@@ -41,6 +41,7 @@ export const LONG_FILES: readonly string[] = [
   'cluster/field-expiry',
   'cluster/follow-cost',
   'cluster/follow-finish',
+  'cluster/follow-harmless',
   'cluster/follow-others',
   'cluster/follow-sources',
   'cluster/follow-stops',

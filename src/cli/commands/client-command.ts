@@ -121,7 +121,7 @@ export function tlsOf(command: Command): TlsOptions | null {
   };
 }
 
-function readPem(flag: string, path: string): string {
+export function readPem(flag: string, path: string): string {
   try {
     return decodeText(readFileSync(path));
   } catch (error) {

@@ -7,11 +7,14 @@ import type { KeyspaceView } from '../../client/status.js';
 import { failureOf } from '../failure.js';
 import { printJson } from '../output/json.js';
 import { visible } from '../output/visible.js';
+import { connectionWords } from '../pasted-command.js';
 import { drainWhenSignalled } from '../signals.js';
 import { REDIS_SCHEME, SILENCE_MS } from '../transfer/address.js';
+import { isBounded } from '../transfer/bound-advice.js';
 import { BoundTally } from '../transfer/bound-tally.js';
 import { clusterClock } from '../transfer/cluster-clock.js';
 import { compare } from '../transfer/comparison.js';
+import { Exclusions } from '../transfer/exclusions.js';
 import { Findings } from '../transfer/findings.js';
 import { isCheckpointKey } from '../transfer/follow/checkpoint.js';
 import { EXPORTED_UNFINISHED, UNFINISHED } from '../transfer/follow/context.js';
@@ -23,8 +26,9 @@ import { checkSameHistory } from '../transfer/keyspace-copy.js';
 import { barText, Progress } from '../transfer/progress.js';
 import { manifestIn } from '../transfer/redis-files/aof-file.js';
 import { RedisFiles } from '../transfer/redis-files/file-source.js';
-import { redisSource } from '../transfer/redis-source.js';
-import { redisAddress, RedisConnection, type RedisAddress } from '../transfer/redis.js';
+import { withLogin, withRedisLoginOptions } from '../transfer/redis-login.js';
+import { infoOf, mastersOf, redisSource } from '../transfer/redis-source.js';
+import { redisAddress, RedisConnection, type RedisAddress, type RedisLoginFiles } from '../transfer/redis.js';
 import { withRetries } from '../transfer/retries.js';
 import { ItemSender } from '../transfer/senders.js';
 import { clientCommand, clientOf, wantsJson } from './client-command.js';
@@ -47,7 +51,7 @@ A file is validated before the first write. Existing keys are replaced and other
 be repeated. Only a keyspace whose database number follows from its position in the topology needs --overwrite for that.
 
 Examples:
-  $ kvorum import redis://127.0.0.1:6379 --dry-run
+  $ kvorum import redis://127.0.0.1:6379 --follow --dry-run
   $ kvorum import redis://127.0.0.1:6379 --follow
   $ kvorum import dump.rdb
   $ kvorum import dump.rdb --verify
@@ -58,7 +62,8 @@ Examples:
 /** The timeout of one request, including retries while the replica is busy. */
 const REQUEST_MS = 60_000;
 
-interface ImportFlags {
+interface ImportFlags extends RedisLoginFiles {
+  readonly exclude?: readonly string[];
   readonly keyspace?: string;
   readonly timeout?: number;
   readonly dryRun?: boolean;
@@ -75,12 +80,18 @@ interface Run extends ImportContext {
 
 /** `kvorum import`: writes keys through a running replica, as an ordinary client. */
 export function importCommand(): Command {
-  return clientCommand('import', 'Import from Redis, its files or JSON lines into a running cluster', REQUEST_MS)
+  const description = 'Import from Redis, its files or JSON lines into a running cluster';
+  return withRedisLoginOptions(clientCommand('import', description, REQUEST_MS))
     .argument('[source]', 'redis://host:port; an RDB file; an append-only file or directory; JSON lines; - for stdin')
     .option('--keyspace <name>', 'target keyspace, overriding those named in the lines')
     .option(
       '--overwrite',
       'with --follow, empty the databases first; else also replace keys in a keyspace numbered by its position',
+    )
+    .option(
+      '--exclude <pattern>',
+      'pass over the keys that match, as in KEYS; may be repeated',
+      (pattern, all: string[] | undefined) => [...(all ?? []), pattern],
     )
     .option('--dry-run', 'write nothing, and report what would not fit')
     .addOption(
@@ -90,7 +101,6 @@ export function importCommand(): Command {
     )
     .addOption(
       new Option('--follow', 'replicate a running Redis until Ctrl-C, then catch up and exit').conflicts([
-        'dryRun',
         'verify',
         'keyspace',
       ]),
@@ -101,6 +111,7 @@ export function importCommand(): Command {
         'verify',
         'keyspace',
         'follow',
+        'exclude',
       ]),
     )
     .addHelpText('after', HELP)
@@ -111,14 +122,14 @@ export function importCommand(): Command {
       }
       if (given === undefined)
         command.error("error: missing required argument 'source'", { code: 'commander.missingArgument' });
-      const address = REDIS_SCHEME.test(given) ? redisAddress(given) : null;
+      const address = REDIS_SCHEME.test(given) ? withLogin(redisAddress(given), flags) : null;
       if (address === null && /^[a-z][a-z\d+]*:\/\//i.test(given)) {
         throw new KvorumError('usage', 'The source is a file, - for stdin, or an address with redis:// or rediss://');
       }
       if (flags.follow === true) {
         if (address?.database !== null)
           throw new KvorumError('usage', '--follow takes all databases of a running server: redis://host:port');
-        return await withRun(flags, command, (run) => following(address, flags, run));
+        if (flags.dryRun !== true) return await withRun(flags, command, (run) => following(address, flags, run));
       }
       if (address !== null) return await withRun(flags, command, (run) => fromServer(address, flags, run));
       if (statSync(given, { throwIfNoEntry: false })?.isDirectory() === true) {
@@ -133,9 +144,10 @@ export function importCommand(): Command {
 async function withRun(flags: ImportFlags, command: Command, use: (run: Run) => Promise<void>): Promise<void> {
   const [client, findings, progress] = [clientOf(command, REQUEST_MS), new Findings(), new Progress()];
   const connect = (keyspace: string): KvorumClient => clientOf(command, REQUEST_MS, undefined, keyspace);
-  const targets = await Targets.of(client, connect, flags.keyspace, findings);
+  const targets = await Targets.of(client, connect, flags.keyspace, findings, new Exclusions(flags.exclude));
   try {
-    await use({ client, command, findings, progress, targets, nowMs: await clusterClock(client) });
+    const connection = connectionWords(command);
+    await use({ client, command, connection, findings, progress, targets, nowMs: await clusterClock(client) });
   } finally {
     progress.end();
   }
@@ -143,20 +155,38 @@ async function withRun(flags: ImportFlags, command: Command, use: (run: Run) => 
 
 async function fromServer(address: RedisAddress, flags: ImportFlags, run: Run): Promise<void> {
   const silenceMs = flags.timeout ?? SILENCE_MS;
-  if (flags.dryRun === true) {
-    // Imported lazily: the module loads the whole Redis service, which nothing else here needs.
-    const { reportUsage } = await import('../transfer/redis-usage.js');
-    const redis = await RedisConnection.open(address, silenceMs);
-    await reportUsage(redis, run.findings).finally(() => redis.close());
-  }
-  await fromSource(await redisSource(address, { ...run, silenceMs }), flags, run);
+  const source = await redisSource(address, { ...run, silenceMs });
+  if (flags.dryRun !== true) return await fromSource(source, flags, run);
+  // Imported lazily: the modules load the whole Redis service, which nothing else here needs.
+  const { adviseBounds, reportUsage } = await import('../transfer/redis-usage.js');
+  const redis = await RedisConnection.open(address, silenceMs);
+  const slots = await reportUsage(redis, run.findings)
+    .then(() => redis.slots())
+    .finally(() => redis.close());
+  const masters = await Promise.all(
+    (slots === null ? [address] : mastersOf(slots)).map((each) => infoOf(each, silenceMs)),
+  );
+  const bounds = new BoundTally(masters.some(isBounded));
+  const advise = async (): Promise<void> => {
+    await adviseBounds(masters, bounds, run);
+    if (address.database !== null || run.targets.isChosen) return;
+    const { obstaclesOf } = await import('../transfer/follow/obstacles.js');
+    const { checkCluster } = await import('../transfer/follow/follow.js');
+    const context = { ...run, silenceMs, overwrite: flags.overwrite === true, finish: AbortSignal.abort() };
+    for (const obstacle of await obstaclesOf(address, source.targets, context, [() => checkCluster(context)])) {
+      if (flags.follow === true) run.findings.omit(`all keys. ${obstacle}`);
+      else run.findings.warn(`--follow would stop. ${obstacle}`);
+    }
+  };
+  await fromSource(source, flags, run, { bounds, advise });
 }
 
 async function following(address: RedisAddress, flags: ImportFlags, run: Run): Promise<void> {
   const { follow } = await import('../transfer/follow/follow.js');
-  const finish = new AbortController();
+  const [finish, suspend] = [new AbortController(), new AbortController()];
   void drainWhenSignalled({
     reload: () => undefined,
+    hangUp: () => suspend.abort(),
     drain: () => Promise.resolve(finish.abort()),
     stop: () => Promise.resolve(run.progress.line(`warning: ${UNFINISHED}`)),
   });
@@ -164,6 +194,7 @@ async function following(address: RedisAddress, flags: ImportFlags, run: Run): P
     silenceMs: flags.timeout ?? SILENCE_MS,
     overwrite: flags.overwrite === true,
     finish: finish.signal,
+    suspend: suspend.signal,
   };
   const commands = await follow(address, { ...run, ...options }).finally(() => {
     run.progress.end();
@@ -193,11 +224,17 @@ async function fromFile(file: string, name: string, flags: ImportFlags, run: Run
   await fromSource(source ?? (await jsonSource(file, name, run)), flags, run);
 }
 
-async function fromSource(source: ImportSource, flags: ImportFlags, run: Run): Promise<void> {
+/** The part of a dry run that needs a running server. `advise` runs once `bounds` has all keys. */
+interface Adviser {
+  readonly bounds: BoundTally;
+  advise(): Promise<void>;
+}
+
+async function fromSource(source: ImportSource, flags: ImportFlags, run: Run, adviser?: Adviser): Promise<void> {
   for (const target of source.targets) for (const line of run.targets.planOf(target)) run.progress.line(line);
   if (flags.verify === true) return await verify(source, run);
   if (flags.overwrite !== true) await checkReplacesNothing(source, run);
-  if (flags.dryRun === true) await dryRun(source, run);
+  if (flags.dryRun === true) await dryRun(source, flags, run, adviser);
   else await write(source, run);
 }
 
@@ -216,24 +253,25 @@ function librariesText(count: number): string {
   return count === 0 ? '' : `; ${count} function libraries`;
 }
 
-/** The pages that an import writes. Warns of exceeded bounds, and of keys that were exported during a --follow. */
+/** The pages that an import writes. Warns of keys that were exported during a --follow. */
 async function* importedPages(source: ImportSource, findings: Findings): AsyncGenerator<Page, void, undefined> {
-  const bounds = new BoundTally((text) => findings.warn(text));
   for await (const page of source.pages()) {
-    bounds.add(page);
     const hasMarkers = page.items.some(({ key }) => key.startsWith(FOLLOW_PREFIX));
     if (hasMarkers) findings.warn(EXPORTED_UNFINISHED);
     yield hasMarkers ? { ...page, items: page.items.filter(({ key }) => !isCheckpointKey(key)) } : page;
   }
 }
 
-async function dryRun(source: ImportSource, run: Run): Promise<void> {
+async function dryRun(source: ImportSource, flags: ImportFlags, run: Run, adviser?: Adviser): Promise<void> {
   const { client, findings, progress, targets } = run;
   // Imported lazily: the module loads the Lua runtime.
   const { countLoadable, reportRefusals } = await import('../transfer/preflight.js');
   const types: Record<string, number> = {};
   let keys = 0;
-  for await (const { done, items } of importedPages(source, findings)) {
+  const bounds = adviser?.bounds ?? new BoundTally();
+  for await (const page of importedPages(source, findings)) {
+    const { done, items } = page;
+    await bounds.add(page);
     for (const { chunk, values } of items) {
       if (chunk?.isLast === false) continue;
       const type = chunk?.type ?? 'string';
@@ -244,6 +282,8 @@ async function dryRun(source: ImportSource, run: Run): Promise<void> {
   }
   const libraries = await countLoadable(client, targets.takenLibraries(source.libraries), findings);
   await reportRefusals(client, source.targets, findings);
+  bounds.warn(run, flags.follow !== true);
+  await adviser?.advise();
   const kinds = Object.entries(types).map(([type, count]) => `${count} ${type}`);
   const text = `${keys} keys would be imported${keys > 0 ? ` (${kinds.join(', ')})` : ''}, ${findings.expired} have expired`;
   report(run, source, `${text}${librariesText(libraries)}`, { keys, expired: findings.expired, libraries, types });
@@ -274,6 +314,7 @@ async function write(source: ImportSource, run: Run): Promise<void> {
     progress.show(() => `${barText(done)} ${keys} keys`);
   });
   const used = new Map<Target, KeyspaceView>();
+  const bounds = new BoundTally();
   try {
     for await (const page of importedPages(source, findings)) {
       const { items, target } = page;
@@ -281,10 +322,12 @@ async function write(source: ImportSource, run: Run): Promise<void> {
       if (items.length === 0) continue;
       const view = used.get(target) ?? (await target.open(client));
       used.set(target, view);
+      await bounds.add(page, view);
       if (source.mayRepeatKeys === true) for (const item of items) await sender.add(view.keyspace, item);
       else await sender.addDistinct(view.keyspace, items);
     }
     const sent = await sender.finish();
+    bounds.warn(run, true);
     for (const view of used.values()) await checkSameHistory(client, view);
     const [keys, expired, libraries] = [sent.keys, sent.expired + findings.expired, await loadLibraries(source, run)];
     report(run, source, `${keys} keys imported, ${expired} had expired${librariesText(libraries)}`, {

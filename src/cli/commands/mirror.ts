@@ -12,6 +12,8 @@ import { feedSource } from '../transfer/mirror-feed.js';
 import type { MirrorTarget, TargetOptions } from '../transfer/mirror-target.js';
 import { PostgresTarget } from '../transfer/postgres-target.js';
 import { Progress } from '../transfer/progress.js';
+import type { RedisLoginFiles } from '../transfer/redis.js';
+import { withRedisLoginOptions } from '../transfer/redis-login.js';
 import { RedisTarget } from '../transfer/redis-target.js';
 import { clientCommand, clientOf } from './client-command.js';
 
@@ -28,7 +30,7 @@ Examples:
 /** The number of skipped keys that are reported by name; further ones are only counted. */
 const NAMED_KEYS_MAX = 100;
 
-interface MirrorFlags {
+interface MirrorFlags extends RedisLoginFiles {
   readonly to: string;
   readonly keyspace?: string;
   readonly table?: string;
@@ -40,7 +42,9 @@ interface MirrorFlags {
 }
 
 export function mirrorCommand(): Command {
-  return clientCommand('mirror', 'Keep a PostgreSQL table, or keys in Redis, equal to a keyspace')
+  return withRedisLoginOptions(
+    clientCommand('mirror', 'Keep a PostgreSQL table, or keys in Redis, equal to a keyspace'),
+  )
     .addOption(
       new Option('--to <url>', 'postgres://user@host/database, or redis://host:port/database')
         .env('KVORUM_MIRROR_TO')
@@ -111,7 +115,9 @@ function targetOf(flags: MirrorFlags, keyspace: string, options: TargetOptions):
     if (flags[name] !== undefined)
       options.onNotice(`--${name} has no effect with ${isPostgres ? 'PostgreSQL' : 'Redis'}`);
   }
-  return isPostgres ? new PostgresTarget({ ...options, table, text }) : new RedisTarget({ ...options, prefix });
+  return isPostgres
+    ? new PostgresTarget({ ...options, table, text })
+    : new RedisTarget({ ...options, prefix, files: flags });
 }
 
 /** The mirror's lines on stderr. They repeat texts of keys and servers, which must not drive the terminal. */

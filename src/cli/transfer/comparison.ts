@@ -239,7 +239,7 @@ async function compareLibraries(client: KvorumClient, { libraries }: ImportSourc
 export async function compare(
   client: KvorumClient,
   source: ImportSource,
-  { nowMs, progress }: ImportContext,
+  { nowMs, progress, targets: { exclusions } }: ImportContext,
 ): Promise<Comparison> {
   const { targets, toleranceMs } = source;
   const disk = await ScratchDisk.create();
@@ -257,7 +257,10 @@ export async function compare(
     for (const [at, { exists, view }] of targets.entries()) {
       let keys = 0;
       for await (const items of exists ? copyKeyspace(client, view) : []) {
-        await ofTarget.add(at, items);
+        await ofTarget.add(
+          at,
+          items.filter(({ key }) => !exclusions.has(key)),
+        );
         keys += items.filter(beginsKey).length;
         progress.show(() => `reading keyspace ${view.keyspace}: ${keys} keys`);
       }

@@ -52,7 +52,9 @@ export class Findings {
   readonly #doubtfulKeys: Samples = new Map();
   /** Whether each omission other than a key is tolerated, by its text. */
   readonly #omissions = new Map<string, boolean>();
-  readonly #warnings = new Set<string>();
+  /** The command line that each warning advises, if any. */
+  readonly #warnings = new Map<string, string | undefined>();
+  readonly #printed = new Set<string>();
   #isMuted = false;
 
   /** Counts no keys until the result is disposed, for a pass over the source that another one repeats. */
@@ -74,13 +76,14 @@ export class Findings {
     this.#omissions.set(text, isTolerated);
   }
 
-  warn(text: string): void {
-    this.#warnings.add(text);
+  warn(text: string, command?: string): void {
+    this.#warnings.set(text, command);
+    this.#printed.delete(text);
   }
 
   add({ kind, text }: { readonly kind: 'omission' | 'warning'; readonly text: string }): void {
     if (kind === 'omission') this.omit(text);
-    else this.warn(text);
+    else if (!this.#warnings.has(text)) this.warn(text);
   }
 
   get #leftOut(): string[] {
@@ -88,11 +91,20 @@ export class Findings {
   }
 
   get #doubts(): string[] {
-    return [...this.#warnings, ...linesOf(this.#doubtfulKeys)];
+    return [...this.#warnings.keys(), ...linesOf(this.#doubtfulKeys)];
+  }
+
+  /** Prints the warnings since the last call. */
+  printWarnings(): void {
+    for (const line of this.#doubts.filter((each) => !this.#printed.has(each))) {
+      const command = this.#warnings.get(line);
+      process.stderr.write(`warning: ${visible(line)}\n${command === undefined ? '' : `${visible(command)}\n`}`);
+      this.#printed.add(line);
+    }
   }
 
   print(): void {
-    for (const line of this.#doubts) process.stderr.write(`warning: ${visible(line)}\n`);
+    this.printWarnings();
     for (const line of this.#leftOut) process.stderr.write(`left out: ${visible(line)}\n`);
   }
 
@@ -110,7 +122,8 @@ export class Findings {
       });
     }
     const counted = Object.entries(sections).map(([section, fields]) => [section, Object.fromEntries(fields)] as const);
-    return { ...Object.fromEntries(counted), left_out: this.#leftOut, warnings: this.#doubts };
+    const warnings = this.#doubts.map((line) => `${line}${this.#warnings.get(line) ?? ''}`);
+    return { ...Object.fromEntries(counted), left_out: this.#leftOut, warnings };
   }
 
   /** Throws if something was left out. `rest` says what became of everything else. */

@@ -13,6 +13,8 @@ export interface ImportContext {
   readonly progress: Progress;
   /** Returns the cluster time, by which keys expire and from which times to live count. */
   readonly nowMs: () => number;
+  /** The options by which an advised command reaches the cluster. */
+  readonly connection?: readonly string[];
 }
 
 /** Items that their target takes. A collection may continue in the next page; one without a last chunk is discarded. */

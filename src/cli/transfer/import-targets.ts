@@ -9,6 +9,7 @@ import { isExpiringField, needsOrder, sizeProblemOf, type Element } from '../../
 import { FUNCTIONS_LEVEL } from '../../kv/feature-level.js';
 import { COLLECTION_TYPES, type KeyString } from '../../kv/types.js';
 import { CollectionSupport, hasLeader, type CollectionRefusal } from './collection-support.js';
+import { Exclusions } from './exclusions.js';
 import type { Findings } from './findings.js';
 import type { Library } from './import-source.js';
 import { limitsOf, sizeProblem, type SizeCode } from './key-limits.js';
@@ -123,6 +124,7 @@ type Connect = (keyspace: string) => KvorumClient;
 
 export class Targets {
   readonly connect: Connect;
+  readonly exclusions: Exclusions;
   readonly #views: readonly KeyspaceView[];
   readonly #support: CollectionSupport;
   readonly #findings: Findings;
@@ -133,9 +135,10 @@ export class Targets {
     connect: Connect,
     views: readonly KeyspaceView[],
     support: CollectionSupport,
-    findings: Findings,
+    { exclusions, findings }: { readonly exclusions: Exclusions; readonly findings: Findings },
   ) {
     this.connect = connect;
+    this.exclusions = exclusions;
     this.#views = views;
     this.#support = support;
     this.#findings = findings;
@@ -147,9 +150,10 @@ export class Targets {
     connect: Connect,
     name: string | undefined,
     findings: Findings,
+    exclusions = new Exclusions(),
   ): Promise<Targets> {
     const views = await client.keyspaces();
-    const targets = new Targets(connect, views, await CollectionSupport.of(client), findings);
+    const targets = new Targets(connect, views, await CollectionSupport.of(client), { exclusions, findings });
     if (name === undefined) return targets;
     targets.#chosen = await targets.named(name);
     if (targets.isChosen) return targets;
@@ -203,7 +207,10 @@ export class Targets {
     if (database >= DATABASES)
       return `${absent} until one is created (kvorum keyspace create NAME --database ${database})`;
     const keyspace = databaseName(this.#default.keyspace, database);
-    if (await this.#resolves(keyspace)) return { ...this.#default, keyspace, database, default: false };
+    // A database inherits `maxmemory`, and not the bound that the default keyspace has of its own.
+    const { bound, eviction, max_bytes: _, ...like } = this.#default;
+    const inherited = bound !== undefined && eviction === undefined && { bound: { ...bound, stored_bytes: 0 } };
+    if (await this.#resolves(keyspace)) return { ...like, ...inherited, keyspace, database, default: false };
     return 'that number is reserved for a dropped or removed keyspace: create it again under its name';
   }
 
@@ -218,6 +225,14 @@ export class Targets {
       // Other failures, such as a lack of rights, say nothing about the number.
       return !isKvorumError(error) || error.code !== 'unknown_keyspace';
     }
+  }
+
+  /** True also if the keyspace cannot be read. */
+  async hasKeys({ exists, view }: Target): Promise<boolean> {
+    if (!exists) return false;
+    using client = this.connect(view.keyspace);
+    const page = await client.scanKeys({ limit: 1 }).catch(() => null);
+    return page === null || page.items.length > 0 || page.cursor !== null;
   }
 
   /** The libraries that the cluster can hold. The others are listed as left out. */

@@ -35,7 +35,7 @@ export async function jsonSource(file: string, name: string, context: ImportCont
     for await (const line of textLines(chunksOf(file), name)) {
       characters += line.text.length + 1;
       const read = readLine(line, name);
-      if (read === null) continue;
+      if (read === null || targets.exclusions.has(read.item.key)) continue;
       const place = `${name}:${line.number}`;
       const target = await targetOf(read.keyspace, place);
       checkLine(read, target, place);

@@ -16,8 +16,10 @@ type FlatType = Exclude<CollectionType, 'stream'>;
 
 export const LENGTH_COMMANDS = { hash: 'HLEN', list: 'LLEN', set: 'SCARD', zset: 'ZCARD', stream: 'XLEN' } as const;
 const SCAN_COMMANDS = { hash: 'HSCAN', set: 'SSCAN', zset: 'ZSCAN' } as const;
-/** Pending entries in one reply, of about 100 bytes each. */
-const PENDING_PAGE = 1000;
+/** The bytes of a pending entry in a reply. */
+const PENDING_BYTES = 100;
+/** The most elements in one reply. Redis serves them within a millisecond. */
+export const PAGE_ELEMENTS = 1024;
 /** The error replies for a key or group that was deleted or replaced while it was read. */
 const VANISHED = /^(?:WRONGTYPE|NOGROUP|ERR no such key)/;
 
@@ -40,18 +42,28 @@ export function flatElements(type: FlatType, reply: readonly (Buffer | readonly 
   });
 }
 
+/** The bytes of a reply, and the elements that fit them. */
+interface PageSize {
+  readonly bytes: number;
+  readonly count: number;
+}
+
 /** Reads one collection in pages of `count` elements. It ends early if the key is deleted meanwhile. */
 export class PagedCollection {
+  /** True once a stream has shown idempotent producers. */
+  hasProducers = false;
   readonly #redis: RedisConnection;
   readonly #key: Buffer;
   readonly #count: number;
+  readonly #pendingCount: number;
   readonly #nowMs: () => number;
 
   /** `nowMs` returns the cluster time, from which idle times count back. */
-  constructor(redis: RedisConnection, key: Buffer, count: number, nowMs: () => number) {
+  constructor(redis: RedisConnection, key: Buffer, { bytes, count }: PageSize, nowMs: () => number) {
     this.#redis = redis;
     this.#key = key;
     this.#count = count;
+    this.#pendingCount = Math.min(PAGE_ELEMENTS, Math.ceil(bytes / PENDING_BYTES));
     this.#nowMs = nowMs;
   }
 
@@ -95,6 +107,7 @@ export class PagedCollection {
     const reply = await this.#ask<unknown[]>('XINFO', 'STREAM', this.#key);
     if (reply === null) return;
     const info = fieldsOf(reply);
+    this.hasProducers = Number(info.get('pids-tracked')) > 0;
     const lastId = idOf(info.get('last-generated-id'));
     for (let from: StreamId | null = MIN_ID; from !== null;) {
       const page: readonly [Buffer, Buffer[]][] =
@@ -130,12 +143,12 @@ export class PagedCollection {
     });
     for (let from: StreamId | null = MIN_ID; from !== null;) {
       const page: readonly [Buffer, Buffer, number, number][] =
-        (await this.#ask('XPENDING', this.#key, group, textOf(from), '+', PENDING_PAGE)) ?? [];
+        (await this.#ask('XPENDING', this.#key, group, textOf(from), '+', this.#pendingCount)) ?? [];
       yield page.map(([id, consumer, idleMs, count]) => {
         const deliveries = countOf(count) ?? 0;
         return { kind: 'pending', group, consumer, id: idOf(id), deliveredMs: this.#ago(idleMs), deliveries };
       });
-      from = page.length < PENDING_PAGE ? null : idAfter(idOf(page.at(-1)?.[0]));
+      from = page.length < this.#pendingCount ? null : idAfter(idOf(page.at(-1)?.[0]));
     }
   }
 

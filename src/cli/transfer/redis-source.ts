@@ -5,15 +5,29 @@ import { ChunkCutter } from '../../backup/chunks.js';
 import { beginsKey, type BackupItem } from '../../backup/items.js';
 import type { Element } from '../../kv/collections/chunk.js';
 import type { CollectionType } from '../../kv/types.js';
+import type { Exclusions } from './exclusions.js';
 import type { ImportContext, ImportSource, Library, Page } from './import-source.js';
 import type { Target } from './import-targets.js';
-import { fieldsOf, flatElements, LENGTH_COMMANDS, PagedCollection, wholeCall } from './redis-collections.js';
-import { RedisConnection, type RedisAddress, type SlotRange } from './redis.js';
+import {
+  fieldsOf,
+  flatElements,
+  LENGTH_COMMANDS,
+  PAGE_ELEMENTS,
+  PagedCollection,
+  wholeCall,
+} from './redis-collections.js';
+import { PRODUCER_IDS } from './redis-files/rdb-file.js';
+import { RedisConnection, SCAN_KEYS, type Info, type RedisAddress, type SlotRange } from './redis.js';
+import { pieceBytesOf } from './source-memory.js';
 
-/** Bytes of values that are fetched at once, and so held in memory. */
-const FETCH_BYTES = 8 * 1024 * 1024;
-/** The most elements in one reply. Redis serves them within a millisecond. */
-const PAGE_ELEMENTS = 1024;
+/** A key up to this size is read atomically however full the server is, which sends such a reply in one write. */
+const ATOMIC_BYTES = 64 * 1024;
+/** The protocol's bytes around an element in a reply, or around a key in a request. */
+const FRAMING_BYTES = 32;
+/** The keys of the first SCAN, whose lengths are unknown. */
+const FIRST_SCAN_KEYS = 10;
+/** The interval between two readings of the server's free memory. */
+const MEMORY_MS = 100;
 /** The size of an element if the server denies MEMORY USAGE. */
 const ASSUMED_ELEMENT_BYTES = 16 * 1024;
 /** Bounds the search for databases at a proxy that accepts every number. */
@@ -78,9 +92,7 @@ export async function redisSource(address: RedisAddress, options: RedisSourceOpt
   return { targets: all, libraries: isSingle ? [] : libraries, toleranceMs: TOLERANCE_MS, mayRepeatKeys: true, pages };
 }
 
-type Info = ReadonlyMap<string, string>;
-
-async function infoOf(address: RedisAddress, silenceMs: number): Promise<Info> {
+export async function infoOf(address: RedisAddress, silenceMs: number): Promise<Info> {
   const redis = await RedisConnection.open(address, silenceMs);
   return await redis.info().finally(() => redis.close());
 }
@@ -136,8 +148,11 @@ class DatabaseReader {
   readonly #nowMs: () => number;
   /** Whether the server answers HPTTL; null until it has been asked. */
   #hasFieldExpiry: boolean | null = null;
+  readonly #exclusions: Exclusions;
+  #pieceBytes = 0;
 
-  constructor(address: RedisAddress, target: Target, { findings, nowMs, silenceMs }: RedisSourceOptions) {
+  constructor(address: RedisAddress, target: Target, { findings, nowMs, silenceMs, targets }: RedisSourceOptions) {
+    this.#exclusions = targets.exclusions;
     this.#address = address;
     this.#target = target;
     this.#findings = findings;
@@ -180,8 +195,26 @@ class DatabaseReader {
     throw new KvorumError('external_unavailable', 'Slots of the Redis Cluster have moved during the import');
   }
 
+  /** Yields the keys to import, and keeps the size of a piece within the server's free memory. */
+  async *#keysOf(redis: RedisConnection): AsyncGenerator<readonly Buffer[], void, undefined> {
+    // Otherwise the reads would make cold keys look used.
+    await redis.ifAllowed((connection) => connection.call('CLIENT', 'NO-TOUCH', 'ON'));
+    let [count, measuredMs] = [FIRST_SCAN_KEYS, -Infinity];
+    for await (const keys of redis.scan([], () => count)) {
+      if (performance.now() - measuredMs > MEMORY_MS)
+        [this.#pieceBytes, measuredMs] = [pieceBytesOf(await redis.info('memory')), performance.now()];
+      const keyBytes = keys.reduce((sum, { length }) => sum + length, 0) / keys.length;
+      count = Math.min(SCAN_KEYS, Math.ceil(this.#pieceBytes / (2 * (keyBytes + FRAMING_BYTES))));
+      yield keys.filter((key) => !this.#exclusions.has(key.toString('latin1')));
+    }
+  }
+
+  get #atomicBytes(): number {
+    return Math.max(ATOMIC_BYTES, this.#pieceBytes);
+  }
+
   async *#itemsOf(redis: RedisConnection): Items {
-    for await (const keys of redis.scan()) {
+    for await (const keys of this.#keysOf(redis)) {
       const sizes = await redis.pipeline((commands) => {
         for (const key of keys) commands.strlen(key);
       }, WRONG_TYPE);
@@ -192,9 +225,14 @@ class DatabaseReader {
       for (const [at, key] of keys.entries()) {
         const size = sizes[at] as number | null;
         if (size === null || !this.#fits(key, size)) continue;
+        const ranged = size > this.#atomicBytes ? await this.#fetchRanges(redis, key) : null;
+        if (ranged !== null) {
+          yield ranged;
+          continue;
+        }
         wanted.push(key);
-        bytes += size;
-        if (bytes < FETCH_BYTES) continue;
+        bytes += size + FRAMING_BYTES;
+        if (bytes < this.#pieceBytes) continue;
         yield await this.#fetch(redis, wanted);
         [wanted, bytes] = [[], 0];
       }
@@ -202,18 +240,32 @@ class DatabaseReader {
     }
   }
 
+  /** Redis evicts before a command, so no command follows the value that fills a piece. */
   async #fetch(redis: RedisConnection, keys: readonly Buffer[]): Promise<readonly BackupItem[]> {
     const replies = await redis.pipeline((commands) => {
-      for (const key of keys) commands.getBuffer(key).pttl(key);
+      for (const key of keys) commands.pttl(key).getBuffer(key);
     }, WRONG_TYPE);
-    const nowMs = this.#nowMs();
-    return keys.flatMap((key, at) => {
-      const [value, leftMs] = [replies[2 * at], Number(replies[2 * at + 1])];
-      // PTTL is -2 when the key has expired since the GET, and -1 when it never does.
-      if (!(value instanceof Buffer) || leftMs === -2 || !this.#fits(key, value.length)) return [];
-      const values = [{ source: value, start: 0, end: value.length, expiresAtMs: expiryOf(nowMs, leftMs) }];
-      return [{ key: key.toString('latin1'), revision: 0, values }];
+    return keys.flatMap((key, at) => this.#stringItems(key, replies[2 * at + 1], Number(replies[2 * at])));
+  }
+
+  /** Reads a string in pieces. Returns null unless WATCH proves that they are of one value. */
+  async #fetchRanges(redis: RedisConnection, key: Buffer): Promise<readonly BackupItem[] | null> {
+    return await redis.ifAllowed(async (connection) => {
+      await connection.watch(key);
+      const [length, leftMs] = [await connection.strlen(key), await connection.pttl(key)];
+      const [pieces, nowMs] = [[] as Buffer[], this.#nowMs()];
+      for (let at = 0; at < length; at += this.#pieceBytes)
+        pieces.push(await connection.getrangeBuffer(key, at, at + this.#pieceBytes - 1));
+      const isUnchanged = (await connection.multi().exec()) !== null;
+      return isUnchanged ? this.#stringItems(key, Buffer.concat(pieces), leftMs, nowMs) : null;
     });
+  }
+
+  #stringItems(key: Buffer, value: unknown, leftMs: number, nowMs = this.#nowMs()): readonly BackupItem[] {
+    // PTTL is -2 for a missing key, and -1 for one that never expires.
+    if (!(value instanceof Buffer) || leftMs === -2 || !this.#fits(key, value.length)) return [];
+    const values = [{ source: value, start: 0, end: value.length, expiresAtMs: expiryOf(nowMs, leftMs) }];
+    return [{ key: key.toString('latin1'), revision: 0, values }];
   }
 
   #fits(key: Buffer, valueBytes: number): boolean {
@@ -280,20 +332,22 @@ class DatabaseReader {
   /** Reads small collections with one command each, many in a pipeline, and the others in pages. */
   async *#collections(redis: RedisConnection, keys: readonly TypedKey[]): Items {
     const sizes = await redis.pipeline((commands) => {
-      for (const { key, type } of keys) commands.call(LENGTH_COMMANDS[type], key).call('MEMORY', 'USAGE', key);
+      for (const { key, type } of keys)
+        commands.call(LENGTH_COMMANDS[type], key).call('MEMORY', 'USAGE', key, 'SAMPLES', PAGE_ELEMENTS);
     }, SIZE_UNKNOWN);
     let small: SmallKey[] = [];
     let smallBytes = 0;
     for (const [at, { key, type }] of keys.entries()) {
       const length = Math.max(1, Number(sizes[2 * at]));
-      const bytes = Number(sizes[2 * at + 1] ?? length * ASSUMED_ELEMENT_BYTES);
-      const count = Math.max(1, Math.min(PAGE_ELEMENTS, Math.floor((FETCH_BYTES * length) / bytes)));
-      if (type === 'stream' || length > count) yield* this.#paged(redis, { key, type }, count);
+      const bytes = Number(sizes[2 * at + 1] ?? length * ASSUMED_ELEMENT_BYTES) + length * FRAMING_BYTES;
+      const count = Math.max(1, Math.min(PAGE_ELEMENTS, Math.floor((this.#pieceBytes * length) / bytes)));
+      if (type === 'stream' || length > PAGE_ELEMENTS || bytes > this.#atomicBytes)
+        yield* this.#paged(redis, { key, type }, count);
       else {
         small.push({ key, type });
         smallBytes += bytes;
       }
-      if (smallBytes < FETCH_BYTES && at < keys.length - 1) continue;
+      if (smallBytes < this.#pieceBytes && at < keys.length - 1) continue;
       yield* this.#whole(redis, small);
       [small, smallBytes] = [[], 0];
     }
@@ -303,19 +357,19 @@ class DatabaseReader {
     const replies = await redis.pipeline((commands) => {
       for (const { key, type } of keys) {
         const [name, ...args] = wholeCall(key, type);
-        commands.callBuffer(name, ...args).pttl(key);
+        commands.pttl(key).callBuffer(name, ...args);
       }
     }, WRONG_TYPE);
     const nowMs = this.#nowMs();
     const read = keys.map(({ key, type }, at): KeyElements => [
       key,
-      flatElements(type, (replies[2 * at] ?? []) as readonly Buffer[]),
+      flatElements(type, (replies[2 * at + 1] ?? []) as readonly Buffer[]),
     ]);
     const timed = await this.#withFieldExpiries(redis, read);
     const items: BackupItem[] = [];
     for (const [at, { key, type }] of keys.entries()) {
       const elements = timed[at]?.[1] ?? [];
-      const leftMs = Number(replies[2 * at + 1]);
+      const leftMs = Number(replies[2 * at]);
       if (elements.length === 0 || leftMs === -2 || !this.#allFit(key, elements)) continue;
       const cutter = new ChunkCutter(key.toString('latin1'), type);
       items.push(...cutter.add(elements), cutter.end(expiryOf(nowMs, leftMs)));
@@ -328,13 +382,15 @@ class DatabaseReader {
     const cutter = new ChunkCutter(key.toString('latin1'), type);
     const isWatched = (await redis.ifAllowed((connection) => connection.watch(key))) !== null;
     let [elements, fits] = [0, true];
-    for await (const read of new PagedCollection(redis, key, count, this.#nowMs).pages(type)) {
+    const collection = new PagedCollection(redis, key, { bytes: this.#pieceBytes, count }, this.#nowMs);
+    for await (const read of collection.pages(type)) {
       const page = (await this.#withFieldExpiries(redis, [[key, read]]))[0]?.[1] ?? [];
       fits = this.#allFit(key, page);
       if (!fits) break;
       elements += page.length;
       yield [...cutter.add(page)];
     }
+    if (collection.hasProducers) this.#findings.omit(PRODUCER_IDS);
     const hasChanged = isWatched && !(await redis.transaction(() => undefined));
     const leftMs = await redis.ask((connection) => connection.pttl(key));
     if (!fits || leftMs === -2) return;

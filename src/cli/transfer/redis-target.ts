@@ -7,7 +7,8 @@ import { KvorumError } from '../../base/errors/error.js';
 import { hashSlot, hashTag } from '../../base/hash-slot.js';
 import { shownKey } from './key-limits.js';
 import { lastOfEach, targetChanged, type MirroredKey, type MirrorTarget, type TargetOptions } from './mirror-target.js';
-import { redisAddress, RedisConnection, type RedisAddress } from './redis.js';
+import { redisAddress, RedisConnection, type RedisAddress, type RedisLoginFiles } from './redis.js';
+import { withLogin } from './redis-login.js';
 
 /** The name, after the prefix, of the hash that holds the mirror's state. */
 const STATE_KEY = 'kvorum:mirror';
@@ -61,9 +62,9 @@ export class RedisTarget implements MirrorTarget {
   /** The queue that serializes `apply` and `check`, which share one connection. */
   #turn: Promise<unknown> = Promise.resolve();
 
-  constructor(options: TargetOptions & { readonly prefix: string }) {
+  constructor(options: TargetOptions & { readonly prefix: string; readonly files?: RedisLoginFiles }) {
     this.#options = options;
-    this.#address = redisAddress(options.url);
+    this.#address = withLogin(redisAddress(options.url), options.files ?? {});
     this.#prefix = options.prefix;
     this.#stateKey = `${options.prefix}${STATE_KEY}`;
     this.name = `Redis, keys ${options.prefix}*`;
@@ -220,7 +221,7 @@ export class RedisTarget implements MirrorTarget {
   /** The prefixes of mirrors within this one's prefix. */
   async #innerPrefixes(redis: RedisConnection): Promise<readonly Buffer[]> {
     const prefixes: Buffer[] = [];
-    for await (const keys of redis.scan('MATCH', `${literal(this.#prefix)}?*${STATE_KEY}`, 'TYPE', 'hash')) {
+    for await (const keys of redis.scan(['MATCH', `${literal(this.#prefix)}?*${STATE_KEY}`, 'TYPE', 'hash'])) {
       prefixes.push(...keys.map((key) => key.subarray(0, -STATE_KEY.length)));
     }
     return prefixes;
@@ -228,7 +229,7 @@ export class RedisTarget implements MirrorTarget {
 
   /** Refuses a prefix with foreign keys, which would be overwritten or mistaken for mirrored ones. */
   async #refuseForeignKeys(redis: RedisConnection): Promise<void> {
-    const { done } = await redis.scan('MATCH', `${literal(this.#prefix)}*`).next();
+    const { done } = await redis.scan(['MATCH', `${literal(this.#prefix)}*`]).next();
     if (done === true) return;
     if (!this.#hasClaimed) throw this.#refusal(`Redis has keys ${this.#prefix}* that are not from a mirror`);
     this.#options.onNotice(
@@ -242,7 +243,7 @@ export class RedisTarget implements MirrorTarget {
   async #adoptKeys(redis: RedisConnection): Promise<void> {
     const inner = await this.#innerPrefixes(redis);
     const prefixBytes = Buffer.byteLength(this.#prefix);
-    for await (const keys of redis.scan('MATCH', `${literal(this.#prefix)}*`, 'TYPE', 'string')) {
+    for await (const keys of redis.scan(['MATCH', `${literal(this.#prefix)}*`, 'TYPE', 'string'])) {
       const own = keys.filter((key) => !inner.some((prefix) => prefix.equals(key.subarray(0, prefix.length))));
       await redis.pipeline((commands) => {
         for (const key of own) commands.hset(this.#stateKey, joined(LISTED, key.toString('latin1', prefixBytes)), '::');

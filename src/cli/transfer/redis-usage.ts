@@ -1,9 +1,13 @@
 /** Reports what a Redis server relies on besides its keys: commands that Kvorum lacks, eviction, and settings. */
 import { COMMANDS } from '../../api/resp/commands/registry.js';
-import type { Findings } from './findings.js';
-import type { RedisConnection } from './redis.js';
-import { policyNamed } from '../../base/eviction.js';
 import { OPTION_OF_SETTING } from '../../config/redis-options.js';
+import { kvorumLine } from '../pasted-command.js';
+import { advisedBound, isBounded } from './bound-advice.js';
+import type { BoundTally } from './bound-tally.js';
+import type { Findings } from './findings.js';
+import type { ImportContext } from './import-source.js';
+import { bytesText } from './progress.js';
+import type { Info, RedisConnection } from './redis.js';
 
 /** Commands that Redis' own replicas send. */
 const REPLICATION = /^(?:psync|sync|replconf)$/;
@@ -19,7 +23,10 @@ function isOffered(name: string): boolean {
 }
 
 /** Reads INFO commandstats, which counts the calls since the server's start or the last CONFIG RESETSTAT. */
-async function reportLackingCommands(redis: RedisConnection, findings: Findings): Promise<void> {
+export async function reportLackingCommands(
+  redis: RedisConnection,
+  findings: Pick<Findings, 'omit' | 'warn'>,
+): Promise<void> {
   const text = await redis.ifAllowed((connection) => connection.info('commandstats'));
   if (text === null) return findings.warn(`${redis.name} denies INFO commandstats: the commands in use are unknown`);
   for (const [, given = '', calls] of text.matchAll(/^cmdstat_(\S+?):calls=([1-9]\d*)/gm)) {
@@ -33,22 +40,37 @@ async function reportLackingCommands(redis: RedisConnection, findings: Findings)
   }
 }
 
-/** Reads INFO, which has the policy even where CONFIG is disabled. */
-async function reportEviction(redis: RedisConnection, findings: Findings): Promise<void> {
-  const info = await redis.info();
-  const [given, maxBytes] = [info.get('maxmemory_policy'), Number(info.get('maxmemory') ?? 0)];
-  if (given === undefined) return findings.warn(`${redis.name} does not show its maxmemory-policy: it may evict keys`);
-  const evicted = Number(info.get('evicted_keys') ?? 0);
-  if (given === 'noeviction' || (maxBytes === 0 && evicted === 0)) return;
-  const policy = policyNamed(given) ?? (given.startsWith('volatile') ? 'volatile-lru' : 'allkeys-lru');
-  const bytes = maxBytes === 0 ? '<bytes>' : maxBytes;
-  findings.warn(
-    `${redis.name} is a cache: maxmemory ${maxBytes}, maxmemory-policy ${given}, ${evicted} keys evicted. ` +
-      `To evict likewise, give the cache's keyspace the options { maxBytes: ${bytes}, eviction: ${policy} }, ` +
-      `or bound each database with redis: { maxmemoryBytes: ${bytes}, maxmemoryPolicy: ${policy} }` +
-      ' and protect queues with { eviction: noeviction }' +
-      (info.get('cluster_enabled') === '1' ? '. That is the bound of one master: add those of the others' : ''),
-  );
+/** Advises a bound for each database of a source with `maxmemory`. `masters` is the INFO of its servers. */
+export async function adviseBounds(
+  masters: readonly Info[],
+  { sizes }: BoundTally,
+  { connection, findings, targets }: ImportContext,
+): Promise<void> {
+  const given = masters.find(isBounded)?.get('maxmemory_policy');
+  const totalBytes = [...sizes.values()].reduce((sum, { bytes }) => sum + bytes, 0);
+  for (const [target, size] of given === undefined ? [] : sizes) {
+    const { bound, keyspace } = target.view;
+    const { maxBytes, policy } = advisedBound(masters, totalBytes, size);
+    if (!target.hasLeader || (bound?.policy === policy && bound.max_bytes >= size.bytes)) continue;
+    const spares = size.mayHoldJobs && given?.startsWith('allkeys') === true;
+    const text =
+      `database ${target.database} will store ${bytesText(size.bytes)}. Redis' maxmemory with ${given} corresponds to ` +
+      `{ maxBytes: ${maxBytes}, eviction: ${policy}, boundScripts: true }` +
+      (spares ? ', which spares keys without an expiry, as some may hold jobs' : '');
+    const alter = [
+      'keyspace',
+      'alter',
+      keyspace,
+      '--max-bytes',
+      String(maxBytes),
+      '--eviction',
+      policy,
+      '--bound-scripts',
+    ];
+    if (await targets.hasKeys(target))
+      findings.warn(`${text}. Keyspace ${keyspace} has keys already, to which these options would apply too`);
+    else findings.warn(`${text}:`, kvorumLine(alter, connection));
+  }
 }
 
 /** Lists the options for the settings that differ from their defaults. */
@@ -68,6 +90,7 @@ async function reportSettings(redis: RedisConnection, findings: Findings): Promi
 
 export async function reportUsage(redis: RedisConnection, findings: Findings): Promise<void> {
   await reportLackingCommands(redis, findings);
-  await reportEviction(redis, findings);
+  if (!(await redis.info('memory')).has('maxmemory_policy'))
+    findings.warn(`${redis.name} does not show its maxmemory-policy: it may evict keys`);
   await reportSettings(redis, findings);
 }

@@ -1,20 +1,55 @@
 import type { Buffer } from 'node:buffer';
+import { isIP } from 'node:net';
+import type { ConnectionOptions } from 'node:tls';
 import type { ChainableCommander, Redis } from 'ioredis';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import { hasSplitPassword, malformedAddress } from './address.js';
 
 /** Keys that one SCAN looks at: Redis answers within a millisecond or two. */
-const SCAN_KEYS = 1000;
+export const SCAN_KEYS = 1000;
 /** Transient error replies: a restart, a failover, a slot migration, a full disk or full memory. */
 const TRANSIENT_REPLY =
   /^(?:LOADING|BUSY|CLUSTERDOWN|TRYAGAIN|MASTERDOWN|MOVED|ASK|OOM|MISCONF|NOREPLICAS|READONLY|ERR max number of clients)\b/;
 /** Codes of Node.js for a certificate that is not trusted, and for a port that does not speak TLS. */
 const TLS_REFUSAL = /CERT|^UNABLE_TO_|^ERR_SSL_/;
 
+/** The fields of INFO. */
+export type Info = ReadonlyMap<string, string>;
+
+/** The options of redis-login.ts. */
+export interface RedisLoginFiles {
+  readonly redisPasswordFile?: string;
+  readonly redisCa?: string;
+  readonly redisCert?: string;
+  readonly redisKey?: string;
+}
+
 export interface RedisAddress {
   readonly url: URL;
   /** The database number; null if the address names none. */
   readonly database: number | null;
+  readonly tls?: Pick<ConnectionOptions, 'ca' | 'cert' | 'key'>;
+  /** The origin of the password and of `tls`, for advised commands. */
+  readonly files?: RedisLoginFiles;
+}
+
+export function endpointOf(url: URL): { readonly host: string; readonly port: number } {
+  return { host: url.hostname.replaceAll(/^\[|\]$/g, ''), port: Number(url.port || 6379) };
+}
+
+/** Returns null for an address without TLS. */
+export function tlsOptionsOf({ tls, url }: RedisAddress): ConnectionOptions | null {
+  const { host } = endpointOf(url);
+  return url.protocol === 'rediss:' ? { ...tls, ...(isIP(host) === 0 && { servername: host }) } : null;
+}
+
+/** Another server with the same login. */
+export function atHost(address: RedisAddress, host: string): RedisAddress {
+  return { ...address, url: Object.assign(new URL(address.url), { host }) };
+}
+
+export function parseInfo(text: string): Info {
+  return new Map([...text.matchAll(/^(\w+):(.*)$/gm)].map(([, name = '', value = '']) => [name, value]));
 }
 
 /** Parses a redis:// or rediss:// URL. Throws `usage`. */
@@ -72,7 +107,9 @@ export class RedisConnection {
       throw new KvorumError('usage', 'Redis is reached with the package ioredis: npm install ioredis', { cause });
     });
     signal?.throwIfAborted();
+    const tls = tlsOptionsOf(address);
     const redis = new Redis(address.url.href, {
+      ...(tls !== null && { tls }),
       lazyConnect: true,
       enableReadyCheck: false,
       enableOfflineQueue: false,
@@ -149,9 +186,12 @@ export class RedisConnection {
   }
 
   /** The fields of INFO; none where it is denied. */
-  async info(): Promise<ReadonlyMap<string, string>> {
-    const text = (await this.ifAllowed((redis) => redis.info())) ?? '';
-    return new Map([...text.matchAll(/^(\w+):(.*)$/gm)].map(([, name = '', value = '']) => [name, value]));
+  async info(...section: [string] | []): Promise<Info> {
+    return parseInfo((await this.ifAllowed((redis) => redis.info(...section))) ?? '');
+  }
+
+  async requiredInfo(...section: [string] | []): Promise<Info> {
+    return parseInfo(await this.ask((redis) => redis.info(...section), 'INFO'));
   }
 
   /** The slots that have a master; null: the server is no node of a Redis Cluster. */
@@ -176,10 +216,10 @@ export class RedisConnection {
   }
 
   /** Pages of the keys of this server; `filter`: further arguments of SCAN. */
-  async *scan(...filter: readonly string[]): AsyncGenerator<Buffer[], void, undefined> {
+  async *scan(filter: readonly string[], count = (): number => SCAN_KEYS): AsyncGenerator<Buffer[], void, undefined> {
     let cursor = '0';
     do {
-      const reply = await this.ask((redis) => redis.callBuffer('SCAN', cursor, 'COUNT', SCAN_KEYS, ...filter));
+      const reply = await this.ask((redis) => redis.callBuffer('SCAN', cursor, 'COUNT', count(), ...filter));
       const [next, keys] = reply as [Buffer, Buffer[]];
       if (keys.length > 0) yield keys;
       cursor = next.toString();
@@ -190,22 +230,28 @@ export class RedisConnection {
     this.#redis.disconnect();
   }
 
+  #adviceFor(cause: string): string {
+    const { tls, url } = this.#address;
+    if (cause.startsWith('NOAUTH')) return ' Set REDISCLI_AUTH, or add --redis-password-file';
+    if (/SELF_SIGNED|^UNABLE_TO_/.test(cause)) return '. For a private CA, add --redis-ca, or set NODE_EXTRA_CA_CERTS';
+    const isRejected = /ALERT|ECONNRESET|EPIPE|^Connection is closed/.test(cause);
+    if (!isRejected || url.protocol !== 'rediss:' || tls?.cert !== undefined) return '';
+    return '. If it demands a client certificate, add --redis-cert and --redis-key';
+  }
+
   #failureOf(thrown: Error & { readonly previousErrors?: readonly Error[] }, subject: string): KvorumError {
     const isBroken = thrown.name !== 'ReplyError';
     // EXECABORT only says that an earlier command of the transaction was refused.
     const cause: NodeJS.ErrnoException = (isBroken ? this.#cause : thrown.previousErrors?.[0]) ?? thrown;
     const { code = '', message, name } = cause;
     if (name === 'ReplyError') {
-      const detail = `${this.name} refuses ${isBroken ? 'the connection' : subject}: ${message}`;
+      const detail = `${this.name} refuses ${isBroken ? 'the connection' : subject}: ${message}${this.#adviceFor(message)}`;
       return new KvorumError(TRANSIENT_REPLY.test(message) ? 'external_unavailable' : 'external_refused', detail);
     }
     if (message.startsWith('Unknown RESP type'))
       return new KvorumError('external_refused', `${this.name} does not speak the Redis protocol`);
     const reason = message.startsWith('Socket timeout') ? `no answer within ${this.#silenceMs} ms` : message || code;
-    const advice = /SELF_SIGNED|^UNABLE_TO_/.test(code)
-      ? ". For a private CA, set NODE_EXTRA_CA_CERTS to its certificate's file"
-      : '';
-    const detail = `${this.name} cannot be reached: ${reason}${advice}`;
+    const detail = `${this.name} cannot be reached: ${reason.trim()}${this.#adviceFor(code || message)}`;
     return new KvorumError(TLS_REFUSAL.test(code) ? 'external_refused' : 'external_unavailable', detail, { cause });
   }
 }

@@ -108,7 +108,7 @@ t.test('every opcode is read', async (t) => {
     'script 1',
     'library f',
     'omission: the function library n, which a release candidate of Redis 7.0 wrote',
-    'omission: the data that the module ReJSON-RL keeps beside the keys',
+    'warning: the record that the module ReJSON-RL keeps beside the keys is passed over',
     '3/a@4102444800000 1',
     '3/b@1 1000',
     '3/c ',

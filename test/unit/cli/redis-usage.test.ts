@@ -5,13 +5,12 @@ import { redisAddress, RedisConnection } from '../../../src/cli/transfer/redis.j
 import { PATIENCE_MS } from '../../cluster/eventually.js';
 import { startRedisServer } from '../../fixtures/redis-server.js';
 
-const CACHE = ['--maxmemory', '4mb', '--maxmemory-policy', 'allkeys-lfu'];
-const OPTIONS = /maxBytes: 4194304, eviction: allkeys-lfu .* maxmemoryBytes: 4194304, maxmemoryPolicy: allkeys-lfu/;
+const SETTING = ['--slowlog-max-len', '7'];
 
 for (const [name, options, expected] of [
-  ['nothing for a Redis that never evicts', ['--maxmemory', '4mb'], []],
-  ['the options for its policy and settings', [...CACHE, '--slowlog-max-len', '7'], [OPTIONS, /{ slowlogMaxLen: 7 }$/]],
-  ['the policy where CONFIG is disabled', [...CACHE, '--rename-command', 'CONFIG', 'hidden'], [OPTIONS]],
+  ['nothing for the default settings', ['--maxmemory', '4mb'], []],
+  ['the options for other settings', SETTING, [/{ slowlogMaxLen: 7 }$/]],
+  ['no settings where CONFIG is disabled', [...SETTING, '--rename-command', 'CONFIG', 'hidden'], []],
 ] as const) {
   t.test(`the dry run reports ${name}`, async (t) => {
     const server = await startRedisServer(options);

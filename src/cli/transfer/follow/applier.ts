@@ -15,6 +15,8 @@ import { changeLibraries, libraryChangeOf } from './libraries.js';
 import type { Stream } from './master-link.js';
 import { slotsOfMaster } from './source.js';
 import type { StreamCommand } from './spool.js';
+import { Exclusions } from '../exclusions.js';
+import { includedPart } from './included-part.js';
 
 /** A batch ends at the first boundary of a transaction beyond these. */
 const BATCH = { commands: 2000, bytes: 512 * 1024 } as const;
@@ -44,6 +46,7 @@ export class Applier {
   commands = 0;
   readonly #context: ApplierContext;
   readonly #stream: Stream;
+  readonly #exclusions: Exclusions;
   #offset: number;
   #selected: number;
   #arrivalMs: number;
@@ -54,6 +57,7 @@ export class Applier {
   constructor(stream: Stream, context: ApplierContext) {
     this.#stream = stream;
     this.#context = context;
+    this.#exclusions = new Exclusions(context.checkpoint.state.excluded);
     this.#offset = stream.start.offset;
     this.#selected = stream.start.database;
     this.#arrivalMs = context.nowMs();
@@ -132,7 +136,7 @@ export class Applier {
   }
 
   async #apply({ arrivalMs, offset, words }: StreamCommand): Promise<void> {
-    const { checkpoint, client, databases, master } = this.#context;
+    const { checkpoint, client } = this.#context;
     const [name, args] = [wordOf(words[0]), words.slice(1)];
     if (name === 'select') this.#selected = databaseOf(args[0]);
     if (name === 'select' || IGNORED.has(name)) return;
@@ -148,6 +152,16 @@ export class Applier {
       return await this.#alone(offset, () => changeLibraries(client, checkpoint, libraryChangeOf(args)));
     if (name === 'flushall' || name === 'flushdb')
       return await this.#alone(offset, () => this.#empty(name === 'flushall'));
+    const part = includedPart(name, args, this.#exclusions);
+    if (part !== null) await this.#write(...part, { arrivalMs, offset });
+  }
+
+  async #write(
+    name: string,
+    args: Words,
+    { arrivalMs, offset }: Omit<StreamCommand, 'encoded' | 'words'>,
+  ): Promise<void> {
+    const { checkpoint, databases, master } = this.#context;
     const database = databases.open.get(this.#selected) ?? (await databases.get(this.#selected));
     if (CARRYING.has(name)) return await this.#carry(database, name, args, { master, offset });
     const holding = { arrivalMs, index: database.expiring, untilMs: checkpoint.state.heldUntilMs };

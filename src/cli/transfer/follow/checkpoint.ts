@@ -37,6 +37,10 @@ export interface CheckpointState {
   readonly isCaughtUp: boolean;
   /** True once `--finish` has reported that the batch may conflict with other writes. */
   readonly isConflictReported: boolean;
+  /** The patterns of `--exclude`. */
+  readonly excluded?: readonly string[];
+  /** The replicas of each master, and whether they have answered the importer, by host (master-watch.ts). */
+  readonly replicas?: Readonly<Record<string, Readonly<Record<string, boolean>>>>;
   /** The function libraries that came from the source. */
   readonly libraries: readonly string[];
   /** No key expires in the cluster before this time (held-expiries.ts). */

@@ -20,6 +20,8 @@ export interface FollowContext extends ImportContext {
   readonly overwrite: boolean;
   /** Asks the importer to catch up with the source, and to end. */
   readonly finish: AbortSignal;
+  /** Asks the importer to stop where a later run can continue. */
+  readonly suspend?: AbortSignal;
 }
 
 /** A point in a master's replication stream, with the database that is selected there. */

@@ -1,17 +1,18 @@
 /** `kvorum import --follow`: replicates all masters of a Redis into the cluster. ../README.md has the design. */
 import { fstatSync } from 'node:fs';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { assertDefined } from '../../../base/assert.js';
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
 import { STAGING_PREFIX } from '../../../base/reserved-keys.js';
-import { BoundTally } from '../bound-tally.js';
+import { warnOfStored } from '../bound-tally.js';
 import { CollectionSupport } from '../collection-support.js';
 import type { RestoringClient } from '../frame-sender.js';
 import type { ImportSource } from '../import-source.js';
 import { barText, bytesText } from '../progress.js';
 import { RedisFiles } from '../redis-files/file-source.js';
 import { layoutOf, mastersOf } from '../redis-source.js';
-import type { RedisAddress, SlotRange } from '../redis.js';
+import type { Info, RedisAddress, SlotRange } from '../redis.js';
 import { withRetries } from '../retries.js';
 import { ItemSender } from '../senders.js';
 import { Applier } from './applier.js';
@@ -33,15 +34,18 @@ import { readJournal } from './journal.js';
 import { changeLibraries } from './libraries.js';
 import { MasterLink, type Stream } from './master-link.js';
 import { unfinishedKeyspaces } from './marker.js';
-import { ask, askOnce, checkPatience, infoOf, isMigrating, settledSlots, slotsOf, writesIn } from './source.js';
+import { MasterWatch } from './master-watch.js';
+import { checkSnapshots, warnOfHabits } from './obstacles.js';
+import { hasWritten, snapshotPauseMs } from './source-rules.js';
+import { ask, askOnce, checkPatience, checkSuspension, infoOf, isMigrating, settledSlots, slotsOf } from './source.js';
 
 /** The feature level from which every replica checks the conditions of `POST /commands`. */
 const FOLLOW_LEVEL = 4;
 const IDLE_MS = 5;
+const PAUSE_STEP_MS = 100;
 const CHECK_MS = 5000;
-/** How long the source is watched for forgotten writers at the end, and may then take to answer. */
-const QUIET_MS = 300;
-const LAST_ANSWER_MS = 2000;
+/** The time for which the source must take no write at the end: at first, and after it has taken one. */
+const QUIET_MS = [300, 3000] as const;
 /** The horizon of held expiries must outlast a load or a scan, so it grows by a second per MB of snapshot. */
 const HORIZON = { minMs: 15 * 60_000, bytesPerMs: 1000 } as const;
 /** The share of the horizon that is held however many keys expire in it. */
@@ -49,30 +53,40 @@ const HELD_SHARE_MIN = 1 / 15;
 /** Covers the error of the importer's estimate of the cluster time. */
 const CLOCK_MARGIN_MS = 10_000;
 
-/** Follows until `finish` is signalled and the cluster has caught up. Returns the commands since the snapshot or restart. */
-export async function follow(address: RedisAddress, context: FollowContext): Promise<number> {
-  const { client, progress, targets } = context;
+export async function checkCluster({ client, targets }: FollowContext): Promise<void> {
   if (!targets.chosen(0).hasLeader || (await CollectionSupport.of(client)).level < FOLLOW_LEVEL)
     throw new KvorumError(
       'follow_stopped',
       '--follow needs a raft or semisync default keyspace, and 0.5 or later on every replica',
     );
+}
+
+/** Follows until `finish` is signalled and the cluster has caught up. Returns the commands since the snapshot or restart. */
+export async function follow(address: RedisAddress, context: FollowContext): Promise<number> {
+  const { client, progress, targets } = context;
+  await checkCluster(context);
   let slots = await askOnce(address, context.silenceMs, slotsOf).catch(async (error: unknown) => {
     if ((await unfinishedKeyspaces(client, targets.connect)).length > 0) context.findings.warn(UNFINISHED);
     throw error;
   });
   using checkpoint = await Checkpoint.claim(client, true);
-  const { databases, layout, positions } = checkpoint.state;
-  let resumes = positions !== null && layout === layoutOf(slots);
+  const { databases, excluded = [], layout, positions } = checkpoint.state;
+  const excludesAlike = isDeepStrictEqual(excluded, targets.exclusions.patterns);
+  let resumes = positions !== null && layout === layoutOf(slots) && excludesAlike;
   // Without an offset to continue from, nothing shows that the earlier run had this source.
   if (!resumes && Object.keys(databases).length > 0 && !context.overwrite)
-    throw new KvorumError('follow_stopped', `An earlier --follow cannot be continued. ${CHOICES}`);
+    throw new KvorumError(
+      'follow_stopped',
+      `An earlier --follow cannot be continued${excludesAlike ? '' : ' with another --exclude'}. ${CHOICES}`,
+    );
   if (!resumes && !checkpoint.isNew) progress.line('starting over: the last run left no offset for this source');
-  for (; ; resumes = false) {
+  for (let pauseMs = 0; ; resumes = false) {
+    const streamed = { sinceMs: Infinity };
     try {
+      await pause(pauseMs, context);
       if (!resumes) slots = await settledSlots(address, context);
       using attempt = new Attempt(address, slots, checkpoint, context);
-      return await attempt.run(resumes);
+      return await attempt.run(resumes, () => (streamed.sinceMs = performance.now()));
     } catch (error) {
       if (!(error instanceof StartOver)) {
         await recordFailure(checkpoint, error, context);
@@ -83,8 +97,20 @@ export async function follow(address: RedisAddress, context: FollowContext): Pro
           });
         throw error;
       }
-      progress.line(`starting over: ${error.message}; a new snapshot will replace the cluster's copy`);
+      pauseMs = snapshotPauseMs(pauseMs, performance.now() - streamed.sinceMs);
+      progress.line(
+        `starting over: ${error.message}; in ${pauseMs / 1000} s a new snapshot will replace the cluster's copy`,
+      );
     }
+  }
+}
+
+/** Ctrl-C ends one pause early, because the writers are then waiting. */
+async function pause(pauseMs: number, context: FollowContext): Promise<void> {
+  const [endMs, wasFinishing] = [performance.now() + pauseMs, context.finish.aborted];
+  while (performance.now() < endMs && context.finish.aborted === wasFinishing) {
+    checkSuspension(context);
+    await sleep(PAUSE_STEP_MS);
   }
 }
 
@@ -106,6 +132,9 @@ class Attempt implements Disposable {
   readonly #context: FollowContext;
   readonly #databases: Databases;
   #links: readonly MasterLink[] = [];
+  #watches: readonly MasterWatch[] = [];
+  /** The keyspaces whose bound has been reported as exceeded. */
+  readonly #overfull = new Set<string>();
   #holdMovedMs = -Infinity;
 
   constructor(
@@ -121,17 +150,20 @@ class Attempt implements Disposable {
     this.#databases = new Databases(context, checkpoint);
   }
 
-  async run(resumes: boolean): Promise<number> {
+  async run(resumes: boolean, onStream: () => void): Promise<number> {
     const [checkpoint, databases] = [this.#checkpoint, this.#databases];
     await databases.reopen();
     await (resumes ? this.#resume() : this.#load());
     const appliers = this.#links.map(({ stream }, master) =>
       this.#applierOf(assertDefined(stream, 'the link is synchronized'), master),
     );
-    let writes: number;
+    onStream();
     try {
       await this.#stream(appliers);
-      writes = await this.#catchUp(appliers);
+      // The first confirmation may wait, and must not leave a gap behind the last check for writers.
+      await this.#confirmMasters();
+      await this.#awaitQuiet(appliers);
+      await this.#confirmMasters();
     } catch (error) {
       // The spool may hold the only copy of the last writes.
       if (error instanceof OtherHistory || (isKvorumError(error) && error.code.startsWith('external_'))) {
@@ -141,10 +173,11 @@ class Attempt implements Disposable {
       }
       throw error;
     }
+    await this.#warnOfBounds(true);
     const change = await databases.foreignChange();
     // Once keys expire by the cluster's clock, the stream no longer applies to them.
     await checkpoint.save({ positions: null, isCaughtUp: true });
-    await Promise.all([handOver(checkpoint, databases, checkpoint.state.heldUntilMs), this.#warnOfWriters(writes)]);
+    await handOver(checkpoint, databases, checkpoint.state.heldUntilMs);
     if (resumes || [...databases.open.values()].some(({ lanes }) => lanes.some((lane) => lane.hasLostReplies)))
       this.#context.findings.warn(
         'the replies to a batch may have been lost in an interruption: only --verify would reveal a command that failed in it',
@@ -157,6 +190,7 @@ class Attempt implements Disposable {
   async #connect(positions: readonly Position[] | null): Promise<void> {
     const masters = this.#slots === null ? [this.#address] : mastersOf(this.#slots);
     this.#links = masters.map((master, at) => new MasterLink(master, positions?.[at], this.#context));
+    this.#watches = this.#links.map((link) => new MasterWatch(link, this.#checkpoint, this.#context));
     let [bytes, sinceMs] = [0, performance.now()];
     while (this.#links.some(({ stream }) => stream === null)) {
       this.#check();
@@ -192,6 +226,9 @@ class Attempt implements Disposable {
 
   #check(): void {
     this.#checkpoint.check();
+    checkSuspension(this.#context);
+    // In a Redis Cluster, the slots lead to the new master.
+    if (this.#slots === null) for (const watch of this.#watches) watch.check();
     for (const link of this.#links) link.check();
   }
 
@@ -242,7 +279,12 @@ class Attempt implements Disposable {
       const file = assertDefined(snapshot, 'a full synchronization has a snapshot');
       sources.push(await files.sourceOfSnapshot(file, (records) => heldRecords(records, databases.open, heldUntilMs)));
     }
+    await checkSnapshots(sources, this.#context);
+    const used = sources.flatMap(({ targets }) => targets);
+    await ask(this.#address, this.#context, (redis) => warnOfHabits(redis, used, findings));
+    this.#printWarnings();
     await this.#discardCopy();
+    checkpoint.note({ excluded: this.#context.targets.exclusions.patterns });
     for (const { database } of sources.flatMap(({ targets }) => targets)) await databases.get(database ?? 0, true);
     await databases.warnOfOthers();
     const restoreItems: RestoringClient['restoreItems'] = async (...args) => {
@@ -250,11 +292,9 @@ class Attempt implements Disposable {
       return await client.restoreItems(...args);
     };
     const sender = new ItemSender({ restoreItems }, () => undefined);
-    const bounds = new BoundTally((text) => progress.line(`warning: ${text}`));
     for (const [at, source] of sources.entries()) {
       for await (const page of source.pages()) {
         const { done, items, target } = page;
-        bounds.add(page);
         // A failed link is noticed only after the load: no frame may be in flight when the import starts over.
         checkpoint.check();
         await sender.addDistinct(target.view.keyspace, items);
@@ -334,6 +374,7 @@ class Attempt implements Disposable {
       }
       if (nowMs() - checkedMs < CHECK_MS) continue;
       await this.#checkLayout();
+      await this.#warnOfBounds(false);
       checkedMs = nowMs();
       if (change !== null) continue;
       change = await this.#databases.foreignChange();
@@ -341,33 +382,63 @@ class Attempt implements Disposable {
     }
   }
 
-  async #warnOfWriters(writesBefore: number): Promise<void> {
-    await sleep(QUIET_MS);
-    const infos = this.#links.map(({ address }) => askOnce(address, LAST_ANSWER_MS, infoOf).catch(() => ''));
-    if (writesIn(await Promise.all(infos)) > writesBefore)
-      this.#context.findings.warn(
-        'the source has taken writes after Ctrl-C, which the cluster may lack: a writer still runs',
-      );
+  #printWarnings(): void {
+    this.#context.progress.end();
+    this.#context.findings.printWarnings();
   }
 
-  /** Applies everything up to the masters' present offsets. Returns their counts of writes at those offsets. */
-  async #catchUp(appliers: readonly Applier[]): Promise<number> {
-    const infos = await Promise.all(this.#links.map(({ address }) => ask(address, this.#context, infoOf)));
+  /** Reads the cluster's own account, since the data and the bounds may have changed after the snapshot. */
+  async #warnOfBounds(isLast: boolean): Promise<void> {
+    for (const view of await withRetries(RETRY_MS, () => this.#context.client.keyspaces())) {
+      const { bound, database = -1, keyspace } = view;
+      const isDue = isLast || (!this.#overfull.has(keyspace) && bound?.counting === false);
+      if (isDue && database in this.#checkpoint.state.databases && warnOfStored(this.#context, view))
+        this.#overfull.add(keyspace);
+    }
+    this.#printWarnings();
+  }
+
+  async #confirmMasters(): Promise<void> {
+    await this.#checkLayout();
+    await Promise.all(this.#watches.map((watch) => watch.confirm()));
+  }
+
+  #infos(): Promise<Info[]> {
+    return Promise.all(this.#links.map(({ address }) => ask(address, this.#context, infoOf)));
+  }
+
+  /** Catches up with a source that takes no more writes. Throws if it keeps taking some. */
+  async #awaitQuiet(appliers: readonly Applier[]): Promise<void> {
+    let infos = await this.#infos();
+    for (const quietMs of QUIET_MS) {
+      const [before, endMs] = [infos, performance.now() + quietMs];
+      await this.#catchUp(appliers, before);
+      while (performance.now() < endMs) await this.#step(appliers);
+      infos = await this.#infos();
+      if (!infos.some((info, at) => hasWritten(before[at] ?? info, info))) return;
+    }
+    await this.#checkpoint.save();
+    throw new KvorumError(
+      'follow_stopped',
+      'The source takes writes after Ctrl-C: a writer still runs. Stop it, and continue with the same command',
+    );
+  }
+
+  /** Applies everything up to the masters' offsets in `infos`. */
+  async #catchUp(appliers: readonly Applier[], infos: readonly Info[]): Promise<void> {
     for (const [at, applier] of appliers.entries()) {
-      const info = infos[at] ?? '';
-      if (!info.includes(`master_replid:${applier.position.replicationId}`)) throw otherHistory('The source', false);
-      const offset = Number(/^master_repl_offset:(\d+)/m.exec(info)?.[1]);
+      if (infos[at]?.get('master_replid') !== applier.position.replicationId) throw otherHistory('The source', false);
+      const offset = Number(infos[at].get('master_repl_offset'));
       for (let sinceMs = performance.now(); applier.position.offset < offset; checkPatience(this.#context, sinceMs)) {
         const before = applier.position.offset;
         await this.#step(appliers);
         if (applier.position.offset > before) sinceMs = performance.now();
       }
     }
-    await this.#checkLayout();
-    return writesIn(infos);
   }
 
   [Symbol.dispose](): void {
+    for (const watch of this.#watches) watch[Symbol.dispose]();
     for (const link of this.#links) link.close();
     this.#databases[Symbol.dispose]();
   }

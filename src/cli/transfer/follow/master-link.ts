@@ -1,14 +1,16 @@
 /** The replica's side of Redis replication: the handshake, the snapshot, and the stream, across broken connections. */
 import { Buffer } from 'node:buffer';
 import { closeSync, writeFileSync } from 'node:fs';
-import { connect, isIP, type Socket } from 'node:net';
+import { connect, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
 import { KvorumError } from '../../../base/errors/error.js';
 import { visible } from '../../output/visible.js';
 import type { OpenFile } from '../redis-files/file-reader.js';
-import type { RedisAddress } from '../redis.js';
+import { endpointOf, parseInfo, tlsOptionsOf, type Info, type RedisAddress } from '../redis.js';
 import { otherHistory, StartOver, type FollowContext, type Position } from './context.js';
+import { checkBacklog, WITHOUT_PSYNC } from './obstacles.js';
+import { ACKNOWLEDGEMENT, continuationOf } from './source-rules.js';
 import { openUnlinked, Spool } from './spool.js';
 
 /** After a diskless snapshot, the master sends nothing until an acknowledgement follows the end of its child. */
@@ -18,9 +20,7 @@ const RECONNECT_MS = { min: 50, max: 2000 } as const;
 const SILENCE_MS_MIN = 60_000;
 const LINE_BYTES_MAX = 64 * 1024;
 const TRANSIENT_REPLY = /^-(?:LOADING|BUSY|NOMASTERLINK|MASTERDOWN|ERR max number of clients)/;
-const WITHOUT_PSYNC =
-  '--follow needs PSYNC and REPLCONF: allow them (ACL SETUSER name +psync +replconf), or ask the provider to. ' +
-  'Otherwise stop the writers, and import the server or its RDB file without --follow';
+const NEEDS_NO_PASSWORD = /^-ERR .*(?:without any password configured|no password is set)/;
 
 class LinkBroken extends Error {}
 
@@ -30,12 +30,9 @@ class Connection {
   readonly #silence: NodeJS.Timeout;
   #rest: Buffer = Buffer.alloc(0);
 
-  constructor(url: URL, silenceMs: number) {
-    const [host, port] = [url.hostname.replaceAll(/^\[|\]$/g, ''), Number(url.port || 6379)];
-    this.#socket =
-      url.protocol === 'rediss:'
-        ? connectTls({ host, port, ...(isIP(host) === 0 && { servername: host }) })
-        : connect({ host, port });
+  constructor(address: RedisAddress, silenceMs: number) {
+    const [endpoint, tls] = [endpointOf(address.url), tlsOptionsOf(address)];
+    this.#socket = tls === null ? connect(endpoint) : connectTls({ ...endpoint, ...tls });
     // The iterator reports errors.
     this.#socket.on('error', () => undefined);
     this.#chunks = this.#socket[Symbol.asyncIterator]();
@@ -81,6 +78,15 @@ class Connection {
     }
   }
 
+  async info(): Promise<Info> {
+    this.send('INFO');
+    const head = await this.line();
+    if (!/^\$\d{1,7}$/.test(head)) throw new LinkBroken(head);
+    const length = Number(head.slice(1));
+    while (this.#rest.length < length) await this.#receive();
+    return parseInfo(this.#take(length).toString());
+  }
+
   /** Copies a snapshot, which has either a length before it or, if diskless, a random mark on both sides. */
   async copySnapshot(fd: number): Promise<void> {
     const head = await this.line();
@@ -108,7 +114,8 @@ class Connection {
 
 /** The beginning of a stream, and its buffer. */
 export interface Stream {
-  readonly start: Position;
+  /** Its replication id changes when a promoted replica continues the stream. */
+  start: Position;
   readonly spool: Spool;
 }
 
@@ -141,7 +148,7 @@ export class MasterLink {
 
   async #run(): Promise<void> {
     for (let pauseMs: number = RECONNECT_MS.min; !this.#isClosed; pauseMs = Math.min(2 * pauseMs, RECONNECT_MS.max)) {
-      const connection = new Connection(this.address.url, Math.max(SILENCE_MS_MIN, this.#context.silenceMs));
+      const connection = new Connection(this.address, Math.max(SILENCE_MS_MIN, this.#context.silenceMs));
       this.#connection = connection;
       try {
         this.stream = await this.#synchronize(connection);
@@ -149,6 +156,9 @@ export class MasterLink {
         await this.#receive(connection, this.stream.spool);
       } catch (error) {
         if (this.#isClosed || !(error instanceof LinkBroken)) throw error;
+        // Starting over backs off, as reconnecting would not.
+        if (this.stream === null && this.snapshot !== null)
+          throw new StartOver(`${this.snapshot.name} broke off: ${visible(error.message)}`);
         this.#context.progress.line(`${this.name}: ${visible(error.message)}; reconnecting`);
       } finally {
         connection.close();
@@ -160,7 +170,7 @@ export class MasterLink {
   async #ask(connection: Connection, name: string, ...args: readonly string[]): Promise<string> {
     connection.send(name, ...args);
     const reply = await connection.line();
-    if (reply.startsWith('+')) return reply;
+    if (reply.startsWith('+') || NEEDS_NO_PASSWORD.test(reply)) return reply;
     if (TRANSIENT_REPLY.test(reply)) throw new LinkBroken(reply.slice(1));
     const detail = name === 'AUTH' ? 'the password' : `${name}: ${reply.slice(1)}. ${WITHOUT_PSYNC}`;
     throw new KvorumError('external_refused', `${this.name} refuses ${detail}`);
@@ -174,28 +184,44 @@ export class MasterLink {
     // Valkey withholds expiring hash fields from a replica of unknown version. Redis refuses the option.
     connection.send('REPLCONF', 'version', '9.0.0');
     await connection.line();
+    const info = await connection.info();
+    if (info.has('shutdown_in_milliseconds')) throw new LinkBroken('it is shutting down');
+    if (info.get('role') !== 'master')
+      throw info.get('cluster_enabled') === '1'
+        ? new StartOver(`${this.name} has become a replica`)
+        : new LinkBroken('it is a replica');
     const from = this.stream?.start ?? this.#from;
-    const wanted =
-      from === undefined ? ['?', '-1'] : [from.replicationId, String((this.stream?.spool.received ?? from.offset) + 1)];
-    const [status, replicationId = '', offset] = (await this.#ask(connection, 'PSYNC', ...wanted)).split(' ');
-    if (from !== undefined) {
-      // Another history may lack writes that the cluster has applied beyond its checkpoint.
-      if (replicationId !== from.replicationId)
-        throw otherHistory(this.name, this.#context.overwrite && this.stream === null);
-      if (status !== '+CONTINUE')
-        throw new StartOver(
-          `${this.name} no longer has the offset. A larger repl-backlog-size needs as much more maxmemory, or Redis evicts keys (docs/moving-from-redis.md#size-the-backlog)`,
-        );
-      return this.stream ?? { start: from, spool: new Spool(from.offset) };
-    }
-    this.dropSnapshot();
+    if (from !== undefined) return await this.#continue(connection, info, from);
+    checkBacklog(this.address, info, this.#context.findings);
     this.snapshot = { fd: openUnlinked(), name: `the snapshot of ${this.name}` };
+    const [, replicationId = '', offset] = (await this.#ask(connection, 'PSYNC', '?', '-1')).split(' ');
     await connection.copySnapshot(this.snapshot.fd);
     return { start: { replicationId, offset: Number(offset), database: 0 }, spool: new Spool(Number(offset)) };
   }
 
+  /** No partition is beyond the requested offset, so a master that continues has every write of the cluster's copy. */
+  async #continue(connection: Connection, info: Info, from: Position): Promise<Stream> {
+    const offset = this.stream?.spool.received ?? from.offset;
+    let continuation = continuationOf(info, { ...from, offset });
+    if (continuation === 'continues') {
+      const reply = await this.#ask(connection, 'PSYNC', from.replicationId, String(offset + 1));
+      const [status, replicationId = from.replicationId] = reply.split(' ');
+      if (status === '+CONTINUE')
+        return Object.assign(this.stream ?? { spool: new Spool(offset) }, { start: { ...from, replicationId } });
+      if (replicationId !== from.replicationId) continuation = 'other history';
+    }
+    if (continuation === 'other history')
+      throw otherHistory(this.name, this.#context.overwrite && this.stream === null);
+    throw new StartOver(`the backlog of ${this.name} no longer has the offset`);
+  }
+
+  /** Leaves a master that is shutting down once `offset` has arrived. It would wait for an acknowledgement otherwise. */
+  leaveAt(offset: number): void {
+    if (this.isUp && (this.stream?.spool.received ?? -1) >= offset) this.#connection?.close();
+  }
+
   async #receive(connection: Connection, spool: Spool): Promise<void> {
-    const timer = setInterval(() => connection.send('REPLCONF', 'ACK', String(spool.received)), ACK_MS);
+    const timer = setInterval(() => connection.send(...ACKNOWLEDGEMENT), ACK_MS);
     this.isUp = true;
     try {
       for (;;) spool.append(await connection.bytes(), this.#context.nowMs());

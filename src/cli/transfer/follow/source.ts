@@ -2,9 +2,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
 import { HASH_SLOTS } from '../../../base/hash-slot.js';
+import { kvorumLine } from '../../pasted-command.js';
+import { loginWords } from '../redis-login.js';
 import { mastersOf } from '../redis-source.js';
-import { RedisConnection, type RedisAddress, type SlotRange } from '../redis.js';
+import { RedisConnection, type Info, type RedisAddress, type SlotRange } from '../redis.js';
 import { RETRY_MS, type FollowContext } from './context.js';
+import { masterIn } from './source-rules.js';
 
 /** The time for which the importer waits for the source after Ctrl-C. */
 const PATIENCE_MS = 10_000;
@@ -12,9 +15,24 @@ const POLL_MS = 250;
 
 type Question<Result> = (redis: RedisConnection) => Promise<Result>;
 
+export function checkSuspension({ suspend }: FollowContext): void {
+  if (suspend?.aborted === true)
+    throw new KvorumError('follow_stopped', 'A hangup has suspended the import. The same command continues it');
+}
+
+/** Advises the command that continues the import at another master. */
+export function adviseMaster(master: RedisAddress, { connection, findings, targets }: FollowContext): void {
+  const excluded = targets.exclusions.patterns.flatMap((pattern) => ['--exclude', pattern]);
+  findings.warn(
+    `if ${master.url.host} is the master now, follow it. If it lacks the offset, its snapshot replaces the cluster's copy:`,
+    kvorumLine(['import', ...loginWords(master), '--follow', '--overwrite', ...excluded], connection),
+  );
+}
+
 /** Throws after Ctrl-C, if the importer has been waiting for the source since `sinceMs` for too long. */
-export function checkPatience({ finish }: FollowContext, sinceMs: number): void {
-  if (finish.aborted && performance.now() - sinceMs > PATIENCE_MS)
+export function checkPatience(context: FollowContext, sinceMs: number): void {
+  checkSuspension(context);
+  if (context.finish.aborted && performance.now() - sinceMs > PATIENCE_MS)
     throw new KvorumError('external_unavailable', `The source made no progress for ${PATIENCE_MS / 1000} s`);
 }
 
@@ -37,6 +55,7 @@ export async function ask<Result>(
     try {
       return await askOnce(address, PATIENCE_MS, question);
     } catch (error) {
+      checkSuspension(context);
       const limitMs = context.finish.aborted ? PATIENCE_MS : RETRY_MS;
       if (!isKvorumError(error) || error.spec.retry === 'never' || performance.now() - startMs > limitMs) throw error;
     }
@@ -52,7 +71,10 @@ export async function slotsOf(redis: RedisConnection): Promise<readonly SlotRang
       `${redis.name} does not tell its offset: allow INFO, or stop the writers and import without --follow`,
     );
   if (slots === null && info.get('role') !== 'master')
-    throw new KvorumError('external_refused', `${redis.name} is a replica, whose offset may lag: follow its master`);
+    throw new KvorumError(
+      'external_refused',
+      `${redis.name} is a replica, whose offset may lag: follow its master, ${masterIn(info)}`,
+    );
   if (slots !== null && slots.reduce((sum, { first, last }) => sum + last - first + 1, 0) < HASH_SLOTS)
     throw new KvorumError(
       'external_unavailable',
@@ -94,11 +116,6 @@ export function slotsOfMaster(layout: string, master: number): (slot: number) =>
     ranges.some(([, first, last, host]) => host === own && Number(first) <= slot && slot <= Number(last));
 }
 
-export function infoOf(redis: RedisConnection): Promise<string> {
-  return redis.ask((each) => each.info());
-}
-
-/** Sums the masters' writes since their last snapshots. Unlike an offset, the count excludes expiries and pings. */
-export function writesIn(infos: readonly string[]): number {
-  return infos.reduce((sum, info) => sum + Number(/^rdb_changes_since_last_save:(\d+)/m.exec(info)?.[1] ?? 0), 0);
+export function infoOf(redis: RedisConnection): Promise<Info> {
+  return redis.requiredInfo();
 }

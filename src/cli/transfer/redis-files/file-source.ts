@@ -99,7 +99,7 @@ export class RedisFiles implements AsyncDisposable {
         const members = expiries.get(record.keyAt) ?? new Map<string, number>();
         expiries.set(record.keyAt, members.set(record.member, record.atMs));
       }
-      if (record.kind === 'key') databases.add(record.database);
+      if (record.kind === 'key' && !this.#context.targets.exclusions.has(record.key)) databases.add(record.database);
       else if (record.kind === 'library') libraries.push(libraryOf(record.code));
       if (reader.offset < turnAt) continue;
       turnAt = reader.offset + TURN_BYTES;
@@ -192,6 +192,7 @@ class Pager {
     };
     for (const record of records) {
       if ('text' in record) this.#context.findings.add(record);
+      if ('key' in record && this.#context.targets.exclusions.has(record.key)) continue;
       if (record.kind === 'memberExpiry' && record.isFirstLost)
         this.#context.findings.leaveOut(record.key, PERMANENT_MEMBERS);
       if (record.kind !== 'key') continue;

@@ -93,6 +93,8 @@ export const PERMANENT_MEMBERS: Reason = {
   because: ' lack the expiries that KeyDB has for their members, which are imported as permanent',
 };
 
+export const PRODUCER_IDS = 'the message ids of idempotent stream producers (IDMP)';
+
 export type StoredRecord =
   | StoredKey
   | MemberExpiry
@@ -172,7 +174,7 @@ class RdbParser {
           if (record !== null) yield record;
         }
       }
-      if (this.#hasProducers) yield { kind: 'omission', text: 'the message ids of idempotent stream producers (IDMP)' };
+      if (this.#hasProducers) yield { kind: 'omission', text: PRODUCER_IDS };
       if (this.#version < CHECKSUM_VERSION) return;
       const [offset, computed, stored] = [reader.offset, reader.checksum(), reader.bytes(8)];
       // With `rdbchecksum no` the checksum is 0.
@@ -256,7 +258,7 @@ class RdbParser {
       case OPCODE.moduleAux: {
         const module = this.#readModuleName();
         this.#skipModuleValue();
-        return { kind: 'omission', text: `the data that the module ${module} keeps beside the keys` };
+        return { kind: 'warning', text: `the record that the module ${module} keeps beside the keys is passed over` };
       }
       case OPCODE.keyMetaOrSlotImport:
         return this.#isValkey ? this.#skipSlotImport() : this.#skipKeyMeta();

@@ -1,0 +1,109 @@
+/** Finds the obstacles to `--follow` without writing, for the dry run and for the run itself. */
+import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
+import { CALLS } from '../../../commands/table.js';
+import { BoundTally } from '../bound-tally.js';
+import type { Findings } from '../findings.js';
+import type { ImportSource } from '../import-source.js';
+import type { Target } from '../import-targets.js';
+import { countLoadable } from '../preflight.js';
+import { barText } from '../progress.js';
+import { redisCliLine } from '../redis-login.js';
+import { mastersOf } from '../redis-source.js';
+import type { Info, RedisAddress, RedisConnection } from '../redis.js';
+import { backlogAdviceOf, numberIn } from '../source-memory.js';
+import type { FollowContext } from './context.js';
+import { askOnce, slotsOf } from './source.js';
+
+export const WITHOUT_PSYNC: string =
+  '--follow needs PSYNC and REPLCONF: allow them (ACL SETUSER name +psync +replconf), or ask the provider to. ' +
+  'Otherwise stop the writers, and import the server or its RDB file without --follow';
+/** Commands with several keys that the applier cannot split by partition. */
+const UNSPLIT = /store$|^(?:b?lmove|b?rpoplpush|smove|bitop|pfmerge|msetex)$/;
+
+/** Advises a backlog that fits. Throws if PSYNC would make the server evict keys or refuse writes. */
+export function checkBacklog(address: RedisAddress, info: Info, findings: Findings): void {
+  const advice = backlogAdviceOf(info);
+  if (advice === null) return;
+  const backlog = `backlog of Redis at ${address.url.host} (${numberIn(info, 'repl_backlog_size')} bytes)`;
+  findings.warn(
+    advice.kind === 'small'
+      ? `the ${backlog} bounds the interruptions that --follow survives without a new snapshot. A larger one fits:`
+      : `the ${backlog} is larger than the room below its maxmemory. This one fits:`,
+    redisCliLine(address, ['CONFIG', 'SET', 'repl-backlog-size', String(advice.bytes)]),
+  );
+  if (advice.kind === 'harmful')
+    throw new KvorumError('follow_stopped', `The ${backlog} would make it evict keys or refuse writes`);
+}
+
+/** Sends a malformed PSYNC, which starts no snapshot. Before 7.0 a bad offset would, so the arguments are left out. */
+async function checkPsync(redis: RedisConnection): Promise<void> {
+  const args = Number.parseInt((await redis.info()).get('redis_version') ?? '', 10) >= 7 ? ['?', 'none'] : [];
+  try {
+    await redis.ask((each) => each.call('REPLCONF', 'capa', 'eof'));
+    await redis.pipeline((each) => void each.call('PSYNC', ...args), /not an integer|wrong number/);
+  } catch (error) {
+    if (!isKvorumError(error) || error.code !== 'external_refused') throw error;
+    throw new KvorumError(error.code, `${error.message}. ${WITHOUT_PSYNC}`);
+  }
+}
+
+/** Warns of the habits of a master's clients that would stop the stream, and of a guarantee that the importer weakens. */
+export async function warnOfHabits(
+  redis: RedisConnection,
+  targets: readonly Target[],
+  findings: Findings,
+): Promise<void> {
+  const info = await redis.info();
+  if (info.has('min_slaves_good_slaves'))
+    findings.warn(`${redis.name} counts every connected replica for min-replicas-to-write, and so --follow too`);
+  const names = [...(await redis.info('commandstats')).keys()].map((field) => field.slice('cmdstat_'.length));
+  const unsplit = names.filter((name) => name !== 'restore' && UNSPLIT.test(name) && CALLS.has(name));
+  const split = targets.find(({ view }) => view.partitions > 1)?.view.keyspace;
+  if (split !== undefined && unsplit.length > 0)
+    findings.warn(
+      `${unsplit.join(', ').toUpperCase()} stops --follow in keyspace ${split} unless its keys share a {tag}`,
+    );
+  const scripts = await redis.ifAllowed((each) => each.call('CONFIG', 'GET', 'lua-replicate-commands'));
+  if (Array.isArray(scripts) && scripts[1] === 'no')
+    findings.warn(`a script stops --follow unless ${redis.name} has lua-replicate-commands yes`);
+}
+
+/** Runs the checks of the source that a run makes as it connects, and then `others`. Returns the messages of the refusals. */
+export async function obstaclesOf(
+  address: RedisAddress,
+  targets: readonly Target[],
+  { findings, silenceMs }: FollowContext,
+  others: readonly (() => Promise<void>)[],
+): Promise<string[]> {
+  const obstacles: string[] = [];
+  const note = (error: unknown): null => {
+    if (!isKvorumError(error)) throw error;
+    obstacles.push(error.message);
+    return null;
+  };
+  const slots = await askOnce(address, silenceMs, slotsOf).catch(note);
+  for (const master of slots === null ? [address] : mastersOf(slots)) {
+    await askOnce(master, silenceMs, async (redis) => {
+      await warnOfHabits(redis, targets, findings);
+      await checkPsync(redis).catch(note);
+      checkBacklog(master, await redis.info(), findings);
+    }).catch(note);
+  }
+  for (const check of others) await check().catch(note);
+  return obstacles;
+}
+
+/** Reads the snapshots as the load will. Throws if a key or a library would be left out. */
+export async function checkSnapshots(sources: readonly ImportSource[], context: FollowContext): Promise<void> {
+  const { client, findings, progress } = context;
+  const bounds = new BoundTally();
+  for (const [at, source] of sources.entries()) {
+    for await (const page of source.pages()) {
+      await bounds.add(page);
+      progress.show(() => `${barText((at + page.done) / sources.length)} checking the keys`);
+    }
+    await countLoadable(client, source.libraries, findings);
+  }
+  findings.check('nothing was written. Leave keys in Redis with --exclude PATTERN');
+  bounds.warn(context, false);
+}

@@ -1,0 +1,86 @@
+/** The decisions by which the importer spares its source, and notices a failover. Pure; ../README.md has the reasons. */
+import type { Info } from '../redis.js';
+import { numberIn } from '../source-memory.js';
+import type { Position } from './context.js';
+
+/** The heartbeat of a link. It confirms no byte, so neither WAIT nor FAILOVER finds the importer up to date. */
+export const ACKNOWLEDGEMENT = ['REPLCONF', 'ACK', '0'] as const;
+
+const SNAPSHOT_PAUSE_MS = { min: 2000, max: 300_000 } as const;
+/** Sentinel reads INFO every 10 s, and demotes a former master 8 s after it has seen one. */
+const DEMOTION_MS = 20_000;
+/** A replica acknowledges every second, and its lag is rounded. */
+const LAG_SECONDS_MAX = 2;
+
+/** The pause before another snapshot, which costs the source a fork. It doubles, unless the last copy has lasted. */
+export function snapshotPauseMs(lastPauseMs: number, followedMs: number): number {
+  const { max, min } = SNAPSHOT_PAUSE_MS;
+  return followedMs > max ? min : Math.max(min, Math.min(max, 2 * lastPauseMs));
+}
+
+/** Predicts the answer to PSYNC, since a master that cannot continue forks at once. */
+export function continuationOf(
+  info: Info,
+  { offset, replicationId }: Omit<Position, 'database'>,
+): 'continues' | 'other history' | 'beyond backlog' {
+  if (!info.has('master_replid')) return 'continues';
+  const isInherited = info.get('master_replid2') === replicationId && offset < numberIn(info, 'second_repl_offset');
+  if (info.get('master_replid') !== replicationId && !isInherited) return 'other history';
+  return offset + 1 < numberIn(info, 'repl_backlog_first_byte_offset') ? 'beyond backlog' : 'continues';
+}
+
+function hostOf(name = '', port = ''): string {
+  return `${name.includes(':') ? `[${name}]` : name}:${port}`;
+}
+
+/** The master of a replica. */
+export function masterIn(info: Info): string {
+  return hostOf(info.get('master_host'), info.get('master_port'));
+}
+
+/** Whether each replica that could be promoted is in contact with the master, by host. Importers announce no port. */
+export function replicasIn(info: Info): ReadonlyMap<string, boolean> {
+  const replicas = new Map<string, boolean>();
+  for (const [field, value] of info) {
+    const [, ip, port, lag] = /^ip=([\w.:-]+),port=([1-9]\d*),.*\blag=(\d+)/.exec(value) ?? [];
+    if (/^slave\d+$/.test(field) && ip !== undefined) replicas.set(hostOf(ip, port), Number(lag) <= LAG_SECONDS_MAX);
+  }
+  return replicas;
+}
+
+export interface Observation {
+  readonly info: Info;
+  /** The INFO of each replica that has lost contact, by host. `down`: a host that once answered refuses connections. */
+  readonly departed: ReadonlyMap<string, Info | 'down' | 'silent'>;
+  readonly hasSentinel: boolean;
+  readonly watchedMs: number;
+}
+
+/** `demoted`: the server replicates `host`. `superseded`: `host` was promoted. `doubtful`: `host` may have been. */
+export type Standing =
+  | { readonly kind: 'master' }
+  | { readonly kind: 'undecided'; readonly reason: string }
+  | { readonly kind: 'demoted' | 'superseded' | 'doubtful'; readonly host: string };
+
+/** Whether a server is still the master. An import finishes only with `master`. */
+export function standingOf({ departed, hasSentinel, info, watchedMs }: Observation): Standing {
+  if ((info.get('master_failover_state') ?? 'no-failover') !== 'no-failover')
+    return { kind: 'undecided', reason: 'runs a FAILOVER, which needs a replica other than the importer' };
+  if (info.get('role') !== 'master') return { kind: 'demoted', host: masterIn(info) };
+  for (const [host, other] of departed) {
+    if (typeof other === 'string' || other.get('master_replid') === info.get('master_replid')) continue;
+    // A server that has restarted empty has no earlier replication id.
+    if (other.get('role') === 'master' && /[^0]/.test(other.get('master_replid2') ?? ''))
+      return { kind: 'superseded', host };
+    if (other.get('master_link_status') === 'up') return { kind: 'superseded', host: masterIn(other) };
+  }
+  for (const [host, other] of departed) if (other === 'silent') return { kind: 'doubtful', host };
+  if (hasSentinel && replicasIn(info).size + departed.size === 0 && watchedMs < DEMOTION_MS)
+    return { kind: 'undecided', reason: 'has no replica, so Sentinel may be about to demote it' };
+  return { kind: 'master' };
+}
+
+/** Whether a client has written between two readings. Unlike the offset, the count excludes expiries and pings. */
+export function hasWritten(before: Info, after: Info): boolean {
+  return ['rdb_changes_since_last_save', 'rdb_last_save_time'].some((field) => before.get(field) !== after.get(field));
+}

@@ -1,0 +1,135 @@
+import type { Redis } from 'ioredis';
+import t, { type Test } from 'tap';
+import { parseInfo } from '../../src/cli/transfer/redis.js';
+import { startRedisServer, startReferenceRedis, startValkeyServer } from '../fixtures/redis-server.js';
+import { eventually, PATIENCE_MS } from './eventually.js';
+import { arrived, AT_ONCE, failure, inSync, moveFrom, say, sourceOf } from './following.js';
+
+const FULL = ['--maxmemory', '16mb', '--maxmemory-policy', 'allkeys-lru', '--latency-tracking', 'no'];
+
+async function stat(redis: Redis, field: string): Promise<number> {
+  return Number(parseInfo(await redis.info()).get(field));
+}
+
+async function replicatedSource(t: Test) {
+  const options = [...AT_ONCE, '--masterauth', 'p@ss'];
+  const [master, url] = await sourceOf(t, startReferenceRedis, options);
+  const [replica, replicaUrl] = await sourceOf(t, startReferenceRedis, [
+    ...options,
+    '--replicaof',
+    '127.0.0.1',
+    new URL(url).port,
+  ]);
+  await say(master, 'SET n 1; WAIT 1 0');
+  return { master, replica, replicaUrl, ...(await moveFrom(t, url)) };
+}
+
+t.test('WAIT and FAILOVER pass the importer over, and it continues at the new master', async (t) => {
+  const { client, followAt, follow, master, replica, replicaUrl } = await replicatedSource(t);
+  const first = await inSync(follow());
+  await say(master, 'INCR n; SET seen 1; WAIT 1 0');
+  await arrived(client, 'seen');
+  t.ok((await master.wait(2, 500)) < 2);
+  await master.call('FAILOVER');
+  t.match(
+    await failure(first),
+    new RegExp(`^2[^]*kvorum import redis://${new URL(replicaUrl).host} --follow[^]*has become a replica`),
+  );
+  await replica.incr('n');
+  const second = await inSync(followAt(replicaUrl));
+  second.signal('SIGINT');
+  t.match(await failure(second), /^0[^]*continuing from offset/);
+  t.same([(await client.get('n'))?.value, await stat(replica, 'sync_full')], ['3', 0]);
+});
+
+t.test('a hangup suspends the import, and a promotion meanwhile prevents its finish', async (t) => {
+  const { cli, follow, replica } = await replicatedSource(t);
+  const first = await inSync(follow());
+  first.signal('SIGHUP');
+  t.match(await failure(first), /^2[^]*suspended/);
+  await say(replica, 'REPLICAOF NO ONE; INCR n');
+  const second = await inSync(follow());
+  second.signal('SIGINT');
+  t.match(await failure(second), /^2[^]*continuing from offset[^]*error: .*has been promoted/);
+  t.match(await cli('doctor'), { stdout: /import_unfinished/ });
+});
+
+t.test('a shutdown does not wait for the importer, which then names the successor', async (t) => {
+  const { follow, master, replica } = await replicatedSource(t);
+  const importer = await inSync(follow());
+  await say(master, 'CONFIG SET shutdown-timeout 100000');
+  master.call('SHUTDOWN', 'NOSAVE').catch(() => undefined);
+  await importer.until('stderr', /ECONNREFUSED/);
+  await say(replica, 'REPLICAOF NO ONE');
+  t.match(await failure(importer), /^2[^]*error: .*has been promoted/);
+});
+
+t.test('an offset beyond the backlog costs one snapshot', async (t) => {
+  const [redis, url] = await sourceOf(t, startReferenceRedis, [...AT_ONCE, '--repl-backlog-size', '16kb']);
+  const { finish, follow } = await moveFrom(t, url);
+  await (await inSync(follow())).kill();
+  for (let at = 0; at < 20; at++) await redis.set('a', 'x'.repeat(20_000));
+  await finish(await inSync(follow()));
+  t.equal(await stat(redis, 'sync_full'), 2);
+});
+
+t.test('a full cache loses no key to a dry run, an import, a comparison or a backlog', async (t) => {
+  const [redis, url] = await sourceOf(t, startReferenceRedis, [...AT_ONCE, ...FULL]);
+  const { cli, follow } = await moveFrom(t, url);
+  await redis.set('large', Buffer.alloc(2_000_000, 'abcdefg'));
+  for (let at = 0; at < 100; at++) {
+    const [value, ids] = ['v'.repeat(10_000), Array.from({ length: 400 }, (_, id) => id)];
+    await redis
+      .pipeline()
+      .set(`${value}${at}`, value)
+      .hset('h', at, value)
+      .rpush('l', value)
+      .xadd('x', '*', 'f', value)
+      .sadd(`s${at}`, ids)
+      .exec();
+  }
+  await eventually(
+    'the query buffer shrinks',
+    PATIENCE_MS,
+    async () => (await stat(redis, 'mem_clients_normal')) < 100_000 || undefined,
+  );
+  await redis.config('SET', 'maxmemory', (await stat(redis, 'used_memory')) + 400_000);
+  t.match(await cli('import', url, '--follow', '--dry-run'), {
+    exit: 2,
+    stderr: /--askpass CONFIG SET repl-backlog-size \d+\n/,
+  });
+  t.match(await failure(follow()), /^2[^]*would make it evict/);
+  t.has(await cli('import', url), { exit: 0 });
+  t.match(await cli('import', url, '--verify'), { exit: 0, stdout: /^204 keys are equal/ });
+  t.same([await stat(redis, 'evicted_keys'), await stat(redis, 'sync_full')], [0, 0]);
+});
+
+for (const start of [startRedisServer, startValkeyServer]) {
+  t.test(`a dry run finds a denied PSYNC without a snapshot (${start.name})`, async (t) => {
+    const [redis, url] = await sourceOf(t, start, AT_ONCE);
+    const { cli } = await moveFrom(t, url);
+    t.has(await cli('import', url, '--follow', '--dry-run'), { exit: 0 });
+    await say(redis, 'ACL SETUSER default -psync');
+    t.match(await cli('import', url, '--follow', '--dry-run'), { exit: 2, stderr: /needs PSYNC/ });
+    t.match(await cli('import', url, '--dry-run'), { exit: 0, stderr: /--follow would stop.*needs PSYNC/ });
+    t.same([await stat(redis, 'sync_full'), await stat(redis, 'repl_backlog_active')], [0, 0]);
+  });
+}
+
+t.test('a key that does not fit stops --follow before its first write, unless it is excluded', async (t) => {
+  const [redis, url] = await sourceOf(t, startReferenceRedis, AT_ONCE);
+  const { cli, client, follow } = await moveFrom(t, url);
+  const exclude = ['--exclude', 'big:*'];
+  await say(redis, 'SET a 1; SETRANGE big:1 9000000 x');
+  await client.put('mine', '1');
+  t.match(await failure(follow('--overwrite')), /^2[^]*big:1[^]*--exclude/);
+  t.same([(await client.get('mine'))?.value, await client.count()], ['1', 1]);
+  await (await inSync(follow('--overwrite', ...exclude))).kill();
+  await say(redis, 'APPEND big:1 y; MSET big:2 1 b 2; RENAME a big:3');
+  t.match(await failure(follow()), /^2[^]*another --exclude/);
+  const importer = await inSync(follow(...exclude));
+  importer.signal('SIGINT');
+  t.equal(await importer.ended(), 0);
+  t.match(await cli('import', url, '--verify', ...exclude), { exit: 0, stdout: /^1 keys are equal/ });
+  t.equal(await client.count(), 1);
+});

@@ -1,0 +1,111 @@
+import t from 'tap';
+import { advisedBound } from '../../../src/cli/transfer/bound-advice.js';
+import {
+  ACKNOWLEDGEMENT,
+  continuationOf,
+  hasWritten,
+  replicasIn,
+  snapshotPauseMs,
+  standingOf,
+  type Standing,
+} from '../../../src/cli/transfer/follow/source-rules.js';
+import { parseInfo, type Info } from '../../../src/cli/transfer/redis.js';
+import { backlogAdviceOf, pieceBytesOf } from '../../../src/cli/transfer/source-memory.js';
+
+function info(fields: string): Info {
+  return parseInfo(fields.replaceAll(' ', '\r\n'));
+}
+
+t.test('a piece takes an eighth of the free memory, within bounds', async (t) => {
+  for (const [fields, bytes] of [
+    ['maxmemory:32e6 used_memory:24e6', 1e6],
+    ['maxmemory:32e6 used_memory:40e6 mem_not_counted_for_evict:16e6', 1e6],
+    ['maxmemory:32e6 used_memory:33e6', 12 * 1024],
+    ['maxmemory:0 used_memory:33e6', 8 * 1024 * 1024],
+    ['', 256 * 1024],
+  ] as const)
+    t.equal(pieceBytesOf(info(fields)), bytes, fields);
+});
+
+t.test('an advised backlog fits, and gets no further advice', async (t) => {
+  for (const [fields, expected] of [
+    ['maxmemory:32e6 used_memory:4e6 repl_backlog_size:256e6', { kind: 'harmful', bytes: 7e6 }],
+    ['maxmemory:32e6 used_memory:32e6 repl_backlog_size:1e6', { kind: 'harmful', bytes: 32_000 }],
+    [
+      'maxmemory:32e6 used_memory:28e6 repl_backlog_size:9e6 repl_backlog_active:1 mem_replication_backlog:1e6',
+      { kind: 'growing', bytes: 2e6 },
+    ],
+    ['maxmemory:32e6 used_memory:32e6 repl_backlog_size:1e6 repl_backlog_active:1 mem_replication_backlog:1e6', null],
+    ['maxmemory:2e9 used_memory:2e9 repl_backlog_size:1e6', null],
+    ['maxmemory:1e9 used_memory:8e8 repl_backlog_size:1e6', null],
+    ['maxmemory:0 used_memory:1e8 repl_backlog_size:1e6', { kind: 'small', bytes: 1e7 }],
+    ['', null],
+  ] as const) {
+    t.strictSame(backlogAdviceOf(info(fields)), expected, fields);
+    if (expected !== null) t.equal(backlogAdviceOf(info(`${fields} repl_backlog_size:${expected.bytes}`)), null);
+  }
+});
+
+t.test('an advised bound holds a full Redis, and spares jobs', async (t) => {
+  const master = (policy: string): Info =>
+    info(`maxmemory:8e6 used_memory:3e6 used_memory_startup:1e6 maxmemory_policy:${policy}`);
+  for (const [masters, bytes, mayHoldJobs, maxBytes, policy] of [
+    [[master('allkeys-lfu')], 20e6, false, 100e6, 'allkeys-lfu'],
+    [[master('allkeys-lfu')], 1e6, true, 10e6, 'volatile-lfu'],
+    [[master('allkeys-lrm')], 400e6, false, 500e6, 'allkeys-lru'],
+    [[master('noeviction'), master('noeviction')], 4e6, true, 20e6, 'noeviction'],
+  ] as const)
+    t.strictSame(advisedBound(masters, bytes, { bytes, mayHoldJobs }), { maxBytes, policy });
+});
+
+t.test('the importer confirms no offset, and asks for snapshots ever more rarely', async (t) => {
+  t.strictSame(ACKNOWLEDGEMENT, ['REPLCONF', 'ACK', '0']);
+  let pauseMs = 0;
+  const seconds = Array.from({ length: 10 }, () => (pauseMs = snapshotPauseMs(pauseMs, 1000)) / 1000);
+  t.strictSame(seconds, [2, 4, 8, 16, 32, 64, 128, 256, 300, 300]);
+  t.equal(snapshotPauseMs(pauseMs, 3_600_000), 2000);
+});
+
+t.test('a promoted replica continues only the offsets that it had', async (t) => {
+  const promoted = info('master_replid:b master_replid2:a second_repl_offset:101 repl_backlog_first_byte_offset:51');
+  for (const [replicationId, offset, expected] of [
+    ['a', 100, 'continues'],
+    ['a', 101, 'other history'],
+    ['c', 100, 'other history'],
+    ['b', 50, 'continues'],
+    ['b', 49, 'beyond backlog'],
+  ] as const)
+    t.equal(continuationOf(promoted, { replicationId, offset }), expected);
+});
+
+t.test('a master is confirmed only if none of its replicas can have been promoted', async (t) => {
+  const calm = { info: info('role:master master_replid:a'), departed: new Map(), hasSentinel: false, watchedMs: 0 };
+  const after = (answer: Info | 'down' | 'silent'): Standing =>
+    standingOf({ ...calm, departed: new Map([['r:1', answer]]) });
+  t.strictSame(after(info('role:master master_replid:b master_replid2:a')), { kind: 'superseded', host: 'r:1' });
+  const replica = info('role:slave master_replid:b master_link_status:up master_host:::1 master_port:2');
+  t.strictSame(after(replica), { kind: 'superseded', host: '[::1]:2' });
+  t.strictSame(after('silent'), { kind: 'doubtful', host: 'r:1' });
+  for (const answer of [
+    'down',
+    info('role:slave master_replid:a'),
+    info('role:master master_replid:b master_replid2:00'),
+  ] as const)
+    t.equal(after(answer).kind, 'master');
+  t.strictSame(standingOf({ ...calm, info: replica }), { kind: 'demoted', host: '[::1]:2' });
+  t.equal(standingOf({ ...calm, info: info('role:master master_failover_state:waiting-for-sync') }).kind, 'undecided');
+  t.equal(standingOf({ ...calm, hasSentinel: true }).kind, 'undecided');
+  t.equal(standingOf({ ...calm, hasSentinel: true, watchedMs: 20_000 }).kind, 'master');
+  const lines = ['port=0,offset=0,lag=0', 'port=1,offset=9,lag=1', 'port=2,offset=9,lag=3'];
+  const listed = replicasIn(info(lines.map((line, at) => `slave${at}:ip=r,${line}`).join(' ')));
+  t.strictSame(Object.fromEntries(listed), { 'r:1': true, 'r:2': false });
+});
+
+t.test('a save does not hide a writer', async (t) => {
+  const at = (changes: number, saved: number): Info =>
+    info(`rdb_changes_since_last_save:${changes} rdb_last_save_time:${saved}`);
+  t.strictSame(
+    [at(5, 1), at(6, 1), at(5, 2)].map((after) => hasWritten(at(5, 1), after)),
+    [false, true, true],
+  );
+});
