@@ -44,7 +44,7 @@ const ROWS = [
     'lab/sim/': {
       never: ['client/', 'observe/', 'api/', 'host/', 'lab/workload/'],
       except: [
-        'api/resp/across/unfinished-moves.',
+        'api/resp/across/sweeper.',
         'api/resp/service.',
         'api/resp/types.',
         'client/lock',

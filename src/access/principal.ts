@@ -1,5 +1,5 @@
+import { isMoveKeyOf05 } from '../base/legacy-move-keys.js';
 import { coversRange, isAdmin, rightsIn, type Grant, type KeyRights } from './grants.js';
-import { MOVE_PREFIX } from '../base/reserved-keys.js';
 
 /**
  * A client's authenticated identity and rights. Connections share the object and it is updated in place, so a revoked
@@ -57,7 +57,8 @@ export class Principal {
   mayUse(kind: 'read' | 'write', keyspace: string, key: string): boolean {
     const { readPrefixes, reads, writePrefixes, writes } = this.rightsIn(keyspace);
     if (kind === 'read' ? reads : writes) return true;
-    if (kind === 'write' && key.startsWith(MOVE_PREFIX)) return false;
+    // Replicas still settle such a record, so a forged one could create a key outside the prefix.
+    if (kind === 'write' && isMoveKeyOf05(key)) return false;
     return (kind === 'read' ? readPrefixes : writePrefixes).some((prefix) => key.startsWith(prefix));
   }
 

@@ -80,3 +80,16 @@ export function partitionOfBytes(
 function partitionOfSlot(slot: number, partitions: number): number {
   return ((slot * partitions) / HASH_SLOTS) | 0;
 }
+
+/** The longest hash tag that `slotTagOf` takes over from its key. */
+const TAG_BYTES_MAX = 64;
+
+/** A short hash tag, with its braces, in the hash slot of `key`. */
+export function slotTagOf(key: string, hashSeed?: number): string {
+  const tag = hashTag(key);
+  if (tag.length <= TAG_BYTES_MAX && !tag.includes('}')) return `{${tag}}`;
+  const slot = partitionOf(key, HASH_SLOTS, hashSeed);
+  let count = 0;
+  while (partitionOf(count.toString(36), HASH_SLOTS, hashSeed) !== slot) count++;
+  return `{${count.toString(36)}}`;
+}

@@ -2,8 +2,9 @@
  * The internal calls that copy a collection in chunks (kv/collections/chunk.ts), for restore, import, MOVE and
  * COPY. Neither clients nor scripts can name them.
  *
- * A collection of several chunks is built under a staging key in its destination's hash slot, and the last chunk
- * renames it. So the destination changes atomically, and the staging key of an interrupted load expires.
+ * A collection of several chunks is built in a private record in its destination's hash slot, and the last chunk
+ * renames it. So the destination changes atomically, and a sweep reclaims an interrupted load. Below feature level 5 it is built
+ * under an ordinary key, which expires.
  *
  * Invariant: a chunk takes effect once, however often it is delivered. A header field holds the index of the next
  * chunk while the collection is staged, and afterwards the id of the load that wrote it.
@@ -28,19 +29,23 @@ import { hasOnlyExpiredFields, suspendFieldExpiry } from '../kv/collections/fiel
 import { uint64 } from '../kv/collections/stream-id.js';
 import { CommandAborted } from '../kv/containment.js';
 import { DecodeError } from '../kv/decode-error.js';
-import { FIELD_EXPIRY_LEVEL, MERGE_LEVEL, REDIS_7_4_LEVEL } from '../kv/feature-level.js';
+import { FIELD_EXPIRY_LEVEL, MERGE_LEVEL, PRIVATE_RECORDS_LEVEL, REDIS_7_4_LEVEL } from '../kv/feature-level.js';
+import { PRIVATE, privateKey } from '../kv/private-records.js';
 import { COLLECTION_TYPES, type CallRequest, type CollectionType, type KeyString } from '../kv/types.js';
 import { stringOf } from './arguments.js';
 import { defineCommands, type Arguments } from './definition.js';
 import type { Reply, Transaction } from './types.js';
-import { genericEvent, remove } from './values.js';
+import { expiryTimeOf, genericEvent, remove } from './values.js';
 
 /** The bound for the random id of a load. */
 export const LOAD_ID_MAX = 2 ** 48 - 1;
-export { STAGING_PREFIX } from '../base/reserved-keys.js';
+/** Begins the name under which a load is staged. */
+export const STAGING_PREFIX = 'kvorum:loading:';
 /** The time to live of a staging key after its latest chunk: twice as long as a client may retry one request. */
 export const STAGING_MS = 240_000;
 const LOAD_FIELD = 15;
+/** The expiry that ends a load without effect, also in import mode. */
+const ABANDONED_MS = 1;
 const RESTORED = genericEvent('restore');
 
 /**
@@ -56,24 +61,26 @@ export interface LoadTarget {
   readonly id: number;
   /** False to leave an existing key as it is. */
   readonly replaces: boolean;
+  /** True if `key` is the name of a private record. */
+  readonly isPrivate?: boolean;
 }
 
 export function loadCall(
-  { id, key, replaces, staging }: LoadTarget,
+  { id, isPrivate = false, key, replaces, staging }: LoadTarget,
   chunk: CollectionChunk,
   merges = false,
 ): CallRequest {
   const { elements, expiresAtMs, index, isLast, type } = chunk;
   const numbers = [id, Number(replaces), index, Number(isLast), expiresAtMs ?? 0].map(String);
   return {
-    name: merges ? 'chunk.merge' : 'chunk.load',
+    name: merges ? 'chunk.merge' : isPrivate ? 'chunk.store' : 'chunk.load',
     args: [...[key, staging, type, ...numbers].map(latin1ToBytes), elements],
   };
 }
 
 /** A chunk that ends a load without effect, because it has expired. */
 export function abandoning(type: CollectionType): CollectionChunk {
-  return { type, index: 1, isLast: true, expiresAtMs: 1, elements: new Uint8Array(0) };
+  return { type, index: 1, isLast: true, expiresAtMs: ABANDONED_MS, elements: new Uint8Array(0) };
 }
 
 function loadOf(args: Arguments): readonly [LoadTarget, CollectionChunk] {
@@ -90,13 +97,21 @@ function loadOf(args: Arguments): readonly [LoadTarget, CollectionChunk] {
   ];
 }
 
+/** A load stays where it has begun: its chunks may come through replicas on both sides of the rise of the level. */
+function stagedAt(tx: Transaction, staging: KeyString): KeyString {
+  const name = PRIVATE.load + staging;
+  if (tx.hasPrivate?.(name) === true) return privateKey(name);
+  return tx.level < PRIVATE_RECORDS_LEVEL || tx.has(staging) ? staging : privateKey(name);
+}
+
 function load(tx: Transaction, target: LoadTarget, chunk: CollectionChunk): LoadOutcome {
-  const { id, key, replaces, staging } = target;
+  const { id, key, replaces } = target;
   const { expiresAtMs, index, isLast, type } = chunk;
   const isStaged = !isWhole(chunk);
+  const staging = isStaged ? stagedAt(tx, target.staging) : key;
   const present = tx.get(key);
   if (isStaged && present?.type === type && tx.collection(key, type)?.field(LOAD_FIELD) === id) return 'loaded';
-  const isExpired = expiresAtMs !== null && expiresAtMs <= tx.nowMs;
+  const isExpired = expiresAtMs !== null && expiresAtMs <= Math.max(ABANDONED_MS, expiryTimeOf(tx));
   if (isExpired || (present !== null && !replaces)) {
     if (isStaged) remove(tx, staging);
     return isExpired ? 'expired' : 'exists';
@@ -127,7 +142,7 @@ function loadInPlace(tx: Transaction, { key, replaces, staging }: LoadTarget, ch
   const { expiresAtMs, index, isLast, type } = chunk;
   const progress = isWhole(chunk) ? null : tx.get(staging);
   const next = progress === null ? 0 : Number(stringOf(progress.source.subarray(progress.start, progress.end)));
-  if (expiresAtMs !== null && expiresAtMs <= tx.nowMs) {
+  if (expiresAtMs !== null && expiresAtMs <= expiryTimeOf(tx)) {
     if (next > 0) for (const each of [key, staging]) remove(tx, each);
     return 'expired';
   }
@@ -225,6 +240,20 @@ export const CHUNK_COMMANDS = defineCommands('generic', [
     arity: 10,
     keys: [1, 2, 1],
     run: (tx, args) => ({ status: load(tx, ...loadOf(args)) }),
+  },
+  {
+    ...INTERNAL,
+    level: PRIVATE_RECORDS_LEVEL,
+    name: 'chunk.store',
+    summary: 'Add a chunk to a collection that is being copied into a private record',
+    flags: ['write', 'denyoom'],
+    creates: false,
+    arity: 10,
+    keys: [1, 2, 1],
+    run(tx, args) {
+      const [target, chunk] = loadOf(args);
+      return { status: load(tx, { ...target, key: privateKey(target.key) }, chunk) };
+    },
   },
   {
     ...INTERNAL,

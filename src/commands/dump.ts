@@ -19,8 +19,8 @@ import { toExpiry } from './expiry.js';
 import { isError, NOT_AN_INTEGER, OK, SYNTAX_ERROR, TOO_LONG, type ErrorReply } from './replies.js';
 import { REPLY_TOO_LARGE } from './reply-limit.js';
 import { integer, key, optional, string, word } from './syntax.js';
-import type { Transaction } from './types.js';
-import { genericEvent, notifyReplaced, remove } from './values.js';
+import type { Reply, Transaction } from './types.js';
+import { expiryTimeOf, genericEvent, notifyReplaced, remove } from './values.js';
 
 /** Work units for a byte of a string's payload, which is checksummed and may be decompressed in JavaScript. */
 const PAYLOAD_BYTE_WORK = 2;
@@ -28,8 +28,7 @@ const PAYLOAD_BYTE_WORK = 2;
 /** The bytes of collection payloads that end a batch. Compressed, this many can hold 100,000 elements. */
 const HEAVY_PAYLOAD_BYTES = 4096;
 
-const dump: Run = (tx, args) => {
-  const name = stringOf(args[0]);
+export function dumpOf(tx: Transaction, name: KeyString): Reply {
   const item = tx.get(name);
   if (item === null) return null;
   if (item.type !== undefined) {
@@ -45,7 +44,9 @@ const dump: Run = (tx, args) => {
   }
   tx.budget.charge(PAYLOAD_BYTE_WORK * (item.end - item.start));
   return encodeDump(valueOf(item), tx.budget);
-};
+}
+
+const dump: Run = (tx, args) => dumpOf(tx, stringOf(args[0]));
 
 interface RestoreOptions {
   replaces: boolean;
@@ -112,7 +113,7 @@ const restore: Run = (tx, args) => {
   const value = decoded instanceof Uint8Array ? decoded : withoutExpired(decoded, tx);
   const atMs = options.absolute ? ttl : ttl + BigInt(tx.nowMs);
   const expiresAtMs = ttl === 0n ? null : toExpiry(atMs);
-  if (value === null || (expiresAtMs !== null && expiresAtMs <= tx.nowMs)) remove(tx, name);
+  if (value === null || (expiresAtMs !== null && expiresAtMs <= expiryTimeOf(tx))) remove(tx, name);
   else {
     notifyReplaced(tx, name);
     store(tx, name, value, expiresAtMs);

@@ -14,6 +14,7 @@ import type { Counted, DumpedCollection } from './algorithms/dump.js';
 import { RDB_WORK } from './algorithms/rdb.js';
 import { OPERAND_HEAP_BYTES } from './members.js';
 import type { Transaction } from './types.js';
+import { expiryTimeOf } from './values.js';
 
 function counted<T>({ length }: Pick<Collection, 'length'>, pages: Iterable<Iterable<T>>): Counted<T> {
   return {
@@ -57,9 +58,14 @@ function dumpedGroupOf(collection: Collection, group: ConsumerGroup): DumpedGrou
 }
 
 /** Drops the fields of a hash that have expired; null if none is left. Only an expiry makes it read the time. */
-export function withoutExpired(value: DumpedCollection, tx: Pick<Transaction, 'nowMs'>): DumpedCollection | null {
+export function withoutExpired(
+  value: DumpedCollection,
+  tx: Pick<Transaction, 'isImporting' | 'nowMs'>,
+): DumpedCollection | null {
   if (value.type !== 'hash') return value;
-  const elements = [...value.elements].filter(({ expiresAtMs }) => expiresAtMs === undefined || expiresAtMs > tx.nowMs);
+  const elements = [...value.elements].filter(
+    ({ expiresAtMs }) => expiresAtMs === undefined || expiresAtMs > expiryTimeOf(tx),
+  );
   return elements.length === 0 ? null : { type: 'hash', elements };
 }
 

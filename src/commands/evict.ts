@@ -22,6 +22,7 @@ export function evictCommand(victims: readonly Pick<Victim, 'key' | 'version'>[]
  * key that was deleted and created again can have the same version, so the expiry is checked as well.
  */
 const evict: Run = (tx, args) => {
+  if (tx.isImporting === true) return 0;
   const isVolatile = stringOf(args[0]) === 'volatile';
   let evicted = 0;
   for (let at = 1; at + 1 < args.length; at += 2) {

@@ -8,9 +8,10 @@ import { ScriptAborted } from '../lua/index.js';
 import { stringOf } from './arguments.js';
 import { ARGUMENT_HEAP_BYTES, BUDGET, Budget, PROGRESS_WORK, UNLIMITED, type BudgetLimits } from './budget.js';
 import { runLoggedScript } from './logged-scripts.js';
+import { PRIVATE_CHECK } from './private-calls.js';
 import { ReadTransaction, readContained } from './read.js';
-import { sizeAdviceOf, sizeLimitError, limitReasonOf } from './replies.js';
-import { AdmittedReplies, REPLY_TOO_LARGE, ReplyLimit, sizeOfReply } from './reply-limit.js';
+import { isError, limitReasonOf, sizeAdviceOf, sizeLimitError } from './replies.js';
+import { AdmittedReplies, REPLY_DROPPED, REPLY_TOO_LARGE, ReplyLimit, sizeOfReply } from './reply-limit.js';
 import {
   callFunction,
   evalScript,
@@ -73,14 +74,21 @@ export function stageCalls(below: KeysBelow, calls: Calls, options: CallOptions)
     ? new AdmittedReplies(budget, calls.isForwarded === true, options.onProgress)
     : new ReplyLimit(options.wantsReplies, options.onProgress);
   const replies: Reply[] = [];
+  const isAllOrNothing = list[0]?.name === PRIVATE_CHECK;
   for (const call of list) {
     replies.push(runContained(tx, call, calls, replyLimit));
-    if (budget.exceeded === null) continue;
+    if (budget.exceeded === null && !(isAllOrNothing && hasFailed(replies.at(-1)))) continue;
     tx.discard();
+    if (budget.exceeded === null) return { tx, replies: list.map((_, at) => replies[at] ?? null) };
     const refusal = { error: budget.exceeded.message };
     return { tx, replies: list.map(() => refusal) };
   }
   return { tx, replies };
+}
+
+/** The room for replies differs between replicas, so it must not decide the outcome. */
+function hasFailed(reply: Reply | undefined): boolean {
+  return isError(reply) && reply !== REPLY_DROPPED && reply !== REPLY_TOO_LARGE;
 }
 
 function runContained(tx: StagedTransaction, call: CallRequest, calls: Calls, replyLimit: Replies): Reply {

@@ -4,7 +4,7 @@ import { defineCommands, type Arguments, type Run } from './definition.js';
 import { invalidExpiry, isError, NOT_AN_INTEGER, type ErrorReply } from './replies.js';
 import { integer, key, oneOf, optional, unixTime, word } from './syntax.js';
 import type { Transaction } from './types.js';
-import { EVENT, remove, removeExpired } from './values.js';
+import { EVENT, expiryTimeOf, remove, removeExpired } from './values.js';
 
 /** The unit and the origin of an expiry argument. */
 export interface ExpiryUnit {
@@ -91,7 +91,8 @@ function expire(command: string, unit: 1n | 1000n, relative: boolean): Run {
     if (item === null) return 0;
     const expiresAtMs = toExpiry(atMs);
     if (!areMet(conditions, item.expiresAtMs, expiresAtMs)) return 0;
-    if (expiresAtMs <= tx.nowMs) return Number(relative ? remove(tx, name) : removeExpired(tx, name, expiresAtMs));
+    if (expiresAtMs <= expiryTimeOf(tx))
+      return Number(relative ? remove(tx, name) : removeExpired(tx, name, expiresAtMs));
     tx.setExpiry(name, expiresAtMs);
     tx.notify(EVENT.expire, name);
     return 1;

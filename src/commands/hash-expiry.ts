@@ -25,6 +25,7 @@ import { invalidExpiry, isError, NOT_AN_INTEGER, SYNTAX_ERROR, type ErrorReply }
 import { block, integer, key, multiple, oneOf, optional, stored, string, unixTime, VALUE, word } from './syntax.js';
 import type { Argument } from './syntax.js';
 import type { Transaction } from './transaction.js';
+import { expiryTimeOf } from './values.js';
 
 const WRONG_COUNT: ErrorReply = {
   error: 'ERR numfields should be greater than 0 and match the provided number of fields',
@@ -119,7 +120,7 @@ function parseOptions(words: Arguments, groups: ReadonlyMap<string, string>): Op
 
 /** Gives a live field a new expiry, or deletes it if that has passed. Returns the reply for the field. */
 function expireField(tx: Transaction, hash: Hash, { member, value }: HashEntry, atMs: number): number {
-  if (atMs <= tx.nowMs) {
+  if (atMs <= expiryTimeOf(tx)) {
     hash.expire(member);
     return FIELD.deleted;
   }
@@ -128,7 +129,7 @@ function expireField(tx: Transaction, hash: Hash, { member, value }: HashEntry, 
 }
 
 function expiryEvent(tx: Transaction, atMs: number): string {
-  return atMs <= tx.nowMs ? 'hexpired' : 'hexpire';
+  return atMs <= expiryTimeOf(tx) ? 'hexpired' : 'hexpire';
 }
 
 /** Replies with a number for each field: the result of `replyOf` if it exists. */
@@ -182,13 +183,13 @@ function expire(command: string, unit: ExpiryUnit): Run {
     const hash = openHash(tx, args);
     const replies = eachField(tx, hash, call.fields, (entry, opened) => {
       if (!areMet(call.options, entry.expiresAtMs, atMs)) return FIELD.unmet;
-      if (!isRedis || atMs > tx.nowMs) return expireField(tx, opened, entry, atMs);
+      if (!isRedis || atMs > expiryTimeOf(tx)) return expireField(tx, opened, entry, atMs);
       // For Redis a time in the past is a deletion, and no expiry.
       opened.delete(entry.member);
       return FIELD.deleted;
     });
     if (hash === null || !replies.some((reply) => reply > 0)) return replies;
-    storeHash(tx, args, hash, isRedis && atMs <= tx.nowMs ? 'hdel' : expiryEvent(tx, atMs));
+    storeHash(tx, args, hash, isRedis && atMs <= expiryTimeOf(tx) ? 'hdel' : expiryEvent(tx, atMs));
     return replies;
   };
 }
@@ -288,7 +289,7 @@ const hsetex: Run = (tx, args) => {
   if (!areFieldsAsWanted(found, call)) return 0;
   const hash = found ?? createHash(tx, args);
   const keepsExpiry = options.chosen.get('expiry') === 'keepttl';
-  const hasPassed = atMs !== undefined && atMs <= tx.nowMs;
+  const hasPassed = atMs !== undefined && atMs <= expiryTimeOf(tx);
   hash.batch(() => {
     for (let at = 0; at < fields.length; at += 2) {
       const field = fields[at] as Uint8Array;

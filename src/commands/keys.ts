@@ -1,8 +1,9 @@
 /** The commands that apply to keys of any type, and to the keyspace as a whole. Expiry and iteration have their own files. */
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
+import { isMoveKeyOf05 } from '../base/legacy-move-keys.js';
 import { LIMITS } from '../base/limits.js';
 import { createPrng } from '../base/prng.js';
-import { MOVE_PREFIX } from '../base/reserved-keys.js';
+import { PRIVATE_RECORDS_LEVEL } from '../kv/feature-level.js';
 import { parseInt64 } from '../kv/integer.js';
 import type { Item, KeyString, Operation } from '../kv/types.js';
 import { integerOf, stringOf, wordOf } from './arguments.js';
@@ -34,10 +35,11 @@ const deleteOperations: ToOperations = (args, { keyBytes }) => ({
 /** EXISTS and TOUCH count a key as often as it is named. */
 const exists: Run = (tx, args) => args.filter((name) => tx.has(stringOf(name))).length;
 
-/** MOVE renames a key to and from private names. Its subscribers see a delete in one database and a write in the other. */
+/** Below feature level 5, MOVE renames a key to and from a key of its own. Its subscribers see a delete in one database and a write in the other. */
 function notifyRenamed(tx: Transaction, from: KeyString, to: KeyString): void {
-  if (to.startsWith(MOVE_PREFIX)) return tx.notify(genericEvent('del'), from);
-  if (from.startsWith(MOVE_PREFIX))
+  const isOld = tx.level < PRIVATE_RECORDS_LEVEL;
+  if (isOld && isMoveKeyOf05(to)) return tx.notify(genericEvent('del'), from);
+  if (isOld && isMoveKeyOf05(from))
     return tx.notify(tx.get(to)?.type === undefined ? stringEvent('set') : genericEvent('restore'), to);
   tx.notify(genericEvent('rename_from'), from);
   tx.notify(genericEvent('rename_to'), to);

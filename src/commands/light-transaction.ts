@@ -16,6 +16,7 @@ import { MeteredElements } from './metered-elements.js';
 import { runCall } from './table.js';
 import { KeyWrites, type Transaction } from './transaction.js';
 import type { CallSpec, Reply } from './types.js';
+import { expiryTimeOf } from './values.js';
 
 /** The element map of a light call, whose writes go straight to the memtable. */
 class DirectElements extends MeteredElements {
@@ -26,7 +27,7 @@ class DirectElements extends MeteredElements {
   readonly #undo: { readonly key: string; readonly before: Uint8Array | null | undefined }[] = [];
 
   constructor(state: KvState, tx: LightTransaction) {
-    super(state.elements, tx, () => state.useTime());
+    super(state.elements, tx, () => expiryTimeOf(tx));
     this.#store = state.elements;
   }
 
@@ -116,6 +117,10 @@ export class LightTransaction extends KeyWrites implements Transaction, CommandC
 
   protected get revision(): Revision {
     return (this.#state.revision + 1) as Revision;
+  }
+
+  get isImporting(): boolean {
+    return this.#state.isImporting;
   }
 
   get nowMs(): number {

@@ -19,6 +19,7 @@ import { HASH_COMMANDS } from './hashes.js';
 import { HYPERLOGLOG_COMMANDS } from './hyperloglog.js';
 import { KEY_COMMANDS } from './keys.js';
 import { LIST_COMMANDS } from './lists.js';
+import { PRIVATE_COMMANDS } from './private-calls.js';
 import { WRONG_TYPE, wrongArity, WrongType, type ErrorReply } from './replies.js';
 import { SET_COMMANDS } from './sets.js';
 import { SORT_COMMANDS } from './sort.js';
@@ -57,7 +58,7 @@ export const CALLS: ReadonlyMap<string, CallSpec> = new Map(SPECS.map((spec) => 
 assert(CALLS.size === SPECS.length, 'command names are unique');
 
 const INTERNAL_CALLS: ReadonlyMap<string, CallSpec> = new Map(
-  [...CHUNK_COMMANDS, ...RECLAIM_COMMANDS, ...EVICT_COMMANDS].map((spec) => [spec.name, spec]),
+  [...CHUNK_COMMANDS, ...RECLAIM_COMMANDS, ...EVICT_COMMANDS, ...PRIVATE_COMMANDS].map((spec) => [spec.name, spec]),
 );
 
 /** CALLS, and the internal calls that only a replica issues: neither clients nor scripts can name those. */

@@ -10,6 +10,16 @@ import { firstFieldExpiryOf, hasOnlyExpiredFields } from '../kv/collections/fiel
 import { copyLiveFields, Hash } from '../kv/collections/hash.js';
 import { OpenCollection, type ElementAccess } from '../kv/collections/open-collection.js';
 import { CHANGE_BYTES, Overlay } from '../kv/overlay.js';
+import {
+  encodePrivate,
+  FLUSHED,
+  isPrivateKey,
+  nameOfKey,
+  privateItem,
+  privateItems,
+  recordOf,
+  type PrivateRange,
+} from '../kv/private-records.js';
 import type {
   CallRequest,
   CollectionType,
@@ -26,7 +36,7 @@ import { valueOf } from './arguments.js';
 import { STAGED_CHANGE_HEAP_BYTES, SURCHARGE, WORK, type Budget } from './budget.js';
 import { StagedElements } from './metered-elements.js';
 import { WrongType } from './replies.js';
-import { EVENT } from './values.js';
+import { EVENT, expiryTimeOf } from './values.js';
 import type { Sketch } from '../kv/hyperloglog.js';
 
 /**
@@ -37,6 +47,10 @@ import type { Sketch } from '../kv/hyperloglog.js';
 export interface Transaction {
   /** The time that the leader gave the entry, in milliseconds since 1970. */
   readonly nowMs: number;
+  /** True in import mode, in which nothing expires (`expiryTimeOf` in values.ts). */
+  readonly isImporting?: boolean;
+  /** True once the request has changed a key, and so takes a revision. */
+  readonly changesKeys?: boolean;
   /** The number of keys. */
   readonly size: number;
   /** True if the keyspace is partitioned, so that keys with another hash tag may be elsewhere. */
@@ -87,8 +101,12 @@ export interface Transaction {
   edit(key: KeyString, length: number): Uint8Array;
   /** Deletes a key. Returns false if it was absent. */
   delete(key: KeyString): boolean;
-  /** Deletes all keys. */
+  /** Deletes all keys, and the loads and moves in progress. */
   clear(): void;
+  /** Deletes the private records of a range that existed before the request. */
+  deletePrivate?(range: PrivateRange): void;
+  /** Tells whether a private record exists, without a charge that a released level lacks. */
+  hasPrivate?(name: string): boolean;
   scan(options: ScanOptions): ScanPage;
   /** Records a keyspace event, which is published after the commit. */
   notify(event: KeyEvent, key: KeyString): void;
@@ -175,6 +193,7 @@ export interface KeysBelow {
   readonly elements: ElementReader;
   /** True if puts mark the items of locks. Absent in a projection, so no logged command may depend on the mark. */
   readonly marksLocks?: boolean;
+  readonly isImporting?: boolean;
   /** Returns milliseconds since 1970. Called only by commands that depend on the time. */
   useTime(): number;
   find(key: KeyString): Item | null;
@@ -226,6 +245,7 @@ const EVENT_CLASSES: Readonly<Record<CollectionType, string>> = {
   zset: 'z',
   stream: 't',
 };
+const NO_NAMES: readonly string[] = [];
 const NO_ELEMENTS: ElementChanges = new Map();
 /** Keyspace events that one transaction keeps, about 30 MiB of heap. A script of level 0 can cause many millions. */
 export const EVENTS_MAX = 400_000;
@@ -313,7 +333,8 @@ export abstract class KeyWrites extends MeteredReads {
   }
 
   notify(event: KeyEvent, key: KeyString): void {
-    if (this.events !== null && this.events.length < this.#eventsMax) this.events.push([event, key]);
+    if (this.events !== null && this.events.length < this.#eventsMax && !isPrivateKey(key))
+      this.events.push([event, key]);
   }
 }
 
@@ -353,6 +374,8 @@ export class StagedTransaction extends KeyWrites implements Transaction {
 
   /** The staged records of collections; null until one is opened. */
   #elements: StagedElements | null = null;
+  /** The names of the private records that were written, also by calls that were undone. */
+  #privateNames: Set<string> | null = null;
   #random: Prng | null = null;
 
   constructor(
@@ -383,6 +406,10 @@ export class StagedTransaction extends KeyWrites implements Transaction {
     return this.#below.useTime();
   }
 
+  get isImporting(): boolean {
+    return this.#below.isImporting === true;
+  }
+
   get size(): number {
     return this.#sizeDelta + (this.#clears ? 0 : (this.#sizeBelow ??= this.#countBelow()));
   }
@@ -408,8 +435,18 @@ export class StagedTransaction extends KeyWrites implements Transaction {
     return this.#elements?.changes ?? NO_ELEMENTS;
   }
 
-  /** False if the transaction leaves every key as it was, and so needs no commit. */
+  /** The names of the private records among `elementChanges`. */
+  get privateChanges(): readonly string[] {
+    if (this.#privateNames === null) return NO_NAMES;
+    return [...this.#privateNames].filter((name) => this.elementChanges.has(recordOf(name)));
+  }
+
+  /** False if the transaction leaves every key and private record as it was, and so needs no commit. */
   get hasChanges(): boolean {
+    return this.changesKeys || this.privateChanges.length > 0;
+  }
+
+  get changesKeys(): boolean {
     return this.#changes.size > 0 || this.#clears;
   }
 
@@ -426,7 +463,7 @@ export class StagedTransaction extends KeyWrites implements Transaction {
     return (this.#elements ??= new StagedElements(
       this.#below.elements,
       this,
-      () => this.nowMs,
+      () => expiryTimeOf(this),
       () => this.#onWrite(),
     ));
   }
@@ -435,12 +472,37 @@ export class StagedTransaction extends KeyWrites implements Transaction {
     if (key.length > LIMITS.hashedChars) this.budget.chargeLocal((1 + this.#unhashedKeys) * (key.length >>> 7));
     const staged = this.#changes.get(key);
     if (staged !== undefined) return staged;
+    if (isPrivateKey(key)) return this.#privateItem(nameOfKey(key));
     if (this.#clears) return null;
     if (key !== this.#readKey) {
       this.#readItem = this.read(key);
       this.#readKey = key;
     }
     return this.#readItem;
+  }
+
+  /** The lookup is charged only locally, because a load of a released level makes it too. */
+  #privateItem(name: string): Item | null {
+    const get = (record: string): Uint8Array | null => {
+      const staged = this.elementChanges.get(record);
+      return staged === undefined ? this.#below.elements.get(record) : staged;
+    };
+    this.budget.chargeLocal(WORK.elementRead);
+    return privateItem({ get }, name);
+  }
+
+  hasPrivate(name: string): boolean {
+    return this.#privateItem(name) !== null;
+  }
+
+  #stagePrivate(name: string, item: Item | null): void {
+    (this.#privateNames ??= new Set()).add(name);
+    this.elementsOf().set(recordOf(name), item && encodePrivate(item));
+  }
+
+  deletePrivate(range: PrivateRange): void {
+    this.budget.chargeLocal(WORK.elementScan);
+    for (const [name] of privateItems(this.#below.elements, range)) this.#stagePrivate(name, null);
   }
 
   override put(key: KeyString, value: Uint8Array, expiresAtMs: number | null, isRaw = false): void {
@@ -469,7 +531,7 @@ export class StagedTransaction extends KeyWrites implements Transaction {
   #encodeCopy(from: KeyString, item: Item, type: CollectionType, to: KeyString): Uint8Array {
     const source = new OpenCollection(this.elementsOf(), from, type, item);
     const firstMs = firstFieldExpiryOf(item);
-    if (firstMs === 0 || firstMs > this.nowMs) return source.encodeCopy(to, item);
+    if (firstMs === 0 || firstMs > expiryTimeOf(this)) return source.encodeCopy(to, item);
     // Only the live fields are copied, because millions of expired ones may not be reclaimed yet.
     const copy = new OpenCollection(this.elementsOf(), to, type, null);
     copyLiveFields(new Hash(source), new Hash(copy));
@@ -515,6 +577,7 @@ export class StagedTransaction extends KeyWrites implements Transaction {
 
   /** Stages `item`, or a deletion, in place of `before`, which is the key's current item. */
   stage(key: KeyString, before: Item | null, item: Item | null): void {
+    if (isPrivateKey(key)) return this.#stagePrivate(nameOfKey(key), item);
     const staged = this.#changes.get(key);
     const savepoint = this.#savepoint;
     if (savepoint !== null && !savepoint.wasEmpty && savepoint.changes === this.#changes) {
@@ -538,6 +601,7 @@ export class StagedTransaction extends KeyWrites implements Transaction {
   }
 
   clear(): void {
+    this.deletePrivate(FLUSHED);
     if (this.#sizeDelta + (this.#clears ? 0 : this.#below.size) === 0) return;
     this.#replace(new SmallMap(), true);
     this.writeCount++;

@@ -39,6 +39,11 @@ export function notifyReplaced(tx: Transaction, key: KeyString): void {
   if (tx.level >= 2 && tx.has(key)) tx.notify(EVENT.created, key);
 }
 
+/** The time up to which expiries have passed. It always reads the time, which makes the group log timestamps. */
+export function expiryTimeOf({ isImporting, nowMs }: Pick<Transaction, 'isImporting' | 'nowMs'>): number {
+  return isImporting === true ? 0 : nowMs;
+}
+
 /** Deletes the key and publishes `del`. Returns false if the key did not exist. */
 export function remove(tx: Transaction, key: KeyString): boolean {
   const existed = tx.delete(key);
@@ -61,7 +66,7 @@ export function putUnlessExpired(
   expiresAtMs: number | null,
   isRaw = false,
 ): boolean {
-  const isLive = expiresAtMs === null || expiresAtMs > tx.nowMs;
+  const isLive = expiresAtMs === null || expiresAtMs > expiryTimeOf(tx);
   if (isLive) tx.put(key, value, expiresAtMs, isRaw);
   else removeExpired(tx, key, expiresAtMs, value);
   return isLive;

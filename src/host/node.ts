@@ -47,7 +47,7 @@ import { NodeRouter, formatAddress } from './node-router.js';
 import { NoteFile } from './note-file.js';
 import type { StandIn } from './stand-in.js';
 import { Warnings } from './warnings.js';
-import { UnfinishedMoves } from '../api/resp/across/unfinished-moves.js';
+import { Sweeper } from '../api/resp/across/sweeper.js';
 
 export interface NodeOptions extends Pick<LinksOptions, 'network'>, Pick<StorageOptions, 'runTuning'> {
   readonly topology: Topology;
@@ -162,7 +162,7 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   warnings.resp = resp;
   metrics.onListening();
   options.standIn?.standFor({ router, http });
-  const moves = new UnfinishedMoves(router, systemScheduler, logger);
+  const moves = new Sweeper(router, systemScheduler, logger);
   const watches = [warnings, space, heap, metrics, certificates, router, reset, moves];
   return new RunningNode({ config, router, replica, http, resp, recovered, topology, clockFile, watches });
 }

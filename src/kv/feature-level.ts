@@ -9,7 +9,8 @@
  * - 3: the leader executes all calls under its own policy, and replicas apply their effects without a budget,
  *   or store them as records.
  * - 4: commands behave as in Redis 7.4, keys may be longer than 1,900 bytes, leaderless keyspaces may merge, and caches evict.
- * - 5: the keys of merging keyspaces have generations, locks are marked, and streams have the deletions of Redis 8.2.
+ * - 5: the keys of merging keyspaces have generations, groups have private records, locks are marked,
+ *   and streams have the deletions of Redis 8.2.
  */
 import { LIMITS } from '../base/limits.js';
 import type { Command } from './types.js';
@@ -49,6 +50,9 @@ export const LOCK_MARK_LEVEL = 5;
 
 /** The feature level from which the removal of stream entries can take consumer groups into account, as in Redis 8.2. */
 export const STREAM_REFERENCES_LEVEL = 5;
+
+/** The feature level from which groups have private records and an import mode (private-records.ts). */
+export const PRIVATE_RECORDS_LEVEL = 5;
 
 /** The feature level from which a declared keyspace begins only once the system group has recorded it. */
 export const DECLARATIONS_LEVEL = 5;

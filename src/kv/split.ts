@@ -2,6 +2,7 @@ import { latin1Slice } from '../../native-like/bytes/index.js';
 import { ID_BYTES, NEXT_ID_KEY } from './collections/elements.js';
 import { parseMark } from './marks.js';
 import { afterPrefix } from './prefix.js';
+import { placingNameOf } from './private-records.js';
 import { decodeMeta, encodeMeta, PREFIX, PREFIX_END, type KvBase, type KvChange, type KvRange } from './records.js';
 import type { KeyString } from './types.js';
 
@@ -73,6 +74,7 @@ export function keysOfRecords(base: KvBase): KeyOfRecord {
     if (record.startsWith(PREFIX.expiry)) return parseMark(record.slice(PREFIX.expiry.length)).key;
     if (record.startsWith(PREFIX.fieldExpiry)) return parseMark(record.slice(PREFIX.fieldExpiry.length)).key;
     if (!record.startsWith(PREFIX.element)) return null;
+    if (record.startsWith(PREFIX.element + NEXT_ID_KEY)) return placingNameOf(record.slice(PREFIX.element.length));
     if (ownerRecord === '' || !record.startsWith(ownerRecord)) {
       ownerRecord = record.slice(0, OWNER_BYTES);
       // A released collection has no owner, so every child gets the deletions of its records.

@@ -11,13 +11,16 @@ import { collectionId, PACKED } from './collections/header.js';
 import { renewSlabs } from './collections/record-slabs.js';
 import { localError } from './containment.js';
 import { Expiries, FIELD_EXPIRIES, KEY_EXPIRIES } from './expiries.js';
+import { PRIVATE_RECORDS_LEVEL } from './feature-level.js';
 import type { ChangeHistory } from './history.js';
 import { stageOf } from './closing.js';
 import { ItemMemtable } from './item-memtable.js';
 import { allOf, Layers, type LayerCodec } from './layers.js';
 import type { ChangeSetReader } from './change-set.js';
 import { commitChangeSet, type VacatedKey } from './commit-change-set.js';
+import { isTransientKeyOf05 } from './legacy/state-keys.js';
 import { PROGRESS_CHANGES, type Overlay } from './overlay.js';
+import { IMPORT_MODE, PRIVATE, privateItem, privateItems, SWEPT, type PrivateEntry } from './private-records.js';
 import { decodeItem, encodeItem, PREFIX, PREFIX_END, type FrozenRecords, type KvBase, type KvMeta } from './records.js';
 import { scanLayers } from './scan.js';
 import type { Closing, Item, KeyString, KvReader, ScanOptions, ScanPage } from './types.js';
@@ -45,6 +48,8 @@ const ESTIMATE_SETTLES = 2000;
 /** Shorter values do not count in `valueBytes`: the number of changes bounds their memory. */
 const COUNTED_VALUE_BYTES = 1024;
 
+const NO_NAMES: readonly string[] = [];
+
 /** The location of a put's key and value in its batch. */
 type PutBytes = Pick<BatchReader, 'source' | 'keyStart' | 'keyEnd' | 'valueStart' | 'valueEnd'>;
 
@@ -59,6 +64,8 @@ export interface CommandChanges {
   readonly clears: boolean;
   /** The number of expired hash fields that the command has removed. */
   readonly expiredFields: number;
+  /** The names of the private records among `elementChanges`. */
+  readonly privateChanges?: readonly string[];
 }
 
 /** The size of an item in the cache. A closure of the constructor would let the cache budget retain the whole state. */
@@ -84,7 +91,7 @@ function liveAt(timeMs: number, item: Item | null): Item | null {
  * value pins a whole payload, but only until its memtable is dropped.
  *
  * Only entries advance the time (rule X2). A key that has expired by the last entry's time is absent for all commands,
- * and is removed a little later. So is a hash whose last field has expired.
+ * and is removed a little later. So is a hash whose last field has expired. In import mode the time advances, and nothing expires.
  *
  * Whatever replaces or removes the item of an unpacked collection releases its records, unless the same command gives
  * them to another key.
@@ -137,8 +144,13 @@ export class KvState implements KvReader {
   /** The time of the entry being applied and its lag; 0 if it has none. */
   #entryMs = 0;
   #entryLag = 0;
-  /** The time by which readers judge expiry: `#timeMs`, or later after `hideUntil`. */
-  #shownMs: number;
+  /** The time by which commands judge expiry: `#timeMs`, or 0 in import mode. */
+  #expiryMs = 0;
+  /** The time by which readers judge expiry: `#expiryMs`, or later after `hideUntil`. */
+  #shownMs = 0;
+  #isImporting: boolean;
+  /** False while no load or move has a record, which spares the sweep a sort of the memtable. */
+  #mayBeUnsettled = true;
 
   constructor(
     base: KvBase,
@@ -163,7 +175,9 @@ export class KvState implements KvReader {
     this.elements = new ElementStore(base, this.#layers.onProgress, cacheBudget);
     this.#keys = size;
     this.#revision = revision;
-    this.#timeMs = this.#shownMs = timeMs;
+    this.#timeMs = timeMs;
+    this.#isImporting = level >= PRIVATE_RECORDS_LEVEL && privateItem(this.elements, IMPORT_MODE) !== null;
+    this.#resetExpiryTime();
     this.#lag = lag;
     this.closingLevel = closed;
     this.level = level;
@@ -191,6 +205,22 @@ export class KvState implements KvReader {
     return this.#keys + this.#blind;
   }
 
+  get isImporting(): boolean {
+    return this.#isImporting;
+  }
+
+  #resetExpiryTime(): void {
+    this.#expiryMs = this.#shownMs = this.#isImporting ? 0 : this.#timeMs;
+  }
+
+  unsettledRecords(limit: number): readonly PrivateEntry[] {
+    const entries: PrivateEntry[] = [];
+    if (!this.#mayBeUnsettled) return entries;
+    for (const entry of privateItems(this.elements, SWEPT)) if (entries.push(entry) >= limit) break;
+    this.#mayBeUnsettled = entries.length > 0;
+    return entries;
+  }
+
   /** The stored items, expired and blind ones included. */
   get layers(): Layers<Item> {
     return this.#layers;
@@ -206,9 +236,14 @@ export class KvState implements KvReader {
     return this.level >= LOCK_MARK_LEVEL;
   }
 
-  /** Raising the level changes the answer for no stored item, so the count of evictable keys stays exact. */
-  readonly #isLock = (key: KeyString, item: Item): boolean =>
-    holdsLock(key, item, this.marksLocks ? this.unmarkedRevision : Number.POSITIVE_INFINITY);
+  /**
+   * True for the lease of a lock, and for the keys of a MOVE or load that began below feature level 5. Raising the level changes
+   * the answer for no stored item, so the count of evictable keys stays exact.
+   */
+  readonly #isLock = (key: KeyString, item: Item): boolean => {
+    const unmarked = this.marksLocks ? this.unmarkedRevision : Number.POSITIVE_INFINITY;
+    return holdsLock(key, item, unmarked) || (item.createRevision <= unmarked && isTransientKeyOf05(key));
+  };
 
   /** Begins to track the usage anew for `policy`, or ends that with null. */
   trackUsage(policy: EvictionPolicy | null): Usage | null {
@@ -262,9 +297,14 @@ export class KvState implements KvReader {
     return this.#lag;
   }
 
+  /** The time up to which keys have expired: `timeMs`, or 0 in import mode. */
+  get expiryMs(): number {
+    return this.#expiryMs;
+  }
+
   get nowMs(): number | null {
     const clockMs = this.clock?.() ?? null;
-    return this.#timeMs === 0 ? clockMs : Math.max(this.#shownMs, clockMs ?? 0);
+    return this.#timeMs === 0 ? clockMs : Math.max(this.#timeMs, this.#shownMs, clockMs ?? 0);
   }
 
   /**
@@ -272,6 +312,7 @@ export class KvState implements KvReader {
    * with expired fields, so until they are reclaimed it is taken to be the next millisecond.
    */
   get nextExpiryMs(): number | null {
+    if (this.#isImporting) return null;
     const timeMs = this.#timeMs;
     const keyMs = this.#expiries.after(timeMs);
     if (this.#fieldExpiries.isEmpty) return keyMs;
@@ -281,7 +322,7 @@ export class KvState implements KvReader {
 
   /** Up to `limit` hashes with expired fields that are not reclaimed yet. Replicas may list different ones. */
   hashesWithExpiredFields(limit: number): readonly KeyString[] {
-    return this.#fieldExpiries.hasUntil(this.#timeMs) ? this.#fieldExpiries.listUntil(this.#timeMs, limit) : [];
+    return this.#fieldExpiries.hasUntil(this.#expiryMs) ? this.#fieldExpiries.listUntil(this.#expiryMs, limit) : [];
   }
 
   /** True if a key or a field has an expiry. */
@@ -291,7 +332,7 @@ export class KvState implements KvReader {
 
   /** True if expired keys await removal. */
   get hasExpired(): boolean {
-    return this.#expiries.hasUntil(this.#timeMs);
+    return this.#expiries.hasUntil(this.#expiryMs);
   }
 
   get closed(): 0 | Closing {
@@ -307,7 +348,7 @@ export class KvState implements KvReader {
       this.#timeMs = timeMs;
       this.#lag = lag;
     }
-    this.#shownMs = this.#timeMs;
+    this.#resetExpiryTime();
   }
 
   /** Ends an entry, and copies the records that it has written out of their slabs (collections/record-slabs.ts). */
@@ -319,7 +360,8 @@ export class KvState implements KvReader {
   /** Returns the time to a command that depends on it. From then on the time is part of the replicated state. */
   useTime(): number {
     if (this.#timeMs === 0) {
-      this.#timeMs = this.#shownMs = Math.max(1, this.#entryMs);
+      this.#timeMs = Math.max(1, this.#entryMs);
+      this.#resetExpiryTime();
       this.#lag = this.#entryLag;
     }
     return this.#timeMs;
@@ -327,7 +369,7 @@ export class KvState implements KvReader {
 
   /** Hides keys that expire up to `timeMs` from readers until the next entry or command. */
   hideUntil(timeMs: number): void {
-    this.#shownMs = Math.max(this.#shownMs, timeMs);
+    if (!this.#isImporting) this.#shownMs = Math.max(this.#shownMs, timeMs);
   }
 
   /** The time of the entry being applied, in milliseconds since 1970; 0 if it has none. */
@@ -341,7 +383,7 @@ export class KvState implements KvReader {
 
   /** Makes readers judge expiry by the last entry's time again, undoing `hideUntil`. */
   showAll(): void {
-    this.#shownMs = this.#timeMs;
+    this.#shownMs = this.#expiryMs;
   }
 
   get(key: KeyString): Item | undefined {
@@ -389,7 +431,7 @@ export class KvState implements KvReader {
    */
   countsExpired(key: KeyString): boolean {
     if (this.level === 0 || !this.hasExpired) return false;
-    return isExpired(this.findAt(key, 0), this.#timeMs);
+    return isExpired(this.findAt(key, 0), this.#expiryMs);
   }
 
   /** Scans with the uncommitted changes of `above` applied. */
@@ -437,7 +479,7 @@ export class KvState implements KvReader {
     if (active.versionAt(entry) < 0) this.#settle(entry);
     const oldVersion = below === null ? active.versionAt(entry) : below.version;
     const oldMs = below === null ? active.expiryAt(entry) : active.expiryBelowAt(entry);
-    const hasExpired = oldMs > 0 && oldMs <= this.#timeMs;
+    const hasExpired = oldMs > 0 && oldMs <= this.#expiryMs;
     if (hasExpired) this.#countExpired(below ?? active.valueAt(entry));
     const isNew = oldVersion === 0 || hasExpired;
     const modRevision = (this.#revision = (this.#revision + 1) as Revision);
@@ -522,13 +564,22 @@ export class KvState implements KvReader {
     this.history?.settle({ createRevision, modRevision, version });
   }
 
-  /** Commits the changes of one command under the next revision. */
-  commit({ changes, clears, elementChanges, expiredFields, sizeDelta }: CommandChanges): void {
-    assert(changes.size > 0 || clears, 'a command that changes nothing takes no revision');
+  /** Commits the changes of one command under the next revision. Private records alone take none. */
+  commit({
+    changes,
+    clears,
+    elementChanges,
+    expiredFields,
+    privateChanges = NO_NAMES,
+    sizeDelta,
+  }: CommandChanges): void {
+    const changesKeys = changes.size > 0 || clears;
+    assert(changesKeys || privateChanges.length > 0, 'a command that changes nothing is not committed');
     assert(Math.abs(sizeDelta) <= changes.size, 'a change creates or deletes at most one key');
-    this.#revision = (this.#revision + 1) as Revision;
+    if (changesKeys) this.#revision = (this.#revision + 1) as Revision;
     const deleted = clears ? this.#keysForHistory() : [];
     const firstNewId = this.elements.nextId;
+    const oldPrivateIds = privateChanges.length === 0 ? null : this.#privateIds(privateChanges);
     if (elementChanges.size > 0) this.elements.commit(elementChanges);
     let orphans = firstNewId < this.elements.nextId ? idsIn(firstNewId, this.elements.nextId) : null;
     if (clears) {
@@ -551,13 +602,30 @@ export class KvState implements KvReader {
       if (oldId !== PACKED && oldId !== collectionId(item)) (orphans ??= new Set()).add(oldId);
       if (++count % PROGRESS_CHANGES === 0) this.onProgress?.();
     });
+    if (oldPrivateIds !== null) {
+      orphans = new Set([...(orphans ?? []), ...oldPrivateIds]);
+      for (const id of this.#privateIds(privateChanges)) orphans.delete(id);
+      this.#notePrivate(privateChanges);
+    }
     if (orphans !== null) {
       for (const item of changes.values()) orphans.delete(collectionId(item));
       for (const id of orphans) this.elements.release(id);
     }
     assert(this.#keys + this.#blind >= 0, 'the number of keys is not negative');
     if (deleted === null) this.history?.skip();
-    else this.history?.commit(deleted.length === 0 ? changes : new Map([...deleted, ...changes]));
+    else if (changesKeys) this.history?.commit(deleted.length === 0 ? changes : new Map([...deleted, ...changes]));
+  }
+
+  /** The ids of the unpacked collections in these private records. */
+  #privateIds(names: readonly string[]): number[] {
+    return names.map((name) => collectionId(privateItem(this.elements, name))).filter((id) => id !== PACKED);
+  }
+
+  #notePrivate(changed: readonly string[]): void {
+    this.#mayBeUnsettled ||= changed.some((name) => name.startsWith(PRIVATE.load) || name.startsWith(PRIVATE.move));
+    if (!changed.includes(IMPORT_MODE)) return;
+    this.#isImporting = privateItem(this.elements, IMPORT_MODE) !== null;
+    this.#resetExpiryTime();
   }
 
   /** Stores an item, and returns the collection id of the one that it replaces. */
@@ -571,7 +639,7 @@ export class KvState implements KvReader {
     const entry = found < 0 ? this.#addOver(below) : found;
     this.usage?.remove(key, below ?? active.valueAt(entry));
     // The command took an expired key for absent, so its size delta counts the key again.
-    if (oldMs > 0 && oldMs <= this.#timeMs) {
+    if (oldMs > 0 && oldMs <= this.#expiryMs) {
       this.#keys--;
       this.#countExpired(below ?? active.valueAt(entry));
     }
@@ -603,7 +671,7 @@ export class KvState implements KvReader {
     if (found >= 0 && active.versionAt(found) < 0) this.#settle(found);
     const old = found < 0 ? this.#layers.metadataBelow(probe) : active.valueAt(found);
     const oldId = collectionId(old);
-    const live = liveAt(this.#timeMs, old);
+    const live = liveAt(this.#expiryMs, old);
     if (live !== old) this.#countExpired(old);
     if (old !== null) this.#keys--;
     this.usage?.remove(key, old);
@@ -640,7 +708,7 @@ export class KvState implements KvReader {
     const emptied = new Set<KeyString>();
     const needsOld = this.usage !== null || this.elements.isUsed || !this.#fieldExpiries.isEmpty;
     for (let count = 1, longBytes = 0; count <= limit && longBytes < LONG_KEYS_BYTES_MAX; count++) {
-      const first = this.#expiries.firstUntil(this.#timeMs);
+      const first = this.#expiries.firstUntil(this.#expiryMs);
       if (first === null) break;
       if (first.key.length > LIMITS.shortKeyBytes) longBytes += first.key.length;
       const found = active.find(this.#probe.setText(first.key));

@@ -339,6 +339,10 @@ export interface KvReader {
   readonly closed?: 0 | Closing;
   /** The group's closing level, which combines the split attempt and the closing stage (closing.ts). */
   readonly closingLevel?: number;
+  /** True in import mode, in which nothing expires or is evicted. Absent unless it is a local leader-based group. */
+  readonly isImporting?: boolean;
+  /** Lists up to `limit` private records of loads and moves. Absent like `isImporting`. */
+  unsettledRecords?(limit: number): readonly (readonly [name: string, item: Item])[];
   /** The feature level of the applied state (feature-level.ts). Absent unless it is a local leader-based group. */
   readonly level?: number;
   /**

@@ -73,7 +73,7 @@ function isFailure(status: OperationStatus): boolean {
   return FAILED.has(status);
 }
 
-type GroupState = Pick<KeysBelow, 'marksLocks' | 'useTime'>;
+type GroupState = Pick<KeysBelow, 'isImporting' | 'marksLocks' | 'useTime'>;
 
 /** Evaluates `operation` on the key's current item. `revision` is the command's revision if it succeeds. */
 function evaluate(operation: Operation, current: Item | null, revision: Revision, state: GroupState): Outcome {
@@ -142,7 +142,7 @@ type Put = Extract<Operation, { readonly op: 'put' }>;
 function put(operation: Put, current: Item | null, revision: Revision, state: GroupState): Outcome {
   const expiresAtMs = expiryOf(operation, current, state);
   const outcome = write(current, whole(operation.value), revision, null, expiresAtMs);
-  const isOver = expiresAtMs !== undefined && expiresAtMs <= state.useTime();
+  const isOver = expiresAtMs !== undefined && expiresAtMs <= state.useTime() && state.isImporting !== true;
   if (isOver) return { ...outcome, next: null };
   const isLock = expiresAtMs !== undefined && state.marksLocks === true && writesLock(operation);
   return isLock ? { ...outcome, next: { ...(outcome.next as Item), isLock } } : outcome;

@@ -13,14 +13,14 @@ const ELEMENTS = 'e';
  * have yet to release the elements that they replaced.
  */
 export function digestPage(state: KvState, start: string): PageDigest | null {
-  const { elements, layers, timeMs } = state;
+  const { elements, expiryMs, layers } = state;
   if (!state.isSettled || !preparePage(layers) || !preparePage(elements.layers)) return null;
   const hasher = new PageHasher();
   hasher.number(state.revision);
   const isInElements = start.startsWith(ELEMENTS);
   if (!isInElements) {
     const next = hasher.walk(layers, start.slice(1), (key, item) => {
-      if (!isExpired(item, timeMs)) hashItem(hasher, key, item);
+      if (!isExpired(item, expiryMs)) hashItem(hasher, key, item);
       return item.end - item.start;
     });
     if (next !== null) return hasher.page(ITEMS + next);

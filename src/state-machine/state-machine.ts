@@ -63,6 +63,7 @@ const REMOVED_PER_COMMAND = 2;
 export type ProjectionBase = Readonly<
   Pick<KvState, 'closed' | 'level' | 'revision' | 'scanAt' | 'size' | 'timeMs' | 'useAt'> & {
     elements: Pick<KvState['elements'], 'get' | 'scan'>;
+    isImporting?: boolean;
   }
 >;
 
@@ -268,12 +269,12 @@ export class KvStateMachine {
     return { revision: state.revision, operations: staged.results, error: null, duplicate: false };
   }
 
-  /** Commits a transaction's changes and accounts for its work. Returns false if it has changed nothing. */
+  /** Commits a transaction's changes and accounts for its work. Returns false if it has changed no key. */
   #commit(tx: StagedTransaction): boolean {
-    const { budget, hasChanges } = tx;
+    const { budget, changesKeys, hasChanges } = tx;
     if (hasChanges) this.#state.commit(tx);
     this.#addWork(budget.spent);
-    return hasChanges;
+    return changesKeys;
   }
 
   /** Each budget reports only its own progress, and an entry may hold thousands of commands. */
@@ -370,9 +371,9 @@ export class KvStateMachine {
   /** Computes the digest of the state that was just frozen, in steps. Commands may be applied until the freeze ends. */
   frozenDigestSteps(): Iterator<undefined, string> {
     const state = this.#state;
-    const { timeMs } = state;
+    const { expiryMs } = state;
     return this.#digestSteps({
-      scan: (options) => state.scanFrozen(options, timeMs),
+      scan: (options) => state.scanFrozen(options, expiryMs),
       scanElements: (range) => state.elements.scanFrozen(range),
     });
   }

@@ -1,12 +1,13 @@
 import { Buffer } from 'node:buffer';
 import type { Revision } from '../../base/brand.js';
-import { MOVE_PREFIX } from '../../base/reserved-keys.js';
+import { isMoveKeyOf05 } from '../../base/legacy-move-keys.js';
 import { systemScheduler } from '../../base/scheduler.js';
 import { EVENT } from '../../commands/values.js';
 import { EXPIRED_EVENT, type Cause, type Change } from '../../kv/history.js';
 import type { KeyEvent, KeyNotice, Operation } from '../../kv/types.js';
 import type { ChangeFeed } from '../../replica/change-feed.js';
-import type { Keyspace } from '../../replica/router.js';
+import type { Keyspace, Router } from '../../replica/router.js';
+import { hasPrivateRecords } from '../../replica/routing/collection-load.js';
 import type { PubSub } from '../../replica/streams/pubsub/pubsub.js';
 import type { Settings } from './settings.js';
 import type { ClientSubscriber } from './subscriber.js';
@@ -62,6 +63,7 @@ export function eventsOf(changes: readonly Change[], cause: Cause | null): Itera
 }
 
 interface Host {
+  readonly router: Pick<Router, 'featureLevel'>;
   readonly databases: readonly (Keyspace | undefined)[];
   readonly pubsub: PubSub;
   readonly settings: Settings;
@@ -166,7 +168,7 @@ export class Notifications {
 
   #publish({ name, type }: KeyEvent, key: string, database: number): void {
     const flags = this.#host.settings.notifyKeyspaceEvents;
-    if (!flags.includes(type) || key.startsWith(MOVE_PREFIX)) return;
+    if (!flags.includes(type) || (isMoveKeyOf05(key) && !hasPrivateRecords(this.#host.router))) return;
     const publish = (channel: string, text: string): void =>
       this.#host.pubsub.deliver({ kind: 'channel', channel, payload: Buffer.from(text, 'latin1') });
     if (flags.includes('K')) publish(`__keyspace@${database}__:${key}`, name);

@@ -3,11 +3,12 @@
  * bytes in big-endian order:
  *
  *     0            varint: the next id
+ *     0 name       a private record (../private-records.ts)
  *     id           the key that owns the collection, by which a split assigns the records to a child
  *     id sub-key   a record of the collection
  *
  * Invariants: an id is never used twice, not even after a flush of all keys, and an id has records exactly as long as a
- * stored key names it.
+ * stored key or private record names it.
  */
 import { readVarint } from '../../../native-like/bytes/index.js';
 import { ByteWriter } from '../byte-writer.js';

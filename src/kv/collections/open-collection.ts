@@ -1,5 +1,6 @@
 import { latin1ToBytes } from '../../../native-like/bytes/index.js';
 import { assert, assertDefined, InvariantViolation } from '../../base/assert.js';
+import { nameOfKey } from '../private-records.js';
 import { PREFIX, PREFIX_END, type KvBase } from '../records.js';
 import type { CollectionType, Item, KeyString, ValueRef } from '../types.js';
 import { SUB_KEY_BYTES_MAX, type Collection, type RecordRange, type SubKey, type SubRecord } from './collection.js';
@@ -186,7 +187,7 @@ export class OpenCollection implements Collection, Header {
 
   /** Records that the key `owner` holds the collection from now on. */
   setOwner(owner: KeyString): void {
-    if (this.#packed === null) this.#elements.set(this.#prefix, latin1ToBytes(owner));
+    if (this.#packed === null) this.#elements.set(this.#prefix, latin1ToBytes(nameOfKey(owner)));
   }
 
   /** Encodes the value of the collection's key. Records that have outgrown it are moved to the element map. */

@@ -1,8 +1,8 @@
 import { OVERHEAD_BYTES, type EvictionPolicy } from '../../base/eviction.js';
-import { FOLLOW_PREFIX } from '../../base/reserved-keys.js';
 import { idOf, NEXT_ID_KEY } from '../collections/elements.js';
 import { collectionId } from '../collections/header.js';
 import type { Layers } from '../layers.js';
+import { isImportMarkerOf05 } from '../legacy/state-keys.js';
 import { PROGRESS_CHANGES } from '../overlay.js';
 import type { Item, KeyString } from '../types.js';
 import { useHashOf } from './use-sketch.js';
@@ -16,7 +16,7 @@ function itemBytes(key: KeyString, { end, start }: Item): number {
 }
 
 function recordBytes(key: string, value: Uint8Array | null): number {
-  return value === null || key === NEXT_ID_KEY ? 0 : OVERHEAD_BYTES + key.length + value.length;
+  return value === null || key.startsWith(NEXT_ID_KEY) ? 0 : OVERHEAD_BYTES + key.length + value.length;
 }
 
 /** One pass over an ordered map, in steps between which the map may change. */
@@ -59,7 +59,7 @@ export class Usage {
   bytes = 0;
   /** The bytes of all writes since the census began. */
   writtenBytes = 0;
-  /** The number of markers of `import --follow`. */
+  /** The number of markers of an `import --follow` of 0.5, which knows no import mode. */
   followMarkers = 0;
   /** Called with the hash of each key that is read, under LRU and LFU. */
   onRead: ((hash: number) => void) | null = null;
@@ -94,7 +94,7 @@ export class Usage {
   #countItem(key: KeyString, item: Item): number {
     const bytes = itemBytes(key, item);
     this.bytes += bytes;
-    if (key.startsWith(FOLLOW_PREFIX)) this.followMarkers++;
+    if (isImportMarkerOf05(key, item)) this.followMarkers++;
     this.victims?.add(key, item);
     return bytes;
   }
@@ -133,7 +133,7 @@ export class Usage {
   remove(key: KeyString, item: Item | null): void {
     if (item === null || !this.#items.covers(key)) return;
     this.bytes -= itemBytes(key, item);
-    if (key.startsWith(FOLLOW_PREFIX)) this.followMarkers--;
+    if (isImportMarkerOf05(key, item)) this.followMarkers--;
     this.victims?.remove(key, item);
   }
 

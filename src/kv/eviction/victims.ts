@@ -1,6 +1,5 @@
 import type { EvictionPolicy } from '../../base/eviction.js';
 import { LIMITS } from '../../base/limits.js';
-import { MOVE_PREFIX, STAGING_PREFIX } from '../../base/reserved-keys.js';
 import type { Layers } from '../layers.js';
 import type { Item, KeyString } from '../types.js';
 import { scramble, useHashOf, UseSketch } from './use-sketch.js';
@@ -53,10 +52,8 @@ export class Victims {
     this.uses = /-l[rf]u$/.test(policy) ? new UseSketch(policy.endsWith('-lfu')) : null;
   }
 
-  /** No policy evicts the lease of a lock, or the keys on which an unfinished MOVE or load depends. */
   #mayEvict(key: KeyString, item: Item): boolean {
-    if (item.expiresAtMs === undefined ? this.isVolatile : this.#isLock(key, item)) return false;
-    return !key.startsWith(MOVE_PREFIX) && !key.startsWith(STAGING_PREFIX);
+    return !(item.expiresAtMs === undefined && this.isVolatile) && !this.#isLock(key, item);
   }
 
   add(key: KeyString, item: Item): void {

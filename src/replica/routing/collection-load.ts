@@ -1,17 +1,14 @@
 /** The commands that write a collection in chunks (commands/chunks.ts), whichever protocol asks for it. */
 import { KvorumError } from '../../base/errors/error.js';
-import { HASH_SLOTS, hashTag, partitionOf } from '../../base/hash-slot.js';
+import { slotTagOf } from '../../base/hash-slot.js';
 import { loadCall, STAGING_PREFIX, type LoadOutcome, type LoadTarget } from '../../commands/chunks.js';
 import { isError } from '../../commands/replies.js';
 import { COLLECTIONS_LEVEL } from '../../commands/table.js';
 import { hasExpiringFields, isWhole, needsOrder, type CollectionChunk } from '../../kv/collections/chunk.js';
-import { FIELD_EXPIRY_LEVEL } from '../../kv/feature-level.js';
+import { FIELD_EXPIRY_LEVEL, PRIVATE_RECORDS_LEVEL } from '../../kv/feature-level.js';
 import type { Command, CommandResult, KeyString } from '../../kv/types.js';
 import { merges } from '../capabilities.js';
 import type { Keyspace, Router } from '../router.js';
-
-/** The longest hash tag that a staging key takes over from its destination. */
-const TAG_BYTES_MAX = 64;
 
 /** Names the staging key of a load. It shares the hash slot of `key`, so no split separates the two. */
 export function stagingKey(
@@ -20,14 +17,11 @@ export function stagingKey(
   hashSeed: number | undefined,
   prefix = STAGING_PREFIX,
 ): KeyString {
-  const slot = partitionOf(key, HASH_SLOTS, hashSeed);
-  let tag = hashTag(key);
-  if (tag.length > TAG_BYTES_MAX || tag.includes('}')) {
-    let count = 0;
-    do tag = (count++).toString(36);
-    while (partitionOf(tag, HASH_SLOTS, hashSeed) !== slot);
-  }
-  return `${prefix}${id.toString(36)}{${tag}}`;
+  return `${prefix}${id.toString(36)}${slotTagOf(key, hashSeed)}`;
+}
+
+export function hasPrivateRecords({ featureLevel }: Pick<Router, 'featureLevel'>): boolean {
+  return (featureLevel?.current ?? Infinity) >= PRIVATE_RECORDS_LEVEL;
 }
 
 /** One copy of a collection into a keyspace. */
@@ -51,7 +45,12 @@ export class CollectionLoad {
     const { keyBytes, valueBytes } = this.#limits;
     return {
       operations: [],
-      calls: { list: [loadCall({ ...this.#target, staging }, chunk, this.#merges)], keyBytes, valueBytes },
+      calls: {
+        list: [loadCall({ ...this.#target, staging }, chunk, this.#merges)],
+        keyBytes,
+        valueBytes,
+        ...(this.#target.isPrivate === true && { level: PRIVATE_RECORDS_LEVEL }),
+      },
     };
   }
 }

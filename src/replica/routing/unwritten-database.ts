@@ -101,7 +101,7 @@ export class UnwrittenDatabase implements Keyspace {
     const projection = new Projection(kv.projectionBase, options.keepAlive);
     projection.begin(nowMs);
     const { replies, tx } = projection.stage(calls, limitsOfReads());
-    if (tx.changes.size > 0) return this.#notCreated();
+    if (tx.changes.size + tx.privateChanges.length > 0) return this.#notCreated();
     return { ...result, replies, ...(tx.published.length > 0 && { published: tx.published }) };
   }
 

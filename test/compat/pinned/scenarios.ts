@@ -141,6 +141,24 @@ function lockMarks(log: Recorder): void {
   }
 }
 
+/** Private values of each kind, failed conditions, and an import that outlasts its expiries. */
+function privateRecords(log: Recorder): void {
+  const run = (lines: string): unknown => log.entry(log.command(callsOf(lines).map(callOf)));
+  run('SET a 1; import.begin {0} 0; import.begin {0} 1');
+  run(`SET s 1 PXAT 5; HSET h f v; HPEXPIREAT h 5 FIELDS 1 f; RPUSH a ${'v'.repeat(5000)}; import.count {0}`);
+  run('private.set group:m{0} 1; private.get group:m{1}; private.store value:s v 5; private.copy transit:h h');
+  for (const value of ['2', '1'])
+    run(`private.check group:m{0} ${value}; private.take value:a a; private.dump value:a`);
+  run('private.check group:m{0} 1; INCR s; INCR h');
+  run('private.live value:a; private.give value:a a');
+  const chunk = assertDefined(log.build.readChunkOf(log.reply(log.build.readChunkCall('a', null))), 'the list exists');
+  const target = { key: 'value:b', staging: 'staging', id: 7, replaces: false, isPrivate: true };
+  log.entry(log.command([log.build.loadCall(target, { ...chunk, index: 0 })]));
+  run('import.end {0}');
+  run('private.give value:s t; private.reclaim value:s; private.reclaim value:b; private.del group:m{0}');
+  run('FLUSHDB');
+}
+
 /** Hashes whose sizes differ by one byte, on both sides of the packing bound. */
 function packingBound(log: Recorder): void {
   log.multi(...times(64, (at) => ['HSET', `h${at}`, 'f', 'v'.repeat(4050 + at)]));
@@ -238,6 +256,7 @@ export const SCENARIOS: readonly Scenario[] = [
     record: (log) => STREAM_REFERENCE_CALLS.forEach((words) => log.multi(words)),
   },
   { name: 'lock marks', levels: [5, Infinity], record: lockMarks },
+  { name: 'private records', levels: [5, Infinity], record: privateRecords },
   { name: 'size limits', levels: [1, 2], record: sizeLimits },
   { name: 'the work budget', levels: [1, 2], record: workBudget },
   { name: 'the staging budget', levels: [1, 2], record: stagingBudget },

@@ -4,10 +4,10 @@ import { edit, type Mutant } from '../mutant.js';
 export const SAFEGUARD_MUTANTS: readonly Mutant[] = [
   {
     name: 'move-keys-evicted',
-    title: 'eviction takes the private keys of a MOVE',
+    title: 'eviction takes the keys of a MOVE below feature level 5',
     rule: 'none',
     test: 'test/unit/replica/groups/evictor.test.ts',
-    edits: [edit('kv/eviction/victims', '!key.startsWith(MOVE_PREFIX) && ', '')],
+    edits: [edit('kv/state', 'isTransientKeyOf05(key)', 'false')],
   },
   {
     name: 'checkpoint-loses-lock-mark',
@@ -49,7 +49,7 @@ export const SAFEGUARD_MUTANTS: readonly Mutant[] = [
     title: 'MOVE overwrites a key that a client has created meanwhile',
     rule: 'none',
     test: 'test/unit/api/resp/commands/move.test.ts',
-    edits: [edit('api/resp/across/move-record', '[present(this.value), absent(key)]', '[present(this.value)]')],
+    edits: [edit('commands/private-calls', '!isLive(tx, from) || tx.has(key)', '!isLive(tx, from)')],
   },
   {
     name: 'importer-repeats-commands',

@@ -40,7 +40,13 @@ export const TRANSFER_MUTANTS: readonly Mutant[] = [
     title: 'MOVE stores its copy after a sweep has deleted the records',
     rule: 'none',
     test: 'test/unit/api/resp/commands/move.test.ts',
-    edits: [{ file: 'src/api/resp/across/move.js', find: ", destination.guard('open')", replace: '' }],
+    edits: [
+      {
+        file: 'src/api/resp/across/private-side.js',
+        find: "this.#check('open')",
+        replace: "['private.get', this.record]",
+      },
+    ],
   },
   {
     name: 'refused-move-counts-as-delivered',

@@ -22,12 +22,12 @@ export function membersDocument(router: Router): Record<string, unknown> {
       members,
     })),
     changes: changesDocument(router),
-    moves: unfinishedMoves(router),
+    moves: sweeper(router),
   };
 }
 
 /** The entry that ends an addition also plans the new voter's share, so no view shows a gap between the two. */
-function unfinishedMoves({ system }: Router): number {
+function sweeper({ system }: Router): number {
   return (system?.placement.progress.keyspaces ?? []).reduce(
     (sum, { left, running }) => sum + left + running.length,
     0,

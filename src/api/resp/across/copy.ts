@@ -17,6 +17,7 @@ import { CollectionLoad, collectionsRefusal, loadOutcomeOf } from '../../../repl
 import { runReadCall } from '../../../replica/routing/read-call.js';
 import { prepareUnwritten } from '../../databases.js';
 import { readOf, submitted } from '../keyspace-promises.js';
+import { commandOf } from './move-side.js';
 
 /** Attempts to copy or move a key that other clients keep changing. */
 export const TRIES = 5;
@@ -27,6 +28,8 @@ export interface Route {
   readonly to: Keyspace;
   readonly key: KeyString;
   readonly target: KeyString;
+  /** True if `target` is the name of a private record. */
+  readonly isPrivate?: boolean;
   readonly replaces: boolean;
   readonly consistency: Consistency;
   /** Throws if the client has lost a right since the command began. */
@@ -36,7 +39,7 @@ export interface Route {
 /** Submits a write of the copy to the destination. `isLast` marks the one that creates the target. */
 export type Write = (command: Command, isLast: boolean) => Promise<CommandResult>;
 
-/** A new number for the private keys of one attempt. */
+/** A new number for the private records of one attempt. */
 export function loadIdOf(router: Router): number {
   return router.mintLoadId?.() ?? randomInt(1, LOAD_ID_MAX);
 }
@@ -70,6 +73,13 @@ export async function copyOnce(route: Route, write: Write): Promise<Copied> {
   if (found === 'collection') return await copyCollection(route, write);
   checkRights();
   const { expiresAtMs, revision, value } = found;
+  if (route.isPrivate === true) {
+    const expiry = expiresAtMs === undefined ? [] : [String(expiresAtMs)];
+    const { held, replies = [] } = await write(commandOf([['private.store', target, value, ...expiry]]), true);
+    const failure = replies.find(isError);
+    if (failure !== undefined) throw new KvorumError('internal', failure.error);
+    return held === false ? null : revision;
+  }
   const options = {
     ...(expiresAtMs !== undefined && { expiresAtMs }),
     ...(!replaces && { condition: { kind: 'absent' } as const }),
@@ -96,13 +106,13 @@ function chunkAt({ consistency, from, key }: Route, place: ReadPlace | null): Pr
 
 /** Copies a collection chunk by chunk. The destination changes with the last one, or not at all. */
 async function copyCollection(route: Route, write: Write): Promise<Copied> {
-  const { checkRights, replaces, router, target, to } = route;
+  const { checkRights, isPrivate = false, replaces, router, target, to } = route;
   let chunk = await chunkAt(route, null);
   if (chunk === null) return 'changed';
   const { type } = chunk;
   const refusal = collectionsRefusal(router, to, [chunk]);
   if (refusal !== null) throw refusal;
-  const load = new CollectionLoad(router, to, { key: target, id: loadIdOf(router), replaces });
+  const load = new CollectionLoad(router, to, { key: target, id: loadIdOf(router), replaces, isPrivate });
   let mayBeStaged = false;
   try {
     for (let index = 0; chunk !== null; index++) {
@@ -120,7 +130,7 @@ async function copyCollection(route: Route, write: Write): Promise<Copied> {
     }
     return 'changed';
   } finally {
-    // If this fails too, the staging key expires.
+    // If this fails too, a sweep reclaims the load.
     if (mayBeStaged) await submitted(to, load.commandOf(abandoning(type))).catch(() => undefined);
   }
 }

@@ -17,16 +17,24 @@
  */
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { partlyDone } from '../../../base/errors/partial.js';
+import { parseRecord, type Move } from '../../../kv/move-record.js';
 import type { Guard, KeyString } from '../../../kv/types.js';
 import { revisionOfRecord } from '../../../replica/control/system/records.js';
 import type { Keyspace, Router } from '../../../replica/router.js';
+import { hasPrivateRecords } from '../../../replica/routing/collection-load.js';
 import { localConsistency } from '../../../replica/routing/supply.js';
 import { readOf, submitted } from '../keyspace-promises.js';
 import { copyOnce, loadIdOf, TRIES, type Route } from './copy.js';
-import { absent, MoveSide, parseRecord, present, type Move } from './move-record.js';
+import { KeySide } from './legacy/key-side.js';
+import { absent, type MoveSide } from './move-side.js';
+import { PrivateSide } from './private-side.js';
 
 /** `waiting`: both keyspaces have a new key of the name. `unknown`: another replica has ended the move, either way. */
 type Outcome = 'moved' | 'stayed' | 'waiting' | 'unknown';
+
+const SHOWN_KEY_BYTES = 200;
+
+export type SideClass = new (router: Router, keyspace: Keyspace, move: Move) => MoveSide;
 
 /** For a failed cleanup, which a sweep repeats. */
 function leaveToSweep(): void {}
@@ -42,11 +50,7 @@ async function deliver(source: MoveSide, destination: MoveSide): Promise<Outcome
     await source.discard('taken').catch(leaveToSweep);
     return 'moved';
   }
-  const copy = destination.value;
-  if (
-    (await destination.swap('open', 'refused', [present(copy)], ['del', copy])) ||
-    (await destination.isIn('refused'))
-  ) {
+  if ((await destination.refuse()) || (await destination.isIn('refused'))) {
     await source.swap('taken', 'refused');
     await destination.discard('refused').catch(leaveToSweep);
     return await restore(source);
@@ -57,27 +61,27 @@ async function deliver(source: MoveSide, destination: MoveSide): Promise<Outcome
 
 /** Gives a refused key its name back, unless it has expired. */
 async function restore(source: MoveSide): Promise<Outcome> {
-  if ((await source.publish('refused')) || (await source.swap('refused', null, [absent(source.value)])))
-    return 'stayed';
+  if ((await source.publish('refused')) || (await source.discardExpired())) return 'stayed';
   return (await source.isIn('refused')) ? 'waiting' : 'unknown';
 }
 
 /** Steps 1 to 4. */
 async function take(route: Route, source: MoveSide, destination: MoveSide): Promise<'taken' | 'stayed' | 'changed'> {
   const { key, to } = route;
+  const { isPrivate, value: target } = destination;
   let isOpened = false;
   try {
-    const copied = await copyOnce({ ...route, target: destination.value }, async (command, isLast) => {
-      // Earlier chunks expire by themselves, and may take longer than a record stays open.
+    const copied = await copyOnce({ ...route, target, isPrivate }, async (command, isLast) => {
+      // Earlier chunks are reclaimed like any load, and may take longer than a record stays open.
       if (!isLast) return await submitted(to, { ...command, guards: [absent(key)] });
       isOpened = true;
       await source.swap(null, 'open');
       await destination.swap(null, 'open');
-      return await submitted(to, { ...command, guards: [absent(key), destination.guard('open')] });
+      return await destination.store(command);
     });
     if (typeof copied === 'number') {
       const isUnchanged: Guard = { key, condition: { kind: 'revision', revision: copied } };
-      if (await source.swap('open', 'taken', [isUnchanged], ['rename', key, source.value])) return 'taken';
+      if (await source.take(isUnchanged)) return 'taken';
     }
     // If a sweep has cancelled the attempt, a refused copy does not show that the destination has the key.
     const isUndisturbed = !isOpened || (await cancel(source, destination));
@@ -92,8 +96,11 @@ async function take(route: Route, source: MoveSide, destination: MoveSide): Prom
   }
 }
 
-function waitingText({ keyspace, value }: MoveSide): string {
-  return `Both databases got a new key of this name during the move. Until the name is free in keyspace ${keyspace.name}, the old value is there as ${value}`;
+function waitingText({ isPrivate, keyspace, move: { key }, value }: MoveSide): string {
+  const place = isPrivate
+    ? `waits: rename or delete the new ${JSON.stringify(key.slice(0, SHOWN_KEY_BYTES))} to get it back`
+    : `is there as ${value}`;
+  return `Both databases got a new key of this name during the move. Until the name is free in keyspace ${keyspace.name}, the old value ${place}`;
 }
 
 export async function move(route: Route): Promise<number> {
@@ -101,7 +108,8 @@ export async function move(route: Route): Promise<number> {
   const droppable = [from.name, to.name].filter((name) => router.system?.isCreated(name) === true);
   for (let tries = 0; tries < TRIES; tries++) {
     const attempt: Move = { id: loadIdOf(router), key, from: from.name, to: to.name, droppable };
-    const [source, destination] = [new MoveSide(router, from, attempt), new MoveSide(router, to, attempt)];
+    const Side: SideClass = hasPrivateRecords(router) ? PrivateSide : KeySide;
+    const [source, destination] = [new Side(router, from, attempt), new Side(router, to, attempt)];
     const taken = await take(route, source, destination);
     if (taken === 'changed') continue;
     if (taken === 'stayed') return 0;
@@ -117,7 +125,7 @@ export async function move(route: Route): Promise<number> {
 }
 
 /** The side of a move in the keyspace `name`; null if that was dropped. Rejects if this replica cannot tell. */
-async function sideIn(router: Router, name: string, move: Move): Promise<MoveSide | null> {
+async function sideIn(router: Router, name: string, move: Move, Side: SideClass): Promise<MoveSide | null> {
   if (router.system !== undefined && move.droppable.includes(name)) {
     const revision = await readOf(router.system.group, 'linearizable', {}, (reader) => revisionOfRecord(reader, name));
     if (revision === undefined) return null;
@@ -125,7 +133,7 @@ async function sideIn(router: Router, name: string, move: Move): Promise<MoveSid
   const keyspace = router.keyspace(name);
   if (keyspace === undefined) throw new KvorumError('unknown_keyspace');
   // A leaderless keyspace takes part in no move, so it has the name of a dropped one.
-  return keyspace.can.order ? new MoveSide(router, keyspace, move) : null;
+  return keyspace.can.order ? new Side(router, keyspace, move) : null;
 }
 
 /** Continues the move of a record in `keyspace`. Returns a warning while its value waits for the key's name. */
@@ -134,27 +142,31 @@ export async function settle(
   keyspace: Keyspace,
   record: KeyString,
   text: string,
+  Side: SideClass,
 ): Promise<string | null> {
   const parsed = parseRecord(text);
   if (parsed === null) return null;
   const { move, state } = parsed;
-  const side = new MoveSide(router, keyspace, move);
+  const side = new Side(router, keyspace, move);
   if (side.record !== record || ![move.from, move.to].includes(keyspace.name)) return null;
   if (keyspace.name === move.to) {
-    const source = await sideIn(router, move.from, move);
+    const source = await sideIn(router, move.from, move, Side);
     if (source === null || (await source.isIn(null))) await side.discard(state);
     return null;
   }
   if (state === 'refused') {
     // The wait may be long, and must not append to the log at every sweep.
     const keys = [move.key, side.value];
-    const isBlocked = await readOf(keyspace, localConsistency(keyspace), { keys }, (reader) =>
-      keys.every((key) => reader.get(key) !== undefined),
+    const isBlocked = await readOf(
+      keyspace,
+      localConsistency(keyspace),
+      { keys },
+      (reader) => reader.has(move.key) && side.hasValue(reader),
     );
     return isBlocked || (await restore(side)) === 'waiting' ? waitingText(side) : null;
   }
   // A dropped destination may have delivered the copy, so the original must not return.
-  const destination = state === 'taken' ? await sideIn(router, move.to, move) : null;
+  const destination = state === 'taken' ? await sideIn(router, move.to, move, Side) : null;
   await (destination === null ? side.discard(state) : deliver(side, destination));
   return null;
 }

@@ -1,4 +1,4 @@
-import { UnfinishedMoves } from '../../../api/resp/across/unfinished-moves.js';
+import { Sweeper } from '../../../api/resp/across/sweeper.js';
 import { RespService } from '../../../api/resp/service.js';
 import { silentLogger } from '../../../base/logger.js';
 import { createPrng } from '../../../base/prng.js';
@@ -31,7 +31,7 @@ export interface Served {
   readonly router: NodeRouter;
   readonly redis: RespService;
   /** Has no timer here: a client calls `sweep`, also while its MOVE still runs. */
-  readonly unfinishedMoves: UnfinishedMoves;
+  readonly sweeper: Sweeper;
   /** True while the replica passes on a peer's answer to a forwarded request. */
   isRelaying(): boolean;
   keyspace(name: string): Keyspace | undefined;
@@ -125,7 +125,7 @@ export function placedKeyspaces(
     router,
     redis,
     isRelaying,
-    unfinishedMoves: new UnfinishedMoves(router, { every: () => ignore }, silentLogger),
+    sweeper: new Sweeper(router, { every: () => ignore }, silentLogger),
     keyspace: (name) => router.keyspace(name),
     merges: (keyspace) => replica.merges(keyspace),
     createdAt: (name) => replica.system?.records.find(({ config }) => config.name === name)?.created ?? null,

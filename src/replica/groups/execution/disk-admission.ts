@@ -24,7 +24,10 @@ const SHRINKING_BYTES_MAX = 64 * 1024;
 /** The records of a deleted collection that one scan reads to measure it. */
 const SCANNED_RECORDS = 1024;
 
-type Staged = Pick<StagedTransaction, 'changes' | 'clears' | 'done' | 'elementChanges' | 'hasChanges' | 'nowMs'>;
+type Staged = Pick<
+  StagedTransaction,
+  'changes' | 'clears' | 'done' | 'elementChanges' | 'hasChanges' | 'nowMs' | 'privateChanges'
+>;
 type Stored = Pick<KeysBelow, 'elements' | 'find'> & { onProgress(): void };
 
 export interface StagedRequest {
@@ -53,6 +56,9 @@ export function admitStaged(disks: GroupDisks, stored: Stored, request: StagedRe
 function roomFor(tx: Staged, stored: Stored, hasScripts: boolean): keyof Room {
   const [first] = tx.done;
   if (first === undefined || tx.clears || tx.done.every(isRemoval)) return 'deleteBytes';
+  // A request that only writes private records keeps no key, and yet is no delete.
+  if (tx.privateChanges.length > 0)
+    return growthOf(tx, stored, 0) <= (takesOut(first) ? DRAINING_GROWTH_BYTES : 0) ? 'drainBytes' : 'writeBytes';
   const kept = [...tx.changes.values()].filter((item) => item !== null);
   if (kept.length === 0) return 'deleteBytes';
   const loggedBytes = bytesOfCalls(tx.done);

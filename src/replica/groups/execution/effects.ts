@@ -14,7 +14,7 @@ const FRAMING = { command: 8, limits: 8, call: 4, argument: 2 } as const;
 
 type Staged = Pick<
   StagedTransaction,
-  'changes' | 'clears' | 'done' | 'elementChanges' | 'events' | 'expiredFields' | 'hasChanges'
+  'changes' | 'clears' | 'done' | 'elementChanges' | 'events' | 'expiredFields' | 'hasChanges' | 'privateChanges'
 >;
 type Limits = Pick<Calls, 'keyBytes' | 'level' | 'valueBytes'>;
 
@@ -70,6 +70,8 @@ export class Effects {
   defer(tx: Staged, limits: Limits): boolean {
     const { level = 0 } = limits;
     if (!this.#allowsChangeSets || level < CHANGE_SET_LEVEL || tx.clears) return false;
+    // A change set releases collections by their keys, and knows no import mode.
+    if (tx.privateChanges.length > 0) return false;
     // Members count expired fields as they remove them, and records do not tell those from deleted ones.
     if (tx.expiredFields > 0) return false;
     const { changes, done, events } = tx;

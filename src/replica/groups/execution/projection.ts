@@ -11,6 +11,7 @@ import { renewSlabs } from '../../../kv/collections/record-slabs.js';
 import type { DecodedCommand } from '../../../kv/command-decoder.js';
 import { CommandFailure, contained } from '../../../kv/containment.js';
 import { CHANGE_BYTES, Overlay, PROGRESS_CHANGES } from '../../../kv/overlay.js';
+import { IMPORT_MODE, privateItem } from '../../../kv/private-records.js';
 import type { Calls, Guard, Item, KeyString, Operation, ScanOptions, ScanPage } from '../../../kv/types.js';
 import { isMet, stageOperations } from '../../../state-machine/operations.js';
 import type { ProjectionBase } from '../../../state-machine/state-machine.js';
@@ -28,13 +29,15 @@ interface Layer {
   expired: Set<KeyString> | null;
   /** The time of the state after the entry; 0 while no command has needed one. */
   timeMs: number;
+  /** Whether the group is in import mode after the entry. */
+  isImporting: boolean;
   /** The memory that the layer and its entry hold. */
   bytes: number;
 }
 
-function emptyLayer(timeMs: number): Layer {
+function emptyLayer(timeMs: number, isImporting = false): Layer {
   const index = Number.POSITIVE_INFINITY;
-  return { index, keys: new Overlay(), elements: null, sizeDelta: 0, expired: null, timeMs, bytes: 0 };
+  return { index, keys: new Overlay(), elements: null, sizeDelta: 0, expired: null, timeMs, isImporting, bytes: 0 };
 }
 
 /** Predicted items get revisions above all real ones, so no condition on an applied revision matches them. */
@@ -116,7 +119,7 @@ export class Projection {
     const timeMs = beforeMs === 0 || this.isClosed ? beforeMs : Math.max(beforeMs, entryMs);
     renewSlabs();
     this.entryMs = entryMs;
-    this.#top = emptyLayer(timeMs);
+    this.#top = emptyLayer(timeMs, (this.#layers.at(-1) ?? this.#applied).isImporting);
     this.#layers.push(this.#top);
   }
 
@@ -196,7 +199,7 @@ export class Projection {
   }
 
   /** Adds the changes of one command to the topmost layer. */
-  commit({ changes, clears, elementChanges, hasChanges, sizeDelta }: StagedTransaction): void {
+  commit({ changes, clears, elementChanges, hasChanges, privateChanges, sizeDelta }: StagedTransaction): void {
     const top = this.#top;
     if (clears) {
       top.keys = new Overlay(true);
@@ -223,6 +226,7 @@ export class Projection {
         bytes +=
           (before === undefined ? ELEMENT_CHANGE_BYTES : 0) + Math.max(0, (value?.length ?? 0) - (before?.length ?? 0));
       });
+    if (privateChanges.includes(IMPORT_MODE)) top.isImporting = privateItem(this.elements, IMPORT_MODE) !== null;
     top.sizeDelta += sizeDelta;
     this.revision++;
     this.hold(bytes);
@@ -231,6 +235,14 @@ export class Projection {
   /** True if a command has needed the time, which is then part of the state. */
   get usesTime(): boolean {
     return this.#top.timeMs !== 0;
+  }
+
+  get isImporting(): boolean {
+    return this.#top.isImporting;
+  }
+
+  get #expiryMs(): number {
+    return this.#top.isImporting ? 0 : this.#top.timeMs;
   }
 
   useTime(): number {
@@ -262,7 +274,7 @@ export class Projection {
   }
 
   #isExpired(item: Item | null): boolean {
-    return isExpired(item, this.#top.timeMs);
+    return isExpired(item, this.#expiryMs);
   }
 
   /** The item of a key, expired or not, after the oldest `layers` layers. */
@@ -284,7 +296,7 @@ export class Projection {
 
   scan(options: ScanOptions, above: Overlay<Item>): ScanPage {
     const layers = this.#layers.map(({ keys }) => keys).reverse();
-    return this.#applied.scanAt(options, [above, ...layers], this.#top.timeMs);
+    return this.#applied.scanAt(options, [above, ...layers], this.#expiryMs);
   }
 }
 

@@ -89,7 +89,7 @@ export class Evictor {
     if (this.#bound === null) return null;
     const { usage } = this.#options.state.kv;
     if (usage?.isCounted !== true || (usage.victims?.evictable ?? 0) > 0) return null;
-    if (usage.followMarkers > 0) return null; // Like any import, import --follow is not stopped half-way by the bound.
+    if (this.#isImported) return null; // Like any import, import --follow is not stopped half-way by the bound.
     const bound = this.#options.bound(); // CONFIG SET may have changed it since the last tick.
     if (bound?.policy !== usage.policy || usage.bytes <= bound.maxBytes) return null;
     const { maxBytes, policy } = bound;
@@ -153,10 +153,15 @@ export class Evictor {
     if (bytes > 0) usage.count(bytes);
   }
 
+  get #isImported(): boolean {
+    const { reader, usage } = this.#options.state.kv;
+    return reader.isImporting === true || (usage?.followMarkers ?? 0) > 0;
+  }
+
   /** A blind put lacks its version, and a group that a split has closed applies no command. */
-  #canEvict({ followMarkers, isCounted, victims }: Usage): boolean {
+  #canEvict({ isCounted, victims }: Usage): boolean {
     // The source of import --follow evicts instead: its next HSET or INCR would recreate a victim with a wrong value.
-    if (followMarkers > 0) return false;
+    if (this.#isImported) return false;
     const { closed, isSettled } = this.#options.state.kv.reader;
     return isCounted && (victims?.evictable ?? 0) > 0 && isSettled === true && closed === 0;
   }

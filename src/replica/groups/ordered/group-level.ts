@@ -41,7 +41,8 @@ export class GroupLevel {
   stamp(command: Command): Command {
     const { calls } = command;
     if (calls === undefined) return command;
-    const level = this.current;
+    // A replica that forwards calls may have seen the cluster's level rise before this one.
+    const level = Math.max(this.current, calls.isForwarded === true ? (calls.level ?? 0) : 0);
     if (level === (calls.level ?? 0)) return command;
     // The fields are listed because a spread that adds one takes V8 about a microsecond.
     const { isForwarded = false, isPartition = false, keyBytes, list, valueBytes } = calls;

@@ -28,8 +28,8 @@ const OF_CALLS: readonly (readonly [line: string, ...events: string[]])[] = [
   ['getex a ex 10', 'expire a'],
   ['getex a persist', 'persist a'],
   ['rename a c', 'new c', 'rename_from a', 'rename_to c'],
-  ['rename c kvorum:move:value:1', 'del c'],
-  ['rename kvorum:move:value:1 c', 'new c', 'set c'],
+  ['rename c kvorum:move:value:1', 'new kvorum:move:value:1', 'rename_from c', 'rename_to kvorum:move:value:1'],
+  ['rename kvorum:move:value:1 c', 'new c', 'rename_from kvorum:move:value:1', 'rename_to c'],
   ['copy c d', 'new d', 'copy_to d'],
   ['getdel d', 'del d'],
   ['mset c 1 b 2', 'set c', 'new b', 'set b'],
@@ -48,6 +48,7 @@ function follow(flags: string): {
   settings.notifyKeyspaceEvents = eventFlags(flags) ?? '';
   const notifications = new Notifications({
     databases: [undefined, { feed } as unknown as Keyspace],
+    router: {},
     pubsub,
     settings,
     clients: () => [],

@@ -1,10 +1,10 @@
 import t from 'tap';
+import { commandOf } from '../../../../src/api/resp/across/move-side.js';
 import { groupId, replicaId, type LogIndex, type Term } from '../../../../src/base/brand.js';
 import { OVERHEAD_BYTES, type Bound, type EvictionPolicy } from '../../../../src/base/eviction.js';
-import { FOLLOW_PREFIX, MOVE_PREFIX, STAGING_PREFIX } from '../../../../src/base/reserved-keys.js';
 import type { Entry } from '../../../../src/engines/entry.js';
 import { withTime } from '../../../../src/kv/batch-time.js';
-import type { Operation } from '../../../../src/kv/types.js';
+import type { Command, Operation } from '../../../../src/kv/types.js';
 import { Evictor } from '../../../../src/replica/groups/ordered/evictor.js';
 import { batchOf, fresh } from '../../kv/support.js';
 
@@ -57,6 +57,11 @@ class Leader {
     this.#payloads.push(withTime(batchOf(...operations.map((each) => ({ operations: [each] }))), 1_800_000_000_000, 0));
   }
 
+  commit(command: Command): void {
+    this.#payloads.push(withTime(batchOf(command), 1_800_000_000_000, 0));
+    while (this.index < this.lastIndex) this.applyNext();
+  }
+
   applyNext(): void {
     this.kv.applyBatch(this.#payloads[this.index++] as Uint8Array, null);
     this.evictor.run(false);
@@ -107,11 +112,11 @@ t.test('a cache without an evictable key refuses writes, and holds none', async 
   for (const [policy, prefix] of [
     ['volatile-lru', 'a'],
     ['noeviction', 'a'],
-    ['allkeys-lru', MOVE_PREFIX],
-    ['allkeys-lru', STAGING_PREFIX],
+    ['allkeys-lru', 'kvorum:move:value:'],
+    ['allkeys-lru', 'kvorum:loading:'],
   ] as const) {
     const leader = new Leader(policy, 10);
-    leader.write(keys(prefix, 20));
+    leader.write(keys(prefix, 20).map((key) => `${key}{a}`));
     const { evictor, kv } = leader;
     t.same(
       [kv.reader.size, evictor.refusal?.code, evictor.holdsWrites, evictor.isIdle],
@@ -165,22 +170,39 @@ t.test('writes go on while a cache shrinks to a much lower bound', async (t) => 
   t.ok(written > 5, `${written} writes`);
 });
 
-t.test('the target of import --follow evicts only after its marker is deleted', async (t) => {
-  const leader = new Leader('allkeys-lru', 100);
-  const [marker, names] = [`${FOLLOW_PREFIX}{0}`, keys('a', 300)];
-  leader.write([marker, ...names, marker]);
-  t.same([leader.read(names), leader.evictor.holdsWrites, leader.evictor.refusal], [300, false, null]);
-  leader.append([{ op: 'delete', key: marker }]);
-  while (leader.index < leader.lastIndex) leader.applyNext();
-  t.ok(leader.read(names) <= 100);
+const MARKER_OF_05 = { key: 'kvorum:loading:follow{0}', value: Buffer.from(`{"id":"${'0'.repeat(36)}","commits":1}`) };
+/** The commands that begin and end an import, of this version and of 0.5. */
+const IMPORTS: readonly (readonly [Command, Command])[] = [
+  [commandOf([['import.begin', '{0}', '0']]), commandOf([['import.end', '{0}']])],
+  [{ operations: [{ op: 'put', ...MARKER_OF_05 }] }, { operations: [{ op: 'delete', key: MARKER_OF_05.key }] }],
+];
+
+t.test('the target of import --follow evicts only after its end', async (t) => {
+  for (const [begin, end] of IMPORTS) {
+    const [leader, names] = [new Leader('allkeys-lru', 100), keys('a', 300)];
+    leader.commit(begin);
+    leader.write(names);
+    t.same([leader.read(names), leader.evictor.holdsWrites, leader.evictor.refusal], [300, false, null]);
+    leader.commit(end);
+    t.ok(leader.read(names) <= 100);
+  }
 });
 
-t.test('a full keyspace takes the writes of import --follow until its marker is deleted', async (t) => {
-  const leader = new Leader('noeviction', 10);
-  const marker = `${FOLLOW_PREFIX}{0}`;
-  leader.write([marker, ...keys('a', 20)]);
-  t.equal(leader.evictor.refusal, null);
-  leader.append([{ op: 'delete', key: marker }]);
-  while (leader.index < leader.lastIndex) leader.applyNext();
-  t.equal(leader.evictor.refusal?.code, 'keyspace_full');
+t.test('a full keyspace takes the writes of import --follow until its end', async (t) => {
+  for (const [begin, end] of IMPORTS) {
+    const leader = new Leader('noeviction', 10);
+    leader.commit(begin);
+    leader.write(keys('a', 20));
+    t.equal(leader.evictor.refusal, null);
+    leader.commit(end);
+    t.equal(leader.evictor.refusal?.code, 'keyspace_full');
+  }
+});
+
+t.test('names that begin with kvorum: neither suspend nor escape eviction', async (t) => {
+  const leader = new Leader('allkeys-lru', 100);
+  leader.commit({ operations: [], level: 5 });
+  const names = [...keys('kvorum:move:value:', 200), ...keys('kvorum:loading:', 200)];
+  leader.write(['kvorum:loading:follow', ...names.map((key) => `${key}{a}`)]);
+  t.ok(leader.kv.reader.size <= 100);
 });

@@ -1,5 +1,5 @@
 import { KvorumError } from '../../../../base/errors/error.js';
-import { MOVE_PREFIX } from '../../../../base/reserved-keys.js';
+import { isMoveKeyOf05 } from '../../../../base/legacy-move-keys.js';
 import { isError } from '../../../../commands/replies.js';
 import { LONG_KEYS_LEVEL } from '../../../../kv/feature-level.js';
 import { DatabaseCheck, type KeyMove } from '../../checks/mixed/databases.js';
@@ -41,8 +41,7 @@ export class DatabasesClient implements MixedClient {
       });
       if (this.#check.written.has(database) && chance(prng, NEXT_CHANCE)) this.#current++;
     }
-    if ((cluster.engine === 'raft' || cluster.engine === 'semisync') && !cluster.mayBeOldAt(cluster.nowMs))
-      await this.#move();
+    if ((cluster.engine === 'raft' || cluster.engine === 'semisync') && this.#mayMove()) await this.#move();
   }
 
   async finish(): Promise<void> {
@@ -106,6 +105,7 @@ export class DatabasesClient implements MixedClient {
     );
     if (candidates.length === 0) return;
     const move: KeyMove = pick(prng, candidates);
+    this.#check.mayShowMoves ||= cluster.mayBeOldAt(cluster.nowMs);
     await this.#connected([move.from, move.to, move.from], async (all) => {
       const [mover, destination, source] = all as [RedisConnection, RedisConnection, RedisConnection];
       this.#check.moving(move);
@@ -121,9 +121,28 @@ export class DatabasesClient implements MixedClient {
   /** Has every replica settle the moves whose records it holds. That takes two sweeps. */
   #sweep(): void {
     for (const at of this.#parts.cluster.replicas) {
-      const moves = at.served?.unfinishedMoves;
+      const moves = at.served?.sweeper;
       if (moves !== undefined) at.request(() => void moves.sweep().then(() => moves.sweep()));
     }
+  }
+
+  #mayMove(): boolean {
+    const { cluster } = this.#parts;
+    return (
+      !cluster.mayBeOldAt(cluster.nowMs) ||
+      cluster.replicas.every(({ served }) => (served?.level.current ?? 0) >= LONG_KEYS_LEVEL)
+    );
+  }
+
+  /** Whether a replica has the private record of a move. */
+  #hasRecords(): boolean {
+    return this.#parts.cluster.replicas.some(
+      ({ served }) =>
+        served?.takesClients === true &&
+        [...served.members.values()].some(
+          ({ reader }) => 'unsettledRecords' in reader && (reader.unsettledRecords?.(1).length ?? 0) > 0,
+        ),
+    );
   }
 
   /** Finds each key that was to be moved in exactly one database. Rejects while a move is unfinished. */
@@ -137,7 +156,7 @@ export class DatabasesClient implements MixedClient {
       await this.#connected([database], async (all) => {
         for (const redis of all) listings.set(database, await this.#list(redis, database));
       });
-      if (listings.get(database)?.some((key) => key.startsWith(MOVE_PREFIX)) === true) throw new KvorumError('busy');
+      if (this.#hasRecords() || listings.get(database)?.some(isMoveKeyOf05) === true) throw new KvorumError('busy');
     }
     for (const move of check.moves.values()) {
       const [isInSource, isInDestination] = [move.from, move.to].map((each) => listings.get(each)?.includes(move.key));

@@ -1,6 +1,9 @@
 import t, { type Test } from 'tap';
-import { UnfinishedMoves } from '../../../../../src/api/resp/across/unfinished-moves.js';
+import { Sweeper } from '../../../../../src/api/resp/across/sweeper.js';
+import { assertDefined } from '../../../../../src/base/assert.js';
 import { KvorumError } from '../../../../../src/base/errors/error.js';
+import { PRIVATE_RECORDS_LEVEL } from '../../../../../src/kv/feature-level.js';
+import { FLUSHED, privateItems } from '../../../../../src/kv/private-records.js';
 import { FakeKeyspace } from '../../../../fixtures/fake-router-resp.js';
 import { openRespSession } from '../../../../fixtures/resp-session.js';
 import { accessWith, PASSWORD, userWith } from '../../../../fixtures/users.js';
@@ -43,15 +46,18 @@ function jobsIn(keyspace: FakeKeyspace): string[] {
 }
 
 function privateKeysIn(...keyspaces: FakeKeyspace[]): string[] {
-  return keyspaces.flatMap((keyspace) => textsOf(call(keyspace, 'keys', 'kvorum:*')));
+  return keyspaces.flatMap((keyspace) => {
+    const records = privateItems(assertDefined(keyspace.store.elementsOf(''), 'the store is local'), FLUSHED);
+    return [...textsOf(call(keyspace, 'keys', 'kvorum:*')), ...Array.from(records, ([name]) => name)];
+  });
 }
 
 function crashAt(at: number): OnStep {
   return (step) => (step >= at ? 'refused' : undefined);
 }
 
-async function benchOf(t: Test, areDroppable = true): Promise<Bench> {
-  const { client, router } = await openRespSession(t);
+async function benchOf(t: Test, featureLevel: number, areDroppable = true): Promise<Bench> {
+  const { client, router } = await openRespSession(t, { featureLevel });
   const [from, to] = [router.defaultKeyspace, router.keyspace('other') as FakeKeyspace];
   await client.ask('RPUSH', 'jobs', ...JOBS.split(''));
   const known = new Set([from, to]);
@@ -81,7 +87,7 @@ async function benchOf(t: Test, areDroppable = true): Promise<Bench> {
     return work().finally(() => (onWrite = outer));
   }
   const warnings: string[] = [];
-  const moves = new UnfinishedMoves(
+  const moves = new Sweeper(
     {
       ...router,
       get keyspaces() {
@@ -101,6 +107,8 @@ async function benchOf(t: Test, areDroppable = true): Promise<Bench> {
     move: (onStep) => stepping(onStep, () => client.ask('MOVE', 'jobs', '1')),
     settle: (onStep) =>
       stepping(onStep, async () => {
+        // A move that has begun below level 5 is settled after the rise.
+        for (const each of known) each.featureLevel = PRIVATE_RECORDS_LEVEL;
         for (let sweeps = 0; sweeps < 3; sweeps++) await moves.sweep();
         for (const apply of late.splice(0)) apply();
       }),
@@ -123,10 +131,16 @@ function checkEnd(t: Test, { from, to }: Bench, reply: string, name: string): vo
   t.strictSame([...lists, ...privateKeysIn(from, to)], isMoved ? ['', JOBS] : [JOBS, ''], `${name}: ${reply.trim()}`);
 }
 
-t.test('consumers of both databases get each element once, whenever they come', async (t) => {
+/** Runs a test with the state of moves in keys, and in private records. */
+function atBothLevels(title: string, test: (t: Test, level: number) => Promise<void>): void {
+  for (const level of [PRIVATE_RECORDS_LEVEL - 1, PRIVATE_RECORDS_LEVEL])
+    t.test(`${title}, at level ${level}`, (t) => test(t, level));
+}
+
+atBothLevels('consumers of both databases get each element once, whenever they come', async (t, level) => {
   for (const first of STEPS) {
     for (const last of [first, first + 2, Infinity]) {
-      const bench = await benchOf(t);
+      const bench = await benchOf(t, level);
       const { from, to } = bench;
       const taken: string[] = [];
       const reply = await bench.move((step) => {
@@ -140,11 +154,11 @@ t.test('consumers of both databases get each element once, whenever they come', 
   }
 });
 
-t.test('a move that is interrupted at any write leaves the key in one database', async (t) => {
+atBothLevels('a move that is interrupted at any write leaves the key in one database', async (t, level) => {
   for (const at of STEPS) {
     for (const fault of ['refused', 'unanswered'] as const) {
       for (const isCrash of [false, true]) {
-        const bench = await benchOf(t);
+        const bench = await benchOf(t, level);
         const reply = await bench.move((step) => (step === at ? fault : step > at && isCrash ? 'refused' : undefined));
         await bench.settle();
         const isMoved = at > TAKE || (at === TAKE && fault === 'unanswered');
@@ -157,11 +171,11 @@ t.test('a move that is interrupted at any write leaves the key in one database',
   }
 });
 
-t.test('a move that stalls at any write answers truly, however far a sweep gets meanwhile', async (t) => {
+atBothLevels('a move that stalls at any write answers truly, however far a sweep gets meanwhile', async (t, level) => {
   for (const isRecreated of [false, true]) {
     for (const at of isRecreated ? WRITES : STEPS) {
       for (const swept of [1, 2, 3, 4, Infinity]) {
-        const bench = await benchOf(t);
+        const bench = await benchOf(t, level);
         const stall: OnStep = (step) => (step === at ? bench.settle(crashAt(swept)) : undefined);
         const reply = await bench.move(recreating(bench, isRecreated ? [bench.to] : [], stall));
         await bench.settle();
@@ -173,26 +187,29 @@ t.test('a move that stalls at any write answers truly, however far a sweep gets 
   }
 });
 
-t.test('the last write of a mover that has died leaves nothing behind, even if it arrives after a sweep', async (t) => {
-  for (const isRecreated of [false, true]) {
-    for (const at of isRecreated ? WRITES : STEPS) {
-      for (const fault of ['unanswered', 'late'] as const) {
-        const bench = await benchOf(t);
-        const die: OnStep = (step) => (step === at ? fault : crashAt(at)(step));
-        const reply = await bench.move(recreating(bench, isRecreated ? [bench.to] : [], die));
-        await bench.settle();
-        await bench.settle();
-        checkEnd(t, bench, reply, `write ${at} is ${fault}`);
+atBothLevels(
+  'the last write of a mover that has died leaves nothing behind, even if it arrives after a sweep',
+  async (t, level) => {
+    for (const isRecreated of [false, true]) {
+      for (const at of isRecreated ? WRITES : STEPS) {
+        for (const fault of ['unanswered', 'late'] as const) {
+          const bench = await benchOf(t, level);
+          const die: OnStep = (step) => (step === at ? fault : crashAt(at)(step));
+          const reply = await bench.move(recreating(bench, isRecreated ? [bench.to] : [], die));
+          await bench.settle();
+          await bench.settle();
+          checkEnd(t, bench, reply, `write ${at} is ${fault}`);
+        }
       }
     }
-  }
-});
+  },
+);
 
-t.test('a keyspace that is dropped or flushed leaves nothing behind in the other one', async (t) => {
+atBothLevels('a keyspace that is dropped or flushed leaves nothing behind in the other one', async (t, level) => {
   for (const side of ['from', 'to'] as const) {
     for (const how of ['dropped', 'flushed']) {
       for (const at of STEPS) {
-        const bench = await benchOf(t);
+        const bench = await benchOf(t, level);
         const [gone, other] = side === 'from' ? [bench.from, bench.to] : [bench.to, bench.from];
         await bench.move(crashAt(at));
         const before = jobsIn(other);
@@ -207,10 +224,10 @@ t.test('a keyspace that is dropped or flushed leaves nothing behind in the other
   }
 });
 
-t.test('a replica that does not know a keyspace yet does not take it for dropped', async (t) => {
+atBothLevels('a replica that does not know a keyspace yet does not take it for dropped', async (t, level) => {
   for (const side of ['from', 'to'] as const) {
     for (const areDroppable of [false, true]) {
-      const bench = await benchOf(t, areDroppable);
+      const bench = await benchOf(t, level, areDroppable);
       const reply = await bench.move(crashAt(TAKE + 1));
       bench.known.delete(bench[side]);
       await bench.settle();
@@ -221,35 +238,42 @@ t.test('a replica that does not know a keyspace yet does not take it for dropped
   }
 });
 
-t.test('a key that appears in the destination leaves the original in the source', async (t) => {
-  const bench = await benchOf(t);
+atBothLevels('a key that appears in the destination leaves the original in the source', async (t, level) => {
+  const bench = await benchOf(t, level);
   const { from, to } = bench;
   t.equal(await bench.move(recreating(bench, [to])), ':0\r\n');
   t.strictSame([jobsIn(from).join(''), jobsIn(to), privateKeysIn(from, to)], [JOBS, ['new'], []]);
 });
 
-t.test('after a key has appeared in both databases, the original returns once its name is free', async (t) => {
-  for (const isCrash of [false, true]) {
-    for (const isGivenUp of [false, true]) {
-      const bench = await benchOf(t);
-      const { from, to } = bench;
-      const reply = await bench.move(recreating(bench, [from, to], crashAt(isCrash ? TAKE + 1 : Infinity)));
-      await bench.settle();
-      await bench.settle(() => void t.fail('the wait costs a write'));
-      t.strictSame([jobsIn(from), jobsIn(to), privateKeysIn(to)], [['new'], ['new'], []]);
-      t.strictSame(bench.warnings, ['moved_key_waits']);
-      const [original = ''] = textsOf(call(from, 'keys', 'kvorum:move:value:*'));
-      t.ok(reply.startsWith('-UNKNOWN') && (isCrash || reply.endsWith(` as ${original}\r\n`)), reply);
+atBothLevels(
+  'after a key has appeared in both databases, the original returns once its name is free',
+  async (t, level) => {
+    for (const isCrash of [false, true]) {
+      for (const isGivenUp of level < PRIVATE_RECORDS_LEVEL ? [false, true] : [false]) {
+        const bench = await benchOf(t, level);
+        const { from, to } = bench;
+        const reply = await bench.move(recreating(bench, [from, to], crashAt(isCrash ? TAKE + 1 : Infinity)));
+        await bench.settle();
+        await bench.settle(() => void t.fail('the wait costs a write'));
+        t.strictSame([jobsIn(from), jobsIn(to), privateKeysIn(to)], [['new'], ['new'], []]);
+        t.strictSame(bench.warnings, ['moved_key_waits']);
+        const [original] = textsOf(call(from, 'keys', 'kvorum:move:value:*'));
+        t.ok(
+          reply.startsWith('-UNKNOWN') &&
+            (isCrash || reply.endsWith(original === undefined ? ' "jobs" to get it back\r\n' : ` as ${original}\r\n`)),
+          reply,
+        );
 
-      call(from, 'del', isGivenUp ? original : 'jobs');
-      await bench.settle();
-      t.strictSame([jobsIn(from).join(''), privateKeysIn(from, to)], [isGivenUp ? 'new' : JOBS, []]);
+        call(from, 'del', isGivenUp ? String(original) : 'jobs');
+        await bench.settle();
+        t.strictSame([jobsIn(from).join(''), privateKeysIn(from, to)], [isGivenUp ? 'new' : JOBS, []]);
+      }
     }
-  }
-});
+  },
+);
 
-t.test('a record that a client has written reaches no key of another keyspace', async (t) => {
-  const bench = await benchOf(t);
+atBothLevels('a record that a client has written reaches no key of another keyspace', async (t, level) => {
+  const bench = await benchOf(t, level);
   const keys = ['kvorum:move:record:1{secret}', 'kvorum:move:value:1{secret}'] as const;
   for (const key of keys) call(bench.to, 'set', key, JSON.stringify(['open', 1, 'secret', 'third', 'other']));
   const forged = ['open', 'taken', 'refused'].flatMap((state) =>
@@ -262,10 +286,19 @@ t.test('a record that a client has written reaches no key of another keyspace', 
   }
 });
 
-t.test('a grant on a prefix does not cover the private keys of a move', async (t) => {
+t.test('a grant on a prefix does not cover the exact form of a move of 0.5', async (t) => {
   const users = [userWith('part', { role: 'write', keyspace: 'default', prefix: 'k' })];
   const { client } = await openRespSession(t, { access: accessWith({ users }) });
   await client.ask('AUTH', 'part', PASSWORD);
-  t.equal(await client.ask('SET', 'kvorum:other', '1'), '+OK\r\n');
-  t.match(await client.ask('SET', 'kvorum:move:record:1', '1'), /^-NOPERM/);
+  t.equal(await client.ask('SET', 'kvorum:move:record:1', '1'), '+OK\r\n');
+  t.match(await client.ask('SET', 'kvorum:move:record:1{secret}', '1'), /^-NOPERM/);
+});
+
+t.test('no step of a move shows a key other than the moved one', async (t) => {
+  const bench = await benchOf(t, PRIVATE_RECORDS_LEVEL);
+  const seen: string[] = [];
+  await bench.move(
+    () => void seen.push([bench.from, bench.to].map((each) => textsOf(call(each, 'keys', '*')).join()).join('|')),
+  );
+  t.strictSame(seen, ['jobs|', 'jobs|', 'jobs|', 'jobs|', '|', '|jobs']);
 });

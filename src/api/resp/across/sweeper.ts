@@ -1,30 +1,37 @@
-/** Settles the records that interrupted MOVE commands have left in this replica's groups (move.ts). */
+/** Settles the interrupted moves (move.ts) and reclaims the abandoned loads of this replica's groups. */
 import { Buffer } from 'node:buffer';
+import { isMoveKeyOf05, MOVE_KEYS_OF_05 } from '../../../base/legacy-move-keys.js';
 import type { Logger } from '../../../base/logger.js';
 import type { Scheduler } from '../../../base/scheduler.js';
+import { valueOf } from '../../../commands/arguments.js';
+import { isExpired } from '../../../kv/collections/field-expiry.js';
 import { afterPrefix } from '../../../kv/prefix.js';
+import { PRIVATE } from '../../../kv/private-records.js';
 import type { KeyString, ScanOptions } from '../../../kv/types.js';
 import type { Keyspace, Router } from '../../../replica/router.js';
 import { groupsOf } from '../../../replica/routing/keyspace-admin.js';
 import { localConsistency } from '../../../replica/routing/supply.js';
-import { readOf } from '../keyspace-promises.js';
-import { RECORD_PREFIX } from './move-record.js';
+import { readOf, submitted } from '../keyspace-promises.js';
+import { KeySide } from './legacy/key-side.js';
+import { commandOf } from './move-side.js';
 import { settle } from './move.js';
+import { PrivateSide } from './private-side.js';
 
 /** A record that two consecutive sweeps find counts as abandoned. Settling one that is not costs its move an attempt. */
 const SWEEP_MS = 5000;
-const RECORDS: ScanOptions = {
-  start: RECORD_PREFIX,
-  end: afterPrefix(RECORD_PREFIX),
-  limit: 1000,
+const RECORDS_MAX = 1000;
+const KEYS_OF_05: ScanOptions = {
+  start: MOVE_KEYS_OF_05.record,
+  end: afterPrefix(MOVE_KEYS_OF_05.record),
+  limit: RECORDS_MAX,
   maxBytes: 4 * 1024 * 1024,
 };
 
-export class UnfinishedMoves {
+export class Sweeper {
   readonly close: () => void;
   readonly #router: Router;
   readonly #logger: Pick<Logger, 'warn'>;
-  /** The revision at which each group was found to have no record. */
+  /** The revision at which each group was found to have no record among its keys. */
   readonly #cleanAt = new WeakMap<Keyspace, number>();
   #seen: ReadonlySet<KeyString> = new Set();
   readonly #reported = new Set<KeyString>();
@@ -45,9 +52,7 @@ export class UnfinishedMoves {
       for (const group of groupsOf(keyspace).filter(({ isRemote }) => isRemote !== true)) {
         for (const [record, value] of await this.#recordsIn(group).catch(() => [])) {
           seen.add(record);
-          const warning = this.#seen.has(record)
-            ? await settle(this.#router, keyspace, record, value).catch(() => null)
-            : null;
+          const warning = this.#seen.has(record) ? await this.#settle(keyspace, record, value).catch(() => null) : null;
           if (warning === null || this.#reported.has(record)) continue;
           this.#reported.add(record);
           this.#logger.warn('moved_key_waits', { detail: warning });
@@ -59,14 +64,23 @@ export class UnfinishedMoves {
     this.#isSweeping = false;
   }
 
-  #recordsIn(group: Keyspace): Promise<readonly (readonly [KeyString, string])[]> {
-    return readOf(group, localConsistency(group), { range: RECORDS }, (reader) => {
-      if (this.#cleanAt.get(group) === reader.revision) return [];
-      const { items } = reader.scan(RECORDS);
-      if (items.length === 0) this.#cleanAt.set(group, reader.revision);
-      return items.map(
-        ([key, { end, source, start }]) => [key, Buffer.from(source.subarray(start, end)).toString()] as const,
-      );
+  async #settle(keyspace: Keyspace, record: string, value: string): Promise<string | null> {
+    if (!record.startsWith(PRIVATE.load))
+      return await settle(this.#router, keyspace, record, value, isMoveKeyOf05(record) ? KeySide : PrivateSide);
+    await submitted(keyspace, commandOf([['private.reclaim', record]]));
+    return null;
+  }
+
+  /** The records of a group's moves, and those of its loads that have expired. */
+  #recordsIn(group: Keyspace): Promise<readonly (readonly [name: string, value: string])[]> {
+    return readOf(group, localConsistency(group), { range: KEYS_OF_05 }, (reader) => {
+      const keys = this.#cleanAt.get(group) === reader.revision ? [] : reader.scan(KEYS_OF_05).items;
+      if (keys.length === 0) this.#cleanAt.set(group, reader.revision);
+      const records = reader.unsettledRecords?.(RECORDS_MAX) ?? [];
+      return [
+        ...keys.filter(([key]) => isMoveKeyOf05(key)),
+        ...records.filter(([name, item]) => name.startsWith(PRIVATE.move) || isExpired(item, reader.nowMs ?? 0)),
+      ].map(([name, item]) => [name, Buffer.from(valueOf(item)).toString()] as const);
     });
   }
 }

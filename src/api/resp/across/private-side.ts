@@ -1,0 +1,62 @@
+import { assertDefined } from '../../../base/assert.js';
+import { isUnmet, PRIVATE_CHECK } from '../../../commands/private-calls.js';
+import { isExpired } from '../../../kv/collections/field-expiry.js';
+import type { Move, State } from '../../../kv/move-record.js';
+import { PRIVATE, privateItem } from '../../../kv/private-records.js';
+import type { Command, CommandResult, Guard, KvReader } from '../../../kv/types.js';
+import type { Keyspace, Router } from '../../../replica/router.js';
+import { submitted } from '../keyspace-promises.js';
+import { absent, MoveSide, requestOf, type Call } from './move-side.js';
+
+/** One side of a MOVE, whose record and value are private records of the key's group. */
+export class PrivateSide extends MoveSide {
+  readonly isPrivate = true;
+
+  constructor(router: Router, keyspace: Keyspace, move: Move) {
+    super(router, keyspace, move, { record: PRIVATE.move, value: PRIVATE.value });
+  }
+
+  #check(state: State | null): Call {
+    return [PRIVATE_CHECK, this.record, state === null ? '' : this.encode(state)];
+  }
+
+  swap(from: State | null, to: State | null, guards: readonly Guard[] = [], ...calls: Call[]): Promise<boolean> {
+    const change: Call = to === null ? ['private.del', this.record] : ['private.set', this.record, this.encode(to)];
+    return this.run(guards, [this.#check(from), ...calls, change]);
+  }
+
+  async store(command: Command): Promise<CommandResult> {
+    const calls = assertDefined(command.calls, 'only calls write a private value');
+    const list = [requestOf(this.#check('open')), ...calls.list];
+    const guards = [absent(this.move.key)];
+    const result = await submitted(this.keyspace, { operations: [], calls: { ...calls, list }, guards });
+    const [check, ...replies] = result.replies ?? [];
+    return { ...result, replies, held: result.held !== false && !isUnmet(check) };
+  }
+
+  take(isUnchanged: Guard): Promise<boolean> {
+    return this.swap('open', 'taken', [isUnchanged], ['private.take', this.value, this.move.key]);
+  }
+
+  discard(state: State): Promise<boolean> {
+    return this.swap(state, null, [], ['private.del', this.value]);
+  }
+
+  publish(state: State): Promise<boolean> {
+    return this.swap(state, null, [], ['private.give', this.value, this.move.key]);
+  }
+
+  refuse(): Promise<boolean> {
+    return this.swap('open', 'refused', [], ['private.live', this.value], ['private.del', this.value]);
+  }
+
+  discardExpired(): Promise<boolean> {
+    return this.swap('refused', null, [], ['private.reclaim', this.value]);
+  }
+
+  hasValue(reader: KvReader): boolean {
+    const elements = reader.elementsOf?.(this.value);
+    const item = elements === undefined ? null : privateItem(elements, this.value);
+    return item !== null && !isExpired(item, reader.nowMs ?? 0);
+  }
+}
