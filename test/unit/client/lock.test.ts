@@ -53,6 +53,17 @@ t.test('locks and elections', async (t) => {
     await kv.restoreItems('default', items);
     t.ok(isMarked(await saved('default'), leader.key));
     await kv.delete(leader.key);
+
+    const { endpoints } = await cluster.leader();
+    const put = async (query: string, mark: string): Promise<number> => {
+      const headers = { 'if-none-match': '*', 'x-kvorum-lock': mark };
+      return (await fetch(`${endpoints.http}/kv/own${query}`, { method: 'PUT', body: 'me', headers })).status;
+    };
+    t.same(
+      [await put('', 'true'), await put('?ttl_ms=600000', '1'), await put('?ttl_ms=600000', 'true')],
+      [400, 400, 201],
+    );
+    t.ok(isMarked(await saved('default'), 'own'), 'the header marks a key of any name');
   });
 
   await t.test('who does not wait any more is out of the way', async (t) => {

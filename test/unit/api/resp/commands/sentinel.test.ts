@@ -171,6 +171,7 @@ t.test('openSentinel answers discovery without a login, and nothing else', async
     PUBLISH +sdown x; SUBSCRIBE +sdown news; SUBSCRIBE __sentinel__:hello; PSUBSCRIBE *; SSUBSCRIBE +sdown`;
   for (const line of refused.split(/;\s+/)) t.match(await client.ask(...line.split(' ')), /^-NOAUTH /, line);
   t.equal(words(await client.ask('SUBSCRIBE', '+switch-master')), 'subscribe +switch-master');
-  t.equal(words(await client.ask('PING', 'x')), 'pong x');
+  access.follow({ users: USERS.slice(0, 1), tokens: [], secret: null });
+  t.equal(words(await client.ask('PING', 'x')), 'pong x', 'a change of users keeps the subscription');
   t.equal(words(await client.ask('UNSUBSCRIBE')), 'unsubscribe +switch-master');
 });
