@@ -21,7 +21,7 @@ const ROWS = [
   { 'wire/': {}, 'config/': {} },
   { 'backup/': {}, 'tls/': {} },
   { 'storage/': {}, 'transport/': {}, 'cluster/': {} },
-  { 'replica/disks/': {} },
+  { 'replica/accounts/': {}, 'replica/disks/': {} },
   { 'replica/*': {} },
   { 'replica/groups/': { includes: ['replica/disks/group-disks'] } },
   { 'replica/control/': {} },

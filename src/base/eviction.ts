@@ -26,6 +26,13 @@ export interface Bound {
   readonly isSoft?: true;
 }
 
+/** The bound and the stored bytes of a keyspace, or a partition's even share and the size of its local copy. */
+export interface BoundStatus extends Bound {
+  readonly storedBytes: number;
+  /** False during the census, while `storedBytes` is too low. */
+  readonly isCounted: boolean;
+}
+
 /** The options of a keyspace that define its bound. In a change, an absent one stays, and `maxBytes: 0` removes the bound. */
 export interface BoundOptions {
   readonly maxBytes?: number | undefined;

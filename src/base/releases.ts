@@ -160,6 +160,8 @@ export const CAPABILITY = {
   intents: since(RELEASE_0_6),
   /** Exchanges address statements (`AddressBook` in peer.proto). */
   addresses: since(RELEASE_0_6),
+  /** Accepts the sizes of placed partitions (`SizeReport` in peer.proto). */
+  sizeReports: since(RELEASE_0_6),
 } as const;
 
 /** The part of a transport that knows the protocol version of each peer: 0 while the peer is disconnected. */

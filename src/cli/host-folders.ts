@@ -351,12 +351,12 @@ ${keyspaceOf(hosts.length, replicas.length)}`;
 
 /** More replicas than hosts share the work only if each holds a part of the keyspace. */
 function keyspaceOf(hosts: number, replicas: number): string {
-  if (replicas === hosts) return '  default: { engine: raft }\n';
+  if (replicas === hosts) return '  default: { engine: raft, boundScripts: true }\n';
   // Each replica leads a partition. More would only shrink the batches, and a split adds them later.
   const partitions = 2 ** Math.ceil(Math.log2(replicas));
   return `  # The copies of a partition lie in different racks, which are the hosts. Give other keyspaces a replicationFactor too.
   # The keys of one script or transaction, such as those of a job queue, need a common hash tag (docs/partitions.md).
-  default: { engine: raft, partitions: ${partitions}, replicationFactor: ${Math.min(COPIES, hosts)} }
+  default: { engine: raft, partitions: ${partitions}, replicationFactor: ${Math.min(COPIES, hosts)}, boundScripts: true }
 `;
 }
 

@@ -28,6 +28,9 @@ import type { FailoversView, Promoted, PromoteOptions, QuorumChanged, QuorumView
 import type { Request, Requests } from './requests.js';
 import type { CertificateView, Health, KeyspaceView, Status } from './status.js';
 import type { NewUser, TokenCreated, TokenView, UserCreated, UserGrant, UserView } from './users.js';
+import type { BoundOptions } from '../base/eviction.js';
+import { databaseName } from '../base/databases.js';
+import { RELEASE_0_6 } from '../base/releases.js';
 
 /** The server's default time limit for a membership change. */
 const CHANGE_MS = 8000;
@@ -279,11 +282,37 @@ export class AdminClient {
     )) as unknown as KeyspaceView;
   }
 
-  /** Changes the bound of a keyspace that was created at run time with `maxBytes`. */
+  /** Changes the bound or the policy of a keyspace, given by its name or database number. `maxBytes: 0` removes the bound. */
+  async setBound(name: string, change: BoundOptions, options: CallOptions = {}): Promise<KeyspaceView> {
+    checkOptions('setBound', options, CALL);
+    const { boundScripts, eviction, maxBytes } = change;
+    if ((eviction ?? boundScripts) !== undefined) await this.#requireAlterations(options);
+    const keyspace = /^\d+$/.test(name) ? await this.#nameOfDatabase(name, options) : name;
+    const path = `/admin/keyspaces/${percentEncode(toBytes(keyspace))}/bound`;
+    const body = { max_bytes: maxBytes, eviction, bound_scripts: boundScripts };
+    return (await this.#change('PUT', path, body, { timeoutMs: CREATE_MS, ...options })) as unknown as KeyspaceView;
+  }
+
+  /** A replica of 0.5 would ignore the policy, and evict down to the new bound by the old one. */
+  async #requireAlterations(options: CallOptions): Promise<void> {
+    const { current = 0, supported = 0, waits_for: waitsFor = [] } = (await this.status(options)).feature_level ?? {};
+    if ((waitsFor.length > 0 ? current : supported) >= RELEASE_0_6.level) return;
+    const detail = `This change needs feature level ${RELEASE_0_6.level}, and the cluster is at ${current}: upgrade all replicas`;
+    throw new KvorumError('unsupported_operation', detail);
+  }
+
+  /** The keyspace of a database, written or not. A keyspace that is named like the number goes first. */
+  async #nameOfDatabase(number: string, options: CallOptions): Promise<string> {
+    const all = await this.keyspaces(options);
+    const found =
+      all.find(({ keyspace }) => keyspace === number) ?? all.find(({ database }) => database === Number(number));
+    return found?.keyspace ?? databaseName(all.find((view) => view.default)?.keyspace ?? 'default', Number(number));
+  }
+
+  /** Like `setBound`, for `maxBytes` alone. */
   async setMaxBytes(name: string, maxBytes: number, options: CallOptions = {}): Promise<KeyspaceView> {
     checkOptions('setMaxBytes', options, CALL);
-    const [path, body] = [`/admin/keyspaces/${percentEncode(toBytes(name))}/bound`, { max_bytes: maxBytes }];
-    return (await this.#change('PUT', path, body, { timeoutMs: CREATE_MS, ...options })) as unknown as KeyspaceView;
+    return await this.setBound(name, { maxBytes }, options);
   }
 
   /** Lets the placed partitions that have lost their majority go on from a survivor, which may lack the latest writes. */

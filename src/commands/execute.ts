@@ -10,7 +10,7 @@ import { ARGUMENT_HEAP_BYTES, BUDGET, Budget, PROGRESS_WORK, UNLIMITED, type Bud
 import { runLoggedScript } from './logged-scripts.js';
 import { PRIVATE_CHECK } from './private-calls.js';
 import { ReadTransaction, readContained } from './read.js';
-import { isError, limitReasonOf, sizeAdviceOf, sizeLimitError } from './replies.js';
+import { isError, limitReasonOf, sizeAdviceOf, sizeLimitError, type ErrorReply } from './replies.js';
 import { AdmittedReplies, REPLY_DROPPED, REPLY_TOO_LARGE, ReplyLimit, sizeOfReply } from './reply-limit.js';
 import {
   callFunction,
@@ -24,6 +24,7 @@ import {
 import { ALL_CALLS, COMMANDS_LEVEL, findCall, keyArguments, refusalOfUnknown, runCall, sizeError } from './table.js';
 import { StagedTransaction, type KeysBelow, type StagingOptions, type Transaction } from './transaction.js';
 import type { CallSpec, Reply } from './types.js';
+import { withoutUses } from '../kv/eviction/no-touch.js';
 
 type Limits = Omit<Calls, 'list'>;
 
@@ -49,6 +50,8 @@ export interface CallOptions {
   readonly onProgress?: (() => void) | undefined;
   /** The limits of the leader's run, which precedes the entry. Absent for logged calls, whose level decides. */
   readonly limits?: BudgetLimits | undefined;
+  /** See ScriptHost.full. */
+  readonly full?: ErrorReply | undefined;
   /** Creates the transaction, if it is to be of a subclass. */
   readonly open?: (below: KeysBelow, options: StagingOptions) => StagedTransaction;
 }
@@ -76,7 +79,8 @@ export function stageCalls(below: KeysBelow, calls: Calls, options: CallOptions)
   const replies: Reply[] = [];
   const isAllOrNothing = list[0]?.name === PRIVATE_CHECK;
   for (const call of list) {
-    replies.push(runContained(tx, call, calls, replyLimit));
+    const runOne = (): Reply => runContained(tx, call, calls, replyLimit, options.full);
+    replies.push(call.noTouch ? withoutUses(runOne) : runOne());
     if (budget.exceeded === null && !(isAllOrNothing && hasFailed(replies.at(-1)))) continue;
     tx.discard();
     if (budget.exceeded === null) return { tx, replies: list.map((_, at) => replies[at] ?? null) };
@@ -91,14 +95,20 @@ function hasFailed(reply: Reply | undefined): boolean {
   return isError(reply) && reply !== REPLY_DROPPED && reply !== REPLY_TOO_LARGE;
 }
 
-function runContained(tx: StagedTransaction, call: CallRequest, calls: Calls, replyLimit: Replies): Reply {
+function runContained(
+  tx: StagedTransaction,
+  call: CallRequest,
+  calls: Calls,
+  replyLimit: Replies,
+  full?: ErrorReply,
+): Reply {
   const spec = findCall(call.name, calls.level, ALL_CALLS);
   // The error of a single command has changed nothing, and keeps its own text.
   const isPart = calls.list.length > 1;
   tx.replyBytes = replyBytesOf(tx, spec, replyLimit);
   tx.save(spec === undefined);
   try {
-    const reply = spec === undefined ? runUnlisted(tx, call, calls) : run(tx, spec, call);
+    const reply = spec === undefined ? runUnlisted(tx, call, calls, full) : run(tx, spec, call);
     const taken = replyLimit.take(reply, spec?.writes !== false);
     return isPart ? unlessLimit(tx, taken) : taken;
   } catch (error) {
@@ -133,12 +143,13 @@ function replyBytesOf({ budget }: Transaction, spec: CallSpec | undefined, reply
   return !budget.isLocal && (budget.isLimited || spec.writes) ? LIMITS.replyBytes : replyLimit.bytes;
 }
 
-function runUnlisted(tx: StagedTransaction, call: CallRequest, limits: Limits): Reply {
+function runUnlisted(tx: StagedTransaction, call: CallRequest, limits: Limits, full?: ErrorReply): Reply {
   const { level = 0 } = limits;
   if (!isScript(call.name)) {
     return (level > 0 ? refusalOfUnknown(call.name, level) : null) ?? { error: `ERR unknown command '${call.name}'` };
   }
   const host = hostOf(call, limits, tx.seed, (spec, args) => unlessLimit(tx, run(tx, spec, { name: spec.name, args })));
+  host.full = full;
   host.publish = (message) => {
     tx.budget.chargeLogged(4 * LOGGED_CALL_BYTES + message.channel.length + message.payload.length);
     tx.budget.retain(2 * ARGUMENT_HEAP_BYTES + message.channel.length);

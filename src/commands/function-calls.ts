@@ -38,12 +38,8 @@ export function withCurrentCode(calls: Calls, applied: () => Libraries): Calls |
     const libraries = applied();
     if (libraries.revision >= script.target.revision) {
       const found = libraries.find(script.target.name);
-      (list ??= [...calls.list])[at] = boundCall(call, {
-        found,
-        revision: 0,
-        carriesCode: true,
-        caller: script.caller,
-      });
+      const current = boundCall(call, { found, revision: 0, carriesCode: true, caller: script.caller });
+      (list ??= [...calls.list])[at] = call.noTouch ? { ...current, noTouch: true } : current;
     } else if (script.sha === NO_CODE.sha) {
       return new KvorumError('busy', 'The leader is still catching up with the function libraries');
     }

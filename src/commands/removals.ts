@@ -58,7 +58,7 @@ export function plainlyAdds(calls: Calls): boolean {
   return calls.list.every((call) => isLight({ ...calls, list: [call] })) || bytesOfCalls(calls.list) > JUDGED_BYTES_MAX;
 }
 
-/** True for a command that Redis refuses beyond `maxmemory`. Scripts pass, because a queue's workers drain it with them. */
+/** True for a command that Redis refuses beyond `maxmemory`. The leader judges scripts as it runs them (script-bound.ts). */
 export function mayGrow({ calls, operations, otherwise = [] }: Command): boolean {
   if ([...operations, ...otherwise].some(addsData)) return true;
   return calls?.list.some(({ name }) => ALL_CALLS.get(name)?.flags.includes('denyoom') === true) === true;

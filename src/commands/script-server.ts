@@ -19,6 +19,8 @@ import { callerMay } from './script-caller.js';
 import { callNamed, COLLECTIONS_LEVEL, hasArity, keysOf, refusalOfUnknown, runCall } from './table.js';
 import type { Transaction } from './transaction.js';
 import type { CallSpec, Reply } from './types.js';
+import { ScriptBound } from './script-bound.js';
+import { withoutUses } from '../kv/eviction/no-touch.js';
 
 /** The commands and the message queue that a script works with, in either runtime. */
 export interface ScriptHost {
@@ -32,6 +34,8 @@ export interface ScriptHost {
   isElsewhere(spec: CallSpec, args: readonly Uint8Array[]): boolean;
   /** Queues a message until the commit. Absent for a script that runs outside the log. */
   publish?(message: ScriptMessage): void;
+  /** The error for a script that adds data, while the leader finds the keyspace full. */
+  full?: ErrorReply | undefined;
 }
 
 const UNKNOWN = 'ERR Unknown Redis command called from script';
@@ -91,6 +95,7 @@ export class ScriptCommands implements ScriptServer {
   readonly #caller: ScriptCaller;
   /** True if blocking commands and WAIT run without waiting. Below feature level 4, scripts refuse them. */
   readonly #skipsWaits: boolean;
+  readonly #bound: ScriptBound | null;
   #isReadOnly = false;
 
   constructor(tx: Transaction, host: ScriptHost, caller: ScriptCaller, isFunction = false) {
@@ -99,6 +104,7 @@ export class ScriptCommands implements ScriptServer {
     this.#tx = tx;
     this.#host = host;
     this.#caller = caller;
+    this.#bound = host.full === undefined ? null : new ScriptBound(tx, host.full);
   }
 
   get seed(): number {
@@ -125,6 +131,10 @@ export class ScriptCommands implements ScriptServer {
     return this.#tx.nowMs;
   }
 
+  ignoreBound(): void {
+    this.#bound?.admit();
+  }
+
   forbidWrites(): void {
     this.#isReadOnly = true;
   }
@@ -143,7 +153,8 @@ export class ScriptCommands implements ScriptServer {
     if (this.#caller.rights !== null && called.flags.includes('admin')) return noCommand(called.name);
     if (this.#isReadOnly && spec.writes) return READ_ONLY;
     if (host.isElsewhere(spec, args)) return NOT_LOCAL;
-    return (this.#skipsWaits ? null : spec.scriptRefusal?.(args)) ?? host.run(spec, args);
+    const refusal = this.#skipsWaits ? null : spec.scriptRefusal?.(args);
+    return refusal ?? this.#bound?.refusalOf(spec, called.flags, args) ?? host.run(spec, args);
   }
 
   #callServer(name: string, args: readonly Uint8Array[]): Reply {
@@ -165,7 +176,7 @@ export class ScriptCommands implements ScriptServer {
       case 'info':
         return this.#info(args);
       case 'memory':
-        return wordOf(args[0]) === 'usage' ? this.#memoryUsage(args) : NOT_IN_SCRIPTS;
+        return wordOf(args[0]) === 'usage' ? withoutUses(() => this.#memoryUsage(args)) : NOT_IN_SCRIPTS;
       case 'publish':
         return this.#publish('channel', args);
       case 'spublish':

@@ -29,6 +29,7 @@ import { STRING_COMMANDS } from './strings.js';
 import type { Transaction, Reply } from './types.js';
 import { LIMITS } from '../base/limits.js';
 import { EVICT_COMMANDS } from './evict.js';
+import { countsUses, withoutUses } from '../kv/eviction/no-touch.js';
 
 export { keyArguments };
 
@@ -120,6 +121,7 @@ const UNMETERED_ARGUMENTS_MAX = 1000;
 
 /** Checks the arity and runs the command. */
 export function runCall(tx: Transaction, spec: CallSpec, args: Arguments): Reply {
+  if (spec.lookup !== undefined && countsUses()) return withoutUses(() => runCall(tx, spec, args));
   if (!hasArity(spec, args, tx.level)) return wrongArity(spec.name);
   try {
     if (args.length <= UNMETERED_ARGUMENTS_MAX) return spec.run(tx, args);

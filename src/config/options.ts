@@ -210,7 +210,7 @@ export const OPTIONS: readonly OptionSpec[] = [
     max: BOUND_BYTES_MAX,
     defaultDoc: 'no bound of its own',
     doc:
-      'The bound on the stored bytes of a raft or semisync keyspace, divided evenly among its partitions. It needs ' +
+      'The bound on the stored bytes of a raft or semisync keyspace, in all its partitions together. It needs ' +
       '`eviction`, may exceed memory, and takes effect at feature level 4.',
   },
   {
@@ -220,6 +220,13 @@ export const OPTIONS: readonly OptionSpec[] = [
     choices: EVICTION_POLICIES,
     defaultDoc: '`maxmemory-policy`, with `maxmemory` as the bound',
     doc: 'The keys that are evicted beyond `maxBytes`. `noeviction` keeps all keys, whatever `maxmemory-policy` says.',
+  },
+  {
+    path: 'keyspaces.*.boundScripts',
+    scope: 'keyspace',
+    type: 'boolean',
+    default: false,
+    doc: 'Whether a full raft or semisync keyspace refuses a script whose first write adds data, as Redis does.',
   },
   {
     path: 'keyspaces.*.conflicts',

@@ -36,9 +36,8 @@ const SETTINGS: readonly RedisOption[] = [
       unit: 'bytes',
       defaultDoc: 'no limit besides the heap',
       doc:
-        '`maxmemory`: the bound on the stored bytes of each database that `maxmemory-policy` evicts from. Under ' +
-        '`noeviction`, a replica whose memory and stored bytes both exceed it answers Redis writes with `-OOM`. ' +
-        '0 sets no limit.',
+        '`maxmemory`: the bound on the stored bytes of each database without one of its own. Under `noeviction`, ' +
+        "writes get `-OOM` only while the replica's memory exceeds it too. 0 sets no limit.",
     },
   ],
   [

@@ -83,6 +83,7 @@ function buildKeyspace(values: ResolvedValues, name: string): KeyspaceConfig {
     ...placementOf(given),
     ...(maxBytes !== null && { maxBytes }),
     ...(eviction !== null && { eviction }),
+    ...(given('boundScripts') === true && { boundScripts: true }),
   };
   const engine = given('engine') as EngineName;
   if (engine === 'raft') {

@@ -136,6 +136,8 @@ interface KeyspaceBase {
   readonly maxBytes?: number;
   /** The policy that enforces `maxBytes`; absent if `maxmemory` and `maxmemory-policy` apply. */
   readonly eviction?: EvictionPolicy;
+  /** Set if a full keyspace refuses the scripts that add data. */
+  readonly boundScripts?: boolean;
 }
 
 export interface PlacementConfig {

@@ -212,6 +212,31 @@ export interface KeyUses {
   readonly hashes: Uint8Array;
 }
 
+/** The stored bytes of one partition of a keyspace with a bound. */
+export interface PartitionSize {
+  readonly partition: number;
+  readonly bytes: number;
+  /** The part of `bytes` in keys that are large beside the partition's even share of the bound. */
+  readonly largeBytes: number;
+  readonly keyCount: number;
+  /** False during the census, while the sizes are too low. */
+  readonly isCounted: boolean;
+  /** True if the policy finds no key to evict. */
+  readonly isExhausted: boolean;
+  readonly isImporting: boolean;
+}
+
+/** The sizes of the placed partitions that the sender leads (replica/accounts/size-reports.ts). Not seen by engines. */
+export interface SizeReport {
+  readonly type: 'sizeReport';
+  readonly from: ReplicaId;
+  readonly to: ReplicaId;
+  readonly keyspace: string;
+  readonly partitions: number;
+  readonly policy: string;
+  readonly sizes: readonly PartitionSize[];
+}
+
 /** Asks a member to answer its writes in flight, or reports that it has (replica/groups/ordered/drainer.ts). */
 export interface DrainMessage {
   readonly type: 'drain';
@@ -265,6 +290,7 @@ export type EngineMessage =
   | RebuildMessage
   | DigestMessage
   | KeyUses
+  | SizeReport
   | DrainMessage
   | ReplayRequest
   | ReplayResponse;
@@ -323,6 +349,7 @@ const PROTOCOLS_OF: Readonly<Record<EngineMessage['type'], readonly Protocol[]>>
   readRoundRequest: [],
   readRoundResponse: [],
   diskReport: [],
+  sizeReport: [],
   incarnations: [],
   rebuildRequest: [],
   rebuildResponse: [],

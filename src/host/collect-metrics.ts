@@ -153,7 +153,7 @@ function collectOrdered(sink: MetricSink, member: RaftMember | SemisyncMember, s
   sink.set('kvorum_snapshots_total', stats.snapshotsSent, { keyspace, event: 'sent' });
   sink.set('kvorum_snapshots_total', stats.snapshotsReceived, { keyspace, event: 'received' });
   sink.set('kvorum_snapshots_total', stats.snapshotsFailed, { keyspace, event: 'failed' });
-  const bound = member.evictor.status;
+  const bound = member.evictor?.status;
   if (bound !== undefined) {
     sink.set('kvorum_cache_stored_bytes', bound.storedBytes, { keyspace });
     sink.set('kvorum_cache_max_bytes', bound.maxBytes, { keyspace });

@@ -27,6 +27,7 @@ interface EmbeddedSystem extends SystemControl {
   create(...args: Parameters<SystemControl['create']>): Promise<EmbeddedKeyspace>;
   split(name: string): Promise<EmbeddedKeyspace>;
   setConflicts(name: string, conflicts: string): Promise<EmbeddedKeyspace>;
+  setBound(...args: Parameters<SystemControl['setBound']>): Promise<EmbeddedKeyspace>;
   setMaxBytes(name: string, maxBytes: number): Promise<EmbeddedKeyspace>;
   cancelSplit(name: string): Promise<EmbeddedKeyspace>;
 }
@@ -44,7 +45,7 @@ export function embeddedRouter(router: NodeRouter): EmbeddedRouter {
   return expose(router) as EmbeddedRouter;
 }
 
-type Added = Pick<EmbeddedKeyspace, Exclude<keyof GroupAdmin, 'measure'> | 'partitions'>;
+type Added = Pick<EmbeddedKeyspace, keyof GroupAdmin | 'partitions'>;
 
 const ADDED: { readonly [Name in keyof Added]-?: (keyspace: Keyspace) => unknown } = {
   status: (keyspace) => () => statusOf(keyspace),

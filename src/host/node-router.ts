@@ -24,6 +24,7 @@ import type { DatabaseSummary } from './messages.js';
 import { groupChecks, keyspaceCheck, partitionChecks, repairChecks, type ReadinessSources } from './readiness.js';
 import { ReplicaAccess } from './replica-access.js';
 import { SYSTEM_GROUP } from '../replica/control/system/records.js';
+import { withBound } from '../replica/accounts/alterations.js';
 
 /** Duration of a stalled WAL fsync beyond which the liveness check fails. */
 const STALL_MS_MAX = 10_000;
@@ -223,9 +224,13 @@ export class NodeRouter implements Router {
   configOf(name: string): KeyspaceConfig | undefined {
     const { replica, topology } = this.#options;
     const created = replica.system?.records.map(({ config }) => config) ?? [];
-    return (
-      [...topology.keyspaces, ...created].find((config) => config.name === name) ?? replica.declared?.adopted.get(name)
-    );
+    const config =
+      [...topology.keyspaces, ...created].find((each) => each.name === name) ?? replica.declared?.adopted.get(name);
+    return config && withBound(config, replica.accounts.of(name).options);
+  }
+
+  get accounts(): Router['accounts'] {
+    return this.#options.replica.accounts;
   }
 
   /** The groups of all partitions of all keyspaces. */

@@ -159,7 +159,6 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   const blockedCalls = createBlockedCalls(topology, replica, metrics);
   const resp = await startResp(router, config, topology, logger, { blockedCalls, pubsub });
   if (resp !== null) closers.push(() => resp.close());
-  warnings.resp = resp;
   metrics.onListening();
   options.standIn?.standFor({ router, http });
   const moves = new Sweeper(router, systemScheduler, logger);

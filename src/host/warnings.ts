@@ -1,4 +1,3 @@
-import type { RespServer } from '../api/resp/index.js';
 import { systemClock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import { backgroundScheduler, type Scheduler } from '../base/scheduler.js';
@@ -13,7 +12,6 @@ import {
 import type { Replica } from '../replica/loop/replica.js';
 import type { Certificates } from '../tls/certificates.js';
 import type { Transport } from '../transport/transport.js';
-import { OrderedMember } from '../replica/groups/ordered/member.js';
 import { partitionWarnings } from './partition-warnings.js';
 import { repairWarnings } from './repair-warnings.js';
 
@@ -36,8 +34,6 @@ export interface WarningSources {
 
 /** Samples the replica's health every few seconds, and logs when each warning begins and ends. */
 export class Warnings {
-  /** The Redis protocol server, once it listens. */
-  resp: Pick<RespServer, 'reachedMaxMemory'> | null = null;
   readonly #sources: WarningSources;
   readonly #judge = new WarningJudge();
   readonly #stop: () => void;
@@ -83,7 +79,7 @@ export class Warnings {
       })),
       ...repairWarnings(replica.repair.status()),
       ...partitionWarnings(replica),
-      ...boundWarnings(replica, this.resp?.reachedMaxMemory ?? null),
+      ...boundWarnings(replica),
     ];
   }
 
@@ -147,15 +143,14 @@ function ofSemisync({ semisyncMembers }: Replica): FollowerPosition[] {
   });
 }
 
-function boundWarnings(replica: Replica, reachedMaxMemory: number | null): Warning[] {
-  const refusals = [...replica.members.values()].flatMap((member) =>
-    member instanceof OrderedMember ? (member.evictor.refusal ?? []) : [],
-  );
-  const more = refusals.length > 1 ? ` (${refusals.length} partitions are full)` : '';
-  const details = refusals.slice(0, 1).map(({ message }) => `${message}${more}: delete keys, or raise the bound`);
-  if (reachedMaxMemory !== null) {
-    const cause = `the stored data exceeds maxmemory (${reachedMaxMemory} bytes), so Redis writes get -OOM`;
-    details.push(`${cause}: delete keys, or raise it with CONFIG SET`);
-  }
-  return details.map((detail) => ({ name: 'keyspace_full', detail: `${detail} (docs/cache.md)` }));
+function boundWarnings({ accounts }: Replica): Warning[] {
+  return [...accounts.all].flatMap(({ bound, name, refusal }) => {
+    if (refusal === null) return [];
+    const cause =
+      bound?.isSoft === true
+        ? `${name} exceeds maxmemory (${bound.maxBytes} bytes), and refuses writes`
+        : refusal.message;
+    const remedy = `delete keys, or raise the bound with kvorum keyspace alter ${name} --max-bytes`;
+    return { name: 'keyspace_full', detail: `${cause}: ${remedy} (docs/cache.md)` };
+  });
 }

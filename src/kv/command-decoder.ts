@@ -255,6 +255,7 @@ function decodeCall(reader: ByteReader, onProgress?: () => void): CallRequest {
   let sha = '';
   let callerText = '';
   let uses17Digits = false;
+  let noTouch = false;
   let called = '';
   let revision = 0;
   const { buffer, byteOffset } = reader.source;
@@ -270,14 +271,16 @@ function decodeCall(reader: ByteReader, onProgress?: () => void): CallRequest {
     else if (tag === CALL.caller) callerText = byteString(reader, LIMITS.commandBytes);
     else if (tag === CALL.function) called = recurringString(reader, LIMITS.functionNameBytes);
     else if (tag === CALL.longDigits) uses17Digits = reader.varint() !== 0;
+    else if (tag === CALL.noTouch) noTouch = reader.varint() !== 0;
     else if (tag === CALL.revision) revision = reader.varint();
     else reader.skip(tag);
   }
   if (name === '') throw new DecodeError('a call without a name');
-  if (sha === '') return { name, args };
+  if (sha === '') return noTouch ? { name, args, noTouch } : { name, args };
   const caller = decodeScriptCaller(callerText, uses17Digits);
   if (caller === null) throw new DecodeError('a script with a malformed caller');
-  return { name, args, script: called === '' ? { sha, caller } : { sha, caller, target: { name: called, revision } } };
+  const script = called === '' ? { sha, caller } : { sha, caller, target: { name: called, revision } };
+  return noTouch ? { name, args, script, noTouch } : { name, args, script };
 }
 
 function decodeGuard(reader: ByteReader): Guard {

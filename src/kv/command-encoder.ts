@@ -260,8 +260,8 @@ function writeSession(writer: ByteWriter, clientId: Uint8Array, session: Session
   writer.head(SESSION.seq, session.seq);
 }
 
-function callSize({ args, name, script }: CallRequest): number {
-  let size = fieldSize(name.length);
+function callSize({ args, name, noTouch, script }: CallRequest): number {
+  let size = fieldSize(name.length) + (noTouch ? 2 : 0);
   for (const { length } of args) size += fieldSize(length);
   if (script === undefined) return size;
   if (script.caller.uses17Digits) size += 2;
@@ -283,6 +283,7 @@ function writeCall(writer: ByteWriter, call: CallRequest, onProgress?: () => voi
     writeBytes(writer, CALL.arguments, argument);
     if (++count % PROGRESS_ARGUMENTS === 0) onProgress?.();
   }
+  if (call.noTouch) writer.head(CALL.noTouch, 1);
   if (script === undefined) return;
   writeText(writer, CALL.sha, script.sha);
   writeText(writer, CALL.caller, encodeScriptCaller(script.caller));

@@ -57,6 +57,9 @@ export const PRIVATE_RECORDS_LEVEL = 5;
 /** The feature level from which a declared keyspace begins only once the system group has recorded it. */
 export const DECLARATIONS_LEVEL = 5;
 
+/** The feature level from which the bound and policy of any keyspace can change at run time. */
+export const ALTERATIONS_LEVEL = 5;
+
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = 5;
 

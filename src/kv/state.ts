@@ -29,6 +29,7 @@ import type { EvictionPolicy } from '../base/eviction.js';
 import { LOCK_MARK_LEVEL } from './feature-level.js';
 import { holdsLock } from './locks.js';
 import { Usage } from './eviction/usage.js';
+import type { SharedUses } from './eviction/victims.js';
 
 const ITEMS: LayerCodec<Item> = {
   prefix: PREFIX.data,
@@ -246,8 +247,9 @@ export class KvState implements KvReader {
   };
 
   /** Begins to track the usage anew for `policy`, or ends that with null. */
-  trackUsage(policy: EvictionPolicy | null): Usage | null {
-    this.usage = this.elements.usage = policy && new Usage(this.#layers, this.elements.layers, policy, this.#isLock);
+  trackUsage(policy: EvictionPolicy | null, shared?: SharedUses): Usage | null {
+    this.usage = this.elements.usage =
+      policy && new Usage(this.#layers, this.elements.layers, policy, this.#isLock, shared);
     return this.usage;
   }
 

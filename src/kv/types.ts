@@ -122,6 +122,8 @@ export interface CallRequest {
    * is the source. Never logged.
    */
   readonly script?: { readonly sha: string; readonly caller: ScriptCaller; readonly target?: FunctionTarget };
+  /** Set for a read or script under CLIENT NO-TOUCH. */
+  readonly noTouch?: true;
 }
 
 /** The function of an `fcall` or `fcall_ro`. */
@@ -352,7 +354,7 @@ export interface KvReader {
   readonly nowMs: number | null;
   /** Callback for every few milliseconds of a long read, so that the replica keeps sending heartbeats. */
   readonly onProgress?: (() => void) | undefined;
-  /** Seconds since a client of this replica last used the key. */
+  /** Seconds since the last use of the key that this replica knows of. */
   idleSeconds?(key: KeyString): number;
   /** Leaderless keyspaces: returns a key's version; null if it was never written, or its tombstone was collected. */
   version?(key: KeyString): KeyVersion | null;

@@ -72,6 +72,7 @@ export class FunctionRuntime extends Interpreter<CompiledLibrary> {
     const { state } = lua;
     const info = functions.get(call.name.toLowerCase());
     if (info === undefined) return FUNCTION_NOT_FOUND;
+    if (info.flags.includes('allow-oom')) server.ignoreBound?.();
     if (info.flags.includes('no-writes')) server.forbidWrites();
     else if (call.isReadOnly) return NOT_READ_ONLY;
     lua.exports.lua_rawgeti(state, REGISTRY, reference);

@@ -26,6 +26,8 @@ export interface ScriptServer extends SeedSource {
   readonly uses17Digits?: boolean;
   /** Makes write commands fail. Called before a script with the flag `no-writes` starts. */
   forbidWrites(): void;
+  /** Lets commands add data to a full keyspace. Called before a script with the flag `allow-oom` starts. */
+  ignoreBound?(): void;
   call(name: string, args: readonly Uint8Array[]): Reply;
   /** Whether the user has the right to run the command; null: the command is unknown. */
   isPermitted(name: string, args: readonly Uint8Array[]): boolean | null;

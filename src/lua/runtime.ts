@@ -10,6 +10,7 @@ export type { Script };
 
 interface CompiledScript extends Compiled {
   readonly isReadOnly: boolean;
+  readonly allowsOom: boolean;
 }
 
 interface LaterGlobal {
@@ -62,6 +63,7 @@ export class ScriptRuntime extends Interpreter<CompiledScript> {
     return this.withCode(script, server.budget, (code) => {
       if (typeof code === 'string') return { error: code };
       if (code.isReadOnly) server.forbidWrites();
+      if (code.allowsOom) server.ignoreBound?.();
       this.#hide(this.#later.server, server.lacksAlias === true);
       this.#hide(this.#later.os, server.isRedis70 === true);
       this.#setGlobalList(this.#names.keys, keys);
@@ -109,6 +111,6 @@ export class ScriptRuntime extends Interpreter<CompiledScript> {
         : lua.load(program, this.#names.chunk);
     if (failure !== null) return `ERR Error compiling script (new function): ${failure}`;
     const reference = lua.exports.luaL_ref(lua.state, REGISTRY);
-    return { reference, weight: source.length, isReadOnly: shebang.isReadOnly };
+    return { reference, weight: source.length, isReadOnly: shebang.isReadOnly, allowsOom: shebang.allowsOom };
   }
 }

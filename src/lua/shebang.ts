@@ -14,9 +14,11 @@ export interface Shebang {
   readonly start: number;
   /** True if the script has the flag `no-writes`. */
   readonly isReadOnly: boolean;
+  /** True if the script has the flag `allow-oom`. */
+  readonly allowsOom: boolean;
 }
 
-const NONE: Shebang = { start: 0, isReadOnly: false };
+const NONE: Shebang = { start: 0, isReadOnly: false, allowsOom: false };
 
 /** Parses a first line such as `#!lua flags=no-writes`. Returns an error message if it is malformed. */
 export function readShebang(source: Uint8Array): Shebang | string {
@@ -28,14 +30,16 @@ export function readShebang(source: Uint8Array): Shebang | string {
   const [engine] = words.next().value ?? [];
   if (engine !== '#!lua') return `Unexpected engine in script shebang: ${engine ?? ''}`;
   let isReadOnly = false;
+  let allowsOom = false;
   for (const [option] of words) {
     if (!option.startsWith('flags=')) return `Unknown lua shebang option: ${option}`;
     for (const [flag] of option.slice('flags='.length).matchAll(/[^,]+/g)) {
       if (!FLAGS.includes(flag as Flag)) return `Unexpected flag in script shebang: ${flag}`;
       isReadOnly ||= flag === 'no-writes';
+      allowsOom ||= flag === 'allow-oom';
     }
   }
-  return { start, isReadOnly };
+  return { start, isReadOnly, allowsOom };
 }
 
 /** Whether a library or a function may have this name. */

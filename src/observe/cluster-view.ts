@@ -1,3 +1,5 @@
+import type { BoundView } from '../base/eviction.js';
+
 // The documents of GET /admin/live. The web page imports these types too, so this file imports nothing.
 
 /** The `session` event: who the viewer is, and which replica serves the stream. */
@@ -56,6 +58,8 @@ export interface KeyspaceView {
   readonly database: number | null;
   readonly engine: 'raft' | 'semisync' | 'causal' | 'lww';
   readonly siblings: boolean;
+  /** Absent for a keyspace without a bound. */
+  readonly bound?: BoundView;
   /** The default read consistency at the serving replica. */
   readonly reads: string;
   /** An opaque number that changes whenever a replica applies a write to the keyspace. */

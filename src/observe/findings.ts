@@ -297,7 +297,9 @@ function evictionOptions(answered: readonly Answered[]): Finding[] {
   return [...names].flatMap((name) => {
     const byOptions = grouped(answered, ({ status }) => {
       const own = status.keyspaces.find(({ keyspace }) => keyspace === name);
-      return own === undefined ? '' : JSON.stringify({ eviction: own['eviction'], maxBytes: own['max_bytes'] });
+      return own === undefined
+        ? ''
+        : JSON.stringify({ eviction: own['eviction'], maxBytes: own['max_bytes'], boundScripts: own['bound_scripts'] });
     });
     byOptions.delete('');
     if (byOptions.size < 2) return [];

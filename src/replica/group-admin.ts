@@ -5,7 +5,7 @@ import type { MemberInfo, MembershipPair, PlacedMembership } from '../engines/ra
 import type { CollectionChunk } from '../kv/collections/chunk.js';
 import type { Overwritten } from '../kv/dotted/types.js';
 import type { Command, KeyString } from '../kv/types.js';
-import type { Bound } from '../base/eviction.js';
+import type { BoundStatus } from '../base/eviction.js';
 
 /**
  * Inspection and management of one group through this replica's own member. A keyspace with several partitions has one
@@ -13,8 +13,6 @@ import type { Bound } from '../base/eviction.js';
  */
 export interface GroupAdmin {
   status(): KeyspaceStatus;
-  /** Returns the stored bytes that are counted so far; the first call begins the census. Absent without a leader. */
-  measure?(): number;
   /** The group's committed and latest membership, as far as known here. */
   memberships(): MembershipPair;
   /**
@@ -81,12 +79,7 @@ export interface LeaderlessControl extends LeaderlessWrites {
   clocksAheadMs(): ReadonlyMap<ReplicaId, number>;
 }
 
-/** A partition's share of its keyspace's bound, and the stored bytes of the local copy. */
-export interface BoundStatus extends Bound {
-  readonly storedBytes: number;
-  /** False during the census, while `storedBytes` is too low. */
-  readonly isCounted: boolean;
-}
+export type { BoundStatus };
 
 export interface KeyspaceStatus {
   readonly keyspace: string;

@@ -161,6 +161,8 @@ export interface ReadOptions extends RequestOptions {
   readonly range?: ScanOptions;
   /** Set if the values of `range` are not needed: items from remote partitions may then have empty ones. */
   readonly keysOnly?: true;
+  /** Set if the read is no use of its keys, for the replica that serves a remote partition. */
+  readonly noTouch?: true;
   /**
    * A read-only command or script, which then runs on a replica that holds the partition of `keys` (see
    * routing/read-call.ts). Required for calls that read more than the keys they name.

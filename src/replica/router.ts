@@ -10,6 +10,7 @@ import type { Keyspace } from './keyspace.js';
 import type { SessionTokens } from './session-tokens.js';
 import type { SystemControl } from './system-control.js';
 import type { TimeShare } from './time-share.js';
+import type { Accounts } from './accounts/accounts.js';
 
 export type * from './group-admin.js';
 export * from './keyspace.js';
@@ -82,8 +83,10 @@ export interface Router {
    */
   readonly keyspaces: readonly Keyspace[];
   keyspace(name: string): Keyspace | undefined;
-  /** A keyspace's configuration, from the topology or from its creation. */
+  /** A keyspace's configuration, from the topology or from its creation, with its current bound. */
   configOf(name: string): KeyspaceConfig | undefined;
+  /** The size, bound and policy of each keyspace. */
+  readonly accounts: Accounts;
   /** The keyspaces by Redis database number, with gaps. If absent, the default keyspace is 0 and the others follow. */
   readonly databases?: readonly (Keyspace | undefined)[];
   /**

@@ -9,6 +9,7 @@ import type { Json } from '../config/option.js';
 import type { Script } from '../lua/index.js';
 import type { Keyspace } from './keyspace.js';
 import type { MemberControl } from './member-control.js';
+import type { BoundOptions } from '../base/eviction.js';
 
 /**
  * Management of the cluster metadata: keyspaces, splits, placement, users and scripts. Any replica accepts requests.
@@ -36,7 +37,12 @@ export interface SystemControl {
   cancelSplit(name: string): Promise<Keyspace>;
   /** Switches a keyspace that was created at run time to `merge`. Any other change is an unsupported_operation. */
   setConflicts(name: string, conflicts: string): Promise<Keyspace>;
-  /** Changes the bound of a keyspace that was created at run time with one. Rejects with unsupported_operation or busy. */
+  /**
+   * Changes the bound of a raft or semisync keyspace, and creates an unwritten database for that. Rejects with
+   * unknown_keyspace, bad_request, unsupported_operation or busy.
+   */
+  setBound(name: string, change: BoundOptions): Promise<Keyspace>;
+  /** Like `setBound`, for `maxBytes` alone. */
   setMaxBytes(name: string, maxBytes: number): Promise<Keyspace>;
   /** Splits that are under way, as far as this replica knows. */
   readonly splits: readonly SplitProgress[];

@@ -45,6 +45,7 @@ import type { Calls, Command, CommandResult, KeyString, KvReader, Operation, Res
 import type { EvictionPolicy } from '../base/eviction.js';
 import type { Usage } from '../kv/eviction/usage.js';
 import { EVICT } from '../commands/evict.js';
+import type { SharedUses } from '../kv/eviction/victims.js';
 
 const FRESH: KvMeta = {
   revision: 0 as Revision,
@@ -443,8 +444,8 @@ export class KvStateMachine {
   }
 
   /** Begins to track the usage anew for `policy`, or ends that with null. */
-  trackUsage(policy: EvictionPolicy | null): Usage | null {
-    return this.#state.trackUsage(policy);
+  trackUsage(policy: EvictionPolicy | null, shared?: SharedUses): Usage | null {
+    return this.#state.trackUsage(policy, shared);
   }
 
   /** True if expired keys await removal by the next entries. */

@@ -38,10 +38,10 @@ t.test('a lowered bound refuses writes, which doctor reports', async (t) => {
   await untilAllAnswer(/^\+OK/);
   await talk(...keys('saved').map((key, at) => `SET ${key} v${at % 2 === 0 ? '' : ' EX 9999'}`));
   t.has(await kvorum('keyspace alter capped --max-bytes 400'), { exit: 0 });
-  await untilAllAnswer(/^-OOM .*capped\/\d stores more than its bound of 100 bytes/);
+  await untilAllAnswer(/^-OOM .*capped stores more than its bound of 400 bytes/);
   t.match(await kvorum('put x 1 --keyspace capped'), { exit: 6, stderr: /keyspace_full/ });
   t.match(await kvorum('doctor'), { exit: 9, stdout: /keyspace_full +capped/ });
-  t.match(await kvorum('keyspace list'), { stdout: /^capped .* noeviction +400$/m });
+  t.match(await kvorum('keyspace list'), { stdout: /^capped .* noeviction +400 +\d{5} +exempt$/m });
   const { keyspaces } = await cluster.client('n1').status();
   t.has(
     keyspaces.find(({ keyspace }) => keyspace === 'capped'),
@@ -70,8 +70,14 @@ t.test('an import and its dry run warn of data that exceeds the bound', async (t
 t.test('a raised bound takes writes again', async (t) => {
   t.has(await cluster.client('n2').setMaxBytes('capped', 1_000_000), { max_bytes: 1_000_000 });
   await untilAllAnswer(/^\+OK/);
-  await t.rejects(cluster.client('n2').setMaxBytes('capped', 0), { message: /must be an integer from 1/ });
-  t.match(await kvorum('keyspace alter default --max-bytes 400'), { stderr: /from the topology if it is declared/ });
+  await t.rejects(cluster.client('n2').setMaxBytes('capped', -1), { message: /must be an integer from 0/ });
+  t.match(await kvorum('keyspace alter 3 --eviction allkeys-lru'), { stderr: /needs a bound beside it/ });
+  t.has(await kvorum('keyspace alter 3 --max-bytes 400 --eviction allkeys-lru --bound-scripts'), {
+    stdout: 'keyspace default.3 has maxBytes: 400, eviction: allkeys-lru, boundScripts: true\n',
+  });
+  t.has(await kvorum('keyspace alter default.3 --max-bytes 0'), {
+    stdout: 'keyspace default.3 has eviction: noeviction, boundScripts: true\n',
+  });
   t.has(await kvorum('keyspace alter capped'), { exit: 2 });
 });
 
@@ -85,4 +91,11 @@ t.test('a full keyspace renews a held lock, and grants no new one', async (t) =>
   const full = { code: /^keyspace_full$/ };
   await t.rejects(client.put('other', 'longer', { ifRevision: other.revision }), full);
   await t.rejects(client.lock('second'), full);
+});
+
+t.test('a restore gives an undeclared database its bound', async (t) => {
+  await cluster.client('n1').setBound('4', { maxBytes: 5000, eviction: 'volatile-ttl' });
+  t.has(await kvorum('backup four.backup --keyspace default.4'), { exit: 0 });
+  t.has(await kvorum('restore four.backup --keyspace default.4 --into default.5'), { exit: 0 });
+  t.has(await cluster.client('n1').database(5), { max_bytes: 5000, eviction: 'volatile-ttl' });
 });

@@ -16,9 +16,8 @@ import type { CommandTimes } from './command-times.js';
 import type { Denials } from './denials.js';
 import type { Expired, ExpiringKeys } from './expiring-keys.js';
 import { SUPPORTED_LEVEL } from '../../state-machine/supported-level.js';
-import type { AccessTimes } from './access-times.js';
+import type { KeyspaceAccount } from '../../replica/accounts/account.js';
 import type { RespLimits } from './limits.js';
-import type { MemoryCap } from './memory.js';
 import type { Monitors } from './monitors.js';
 import type { Notifications } from './notifications.js';
 import type { Pause } from './pause.js';
@@ -69,8 +68,6 @@ export interface ServerView {
   readonly blockedCalls: BlockedCalls;
   readonly settings: Settings;
   readonly lastingSettings: SettingChanges;
-  readonly memoryCap: MemoryCap;
-  readonly accessTimes: AccessTimes;
   readonly times: CommandTimes;
   readonly monitors: Monitors;
   readonly notifications: Notifications;
@@ -167,6 +164,8 @@ export interface Client extends PushTarget {
   noEvict: boolean;
   /** True if reads other than TOUCH leave the idle times of keys as they are. */
   noTouch: boolean;
+  /** The account of the selected keyspace. */
+  readonly account: KeyspaceAccount;
   /** The connection has sent MONITOR. */
   monitoring: boolean;
   /** The connection has sent READONLY, so followers serve its reads. */

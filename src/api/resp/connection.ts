@@ -39,6 +39,8 @@ import type { SubscriptionBudget } from './subscription-budget.js';
 import { Watches, type Transaction } from './transaction.js';
 import type { ClientSocket } from './types.js';
 import { asReadError, isOfLocalCopy } from '../../replica/damage-errors.js';
+import { countsUses, withoutUses } from '../../kv/eviction/no-touch.js';
+import { touches } from './metadata.js';
 
 /**
  * The unsent bytes above which pushed messages are charged to the buffer pool immediately, not at the end of the turn.
@@ -96,6 +98,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   matchSteps = 0;
   /** The selected keyspace. */
   keyspace: Keyspace;
+  account: Client['account'];
   readonly gate = new DatabaseGate(this);
   readonly subscriber: ClientSubscriber;
   readonly replies: ReplyQueue;
@@ -145,6 +148,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.#principal = server.access.anonymous;
     this.#grants = this.#principal.grants;
     this.keyspace = server.router.defaultKeyspace;
+    this.account = server.router.accounts.of(this.keyspace.name);
     this.request = new Request(server.keepAlive);
     this.#scanner = new RequestScanner(this.#query, server.limits);
     this.replies = new ReplyQueue(this, this.#query);
@@ -200,6 +204,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.#data.reads.beforeSelect();
     this.#database = number;
     this.keyspace = keyspace;
+    this.account = this.server.router.accounts.of(keyspace.name);
     this.gate.onSelected();
   }
 
@@ -346,7 +351,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     const query = this.#query;
     const scanner = this.#scanner;
     this.#stalled = false;
-    this.server.accessTimes.nowMs = nowMs;
+    this.server.router.accounts.nowMs = nowMs;
     const { commandsPerTurn, turnMs } = this.server.limits;
     const busyBeforeMs = this.#busyMs;
     let budget = commandsPerTurn;
@@ -444,6 +449,8 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     const { slots } = this.replies;
     const command = slots.command(token);
     assert(command?.kind === 'read', 'a read is answered to a command that reads');
+    if (!touches(command, this.noTouch) && countsUses())
+      return withoutUses(this.serve.bind(this, token, reader, reply));
     const shown = this.server.lookups.through(reader, command, this);
     if (command === GET && reply === undefined) {
       this.replies.settleValue(token, shown.get(slots.state(token) as string));

@@ -3,7 +3,7 @@ import { toKvorumError } from '../../base/errors/error.js';
 import { pinHiddenClass } from '../../base/hidden-class.js';
 import { keysOfCommand } from '../../commands/command-keys.js';
 import type { Arguments } from '../../commands/definition.js';
-import { callNamed, keysOf } from '../../commands/table.js';
+import { ALL_CALLS, callNamed, keysOf } from '../../commands/table.js';
 import type { Wait } from '../../commands/wait.js';
 import { callCommand } from '../../kv/batch-builder.js';
 import { PROGRESS_ARGUMENTS } from '../../kv/command-fields.js';
@@ -28,6 +28,8 @@ import type { Request } from './request.js';
 import { readAs, writeRefusal } from './semisync.js';
 import { ownPartitions } from './shards.js';
 import { timeToLiveOf } from './time-to-live.js';
+import { useHashOf, useHashOfBytes } from '../../kv/eviction/use-sketch.js';
+import { touches } from './metadata.js';
 
 /** The result of a write that needs no log entry. */
 const NOTHING_DONE: CommandResult = { revision: revision(0), operations: [], error: null, duplicate: false };
@@ -217,7 +219,7 @@ export class DataCommands {
   /** Starts a blocking data command, unless it is refused as the same command would be without waiting. */
   #block(command: AnyReadCommand | WriteCommand, args: Arguments, wait: Wait, nowMs: number): true {
     const connection = this.#connection;
-    const { keyspace, request, server } = connection;
+    const { account, keyspace, request } = connection;
     const spec = callNamed(command.name);
     const keys = keysOf(spec, args);
     const isRead = command.kind === 'read';
@@ -230,7 +232,7 @@ export class DataCommands {
       (isRead ? readAs(connection) : (writeRefusal(connection) ?? currentConsistency(keyspace)));
     if (consistency instanceof Refusal) connection.replies.refuse(command, consistency, nowMs);
     else {
-      for (const key of keys) server.accessTimes.use(connection.database, key);
+      for (const key of keys) account.recency.use(useHashOf(key));
       // A blocked command may wait for ever, and its arguments have a bound of their own.
       connection.replies.admittedBytes = 0;
       // A move also pushes.
@@ -272,7 +274,7 @@ export class DataCommands {
     value.start = request.start(valueAt);
     value.end = request.end(valueAt);
     value.ttlMs = ttlMs;
-    connection.server.accessTimes.useBytes(connection.database, key.source, key.start, key.end);
+    connection.account.recency.use(useHashOfBytes(key.source, key.start, key.end));
     const joined = this.sessionIn(keyspace)?.request([request.byteString(1)]);
     const token = replies.open(command, null, nowMs);
     keyspace.put(key, value, joined?.waiter ?? connection, token, inSession(optionsOf(keyspace), joined));
@@ -282,8 +284,8 @@ export class DataCommands {
   #call(command: WriteCommand, nowMs: number): void {
     const connection = this.#connection;
     const { keyspace, replies, request, server } = connection;
-    const { accessTimes, blockedCalls } = server;
-    accessTimes.useBytes(connection.database, request.buffer, request.start(1), request.end(1));
+    const { blockedCalls } = server;
+    connection.account.recency.use(useHashOfBytes(request.buffer, request.start(1), request.end(1)));
     const refusal =
       (server.redirects ? redirection(connection, [request.byteString(1)]) : null) ?? writeRefusal(connection);
     if (refusal !== null) return replies.refuse(command, refusal, nowMs);
@@ -321,6 +323,7 @@ export class DataCommands {
     const [call, range] = [command.call?.(state), command.range?.(state)];
     const scope: ReadOptions = {
       isMonotonic: true,
+      ...(!touches(command, this.#connection.noTouch) && { noTouch: true }),
       ...(keys.length > 0 ? { keys } : command.coversShard === true && ownPartitions(server, keyspace)),
       ...(call && { call }),
       ...(range && { range, keysOnly: true }),
@@ -346,6 +349,15 @@ export class DataCommands {
     return true;
   }
 
+  #use(keys: Iterable<string>): void {
+    const { account, server } = this.#connection;
+    let used = 0;
+    for (const key of keys) {
+      account.recency.use(useHashOf(key));
+      if (++used % PROGRESS_ARGUMENTS === 0) server.keepAlive();
+    }
+  }
+
   #write(command: WriteCommand, nowMs: number): void {
     const connection = this.#connection;
     const { keyspace, replies } = connection;
@@ -354,14 +366,12 @@ export class DataCommands {
       connection.replies.refuse(command, plan, nowMs);
       return;
     }
-    const submitted: Command = plan.command ?? { operations: plan.operations };
-    const { accessTimes, keepAlive } = connection.server;
+    const planned: Command = plan.command ?? { operations: plan.operations };
+    const submitted = connection.noTouch && keyspace.can.order ? withNoTouch(planned) : planned;
+    const { keepAlive } = connection.server;
     const keys = keysOfCommand(submitted, keepAlive);
-    let used = 0;
-    for (const key of keys) {
-      accessTimes.use(connection.database, key);
-      if (++used % PROGRESS_ARGUMENTS === 0) keepAlive();
-    }
+    // Only its run shows which keys a transaction or script uses, and the members of an LRU cache record those.
+    if (!connection.account.isLru || (command.name !== 'exec' && command.group !== 'scripting')) this.#use(keys);
     const refused =
       leaderlessRefusal(keyspace, connection.server.router, plan.need) ??
       redirection(connection, keys) ??
@@ -392,4 +402,15 @@ export class DataCommands {
 
 function optionsOf({ leaderless }: Keyspace): WriteOptions | undefined {
   return leaderless?.conflicts === 'siblings' ? REPLACES_ALL : undefined;
+}
+
+/** Marks the reads and scripts of a client in the mode NO-TOUCH for the leader. */
+function withNoTouch(command: Command): Command {
+  const { calls } = command;
+  if (calls === undefined) return command;
+  const list = calls.list.map((call) => {
+    const reads = call.script !== undefined || ALL_CALLS.get(call.name)?.writes === false;
+    return reads && !touches(call, true) ? { ...call, noTouch: true as const } : call;
+  });
+  return { ...command, calls: { ...calls, list } };
 }

@@ -22,6 +22,8 @@ import { endTransaction, enqueue, isQueued, refusedInTransaction } from './comma
 import { DataCommands, type DispatchedConnection } from './data-commands.js';
 import { Refusal, wrongArity } from './replies.js';
 import { refusedTo } from './rights.js';
+import { maxMemoryRefusal } from './max-memory.js';
+import { needsMemory } from './metadata.js';
 
 const NOT_QUEUED = new Refusal('ERR There is no transaction');
 
@@ -85,11 +87,12 @@ export class Dispatcher {
     } else {
       const admission = this.#admit(command);
       if (admission === false) return false;
+      const full = maxMemoryRefusal(connection);
       const refusal =
         (admission === true ? null : admission) ??
         (server.quota === null ? null : this.#exceeded(server.quota, command, nowMs)) ??
         (connection.principal.unlimited ? null : refusedTo(connection, command, request)) ??
-        server.memoryCap.refusal(connection.keyspace, command, request, nowMs);
+        (full !== null && needsMemory(command, request) ? full : null);
       if (refusal !== null) {
         this.#abort(refusal);
         connection.replies.refuse(command, refusal, nowMs, true);

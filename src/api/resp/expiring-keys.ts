@@ -126,3 +126,8 @@ export function countExpired({ databases }: { readonly databases: readonly (Keys
   }
   return sum;
 }
+
+export function countEvicted(keyspaces: readonly Keyspace[]): number {
+  const groups = keyspaces.flatMap((keyspace) => keyspace.partitions?.groups ?? keyspace);
+  return groups.reduce((sum, { admin }) => sum + (admin?.status().evictedKeys ?? 0), 0);
+}

@@ -105,6 +105,7 @@ export class LastingSettings implements SettingChanges {
     const events = settings.notifyKeyspaceEvents;
     Object.assign(settings, new Settings());
     for (const [name, value] of values) if (value !== null) SETTINGS.get(name)?.change?.(settings, value);
+    router.accounts.followLocal(values);
     if (settings.notifyKeyspaceEvents !== events) notifications.follow();
   }
 

@@ -4,14 +4,14 @@ import type { ElementReader } from '../../kv/collections/elements.js';
 import type { CommandResult, Item, KeyString, KeyVersion, KvReader, ScanOptions, ScanPage } from '../../kv/types.js';
 import type { Client, ServerStats } from './client.js';
 import type { WritePlan } from './commands/command.js';
-import type { AccessTimes } from './access-times.js';
+import { useHashOf } from '../../kv/eviction/use-sketch.js';
 import type { CommandMetadata } from './metadata.js';
+import { countsUses } from '../../kv/eviction/no-touch.js';
 
 /** The server state that key lookups update. */
 export interface LookupHost {
   readonly router: { keepAlive?(): void };
   readonly stats: ServerStats;
-  readonly accessTimes: AccessTimes;
   /** Called when a read does not find its key. */
   onMiss(key: KeyString, database: number): void;
 }
@@ -24,9 +24,8 @@ export class Lookups implements KvReader {
   readonly #host: LookupHost;
   #reader: KvReader | null = null;
   #lookup: CommandMetadata['lookup'];
-  /** True if a lookup resets the idle time of its key. */
-  #touches = true;
   #database = 0;
+  #account: Client['account'] | null = null;
 
   constructor(host: LookupHost) {
     this.#host = host;
@@ -35,12 +34,12 @@ export class Lookups implements KvReader {
   /** Wraps `reader` for the duration of one command. */
   through(
     reader: KvReader,
-    { lookup, name }: CommandMetadata,
-    { database, noTouch }: Pick<Client, 'database' | 'noTouch'>,
+    command: CommandMetadata,
+    { account, database }: Pick<Client, 'account' | 'database'>,
   ): KvReader {
     this.#reader = reader;
-    this.#lookup = lookup;
-    this.#touches = lookup === undefined && (!noTouch || name === 'touch');
+    this.#lookup = command.lookup;
+    this.#account = account;
     this.#database = database;
     return this;
   }
@@ -50,10 +49,10 @@ export class Lookups implements KvReader {
   }
 
   #count(key: KeyString, found: boolean): void {
-    const { accessTimes, stats } = this.#host;
+    const { stats } = this.#host;
     if (found) {
       stats.keyspaceHits++;
-      if (this.#touches) accessTimes.use(this.#database, key);
+      if (countsUses()) this.#account?.recency.use(useHashOf(key));
       return;
     }
     stats.keyspaceMisses++;
@@ -66,7 +65,7 @@ export class Lookups implements KvReader {
     const oldValue = replies === undefined ? operations[0]?.previous : replies[0];
     if (isError(oldValue) && oldValue.error !== WRONG_TYPE.error) return;
     this.#lookup = undefined;
-    this.#touches = true;
+    this.#account = null; // The write has counted as a use.
     this.#database = database;
     this.#count(oldValueKey, (oldValue ?? null) !== null);
   }
@@ -108,7 +107,7 @@ export class Lookups implements KvReader {
   }
 
   idleSeconds(key: KeyString): number {
-    return this.#host.accessTimes.idleSeconds(this.#database, key);
+    return this.#account?.recency.idleSeconds(useHashOf(key)) ?? 0;
   }
 
   version(key: KeyString): KeyVersion | null {

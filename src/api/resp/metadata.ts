@@ -39,3 +39,8 @@ export function needsMemory(command: CommandMetadata, request: Request): boolean
 export function writes({ channels, flags, takes, writes: isLogged }: CommandMetadata): boolean {
   return isLogged === true || flags.includes('write') || takes === 'write' || channels?.role === 'write';
 }
+
+/** True if a read counts as a use of its keys, for eviction and idle times. `noTouch` is the client's mode. */
+export function touches({ lookup, name }: Pick<CommandMetadata, 'lookup' | 'name'>, noTouch: boolean): boolean {
+  return lookup === undefined && (!noTouch || name === 'touch');
+}

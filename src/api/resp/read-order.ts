@@ -10,6 +10,7 @@ import type { AnyReadCommand } from './commands/command.js';
 import type { PlacedSession } from './placed-session.js';
 import type { ReplyQueue } from './reply-queue.js';
 import { PHASE } from './slots.js';
+import { withoutUses } from '../../kv/eviction/no-touch.js';
 
 /** The connection, as its read order uses it. */
 export interface ReadingConnection {
@@ -248,7 +249,8 @@ export class ReadOrder {
       return connection.fail(token, notRepeated(error));
     const [key = ''] = this.#keysOf(token);
     this.#repeat(token, (_token, reader, reply) => {
-      if ((reader.get(key)?.modRevision ?? Infinity) <= revision) connection.serve(token, reader, reply);
+      if ((withoutUses(() => reader.get(key))?.modRevision ?? Infinity) <= revision)
+        connection.serve(token, reader, reply);
       else connection.fail(token, notRepeated(error));
     });
   }

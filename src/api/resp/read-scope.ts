@@ -6,6 +6,7 @@ import type { AnyReadCommand } from './commands/command.js';
 import { inSession, type PlacedSession } from './placed-session.js';
 import type { Request } from './request.js';
 import { ownPartitions, type ShardedServer } from './shards.js';
+import { touches } from './metadata.js';
 
 /** Asks for the route's floor in a keyspace with a leader. A leaderless read brings its session instead. */
 const MONOTONIC = { isMonotonic: true } as const;
@@ -22,7 +23,12 @@ export function keysRead(command: AnyReadCommand, request: Request): readonly st
  * other replicas, or to compare versions in a quorum read. A leaderless read without keys uses one replica.
  */
 export function readKeys(
-  connection: ReadWaiter & { readonly keyspace: Keyspace; readonly request: Request; readonly server: ShardedServer },
+  connection: ReadWaiter & {
+    readonly keyspace: Keyspace;
+    readonly request: Request;
+    readonly server: ShardedServer;
+    readonly noTouch: boolean;
+  },
   consistency: Consistency,
   command: AnyReadCommand,
   state: unknown,
@@ -42,7 +48,8 @@ export function readKeys(
   if (keys !== undefined) {
     const progress = keys.length >= PROGRESS_ARGUMENTS && { onProgress: request.onProgress };
     const joined = session?.request(keys);
-    const options = { keys, ...monotonic, ...(call && { call }), ...progress };
+    const use = !touches(command, connection.noTouch) && { noTouch: true as const };
+    const options = { keys, ...monotonic, ...use, ...(call && { call }), ...progress };
     return keyspace.read(consistency, joined?.waiter ?? connection, token, inSession(options, joined));
   }
   const range = command.range?.(state);

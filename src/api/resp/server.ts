@@ -76,11 +76,6 @@ class RespListener implements RespServer {
     return { host, port };
   }
 
-  get reachedMaxMemory(): number | null {
-    const { clock, memoryCap } = this.#service;
-    return memoryCap.reachedBytes(clock.monotonicMs());
-  }
-
   drain(): Promise<void> {
     const closed = this.#stopListening();
     this.#service.drain();

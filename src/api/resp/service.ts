@@ -21,12 +21,10 @@ import { CommandTimes } from './command-times.js';
 import { Connection, type ConnectionHost } from './connection.js';
 import { Denials } from './denials.js';
 import { describeClient } from './describe-client.js';
-import { countExpired, ExpiringKeys, NONE_EXPIRED } from './expiring-keys.js';
-import { AccessTimes } from './access-times.js';
+import { countEvicted, countExpired, ExpiringKeys, NONE_EXPIRED } from './expiring-keys.js';
 import { LastingSettings } from './lasting-settings.js';
 import { LARGE_LISTINGS_MAX, PROTOCOL_LIMITS, RESP_LIMITS, type RespLimits } from './limits.js';
 import { Lookups } from './lookups.js';
-import { MemoryCap } from './memory.js';
 import { Monitors } from './monitors.js';
 import { Notifications } from './notifications.js';
 import { Pause } from './pause.js';
@@ -39,7 +37,6 @@ import { Settings } from './settings.js';
 import { SubscriptionBudget } from './subscription-budget.js';
 import type { ClientSocket, RespServerOptions } from './types.js';
 import { WatchedKeys } from './watched-keys.js';
-import { countEvicted, measureUnbounded } from './stored-bytes.js';
 
 /** The minimum interval between warnings about browsers and port scanners. */
 const CROSS_PROTOCOL_WARNING_MS = 60_000;
@@ -78,7 +75,6 @@ export class RespService implements ConnectionHost {
     blockedClients: 0,
     commandRate: new Rate(),
   };
-  readonly accessTimes: AccessTimes;
   readonly lookups = new Lookups(this);
   readonly #options: RespServerOptions;
   readonly #logger: Logger;
@@ -92,11 +88,6 @@ export class RespService implements ConnectionHost {
   readonly scans = new ScanCursors();
   readonly settings = new Settings();
   readonly lastingSettings: LastingSettings;
-  readonly memoryCap = new MemoryCap(
-    this.settings,
-    () => measureUnbounded(this.router.keyspaces),
-    (name) => this.router.configOf(name)?.maxBytes !== undefined,
-  );
   readonly times = new CommandTimes(this.settings);
   readonly monitors = new Monitors();
   readonly notifications = new Notifications(this);
@@ -121,7 +112,6 @@ export class RespService implements ConnectionHost {
     this.router = router;
     this.clock = clock;
     this.scheduler = scheduler;
-    this.accessTimes = new AccessTimes(clock.monotonicMs());
     this.pubsub = options.pubsub ?? new PubSub();
     this.blockedCalls = options.blockedCalls ?? new BlockedCalls({ clock, scheduler });
     this.#options = options;

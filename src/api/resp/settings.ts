@@ -40,7 +40,7 @@ export class Settings {
   latencyThresholdMs = 0;
   /** The flags of notify-keyspace-events, as `eventFlags` returns them. */
   notifyKeyspaceEvents = '';
-  /** The memory cap for `denyoom` commands. 0 disables it, and null means that it was never set. */
+  /** The bound of each database without one of its own. 0 disables it, and null means that it was never set. */
   maxMemoryBytes: number | null = null;
   maxMemoryPolicy: EvictionPolicy = 'noeviction';
   luaNumberFormat: LuaNumberFormat = 'shortest';

@@ -41,8 +41,6 @@ export interface RespServerOptions {
 export interface RespServer {
   /** The bound address, with the actual port if 0 was requested. */
   readonly address: { readonly host: string; readonly port: number };
-  /** `maxmemory` in bytes while it refuses writes; otherwise null. */
-  readonly reachedMaxMemory: number | null;
   /**
    * Stops accepting connections and commands, answers those in progress, and then closes every connection. The caller
    * bounds the wait and calls `close` afterwards.

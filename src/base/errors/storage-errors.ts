@@ -21,7 +21,7 @@ export const STORAGE_ERRORS = {
     resp: 'OOM',
     exit: 6,
     retry: 'never',
-    help: 'Delete keys, or raise the bound (docs/cache.md). A refused write had no effect.',
+    help: 'Delete keys, or raise the bound with `kvorum keyspace alter` (docs/cache.md). A refused write had no effect.',
   },
   data_dir_gone: {
     title: 'The data directory was removed',

@@ -1,12 +1,13 @@
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import { parseDatabaseName } from '../../base/databases.js';
 import { KvorumError } from '../../base/errors/error.js';
 import type { KeyspaceView } from '../../client/status.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
-import { clientCommand, clientOf, positiveNumber, wantsJson, wholeNumber } from './client-command.js';
+import { clientCommand, clientOf, wantsJson, wholeNumber } from './client-command.js';
 import { confirm, yesOption } from './confirm.js';
 import { keyspaceRecoverCommand } from './keyspace-recover.js';
+import { EVICTION_POLICIES, type BoundOptions } from '../../base/eviction.js';
 
 /** The timeout for creating a keyspace, which waits for its first leaders. */
 const CREATE_MS = 20_000;
@@ -22,9 +23,8 @@ interface CreateFlags {
   readonly set?: readonly string[];
 }
 
-interface AlterFlags {
+interface AlterFlags extends BoundOptions {
   readonly conflicts?: string;
-  readonly maxBytes?: number;
 }
 
 export function keyspaceCommand(): Command {
@@ -53,7 +53,8 @@ function listCommand(): Command {
 }
 
 function printKeyspaces(keyspaces: readonly KeyspaceView[]): void {
-  const bounds = keyspaces.some(({ eviction }) => eviction !== undefined) ? ['eviction', 'max bytes'] : [];
+  const hasBounds = keyspaces.some(({ bound, eviction }) => (bound ?? eviction) !== undefined);
+  const bounds = hasBounds ? ['eviction', 'max bytes', 'stored bytes', 'scripts'] : [];
   const heads = ['keyspace', 'engine', 'partitions', 'from', 'database', ...bounds];
   printTable(
     heads,
@@ -62,6 +63,7 @@ function printKeyspaces(keyspaces: readonly KeyspaceView[]): void {
 }
 
 function rowOf({
+  bound,
   created,
   database,
   engine,
@@ -75,7 +77,14 @@ function rowOf({
     : parseDatabaseName(keyspace) === null
       ? 'the topology'
       : 'its first write';
-  return [keyspace, engine, partitions, from, database, eviction, maxBytes].map((cell) => String(cell ?? '-'));
+  const stored = bound && `${bound.counting ? '>=' : ''}${bound.stored_bytes}`;
+  const account = [
+    bound?.policy ?? eviction,
+    bound?.max_bytes ?? maxBytes,
+    stored,
+    bound && (bound.scripts ? 'bounded' : 'exempt'),
+  ];
+  return [keyspace, engine, partitions, from, database, ...account].map((cell) => String(cell ?? '-'));
 }
 
 function createCommand(): Command {
@@ -125,28 +134,39 @@ function settingsOf(set: readonly string[]): Record<string, unknown> {
 }
 
 function alterCommand(): Command {
-  return clientCommand('alter', 'Change the bound of a cache, or let a causal or lww keyspace merge, online', CREATE_MS)
-    .argument('<name>')
+  return clientCommand('alter', 'Change a bound or its policy, or let a causal or lww keyspace merge', CREATE_MS)
+    .argument('<name>', 'a keyspace; for a bound also a Redis database number')
     .option('--conflicts <policy>', 'merge; there is no way back')
-    .option('--max-bytes <n>', 'the new bound on stored bytes', positiveNumber)
+    .option('--max-bytes <n>', 'the bound on stored bytes; 0 removes it', wholeNumber)
+    .addOption(new Option('--eviction <policy>', 'the keys to evict beyond the bound').choices(EVICTION_POLICIES))
+    .option('--bound-scripts', 'refuse scripts that add data to the full keyspace')
+    .option('--no-bound-scripts', 'let all scripts run')
     .addOption(yesOption())
     .addHelpText(
       'after',
-      '\nExamples:\n  $ kvorum keyspace alter pages --max-bytes 50000000000\n  $ kvorum keyspace alter carts --conflicts merge --yes',
+      '\nExamples:\n  $ kvorum keyspace alter pages --max-bytes 50000000000\n' +
+        '  $ kvorum keyspace alter 2 --max-bytes 1000000000 --eviction allkeys-lru\n  $ kvorum keyspace alter carts --conflicts merge --yes',
     )
     .action(async (name: string, flags: AlterFlags, command: Command) => {
       const view = await alter(command, name, flags);
-      const option = flags.maxBytes === undefined ? `conflicts: ${flags.conflicts}` : `maxBytes: ${flags.maxBytes}`;
+      const options = flags.conflicts === undefined ? boundOptionsOf(view) : `conflicts: ${flags.conflicts}`;
       if (wantsJson(command)) printJson(view);
-      else process.stdout.write(`keyspace ${name} has ${option}\n`);
+      else process.stdout.write(`keyspace ${view.keyspace} has ${options}\n`);
+      for (const warning of view.warnings ?? []) process.stderr.write(`warning: ${warning}\n`);
     });
 }
 
-async function alter(command: Command, name: string, { conflicts, maxBytes }: AlterFlags): Promise<KeyspaceView> {
-  if (conflicts === undefined && maxBytes !== undefined)
-    return await clientOf(command, CREATE_MS).setMaxBytes(name, maxBytes);
-  if (conflicts === undefined || maxBytes !== undefined)
-    throw new KvorumError('usage', 'Give either --conflicts or --max-bytes');
+function boundOptionsOf({ bound_scripts: boundScripts, eviction, max_bytes: maxBytes }: KeyspaceView): string {
+  const options = Object.entries({ maxBytes, eviction, boundScripts: boundScripts === true });
+  return options.flatMap(([option, value]) => (value === undefined ? [] : `${option}: ${value}`)).join(', ');
+}
+
+async function alter(command: Command, name: string, flags: AlterFlags): Promise<KeyspaceView> {
+  const { boundScripts, conflicts, eviction, maxBytes } = flags;
+  if ((conflicts === undefined) === ((maxBytes ?? eviction ?? boundScripts) === undefined))
+    throw new KvorumError('usage', 'Give either --conflicts, or any of --max-bytes, --eviction and --bound-scripts');
+  if (conflicts === undefined)
+    return await clientOf(command, CREATE_MS).setBound(name, { maxBytes, eviction, boundScripts });
   if (conflicts === 'merge') await confirm(command, `Keyspace ${name} keeps its data, and cannot be switched back.`);
   return await clientOf(command, CREATE_MS).setConflicts(name, conflicts);
 }

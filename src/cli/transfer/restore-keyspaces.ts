@@ -3,6 +3,8 @@ import { keyspaceIn, type KeyspaceOptions, type SavedKeyspace } from '../../back
 import { isKvorumError } from '../../base/errors/error.js';
 import type { KvorumClient } from '../../client/client.js';
 import { RETRY_TIMEOUT_MS, withRetries } from './retries.js';
+import { parseDatabaseName } from '../../base/databases.js';
+import type { BoundOptions } from '../../base/eviction.js';
 
 /** The margin added to restored revisions, which tolerates over two hours of clock skew between backup and restore. */
 const REVISION_MARGIN = 1_000_000_000;
@@ -67,22 +69,42 @@ export async function createKeyspace(
   }
 }
 
+/** Gives an undeclared database its saved bound, unless it has a policy. Returns the names of the restored options. */
+async function restoreBound(
+  client: KvorumClient,
+  name: string,
+  saved: BoundOptions,
+  present: BoundOptions,
+): Promise<readonly string[]> {
+  const { boundScripts = false, eviction, maxBytes } = saved;
+  if (parseDatabaseName(name) === null || eviction === undefined || present.eviction !== undefined) return [];
+  const bound = { boundScripts, eviction, maxBytes };
+  try {
+    await withRetries(RETRY_TIMEOUT_MS, () => client.setBound(name, bound));
+    return Object.keys(bound);
+  } catch (error) {
+    if (!isKvorumError(error)) throw error;
+    return []; // The engine or the feature level takes no bound. The caller warns of the difference.
+  }
+}
+
 /**
- * Compares an existing keyspace with its saved options and warns of differences. The write quorum, the only mutable
- * option, is set if `setsQuorum`. `present` is undefined if the cluster is too old to report its options.
+ * Compares an existing keyspace with its saved options and warns of differences. An empty one gets the saved write
+ * quorum, and an empty undeclared database the saved bound. `present` is undefined if the cluster is too old to report its options.
  */
 export async function alignKeyspace(
   client: KvorumClient,
   name: string,
   saved: KeyspaceOptions,
   present: KeyspaceOptions | undefined,
-  setsQuorum: boolean,
+  isEmpty: boolean,
   warn: Warn,
 ): Promise<void> {
   if (present === undefined) return warn(`Keyspace ${name} exists, and keeps its options.`);
+  const restored = isEmpty ? await restoreBound(client, name, saved, present) : [];
   // The first leader means nothing once the keyspace runs. Options of another engine are not compared.
   const compared = Object.keys({ ...saved, ...('reads' in saved && present) }).filter(
-    (option) => option !== 'leader' && option !== 'writeQuorum',
+    (option) => option !== 'leader' && option !== 'writeQuorum' && !restored.includes(option),
   );
   const differing = (saved['engine'] === present['engine'] ? compared : ['engine']).filter(
     (option) => saved[option] !== present[option],
@@ -95,7 +117,7 @@ export async function alignKeyspace(
   try {
     const now = (await withRetries(RETRY_TIMEOUT_MS, () => client.writeQuorum(name))).write_quorum;
     if (now === writeQuorum) return;
-    if (setsQuorum) await withRetries(RETRY_TIMEOUT_MS, () => client.setWriteQuorum(writeQuorum, name));
+    if (isEmpty) await withRetries(RETRY_TIMEOUT_MS, () => client.setWriteQuorum(writeQuorum, name));
     else warn(`Keyspace ${name} keeps its write quorum of ${now} (was ${writeQuorum}).`);
   } catch (error) {
     if (!isKvorumError(error)) throw error;

@@ -6,10 +6,14 @@ import { isImportMarkerOf05 } from '../legacy/state-keys.js';
 import { PROGRESS_CHANGES } from '../overlay.js';
 import type { Item, KeyString } from '../types.js';
 import { useHashOf } from './use-sketch.js';
-import { Victims, type LockTest } from './victims.js';
+import { CollectionSizes } from './collection-sizes.js';
+import { countsUses } from './no-touch.js';
+import { Victims, type LockTest, type SharedUses } from './victims.js';
 
-/** V8 rehashes a Map in one step, so the sizes of millions of collections are spread over several. */
-const SHARDS = 64;
+/** The number of bits of a size. All sizes from 2 GiB on share the last class. */
+function classOf(bytes: number): number {
+  return 32 - Math.clz32(Math.min(bytes, 2 ** 31));
+}
 
 function itemBytes(key: KeyString, { end, start }: Item): number {
   return OVERHEAD_BYTES + key.length + end - start;
@@ -70,11 +74,19 @@ export class Usage {
   readonly #records: Census<Uint8Array>;
   readonly #elements: Layers<Uint8Array>;
   /** The bytes of each unpacked collection by its id, because a range tombstone does not know what it frees. */
-  #collections: (Map<number, number> | undefined)[] = [];
+  #collections = new CollectionSizes();
+  /** The bytes of the items and of the unpacked collections, by the class of their size. */
+  readonly #classes = new Float64Array(classOf(Number.POSITIVE_INFINITY) + 1);
 
-  constructor(items: Layers<Item>, elements: Layers<Uint8Array>, policy: EvictionPolicy, isLock: LockTest) {
+  constructor(
+    items: Layers<Item>,
+    elements: Layers<Uint8Array>,
+    policy: EvictionPolicy,
+    isLock: LockTest,
+    shared?: SharedUses,
+  ) {
     this.policy = policy;
-    this.victims = policy === 'noeviction' ? null : new Victims(items, policy, isLock);
+    this.victims = policy === 'noeviction' ? null : new Victims(items, policy, isLock, shared);
     this.#elements = elements;
     this.#items = new Census(items, (key, item) => this.#countItem(key, item));
     this.#records = new Census(elements, (key, value) => this.#grow(idOf(key), recordBytes(key, value)));
@@ -93,30 +105,42 @@ export class Usage {
 
   #countItem(key: KeyString, item: Item): number {
     const bytes = itemBytes(key, item);
-    this.bytes += bytes;
+    this.#tally(bytes, 1);
     if (isImportMarkerOf05(key, item)) this.followMarkers++;
     this.victims?.add(key, item);
     return bytes;
   }
 
   #grow(id: number, growth: number): number {
-    if (growth !== 0) (this.#collections[id % SHARDS] ??= new Map()).set(id, this.#bytesOfId(id) + growth);
-    this.bytes += growth;
+    if (growth === 0) return 0;
+    const before = this.#collections.get(id);
+    this.#collections.set(id, before + growth);
+    this.#tally(before, -1);
+    this.#tally(before + growth, 1);
     return growth;
   }
 
-  #bytesOfId(id: number): number {
-    return this.#collections[id % SHARDS]?.get(id) ?? 0;
+  #tally(bytes: number, sign: 1 | -1): void {
+    const at = classOf(bytes);
+    this.bytes += sign * bytes;
+    this.#classes[at] = (this.#classes[at] as number) + sign * bytes;
+  }
+
+  /** The bytes of the keys that have at least `bytesMin` each, which is rounded down to a power of two. */
+  bytesFrom(bytesMin: number): number {
+    let bytes = 0;
+    for (let at = classOf(bytesMin); at < this.#classes.length; at++) bytes += this.#classes[at] as number;
+    return bytes;
   }
 
   /** The bytes that the deletion of a key frees. */
   bytesOf(key: KeyString, item: Item): number {
-    return itemBytes(key, item) + this.#bytesOfId(collectionId(item));
+    return itemBytes(key, item) + this.#collections.get(collectionId(item));
   }
 
   read(key: KeyString): void {
     const uses = this.victims?.uses ?? null;
-    if (uses === null) return;
+    if (uses === null || !countsUses()) return;
     const hash = useHashOf(key);
     uses.use(hash);
     this.onRead?.(hash);
@@ -132,7 +156,7 @@ export class Usage {
 
   remove(key: KeyString, item: Item | null): void {
     if (item === null || !this.#items.covers(key)) return;
-    this.bytes -= itemBytes(key, item);
+    this.#tally(itemBytes(key, item), -1);
     if (isImportMarkerOf05(key, item)) this.followMarkers--;
     this.victims?.remove(key, item);
   }
@@ -145,16 +169,16 @@ export class Usage {
   }
 
   release(id: number): void {
-    this.bytes -= this.#bytesOfId(id);
-    this.#collections[id % SHARDS]?.delete(id);
+    this.#grow(id, -this.#collections.get(id));
   }
 
   /** Counts the deletion of all keys. The same command has created the collections `kept`. */
   clear(kept: Iterable<number>): void {
     const before = this.#collections;
-    this.#collections = [];
+    this.#collections = new CollectionSizes();
+    this.#classes.fill(0);
     this.bytes = this.followMarkers = 0;
-    for (const id of kept) this.#grow(id, before[id % SHARDS]?.get(id) ?? 0);
+    for (const id of kept) this.#grow(id, before.get(id));
     this.victims?.clear();
   }
 }

@@ -4,8 +4,10 @@ import type { Layers } from '../layers.js';
 import type { Item, KeyString } from '../types.js';
 import { scramble, useHashOf, UseSketch } from './use-sketch.js';
 
-/** The expected size of the sample is between a quarter of this and all of it. Colliding keys stop at twice as many. */
-const SAMPLE_KEYS = 512;
+/** The expected size of a sample is between a quarter of its target and all of it. Colliding keys stop at twice as many. */
+const SAMPLE_KEYS = { min: 32, max: 512, keyspace: 8192 } as const;
+/** The bytes that the sample keeps of a key. */
+const PREFIX_BYTES = 96;
 /** The share of the evictable keys that count as cold. The hand reads about four keys per victim. */
 const COLD_SHARE = 1 / 8;
 /** The bounds of one choice, which takes up to some tens of milliseconds. */
@@ -24,6 +26,17 @@ export interface Victim {
   readonly bytes: number;
 }
 
+/** The parts of a choice that the partitions of a keyspace share. */
+export interface SharedUses {
+  readonly recency: UseSketch;
+  readonly partitions: number;
+}
+
+/** The name of a key in the sample. `join` copies the prefix, whereas a slice would retain the whole key. */
+function labelOf(key: KeyString): string {
+  return key.length <= PREFIX_BYTES ? key : [key.slice(0, PREFIX_BYTES), useHashOf(key)].join('');
+}
+
 /**
  * Chooses the keys to evict. An LSM tree has no random access, so a hand sweeps the keys in order, and takes those
  * whose rank is cold by comparison with a uniform sample of all evictable keys.
@@ -37,19 +50,28 @@ export class Victims {
   readonly #isLock: LockTest;
   readonly #policy: EvictionPolicy;
   readonly #layers: Pick<Layers<Item>, 'cursor'>;
-  /** Evictable keys whose hashes are in the lowest 1 / #spacing of the range. */
+  /** The labels of the evictable keys whose hashes are in the lowest 1 / #spacing of the range. */
   readonly #sample = new Map<KeyString, Candidate>();
+  readonly #sampleKeys: number;
   #spacing = 1;
   #hand: KeyString = '';
   /** The seed of random ranks, which changes with each victim. */
   #salt = 0;
 
-  constructor(layers: Pick<Layers<Item>, 'cursor'>, policy: Exclude<EvictionPolicy, 'noeviction'>, isLock: LockTest) {
+  constructor(
+    layers: Pick<Layers<Item>, 'cursor'>,
+    policy: Exclude<EvictionPolicy, 'noeviction'>,
+    isLock: LockTest,
+    shared?: SharedUses,
+  ) {
     this.#isLock = isLock;
     this.#layers = layers;
     this.#policy = policy;
     this.isVolatile = policy.startsWith('volatile-');
-    this.uses = /-l[rf]u$/.test(policy) ? new UseSketch(policy.endsWith('-lfu')) : null;
+    if (policy.endsWith('-lru')) this.uses = shared?.recency ?? UseSketch.ofRecency({ seconds: 0 });
+    else this.uses = policy.endsWith('-lfu') ? UseSketch.ofFrequency() : null;
+    const { keyspace, max, min } = SAMPLE_KEYS;
+    this.#sampleKeys = Math.max(min, Math.min(max, keyspace / (shared?.partitions ?? 1)));
   }
 
   #mayEvict(key: KeyString, item: Item): boolean {
@@ -58,7 +80,7 @@ export class Victims {
 
   add(key: KeyString, item: Item): void {
     if (!this.#mayEvict(key, item)) return;
-    if (++this.evictable > SAMPLE_KEYS * this.#spacing) {
+    if (++this.evictable > this.#sampleKeys * this.#spacing) {
       this.#spacing *= 2;
       for (const [sampled, { hash }] of this.#sample) if (!this.#isSampled(hash)) this.#sample.delete(sampled);
     }
@@ -67,9 +89,9 @@ export class Victims {
 
   remove(key: KeyString, item: Item): void {
     if (!this.#mayEvict(key, item)) return;
-    this.#sample.delete(key);
+    this.#sample.delete(labelOf(key));
     // The hand and later writes supply the keys that a denser sample lacks.
-    if (--this.evictable < (SAMPLE_KEYS / 4) * this.#spacing && this.#spacing > 1) this.#spacing /= 2;
+    if (--this.evictable < (this.#sampleKeys / 4) * this.#spacing && this.#spacing > 1) this.#spacing /= 2;
   }
 
   clear(): void {
@@ -84,7 +106,8 @@ export class Victims {
 
   #offer(key: KeyString, { expiresAtMs = 0 }: Item): Candidate {
     const candidate = { hash: useHashOf(key), expiresAtMs };
-    if (this.#isSampled(candidate.hash) && this.#sample.size < 2 * SAMPLE_KEYS) this.#sample.set(key, candidate);
+    if (this.#isSampled(candidate.hash) && this.#sample.size < 2 * this.#sampleKeys)
+      this.#sample.set(labelOf(key), candidate);
     return candidate;
   }
 
@@ -132,7 +155,12 @@ export class Victims {
 
   /** Moves the hand to the next cold key of the sample, so that no write waits for a scan of a large warm range. */
   #skipWarmKeys(coldRank: number): void {
-    const cold = [...this.#sample].flatMap(([key, each]) => (this.#rankOf(each) <= coldRank ? key : [])).sort();
-    if (cold.length > 0) this.#hand = cold.find((key) => key >= this.#hand) ?? '';
+    const cold = [...this.#sample]
+      .flatMap(([label, each]) => (this.#rankOf(each) <= coldRank ? label.slice(0, PREFIX_BYTES) : []))
+      .sort();
+    const prefix = this.#hand.slice(0, PREFIX_BYTES);
+    const next = cold.find((each) => each >= prefix) ?? '';
+    // A cold key with the prefix of the hand may be on either side of it, so the sweep goes on.
+    if (cold.length > 0 && next !== prefix) this.#hand = next;
   }
 }

@@ -10,11 +10,12 @@ import { claimsFor, firstFree, numbersOf, type Claims } from './system/database-
 import { submitTo } from './system/record-store.js';
 import { revisionOfRecord } from './system/records.js';
 import type { SystemGroup } from './system/system-group.js';
-import { withoutBound } from './keyspace-bounds.js';
+import type { Accounts } from '../accounts/accounts.js';
+import { withBound } from '../accounts/alterations.js';
 
 export interface DatabasesOptions {
   readonly topology: Pick<Topology, 'defaultKeyspace' | 'keyspaces'>;
-  readonly replica: { readonly self: ReplicaId; readonly level: ClusterLevelView };
+  readonly replica: { readonly self: ReplicaId; readonly level: ClusterLevelView; readonly accounts: Accounts };
   readonly group: SystemGroup;
   keyspace(name: string): Keyspace | undefined;
   /** Catches up with the cluster metadata by a linearizable read. */
@@ -151,7 +152,12 @@ export class Databases implements DatabaseControl {
       'the topology has its default keyspace',
     );
     // A queue in database 1 must not lose keys because database 0 is a cache.
-    const config = { ...withoutBound(like), name: databaseName(like.name, database), database };
+    const { boundScripts } = replica.accounts.of(like.name).options;
+    const config = {
+      ...withBound(like, boundScripts === true ? { boundScripts } : {}),
+      name: databaseName(like.name, database),
+      database,
+    };
     if (config.engine !== 'semisync') return config;
     const keyspace = this.#options.keyspace(like.name);
     const statuses = (keyspace?.partitions?.groups ?? [keyspace]).map((each) => each?.admin?.status().engine);

@@ -10,7 +10,7 @@ import { keyspaceFrom } from '../../config/keyspace.js';
 import type { Json } from '../../config/option.js';
 import { KEYSPACES_MAX, PARTITIONS_MAX } from '../../config/options.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
-import { EVICTION_LEVEL, MERGE_LEVEL } from '../../kv/feature-level.js';
+import { ALTERATIONS_LEVEL, EVICTION_LEVEL, MERGE_LEVEL } from '../../kv/feature-level.js';
 import type { Command, CommandResult, Guard, Operation } from '../../kv/types.js';
 import { scriptCache } from '../../lua/index.js';
 import type { ClusterLevelView, Keyspace } from '../router.js';
@@ -39,7 +39,10 @@ import { LoadedScripts, type LoadedScriptsOptions } from './loaded-scripts.js';
 import { PlacementControl } from './placement-control.js';
 import { RecoveryControl } from './recovery-control.js';
 import { UserControl } from './user-control.js';
-import { boundChange, withoutBound } from './keyspace-bounds.js';
+import type { BoundOptions } from '../../base/eviction.js';
+import type { Accounts } from '../accounts/accounts.js';
+import { withoutBound } from '../accounts/alterations.js';
+import { alterationRemoval, BoundControl, isResize, resize } from './bound-control.js';
 import { MemberRequests } from './members/control.js';
 import { departing, intentsGuard, isFenced } from './members/intents.js';
 import { foundingMembership } from './members/situation.js';
@@ -61,6 +64,7 @@ export interface RuntimeKeyspacesOptions {
     readonly cluster: Pick<ClusterMembers, 'committed' | 'ids' | 'voting'>;
     readonly level: ClusterLevelView;
     readonly smallestHeapBytes: number;
+    readonly accounts: Accounts;
   };
   readonly group: SystemGroup;
   /** The system group as a keyspace, for reads and writes. */
@@ -82,6 +86,7 @@ export class RuntimeKeyspaces implements SystemControl {
   readonly members: MemberRequests;
   readonly databases: Databases;
   readonly settings: StoredSettings;
+  readonly bounds: BoundControl;
   readonly placement: PlacementControl;
   readonly recovery: RecoveryControl;
   readonly users: UserControl;
@@ -110,6 +115,7 @@ export class RuntimeKeyspaces implements SystemControl {
     });
     this.databases = new Databases({ ...options, until, create, catchUp: () => this.#catchUp() });
     this.settings = new StoredSettings({ ...options, member: options.group.member, level: options.replica.level });
+    this.bounds = new BoundControl({ ...options, settings: this.settings, submit });
     this.placement = new PlacementControl({ ...options, clock: this.#clock, submit, until });
     this.recovery = new RecoveryControl({
       ...options,
@@ -158,6 +164,7 @@ export class RuntimeKeyspaces implements SystemControl {
     if (config.hashSeed !== undefined) this.#requireAll(CAPABILITY.hashSeed); // Older replicas would ignore the seed.
     if (isMerging(config)) await this.#requireLevel('conflicts: merge', MERGE_LEVEL);
     if (config.maxBytes !== undefined) await this.#requireLevel('maxBytes', EVICTION_LEVEL);
+    if (config.boundScripts === true) await this.#requireLevel('boundScripts', ALTERATIONS_LEVEL);
     await this.#record(config, 'created');
     const created = await this.#ready(name);
     await this.#options.awaitPropagation();
@@ -225,10 +232,28 @@ export class RuntimeKeyspaces implements SystemControl {
     return await this.#ready(name);
   }
 
-  async setMaxBytes(name: string, maxBytes: number): Promise<Keyspace> {
+  setMaxBytes(name: string, maxBytes: number): Promise<Keyspace> {
+    return this.setBound(name, { maxBytes });
+  }
+
+  async setBound(name: string, change: BoundOptions): Promise<Keyspace> {
     await this.#catchUp();
-    if (this.#options.keyspace(name) === undefined) throw unknown(name);
-    await this.#change(name, (record) => boundChange(name, record, maxBytes));
+    const { replica, topology } = this.#options;
+    const unwritten = this.#options.keyspace(name) === undefined ? parseDatabaseName(name) : null;
+    const like = this.#options.keyspace(unwritten?.like === topology.defaultKeyspace ? unwritten.like : name);
+    if (like === undefined) throw unknown(name);
+    if (!like.can.order) {
+      const detail = `Keyspace ${name} has the engine ${like.engine}, and a bound needs raft or semisync`;
+      throw new KvorumError('unsupported_operation', detail);
+    }
+    if (replica.level.current < ALTERATIONS_LEVEL && isResize(this.#find(name), change))
+      await this.#change(name, (record) => resize(record, change));
+    else {
+      await this.#requireLevel(`This change of keyspace ${name}`, ALTERATIONS_LEVEL);
+      this.bounds.check(name, change); // An invalid change creates no database.
+      if (unwritten !== null) await this.databases.create(unwritten.database);
+      await this.bounds.alter(name, change);
+    }
     await this.#options.awaitPropagation();
     return await this.#ready(name);
   }
@@ -296,7 +321,9 @@ export class RuntimeKeyspaces implements SystemControl {
           : `Keyspace ${name} is one of the databases that always exist: empty it with FLUSHDB`;
       throw new KvorumError('unsupported_operation', detail);
     }
-    const released = this.databases.isEnabled ? [] : [release(record.database)];
+    const released = this.databases.isEnabled
+      ? alterationRemoval(this.#options.group.member.reader, name)
+      : [release(record.database)];
     await this.#change(name, (now) => (now?.created === record.created ? [...removal(now), ...released] : null));
     await this.#options.awaitPropagation();
   }

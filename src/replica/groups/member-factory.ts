@@ -1,4 +1,4 @@
-import type { GroupId, ReplicaId } from '../../base/brand.js';
+import { parseGroupId, type GroupId, type ReplicaId } from '../../base/brand.js';
 import type { Clock } from '../../base/clock.js';
 import type { KvorumError } from '../../base/errors/error.js';
 import { CAPABILITY, peerLacks, peerSupports } from '../../base/releases.js';
@@ -36,7 +36,8 @@ import { SemisyncMember } from './semisync/member.js';
 import { semisyncOptions } from './semisync/options.js';
 import type { TickCounter } from './common/tick-counter.js';
 import type { TimeShare } from '../time-share.js';
-import type { Bound } from '../../base/eviction.js';
+import type { Holder } from '../accounts/account.js';
+import type { Accounts } from '../accounts/accounts.js';
 
 /** The replica's services that members need beyond ReplicaOptions. */
 export interface MemberHost {
@@ -68,8 +69,7 @@ export interface MemberHost {
   readonly regions: KnownRegions;
   smallestHeapBytes(group: GroupId): number;
   libraries(): Libraries;
-  /** Returns the source of the bound of a keyspace's partition. */
-  boundOf(config: KeyspaceConfig): () => Bound | null;
+  readonly accounts: Pick<Accounts, 'of'>;
   /** Whether the leaderless member of `group` may lack writes that this replica has confirmed. */
   mayLackWrites(group: GroupId): boolean;
   onJoinsLate(group: GroupId): void;
@@ -151,7 +151,11 @@ export class MemberFactory {
       heapBytes: this.#options.heapBytes,
       // The system group is small, and must be able to drop a keyspace on a full disk.
       disks: group === this.#host.systemGroup ? undefined : this.#options.disks,
-      bound: group === this.#host.systemGroup ? undefined : this.#host.boundOf(config),
+      openAccount:
+        group === this.#host.systemGroup
+          ? undefined
+          : (holder: Holder) =>
+              this.#host.accounts.of(config.name).open(parseGroupId(group).partition, config.partitions, holder),
       checkpoints: this.#checkpoints,
       agreedTime: this.#agreedTime,
       clusterLevel: this.#host.level,

@@ -1,4 +1,4 @@
-import type { GroupId, ReplicaId } from '../../base/brand.js';
+import { parseGroupId, type GroupId, type ReplicaId } from '../../base/brand.js';
 import { assert, assertDefined } from '../../base/assert.js';
 import { systemClock, type Clock } from '../../base/clock.js';
 import { KvorumError, toKvorumError } from '../../base/errors/error.js';
@@ -57,7 +57,8 @@ import { Turns } from './turns.js';
 import { RestartToRepair } from '../control/repair/directory.js';
 import { Repair } from '../control/repair/repair.js';
 import { copiesOf } from '../control/system/first-placement.js';
-import { KeyspaceBounds } from '../control/keyspace-bounds.js';
+import { Accounts } from '../accounts/accounts.js';
+import { SizeReports, SIZES_GROUP } from '../accounts/size-reports.js';
 
 /** Time that a failing replica gets to notify its peers: a few fsyncs of a slow disk, plus the network delay. */
 const NOTICE_MS = 1000;
@@ -77,7 +78,8 @@ export class Replica implements ReplicaView {
   readonly #addressRecords: AddressRecords;
   /** Null for a replica that exchanges no addresses. */
   moveGuard: MoveGuard | null = null;
-  readonly bounds: KeyspaceBounds;
+  readonly accounts: Accounts;
+  readonly #sizeReports: SizeReports;
   readonly level: ClusterLevel;
   /** The system group; null if this replica knows only the keyspaces of its topology. */
   readonly system: SystemGroup | null = null;
@@ -179,7 +181,8 @@ export class Replica implements ReplicaView {
     this.#readRounds = this.#createReadRounds(options);
     this.#probes = this.#createProbes(options);
     this.#heaps = new MemberHeaps(options);
-    this.bounds = new KeyspaceBounds(topology);
+    this.accounts = this.#createAccounts(options);
+    this.#sizeReports = this.#createSizeReports(options);
     this.#factory = this.#createFactory(options);
     const start = { membership: this.admission.membership, isUnformed: !this.admission.open };
     const isAgreed = options.hasSystemGroup === true;
@@ -240,6 +243,23 @@ export class Replica implements ReplicaView {
     return this.#options.transport;
   }
 
+  #createAccounts({ hasSystemGroup = false, topology }: ReplicaOptions): Accounts {
+    const leaderlessBytes = (keyspace: string): number =>
+      this.leaderlessMembers
+        .filter(({ group, reader }) => parseGroupId(group).keyspace === keyspace && reader.size > 0)
+        .reduce((sum, { checkpoint }) => sum + checkpoint.dataBytes, 0);
+    return new Accounts({ topology, hasSystemGroup, startMs: this.#startedMs, level: this.level, leaderlessBytes });
+  }
+
+  #createSizeReports({ self, transport }: ReplicaOptions): SizeReports {
+    return new SizeReports({
+      self,
+      accounts: this.accounts,
+      peers: () => this.cluster.ids.filter((id) => id !== self && peerSupports(transport, id, CAPABILITY.sizeReports)),
+      send: (message) => this.#send(SIZES_GROUP, message),
+    });
+  }
+
   #createFactory(options: ReplicaOptions): MemberFactory {
     return new MemberFactory(options, {
       clock: this.#clock,
@@ -273,7 +293,7 @@ export class Replica implements ReplicaView {
       regions: this.addresses,
       clusterMembers: () => this.cluster.ids,
       smallestHeapBytes: (group) => this.#smallestHeapBytes(group),
-      boundOf: (config) => this.bounds.ofPartition(config),
+      accounts: this.accounts,
       libraries: () => this.system?.libraries.current ?? NO_LIBRARIES,
     });
   }
@@ -318,6 +338,7 @@ export class Replica implements ReplicaView {
       role: () => this.cluster.caughtUpRole(this.self),
       onRaised: () => {
         this.#checkPeers(); // Cuts the links to older builds.
+        this.accounts.followLevel();
         for (const member of this.members.values()) if (!isLeaderless(member)) member.groupLevel.check();
       },
     });
@@ -653,6 +674,8 @@ export class Replica implements ReplicaView {
     this.#guarded(() => this.#checkLevel());
     this.level.tick(nowMs);
     this.#probes.tick(nowMs);
+    this.accounts.nowMs = nowMs;
+    this.#sizeReports.tick(nowMs);
     this.#guarded(() => this.#factory.promises.tick(nowMs));
     this.#guarded(() => this.repair.tick(nowMs));
     const isSettled = this.admission.open && !this.repair.isBusy;
@@ -681,6 +704,10 @@ export class Replica implements ReplicaView {
       }
       if (isReadRoundMessage(message) && (group === READ_ROUNDS_GROUP || group === FRESHNESS_GROUP)) {
         (group === FRESHNESS_GROUP ? this.#probes : this.#readRounds).onMessage(message);
+        continue;
+      }
+      if (message.type === 'sizeReport') {
+        this.#sizeReports.onReport(message);
         continue;
       }
       if (isRebuildMessage(message) || isDigestMessage(message)) {

@@ -19,6 +19,7 @@ import { scriptCache, scriptsFailure } from '../../lua/index.js';
 import type { Consistency, Keyspace, ReadOptions, ReadWaiter } from '../router.js';
 import { runSupplyCall, SUPPLY_CALL } from './supply.js';
 import type { TimeShare } from '../time-share.js';
+import { withoutUses } from '../../kv/eviction/no-touch.js';
 
 /**
  * Maximum number of fetches for one call. A script needs another one whenever it reads a key's name from an undeclared
@@ -103,7 +104,8 @@ export class ReadCall implements ReadWaiter {
       this.#fetches--;
       return share.wait(kind, () => this.start(token));
     }
-    const run = (): Reply => runReadCall(reader, this.#call, limits, partitions !== undefined);
+    const look = (): Reply => runReadCall(reader, this.#call, limits, partitions !== undefined);
+    const run = this.#options.noTouch ? (): Reply => withoutUses(look) : look;
     const reply = share === undefined ? run() : share.run(kind, run);
     const missed = this.#misses.flatMap((misses) => [...misses]);
     const keys = storableKeys(

@@ -150,20 +150,20 @@ export class ReplicaKeyspaces {
       ...(mintClientId && { mintClientId }),
     });
     const identity = new IdentityProposer(group.member, mintClientId ?? randomUUID);
+    control.bounds.follow();
     group.onApplied = () => {
       control.scripts.follow();
       control.settings.follow();
-      if (group.member.hasCaughtUp) replica.bounds.follow(control.settings.stored);
+      control.bounds.follow();
       this.#options.onSystemChanged?.();
     };
     group.onChanged = () => {
-      if (group.member.hasCaughtUp) replica.bounds.followRecords(group.records, group.adopted.values());
+      control.bounds.follow();
       this.table.follow();
     };
     group.onCaughtUp = () => {
       control.databases.tick();
-      replica.bounds.follow(control.settings.stored);
-      replica.bounds.followRecords(group.records, group.adopted.values());
+      control.bounds.onCaughtUp();
     };
     group.onLeading = () => {
       identity.propose();

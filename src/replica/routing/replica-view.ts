@@ -13,7 +13,7 @@ import type { ClusterLevelView } from '../router.js';
 import type { Forwarder, HeldGroups } from './forwarding/index.js';
 import type { Repair } from '../control/repair/repair.js';
 import type { TimeShare } from '../time-share.js';
-import type { KeyspaceBounds } from '../control/keyspace-bounds.js';
+import type { Accounts } from '../accounts/accounts.js';
 
 /** The part of a replica that routing uses. `Replica` in loop/ implements it. */
 export interface ReplicaView {
@@ -24,7 +24,7 @@ export interface ReplicaView {
   readonly level: ClusterLevelView;
   /** The smallest old-space limit among the members of the cluster; Infinity if none is known. */
   readonly smallestHeapBytes: number;
-  readonly bounds: Pick<KeyspaceBounds, 'follow' | 'followRecords'>;
+  readonly accounts: Accounts;
   readonly share: TimeShare;
   /** Sends heartbeats that are due, from within a long command. */
   readonly keepAlive: () => void;

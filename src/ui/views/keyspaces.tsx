@@ -5,7 +5,7 @@ import type { ClusterView, GroupView, KeyspaceView, ReplicaView } from '../../ob
 import { Icon } from '../components/icon.js';
 import { Badge, Card, Empty, Notice, PageHeader, Scroll, TONE_ICONS, usePages } from '../components/parts.js';
 import { GROUP_HEALTH, hasLeaders, HealthBadge, sharesOf } from '../components/states.js';
-import { compareNames, formatCompact, formatCount, formatNames, plural, sum, UNKNOWN } from '../format.js';
+import { compareNames, formatBytes, formatCompact, formatCount, formatNames, plural, sum, UNKNOWN } from '../format.js';
 import type { ViewProps } from '../shell/app.js';
 import { linkTo } from '../shell/location.js';
 
@@ -44,6 +44,7 @@ export function Keyspaces({ cluster, parameters }: ViewProps): JSX.Element {
                 <th>Leaders</th>
                 <th class="number">Partitions</th>
                 <th class="number">Keys</th>
+                <th>Bound</th>
                 <th>In progress</th>
               </tr>
             </thead>
@@ -67,6 +68,17 @@ function leadersOf(keyspace: KeyspaceView): string {
   if (leaders.length === 0) return 'None';
   if (leaders.length > 3) return `on ${leaders.length} replicas`;
   return formatNames(leaders.map(([id, { leads }]) => (keyspace.groups.length === 1 ? id : `${id} (${leads})`)));
+}
+
+function Bound({ bound }: Required<Pick<KeyspaceView, 'bound'>>): JSX.Element {
+  const { counting, max_bytes: maxBytes, policy, stored_bytes: storedBytes } = bound;
+  const fill = `${counting ? '≥ ' : ''}${formatBytes(storedBytes)} of ${formatBytes(maxBytes)}`;
+  return (
+    <>
+      {policy === 'noeviction' && storedBytes > maxBytes ? <Badge tone="warn">{fill}</Badge> : fill}{' '}
+      <code class="tag">{policy}</code>
+    </>
+  );
 }
 
 function KeyspaceRow({
@@ -99,6 +111,7 @@ function KeyspaceRow({
         {counts.length > 0 && counts.length < groups.length && '≥ '}
         {formatCount(counts.length === 0 ? null : sum(counts))}
       </td>
+      <td>{keyspace.bound === undefined ? UNKNOWN : <Bound bound={keyspace.bound} />}</td>
       <td>
         {split !== null && (
           <Badge tone="info" icon="split">

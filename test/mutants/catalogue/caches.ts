@@ -4,6 +4,10 @@ import type { Mutant } from '../mutant.js';
 const CALM = { rule: 'none', plan: caching([['checkpoint', { target: 'all' }]], { everyMs: 3000 }) } as const;
 const USAGE = { rule: 'none', test: 'test/unit/kv/eviction/usage.test.ts' } as const;
 const EVICTOR = { rule: 'none', test: 'test/unit/replica/groups/evictor.test.ts' } as const;
+const ACCOUNTS = { rule: 'none', test: 'test/unit/replica/accounts/accounts.test.ts' } as const;
+const CLUSTER = { rule: 'none', test: 'test/unit/replica/accounts/cluster.test.ts' } as const;
+const ACCOUNT_FILE = 'src/replica/accounts/account.js';
+const LEDGER_FILE = 'src/replica/accounts/ledger.js';
 const EVICT_FILE = 'src/commands/evict.js';
 const EVICTOR_FILE = 'src/replica/groups/ordered/evictor.js';
 
@@ -14,14 +18,20 @@ export const CACHE_MUTANTS: readonly Mutant[] = [
     name: 'released-collection-counts',
     title: 'the elements of a deleted collection still count as stored',
     by: ['cache-counted'],
-    edits: [{ file: 'src/kv/eviction/usage.js', find: 'this.bytes -= this.#bytesOfId(id);', replace: '' }],
+    edits: [{ file: 'src/kv/eviction/usage.js', find: 'this.#grow(id, -this.#collections.get(id));', replace: '' }],
   },
   {
     ...CALM,
     name: 'partition-takes-whole-bound',
     title: 'each partition fills the bound of its whole keyspace',
     by: ['cache-bounded'],
-    edits: [{ file: 'src/replica/control/keyspace-bounds.js', find: ' / config.partitions', replace: '' }],
+    edits: [
+      {
+        file: LEDGER_FILE,
+        find: 'freeBytes = maxBytes - this.totals.bytes',
+        replace: 'freeBytes = maxBytes - size.bytes',
+      },
+    ],
   },
   {
     ...CALM,
@@ -29,6 +39,65 @@ export const CACHE_MUTANTS: readonly Mutant[] = [
     title: 'a volatile policy evicts keys without an expiry',
     by: ['cache-keeps'],
     edits: [{ file: 'src/kv/eviction/victims.js', find: "policy.startsWith('volatile-')", replace: 'false' }],
+  },
+  {
+    ...CALM,
+    name: 'partition-keeps-even-share',
+    title: 'a partition evicts beyond its even share while the keyspace has room',
+    by: ['cache-keeps'],
+    edits: [
+      { file: LEDGER_FILE, find: 'size.bytes + freeBytes / this.partitions', replace: 'maxBytes / this.partitions' },
+    ],
+  },
+  {
+    ...CALM,
+    name: 'evictor-keeps-first-policy',
+    title: 'a member goes on evicting after the change to noeviction',
+    by: ['cache-bounded'],
+    edits: [
+      {
+        file: EVICTOR_FILE,
+        find: 'policy === (kv.usage?.policy ?? null)',
+        replace: '(policy === null) === (kv.usage === null)',
+      },
+    ],
+  },
+  {
+    ...CALM,
+    name: 'script-passes-bound',
+    title: 'a script adds data to a full keyspace with boundScripts',
+    by: ['cache-bounded'],
+    edits: [{ file: 'src/commands/execute.js', find: 'host.full = full;', replace: '' }],
+  },
+  {
+    ...ACCOUNTS,
+    name: 'outdated-bound-evicts',
+    title: 'a restarted replica evicts by a bound that was raised meanwhile',
+    edits: [{ file: ACCOUNT_FILE, find: ' || !this.#host.isCurrent', replace: '' }],
+  },
+  {
+    ...ACCOUNTS,
+    name: 'alteration-outlives-keyspace',
+    title: 'a keyspace gets the altered bound of an earlier one of its name',
+    edits: [
+      {
+        file: 'src/replica/accounts/alterations.js',
+        find: 'alteration?.created === created',
+        replace: 'alteration !== undefined',
+      },
+    ],
+  },
+  {
+    ...CLUSTER,
+    name: 'remote-partitions-are-not-counted',
+    title: 'a replica counts only the placed partitions that it holds',
+    edits: [{ file: LEDGER_FILE, find: ' ?? this.#reported.get(partition)', replace: '' }],
+  },
+  {
+    ...CLUSTER,
+    name: 'policy-changes-beside-older-replica',
+    title: 'a policy changes although a replica of 0.5 would keep the old one',
+    edits: [{ file: 'src/kv/feature-level.js', find: 'ALTERATIONS_LEVEL = 5', replace: 'ALTERATIONS_LEVEL = 4' }],
   },
   {
     ...USAGE,

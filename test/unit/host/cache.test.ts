@@ -79,6 +79,11 @@ t.test('under noeviction, maxmemory counts stored bytes and not garbage, and del
     PATIENCE_MS,
     async () => (await talk('SET k0 v'))[0]?.startsWith('-OOM') || undefined,
   );
+  t.has(
+    await cluster.ask('n1', 'PUT', '/keyspaces/default.5/kv/k0', { value: 'v' }),
+    { status: 409 },
+    'also over HTTP',
+  );
   t.same(await talk('SELECT 0', 'SET own-bound v', 'SELECT 5'), ['+OK', '+OK', '+OK'], 'a cache is exempt');
   t.match(await warnings(), /keyspace_full[^}]*exceeds maxmemory \(1048576 bytes\)/);
   t.same(await talk('DBSIZE', 'DEL large'), [':101', ':1'], 'the bound of database 0 is not inherited');

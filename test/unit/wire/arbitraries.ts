@@ -351,6 +351,25 @@ const anyRepair: fc.Arbitrary<EngineMessage> = fc.oneof(
     .record({ id: number, index, majority: replicas, differing: replicas })
     .map((fields) => ({ type: 'digestVerdict', ...ROUTE, ...fields }) as const),
   flag.map((isDone) => ({ type: 'drain', ...ROUTE, isDone }) as const),
+  fc
+    .array(
+      fc.record(
+        {
+          partition: fc.nat(),
+          bytes: fc.nat(),
+          largeBytes: fc.nat(),
+          keyCount: fc.nat(),
+          isCounted: flag,
+          isExhausted: flag,
+          isImporting: flag,
+        },
+        { noNullPrototype: true },
+      ),
+    )
+    .map(
+      (sizes) =>
+        ({ type: 'sizeReport', ...ROUTE, keyspace: 'pages', partitions: 4, policy: 'allkeys-lru', sizes }) as const,
+    ),
   fc.uint8Array().map((hashes) => ({ type: 'keyUses', ...ROUTE, hashes }) as const),
   fc.record({ index, term }).map((fields) => ({ type: 'replayRequest', ...ROUTE, ...fields }) as const),
   fc

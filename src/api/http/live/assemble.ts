@@ -17,6 +17,7 @@ import { groupsOf, membershipsOf } from '../../../replica/routing/keyspace-admin
 import { databaseOf } from '../../databases.js';
 import type { MemberSample, RequestCounts, Sample } from './sample.js';
 import type { Observation } from './sampler.js';
+import { boundViewOf } from '../views/status.js';
 
 /** The findings in one view. A partition of a large cluster causes one for each pair of replicas. */
 const FINDINGS_MAX = 200;
@@ -142,6 +143,7 @@ function keyspaceView(router: Router, keyspace: Keyspace, known: Known): Keyspac
     engine,
     siblings: leaderless?.conflicts === 'siblings',
     reads: defaultConsistency,
+    ...boundViewOf(router, name),
     // The key count shows expiry in a leaderless group, where it is not a write.
     change_mark: sum(members.flatMap((group) => [...group.values()].map(({ applied, keys }) => 2 * applied + keys))),
     groups: groups.map((group, at) => groupView(group, members[at] ?? new Map(), copiesMin, known)),

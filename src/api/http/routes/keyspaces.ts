@@ -1,5 +1,5 @@
 import { KvorumError } from '../../../base/errors/error.js';
-import { BOUND_BYTES_MAX, EVICTION_POLICIES } from '../../../base/eviction.js';
+import { BOUND_BYTES_MAX, EVICTION_POLICIES, type BoundOptions } from '../../../base/eviction.js';
 import type { Json } from '../../../config/option.js';
 import { CONFLICTS } from '../../../config/topology.js';
 import { membershipsOf } from '../../../replica/routing/keyspace-admin.js';
@@ -12,7 +12,8 @@ import { integer, needed, type Field } from '../schema/fields.js';
 import { isJsonObject, member } from '../format/json.js';
 import { route, type RouteSpec } from '../route.js';
 import * as part from '../schema/json-schema.js';
-import { evictionOf } from '../views/status.js';
+import { boundViewOf, evictionOf } from '../views/status.js';
+import { CAPABILITY } from '../../../base/releases.js';
 
 /** The socket timeout for creating a keyspace, which waits for its first leaders. */
 const CREATE_MS = 25_000;
@@ -42,6 +43,7 @@ function view(router: Router, keyspace: Keyspace): Record<string, unknown> {
     siblings: leaderless?.conflicts === 'siblings',
     ...(leaderless !== null && { conflicts: leaderless.conflicts }),
     ...evictionOf(router, name),
+    ...boundViewOf(router, name),
     history: lineage === undefined ? null : historyText(lineage.history),
   };
 }
@@ -93,15 +95,43 @@ const CONFLICTS_FIELD: Field<string> = {
   },
 };
 
-const MAX_BYTES_FIELD: Field<number> = {
-  body: { max_bytes: { type: 'integer', minimum: 1, maximum: BOUND_BYTES_MAX } },
-  isNeeded: true,
+const BOUND_FIELD: Field<BoundOptions> = {
+  body: {
+    max_bytes: { type: 'integer', minimum: 0, maximum: BOUND_BYTES_MAX, description: '0 removes the bound' },
+    eviction: { type: 'string', enum: EVICTION_POLICIES },
+    bound_scripts: part.FLAG,
+  },
   read: (_exchange, body) => {
-    const bytes = body === null ? undefined : member(body, 'max_bytes');
-    if (typeof bytes === 'number' && Number.isInteger(bytes) && bytes >= 1 && bytes <= BOUND_BYTES_MAX) return bytes;
-    throw new KvorumError('bad_request', `"max_bytes" must be an integer from 1 to ${BOUND_BYTES_MAX}`);
+    const given = ['max_bytes', 'eviction', 'bound_scripts'].map((name) =>
+      body === null ? undefined : member(body, name),
+    );
+    const [maxBytes, policy, boundScripts] = given;
+    const eviction = EVICTION_POLICIES.find((each) => each === policy);
+    if (given.every((value) => value === undefined))
+      throw new KvorumError('bad_request', 'Give "max_bytes", "eviction" or "bound_scripts"');
+    if (maxBytes !== undefined && !isBound(maxBytes))
+      throw new KvorumError('bad_request', `"max_bytes" must be an integer from 0 to ${BOUND_BYTES_MAX}`);
+    if (eviction !== policy)
+      throw new KvorumError('bad_request', `"eviction" must be one of ${EVICTION_POLICIES.join(', ')}`);
+    if (boundScripts !== undefined && typeof boundScripts !== 'boolean')
+      throw new KvorumError('bad_request', '"bound_scripts" must be true or false');
+    return { maxBytes, eviction, boundScripts };
   },
 };
+
+function isBound(bytes: unknown): bytes is number {
+  return typeof bytes === 'number' && Number.isInteger(bytes) && bytes >= 0 && bytes <= BOUND_BYTES_MAX;
+}
+
+async function setBound(router: Router, name: string, change: BoundOptions): Promise<Record<string, unknown>> {
+  const system = controlOf(router);
+  const keyspace = await system.setBound(name, change);
+  const away = system.lacking(CAPABILITY.systemGroup);
+  const warnings = [
+    `Unreachable: ${away.join(', ')}. A replica that still runs keeps the old bound until it reconnects`,
+  ];
+  return { ...view(router, keyspace), ...(away.length > 0 && { warnings }) };
+}
 
 const KEYSPACE = {
   keyspace: part.TEXT,
@@ -119,6 +149,17 @@ const KEYSPACE = {
     description: 'The option `eviction`; absent if `maxmemory-policy` applies',
   }),
   max_bytes: part.maybe({ ...part.COUNT, description: 'The option `maxBytes`' }),
+  bound_scripts: part.maybe({ const: true, description: 'The option `boundScripts`' }),
+  bound: part.maybe({
+    ...part.record({
+      max_bytes: part.COUNT,
+      policy: { enum: EVICTION_POLICIES },
+      scripts: part.FLAG,
+      stored_bytes: part.COUNT,
+      counting: part.FLAG,
+    }),
+    description: 'The bound in force, from these options or from `maxmemory`, and the size of all partitions',
+  }),
   history: { type: ['string', 'null'], description: 'Differs between two creations of the name, and between clusters' },
 } as const;
 
@@ -206,16 +247,16 @@ export const KEYSPACE_ROUTES: readonly RouteSpec[] = [
     id: 'setMaxBytes',
     needs: 'admin',
     tag: 'admin',
-    summary: 'Change the bound of a keyspace',
-    description: 'For a keyspace that was created at run time with `maxBytes`. A cache evicts down to a lower bound.',
-    fields: { name: { path: { keyspace: part.TEXT } }, maxBytes: MAX_BYTES_FIELD },
-    response: part.responses([400, 404, 409, 415, 503, 504], { 200: part.json('Changed', KEYSPACE) }),
-    handle: (exchange, { maxBytes }, { name }) => {
+    summary: 'Change the bound or the eviction policy of a keyspace',
+    description:
+      'For a raft or semisync keyspace. An unwritten database such as `default.5` is created. A cache evicts down to a lower bound.',
+    fields: { name: { path: { keyspace: part.TEXT } }, change: BOUND_FIELD },
+    response: part.responses([400, 404, 409, 415, 503, 504], {
+      200: part.json('Changed', { ...KEYSPACE, warnings: part.maybe(part.list(part.TEXT)) }),
+    }),
+    handle: (exchange, { change }, { name }) => {
       exchange.extendTimeout(CREATE_MS);
-      const { router } = exchange;
-      exchange.later(controlOf(router).setMaxBytes(name, maxBytes), (keyspace) =>
-        exchange.json(200, view(router, keyspace)),
-      );
+      exchange.jsonLater(setBound(exchange.router, name, change));
     },
   }),
   route('POST', '/admin/keyspaces/:keyspace/split', {

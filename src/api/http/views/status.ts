@@ -7,6 +7,8 @@ import { absencesDocument } from './absences.js';
 import { ENGINE_VIEWS, partitionedStatus } from './engines.js';
 import { shortageOf } from './semisync.js';
 import { quorumRemedy } from '../../../replica/groups/semisync/refusals.js';
+import type { BoundView } from '../../../base/eviction.js';
+import type { KeyspaceView } from '../../../client/status.js';
 
 /** Builds the /status document: this replica, its keyspaces, the topology and its peer links. */
 export function statusDocument(router: Router): Record<string, unknown> {
@@ -71,8 +73,24 @@ function withoutWriteQuorum(router: Router, keyspace: Keyspace): readonly Record
   return [{ keyspace: keyspace.name, detail }];
 }
 
-/** The keyspace's options `eviction` and `maxBytes` at this replica, which `kvorum doctor` compares. */
-export function evictionOf(router: Router, name: string): { readonly eviction?: string; readonly max_bytes?: number } {
-  const { eviction, maxBytes } = router.configOf(name) ?? {};
-  return { ...(eviction !== undefined && { eviction }), ...(maxBytes !== undefined && { max_bytes: maxBytes }) };
+/** The account of a keyspace with a bound. */
+export function boundViewOf({ accounts }: Router, name: string): { readonly bound?: BoundView } {
+  const { options, status } = accounts.of(name);
+  if (status === null) return {};
+  const { isCounted, maxBytes, policy, storedBytes } = status;
+  const scripts = options.boundScripts === true;
+  return { bound: { max_bytes: maxBytes, policy, scripts, stored_bytes: storedBytes, counting: !isCounted } };
+}
+
+/** The options of the keyspace's bound at this replica, which `kvorum doctor` compares. */
+export function evictionOf(
+  { accounts }: Router,
+  name: string,
+): Pick<KeyspaceView, 'bound_scripts' | 'eviction' | 'max_bytes'> {
+  const { boundScripts, eviction, maxBytes } = accounts.of(name).options;
+  return {
+    ...(eviction !== undefined && { eviction }),
+    ...(maxBytes !== undefined && { max_bytes: maxBytes }),
+    ...(boundScripts === true && { bound_scripts: true }),
+  };
 }

@@ -15,7 +15,7 @@ import { needsCalls } from '../../leaderless.js';
 import { keyspaceOf, levelOf, type Client } from '../client.js';
 import { isCutOff, unlessCutOff } from '../cut-off.js';
 import { leaderlessRefusal } from '../leaderless.js';
-import { OUT_OF_MEMORY } from '../memory.js';
+import { maxMemoryRefusal } from '../max-memory.js';
 import { Refusal } from '../replies.js';
 import { writeReply } from '../reply-writer.js';
 import type { Request } from '../request.js';
@@ -69,7 +69,7 @@ function bound(client: Client, call: CallRequest, found: FoundFunction | undefin
 }
 
 function checkedCall(name: string, request: Request, client: Client): CallRequest | Refusal {
-  const { clock, memoryCap, router } = client.server;
+  const { router } = client.server;
   const failure = scriptsFailure();
   const refusal = failure === null ? unavailable(client, name) : Refusal.of(failure);
   if (refusal !== null) return refusal;
@@ -81,9 +81,8 @@ function checkedCall(name: string, request: Request, client: Client): CallReques
   const [isRead, writes] = [name === 'fcall_ro', !flags.includes('no-writes')];
   const error = refusedScript(call) ?? (isRead && writes ? NOT_READ_ONLY : null);
   if (error !== null) return Refusal.ofReply(error);
-  if (writes && !flags.includes('allow-oom') && memoryCap.isExceeded(client.keyspace, clock.monotonicMs()))
-    return OUT_OF_MEMORY;
-  return bound(client, call, found, isRead);
+  const full = writes && !flags.includes('allow-oom') ? maxMemoryRefusal(client) : null;
+  return full ?? bound(client, call, found, isRead);
 }
 
 export const FUNCTION_CALLS: readonly RespCommand[] = [

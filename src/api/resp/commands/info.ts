@@ -7,8 +7,8 @@ import { scriptCache } from '../../../lua/index.js';
 import { heldGroups, statusOf } from '../../../replica/routing/keyspace-admin.js';
 import { VERSION } from '../../../version.js';
 import { keyspaceOf, type Client } from '../client.js';
-import { countExpired, type Count } from '../expiring-keys.js';
-import { humanBytes, memoryLimitBytes, TOTAL_SYSTEM_MEMORY_BYTES } from '../memory.js';
+import { countEvicted, countExpired, type Count } from '../expiring-keys.js';
+import { humanBytes, TOTAL_SYSTEM_MEMORY_BYTES } from '../memory.js';
 import { redisAddress } from '../redis-address.js';
 import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
@@ -16,7 +16,7 @@ import { ownPartitions, slotGroups } from '../shards.js';
 import type { RespCommand } from './command.js';
 import { masterFollowed, modeOf, redisVersionOf, roleOf } from './handshake.js';
 import { followersOf, type Follower } from './role.js';
-import { boundOf, countEvicted } from '../stored-bytes.js';
+import { maxMemoryOf } from '../max-memory.js';
 
 /** The latency percentiles that Redis reports by default. */
 const PERCENTILES = [50, 99, 99.9];
@@ -142,7 +142,7 @@ function clients(client: Client): Fields {
 /** A field for each database with a bound. */
 function bounds({ server }: Client): Fields {
   return server.databases.flatMap((keyspace, database): Fields => {
-    const bound = keyspace === undefined ? null : boundOf(keyspace);
+    const bound = keyspace === undefined ? null : server.router.accounts.of(keyspace.name).status;
     if (bound === null) return [];
     const { isCounted, maxBytes, policy, storedBytes } = bound;
     const text = `stored_bytes=${storedBytes},max_bytes=${maxBytes},policy=${policy},counting=${Number(!isCounted)}`;
@@ -150,11 +150,14 @@ function bounds({ server }: Client): Fields {
   });
 }
 
-/** The section Memory describes the replica's thread; only `used_memory_rss` covers the whole process. */
+/**
+ * The section Memory. Monitors divide `used_memory` by `maxmemory`, so both describe the selected database if it has a
+ * bound, and otherwise the replica's thread. Only `used_memory_rss` covers the whole process.
+ */
 function memory(client: Client): Fields {
   const { rss, heapUsed, heapTotal, external, arrayBuffers } = process.memoryUsage();
-  const used = heapUsed + external;
-  const limit = client.server.settings.maxMemoryBytes ?? memoryLimitBytes();
+  const used = client.server.router.accounts.of(keyspaceOf(client).name).status?.storedBytes ?? heapUsed + external;
+  const { maxBytes: limit, policy } = maxMemoryOf(client);
   const libraries = client.server.router.system?.functions.known;
   return [
     ['used_memory', used],
@@ -168,7 +171,7 @@ function memory(client: Client): Fields {
     ['total_system_memory_human', humanBytes(TOTAL_SYSTEM_MEMORY_BYTES)],
     ['maxmemory', limit],
     ['maxmemory_human', humanBytes(limit)],
-    ['maxmemory_policy', client.server.settings.maxMemoryPolicy],
+    ['maxmemory_policy', policy],
     ...bounds(client),
     ['number_of_cached_scripts', scriptCache.size],
     ['number_of_functions', libraries?.functionCount ?? 0],

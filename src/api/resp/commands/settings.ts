@@ -10,6 +10,7 @@ import { EVICTION_POLICIES, policyNamed } from '../../../base/eviction.js';
 import { LUA_NUMBER_FORMATS, memoryOf } from '../../../config/redis-options.js';
 import { EVICTION_LEVEL } from '../../../kv/feature-level.js';
 import { possibleLevelOf } from './availability.js';
+import { maxMemoryOf } from '../max-memory.js';
 
 /** A parameter of CONFIG GET and CONFIG SET. */
 export interface Setting {
@@ -152,7 +153,7 @@ function integer(name: string, field: 'slowerThanMicros' | 'slowLogMax' | 'laten
 /** `maxmemory` reports the heap limit by default. Setting that same value disables the cap, also where the heap has another size. */
 const MAX_MEMORY: Setting = {
   name: 'maxmemory',
-  value: ({ server }) => String(server.settings.maxMemoryBytes ?? memoryLimitBytes()),
+  value: (client) => String(maxMemoryOf(client).maxBytes),
   stored: (text) => ['maxmemory', memoryOf(text) === memoryLimitBytes() ? null : text],
   change: (settings, text) => {
     const bytes = memoryOf(text);
@@ -164,7 +165,7 @@ const MAX_MEMORY: Setting = {
 
 const MAX_MEMORY_POLICY: Setting = {
   name: 'maxmemory-policy',
-  value: ({ server }) => server.settings.maxMemoryPolicy,
+  value: (client) => maxMemoryOf(client).policy,
   change: (settings, text) => {
     const policy = policyNamed(text);
     if (policy === undefined) return `argument(s) must be one of the following: ${EVICTION_POLICIES.join(', ')}`;

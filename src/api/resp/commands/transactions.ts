@@ -14,7 +14,7 @@ import { SUPPORTED_LEVEL } from '../../../state-machine/supported-level.js';
 import { needsCalls, needsOrder } from '../../leaderless.js';
 import { databaseNamed, keyspaceOf, levelOf, shareName, type Client } from '../client.js';
 import { leaderlessRefusal } from '../leaderless.js';
-import { OUT_OF_MEMORY } from '../memory.js';
+import { maxMemoryRefusal } from '../max-memory.js';
 import { Refusal, wrongArity } from '../replies.js';
 import { writeReply, type ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
@@ -213,8 +213,8 @@ function execRefusal(client: Client, request: Request): Refusal | null {
     const denied = refusedTo(client, queued.command, transaction.requestOf(queued));
     if (denied !== null) return new Refusal(discarded(`: ${denied.message}`).message, denied.code);
   }
-  if (transaction.needsMemory && client.server.memoryCap.isExceeded(client.keyspace, client.server.clock.monotonicMs()))
-    return discarded(`: ${OUT_OF_MEMORY.message}`);
+  const full = transaction.needsMemory ? maxMemoryRefusal(client) : null;
+  if (full !== null) return discarded(`: ${full.message}`);
   if (watches.isIncomplete) return discarded(': a WATCH before it has failed');
   return watches.isOther(keyspaceOf(client)) ? discarded(': the watched keys are in another keyspace') : null;
 }

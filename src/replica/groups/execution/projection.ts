@@ -1,7 +1,7 @@
 import { latin1Slice } from '../../../../native-like/bytes/index.js';
 import type { Revision } from '../../../base/brand.js';
 import type { BudgetLimits } from '../../../commands/budget.js';
-import { stageCalls, type StagedCalls } from '../../../commands/execute.js';
+import { stageCalls, type CallOptions, type StagedCalls } from '../../../commands/execute.js';
 import { ELEMENT_CHANGE_BYTES } from '../../../commands/metered-elements.js';
 import { LEADER_EVENTS_MAX, type StagedTransaction } from '../../../commands/transaction.js';
 import { BatchReader } from '../../../kv/batch-reader.js';
@@ -187,7 +187,7 @@ export class Projection {
   }
 
   /** Runs calls without changing the projection: under the leader's `limits`, or else as every replica will. */
-  stage(calls: Calls, limits?: BudgetLimits): StagedCalls {
+  stage(calls: Calls, limits?: BudgetLimits, full?: CallOptions['full']): StagedCalls {
     const keepsEvents = limits !== undefined; // A change set carries them.
     return stageCalls(this, calls, {
       wantsReplies: false,
@@ -195,6 +195,7 @@ export class Projection {
       eventsMax: LEADER_EVENTS_MAX,
       onProgress: this.onProgress,
       limits,
+      full,
     });
   }
 

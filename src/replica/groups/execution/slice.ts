@@ -50,6 +50,8 @@ export class Slice {
   hasRunaway = false;
   /** True if calls that meet a damaged block are refused. Otherwise `add` throws `checkpoint_corrupt`. */
   refusesDamage = true;
+  /** The error for scripts that add data, if the keyspace is full. */
+  scriptRefusal: KvorumError | null = null;
   readonly #projection: Projection;
   readonly #writer: ByteWriter;
   readonly #limits: BudgetLimits;
@@ -164,6 +166,7 @@ export class Slice {
       const staged = this.#projection.stage(
         calls,
         hurries ? limitsOf({ ...policy, timeMs: HURRIED_MS }) : this.#limits,
+        this.scriptRefusal === null ? undefined : { error: lineOf(this.scriptRefusal) },
       );
       if (!staged.tx.budget.isOutOfTime) return staged;
       this.hasRunaway ||= !hurries;

@@ -1,8 +1,7 @@
-import { groupLabel, indexAfter, type GroupId } from '../../../base/brand.js';
-import { KvorumError } from '../../../base/errors/error.js';
+import { indexAfter } from '../../../base/brand.js';
 import type { Bound } from '../../../base/eviction.js';
 import { evictCommand } from '../../../commands/evict.js';
-import type { KeyUses } from '../../../engines/messages.js';
+import type { KeyUses, PartitionSize } from '../../../engines/messages.js';
 import { BatchBuilder } from '../../../kv/batch-builder.js';
 import { appliedBytes } from '../../../kv/compressed-batch.js';
 import type { Usage } from '../../../kv/eviction/usage.js';
@@ -11,6 +10,7 @@ import type { LeaderLog } from '../execution/executor.js';
 import type { AppliedState } from './applied-state.js';
 import { countReport, UseReports, type UseReportsOptions } from './use-reports.js';
 import type { Victim } from '../../../kv/eviction/victims.js';
+import type { PartitionAccount } from '../../accounts/account.js';
 
 /** The bytes that the census reads per tick, in a few milliseconds. */
 const CENSUS_TICK_BYTES = 128 * 1024;
@@ -22,12 +22,14 @@ const CENSUS_TURN_BYTES = 16 * 1024 * 1024;
 const SLACK_SHARE = 0.05;
 /** Eviction frees this much more than it must, so that one entry makes room for many writes. */
 const HEADROOM = { share: 0.01, bytesMax: 1024 * 1024 } as const;
+/** The part of a partition's even share from which a key counts as large. */
+const LARGE_KEY_SHARE = 1 / 4;
 
 export interface EvictorOptions extends UseReportsOptions {
-  readonly group: GroupId;
+  readonly account: PartitionAccount;
   readonly state: Pick<AppliedState, 'index' | 'kv'>;
-  /** The group's share of its keyspace's bound; null if there is none. */
-  bound(): Bound | null;
+  /** False until the copy has caught up, so that its size may be long outdated. */
+  isCurrent(): boolean;
   /** The log, if this member leads and has applied all entries of its predecessors; otherwise null. */
   ledLog(): LeaderLog | null;
   /** False while no entry of the leader's own may be appended. */
@@ -36,13 +38,10 @@ export interface EvictorOptions extends UseReportsOptions {
   append(payload: Uint8Array): void;
 }
 
-/** Keeps a group within its bound: every member counts, and the leader logs evictions (kv/eviction/DESIGN.md). */
+/** Keeps a group within the limit that its account gives: every member counts, and the leader logs evictions (kv/eviction/DESIGN.md). */
 export class Evictor {
   readonly #options: EvictorOptions;
   readonly #reports: UseReports;
-  #bound: Bound | null = null;
-  /** True once the stored bytes were asked for, which are then counted even without a bound. */
-  #isMeasured = false;
   /** The written bytes with which the census has kept pace. */
   #pacedBytes = 0;
   /** The index of this leader's last eviction. */
@@ -58,43 +57,28 @@ export class Evictor {
     this.#reports = new UseReports(options);
   }
 
+  get #bound(): Bound | null {
+    return this.#options.account.keyspace.bound;
+  }
+
   /** False for a group that is no cache, and has nothing to do here. */
   get isActive(): boolean {
-    return this.#bound !== null || this.#isMeasured || this.#options.bound() !== null;
+    return this.#bound !== null || this.#options.state.kv.usage !== null;
   }
 
   /** False while the census, a report or an eviction needs ticks. */
   get isIdle(): boolean {
     if (!this.isActive) return true;
     const { usage } = this.#options.state.kv;
-    if (usage?.isCounted !== true || !this.#reports.isEmpty) return false;
-    return !this.#canEvict(usage) || usage.bytes <= (this.#bound?.maxBytes ?? Number.POSITIVE_INFINITY);
+    if (usage?.isCounted !== true || usage.policy !== this.#bound?.policy || !this.#reports.isEmpty) return false;
+    return !this.#canEvict(usage) || usage.bytes <= this.#options.account.limitBytes();
   }
 
   get status(): BoundStatus | undefined {
     const { usage } = this.#options.state.kv;
     if (this.#bound === null || usage === null) return undefined;
-    return { ...this.#bound, storedBytes: usage.bytes, isCounted: usage.isCounted };
-  }
-
-  /** Returns the stored bytes that are counted so far. The first call begins the census. */
-  measure(): number {
-    if (!this.#isMeasured) this.#options.wake();
-    this.#isMeasured = true;
-    return this.#options.state.kv.usage?.bytes ?? 0;
-  }
-
-  /** The error for writes that add data, while the bound is exceeded and no key is evictable; otherwise null. */
-  get refusal(): KvorumError | null {
-    if (this.#bound === null) return null;
-    const { usage } = this.#options.state.kv;
-    if (usage?.isCounted !== true || (usage.victims?.evictable ?? 0) > 0) return null;
-    if (this.#isImported) return null; // Like any import, import --follow is not stopped half-way by the bound.
-    const bound = this.#options.bound(); // CONFIG SET may have changed it since the last tick.
-    if (bound?.policy !== usage.policy || usage.bytes <= bound.maxBytes) return null;
-    const { maxBytes, policy } = bound;
-    const excess = `${groupLabel(this.#options.group)} stores more than its bound of ${maxBytes} bytes`;
-    return new KvorumError('keyspace_full', `${excess}, and ${policy} finds no key to evict`);
+    const maxBytes = Math.ceil(this.#bound.maxBytes / this.#options.account.partitions);
+    return { ...this.#bound, maxBytes, storedBytes: usage.bytes, isCounted: usage.isCounted };
   }
 
   /** True while the leader holds writes back for evictions to catch up. */
@@ -124,22 +108,40 @@ export class Evictor {
   run(isTick: boolean): void {
     if (isTick) this.#reports.flush();
     const usage = this.#followBound();
-    if (usage === null) return;
-    const { reader } = this.#options.state.kv;
-    if (reader.isSettled === true) usage.victims?.uses?.reserve(reader.size);
+    if (usage === null || this.#bound === null) return;
+    const { account } = this.#options;
     if (!usage.isCounted) this.#count(usage, isTick);
+    const shareBytes = this.#bound.maxBytes / account.partitions;
+    const size = this.#sizeOf(usage, shareBytes);
     const log = this.#options.ledLog();
-    if (log !== null && this.#bound !== null && this.#canEvict(usage)) this.#evict(usage, this.#bound, log);
+    usage.victims?.uses?.reserve(size.keyCount);
+    account.count(log !== null || this.#options.isCurrent() ? size : null);
+    if (log !== null && this.#canEvict(usage)) this.#evict(usage, account.limitBytes(), shareBytes, log);
     else this.#ceiling = Number.POSITIVE_INFINITY;
+  }
+
+  #sizeOf(usage: Usage, shareBytes: number): PartitionSize {
+    const { account, state } = this.#options;
+    const { reader } = state.kv;
+    const { bytes, isCounted, victims } = usage;
+    return {
+      partition: account.partition,
+      bytes,
+      largeBytes: usage.bytesFrom(LARGE_KEY_SHARE * shareBytes),
+      keyCount: reader.isSettled === true ? reader.size : 0,
+      isCounted,
+      isExhausted: isCounted && victims?.evictable === 0,
+      isImporting: this.#isImported,
+    };
   }
 
   /** Begins a census for a new policy, and for a state that a snapshot has replaced. */
   #followBound(): Usage | null {
     const { kv } = this.#options.state;
-    const bound = (this.#bound = this.#options.bound());
-    const policy = bound?.policy ?? (this.#isMeasured ? 'noeviction' : null);
+    const policy = this.#bound?.policy ?? null;
     if (policy === (kv.usage?.policy ?? null)) return kv.usage;
-    const usage = kv.trackUsage(policy);
+    const { keyspace, partitions } = this.#options.account;
+    const usage = kv.trackUsage(policy, { recency: keyspace.recency, partitions });
     if (usage !== null) usage.onRead = this.#reports.add;
     this.#pacedBytes = 0;
     this.#ceiling = Number.POSITIVE_INFINITY;
@@ -149,7 +151,7 @@ export class Evictor {
   #count(usage: Usage, isTick: boolean): void {
     const dueBytes = Math.min(CENSUS_TURN_BYTES, CENSUS_PACE * (usage.writtenBytes - this.#pacedBytes));
     this.#pacedBytes += dueBytes / CENSUS_PACE;
-    const bytes = (this.#bound === null ? 0 : dueBytes) + (isTick ? CENSUS_TICK_BYTES : 0);
+    const bytes = (this.#bound?.isSoft === true ? 0 : dueBytes) + (isTick ? CENSUS_TICK_BYTES : 0);
     if (bytes > 0) usage.count(bytes);
   }
 
@@ -166,11 +168,11 @@ export class Evictor {
     return isCounted && (victims?.evictable ?? 0) > 0 && isSettled === true && closed === 0;
   }
 
-  #evict(usage: Usage, { maxBytes }: Bound, log: LeaderLog): void {
+  #evict(usage: Usage, maxBytes: number, shareBytes: number, log: LeaderLog): void {
     const options = this.#options;
     const { bytes, victims } = usage;
     if (options.state.index < this.#evictionIndex) return;
-    this.#lowerCeiling(bytes, maxBytes);
+    this.#lowerCeiling(bytes, maxBytes, SLACK_SHARE * Math.max(maxBytes, shareBytes));
     if (victims === null || bytes <= maxBytes || !options.mayAppend()) return;
     const wantedBytes = bytes - maxBytes + Math.min(HEADROOM.share * maxBytes, HEADROOM.bytesMax);
     const choose = (): Victim[] => victims.choose(wantedBytes, (key, item) => usage.bytesOf(key, item));
@@ -187,8 +189,7 @@ export class Evictor {
   }
 
   /** Far above the bound, as after lowering it, writes get half of the freed bytes instead of waiting for the end. */
-  #lowerCeiling(bytes: number, maxBytes: number): void {
-    const slack = SLACK_SHARE * maxBytes;
+  #lowerCeiling(bytes: number, maxBytes: number, slack: number): void {
     const granted = bytes > maxBytes ? this.#freedBytes / 2 : 0;
     this.#ceiling = Math.max(maxBytes + slack, Math.min(this.#ceiling - granted, bytes + slack + granted));
     this.#freedBytes = 0;

@@ -26,7 +26,7 @@ import type { WriteLevels } from './write-levels.js';
 import type { LightCall } from '../../../kv/batch-builder.js';
 import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
 import type { GroupDisks } from '../../disks/group-disks.js';
-import type { Evictor } from './evictor.js';
+import type { PartitionAccount } from '../../accounts/account.js';
 import { mayGrow } from '../../../commands/removals.js';
 
 export interface OrderedKeyspaceOptions extends GroupKeyspaceOptions {
@@ -54,7 +54,7 @@ interface KeyspaceMember {
   readonly feed: ChangeFeed;
   readonly disks: GroupDisks | null;
   readonly groupLevel: Pick<GroupLevel, 'current' | 'stamp'>;
-  readonly evictor: Pick<Evictor, 'measure' | 'refusal'>;
+  readonly account: PartitionAccount | null;
   copy(): Promise<StateCopy>;
   asRetry(command: Command): Command;
 }
@@ -119,7 +119,7 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
     const { groupLevel, writes } = this.#member;
     const level = groupLevel.current;
     if (level < ADMISSION_LEVEL || (this.can.writeQuorum && this.leaderId !== this.#options.self)) return false;
-    if (this.refusal() !== null || !this.hasAmpleRoom || this.#member.evictor.refusal !== null) return false;
+    if (this.refusal() !== null || !this.hasAmpleRoom || this.#overBound(undefined) !== null) return false;
     writes.call({ name, words, level, limits: this.limits }, waiter, token);
     return true;
   }
@@ -138,15 +138,11 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
     }
   }
 
-  /** Refuses a put, or a command that adds data, in a group which is over its bound and cannot evict. */
+  /** Refuses a put, or a command that adds data, in a keyspace which is over its bound and cannot evict. */
   #overBound(options: WriteOptions | undefined, command?: Command): KvorumError | null {
-    const { refusal } = this.#member.evictor;
+    const refusal = this.#member.account?.keyspace.refusal ?? null;
     if (refusal === null || options?.ignoresBound === true) return null;
     return command === undefined || mayGrow(command) ? refusal : null;
-  }
-
-  measure(): number {
-    return this.#member.evictor.measure();
   }
 
   /** Refuses a command that an older member cannot decode, because that member would stop at its entry. */

@@ -44,7 +44,7 @@ import { GroupDisks } from '../../disks/group-disks.js';
 import type { ReclaimOrder } from '../common/log-retention.js';
 import type { Rejoin } from '../groups.js';
 import type { RejoinFloor } from '../../../storage/repair-record.js';
-import type { Bound } from '../../../base/eviction.js';
+import type { Holder, PartitionAccount } from '../../accounts/account.js';
 import { Evictor } from './evictor.js';
 import { PARKED_MS_MAX } from '../common/parked.js';
 import { Drainer } from './drainer.js';
@@ -91,8 +91,8 @@ export interface OrderedMemberOptions extends MemberOptions {
   readonly expectsHandover?: (damage: KvorumError) => boolean;
   /** See DrainerOptions.canAsk; false if absent. */
   readonly canDrain?: (peer: ReplicaId) => boolean;
-  /** See EvictorOptions.bound. */
-  readonly bound?: (() => Bound | null) | undefined;
+  /** Registers the member with the account of its keyspace; absent for the system group. */
+  readonly openAccount?: ((holder: Holder) => PartitionAccount) | undefined;
   /** Set for a member that is being rebuilt. */
   readonly rejoin?: Rejoin | undefined;
   /** Reports each applied entry to tests and to the simulator's checkers. */
@@ -128,7 +128,9 @@ export abstract class OrderedMember<
   readonly drainer: Drainer;
   readonly feed: AppliedChanges;
   readonly groupLevel: GroupLevel;
-  readonly evictor: Evictor;
+  /** Null for the system group, like `evictor`. */
+  readonly account: PartitionAccount | null;
+  readonly evictor: Evictor | null;
   /** The room on the members' disks; null if it is not monitored. */
   readonly disks: GroupDisks | null;
   protected readonly time: TimeEntries;
@@ -170,7 +172,8 @@ export abstract class OrderedMember<
     this.compressor = new BatchCompressor(stats, () => options.compresses?.(members()) === true);
     this.disks = this.#createDisks(options);
     this.executor = this.#createExecutor(options);
-    this.evictor = this.#createEvictor(options);
+    this.account = options.openAccount?.({ leads: () => this.#leadsAppliedLog(), wake: () => options.wake() }) ?? null;
+    this.evictor = this.account && this.#createEvictor(options, this.account);
     this.haltable = {
       state: this.applied,
       halts: (error) => options.halts?.(error) === true,
@@ -233,7 +236,9 @@ export abstract class OrderedMember<
       compressor: this.compressor,
       log: () => (this.closed ? null : this.core),
       append: (payload) => this.step({ type: 'propose', id: OWN_PROPOSAL, payload }),
-      isStalled: () => this.transfers.isStalled || this.disks?.isCongested === true || this.evictor.holdsWrites,
+      isStalled: () =>
+        this.transfers.isStalled || this.disks?.isCongested === true || this.evictor?.holdsWrites === true,
+      scriptRefusal: () => this.account?.keyspace.scriptRefusal ?? null,
       disks: this.disks,
       expectsHandover: options.expectsHandover,
       isOutvoted: () => this.withholdsState,
@@ -251,17 +256,14 @@ export abstract class OrderedMember<
     });
   }
 
-  #createEvictor(options: OrderedMemberOptions): Evictor {
+  #createEvictor(options: OrderedMemberOptions, account: PartitionAccount): Evictor {
     return new Evictor({
-      group: this.group,
+      account,
       self: options.self,
       state: this.applied,
-      bound: () => {
-        const bound = options.bound?.() ?? null;
-        return bound !== null && this.featureLevel >= EVICTION_LEVEL ? bound : null;
-      },
+      isCurrent: () => this.hasCaughtUp,
       ledLog: () => (this.#leadsAppliedLog() ? this.core : null),
-      mayAppend: () => !this.executor.holdsEffects && !this.transfers.isStalled,
+      mayAppend: () => this.featureLevel >= EVICTION_LEVEL && !this.executor.holdsEffects && !this.transfers.isStalled,
       append: (batch) => this.time.stamp(batch, (payload) => this.step({ type: 'propose', id: OWN_PROPOSAL, payload })),
       peers: () => this.peers,
       send: (message) => options.send(message),
@@ -270,8 +272,8 @@ export abstract class OrderedMember<
   }
 
   #runEvictor(isTick: boolean): void {
-    if (!this.evictor.isActive || this.closed || this.transfers.installs) return;
-    this.#unlessHalted(() => this.evictor.run(isTick));
+    if (this.evictor?.isActive !== true || this.closed || this.transfers.installs) return;
+    this.#unlessHalted(() => this.evictor?.run(isTick));
   }
 
   #createLevel({ clusterLevel }: OrderedMemberOptions): GroupLevel {
@@ -469,7 +471,7 @@ export abstract class OrderedMember<
   get quiescent(): boolean {
     if (this.core?.quiescent !== true || this.levels.waiting > 0 || !this.applied.kv.isSettled) return false;
     if (!this.executor.isIdle || !this.#replays.isIdle || this.applied.damage !== null) return false;
-    if (!this.evictor.isIdle) return false;
+    if (this.evictor?.isIdle === false) return false;
     return this.writes.pendingBatches === 0 && this.reads.pendingBatches === 0 && this.sessions.waiting === 0;
   }
 
@@ -515,7 +517,7 @@ export abstract class OrderedMember<
   onMessage(message: EngineMessage): void {
     if (message.type === 'clockReport') this.time.onReport(message);
     else if (message.type === 'drain') this.drainer.onMessage(message);
-    else if (message.type === 'keyUses') this.evictor.onReport(message);
+    else if (message.type === 'keyUses') this.evictor?.onReport(message);
     else if (message.type === 'replayResponse') this.writes.onReplayed(message);
     else if (message.type !== 'replayRequest') this.onEngineMessage(message);
     else if (!this.closed) this.#replays.onRequest(message);
@@ -632,7 +634,7 @@ export abstract class OrderedMember<
     this.#countChanges(status);
     this.time.forget();
     this.groupLevel.forget();
-    this.evictor.forget();
+    this.evictor?.forget();
     this.onChanged(status);
     if (core.logLost) this.#options.onFailed(logLost(this.group, this.logLostAdvice));
     if (status.leader !== null) this.#retryPostponed();
@@ -758,6 +760,7 @@ export abstract class OrderedMember<
    */
   stop(unknown: KvorumError, certain: KvorumError): void {
     this.closed = true;
+    this.account?.close();
     this.#replays.close();
     this.sessions.stop(certain);
     this.writes.failAll(unknown, certain);
@@ -774,6 +777,7 @@ export abstract class OrderedMember<
 
   async close(): Promise<void> {
     this.closed = true;
+    this.account?.close();
     this.#replays.close();
     await this.transfers.close();
   }

@@ -147,7 +147,7 @@ export class SemisyncKeyspace extends OrderedKeyspace {
       expiredKeys: this.#member.reader.expiredKeys,
       expiredFields: this.#member.reader.expiredFields,
       evictedKeys: this.#member.reader.evictedKeys,
-      bound: this.#member.evictor.status,
+      bound: this.#member.evictor?.status,
       checkpointIndex: this.#member.checkpointIndex,
       dataBytes: this.#member.dataBytes,
     };

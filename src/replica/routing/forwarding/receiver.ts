@@ -37,6 +37,7 @@ import { encodePlainPutAnswer } from './plain-write.js';
 import { decodeRequest, type ForwardedRead, type ForwardedWrite } from './request.js';
 import { asReadError } from '../../damage-errors.js';
 import type { TimeShare } from '../../time-share.js';
+import { withoutUses } from '../../../kv/eviction/no-touch.js';
 
 export interface ReceiverHost {
   readonly self: ReplicaId;
@@ -136,7 +137,9 @@ export class ForwardedRequests {
     const waiter: ReadWaiter = {
       onReadable: (_token, reader) => {
         try {
-          this.#serve(keyspace, request, answer, untilMs, reader);
+          const serve = (): void => this.#serve(keyspace, request, answer, untilMs, reader);
+          if (request.options.noTouch) withoutUses(serve);
+          else serve();
         } catch (error) {
           answer.fail(asReadError(error)); // The sender asks another holder.
         }

@@ -96,6 +96,7 @@ function readFields({ consistency, options }: ForwardedRead): Fields<'peer.Clien
     ...(range !== undefined && { range: { ...rangeFields(range), ...(keysOnly && { keysOnly }) } }),
     ...(call !== undefined && { call: encodeReplies([bytesOfKey(call.name), ...call.args]) }),
     ...(holds && { holds }),
+    ...(options.noTouch && { noTouch: true }),
     ...(call?.script && { scriptSha: call.script.sha, scriptCaller: encodeScriptCaller(call.script.caller) }),
     ...(call?.script?.caller.uses17Digits && { scriptLongDigits: true }),
     ...(call?.script?.target && { scriptFunction: call.script.target.name }),
@@ -157,6 +158,7 @@ function readRead(read: Messages['peer.ClientRead'], options: ReadOptions): Forw
       ...(isGiven(range) && { range: readRange(range), ...(range.keysOnly && { keysOnly: true }) }),
       ...(isGiven(call) && { call: { ...readCall(call), ...readScript(read) } }),
       ...(holds && { holds }),
+      ...(read.noTouch && { noTouch: true }),
     },
   };
 }

@@ -1,12 +1,13 @@
 import t from 'tap';
 import { commandOf } from '../../../../src/api/resp/across/move-side.js';
-import { groupId, replicaId, type LogIndex, type Term } from '../../../../src/base/brand.js';
+import { replicaId, type LogIndex, type Term } from '../../../../src/base/brand.js';
 import { OVERHEAD_BYTES, type Bound, type EvictionPolicy } from '../../../../src/base/eviction.js';
 import type { Entry } from '../../../../src/engines/entry.js';
 import { withTime } from '../../../../src/kv/batch-time.js';
 import type { Command, Operation } from '../../../../src/kv/types.js';
 import { Evictor } from '../../../../src/replica/groups/ordered/evictor.js';
 import { batchOf, fresh } from '../../kv/support.js';
+import { accountsOf } from '../../../fixtures/accounts.js';
 
 const KEY_BYTES = 100;
 
@@ -15,22 +16,22 @@ function keys(prefix: string, count: number): string[] {
 }
 
 function putOf(key: string, ttlMs?: number): Operation {
-  const value = new Uint8Array(KEY_BYTES - OVERHEAD_BYTES - key.length);
+  const value = new Uint8Array(Math.max(0, KEY_BYTES - OVERHEAD_BYTES - key.length));
   return { op: 'put', key, value, ...(ttlMs !== undefined && { ttlMs }) };
 }
 
 /** The leader of a cache, whose entries are applied on request. */
 class Leader {
-  bound: Bound | null;
+  readonly account = accountsOf().of('cache');
   index = 0 as LogIndex;
   readonly kv = fresh();
   readonly role = 'leader';
   readonly term = 1 as Term;
   readonly evictor: Evictor = new Evictor({
-    group: groupId('cache', 0),
+    account: this.account.open(0, 1, { leads: () => true, wake: () => undefined }),
     self: replicaId('n1'),
     state: this,
-    bound: () => this.bound,
+    isCurrent: () => true,
     ledLog: () => this,
     mayAppend: () => true,
     append: (payload) => void this.#payloads.push(payload),
@@ -43,6 +44,10 @@ class Leader {
   constructor(policy: EvictionPolicy, keysMax: number) {
     this.bound = { policy, maxBytes: keysMax * KEY_BYTES };
     this.evictor.run(true);
+  }
+
+  set bound(bound: Bound | null) {
+    this.account.define(undefined, {}, bound);
   }
 
   get lastIndex(): LogIndex {
@@ -108,6 +113,15 @@ t.test('volatile-ttl finds the keys that expire first behind many that never do'
   t.same([leader.read(kept), leader.read(late), leader.read(soon) <= 900], [30_000, 100, true]);
 });
 
+t.test('a victim is found behind many keys that share its long prefix', async (t) => {
+  const leader = new Leader('volatile-lru', 40_000);
+  const names = keys('p'.repeat(170), 20_010);
+  leader.write(names.slice(0, 19_990));
+  leader.write(names.slice(19_990), 9000);
+  leader.evictor.run(true);
+  t.equal(leader.lastIndex - leader.index, 1);
+});
+
 t.test('a cache without an evictable key refuses writes, and holds none', async (t) => {
   for (const [policy, prefix] of [
     ['volatile-lru', 'a'],
@@ -119,11 +133,11 @@ t.test('a cache without an evictable key refuses writes, and holds none', async 
     leader.write(keys(prefix, 20).map((key) => `${key}{a}`));
     const { evictor, kv } = leader;
     t.same(
-      [kv.reader.size, evictor.refusal?.code, evictor.holdsWrites, evictor.isIdle],
+      [kv.reader.size, leader.account.refusal?.code, evictor.holdsWrites, evictor.isIdle],
       [20, 'keyspace_full', false, true],
     );
     leader.bound = null;
-    t.equal(evictor.refusal, null);
+    t.equal(leader.account.refusal, null);
     evictor.run(true);
     t.same([kv.usage, evictor.isActive], [null, false]);
   }
@@ -182,7 +196,7 @@ t.test('the target of import --follow evicts only after its end', async (t) => {
     const [leader, names] = [new Leader('allkeys-lru', 100), keys('a', 300)];
     leader.commit(begin);
     leader.write(names);
-    t.same([leader.read(names), leader.evictor.holdsWrites, leader.evictor.refusal], [300, false, null]);
+    t.same([leader.read(names), leader.evictor.holdsWrites, leader.account.refusal], [300, false, null]);
     leader.commit(end);
     t.ok(leader.read(names) <= 100);
   }
@@ -193,9 +207,9 @@ t.test('a full keyspace takes the writes of import --follow until its end', asyn
     const leader = new Leader('noeviction', 10);
     leader.commit(begin);
     leader.write(keys('a', 20));
-    t.equal(leader.evictor.refusal, null);
+    t.equal(leader.account.refusal, null);
     leader.commit(end);
-    t.equal(leader.evictor.refusal?.code, 'keyspace_full');
+    t.equal(leader.account.refusal?.code, 'keyspace_full');
   }
 });
 

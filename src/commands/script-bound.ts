@@ -1,0 +1,50 @@
+import { CommandAborted } from '../kv/containment.js';
+import { integerOf, stringOf, wordOf } from './arguments.js';
+import type { ErrorReply } from './replies.js';
+import type { Transaction } from './transaction.js';
+import type { CallSpec } from './types.js';
+
+/** The longest value of a lease, and the longest life of a new one, which bound the bytes that leases add. */
+const LEASE = { valueBytes: 128, lifeMs: 5 * 60_000 } as const;
+const UNIT_MS: ReadonlyMap<string, number> = new Map([
+  ['px', 1],
+  ['ex', 1000],
+]);
+
+/**
+ * Judges the commands of one script in a full keyspace. As in Redis, the first write decides: it is refused if it may
+ * add data. Unlike in Redis, a move between keys and a lease pass, because a queue's workers begin with those.
+ */
+export class ScriptBound {
+  readonly #tx: Transaction;
+  readonly #refusal: ErrorReply;
+  #isAdmitted = false;
+  #hasLease = false;
+
+  constructor(tx: Transaction, refusal: ErrorReply) {
+    this.#tx = tx;
+    this.#refusal = refusal;
+  }
+
+  /** Lets all further commands pass. */
+  admit(): void {
+    this.#isAdmitted = true;
+  }
+
+  /** The error for a command, or null. A refusal after a lease throws, so that the script is undone as a whole. */
+  refusalOf(spec: CallSpec, flags: readonly string[], args: readonly Uint8Array[]): ErrorReply | null {
+    if (this.#isAdmitted || !spec.writes) return null;
+    if (spec.removes !== undefined || !flags.includes('denyoom')) this.admit();
+    else if (spec.name === 'set' && this.#isLease(args)) this.#hasLease = true;
+    else if (this.#hasLease) throw new CommandAborted(this.#refusal.error);
+    else return this.#refusal;
+    return null;
+  }
+
+  #isLease([key, value, ...options]: readonly Uint8Array[]): boolean {
+    const at = options.findIndex((option) => UNIT_MS.has(wordOf(option)));
+    if (at === -1 || value === undefined || value.length > LEASE.valueBytes) return false;
+    const lifeMs = Number(integerOf(options[at + 1])) * (UNIT_MS.get(wordOf(options[at])) ?? 1);
+    return lifeMs <= LEASE.lifeMs || this.#tx.has(stringOf(key));
+  }
+}

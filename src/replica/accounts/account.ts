@@ -1,0 +1,211 @@
+import { KvorumError } from '../../base/errors/error.js';
+import type { Bound, BoundOptions, BoundStatus } from '../../base/eviction.js';
+import { RELEASE_0_6 } from '../../base/releases.js';
+import type { KeyspaceConfig } from '../../config/topology.js';
+import type { PartitionSize, SizeReport } from '../../engines/messages.js';
+import { UseSketch, type UseTime } from '../../kv/eviction/use-sketch.js';
+import { Ledger, type Division } from './ledger.js';
+
+/** About the memory of an empty Redis, which refuses all writes under a lower `maxmemory`. Test suites rely on that. */
+const EMPTY_BYTES = 512 * 1024;
+
+/** The facts about the replica that all of its accounts share. */
+export interface AccountHost extends UseTime {
+  /** False until the replica has caught up with the system group. A bound that was since raised would delete keys. */
+  readonly isCurrent: boolean;
+  readonly level: number;
+  /** The memory that the replica's thread uses. */
+  readonly memoryBytes: number;
+  /** The size of the checkpoints and logs of a keyspace whose engine does not count stored bytes. */
+  leaderlessBytes(keyspace: string): number;
+}
+
+/** The local member of a partition. */
+export interface Holder {
+  leads(): boolean;
+  wake(): void;
+}
+
+/** A member's access to the account of its keyspace. */
+export interface PartitionAccount {
+  readonly keyspace: Pick<KeyspaceAccount, 'bound' | 'recency' | 'refusal' | 'scriptRefusal'>;
+  readonly partition: number;
+  readonly partitions: number;
+  /** The stored bytes above which the partition evicts; Infinity while it must not. */
+  limitBytes(): number;
+  /** Enters the size of the local copy; null while that is outdated. */
+  count(size: PartitionSize | null): void;
+  close(): void;
+}
+
+/** The partitions of one count. During a split, the children store the same keys as their parents. */
+interface Layout {
+  readonly ledger: Ledger;
+  readonly holders: Map<number, Holder>;
+  /** The division for which the holders were last woken. */
+  wokenFor?: Division;
+}
+
+/** The size, bound and policy of one keyspace. Eviction, refusals and every report to users read them here. */
+export class KeyspaceAccount {
+  readonly name: string;
+  /** The keyspace's own options, with their changes at run time. */
+  options: BoundOptions = {};
+  /** The bound in force, from `options` or from `maxmemory`. */
+  bound: Bound | null = null;
+  readonly #host: AccountHost;
+  readonly #layouts = new Map<number, Layout>();
+  #current: Layout;
+  #config: KeyspaceConfig | undefined;
+  #recency: UseSketch | null = null;
+  #error: KvorumError | null = null;
+
+  constructor(name: string, host: AccountHost) {
+    this.name = name;
+    this.#host = host;
+    this.#current = this.#layoutOf(1);
+  }
+
+  /** The last uses of the keys, for LRU eviction and for OBJECT IDLETIME. */
+  get recency(): UseSketch {
+    return (this.#recency ??= UseSketch.ofRecency(this.#host));
+  }
+
+  /** True if the keyspace's members record the uses of keys in `recency`. */
+  get isLru(): boolean {
+    return this.bound?.policy.endsWith('-lru') === true;
+  }
+
+  get isHeld(): boolean {
+    return [...this.#layouts.values()].some(({ holders }) => holders.size > 0);
+  }
+
+  /** True if other replicas need the sizes of the partitions that this one leads. */
+  get needsReports(): boolean {
+    return this.bound !== null && this.#config?.placement !== undefined && !this.#isLeaderless;
+  }
+
+  get #isLeaderless(): boolean {
+    return this.#config !== undefined && 'conflicts' in this.#config;
+  }
+
+  get #storedBytes(): number {
+    return this.#isLeaderless ? this.#host.leaderlessBytes(this.name) : this.#current.ledger.totals.bytes;
+  }
+
+  /** The bound and the size of the whole keyspace; null without a bound. */
+  get status(): BoundStatus | null {
+    if (this.bound === null) return null;
+    const { partitions, totals } = this.#current.ledger;
+    const isCounted = this.#config === undefined || this.#isLeaderless || totals.counted === partitions;
+    return { ...this.bound, storedBytes: this.#storedBytes, isCounted };
+  }
+
+  /** The error for writes that add data, while the keyspace exceeds its bound and no key is evictable; otherwise null. */
+  get refusal(): KvorumError | null {
+    const { bound } = this;
+    if (bound === null || !this.#isFull(bound)) return null;
+    const detail =
+      bound.isSoft === true
+        ? "command not allowed when used memory > 'maxmemory'."
+        : `${this.name} stores more than its bound of ${bound.maxBytes} bytes, and ${bound.policy} finds no key to evict`;
+    return (this.#error ??= new KvorumError('keyspace_full', detail));
+  }
+
+  /** Like `refusal`, for the commands of scripts. */
+  get scriptRefusal(): KvorumError | null {
+    return this.options.boundScripts === true ? this.refusal : null;
+  }
+
+  #isFull({ isSoft, maxBytes, policy }: Bound): boolean {
+    const { ledger } = this.#current;
+    const { bytes, exhausted, importing, known } = ledger.totals;
+    if (importing > 0) return false;
+    if (isSoft === true) return this.#host.memoryBytes > maxBytes && EMPTY_BYTES + this.#storedBytes > maxBytes;
+    return bytes > this.#roomOf(ledger) && (exhausted === known || policy === 'noeviction');
+  }
+
+  /** The bytes that the partitions of known size may store. A leader of 0.5 reports no size, and keeps an even share. */
+  #roomOf(ledger: Ledger): number {
+    if (this.bound === null || !this.#host.isCurrent) return Number.POSITIVE_INFINITY;
+    const unreported = this.#host.level < RELEASE_0_6.level ? ledger.partitions - ledger.totals.known : 0;
+    return this.bound.maxBytes * (1 - unreported / ledger.partitions);
+  }
+
+  /** Takes the keyspace's definition. `config` is absent for an unwritten database. */
+  define(config: KeyspaceConfig | undefined, options: BoundOptions, bound: Bound | null): void {
+    const before = this.bound;
+    this.#config = config;
+    this.options = options;
+    this.bound = bound;
+    this.#error = null;
+    this.#current = this.#layoutOf(config?.partitions ?? 1);
+    for (const [partitions, layout] of this.#layouts) {
+      if (layout.holders.size === 0 && layout !== this.#current) this.#layouts.delete(partitions);
+      if (bound?.policy === before?.policy) this.#wakeEvictors(layout);
+      else {
+        layout.ledger.clear(); // Each member begins a new census.
+        for (const holder of layout.holders.values()) holder.wake();
+      }
+    }
+  }
+
+  #layoutOf(partitions: number): Layout {
+    const layout = this.#layouts.get(partitions) ?? { ledger: new Ledger(partitions, this.#host), holders: new Map() };
+    this.#layouts.set(partitions, layout);
+    return layout;
+  }
+
+  /** Registers the local member of a partition, which replaces an earlier one. */
+  open(partition: number, partitions: number, holder: Holder): PartitionAccount {
+    const layout = this.#layoutOf(partitions);
+    const { holders, ledger } = layout;
+    holders.set(partition, holder);
+    ledger.count(partition, null);
+    const count = (size: PartitionSize | null): void => {
+      if (holders.get(partition) === holder && ledger.count(partition, size)) this.#onResized(layout);
+    };
+    const close = (): void => {
+      if (holders.get(partition) !== holder) return;
+      holders.delete(partition);
+      ledger.count(partition, null);
+    };
+    const limitBytes = (): number => ledger.limitOf(partition, this.#roomOf(ledger));
+    return { keyspace: this, partition, partitions, limitBytes, count, close };
+  }
+
+  #onResized(layout: Layout): void {
+    if (this.isLru) this.recency.reserve(layout.ledger.totals.keys, layout.holders.size);
+    if (layout.ledger.partitions > 1) this.#wakeEvictors(layout);
+  }
+
+  /** A quiescent partition may have to make room for the writes to another one. */
+  #wakeEvictors(layout: Layout): void {
+    const { holders, ledger } = layout;
+    const room = this.#roomOf(ledger);
+    if (ledger.totals.bytes <= room || this.bound?.policy === 'noeviction') return;
+    const division = ledger.divide(room);
+    if (division === layout.wokenFor) return;
+    layout.wokenFor = division;
+    for (const [partition, holder] of holders) {
+      if ((ledger.countOf(partition)?.bytes ?? 0) > ledger.limitOf(partition, room)) holder.wake();
+    }
+  }
+
+  /** The sizes of the partitions that this replica leads. */
+  get report(): Pick<SizeReport, 'partitions' | 'policy' | 'sizes'> {
+    const { holders, ledger } = this.#current;
+    const sizes = [...holders].flatMap(([partition, holder]) =>
+      holder.leads() ? (ledger.countOf(partition) ?? []) : [],
+    );
+    return { partitions: ledger.partitions, policy: this.bound?.policy ?? '', sizes };
+  }
+
+  onReport({ partitions, policy, sizes }: SizeReport): void {
+    const { ledger } = this.#current;
+    if (!this.needsReports || partitions !== ledger.partitions) return;
+    // Under another policy, other keys are evictable.
+    for (const size of sizes) ledger.report(policy === this.bound?.policy ? size : { ...size, isExhausted: false });
+    this.#onResized(this.#current);
+  }
+}

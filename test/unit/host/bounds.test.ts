@@ -1,0 +1,112 @@
+/** The account of a keyspace as Redis clients see it. */
+import { Queue, Worker } from 'bullmq';
+import { Redis } from 'ioredis';
+import t, { type Test } from 'tap';
+import type { BoundOptions } from '../../../src/base/eviction.js';
+import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
+import { TestCluster } from '../../cluster/test-cluster.js';
+
+const VALUE = 'v'.repeat(1000);
+const OOM = { message: /OOM .*bound of/ };
+const settings = { timing: { electionTimeoutMs: [1000, 2000] }, storage: { fsync: false } };
+const cluster = await TestCluster.start(t, { hosts: 'this thread', replicas: 1, settings });
+const admin = cluster.client('n1');
+
+function until(what: string, holds: () => Promise<boolean>): Promise<true> {
+  return eventually(what, PATIENCE_MS, async () => (await holds()) || undefined);
+}
+
+async function open(t: Test, db: number, bound: BoundOptions): Promise<Redis> {
+  await admin.setBound(String(db), bound);
+  const redis = new Redis({ host: '127.0.0.1', port: cluster.replica('n1').redisPort, db, maxRetriesPerRequest: null });
+  t.teardown(() => redis.disconnect());
+  await until('all keys are counted', async () => !(await redis.info('memory')).includes('counting=1'));
+  return redis;
+}
+
+function keys(prefix: string, count: number): string[] {
+  return Array.from({ length: count }, (_, at) => `${prefix}${at}`);
+}
+
+t.test('INFO, CONFIG GET and the list of keyspaces give the account of one database', async (t) => {
+  const redis = await open(t, 1, { maxBytes: 5000, eviction: 'volatile-lfu' });
+  await redis.set('k', VALUE);
+  t.match(await redis.info('memory'), /used_memory:1026\r.*\nmaxmemory:5000\r.*maxmemory_policy:volatile-lfu\r/s);
+  t.same(await redis.call('CONFIG', 'GET', 'maxmemory', 'maxmemory-policy'), [
+    'maxmemory',
+    '5000',
+    'maxmemory-policy',
+    'volatile-lfu',
+  ]);
+  t.same(
+    (await admin.keyspaces()).map(({ bound }) => bound),
+    [undefined, { max_bytes: 5000, policy: 'volatile-lfu', scripts: false, stored_bytes: 1026, counting: false }],
+  );
+  await redis.select(0);
+  t.match(await redis.info('memory'), /maxmemory_policy:noeviction/);
+});
+
+t.test('with boundScripts, the first write decides whether a script runs in a full keyspace', async (t) => {
+  const redis = await open(t, 2, { maxBytes: 500 });
+  const add = "return redis.call('RPUSH', 'list', 'x')";
+  await redis.set('k', VALUE);
+  t.equal(await redis.eval(add, 0), 1, 'without the option all scripts run');
+  await admin.setBound('2', { boundScripts: true });
+  await t.rejects(redis.eval(`redis.call('GET', 'k') ${add}`, 0), OOM);
+  t.match(await redis.multi().eval(add, 0).exec(), [[OOM]]);
+  t.equal(await redis.eval(`redis.call('DEL', 'none') ${add}`, 0), 2);
+  t.equal(await redis.eval(`#!lua flags=allow-oom\n${add}`, 0), 3);
+  const register = (name: string, flags: string): string =>
+    `redis.register_function{function_name='${name}', callback=function() ${add} end, flags={${flags}}}`;
+  await redis.function('LOAD', `#!lua name=jobs\n${register('plain', '')} ${register('allowed', "'allow-oom'")}`);
+  await t.rejects(redis.fcall('plain', 0), OOM);
+  t.equal(await redis.fcall('allowed', 0), 4);
+  const lease = "redis.call('SET', 'lease', ARGV[1], 'EX', ARGV[2])";
+  await t.rejects(redis.eval(lease, 0, VALUE, 200), OOM);
+  await t.rejects(redis.eval(lease, 0, 'me', 9000), OOM);
+  await t.rejects(redis.eval(`${lease} ${add}`, 0, 'me', 200), OOM);
+  t.equal(await redis.exists('lease'), 0, 'a refused script has no effect');
+  for (const seconds of [200, 9000]) t.equal(await redis.eval(`return ${lease}`, 0, 'me', seconds), 'OK');
+});
+
+t.test('a full BullMQ queue refuses jobs, and its worker drains it', async (t) => {
+  const connection = await open(t, 3, { maxBytes: 1_000_000, boundScripts: true });
+  const queue = new Queue('mail', { connection, defaultJobOptions: { removeOnComplete: true, attempts: 2 } });
+  for (const options of [{}, { priority: 1 }, { delay: 1 }]) await queue.add('job', VALUE, options);
+  await admin.setBound('3', { maxBytes: 1 });
+  await t.rejects(queue.add('job', VALUE), OOM);
+  const outcomes: string[] = [];
+  const worker = new Worker(
+    'mail',
+    async (job, token = '') => {
+      await job.extendLock(token, 600_000);
+      if (job.attemptsMade === 0) throw new Error('The first attempt fails');
+    },
+    { connection },
+  );
+  worker.on('error', ({ message }) => outcomes.push(message)).on('completed', () => outcomes.push('completed'));
+  await until('all jobs have ended', async () => outcomes.length >= 3);
+  await Promise.all([worker.close(), queue.close()]);
+  t.same(outcomes, ['completed', 'completed', 'completed']);
+});
+
+t.test('no audit of cold keys makes LRU evict the hot ones', async (t) => {
+  const redis = await open(t, 4, { maxBytes: 42_000, eviction: 'allkeys-lru' });
+  const [hot, cold] = [keys('hot', 10), keys('cold', 30)];
+  const audit = (command: string): Promise<unknown> =>
+    Promise.all(
+      cold.flatMap((key) => [
+        redis.call(command, key),
+        redis.multi().call(command, key).exec(),
+        ...['EVAL', 'EVAL_RO'].map((name) => redis.call(name, `return redis.call('${command}', KEYS[1])`, 1, key)),
+      ]),
+    );
+  await Promise.all([...hot, ...cold].map((key) => redis.set(key, VALUE)));
+  await redis.mget(hot);
+  for (const command of ['TTL', 'EXISTS', 'TYPE']) await audit(command);
+  await Promise.all(cold.flatMap((key) => [redis.memory('USAGE', key), redis.object('ENCODING', key)]));
+  await redis.call('CLIENT', 'NO-TOUCH', 'ON');
+  await audit('GET');
+  for (const key of keys('new', 15)) await redis.set(key, VALUE);
+  t.same([await redis.exists(hot), (await redis.exists(cold)) < 20], [10, true]);
+});

@@ -1,0 +1,112 @@
+import fc from 'fast-check';
+import t from 'tap';
+import { replicaId, revision } from '../../../../src/base/brand.js';
+import type { BoundOptions } from '../../../../src/base/eviction.js';
+import type { KeyspaceConfig } from '../../../../src/config/topology.js';
+import type { PartitionSize } from '../../../../src/engines/messages.js';
+import { optionsInForce, withChange, type Definition } from '../../../../src/replica/accounts/alterations.js';
+import { Ledger } from '../../../../src/replica/accounts/ledger.js';
+import { accountsOf } from '../../../fixtures/accounts.js';
+
+const CACHE = { maxBytes: 1000, eviction: 'allkeys-lru' } as const;
+const PAGES: KeyspaceConfig = { name: 'pages', engine: 'raft', reads: 'linearizable', partitions: 2, ...CACHE };
+const HOLDER = { leads: () => true, wake: () => undefined };
+const EMPTY: PartitionSize = {
+  partition: 0,
+  bytes: 0,
+  largeBytes: 0,
+  keyCount: 0,
+  isCounted: true,
+  isExhausted: false,
+  isImporting: false,
+};
+const N1 = replicaId('n1');
+
+/** The bytes that each partition keeps under a bound of 1000. */
+function kept(...given: readonly Partial<PartitionSize>[]): number[] {
+  const ledger = new Ledger(given.length, { seconds: 0 });
+  const sizes = given.map((size, partition) => ({ ...EMPTY, ...size, partition }));
+  for (const size of sizes) ledger.count(size.partition, size);
+  return sizes.map(({ bytes, partition }) => Math.min(bytes, ledger.limitOf(partition, 1000)));
+}
+
+function defined(options: BoundOptions, created = 0): Definition {
+  return { config: PAGES, options, created };
+}
+
+t.test('the fullest partitions make room, and only beyond the bound', async (t) => {
+  t.same(kept({ bytes: 990 }, { bytes: 10 }, {}), [990, 10, 0]);
+  t.same(kept({ bytes: 990 }, { bytes: 500 }, { bytes: 100 }), [450, 450, 100]);
+  t.same(kept({ bytes: 900, isExhausted: true }, { bytes: 200 }), [900, 100], 'for keys that cannot be evicted');
+  t.same(kept({ bytes: 700, largeBytes: 400 }, { bytes: 400 }, { bytes: 400 }), [600, 200, 200], 'for a large key');
+  t.same(kept({ bytes: 5000, largeBytes: 5000 }, { bytes: 400 }), [750, 250], 'large keys leave room for others');
+});
+
+t.test('the limits free exactly the excess', async (t) => {
+  const size = fc
+    .tuple(fc.nat(400), fc.nat(400), fc.boolean())
+    .map(([small, largeBytes, isExhausted]) => ({ bytes: small + largeBytes, largeBytes, isExhausted }));
+  const sum = (all: readonly number[]): number => all.reduce((total, each) => total + each, 0);
+  const property = fc.property(fc.array(size, { minLength: 1 }), (sizes) => {
+    const pinned = sum(sizes.map(({ bytes, isExhausted }) => (isExhausted ? bytes : 0)));
+    return Math.round(sum(kept(...sizes))) === Math.max(pinned, Math.min(1000, sum(sizes.map(({ bytes }) => bytes))));
+  });
+  t.equal(fc.check(property, { numRuns: 500 }).counterexample, null);
+});
+
+t.test('a division of many partitions is reused briefly, and never frees more than the excess', async (t) => {
+  const time = { seconds: 0 };
+  const ledger = new Ledger(1024, time);
+  const count = (partition: number, bytes: number): boolean => ledger.count(partition, { ...EMPTY, partition, bytes });
+  for (const partition of [0, 1]) count(partition, 501);
+  const first = ledger.divide(1000);
+  count(1, 0);
+  count(0, 1003);
+  t.same([ledger.divide(1000) === first, ledger.limitOf(0, 1000)], [true, 1000]);
+  time.seconds++;
+  t.equal(ledger.divide(1000).levelBytes, 1000);
+});
+
+t.test('a restarted replica evicts only once it knows whether the bound was raised meanwhile', async (t) => {
+  const accounts = accountsOf([PAGES], true);
+  const partition = accounts.of('pages').open(0, 2, HOLDER);
+  partition.count({ ...EMPTY, bytes: 9000 });
+  t.equal(partition.limitBytes(), Infinity);
+  const raised = {
+    created: 0,
+    revision: revision(1),
+    options: withChange(defined(CACHE), undefined, { maxBytes: 8000 }, N1),
+  };
+  accounts.follow(
+    { settings: new Map(), records: new Map(), adopted: new Map(), alterations: new Map([['pages', raised]]) },
+    true,
+  );
+  t.equal(partition.limitBytes(), 8000);
+});
+
+t.test('a partition that a replica of 0.5 may lead keeps its even share', async (t) => {
+  const partition = accountsOf([PAGES], false, 4).of('pages').open(0, 2, HOLDER);
+  partition.count({ ...EMPTY, bytes: 900 });
+  t.equal(partition.limitBytes(), 500);
+});
+
+t.test('the children of a split are not counted beside their parents', async (t) => {
+  const account = accountsOf([PAGES]).of('pages');
+  account.open(0, 2, HOLDER).count({ ...EMPTY, bytes: 900 });
+  account.open(1, 4, HOLDER).count({ ...EMPTY, partition: 1, bytes: 450 });
+  t.has(account.status, { storedBytes: 900, isCounted: false });
+});
+
+t.test('an altered option holds until the topology changes that option', async (t) => {
+  const altered = {
+    created: 0,
+    revision: revision(1),
+    options: withChange(defined(CACHE), undefined, { eviction: 'noeviction' }, N1),
+  };
+  t.same(optionsInForce(defined({ ...CACHE, maxBytes: 5 }), altered), { maxBytes: 5, eviction: 'noeviction' });
+  const edited = defined({ ...CACHE, eviction: 'volatile-ttl' });
+  t.same(optionsInForce(edited, altered), edited.options);
+  t.same(withChange(edited, altered, {}, N1), [], 'its origin deletes it');
+  t.same(withChange(edited, altered, {}, replicaId('n2')), altered.options, 'another file may be outdated');
+  t.same(optionsInForce(defined(CACHE, 7), altered), CACHE, 'a later keyspace of that name is not altered');
+});
