@@ -48,6 +48,15 @@ export interface SavedLibrary {
   readonly code_base64: string;
 }
 
+/** A key that a MOVE had taken out of a partition, and that the part holds among its keys. Names are byte strings. */
+export interface MovingKey {
+  readonly key: string;
+  /** The key's name in the part, which differs if a client had reused its own. */
+  readonly saved_as: string;
+  /** The destination keyspace; absent if that has refused the key. */
+  readonly to?: string;
+}
+
 /** Header of a part: one replica's point-in-time copy of one partition. */
 export interface PartHead extends KeyspaceSettings {
   readonly partition: number;
@@ -59,6 +68,9 @@ export interface PartHead extends KeyspaceSettings {
   readonly since?: number;
   /** The active write quorum of a `semisync` group, which may differ from the keyspace's options. */
   readonly write_quorum?: number;
+  /** True if the group was in import mode. */
+  readonly importing?: true;
+  readonly moving?: readonly MovingKey[];
   readonly replica: string;
   readonly taken_at_ms: number;
   /** Approximate number of keys, for progress display; expired keys may be included. */

@@ -5,6 +5,7 @@ import type { ClusterSettings } from '../backup/settings.js';
 import { isKvorumError, KvorumError } from '../base/errors/error.js';
 import type { Body } from './answers.js';
 import { percentEncode, toBytes } from './bytes.js';
+import { commandJson, toReplyOrError, type Command, type Reply } from './collections.js';
 import { followed, rankOfView, settled, type Goal } from './member-progress.js';
 import type {
   MemberChangeOptions,
@@ -59,11 +60,15 @@ export interface BackupOptions extends CallOptions {
   readonly expiringFields?: boolean | undefined;
   /** True if the caller reads backup format 5. Otherwise a partition that holds a key above 1,900 bytes is refused. */
   readonly longKeys?: boolean | undefined;
+  /** Whether to include the keys that an unfinished MOVE has taken. */
+  readonly moving?: boolean;
 }
 
 export interface RestoreOptions extends CallOptions {
   /** The random id that the frames of one collection with several chunks share. */
   readonly load?: number | undefined;
+  /** Whether the keyspace is in import mode, and so takes expired values too. */
+  readonly importing?: boolean;
 }
 
 export interface FunctionLibrary {
@@ -163,14 +168,22 @@ export class AdminClient {
    * sent.
    */
   async openBackup(keyspace: string, options: BackupOptions = {}): Promise<AsyncIterable<Uint8Array>> {
-    checkOptions('openBackup', options, [...CALL, 'collections', 'expiringFields', 'history', 'longKeys', 'since']);
-    const { collections, expiringFields, history, longKeys, since, ...call } = options;
+    checkOptions('openBackup', options, [
+      ...CALL,
+      'collections',
+      'expiringFields',
+      'history',
+      'longKeys',
+      'moving',
+      'since',
+    ]);
+    const { collections, expiringFields, history, longKeys, moving, since, ...call } = options;
     const reads = {
       collections: collections === true ? 'true' : undefined,
       expiring_fields: expiringFields === true ? 'true' : undefined,
       long_keys: longKeys === true ? 'true' : undefined,
     };
-    const path = `/admin/backup${query({ keyspace, since, history, ...reads })}`;
+    const path = `/admin/backup${query({ keyspace, since, history, moving: moving === true ? 'true' : undefined, ...reads })}`;
     return await this.requests.open(path, { timeoutMs: CHECKPOINT_MS, ...call });
   }
 
@@ -194,11 +207,26 @@ export class AdminClient {
 
   /** Writes the items of one backup frame. Idempotent. */
   async restoreItems(keyspace: string, items: Uint8Array, options: RestoreOptions = {}): Promise<RestoredItems> {
-    checkOptions('restoreItems', options, [...CALL, 'load']);
-    const path = `/admin/restore${query({ keyspace, load: options.load })}`;
+    checkOptions('restoreItems', options, [...CALL, 'load', 'importing']);
+    const path = `/admin/restore${query({ keyspace, load: options.load, importing: options.importing === true ? 'true' : undefined })}`;
     // The request is idempotent, so it is retried on any replica like a read.
     const { expired, keys } = await this.requests.call({ kind: 'read', method: 'POST', path, bytes: items }, options);
     return { keys: Number(keys), expired: Number(expired) };
+  }
+
+  /** One step of `kvorum import --follow`, which a compare-and-swap makes idempotent. */
+  async importCommands(
+    keyspace: string,
+    commands: readonly Command[],
+    options: CallOptions = {},
+  ): Promise<{ readonly replies: readonly (Reply | KvorumError)[]; readonly revision: number }> {
+    checkOptions('importCommands', options, CALL);
+    const [path, body] = [`/admin/import${query({ keyspace })}`, { commands: commands.map(commandJson) }];
+    const { replies, revision } = await this.requests.call(
+      { kind: 'read', method: 'POST', path, body, forLeader: true },
+      options,
+    );
+    return { replies: (replies as readonly unknown[]).map(toReplyOrError), revision: Number(revision) };
   }
 
   /** Users, tokens and keyspace options for a backup, the hashes of passwords and tokens included. */

@@ -76,6 +76,8 @@ const KINDS = {
   collections: FLAG,
   expiringFields: FLAG,
   longKeys: FLAG,
+  moving: FLAG,
+  importing: FLAG,
   consistency: TEXT,
   context: TEXT,
   cursor: TEXT,

@@ -1,9 +1,11 @@
+import { groupLabel } from '../base/brand.js';
 import { systemClock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import { backgroundScheduler, type Scheduler } from '../base/scheduler.js';
 import type { Metrics } from '../observe/metrics.js';
 import {
   certificateWarnings,
+  IMPORT_REMEDY,
   WarningJudge,
   type FollowerPosition,
   type Vitals,
@@ -54,7 +56,9 @@ export class Warnings {
   get all(): readonly Warning[] {
     const others = this.#all.filter(
       ({ name }) =>
-        !/^(certificate_|copy_|copies_|partitions_|keyspace_full$|replica_empty$|founder_|address_not_)/.test(name),
+        !/^(certificate_|copy_|copies_|partitions_|keyspace_full$|replica_empty$|import_|founder_|address_not_)/.test(
+          name,
+        ),
     );
     const linked = this.#sources.transport.status().flatMap(({ connected, peer }) => (connected ? String(peer) : []));
     const lasting = others.filter(({ name, peer = '' }) => name !== 'peer_unreachable' || !linked.includes(peer));
@@ -79,6 +83,7 @@ export class Warnings {
       })),
       ...repairWarnings(replica.repair.status()),
       ...partitionWarnings(replica),
+      ...importWarnings(replica),
       ...boundWarnings(replica),
     ];
   }
@@ -125,6 +130,15 @@ export class Warnings {
   close(): void {
     this.#stop();
   }
+}
+
+function importWarnings({ members }: Replica): Warning[] {
+  const groups = [...members.values()].filter(
+    (member) => member instanceof OrderedMember && member.reader.isImporting === true,
+  );
+  const keyspaces = new Set(groups.map(({ group }) => groupLabel(group).replace(/\/\d+$/, '')));
+  const detail = `${[...keyspaces].sort().join(', ')}: no key expires or is evicted during an import --follow. ${IMPORT_REMEDY}`;
+  return groups.length === 0 ? [] : [{ name: 'import_unfinished', detail }];
 }
 
 function ofRaft({ raftMembers }: Replica): FollowerPosition[] {

@@ -5,7 +5,6 @@
 import type { Revision } from '../base/brand.js';
 import { ByteWriter } from './byte-writer.js';
 import { FIRST_ID, NEXT_ID_KEY, prefixOf, type ElementReader } from './collections/elements.js';
-import { afterPrefix } from './prefix.js';
 import { decodeItem, encodeItem } from './records.js';
 import type { Item, KeyString } from './types.js';
 
@@ -27,7 +26,7 @@ export const PRIVATE = {
 
 export interface PrivateRange {
   readonly start: string;
-  readonly end: string | null;
+  readonly end: string;
 }
 
 /** The records that a flush of all keys deletes. Only these may hold a collection. */
@@ -39,7 +38,7 @@ export const SWEPT: PrivateRange = { start: FLUSHED.start, end: rangeOfKind(PRIV
 export const IMPORT_MODE = `${PRIVATE.group}importing`;
 
 export function rangeOfKind(kind: string): PrivateRange {
-  return { start: NEXT_ID_KEY + kind, end: afterPrefix(NEXT_ID_KEY + kind) };
+  return { start: NEXT_ID_KEY + kind, end: `${NEXT_ID_KEY}${kind}\xff` };
 }
 
 /** A character that is no byte, so that no request can spell it. */

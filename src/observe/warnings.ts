@@ -27,10 +27,13 @@ export const WARNING_NAMES = [
   'partitions_unavailable',
   'copies_missing',
   'keyspace_full',
+  'import_unfinished',
   'founder_unguarded',
   'address_not_followed',
 ] as const;
 export type WarningName = (typeof WARNING_NAMES)[number];
+
+export const IMPORT_REMEDY = 'Let it catch up and exit. If it cannot, as without Redis, run `kvorum import --finish`';
 
 /** The replication progress of a follower in a group that this replica leads. */
 export interface FollowerPosition {

@@ -1,3 +1,4 @@
+import type { MovingKey } from '../backup/documents.js';
 import type { BackupItem } from '../backup/items.js';
 import type { GroupId, LogIndex, ReplicaId, Revision, Term } from '../base/brand.js';
 import type { EngineStatus } from '../engines/engine.js';
@@ -211,6 +212,10 @@ export type KeyKind = 'collection' | 'long';
 
 /** A point-in-time snapshot of one group's keys, read in chunks while the group keeps running. */
 export interface StateCopy {
+  /** True if the group was in import mode. */
+  readonly isImporting?: boolean;
+  /** The keys that a MOVE has taken, which `next` leaves out, in the order of their saved names. */
+  moving?(): readonly { readonly facts: MovingKey; read(): BackupItem | CopiedCollection }[];
   /** The revision of the snapshot's last change; in a leaderless group, its Lamport counter. */
   readonly revision: number;
   readonly keys: number;

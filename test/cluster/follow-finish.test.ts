@@ -1,4 +1,3 @@
-import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { KvorumError } from '../../src/base/errors/error.js';
@@ -15,9 +14,9 @@ import { startReferenceRedis } from '../fixtures/redis-server.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { arrived, AT_ONCE, failure, inSync, moveFrom, say, sourceOf } from './following.js';
 
-t.test('without Redis, Ctrl-C ends the importer, and --finish restores the expiries', async (t) => {
+t.test('without Redis, Ctrl-C ends the importer, and --finish ends import mode', async (t) => {
   const [redis, url] = await sourceOf(t, startReferenceRedis, AT_ONCE);
-  const { cli, client, follow } = await moveFrom(t, url);
+  const { cli, client, cluster, follow } = await moveFrom(t, url);
   const atMs = Date.now() + 800_000;
   await say(redis, `SET a 1 PXAT ${atMs}; HSET h f 1; HPEXPIREAT h ${atMs} FIELDS 1 f`);
   const impatient = await inSync(follow());
@@ -38,6 +37,17 @@ t.test('without Redis, Ctrl-C ends the importer, and --finish restores the expir
   importer.signal('SIGINT');
   t.match(await failure(importer), /^4[^]*--finish/);
   t.match(await cli('doctor'), { exit: 9, stdout: /import_unfinished/ });
+  t.match(
+    await (await fetch(`${cluster.nodes[0]?.endpoints.http}/metrics`)).text(),
+    /^kvorum_warning\{.*import_unfinished.* 1$/m,
+  );
+  t.same(
+    [await client.command(['PEXPIRETIME', 'a']), await client.count()],
+    [atMs, 3],
+    'a true expiry, and no foreign key',
+  );
+  await t.rejects(client.importCommands('default', [['private.set', 'move:1{a}', '1']]), { code: /^bad_request$/ });
+  await t.rejects(client.command(['import.end', '{0}']), { code: /^bad_request$/ });
   t.match(await cli('import', '--finish'), { exit: 0 });
   t.same(
     await client.commands([
@@ -58,9 +68,9 @@ async function interruptTransaction(t: Test) {
   await say(redis, 'MULTI; INCR a; SET m 1; MOVE m 1; SELECT 1; INCR m; EXEC');
   const failing = (keyspace: string): KvorumClient => {
     const each = connect({ node: String(cluster.nodes[0]?.endpoints.http), keyspace });
-    const commandsIf = each.commandsIf.bind(each);
-    each.commandsIf = (condition, commands) =>
-      commands[0]?.[0] === 'RESTORE' ? Promise.reject(new KvorumError('forbidden')) : commandsIf(condition, commands);
+    const send = each.importCommands.bind(each);
+    each.importCommands = (name, commands) =>
+      commands[1]?.[0] === 'RESTORE' ? Promise.reject(new KvorumError('forbidden')) : send(name, commands);
     return each;
   };
   const findings = new Findings();
@@ -88,33 +98,21 @@ t.test('--finish completes a transaction that has reached only one database', as
   t.equal(await client.count({ prefix: 'kvorum:' }), 0);
 });
 
-t.test('--finish releases a keyspace that was restored from a backup during the import', async (t) => {
+t.test('a backup during an import restores true expiries, and no import', async (t) => {
   const [redis, url] = await sourceOf(t, startReferenceRedis, AT_ONCE);
   const { cli, cluster, finish, follow } = await moveFrom(t, url);
   const [atMs, file] = [Date.now() + 800_000, join(testDirectory(t), 'during.backup')];
   await say(redis, `SET a 1 PXAT ${atMs}`);
   const importer = await inSync(follow());
-  t.match(await cli('backup', file), { exit: 0, stderr: /--finish` after restoring/ });
+  const warned = { exit: 0, stderr: /default was saved during an import/ };
+  t.match(await cli('backup', file), warned);
   await finish(importer);
-  t.match(await cli('restore', file, '--keyspace', 'default', '--into', 'copy'), {
-    exit: 0,
-    stderr: /warning: copy: .*--finish/,
-  });
-  t.match(await cli('doctor'), { stdout: /import_unfinished +copy: / });
-  t.match(await cli('import', '--finish'), { exit: 2, stderr: /as after a restore/ });
-  const copy = connect({ node: String(cluster.nodes[0]?.endpoints.http), keyspace: 'copy' });
-  t.teardown(() => copy.close());
+  t.match(await cli('restore', file, '--keyspace', 'default', '--into', 'copy'), warned);
+  using copy = connect({ node: String(cluster.nodes[0]?.endpoints.http), keyspace: 'copy' });
   t.same([await copy.command(['PEXPIRETIME', 'a']), await copy.count()], [atMs, 1]);
-});
-
-t.test('--finish does not vouch for the transactions of a restored import, and redoes none', async (t) => {
-  const { cli, client } = await interruptTransaction(t);
-  const file = join(testDirectory(t), 'during.backup');
-  t.match(await cli('backup', file), { exit: 0 });
-  t.match(await cli('restore', file, '--overwrite'), { exit: 0 });
-  t.match(await cli('import', '--finish'), { exit: 2, stderr: /as after a restore[^]*Expiries are restored/ });
-  t.equal(await client.count({ prefix: 'kvorum:' }), 0);
+  await copy.put('kvorum:loading:follow', 'x');
   t.match(await cli('import', '--finish'), { exit: 0, stdout: /^no import is unfinished/ });
+  t.equal(await copy.count(), 2, 'the name of the checkpoint of 0.5 is an ordinary one');
 });
 
 t.test('a restore over an unfinished import outlasts a failover at any of its requests', async (t) => {
@@ -125,7 +123,7 @@ t.test('a restore over an unfinished import outlasts a failover at any of its re
   const names = new Map(chain.summary.keyspaces.map((name) => [name, name]));
   const ignore = (): void => undefined;
   const options = { names, isWhole: true, overwrite: true, keys: true, users: false, bump: 1 };
-  for (const method of ['delete', 'keyspaces', 'scan', 'status'] as const) {
+  for (const method of ['keyspaces', 'scan', 'status'] as const) {
     let calls = 0;
     const login = new RestoreLogin((keyspace = 'default') => {
       const each = connect({ node: String(cluster.nodes[0]?.endpoints.http), keyspace });
@@ -140,19 +138,5 @@ t.test('a restore over an unfinished import outlasts a failover at any of its re
     await restoreBackup(chain, login, { ...options, warn: ignore, onProtected: ignore, onProgress: ignore });
     t.same([calls > 1, (await client.get('a'))?.value], [true, '1'], method);
   }
-});
-
-t.test('exports say that an import is unfinished, and their lines bring back no checkpoint', async (t) => {
-  const { cli, client } = await interruptTransaction(t);
-  t.match(await cli('export', '--format', 'rdb'), {
-    exit: 2,
-    stderr: /left out: the true expiries of keyspace default/,
-  });
-  const [lines, file] = [await cli('export'), join(testDirectory(t), 'during.jsonl')];
-  t.match(lines, { exit: 0, stderr: /--finish` after importing/ });
-  writeFileSync(file, lines.stdout);
-  t.match(await cli('import', '--finish'), { exit: 0 });
-  t.match(await cli('import', file), { exit: 0, stderr: /--finish` after importing/ });
-  t.match(await cli('import', '--finish'), { exit: 2, stderr: /no checkpoint/ });
-  t.equal(await client.count({ prefix: 'kvorum:' }), 0);
+  t.match(await cli('import', '--finish'), { exit: 2, stderr: /or a restore, and the last batch may be incomplete/ });
 });

@@ -1,10 +1,6 @@
 import { once } from 'node:events';
 import { createServer, type AddressInfo, type Socket } from 'node:net';
 import t from 'tap';
-import { KvorumError } from '../../src/base/errors/error.js';
-import { Checkpoint } from '../../src/cli/transfer/follow/checkpoint.js';
-import { Lane, type Offsets } from '../../src/cli/transfer/follow/lane.js';
-import { Marker } from '../../src/cli/transfer/follow/marker.js';
 import { startValkeyServer } from '../fixtures/redis-server.js';
 import { arrived, AT_ONCE, failure, inSync, moveFrom, say, sourceOf } from './following.js';
 
@@ -85,40 +81,4 @@ t.test('a stream of Redis 6 has times to live, and a command that Kvorum lacks i
   replicas[0]?.write(encoded('JSON.SET doc $ 1'));
   t.equal(await importer.ended(), 2);
   t.match(importer.stderr, /JSON.SET on the key doc, which Kvorum lacks/);
-});
-
-t.test('an importer that was deposed while suspended has no lease for a load', async (t) => {
-  const { client } = await moveFrom(t, '');
-  const suspended = await Checkpoint.claim(client, true);
-  suspended[Symbol.dispose]();
-  using second = await Checkpoint.claim(client, true);
-  await second.checkLease();
-  await t.rejects(suspended.checkLease(), { message: /Another import/ });
-});
-
-t.test('a batch whose response is lost counts once, and that of a deposed importer never', async (t) => {
-  const { client } = await moveFrom(t, '');
-  const commandsIf = client.commandsIf.bind(client);
-  client.commandsIf = async (...args) => {
-    client.commandsIf = commandsIf;
-    await commandsIf(...args);
-    throw new KvorumError('outcome_unknown');
-  };
-  const [first, second] = [new Marker<number>(client, ''), new Marker<number>(client, '')];
-  await first.commit(1, [['INCR', 'n']]);
-  await second.commit(await second.read());
-  await t.rejects(first.commit(2, [['INCR', 'n']]), { message: /Another import/ });
-  t.equal(await client.command(['GET', 'n']), '1');
-});
-
-t.test('an unsupported option stops the import although its reply is lost', async (t) => {
-  const { client } = await moveFrom(t, '');
-  using checkpoint = await Checkpoint.claim(client, true);
-  const commandsIf = client.commandsIf.bind(client);
-  client.commandsIf = (...args) => commandsIf(...args).then(() => null);
-  for (const loss of ['with the response', 'with the importer']) {
-    const lane = await Lane.claim(new Marker<Offsets>(client, '{0}'), checkpoint, true);
-    lane.add({ key: 'k', origin: { master: 0, offset: 1 }, command: ['SET', 'k', 1, 'NOVEL'] });
-    await t.rejects(lane.flush(), { message: /SET on the key k.*syntax error/ }, loss);
-  }
 });

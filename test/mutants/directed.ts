@@ -95,6 +95,19 @@ export function caching(actions: readonly Action[], setting: Setting = {}): Plan
   return directed(actions, { everyMs: 1000, ...setting, expected: 0, clients: 0, knobs, mixed });
 }
 
+/** A small cluster that repairs itself, whose only clients import a stream and move keys between databases. */
+export function importing(actions: readonly Action[], setting: Setting = {}): Plan {
+  const clients = (['import', 'databases'] as const).map((kind) => ({
+    kind,
+    seed: setting.seed ?? 1,
+    fromMs: 0,
+    thinkMeanMs: 60,
+  }));
+  const mixed = { isCreated: false, partitions: 1, clocksAheadMs: [0, 0, 0], clients };
+  const knobs = { repairs: true, leaseReads: false };
+  return directed(actions, { everyMs: 1000, ...setting, expected: 0, clients: 0, knobs, mixed });
+}
+
 /** A small cluster with distant replicas, whose only clients stream commands without a pause. `copies` places the keyspace. */
 export function streaming(actions: readonly Action[], setting: Setting = {}, copies: number | null = 2): Plan {
   const seeds = [1, 2, 3, 4].map((at) => 10 * (setting.seed ?? 1) + at);

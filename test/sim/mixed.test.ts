@@ -29,6 +29,7 @@ for (const engine of SIMULATED_ENGINES) {
         collectionsRenamed,
         firstWrites,
         functionsCalled: mixed.functionsCalled,
+        importsResumed: mixed.importsResumed,
         jobsPopped,
         jobsPoppedBlocking,
         keysEvicted: mixed.keysEvicted,

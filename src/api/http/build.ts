@@ -8,6 +8,7 @@ import { isRefused } from './middleware/closing.js';
 import { isGzip, wantsGzip } from './format/coding.js';
 import type { ServerContext } from './context.js';
 import { Exchange } from './exchange.js';
+import { IMPORT_ROUTES } from './routes/import.js';
 import { NO_COMPILERS, openApiDocument, type DescribedRoute } from './schema/openapi.js';
 import { readBody } from './middleware/read-body.js';
 import { route, type RouteSpec } from './route.js';
@@ -135,6 +136,7 @@ function registerAll(app: FastifyInstance, routes: RouteTable, context: ServerCo
     ...CERTIFICATE_ROUTES,
     ...KEYSPACE_ROUTES,
     ...BACKUP_ROUTES,
+    ...IMPORT_ROUTES,
     ...FUNCTION_ROUTES,
     ...MEMBER_ROUTES,
     ...PLACEMENT_ROUTES,

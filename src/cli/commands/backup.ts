@@ -3,11 +3,12 @@ import type { Command } from 'commander';
 import type { PartSummary } from '../../backup/checker.js';
 import type { BackupHead } from '../../backup/documents.js';
 import { KvorumError } from '../../base/errors/error.js';
+import { keyspacesMarkedBy05 } from '../transfer/follow/legacy/marks.js';
 import { isSameFile, withFiles } from '../transfer/input-file.js';
-import { unfinishedKeyspaces } from '../transfer/follow/marker.js';
 import { OutputFile } from '../transfer/output-file.js';
 import { readEarlier } from '../transfer/earlier-backup.js';
 import { bytesText, Progress } from '../transfer/progress.js';
+import { unfinishedWarnings } from '../transfer/restore-unfinished.js';
 import { takeBackup } from '../transfer/take-backup.js';
 import { printJson } from '../output/json.js';
 import { formatTable } from '../output/table.js';
@@ -61,7 +62,7 @@ async function run(path: string, flags: BackupFlags, command: Command): Promise<
     const earlier =
       since === undefined ? null : await withFiles([since], ([from = since]) => readEarlier(from, onRead));
     const onProgress = (bytes: number, name: string): void => progress.show(() => `${bytesText(bytes)}, ${name}`);
-    const followed = await unfinishedKeyspaces(clientOf(command), (name) =>
+    const followed = await keyspacesMarkedBy05(clientOf(command), (name) =>
       clientOf(command, undefined, undefined, name),
     );
     const { bytes, head, keys, parts } = await takeBackup(clientOf(command), file, {
@@ -73,7 +74,7 @@ async function run(path: string, flags: BackupFlags, command: Command): Promise<
     await file.finish();
     progress.end();
     const isFollowed = followed.some(({ keyspace }) => names.length === 0 || names.includes(keyspace));
-    const warnings = [...warningsOf(head, users), ...(isFollowed ? [FOLLOWED] : [])];
+    const warnings = [...warningsOf(head, users), ...unfinishedWarnings(parts), ...(isFollowed ? [FOLLOWED] : [])];
     for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
     if (wantsJson(command) && !file.isStdout)
       return printJson({ file: path, keys, bytes, parts, ...userCounts(head), warnings });

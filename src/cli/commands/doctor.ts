@@ -6,8 +6,7 @@ import type { Status } from '../../client/status.js';
 import { findingsOf, type Examined, type Finding } from '../../observe/findings.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
-import { UNFINISHED } from '../transfer/follow/context.js';
-import { unfinishedKeyspaces } from '../transfer/follow/marker.js';
+import { keyspacesMarkedBy05, UNFINISHED_05 } from '../transfer/follow/legacy/marks.js';
 import { clientCommand, clientOf, nodesIn, wantsJson } from './client-command.js';
 import { learnMembers } from './learn-members.js';
 
@@ -36,11 +35,12 @@ export function doctorCommand(): Command {
     });
 }
 
+/** Replicas warn of import mode themselves, which an import of 0.5 does not use. */
 async function importFindings(command: Command, examined: readonly Examined[]): Promise<Finding[]> {
   const node = examined.find(({ status }) => typeof status !== 'string')?.node ?? null;
   if (node === null) return [];
-  const views = await unfinishedKeyspaces(clientOf(command, 5000, node), (name) => clientOf(command, 5000, node, name));
-  const detail = `${views.map(({ keyspace }) => keyspace).join(', ')}: ${UNFINISHED}`;
+  const views = await keyspacesMarkedBy05(clientOf(command, 5000, node), (name) => clientOf(command, 5000, node, name));
+  const detail = `${views.map(({ keyspace }) => keyspace).join(', ')}: ${UNFINISHED_05}`;
   return views.length === 0 ? [] : [{ replica: 'cluster', finding: 'import_unfinished', detail }];
 }
 

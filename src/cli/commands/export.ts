@@ -4,7 +4,6 @@ import { statSync } from 'node:fs';
 import { Option, type Command } from 'commander';
 import { systemClock } from '../../base/clock.js';
 import { KvorumError } from '../../base/errors/error.js';
-import { FOLLOW_PREFIX } from '../../base/reserved-keys.js';
 import { assertDefined } from '../../base/assert.js';
 import { beginsKey, type BackupItem } from '../../backup/items.js';
 import { readCollection } from '../../commands/read.js';
@@ -16,7 +15,7 @@ import { itemsOf, recordsIn, stateOf } from '../../replica/control/offline/state
 import { SYSTEM_GROUP } from '../../replica/control/system/records.js';
 import { exportBackup, exportCluster, type ExportedPage } from '../transfer/export-source.js';
 import { exportedGroups } from '../transfer/exported-groups.js';
-import { EXPORTED_UNFINISHED } from '../transfer/follow/context.js';
+import { EXPORTED_UNFINISHED, isMarkerItem } from '../transfer/follow/legacy/marks.js';
 import { lineOf } from '../transfer/json-lines.js';
 import { exportRdb } from '../transfer/redis-files/rdb-export.js';
 import { RDB_FORMATS, type RdbFormat } from '../transfer/redis-files/rdb-output.js';
@@ -86,7 +85,7 @@ async function exportPages(pages: AsyncIterable<ExportedPage>, only: string | un
   for await (const { items, keyspace } of pages) {
     if (only !== undefined && keyspace !== only) continue;
     counts.set(keyspace, (counts.get(keyspace) ?? 0) + items.filter(beginsKey).length);
-    isFollowed ||= items.some(({ key }) => key.startsWith(FOLLOW_PREFIX));
+    isFollowed ||= items.some(isMarkerItem);
     await print(items.map((item) => lineOf(keyspace, item)).join(''));
   }
   if (only !== undefined && counts.size === 0)

@@ -1,9 +1,9 @@
 import { statSync } from 'node:fs';
 import { Option, type Command } from 'commander';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
-import { FOLLOW_PREFIX } from '../../base/reserved-keys.js';
 import type { KvorumClient } from '../../client/client.js';
 import type { KeyspaceView } from '../../client/status.js';
+import { Exclusions } from '../../importer/exclusions.js';
 import { failureOf } from '../failure.js';
 import { printJson } from '../output/json.js';
 import { visible } from '../output/visible.js';
@@ -14,10 +14,9 @@ import { isBounded } from '../transfer/bound-advice.js';
 import { BoundTally } from '../transfer/bound-tally.js';
 import { clusterClock } from '../transfer/cluster-clock.js';
 import { compare } from '../transfer/comparison.js';
-import { Exclusions } from '../transfer/exclusions.js';
 import { Findings } from '../transfer/findings.js';
-import { isCheckpointKey } from '../transfer/follow/checkpoint.js';
-import { EXPORTED_UNFINISHED, UNFINISHED } from '../transfer/follow/context.js';
+import { UNFINISHED } from '../transfer/follow/context.js';
+import { EXPORTED_UNFINISHED, isCheckpointItem, isMarkerItem } from '../transfer/follow/legacy/marks.js';
 import type { ImportContext, ImportSource, Page } from '../transfer/import-source.js';
 import { Targets, type Target } from '../transfer/import-targets.js';
 import { withFiles } from '../transfer/input-file.js';
@@ -256,9 +255,10 @@ function librariesText(count: number): string {
 /** The pages that an import writes. Warns of keys that were exported during a --follow. */
 async function* importedPages(source: ImportSource, findings: Findings): AsyncGenerator<Page, void, undefined> {
   for await (const page of source.pages()) {
-    const hasMarkers = page.items.some(({ key }) => key.startsWith(FOLLOW_PREFIX));
-    if (hasMarkers) findings.warn(EXPORTED_UNFINISHED);
-    yield hasMarkers ? { ...page, items: page.items.filter(({ key }) => !isCheckpointKey(key)) } : page;
+    if (page.items.some(isMarkerItem)) findings.warn(EXPORTED_UNFINISHED);
+    yield page.items.some(isCheckpointItem)
+      ? { ...page, items: page.items.filter((item) => !isCheckpointItem(item)) }
+      : page;
   }
 }
 

@@ -13,9 +13,9 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { beginsKey, type BackupItem, type BackupValue } from '../../backup/items.js';
 import type { KvorumClient } from '../../client/client.js';
 import { ChunkBuilder, elementsOf, type Element } from '../../kv/collections/chunk.js';
-import { STAGING_PREFIX } from '../../commands/chunks.js';
 import type { CheckpointChange } from '../../storage/storage.js';
 import { KeySample } from './findings.js';
+import { isImporterItem } from './follow/legacy/marks.js';
 import { librariesOf, type ImportContext, type ImportSource } from './import-source.js';
 import { copyKeyspace } from './keyspace-copy.js';
 import { barText } from './progress.js';
@@ -100,7 +100,7 @@ class Recorder {
 
   async add(target: number, items: readonly BackupItem[]): Promise<void> {
     for (const item of items)
-      if (!item.key.startsWith(STAGING_PREFIX)) this.#addItem(`${u16(target)}${u24(item.key.length)}${item.key}`, item);
+      if (!isImporterItem(item)) this.#addItem(`${u16(target)}${u24(item.key.length)}${item.key}`, item);
     if (this.#records.length >= BATCH_RECORDS) await this.flush();
   }
 

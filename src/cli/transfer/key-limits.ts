@@ -1,20 +1,12 @@
-import { Buffer } from 'node:buffer';
 import { KvorumError } from '../../base/errors/error.js';
 import { LIMITS } from '../../base/limits.js';
+import { shownKey } from '../../base/visible.js';
 import type { KeyspaceView } from '../../client/status.js';
 import { sizeProblemOf, type Element } from '../../kv/collections/chunk.js';
 import type { KeyString } from '../../kv/types.js';
-import { visible } from '../output/visible.js';
 
 /** Characters of a key in a message: enough to find it. */
-const SHOWN_CHARACTERS = 80;
-
-/** A key as text of a message: shortened, and without control characters. */
-export function shownKey(key: KeyString): string {
-  const text = Buffer.from(key, 'latin1').toString();
-  if (text === '') return '""';
-  return visible(text.length > SHOWN_CHARACTERS ? `${text.slice(0, SHOWN_CHARACTERS)}…` : text);
-}
+export { shownKey };
 
 export type SizeCode = 'empty_key' | 'key_too_large' | 'value_too_large';
 

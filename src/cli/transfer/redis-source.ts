@@ -3,9 +3,9 @@ import { KvorumError } from '../../base/errors/error.js';
 import { HASH_SLOTS } from '../../base/hash-slot.js';
 import { ChunkCutter } from '../../backup/chunks.js';
 import { beginsKey, type BackupItem } from '../../backup/items.js';
+import type { Exclusions } from '../../importer/exclusions.js';
 import type { Element } from '../../kv/collections/chunk.js';
 import type { CollectionType } from '../../kv/types.js';
-import type { Exclusions } from './exclusions.js';
 import type { ImportContext, ImportSource, Library, Page } from './import-source.js';
 import type { Target } from './import-targets.js';
 import {

@@ -5,9 +5,7 @@ import type { RestoredItems } from '../../client/admin.js';
 import type { KvorumClient } from '../../client/client.js';
 import { itemsOf, type BackupChain } from './backup-chain.js';
 import { CollectionSupport } from './collection-support.js';
-import { isCheckpointKey } from './follow/checkpoint.js';
-import { UNFINISHED } from './follow/context.js';
-import { unfinishedKeyspaces } from './follow/marker.js';
+import { isCheckpointItem, keyspacesMarkedBy05, UNFINISHED_05 } from './follow/legacy/marks.js';
 import {
   compareGrants,
   compareNumbers,
@@ -24,6 +22,7 @@ import {
   savedOptions,
   type Warn,
 } from './restore-keyspaces.js';
+import { deliveredKeys, unfinishedWarnings } from './restore-unfinished.js';
 import { planUsers, restoreUsers, type RestoreLogin } from './restore-users.js';
 import { RETRY_TIMEOUT_MS, withRetries } from './retries.js';
 import { restoreLibraries } from './saved-libraries.js';
@@ -114,8 +113,8 @@ export async function restoreBackup(
     const counts = options.keys
       ? await restoreKeys(chain, client, (name) => login.client(name), { ...options, names })
       : { keys: 0, expired: 0 };
-    for (const { keyspace } of await unfinishedKeyspaces(client, (name) => login.client(name)))
-      warn(`${keyspace}: ${UNFINISHED}`);
+    for (const { keyspace } of await keyspacesMarkedBy05(client, (name) => login.client(name)))
+      warn(`${keyspace}: ${UNFINISHED_05}`);
     return {
       ...counts,
       created: [...names.values()].filter((name) => !existing.includes(name)),
@@ -149,12 +148,16 @@ async function restoreKeys(
   const sender = new ItemSender(client, onProgress);
   const views = await withRetries(RETRY_TIMEOUT_MS, () => client.keyspaces());
   const merging = views.flatMap(({ conflicts, keyspace }) => (conflicts === 'merge' ? keyspace : []));
+  const delivered = await deliveredKeys({ links, summary }, names);
+  for (const warning of unfinishedWarnings(summary.parts.filter(({ keyspace }) => names.has(keyspace)))) warn(warning);
   let reduced = 0;
   for (const [at, own] of links.entries()) {
-    const keyspace = names.get(summary.parts[at]?.keyspace ?? '');
+    const saved = summary.parts[at]?.keyspace ?? '';
+    const keyspace = names.get(saved);
     if (keyspace === undefined) continue;
     for await (const item of itemsOf(own)) {
-      if (isCheckpointKey(item.key)) {
+      if (delivered.size > 0 && delivered.has(`${saved}/${item.key}`)) continue;
+      if (isCheckpointItem(item)) {
         // The keyspace's own checkpoint does not describe the restored keys either.
         await withRetries(RETRY_TIMEOUT_MS, () => connect(keyspace).delete(item.key));
         continue;

@@ -92,7 +92,8 @@ export async function takeBackup(
     for (let partition = 0; partition < partitions; partition++) {
       const name = partName(keyspace, partition, partitions);
       const before = continued?.parts.find((part) => part.keyspace === keyspace && part.partition === partition);
-      const frames = before?.partitions === partitions ? changesOf(client, name, before) : readPart(client, name);
+      const frames =
+        before?.partitions === partitions ? changesOf(client, name, before) : readPart(client, name, { moving: true });
       let next = await frames.next();
       for (; next.done !== true; next = await frames.next()) {
         await write(next.value.bytes);
@@ -190,7 +191,7 @@ async function* changesOf(
   earlier: EarlierPart,
 ): AsyncGenerator<Pick<Frame, 'bytes'>, PartSummary, undefined> {
   const { history, revision: since } = earlier;
-  const frames = readPart(client, name, { history, since });
+  const frames = readPart(client, name, { history, since, moving: true });
   let increment: PartIncrement | null = null;
   for (;;) {
     const next = await frames.next();

@@ -55,15 +55,8 @@ export const SAFEGUARD_MUTANTS: readonly Mutant[] = [
     name: 'importer-repeats-commands',
     title: 'a resumed importer repeats the commands that a partition has applied',
     rule: 'none',
-    test: 'test/unit/cli/follow-lane.test.ts',
-    edits: [edit('cli/transfer/follow/lane', 'origin === undefined || !this.hasApplied(origin)', 'true')],
-  },
-  {
-    name: 'expiry-stays-held',
-    title: 'the importer leaves the expiries of keys held at its end',
-    rule: 'none',
-    test: 'test/unit/cli/held-expiries.test.ts',
-    edits: [edit('cli/transfer/follow/held-expiries', 'await moveHold(database, untilMs, -Infinity);', '')],
+    test: 'test/unit/importer/target.test.ts',
+    edits: [edit('importer/lane', 'origin === undefined || !this.hasApplied(origin)', 'true')],
   },
   {
     name: 'retired-beside-one-copy',

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { Exclusions } from '../../../src/cli/transfer/exclusions.js';
-import { includedPart } from '../../../src/cli/transfer/follow/included-part.js';
+import { Exclusions } from '../../../src/importer/exclusions.js';
+import { includedPart } from '../../../src/importer/included-part.js';
 
 function partOf(line: string): string | null {
   const [name = '', ...args] = line.split(' ');

@@ -49,9 +49,15 @@ export function placeOf(router: Router, group: Keyspace): PartPlace {
 
 /**
  * Streams a snapshot as backup frames, one per turn and with backpressure. With `earlier`, values that have not changed
- * since are left out.
+ * since are left out. `withMoving` adds the keys that a MOVE has taken.
  */
-export function streamBackup(exchange: Exchange, place: PartPlace, copy: StateCopy, earlier: EarlierEnd | null): void {
+export function streamBackup(
+  exchange: Exchange,
+  place: PartPlace,
+  copy: StateCopy,
+  earlier: EarlierEnd | null,
+  withMoving = false,
+): void {
   const response = exchange.stream('application/octet-stream');
   if (response === null) {
     copy.close();
@@ -59,7 +65,7 @@ export function streamBackup(exchange: Exchange, place: PartPlace, copy: StateCo
   }
   exchange.extendTimeout(IDLE_TIMEOUT_MS);
   const head = headOf(exchange.router, place, copy, earlier);
-  sendAll(response, framesOf(head, copy), () => exchange.isDraining)
+  sendAll(response, framesOf(head, copy, withMoving), () => exchange.isDraining)
     .then(() => exchange.router.onBackupSent?.(head.taken_at_ms))
     .catch(() => response.destroy()) // The missing last frame tells the client that the backup is incomplete.
     .finally(() => copy.close());
@@ -83,6 +89,7 @@ function headOf(router: Router, place: PartPlace, copy: StateCopy, earlier: Earl
     ...place,
     revision,
     ...(CAPABILITIES[place.engine].order && sinceOf(history, revision, earlier)),
+    ...(copy.isImporting === true && { importing: true }),
     replica: router.self,
     taken_at_ms: Math.floor(systemClock.wallMs()),
     keys,
@@ -95,13 +102,28 @@ function sinceOf(history: string, revision: number, earlier: EarlierEnd | null):
   return (earlier.history ?? history) === history ? { history, since: earlier.revision } : { history };
 }
 
-function* framesOf(head: PartHead, copy: StateCopy): Generator<Buffer, void, undefined> {
-  yield sealJson(FRAME.part, head);
+type Moving = ReturnType<NonNullable<StateCopy['moving']>>;
+
+/** Yields pages of a snapshot's keys, with the moving ones in their places. */
+function* pagesOf(copy: StateCopy, moving: Moving): Generator<NonNullable<ReturnType<StateCopy['next']>>> {
+  let items = copy.next(ITEMS_BYTES);
+  for (const each of moving) {
+    const follows = ({ key }: { readonly key: string }): boolean => key > each.facts.saved_as;
+    for (; items !== null && !items.some(follows); items = copy.next(ITEMS_BYTES)) yield items;
+    yield [...(items ?? []).filter((item) => !follows(item)), each.read()];
+    items &&= items.filter(follows);
+  }
+  for (; items !== null; items = copy.next(ITEMS_BYTES)) yield items;
+}
+
+function* framesOf(head: PartHead, copy: StateCopy, withMoving: boolean): Generator<Buffer, void, undefined> {
+  const moving = withMoving ? (copy.moving?.() ?? []) : [];
+  yield sealJson(FRAME.part, { ...head, ...(moving.length > 0 && { moving: moving.map(({ facts }) => facts) }) });
   const { since } = head;
   const writer = new ItemWriter();
   const others = new KeyWriter();
   let [keys, unchanged] = [0, 0];
-  for (let items = copy.next(ITEMS_BYTES); items !== null; items = copy.next(ITEMS_BYTES)) {
+  for (const items of pagesOf(copy, moving)) {
     for (const item of items) {
       const { key, revision } = item;
       if (since !== undefined && revision <= since) {

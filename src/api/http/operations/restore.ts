@@ -24,9 +24,10 @@ export function restoreItems(
   keyspace: Keyspace,
   items: readonly BackupItem[],
   load: number | undefined,
+  isImporting = false,
 ): void {
   const { router } = exchange;
-  const nowMs = router.nowMs();
+  const nowMs = isImporting ? 0 : router.nowMs();
   for (const item of items) check(keyspace, item, load);
   const refusal = collectionsRefusal(
     router,

@@ -22,7 +22,7 @@ const CHECKPOINT_MS = 600_000;
 const RAISED_REVISION_MAX = 10 ** 15;
 const KEY_KINDS: readonly KeyKind[] = ['collection', 'long'];
 
-const KEYSPACE = converted(
+export const KEYSPACE = converted(
   queryText('keyspace', { description: 'Or one partition of it, as orders/3. Without it the default keyspace' }),
   (name, exchange) => (name === undefined ? exchange.router.defaultKeyspace : exchange.keyspaceNamed(name)),
 );
@@ -53,6 +53,11 @@ const LOAD = inQuery(
     description: 'A random number that all requests for one collection of several chunks share',
   }),
 );
+
+const MOVING = queryFlag('moving', { description: 'Include the keys that an unfinished MOVE has taken' });
+const IMPORTING = queryFlag('importing', {
+  description: 'The keyspace is in import mode, so values that have expired are written too',
+});
 
 /** Takes a snapshot of a keyspace's only group, or redirects to a replica that holds it. `use` must close the copy. */
 function withCopy(exchange: Exchange, keyspace: Keyspace, use: (copy: StateCopy, place: PartPlace) => void): void {
@@ -89,9 +94,16 @@ interface Contents {
   readonly long_keys: boolean;
 }
 
-function backup(exchange: Exchange, keyspace: Keyspace, earlier: EarlierEnd | null, reads: Contents): void {
+function backup(
+  exchange: Exchange,
+  keyspace: Keyspace,
+  earlier: EarlierEnd | null,
+  reads: Contents & { readonly moving: boolean },
+): void {
   withCopy(exchange, keyspace, (copy, place) => {
-    exchange.later(refuseUnread(exchange, copy, place, reads), () => streamBackup(exchange, place, copy, earlier));
+    exchange.later(refuseUnread(exchange, copy, place, reads), () =>
+      streamBackup(exchange, place, copy, earlier, reads.moving),
+    );
   });
 }
 
@@ -130,12 +142,12 @@ function probe(exchange: Exchange, keyspace: Keyspace): void {
   });
 }
 
-function restore(exchange: Exchange, keyspace: Keyspace, load: number | undefined): void {
+function restore(exchange: Exchange, keyspace: Keyspace, load: number | undefined, isImporting: boolean): void {
   // Browsers send this content type across sites only after a CORS preflight.
   if (mediaType(exchange) !== BYTES)
     throw new KvorumError('unsupported_media_type', `The Content-Type must be ${BYTES}`);
   try {
-    restoreItems(exchange, keyspace, [...readItems(exchange.body ?? new Uint8Array(0))], load);
+    restoreItems(exchange, keyspace, [...readItems(exchange.body ?? new Uint8Array(0))], load, isImporting);
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
     throw new KvorumError('bad_request', `The body is no frame of items of a backup: ${error.message}`);
@@ -159,16 +171,18 @@ export const BACKUP_ROUTES: readonly RouteSpec[] = [
       collections: COLLECTIONS,
       expiringFields: EXPIRING_FIELDS,
       longKeys: LONG_KEYS,
+      moving: MOVING,
     },
     response: part.responses([400, 404, 503], {
       200: { description: 'Frames', content: { [BYTES]: { schema: { type: 'string', format: 'binary' } } } },
       307: part.json('A replica that holds the partition', { location: part.TEXT }),
     }),
-    handle: (exchange, { collections, expiringFields, history, keyspace, longKeys, since }) =>
+    handle: (exchange, { collections, expiringFields, history, keyspace, longKeys, moving, since }) =>
       backup(exchange, keyspace, since === undefined ? null : { revision: since, history }, {
         collections,
         expiring_fields: expiringFields,
         long_keys: longKeys,
+        moving,
       }),
   }),
   route('GET', '/admin/backup/collections', {
@@ -197,12 +211,12 @@ export const BACKUP_ROUTES: readonly RouteSpec[] = [
     description:
       'The body is that of a frame of items. Each is a write of its own: a request that failed may be repeated. Values that have expired are left out. ' +
       'The chunks of a collection come in order, one request at a time; the last one replaces the key.',
-    fields: { keyspace: KEYSPACE, load: LOAD },
+    fields: { keyspace: KEYSPACE, load: LOAD, importing: IMPORTING },
     bodyBytes: 'batch',
     response: part.responses([400, 404, 409, 413, 415, 503, 504], {
       200: part.json('All are written', { keys: part.COUNT, expired: part.COUNT }),
     }),
-    handle: (exchange, { keyspace, load }) => restore(exchange, keyspace, load),
+    handle: (exchange, { importing, keyspace, load }) => restore(exchange, keyspace, load, importing),
   }),
   route('POST', '/admin/restore/revision', {
     id: 'raiseRevision',

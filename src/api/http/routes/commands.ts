@@ -38,7 +38,7 @@ import * as part from '../schema/json-schema.js';
 import { problemOf, replyDocument } from '../views/reply.js';
 import { CONDITIONS } from './txn.js';
 
-interface ParsedCall extends CallRequest {
+export interface ParsedCall extends CallRequest {
   readonly spec: CallSpec;
   readonly keys: readonly KeyString[];
 }
@@ -48,9 +48,11 @@ interface ParsedCalls {
   /** True for `command`, whose reply stands alone, and whose error is a problem. */
   readonly isSingle: boolean;
   readonly guards?: readonly Guard[];
+  /** The lowest feature level at which the holder of the partition may log the calls. */
+  readonly level?: number;
 }
 
-function argumentOf(sent: unknown): Buffer {
+export function argumentOf(sent: unknown): Buffer {
   if (typeof sent === 'string') return Buffer.from(sent, 'utf8');
   // JSON.parse has rounded a larger integer already.
   if (typeof sent === 'number' && Math.abs(sent) <= Number.MAX_SAFE_INTEGER) return Buffer.from(String(sent));
@@ -78,7 +80,7 @@ function prefixerOf(prefix: Buffer | undefined): Prefixer {
   };
 }
 
-function parseCall(words: unknown, keyspace: Keyspace, prefixer: Prefixer): ParsedCall {
+export function parseCall(words: unknown, keyspace: Keyspace, prefixer: Prefixer): ParsedCall {
   if (!Array.isArray(words) || words.length === 0) {
     throw new KvorumError('bad_request', 'A command is a list of its name and its arguments');
   }
@@ -100,7 +102,7 @@ function noKeys(name: string): KvorumError {
   return new KvorumError('command_failed', `ERR The arguments of '${name}' do not say where its keys are`);
 }
 
-function parseCalls(body: JsonObject, keyspace: Keyspace): ParsedCalls {
+export function parseCalls(body: JsonObject, keyspace: Keyspace, parse = parseCall): ParsedCalls {
   const single = member(body, 'command') ?? null;
   const several = member(body, 'commands') ?? null;
   const sent: unknown = single === null ? several : [single];
@@ -112,7 +114,7 @@ function parseCalls(body: JsonObject, keyspace: Keyspace): ParsedCalls {
     throw new KvorumError('too_many_operations', detail);
   }
   const prefixer = prefixerOf(bytesMember(body, 'key_prefix'));
-  const list = sent.map((words: unknown) => parseCall(words, keyspace, prefixer));
+  const list = sent.map((words: unknown) => parse(words, keyspace, prefixer));
   const bytes = list.flatMap(({ args }) => args).reduce((sum, { length }) => sum + length, 0);
   if (bytes > LIMITS.requestBytes) throw tooLarge('arguments');
   return { list, isSingle: single !== null };
@@ -123,7 +125,7 @@ function tooLarge(what: 'arguments' | 'reply'): KvorumError {
 }
 
 const ARGUMENT = { anyOf: [part.TEXT, { type: 'number' }, part.object({ base64: part.TEXT }, ['base64'])] } as const;
-const COMMAND = part.list(ARGUMENT);
+export const COMMAND = part.list(ARGUMENT);
 
 const FIELDS = {
   shared: READ,
@@ -178,15 +180,15 @@ function runRead(exchange: Exchange, keyspace: Keyspace, { args, keys, name, spe
   });
 }
 
-function runLogged(
+export function runLogged(
   exchange: Exchange,
   keyspace: Keyspace,
-  { guards, isSingle, list }: ParsedCalls,
+  { guards, isSingle, level = 0, list }: ParsedCalls,
   options?: WriteOptions,
 ): void {
   const { keyBytes, valueBytes } = keyspace.limits;
   const isPartition = keyspace.partitions !== undefined;
-  const calls = { list: list.map(({ args, name }) => ({ name, args })), keyBytes, valueBytes, isPartition };
+  const calls = { list: list.map(({ args, name }) => ({ name, args })), keyBytes, valueBytes, isPartition, level };
   const answer: AnswerWrite = (result, headers) => {
     if (result.held === false) return exchange.json(200, `{"succeeded":false,"revision":${result.revision}}`, headers);
     const replies = assertDefined(result.replies, 'a command with calls has replies');

@@ -1,5 +1,7 @@
 import { KvorumError } from '../../../base/errors/error.js';
 import type { KvorumClient } from '../../../client/client.js';
+import { StartOver, type Position } from '../../../importer/stream.js';
+import { IMPORT_REMEDY } from '../../../observe/warnings.js';
 import type { ImportContext } from '../import-source.js';
 
 /** The time for which a request to the cluster is retried, enough to outlast elections and restarts. */
@@ -7,10 +9,7 @@ export const RETRY_MS = 120_000;
 
 export const CHOICES =
   "Add --overwrite to delete the cluster's copy and start over, or keep the copy with `kvorum import --finish`";
-export const UNFINISHED =
-  'An import --follow has not finished, so some keys do not expire, and none is evicted. Let it catch up and exit. If it cannot, as after a restore or without Redis, run `kvorum import --finish`';
-export const EXPORTED_UNFINISHED =
-  'These keys were exported during an import --follow, which holds expiries back: run `kvorum import --finish` after importing them';
+export const UNFINISHED = `An import --follow has not finished, so no key expires or is evicted. ${IMPORT_REMEDY}`;
 
 export interface FollowContext extends ImportContext {
   /** A client of the default keyspace. */
@@ -24,15 +23,7 @@ export interface FollowContext extends ImportContext {
   readonly suspend?: AbortSignal;
 }
 
-/** A point in a master's replication stream, with the database that is selected there. */
-export interface Position {
-  readonly replicationId: string;
-  readonly offset: number;
-  readonly database: number;
-}
-
-/** Thrown when only a new snapshot can make the cluster equal to the source. The message gives the reason. */
-export class StartOver extends Error {}
+export { StartOver, type Position };
 
 export class OtherHistory extends KvorumError {}
 

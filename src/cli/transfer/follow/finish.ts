@@ -1,76 +1,46 @@
-/** Ends an import, with or without its source. */
-import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
-import { Applier } from './applier.js';
-import { Checkpoint } from './checkpoint.js';
-import { StartOver, type FollowContext } from './context.js';
-import { Databases } from './databases.js';
-import { reindex, release } from './held-expiries.js';
-import { readJournal } from './journal.js';
-import { unfinishedKeyspaces } from './marker.js';
+/** `kvorum import --finish`. */
+import { KvorumError } from '../../../base/errors/error.js';
+import { Checkpoint } from '../../../importer/checkpoint.js';
+import { Databases, isImporting } from '../../../importer/databases.js';
+import { adoptOrphans, completeBatch, handOver, NO_CHECKPOINT } from '../../../importer/finish.js';
+import { readJournal } from '../../../importer/journal.js';
+import { PRIVATE_RECORDS_LEVEL } from '../../../kv/feature-level.js';
+import { CollectionSupport, hasLeader } from '../collection-support.js';
+import { withRetries } from '../retries.js';
+import { RETRY_MS, type FollowContext } from './context.js';
+import { finishImportOf05 } from './legacy/finish.js';
+import { functionRunner } from './libraries.js';
+import { HttpTarget } from './target.js';
 
-/** Releases the expiries before `heldUntilMs`, and deletes the importer's keys. */
-export async function handOver(checkpoint: Checkpoint, { open }: Databases, heldUntilMs: number): Promise<void> {
-  await Promise.all([...open.values()].map((database) => release(database, heldUntilMs)));
-  await Promise.all([...open.values()].map((database) => database.removeMarkers()));
-  await checkpoint.remove();
-}
-
-/** Completes the batch that a kill has interrupted. Returns why the copy is no state of the source; null if it is one. */
-async function completeBatch(
-  context: FollowContext,
-  checkpoint: Checkpoint,
-  databases: Databases,
-): Promise<string | null> {
-  const { isCaughtUp, isConflictReported, positions } = checkpoint.state;
-  if (positions === null) return isCaughtUp ? null : 'The import had stopped in its load, or at a command that failed';
-  using journal = await readJournal(context, checkpoint);
-  if (journal === null) return null;
-  const change = context.overwrite ? null : await databases.foreignChange();
-  if (change !== null) {
-    if (isConflictReported) return 'The last batch was not completed';
-    await checkpoint.save({ isConflictReported: true });
-    throw new KvorumError(
-      'follow_stopped',
-      `${change}, and the last batch may be incomplete. Add --overwrite to complete it over those changes, or repeat this command to leave it`,
-    );
-  }
-  try {
-    await new Applier(journal, { ...context, checkpoint, databases, master: journal.master }).redo();
-    return null;
-  } catch (error) {
-    if (error instanceof StartOver || (isKvorumError(error) && error.spec.retry === 'never'))
-      return `The last batch failed: ${error.message}`;
-    throw error;
-  }
-}
-
-/** `kvorum import --finish`. Returns false if no import was unfinished. */
+/** Returns false if no import was unfinished. */
 export async function finishWithoutSource(context: FollowContext): Promise<boolean> {
-  const marked = await unfinishedKeyspaces(context.client, context.targets.connect, true);
-  using checkpoint = await Checkpoint.claim(context.client, false);
-  using redone = new Databases(context, checkpoint);
-  await redone.reopen();
-  let defect = checkpoint.isNew ? null : await completeBatch(context, checkpoint, redone);
-  // A restore or a FLUSHDB can leave markers in databases that no checkpoint names.
-  const orphans = Object.fromEntries(
-    marked.flatMap(({ database }) => (database === undefined ? [] : [[database, []]])),
-  );
-  if (Object.keys(orphans).some((database) => !(database in checkpoint.state.databases)))
-    defect ??= 'The import has no checkpoint, as after a restore, so its partitions may have reached different offsets';
-  await checkpoint.save({
-    positions: null,
-    isCaughtUp: defect === null,
-    databases: { ...orphans, ...checkpoint.state.databases },
-  });
-  // A failed batch leaves writes in its lanes.
-  using databases = new Databases(context, checkpoint);
+  using cluster = new HttpTarget(context);
+  const { level } = await withRetries(RETRY_MS, () => CollectionSupport.of(context.client));
+  const mayHaveRecords = level >= PRIVATE_RECORDS_LEVEL && context.targets.chosen(0).hasLeader;
+  const hasFinished = mayHaveRecords && (await finishImport(cluster, context));
+  return (await finishImportOf05(cluster, context)) || hasFinished;
+}
+
+async function finishImport(cluster: HttpTarget, { client, nowMs, overwrite }: FollowContext): Promise<boolean> {
+  const marked: number[] = [];
+  for (const view of await withRetries(RETRY_MS, () => client.keyspaces())) {
+    const { database, keyspace } = view;
+    if (database !== undefined && hasLeader(view) && (await isImporting(cluster, cluster.keyspace(keyspace))))
+      marked.push(database);
+  }
+  using checkpoint = await Checkpoint.claim(cluster, false);
+  const databases = new Databases(cluster, checkpoint);
   await databases.reopen();
-  for (const database of databases.open.values()) await reindex(database, -Infinity);
-  await handOver(checkpoint, databases, -Infinity);
+  const context = { checkpoint, cluster, databases, nowMs, runFunction: functionRunner(client, checkpoint) };
+  let defect = await completeBatch(context, await readJournal(cluster, checkpoint), overwrite);
+  // A kill between the start of a database's import and the next checkpoint leaves it in import mode.
+  if (await adoptOrphans(checkpoint, marked)) defect ??= NO_CHECKPOINT;
+  await databases.reopen();
+  await handOver(checkpoint, databases, defect === null);
   if (defect !== null)
     throw new KvorumError(
       'data_left_out',
-      `${defect}. Expiries are restored, but keys or parts of transactions may be missing`,
+      `${defect}. Keys expire again, but keys or parts of transactions may be missing`,
     );
   return !checkpoint.isNew;
 }

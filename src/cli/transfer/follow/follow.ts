@@ -4,7 +4,13 @@ import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promi
 import { isDeepStrictEqual } from 'node:util';
 import { assertDefined } from '../../../base/assert.js';
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
-import { STAGING_PREFIX } from '../../../base/reserved-keys.js';
+import { Applier } from '../../../importer/applier.js';
+import { Checkpoint, checkpointMarker } from '../../../importer/checkpoint.js';
+import { Databases } from '../../../importer/databases.js';
+import { handOver } from '../../../importer/finish.js';
+import { readJournal } from '../../../importer/journal.js';
+import type { CommandStream } from '../../../importer/stream.js';
+import { PRIVATE_RECORDS_LEVEL } from '../../../kv/feature-level.js';
 import { warnOfStored } from '../bound-tally.js';
 import { CollectionSupport } from '../collection-support.js';
 import type { RestoringClient } from '../frame-sender.js';
@@ -15,8 +21,6 @@ import { layoutOf, mastersOf } from '../redis-source.js';
 import type { Info, RedisAddress, SlotRange } from '../redis.js';
 import { withRetries } from '../retries.js';
 import { ItemSender } from '../senders.js';
-import { Applier } from './applier.js';
-import { Checkpoint } from './checkpoint.js';
 import {
   CHOICES,
   OtherHistory,
@@ -27,49 +31,41 @@ import {
   type FollowContext,
   type Position,
 } from './context.js';
-import { Databases } from './databases.js';
-import { handOver } from './finish.js';
-import { expiringIn, heldRecords, holdLimit, moveHold, reindex } from './held-expiries.js';
-import { readJournal } from './journal.js';
-import { changeLibraries } from './libraries.js';
-import { MasterLink, type Stream } from './master-link.js';
-import { unfinishedKeyspaces } from './marker.js';
+import { keyspacesMarkedBy05, UNFINISHED_05 } from './legacy/marks.js';
+import { changeLibraries, functionRunner } from './libraries.js';
+import { MasterLink } from './master-link.js';
 import { MasterWatch } from './master-watch.js';
 import { checkSnapshots, warnOfHabits } from './obstacles.js';
 import { hasWritten, snapshotPauseMs } from './source-rules.js';
 import { ask, askOnce, checkPatience, checkSuspension, infoOf, isMigrating, settledSlots, slotsOf } from './source.js';
+import { HttpTarget } from './target.js';
 
-/** The feature level from which every replica checks the conditions of `POST /commands`. */
-const FOLLOW_LEVEL = 4;
 const IDLE_MS = 5;
 const PAUSE_STEP_MS = 100;
 const CHECK_MS = 5000;
 /** The time for which the source must take no write at the end: at first, and after it has taken one. */
 const QUIET_MS = [300, 3000] as const;
-/** The horizon of held expiries must outlast a load or a scan, so it grows by a second per MB of snapshot. */
-const HORIZON = { minMs: 15 * 60_000, bytesPerMs: 1000 } as const;
-/** The share of the horizon that is held however many keys expire in it. */
-const HELD_SHARE_MIN = 1 / 15;
-/** Covers the error of the importer's estimate of the cluster time. */
-const CLOCK_MARGIN_MS = 10_000;
 
 export async function checkCluster({ client, targets }: FollowContext): Promise<void> {
-  if (!targets.chosen(0).hasLeader || (await CollectionSupport.of(client)).level < FOLLOW_LEVEL)
+  if (!targets.chosen(0).hasLeader || (await CollectionSupport.of(client)).level < PRIVATE_RECORDS_LEVEL)
     throw new KvorumError(
       'follow_stopped',
-      '--follow needs a raft or semisync default keyspace, and 0.5 or later on every replica',
+      '--follow needs a raft or semisync default keyspace, and 0.6 or later on every replica: with replicas of 0.5, use the command of that version',
     );
+  if ((await keyspacesMarkedBy05(client, targets.connect)).length > 0)
+    throw new KvorumError('follow_stopped', UNFINISHED_05);
 }
 
 /** Follows until `finish` is signalled and the cluster has caught up. Returns the commands since the snapshot or restart. */
 export async function follow(address: RedisAddress, context: FollowContext): Promise<number> {
-  const { client, progress, targets } = context;
+  const { progress, targets } = context;
   await checkCluster(context);
+  using cluster = new HttpTarget(context);
   let slots = await askOnce(address, context.silenceMs, slotsOf).catch(async (error: unknown) => {
-    if ((await unfinishedKeyspaces(client, targets.connect)).length > 0) context.findings.warn(UNFINISHED);
+    if ((await checkpointMarker(cluster).read()) !== null) context.findings.warn(UNFINISHED);
     throw error;
   });
-  using checkpoint = await Checkpoint.claim(client, true);
+  using checkpoint = await Checkpoint.claim(cluster, true);
   const { databases, excluded = [], layout, positions } = checkpoint.state;
   const excludesAlike = isDeepStrictEqual(excluded, targets.exclusions.patterns);
   let resumes = positions !== null && layout === layoutOf(slots) && excludesAlike;
@@ -85,16 +81,11 @@ export async function follow(address: RedisAddress, context: FollowContext): Pro
     try {
       await pause(pauseMs, context);
       if (!resumes) slots = await settledSlots(address, context);
-      using attempt = new Attempt(address, slots, checkpoint, context);
+      using attempt = new Attempt(address, slots, checkpoint, cluster, context);
       return await attempt.run(resumes, () => (streamed.sinceMs = performance.now()));
     } catch (error) {
       if (!(error instanceof StartOver)) {
         await recordFailure(checkpoint, error, context);
-        // Each request is built for one partition.
-        if (isKvorumError(error) && error.code === 'crosses_partitions')
-          throw new KvorumError('follow_stopped', `A keyspace has had a split during the import. ${CHOICES}`, {
-            cause: error,
-          });
         throw error;
       }
       pauseMs = snapshotPauseMs(pauseMs, performance.now() - streamed.sinceMs);
@@ -130,24 +121,26 @@ class Attempt implements Disposable {
   readonly #slots: readonly SlotRange[] | null;
   readonly #checkpoint: Checkpoint;
   readonly #context: FollowContext;
+  readonly #cluster: HttpTarget;
   readonly #databases: Databases;
   #links: readonly MasterLink[] = [];
   #watches: readonly MasterWatch[] = [];
   /** The keyspaces whose bound has been reported as exceeded. */
   readonly #overfull = new Set<string>();
-  #holdMovedMs = -Infinity;
 
   constructor(
     address: RedisAddress,
     slots: readonly SlotRange[] | null,
     checkpoint: Checkpoint,
+    cluster: HttpTarget,
     context: FollowContext,
   ) {
     this.#address = address;
     this.#slots = slots;
     this.#checkpoint = checkpoint;
     this.#context = context;
-    this.#databases = new Databases(context, checkpoint);
+    this.#cluster = cluster;
+    this.#databases = new Databases(cluster, checkpoint);
   }
 
   async run(resumes: boolean, onStream: () => void): Promise<number> {
@@ -175,13 +168,7 @@ class Attempt implements Disposable {
     }
     await this.#warnOfBounds(true);
     const change = await databases.foreignChange();
-    // Once keys expire by the cluster's clock, the stream no longer applies to them.
-    await checkpoint.save({ positions: null, isCaughtUp: true });
-    await handOver(checkpoint, databases, checkpoint.state.heldUntilMs);
-    if (resumes || [...databases.open.values()].some(({ lanes }) => lanes.some((lane) => lane.hasLostReplies)))
-      this.#context.findings.warn(
-        'the replies to a batch may have been lost in an interruption: only --verify would reveal a command that failed in it',
-      );
+    await handOver(checkpoint, databases);
     if (change !== null)
       throw new KvorumError('check_failed', `${change}. The import has finished: run --verify before you switch`);
     return appliers.reduce((sum, { commands }) => sum + commands, 0);
@@ -211,12 +198,10 @@ class Attempt implements Disposable {
   async #resume(): Promise<void> {
     const change = await this.#discardableChange();
     if (change !== null) throw new StartOver(change);
-    using journal = await readJournal(this.#context, this.#checkpoint);
+    const journal = await readJournal(this.#cluster, this.#checkpoint);
     if (journal !== null) await this.#applierOf(journal, journal.master).redo();
-    const { heldUntilMs, positions } = this.#checkpoint.state;
+    const { positions } = this.#checkpoint.state;
     await this.#connect(positions);
-    this.#context.progress.line('scanning the cluster for keys that expire');
-    for (const database of this.#databases.open.values()) await reindex(database, heldUntilMs);
     this.#context.progress.line(`continuing from offset ${(positions ?? []).map(({ offset }) => offset).join(', ')}`);
   }
 
@@ -232,8 +217,10 @@ class Attempt implements Disposable {
     for (const link of this.#links) link.check();
   }
 
-  #applierOf(stream: Stream, master: number): Applier {
-    return new Applier(stream, { ...this.#context, checkpoint: this.#checkpoint, databases: this.#databases, master });
+  #applierOf(stream: CommandStream, master: number): Applier {
+    const [checkpoint, { client, nowMs }] = [this.#checkpoint, this.#context];
+    const parts = { checkpoint, cluster: this.#cluster, databases: this.#databases };
+    return new Applier(stream, { ...parts, master, nowMs, runFunction: functionRunner(client, checkpoint) });
   }
 
   /** Empties the importer's databases, which keep the earlier copy until all snapshots have arrived. */
@@ -245,39 +232,30 @@ class Attempt implements Disposable {
         throw otherHistory(name, false);
     }
     await this.#discardableChange();
-    await this.#checkpoint.save({ positions: null, batch: null, isCaughtUp: false, isConflictReported: false });
-    for (const database of this.#databases.open.values()) {
-      for (const lane of database.lanes) await lane.reset();
-      await database.empty();
-    }
+    await this.#databases.discard();
   }
 
   /** Records the revisions after a load. A load takes an unknown number of them, so only a count shows keys of others. */
   async #adopt(loadedKeys: number): Promise<void> {
-    const databases: Record<number, number[]> = {};
+    await this.#databases.adopt();
     let keys = 0;
-    for (const [number, database] of this.#databases.open) {
-      databases[number] = await database.unmarkedRevisions();
-      keys += await withRetries(RETRY_MS, () => database.client.count());
-      keys -= await withRetries(RETRY_MS, () => database.client.count({ prefix: STAGING_PREFIX }));
-    }
+    for (const { keyspace } of this.#databases.open.values())
+      keys += await withRetries(RETRY_MS, () => this.#cluster.keyspace(keyspace.name).client.count());
     if (keys > loadedKeys) throw new KvorumError('follow_stopped', `Another client wrote during the load. ${CHOICES}`);
-    this.#checkpoint.note({ databases });
   }
 
   async #load(): Promise<void> {
     await this.#connect(null);
     if (await isMigrating(this.#slots, this.#context)) throw new StartOver('slots of the Redis Cluster are moving');
     await this.#checkLayout();
-    const { client, findings, nowMs, progress } = this.#context;
+    const { client, findings, overwrite, progress } = this.#context;
     const [checkpoint, databases] = [this.#checkpoint, this.#databases];
-    const horizonMs = Math.max(checkpoint.state.horizonMs, HORIZON.minMs + this.#snapshotBytes / HORIZON.bytesPerMs);
-    const heldUntilMs = nowMs() + horizonMs;
-    await using files = new RedisFiles(this.#context);
+    // No key of the snapshot has expired: the stream may still renew it, or else deletes it.
+    await using files = new RedisFiles({ ...this.#context, nowMs: () => 0 });
     const sources: ImportSource[] = [];
     for (const { snapshot } of this.#links) {
       const file = assertDefined(snapshot, 'a full synchronization has a snapshot');
-      sources.push(await files.sourceOfSnapshot(file, (records) => heldRecords(records, databases.open, heldUntilMs)));
+      sources.push(await files.sourceOfSnapshot(file));
     }
     await checkSnapshots(sources, this.#context);
     const used = sources.flatMap(({ targets }) => targets);
@@ -285,11 +263,11 @@ class Attempt implements Disposable {
     this.#printWarnings();
     await this.#discardCopy();
     checkpoint.note({ excluded: this.#context.targets.exclusions.patterns });
-    for (const { database } of sources.flatMap(({ targets }) => targets)) await databases.get(database ?? 0, true);
-    await databases.warnOfOthers();
-    const restoreItems: RestoringClient['restoreItems'] = async (...args) => {
+    for (const { database } of sources.flatMap(({ targets }) => targets)) await databases.get(database ?? 0, overwrite);
+    await this.#cluster.warnOfOthers(databases.open);
+    const restoreItems: RestoringClient['restoreItems'] = async (keyspace, items, options) => {
       await checkpoint.checkLease();
-      return await client.restoreItems(...args);
+      return await client.restoreItems(keyspace, items, { ...options, importing: true });
     };
     const sender = new ItemSender({ restoreItems }, () => undefined);
     for (const [at, source] of sources.entries()) {
@@ -308,31 +286,8 @@ class Attempt implements Disposable {
     await changeLibraries(client, checkpoint, { deleted: 'all', loaded: [...codes.values()] });
     for (const link of this.#links) link.dropSnapshot();
     const positions = this.#links.map(({ stream }) => assertDefined(stream, 'the link is synchronized').start);
-    await checkpoint.save({ positions, layout: layoutOf(this.#slots), heldUntilMs, horizonMs });
+    await checkpoint.save({ positions, layout: layoutOf(this.#slots) });
     progress.line(`${keys} keys loaded`);
-  }
-
-  /** Starts over if a key that was not held may have expired. */
-  async #checkHold(): Promise<void> {
-    const { heldUntilMs, horizonMs } = this.#checkpoint.state;
-    const latestMs = this.#context.nowMs() + CLOCK_MARGIN_MS;
-    if (latestMs < heldUntilMs) return;
-    const isDue = [...this.#databases.open.values()].some((each) => expiringIn(each, heldUntilMs, latestMs).length > 0);
-    if (!isDue && (await this.#databases.foreignChange()) === null) return;
-    this.#checkpoint.note({ horizonMs: 2 * horizonMs });
-    throw new StartOver('keys may have expired in the cluster while the import was interrupted');
-  }
-
-  async #moveHold(): Promise<void> {
-    const { heldUntilMs: fromMs, horizonMs } = this.#checkpoint.state;
-    const [databases, nowMs] = [[...this.#databases.open.values()], this.#context.nowMs()];
-    const heldUntilMs = holdLimit(databases, fromMs, nowMs + horizonMs * HELD_SHARE_MIN, nowMs + horizonMs);
-    if (heldUntilMs < fromMs) await this.#checkpoint.save({ heldUntilMs });
-    await Promise.all(databases.map((database) => moveHold(database, fromMs, heldUntilMs)));
-    await this.#checkHold();
-    await this.#checkpoint.save({ heldUntilMs });
-    this.#holdMovedMs = this.#context.nowMs();
-    if (heldUntilMs < fromMs) await this.#moveHold();
   }
 
   async #checkLayout(): Promise<void> {
@@ -343,10 +298,8 @@ class Attempt implements Disposable {
 
   /** Applies one batch of each master. Returns false if none was waiting. */
   async #apply(appliers: readonly Applier[]): Promise<boolean> {
-    if (this.#context.nowMs() - this.#holdMovedMs > CHECK_MS) await this.#moveHold();
     let hasApplied = false;
     for (const applier of appliers) if (await applier.step()) hasApplied = true;
-    await this.#checkHold();
     return hasApplied;
   }
 
@@ -440,6 +393,5 @@ class Attempt implements Disposable {
   [Symbol.dispose](): void {
     for (const watch of this.#watches) watch[Symbol.dispose]();
     for (const link of this.#links) link.close();
-    this.#databases[Symbol.dispose]();
   }
 }

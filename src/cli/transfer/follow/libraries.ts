@@ -1,13 +1,13 @@
 /** Replicates function libraries. Every change is idempotent, and spares the libraries that the source never had. */
 import { stringOf, wordOf } from '../../../commands/arguments.js';
 import { decodeLibraries } from '../../../commands/function-dump.js';
+import type { Checkpoint } from '../../../importer/checkpoint.js';
+import { cannotApply } from '../../../importer/lane.js';
 import { UNMETERED } from '../../../kv/collections/meter.js';
 import type { KvorumClient } from '../../../client/client.js';
 import { libraryOf } from '../import-source.js';
 import { withRetries } from '../retries.js';
-import type { Checkpoint } from './checkpoint.js';
 import { RETRY_MS } from './context.js';
-import { cannotApply } from './lane.js';
 
 export interface LibraryChange {
   readonly deleted: readonly string[] | 'all';
@@ -15,7 +15,7 @@ export interface LibraryChange {
 }
 
 /** Parses the arguments of FUNCTION. */
-export function libraryChangeOf(args: readonly Uint8Array[]): LibraryChange {
+function libraryChangeOf(args: readonly Uint8Array[]): LibraryChange {
   const subcommand = wordOf(args[0]);
   if (subcommand === 'load') return { deleted: [], loaded: args.slice(-1) };
   if (subcommand === 'delete') return { deleted: [stringOf(args[1])], loaded: [] };
@@ -24,6 +24,14 @@ export function libraryChangeOf(args: readonly Uint8Array[]): LibraryChange {
   if ('error' in loaded)
     throw cannotApply(`function ${subcommand}`, undefined, `which failed here with "${loaded.error}"`);
   return { deleted: args.slice(2).some((word) => wordOf(word) === 'flush') ? 'all' : [], loaded };
+}
+
+/** Implements `ApplierContext.runFunction`. */
+export function functionRunner(
+  client: KvorumClient,
+  checkpoint: Checkpoint,
+): (args: readonly Uint8Array[]) => Promise<void> {
+  return (args) => changeLibraries(client, checkpoint, libraryChangeOf(args));
 }
 
 export async function changeLibraries(

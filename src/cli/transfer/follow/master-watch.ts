@@ -1,9 +1,9 @@
 /** Watches a master and its replicas, because a deposed master may call itself the master for a long time. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isKvorumError, type KvorumError } from '../../../base/errors/error.js';
+import type { Checkpoint } from '../../../importer/checkpoint.js';
 import { kvorumLine } from '../../pasted-command.js';
 import { atHost, RedisConnection, type Info, type RedisAddress } from '../redis.js';
-import type { Checkpoint } from './checkpoint.js';
 import { OtherHistory, type FollowContext } from './context.js';
 import type { MasterLink } from './master-link.js';
 import { replicasIn, standingOf, type Standing } from './source-rules.js';

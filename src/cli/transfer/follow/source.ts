@@ -107,15 +107,6 @@ export async function settledSlots(
   }
 }
 
-/** Tells the slots of the master with index `master` from a result of `layoutOf`. A single master has all. */
-export function slotsOfMaster(layout: string, master: number): (slot: number) => boolean {
-  const ranges = [...layout.matchAll(/(\d+)-(\d+) ([^,]+)/g)];
-  const own = [...new Set(ranges.map((range) => range[3]))][master];
-  return (slot) =>
-    layout === '' ||
-    ranges.some(([, first, last, host]) => host === own && Number(first) <= slot && slot <= Number(last));
-}
-
 export function infoOf(redis: RedisConnection): Promise<Info> {
   return redis.requiredInfo();
 }

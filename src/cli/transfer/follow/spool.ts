@@ -5,20 +5,13 @@ import { closeSync, openSync, readSync, unlinkSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { KvorumError } from '../../../base/errors/error.js';
+import type { StreamCommand } from '../../../importer/stream.js';
 
 const SEGMENT_BYTES = 64 * 1024 * 1024;
 const READ_BYTES = 256 * 1024;
 /** The resolution of arrival times. */
 const ARRIVAL_MS = 50;
 const [ARRAY, BULK, ZERO, RETURN] = [0x2a, 0x24, 0x30, 0x0d];
-
-export interface StreamCommand {
-  readonly words: readonly Buffer[];
-  readonly encoded: Buffer;
-  /** The replication offset at the end of the command. */
-  readonly offset: number;
-  readonly arrivalMs: number;
-}
 
 /** Opens an unlinked temporary file, so that not even SIGKILL leaves a copy of the data. */
 export function openUnlinked(): number {

@@ -7,8 +7,8 @@ import { stringOf, wordOf } from '../../../commands/arguments.js';
 import { check } from '../../../commands/algorithms/rdb.js';
 import { decodeLibraries } from '../../../commands/function-dump.js';
 import { isError } from '../../../commands/replies.js';
-import { isReferencePolicy } from '../../../commands/stream-deletions.js';
 import { CALLS, hasArity, keysOf } from '../../../commands/table.js';
+import { databaseOf, keysOfUnknown, WITHOUT_EFFECT, withoutTrimLimit } from '../../../importer/propagated.js';
 import { UNMETERED } from '../../../kv/collections/meter.js';
 import { DEFAULT_CALLER } from '../../../kv/script-caller.js';
 import type { KeyString } from '../../../kv/types.js';
@@ -25,47 +25,18 @@ type Words = readonly Uint8Array[];
 
 /** The commands or keys between two progress reports and turns of the event loop. */
 const STEPS_PER_TURN = 1000;
-export const WITHOUT_EFFECT: ReadonlySet<string> = new Set(['ping', 'publish', 'spublish', 'replconf']);
 const RELATIVE_EXPIRY: ReadonlySet<string> = new Set(['expire', 'pexpire', 'setex', 'psetex', 'hexpire', 'hpexpire']);
 /** The position of the first option of commands that take EX and PX. */
 const OPTIONS_AT: ReadonlyMap<string, number> = new Map([
   ['set', 2],
   ['getex', 1],
 ]);
-/** Unknown commands whose first argument is no key: those of search indexes and of the server. */
-const WITHOUT_KEY = /^(?:_?ft\.|cluster$|debug$|module$|trimslots$)/;
 
 /** True if a command has a time to live. Redis logs such commands with a Unix time, except in old versions. */
 function hasTimeToLive(name: string, args: Words): boolean {
   if (name === 'restore') return stringOf(args[1]) !== '0' && !args.slice(3).some((word) => wordOf(word) === 'absttl');
   const from = OPTIONS_AT.get(name);
   return from === undefined ? RELATIVE_EXPIRY.has(name) : args.slice(from).some((word) => /^[ep]x$/.test(wordOf(word)));
-}
-
-/** The keys that a command which Kvorum lacks has written: its first argument, unless its name says otherwise. */
-export function keysOfUnknown(name: string, args: Words): Words {
-  if (name === 'json.mset') return args.filter((_, at) => at % 3 === 0);
-  return WITHOUT_KEY.test(name) ? [] : args.slice(0, 1);
-}
-
-/**
- * Drops the LIMIT of XADD or XTRIM. Redis logs an approximate trim as the exact one that it came to, yet keeps the
- * LIMIT, which clients may give only with `~`, and which it ignores when it loads the file.
- */
-export function withoutTrimLimit(args: Words): Words {
-  for (let at = 1; at < args.length; at++) {
-    const option = wordOf(args[at]);
-    if (option === 'limit') return args.toSpliced(at, 2);
-    if (option === 'maxlen' || option === 'minid') at += /^[=~]$/.test(wordOf(args[at + 1])) ? 2 : 1;
-    else if (option !== 'nomkstream' && !isReferencePolicy(option)) break;
-  }
-  return args;
-}
-
-export function databaseOf(word: Uint8Array | undefined): number {
-  const text = word === undefined ? '' : stringOf(word);
-  check(/^\d{1,9}$/.test(text), 'the number of a database');
-  return Number(text);
 }
 
 export class AofReplay {

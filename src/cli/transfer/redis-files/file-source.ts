@@ -34,8 +34,6 @@ const ITEM_BYTES = 64;
 /** The delimiter of a diskless replication stream, which `redis-cli --rdb -` leaves behind the file. */
 const EOF_MARK = /^[\da-f]{40}$/;
 
-type Adapter = (records: Iterable<StoredRecord>) => Iterable<StoredRecord>;
-
 /** Keeps files open, and the scratch disk, until the import ends. */
 export class RedisFiles implements AsyncDisposable {
   readonly #context: ImportContext;
@@ -67,9 +65,9 @@ export class RedisFiles implements AsyncDisposable {
     return null;
   }
 
-  /** Reads the snapshot that a master has sent. Its records pass through `adapt` before they become pages. */
-  async sourceOfSnapshot(file: OpenFile, adapt: Adapter): Promise<ImportSource> {
-    return await this.#checked(file, adapt);
+  /** Reads the snapshot that a master has sent. */
+  async sourceOfSnapshot(file: OpenFile): Promise<ImportSource> {
+    return await this.#checked(file);
   }
 
   async sourceOfManifest(path: string): Promise<ImportSource> {
@@ -88,7 +86,7 @@ export class RedisFiles implements AsyncDisposable {
   }
 
   /** The first pass finds damage, which only the checksum at the end may reveal, before anything is written. */
-  async #checked(file: OpenFile, adapt: Adapter = (records) => records): Promise<ImportSource> {
+  async #checked(file: OpenFile): Promise<ImportSource> {
     const reader = new FileReader(file);
     const databases = new Set<number>();
     const libraries: Library[] = [];
@@ -110,7 +108,7 @@ export class RedisFiles implements AsyncDisposable {
     const targets = await this.#targetsOf([...databases], file.name);
     const pages = (): AsyncIterable<Page> => {
       const again = new FileReader(file);
-      return new Pager(this.#context, targets).pages(adapt(readRdb(again, expiries)), () => again.offset / again.size);
+      return new Pager(this.#context, targets).pages(readRdb(again, expiries), () => again.offset / again.size);
     };
     return { targets: [...targets.values()], libraries, toleranceMs: 0, pages };
   }

@@ -1,9 +1,8 @@
 import { DATABASES } from '../../../base/databases.js';
 import { KvorumError } from '../../../base/errors/error.js';
-import { FOLLOW_PREFIX } from '../../../base/reserved-keys.js';
 import type { KvorumClient } from '../../../client/client.js';
-import { STAGING_PREFIX } from '../../../commands/chunks.js';
 import { Findings } from '../findings.js';
+import { isImporterItem, isMarkerItem } from '../follow/legacy/marks.js';
 import { librariesOf } from '../import-source.js';
 import { copyKeyspace } from '../keyspace-copy.js';
 import { OutputFile } from '../output-file.js';
@@ -32,9 +31,9 @@ export async function exportRdb(client: KvorumClient, format: RdbFormat, only: s
       }
       output.select(database);
       for await (const copied of copyKeyspace(client, view)) {
-        if (copied.some(({ key }) => key.startsWith(FOLLOW_PREFIX)))
+        if (copied.some(isMarkerItem))
           findings.omit(`the true expiries of keyspace ${keyspace}, which an unfinished import --follow holds back`);
-        await output.add(copied.filter(({ key }) => !key.startsWith(STAGING_PREFIX)));
+        await output.add(copied.filter((item) => !isImporterItem(item)));
         progress.show(() => `${keyspace}: ${output.keys} keys`);
       }
       const { keys } = output;

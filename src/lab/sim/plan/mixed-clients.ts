@@ -20,6 +20,7 @@ export const MIXED_CLIENT_KINDS = [
   'leaderboard',
   'cache',
   'stream',
+  'import',
 ] as const;
 export type MixedClientKind = (typeof MIXED_CLIENT_KINDS)[number];
 
@@ -35,8 +36,10 @@ export interface MixedClientPlan {
 
 /** The keyspace that the `cache` client creates. */
 export const CACHE_KEYSPACE = 'cache';
+/** The keyspace that the `import` client creates. */
+export const IMPORTED_KEYSPACE = 'imported';
 
-/** The replication factor of the `flush` and `cache` clients' keyspaces, if placed. Two copies do not survive a lost disk. */
+/** The replication factor of the keyspaces that clients create, if placed. Two copies do not survive a lost disk. */
 export function flushedCopiesOf({ knobs }: { readonly knobs: Pick<Knobs, 'repairs'> }): number {
   return knobs.repairs === true ? 3 : 2;
 }

@@ -11,6 +11,7 @@ import { isTombstone, versionsOf, type DottedItem } from '../../../kv/dotted/ite
 import { decodeDottedMeta } from '../../../kv/dotted/meta.js';
 import { Origins } from '../../../kv/dotted/origins.js';
 import { itemRecords } from '../../../kv/dotted/records.js';
+import { IMPORT_MODE, recordOf } from '../../../kv/private-records.js';
 import { decodeItem, decodeMeta, PREFIX, PREFIX_END, type KvBase } from '../../../kv/records.js';
 import type { KeyString } from '../../../kv/types.js';
 import type { BackupItem } from '../../../backup/items.js';
@@ -18,6 +19,7 @@ import { SnapshotChunkReader } from '../../../storage/checkpoint/snapshot-chunks
 import type { SnapshotSource } from '../../../storage/storage.js';
 import { copyOfMerged } from './merged-copy.js';
 import type { CopiedCollection, KeyKind, StateCopy } from '../../group-admin.js';
+import { movingKeysIn } from './moving-keys.js';
 
 type Contents = Pick<StateCopy, 'hasExpiringFields' | 'search'>;
 
@@ -47,14 +49,25 @@ export function copyOfOrdered(source: SnapshotSource | null, group: GroupId): St
   const { level = 0, revision, size } = decodeMeta(source.mark.meta);
   const base = assertDefined(source.reader, 'a snapshot of pairs has a reader');
   const contents = contentsOf(base, level);
-  return new RecordCopy(source, { revision, keys: size, history, ...contents }, PREFIX.data, (key, record) => {
+  const decode = (key: KeyString, record: Uint8Array): Copied => {
     const item = decodeItem(key, record);
     const { end, expiresAtMs = null, isLock, modRevision, source: bytes, start, type } = item;
     const value = { source: bytes, start, end, expiresAtMs };
     if (type === undefined) return { key, revision: modRevision, values: [isLock ? { ...value, isLock } : value] };
     const chunks = (): Iterable<CollectionChunk> => chunksOf(() => collectionIn(base, key, item), expiresAtMs);
     return { key, revision: modRevision, type, expiresAtMs, chunks };
-  });
+  };
+  const moving: StateCopy['moving'] = () =>
+    movingKeysIn(base).map(([facts, record]) => ({
+      facts,
+      // The revision is above that of every earlier backup, so no increment takes the key for unchanged.
+      read: () => ({
+        ...decode(facts.saved_as, assertDefined(base.get(record), 'the value exists')),
+        revision: revision + 1,
+      }),
+    }));
+  const copy = new RecordCopy(source, { revision, keys: size, history, ...contents }, PREFIX.data, decode);
+  return Object.assign(copy, { moving, isImporting: base.has(PREFIX.element + recordOf(IMPORT_MODE)) });
 }
 
 function contentsOf(base: KvBase, level: number): Contents {
@@ -78,7 +91,7 @@ function isLong(recordKey: string, prefix: string): boolean {
   return recordKey.length - prefix.length > LIMITS.shortKeyBytes;
 }
 
-/** A hash that is being loaded in chunks has no mark yet. Staging keys are few; with too many to read, any may be one. */
+/** A hash that is being loaded below feature level 5 is a key without a mark. Staging keys are few; with too many to read, any may be one. */
 function stagesExpiringFields(base: KvBase): boolean {
   const start = PREFIX.data + STAGING_PREFIX;
   let keys = 0;

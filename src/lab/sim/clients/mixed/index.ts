@@ -12,6 +12,7 @@ import { ExpiryClient } from './expiry.js';
 import { FieldsClient } from './fields.js';
 import { flushClient } from './flush.js';
 import { functionsClient } from './functions.js';
+import { ImportClient } from './import.js';
 import { LeaderboardClient } from './leaderboard.js';
 import { LockClient } from './lock.js';
 import { mergingClient } from './merging.js';
@@ -42,6 +43,7 @@ const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedCli
   functions: functionsClient,
   fields: (parts) => new FieldsClient(parts),
   cache: (parts) => new CacheClient(parts),
+  import: (parts) => new ImportClient(parts),
   merging: mergingClient,
   leaderboard: (parts) => new LeaderboardClient(parts),
 };

@@ -41,6 +41,11 @@ export interface MixedStatistics {
   /** Acknowledged writes of keys above 1,900 bytes, and acknowledged MOVE commands. */
   longKeys: number;
   keysMoved: number;
+  /** The importer's applied commands, its compared copies after a kill and at an end, and the splits within a batch. */
+  commandsImported: number;
+  importsResumed: number;
+  importsEnded: number;
+  importsSplit: number;
   librariesLoaded: number;
   functionsCalled: number;
   /** The acknowledged increments that the final totals of a merging keyspace had to contain. */
@@ -82,6 +87,10 @@ export function createMixedStatistics(): MixedStatistics {
     firstWrites: 0,
     longKeys: 0,
     keysMoved: 0,
+    commandsImported: 0,
+    importsResumed: 0,
+    importsEnded: 0,
+    importsSplit: 0,
     librariesLoaded: 0,
     functionsCalled: 0,
     increments: 0,

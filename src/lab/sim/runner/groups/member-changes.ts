@@ -86,7 +86,9 @@ export class MemberChanges {
     if (this.dead === null) return;
     const { id } = this.dead;
     const { clients = [], copies } = plan.mixed ?? {};
-    const created = clients.some(({ kind }) => kind === 'flush' || kind === 'cache') ? flushedCopiesOf(plan) : Infinity;
+    const created = clients.some(({ kind }) => ['flush', 'cache', 'import'].includes(kind))
+      ? flushedCopiesOf(plan)
+      : Infinity;
     const isNeeded = records.records.some((record) =>
       record.assignment?.some(
         (holders, at) => holders.length < SURVIVING_MIN && participantsOf(record, at).includes(id),

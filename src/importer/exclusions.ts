@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
-import { globMatcher, type GlobMatcher } from '../../base/glob.js';
-import type { KeyString } from '../../kv/types.js';
+import { globMatcher, type GlobMatcher } from '../base/glob.js';
+import type { KeyString } from '../kv/types.js';
 
 /** The keys that `--exclude` leaves in the source. */
 export class Exclusions {

@@ -1,22 +1,20 @@
 /** Turns the replication stream of one master into writes of the cluster's partitions. */
 import { Buffer } from 'node:buffer';
-import { isKvorumError } from '../../../base/errors/error.js';
-import { hashSlot } from '../../../base/hash-slot.js';
-import { stringOf, wordOf } from '../../../commands/arguments.js';
-import { CALLS, hasArity, keysOf } from '../../../commands/table.js';
-import { databaseOf, keysOfUnknown, WITHOUT_EFFECT, withoutTrimLimit } from '../redis-files/aof-replay.js';
+import { isKvorumError } from '../base/errors/error.js';
+import { hashSlot } from '../base/hash-slot.js';
+import { stringOf, wordOf } from '../commands/arguments.js';
+import { CALLS, hasArity, keysOf } from '../commands/table.js';
+import { withAbsoluteExpiry } from './absolute-expiry.js';
 import type { Checkpoint } from './checkpoint.js';
-import { StartOver, type FollowContext, type Position } from './context.js';
-import { keyBytes, type Database, type Databases } from './databases.js';
-import { heldCommand } from './held-expiries.js';
-import { writeJournal } from './journal.js';
-import { cannotApply, type Origin, type Write } from './lane.js';
-import { changeLibraries, libraryChangeOf } from './libraries.js';
-import type { Stream } from './master-link.js';
-import { slotsOfMaster } from './source.js';
-import type { StreamCommand } from './spool.js';
-import { Exclusions } from '../exclusions.js';
+import { acrossSplits, type TargetCluster } from './cluster.js';
+import type { Databases } from './databases.js';
+import { Exclusions } from './exclusions.js';
 import { includedPart } from './included-part.js';
+import { writeJournal } from './journal.js';
+import { cannotApply, keyBytes, type Lane, type Origin, type Write } from './lane.js';
+import { flushAll, type Lanes } from './lanes.js';
+import { databaseOf, keysOfUnknown, WITHOUT_EFFECT, withoutTrimLimit } from './propagated.js';
+import { StartOver, type CommandStream, type Position, type StreamCommand } from './stream.js';
 
 /** A batch ends at the first boundary of a transaction beyond these. */
 const BATCH = { commands: 2000, bytes: 512 * 1024 } as const;
@@ -34,9 +32,22 @@ const MIGRATING: ReadonlySet<string> = new Set(['restore-asking', 'cluster', 'tr
 
 type Words = readonly Uint8Array[];
 
-export interface ApplierContext extends FollowContext {
+/** The part of Databases that an import of 0.5 has too. */
+export interface AppliedDatabases extends Pick<Databases, 'foreignChange' | 'progress' | 'reopen'> {
+  readonly open: ReadonlyMap<number, Lanes>;
+  get(number: number): Promise<Lanes>;
+}
+
+export interface ApplierContext {
+  readonly cluster: TargetCluster;
+  /** The cluster time. */
+  readonly nowMs: () => number;
+  /** Applies FUNCTION with these arguments, idempotently. */
+  readonly runFunction: (args: Words) => Promise<void>;
+  /** Maps an expiry to its stored form, for the journal of an import of 0.5. */
+  readonly storedTime?: (atMs: number) => number;
   readonly checkpoint: Checkpoint;
-  readonly databases: Databases;
+  readonly databases: AppliedDatabases;
   /** The master's index in the checkpoint. */
   readonly master: number;
 }
@@ -45,19 +56,24 @@ export class Applier {
   /** The write commands taken from the stream. */
   commands = 0;
   readonly #context: ApplierContext;
-  readonly #stream: Stream;
+  readonly #stream: CommandStream;
   readonly #exclusions: Exclusions;
   #offset: number;
   #selected: number;
   #arrivalMs: number;
   /** The commands since a MULTI whose EXEC has not arrived. */
   #transaction: StreamCommand[] = [];
-  readonly #transits: (readonly [Database, key: string])[] = [];
+  /** The deletions of values in transit, which follow the next flush. */
+  readonly #drops: (readonly [Lane, Write])[] = [];
+  /** The position up to which all partitions have committed. */
+  #flushed: Position;
+  #unflushedCommands = 0;
 
-  constructor(stream: Stream, context: ApplierContext) {
+  constructor(stream: CommandStream, context: ApplierContext) {
     this.#stream = stream;
     this.#context = context;
     this.#exclusions = new Exclusions(context.checkpoint.state.excluded);
+    this.#flushed = stream.start;
     this.#offset = stream.start.offset;
     this.#selected = stream.start.database;
     this.#arrivalMs = context.nowMs();
@@ -85,7 +101,7 @@ export class Applier {
     if (last === undefined) return false;
     const { checkpoint, master } = this.#context;
     const bytes = Buffer.concat(batch.map(({ encoded }) => encoded));
-    await writeJournal(this.#context, checkpoint, { master, endOffset: last.offset, arrivalMs: last.arrivalMs }, bytes);
+    await writeJournal(checkpoint, { master, endOffset: last.offset, arrivalMs: last.arrivalMs }, bytes);
     await this.#applyAll(batch);
     return true;
   }
@@ -98,8 +114,20 @@ export class Applier {
     await this.#applyAll(batch);
   }
 
+  /** After a split the batch is routed anew. Each child has its parent's offsets, and skips what that has applied. */
   async #applyAll(batch: readonly StreamCommand[]): Promise<void> {
-    for (const command of batch) {
+    const { cluster, databases } = this.#context;
+    await acrossSplits(
+      cluster,
+      () => this.#applyRest(batch),
+      () => databases.reopen(),
+    );
+  }
+
+  async #applyRest(batch: readonly StreamCommand[]): Promise<void> {
+    ({ database: this.#selected, offset: this.#offset } = this.#flushed);
+    this.#drops.length = this.#unflushedCommands = 0;
+    for (const command of batch.filter(({ offset }) => offset > this.#offset)) {
       await this.#apply(command);
       this.#offset = command.offset;
       this.#arrivalMs = command.arrivalMs;
@@ -119,10 +147,14 @@ export class Applier {
 
   async #flush(): Promise<void> {
     const { checkpoint, databases, master } = this.#context;
-    await databases.flush();
-    for (const [database, key] of this.#transits.splice(0)) database.add({ key, command: ['DEL', key] });
-    await databases.flush();
-    checkpoint.note({ positions: checkpoint.state.positions?.with(master, this.position) ?? null });
+    await flushAll(databases.open.values());
+    for (const [lane, write] of this.#drops.splice(0)) lane.add(write);
+    await flushAll(databases.open.values());
+    this.#flushed = this.position;
+    this.commands += this.#unflushedCommands;
+    this.#unflushedCommands = 0;
+    const positions = checkpoint.state.positions?.with(master, this.#flushed) ?? null;
+    checkpoint.note({ positions, databases: databases.progress });
   }
 
   /** Runs an idempotent task between two checkpoints, so that a restart never repeats it after a later command. */
@@ -136,11 +168,10 @@ export class Applier {
   }
 
   async #apply({ arrivalMs, offset, words }: StreamCommand): Promise<void> {
-    const { checkpoint, client } = this.#context;
     const [name, args] = [wordOf(words[0]), words.slice(1)];
     if (name === 'select') this.#selected = databaseOf(args[0]);
     if (name === 'select' || IGNORED.has(name)) return;
-    this.commands++;
+    this.#unflushedCommands++;
     if (name === 'swapdb') throw new StartOver('the source ran SWAPDB');
     // The RESTORE and the DEL of a migrating key come in two streams, between which there is no order.
     if (MIGRATING.has(name)) throw new StartOver('slots of the Redis Cluster are moving');
@@ -148,8 +179,7 @@ export class Applier {
       const why = 'as a script and not as its effects: set lua-replicate-commands to yes there';
       throw cannotApply(name, args.slice(2, 3).map(stringOf)[0], why);
     }
-    if (name === 'function')
-      return await this.#alone(offset, () => changeLibraries(client, checkpoint, libraryChangeOf(args)));
+    if (name === 'function') return await this.#alone(offset, () => this.#context.runFunction(args));
     if (name === 'flushall' || name === 'flushdb')
       return await this.#alone(offset, () => this.#empty(name === 'flushall'));
     const part = includedPart(name, args, this.#exclusions);
@@ -161,44 +191,37 @@ export class Applier {
     args: Words,
     { arrivalMs, offset }: Omit<StreamCommand, 'encoded' | 'words'>,
   ): Promise<void> {
-    const { checkpoint, databases, master } = this.#context;
+    const { databases, master, storedTime } = this.#context;
     const database = databases.open.get(this.#selected) ?? (await databases.get(this.#selected));
     if (CARRYING.has(name)) return await this.#carry(database, name, args, { master, offset });
-    const holding = { arrivalMs, index: database.expiring, untilMs: checkpoint.state.heldUntilMs };
     const given = name === 'xadd' || name === 'xtrim' ? withoutTrimLimit(args) : args;
-    route(database, ...heldCommand(name, given, holding), { master, offset });
+    route(database, ...withAbsoluteExpiry(name, given, arrivalMs, storedTime), { master, offset });
   }
 
   async #empty(isAll: boolean): Promise<void> {
     const { checkpoint, databases, master } = this.#context;
-    const isOwn = slotsOfMaster(checkpoint.state.layout, master);
+    const { layout } = checkpoint.state;
+    const isOwn = layout === '' ? undefined : keysOfMaster(layout, master);
     for (const [number, database] of databases.open)
-      if (isAll || number === this.#selected) await database.empty((key) => isOwn(hashSlot(key)));
+      if (isAll || number === this.#selected) await database.empty(isOwn);
   }
 
   /** The master replicates these commands only if they succeeded, so their conditions need no check. */
-  async #carry(from: Database, name: string, args: Words, origin: Origin): Promise<void> {
+  async #carry(from: Lanes, name: string, args: Words, origin: Origin): Promise<void> {
     const numberAt = name === 'move' ? 1 : args.findLastIndex((word, at) => at >= 2 && wordOf(word) === 'db') + 1;
     const to = numberAt === 0 ? from : await this.#context.databases.get(databaseOf(args[numberAt]));
     const [source, key] = [stringOf(args[0]), stringOf(args[name === 'move' ? 0 : 1])];
-    const [expiresAtMs, hasFields] = [from.expiring.keys.get(source), from.expiring.hashes.has(source)];
-    if (name !== 'copy') from.forget(source);
-    if (expiresAtMs !== undefined) to.expiring.keys.set(key, expiresAtMs);
-    if (hasFields) to.expiring.hashes.add(key);
     if (from.laneOf(source) === to.laneOf(key)) {
       const keys = args.slice(0, 2);
       return to.add({ key, origin, command: name === 'copy' ? [name, ...keys, 'REPLACE'] : [name, ...keys] });
     }
-    // The transit key keeps the value until the destination has committed, while the source's partition goes on.
+    // A private record keeps the value until the destination has committed, while the source's partition goes on.
     const after = from.laneOf(source);
-    const transit = after.transitKey(origin);
-    after.add({ key: source, origin, command: [name === 'copy' ? name : 'rename', keyBytes(source), transit] });
-    this.#transits.push([from, transit]);
+    const transit = after.store.transit(source, origin, name === 'copy');
+    after.add({ key: source, origin, name, command: transit.park });
+    this.#drops.push([after, { key: source, name, command: transit.drop }]);
     const read = async (): Promise<Write> => {
-      const [dump, atMs] = await from.read([
-        ['DUMP', transit],
-        ['PEXPIRETIME', transit],
-      ]);
+      const [dump, atMs] = await transit.read();
       if (isKvorumError(dump)) throw cannotApply(name, source, `which failed here with "${dump.message}"`);
       if (typeof dump !== 'string' && !(dump instanceof Uint8Array))
         throw cannotApply(name, source, 'which the cluster lacks');
@@ -208,14 +231,23 @@ export class Applier {
   }
 }
 
+/** Tells the keys of the master with index `master` from the slots of a Redis Cluster. */
+function keysOfMaster(layout: string, master: number): (key: string) => boolean {
+  const ranges = [...layout.matchAll(/(\d+)-(\d+) ([^,]+)/g)];
+  const own = [...new Set(ranges.map((range) => range[3]))][master];
+  return (key) => {
+    const slot = hashSlot(key);
+    return ranges.some(([, first, last, host]) => host === own && Number(first) <= slot && slot <= Number(last));
+  };
+}
+
 /** Queues a data command at the partitions of its keys. */
-function route(database: Database, name: string, args: Words, origin: Origin): void {
+function route(database: Lanes, name: string, args: Words, origin: Origin): void {
   const spec = CALLS.get(name);
   const keys = spec !== undefined && hasArity(spec, args) ? keysOf(spec, args) : [];
   const [key] = keys;
   if (key === undefined) throw cannotApply(name, keysOfUnknown(name, args).map(stringOf)[0], 'which Kvorum lacks');
   const lane = database.laneOf(key);
-  if (name === 'del' || name === 'unlink') for (const each of keys) database.forget(each);
   if (keys.every((each) => database.laneOf(each) === lane)) return lane.add({ key, origin, command: [name, ...args] });
   const split = SPLIT.get(name);
   if (split === undefined) throw cannotApply(name, key, 'with keys of several partitions: give them a common {tag}');

@@ -1,10 +1,10 @@
 /** Applies `--exclude` to the commands of a replication stream. Pure. */
 import { Buffer } from 'node:buffer';
-import { stringOf, wordOf } from '../../../commands/arguments.js';
-import { CALLS, hasArity, keysOf } from '../../../commands/table.js';
-import type { Exclusions } from '../exclusions.js';
-import { keysOfUnknown } from '../redis-files/aof-replay.js';
+import { stringOf, wordOf } from '../commands/arguments.js';
+import { CALLS, hasArity, keysOf } from '../commands/table.js';
+import type { Exclusions } from './exclusions.js';
 import { cannotApply } from './lane.js';
+import { keysOfUnknown } from './propagated.js';
 
 type Words = readonly Uint8Array[];
 type Call = readonly [name: string, args: Words];

@@ -1,21 +1,24 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import { isKvorumError } from '../../../base/errors/error.js';
-import { FOLLOW_PREFIX } from '../../../base/reserved-keys.js';
-import type { KvorumClient } from '../../../client/client.js';
-import type { Command } from '../../../client/collections.js';
-import type { Position } from './context.js';
-import { Fenced, Marker } from './marker.js';
+import { isKvorumError } from '../base/errors/error.js';
+import { PRIVATE } from '../kv/private-records.js';
+import type { Command, TargetCluster } from './cluster.js';
+import { Fenced, Marker, type Swapped } from './marker.js';
+import type { Position } from './stream.js';
 
 const HEARTBEAT_MS = 500;
 /** The time without a heartbeat after which an importer that was loading a snapshot counts as dead. */
 const LEASE_MS = 3000;
 
-/** A list in the checkpoint's partition (journal.ts). */
-export const JOURNAL_KEY = `${FOLLOW_PREFIX}:journal{${FOLLOW_PREFIX}}`;
+export function checkpointMarker(cluster: TargetCluster): Swapped<CheckpointState> {
+  return new Marker(cluster, cluster.home, `${PRIVATE.import}checkpoint{0}`);
+}
 
-/** Whether a key is the checkpoint or its journal. They describe all partitions at one instant, which no backup or export does. */
-export function isCheckpointKey(key: string): boolean {
-  return key === FOLLOW_PREFIX || key === JOURNAL_KEY;
+/** The name of a chunk of the journal (journal.ts), in the checkpoint's hash slot. */
+export function journalRecord(index: number): string {
+  return `${PRIVATE.import}journal${index}{0}`;
+}
+
+export function journalRemovals({ journalChunks: length = 0 }: CheckpointState): Command[] {
+  return Array.from({ length }, (_, index) => ['private.del', journalRecord(index)]);
 }
 
 export interface Batch {
@@ -29,11 +32,12 @@ export interface CheckpointState {
   readonly positions: readonly Position[] | null;
   /** The slots of a Redis Cluster's masters. */
   readonly layout: string;
-  /** The databases that the importer owns, with the unmarked revisions of each partition after its load. */
+  /** The databases that the importer owns, with the progress that each partition had at `positions`. */
   readonly databases: Readonly<Record<number, readonly number[]>>;
   /** The part of a stream that the journal holds. */
   readonly batch: Batch | null;
-  /** True once the copy has caught up, and lacks only its true expiries. */
+  readonly journalChunks?: number;
+  /** True once the copy has caught up, and has only to leave import mode. */
   readonly isCaughtUp: boolean;
   /** True once `--finish` has reported that the batch may conflict with other writes. */
   readonly isConflictReported: boolean;
@@ -43,10 +47,6 @@ export interface CheckpointState {
   readonly replicas?: Readonly<Record<string, Readonly<Record<string, boolean>>>>;
   /** The function libraries that came from the source. */
   readonly libraries: readonly string[];
-  /** No key expires in the cluster before this time (held-expiries.ts). */
-  readonly heldUntilMs: number;
-  /** How far `heldUntilMs` is set ahead at most. */
-  readonly horizonMs: number;
 }
 
 const INITIAL: CheckpointState = {
@@ -57,41 +57,44 @@ const INITIAL: CheckpointState = {
   isCaughtUp: false,
   isConflictReported: false,
   libraries: [],
-  heldUntilMs: 0,
-  horizonMs: 0,
 };
 
-/** The importer's durable state, in the default keyspace. Its last writer owns the import. */
+/** The importer's durable state, in a private record of the default keyspace. Its last writer owns the import. */
 export class Checkpoint implements Disposable {
   state: CheckpointState;
   readonly isNew: boolean;
-  readonly #marker: Marker<CheckpointState>;
-  readonly #timer: NodeJS.Timeout;
+  readonly #cluster: TargetCluster;
+  readonly #marker: Swapped<CheckpointState>;
+  readonly #stopHeartbeat: () => void;
   #saved: Promise<unknown> = Promise.resolve();
   #failure: unknown = null;
   #renewal: Promise<void> | null = null;
   #renewedMs = -Infinity;
 
-  private constructor(marker: Marker<CheckpointState>, state: CheckpointState | null) {
+  private constructor(cluster: TargetCluster, marker: Swapped<CheckpointState>, state: CheckpointState | null) {
+    this.#cluster = cluster;
     this.#marker = marker;
     this.state = state ?? INITIAL;
     this.isNew = state === null;
-    this.#timer = setInterval(
-      () => void this.#renew().catch((error: unknown) => (this.#failure = error)),
+    this.#stopHeartbeat = cluster.every(
       HEARTBEAT_MS,
+      () => void this.#renew().catch((error: unknown) => (this.#failure = error)),
     );
   }
 
   /** Takes the import over: from a live importer only if `deposes`, and never during a load, which no marker fences. */
-  static async claim(client: KvorumClient, deposes: boolean): Promise<Checkpoint> {
-    const marker = new Marker<CheckpointState>(client, '');
+  static async claim(
+    cluster: TargetCluster,
+    deposes: boolean,
+    marker = checkpointMarker(cluster),
+  ): Promise<Checkpoint> {
     for (;;) {
       const state = await marker.read();
       const yields = !deposes || (state?.positions ?? null) === null;
-      if (state !== null && yields) await sleep(LEASE_MS);
+      if (state !== null && yields) await cluster.sleep(LEASE_MS);
       try {
         await marker.commit(state ?? INITIAL);
-        return new Checkpoint(marker, state);
+        return new Checkpoint(cluster, marker, state);
       } catch (error) {
         if (!(error instanceof Fenced) || yields) throw error;
       }
@@ -115,7 +118,7 @@ export class Checkpoint implements Disposable {
   }
 
   async #commit(change: Partial<CheckpointState>, commands: readonly Command[]): Promise<void> {
-    const startMs = performance.now();
+    const startMs = this.#cluster.monotonicMs();
     this.note(change);
     const failure = (await this.#marker.commit(this.state, commands)).find(isKvorumError);
     if (failure !== undefined) throw failure;
@@ -124,7 +127,7 @@ export class Checkpoint implements Disposable {
 
   /** Precedes an unconditional write, so that an importer that was suspended and deposed does not send it. */
   async checkLease(): Promise<void> {
-    if (performance.now() - this.#renewedMs > LEASE_MS / 2) await this.#renew();
+    if (this.#cluster.monotonicMs() - this.#renewedMs > LEASE_MS / 2) await this.#renew();
   }
 
   #renew(): Promise<void> {
@@ -132,12 +135,12 @@ export class Checkpoint implements Disposable {
   }
 
   async remove(): Promise<void> {
-    clearInterval(this.#timer);
+    this.#stopHeartbeat();
     await this.#saved;
-    await this.#marker.commit(null, [['DEL', JOURNAL_KEY]]);
+    await this.#marker.commit(null, journalRemovals(this.state));
   }
 
   [Symbol.dispose](): void {
-    clearInterval(this.#timer);
+    this.#stopHeartbeat();
   }
 }
