@@ -11,6 +11,7 @@ import {
   type Vitals,
   type Warning,
 } from '../observe/warnings.js';
+import { OrderedMember } from '../replica/groups/ordered/member.js';
 import type { Replica } from '../replica/loop/replica.js';
 import type { Certificates } from '../tls/certificates.js';
 import type { Transport } from '../transport/transport.js';

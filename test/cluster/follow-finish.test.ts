@@ -117,6 +117,7 @@ t.test('a backup during an import restores true expiries, and no import', async 
 
 t.test('a restore over an unfinished import outlasts a failover at any of its requests', async (t) => {
   const { cli, client, cluster } = await interruptTransaction(t);
+  await client.command(['RPUSH', 'list', 1]);
   const file = join(testDirectory(t), 'during.backup');
   t.match(await cli('backup', file), { exit: 0 });
   const chain = await readChain([{ file, name: file }]);

@@ -35,7 +35,7 @@ t.test(
     stop.abort();
     await writing;
     await finish(third);
-    t.match(third.stderr, /warning: the replies .* --verify/);
+    t.notMatch(third.stderr, /warning/);
     t.notMatch(first.stderr + second.stderr + third.stderr, /starting over/);
   },
 );

@@ -50,9 +50,12 @@ t.test('a file that is larger than the heap is imported through a change of lead
   t.teardown(() => survivor.close());
 
   const importing = run(args, { env });
-  await eventually('the list is being loaded', PATIENCE_MS, async () =>
-    (await survivor.ask('KEYS', 'kvorum:loading:*')).startsWith('*1') ? true : undefined,
-  );
+  // The list takes about 300 log entries, and the strings a few dozen.
+  await eventually('the list is being loaded', PATIENCE_MS, async () => {
+    const metrics = await (await fetch(`${cluster.url(leader.id)}/metrics`)).text();
+    return Number(/^kvorum_raft_applied_index\{.*"default.* (\d+)$/m.exec(metrics)?.[1]) > 100 || undefined;
+  });
+  t.equal(await survivor.ask('KEYS', '[kl][vi]*'), '*0\r\n', 'no key shows the staged list');
   await cluster.kill(leader.id);
   t.match(await importing, { exit: 0, stdout: containing(`${STRINGS + 1} keys imported`) });
   t.same(await leavesOf(survivor, 'LLEN', 'list'), [String(ELEMENTS)], 'no chunk is lost or repeated');

@@ -1,5 +1,6 @@
 import { ADDRESS_MUTANTS } from './catalogue/addresses.js';
 import { FOUNDING_MUTANTS } from './catalogue/founding.js';
+import { PRIVATE_STATE_MUTANTS } from './catalogue/private-state.js';
 import { REPAIR_MUTANTS } from './catalogue/repair.js';
 import type { Mutant } from './mutant.js';
 import { APPLICATION_MUTANTS } from './catalogue/applications.js';
@@ -51,6 +52,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...LIGHT_MUTANTS,
   ...CACHE_MUTANTS,
   ...TRANSFER_MUTANTS,
+  ...PRIVATE_STATE_MUTANTS,
   ...DISK_MUTANTS,
   ...REPAIR_MUTANTS,
   ...FOUNDING_MUTANTS,

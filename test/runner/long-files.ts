@@ -83,6 +83,7 @@ export const LONG_FILES: readonly string[] = [
   'compat/cache',
   'compat/collections',
   'compat/databases',
+  'compat/follow',
   'compat/merging',
   'compat/merging-expiry',
   'compat/number-format',

@@ -15,7 +15,7 @@ const ACTIONS: readonly Action[] = [
 for (const engine of IS_LONG ? (['raft', 'semisync'] as const) : (['raft'] as const)) {
   t.test(`${engine}: each imported command and each move takes effect once`, async (t) => {
     const { statistics, violation } = await runPlan(
-      importing(ACTIONS, engine === 'raft' ? {} : semisyncReading('strong')),
+      importing(ACTIONS, { everyMs: 600, ...(engine === 'semisync' && semisyncReading('strong')) }),
     );
     t.same([violation, statistics.repair.replacements], [null, 1]);
     for (const name of ['commandsImported', 'importsResumed', 'importsEnded', 'keysMoved'] as const)

@@ -29,7 +29,7 @@ export const BACKUP_ERRORS = {
     exit: 6,
     retry: 'never',
     help:
-      'Its staging key expired or was deleted, or a forced promotion discarded it. The destination key is unchanged: ' +
+      'A pause of 4 minutes, a flush or a forced promotion has discarded them. The destination key is unchanged: ' +
       'repeat the restore, import, MOVE or COPY.',
   },
   keyspace_not_empty: {

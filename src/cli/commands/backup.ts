@@ -29,7 +29,8 @@ Examples:
   $ kvorum restore monday.backup tuesday.backup
   $ kvorum restore monday.backup --verify`;
 
-const FOLLOWED = 'An import --follow has not finished: run `kvorum import --finish` after restoring this backup.';
+const FOLLOWED =
+  'An import --follow of 0.5 has not finished: run `kvorum import --finish` after restoring this backup.';
 
 interface BackupFlags {
   readonly keyspace?: readonly string[];

@@ -69,7 +69,7 @@ export const IMPORT_ROUTES: readonly RouteSpec[] = [
     tag: 'admin',
     summary: 'Run one step of `kvorum import --follow` at one partition',
     description:
-      "As `commands` of POST /commands, with the calls that read and swap the importer's private records, and that begin and end import mode (src/importer/DESIGN.md).",
+      "As `commands` of POST /commands, with the calls that read and swap the importer's private records, and that begin and end import mode.",
     fields: {
       keyspace: KEYSPACE,
       commands: {

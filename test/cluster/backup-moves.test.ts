@@ -1,0 +1,78 @@
+import { createWriteStream } from 'node:fs';
+import { join } from 'node:path';
+import { finished } from 'node:stream/promises';
+import t from 'tap';
+import { commandOf } from '../../src/api/resp/across/move-side.js';
+import { Sweeper } from '../../src/api/resp/across/sweeper.js';
+import { submitted } from '../../src/api/resp/keyspace-promises.js';
+import { readChain } from '../../src/cli/transfer/backup-chain.js';
+import { readEarlier } from '../../src/cli/transfer/earlier-backup.js';
+import { chosenKeyspace, copyKeyspace } from '../../src/cli/transfer/keyspace-copy.js';
+import { restoreBackup } from '../../src/cli/transfer/restore-backup.js';
+import { RestoreLogin } from '../../src/cli/transfer/restore-users.js';
+import { takeBackup } from '../../src/cli/transfer/take-backup.js';
+import { assertDefined } from '../../src/base/assert.js';
+import { connect, type KvorumClient } from '../../src/client/client.js';
+import { testDirectory } from '../fixtures/test-directory.js';
+import { startCalmCluster } from './calm-cluster.js';
+
+const LARGE = 'v'.repeat(5000);
+const ignore = (): void => undefined;
+
+t.test('a backup and its increment keep each key of an interrupted MOVE once, and an export shows none', async (t) => {
+  t.capture(Sweeper.prototype, 'sweep', async () => undefined);
+  const cluster = await startCalmCluster({ default: { engine: 'raft' }, other: { engine: 'raft' } }, undefined, 1);
+  t.teardown(() => cluster.close());
+  const { endpoints, router } = assertDefined(cluster.nodes[0], 'the cluster has a replica');
+  const clientOf = (keyspace = 'default'): KvorumClient => {
+    const each = connect({ node: String(endpoints.http), keyspace });
+    t.teardown(() => each.close());
+    return each;
+  };
+  const client = clientOf();
+  for (const [key, state] of Object.entries({ a: 'taken', delivered: 'taken', reused: 'refused', z: 'refused' })) {
+    await client.command(['RPUSH', key, LARGE]);
+    const record = JSON.stringify([state, 1, key, 'default', 'other']);
+    await submitted(
+      router.defaultKeyspace,
+      commandOf([
+        ['private.take', `value:1{${key}}`, key],
+        ['private.set', `move:1{${key}}`, record],
+      ]),
+    );
+  }
+  await client.put('reused', 'new');
+  for (const key of ['delivered', 'z']) await clientOf('other').put(key, 'there');
+  const exported: string[] = [];
+  for await (const items of copyKeyspace(client, await chosenKeyspace(client, 'default')))
+    exported.push(...items.map(({ key }) => key));
+  t.strictSame(exported, ['reused']);
+
+  const directory = testDirectory(t);
+  const files = ['full', 'increment'].map((name) => ({ name, file: join(directory, name) }));
+  for (const [at, { file, name }] of files.entries()) {
+    const earlier = at === 0 ? null : await readEarlier(join(directory, 'full'), ignore);
+    const out = createWriteStream(file);
+    await takeBackup(
+      client,
+      { write: async (bytes) => void out.write(bytes) },
+      { names: [], earlier, users: false, onProgress: ignore },
+    );
+    await finished(out.end());
+    const warnings: string[] = [];
+    const names = new Map([
+      ['default', name],
+      ['other', `${name}-other`],
+    ]);
+    const options = { names, isWhole: false, overwrite: false, keys: true, users: false, bump: 1 };
+    const hooks = { warn: (text: string) => void warnings.push(text), onProtected: ignore, onProgress: ignore };
+    await restoreBackup(await readChain(files.slice(0, at + 1)), new RestoreLogin(clientOf), { ...options, ...hooks });
+    const [restored, lists] = [clientOf(name), ['a', 'kvorum:moved:1{reused}', 'z']];
+    t.strictSame(await restored.commands(lists.map((key) => ['LPOP', key])), [LARGE, LARGE, LARGE], name);
+    t.strictSame(
+      (await restored.scanKeys()).items.map(({ key }) => key),
+      ['reused'],
+    );
+    t.match(warnings.join(), /reused of default was written again during its MOVE/);
+  }
+});

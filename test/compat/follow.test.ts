@@ -1,0 +1,125 @@
+/** The importer of 0.5 against this build, and the imports and loads that 0.5 has left unfinished. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import t, { type Test } from 'tap';
+import { ChunkCutter } from '../../src/backup/chunks.js';
+import { loadCall } from '../../src/commands/chunks.js';
+import { readCollection } from '../../src/commands/read.js';
+import type { KvorumClient } from '../../src/client/client.js';
+import { withTime } from '../../src/kv/batch-time.js';
+import { KvStateMachine } from '../../src/state-machine/index.js';
+import { arrived, AT_ONCE, failure, moveFrom, say, sourceOf } from '../cluster/following.js';
+import { startReferenceRedis } from '../fixtures/redis-server.js';
+import { testDirectory } from '../fixtures/test-directory.js';
+import { batchOf, MapBase } from '../unit/kv/support.js';
+import { requireReleased } from './build.js';
+
+t.setTimeout(240_000);
+
+type Released = typeof import('../../src/cli/transfer/follow/follow.js') &
+  typeof import('../../src/cli/transfer/findings.js') &
+  typeof import('../../src/cli/transfer/import-targets.js') &
+  typeof import('../../src/cli/transfer/progress.js') &
+  typeof import('../../src/cli/transfer/redis.js') &
+  typeof import('../../src/client/client.js') &
+  typeof import('../../src/state-machine/index.js');
+
+const folder = requireReleased('8d7ca481');
+const TRANSFER = ['follow/follow', 'findings', 'import-targets', 'progress', 'redis'].map(
+  (name) => `cli/transfer/${name}`,
+);
+const old = {} as Released;
+for (const name of [...TRANSFER, 'client/client', 'state-machine/index'])
+  Object.assign(old, await import(join(folder, `dist/src/${name}.js`)));
+
+/** Starts the importer of 0.5, which dies at its first RESTORE. */
+async function following(t: Test) {
+  const [redis, url] = await sourceOf(t, startReferenceRedis, AT_ONCE);
+  const move = await moveFrom(t, url, 1, 2);
+  const atMs = Date.now() + 800_000;
+  await say(redis, `SET near 1 PXAT ${atMs}; HSET h f 1; HPEXPIREAT h ${atMs} FIELDS 1 f`);
+  const connect = (keyspace: string): KvorumClient => {
+    const each = old.connect({ node: String(move.cluster.nodes[0]?.endpoints.http), keyspace });
+    t.teardown(() => each.close());
+    const commandsIf = each.commandsIf.bind(each);
+    each.commandsIf = (condition, commands) =>
+      commands[0]?.[0] === 'RESTORE' ? Promise.reject(new Error('killed')) : commandsIf(condition, commands);
+    return each;
+  };
+  const [client, findings, finish] = [connect('default'), new old.Findings(), new AbortController()];
+  const targets = await old.Targets.of(client, connect, undefined, findings);
+  const options = { nowMs: Date.now, silenceMs: 60_000, overwrite: false, finish: finish.signal };
+  const ended = old.follow(old.redisAddress(url), {
+    client,
+    findings,
+    targets,
+    progress: new old.Progress(),
+    ...options,
+  });
+  await arrived(move.client, 'near');
+  const checkEnd = async (): Promise<void> => {
+    t.match(await move.cli('import', url, '--verify'), { exit: 0, stdout: /equal, 0 differ/ });
+    t.equal(await move.client.command(['PEXPIRETIME', 'near']), atMs);
+    t.same(await move.client.command(['HPEXPIRETIME', 'h', 'FIELDS', 1, 'f']), [atMs]);
+    t.equal(await move.client.count({ prefix: 'kvorum:' }), 0);
+  };
+  return { ...move, checkEnd, ended, finish, redis };
+}
+
+t.test('the importer of 0.5 follows into a cluster of this version', async (t) => {
+  const { checkEnd, ended, finish, redis } = await following(t);
+  await say(redis, 'INCR near');
+  finish.abort();
+  await ended;
+  await checkEnd();
+});
+
+t.test(
+  '--finish completes the transaction of 0.5, and releases its expiries, also from an export or a backup',
+  async (t) => {
+    const { checkEnd, cli, ended, follow, redis } = await following(t);
+    await say(redis, 'MULTI; INCR near; SET m 1 EX 800; MOVE m 1; SELECT 1; INCR m; SET p 1 PX 500; PERSIST p; EXEC');
+    await t.rejects(ended, { message: /^killed$/ });
+    t.match(await failure(follow()), /^2[^]*of 0.5 has not finished/);
+    t.match(await cli('doctor'), { exit: 9, stdout: /import_unfinished/ });
+    t.match(await cli('export', '--format', 'rdb'), { exit: 2, stderr: /left out: the true expiries/ });
+    const directory = testDirectory(t);
+    const [lines, file, backup] = [await cli('export'), join(directory, 'lines'), join(directory, 'backup')];
+    t.match(lines, { exit: 0, stderr: /--finish` after importing/ });
+    writeFileSync(file, lines.stdout);
+    t.match(await cli('backup', backup), { exit: 0, stderr: /--finish` after restoring/ });
+    t.match(await cli('import', '--finish'), { exit: 0 });
+    await checkEnd();
+    for (const words of [
+      ['import', file],
+      ['restore', backup],
+    ]) {
+      t.match(await cli(...words, '--overwrite'), { exit: 0, stderr: /--finish/ });
+      t.match(await cli('import', '--finish'), { exit: 2, stderr: /no checkpoint[^]*Expiries are restored/ });
+      await checkEnd();
+    }
+  },
+);
+
+t.test('a load that 0.5 has staged is completed at feature level 5', async (t) => {
+  const cutter = new ChunkCutter('k', 'list');
+  const elements = Array.from({ length: 1500 }, () => ({ kind: 'value', value: Buffer.from('element') }) as const);
+  const target = { key: 'k', staging: 'kvorum:loading:7{k}', id: 7, replaces: true };
+  const [first, last] = [...cutter.add(elements), cutter.end(null)].map(({ chunk }, at) => {
+    const calls = {
+      list: chunk === undefined ? [] : [loadCall(target, chunk)],
+      keyBytes: 99,
+      valueBytes: 99,
+      level: 4 + at,
+    };
+    return withTime(batchOf({ operations: [], calls }), Date.now());
+  }) as [Uint8Array, Uint8Array];
+  const base = new MapBase();
+  const before = old.KvStateMachine.open(base, null);
+  before.applyBatch(first, null);
+  const frozen = before.freeze();
+  base.flush(frozen);
+  const after = KvStateMachine.open(base, frozen.meta);
+  after.applyBatch(last, null);
+  t.strictSame([readCollection(after.reader, 'k')?.length, after.reader.size], [1500, 1]);
+});
