@@ -101,6 +101,7 @@ const BOUND_FIELD: Field<BoundOptions> = {
     eviction: { type: 'string', enum: EVICTION_POLICIES },
     bound_scripts: part.FLAG,
   },
+  isNeeded: true,
   read: (_exchange, body) => {
     const given = ['max_bytes', 'eviction', 'bound_scripts'].map((name) =>
       body === null ? undefined : member(body, name),
