@@ -25,6 +25,7 @@ export function Keyspaces({ cluster, parameters }: ViewProps): JSX.Element {
   const { keyspaces } = cluster;
   const selected = keyspaces.find(({ name }) => name === parameters.get('keyspace')) ?? keyspaces[0];
   const [shown, pager] = usePages(keyspaces, KEYSPACES_PER_PAGE);
+  const hasBounds = keyspaces.some(({ bound }) => bound !== undefined);
   const groups = sum(keyspaces.map((keyspace) => keyspace.groups.length));
   return (
     <>
@@ -38,19 +39,26 @@ export function Keyspaces({ cluster, parameters }: ViewProps): JSX.Element {
             <thead>
               <tr>
                 <th>Keyspace</th>
-                <th class="number">Redis database</th>
+                <th class="number" title="Redis database">
+                  Database
+                </th>
                 <th>Health</th>
                 <th>Engine</th>
                 <th>Leaders</th>
                 <th class="number">Partitions</th>
                 <th class="number">Keys</th>
-                <th>Bound</th>
+                {hasBounds && <th>Bound</th>}
                 <th>In progress</th>
               </tr>
             </thead>
             <tbody>
               {shown.map((keyspace) => (
-                <KeyspaceRow key={keyspace.name} keyspace={keyspace} isSelected={keyspace === selected} />
+                <KeyspaceRow
+                  key={keyspace.name}
+                  keyspace={keyspace}
+                  isSelected={keyspace === selected}
+                  showsBound={hasBounds}
+                />
               ))}
             </tbody>
           </table>
@@ -72,11 +80,17 @@ function leadersOf(keyspace: KeyspaceView): string {
 
 function Bound({ bound }: Required<Pick<KeyspaceView, 'bound'>>): JSX.Element {
   const { counting, max_bytes: maxBytes, policy, stored_bytes: storedBytes } = bound;
-  const fill = `${counting ? '≥ ' : ''}${formatBytes(storedBytes)} of ${formatBytes(maxBytes)}`;
+  const percent = Math.floor((100 * storedBytes) / maxBytes);
   return (
     <>
-      {policy === 'noeviction' && storedBytes > maxBytes ? <Badge tone="warn">{fill}</Badge> : fill}{' '}
-      <code class="tag">{policy}</code>
+      <div
+        title={`${formatBytes(storedBytes)} stored`}
+      >{`${counting ? '≥ ' : ''}${percent}% of ${formatBytes(maxBytes)}`}</div>
+      {policy === 'noeviction' && storedBytes > maxBytes ? (
+        <Badge tone="warn">{policy}</Badge>
+      ) : (
+        <code class="tag">{policy}</code>
+      )}
     </>
   );
 }
@@ -84,9 +98,11 @@ function Bound({ bound }: Required<Pick<KeyspaceView, 'bound'>>): JSX.Element {
 function KeyspaceRow({
   isSelected,
   keyspace,
+  showsBound,
 }: {
   readonly keyspace: KeyspaceView;
   readonly isSelected: boolean;
+  readonly showsBound: boolean;
 }): JSX.Element {
   const { database, engine, groups, name, split } = keyspace;
   const moves = keyspace.moves.length + keyspace.moves_left;
@@ -111,7 +127,7 @@ function KeyspaceRow({
         {counts.length > 0 && counts.length < groups.length && '≥ '}
         {formatCount(counts.length === 0 ? null : sum(counts))}
       </td>
-      <td>{keyspace.bound === undefined ? UNKNOWN : <Bound bound={keyspace.bound} />}</td>
+      {showsBound && <td>{keyspace.bound === undefined ? UNKNOWN : <Bound bound={keyspace.bound} />}</td>}
       <td>
         {split !== null && (
           <Badge tone="info" icon="split">
