@@ -146,6 +146,8 @@ export interface CheckpointStore extends CheckpointReader {
    * it accumulates meanwhile.
    */
   write(mark: CheckpointMark, changes: Iterable<CheckpointChange>, dropped?: readonly KeyRange[]): Promise<void>;
+  /** Lets writes and merges take some seconds longer, in favour of requests, or ends that. Absent in stores without jobs. */
+  setPaced?(isPaced: boolean): void;
   /** Aborts a write in progress, for shutdown. Absent in stores whose writes are quick. */
   interrupt?(): void;
   /** Starts to drop even small amounts of garbage, because the disk is nearly full. Absent in stores without compaction. */

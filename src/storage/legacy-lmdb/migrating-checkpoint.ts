@@ -172,6 +172,10 @@ export class MigratingCheckpoint implements CheckpointStore {
     };
   }
 
+  setPaced(isPaced: boolean): void {
+    this.#active.setPaced?.(isPaced);
+  }
+
   interrupt(): void {
     this.#isStopped = true;
     this.#active.interrupt?.();

@@ -29,10 +29,11 @@ export async function fillBatch(
     if (result.done === true) hasMore = false;
     return result;
   };
-  await versions.host.inSlices({ [Symbol.iterator]: () => ({ next }) }, (change) => {
+  const take = (change: CheckpointChange): void => {
     versions.throwIfStopped();
     batch.add(change[0], change[1]);
-  });
+  };
+  await versions.host.inSlices({ [Symbol.iterator]: () => ({ next }) }, take, versions.paced);
   return hasMore;
 }
 

@@ -7,6 +7,7 @@ import { nodeFileSystem } from '../node-file-system.js';
 import { respect } from '../pinned-directory.js';
 import { interrupted, storageError } from './errors.js';
 import { runJob, type Job, type JobResult } from './jobs.js';
+import { rest } from './pacer.js';
 
 /** A job's error as plain data, because an Error loses its class and its code between threads. */
 export interface JobFailure {
@@ -22,14 +23,17 @@ free(new ArrayBuffer(1));
 /** The entry point of the job thread, which piscina calls. Jobs interleave at their pauses. */
 export async function run(job: Job): Promise<JobResult | JobFailure> {
   let dueMs = performance.now();
+  let resumedMs = dueMs;
   const endPin = job.pin === undefined ? null : respect(job.pin);
   try {
     return await runJob(job, {
       fs: nodeFileSystem,
       async pause(bytes) {
+        await rest(job.paced, performance.now() - resumedMs);
         dueMs += (1000 * bytes) / job.bytesPerSecond;
         const aheadMs = dueMs - performance.now();
         await (aheadMs >= 1 ? setTimeout(aheadMs) : setImmediate());
+        resumedMs = performance.now();
         if (Atomics.load(job.stopped, 0) !== 0) throw interrupted(job.dir);
       },
       // A blocking fsync leaves libuv's pool, which all threads share, to the WAL.

@@ -54,6 +54,8 @@ interface CommonJob {
   readonly bytesPerSecond: number;
   /** A flag in shared memory that cancels the job at its next pause. */
   readonly stopped: Int32Array;
+  /** The flag of the pacer, if the job may be paced. */
+  readonly paced?: Int32Array | undefined;
   /** The pin of the data directory, for the job thread. */
   readonly pin?: Pin | undefined;
 }

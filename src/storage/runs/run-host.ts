@@ -12,6 +12,7 @@ import { runJob, type Job, type JobResult } from './jobs.js';
 import type { RunStore } from './run-store.js';
 import type { RunCounters, RunStats } from './stats.js';
 import { DEFAULT_TUNING, type RunTuning } from './tuning.js';
+import { Pacer, rest } from './pacer.js';
 
 /** Default bound on open table files; 64 GiB of tables fit. */
 const FILES_MAX = 1024;
@@ -54,6 +55,7 @@ export class RunHost {
   readonly descriptors: DescriptorCache;
   /** The scheduler of timers that must not keep the process alive. */
   readonly timers: Scheduler;
+  readonly pacer: Pacer;
   readonly batches = new Semaphore(BATCHES_MAX);
   /** The stores merge in turns, so that the pace holds for the whole replica. */
   readonly mergeTurns = new Semaphore(1);
@@ -66,6 +68,7 @@ export class RunHost {
     this.fs = options.fs;
     this.tuning = { ...DEFAULT_TUNING, ...options.tuning };
     this.timers = options.scheduler ?? backgroundScheduler;
+    this.pacer = new Pacer(this.timers);
     this.descriptors = new DescriptorCache(options.fs, Math.max(KEPT, options.filesMax ?? FILES_MAX), this.timers);
     this.#pool = new JobPool({ jobsMax: BATCHES_MAX + 1, timers: this.timers });
   }
@@ -91,8 +94,8 @@ export class RunHost {
   }
 
   /** Calls `take` for each item, in time slices. */
-  async inSlices<T>(items: Iterable<T>, take: (item: T) => void): Promise<void> {
-    if (this.options.jobs === 'thread') return inSlices(items, take);
+  async inSlices<T>(items: Iterable<T>, take: (item: T) => void, paced?: Int32Array): Promise<void> {
+    if (this.options.jobs === 'thread') return inSlices(items, take, (sliceMs) => rest(paced, sliceMs));
     let count = 0;
     for (const item of items) {
       take(item);

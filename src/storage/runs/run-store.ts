@@ -209,6 +209,10 @@ export class RunStore implements CheckpointStore {
     }
   }
 
+  setPaced(isPaced: boolean): void {
+    this.#versions.setPaced(isPaced);
+  }
+
   /** Aborts the current write and merge and all later ones, for shutdown. */
   interrupt(): void {
     this.#compactor.stop();
@@ -219,6 +223,7 @@ export class RunStore implements CheckpointStore {
   }
 
   reclaim(): void {
+    this.setPaced(false);
     this.#compactor.urge();
   }
 

@@ -22,6 +22,8 @@ export class VersionSet {
   current: Version;
   /** The runs that a branch began with; null for a trunk. */
   readonly inherited: readonly Run[] | null = null;
+  /** The pacer's flag, while this store's work may be paced. */
+  paced: Int32Array | undefined;
   /** The flag that cancels this store's jobs; see Job. */
   readonly stopped = new Int32Array(new SharedArrayBuffer(4));
   readonly #commits = new Semaphore(1);
@@ -77,9 +79,17 @@ export class VersionSet {
     return this.stopped[0] !== 0;
   }
 
+  setPaced(isPaced: boolean): void {
+    const { pacer } = this.host;
+    this.paced = isPaced ? pacer.flag : undefined;
+    if (isPaced) pacer.begin();
+    else pacer.end();
+  }
+
   /** Cancels all current and future jobs. */
   stop(): void {
     Atomics.store(this.stopped, 0, 1);
+    this.setPaced(false);
   }
 
   throwIfStopped(): void {
@@ -129,7 +139,7 @@ export class VersionSet {
     const { directory } = this;
     const firstId = directory.takeIds(tablesMax);
     try {
-      const { position, runs } = await this.host.run(describe(firstId), storeBytes);
+      const { position, runs } = await this.host.run({ ...describe(firstId), paced: this.paced }, storeBytes);
       return { runs: this.open(runs), position };
     } catch (error) {
       for (let id = firstId; id < firstId + tablesMax; id++) directory.discard(tablePath(directory.path, id));

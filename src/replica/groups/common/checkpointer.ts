@@ -324,12 +324,22 @@ export class Checkpointer implements Flushable {
     const { isStalled } = this;
     this.#watchStall(isStalled, nowMs);
     const isNeeded = (isStalled || this.#options.member.memtables?.isFull(false) === true) && this.#unflushedBytes > 0;
-    if ((isNeeded || this.#isReclaimDue(nowMs) || this.#isSlowLogDue(nowMs)) && this.mayStart) this.start();
+    if (isNeeded && this.mayStart) this.start();
+    else if ((this.#isReclaimDue(nowMs) || this.#isSlowLogDue(nowMs)) && this.mayStart) {
+      this.start();
+      this.#setPaced(true);
+    }
+    if (this.#locked && (isNeeded || this.#fills(1, this.#dueBytes, DUE_CHANGES))) this.#setPaced(false);
     if (nowMs < this.#nextCheckMs || !this.mayStart) return;
     if (this.#retention.isEmptied || this.#options.positions().size === 0) return;
     const isTooLong = this.#retention.blocksCompaction;
     this.#nextCheckMs = nowMs + (isTooLong ? UNBLOCK_MS : CHECK_MS);
     if (isTooLong) this.start();
+  }
+
+  /** A checkpoint that is due only by time is paced, until a write or another task waits for it. */
+  #setPaced(isPaced: boolean): void {
+    this.#options.member.store.setPaced?.(isPaced);
   }
 
   /** Reports a stall that lasts, because a checkpoint has no deadline: a hung disk or thread would go unnoticed. */
@@ -362,6 +372,7 @@ export class Checkpointer implements Flushable {
   }
 
   tryLock(): boolean {
+    this.#setPaced(false);
     if (this.#locked) return false;
     this.#locked = true;
     return true;
@@ -408,14 +419,14 @@ export class Checkpointer implements Flushable {
 
   /** Writes a checkpoint even if none is due. Resolves when it is durable, or was not needed. */
   async now(): Promise<void> {
-    await this.#running;
+    await this.idle();
     this.start();
     await this.#running;
   }
 
   /** Flushes the memtable and compacts the logs as far as `order` asks, unless another task holds the lock. */
   async reclaim(order: ReclaimOrder): Promise<void> {
-    if (!this.#isHeld) await this.#running;
+    if (!this.#isHeld) await this.idle();
     if (this.#isClosed || this.#cancelled || !this.mayStart) return;
     const { flushBytes, hasDeletes } = this.#options.kv();
     const positions = [...this.#options.positions().values()];
@@ -431,6 +442,7 @@ export class Checkpointer implements Flushable {
 
   /** Resolves when no checkpoint is being written. */
   async idle(): Promise<void> {
+    this.#setPaced(false);
     await this.#running;
   }
 
