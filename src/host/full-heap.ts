@@ -21,8 +21,6 @@ const EARLY_CHECKPOINT_SHARE = 0.6;
 const MEMTABLES_SHARE_MIN = 0.05;
 /** Interval of the periodic heap check, needed by followers, which have no client writes to trigger one. */
 const CHECK_MS = 100;
-/** Interval of the heap check while the replica is idle and applies nothing. */
-const IDLE_CHECK_MS = 5000;
 const COLLECT_PAUSE_MS = 1000;
 /** Interval of the heap checks triggered by writes: a burst can fill a small heap between two periodic checks. */
 const WRITING_CHECK_MS = 20;
@@ -64,7 +62,6 @@ export class FullHeap {
       this.onCollected(getHeapStatistics().used_heap_size);
     }
   });
-  #timer: NodeJS.Timeout | undefined;
   #memtables: Memtables = { count: () => 0, heapBytes: () => 0, write: async () => undefined };
   #isWriting = false;
   #usedBytes = EMPTY_BYTES;
@@ -104,13 +101,10 @@ export class FullHeap {
   watch(memtables: Memtables): void {
     this.#memtables = memtables;
     this.#observer.observe({ entryTypes: ['gc'] });
-    this.onIdle(false);
   }
 
-  /** Adapts the check interval when the replica becomes idle or active. */
-  onIdle(isIdle: boolean): void {
-    clearInterval(this.#timer);
-    this.#timer = setInterval(() => this.check(), isIdle && this.#refusal === null ? IDLE_CHECK_MS : CHECK_MS).unref();
+  checkIfDue(nowMs = performance.now()): void {
+    if (nowMs - this.#checkedMs >= CHECK_MS) this.check(nowMs);
   }
 
   /** Records the heap usage measured after a full garbage collection. */
@@ -179,7 +173,6 @@ export class FullHeap {
 
   close(): void {
     this.#observer.disconnect();
-    clearInterval(this.#timer);
   }
 }
 

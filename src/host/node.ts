@@ -138,9 +138,10 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   closers.push(async () => router.close());
   heap?.watch(memtablesOf(replica));
   for (const each of [space, storage.scrubber]) each?.watch(replica.members);
-  replica.onIdle((isIdle) => {
-    for (const each of [metrics, heap]) each?.onIdle(isIdle);
-  });
+  replica.onTimer = (lagMs): void => {
+    metrics.onLag(lagMs);
+    heap?.checkIfDue();
+  };
   space?.onHandOver(() => {
     for (const keyspace of router.groups) void handOver(topology, router, keyspace);
   });

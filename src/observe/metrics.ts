@@ -45,8 +45,8 @@ export interface Metrics {
   json(): Promise<unknown>;
   /** The longest event loop stall of the last one to two minutes. */
   blockedMs(): number;
-  /** Reports that the replica became idle or active. */
-  onIdle(isIdle: boolean): void;
+  /** Records a sample of the event loop's lag. */
+  onLag(lagMs: number): void;
   /** Reports that the replica accepts clients. Discards event loop stalls of the startup, which delayed no request. */
   onListening(): void;
   /** Requests since the start that took longer than SLOW_REQUEST_MS, by operation. Blocking operations are excluded. */
@@ -169,8 +169,9 @@ class ReplicaMetrics implements Metrics {
     return this.#registry.getMetricsAsJSON();
   }
 
-  onIdle(isIdle: boolean): void {
-    this.#runtime.onIdle(isIdle);
+  /** Records a sample of the event loop's lag. */
+  onLag(lagMs: number): void {
+    this.#runtime.onLag(lagMs);
   }
 
   blockedMs(): number {

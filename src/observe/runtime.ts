@@ -4,10 +4,6 @@ import type { MetricSink } from './metrics.js';
 
 const MICROSECONDS = 1e6;
 const MILLISECONDS = 1e3;
-/** The sampling interval of event loop lag. Each sample wakes an otherwise idle replica. */
-const RESOLUTION_MS = 50;
-/** The sampling interval of an idle replica. A stall is underestimated by up to this much. */
-const IDLE_RESOLUTION_MS = 500;
 
 /** The reporting window. Values cover one to two windows, whatever the number of scrapers. */
 const WINDOW_MS = 60_000;
@@ -18,8 +14,8 @@ export interface RuntimeProbe {
   blockedMs(): number;
   /** Discards the lag measured so far. */
   reset(): void;
-  /** Switches between the idle and the active sampling interval. */
-  onIdle(isIdle: boolean): void;
+  /** Records the lag of a timer. A sampling timer of its own would wake an otherwise idle replica. */
+  onLag(lagMs: number): void;
   close(): void;
 }
 
@@ -32,8 +28,9 @@ interface Lag {
 
 /** Watches the event loop and the memory of this thread. Scrapes change nothing, so that all scrapers see the same. */
 export function observeRuntime(scheduler: Pick<Scheduler, 'every'> = inBackground): RuntimeProbe {
-  const sampler = new LagSampler();
-  const { delay } = sampler;
+  /** The lag samples, in microseconds. */
+  const delay = createHistogram();
+  let resetMs = Number.NEGATIVE_INFINITY;
   /** The lag of the last complete window; null during the first. */
   let before: Lag | null = null;
   let olderUse = performance.eventLoopUtilization();
@@ -57,42 +54,13 @@ export function observeRuntime(scheduler: Pick<Scheduler, 'every'> = inBackgroun
     blockedMs: () => maxSeconds() * MILLISECONDS,
     reset: () => {
       before = null;
-      sampler.reset();
+      resetMs = performance.now();
+      delay.reset();
     },
-    onIdle: (isIdle) => sampler.sampleEvery(isIdle ? IDLE_RESOLUTION_MS : RESOLUTION_MS),
-    close: () => {
-      stop();
-      sampler.stop();
-    },
+    onLag: (lagMs) =>
+      delay.record(Math.max(1, Math.round(Math.min(lagMs, performance.now() - resetMs) * MILLISECONDS))),
+    close: stop,
   };
-}
-
-/** Samples event loop lag like Node's monitorEventLoopDelay, but with an adjustable interval. */
-class LagSampler {
-  /** The lag samples, in microseconds. */
-  readonly delay = createHistogram();
-  #intervalMs = RESOLUTION_MS;
-  #lastMs = performance.now();
-  stop = inBackground.every(this.#intervalMs, () => this.#sample());
-
-  sampleEvery(intervalMs: number): void {
-    if (performance.now() - this.#lastMs > this.#intervalMs) this.#sample();
-    this.stop();
-    this.#intervalMs = intervalMs;
-    this.#lastMs = performance.now();
-    this.stop = inBackground.every(intervalMs, () => this.#sample());
-  }
-
-  reset(): void {
-    this.delay.reset();
-    this.#lastMs = performance.now();
-  }
-
-  #sample(): void {
-    const nowMs = performance.now();
-    this.delay.record(Math.max(1, Math.round((nowMs - this.#lastMs - this.#intervalMs) * MILLISECONDS)));
-    this.#lastMs = nowMs;
-  }
 }
 
 function lagOf(delay: Histogram): Lag {

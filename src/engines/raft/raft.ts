@@ -7,6 +7,8 @@ import type { PlacedMembership } from './membership.js';
 
 /** One member of a Raft group: `step` and `drain`, plus cheap, side-effect-free accessors for the driver. */
 export interface Raft extends Engine<RaftEvent, RaftEffects, RaftStatus> {
+  /** The ticks until the next heartbeat or timeout; 1 while any tick may have an effect. */
+  readonly dueTicks: number;
   readonly role: RaftStatus['role'];
   readonly term: Term;
   /** The known leader of the current term, possibly this member; null if none is known. */

@@ -3,7 +3,7 @@ import { appendsReplaceHeartbeat } from './deferred-replication.js';
 import { mayCampaign, preCampaign } from './election.js';
 import { tickForwards } from './forwards.js';
 import { delaysCampaign } from './lease-promise.js';
-import { majorityHolds } from './quorum.js';
+import { isJoint, majorityHolds } from './quorum.js';
 import { startRound, tickReads } from './read-index.js';
 import { becomeFollower, dropRemovedPeers, setLeader } from './role.js';
 import { tickInstalling } from './snapshot.js';
@@ -27,6 +27,20 @@ export function onTick(state: RaftState): void {
     state.tick,
     state.isSaturated ? electionTicks[1] : heartbeatTicks,
   );
+}
+
+/** The ticks until a steady member's next heartbeat or election timeout; 1 in any other state. */
+export function dueTicks(state: RaftState): number {
+  const { commit, log, memberships, options, reads } = state;
+  if (state.leader === null || state.installing !== null || reads.count > 0) return 1;
+  if (state.role !== 'leader') return Math.max(1, Math.floor(effectiveElectionTimeout(state) - state.electionElapsed));
+  const isChanging =
+    state.transfer !== null || memberships.latest !== memberships.committed || isJoint(membershipOf(state));
+  if (isChanging || commit < log.lastIndex || reads.rounds.at(-1)?.isPartial === true) return 1;
+  // Deferred entries are sent at the next tick.
+  for (const { next, state: phase } of state.progress.values())
+    if (phase === 'replicate' && next <= log.lastIndex) return 1;
+  return Math.max(1, options.heartbeatTicks - state.heartbeatElapsed);
 }
 
 function tickLeader(state: RaftState): void {

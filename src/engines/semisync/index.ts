@@ -37,7 +37,7 @@ import { hasToReplicate, onUnreachable, replicate } from './replication.js';
 import type { EpochStart, MembersPair, PlacedMembers, Semisync, SemisyncStatus } from './semisync.js';
 import { onSnapshotAborted, onSnapshotInstalled, onSnapshotSent } from './snapshot.js';
 import { createState, emptyOutbox, type SemisyncState } from './state.js';
-import { onTick } from './tick.js';
+import { dueTicks, onTick } from './tick.js';
 import { writeVote } from './vote.js';
 import { forgetPeer, isConfirmedWithout, isInEveryQuorum, isIntact, lacksFloor } from './rejoin.js';
 
@@ -135,6 +135,10 @@ class SemisyncCore implements Semisync {
 
   get isMember(): boolean {
     return isPresent(this.#state);
+  }
+
+  get dueTicks(): number {
+    return dueTicks(this.#state);
   }
 
   get hasEffects(): boolean {

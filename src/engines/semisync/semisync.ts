@@ -41,6 +41,8 @@ export interface FollowerStatus {
 
 /** One member of a semisync group: `step` and `drain`, plus cheap, side-effect-free accessors for the driver. */
 export interface Semisync extends Engine<SemisyncEvent, SemisyncEffects, SemisyncStatus> {
+  /** The ticks until the next heartbeat or timeout; 1 while any tick may have an effect. */
+  readonly dueTicks: number;
   readonly role: SemisyncStatus['role'];
   readonly term: Term;
   /** The known leader of the current epoch, possibly this member; null if none is known. */

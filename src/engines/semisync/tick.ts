@@ -21,6 +21,13 @@ export function onTick(state: SemisyncState): void {
   state.persistence.noteCommit(state.log, state.commit, state.tick, state.options.heartbeatTicks);
 }
 
+/** The ticks until a steady member's next heartbeat or election timeout; 1 in any other state. */
+export function dueTicks(state: SemisyncState): number {
+  if (state.leader === null || state.candidacy !== null || state.installing !== null) return 1;
+  if (state.role !== 'leader') return Math.max(1, Math.floor(effectiveElectionTimeout(state) - state.electionElapsed));
+  return state.commit < state.log.lastIndex ? 1 : Math.max(1, state.options.heartbeatTicks - state.heartbeatElapsed);
+}
+
 function tickLeader(state: SemisyncState): void {
   // A leader with a stalled disk (rule R7) or too few followers stops its heartbeats, so that another can take over.
   if (diskStalled(state) || isCutOff(state)) return becomeFollower(state, state.term, null);

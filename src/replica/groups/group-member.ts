@@ -60,6 +60,10 @@ export interface GroupMember {
   keepAlives?(): readonly EngineMessage[];
   /** Advances the engine by `ticks` and checks client deadlines. With 0 ticks only the deadlines are checked. */
   tick(ticks: number, nowMs: number): void;
+  /** The ticks until the member needs `tick`, at least 1. It gets one per heartbeat interval in any case. */
+  readonly dueTicks: number;
+  /** Advances only the engine, by ticks that precede `dueTicks`. */
+  advance(ticks: number): void;
   /** Seals the open batches and takes the engine's effects; null if there are none. */
   drain(): MemberOutput | null;
   onPersisted(batch: number): void;

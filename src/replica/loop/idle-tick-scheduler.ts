@@ -1,27 +1,28 @@
-import type { GroupId } from '../../base/brand.js';
 import type { KeyspaceConfig } from '../../config/topology.js';
-import type { GroupMember } from '../groups/group-member.js';
-import { createLinkWatch, type LinkWatch } from './link-watch.js';
+import { createLinkWatch, type LinkWatch, type LinkWatchOptions } from './link-watch.js';
 import type { ReplicaOptions } from '../replica-options.js';
 import type { TickTimer } from './tick-timer.js';
+import { electionTiming } from '../groups/raft/options.js';
 
 /**
- * Decides how often the timer of a replica fires: once per tick while a member needs ticks, once per heartbeat interval
- * while all are quiescent, and still less often while the whole cluster is idle (link-watch.ts).
+ * Sets the deadline of a replica's timer: that of its first member or of the failure detector, and at the latest after a
+ * heartbeat interval. It is longer only while the whole cluster is idle (link-watch.ts).
  */
 export class IdleTickScheduler {
   onIdle: (isIdle: boolean) => void = () => undefined;
   readonly #options: ReplicaOptions;
   readonly #timer: TickTimer;
-  readonly #members: ReadonlyMap<GroupId, GroupMember>;
+  readonly #groups: Pick<LinkWatchOptions, 'heartbeatPeers' | 'members'>;
   /** The peer liveness watch; null while the replica has no group that can become quiescent. */
   #links: LinkWatch | null = null;
   #isIdle = false;
+  readonly #heartbeatTicks: number;
 
-  constructor(options: ReplicaOptions, timer: TickTimer, members: ReadonlyMap<GroupId, GroupMember>) {
+  constructor(options: ReplicaOptions, timer: TickTimer, groups: Pick<LinkWatchOptions, 'heartbeatPeers' | 'members'>) {
     this.#options = options;
     this.#timer = timer;
-    this.#members = members;
+    this.#heartbeatTicks = electionTiming(options.topology).heartbeatTicks;
+    this.#groups = groups;
   }
 
   /** Whether the whole cluster was idle at the last tick. */
@@ -33,24 +34,24 @@ export class IdleTickScheduler {
   watchLinks(keyspaces: readonly KeyspaceConfig[]): void {
     const { hasSystemGroup = false, quiesces = true, topology, transport } = this.#options;
     const canQuiesce = hasSystemGroup || keyspaces.some(({ engine }) => engine !== 'semisync');
-    if (quiesces && canQuiesce) this.#links ??= createLinkWatch(topology, transport, this.#members);
+    if (quiesces && canQuiesce) this.#links ??= createLinkWatch(topology, transport, this.#groups);
   }
 
   /** Called when a quiescent member needs ticks again. */
   onWoken(): void {
     this.#links?.onBusy();
-    this.#timer.wake();
+    this.#timer.wakeIn(1);
   }
 
   /** Called for work that involves no member, such as a forwarded request. */
   onBusy(): void {
     this.#links?.onBusy();
-    if (this.#isIdle) this.#timer.wake();
+    if (this.#isIdle) this.#timer.wakeIn(1);
   }
 
   onPeerBusy(): void {
     this.#links?.onPeerBusy();
-    if (this.#isIdle) this.#timer.wake();
+    if (this.#isIdle) this.#timer.wakeIn(1);
   }
 
   /** Advances the peer liveness watch by `ticks`. */
@@ -59,14 +60,11 @@ export class IdleTickScheduler {
     this.#links?.tick(ticks, suspended);
   }
 
-  /** Sets the timer's interval at the end of a tick. `areAllQuiescent` means that no member needs the next tick. */
-  setTimer(areAllQuiescent: boolean): void {
+  /** Returns the ticks until the next deadline, given those of the members: Infinity if all are quiescent. */
+  nextDeadline(memberTicks: number): number {
     const links = this.#links;
-    if (areAllQuiescent && links?.isSettled === true) this.#timer.slowDown(links.pingTicks);
-    else this.#timer.wake();
     const isIdle = links?.isIdle === true;
-    if (isIdle === this.#isIdle) return;
-    this.#isIdle = isIdle;
-    this.onIdle(isIdle);
+    if (isIdle !== this.#isIdle) this.onIdle((this.#isIdle = isIdle));
+    return links?.beforeSleep(memberTicks) ?? Math.min(memberTicks, this.#heartbeatTicks);
   }
 }

@@ -24,6 +24,8 @@ const IDLE_PINGS_MISSED = 3;
 export interface LinkWatchOptions {
   readonly transport: Pick<Transport, 'ping' | 'received' | 'status' | 'versionOf'>;
   readonly members: ReadonlyMap<GroupId, GroupMember>;
+  /** Some of the peers with which an active group exchanges heartbeats. */
+  readonly heartbeatPeers?: () => readonly ReplicaId[];
   readonly heartbeatTicks: number;
   readonly electionTicks: readonly [min: number, max: number];
   /** Ticks between two pings of an idle replica. */
@@ -33,16 +35,18 @@ export interface LinkWatchOptions {
 export function createLinkWatch(
   topology: Topology,
   transport: LinkWatchOptions['transport'],
-  members: LinkWatchOptions['members'],
+  groups: Pick<LinkWatchOptions, 'heartbeatPeers' | 'members'>,
 ): LinkWatch {
   const timing = electionTiming(topology);
   const idleTicks = Math.min(IDLE_HEARTBEATS * timing.heartbeatTicks, Math.floor(IDLE_MS_MAX / topology.timing.tickMs));
-  return new LinkWatch({ transport, members, ...timing, idleTicks: Math.max(timing.heartbeatTicks, idleTicks) });
+  return new LinkWatch({ transport, ...groups, ...timing, idleTicks: Math.max(timing.heartbeatTicks, idleTicks) });
 }
 
 interface Watched {
   readonly peer: ReplicaId;
   received: number;
+  /** The link's count of frames with messages when a ping was last due. */
+  sent: number;
   silentTicks: number;
 }
 
@@ -129,20 +133,38 @@ export class LinkWatch {
     }
   }
 
-  /** Whether every peer is either responsive, or has been silent for so long that the members know it. */
-  get isSettled(): boolean {
-    const known = 2 * this.#options.electionTicks[1];
-    return !this.#isWatching || this.#watched.every(({ silentTicks }) => silentTicks === 0 || silentTicks > known);
+  /**
+   * Returns the ticks for which the replica may sleep, at most `ticksMax`. A ping that would fall due meanwhile is sent
+   * now, so that pings and heartbeats share their wake-ups.
+   */
+  beforeSleep(ticksMax: number): number {
+    const [electionMin, electionMax] = this.#options.electionTicks;
+    let ticks = Math.min(ticksMax, this.pingTicks);
+    for (const { silentTicks } of this.#isWatching ? this.#watched : []) {
+      // After two election timeouts, the members know of a peer's silence.
+      if (silentTicks <= 2 * electionMax) ticks = Math.min(ticks, Math.max(1, electionMin - AHEAD_TICKS - silentTicks));
+    }
+    if (this.#pingedTicks + ticks > this.pingTicks) this.#ping();
+    return ticks;
   }
 
   #ping(): void {
     const { transport } = this.#options;
     this.#pingedTicks = 0;
     const before = new Map(this.#watched.map((watched) => [watched.peer, watched]));
-    this.#watched = transport
-      .status()
-      .map(({ peer }) => before.get(peer) ?? { peer, received: transport.received(peer), silentTicks: 0 });
-    for (const { peer } of this.#watched) transport.ping(peer, this.#saysBusy);
+    const heartbeatPeers = this.#options.heartbeatPeers?.() ?? [];
+    this.#watched = transport.status().map(({ peer, sentFrames }) => {
+      const watched = before.get(peer) ?? {
+        peer,
+        received: transport.received(peer),
+        sent: sentFrames,
+        silentTicks: 0,
+      };
+      // Heartbeats and their responses are as regular as pings, and keep the peer busy.
+      if (sentFrames === watched.sent || !heartbeatPeers.includes(peer)) transport.ping(peer, this.#saysBusy);
+      watched.sent = sentFrames;
+      return watched;
+    });
     this.#saysBusy = false;
     // An older peer always watches closely, and a disconnected peer may be an older one.
     if (this.#watched.some(({ peer }) => !peerSupports(transport, peer, CAPABILITY.busyPings))) this.onPeerBusy();
@@ -150,7 +172,8 @@ export class LinkWatch {
 
   #judge(watched: Watched, ticks: number): void {
     const received = this.#options.transport.received(watched.peer);
-    watched.silentTicks = received === watched.received ? watched.silentTicks + ticks : 0;
+    // The last frame has arrived at some time within `ticks`, on average in their middle.
+    watched.silentTicks = received === watched.received ? watched.silentTicks + ticks : Math.max(0, ticks - 1) >> 1;
     watched.received = received;
   }
 

@@ -98,6 +98,8 @@ export class Replica implements ReplicaView {
   onBootstrapped: () => void = () => undefined; // Called before the groups receive any message.
   /** Records how long each append to the log took until it was durable, in milliseconds. */
   onLogSynced: (milliseconds: number) => void = () => undefined;
+  /** Called at each firing of the timer, with its lag, so that periodic checks need no wake-ups of their own. */
+  onTimer: (lagMs: number) => void = () => undefined;
   /** The carrier of HTTP API requests between replicas; null until `forwardWith` is called. */
   peerApi: PeerLinkApi | null = null;
   readonly #options: ReplicaOptions;
@@ -144,7 +146,10 @@ export class Replica implements ReplicaView {
     });
     this.#startedMs = this.#clock.monotonicMs();
     this.#timer = this.#createTimer(options);
-    this.#idleTicks = new IdleTickScheduler(options, this.#timer, members);
+    this.#idleTicks = new IdleTickScheduler(options, this.#timer, {
+      members,
+      heartbeatPeers: () => this.#turns.heartbeatPeers,
+    });
     this.cluster = new ClusterMembers(
       members,
       options.topology,
@@ -361,7 +366,7 @@ export class Replica implements ReplicaView {
       outbox: this.#outbox,
       clock: this.#clock,
       scheduler: this.#scheduler,
-      ticks: this.#timer.counter,
+      timer: this.#timer,
       stats: this.stats,
       onWoken: () => this.#idleTicks.onWoken(),
       onIdleTurn: () => this.#idleTicks.onBusy(),
@@ -382,7 +387,9 @@ export class Replica implements ReplicaView {
       clock: this.#clock,
       scheduler: this.#scheduler,
       timing: topology.timing,
-      onTicks: (ticks, all, nowMs) => this.#tick(ticks, all, nowMs),
+      onFired: (lagMs) => this.onTimer(lagMs),
+      onSlept: (ticks) => this.#turns.advance(ticks),
+      onDue: (ticks, all, nowMs) => this.#tick(ticks, all, nowMs),
     });
   }
 
@@ -656,15 +663,13 @@ export class Replica implements ReplicaView {
     }
   }
 
-  /**
-   * Handles the timer. `ticks` is what members count; `all` includes the ticks during which the replica was quiescent.
-   */
-  #tick(ticks: number, all: number, nowMs: number): void {
+  /** Handles a deadline of the timer, and returns the ticks until the next one. */
+  #tick(ticks: number, all: number, nowMs: number): number {
     // After a suspension of the process, leases and freshness bounds may be older than they look.
     const suspended = this.#timer.counter.takeSuspension();
     if (suspended) for (const member of this.members.values()) member.onStalled();
     this.#checkDirectory(nowMs);
-    if (this.#closed) return;
+    if (this.#closed) return 1;
     this.admission.onTick(nowMs);
     if (!this.#deadlines.isActive) this.disk.check(nowMs);
     this.#readRounds.expire(nowMs);
@@ -684,7 +689,9 @@ export class Replica implements ReplicaView {
     this.#guarded(() => this.system?.tick());
     this.#guarded(() => this.#recordAddresses());
     this.#forwarding?.forwarder.tick(this.#deadlines.dueMs(nowMs));
-    this.#idleTicks.setTimer(this.#turns.areAllQuiescent && isSettled);
+    // The control plane follows the system group, and the forwarder retries, at ticks.
+    const isPolling = !this.#turns.areAllQuiescent && (isWaiting || this.system?.isFollowed === false);
+    return this.#idleTicks.nextDeadline(isSettled && !isPolling ? this.#turns.dueTicks : 1);
   }
 
   /** Stops the replica once its directory is exchanged. Until then its open files would take writes that no restart finds. */
@@ -697,6 +704,7 @@ export class Replica implements ReplicaView {
   }
 
   #onMessages(from: ReplicaId, envelopes: readonly Envelope[]): void {
+    this.#timer.catchUp();
     for (const { group, message } of envelopes) {
       if (this.#forwarding !== null && isClientMessage(message)) {
         this.#forwarding.onMessage(group, message);
@@ -768,7 +776,7 @@ export class Replica implements ReplicaView {
     this.#turns.atEnd(flush);
   }
 
-  /** Calls `listener` when the replica becomes idle or active, so that other timers can slow down while it is idle. */
+  /** Calls `listener` when the replica becomes idle or active. */
   onIdle(listener: (isIdle: boolean) => void): void {
     this.#idleTicks.onIdle = listener;
   }

@@ -7,21 +7,28 @@ export interface TickTimerOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly timing: Pick<Topology['timing'], 'tickMs'>;
-  /** Delivers elapsed ticks. `ticks` is what members count; `all` includes those from before the replica was woken. */
-  onTicks(ticks: number, all: number, nowMs: number): void;
+  /** Delivers ticks that precede the deadline, and so only advance the engines' clocks. */
+  onSlept(ticks: number): void;
+  /** Reports by how much a firing of the timer was late. */
+  onFired(lagMs: number): void;
+  /** Delivers the ticks from the deadline on; `all` includes the slept ones. Returns the ticks until the next deadline. */
+  onDue(ticks: number, all: number, nowMs: number): number;
 }
 
 /**
- * The tick timer of a replica. It fires once per tick, but while the replica is quiescent only when pings are due,
- * since each wake-up of the thread costs CPU time.
+ * The tick timer of a replica. Each wake-up of the thread costs CPU time, so it fires only at the next deadline. The ticks
+ * before that are delivered when an event wakes the thread anyway.
+ *
+ * Invariant: a message finds the engines' clocks as a timer that fires at every tick would have left them. Election
+ * timeouts, leases and promises therefore keep their lengths (rules L6, L10).
  */
 export class TickTimer {
   readonly counter: TickCounter;
   readonly #options: TickTimerOptions;
-  #stop: () => void = () => undefined;
+  #cancel: () => void = () => undefined;
   #running = false;
-  /** Ticks that passed between the timer's last slow firing and the wake-up. */
-  #beforeWaking = 0;
+  /** The ticks that `onSlept` has delivered since the last deadline. */
+  #slept = 0;
 
   constructor(options: TickTimerOptions) {
     this.#options = options;
@@ -31,48 +38,67 @@ export class TickTimer {
   start(): void {
     this.#running = true;
     this.counter.restart();
-    this.#every(1);
+    this.#arm(1);
   }
 
   stop(): void {
     this.#running = false;
-    this.#stop();
+    this.#cancel();
   }
 
-  /** Slows the timer to one firing per `ticks` ticks, until `wake` is called. */
-  slowDown(ticks: number): void {
-    if (this.#running && this.counter.atOnce !== ticks) this.#every(ticks);
+  /** True if the deadline lies beyond the next tick. */
+  get isSleeping(): boolean {
+    return this.counter.dueTicks > 1 && this.#running;
   }
 
-  /** Returns to one firing per tick. Members are not given the ticks that passed while they were quiescent. */
-  wake(): void {
+  /** Delivers the elapsed ticks that precede the deadline. Must not be called while an active member runs. */
+  catchUp(): void {
+    if (!this.isSleeping) return;
     const { counter } = this;
-    if (!this.#running || counter.atOnce === 1) return;
-    // After a pause of the process the ticks stay uncounted, so that the next turn sees that it is late.
-    if (!counter.late) this.#beforeWaking += counter.take(this.#options.clock.monotonicMs());
-    this.#every(1);
+    const ticks = counter.take(this.#options.clock.monotonicMs(), counter.dueTicks - 1);
+    if (ticks === 0) return;
+    counter.dueTicks -= ticks;
+    this.#slept += ticks;
+    this.#options.onSlept(ticks);
   }
 
-  #every(ticks: number): void {
-    const { scheduler, timing } = this.#options;
-    this.#stop();
-    this.counter.atOnce = ticks;
-    this.#stop = scheduler.every(ticks * timing.tickMs, () => this.#onTimer());
+  /** Brings the deadline forward to `ticks` after the last delivered tick, but not into the past. */
+  wakeIn(ticks: number): void {
+    const { counter } = this;
+    if (ticks >= counter.dueTicks) return;
+    const dueTicks = Math.max(ticks, counter.elapsed + 1);
+    if (dueTicks >= counter.dueTicks) return;
+    this.#cancel();
+    this.#arm(dueTicks);
   }
 
-  /** Handles a firing of the timer. After a stall the sockets are read first, as they may hold a leader's heartbeat. */
-  #onTimer(): void {
+  #arm(ticks: number): void {
+    if (!this.#running) return;
+    this.counter.dueTicks = ticks;
+    this.#cancel = this.#options.scheduler.after(Math.max(1, Math.ceil(this.#leftMs)), this.#onTimer);
+  }
+
+  /** The time until the deadline. */
+  get #leftMs(): number {
+    const { clock, timing } = this.#options;
+    return this.counter.lastMs + this.counter.dueTicks * timing.tickMs - clock.monotonicMs();
+  }
+
+  /** After a stall the sockets are read first, as they may hold a leader's heartbeat. */
+  readonly #onTimer = (): void => {
+    this.#options.onFired(-this.#leftMs);
     if (this.counter.late) this.#options.scheduler.nextTurn(() => this.#tick());
     else this.#tick();
-  }
+  };
 
   #tick(): void {
+    this.catchUp();
     if (!this.#running) return;
     const nowMs = this.#options.clock.monotonicMs();
-    const ticks = this.counter.take(nowMs);
-    if (ticks === 0) return;
-    const all = ticks + this.#beforeWaking;
-    this.#beforeWaking = 0;
-    this.#options.onTicks(ticks, all, nowMs);
+    const ticks = this.isSleeping ? 0 : this.counter.take(nowMs);
+    if (ticks === 0) return this.#arm(this.counter.dueTicks); // The timer has fired early.
+    const all = ticks + this.#slept;
+    this.#slept = 0;
+    this.#arm(this.#options.onDue(ticks, all, nowMs));
   }
 }

@@ -1,4 +1,4 @@
-import type { GroupId } from '../../base/brand.js';
+import type { GroupId, ReplicaId } from '../../base/brand.js';
 import { assert, assertDefined } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
 import { LIMITS } from '../../base/limits.js';
@@ -10,7 +10,7 @@ import type { GroupMember, MemberOutput, MemberRecords } from '../groups/group-m
 import { SLOW_MS } from '../time-share.js';
 import type { Outbox } from './outbox.js';
 import type { ReplicaStats } from '../groups/common/stats.js';
-import type { TickCounter } from '../groups/common/tick-counter.js';
+import type { TickTimer } from './tick-timer.js';
 
 /** The rounds of drain, send, append and apply per turn, after which other work of the event loop gets to run. */
 const ROUNDS_PER_TURN = 4;
@@ -56,7 +56,7 @@ export interface TurnsOptions {
   readonly outbox: Outbox;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  readonly ticks: TickCounter;
+  readonly timer: Pick<TickTimer, 'catchUp' | 'counter' | 'isSleeping' | 'wakeIn'>;
   readonly stats: ReplicaStats;
   /** Called when a member requests a turn while all members are quiescent. */
   readonly onWoken: () => void;
@@ -126,6 +126,8 @@ export class Turns {
     this.#slots.push(slot);
     return () => {
       if (!slot.woken) {
+        // The member must not count the ticks for which it was quiescent.
+        if (this.#quiescentCount === this.#slots.length) this.#options.timer.catchUp();
         slot.woken = true;
         this.#setQuiescent(slot, false);
         this.#woken.push(slot);
@@ -218,6 +220,31 @@ export class Turns {
     this.#areAllQuiescent = this.#quiescentCount === this.#slots.length;
   }
 
+  /** The ticks until the first deadline of a member; Infinity if all are quiescent. */
+  get dueTicks(): number {
+    let ticks = Number.POSITIVE_INFINITY;
+    if (this.#quiescentCount === this.#slots.length) return ticks;
+    for (const slot of this.#slots) {
+      if (!slot.isQuiescent) ticks = Math.min(ticks, this.#options.members.get(slot.group)?.dueTicks ?? 1);
+      if (ticks === 1) break;
+    }
+    return ticks;
+  }
+
+  /** The peers with which the first active member exchanges heartbeats. Asking all members would cost more than pings do. */
+  get heartbeatPeers(): readonly ReplicaId[] {
+    const slot = this.#areAllQuiescent ? undefined : this.#slots.find(({ isQuiescent }) => !isQuiescent);
+    const member: GroupMember | undefined = slot && this.#options.members.get(slot.group);
+    return member?.keepAlives?.().map(({ to }) => to) ?? [];
+  }
+
+  /** Advances the active members by ticks that precede their deadlines. */
+  advance(ticks: number): void {
+    if (this.#quiescentCount === this.#slots.length) return;
+    for (const { group, isQuiescent } of this.#slots)
+      if (!isQuiescent) this.#options.members.get(group)?.advance(ticks);
+  }
+
   #memberOf({ group }: Slot): AnyMember {
     return assertDefined(this.#options.members.get(group), 'a group that gets turns has a member');
   }
@@ -237,12 +264,13 @@ export class Turns {
   #turn(): void {
     this.#scheduled = false;
     if (this.#stopped) return;
-    const { clock, members, onFailed, stats, ticks } = this.#options;
+    const { clock, members, onFailed, stats, timer } = this.#options;
     stats.turns++;
     if (this.#areAllQuiescent) this.#options.onIdleTurn();
     this.#inTurn = true;
     try {
-      if (ticks.late) for (const member of members.values()) member.onStalled();
+      timer.catchUp();
+      if (timer.counter.late) for (const member of members.values()) member.onStalled();
       const endMs = clock.monotonicMs() + TURN_MS;
       for (let round = 0; this.#awake && round < ROUNDS_PER_TURN; round++) {
         this.#awake = false;
@@ -267,7 +295,7 @@ export class Turns {
   }
 
   #round(): void {
-    const { clock, outbox } = this.#options;
+    const { clock, outbox, timer } = this.#options;
     let woken = this.#takeWoken();
     let endMs = woken.length > 1 ? clock.monotonicMs() + SLOW_MS : 0;
     const records: LogRecord[] = [];
@@ -300,6 +328,7 @@ export class Turns {
     if (records.length > 0 || held.length > 0) this.#append(records, mustSync || held.length > 0, persisted, held);
     if (woken.length > 1) endMs = clock.monotonicMs() + SLOW_MS;
     for (let at = 0; at < woken.length && !this.#leaves(woken, at, endMs); at++) this.#apply(woken[at] as AnyMember);
+    for (let at = 0; at < woken.length && timer.isSleeping; at++) timer.wakeIn((woken[at] as AnyMember).dueTicks);
   }
 
   #drain(member: AnyMember): MemberOutput | null {

@@ -19,28 +19,20 @@ t.test('every scraper sees the same stall of the event loop, until it is long ag
     probe.collect({ set } as MetricSink);
     return seconds;
   };
-  const sampled = async (): Promise<void> => {
-    for (let at = 0; at < 3; at++) await new Promise((resolve) => setTimeout(resolve, 50));
-  };
-  await sampled();
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3000);
-  await sampled();
+  for (const lagMs of [-0.5, 3000, 1]) probe.onLag(lagMs);
   t.ok(worst() > 2, 'the first scraper');
   t.ok(worst() > 2, 'the second');
   turn();
   t.ok(worst() > 2, 'and the next time');
   turn();
-  await sampled();
+  probe.onLag(1);
   t.ok(worst() < 2, 'the newer windows have not seen it');
 });
 
 t.test('a stall right before a reset does not count, although no sample has shown it yet', async (t) => {
   const probe = observeRuntime();
   t.teardown(() => probe.close());
-  const sampled = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 150));
-  await sampled();
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3000);
   probe.reset();
-  await sampled();
-  t.ok(probe.blockedMs() < 2000);
+  probe.onLag(300_000);
+  t.ok(probe.blockedMs() < 200_000);
 });

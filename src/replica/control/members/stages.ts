@@ -1,4 +1,5 @@
 /** The pure rules that advance an intent. The same verdict tells an operator what the change waits for. */
+import type { ReplicaId } from '../../../base/brand.js';
 import type { KvorumError } from '../../../base/errors/error.js';
 import { membershipStatusOf } from '../../groups/raft/membership-effect.js';
 import type { PlacedRecord } from '../system/records.js';

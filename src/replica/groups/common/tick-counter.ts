@@ -13,8 +13,8 @@ export class TickCounter {
   readonly #tickMs: number;
   readonly #suspensions: Suspensions;
   #lastMs: number;
-  /** The number of ticks per firing of the timer. */
-  atOnce = 1;
+  /** The ticks from the last counted one to the timer's deadline. */
+  dueTicks = 1;
 
   constructor(clock: Clock, tickMs: number) {
     this.#clock = clock;
@@ -33,12 +33,16 @@ export class TickCounter {
    * overloaded machine.
    */
   get late(): boolean {
-    return this.#clock.monotonicMs() - this.#lastMs > (this.atOnce - 1 + LATE_TICKS) * this.#tickMs;
+    return this.#clock.monotonicMs() - this.#lastMs > (this.dueTicks - 1 + LATE_TICKS) * this.#tickMs;
   }
 
   /** The ticks that have passed and were not taken yet; Infinity after a suspension that was not taken yet. */
   get uncounted(): number {
-    if (this.#suspensions.isPending) return Number.POSITIVE_INFINITY;
+    return this.#suspensions.isPending ? Number.POSITIVE_INFINITY : this.elapsed;
+  }
+
+  /** The ticks of the monotonic clock that were not taken yet. */
+  get elapsed(): number {
     return Math.floor((this.#clock.monotonicMs() - this.#lastMs) / this.#tickMs);
   }
 
@@ -46,9 +50,9 @@ export class TickCounter {
     this.#lastMs = this.#clock.monotonicMs();
   }
 
-  /** Returns the number of ticks that have passed since the last call. */
-  take(nowMs: number): number {
-    const ticks = Math.floor((nowMs - this.#lastMs) / this.#tickMs);
+  /** Returns the number of ticks that have passed since the last call, up to `ticksMax`. */
+  take(nowMs: number, ticksMax = Number.POSITIVE_INFINITY): number {
+    const ticks = Math.min(ticksMax, Math.floor((nowMs - this.#lastMs) / this.#tickMs));
     this.#lastMs += ticks * this.#tickMs;
     return ticks;
   }

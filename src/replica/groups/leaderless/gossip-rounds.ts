@@ -16,6 +16,11 @@ export class GossipRounds {
     this.#prng = prng;
   }
 
+  /** The monotonic time of the next round. */
+  get nextMs(): number {
+    return this.#nextMs;
+  }
+
   /** True if a round starts with the tick at `nowMs`. Every group that asks in that tick gets the same answer. */
   startsAt(nowMs: number): boolean {
     if (nowMs >= this.#nextMs) {

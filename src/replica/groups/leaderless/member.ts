@@ -456,7 +456,27 @@ export class LeaderlessMember implements GroupMember {
   }
 
   get quiescent(): boolean {
-    if (!this.#core.quiescent || this.writes.pendingBatches > 0 || this.reads.pending > 0) return false;
+    return this.#core.quiescent && this.#isIdle;
+  }
+
+  get dueTicks(): number {
+    if (!this.#isIdle || !this.isServing || this.#transfers.isReceiving || this.waitsForTime || this.bounded.isInUse)
+      return 1;
+    const { protocol, rounds } = this.#options;
+    return Math.max(1, Math.ceil((rounds.nextMs - this.#tickedMs) / protocol.tickMs));
+  }
+
+  advance(ticks: number): void {
+    const core = this.#core;
+    if (this.closed || core.quiescent) return;
+    this.#tickedMs += ticks * this.#options.protocol.tickMs;
+    for (let tick = 0; tick < ticks; tick++) core.step({ type: 'tick' });
+    if (core.hasEffects) this.#options.wake();
+  }
+
+  /** True if no request and no transfer is pending. */
+  get #isIdle(): boolean {
+    if (this.writes.pendingBatches > 0 || this.reads.pending > 0) return false;
     return !this.#transfers.isSending && !this.scrubber.isRunning;
   }
 

@@ -72,6 +72,10 @@ export class Drainer {
     return (clock.monotonicMs() - (this.#pause?.sinceMs ?? 0)) / (leaderWaitMs * PAUSE_SHARE);
   }
 
+  get isIdle(): boolean {
+    return !this.isPaused && this.#requesters.size + this.#waits.length === 0;
+  }
+
   /** Answers the requesters once the member has drained, and expires the pause and the waits. Called at each tick. */
   check(): void {
     if (this.#requesters.size > 0 && (this.isPaused || this.isUnrouted) && this.#options.isIdle()) {

@@ -38,6 +38,8 @@ export interface OrderedPersist {
 
 /** A leader-based engine, as OrderedMember drives it. */
 export interface OrderedEngine<Event, Effects extends OrderedEffects> {
+  /** The ticks until the next heartbeat or timeout; 1 while any tick may have an effect. */
+  readonly dueTicks: number;
   readonly role: string;
   readonly term: Term;
   readonly leader: ReplicaId | null;

@@ -469,7 +469,24 @@ export abstract class OrderedMember<
   }
 
   get quiescent(): boolean {
-    if (this.core?.quiescent !== true || this.levels.waiting > 0 || !this.applied.kv.isSettled) return false;
+    return this.core?.quiescent === true && this.#isIdle;
+  }
+
+  get dueTicks(): number {
+    const hasWork = !this.#isIdle || !this.drainer.isIdle || this.transfers.isStalled || this.time.hasBacklog;
+    return hasWork ? 1 : (this.core?.dueTicks ?? 1);
+  }
+
+  advance(ticks: number): void {
+    const { core } = this;
+    if (core === null || this.closed) return;
+    for (let tick = 0; tick < ticks; tick++) core.step({ type: 'tick' });
+    if (core.hasEffects) this.#options.wake();
+  }
+
+  /** True if no request and no background work is pending. */
+  get #isIdle(): boolean {
+    if (this.levels.waiting > 0 || !this.applied.kv.isSettled) return false;
     if (!this.executor.isIdle || !this.#replays.isIdle || this.applied.damage !== null) return false;
     if (this.evictor?.isIdle === false) return false;
     return this.writes.pendingBatches === 0 && this.reads.pendingBatches === 0 && this.sessions.waiting === 0;

@@ -40,6 +40,8 @@ export interface TimeEntriesOptions extends GroupTimeOptions {
  * fields, as a command, so that its projection follows the removal like any other write.
  */
 export class TimeEntries {
+  /** True if the leader was removing expired keys or fields at its last tick, which it does with one entry per tick. */
+  hasBacklog = false;
   readonly #options: TimeEntriesOptions;
   readonly #time: GroupTime;
   /** The highest timestamp that this leader has appended, whether or not it is applied. */
@@ -182,10 +184,12 @@ export class TimeEntries {
   tick(atMs: number): void {
     if (atMs >= this.#exchangeAtMs) this.#exchangeClocks(atMs);
     this.#askAsLeader(atMs);
+    this.hasBacklog = false;
     if (!this.hasExpiries) return;
     const { hasExpired, lag, nextExpiryMs, timeMs } = this.#options.state.kv;
     if (!this.#options.leads()) return;
     this.#reclaimFields();
+    this.hasBacklog = hasExpired || this.#options.state.index < this.#reclaimIndex;
     // Only one timestamp entry is in flight at a time.
     if (timeMs < this.#stampedMs) return;
     const isDue = atMs >= this.#stampAtMs && nextExpiryMs !== null && nextExpiryMs <= this.#time.nowMs();

@@ -110,7 +110,7 @@ class Side {
     if (now < this.#dueAt) return;
     this.watch.tick(now - this.#tickedAt, false);
     this.#tickedAt = now;
-    this.#dueAt = now + (this.watch.isSettled ? this.watch.pingTicks : 1);
+    this.#dueAt = now + this.watch.beforeSleep(Infinity);
   }
 }
 

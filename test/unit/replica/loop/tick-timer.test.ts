@@ -1,16 +1,17 @@
 import t from 'tap';
 import type { Scheduler } from '../../../../src/base/scheduler.js';
 import { TickTimer } from '../../../../src/replica/loop/tick-timer.js';
+import * as fc from '../../../fixtures/fast-check.js';
 
-/** Ticks of 10 ms, 5 of them at once while idle. */
-function ticking() {
-  const state = { nowMs: 0, fire: (): void => undefined, everyMs: 0, next: [] as (() => void)[] };
-  const ticked: (readonly [ticks: number, all: number])[] = [];
+/** A timer with ticks of 10 ms, which has fired at 10 ms and has a deadline every fifth tick from then on. */
+function sleeping() {
+  const state = { nowMs: 0, fire: (): void => undefined, firesAtMs: 0, next: [] as (() => void)[], delivered: 0 };
+  const calls: string[] = [];
   const scheduler: Partial<Scheduler> = {
-    every: (intervalMs, task) => {
-      state.everyMs = intervalMs;
+    after: (delayMs, task) => {
+      state.firesAtMs = state.nowMs + delayMs;
       state.fire = task;
-      return () => (state.everyMs = 0);
+      return () => (state.firesAtMs = Infinity);
     },
     nextTurn: (task) => state.next.push(task),
   };
@@ -18,58 +19,63 @@ function ticking() {
     clock: { monotonicMs: () => state.nowMs, wallMs: () => 0 },
     scheduler: scheduler as Scheduler,
     timing: { tickMs: 10 },
-    onTicks: (ticks, all) => ticked.push([ticks, all]),
+    onFired: () => undefined,
+    onSlept: (ticks) => {
+      state.delivered += ticks;
+      calls.push(`slept ${ticks}`);
+    },
+    onDue: (ticks, all) => {
+      state.delivered += ticks;
+      calls.push(`due ${ticks} of ${all}`);
+      return 5;
+    },
   });
-  const pass = (ms: number): readonly unknown[] => {
-    state.nowMs += ms;
-    state.fire();
-    return ticked.splice(0);
+  const at = (nowMs: number, action = state.fire): string => {
+    state.nowMs = nowMs;
+    action();
+    return calls.splice(0).join(', ');
   };
   timer.start();
-  return { pass, state, timer };
+  at(10);
+  return { at, state, timer };
 }
 
-t.test('it fires once per tick, and less often while idle', (t) => {
-  const { pass, state, timer } = ticking();
-  t.equal(state.everyMs, 10);
-  t.strictSame(pass(10), [[1, 1]]);
-  timer.slowDown(5);
-  t.equal(state.everyMs, 50);
-  t.strictSame(pass(50), [[5, 5]]);
-  timer.wake();
-  t.equal(state.everyMs, 10);
+t.test('the timer fires at the deadline, which an event can bring forward', async (t) => {
+  const { at, state, timer } = sleeping();
+  t.equal(state.firesAtMs, 60);
+  t.equal(at(59), 'slept 4', 'an early firing');
+  t.equal(at(61), 'due 1 of 5');
+  t.equal(state.firesAtMs, 110, 'lateness does not accumulate');
+  at(84, () => timer.wakeIn(1));
+  t.equal(state.firesAtMs, 90);
+  t.equal(at(90), 'slept 2, due 1 of 3');
   timer.stop();
-  t.equal(state.everyMs, 0);
-  timer.wake();
-  timer.slowDown(5);
-  t.equal(state.everyMs, 0, 'a stopped one stays so');
-  t.end();
+  timer.wakeIn(1);
+  t.equal(state.firesAtMs, Infinity);
 });
 
-t.test('members that wake up count no time of before, and nothing of it is lost for the links', (t) => {
-  const { pass, state, timer } = ticking();
-  timer.slowDown(5);
-  state.nowMs += 34;
-  timer.wake();
-  t.equal(timer.counter.uncounted, 0, 'a lease may begin');
-  t.strictSame(pass(6), [[1, 4]]);
-  t.strictSame(pass(10), [[1, 1]]);
-  t.end();
+t.test('an event finds every elapsed tick delivered once', async (t) => {
+  const events = fc.array(fc.tuple(fc.integer({ min: 0, max: 70 }), fc.integer({ min: 1, max: 6 })));
+  const property = fc.property(events, (list) => {
+    const { at, state, timer } = sleeping();
+    return list.every(([afterMs, dueTicks]) => {
+      const eventMs = state.nowMs + afterMs;
+      while (state.firesAtMs <= eventMs) at(state.firesAtMs);
+      at(eventMs, () => timer.catchUp());
+      timer.wakeIn(dueTicks);
+      return state.delivered === Math.floor(eventMs / 10) && state.firesAtMs <= 10 * (state.delivered + dueTicks);
+    });
+  });
+  t.doesNotThrow(() => fc.assert(property));
 });
 
-t.test('a pause of the process while idle is noticed by the next turn', (t) => {
-  const { pass, state, timer } = ticking();
-  timer.slowDown(5);
-  state.nowMs += 60;
+t.test('a pause of the process beyond the deadline is noticed by the next turn', async (t) => {
+  const { at, state, timer } = sleeping();
+  state.nowMs = 70;
   t.equal(timer.counter.late, false, 'the timer may fire a little late');
-  state.nowMs += 200;
-  timer.wake();
-  t.equal(timer.counter.late, true);
-  t.strictSame(pass(10), [], 'what waits in the sockets is read first');
-  state.next.shift()?.();
-  t.strictSame(pass(10), [
-    [27, 27],
-    [1, 1],
-  ]);
-  t.end();
+  t.equal(at(270, () => timer.catchUp()), 'slept 4');
+  timer.wakeIn(1);
+  t.same([timer.counter.late, timer.counter.uncounted], [true, 22]);
+  t.equal(at(280), '', 'the sockets are read first');
+  t.equal(at(280, state.next.shift()), 'due 23 of 27');
 });

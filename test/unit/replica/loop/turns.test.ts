@@ -22,7 +22,7 @@ function noted(names: readonly string[]) {
     outbox: { add: (group) => void calls.push(`send ${group}`), flush: () => undefined } as Partial<Outbox> as Outbox,
     clock,
     scheduler: { nextTurn: (task) => next.push(task) } as Partial<Scheduler> as Scheduler,
-    ticks: new TickCounter(clock, 10),
+    timer: { counter: new TickCounter(clock, 10), isSleeping: false, catchUp() {}, wakeIn() {} },
     stats,
     onWoken: () => calls.push('woken'),
     onIdleTurn: () => undefined,
