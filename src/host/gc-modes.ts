@@ -5,10 +5,11 @@ import { backgroundScheduler, type Scheduler } from '../base/scheduler.js';
 /** The time without a busy replica after which the process favours memory over throughput. */
 export const QUIET_MS = 30_000;
 
-/** V8 reads these flags at each decision, so a change takes effect at once. The values for `busy` are its defaults. */
+/**
+ * V8 reads these flags at each decision, so a change takes effect at once. The values for `busy` are its defaults.
+ * --optimize-for-size would also shrink the heap, but each of its collections discards about 100 optimized functions.
+ */
 const MODE_FLAGS = [
-  // A full collection compacts the heap, shrinks the young generation and unmaps free pages.
-  { quiet: '--optimize-for-size', busy: '--no-optimize-for-size' },
   // Marking starts after a tenth of the growth that --heap-growing-percent allows.
   { quiet: '--incremental-marking-soft-trigger=10', busy: '--incremental-marking-soft-trigger=0' },
   // V8 grows the young generation by the bytes that have survived, however slowly, and every log entry survives.
@@ -46,8 +47,7 @@ export class GcModes {
     this.#set('--heap-growing-percent=300');
     // Without a spare core, a scavenge would wait for helper threads that compete with the other replicas.
     if (cores <= replicas) this.#set('--no-parallel-scavenge');
-    this.#mode = 'busy';
-    this.onBusy();
+    this.#enter('quiet');
   }
 
   onBusy(): void {

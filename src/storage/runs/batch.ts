@@ -14,8 +14,8 @@ const RECORDS_MAX = 2 ** 20;
 /** Key bytes per sort key. Each is a digit to base 257, where 0 stands for the end of the key. */
 const DIGITS = 4;
 const BASE = 257;
-/** Growth factor of a batch's buffer. Pages that are never written cost no memory, and each growth costs a copy. */
-const GROWTH = 16;
+/** Growth factor of a batch's buffer. V8 counts unused capacity too, and answers a large step with a full collection. */
+const GROWTH = 2;
 /** Capacity relative to the expected size, or to the limit, which the last record exceeds. */
 const SPARE = 1.125;
 

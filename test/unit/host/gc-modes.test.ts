@@ -5,8 +5,8 @@ import { AllocationWatch } from '../../../src/host/allocation-watch.js';
 import { GcModes, QUIET_MS, type GcModesOptions } from '../../../src/host/gc-modes.js';
 
 const MIB = 1024 * 1024;
-const QUIET = ['--optimize-for-size', '--incremental-marking-soft-trigger=10', '--semi-space-growth-factor=1'];
-const BUSY = ['--no-optimize-for-size', '--incremental-marking-soft-trigger=0', '--semi-space-growth-factor=2'];
+const QUIET = ['--incremental-marking-soft-trigger=10', '--semi-space-growth-factor=1'];
+const BUSY = ['--incremental-marking-soft-trigger=0', '--semi-space-growth-factor=2'];
 
 /** The modes in virtual time. */
 function stage(options: GcModesOptions): { modes: GcModes; pass: (ms: number) => void } {
@@ -22,14 +22,16 @@ function stage(options: GcModesOptions): { modes: GcModes; pass: (ms: number) =>
   return { modes: new GcModes({ scheduler: { after }, given: [], ...options }), pass };
 }
 
-t.test('the collector favours memory only after no replica has been busy for a while', async (t) => {
+t.test('the collector favours memory at first, and after no replica has been busy for a while', async (t) => {
   const flags: string[] = [];
   const { modes, pass } = stage({ setFlag: (flag) => flags.push(flag) });
   modes.onBusy();
   pass(QUIET_MS);
   t.same(flags, [], 'no flag changes while threads load their code');
   modes.start(3, 2);
-  t.same(flags.splice(0), ['--heap-growing-percent=300', '--no-parallel-scavenge']);
+  t.same(flags.splice(0), ['--heap-growing-percent=300', '--no-parallel-scavenge', ...QUIET]);
+  modes.onBusy();
+  t.same(flags.splice(0), BUSY);
   pass(QUIET_MS - 1);
   modes.onBusy();
   pass(QUIET_MS - 1);
@@ -45,7 +47,7 @@ t.test('the collector favours memory only after no replica has been busy for a w
 
 t.test("the user's flags are left alone, in any spelling", async (t) => {
   const flags: string[] = [];
-  const given = ['--heap_growing_percent=50', '--no-optimize-for-size', '--parallel-scavenge'];
+  const given = ['--heap_growing_percent=50', '--incremental-marking-soft-trigger=5', '--parallel-scavenge'];
   const { modes, pass } = stage({ setFlag: (flag) => flags.push(flag), given });
   modes.start(3, 2);
   pass(QUIET_MS);
@@ -105,13 +107,11 @@ t.test("V8's young generation follows the modes, and the watch sees real collect
     return isDone();
   };
   const entry = Array.from({ length: 100 }, () => 0);
-  const isLarge = (): boolean => youngMiB() >= 16;
-  const { modes, pass } = stage({});
+  const startMiB = youngMiB();
+  const isLarge = (): boolean => youngMiB() > startMiB;
+  const { modes } = stage({});
   modes.start(1);
-  t.ok(await allocateUntil(isLarge), 'it grows');
-  pass(QUIET_MS);
-  t.ok(await allocateUntil(() => youngMiB() <= 4), 'it shrinks');
   t.notOk(await allocateUntil(isLarge, 50), 'it stays small');
   new AllocationWatch(() => modes.onBusy()).start();
-  t.ok(await allocateUntil(isLarge), 'it grows again');
+  t.ok(await allocateUntil(isLarge), 'it grows');
 });

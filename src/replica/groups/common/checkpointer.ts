@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.js';
-import { groupLabel, type GroupId } from '../../../base/brand.js';
+import { groupLabel, type GroupId, type ReplicaId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { PROGRESS_CHANGES } from '../../../kv/overlay.js';
 import type { FrozenState } from '../../../state-machine/index.js';
@@ -27,9 +27,10 @@ const DUE_OF_STATE = 1 / 64;
 const DUE_BYTES_PER_CHANGE = 1024;
 /**
  * A log that grows slowly is flushed by age, once it has `bytesMin` and DUE_OF_STATE. It stays in memory until then, and
- * its entries are mostly single writes, whose objects outweigh their payloads.
+ * its entries are mostly single writes, whose objects outweigh their payloads. Each replica adds its own part of
+ * `staggerMs`, so that the members of a quorum do not flush at once.
  */
-const SLOW_LOG = { ageMs: 60_000, bytesMin: 4 * 1024 * 1024 } as const;
+const SLOW_LOG = { ageMs: 60_000, staggerMs: 15_000, bytesMin: 4 * 1024 * 1024 } as const;
 /**
  * Writes stall when the unflushed changes fill this many memtables: the frozen one and the active one. The copy of a
  * split or a digest excludes checkpoints for long, and gets more room.
@@ -133,6 +134,7 @@ export class Checkpointer implements Flushable {
   stallTrouble: string | null = null;
   readonly #options: CheckpointerOptions;
   readonly #retention: LogRetention;
+  readonly #slowLogMs: number;
   #bytesAtCheckpoint = 0;
   /** The state's size on disk, which only a checkpoint or a snapshot changes much. */
   #stateBytes = 0;
@@ -167,6 +169,7 @@ export class Checkpointer implements Flushable {
   constructor(options: CheckpointerOptions) {
     this.#options = options;
     this.#retention = new LogRetention(options);
+    this.#slowLogMs = SLOW_LOG.ageMs + SLOW_LOG.staggerMs * phaseOf(options.member.self);
     const scarcity = Math.max(1, AMPLE_HEAP_BYTES / (options.member.heapBytes ?? AMPLE_HEAP_BYTES));
     this.entryOverheadBytes = Math.min(ENTRY_OVERHEAD_BYTES_MAX, Math.round(ENTRY_OVERHEAD_BYTES * scarcity));
     this.#measure();
@@ -310,7 +313,7 @@ export class Checkpointer implements Flushable {
 
   #isSlowLogDue(nowMs: number): boolean {
     const logBytes = this.#retention.bytesApplied - this.#bytesAtCheckpoint;
-    if (logBytes === 0 || nowMs < (this.#entriesSinceMs ??= nowMs) + SLOW_LOG.ageMs) return false;
+    if (logBytes === 0 || nowMs < (this.#entriesSinceMs ??= nowMs) + this.#slowLogMs) return false;
     return logBytes >= Math.max(SLOW_LOG.bytesMin, this.#stateBytes * DUE_OF_STATE);
   }
 
@@ -522,6 +525,13 @@ export class Checkpointer implements Flushable {
     const durable = new Promise<void>((resolve) => this.#options.member.log.append(records, true, resolve));
     return Promise.race([durable, this.#cancellation]);
   }
+}
+
+/** A fraction for a replica's id. Multiples of the golden ratio spread consecutive ids evenly. */
+function phaseOf(id: ReplicaId): number {
+  let sum = 0;
+  for (let at = 0; at < id.length; at++) sum += id.charCodeAt(at);
+  return (sum * 0.618) % 1;
 }
 
 function* noted(changes: Iterable<CheckpointChange>, keys: Set<string>): Generator<CheckpointChange> {
