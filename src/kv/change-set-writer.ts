@@ -25,10 +25,10 @@ function fieldBytes(length: number): number {
 export class ChangeSetWriter {
   readonly #commands = new ByteWriter();
   #commandCount = 0;
-  readonly #keys = new Map<KeyString, number>();
+  #keys = new Map<KeyString, number>();
   /** The last item of each key if it is a collection, by the key's index. */
   #collections: (Item | null)[] = [];
-  readonly #elements = new Map<string, Uint8Array | null>();
+  #elements = new Map<string, Uint8Array | null>();
   #events: KeyEvent[] = [];
 
   /** Adds a command that changes nothing. */
@@ -134,8 +134,9 @@ export class ChangeSetWriter {
 
   clear(): void {
     this.#commands.at = this.#commandCount = 0;
-    this.#keys.clear();
-    this.#elements.clear();
+    // A tenured Map that is cleared retains all its former entries until a full collection.
+    this.#keys = new Map();
+    this.#elements = new Map();
     this.#collections = [];
     this.#events = [];
   }

@@ -69,7 +69,7 @@ interface Proposed {
  */
 export class ProposalTable {
   /** Proposals by batch id, or by the ticket of a request. A request stays here until its last command is applied. */
-  readonly #proposed = new Map<number, Proposed>();
+  #proposed = new Map<number, Proposed>();
   readonly #appended = new Map<LogIndex, readonly Appended[]>();
   #appendedCount = 0;
 
@@ -133,6 +133,9 @@ export class ProposalTable {
   takeProposed(id: number): WriteBatch | undefined {
     const found = this.#proposed.get(id);
     this.#proposed.delete(id);
+    // V8 links each outgrown table of a Map to its successor. Once one is tenured, all later ones and their stale entries
+    // outlive every scavenge, so the payloads would force a full collection every few seconds.
+    if (this.#proposed.size === 0) this.#proposed = new Map();
     return found?.batch;
   }
 
