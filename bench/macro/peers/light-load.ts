@@ -1,9 +1,10 @@
-// Latency and resident memory of a small store under a light, steady load of SETs, with a process for each replica.
+// Latency and resident memory of a small store under a light, steady load of SETs and BullMQ jobs, with a process for each replica.
 // The systems run side by side and get their requests in turns, in an open loop.
 
 import { randomBytes, randomInt } from 'node:crypto';
 import { connect, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Queue, Worker } from 'bullmq';
 import { keyName } from '../../../src/lab/workload/lanes/protocol.js';
 import { request, RespReader } from '../../../src/lab/workload/lanes/resp.js';
 import { meter } from '../../../src/lab/workload/meter.js';
@@ -14,10 +15,12 @@ import { marksCell } from '../series.js';
 import { chosenSystems, withSystem } from './selection.js';
 import { kvorum, valkey, type RunningSystem, type SystemSpec } from './systems.js';
 
-checkUsage('[--rate 200] [--burst 1] [--age 50000] [--intervals 3] [--seconds 30] [--only kvorum,valkey]');
+checkUsage('[--rate 200] [--burst 1] [--jobs 0] [--age 50000] [--intervals 3] [--seconds 30] [--only kvorum,valkey]');
 
 const RATE = numberArgument('rate', 200);
 const BURST = numberArgument('burst', 1);
+/** Jobs per second, beside the writes. */
+const JOBS = numberArgument('jobs', 0);
 /** The serial writes before the load. The default fills the retained log, which the load would take minutes to do. */
 const AGE = numberArgument('age', 50_000);
 const INTERVALS = numberArgument('intervals', 3);
@@ -25,9 +28,46 @@ const SECONDS = numberArgument('seconds', 30);
 const KEYS = 5000;
 const VALUE_BYTES = 256;
 
+/** Times jobs from their addition until a worker starts them. */
+class Jobs {
+  readonly latenciesUs: number[] = [];
+  readonly #queue: Queue<number>;
+  readonly #worker: Worker<number>;
+  #due = 0;
+
+  constructor(port: number) {
+    const connection = { host: '127.0.0.1', port };
+    const options = { connection, concurrency: 20, removeOnComplete: { count: 100 } };
+    this.#queue = new Queue('light', { connection });
+    this.#worker = new Worker(
+      'light',
+      async ({ data }) => void this.latenciesUs.push(1000 * (performance.now() - data)),
+      options,
+    );
+  }
+
+  /** Adds the jobs that go with one burst of writes. */
+  onBurst(): void {
+    for (this.#due += (JOBS * BURST) / RATE; this.#due >= 1; this.#due--)
+      void this.#queue.add('job', performance.now());
+  }
+
+  async close(): Promise<void> {
+    await this.#worker.close();
+    await this.#queue.close();
+  }
+}
+
+function quantile(latenciesUs: readonly number[], share: number): string {
+  return milliseconds(
+    latenciesUs.toSorted((one, other) => one - other)[Math.floor(share * latenciesUs.length)] ?? Number.NaN,
+  );
+}
+
 /** One system, with a connection to its leader and the measurements of the current interval. */
 class Subject {
   readonly running: RunningSystem;
+  readonly jobs: Jobs | null;
   readonly #spec: SystemSpec;
   readonly #socket: Socket;
   /** A callback for each outstanding reply. */
@@ -40,6 +80,7 @@ class Subject {
   constructor(spec: SystemSpec, running: RunningSystem) {
     this.#spec = spec;
     this.running = running;
+    this.jobs = JOBS > 0 ? new Jobs(running.port) : null;
     const reader = new RespReader();
     this.#socket = connect({ host: '127.0.0.1', port: running.port, noDelay: true });
     this.#socket.on('end', () => this.#socket.destroy(new Error(`${spec.name} closed the connection`)));
@@ -89,24 +130,24 @@ class Subject {
   async rowOf(interval: number, marks: string): Promise<Row> {
     const httpPort = (await this.running.leader?.())?.httpPort;
     const leader = this.running.nodes?.findIndex((node) => node.endsWith(`:${httpPort}`)) ?? 0;
-    const sorted = this.#latenciesUs.toSorted((one, other) => one - other);
-    const latency = (share: number): string => milliseconds(sorted[Math.floor(share * sorted.length)] ?? Number.NaN);
     const peaks = this.#peaksMiB.map((size) => `${Math.round(size)} MiB`);
     return {
       work: 'write',
       shape: `${RATE} per second${BURST === 1 ? '' : `, in bursts of ${BURST}`}`,
       seconds: `${interval * SECONDS} to ${(interval + 1) * SECONDS}`,
       system: this.#spec.name,
-      p50: latency(0.5),
-      p99: latency(0.99),
-      'CPU µs': Math.round((this.#cpuUs - this.#startCpuUs) / sorted.length / BURST),
+      p50: quantile(this.#latenciesUs, 0.5),
+      p99: quantile(this.#latenciesUs, 0.99),
+      ...(this.jobs && { 'p99 of a job': quantile(this.jobs.latenciesUs.splice(0), 0.99) }),
+      'CPU µs': Math.round((this.#cpuUs - this.#startCpuUs) / this.#latenciesUs.length / BURST),
       'RSS, leader': peaks[leader] ?? '',
       'RSS, followers': peaks.toSpliced(leader, 1).join(', '),
       marks: [marks, this.#errors === 0 ? '' : `${this.#errors} errors`].filter(Boolean).join(', '),
     };
   }
 
-  close(): void {
+  async close(): Promise<void> {
+    await this.jobs?.close();
     this.#socket.destroy();
   }
 }
@@ -120,6 +161,7 @@ async function send(subjects: readonly Subject[]): Promise<void> {
     const subject = subjects[turn % subjects.length] as Subject;
     const waitMs = startMs + turn * gapMs - performance.now();
     if (waitMs > 0) await sleep(waitMs);
+    subject.jobs?.onBurst();
     latest.set(subject, subject.write(Array.from({ length: BURST }, () => randomInt(KEYS))));
   }
   await Promise.all(latest.values());

@@ -704,7 +704,7 @@ export class Replica implements ReplicaView {
   }
 
   #onMessages(from: ReplicaId, envelopes: readonly Envelope[]): void {
-    this.#timer.catchUp();
+    this.#timer.catchUp(); // Otherwise the slept ticks would shorten a promise that is made now (rule L10).
     for (const { group, message } of envelopes) {
       if (this.#forwarding !== null && isClientMessage(message)) {
         this.#forwarding.onMessage(group, message);

@@ -269,4 +269,11 @@ export const READ_MUTANTS: readonly Mutant[] = [
       { file: 'src/engines/raft/read-index.js', find: 'reads.promisedTicks * 0.9', replace: 'reads.promisedTicks' },
     ],
   },
+  {
+    name: 'promise-on-a-sleeping-clock',
+    title: 'a heartbeat is handled before the ticks for which the replica has slept',
+    rule: 'L10',
+    test: 'test/unit/replica/loop/deadlines.test.ts',
+    edits: [{ file: 'src/replica/loop/replica.js', find: 'this.#timer.catchUp();', replace: '' }],
+  },
 ];

@@ -10,16 +10,17 @@ const B = 'b' as ReplicaId;
 /** Heartbeats every 5 ticks, elections after 15 to 30. */
 function watched() {
   const silent: number[] = [];
-  const link = { pings: 0, received: 0, version: 5 };
+  const link = { pings: 0, received: 0, version: 5, sentFrames: 0, heartbeatPeers: [] as ReplicaId[] };
   const member = { onSilent: (_peer: ReplicaId, ticks: number) => silent.push(ticks) };
   const watch = new LinkWatch({
     transport: {
       ping: () => void link.pings++,
       received: () => link.received,
       versionOf: () => link.version,
-      status: () => [{ peer: B } as PeerLinkStatus],
+      status: () => [{ peer: B, sentFrames: link.sentFrames } as PeerLinkStatus],
     },
     members: new Map([[groupId('g', 0), member as Partial<GroupMember> as GroupMember]]),
+    heartbeatPeers: () => link.heartbeatPeers,
     heartbeatTicks: 5,
     electionTicks: [15, 30],
     idleTicks: 50,
@@ -36,6 +37,16 @@ t.test('peers are pinged as often as a leader sends heartbeats', (t) => {
   pass(101);
   t.equal(link.pings, 21);
   t.end();
+});
+
+t.test('only heartbeats that are really sent replace pings', async (t) => {
+  const pingsWith = (heartbeatPeers: ReplicaId[], frames: number): number => {
+    const { link, pass } = watched();
+    link.heartbeatPeers = heartbeatPeers;
+    for (let interval = 0; interval < 10; interval++, link.sentFrames += frames) pass(5);
+    return link.pings;
+  };
+  t.same([pingsWith([B], 1), pingsWith([B], 0), pingsWith([], 1)], [1, 10, 10]);
 });
 
 t.test('rule E12: members learn of a silent peer before one of them may stand for election', (t) => {

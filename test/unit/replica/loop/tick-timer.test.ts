@@ -73,7 +73,10 @@ t.test('a pause of the process beyond the deadline is noticed by the next turn',
   const { at, state, timer } = sleeping();
   state.nowMs = 70;
   t.equal(timer.counter.late, false, 'the timer may fire a little late');
-  t.equal(at(270, () => timer.catchUp()), 'slept 4');
+  t.equal(
+    at(270, () => timer.catchUp()),
+    'slept 4',
+  );
   timer.wakeIn(1);
   t.same([timer.counter.late, timer.counter.uncounted], [true, 22]);
   t.equal(at(280), '', 'the sockets are read first');

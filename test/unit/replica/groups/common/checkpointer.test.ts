@@ -1,6 +1,6 @@
 import t from 'tap';
 import { assert } from '../../../../../src/base/assert.js';
-import { groupId, logIndex, term, type GroupId } from '../../../../../src/base/brand.js';
+import { groupId, logIndex, replicaId, term, type GroupId } from '../../../../../src/base/brand.js';
 import { Checkpointer, type CheckpointerOptions } from '../../../../../src/replica/groups/common/checkpointer.js';
 import type { LogPosition } from '../../../../../src/replica/groups/common/log-retention.js';
 import { CheckpointQueue } from '../../../../../src/replica/groups/common/checkpoint-queue.js';
@@ -88,9 +88,13 @@ t.test('tombstones that fill no memtable are flushed after a while, unless the s
 t.test(
   'a log that grows slowly is flushed after a minute, unless it is small in itself or beside the state',
   async (t) => {
-    const secondsOfFlushes = async (bytesPerSecond: number, stateBytes = 0): Promise<number[]> => {
+    const secondsOfFlushes = async (
+      bytesPerSecond: number,
+      stateBytes = 0,
+      self = replicaId('n1'),
+    ): Promise<number[]> => {
       const store = Object.defineProperty(new MemoryCheckpoint(), 'bytes', { value: stateBytes });
-      const { apply, checkpointer } = stage(0, bytesPerSecond, {}, { store, checkpointBytes: 128 * KIB * KIB });
+      const { apply, checkpointer } = stage(0, bytesPerSecond, {}, { self, store, checkpointBytes: 128 * KIB * KIB });
       const seconds: number[] = [];
       for (let second = 1; second <= 150; second++) {
         apply(A, 1);
@@ -101,12 +105,32 @@ t.test(
       }
       return seconds;
     };
-    t.same(await secondsOfFlushes(128 * KIB), [61, 122]);
+    t.same(await secondsOfFlushes(128 * KIB), [65, 130]);
+    t.same(await secondsOfFlushes(128 * KIB, 0, replicaId('n2')), [75, 150], 'another replica');
     t.same(await secondsOfFlushes(32 * KIB), [128], '4 MiB');
     t.same(await secondsOfFlushes(128 * KIB, KIB ** 3), [128], '1/64 of the state');
     t.same(await secondsOfFlushes(1024 * KIB), [48, 96, 144], 'a faster log gets no additional flush');
   },
 );
+
+t.test('a flush that is due by time is paced, until something waits for it', async (t) => {
+  for (const cause of ['lock', 'idle', 'now', 'writes'] as const) {
+    const store = Object.assign(new MemoryCheckpoint(), {
+      isPaced: false,
+      setPaced: (isPaced: boolean): void => void (store.isPaced = isPaced),
+    });
+    const { apply, checkpointer } = stage(0, KIB * KIB, {}, { store, checkpointBytes: 128 * KIB * KIB });
+    apply(A, 5);
+    for (const nowMs of [0, 80_000, 80_010]) checkpointer.check(nowMs);
+    t.equal(store.isPaced, true);
+    if (cause === 'lock') checkpointer.tryLock();
+    else if (cause === 'writes') apply(A, 50);
+    else void checkpointer[cause]();
+    checkpointer.check(80_020);
+    t.equal(store.isPaced, false, cause);
+    await checkpointer.now();
+  }
+});
 
 t.test('a checkpoint is due by the bytes that were applied', async (t) => {
   const { apply, checkpoint, checkpointer, member } = stage(0);
