@@ -1,7 +1,8 @@
 import type { Redis } from 'ioredis';
 import t, { type Test } from 'tap';
 import { parseInfo } from '../../src/cli/transfer/redis.js';
-import { startRedisServer, startReferenceRedis, startValkeyServer } from '../fixtures/redis-server.js';
+import { run } from '../cli/program.js';
+import { startRedis8, startRedisServer, startReferenceRedis, startValkeyServer } from '../fixtures/redis-server.js';
 import { eventually, PATIENCE_MS } from './eventually.js';
 import { arrived, AT_ONCE, failure, inSync, moveFrom, say, sourceOf } from './following.js';
 
@@ -132,4 +133,73 @@ t.test('a key that does not fit stops --follow before its first write, unless it
   t.equal(await importer.ended(), 0);
   t.match(await cli('import', url, '--verify', ...exclude), { exit: 0, stdout: /^1 keys are equal/ });
   t.equal(await client.count(), 1);
+});
+
+t.test('the dry run sizes each type as the cluster does, also where CONFIG is disabled', async (t) => {
+  const [redis, url] = await sourceOf(t, startReferenceRedis, [...FULL, '--rename-command', 'CONFIG', 'hidden']);
+  const { cli, client } = await moveFrom(t, url);
+  const writes = [
+    "'SET', k .. i, i",
+    "'SADD', k, i",
+    "'HSET', k, i, i",
+    "'ZADD', k, i, i",
+    "'RPUSH', k, i",
+    "'XADD', k, '*', 'f', i",
+  ];
+  for (const [database, write] of writes.entries()) {
+    await redis.select(database);
+    await redis.eval(`for k, n in ipairs({3, 100, 400, 2100}) do for i = 1, n do redis.call(${write}) end end`, 0);
+  }
+  await say(redis, 'XGROUP CREATE 4 g 0; XREADGROUP GROUP g c STREAMS 4 >');
+  const advice = [
+    ...(await cli('import', url, '--dry-run')).stderr.matchAll(/will store (\S+) kB.*\n {2}kvorum (.*)/g),
+  ];
+  t.equal(advice.length, writes.length);
+  for (const [, , line = ''] of advice) t.has(await run(line.split(' ')), { exit: 0 });
+  t.notMatch((await cli('import', url)).stderr, /warning/);
+  for (const [at, [, kilobytes]] of advice.entries()) {
+    await eventually(`database ${at} stores ${kilobytes} kB`, PATIENCE_MS, async () => {
+      const bytes = (await client.keyspaces()).find(({ database }) => database === at)?.bound?.stored_bytes ?? 0;
+      if (Math.abs(bytes / 1000 / Number(kilobytes) - 1) > 0.01) throw new Error(`it stores ${bytes} bytes`);
+      return true;
+    });
+  }
+});
+
+t.test('data that outgrows its bound after the snapshot is announced by either finish', async (t) => {
+  const [redis, url] = await sourceOf(t, startReferenceRedis, AT_ONCE);
+  const { cli, follow } = await moveFrom(t, url);
+  const announced = /exceeds its bound of 100000 bytes, so it will evict.*\n {2}kvorum keyspace alter default/;
+  t.has(await cli('keyspace', 'alter', 'default', '--max-bytes', '100000', '--eviction', 'allkeys-lru'), { exit: 0 });
+  await redis.set('a', 1);
+  const importer = await inSync(follow('--overwrite'));
+  await say(redis, 'SETRANGE a 200000 x');
+  importer.signal('SIGINT');
+  t.match(await failure(importer), announced);
+  await (await inSync(follow('--overwrite'))).kill();
+  t.match(await cli('import', '--finish'), { exit: 0, stderr: announced });
+});
+
+t.test('the stream commands of Redis 8 arrive, and the dry run finds idempotent producers', async (t) => {
+  const [redis, url] = await sourceOf(t, startRedis8, AT_ONCE);
+  const { cli, finish, follow } = await moveFrom(t, url);
+  const importer = await inSync(follow());
+  for (const mode of ['KEEPREF', 'DELREF', 'ACKED']) {
+    for (let id = 1; id <= 9; id++) await say(redis, `XADD ${mode} ${mode} MAXLEN ~ 500 LIMIT 10 ${id} f v`);
+    for (const group of ['g', 'h'])
+      await say(
+        redis,
+        `XGROUP CREATE ${mode} ${group} 0; XREADGROUP GROUP ${group} c COUNT 7 STREAMS ${mode} >; XACK ${mode} ${group} 1`,
+      );
+    await say(
+      redis,
+      `XACKDEL ${mode} g ${mode} IDS 2 5 6; XACKDEL ${mode} h ${mode} IDS 1 5; XDELEX ${mode} ${mode} IDS 2 4 9`,
+    );
+    await say(redis, `XTRIM ${mode} MINID 3 ${mode}; XADD ${mode} MAXLEN 3 ${mode} * f v`);
+  }
+  await finish(importer);
+  t.has(await cli('import', url, '--follow', '--overwrite', '--dry-run'), { exit: 0 });
+  await finish(await inSync(follow('--overwrite')));
+  await say(redis, 'XADD once IDMP producer 1 * f v');
+  t.match(await cli('import', url, '--dry-run'), { exit: 2, stderr: /left out: .*IDMP/ });
 });

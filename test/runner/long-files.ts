@@ -61,6 +61,7 @@ export const LONG_FILES: readonly string[] = [
   'cluster/membership',
   'cluster/mirror',
   'cluster/moves/moves',
+  'cluster/procedures/moving-from-redis',
   'cluster/procedures/procedures',
   'cluster/procedures/turnover',
   'cluster/queues/bullmq-limits',

@@ -16,6 +16,31 @@ export const TRANSFER_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'silent-replica-confirms-master',
+    title: 'an import finishes although a replica may have been promoted',
+    rule: 'none',
+    test: 'test/unit/cli/source-rules.test.ts',
+    edits: [{ file: 'src/cli/transfer/follow/source-rules.js', find: "other === 'silent'", replace: 'false' }],
+  },
+  {
+    name: 'promoted-replica-goes-unnoticed',
+    title: 'an import finishes at a master whose replica has been promoted',
+    rule: 'none',
+    test: 'test/unit/cli/source-rules.test.ts',
+    edits: [
+      { file: 'src/cli/transfer/follow/source-rules.js', find: "other.get('role') === 'master'", replace: 'false' },
+    ],
+  },
+  {
+    name: 'oversized-backlog-is-created',
+    title: 'PSYNC creates a backlog that makes Redis evict',
+    rule: 'none',
+    test: 'test/unit/cli/source-rules.test.ts',
+    edits: [
+      { file: 'src/cli/transfer/source-memory.js', find: "isActive ? 'growing' : 'harmful'", replace: "'growing'" },
+    ],
+  },
+  {
     name: 'expiry-seconds-as-milliseconds',
     title: 'an RDB expiry in seconds is read as milliseconds',
     rule: 'none',
