@@ -34,6 +34,14 @@ export async function checkHashSlots(keyspace: TargetKeyspace): Promise<void> {
     throw new KvorumError('follow_stopped', `--follow cannot write to keyspace ${keyspace.name}, which has a hashSeed`);
 }
 
+export function keyspaceInUse(name: string, isInSnapshot: boolean): KvorumError {
+  const remedy = isInSnapshot ? 'add --overwrite to delete them' : 'delete them, and run it again';
+  return new KvorumError(
+    'follow_stopped',
+    `Keyspace ${name} has keys. --follow makes it equal to the source: ${remedy}`,
+  );
+}
+
 /** Whether any partition of a keyspace is in import mode. */
 export async function isImporting(cluster: TargetCluster, keyspace: TargetKeyspace): Promise<boolean> {
   const ask = async (): Promise<boolean[]> =>
@@ -133,11 +141,7 @@ export class Databases {
     const keyspace = await this.#cluster.open(number, true);
     const { name } = keyspace;
     await checkHashSlots(keyspace);
-    const remedy = overwrites === undefined ? 'delete them, and run it again' : 'add --overwrite to delete them';
-    const inUse = new KvorumError(
-      'follow_stopped',
-      `Keyspace ${name} has keys. --follow makes it equal to the source: ${remedy}`,
-    );
+    const inUse = keyspaceInUse(name, overwrites !== undefined);
     // The listing spares the empty partitions of a keyspace in use.
     if (overwrites !== true) for await (const { length } of keyspace.keys()) if (length > 0) throw inUse;
     const database = await this.#claimed(keyspace);

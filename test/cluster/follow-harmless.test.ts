@@ -200,6 +200,20 @@ t.test('the stream commands of Redis 8 arrive, and the dry run finds idempotent 
   await finish(importer);
   t.has(await cli('import', url, '--follow', '--overwrite', '--dry-run'), { exit: 0 });
   await finish(await inSync(follow('--overwrite')));
-  await say(redis, 'XADD once IDMP producer 1 * f v');
-  t.match(await cli('import', url, '--dry-run'), { exit: 2, stderr: /left out: .*IDMP/ });
+  await say(redis, 'XCFGSET ACKED IDMP-MAXSIZE 9; XADD once IDMP producer 1 * f v');
+  t.match(await cli('import', url, '--dry-run'), {
+    exit: 2,
+    stderr: /has run XCFGSET, which stops[^]*left out: .*IDMP/,
+  });
+});
+
+t.test('a later database that has keys stops the dry run, and the run before its first write', async (t) => {
+  const [redis, url] = await sourceOf(t, startReferenceRedis, AT_ONCE);
+  const { cli, follow } = await moveFrom(t, url);
+  await say(redis, 'SELECT 1; SET b 1');
+  await cli('import', url);
+  await say(redis, 'SELECT 0; SET a 1');
+  t.match(await cli('import', url, '--follow', '--dry-run'), { exit: 2, stderr: /default\.1 has keys/ });
+  t.match(await failure(follow()), /^2[^]*default\.1 has keys/);
+  t.match(await cli('import', '--finish'), { stdout: /^no import is unfinished/ });
 });

@@ -26,7 +26,7 @@ t.test('it stops at a denied PSYNC, at keys of others, and at a command that fai
   t.match(await failure(again), /^2[^]*another replication id[^]*--overwrite/);
   await cli('import', '--finish');
   await client.delete('a');
-  const swapping = await inSync(follow());
+  const swapping = await inSync(follow('--overwrite'));
   await say(redis, 'MULTI; SWAPDB 1 2; DEBUG CHANGE-REPL-ID; EXEC');
   t.match(await failure(swapping), /^2[^]*SWAPDB[^]*another replication id/, 'nor does a start over accept one');
   const overwriting = await inSync(follow('--overwrite'));

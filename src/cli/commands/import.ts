@@ -170,9 +170,8 @@ async function fromServer(address: RedisAddress, flags: ImportFlags, run: Run): 
     await adviseBounds(masters, bounds, run);
     if (address.database !== null || run.targets.isChosen) return;
     const { obstaclesOf } = await import('../transfer/follow/obstacles.js');
-    const { checkCluster } = await import('../transfer/follow/follow.js');
     const context = { ...run, silenceMs, overwrite: flags.overwrite === true, finish: AbortSignal.abort() };
-    for (const obstacle of await obstaclesOf(address, source.targets, context, [() => checkCluster(context)])) {
+    for (const obstacle of await obstaclesOf(address, source.targets, context)) {
       if (flags.follow === true) run.findings.omit(`all keys. ${obstacle}`);
       else run.findings.warn(`--follow would stop. ${obstacle}`);
     }
@@ -206,7 +205,7 @@ async function following(address: RedisAddress, flags: ImportFlags, run: Run): P
 async function finishing(flags: ImportFlags, run: Run): Promise<void> {
   const { finishWithoutSource } = await import('../transfer/follow/finish.js');
   const options = { silenceMs: SILENCE_MS, overwrite: flags.overwrite === true, finish: AbortSignal.abort() };
-  const finished = await finishWithoutSource({ ...run, ...options });
+  const finished = await finishWithoutSource({ ...run, ...options }).finally(() => run.findings.print());
   if (wantsJson(run.command)) printJson({ finished });
   else
     process.stdout.write(

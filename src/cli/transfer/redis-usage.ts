@@ -23,10 +23,7 @@ function isOffered(name: string): boolean {
 }
 
 /** Reads INFO commandstats, which counts the calls since the server's start or the last CONFIG RESETSTAT. */
-export async function reportLackingCommands(
-  redis: RedisConnection,
-  findings: Pick<Findings, 'omit' | 'warn'>,
-): Promise<void> {
+async function reportLackingCommands(redis: RedisConnection, findings: Findings): Promise<void> {
   const text = await redis.ifAllowed((connection) => connection.info('commandstats'));
   if (text === null) return findings.warn(`${redis.name} denies INFO commandstats: the commands in use are unknown`);
   for (const [, given = '', calls] of text.matchAll(/^cmdstat_(\S+?):calls=([1-9]\d*)/gm)) {

@@ -114,19 +114,35 @@ async function setUp(t: Test) {
   authority.files('client', { purpose: 'client' });
   writeFileSync(join(folder, 'redis.password'), `${PASSWORD}\n`);
   writeFileSync(join(folder, 'kvorum'), `#!/bin/sh\nexec '${process.execPath}' '${KVORUM}' "$@"\n`, { mode: 0o755 });
-  const [moved, control] = await Promise.all([startDeployment(t, folder), startDeployment(t, folder)]);
   const cluster = await startCalmCluster({ default: { engine: 'raft' } }, undefined, 1);
   t.teardown(() => cluster.close());
   const KVORUM_NODE = cluster.nodes.map(({ endpoints }) => endpoints.http).join();
   const paste = (line = '') => shell(t, folder, line, { KVORUM_NODE });
-  const steps = [...MANUAL.matchAll(/^\$ (kvorum .*)/gm)].map(([, line = '']) => line);
-  const secured = (): string => String(/^rediss:.*/m.exec(MANUAL)).replace('6379', String(moved.master.options.port));
-  const nextStep = () => paste(steps.shift()?.replace('redis://127.0.0.1:6379', secured()));
-  return { cluster, control, moved, nextStep, paste, secured };
+  return { cluster, folder, paste };
 }
 
+function addressOf({ options }: Redis): string {
+  return String(/^rediss:.*/m.exec(MANUAL)).replace('6379', String(options.port));
+}
+
+t.test('the advised backlog can be pasted for a secured Redis, and a mirror logs in likewise', async (t) => {
+  const { cluster, folder, paste } = await setUp(t);
+  const redis = await startServer(t, folder, ['maxmemory 32mb', 'repl-backlog-size 256mb']);
+  const dryRun = `kvorum import ${addressOf(redis)} --follow --dry-run`;
+  t.match(await paste(dryRun.replace(/--redis-cert.*key/, '')).ended, /^[24] .*add --redis-cert/);
+  t.equal(await paste(printedCommands(await paste(dryRun).ended)[0]).ended, '0 OK\n');
+  t.match(await paste(dryRun).ended, /^0 /);
+  await cluster.client().put('a', '1');
+  const withoutFile = addressOf(redis).replace(/--redis-password-file \S+/, '');
+  await paste(`REDISCLI_AUTH=${PASSWORD} kvorum mirror --to ${withoutFile}`).until(/1 keys copied/);
+  t.equal(await redis.get('a'), '1');
+});
+
 t.test('a secured Redis at 95 % of its memory moves through a rehearsal and a failover', async (t) => {
-  const { cluster, control, moved, nextStep, paste, secured } = await setUp(t);
+  const { cluster, folder, paste } = await setUp(t);
+  const [moved, control] = await Promise.all([startDeployment(t, folder), startDeployment(t, folder)]);
+  const steps = [...MANUAL.matchAll(/^\$ (kvorum .*)/gm)].map(([, line = '']) => line);
+  const nextStep = () => paste(steps.shift()?.replace('redis://127.0.0.1:6379', addressOf(moved.master)));
   let requests = JOBS_AT_FIRST;
   const underLoad = async <Result>(task: () => Promise<Result>): Promise<Result> => {
     const result = task();
@@ -140,9 +156,6 @@ t.test('a secured Redis at 95 % of its memory moves through a rehearsal and a fa
     } while (!(await Promise.race([done, sleep(REQUEST_MS, false)])));
     return await result;
   };
-  const withoutCertificate = `kvorum import ${secured().replace(/--redis-cert.*/, '')} --dry-run`;
-  t.match(await paste(withoutCertificate).ended, /^[24] .*add --redis-cert/);
-
   const importer = await underLoad(async () => {
     const report = await nextStep().ended;
     t.match(report, /^0 /, 'the dry run');

@@ -5,6 +5,7 @@ import { Databases, isImporting } from '../../../importer/databases.js';
 import { adoptOrphans, completeBatch, handOver, NO_CHECKPOINT } from '../../../importer/finish.js';
 import { readJournal } from '../../../importer/journal.js';
 import { PRIVATE_RECORDS_LEVEL } from '../../../kv/feature-level.js';
+import { warnOfStored } from '../bound-tally.js';
 import { CollectionSupport, hasLeader } from '../collection-support.js';
 import { withRetries } from '../retries.js';
 import { RETRY_MS, type FollowContext } from './context.js';
@@ -21,7 +22,8 @@ export async function finishWithoutSource(context: FollowContext): Promise<boole
   return (await finishImportOf05(cluster, context)) || hasFinished;
 }
 
-async function finishImport(cluster: HttpTarget, { client, nowMs, overwrite }: FollowContext): Promise<boolean> {
+async function finishImport(cluster: HttpTarget, run: FollowContext): Promise<boolean> {
+  const { client, nowMs, overwrite } = run;
   const marked: number[] = [];
   for (const view of await withRetries(RETRY_MS, () => client.keyspaces())) {
     const { database, keyspace } = view;
@@ -36,6 +38,8 @@ async function finishImport(cluster: HttpTarget, { client, nowMs, overwrite }: F
   // A kill between the start of a database's import and the next checkpoint leaves it in import mode.
   if (await adoptOrphans(checkpoint, marked)) defect ??= NO_CHECKPOINT;
   await databases.reopen();
+  for (const view of await withRetries(RETRY_MS, () => client.keyspaces()))
+    if (databases.open.has(view.database ?? -1)) warnOfStored(run, view);
   await handOver(checkpoint, databases, defect === null);
   if (defect !== null)
     throw new KvorumError(

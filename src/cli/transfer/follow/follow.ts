@@ -10,9 +10,7 @@ import { Databases } from '../../../importer/databases.js';
 import { handOver } from '../../../importer/finish.js';
 import { readJournal } from '../../../importer/journal.js';
 import type { CommandStream } from '../../../importer/stream.js';
-import { PRIVATE_RECORDS_LEVEL } from '../../../kv/feature-level.js';
 import { warnOfStored } from '../bound-tally.js';
-import { CollectionSupport } from '../collection-support.js';
 import type { RestoringClient } from '../frame-sender.js';
 import type { ImportSource } from '../import-source.js';
 import { barText, bytesText } from '../progress.js';
@@ -31,11 +29,10 @@ import {
   type FollowContext,
   type Position,
 } from './context.js';
-import { keyspacesMarkedBy05, UNFINISHED_05 } from './legacy/marks.js';
 import { changeLibraries, functionRunner } from './libraries.js';
 import { MasterLink } from './master-link.js';
 import { MasterWatch } from './master-watch.js';
-import { checkSnapshots, warnOfHabits } from './obstacles.js';
+import { checkCluster, checkSnapshots, checkTarget, warnOfHabits } from './obstacles.js';
 import { hasWritten, snapshotPauseMs } from './source-rules.js';
 import { ask, askOnce, checkPatience, checkSuspension, infoOf, isMigrating, settledSlots, slotsOf } from './source.js';
 import { HttpTarget } from './target.js';
@@ -46,14 +43,11 @@ const CHECK_MS = 5000;
 /** The time for which the source must take no write at the end: at first, and after it has taken one. */
 const QUIET_MS = [300, 3000] as const;
 
-export async function checkCluster({ client, targets }: FollowContext): Promise<void> {
-  if (!targets.chosen(0).hasLeader || (await CollectionSupport.of(client)).level < PRIVATE_RECORDS_LEVEL)
-    throw new KvorumError(
-      'follow_stopped',
-      '--follow needs a raft or semisync default keyspace, and 0.6 or later on every replica: with replicas of 0.5, use the command of that version',
-    );
-  if ((await keyspacesMarkedBy05(client, targets.connect)).length > 0)
-    throw new KvorumError('follow_stopped', UNFINISHED_05);
+interface RunHistory {
+  /** True once any attempt has reached the stream. */
+  hasStreamed: boolean;
+  /** The time at which the present attempt has reached it. */
+  streamsSinceMs: number;
 }
 
 /** Follows until `finish` is signalled and the cluster has caught up. Returns the commands since the snapshot or restart. */
@@ -76,19 +70,20 @@ export async function follow(address: RedisAddress, context: FollowContext): Pro
       `An earlier --follow cannot be continued${excludesAlike ? '' : ' with another --exclude'}. ${CHOICES}`,
     );
   if (!resumes && !checkpoint.isNew) progress.line('starting over: the last run left no offset for this source');
+  const history: RunHistory = { hasStreamed: false, streamsSinceMs: Infinity };
   for (let pauseMs = 0; ; resumes = false) {
-    const streamed = { sinceMs: Infinity };
+    history.streamsSinceMs = Infinity;
     try {
       await pause(pauseMs, context);
       if (!resumes) slots = await settledSlots(address, context);
       using attempt = new Attempt(address, slots, checkpoint, cluster, context);
-      return await attempt.run(resumes, () => (streamed.sinceMs = performance.now()));
+      return await attempt.run(resumes, history);
     } catch (error) {
       if (!(error instanceof StartOver)) {
         await recordFailure(checkpoint, error, context);
         throw error;
       }
-      pauseMs = snapshotPauseMs(pauseMs, performance.now() - streamed.sinceMs);
+      pauseMs = snapshotPauseMs(pauseMs, performance.now() - history.streamsSinceMs);
       progress.line(
         `starting over: ${error.message}; in ${pauseMs / 1000} s a new snapshot will replace the cluster's copy`,
       );
@@ -143,14 +138,14 @@ class Attempt implements Disposable {
     this.#databases = new Databases(cluster, checkpoint);
   }
 
-  async run(resumes: boolean, onStream: () => void): Promise<number> {
+  async run(resumes: boolean, history: RunHistory): Promise<number> {
     const [checkpoint, databases] = [this.#checkpoint, this.#databases];
     await databases.reopen();
-    await (resumes ? this.#resume() : this.#load());
+    await (resumes ? this.#resume() : this.#load(this.#context.overwrite && !history.hasStreamed));
     const appliers = this.#links.map(({ stream }, master) =>
       this.#applierOf(assertDefined(stream, 'the link is synchronized'), master),
     );
-    onStream();
+    [history.hasStreamed, history.streamsSinceMs] = [true, performance.now()];
     try {
       await this.#stream(appliers);
       // The first confirmation may wait, and must not leave a gap behind the last check for writers.
@@ -224,11 +219,11 @@ class Attempt implements Disposable {
   }
 
   /** Empties the importer's databases, which keep the earlier copy until all snapshots have arrived. */
-  async #discardCopy(): Promise<void> {
+  async #discardCopy(acceptsOtherHistory: boolean): Promise<void> {
     const { layout, positions } = this.#checkpoint.state;
     for (const [at, { name, stream }] of this.#links.entries()) {
       const known = layout === layoutOf(this.#slots) ? positions?.[at]?.replicationId : undefined;
-      if (known !== undefined && known !== stream?.start.replicationId && !this.#context.overwrite)
+      if (known !== undefined && known !== stream?.start.replicationId && !acceptsOtherHistory)
         throw otherHistory(name, false);
     }
     await this.#discardableChange();
@@ -244,7 +239,8 @@ class Attempt implements Disposable {
     if (keys > loadedKeys) throw new KvorumError('follow_stopped', `Another client wrote during the load. ${CHOICES}`);
   }
 
-  async #load(): Promise<void> {
+  /** `--overwrite` does not accept a history that began during this run: Redis may have restarted empty. */
+  async #load(acceptsOtherHistory: boolean): Promise<void> {
     await this.#connect(null);
     if (await isMigrating(this.#slots, this.#context)) throw new StartOver('slots of the Redis Cluster are moving');
     await this.#checkLayout();
@@ -257,11 +253,12 @@ class Attempt implements Disposable {
       const file = assertDefined(snapshot, 'a full synchronization has a snapshot');
       sources.push(await files.sourceOfSnapshot(file));
     }
-    await checkSnapshots(sources, this.#context);
     const used = sources.flatMap(({ targets }) => targets);
+    for (const target of used) await checkTarget(target, this.#cluster, this.#context);
+    await checkSnapshots(sources, this.#context);
     await ask(this.#address, this.#context, (redis) => warnOfHabits(redis, used, findings));
     this.#printWarnings();
-    await this.#discardCopy();
+    await this.#discardCopy(acceptsOtherHistory);
     checkpoint.note({ excluded: this.#context.targets.exclusions.patterns });
     for (const { database } of sources.flatMap(({ targets }) => targets)) await databases.get(database ?? 0, overwrite);
     await this.#cluster.warnOfOthers(databases.open);

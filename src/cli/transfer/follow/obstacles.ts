@@ -1,7 +1,10 @@
 /** Finds the obstacles to `--follow` without writing, for the dry run and for the run itself. */
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
 import { CALLS } from '../../../commands/table.js';
+import { checkHashSlots, isImporting, keyspaceInUse } from '../../../importer/databases.js';
+import { PRIVATE_RECORDS_LEVEL } from '../../../kv/feature-level.js';
 import { BoundTally } from '../bound-tally.js';
+import { CollectionSupport } from '../collection-support.js';
 import type { Findings } from '../findings.js';
 import type { ImportSource } from '../import-source.js';
 import type { Target } from '../import-targets.js';
@@ -12,13 +15,37 @@ import { mastersOf } from '../redis-source.js';
 import type { Info, RedisAddress, RedisConnection } from '../redis.js';
 import { backlogAdviceOf, numberIn } from '../source-memory.js';
 import type { FollowContext } from './context.js';
+import { keyspacesMarkedBy05, UNFINISHED_05 } from './legacy/marks.js';
 import { askOnce, slotsOf } from './source.js';
+import { checkLeader, HttpTarget } from './target.js';
 
 export const WITHOUT_PSYNC: string =
   '--follow needs PSYNC and REPLCONF: allow them (ACL SETUSER name +psync +replconf), or ask the provider to. ' +
   'Otherwise stop the writers, and import the server or its RDB file without --follow';
+/** Writes that are no data commands of Kvorum, and that the applier handles or never receives. */
+const APPLIED = /^(?:flushall|flushdb|swapdb|move|migrate|restore-asking)$/;
 /** Commands with several keys that the applier cannot split by partition. */
 const UNSPLIT = /store$|^(?:b?lmove|b?rpoplpush|smove|bitop|pfmerge|msetex)$/;
+
+export async function checkCluster({ client, targets }: FollowContext): Promise<void> {
+  if (!targets.chosen(0).hasLeader || (await CollectionSupport.of(client)).level < PRIVATE_RECORDS_LEVEL)
+    throw new KvorumError(
+      'follow_stopped',
+      '--follow needs a raft or semisync default keyspace, and 0.6 or later on every replica: with replicas of 0.5, use the command of that version',
+    );
+  if ((await keyspacesMarkedBy05(client, targets.connect)).length > 0)
+    throw new KvorumError('follow_stopped', UNFINISHED_05);
+}
+
+/** Throws for a database that the importer cannot write, or may not empty. */
+export async function checkTarget(target: Target, cluster: HttpTarget, { overwrite }: FollowContext): Promise<void> {
+  checkLeader(target, target.database ?? 0);
+  // An unwritten database takes the options of the default keyspace.
+  const keyspace = target.exists ? cluster.keyspace(target.view.keyspace) : cluster.home;
+  await checkHashSlots(keyspace);
+  if (overwrite || !target.exists || (await isImporting(cluster, keyspace))) return;
+  for await (const { length } of keyspace.keys()) if (length > 0) throw keyspaceInUse(keyspace.name, true);
+}
 
 /** Advises a backlog that fits. Throws if PSYNC would make the server evict keys or refuse writes. */
 export function checkBacklog(address: RedisAddress, info: Info, findings: Findings): void {
@@ -57,6 +84,14 @@ export async function warnOfHabits(
   if (info.has('min_slaves_good_slaves'))
     findings.warn(`${redis.name} counts every connected replica for min-replicas-to-write, and so --follow too`);
   const names = [...(await redis.info('commandstats')).keys()].map((field) => field.slice('cmdstat_'.length));
+  const unknown = names.filter((name) => !CALLS.has(name) && !name.includes('|') && !APPLIED.test(name));
+  const specs = unknown.length === 0 ? [] : await redis.ifAllowed((each) => each.call('COMMAND', 'INFO', ...unknown));
+  for (const spec of Array.isArray(specs) ? (specs as ([string, number, string[]] | null)[]) : []) {
+    if (spec?.[2].includes('write') === true)
+      findings.warn(
+        `${redis.name} has run ${spec[0].toUpperCase()}, which stops --follow on a key that is not excluded`,
+      );
+  }
   const unsplit = names.filter((name) => name !== 'restore' && UNSPLIT.test(name) && CALLS.has(name));
   const split = targets.find(({ view }) => view.partitions > 1)?.view.keyspace;
   if (split !== undefined && unsplit.length > 0)
@@ -68,13 +103,13 @@ export async function warnOfHabits(
     findings.warn(`a script stops --follow unless ${redis.name} has lua-replicate-commands yes`);
 }
 
-/** Runs the checks of the source that a run makes as it connects, and then `others`. Returns the messages of the refusals. */
+/** Runs the checks that a run makes before its first write. Returns the messages of the refusals. */
 export async function obstaclesOf(
   address: RedisAddress,
   targets: readonly Target[],
-  { findings, silenceMs }: FollowContext,
-  others: readonly (() => Promise<void>)[],
+  context: FollowContext,
 ): Promise<string[]> {
+  const { findings, silenceMs } = context;
   const obstacles: string[] = [];
   const note = (error: unknown): null => {
     if (!isKvorumError(error)) throw error;
@@ -89,7 +124,9 @@ export async function obstaclesOf(
       checkBacklog(master, await redis.info(), findings);
     }).catch(note);
   }
-  for (const check of others) await check().catch(note);
+  if ((await checkCluster(context).catch(note)) === null) return obstacles;
+  using cluster = new HttpTarget(context);
+  for (const target of targets) await checkTarget(target, cluster, context).catch(note);
   return obstacles;
 }
 

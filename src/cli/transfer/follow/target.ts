@@ -7,11 +7,17 @@ import type { KvorumClient } from '../../../client/client.js';
 import { stringOf } from '../../../commands/arguments.js';
 import type { Command, Ran, TargetCluster, TargetKeyspace } from '../../../importer/cluster.js';
 import type { KeyString } from '../../../kv/types.js';
+import type { Target } from '../import-targets.js';
 import { chosenKeyspace } from '../keyspace-copy.js';
 import { withRetries } from '../retries.js';
 import { RETRY_MS, type FollowContext } from './context.js';
 
 const PAGE_KEYS = 2000;
+
+export function checkLeader(target: Target | undefined, database: number): asserts target is Target {
+  if (target?.hasLeader !== true)
+    throw new KvorumError('follow_stopped', `--follow needs a raft or semisync keyspace as database ${database}`);
+}
 
 export class HttpKeyspace implements TargetKeyspace {
   readonly name: string;
@@ -67,8 +73,7 @@ export class HttpTarget implements TargetCluster, Disposable {
   async open(database: number, isNew: boolean): Promise<HttpKeyspace> {
     const { client, progress, targets } = this.#context;
     const target = (await targets.byNumber([database])).get(database);
-    if (target?.hasLeader !== true)
-      throw new KvorumError('follow_stopped', `--follow needs a raft or semisync keyspace as database ${database}`);
+    checkLeader(target, database);
     if (isNew) for (const line of targets.planOf(target)) progress.line(line);
     return this.keyspace((await withRetries(RETRY_MS, () => target.open(client))).keyspace);
   }

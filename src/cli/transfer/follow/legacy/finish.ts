@@ -10,6 +10,7 @@ import { functionRunner } from '../libraries.js';
 import type { HttpTarget } from '../target.js';
 import { DatabaseOf05, held, KeyMarker, logged } from './database.js';
 import { JOURNAL_KEY, keyspacesMarkedBy05 } from './marks.js';
+import { warnOfStored } from '../../bound-tally.js';
 
 /** The checkpoint of 0.5 lists, for each database, the unmarked revisions of its partitions after the load. */
 class DatabasesOf05 implements AppliedDatabases {
@@ -56,10 +57,8 @@ class DatabasesOf05 implements AppliedDatabases {
 }
 
 /** Returns false if there is no such import. */
-export async function finishImportOf05(
-  cluster: HttpTarget,
-  { client, nowMs, overwrite, targets }: FollowContext,
-): Promise<boolean> {
+export async function finishImportOf05(cluster: HttpTarget, context: FollowContext): Promise<boolean> {
+  const { client, nowMs, overwrite, targets } = context;
   const marked = await keyspacesMarkedBy05(client, targets.connect, true);
   if (marked.length === 0) return false;
   using checkpoint = await Checkpoint.claim(cluster, false, new KeyMarker(client, IMPORT_PREFIX_OF_05));
@@ -85,6 +84,7 @@ export async function finishImportOf05(
     defect ??= `${NO_CHECKPOINT}, as after a restore`;
   await checkpoint.save({ positions: null, isCaughtUp: defect === null }, [['DEL', JOURNAL_KEY]]);
   await databases.reopen();
+  for (const view of marked) warnOfStored(context, view);
   for (const database of databases.open.values()) await database.release();
   for (const database of databases.open.values()) await database.removeMarkers();
   await checkpoint.remove();
