@@ -110,3 +110,15 @@ t.test('no audit of cold keys makes LRU evict the hot ones', async (t) => {
   for (const key of keys('new', 15)) await redis.set(key, VALUE);
   t.same([await redis.exists(hot), (await redis.exists(cold)) < 20], [10, true]);
 });
+
+t.test('beyond maxmemory, MOVE still runs, as in Redis', async (t) => {
+  const redis = await open(t, 5, { boundScripts: false });
+  await redis
+    .multi()
+    .set('string', VALUE)
+    .rpush('list', ...keys(VALUE, 20))
+    .exec();
+  await redis.config('SET', 'maxmemory', 1);
+  await t.rejects(redis.set('k', 'v'), { message: /^OOM command not allowed/ });
+  t.same([await redis.move('string', 0), await redis.move('list', 0)], [1, 1]);
+});

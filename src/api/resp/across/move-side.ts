@@ -7,7 +7,7 @@ import { isError } from '../../../commands/replies.js';
 import { PRIVATE_RECORDS_LEVEL } from '../../../kv/feature-level.js';
 import type { Move, State } from '../../../kv/move-record.js';
 import type { CallRequest, Command, CommandResult, Guard, KeyString, KvReader } from '../../../kv/types.js';
-import type { Keyspace, Router } from '../../../replica/router.js';
+import type { Keyspace, Router, WriteOptions } from '../../../replica/router.js';
 import { stagingKey } from '../../../replica/routing/collection-load.js';
 import { submitted } from '../keyspace-promises.js';
 
@@ -39,11 +39,14 @@ export abstract class MoveSide {
   readonly value: string;
   /** True if `record` and `value` name private records, and not keys. */
   abstract readonly isPrivate: boolean;
+  readonly #options: WriteOptions | undefined;
 
   protected constructor(router: Router, keyspace: Keyspace, move: Move, prefixes: Pick<MoveSide, 'record' | 'value'>) {
     // An unwritten database will get the seed of the default keyspace.
     const hashSeed = (router.configOf(keyspace.name) ?? router.configOf(router.defaultKeyspace.name))?.hashSeed;
     const suffix = stagingKey(move.key, move.id, hashSeed, '');
+    // As in Redis, `maxmemory` does not stop a move. The destination's own bound does.
+    this.#options = router.accounts.of(keyspace.name).bound?.isSoft === true ? { ignoresBound: true } : undefined;
     this.move = move;
     this.keyspace = keyspace;
     this.record = prefixes.record + suffix;
@@ -71,8 +74,12 @@ export abstract class MoveSide {
     return this.swap(state, state);
   }
 
+  submit(command: Command): Promise<CommandResult> {
+    return submitted(this.keyspace, command, this.#options);
+  }
+
   protected async run(guards: readonly Guard[], calls: readonly Call[]): Promise<boolean> {
-    const result = await submitted(this.keyspace, {
+    const result = await this.submit({
       ...commandOf(calls, this.isPrivate ? PRIVATE_RECORDS_LEVEL : 0),
       ...(guards.length > 0 && { guards }),
     });

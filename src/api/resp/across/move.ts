@@ -23,7 +23,7 @@ import { revisionOfRecord } from '../../../replica/control/system/records.js';
 import type { Keyspace, Router } from '../../../replica/router.js';
 import { hasPrivateRecords } from '../../../replica/routing/collection-load.js';
 import { localConsistency } from '../../../replica/routing/supply.js';
-import { readOf, submitted } from '../keyspace-promises.js';
+import { readOf } from '../keyspace-promises.js';
 import { copyOnce, loadIdOf, TRIES, type Route } from './copy.js';
 import { KeySide } from './legacy/key-side.js';
 import { absent, type MoveSide } from './move-side.js';
@@ -67,13 +67,13 @@ async function restore(source: MoveSide): Promise<Outcome> {
 
 /** Steps 1 to 4. */
 async function take(route: Route, source: MoveSide, destination: MoveSide): Promise<'taken' | 'stayed' | 'changed'> {
-  const { key, to } = route;
+  const { key } = route;
   const { isPrivate, value: target } = destination;
   let isOpened = false;
   try {
     const copied = await copyOnce({ ...route, target, isPrivate }, async (command, isLast) => {
       // Earlier chunks are reclaimed like any load, and may take longer than a record stays open.
-      if (!isLast) return await submitted(to, { ...command, guards: [absent(key)] });
+      if (!isLast) return await destination.submit({ ...command, guards: [absent(key)] });
       isOpened = true;
       await source.swap(null, 'open');
       await destination.swap(null, 'open');

@@ -5,7 +5,6 @@ import type { Move, State } from '../../../kv/move-record.js';
 import { PRIVATE, privateItem } from '../../../kv/private-records.js';
 import type { Command, CommandResult, Guard, KvReader } from '../../../kv/types.js';
 import type { Keyspace, Router } from '../../../replica/router.js';
-import { submitted } from '../keyspace-promises.js';
 import { absent, MoveSide, requestOf, type Call } from './move-side.js';
 
 /** One side of a MOVE, whose record and value are private records of the key's group. */
@@ -29,7 +28,7 @@ export class PrivateSide extends MoveSide {
     const calls = assertDefined(command.calls, 'only calls write a private value');
     const list = [requestOf(this.#check('open')), ...calls.list];
     const guards = [absent(this.move.key)];
-    const result = await submitted(this.keyspace, { operations: [], calls: { ...calls, list }, guards });
+    const result = await this.submit({ operations: [], calls: { ...calls, list }, guards });
     const [check, ...replies] = result.replies ?? [];
     return { ...result, replies, held: result.held !== false && !isUnmet(check) };
   }

@@ -1,4 +1,3 @@
-import fc from 'fast-check';
 import t from 'tap';
 import { replicaId, revision } from '../../../../src/base/brand.js';
 import type { BoundOptions } from '../../../../src/base/eviction.js';
@@ -7,6 +6,7 @@ import type { PartitionSize } from '../../../../src/engines/messages.js';
 import { optionsInForce, withChange, type Definition } from '../../../../src/replica/accounts/alterations.js';
 import { Ledger } from '../../../../src/replica/accounts/ledger.js';
 import { accountsOf } from '../../../fixtures/accounts.js';
+import * as fc from '../../../fixtures/fast-check.js';
 
 const CACHE = { maxBytes: 1000, eviction: 'allkeys-lru' } as const;
 const PAGES: KeyspaceConfig = { name: 'pages', engine: 'raft', reads: 'linearizable', partitions: 2, ...CACHE };

@@ -3,7 +3,6 @@ import { MOVE_KEYS_OF_05 } from '../../../../base/legacy-move-keys.js';
 import type { Move, State } from '../../../../kv/move-record.js';
 import type { Command, CommandResult, Guard, KeyString, KvReader } from '../../../../kv/types.js';
 import type { Keyspace, Router } from '../../../../replica/router.js';
-import { submitted } from '../../keyspace-promises.js';
 import { absent, MoveSide, type Call } from '../move-side.js';
 
 function present(key: KeyString): Guard {
@@ -28,7 +27,7 @@ export class KeySide extends MoveSide {
   }
 
   store(command: Command): Promise<CommandResult> {
-    return submitted(this.keyspace, { ...command, guards: [absent(this.move.key), this.#guard('open')] });
+    return this.submit({ ...command, guards: [absent(this.move.key), this.#guard('open')] });
   }
 
   take(isUnchanged: Guard): Promise<boolean> {
