@@ -46,6 +46,7 @@ export interface CallOptions {
   readonly wantsReplies: boolean;
   readonly keepsEvents?: boolean;
   readonly eventsMax?: number;
+  readonly direct?: StagingOptions['direct'];
   /** Callback for every few milliseconds of a long request, so that the replica keeps sending heartbeats. */
   readonly onProgress?: (() => void) | undefined;
   /** The limits of the leader's run, which precedes the entry. Absent for logged calls, whose level decides. */
@@ -71,7 +72,8 @@ export function stageCalls(below: KeysBelow, calls: Calls, options: CallOptions)
   const { isPartition = false, keyBytes, level = 0, list, valueBytes } = calls;
   const budget = new Budget(options.limits ?? loggedLimitsOf(calls), options.onProgress);
   const keepsEvents = options.keepsEvents === true;
-  const staging = { level, isPartition, keyBytes, valueBytes, budget, keepsEvents, eventsMax: options.eventsMax };
+  const { direct, eventsMax } = options;
+  const staging = { level, isPartition, keyBytes, valueBytes, budget, keepsEvents, eventsMax, direct };
   const tx = options.open?.(below, staging) ?? new StagedTransaction(below, staging);
   const replyLimit = budget.isLocal
     ? new AdmittedReplies(budget, calls.isForwarded === true, options.onProgress)

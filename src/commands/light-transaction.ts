@@ -4,7 +4,7 @@ import { pinHiddenClass } from '../base/hidden-class.js';
 import { LIMITS } from '../base/limits.js';
 import { SmallMap } from '../base/small-map.js';
 import type { SoleCall } from '../kv/batch-reader.js';
-import type { ElementStore } from '../kv/collections/element-store.js';
+import { DirectWrites } from '../kv/collections/direct-writes.js';
 import { encodeNextId, NEXT_ID_KEY, nextIdOf } from '../kv/collections/elements.js';
 import type { ElementAccess } from '../kv/collections/open-collection.js';
 import { failureOf } from '../kv/containment.js';
@@ -22,28 +22,16 @@ import { expiryTimeOf } from './values.js';
 class DirectElements extends MeteredElements {
   /** The record of the next id. The commit writes it, and so learns of the ids that the call has taken. */
   readonly changes = new SmallMap<string, Uint8Array | null>();
-  readonly #store: ElementStore;
-  /** The undo log of the running call. */
-  readonly #undo: { readonly key: string; readonly before: Uint8Array | null | undefined }[] = [];
+  readonly direct: DirectWrites;
 
   constructor(state: KvState, tx: LightTransaction) {
     super(state.elements, tx, () => expiryTimeOf(tx));
-    this.#store = state.elements;
+    this.direct = new DirectWrites(state.elements);
   }
 
   override set(key: string, value: Uint8Array | null): void {
     this.chargeWrite(value);
-    this.#undo.push({ key, before: this.#store.activeValue(key) });
-    this.#store.set(key, value);
-  }
-
-  commit(): void {
-    while (this.#undo.length > 0) this.#undo.pop();
-  }
-
-  rollBack(): void {
-    for (let step = this.#undo.pop(); step !== undefined; step = this.#undo.pop())
-      this.#store.restore(step.key, step.before);
+    this.direct.set(key, value);
   }
 
   override allocate(): number {
@@ -87,13 +75,13 @@ export class LightTransaction extends KeyWrites implements Transaction, CommandC
   /** Runs and commits a call. A call that fails (containment.ts) changes nothing. */
   apply(spec: CallSpec, { args, keyBytes, valueBytes }: SoleCall): Reply {
     const state = this.#state;
-    const direct = this.#elements;
+    const { changes, direct } = this.#elements;
     this.keyBytes = keyBytes;
     this.valueBytes = valueBytes;
     this.sizeDelta = this.expiredFields = 0;
     this.#key = null;
     this.changes.clear();
-    direct.changes.clear();
+    changes.clear();
     const events = (this.events = state.history?.keepsCauses === true ? [] : null);
     let reply: Reply;
     try {

@@ -2,7 +2,8 @@ import { InvariantViolation } from '../base/assert.js';
 import { pinHiddenClass } from '../base/hidden-class.js';
 import { SmallMap } from '../base/small-map.js';
 import type { RecordRange, SubRecord } from '../kv/collections/collection.js';
-import { encodeNextId, idOf, NEXT_ID_KEY, nextIdOf } from '../kv/collections/elements.js';
+import type { DirectWrites } from '../kv/collections/direct-writes.js';
+import { encodeNextId, idOf, NEXT_ID_KEY, nextIdOf, recordOf } from '../kv/collections/elements.js';
 import type { ElementChanges, ElementReader } from '../kv/collections/elements.js';
 import type { ElementAccess } from '../kv/collections/open-collection.js';
 import { Overlay } from '../kv/overlay.js';
@@ -33,8 +34,8 @@ export class MeteredElements implements ElementAccess {
     this.budget = budget;
   }
 
-  protected find(key: string): Uint8Array | null {
-    return this.below.get(key);
+  protected find(key: string, borrows: boolean): Uint8Array | null {
+    return recordOf(this.below, key, borrows);
   }
 
   /** The changes that a scan from `start` sees on top of the stored records. It stays within one collection. */
@@ -43,7 +44,13 @@ export class MeteredElements implements ElementAccess {
   }
 
   get(key: string): Uint8Array | null {
-    const value = this.find(key);
+    const value = this.find(key, false);
+    this.chargeRead(value);
+    return value;
+  }
+
+  borrow(key: string): Uint8Array | null {
+    const value = this.find(key, true);
     this.chargeRead(value);
     return value;
   }
@@ -88,6 +95,7 @@ export class MeteredElements implements ElementAccess {
 export class StagedElements extends MeteredElements {
   /** The memory of the staged changes. */
   bytes = 0;
+  readonly direct: DirectWrites | null;
   readonly #changes = new SmallMap<string, Uint8Array | null>();
   readonly #onWrite: () => void;
   /** The ids of the collections with changes. A scan of another one, as in COPY, needs no index. */
@@ -100,9 +108,11 @@ export class StagedElements extends MeteredElements {
   /** The staged values at the savepoint of the records changed since. */
   #undo: Map<string, Uint8Array | null | undefined> | null = null;
   #savedBytes = 0;
+  #savedMark = 0;
 
-  constructor(below: ElementReader, request: Request, nowMs: () => number, onWrite: () => void) {
+  constructor(below: ElementReader, request: Request, nowMs: () => number, onWrite: () => void, direct?: DirectWrites) {
     super(below, request, nowMs);
+    this.direct = direct?.beneath(this.#changes) ?? null;
     this.#onWrite = onWrite;
     pinHiddenClass(this);
   }
@@ -111,9 +121,9 @@ export class StagedElements extends MeteredElements {
     return this.#changes;
   }
 
-  protected override find(key: string): Uint8Array | null {
+  protected override find(key: string, borrows: boolean): Uint8Array | null {
     const staged = this.#changes.get(key);
-    return staged === undefined ? this.below.get(key) : staged;
+    return staged === undefined ? super.find(key, borrows) : staged;
   }
 
   protected override above(start: string): readonly Overlay<Uint8Array>[] {
@@ -147,6 +157,7 @@ export class StagedElements extends MeteredElements {
     this.#wasEmpty = this.#changes.size === 0;
     this.#undo = null;
     this.#savedBytes = this.bytes;
+    this.#savedMark = this.direct?.mark ?? 0;
   }
 
   /** Undoes everything since `save`, or since the start if there was none. */
@@ -157,5 +168,6 @@ export class StagedElements extends MeteredElements {
       else this.#changes.set(key, value);
     }
     this.bytes = this.#savedBytes;
+    this.direct?.rollBack(this.#savedMark);
   }
 }

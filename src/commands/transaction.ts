@@ -5,6 +5,7 @@ import { LIMITS } from '../base/limits.js';
 import { createPrng, type Prng } from '../base/prng.js';
 import { SmallMap } from '../base/small-map.js';
 import type { Collection } from '../kv/collections/collection.js';
+import type { DirectWrites } from '../kv/collections/direct-writes.js';
 import type { ElementChanges, ElementReader } from '../kv/collections/elements.js';
 import { firstFieldExpiryOf, hasOnlyExpiredFields } from '../kv/collections/field-expiry.js';
 import { copyLiveFields, Hash } from '../kv/collections/hash.js';
@@ -214,6 +215,8 @@ export interface StagingOptions {
   readonly keepsEvents?: boolean;
   /** The number of events beyond which `notify` drops them; EVENTS_MAX if absent. */
   readonly eventsMax?: number | undefined;
+  /** Lets the calls edit tree nodes of the applied state in place. The caller rolls them back unless it commits. */
+  readonly direct?: DirectWrites | undefined;
 }
 
 type Changes = Map<KeyString, Item | null>;
@@ -338,7 +341,7 @@ export abstract class KeyWrites extends MeteredReads {
   }
 }
 
-/** Stages the changes of one log command. The underlying state is untouched until the commit. */
+/** Stages the changes of one log command. Without `direct`, the underlying state is untouched until the commit. */
 export class StagedTransaction extends KeyWrites implements Transaction {
   readonly level: number;
   readonly isPartition: boolean;
@@ -354,6 +357,7 @@ export class StagedTransaction extends KeyWrites implements Transaction {
   /** Messages of scripts, in order. */
   readonly published: ScriptMessage[] = [];
   readonly #below: KeysBelow;
+  readonly #direct: DirectWrites | undefined;
   protected readonly revision: Revision;
   #changes: Changes = new SmallMap();
   #clears = false;
@@ -380,7 +384,7 @@ export class StagedTransaction extends KeyWrites implements Transaction {
 
   constructor(
     below: KeysBelow,
-    { budget, eventsMax, isPartition, keepsEvents, keyBytes, level = 0, valueBytes }: StagingOptions,
+    { budget, direct, eventsMax, isPartition, keepsEvents, keyBytes, level = 0, valueBytes }: StagingOptions,
   ) {
     super(budget, eventsMax);
     this.isPartition = isPartition === true;
@@ -389,6 +393,7 @@ export class StagedTransaction extends KeyWrites implements Transaction {
     this.valueBytes = valueBytes;
     this.events = keepsEvents === true ? [] : null;
     this.#below = below;
+    this.#direct = direct;
     this.revision = (below.revision + 1) as Revision;
     pinHiddenClass(this);
   }
@@ -465,6 +470,7 @@ export class StagedTransaction extends KeyWrites implements Transaction {
       this,
       () => expiryTimeOf(this),
       () => this.#onWrite(),
+      this.#direct,
     ));
   }
 

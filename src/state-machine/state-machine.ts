@@ -17,12 +17,13 @@ import { LIMITS } from '../base/limits.js';
 import { BatchReader, withoutLargeReceipt } from '../kv/batch-reader.js';
 import { lagOf } from '../kv/batch-time.js';
 import { PROGRESS_WORK, WORK } from '../commands/budget.js';
-import { stageCalls } from '../commands/execute.js';
+import { stageCalls, type StagedCalls } from '../commands/execute.js';
 import { reclaimCommand } from '../commands/hash-reclaim.js';
 import { LIGHT, lightSpecOf } from '../commands/light.js';
 import { LightTransaction } from '../commands/light-transaction.js';
 import { EVENTS_MAX, type StagedTransaction } from '../commands/transaction.js';
 import type { CacheBudget } from '../kv/cache.js';
+import { DirectWrites } from '../kv/collections/direct-writes.js';
 import { givenClientId, sessionKey } from './client-ids.js';
 import type { DecodedCommand } from '../kv/command-decoder.js';
 import { digestCommand } from './command-digest.js';
@@ -249,13 +250,25 @@ export class KvStateMachine {
 
   #call(calls: Calls, wantsReplies: boolean): CommandResult {
     const state = this.#state;
-    const keepsEvents = state.history?.keepsCauses === true;
-    const { replies, tx } = stageCalls(state, calls, { wantsReplies, keepsEvents, onProgress: state.onProgress });
+    const { replies, tx } = this.#stageCalls(calls, wantsReplies);
     const { events, published } = tx;
     if (calls.list[0]?.name === EVICT) state.evictedKeys += tx.changes.size;
     if (this.#commit(tx) && events !== null && events.length < EVENTS_MAX) state.history?.explain({ events });
     const result = { revision: state.revision, operations: NO_RESULTS, error: null, duplicate: false, replies };
     return published.length === 0 ? result : { ...result, published };
+  }
+
+  #stageCalls(calls: Calls, wantsReplies: boolean): StagedCalls {
+    const state = this.#state;
+    const keepsEvents = state.history?.keepsCauses === true;
+    // The charges of lower levels are frozen, and an edit in place has others.
+    const direct = (calls.level ?? 0) >= ADMISSION_LEVEL ? new DirectWrites(state.elements) : undefined;
+    let staged: StagedCalls | undefined;
+    try {
+      return (staged = stageCalls(state, calls, { wantsReplies, keepsEvents, onProgress: state.onProgress, direct }));
+    } finally {
+      if (staged?.tx.hasChanges !== true) direct?.rollBack();
+    }
   }
 
   #execute(operations: readonly Operation[], readBytesMax: number): CommandResult | CommandFailure {

@@ -1,4 +1,4 @@
-/** Release c9509517 stages the records that light calls now write directly. Both must store the same records. */
+/** Release c9509517 copies the tree nodes that this version edits in place. Both must store the same records. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { createPrng } from '../../src/base/prng.js';

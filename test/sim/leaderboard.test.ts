@@ -1,4 +1,4 @@
-/** Light calls on large sorted sets, through checkpoints, snapshots, splits and repairs. */
+/** Light calls and edits of tree nodes in place, through checkpoints, snapshots, splits and repairs. */
 import t from 'tap';
 import { runPlan } from '../../src/lab/sim/run.js';
 import { IS_LONG, IS_SLICE } from '../fixtures/effort.js';

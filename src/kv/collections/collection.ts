@@ -1,4 +1,5 @@
 import type { CollectionType, KeyString } from '../types.js';
+import type { DirectWrites } from './direct-writes.js';
 import type { Meter } from './meter.js';
 
 /** The longest sub-key. With its prefix it stays below the store's limit for keys. */
@@ -51,6 +52,10 @@ export interface Collection extends Meter {
   setField(index: number, value: number): void;
   /** A point read: a few microseconds at most, whatever was deleted before. */
   get(subKey: SubKey): Uint8Array | null;
+  /** Like `get`, for a record of which the caller keeps no view. It spares the next edit in place a copy. */
+  borrow(subKey: SubKey): Uint8Array | null;
+  /** Opens the nodes of a tree for an edit in place; null unless the call is applied to an unpacked collection. */
+  mutableNodes(prefix: SubKey, nodeBytes: number): DirectWrites | null;
   /** Charges what `get` would for a record that the caller already has. */
   chargeRead(record: Uint8Array): void;
   set(subKey: SubKey, value: Uint8Array): void;

@@ -13,8 +13,10 @@
  */
 import { assert, assertDefined } from '../../base/assert.js';
 import type { Collection, SubKey } from './collection.js';
+import type { DirectWrites } from './direct-writes.js';
 import { concatenated, HEAP } from './meter.js';
 import { Anchor, SOLE_LEAF } from './tree-anchor.js';
+import { insertAtEnd, moveInPlace, type TreeShape } from './tree-editor.js';
 import {
   addToChildCount,
   build,
@@ -30,6 +32,7 @@ import {
   pack,
   sizeOf,
   startOf,
+  UNDERFULL_SHARE,
   whole,
   type Filling,
   type Node,
@@ -39,16 +42,18 @@ import {
 
 /** The size at which a node splits. Each edit copies a leaf, and smaller nodes mean more records and more levels. */
 const NODE_BYTES = 1536;
-/** A node that shrinks below this share of the node size merges with a neighbour that has room. */
-const UNDERFULL_SHARE = 1 / 3;
 
 /** The searches before an edit whose paths are kept for it. More edits share so many ancestors that one pass is as fast. */
 const SEARCHES_MAX = 8;
+/** The most elements of an edit in place. A larger edit nearly always splits or merges a node. */
+const IN_PLACE_MAX = 32;
 
 /** Work units (commands/budget.ts). The collection charges for reading and writing records. */
 const WORK = { element: 10, searchedElement: 3, innerNode: 20, comparedBytesPerUnit: 4 } as const;
 /** The measured costs beyond WORK. */
 const SURCHARGE = { read: 120, searchedElement: 10, innerNode: 150, edit: 5, insertedElement: 5, move: 80 } as const;
+/** Work units of an element that is edited in place, which only calls without a budget do. */
+const IN_PLACE_WORK = 200;
 
 /** Replaces the `count` elements from `index` on with `values`. */
 export interface TreeEdit {
@@ -183,6 +188,7 @@ export class CountedTree {
 
   /** Applies moves of distinct elements, in ascending order, to a sorted tree. */
   move<Move extends TreeMove>(moves: readonly Move[], elementOf: (move: Move) => Uint8Array): void {
+    if (moves.length === 0 || this.#moveInPlace(moves, elementOf)) return;
     const edits: TreeEdit[] = [];
     for (const move of moves) {
       const element = elementOf(move);
@@ -191,6 +197,36 @@ export class CountedTree {
       edits.push(move.delta > 0 ? { index, count: 0, values: [element] } : { index, count: 1, values: [] });
     }
     this.edit(edits);
+  }
+
+  #mutableNodes(elements: number): DirectWrites | null {
+    if (this.#anchor.height === 0 || elements > IN_PLACE_MAX) return null;
+    return this.#collection.mutableNodes(this.#prefix, this.#nodeBytes);
+  }
+
+  #moveInPlace<Move extends TreeMove>(moves: readonly Move[], elementOf: (move: Move) => Uint8Array): boolean {
+    const writes = this.#mutableNodes(moves.length);
+    if (writes === null) return false;
+    const anchor = this.#anchor;
+    const { headCount, headCounted, tailCount } = anchor;
+    const shape: TreeShape = { anchor, keyBytes: this.#keyBytes, nodeBytes: this.#nodeBytes };
+    const { mark } = writes;
+    let growth = 0;
+    this.#forgetVisits();
+    for (const move of moves) {
+      this.#collection.charge(IN_PLACE_WORK);
+      growth += move.delta > 0 ? 1 : -1;
+      if (moveInPlace(writes, shape, elementOf(move), move.delta > 0, moves.length === 1)) continue;
+      writes.rollBack(mark);
+      Object.assign(anchor, { headCount, headCounted, tailCount });
+      return false;
+    }
+    const keepsEnds =
+      headCount === anchor.headCount && headCounted === anchor.headCounted && tailCount === anchor.tailCount;
+    if (growth === 0 && keepsEnds) return true;
+    anchor.length += growth;
+    this.#writeAnchor();
+    return true;
   }
 
   insert(index: number, values: readonly Uint8Array[]): void {
@@ -275,7 +311,10 @@ export class CountedTree {
   #read(id: number, height: number): Node {
     const cached = this.#path[height];
     if (cached?.id === id) return cached.node;
-    return assertDefined(this.#collection.get(this.#keyOf(id)), 'a node of a tree is missing');
+    const key = this.#keyOf(id);
+    // Elements are views of their leaf, but nothing of an inner node outlives the call.
+    const node = height === 0 ? this.#collection.get(key) : this.#collection.borrow(key);
+    return assertDefined(node, 'a node of a tree is missing');
   }
 
   /** Reads the entries of a node, without popped elements. */
@@ -378,7 +417,7 @@ export class CountedTree {
     if (remaining === 0) return false;
     if (values.length === 0 && (isHead ? index === 0 : index + count === this.length)) {
       if (isHead) this.#anchor.headPopped += count;
-    } else {
+    } else if (!this.#insertInPlace(edit, isHead)) {
       const leaf = isHead ? this.#head() : this.#tail();
       const parts = this.#editedLeaf(leaf, { edits: [edit], next: 0, filling: 'evenly' });
       if (sizeOf(parts) > this.#nodeBytes) return false;
@@ -388,6 +427,15 @@ export class CountedTree {
     if (isHead) this.#anchor.headCount = remaining;
     else this.#anchor.tailCount = remaining;
     return true;
+  }
+
+  #insertInPlace({ count: removed, index, values }: TreeEdit, isHead: boolean): boolean {
+    const writes = removed === 0 ? this.#mutableNodes(values.length) : null;
+    if (writes === null) return false;
+    const id = isHead ? this.#anchor.headId : this.#anchor.tailId;
+    const count = isHead ? this.#anchor.headCount : this.#anchor.tailCount;
+    const at = isHead ? index : index - (this.length - count);
+    return insertAtEnd(writes, { at, count, id, nodeBytes: this.#nodeBytes }, values);
   }
 
   /**

@@ -1,5 +1,6 @@
 import { Memtable } from '../memtable.js';
 import { PROGRESS_CHANGES } from '../overlay.js';
+import { MutableNode } from './mutable-node.js';
 import { detach, VIEW_BYTES_MAX } from './record-slabs.js';
 
 /** The number of new entries whose values are worth a block, up to the size of a slab's views. */
@@ -13,13 +14,18 @@ const LISTED = -1;
 /**
  * The memtable of the element map. A value is an object of its own, which takes more heap than most records have bytes,
  * and which the garbage collector copies twice. The values that one log entry adds in bulk share blocks instead, and so
- * do its tiny ones. A block is immutable, so a value that is overwritten stays in it (see `freedBytesAt`).
+ * do its tiny ones. A block is immutable, so a value that is overwritten stays in it (see `growthAt`).
+ *
+ * Commands edit a MutableNode in place (direct-writes.ts). It is copied on write: `valueAt` marks it as shared, and the
+ * next edit replaces it with a copy.
  */
 export class ElementMemtable extends Memtable<Uint8Array> {
   protected readonly entryBytes = 8;
   /** The value of each entry, or the block that holds it. */
-  readonly #values: (Uint8Array | null)[] = [];
-  /** The start and the end of each value in its block. The end is 0 or LISTED for a value outside a block. */
+  readonly #values: (MutableNode | Uint8Array | null)[] = [];
+  /** The mutable nodes by the prefix of their tree, the id of their collection, and their own id. */
+  readonly #directories = new Map<string, Map<number, Map<number, MutableNode>>>();
+  /** The start and the end of each value in its block. Outside a block the end is 0 or LISTED. */
   #spans = NO_SPANS;
   #objects = 0;
   /** The entries from this number on are new in the current log entry, and in no block yet. */
@@ -32,17 +38,41 @@ export class ElementMemtable extends Memtable<Uint8Array> {
   }
 
   valueAt(entry: number): Uint8Array | null {
-    const value = this.#values[entry] as Uint8Array | null;
+    const value = this.#values[entry] as MutableNode | Uint8Array | null;
     const end = this.#spans[2 * entry + 1] as number;
-    return end > 0 ? (value as Uint8Array).subarray(this.#spans[2 * entry], end) : value;
+    if (end > 0) return (value as Uint8Array).subarray(this.#spans[2 * entry], end);
+    return value instanceof MutableNode ? value.share() : value;
   }
 
-  /** The bytes that overwriting an entry releases: none of a value in a block. */
-  freedBytesAt(entry: number): number {
-    return (this.#spans[2 * entry + 1] as number) > 0 ? 0 : (this.#values[entry]?.length ?? 0);
+  /** Like `valueAt`, but the value is valid only until the next write. */
+  borrowAt(entry: number): Uint8Array | null {
+    const value = this.#values[entry];
+    return value instanceof MutableNode ? value.borrow() : this.valueAt(entry);
   }
 
-  store(entry: number, value: Uint8Array | null): void {
+  /** The mutable nodes of a tree by id, which spares an edit the hashing of keys. An editable node in it is current. */
+  directoryOf(collectionId: number, prefix: string): Map<number, MutableNode> {
+    let trees = this.#directories.get(prefix);
+    if (trees === undefined) this.#directories.set(prefix, (trees = new Map()));
+    let directory = trees.get(collectionId);
+    if (directory === undefined) {
+      trees.set(collectionId, (directory = new Map()));
+      this.#objects++;
+    }
+    return directory;
+  }
+
+  /**
+   * The bytes by which overwriting an entry with `bytes` enlarges the memtable. A value in a block is not released. Only
+   * a mutable value gives bytes back, since it may alternate with a shorter copy in every command.
+   */
+  growthAt(entry: number, bytes: number): number {
+    if ((this.#spans[2 * entry + 1] as number) > 0) return bytes;
+    const value = this.#values[entry];
+    return value instanceof MutableNode ? bytes - value.bytes.length : Math.max(0, bytes - (value?.length ?? 0));
+  }
+
+  store(entry: number, value: MutableNode | Uint8Array | null): void {
     const values = this.#values;
     if (2 * entry === this.#spans.length) {
       const spans = new Int32Array(4 * entry + 8);
@@ -50,7 +80,9 @@ export class ElementMemtable extends Memtable<Uint8Array> {
       this.#spans = spans;
     }
     const end = this.#spans[2 * entry + 1] as number;
-    if (end <= 0 && entry < values.length && values[entry] !== null) this.#objects--;
+    const replaced = end <= 0 && entry < values.length ? values[entry] : null;
+    if (replaced !== null) this.#objects--;
+    if (replaced instanceof MutableNode) replaced.retire();
     values[entry] = value;
     if (value !== null) this.#objects++;
     if (entry >= this.#firstNew) {
@@ -85,18 +117,19 @@ export class ElementMemtable extends Memtable<Uint8Array> {
     // The first byte stays unused, so that no value ends at 0.
     let bytes = 1;
     for (const entry of entries) {
-      const length = values[entry]?.length ?? Number.POSITIVE_INFINITY;
-      if (length > bytesMax) continue;
+      const value = values[entry] as MutableNode | Uint8Array | null;
+      if (value === null || value instanceof MutableNode || value.length > bytesMax) continue;
       count++;
-      bytes += length;
+      bytes += value.length;
     }
     const block = count < TINY.entriesMin ? null : new Uint8Array(bytes);
     if (block !== null) this.#objects += 1 - count;
     let end = 1;
     for (const entry of entries) {
-      const value = values[entry] as Uint8Array | null;
-      if (block === null || value === null || value.length > bytesMax) {
-        values[entry] = value && detach(value);
+      const value = values[entry] as MutableNode | Uint8Array | null;
+      if (block === null || value === null || value instanceof MutableNode || value.length > bytesMax) {
+        if (value instanceof MutableNode) value.detach();
+        else values[entry] = value && detach(value);
         this.#spans[2 * entry + 1] = 0;
         continue;
       }

@@ -1,3 +1,4 @@
+import type { KeyProbe } from '../../../native-like/key-table/index.js';
 import { Cache, type CacheBudget } from '../cache.js';
 import { localError } from '../containment.js';
 import type { LayerCursor } from '../layer-cursor.js';
@@ -9,6 +10,7 @@ import { FIRST_ID, NEXT_ID_KEY, nextIdOf, prefixOf } from './elements.js';
 import type { ElementChanges, ElementReader, ElementScan } from './elements.js';
 import { ElementMemtable } from './element-memtable.js';
 import type { Usage } from '../eviction/usage.js';
+import type { MutableNode } from './mutable-node.js';
 
 const ELEMENTS: LayerCodec<Uint8Array> = {
   prefix: PREFIX.element,
@@ -46,6 +48,10 @@ export class ElementStore implements ElementReader {
     return this.#layers;
   }
 
+  get active(): ElementMemtable {
+    return this.#layers.active;
+  }
+
   get nextId(): number {
     return this.#nextId;
   }
@@ -76,14 +82,20 @@ export class ElementStore implements ElementReader {
     }
   }
 
-  /** The record in the active memtable; undefined if the layers below decide. */
-  activeValue(key: string): Uint8Array | null | undefined {
-    return this.#layers.active.get(this.#layers.probe.setText(key));
+  borrow(key: string): Uint8Array | null {
+    const { active, probe } = this.#layers;
+    const entry = active.find(probe.setText(key));
+    return entry < 0 ? this.get(key) : active.borrowAt(entry);
   }
 
-  /** Undoes a write, given the `activeValue` before it. */
-  restore(key: string, before: Uint8Array | null | undefined): void {
-    this.set(key, before === undefined ? this.#layers.peekBelow(key) : before);
+  /** The record in the active memtable; undefined if the layers below decide. */
+  activeValue(key: string): Uint8Array | null | undefined {
+    return this.active.get(this.#layers.probe.setText(key));
+  }
+
+  /** The record that the layers below the active memtable have. */
+  valueBelow(key: string): Uint8Array | null {
+    return this.#layers.peekBelow(key);
   }
 
   scan(range: ElementScan, above: readonly Overlay<Uint8Array>[] = []): SubRecord[] {
@@ -108,14 +120,32 @@ export class ElementStore implements ElementReader {
   /** Writes a record other than the next id; null deletes it. */
   set(key: string, value: Uint8Array | null): void {
     this.usage?.setRecord(key, value);
-    const { active, probe } = this.#layers;
-    const found = active.find(probe.setText(key));
-    const growth = Math.max(0, (value?.length ?? 0) - (found < 0 ? 0 : active.freedBytesAt(found)));
+    this.#store(this.#layers.probe.setText(key), value, value?.length ?? 0);
+  }
+
+  /** Replaces a record with a mutable node of equal content. Its spare capacity counts as memory, not as stored bytes. */
+  setMutable(probe: KeyProbe, node: MutableNode): MutableNode {
+    node.entry = this.#store(probe, node, node.bytes.length);
+    return node;
+  }
+
+  /** Edits a node of the active memtable (see MutableNode.splice). */
+  splice(node: MutableNode, at: number, count: 0 | 1, value: Uint8Array | null): void {
+    const { length } = node;
+    node.splice(at, count, value);
+    this.usage?.resizeRecord(this.active.keys.keyAt(node.entry), node.length - length);
+  }
+
+  #store(probe: KeyProbe, value: MutableNode | Uint8Array | null, bytes: number): number {
+    const { active } = this.#layers;
+    const found = active.find(probe);
+    const growth = found < 0 ? bytes : active.growthAt(found, bytes);
     const entry = found < 0 ? active.add(probe) : found;
     active.store(entry, value);
     if (value === null) this.hasDeletes = true;
     active.writtenBytes += growth;
-    this.valueBytes += found < 0 ? key.length + growth : growth;
+    this.valueBytes += found < 0 ? probe.end - probe.start + growth : growth;
+    return entry;
   }
 
   /** Copies the values that were committed since the last call out of their slabs (record-slabs.ts). */

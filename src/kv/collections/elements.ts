@@ -58,8 +58,15 @@ export interface ElementScan extends RecordRange {
 /** Read access to an element map. Keys and ranges include the id. */
 export interface ElementReader {
   get(key: string): Uint8Array | null;
+  /** See Collection.borrow. */
+  borrow?(key: string): Uint8Array | null;
   /** Scans with the changes of `above`, topmost first, applied. */
   scan(range: ElementScan, above?: readonly Overlay<Uint8Array>[]): SubRecord[];
+}
+
+/** Reads a record, which with `borrows` is valid only until the next write. */
+export function recordOf(elements: ElementReader, key: string, borrows: boolean): Uint8Array | null {
+  return borrows && elements.borrow !== undefined ? elements.borrow(key) : elements.get(key);
 }
 
 /** The changes that one command makes to the element map; null is a deletion. */

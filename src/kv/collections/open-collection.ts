@@ -4,6 +4,7 @@ import { nameOfKey } from '../private-records.js';
 import { PREFIX, PREFIX_END, type KvBase } from '../records.js';
 import type { CollectionType, Item, KeyString, ValueRef } from '../types.js';
 import { SUB_KEY_BYTES_MAX, type Collection, type RecordRange, type SubKey, type SubRecord } from './collection.js';
+import type { DirectWrites } from './direct-writes.js';
 import { ID_BYTES, prefixOf, type ElementScan } from './elements.js';
 import { decodeHeader, headerSize, PACKED, writeHeader, type Header } from './header.js';
 import { expectRecords, UNMETERED, type Meter } from './meter.js';
@@ -35,6 +36,10 @@ export interface ElementAccess {
   /** See Collection.nowMs. */
   nowMs(): number;
   get(key: string): Uint8Array | null;
+  /** See Collection.borrow. */
+  borrow?(key: string): Uint8Array | null;
+  /** Absent or null unless the request may edit the applied state in place. */
+  readonly direct?: DirectWrites | null;
   /** See Collection.chargeRead. */
   chargeRead(record: Uint8Array): void;
   scan(range: ElementScan): readonly SubRecord[];
@@ -124,6 +129,18 @@ export class OpenCollection implements Collection, Header {
     }
     this.#chargeSearch(this.#packed);
     return this.#packed.get(subKey);
+  }
+
+  borrow(subKey: SubKey): Uint8Array | null {
+    const elements = this.#elements;
+    return this.#packed !== null || elements.borrow === undefined
+      ? this.get(subKey)
+      : elements.borrow(this.#prefix + subKey);
+  }
+
+  mutableNodes(prefix: SubKey, nodeBytes: number): DirectWrites | null {
+    const { direct } = this.#elements;
+    return this.#packed === null && direct?.select(this.id, prefix, nodeBytes) === true ? direct : null;
   }
 
   chargeRead(record: Uint8Array): void {

@@ -1,5 +1,5 @@
 /**
- * The nodes of a CountedTree. A node is an immutable array of byte strings in one buffer, with big-endian numbers:
+ * The nodes of a CountedTree. A node is an array of byte strings in one buffer, with big-endian numbers:
  *
  *   height u8 | n u16 | (n - 1) × u16: the start of each entry after the first, within the payload | payload
  *
@@ -27,7 +27,9 @@ export type Filling = 'from-left' | 'from-right' | 'evenly';
 const ID_BYTES = 6;
 const COUNT_BYTES = 5;
 const SEPARATOR_AT = ID_BYTES + COUNT_BYTES;
-const OFFSET_BYTES = 2;
+export const OFFSET_BYTES = 2;
+/** A node that shrinks below this share of the node size merges with a neighbour that has room. */
+export const UNDERFULL_SHARE = 1 / 3;
 /** The size of a node is this plus, for each entry, its bytes and OFFSET_BYTES. */
 const OVERHEAD_BYTES = 1;
 /** Below this length, a loop copies faster than `set` with a new view. */
@@ -106,10 +108,44 @@ export function copyOf(node: Node): Node {
   return copied;
 }
 
-/** Changes a child's count in a node that has not been stored yet. */
+/** Changes a child's count in a node that no reader holds. */
 export function addToChildCount(node: Node, entry: number, growth: number): void {
   const at = startOf(node, entry) + ID_BYTES;
-  writeCount(node, at, readCount(node, at) + growth);
+  const lowest = (node[at + COUNT_BYTES - 1] as number) + growth;
+  if (lowest >= 0 && lowest <= 0xff) node[at + COUNT_BYTES - 1] = lowest;
+  else writeCount(node, at, readCount(node, at) + growth);
+}
+
+/**
+ * Replaces `count` entries from `at` on with `value`, in the node that fills the first `length` of `bytes`, and returns
+ * the new length. No reader may hold the node, `bytes` must have room, and an entry must remain.
+ */
+export function splice(bytes: Uint8Array, length: number, at: number, count: 0 | 1, value: Uint8Array | null): number {
+  const entries = entryCount(bytes);
+  const payload = startOf(bytes, 0);
+  const start = at === entries ? length : startOf(bytes, at);
+  const end = at + count === entries ? length : startOf(bytes, at + count);
+  const added = (value === null ? 0 : 1) - count;
+  const shift = OFFSET_BYTES * added;
+  const growth = (value === null ? 0 : value.length) - (end - start);
+  const offsetAt = OVERHEAD_BYTES + OFFSET_BYTES * at;
+  const laterAt = offsetAt + OFFSET_BYTES * count;
+  // The first entry's offset moves like any other, so it takes the place of the count for now.
+  writeShort(bytes, OVERHEAD_BYTES, 0);
+  for (let next = laterAt; next < payload; next += OFFSET_BYTES) {
+    const offset = (((bytes[next] as number) << 8) | (bytes[next + 1] as number)) + growth;
+    bytes[next] = offset >> 8;
+    bytes[next + 1] = offset;
+  }
+  if (shift < 0) bytes.copyWithin(laterAt + shift, laterAt, start);
+  if (end < length) bytes.copyWithin(end + shift + growth, end, length);
+  if (shift > 0 && laterAt < start) bytes.copyWithin(laterAt + shift, laterAt, start);
+  if (value !== null) {
+    writeShort(bytes, offsetAt, start - payload);
+    bytes.set(value, start + shift);
+  }
+  writeShort(bytes, OVERHEAD_BYTES, entries + added);
+  return length + shift + growth;
 }
 
 /** The sum of the counts of an inner node's first `entries` children. */
@@ -125,6 +161,30 @@ export function countBefore(node: Node, entries: number): number {
 /** The offset of an entry's key: the element in a leaf, the separator in an inner node. */
 export function keyStartOf(node: Node, entry: number): number {
   return startOf(node, entry) + (heightOf(node) === 0 ? 0 : SEPARATOR_AT);
+}
+
+/**
+ * Searches the entries from `low` on for the first `keyLength` bytes of `key`, in the node that fills the first `length`
+ * of `bytes`. Returns the number of an equal entry, or else the one's complement of the number of the next greater one.
+ */
+export function findKey(bytes: Uint8Array, length: number, low: number, key: Uint8Array, keyLength: number): number {
+  const entries = entryCount(bytes);
+  const payload = OVERHEAD_BYTES + OFFSET_BYTES * entries;
+  const firstKey = payload + (heightOf(bytes) === 0 ? 0 : SEPARATOR_AT);
+  for (let high = entries; low < high;) {
+    const middle = (low + high) >> 1;
+    const offsetAt = OVERHEAD_BYTES + OFFSET_BYTES * middle;
+    const start = firstKey + (middle === 0 ? 0 : readShort(bytes, offsetAt));
+    const size = (middle + 1 === entries ? length : payload + readShort(bytes, offsetAt + OFFSET_BYTES)) - start;
+    const shared = Math.min(size, keyLength);
+    let at = 0;
+    while (at < shared && bytes[start + at] === key[at]) at++;
+    const order = at < shared ? (bytes[start + at] as number) - (key[at] as number) : size - keyLength;
+    if (order === 0) return middle;
+    if (order < 0) low = middle + 1;
+    else high = middle;
+  }
+  return ~low;
 }
 
 /** Builds the parent's entry for `child`. Its separator is the first `keyBytes` of the child's first element. */

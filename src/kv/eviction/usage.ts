@@ -168,6 +168,12 @@ export class Usage {
     if (this.#records.covers(key)) this.#grow(idOf(key), bytes - recordBytes(key, this.#elements.peek(key)));
   }
 
+  /** Counts the edit of an element record in place. */
+  resizeRecord(key: string, growth: number): void {
+    this.writtenBytes += Math.max(0, growth);
+    if (this.#records.covers(key)) this.#grow(idOf(key), growth);
+  }
+
   release(id: number): void {
     this.#grow(id, -this.#collections.get(id));
   }

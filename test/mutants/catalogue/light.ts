@@ -6,8 +6,9 @@ const CALM = {
   plan: leaderboards([['checkpoint', { target: 'all' }]], { everyMs: 2500 }),
   by: ['leaderboard-exact'],
 } as const;
+const EDITOR = 'src/kv/collections/tree-editor.js';
 
-/** Bugs in the path of light calls. */
+/** Bugs in the path of light calls, and in edits of tree nodes in place. */
 export const LIGHT_MUTANTS: readonly Mutant[] = [
   {
     ...CALM,
@@ -21,11 +22,43 @@ export const LIGHT_MUTANTS: readonly Mutant[] = [
     title: 'a light call does not write its tombstones',
     edits: [
       {
-        file: 'src/commands/light-transaction.js',
+        file: 'src/kv/collections/direct-writes.js',
         find: 'this.#store.set(key, value);',
         replace: 'if (value !== null) this.#store.set(key, value);',
       },
     ],
+  },
+  {
+    name: 'in-place-edit-uncounted',
+    title: 'an edit in place does not change the stored bytes of a cache',
+    rule: 'none',
+    test: 'test/unit/kv/eviction/usage.test.ts',
+    edits: [{ file: 'src/kv/collections/element-store.js', find: 'node.length - length', replace: '0' }],
+  },
+  {
+    ...CALM,
+    name: 'in-place-keeps-counts',
+    title: "a removal in place does not lower the counts of the leaf's ancestors",
+    edits: [{ file: EDITOR, find: '(step, step.at, growth)', replace: '(step, step.at, Math.max(0, growth))' }],
+  },
+  {
+    name: 'in-place-keeps-separator',
+    title: 'a leaf that gets a new first element in place keeps its separator',
+    rule: 'none',
+    test: 'test/unit/kv/collections/in-place.test.ts',
+    edits: [{ file: EDITOR, find: 'isHead || at === 0', replace: 'isHead' }],
+  },
+  {
+    ...CALM,
+    name: 'abandoned-edit-stays',
+    title: 'an edit in place that gives up is repeated on copies without a rollback',
+    edits: [{ file: 'src/kv/collections/counted-tree.js', find: 'writes.rollBack(mark);', replace: '' }],
+  },
+  {
+    ...CALM,
+    name: 'shared-node-edited',
+    title: 'a leaf is edited in place although a reply holds views of its elements',
+    edits: [{ file: 'src/kv/collections/element-memtable.js', find: 'value.share()', replace: 'value.borrow()' }],
   },
   {
     name: 'failed-light-call-stays',

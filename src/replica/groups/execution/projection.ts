@@ -5,7 +5,7 @@ import { stageCalls, type CallOptions, type StagedCalls } from '../../../command
 import { ELEMENT_CHANGE_BYTES } from '../../../commands/metered-elements.js';
 import { LEADER_EVENTS_MAX, type StagedTransaction } from '../../../commands/transaction.js';
 import { BatchReader } from '../../../kv/batch-reader.js';
-import type { ElementReader } from '../../../kv/collections/elements.js';
+import { recordOf, type ElementReader } from '../../../kv/collections/elements.js';
 import { isExpired } from '../../../kv/collections/field-expiry.js';
 import { renewSlabs } from '../../../kv/collections/record-slabs.js';
 import type { DecodedCommand } from '../../../kv/command-decoder.js';
@@ -59,13 +59,8 @@ export class Projection {
   #top: Layer = emptyLayer(0);
   #bytes = 0;
   readonly elements: ElementReader = {
-    get: (key) => {
-      for (let at = this.#layers.length - 1; at >= 0; at--) {
-        const value = (this.#layers[at] as Layer).elements?.items.get(key);
-        if (value !== undefined) return value;
-      }
-      return this.#applied.elements.get(key);
-    },
+    get: (key) => this.#record(key, false),
+    borrow: (key) => this.#record(key, true),
     scan: (range, above = []) => {
       const layers = this.#layers.flatMap(({ elements }) => elements ?? []).reverse();
       return this.#applied.elements.scan(range, [...above, ...layers]);
@@ -76,6 +71,14 @@ export class Projection {
   constructor(applied: ProjectionBase, onProgress: () => void) {
     this.#applied = applied;
     this.onProgress = onProgress;
+  }
+
+  #record(key: string, borrows: boolean): Uint8Array | null {
+    for (let at = this.#layers.length - 1; at >= 0; at--) {
+      const value = (this.#layers[at] as Layer).elements?.items.get(key);
+      if (value !== undefined) return value;
+    }
+    return recordOf(this.#applied.elements, key, borrows);
   }
 
   /** The index of the topmost layer; 0 if there is none. */

@@ -36,6 +36,14 @@ class Records implements Collection {
     return value;
   }
 
+  borrow(subKey: SubKey): Uint8Array | null {
+    return this.get(subKey);
+  }
+
+  mutableNodes(): null {
+    return null;
+  }
+
   chargeRead(record: Uint8Array): void {
     this.work += record.length;
   }

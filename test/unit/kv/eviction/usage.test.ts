@@ -74,3 +74,16 @@ t.test('the count equals a full scan, whatever is written during the census, and
   t.same(wrong.slice(0, 3), []);
   t.ok(compared > 2000);
 });
+
+t.test('edits of tree nodes in place are counted, also those that are rolled back for a split', async (t) => {
+  const prng = createPrng(1);
+  const kv = KvStateMachine.open(new MapBase(), null);
+  kv.trackUsage('noeviction');
+  for (let step = 0; step < 1500; step++) {
+    const member = `${prng.between(0, 300)}`.repeat(12);
+    const line = pick(prng, [`zadd z ${prng.between(0, 999)} ${member}`, `zrem z ${member}`, `rpush l ${member}`]);
+    kv.applyBatch(withTime(batchOf(commandOf(line)), 1_800_000_000_000, 0), null);
+    if (step > 700) kv.usage?.count(1);
+  }
+  t.equal(kv.usage?.bytes, recount(kv.reader));
+});
