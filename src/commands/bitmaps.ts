@@ -100,7 +100,16 @@ function chargeScan(tx: Transaction, firstBit: number, lastBit: number): void {
 
 function onesIn(value: Uint8Array, start: number, end: number): number {
   let ones = 0;
-  for (let at = start; at < end; at++) ones += ONES[value[at] as number] as number;
+  let at = start;
+  const words = new DataView(value.buffer, value.byteOffset, value.length);
+  // Sums the bits of a word in parallel: in pairs, in nibbles, and then the four bytes by a multiplication.
+  for (; at + 4 <= end; at += 4) {
+    const word = words.getInt32(at, true);
+    const pairs = (word - ((word >>> 1) & 0x5555_5555)) | 0;
+    const nibbles = (pairs & 0x3333_3333) + ((pairs >>> 2) & 0x3333_3333);
+    ones += Math.imul((nibbles + (nibbles >>> 4)) & 0x0f0f_0f0f, 0x0101_0101) >>> 24;
+  }
+  for (; at < end; at++) ones += ONES[value[at] as number] as number;
   return ones;
 }
 

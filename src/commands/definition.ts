@@ -9,6 +9,7 @@ import type { Operation, OperationResult } from '../kv/types.js';
 import type { Reply } from '../lua/reply.js';
 import type { ArgumentList, Facts, Group } from './facts.js';
 import { keySpecOf } from './key-positions.js';
+import type { RangeReply } from './range-reply.js';
 import type { ErrorReply } from './replies.js';
 import { arityOf, valuePositionsOf, type Argument, type Positions } from './syntax.js';
 import type { Transaction } from './transaction.js';
@@ -19,6 +20,9 @@ export type Arguments = readonly Uint8Array[];
 
 /** Runs a call whose arity has been checked. A call that returns an error must not have changed anything. */
 export type Run = (tx: Transaction, args: Arguments) => Reply;
+
+/** Runs a range read whose arity has been checked. */
+export type ReadRange = (tx: Transaction, args: Arguments) => RangeReply | ErrorReply;
 
 /** The keyspace, as seen by the replica that received a request. */
 export interface OperationContext {
@@ -81,6 +85,11 @@ export interface Definition extends Omit<Facts, 'arity' | 'keys' | 'group'> {
   /** True if the command derives key names from data, and so needs `Transaction.isPartition`. */
   readonly readsUndeclaredKeys?: boolean;
   readonly run: Run;
+  /**
+   * The form of a range read whose reply is only encoded, for a client or a peer. It must encode like that of `run`,
+   * which transactions and scripts use, and whose charges are frozen.
+   */
+  readonly readRange?: ReadRange;
   /**
    * The form of a blind write, one whose effect does not depend on the stored value. It can be split across partitions
    * and is accepted by leaderless engines. A write without it needs a leader, and all its keys in one partition.

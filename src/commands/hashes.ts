@@ -1,14 +1,15 @@
 /** The commands on hashes. Those for the expiry of fields are in hash-expiry.ts. */
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
-import { Hash } from '../kv/collections/hash.js';
+import { Hash, type FieldParts } from '../kv/collections/hash.js';
 import type { Entry } from '../kv/collections/member-table.js';
 import { HEAP, mapMetered } from '../kv/collections/meter.js';
 import { integerBytes, isInt64 } from '../kv/integer.js';
 import type { KeyEvent } from '../kv/types.js';
 import { addLongDoubles, formatLongDouble } from './algorithms/long-double.js';
 import { integerOf, stringOf } from './arguments.js';
-import { defineCommands, type Arguments, type Run } from './definition.js';
+import { defineCommands, type Arguments, type ReadRange, type Run } from './definition.js';
 import { collect, parseRandomCount, randomMembers, SCAN_ARGUMENTS, scanMembers } from './members.js';
+import { RangeReply } from './range-reply.js';
 import { isError, NOT_A_FLOAT, NOT_AN_INTEGER, OK, wrongArity } from './replies.js';
 import { OVERFLOW, parseFloatOperand } from './strings.js';
 import { block, double, integer, key, multiple, optional, stored, string, VALUE, word } from './syntax.js';
@@ -122,6 +123,14 @@ const hgetall: Run = (tx, args) => {
   const map = collect(tx, openHash(tx, args)?.pages() ?? [], pairOf);
   return isError(map) ? map : { map };
 };
+
+function fieldRange(parts: FieldParts): ReadRange {
+  return (tx, args) => {
+    const reply = new RangeReply(parts === 'both' ? 'map' : 'list', tx.budget);
+    openHash(tx, args)?.emit(reply, parts);
+    return reply;
+  };
+}
 
 const hrandfield: Run = (tx, args) => {
   if (args.length === 1) return randomMembers(tx, openHash(tx, args), -1)[0]?.member ?? null;
@@ -251,6 +260,7 @@ export const HASH_COMMANDS = defineCommands('hash', [
     arguments: [key('RO access')],
     work: 'value',
     run: hgetall,
+    readRange: fieldRange('both'),
   },
   {
     name: 'hkeys',
@@ -261,6 +271,7 @@ export const HASH_COMMANDS = defineCommands('hash', [
     arguments: [key('RO access')],
     work: 'value',
     run: (tx, args) => collect(tx, openHash(tx, args)?.pages() ?? [], fieldOf),
+    readRange: fieldRange('names'),
   },
   {
     name: 'hvals',
@@ -271,6 +282,7 @@ export const HASH_COMMANDS = defineCommands('hash', [
     arguments: [key('RO access')],
     work: 'value',
     run: (tx, args) => collect(tx, openHash(tx, args)?.pages() ?? [], valueOf),
+    readRange: fieldRange('values'),
   },
   {
     name: 'hrandfield',

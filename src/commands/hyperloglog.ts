@@ -3,6 +3,7 @@ import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import type { Reply } from '../lua/reply.js';
 import { estimate, InvalidSketch, REGISTERS, Sketch } from '../kv/hyperloglog.js';
 import { cStringOf, stringOf, valueOf, wordOf } from './arguments.js';
+import { Cardinalities } from './cardinalities.js';
 import { defineCommands, type Run } from './definition.js';
 import { isError, OK, TOO_LONG, type ErrorReply } from './replies.js';
 import { anyNumber, key, multiple, string } from './syntax.js';
@@ -57,11 +58,14 @@ const pfadd: Run = (tx, args) => {
   return hasChanged ? storeChanged(tx, args[0], sketch, 1) : 0;
 };
 
+/** The cache of this thread, with room for about 330 dense sketches. */
+const cardinalities = new Cardinalities(4 * 1024 * 1024);
+
 /** Unlike Redis, PFCOUNT does not cache its result in the string, so it is a read that needs no log entry. */
 const pfcount: Run = (tx, args) => {
   if (args.length === 1) {
     const sketch = open(tx, args[0]);
-    return sketch === null ? 0 : (sketch.cached ?? estimate(sketch.registers()));
+    return sketch === null ? 0 : (sketch.cached ?? cardinalities.of(stringOf(args[0]), sketch));
   }
   const registers = new Uint8Array(REGISTERS);
   for (const name of args) open(tx, name)?.registers(registers);

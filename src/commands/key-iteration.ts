@@ -47,6 +47,7 @@ function keysLike(tx: Transaction, glob: string, type: string | null = null): re
   const { budget } = tx;
   budget.charge(PATTERN_BYTE_WORK * glob.length);
   const found = matchingKeys({ scan: (options) => meteredScan(tx, options, glob) }, glob, {
+    isLogged: !budget.isLocal,
     passedMax: budget.isLocal ? Infinity : PASSED_MAX,
     type,
     onFound: ({ length }) => budget.hold(HEAP.slot + HEAP.string + length),

@@ -4,6 +4,7 @@ import { REDIS_7_4_LEVEL } from '../kv/feature-level.js';
 import type { Reply } from '../lua/reply.js';
 import { integerOf, LLONG_MAX, LLONG_MIN, stringOf, wordOf } from './arguments.js';
 import { defineCommands, type Arguments, type Definition, type Run } from './definition.js';
+import { RangeReply } from './range-reply.js';
 import {
   isError,
   NO_SUCH_KEY,
@@ -192,6 +193,15 @@ function range(tx: Transaction, args: Arguments): Reply {
   if (list === null) return [];
   const [first, count] = rangeIn(list, start, stop);
   return read(list, first, 1, count, new ReplyRoom(tx));
+}
+
+function readRange(tx: Transaction, args: Arguments): RangeReply | ErrorReply {
+  const [start, stop] = [numberOf(args[1]), numberOf(args[2])];
+  if (start === null || stop === null) return NOT_AN_INTEGER;
+  const reply = new RangeReply('list', tx.budget);
+  const list = open(tx, args[0]);
+  list?.emit(reply, ...rangeIn(list, start, stop));
+  return reply;
 }
 
 function trim(tx: Transaction, args: Arguments): Reply {
@@ -389,6 +399,7 @@ export const LIST_COMMANDS = defineCommands('list', [
     arguments: [key('RO access'), integer('start'), integer('stop')],
     work: 'value',
     run: range,
+    readRange,
   },
   {
     name: 'ltrim',

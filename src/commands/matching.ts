@@ -10,6 +10,8 @@ import { type ErrorReply, NOT_AN_INTEGER, SYNTAX_ERROR } from './replies.js';
 
 /** The limit for the keys in one reply, which cannot be sent in parts. */
 export const KEYS_BYTES_MAX = 2 * LIMITS.requestBytes;
+/** Bounds the stack of the regular expression. A shorter prefix only widens a scan. */
+const ESCAPED_PREFIX_BYTES_MAX = 4096;
 const ULONG_MAX = 2n ** 64n - 1n;
 
 /** The type of a key as TYPE names it. */
@@ -18,17 +20,30 @@ export function typeOf(item: Item | null): string {
 }
 
 /** The literal prefix of a pattern, which every matching key has. */
-function literalPrefix(pattern: string): string {
-  return /^[^*?[\\]*/.exec(pattern)?.[0] ?? '';
+function literalPrefix(pattern: string, endsAtEscape: boolean): string {
+  const plain = /^[^*?[\\]*/.exec(pattern)?.[0] ?? '';
+  if (endsAtEscape || pattern[plain.length] !== '\\') return plain;
+  const rest = pattern.slice(plain.length, plain.length + ESCAPED_PREFIX_BYTES_MAX);
+  return plain + (/^(?:[^*?[\\]|\\.)*/s.exec(rest)?.[0] ?? '').replaceAll(/\\(.)/gs, '$1');
 }
 
-/** The scan range that contains all keys that may match the pattern. */
-export function candidates(pattern: string): ScanOptions {
-  const prefix = literalPrefix(pattern);
-  return { start: prefix, end: afterPrefix(prefix), limit: LIMITS.scanKeys, maxBytes: LIMITS.scanBytes };
+/**
+ * The scan range that contains all keys that may match the pattern. The prefix of a logged call ends at the first
+ * escape, because the keys that it visits decide its charges.
+ */
+export function candidates(pattern: string, isLogged = false): ScanOptions {
+  const prefix = literalPrefix(pattern, isLogged);
+  return {
+    start: prefix,
+    end: afterPrefix(prefix),
+    limit: LIMITS.scanKeys,
+    maxBytes: LIMITS.scanBytes,
+    keysOnly: true,
+  };
 }
 
 interface MatchOptions {
+  readonly isLogged?: boolean;
   readonly passedMax?: number;
   readonly type?: string | null;
   /** Called before a key is added to the result. It may throw to end the listing. */
@@ -42,9 +57,9 @@ interface MatchOptions {
 export function matchingKeys(
   reader: Pick<KvReader, 'onProgress' | 'scan'>,
   pattern: string,
-  { onFound, passedMax = Infinity, type = null }: MatchOptions = {},
+  { isLogged, onFound, passedMax = Infinity, type = null }: MatchOptions = {},
 ): KeyString[] | 'too_large' | 'incomplete' {
-  const range = candidates(pattern);
+  const range = candidates(pattern, isLogged);
   const matches = globMatcher(pattern);
   const found: KeyString[] = [];
   let bytes = 0;

@@ -7,8 +7,9 @@ import { CommandAborted, CommandFailure, contained } from '../kv/containment.js'
 import type { CollectionType, Item, KeyString, KvReader, ScanOptions, ScanPage } from '../kv/types.js';
 import { Budget, type BudgetLimits, DEFAULT_LIMITS, limitsOf, type RequestPolicy, UNLIMITED, WORK } from './budget.js';
 import { MeteredElements } from './metered-elements.js';
+import type { RangeReply } from './range-reply.js';
 import { REPLY_TOO_LARGE, ReplyRoom } from './reply-limit.js';
-import { runCall } from './table.js';
+import { runCall, runForm } from './table.js';
 import { MeteredReads, type Transaction } from './transaction.js';
 import type { CallSpec, Reply } from './types.js';
 
@@ -143,6 +144,14 @@ export function readCall(reader: KvReader, spec: CallSpec, args: readonly Uint8A
   const tx = new ReadTransaction(reader);
   tx.isPartition = isPartition;
   return readContained(() => runCall(tx, spec, args), reader.onProgress);
+}
+
+/** Like `readCall`, for a caller that only encodes the reply. */
+export function readForEncoding(reader: KvReader, spec: CallSpec, args: readonly Uint8Array[]): Reply | RangeReply {
+  const { readRange } = spec;
+  if (readRange === undefined) return readCall(reader, spec, args);
+  const reply = contained(() => runForm(new ReadTransaction(reader), spec, args, readRange));
+  return reply instanceof CommandFailure ? { error: reply.error } : reply;
 }
 
 /** Runs a read with the same failure containment as a logged call, and bounds its reply. */

@@ -3,6 +3,7 @@ import { ByteReader } from '../kv/byte-reader.js';
 import { ByteWriter } from '../kv/byte-writer.js';
 import { DecodeError } from '../kv/decode-error.js';
 import { isList, type Reply, type ReplyPairs } from '../lua/reply.js';
+import { RangeReply } from './range-reply.js';
 import { NULL_ARRAY } from './replies.js';
 
 /**
@@ -40,15 +41,32 @@ const NUMBER_BYTES = new Uint8Array(NUMBER.buffer);
 /** Replies, nested ones included, between two progress reports of the decoder: a few milliseconds. */
 const PROGRESS_REPLIES = 4096;
 
-export function encodeReplies(replies: readonly Reply[], writer = new ByteWriter()): Uint8Array {
-  writeReply(writer, replies);
+export function encodeReplies(replies: readonly (Reply | RangeReply)[], writer = new ByteWriter()): Uint8Array {
+  writer.byte(KIND.list);
+  writer.varint(replies.length);
+  for (const reply of replies) {
+    if (reply instanceof RangeReply) writeRange(writer, reply);
+    else writeReply(writer, reply);
+  }
   return writer.take();
 }
 
-function writeText(writer: ByteWriter, kind: number, bytes: Uint8Array): void {
+function writeRange(writer: ByteWriter, { bounds, length, parts, shape }: RangeReply): void {
+  writer.byte(KIND[shape]);
+  writer.varint(length);
+  parts.forEach((part, at) => {
+    const start = bounds[2 * at] as number;
+    const end = bounds[2 * at + 1] as number;
+    if (typeof part === 'number') writeNumber(writer, KIND.double, part);
+    else if (typeof part === 'string') writeText(writer, KIND.bytes, latin1ToBytes(part.slice(start, end)));
+    else writeText(writer, KIND.bytes, part, start, end);
+  });
+}
+
+function writeText(writer: ByteWriter, kind: number, bytes: Uint8Array, start = 0, end = bytes.length): void {
   writer.byte(kind);
-  writer.varint(bytes.length);
-  writer.bytes(bytes, 0, bytes.length);
+  writer.varint(end - start);
+  writer.bytes(bytes, start, end);
 }
 
 function writeNumber(writer: ByteWriter, kind: number, value: number): void {

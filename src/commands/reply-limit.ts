@@ -150,8 +150,26 @@ export class ReplyRoom {
 
   /** Counts a part of the reply. Returns false once the reply is too large. */
   take(part: Reply, onProgress?: OnProgress): boolean {
-    this.#heapBytes -= sizeOfReply(part, onProgress);
-    this.#encodedBytes -= encodedSizeOf(part, onProgress);
+    return this.#take(sizeOfReply(part, onProgress), encodedSizeOf(part, onProgress));
+  }
+
+  /** Like `take`, for a string of this length, or with 0 for a list without its elements. */
+  takeObject(length: number): boolean {
+    return this.#take(OBJECT_BYTES + length, FRAMING_BYTES + length);
+  }
+
+  /** Like `take`, for a pair without its elements. */
+  takePair(): boolean {
+    return this.#take(OBJECT_BYTES / 4, FRAMING_BYTES / 4);
+  }
+
+  takeDouble(): boolean {
+    return this.#take(2 * SCALAR_BYTES, 2 * SCALAR_BYTES);
+  }
+
+  #take(heapBytes: number, encodedBytes: number): boolean {
+    this.#heapBytes -= heapBytes;
+    this.#encodedBytes -= encodedBytes;
     return this.#heapBytes >= 0 && this.#encodedBytes >= 0;
   }
 }

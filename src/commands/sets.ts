@@ -6,7 +6,7 @@ import { inIntsetOrder, inPages, MemberSet } from '../kv/collections/set.js';
 import { CommandAborted } from '../kv/containment.js';
 import type { KeyString } from '../kv/types.js';
 import { integerOf, stringOf, wordOf } from './arguments.js';
-import { defineCommands, type Arguments, type Run } from './definition.js';
+import { defineCommands, type Arguments, type ReadRange, type Run } from './definition.js';
 import {
   collect,
   longest,
@@ -18,6 +18,7 @@ import {
   SCAN_ARGUMENTS,
   scanMembers,
 } from './members.js';
+import { RangeReply } from './range-reply.js';
 import { isError, SYNTAX_ERROR } from './replies.js';
 import { deliveryRoom, REPLY_TOO_LARGE } from './reply-limit.js';
 import { integer, key, multiple, NUMKEYS, optional, stored, string } from './syntax.js';
@@ -96,6 +97,12 @@ function takePopped(pages: Iterable<readonly Uint8Array[]>): Uint8Array[] {
 const smembers: Run = (tx, [name]) => {
   const set = collect(tx, open(tx, name)?.pages() ?? [], (member) => member);
   return isError(set) ? set : { set };
+};
+
+const memberRange: ReadRange = (tx, [name]) => {
+  const reply = new RangeReply('set', tx.budget);
+  open(tx, name)?.emit(reply);
+  return reply;
 };
 
 const smismember: Run = (tx, args) => {
@@ -262,6 +269,7 @@ export const SET_COMMANDS = defineCommands('set', [
     arguments: [key('RO access')],
     work: 'value',
     run: smembers,
+    readRange: memberRange,
   },
   {
     name: 'srandmember',

@@ -1,7 +1,8 @@
 /** The commands that read, count, store or remove a range of a sorted set: by rank, by score or by member. */
 import { compareMembers, SCORED_HEAP_BYTES, SortedSet } from '../kv/collections/sorted-set.js';
 import { integerOf, looseDoubleOf, wordOf } from './arguments.js';
-import type { Arguments, Definition, Run } from './definition.js';
+import type { Arguments, Definition, ReadRange, Run } from './definition.js';
+import { RangeReply } from './range-reply.js';
 import { isError, NOT_AN_INTEGER, SYNTAX_ERROR, type ErrorReply } from './replies.js';
 import { keepAll, membersReply, openSortedSet, storeSortedSet } from './sorted-set-values.js';
 import { block, double, integer, key, oneOf, optional, string, word } from './syntax.js';
@@ -163,8 +164,8 @@ function parseRangeRequest(args: Arguments, form: RangeForm): RangeRequest | Err
   return isError(range) ? range : { range, reverse, offset, limit, withScores };
 }
 
-function readRange(form: RangeForm): Run {
-  return (tx, args) => {
+function rangeRead(form: RangeForm): Pick<Definition, 'readRange' | 'run'> {
+  const run: Run = (tx, args) => {
     const request = parseRangeRequest(args, form);
     if (isError(request)) return request;
     const set = openSortedSet(tx, args[0]);
@@ -172,6 +173,17 @@ function readRange(form: RangeForm): Run {
     const { count, first } = request.range(set, request);
     return membersReply(tx, set.range(first, count, request.reverse), request.withScores);
   };
+  const readRange: ReadRange = (tx, args) => {
+    const request = parseRangeRequest(args, form);
+    if (isError(request)) return request;
+    const set = openSortedSet(tx, args[0]);
+    if (set === null) return new RangeReply('list', tx.budget);
+    const reply = new RangeReply(request.withScores ? 'pairs' : 'list', tx.budget);
+    const { count, first } = request.range(set, request);
+    set.emit(reply, first, count, request.reverse, request.withScores);
+    return reply;
+  };
+  return { run, readRange };
 }
 
 const zrangestore: Run = (tx, args) => {
@@ -213,7 +225,7 @@ export const RANGE_DEFINITIONS: readonly Definition[] = [
     flags: ['readonly'],
     arguments: [SOURCE, string('start'), string('stop'), ...RANGE_OPTIONS, WITHSCORES],
     work: 'value',
-    run: readRange({}),
+    ...rangeRead({}),
   },
   {
     name: 'zrangestore',
@@ -233,7 +245,7 @@ export const RANGE_DEFINITIONS: readonly Definition[] = [
     flags: ['readonly'],
     arguments: [SOURCE, integer('start'), integer('stop'), WITHSCORES],
     work: 'value',
-    run: readRange({ kind: 'rank', reverse: true }),
+    ...rangeRead({ kind: 'rank', reverse: true }),
   },
   {
     name: 'zrangebyscore',
@@ -243,7 +255,7 @@ export const RANGE_DEFINITIONS: readonly Definition[] = [
     flags: ['readonly'],
     arguments: [SOURCE, double('min'), double('max'), WITHSCORES, LIMIT],
     work: 'value',
-    run: readRange({ kind: 'score', reverse: false }),
+    ...rangeRead({ kind: 'score', reverse: false }),
   },
   {
     name: 'zrevrangebyscore',
@@ -253,7 +265,7 @@ export const RANGE_DEFINITIONS: readonly Definition[] = [
     flags: ['readonly'],
     arguments: [SOURCE, double('max'), double('min'), WITHSCORES, LIMIT],
     work: 'value',
-    run: readRange({ kind: 'score', reverse: true }),
+    ...rangeRead({ kind: 'score', reverse: true }),
   },
   {
     name: 'zrangebylex',
@@ -263,7 +275,7 @@ export const RANGE_DEFINITIONS: readonly Definition[] = [
     flags: ['readonly'],
     arguments: [SOURCE, string('min'), string('max'), LIMIT],
     work: 'value',
-    run: readRange({ kind: 'lex', reverse: false }),
+    ...rangeRead({ kind: 'lex', reverse: false }),
   },
   {
     name: 'zrevrangebylex',
@@ -273,7 +285,7 @@ export const RANGE_DEFINITIONS: readonly Definition[] = [
     flags: ['readonly'],
     arguments: [SOURCE, string('max'), string('min'), LIMIT],
     work: 'value',
-    run: readRange({ kind: 'lex', reverse: true }),
+    ...rangeRead({ kind: 'lex', reverse: true }),
   },
   {
     name: 'zcount',

@@ -121,11 +121,21 @@ const UNMETERED_ARGUMENTS_MAX = 1000;
 
 /** Checks the arity and runs the command. */
 export function runCall(tx: Transaction, spec: CallSpec, args: Arguments): Reply {
-  if (spec.lookup !== undefined && countsUses()) return withoutUses(() => runCall(tx, spec, args));
+  return runForm(tx, spec, args, spec.run);
+}
+
+/** Like `runCall`, with one of the command's functions. */
+export function runForm<Result>(
+  tx: Transaction,
+  spec: CallSpec,
+  args: Arguments,
+  run: (tx: Transaction, args: Arguments) => Result,
+): Result | Reply {
+  if (spec.lookup !== undefined && countsUses()) return withoutUses(() => runForm(tx, spec, args, run));
   if (!hasArity(spec, args, tx.level)) return wrongArity(spec.name);
   try {
-    if (args.length <= UNMETERED_ARGUMENTS_MAX) return spec.run(tx, args);
-    return withMeteredParsers(tx.budget, () => spec.run(tx, args));
+    if (args.length <= UNMETERED_ARGUMENTS_MAX) return run(tx, args);
+    return withMeteredParsers(tx.budget, () => run(tx, args));
   } catch (error) {
     if (error instanceof WrongType) return WRONG_TYPE;
     throw error;

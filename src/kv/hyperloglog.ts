@@ -257,9 +257,14 @@ export class Sketch {
     this.#isCopy = true;
   }
 
+  /** Charges for a pass over all registers. */
+  chargePass(): void {
+    this.#meter.charge(PASS_WORK);
+  }
+
   /** Raises each of `registers`, one byte each, to its value in this sketch. */
   registers(registers: Uint8Array = new Uint8Array(REGISTERS)): Uint8Array {
-    this.#meter.charge(PASS_WORK);
+    this.chargePass();
     const bytes = this.#bytes;
     if (this.isDense) {
       for (let index = 0; index < REGISTERS; index++) {
@@ -322,7 +327,10 @@ function tau(share: number): number {
 /** Estimates the cardinality. An estimate beyond 63 bits, which only crafted registers give, is -2^63 as in Redis. */
 export function estimate(registers: Uint8Array): bigint {
   const histogram = new Uint32Array(REGISTER_MASK + 1);
-  for (const value of registers) histogram[value] = (histogram[value] as number) + 1;
+  for (let index = 0; index < REGISTERS; index++) {
+    const value = registers[index] as number;
+    histogram[value] = (histogram[value] as number) + 1;
+  }
   const countOf = (value: number): number => histogram[value] as number;
   let sum = REGISTERS * tau((REGISTERS - countOf(RANK_BITS + 1)) / REGISTERS);
   for (let value = RANK_BITS; value >= 1; value--) sum = (sum + countOf(value)) / 2;

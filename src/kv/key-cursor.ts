@@ -5,6 +5,8 @@ export interface Span {
   readonly start: KeyString;
   readonly end: KeyString | null;
   readonly reverse: boolean;
+  /** See KvBase.range. */
+  readonly borrows?: boolean;
 }
 
 /** A position in an ordered sequence of keys. */

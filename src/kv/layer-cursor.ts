@@ -138,9 +138,10 @@ class RecordCursor implements KeyCursor {
   readonly #prefix: string;
   readonly #iterator: Iterator<readonly [string, Uint8Array]>;
 
-  constructor(base: KvBase, prefix: string, prefixEnd: string, { end, reverse, start }: Span) {
+  constructor(base: KvBase, prefix: string, prefixEnd: string, { borrows, end, reverse, start }: Span) {
     this.#prefix = prefix;
-    this.#iterator = base.range(prefix + start, end === null ? prefixEnd : prefix + end, reverse)[Symbol.iterator]();
+    const records = base.range(prefix + start, end === null ? prefixEnd : prefix + end, reverse, borrows);
+    this.#iterator = records[Symbol.iterator]();
     this.advance();
   }
 

@@ -160,10 +160,16 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
 
   /**
    * Opens a cursor over [start, end), with `above` as the topmost layers. It is valid until the next change, and must
-   * be closed.
+   * be closed. With `borrows`, values of the checkpoint are not copied, and are valid only until the cursor moves.
    */
-  cursor(start: KeyString, end: KeyString | null, reverse = false, above: readonly Overlay<T>[] = []): LayerCursor<T> {
-    const span = { start, end, reverse };
+  cursor(
+    start: KeyString,
+    end: KeyString | null,
+    reverse = false,
+    above: readonly Overlay<T>[] = [],
+    borrows = false,
+  ): LayerCursor<T> {
+    const span = { start, end, reverse, borrows };
     if (above.length === 0) return this.#seek(span);
     const last = above.findIndex(({ hidesBelow }) => hidesBelow);
     const overlays = overlayChanges(last < 0 ? above : above.slice(0, last + 1), span);

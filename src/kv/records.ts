@@ -47,8 +47,16 @@ export interface KvBase {
   /** Like `get` without a copy: the bytes are valid only until the next read. */
   peek?(key: string): Uint8Array | undefined;
   has(key: string): boolean;
-  /** Iterates over the records in [start, end), in byte order or its reverse; a null `end` is unbounded. */
-  range(start: string, end: string | null, isReverse?: boolean): Iterable<readonly [key: string, value: Uint8Array]>;
+  /**
+   * Iterates over the records in [start, end), in byte order or its reverse; a null `end` is unbounded. With `borrows`,
+   * a value is valid only until the next step.
+   */
+  range(
+    start: string,
+    end: string | null,
+    isReverse?: boolean,
+    borrows?: boolean,
+  ): Iterable<readonly [key: string, value: Uint8Array]>;
 }
 
 /** A record to write to the checkpoint; a null value deletes it. */

@@ -19,7 +19,7 @@ export function scanLayers<T>(
   assert(limit >= 1, 'a page has at least one item');
   assert(maxBytes >= 0, 'a page has a bound in bytes');
   if (end !== null && end <= start) return { items: [], next: null };
-  const cursor = layers.cursor(start, end, reverse);
+  const cursor = layers.cursor(start, end, reverse, [], options.keysOnly);
   try {
     const page = readPage(cursor, options, liveItem);
     options.onSkipped?.(cursor.skipped);
@@ -31,7 +31,7 @@ export function scanLayers<T>(
 
 function readPage<T>(
   cursor: LayerCursor<T>,
-  { expiredMax = Number.POSITIVE_INFINITY, limit, maxBytes, onSkipped }: ScanOptions,
+  { expiredMax = Number.POSITIVE_INFINITY, keysOnly = false, limit, maxBytes, onSkipped }: ScanOptions,
   liveItem: (value: T, key: KeyString) => Item | null,
 ): ScanPage {
   const items: [KeyString, Item][] = [];
@@ -48,10 +48,20 @@ function readPage<T>(
     const itemBytes = key.length + item.end - item.start;
     const isFull = items.length >= limit || bytes + itemBytes > maxBytes;
     if (isFull && items.length > 0) return { items, next: key };
-    items.push([key, item]);
+    items.push([key, keysOnly ? withoutValue(item) : item]);
     bytes += itemBytes;
   }
   return { items, next: null };
+}
+
+const NO_BYTES = new Uint8Array(0);
+
+/** Detaches an item from a borrowed record. A collection keeps its header, which has its length and its expiries. */
+function withoutValue(item: Item): Item {
+  const { end, siblings, source, start, type } = item;
+  if (type !== undefined)
+    return { ...item, source: new Uint8Array(source.subarray(start, end)), start: 0, end: end - start };
+  return siblings === undefined ? { ...item, source: NO_BYTES } : { ...item, source: NO_BYTES, siblings: [] };
 }
 
 /** Changes on top of a page; a null item is a deletion. */

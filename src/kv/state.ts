@@ -444,7 +444,8 @@ export class KvState implements KvReader {
   /** Scans the keys that are live at `timeMs`, with the changes of `above` (topmost first) applied. */
   scanAt(options: ScanOptions, above: readonly Overlay<Item>[], timeMs: number): ScanPage {
     const layers = this.#layers;
-    const cursor: Layers<Item>['cursor'] = (start, end, reverse) => layers.cursor(start, end, reverse, above);
+    const cursor: Layers<Item>['cursor'] = (start, end, reverse) =>
+      layers.cursor(start, end, reverse, above, options.keysOnly);
     try {
       return scanLayers({ cursor }, options, (item, key) => {
         return liveAt(timeMs, item.version < 0 ? this.#settledItem(key) : item);

@@ -293,6 +293,8 @@ export interface ScanOptions {
   readonly maxBytes: number;
   /** The number of skipped expired keys after which the page ends, even if it is empty; unbounded if absent. */
   readonly expiredMax?: number;
+  /** True if the bytes of strings are not needed. Their items may then have an empty `source`, but keep their size. */
+  readonly keysOnly?: boolean;
   /** Reports skipped tombstones and expired keys. Their number differs between replicas. */
   readonly onSkipped?: (keys: number) => void;
 }

@@ -126,7 +126,12 @@ export interface CheckpointReader {
    * Iterates over [start, end) in byte order, or with `isReverse` from the highest key down; a null `end` means no
    * upper bound. The iterator keeps files from being deleted until it is exhausted or its `return` is called.
    */
-  range(start: string, end: string | null, isReverse?: boolean): Iterable<readonly [key: string, value: Uint8Array]>;
+  range(
+    start: string,
+    end: string | null,
+    isReverse?: boolean,
+    borrows?: boolean,
+  ): Iterable<readonly [key: string, value: Uint8Array]>;
 }
 
 /** The state of one group as of its last checkpoint. */

@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { assert } from '../../base/assert.js';
+import { RangeReply } from '../../commands/range-reply.js';
 import { formatShortest } from '../../lua/numbers.js';
 import { isList, type Reply, type TypedReply } from '../../lua/reply.js';
 
@@ -230,10 +231,7 @@ export class ReplyWriter {
   /** Writes a double, which is a bulk string in RESP2. */
   double(value: number, text = formatShortest(value)): void {
     if (this.version === 3) return this.#line(44, text);
-    this.#header(36, text.length);
-    const buffer = this.#reserve(text.length + 2);
-    for (let at = 0; at < text.length; at++) buffer[this.#length++] = text.charCodeAt(at);
-    this.#crlf(buffer);
+    this.byteString(text);
   }
 
   bulk(source: Uint8Array, start = 0, end = source.length): void {
@@ -249,8 +247,14 @@ export class ReplyWriter {
   }
 
   /** Writes a byte string (one character per byte) as a bulk string. */
-  byteString(value: string): void {
-    this.bulk(Buffer.from(value, 'latin1'));
+  byteString(value: string, start = 0, end = value.length): void {
+    this.#header(36, end - start);
+    const buffer = this.#reserve(end - start + 2);
+    let at = this.#length;
+    if (end - start > LOOP_BYTES_MAX) at += buffer.write(value.slice(start, end), at, 'latin1');
+    else for (let from = start; from < end; from++) buffer[at++] = value.charCodeAt(from);
+    this.#length = at;
+    this.#crlf(buffer);
   }
 
   /** Writes human-readable text, such as INFO: a verbatim string in RESP3, a bulk string in RESP2. */
@@ -287,16 +291,32 @@ export class ReplyWriter {
 }
 
 /** Writes the reply of a call in the connection's protocol version. */
-export function writeReply(out: ReplyWriter, reply: Reply): void {
+export function writeReply(out: ReplyWriter, reply: Reply | RangeReply): void {
   if (reply === null) out.nil();
   else if (typeof reply === 'number' || typeof reply === 'bigint') out.integer(reply);
   else if (reply instanceof Uint8Array) out.bulk(reply);
   else if (isList(reply)) {
     out.array(reply.length);
     writeParts(out, reply);
-  } else if ('status' in reply) out.simple(reply.status);
+  } else if (reply instanceof RangeReply) writeRange(out, reply);
+  else if ('status' in reply) out.simple(reply.status);
   else if ('error' in reply) out.error(reply.error);
   else writeTyped(out, reply);
+}
+
+function writeRange(out: ReplyWriter, { bounds, length, parts, shape }: RangeReply): void {
+  const isNested = shape === 'pairs' && out.version === 3;
+  if (shape === 'map') out.map(length);
+  else if (shape === 'set') out.set(length);
+  else out.array(isNested ? length : parts.length);
+  for (let at = 0; at < parts.length; at++) {
+    const part = parts[at] as RangeReply['parts'][number];
+    if (isNested && at % 2 === 0) out.array(2);
+    if (typeof part === 'number') out.double(part);
+    else if (typeof part === 'string') out.byteString(part, bounds[2 * at], bounds[2 * at + 1]);
+    else out.bulk(part, bounds[2 * at], bounds[2 * at + 1]);
+    out.endPart();
+  }
 }
 
 function writeParts(out: ReplyWriter, parts: readonly Reply[]): void {

@@ -15,6 +15,7 @@ import { asin, atan2, cos, sin } from './trigonometry.js';
 const EARTH_RADIUS = 6_372_797.560856;
 const MAP_HALF_WIDTH = 20_037_726.37;
 const RADIANS = Math.PI / 180;
+const ROUNDING_MARGIN_METRES = 0.01;
 
 export interface Area {
   /** The position from which distances are measured. */
@@ -39,6 +40,18 @@ export function distance(one: Position, other: Position): number {
   return 2 * EARTH_RADIUS * asin(Math.sqrt(along * along + cos(from) * cos(to) * across * across));
 }
 
+/**
+ * True if two positions are certainly more than `metres` apart. It spares most candidates the exact trigonometry. The
+ * margin far exceeds the error of `Math`, so no result depends on the version of V8.
+ */
+function isFarBeyond(one: Position, other: Position, metres: number): boolean {
+  const across = Math.sin(((other.longitude - one.longitude) * RADIANS) / 2);
+  const along = Math.sin(((other.latitude - one.latitude) * RADIANS) / 2);
+  const scale = Math.cos(one.latitude * RADIANS) * Math.cos(other.latitude * RADIANS);
+  const chord = 2 * EARTH_RADIUS * Math.sqrt(along * along + scale * across * across);
+  return chord > metres + ROUNDING_MARGIN_METRES;
+}
+
 /** Bounds the positions within a half-width and a half-height of the centre. The edge nearer to a pole is the wider. */
 function boundsAround({ latitude, longitude }: Position, halfWidth: number, halfHeight: number): Bounds {
   const rise = halfHeight / EARTH_RADIUS / RADIANS;
@@ -54,6 +67,7 @@ export function circle(centre: Position, radius: number): Area {
     bounds: boundsAround(centre, radius, radius),
     reach: radius,
     distanceOf(position) {
+      if (isFarBeyond(centre, position, radius)) return null;
       const metres = distance(centre, position);
       return metres > radius ? null : metres;
     },

@@ -1,5 +1,6 @@
 import type { CollectionType, KeyString } from '../types.js';
 import type { DirectWrites } from './direct-writes.js';
+import type { PairSpans } from './element-sink.js';
 import type { Meter } from './meter.js';
 
 /** The longest sub-key. With its prefix it stays below the store's limit for keys. */
@@ -65,4 +66,6 @@ export interface Collection extends Meter {
    * scan opens a cursor in each run of the store, which costs as much as ten or more point reads.
    */
   scan(range: RecordRange): readonly SubRecord[];
+  /** Visits the records whose sub-keys begin with the byte `prefix`, in order. It reads `pageRecords` at a time. */
+  visit(prefix: number, pageRecords: number, onRecord: (record: PairSpans) => void): void;
 }

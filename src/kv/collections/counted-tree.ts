@@ -142,6 +142,23 @@ export class CountedTree {
     for (let index = from; index >= 0 && index < this.length; index += reverse ? -1 : 1) yield this.at(index);
   }
 
+  /** Visits `count` elements from an index towards either end, as spans of their leaves. */
+  visit(
+    from: number,
+    count: number,
+    reverse: boolean,
+    onElement: (leaf: Node, start: number, end: number) => void,
+  ): void {
+    const step = reverse ? -1 : 1;
+    const stop = from + step * count;
+    for (let index = from; index !== stop;) {
+      const { node, start, end } = this.#leafAt(index);
+      const leafStop = reverse ? Math.max(start - 1, stop) : Math.min(end, stop);
+      for (; index !== leafStop; index += step)
+        onElement(node, startOf(node, index - start), startOf(node, index - start + 1));
+    }
+  }
+
   /** Searches `count` elements from an index towards either end. Returns the index of the first equal one, or -1. */
   find(value: Uint8Array, from: number, count: number, reverse: boolean): number {
     const step = reverse ? -1 : 1;

@@ -3,8 +3,10 @@
  * Redis keeps a small hash in that order, and applications have come to rely on it. Fields with an expiry lie in a
  * second table (expiring-fields.ts), and are absent for all methods once they have expired.
  */
+import { assert } from '../../base/assert.js';
 import type { Prng } from '../../base/prng.js';
 import type { Collection } from './collection.js';
+import type { ElementSink, PairSpans } from './element-sink.js';
 import { ExpiringFields, type ExpiringEntry } from './expiring-fields.js';
 import { EXPIRY_FIELD } from './field-expiry.js';
 import {
@@ -26,6 +28,11 @@ const LISTPACK_FIELDS_MAX = 512;
 const LISTPACK_BYTES_MAX = 64;
 /** The limit for the bytes that are read at once to restore the order of insertion. */
 const ORDERED_BYTES_MAX = 8 * 1024 * 1024;
+
+/** The ordinal of each field with its index in the low bits. Numbers sort natively, without a call per comparison. */
+const sortKeys = new Float64Array(LISTPACK_FIELDS_MAX);
+
+export type FieldParts = 'names' | 'values' | 'both';
 
 export interface HashEntry extends Entry {
   /** The field's expiry in milliseconds since 1970; absent if the field is persistent. */
@@ -168,6 +175,32 @@ export class Hash {
     else {
       if (this.#persistent > 0) yield* this.#table.pages();
       yield* this.#expiring?.pages() ?? [];
+    }
+  }
+
+  /** Passes the names of all fields, their values, or both to `sink`, in the order of `pages`. */
+  emit(sink: ElementSink, parts: FieldParts): void {
+    const emit = ({ key, keyEnd, keyStart, value, valueEnd, valueStart }: PairSpans): void => {
+      if (parts !== 'values') sink.bytes(key, keyStart, keyEnd);
+      if (parts !== 'names') sink.bytes(value, valueStart, valueEnd);
+    };
+    if (!this.isOrdered) return this.#visit(emit);
+    const fields: PairSpans[] = [];
+    this.#visit((field, ordinal) => {
+      sortKeys[fields.length] = ordinal * LISTPACK_FIELDS_MAX + fields.length;
+      fields.push(field);
+    });
+    assert(fields.length <= LISTPACK_FIELDS_MAX, 'an ordered hash is small');
+    sortKeys.subarray(0, fields.length).sort();
+    for (let at = 0; at < fields.length; at++)
+      emit(fields[(sortKeys[at] as number) & (LISTPACK_FIELDS_MAX - 1)] as PairSpans);
+  }
+
+  #visit(onField: (field: PairSpans, ordinal: number) => void): void {
+    if (this.#persistent > 0) this.#table.visit(onField);
+    for (const page of this.#expiring?.pages() ?? []) {
+      for (const { member: key, tag, value } of page)
+        onField({ key, keyStart: 0, keyEnd: key.length, value, valueStart: 0, valueEnd: value.length }, tag);
     }
   }
 

@@ -1,6 +1,7 @@
 /** A list is one positional CountedTree of its elements, from left to right. It uses no header fields. */
 import type { Collection } from './collection.js';
 import { CountedTree, type TreeEdit } from './counted-tree.js';
+import type { ElementSink } from './element-sink.js';
 import { ALLOCATION_WORK, HEAP } from './meter.js';
 
 export type ListEnd = 'left' | 'right';
@@ -34,6 +35,11 @@ export class List {
     for (let index = from; index >= 0 && index < this.length; index += towards === 'right' ? 1 : -1) {
       yield this.at(index);
     }
+  }
+
+  /** Passes `count` elements from an index on to `sink`. */
+  emit(sink: ElementSink, first: number, count: number): void {
+    this.#tree.visit(first, count, false, (leaf, start, end) => sink.bytes(leaf, start, end));
   }
 
   /** Yields the indexes of the elements that equal `value`, among the `count` elements nearest to one end. */

@@ -7,13 +7,21 @@
  * The first four bytes after the prefix are the member's position. Records are ordered by position, which does not
  * depend on the other members, so a position is a SCAN cursor that needs no state and is valid at every replica.
  */
-import { latin1ToBytes, readVarint, varintSize, writeVarint, type Cursor } from '../../../native-like/bytes/index.js';
+import {
+  latin1Slice,
+  latin1ToBytes,
+  readVarint,
+  varintSize,
+  writeVarint,
+  type Cursor,
+} from '../../../native-like/bytes/index.js';
 import { keyHash } from '../../../native-like/key-hash/index.js';
 import type { Prng } from '../../base/prng.js';
 import { SegmentedMap } from '../../base/segmented-map.js';
 import { sha256 } from '../../base/sha256.js';
 import { recentString } from '../recent-strings.js';
 import type { Collection, SubKey, SubRecord } from './collection.js';
+import type { ByteSource, ElementSink, PairSpans } from './element-sink.js';
 import { HEAP, mapMetered } from './meter.js';
 import { allocateRecord } from './record-slabs.js';
 import { sampleIndexes } from './sampling.js';
@@ -27,7 +35,8 @@ export const ELEMENT_BYTES_MAX_FIELD = 1;
 const INLINE_BYTES_MAX = 64;
 const POSITION_BYTES = 4;
 const POSITIONS = 2 ** 32;
-const MEMBER_AT = 1 + POSITION_BYTES;
+/** The offset of a short member in its sub-key. */
+export const MEMBER_AT = 1 + POSITION_BYTES;
 
 /** Bounds of one scan, which reads its records into memory. */
 const PAGE_RECORDS = 4096;
@@ -200,6 +209,30 @@ export class MemberTable {
     } while (cursor !== 0);
   }
 
+  /** Visits all members with their values, in the order of `pages`. */
+  visit(onEntry: (entry: PairSpans, tag: number) => void): void {
+    this.#collection.visit(this.#prefix, this.#scanRecordsMax(), (spans) => {
+      const { key, keyStart, value } = spans;
+      reading.at = spans.valueStart;
+      const tag = readVarint(value, reading);
+      if (isDigest(key, keyStart)) {
+        const memberBytes = readVarint(value, reading);
+        spans.key = value;
+        spans.keyStart = reading.at;
+        spans.keyEnd = reading.at += memberBytes;
+      } else spans.keyStart += MEMBER_AT;
+      spans.valueStart = reading.at;
+      onEntry(spans, tag);
+    });
+  }
+
+  /** Like `memberAt`, for the sub-key in a span of `source`. */
+  emitMember(source: Uint8Array, start: number, end: number, sink: ElementSink): void {
+    if (!isDigest(source, start)) return sink.bytes(source, start + MEMBER_AT, end);
+    const member = this.memberAt(latin1Slice(source, start, end));
+    sink.bytes(member, 0, member.length);
+  }
+
   all(): Entry[] {
     const entries: Entry[] = [];
     for (const page of this.pages()) for (const entry of page) entries.push(this.kept(entry));
@@ -299,8 +332,9 @@ function uint32At(text: string, at: number): number {
   return (high | (text.charCodeAt(at + 2) << 8) | text.charCodeAt(at + 3)) >>> 0;
 }
 
-function isDigest(subKey: SubKey): boolean {
-  return (subKey.charCodeAt(POSITION_BYTES) & 1) === 1;
+function isDigest(subKey: ByteSource, start = 0): boolean {
+  const at = start + POSITION_BYTES;
+  return ((typeof subKey === 'string' ? subKey.charCodeAt(at) : (subKey[at] as number)) & 1) === 1;
 }
 
 function entryOf([subKey, record]: SubRecord): Entry {

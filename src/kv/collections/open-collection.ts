@@ -5,6 +5,7 @@ import { PREFIX, PREFIX_END, type KvBase } from '../records.js';
 import type { CollectionType, Item, KeyString, ValueRef } from '../types.js';
 import { SUB_KEY_BYTES_MAX, type Collection, type RecordRange, type SubKey, type SubRecord } from './collection.js';
 import type { DirectWrites } from './direct-writes.js';
+import type { PairSpans } from './element-sink.js';
 import { ID_BYTES, prefixOf, type ElementScan } from './elements.js';
 import { decodeHeader, headerSize, PACKED, writeHeader, type Header } from './header.js';
 import { expectRecords, UNMETERED, type Meter } from './meter.js';
@@ -185,6 +186,22 @@ export class OpenCollection implements Collection, Header {
     const start = this.#prefix + (range.start === '' ? '\0' : range.start);
     const end = range.end === null ? prefixOf(this.id + 1) : this.#prefix + range.end;
     return this.#elements.scan({ ...range, start, end }).map(([key, value]) => [key.slice(ID_BYTES), value]);
+  }
+
+  visit(prefix: number, pageRecords: number, onRecord: (record: PairSpans) => void): void {
+    if (this.#packed !== null) {
+      this.#chargeSearch(this.#packed);
+      return this.#packed.visit(prefix, onRecord);
+    }
+    const end = this.#prefix + String.fromCharCode(prefix + 1);
+    for (let start = this.#prefix + String.fromCharCode(prefix); ; start += '\0') {
+      const records = this.#elements.scan({ start, end, limit: pageRecords });
+      for (const [key, value] of records) {
+        onRecord({ key, keyStart: ID_BYTES, keyEnd: key.length, value, valueStart: 0, valueEnd: value.length });
+        start = key;
+      }
+      if (records.length < pageRecords) return;
+    }
   }
 
   #unpack(packed: PackedRecords): void {

@@ -1,7 +1,9 @@
 import { latin1Write, readVarint, varintSize, writeVarint } from '../../../native-like/bytes/index.js';
+import { assert } from '../../base/assert.js';
 import { copyBytes } from '../byte-writer.js';
 import { recentString } from '../recent-strings.js';
 import type { RecordRange, SubKey, SubRecord } from './collection.js';
+import type { PairSpans } from './element-sink.js';
 
 /** A changed record, which takes the place of the stored bytes [from, to). A null value is a deletion. */
 interface Change {
@@ -98,6 +100,21 @@ export class PackedRecords {
     }
     if (reverse === true) records.reverse();
     return records.length > limit ? records.slice(0, limit) : records;
+  }
+
+  /** See Collection.visit. */
+  visit(prefix: number, onRecord: (record: PairSpans) => void): void {
+    assert(this.#changes === null, 'only a read visits records');
+    const source = this.#source;
+    for (this.at = this.#start; this.at < this.#end;) {
+      const keyBytes = readVarint(source, this);
+      const keyStart = this.at;
+      const keyEnd = (this.at += keyBytes);
+      const valueBytes = readVarint(source, this);
+      const valueStart = this.at;
+      const valueEnd = (this.at += valueBytes);
+      if (source[keyStart] === prefix) onRecord({ key: source, keyStart, keyEnd, value: source, valueStart, valueEnd });
+    }
   }
 
   /** Writes the records with their changes into the `bytes` bytes from `start` on. */

@@ -17,11 +17,14 @@ import { createPrng, type Prng } from '../../base/prng.js';
 import { addNew, SegmentedMap } from '../../base/segmented-map.js';
 import { REDIS_7_4_LEVEL } from '../feature-level.js';
 import { parseInt64 } from '../integer.js';
+import type { ValueRef } from '../types.js';
 import type { Collection, SubKey } from './collection.js';
+import type { ElementSink } from './element-sink.js';
 import {
   chargeKept,
   ELEMENT_BYTES_MAX_FIELD,
   LENGTH_MAX_FIELD,
+  MEMBER_AT,
   MemberTable,
   raiseHighWaterMarks,
   type EntryPage,
@@ -50,6 +53,7 @@ const SURCHARGE = { slot: 15, remember: 100 } as const;
 /** The heap of a decoded chunk, and of a remembered member, besides the characters of the sub-keys. */
 const CHUNK_HEAP_BYTES = 2 * HEAP.entry + CHUNK_SLOTS * (HEAP.slot + HEAP.string);
 const REMEMBERED_HEAP_BYTES = HEAP.entry + HEAP.string;
+const MINUS = 0x2d;
 const EMPTY = new Uint8Array(0);
 
 export type MemberPages = Generator<readonly Uint8Array[]>;
@@ -251,6 +255,21 @@ export class MemberSet {
     for (const page of inPages(this.#members(() => true))) yield this.#isIntset ? inIntsetOrder(page) : page;
   }
 
+  /** Passes all members to `sink`, in the order of `pages`. */
+  emit(sink: ElementSink): void {
+    const integers: ValueRef[] | null = this.#isIntset ? [] : null;
+    for (let number = 0; number * CHUNK_SLOTS < this.length; number++) {
+      const source = this.collection.get(chunkKey(number)) ?? EMPTY;
+      for (let end = 0; end < source.length;) {
+        const start = end + 1;
+        end = start + (source[end] as number);
+        if (integers === null) this.#table.emitMember(source, start, end, sink);
+        else integers.push({ source, start: start + MEMBER_AT, end });
+      }
+    }
+    for (const { end, source, start } of integers?.sort(compareDecimals) ?? []) sink.bytes(source, start, end);
+  }
+
   all(): Uint8Array[] {
     const members: Uint8Array[] = [];
     for (const page of this.pages()) for (const member of page) members.push(this.#kept(member));
@@ -350,6 +369,17 @@ export function inIntsetOrder(members: readonly Uint8Array[]): readonly Uint8Arr
     numbered.push({ member, number });
   }
   return numbered.sort((a, b) => (a.number < b.number ? -1 : 1)).map(({ member }) => member);
+}
+
+/** Compares integers in canonical decimal form by their value. */
+function compareDecimals(one: ValueRef, other: ValueRef): number {
+  const sign = one.source[one.start] === MINUS ? -1 : 1;
+  if (sign < 0 !== (other.source[other.start] === MINUS)) return sign;
+  const length = one.end - one.start;
+  let order = length - (other.end - other.start);
+  for (let at = 0; order === 0 && at < length; at++)
+    order = (one.source[one.start + at] as number) - (other.source[other.start + at] as number);
+  return sign * order;
 }
 
 function integerOf(member: Uint8Array): bigint | null {

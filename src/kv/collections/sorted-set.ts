@@ -11,6 +11,7 @@ import { assertDefined } from '../../base/assert.js';
 import type { Prng } from '../../base/prng.js';
 import type { Collection } from './collection.js';
 import { CountedTree } from './counted-tree.js';
+import type { ElementSink } from './element-sink.js';
 import {
   ELEMENT_BYTES_MAX_FIELD,
   LENGTH_MAX_FIELD,
@@ -117,10 +118,7 @@ export class SortedSet {
   at(rank: number): ScoredMember {
     const element = this.#tree.at(rank);
     this.collection.charge(WORK.element + Math.floor((element.length - SCORE_BYTES) / WORK.readBytesPerUnit));
-    const member = element.subarray(SCORE_BYTES);
-    const score = decodeScore(element);
-    if (score !== 0 || this.collection.field(HAS_NEGATIVE_ZERO_FIELD) === 0) return { member, score };
-    return { member, score: assertDefined(this.scoreOf(member), 'the table has each member of the tree') };
+    return { member: element.subarray(SCORE_BYTES), score: this.#scoreIn(element, 0, element.length) };
   }
 
   /** Iterates upwards from a rank. The set must not change meanwhile. */
@@ -131,6 +129,23 @@ export class SortedSet {
   /** The `count` members from rank `first` upwards; with `reverse`, the same members from the highest down. */
   *range(first: number, count: number, reverse = false): Generator<ScoredMember, void> {
     for (let at = 0; at < count; at++) yield this.at(reverse ? first + count - 1 - at : first + at);
+  }
+
+  /** Passes the members of `range` to `sink`, with `withScores` each followed by its score. */
+  emit(sink: ElementSink, first: number, count: number, reverse: boolean, withScores: boolean): void {
+    if (count === 0) return;
+    this.#tree.visit(reverse ? first + count - 1 : first, count, reverse, (leaf, start, end) => {
+      sink.bytes(leaf, start + SCORE_BYTES, end);
+      if (withScores) sink.score(this.#scoreIn(leaf, start, end));
+    });
+  }
+
+  /** The score of the tree's element in a span of `source`. */
+  #scoreIn(source: Uint8Array, start: number, end: number): number {
+    const score = decodeScore(source, start);
+    if (score !== 0 || this.collection.field(HAS_NEGATIVE_ZERO_FIELD) === 0) return score;
+    const member = source.subarray(start + SCORE_BYTES, end);
+    return assertDefined(this.scoreOf(member), 'the table has each member of the tree');
   }
 
   /** Draws `count` members uniformly. Distinct members need `count <= length`. */

@@ -124,10 +124,10 @@ export class RunStore implements CheckpointStore {
     return this.#readable.has(key);
   }
 
-  *range(start: string, end: string | null, isReverse = false): Generator<Pair, void> {
+  *range(start: string, end: string | null, isReverse = false, borrows = false): Generator<Pair, void> {
     const version = this.#pin();
     try {
-      yield* version.pairs(...spanOf(start, end), isReverse);
+      yield* version.pairs(...spanOf(start, end), isReverse, borrows);
     } finally {
       this.#versions.unpin(version);
     }

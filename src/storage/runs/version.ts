@@ -61,8 +61,8 @@ export class Version implements VersionContent {
     return this.runs.reduce((end, run) => higher(end, run.at(-1)?.end ?? ''), last ? successor(last[0]) : '');
   }
 
-  /** Iterates over the live pairs in [start, end). The caller pins the version. */
-  *pairs(start: string, end: string, isReverse: boolean): Generator<Pair, void> {
+  /** Iterates over the live pairs in [start, end). The caller pins the version. A borrowed value lasts one step. */
+  *pairs(start: string, end: string, isReverse: boolean, borrows = false): Generator<Pair, void> {
     const cursor = new MergeCursor(this.runs, start, end, isReverse);
     try {
       if (this.bottom !== null) {
@@ -76,7 +76,7 @@ export class Version implements VersionContent {
         }
       }
       for (let record = cursor.skipTombstones(); record !== null; record = cursor.skipTombstones()) {
-        yield [record.key, record.copyValue()];
+        yield [record.key, borrows ? record.peekValue() : record.copyValue()];
         cursor.advance();
       }
     } finally {

@@ -10,7 +10,8 @@ import { stringOf, wordOf } from '../../../commands/arguments.js';
 import type { Arguments, CallSpec, OperationContext, OperationForm } from '../../../commands/definition.js';
 import { FALLBACKS } from '../../../commands/fallbacks.js';
 import { LIGHT } from '../../../commands/light.js';
-import { readCall } from '../../../commands/read.js';
+import type { RangeReply } from '../../../commands/range-reply.js';
+import { readCall, readForEncoding } from '../../../commands/read.js';
 import { isError, WRONG_TYPE, type ErrorReply } from '../../../commands/replies.js';
 import { COMPARISON_LEVEL } from '../../../commands/strings.js';
 import { callNamed, COLLECTIONS_LEVEL, keysOf, sizeError, type SizeLimits } from '../../../commands/table.js';
@@ -161,7 +162,7 @@ function readCommandOf(spec: CallSpec): AnyReadCommand {
   // Strings of several partitions are fetched instead, and idle times are known only at the client's replica.
   const runsAtPartition = spec.level >= COLLECTIONS_LEVEL || (first > 0 && first === last && spec.lookup !== 'silent');
   const availability = availabilityOf(spec);
-  return readCommand<Arguments, Reply>({
+  return readCommand<Arguments, Reply | RangeReply>({
     ...spec,
     ...availability,
     kind: 'read',
@@ -171,7 +172,7 @@ function readCommandOf(spec: CallSpec): AnyReadCommand {
     },
     ...(runsAtPartition && { call: (args: Arguments) => ({ name: spec.name, args }) }),
     keysIn: (args) => keysOf(spec, args),
-    look: (reader, args) => readCall(reader, spec, args),
+    look: (reader, args) => readForEncoding(reader, spec, args),
     answer: writeReply,
   });
 }

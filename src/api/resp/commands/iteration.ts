@@ -99,10 +99,13 @@ function prepareScan(request: Request, client: Client): ScanState | Refusal {
   };
 }
 
+/** A page has COUNT keys among those with the literal prefix of the pattern. */
 function pageOf({ count, pattern, start }: ScanState): ScanOptions {
+  const range = candidates(pattern ?? '*');
   return {
-    start,
-    end: null,
+    start: start > range.start ? start : range.start,
+    end: range.end,
+    keysOnly: true,
     limit: count,
     maxBytes: pagePerMatch(pattern ?? '*').maxBytes,
     expiredMax: LIMITS.scanKeys,

@@ -71,6 +71,7 @@ function tooLarge(): KvorumError {
 function pageOf(reader: KvReader, range: ScanOptions, keysOnly: boolean): Fields<'peer.ClientState'> | KvorumError {
   const { items, next } = reader.scan({
     ...range,
+    keysOnly,
     limit: Math.min(Math.max(range.limit, 1), LIMITS.scanKeys),
     maxBytes: Math.min(range.maxBytes, LIMITS.scanBytes),
     expiredMax: LIMITS.scanKeys, // This bound is not part of the wire request.

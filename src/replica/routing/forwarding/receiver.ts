@@ -5,7 +5,10 @@ import { KvorumError } from '../../../base/errors/error.js';
 import type { Scheduler } from '../../../base/scheduler.js';
 import { ARGUMENT_HEAP_BYTES, heapReason, type BudgetLimits } from '../../../commands/budget.js';
 import { keysOfCall } from '../../../commands/command-keys.js';
+import { RangeReply } from '../../../commands/range-reply.js';
+import { readForEncoding } from '../../../commands/read.js';
 import { encodeReplies } from '../../../commands/reply-codec.js';
+import { ALL_CALLS } from '../../../commands/table.js';
 import type { Reply } from '../../../commands/types.js';
 import type { ClientMessage } from '../../../engines/messages.js';
 import { asCommand, BatchReader } from '../../../kv/batch-reader.js';
@@ -74,7 +77,7 @@ const TOO_LARGE_TO_FORWARD = {
 };
 
 interface CallAnswer {
-  readonly reply: Reply;
+  readonly reply: Reply | RangeReply;
   /** Undefined if the reply does not fit an answer. */
   readonly encoded: Uint8Array | undefined;
 }
@@ -158,7 +161,8 @@ export class ForwardedRequests {
     if (share === undefined || share.admits(kind)) {
       const run = (): CallAnswer => this.#run(keyspace, reader, call);
       const { encoded, reply } = share === undefined ? run() : share.run(kind, run);
-      if (options.holds === true && wakesNobody(reply) && this.#hold(keyspace, request, answer, untilMs)) return;
+      const mayHold = options.holds === true && !(reply instanceof RangeReply) && wakesNobody(reply);
+      if (mayHold && this.#hold(keyspace, request, answer, untilMs)) return;
       answer.state(reader, options, encoded);
     } else if (clock.monotonicMs() < untilMs) {
       share.wait(kind, () => this.#read(keyspace, request, answer, untilMs));
@@ -189,7 +193,11 @@ export class ForwardedRequests {
   }
 
   #run(keyspace: Keyspace, reader: KvReader, call: CallRequest): CallAnswer {
-    const reply = runReadCall(reader, call, keyspace.limits, isPartition(keyspace));
+    const spec = ALL_CALLS.get(call.name);
+    const reply =
+      spec?.readRange === undefined
+        ? runReadCall(reader, call, keyspace.limits, isPartition(keyspace))
+        : readForEncoding(reader, spec, call.args);
     const encoded = encodeReplies([reply], new ReportingWriter(this.#host.keepAlive));
     if (encoded.length <= REPLY_BYTES_MAX) return { reply, encoded };
     // The sender can fetch strings and run the call itself, but it cannot fetch elements.

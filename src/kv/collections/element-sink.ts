@@ -1,0 +1,18 @@
+/** Immutable bytes, as an array or as a byte string. */
+export type ByteSource = Uint8Array | string;
+
+/** Receives the elements of a range as spans of their records, which spares a view or a copy for each. */
+export interface ElementSink {
+  bytes(source: ByteSource, start: number, end: number): void;
+  score(score: number): void;
+}
+
+/** A sub-key or a member, and its value, as spans of stored bytes. */
+export interface PairSpans {
+  key: ByteSource;
+  keyStart: number;
+  keyEnd: number;
+  readonly value: Uint8Array;
+  valueStart: number;
+  readonly valueEnd: number;
+}
