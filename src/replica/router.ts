@@ -9,7 +9,7 @@ import type { FeatureLevels } from '../wire/handshake.js';
 import type { Keyspace } from './keyspace.js';
 import type { SessionTokens } from './session-tokens.js';
 import type { SystemControl } from './system-control.js';
-import type { TimeShare } from './time-share.js';
+import type { FairShare } from './fair-share.js';
 import type { Accounts } from './accounts/accounts.js';
 
 export type * from './group-admin.js';
@@ -146,7 +146,7 @@ export interface Router {
   /** Reports that a request of at least LIMITS.largeValueBytes is arriving, which may stall the replica. */
   onLargeData?(): void;
   /** Decides when heavy reads run. Without it they run at once. */
-  readonly share?: TimeShare;
+  readonly share?: FairShare;
   links(): readonly PeerLinkStatus[];
   /** This replica's metrics in the Prometheus text format. */
   metricsText(): Promise<string>;

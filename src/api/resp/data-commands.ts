@@ -165,7 +165,7 @@ export class DataCommands {
     const slots = this.#executedSlots;
     if (replies.pendingWrites === 0) slots.length = 0;
     while ((slots[0] ?? Infinity) < replies.slots.head) slots.shift();
-    return server.router.share?.window.admits(slots.length, nowMs) === false;
+    return server.router.share?.admitsPipelined(slots.length, nowMs) === false;
   }
 
   #startWrite(command: WriteCommand, nowMs: number): void {
@@ -183,10 +183,10 @@ export class DataCommands {
   #entersLane(): boolean {
     const connection = this.#connection;
     const { keyspace, principal, replies, server } = connection;
-    const lane = server.router.share?.readers;
-    if (lane === undefined || !principal.onlyReads(keyspace.name)) return true;
+    const { share } = server.router;
+    if (share === undefined || !principal.onlyReads(keyspace.name)) return true;
     if (replies.pendingWrites > 0) return false;
-    this.isHeld = !lane.enter(() => {
+    this.isHeld = !share.enterAsReader(() => {
       this.isHeld = false;
       connection.scheduleFlush();
     });
@@ -198,7 +198,7 @@ export class DataCommands {
   onWriteAnswered(token: number): void {
     if (token !== this.#laneSlot || token < 0) return;
     this.#laneSlot = -1;
-    this.#connection.server.router.share?.readers.leave();
+    this.#connection.server.router.share?.leaveAsReader();
   }
 
   /**

@@ -4,7 +4,7 @@ import type { KeyString, KvReader } from '../../kv/types.js';
 import { asReadError } from '../../replica/damage-errors.js';
 import type { Keyspace, ReadWaiter } from '../../replica/router.js';
 import { isFetched, isStillValid, ReadFloor } from '../../replica/routing/route/read-floor.js';
-import type { TimeShare } from '../../replica/time-share.js';
+import type { FairShare } from '../../replica/fair-share.js';
 import { GET } from './commands/calls.js';
 import type { AnyReadCommand } from './commands/command.js';
 import type { PlacedSession } from './placed-session.js';
@@ -62,7 +62,7 @@ export class ReadOrder {
   /** The slot of the last write. */
   lastWrite = -1;
   readonly #connection: ReadingConnection;
-  readonly #share: TimeShare | undefined;
+  readonly #share: FairShare | undefined;
   readonly #start: StartRead;
   readonly #floor = new ReadFloor();
   /** The reads that have come back and are not served yet, by slot. */
@@ -78,7 +78,7 @@ export class ReadOrder {
   #isPostponed = false;
   #isRepeatDue = false;
 
-  constructor(connection: ReadingConnection, share: TimeShare | undefined, start: StartRead) {
+  constructor(connection: ReadingConnection, share: FairShare | undefined, start: StartRead) {
     this.#connection = connection;
     this.#share = share;
     this.#start = start;

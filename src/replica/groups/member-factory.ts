@@ -35,7 +35,7 @@ import type { ReplicaOptions } from '../replica-options.js';
 import { SemisyncMember } from './semisync/member.js';
 import { semisyncOptions } from './semisync/options.js';
 import type { TickCounter } from './common/tick-counter.js';
-import type { TimeShare } from '../time-share.js';
+import type { FairShare } from '../fair-share.js';
 import type { Holder } from '../accounts/account.js';
 import type { Accounts } from '../accounts/accounts.js';
 
@@ -53,7 +53,7 @@ export interface MemberHost {
   keepAlive(): void;
   /** Called repeatedly while a leaderless member catches up, or sends a full sync. */
   onCatchUp(): void;
-  readonly share: TimeShare;
+  readonly share: FairShare;
   dueMs(nowMs: number): number;
   send(group: GroupId, message: EngineMessage): void;
   onFailed(group: GroupId, error: unknown): void;

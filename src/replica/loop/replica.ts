@@ -52,7 +52,7 @@ import { createReplicaStats } from '../groups/common/stats.js';
 import { SYSTEM_CONFIG, SystemGroup, type SystemGroupOptions } from '../control/system/system-group.js';
 import { SYSTEM_GROUP } from '../control/system/records.js';
 import { TickTimer } from './tick-timer.js';
-import { TimeShare } from '../time-share.js';
+import { FairShare } from '../fair-share.js';
 import { Turns } from './turns.js';
 import { RestartToRepair } from '../control/repair/directory.js';
 import { Repair } from '../control/repair/repair.js';
@@ -110,7 +110,7 @@ export class Replica implements ReplicaView {
   /** Sends due heartbeats from within a long command, so that no election timeout fires (keep-alive.ts). */
   readonly keepAlive: () => void;
   readonly #keepAlive: KeepAlive;
-  readonly share: TimeShare;
+  readonly share: FairShare;
   readonly #deadlines: DeadlineDelay;
   readonly #outbox: Outbox;
   readonly #turns: Turns;
@@ -409,9 +409,9 @@ export class Replica implements ReplicaView {
     });
   }
 
-  #createShare({ topology }: ReplicaOptions): TimeShare {
+  #createShare({ topology }: ReplicaOptions): FairShare {
     const { commandTimeMs } = topology.limits;
-    return new TimeShare({ clock: this.#clock, scheduler: this.#scheduler, commandTimeMs, keepAlive: this.keepAlive });
+    return new FairShare({ clock: this.#clock, scheduler: this.#scheduler, commandTimeMs, keepAlive: this.keepAlive });
   }
 
   #createReadRounds({ prng, self, topology, transport }: ReplicaOptions): SharedReadRounds {

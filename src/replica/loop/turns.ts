@@ -7,7 +7,7 @@ import type { Log, LogRecord } from '../../storage/storage.js';
 import type { Envelope } from '../../transport/transport.js';
 import type { AnyMember } from '../groups/any-member.js';
 import type { GroupMember, MemberOutput, MemberRecords } from '../groups/group-member.js';
-import { SLOW_MS } from '../time-share.js';
+import { SLOW_MS } from '../fair-share.js';
 import type { Outbox } from './outbox.js';
 import type { ReplicaStats } from '../groups/common/stats.js';
 import type { TickTimer } from './tick-timer.js';

@@ -18,7 +18,7 @@ import type { CallRequest, KeyString, KvReader } from '../../kv/types.js';
 import { scriptCache, scriptsFailure } from '../../lua/index.js';
 import type { Consistency, Keyspace, ReadOptions, ReadWaiter } from '../router.js';
 import { runSupplyCall, SUPPLY_CALL } from './supply.js';
-import type { TimeShare } from '../time-share.js';
+import type { FairShare } from '../fair-share.js';
 import { withoutUses } from '../../kv/eviction/no-touch.js';
 
 /**
@@ -61,7 +61,7 @@ export class ReadCall implements ReadWaiter {
   readonly #consistency: Consistency;
   readonly #waiter: ReadWaiter;
   readonly #call: CallRequest;
-  readonly #share: TimeShare | undefined;
+  readonly #share: FairShare | undefined;
   #options: ReadOptions;
   /** The missed keys of each partial copy in the current fetch. */
   readonly #misses: ReadonlySet<KeyString | null>[] = [];
@@ -74,7 +74,7 @@ export class ReadCall implements ReadWaiter {
     waiter: ReadWaiter,
     call: CallRequest,
     options: ReadOptions,
-    share?: TimeShare,
+    share?: FairShare,
   ) {
     this.#share = share;
     this.#keyspace = keyspace;

@@ -12,7 +12,7 @@ import type { SemisyncMember } from '../groups/semisync/member.js';
 import type { ClusterLevelView } from '../router.js';
 import type { Forwarder, HeldGroups } from './forwarding/index.js';
 import type { Repair } from '../control/repair/repair.js';
-import type { TimeShare } from '../time-share.js';
+import type { FairShare } from '../fair-share.js';
 import type { Accounts } from '../accounts/accounts.js';
 
 /** The part of a replica that routing uses. `Replica` in loop/ implements it. */
@@ -25,7 +25,7 @@ export interface ReplicaView {
   /** The smallest old-space limit among the members of the cluster; Infinity if none is known. */
   readonly smallestHeapBytes: number;
   readonly accounts: Accounts;
-  readonly share: TimeShare;
+  readonly share: FairShare;
   /** Sends heartbeats that are due, from within a long command. */
   readonly keepAlive: () => void;
   /** The system group; null if the replica knows only the keyspaces of its topology. */

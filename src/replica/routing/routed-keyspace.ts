@@ -34,7 +34,7 @@ import type {
   WriteOptions,
   WriteWaiter,
 } from '../router.js';
-import type { TimeShare } from '../time-share.js';
+import type { FairShare } from '../fair-share.js';
 import { HeldRequests } from './route/held-requests.js';
 
 export interface RoutedKeyspaceOptions {
@@ -42,7 +42,7 @@ export interface RoutedKeyspaceOptions {
   /** The longest time for which a request is held back. */
   readonly holdMs: number;
   readonly lineage?: LineageTracker;
-  readonly share?: TimeShare;
+  readonly share?: FairShare;
   /** As `GroupRouteOptions.switching`. */
   readonly switching?: ReadonlySet<unknown>;
 }

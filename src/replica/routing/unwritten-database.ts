@@ -12,7 +12,7 @@ import type { Consistency, Keyspace, ReadWaiter, Unwritten, WriteWaiter } from '
 import { limitsOfReads } from '../../commands/read.js';
 import { emptyCommand } from '../groups/execution/effects.js';
 import { Projection } from '../groups/execution/projection.js';
-import type { TimeShare } from '../time-share.js';
+import type { FairShare } from '../fair-share.js';
 import { keptCommand } from './kept-command.js';
 
 const NO_RECORDS: KvBase = { get: () => undefined, has: () => false, range: () => [] };
@@ -30,7 +30,7 @@ export interface UnwrittenDatabaseOptions extends Omit<Unwritten, 'empty'> {
   readonly name: string;
   readonly self: ReplicaId;
   /** Without it, every command runs at once. */
-  readonly share: TimeShare | undefined;
+  readonly share: FairShare | undefined;
   readonly keepAlive: () => void;
   level(): number;
   nowMs(): number;

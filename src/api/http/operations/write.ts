@@ -10,7 +10,7 @@ import type { Command, CommandResult, KeyString, KvReader, Operation, OperationR
 import type { Keyspace, WriteOptions, WriteWaiter } from '../../../replica/router.js';
 import { levelOptions } from './acknowledged.js';
 import { conditionAt, type WriteCondition } from '../schema/conditions.js';
-import type { ReaderLane } from '../../../replica/reader-lane.js';
+import type { FairShare } from '../../../replica/fair-share.js';
 import type { Exchange } from '../exchange.js';
 import { failOrForward, forwardedToLeader } from '../peers/forward.js';
 import { wrongType } from '../views/item.js';
@@ -48,23 +48,23 @@ export function submitCommand(
   exchange.isRepeatable = command.session !== undefined;
   if (forwardedToLeader(exchange, keyspace, 'write')) return;
   const responder = new WriteResponder(exchange, keyspace, withUser(exchange, command), options, answer);
-  const lane = exchange.principal.onlyReads(keyspace.name) ? exchange.router.share?.readers : undefined;
-  if (lane === undefined) responder.submit();
-  else submitInLane(lane, responder, (waiter) => keyspace.submit(command, waiter, 0, options));
+  const share = exchange.principal.onlyReads(keyspace.name) ? exchange.router.share : undefined;
+  if (share === undefined) responder.submit();
+  else submitInLane(share, responder, (waiter) => keyspace.submit(command, waiter, 0, options));
 }
 
 /** Submits the transaction of a user who may only read, once no other such one is running. */
-function submitInLane(lane: ReaderLane, responder: WriteWaiter, send: (waiter: WriteWaiter) => void): void {
-  if (!lane.enter(() => submitInLane(lane, responder, send))) return;
+function submitInLane(share: FairShare, responder: WriteWaiter, send: (waiter: WriteWaiter) => void): void {
+  if (!share.enterAsReader(() => submitInLane(share, responder, send))) return;
   const waiter: WriteWaiter = {
     onPut: () => undefined, // Not called: a reader writes nothing.
     onResult: (token, result) => {
       responder.onResult(token, result);
-      lane.leave();
+      share.leaveAsReader();
     },
     onError: (token, error) => {
       responder.onError(token, error);
-      lane.leave();
+      share.leaveAsReader();
     },
   };
   try {

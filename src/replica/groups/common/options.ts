@@ -11,7 +11,7 @@ import type { CheckpointQueue } from './checkpoint-queue.js';
 import type { MemtableBudget } from './memtable-budget.js';
 import type { RateLimiter } from './rate-limiter.js';
 import type { DiskRooms } from '../../disks/disk-rooms.js';
-import type { TimeShare } from '../../time-share.js';
+import type { FairShare } from '../../fair-share.js';
 
 /** The services and settings that a replica gives to each member, for every engine. */
 export interface MemberOptions {
@@ -78,7 +78,7 @@ export interface MemberOptions {
   /** Sends heartbeats during long work that blocks the event loop (loop/keep-alive.ts). */
   keepAlive?(): void;
   /** Makes a leader pause after a slow request. */
-  readonly share?: TimeShare;
+  readonly share?: FairShare;
   /** The time with which request deadlines are compared, which long commands hold back (loop/deadline-delay.ts). */
   dueMs?(nowMs: number): number;
   /** Called every few milliseconds of a long entry, until the member has caught up. An exception stops the replica. */

@@ -20,8 +20,7 @@ import { Projection } from './projection.js';
 import { withReceipt, type Receipt } from './receipt.js';
 import { decodeRequest, isRequest, type Request } from './request.js';
 import { Slice, type AdmitStaged } from './slice.js';
-import { TurnAllowance } from './turn-allowance.js';
-import { EXECUTED, SLOW_MS, type TimeShare } from '../../time-share.js';
+import { beginTurn, EXECUTED, SLOW_MS, type FairShare, type IsTurnOver } from '../../fair-share.js';
 import { isDamage } from '../../damage-errors.js';
 
 const MIB = 1024 * 1024;
@@ -98,7 +97,7 @@ export interface ExecutorOptions {
   /** Sends heartbeats during long work. */
   readonly keepAlive: () => void;
   /** Without it, no request waits for a pause, and none is hurried. */
-  readonly share?: TimeShare | undefined;
+  readonly share?: FairShare | undefined;
   readonly wake: () => void;
 }
 
@@ -146,8 +145,6 @@ export class Executor {
   #barrier = 0;
   #progressMs = 0;
   #slices = 0;
-  /** True while the queue waits for the end of the pause after a slow request. */
-  #isPaused = false;
   /** The first damage that a call has met. */
   #damage: KvorumError | null = null;
 
@@ -234,16 +231,16 @@ export class Executor {
     if (this.isIdle || !this.checkLeadership()) return;
     const { clock, wake } = this.#options;
     const log = this.#options.log() as LeaderLog;
-    const allowance = new TurnAllowance(clock, (this.#jobs[0] as Job).queuedMs);
+    const isTurnOver = beginTurn(clock, (this.#jobs[0] as Job).queuedMs);
     for (let job = this.#jobs[0]; job !== undefined; job = this.#jobs[0]) {
-      if (!this.#advance(job, log, allowance)) return;
+      if (!this.#advance(job, log, isTurnOver)) return;
       this.#progressMs = clock.monotonicMs();
-      if (allowance.isOver(this.#progressMs)) return wake();
+      if (isTurnOver(this.#progressMs)) return wake();
     }
   }
 
   /** Appends the first job's next entry. Returns false if the job has to wait. */
-  #advance(job: Job, log: LeaderLog, allowance: TurnAllowance): boolean {
+  #advance(job: Job, log: LeaderLog, isTurnOver: IsTurnOver): boolean {
     const { proposal } = job;
     if (this.#output === null && this.#mustWait(proposal.payload)) return false;
     const isPlain = !isRequest(proposal.payload);
@@ -258,7 +255,7 @@ export class Executor {
       this.#projection = this.#output = null;
     }
     if (this.#output === null && this.#pauses()) return false;
-    this.#output ??= this.#executeUnlessDamaged(job, job.request, log, allowance);
+    this.#output ??= this.#executeUnlessDamaged(job, job.request, log, isTurnOver);
     return this.#output !== null && this.#appendNext(job, this.#output, log);
   }
 
@@ -266,12 +263,7 @@ export class Executor {
     const { clock, share, wake } = this.#options;
     if (share === undefined || share.admits(EXECUTED)) return false;
     this.#progressMs = clock.monotonicMs();
-    if (this.#isPaused) return true;
-    this.#isPaused = true;
-    share.wait(EXECUTED, () => {
-      this.#isPaused = false;
-      wake();
-    });
+    share.wait(EXECUTED, wake);
     return true;
   }
 
@@ -306,10 +298,10 @@ export class Executor {
   }
 
   /** Leaves a job that meets a damaged block in the queue. The next leader gets it from its proposer. */
-  #executeUnlessDamaged(job: Job, request: Request, log: LeaderLog, allowance: TurnAllowance): Output | null {
+  #executeUnlessDamaged(job: Job, request: Request, log: LeaderLog, isTurnOver: IsTurnOver): Output | null {
     if (this.#damage !== null && this.#options.expectsHandover?.(this.#damage) === true) return null;
     try {
-      return this.#execute(job, request, log, allowance);
+      return this.#execute(job, request, log, isTurnOver);
     } catch (error) {
       if (!isDamage(error) || this.#damage !== null) throw error;
       this.#damage = error;
@@ -321,7 +313,7 @@ export class Executor {
   }
 
   /** Executes the job's next commands. Returns null if none can run now. */
-  #execute(job: Job, request: Request, log: LeaderLog, allowance: TurnAllowance): Output | null {
+  #execute(job: Job, request: Request, log: LeaderLog, isTurnOver: IsTurnOver): Output | null {
     const projection = this.#project(log);
     if (projection === null) return null;
     const { compressor, keepAlive, limits, self, time } = this.#options;
@@ -342,7 +334,7 @@ export class Executor {
     slice.scriptRefusal = this.#options.scriptRefusal?.() ?? null;
     slice.refusesDamage = this.#damage !== null;
     this.#slices++;
-    this.#fill(slice, job, request, (nowMs) => projection.bytes >= bytesMax || allowance.isOver(nowMs));
+    this.#fill(slice, job, request, (nowMs) => projection.bytes >= bytesMax || isTurnOver(nowMs));
     const { answers } = slice;
     // Nothing runs before a large slice is applied, so its layer is dropped rather than held beside the applied copy.
     const isPredicted = slice.isPredicted && projection.bytes < bytesMax + AHEAD_BYTES;
@@ -368,9 +360,7 @@ export class Executor {
       const elapsedMs = nowMs - startMs;
       // On a fast processor the work limit ends a runaway command early.
       const isRunaway = slice.hasRunaway && elapsedMs >= SLOW_MS;
-      share?.charge(EXECUTED, isRunaway ? Math.max(elapsedMs, limits().policy?.timeMs ?? 0) : elapsedMs);
-      // A slow request is followed by a pause instead, and does not predict the next ones.
-      if (elapsedMs < SLOW_MS) share?.window.onExecuted(elapsedMs, nowMs);
+      share?.onExecuted(isRunaway ? Math.max(elapsedMs, limits().policy?.timeMs ?? 0) : elapsedMs, nowMs);
       if (!isAdded || !slice.isPredicted || slice.bytes >= LIMITS.entryPayloadBytes) break;
       if (elapsedMs >= SLOW_MS || isOver(nowMs)) break;
       startMs = nowMs;

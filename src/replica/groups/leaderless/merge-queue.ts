@@ -9,10 +9,9 @@ import { FORMAT_LEVEL } from '../../../kv/feature-level.js';
 import { EffectWriter } from '../../../kv/merged/effects.js';
 import { isDamage } from '../../damage-errors.js';
 import type { Level, ReadWaiter, WriteWaiter } from '../../router.js';
-import { EXECUTED, type TimeShare } from '../../time-share.js';
+import { beginTurn, EXECUTED, type FairShare } from '../../fair-share.js';
 import { InterleavedReads } from '../common/interleaved-reads.js';
 import type { WriteBatch } from '../common/pending.js';
-import { TurnAllowance } from '../execution/turn-allowance.js';
 import { MergeExecutor, type MergeCommand, type MergeExecutorOptions, type Outcome } from './merge-executor.js';
 import { InvariantViolation } from '../../../base/assert.js';
 import type { CommandResult } from '../../../kv/types.js';
@@ -23,10 +22,10 @@ const BATCH = { effectBytes: 2 * LIMITS.entryPayloadBytes, heldBytes: 8 * 1024 *
 export interface MergeQueueOptions extends MergeExecutorOptions {
   readonly clock: Clock;
   readonly requestTimeoutMs: number;
-  readonly share?: TimeShare | undefined;
+  readonly share?: FairShare | undefined;
   /** Reports a damaged block, and returns whether other replicas are about to serve the group. */
   readonly expectsHandover?: ((damage: KvorumError) => boolean) | undefined;
-  wake(): void;
+  readonly wake: () => void;
   read(waiter: ReadWaiter, token: number): void;
 }
 
@@ -107,7 +106,6 @@ export class MergeQueue {
   readonly #requests: MergeRequest[] = [];
   #bytes = 0;
   #reads = 0;
-  #isPaused = false;
 
   constructor(options: MergeQueueOptions, compressor: BatchCompressor) {
     this.#options = options;
@@ -141,7 +139,7 @@ export class MergeQueue {
     const [first] = this.#requests;
     if (first === undefined || this.#pauses()) return;
     const executor = new MergeExecutor(this.#options, this.#writer);
-    const allowance = new TurnAllowance(clock, first.queuedMs);
+    const isTurnOver = beginTurn(clock, first.queuedMs);
     const startMs = clock.monotonicMs();
     let count = 0;
     for (const request of this.#requests) {
@@ -153,7 +151,7 @@ export class MergeQueue {
       if (isDamage(request.outcome) && this.#options.expectsHandover?.(request.outcome) === true) break;
       count++;
       const isFull = this.#writer.bytes >= BATCH.effectBytes || executor.heldBytes >= BATCH.heldBytes;
-      if (runsAlone || isFull || allowance.isOver(clock.monotonicMs())) break;
+      if (runsAlone || isFull || isTurnOver(clock.monotonicMs())) break;
     }
     share?.charge(EXECUTED, clock.monotonicMs() - startMs);
     if (count > 0) this.#finish(this.#take(count), executor.nowMs, append);
@@ -194,13 +192,9 @@ export class MergeQueue {
 
   /** After a slow request, reads and the other groups have their turn. */
   #pauses(): boolean {
-    const { share } = this.#options;
-    if (this.#isPaused || share === undefined || share.admits(EXECUTED)) return this.#isPaused;
-    this.#isPaused = true;
-    share.wait(EXECUTED, () => {
-      this.#isPaused = false;
-      this.#options.wake();
-    });
+    const { share, wake } = this.#options;
+    if (share === undefined || share.admits(EXECUTED)) return false;
+    share.wait(EXECUTED, wake);
     return true;
   }
 

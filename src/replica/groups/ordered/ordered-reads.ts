@@ -28,7 +28,7 @@ export interface OrderedReadsOptions {
 
 /** The time for which one turn serves a batch of reads. */
 const SHARE_MS = 20;
-/** Reading the clock after every read would slow down the short ones. Heavy ones count in the `TimeShare` besides. */
+/** Reading the clock after every read would slow down the short ones. Heavy ones count in the `FairShare` besides. */
 const READS_PER_CLOCK_CHECK = 8;
 
 /**

@@ -39,7 +39,7 @@ import { stateOf } from './partial-state.js';
 import { encodePlainPutAnswer } from './plain-write.js';
 import { decodeRequest, type ForwardedRead, type ForwardedWrite } from './request.js';
 import { asReadError } from '../../damage-errors.js';
-import type { TimeShare } from '../../time-share.js';
+import type { FairShare } from '../../fair-share.js';
 import { withoutUses } from '../../../kv/eviction/no-touch.js';
 
 export interface ReceiverHost {
@@ -59,7 +59,7 @@ export interface ReceiverHost {
   /** Sends due heartbeats while a large command is decoded, or a large reply encoded. */
   readonly keepAlive?: () => void;
   /** Decides when forwarded calls run. Without it they run at once. */
-  readonly share?: TimeShare;
+  readonly share?: FairShare;
   /** Publishes a script's message on this replica, since answers do not carry such messages. */
   publish(message: ScriptMessage): void;
 }

@@ -4,12 +4,12 @@ import { HeavyWindow } from '../../../../src/api/resp/heavy-window.js';
 import { createRespServer } from '../../../../src/api/resp/index.js';
 import { systemClock } from '../../../../src/base/clock.js';
 import { systemScheduler } from '../../../../src/base/scheduler.js';
-import { TimeShare } from '../../../../src/replica/time-share.js';
+import { FairShare } from '../../../../src/replica/fair-share.js';
 import { createFakeRouter, type FakeKeyspace } from '../../../fixtures/fake-router-resp.js';
 import { exactly } from '../../../fixtures/patterns.js';
 import { encodeRequest, RawClient } from '../../../fixtures/resp-wire.js';
 
-async function start(t: Test, share?: TimeShare) {
+async function start(t: Test, share?: FairShare) {
   const counts = { keepAlives: 0, inTurn: 0, inTurnMax: 0 };
   const router = Object.assign(createFakeRouter(), {
     keepAlive: () => void counts.keepAlives++,
@@ -59,7 +59,7 @@ t.test('at most 16 heavy writes or transactions of a connection are pending', as
 });
 
 t.test('the execution window holds back scripts and transactions, but no light writes', async (t) => {
-  const share = new TimeShare({
+  const share = new FairShare({
     clock: systemClock,
     scheduler: systemScheduler,
     commandTimeMs: 30_000,

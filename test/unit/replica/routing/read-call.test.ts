@@ -12,7 +12,7 @@ import { Forwarding, RemotePartition } from '../../../../src/replica/routing/for
 import { decodeRequest } from '../../../../src/replica/routing/forwarding/request.js';
 import { PartitionedKeyspace } from '../../../../src/replica/routing/partitioned/keyspace.js';
 import { RoutedKeyspace } from '../../../../src/replica/routing/routed-keyspace.js';
-import { TimeShare } from '../../../../src/replica/time-share.js';
+import { FairShare } from '../../../../src/replica/fair-share.js';
 import { portsBelowEphemeral } from '../../../cluster/ports.js';
 import { FakeFeed } from '../../../fixtures/fake-router-resp.js';
 import { bytes } from '../../../fixtures/replica/caller.js';
@@ -36,7 +36,7 @@ function pair(runsCalls: boolean, stepMs = 0) {
         self,
         clock,
         scheduler,
-        share: new TimeShare({ clock, scheduler, commandTimeMs: 1000, keepAlive: () => undefined }),
+        share: new FairShare({ clock, scheduler, commandTimeMs: 1000, keepAlive: () => undefined }),
         prng: createPrng(1),
         requestTimeoutMs: 5000,
         sessionWaitMs: 1000,

@@ -1,7 +1,6 @@
 import type { Clock } from '../base/clock.js';
 import type { Scheduler } from '../base/scheduler.js';
-import { ExecutionWindow } from './execution-window.js';
-import { ReaderLane } from './reader-lane.js';
+import { FairQueue } from './fair-queue.js';
 
 /** The time for heavy reads in one iteration of the event loop. */
 const READS_MS = 25;
@@ -17,11 +16,19 @@ const LIGHT_SHARE = 1 / 4;
 const UNSUSPECTED_SHARE = 1 / 2;
 /** The kinds that are remembered as slow. */
 const SUSPECTS_MAX = 16;
+/** A leader's turn, far below the heartbeat interval. It extends to a multiple of its first request's wait, within bounds. */
+const TURN = { ms: 10, waitedFactor: 2, extendedMsMax: 1000, extendedCpuMsMax: 80 } as const;
+/** The execution time that one connection may queue at a leader, and the fewest commands, which still share an fsync. */
+const PIPELINE = { queuedMs: 100, commandsMin: 5 } as const;
+/** The moving average of execution times. It expires, because the replica may no longer lead. */
+const MEAN = { samples: 64, staleMs: 5000 } as const;
 
 /** The kind of all requests that leaders execute. */
 export const EXECUTED = 'executed';
+/** The kind of the transactions of users who may only read, before they enter a batch. */
+const READERS = 'readers';
 
-export interface TimeShareOptions {
+export interface FairShareOptions {
   readonly clock: Pick<Clock, 'cpuMs' | 'monotonicMs'>;
   readonly scheduler: Pick<Scheduler, 'after' | 'nextTurn'>;
   /** The option `limits.commandTimeMs`. */
@@ -30,27 +37,44 @@ export interface TimeShareOptions {
   readonly keepAlive: () => void;
 }
 
-interface Waiter {
-  readonly kind: string;
-  readonly resume: () => void;
+/** Tells whether a leader's turn of executing requests has ended. */
+export type IsTurnOver = (nowMs: number) => boolean;
+
+/**
+ * Begins a leader's turn, whose first request has waited since `queuedMs`. On a busy host TURN.ms pass while the thread
+ * waits for a processor, and turns of one command each would never clear a backlog. So a turn grows with the backlog, by
+ * a bounded amount of processor time.
+ */
+export function beginTurn(clock: FairShareOptions['clock'], queuedMs: number): IsTurnOver {
+  const startMs = clock.monotonicMs();
+  const extendedEndMs = startMs + Math.min((startMs - queuedMs) * TURN.waitedFactor, TURN.extendedMsMax);
+  let endCpuMs: number | null = null;
+  return (nowMs) => {
+    if (nowMs < startMs + TURN.ms) return false;
+    const cpuMs = nowMs < extendedEndMs ? clock.cpuMs?.() : undefined;
+    return cpuMs === undefined || cpuMs >= (endCpuMs ??= cpuMs + TURN.extendedCpuMsMax);
+  };
 }
 
 /**
  * Shares a replica's thread between heavy requests, whose cost only their run shows, and everything else. The time limit
  * holds for one request, so without this their sum would block the thread for any time.
  *
- * Heavy reads get READS_MS of each iteration of the event loop. A slow request is followed by a pause. Light requests run
- * throughout it. Heavy ones resume by their **kind**, such as a user's `EVAL_RO`: first the kinds that were never slow,
- * and last the one that has caused the pause.
+ * All requests wait in one fair queue, with a flow for each **kind**, such as a user's `EVAL_RO`. Its order alone does
+ * not suffice, for two reasons:
+ *
+ * - Light requests need several iterations of the event loop, and are not queued. So heavy reads get READS_MS of each
+ *   iteration, and a slow request is followed by a pause. Kinds that were never slow resume first, and its cause last.
+ * - A leader executes batches in their order, which keeps that of each connection. So scripts and transactions are held
+ *   back before they enter a batch (`admitsPipelined`, `enterAsReader`).
  *
  * Invariant: on a clock that stands still during a request, as in the simulator, nothing waits and nothing is scheduled.
  */
-export class TimeShare {
+export class FairShare {
   /** The total duration of slow requests. */
   slowMs = 0;
-  readonly readers = new ReaderLane();
-  readonly window = new ExecutionWindow();
-  readonly #options: TimeShareOptions;
+  readonly #queue = new FairQueue();
+  readonly #options: FairShareOptions;
   /** The time of the heavy reads in this iteration. */
   #readsMs = 0;
   #hasExceeded = false;
@@ -62,11 +86,13 @@ export class TimeShare {
   #pausedAtMs = 0;
   /** The length of the pause in progress; 0 if there is none. */
   #pauseMs = 0;
-  #waiters: Waiter[] = [];
+  /** The mean wall time of an executed command: a busy host delays a leader's queue too. */
+  readonly #mean = { ms: 0, samples: 0, atMs: Number.NEGATIVE_INFINITY };
+  #hasReader = false;
   #cancelTimer: (() => void) | null = null;
   #timerDueMs = Number.POSITIVE_INFINITY;
 
-  constructor(options: TimeShareOptions) {
+  constructor(options: FairShareOptions) {
     this.#options = options;
   }
 
@@ -99,10 +125,45 @@ export class TimeShare {
     return this.#suspects.includes(kind);
   }
 
-  /** Calls `resume` once, when a kind that was not admitted may ask again. */
+  /** Calls `resume` once, however often it is passed, when a kind that was not admitted may ask again. */
   wait(kind: string, resume: () => void): void {
-    this.#waiters.push({ kind, resume });
+    this.#queue.add(kind, resume);
     if (this.#readsMs === 0) this.#resumeAt(this.#dueMs(kind));
+  }
+
+  /**
+   * True if a connection with `pending` unanswered scripts and transactions may start another. Pipelining producers would
+   * otherwise fill the leader's queue, and starve the consumers, which wait for each reply.
+   */
+  admitsPipelined(pending: number, nowMs: number): boolean {
+    const { atMs, ms } = this.#mean;
+    return pending < PIPELINE.commandsMin || pending * ms < PIPELINE.queuedMs || nowMs - atMs > MEAN.staleMs;
+  }
+
+  /**
+   * Admits one transaction at a time of users who may only read, so that writes do not wait for the sum of their time
+   * limits. If it returns false, it calls `retry` after `leaveAsReader`.
+   */
+  enterAsReader(retry: () => void): boolean {
+    if (!this.#hasReader) return (this.#hasReader = true);
+    this.#queue.add(READERS, retry);
+    return false;
+  }
+
+  leaveAsReader(): void {
+    this.#hasReader = false;
+    this.#queue.serve((kind) => kind === READERS && !this.#hasReader);
+  }
+
+  /** Accounts for one command that a leader has executed. */
+  onExecuted(elapsedMs: number, nowMs: number): void {
+    this.charge(EXECUTED, elapsedMs);
+    // A slow request is followed by a pause instead, and does not predict the next ones.
+    if (elapsedMs >= SLOW_MS) return;
+    const mean = this.#mean;
+    mean.samples = nowMs - mean.atMs > MEAN.staleMs ? 1 : Math.min(mean.samples + 1, MEAN.samples);
+    mean.ms += (elapsedMs - mean.ms) / mean.samples;
+    mean.atMs = nowMs;
   }
 
   /** Runs a heavy request, and accounts for its time. */
@@ -120,6 +181,7 @@ export class TimeShare {
   charge(kind: string, elapsedMs: number): void {
     if (elapsedMs <= 0) return;
     const { clock, keepAlive, scheduler } = this.#options;
+    this.#queue.charge(kind, elapsedMs);
     if (kind !== EXECUTED) {
       if (this.#readsMs === 0) scheduler.nextTurn(this.#renew);
       this.#readsMs += elapsedMs;
@@ -148,18 +210,10 @@ export class TimeShare {
     this.#resumeDue();
   };
 
-  /** Resumes the waiters in the order of their arrival. One that runs at once may use up the time of the others. */
   #resumeDue(): void {
-    const waiters = this.#waiters;
-    if (waiters.length === 0) return;
-    this.#waiters = [];
-    const left: Waiter[] = [];
-    for (const waiter of waiters) {
-      if (this.admits(waiter.kind)) waiter.resume();
-      else left.push(waiter);
-    }
-    this.#waiters = left.concat(this.#waiters);
-    if (this.#readsMs === 0) for (const { kind } of this.#waiters) this.#resumeAt(this.#dueMs(kind));
+    this.#queue.serve((kind) => kind !== READERS && this.admits(kind));
+    if (this.#readsMs > 0) return;
+    for (const kind of this.#queue.waiting) if (kind !== READERS) this.#resumeAt(this.#dueMs(kind));
   }
 
   #resumeAt(dueMs: number): void {

@@ -1,6 +1,5 @@
 import t from 'tap';
-import { TurnAllowance } from '../../../src/replica/groups/execution/turn-allowance.js';
-import { EXECUTED, TimeShare } from '../../../src/replica/time-share.js';
+import { beginTurn, EXECUTED, FairShare } from '../../../src/replica/fair-share.js';
 
 /** A share on a clock that only requests and `pass` move. */
 function world(cpuMs?: () => number) {
@@ -8,7 +7,7 @@ function world(cpuMs?: () => number) {
   let turns: (() => void)[] = [];
   const timers = new Set<{ readonly atMs: number; readonly task: () => void }>();
   const ran: string[] = [];
-  const share = new TimeShare({
+  const share = new FairShare({
     clock: { monotonicMs: () => nowMs, ...(cpuMs && { cpuMs }) },
     scheduler: {
       nextTurn: (task) => void turns.push(task),
@@ -86,10 +85,75 @@ t.test('a turn grows with the backlog, by bounded processor time', async (t) => 
   const commandsOf = (waitedMs: number, slowdown: number): number => {
     let count = 0;
     const clock = { monotonicMs: () => count * slowdown, wallMs: () => 0, cpuMs: () => count };
-    const allowance = new TurnAllowance(clock, -waitedMs);
-    while (!allowance.isOver(++count * slowdown));
+    const isTurnOver = beginTurn(clock, -waitedMs);
+    while (!isTurnOver(++count * slowdown));
     return count;
   };
   t.same([commandsOf(0, 1), commandsOf(5000, 1)], [10, 90]);
   t.same([commandsOf(0, 20), commandsOf(400, 20), commandsOf(5000, 20), commandsOf(60_000, 100)], [1, 40, 50, 10]);
+});
+
+t.test('kinds get equal time, however many requests each has queued', async (t) => {
+  const { ask, drain, ran } = world();
+  for (let count = 0; count < 4; count++) ask('long', 30);
+  for (let count = 0; count < 6; count++) ask('short', 10);
+  drain();
+  t.equal(ran.map(([first]) => first).join(''), 'llssslsssl');
+});
+
+t.test('the requests of one kind resume in their order, and each once', async (t) => {
+  const { ask, drain, share } = world();
+  const resumed: number[] = [];
+  const callbacks = [0, 1, 2].map((at) => () => void resumed.push(at));
+  ask('a', 4000);
+  for (const resume of [...callbacks, ...callbacks]) share.wait('a', resume);
+  drain();
+  t.same(resumed, [0, 1, 2]);
+});
+
+t.test("readers' transactions enter one at a time, and wait without a timer", async (t) => {
+  const { ask, scheduled, share, turn } = world();
+  const entered: string[] = [];
+  const enter = (name: string): void => void (share.enterAsReader(() => enter(name)) && entered.push(name));
+  for (const name of 'abc') enter(name);
+  ask('read', 30);
+  turn();
+  t.same([entered, scheduled()], [['a'], 0]);
+  share.leaveAsReader();
+  t.same(entered, ['a', 'b']);
+  share.leaveAsReader();
+  t.same(entered, ['a', 'b', 'c']);
+});
+
+const UNLIMITED = 10_000;
+
+function sizeOf(share: FairShare, nowMs: number): number {
+  let pending = 0;
+  while (pending < UNLIMITED && share.admitsPipelined(pending, nowMs)) pending++;
+  return pending;
+}
+
+t.test('the window holds 100 ms of commands, and at least five', async (t) => {
+  const sizes = [0, 0.125, 10, 200].map((elapsedMs) => {
+    const { share } = world();
+    share.onExecuted(elapsedMs, 0);
+    return sizeOf(share, 0);
+  });
+  t.same(sizes, [UNLIMITED, 800, 10, 5]);
+});
+
+t.test('the window reopens when commands become fast', async (t) => {
+  const { share } = world();
+  for (let n = 0; n < 10_000; n++) share.onExecuted(20, 0);
+  for (let n = 0; n < 500; n++) share.onExecuted(0.1, 0);
+  t.ok(sizeOf(share, 0) > 900);
+});
+
+t.test('a replica that executes nothing, such as a former leader, has no window', async (t) => {
+  const { share } = world();
+  t.equal(sizeOf(share, 0), UNLIMITED);
+  share.onExecuted(20, 0);
+  t.equal(sizeOf(share, 6000), UNLIMITED);
+  share.onExecuted(1, 6000);
+  t.equal(sizeOf(share, 6000), 100, 'old samples are discarded');
 });
