@@ -11,6 +11,7 @@ import { freePorts } from '../../src/host/cluster.js';
 import { spawnTopology, type SpawnedCluster } from '../../src/lab/report/cluster.js';
 import { createAuthority, issue } from '../../src/tls/issue.js';
 import { argument, checkUsage } from '../arguments.js';
+import { writeCheckpoints } from './checkpoints.js';
 import { median, print, type Row } from './output.js';
 import { alternate, looped, ROUND_OPTIONS, ROUNDS, warm } from './rounds.js';
 import { cpuCell, formatSpread, marksCell, rateCell, spreadIn } from './series.js';
@@ -121,7 +122,8 @@ async function measureClient({ nodes: [node = ''], pid }: SpawnedCluster): Promi
   const rows: Row[] = [];
   for (const [name, call] of Object.entries(calls)) {
     let next = 0;
-    const contender = looped(name, { pids: [pid] }, { lanes: CALLS_IN_FLIGHT }, () => call(`key${next++ % KEYS}`));
+    const servers = { pids: [pid], checkpoint: () => writeCheckpoints([node]) };
+    const contender = looped(name, servers, { lanes: CALLS_IN_FLIGHT }, () => call(`key${next++ % KEYS}`));
     const [series] = await alternate([contender], await warm([contender]));
     if (series === undefined) continue;
     rows.push({

@@ -9,6 +9,7 @@ import { LoadGenerator } from '../../src/lab/workload/run.js';
 import type { Endpoint, WorkloadSettings } from '../../src/lab/workload/settings.js';
 import { resolveTarget } from '../../src/lab/workload/targets.js';
 import { argument, checkUsage, numberArgument } from '../arguments.js';
+import { writeCheckpoints } from './checkpoints.js';
 import { endpointsOf, OUTPUT, settingsOf, SHAPES } from './engine-load.js';
 import { print, type Row } from './output.js';
 import { alternate, generated, ROUND_OPTIONS, ROUNDS, SECONDS, warm, type Contender } from './rounds.js';
@@ -59,7 +60,8 @@ function loadOf(command: string, shape: Shape): WorkloadSettings {
 
 function contender(name: string, cluster: SpawnedCluster, command: string, shape: Shape): Contender<MeteredRun> {
   const endpoints = (): Promise<readonly Endpoint[]> => endpointsOf(cluster.nodes, 'default');
-  return generated(name, generator, { pids: [cluster.pid] }, loadOf(command, shape), endpoints);
+  const servers = { pids: [cluster.pid], checkpoint: () => writeCheckpoints(cluster.nodes) };
+  return generated(name, generator, servers, loadOf(command, shape), endpoints);
 }
 
 /** Measures rates, and compares each with the first. */

@@ -5,6 +5,7 @@ import { connect, type KvorumClient } from '../../src/client/client.js';
 import { spawnCluster } from '../../src/lab/report/cluster.js';
 import { createLatencies, percentilesOf, recordMs } from '../../src/lab/workload/latency.js';
 import { argument, checkUsage } from '../arguments.js';
+import { writeCheckpoints } from './checkpoints.js';
 import { milliseconds, print, type Row } from './output.js';
 import { looped, warm, WARM_UP_OPTION } from './rounds.js';
 
@@ -44,7 +45,12 @@ for (const { engine, keyspace, place, region } of CLIENTS) {
   using warming = connect({ node, keyspace });
   const call = async (lane: number): Promise<unknown> =>
     kinds[lane % kinds.length]?.(warming, `warm:${lane}`).catch(() => null);
-  const cold = await warm([looped(`${engine}, ${place}`, { pids: [cluster.pid] }, { lanes: WARM_UP_LANES }, call)]);
+  const checkpoint = async (): Promise<void> => {
+    const partitions = (await client.keyspaces()).find(({ name }) => name === keyspace)?.partitions ?? 0;
+    for (let at = 0; at < partitions; at++) await writeCheckpoints(cluster.nodes, `${keyspace}/${at}`);
+  };
+  const servers = { pids: [cluster.pid], checkpoint };
+  const cold = await warm([looped(`${engine}, ${place}`, servers, { lanes: WARM_UP_LANES }, call)]);
   for (const [request, send] of Object.entries(REQUEST_KINDS)) {
     const latencies = createLatencies();
     let failed = 0;

@@ -27,6 +27,8 @@ export interface Servers {
   readonly pids: readonly number[];
   /** Absent for a system whose code does not depend on a flush. */
   readonly hasFlushed?: (() => Promise<boolean>) | undefined;
+  /** Writes a checkpoint at each replica, for a load that would take minutes to cause one. */
+  readonly checkpoint?: (() => Promise<void>) | undefined;
   /** The count of a warm-up, if it is not the usual one. */
   readonly warmUpOperations?: number | undefined;
 }
@@ -91,7 +93,11 @@ export function looped(
 /** Warms up one contender after the other, and returns the names of those that stayed cold. */
 export async function warm(contenders: readonly Contender<Sample>[]): Promise<string[]> {
   const cold: string[] = [];
-  for (const { hasFlushed, name, pids, run, warmUpOperations: operations } of contenders) {
+  for (const { checkpoint, hasFlushed, name, pids, run, warmUpOperations: operations } of contenders) {
+    if (checkpoint !== undefined) {
+      await run(WARM_UP_STEP_SECONDS); // Creates the data of the load.
+      await checkpoint();
+    }
     const done = await warmUp({ step: run, hasFlushed, operations, limitSeconds: WARM_UP_LIMIT_SECONDS });
     process.stderr.write(
       `  ${name}: warm-up of ${done.operations} in ${done.seconds} s${done.isWarm ? '' : ', COLD'}\n`,

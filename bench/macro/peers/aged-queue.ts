@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 import type { Sample } from '../../../src/lab/workload/meter.js';
 import { argument, checkUsage } from '../../arguments.js';
+import { writeCheckpoints } from '../checkpoints.js';
 import { print, type Row } from '../output.js';
 import { anonymousMiB, directoryBytes } from '../processes.js';
 import { alternate, looped, ROUND_OPTIONS, warm, type Contender } from '../rounds.js';
@@ -88,7 +89,12 @@ class Queue {
   }
 }
 
-async function measure(name: string, type: QueueType, { pids, port }: RunningSystem, folder: string): Promise<Row> {
+async function measure(
+  name: string,
+  type: QueueType,
+  { nodes = [], pids, port }: RunningSystem,
+  folder: string,
+): Promise<Row> {
   const redis = new Redis({ host: '127.0.0.1', port });
   const sizeOf = (part: string): number => directoryBytes(join(folder, 'data', 'n1', part)) / MIB;
   const aged = new Queue(redis, type, 'aged');
@@ -102,6 +108,7 @@ async function measure(name: string, type: QueueType, { pids, port }: RunningSys
   }
   const fresh = new Queue(redis, type, 'new');
   await fresh.fill();
+  await writeCheckpoints(nodes);
   const probes = [aged.probe(pids), fresh.probe(pids)];
   // Both queues run the same code, so one warm-up serves both.
   const [old, young] = await alternate(probes, await warm(probes.slice(0, 1)));

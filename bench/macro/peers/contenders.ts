@@ -4,13 +4,13 @@ import { sentPeerBytes } from '../../../src/lab/report/cluster.js';
 import type { WorkloadResult } from '../../../src/lab/workload/merge.js';
 import { meter, type Sample } from '../../../src/lab/workload/meter.js';
 import type { LoadGenerator } from '../../../src/lab/workload/run.js';
-import { hasFlushed } from '../../../src/lab/workload/servers.js';
 import type { Endpoint, WorkloadSettings } from '../../../src/lab/workload/settings.js';
+import { writeCheckpoints } from '../checkpoints.js';
 import { settingsOf } from '../engine-load.js';
 import { processClock } from '../processes.js';
 import { generated, SECONDS, type Contender } from '../rounds.js';
 import { JobLoad } from './jobs.js';
-import { PIPELINED, WRITE, type Shape, type Work } from './loads.js';
+import { PIPELINED, type Shape, type Work } from './loads.js';
 import type { RunningSystem, SystemSpec } from './systems.js';
 
 const ETCD_DRIVER = new URL('./etcd-driver.js', import.meta.url);
@@ -64,12 +64,6 @@ export class Entrant {
     this.#generator = generator;
   }
 
-  /** The load that takes Kvorum past its first flush. Smaller writes would need minutes for that. */
-  primer(): Contender<PeerSample> {
-    const { nodes } = this.#running;
-    return { ...this.contender(WRITE, PIPELINED), hasFlushed: nodes && (() => hasFlushed(nodes, null, 'default')) };
-  }
-
   /** Runs the request once for each key. */
   async load(work: Work): Promise<void> {
     await this.#generator.load(this.#settings(work, PIPELINED), await this.#endpoints(work));
@@ -79,10 +73,14 @@ export class Entrant {
   contender(work: Work, shape: Shape, rate: number | null = null): Contender<PeerSample> {
     const { name, protocol } = this.spec;
     const { nodes, pids } = this.#running;
-    const servers = { pids, warmUpOperations: protocol === 'kvorum' ? undefined : WARM_UP_OPERATIONS_NATIVE };
+    const servers = {
+      pids,
+      checkpoint: nodes && (() => writeCheckpoints(nodes)),
+      warmUpOperations: protocol === 'kvorum' ? work.warmUp?.operations : WARM_UP_OPERATIONS_NATIVE,
+    };
     const contender: Contender<PeerSample> =
       work.request === undefined
-        ? { name, pids, warmUpOperations: WARM_UP_JOBS, run: (seconds) => this.#runJobs(shape.clients, seconds) }
+        ? { ...servers, name, warmUpOperations: WARM_UP_JOBS, run: (seconds) => this.#runJobs(shape.clients, seconds) }
         : generated(name, this.#generator, servers, { ...this.#settings(work, shape), rate }, () =>
             this.#endpoints(work),
           );

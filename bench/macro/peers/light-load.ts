@@ -9,6 +9,7 @@ import { keyName } from '../../../src/lab/workload/lanes/protocol.js';
 import { request, RespReader } from '../../../src/lab/workload/lanes/resp.js';
 import { meter } from '../../../src/lab/workload/meter.js';
 import { checkUsage, numberArgument } from '../../arguments.js';
+import { writeCheckpoints } from '../checkpoints.js';
 import { milliseconds, print, type Row } from '../output.js';
 import { processClock, processorUs, residentMiB } from '../processes.js';
 import { marksCell } from '../series.js';
@@ -96,6 +97,7 @@ class Subject {
   async age(): Promise<void> {
     await this.write(Array.from({ length: KEYS }, (_, key) => key));
     if (this.#spec.protocol !== 'kvorum') return;
+    await writeCheckpoints(this.running.nodes ?? []);
     for (let count = 0; count < AGE; count++) await this.write([randomInt(KEYS)]);
   }
 

@@ -14,6 +14,8 @@ export interface Work {
   readonly isLoaded?: true;
   /** The request that runs for each key instead, if this one does not create the data. */
   readonly loader?: Work;
+  /** The warm-up of a request that is too slow for the usual one. */
+  readonly warmUp?: { readonly shape: Shape; readonly operations: number };
   /** 256 by default. */
   readonly valueBytes?: number;
 }
@@ -74,6 +76,32 @@ return {rank, unpack(redis.call('ZREVRANGE', KEYS[1], 0, 9, 'WITHSCORES'))}`,
 const SCRIPT: Work = { name: 'script', request: { script: '0' } };
 const JOB: Work = { name: 'BullMQ job' };
 
+/** A read of one key, which `write` fills with `keys` elements. */
+function readOf(name: string, command: string, write: string, keys: number): Work {
+  const loader = { name, request: { command: write }, keys, valueBytes: 32 };
+  return {
+    name,
+    request: { command },
+    isRead: true,
+    isLoaded: true,
+    loader,
+    warmUp: { shape: CLIENTS, operations: 5000 },
+  };
+}
+
+const HGETALL = readOf('HGETALL, 50 fields', 'HGETALL fields', 'HSET fields <key> <value>', 50);
+const HGETALL_LARGE = readOf('HGETALL, 200 fields', 'HGETALL wide', 'HSET wide <key> <value>', 200);
+const LRANGE = readOf('LRANGE, 1,000', 'LRANGE elements 0 -1', 'RPUSH elements <value>', 1000);
+const ZRANGE = readOf('ZRANGE, 100 with scores', 'ZRANGE ranks 0 99 WITHSCORES', 'ZADD ranks <score> <key>', 1000);
+const SMEMBERS = readOf('SMEMBERS, 1,000', 'SMEMBERS members', 'SADD members <key>', 1000);
+const PFCOUNT = readOf('PFCOUNT, 10,000', 'PFCOUNT visitors', 'PFADD visitors <key>', 10_000);
+const SCAN: Work = {
+  name: 'SCAN, 100 of 10,000 keys',
+  request: { command: 'SCAN 0 MATCH key:0000000042* COUNT 10000' },
+  isRead: true,
+  warmUp: { shape: concurrency(4), operations: 2000 },
+};
+
 export const LOADS: readonly Load[] = [
   { id: 'set-1', work: WRITE, ...SERIAL },
   { id: 'set-50', work: WRITE, ...CLIENTS },
@@ -86,6 +114,13 @@ export const LOADS: readonly Load[] = [
   { id: 'get-800', work: READ, ...PIPELINED },
   { id: 'get-http', work: { ...READ, name: 'read, HTTP', isHttp: true }, ...HTTP },
   { id: 'get-lease', work: LEASE, ...SERIAL },
+  { id: 'hgetall', work: HGETALL, ...CLIENTS },
+  { id: 'hgetall-large', work: HGETALL_LARGE, ...CLIENTS },
+  { id: 'lrange', work: LRANGE, ...CLIENTS },
+  { id: 'zrange', work: ZRANGE, ...CLIENTS },
+  { id: 'smembers', work: SMEMBERS, ...CLIENTS },
+  { id: 'scan', work: SCAN, ...concurrency(4) },
+  { id: 'pfcount', work: PFCOUNT, ...CLIENTS },
   { id: 'hset', work: HSET, ...PIPELINED },
   { id: 'hset-small', work: HSET_SMALL, ...PIPELINED },
   { id: 'lpush', work: LPUSH, ...PIPELINED },
@@ -103,12 +138,17 @@ export const LOADS: readonly Load[] = [
   { id: 'large', work: { ...WRITE, name: 'write, 10 million keys', keys: 10_000_000 }, ...PIPELINED, phase: 'aged' },
 ];
 
+const READS = 'hgetall hgetall-large lrange zrange smembers scan pfcount'.split(' ');
+
 /** Names for several rows. `core` has the rows by which a change is judged, and `headline` those of the README. */
 const SETS: Readonly<Record<string, readonly string[]>> = {
   core: 'set-50 set-800 get-50 get-800 get-lease hset lpush zadd script jobs-1 jobs-100 cold-script'.split(' '),
   collections: 'set-800 hset hset-small lpush incr zadd leaderboard leaderboard-script script jobs-100'.split(' '),
   headline: 'set-1 set-50 set-800 set-expiry get-800 hset zadd script jobs-100'.split(' '),
-  page: LOADS.filter(({ phase, work }) => work !== JOB && phase !== 'aged').map(({ id }) => id),
+  reads: READS,
+  page: LOADS.filter(({ id, phase, work }) => work !== JOB && phase !== 'aged' && !READS.includes(id)).map(
+    ({ id }) => id,
+  ),
   jobs: LOADS.filter(({ work }) => work === JOB).map(({ id }) => id),
 };
 
@@ -122,7 +162,8 @@ export function chosenLoads(list: string): Load[] {
 }
 
 /** The shape of a warm-up: the one that reaches the count soonest. */
-export function warmUpShapeOf({ isHttp, request }: Work): Shape {
+export function warmUpShapeOf({ isHttp, request, warmUp }: Work): Shape {
+  if (warmUp !== undefined) return warmUp.shape;
   if (request === undefined) return concurrency(100);
   return isHttp === true ? HTTP : PIPELINED;
 }

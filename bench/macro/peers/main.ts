@@ -1,5 +1,6 @@
 // Kvorum beside other builds of it, Valkey, Redis and etcd on one machine: three replicas each, fsync before the reply.
-// `--rows` takes ids and sets of loads.ts; `--minutes` is for `large`.
+// `--rows` takes ids and sets of loads.ts; `--minutes` is for `large`. With `--start-once`, all kinds of request share
+// their systems, which saves the time of starting and compiling.
 
 import type { Metered } from '../../../src/lab/workload/meter.js';
 import { LoadGenerator } from '../../../src/lab/workload/run.js';
@@ -24,10 +25,11 @@ import { chosenLoads, PIPELINED, warmUpShapeOf, WRITE, type Load, type Work } fr
 import { chosenSystems, SYSTEM_OPTIONS, withSystem } from './selection.js';
 import { etcd, valkey, type SystemSpec } from './systems.js';
 
-checkUsage(`[--rows core] [--minutes 5] ${SYSTEM_OPTIONS} ${ROUND_OPTIONS}`);
+checkUsage(`[--rows core] [--minutes 5] [--start-once] ${SYSTEM_OPTIONS} ${ROUND_OPTIONS}`);
 
 const LOADS = chosenLoads(argument('rows') ?? 'core');
 const SYSTEMS = chosenSystems([valkey, etcd]);
+const STARTS_ONCE = process.argv.includes('--start-once');
 const COLD_SECONDS = Math.min(2, SECONDS);
 /** The row `large` compares the last of these intervals with the first. */
 const AGED = { intervals: 5, seconds: (60 * numberArgument('minutes', 5)) / 5 } as const;
@@ -62,22 +64,31 @@ async function contenderOf(entrant: Entrant, load: Load): Promise<Contender<Peer
 }
 
 /** Measures the warm rows of one kind of request. All systems run throughout, and only one has load at a time. */
-async function measureWarm(work: Work, loads: readonly Load[]): Promise<void> {
+async function measureWork(work: Work, loads: readonly Load[], running: readonly Entrant[]): Promise<void> {
   process.stderr.write(`${work.name}\n`);
-  const systems = SYSTEMS.filter((spec) => loads.some((load) => canRun(spec, work, load)));
-  await withEntrants(systems, work, async (entrants) => {
-    for (const entrant of entrants) await entrant.load(WRITE);
-    const cold = await warm(entrants.map((entrant) => entrant.primer()));
-    if (work.isLoaded === true) for (const entrant of entrants) await entrant.load(work.loader ?? work);
-    if (work !== WRITE) cold.push(...(await warm(entrants.map((each) => each.contender(work, warmUpShapeOf(work))))));
-    for (const load of loads) {
-      process.stderr.write(`${load.id}\n`);
-      const contenders: Contender<PeerSample>[] = [];
-      for (const entrant of entrants) {
-        if (canRun(entrant.spec, work, load)) contenders.push(await contenderOf(entrant, load));
-      }
-      results.set(load, await alternate(contenders, cold));
+  const entrants = running.filter(({ spec }) => loads.some((load) => canRun(spec, work, load)));
+  if (work.isLoaded === true) for (const entrant of entrants) await entrant.load(work.loader ?? work);
+  const cold = await warm(entrants.map((each) => each.contender(work, warmUpShapeOf(work))));
+  for (const load of loads) {
+    process.stderr.write(`${load.id}\n`);
+    const contenders: Contender<PeerSample>[] = [];
+    for (const entrant of entrants) {
+      if (canRun(entrant.spec, work, load)) contenders.push(await contenderOf(entrant, load));
     }
+    results.set(load, await alternate(contenders, cold));
+  }
+}
+
+function groupedBy(loads: readonly Load[], keyOf: (load: Load) => unknown): [Load, ...Load[]][] {
+  return [...new Set(loads.map(keyOf))].map((key) => loads.filter((load) => keyOf(load) === key) as [Load, ...Load[]]);
+}
+
+/** Starts the systems, and measures rows on them. */
+async function measureWarm(loads: readonly [Load, ...Load[]]): Promise<void> {
+  const systems = SYSTEMS.filter((spec) => loads.some((load) => canRun(spec, load.work, load)));
+  await withEntrants(systems, loads[0].work, async (entrants) => {
+    for (const entrant of entrants) await entrant.load(WRITE);
+    for (const rows of groupedBy(loads, ({ work }) => work)) await measureWork(rows[0].work, rows, entrants);
   });
 }
 
@@ -165,13 +176,8 @@ function agedRows(load: Load): Row[] {
 
 const inPhase = (phase: Load['phase']): Load[] => LOADS.filter((load) => load.phase === phase);
 try {
-  const warmLoads = inPhase(undefined);
-  for (const work of new Set(warmLoads.map((load) => load.work))) {
-    await measureWarm(
-      work,
-      warmLoads.filter((load) => load.work === work),
-    );
-  }
+  for (const loads of groupedBy(inPhase(undefined), ({ work }) => (STARTS_ONCE ? work.hasLeases : work)))
+    await measureWarm(loads);
   for (const load of [...inPhase('cold'), ...inPhase('aged')]) await measureFromStart(load);
 } finally {
   await generator.close();

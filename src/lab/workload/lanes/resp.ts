@@ -142,11 +142,13 @@ export class RespReader implements AnswerReader {
       case 0x3a: // :
         this.#endValue(onAnswer, true);
         return;
-      case 0x2a: // *
-        if (this.#elementsLeft > 0) throw new BadAnswer('a nested array');
-        this.#elementsLeft = Number(bytes.toString('latin1', start + 1, stop));
-        if (!(this.#elementsLeft > 0)) throw new BadAnswer('an array without elements');
+      case 0x2a: {
+        // An array. The elements of a nested array take its place.
+        const length = Number(bytes.toString('latin1', start + 1, stop));
+        if (!(length > 0)) throw new BadAnswer('an array without elements');
+        this.#elementsLeft = Math.max(0, this.#elementsLeft - 1) + length;
         return;
+      }
       case 0x2d: // -
         onAnswer(failureOf(bytes.toString('latin1', start + 1, stop)), false);
         return;
