@@ -102,7 +102,7 @@ export class SkippingCursor<Source extends KeyCursor> implements KeyCursor {
       this.close();
       this.key = null;
       if (start === null || (end !== null && end <= start)) return;
-      this.source = this.#open({ start, end, reverse });
+      this.source = this.#open({ ...this.#span, start, end });
     }
   }
 }

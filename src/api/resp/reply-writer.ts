@@ -3,6 +3,7 @@ import { assert } from '../../base/assert.js';
 import { RangeReply } from '../../commands/range-reply.js';
 import { formatShortest } from '../../lua/numbers.js';
 import { isList, type Reply, type TypedReply } from '../../lua/reply.js';
+import { encodeParts } from './range-encoder.js';
 
 /** The protocol version, RESP2 or RESP3. */
 export type RespVersion = 2 | 3;
@@ -247,12 +248,12 @@ export class ReplyWriter {
   }
 
   /** Writes a byte string (one character per byte) as a bulk string. */
-  byteString(value: string, start = 0, end = value.length): void {
-    this.#header(36, end - start);
-    const buffer = this.#reserve(end - start + 2);
+  byteString(value: string): void {
+    this.#header(36, value.length);
+    const buffer = this.#reserve(value.length + 2);
     let at = this.#length;
-    if (end - start > LOOP_BYTES_MAX) at += buffer.write(value.slice(start, end), at, 'latin1');
-    else for (let from = start; from < end; from++) buffer[at++] = value.charCodeAt(from);
+    if (value.length > LOOP_BYTES_MAX) at += buffer.write(value, at, 'latin1');
+    else for (let from = 0; from < value.length; from++) buffer[at++] = value.charCodeAt(from);
     this.#length = at;
     this.#crlf(buffer);
   }
@@ -288,6 +289,15 @@ export class ReplyWriter {
   set(length: number): void {
     this.#header(this.version === 3 ? 126 : 42, length);
   }
+
+  range(reply: RangeReply): void {
+    const { length, parts, shape } = reply;
+    const isTyped = shape === 'pairs' && this.version === 3;
+    if (shape === 'map') this.map(length);
+    else if (shape === 'set') this.set(length);
+    else this.array(isTyped ? length : parts.length);
+    encodeParts(this, reply, isTyped);
+  }
 }
 
 /** Writes the reply of a call in the connection's protocol version. */
@@ -298,25 +308,10 @@ export function writeReply(out: ReplyWriter, reply: Reply | RangeReply): void {
   else if (isList(reply)) {
     out.array(reply.length);
     writeParts(out, reply);
-  } else if (reply instanceof RangeReply) writeRange(out, reply);
+  } else if (reply instanceof RangeReply) out.range(reply);
   else if ('status' in reply) out.simple(reply.status);
   else if ('error' in reply) out.error(reply.error);
   else writeTyped(out, reply);
-}
-
-function writeRange(out: ReplyWriter, { bounds, length, parts, shape }: RangeReply): void {
-  const isNested = shape === 'pairs' && out.version === 3;
-  if (shape === 'map') out.map(length);
-  else if (shape === 'set') out.set(length);
-  else out.array(isNested ? length : parts.length);
-  for (let at = 0; at < parts.length; at++) {
-    const part = parts[at] as RangeReply['parts'][number];
-    if (isNested && at % 2 === 0) out.array(2);
-    if (typeof part === 'number') out.double(part);
-    else if (typeof part === 'string') out.byteString(part, bounds[2 * at], bounds[2 * at + 1]);
-    else out.bulk(part, bounds[2 * at], bounds[2 * at + 1]);
-    out.endPart();
-  }
 }
 
 function writeParts(out: ReplyWriter, parts: readonly Reply[]): void {

@@ -154,8 +154,12 @@ export class CountedTree {
     for (let index = from; index !== stop;) {
       const { node, start, end } = this.#leafAt(index);
       const leafStop = reverse ? Math.max(start - 1, stop) : Math.min(end, stop);
-      for (; index !== leafStop; index += step)
-        onElement(node, startOf(node, index - start), startOf(node, index - start + 1));
+      let entry = index - start + (reverse ? 1 : 0);
+      for (let near = startOf(node, entry); index !== leafStop; index += step) {
+        const far = startOf(node, (entry += step));
+        onElement(node, Math.min(near, far), Math.max(near, far));
+        near = far;
+      }
     }
   }
 

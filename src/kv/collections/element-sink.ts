@@ -1,4 +1,4 @@
-/** Immutable bytes, as an array or as a byte string. */
+/** Immutable bytes, as an array or as the key of a record. */
 export type ByteSource = Uint8Array | string;
 
 /** Receives the elements of a range as spans of their records, which spares a view or a copy for each. */

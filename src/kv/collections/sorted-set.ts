@@ -22,6 +22,7 @@ import {
 } from './member-table.js';
 import { expectRecords, HEAP, mapMetered, sortMetered, type Meter } from './meter.js';
 import { sampleIndexes } from './sampling.js';
+import { readShort } from './tree-node.js';
 
 const TABLE_PREFIX = 0x6d;
 const TREE_PREFIX = 'o';
@@ -312,8 +313,13 @@ function encodeScore(score: number, target: Uint8Array): Uint8Array {
 }
 
 function decodeScore(source: Uint8Array, start = 0): number {
-  const flipped = (source[start] as number) < 0x80 ? 0xff : 0;
-  double.setUint8(0, (source[start] as number) ^ (flipped | 0x80));
-  for (let at = 1; at < SCORE_BYTES; at++) double.setUint8(at, (source[start + at] as number) ^ flipped);
+  const high = wordAt(source, start);
+  const flipped = ~high >> 31;
+  double.setInt32(0, high ^ (flipped | (1 << 31)));
+  double.setInt32(4, wordAt(source, start + 4) ^ flipped);
   return double.getFloat64(0);
+}
+
+function wordAt(source: Uint8Array, at: number): number {
+  return (readShort(source, at) << 16) | readShort(source, at + 2);
 }

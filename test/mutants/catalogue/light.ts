@@ -8,7 +8,7 @@ const CALM = {
 } as const;
 const EDITOR = 'src/kv/collections/tree-editor.js';
 
-/** Bugs in the path of light calls, and in edits of tree nodes in place. */
+/** Bugs in the path of light calls, in edits of tree nodes in place, and in cached counts. */
 export const LIGHT_MUTANTS: readonly Mutant[] = [
   {
     ...CALM,
@@ -59,6 +59,19 @@ export const LIGHT_MUTANTS: readonly Mutant[] = [
     name: 'shared-node-edited',
     title: 'a leaf is edited in place although a reply holds views of its elements',
     edits: [{ file: 'src/kv/collections/element-memtable.js', find: 'value.share()', replace: 'value.borrow()' }],
+  },
+  {
+    name: 'stale-cardinality',
+    title: 'PFCOUNT reuses the count of another sketch of the same length',
+    rule: 'none',
+    test: 'test/unit/commands/cardinalities.test.ts',
+    edits: [
+      {
+        file: 'src/commands/cardinalities.js',
+        find: 'known.content === latin1Slice(bytes, 0, bytes.length)',
+        replace: 'true',
+      },
+    ],
   },
   {
     name: 'failed-light-call-stays',

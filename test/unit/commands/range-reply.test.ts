@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import t from 'tap';
 import { ReplyWriter, writeReply } from '../../../src/api/resp/reply-writer.js';
-import { BudgetExceeded } from '../../../src/commands/budget.js';
+import { Budget, BudgetExceeded } from '../../../src/commands/budget.js';
 import { RangeReply } from '../../../src/commands/range-reply.js';
 import { limitsOfReads, readCall, readForEncoding, ReadTransaction } from '../../../src/commands/read.js';
 import { encodeReplies } from '../../../src/commands/reply-codec.js';
@@ -58,7 +58,8 @@ function encodings(reply: Reply | RangeReply): string {
 
 const words = (length: number, of: (at: number) => string): string =>
   Array.from({ length }, (_, at) => of(at)).join(' ');
-const member = (at: number): string => (at === 2 ? '' : `m\xff${at}`.padEnd([70, 64][at % 9] ?? 0, 'x'));
+const member = (at: number): string =>
+  at === 2 ? '' : `m\xff${at}`.padEnd({ 20: 97, 21: 1024, 22: 1025, 23: 9000 }[at] ?? [70, 64][at % 9] ?? 0, 'x');
 const score = (at: number): string => ['-0', '0', 'inf', '-inf', '1e30'][at % 17] ?? String((at % 50) / 4 - 5);
 
 t.test('a range encodes like the reply of `run`, also after later writes', async (t) => {
@@ -111,4 +112,15 @@ t.test('a range ends at the size limit of replies, and at the budget', async (t)
     );
   t.ok(within('lrange long 0 9') instanceof RangeReply);
   t.throws(() => within('lrange long 0 -1'), BudgetExceeded);
+});
+
+t.test('strings that lie far apart in one block are encoded whole', async (t) => {
+  const block = Uint8Array.from({ length: 50_000 }, (_, at) => at % 251);
+  const range = new RangeReply('list', new Budget());
+  const views = Array.from({ length: 300 }, (_, at) => {
+    const start = (at * at * 37) % 48_000;
+    range.bytes(block, start, start + 4 * at);
+    return block.subarray(start, start + 4 * at);
+  });
+  t.ok(encodings(range) === encodings(views));
 });

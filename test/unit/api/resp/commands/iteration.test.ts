@@ -108,3 +108,17 @@ t.test('RANDOMKEY passes expired keys a slice at a time, until it finds one that
   t.equal(await client.ask('RANDOMKEY'), '$1\r\nz\r\n');
   t.equal(keyspace.consistencies.length, 3);
 });
+
+t.test("SCAN visits only the keys with its pattern's prefix, escapes included", async (t) => {
+  const { client } = await openRespSession(t);
+  for (const key of ['a', 'a!', 'a*1', 'a*2', 'a\\', 'ab', 'b1', 'b2', 'c']) await client.ask('SET', key, 'v');
+  const page = async (cursor: string, pattern: string) =>
+    bulks(await client.ask('SCAN', cursor, 'MATCH', pattern, 'COUNT', '2'));
+  t.same(await page('0', 'b*'), ['0', 'b1', 'b2']);
+  t.same(await page('0', 'a\\**'), ['0', 'a*1', 'a*2']);
+  t.same(await page('0', '\\a\\\\*'), ['0', 'a\\']);
+  t.same(bulks(await client.ask('KEYS', 'a\\')), ['a\\'], 'a trailing backslash is literal');
+  const [cursor = ''] = await page('0', '*');
+  t.same(await page(cursor, 'b?'), ['0', 'b1', 'b2'], 'a cursor before the prefix');
+  t.same(await page(cursor, 'a!*'), ['0'], 'a cursor behind the prefix');
+});
