@@ -46,7 +46,7 @@ for (const { engine, keyspace, place, region } of CLIENTS) {
   const call = async (lane: number): Promise<unknown> =>
     kinds[lane % kinds.length]?.(warming, `warm:${lane}`).catch(() => null);
   const checkpoint = async (): Promise<void> => {
-    const partitions = (await client.keyspaces()).find(({ name }) => name === keyspace)?.partitions ?? 0;
+    const partitions = (await client.keyspaces()).find((view) => view.keyspace === keyspace)?.partitions ?? 0;
     for (let at = 0; at < partitions; at++) await writeCheckpoints(cluster.nodes, `${keyspace}/${at}`);
   };
   const servers = { pids: [cluster.pid], checkpoint };

@@ -305,11 +305,11 @@ export function writeReply(out: ReplyWriter, reply: Reply | RangeReply): void {
   if (reply === null) out.nil();
   else if (typeof reply === 'number' || typeof reply === 'bigint') out.integer(reply);
   else if (reply instanceof Uint8Array) out.bulk(reply);
+  else if (reply instanceof RangeReply) out.range(reply);
   else if (isList(reply)) {
     out.array(reply.length);
     writeParts(out, reply);
-  } else if (reply instanceof RangeReply) out.range(reply);
-  else if ('status' in reply) out.simple(reply.status);
+  } else if ('status' in reply) out.simple(reply.status);
   else if ('error' in reply) out.error(reply.error);
   else writeTyped(out, reply);
 }

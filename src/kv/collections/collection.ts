@@ -66,6 +66,6 @@ export interface Collection extends Meter {
    * scan opens a cursor in each run of the store, which costs as much as ten or more point reads.
    */
   scan(range: RecordRange): readonly SubRecord[];
-  /** Visits the records whose sub-keys begin with the byte `prefix`, in order. It reads `pageRecords` at a time. */
+  /** Visits the records of the member table with this prefix, in order. It reads `pageRecords` at a time. */
   visit(prefix: number, pageRecords: number, onRecord: (record: PairSpans) => void): void;
 }

@@ -11,6 +11,7 @@ import type { ElementChanges, ElementReader, ElementScan } from './elements.js';
 import { ElementMemtable } from './element-memtable.js';
 import type { Usage } from '../eviction/usage.js';
 import type { MutableNode } from './mutable-node.js';
+import { ScanCache } from './scan-cache.js';
 
 const ELEMENTS: LayerCodec<Uint8Array> = {
   prefix: PREFIX.element,
@@ -33,6 +34,7 @@ export class ElementStore implements ElementReader {
   /** See KvState.usage. */
   usage: Usage | null = null;
   readonly #layers: Layers<Uint8Array, ElementMemtable>;
+  readonly #scans: ScanCache | undefined;
   #nextId: number;
   /** The first id of which the checkpoint has no record. */
   #firstUnflushedId: number;
@@ -40,6 +42,7 @@ export class ElementStore implements ElementReader {
 
   constructor(base: KvBase, onProgress: () => void, cacheBudget?: CacheBudget) {
     this.#layers = new Layers(base, ELEMENTS, ElementMemtable, cacheBudget && new Cache(cacheBudget, bytesOf));
+    this.#scans = cacheBudget && new ScanCache(cacheBudget);
     this.#layers.onProgress = onProgress;
     this.#firstUnflushedId = this.#nextId = nextIdOf({ get: (key) => this.#layers.peek(key) });
   }
@@ -99,7 +102,10 @@ export class ElementStore implements ElementReader {
   }
 
   scan(range: ElementScan, above: readonly Overlay<Uint8Array>[] = []): SubRecord[] {
-    return readRecords(() => this.#layers.cursor(range.start, range.end, range.reverse, above), range);
+    const scan = (): SubRecord[] =>
+      readRecords(() => this.#layers.cursor(range.start, range.end, range.reverse, above), range);
+    const cache = range.isCached === true && above.length === 0 ? this.#scans : undefined;
+    return cache?.read(range, scan) ?? scan();
   }
 
   /** Scans the frozen state (see Layers.frozenCursor). */
@@ -119,6 +125,7 @@ export class ElementStore implements ElementReader {
 
   /** Writes a record other than the next id; null deletes it. */
   set(key: string, value: Uint8Array | null): void {
+    this.#scans?.invalidate(key);
     this.usage?.setRecord(key, value);
     this.#store(this.#layers.probe.setText(key), value, value?.length ?? 0);
   }
@@ -157,6 +164,8 @@ export class ElementStore implements ElementReader {
   release(from: number, to = from + 1): void {
     this.hasDeletes = true;
     if (to === from + 1) this.usage?.release(from); // Only a flush releases more, and clears the usage.
+    if (to === from + 1) this.#scans?.invalidate(prefixOf(from));
+    else this.#scans?.clear();
     this.#layers.drop(prefixOf(from), prefixOf(to));
   }
 

@@ -195,7 +195,7 @@ export class OpenCollection implements Collection, Header {
     }
     const end = this.#prefix + String.fromCharCode(prefix + 1);
     for (let start = this.#prefix + String.fromCharCode(prefix); ; start += '\0') {
-      const records = this.#elements.scan({ start, end, limit: pageRecords });
+      const records = this.#elements.scan({ start, end, limit: pageRecords, isCached: true });
       for (const [key, value] of records) {
         onRecord({ key, keyStart: ID_BYTES, keyEnd: key.length, value, valueStart: 0, valueEnd: value.length });
         start = key;

@@ -8,7 +8,7 @@ const CALM = {
 } as const;
 const EDITOR = 'src/kv/collections/tree-editor.js';
 
-/** Bugs in the path of light calls, in edits of tree nodes in place, and in cached counts. */
+/** Bugs in the path of light calls, in edits of tree nodes in place, and in cached reads. */
 export const LIGHT_MUTANTS: readonly Mutant[] = [
   {
     ...CALM,
@@ -72,6 +72,13 @@ export const LIGHT_MUTANTS: readonly Mutant[] = [
         replace: 'true',
       },
     ],
+  },
+  {
+    name: 'stale-scan',
+    title: 'HGETALL answers from a scan that precedes a write',
+    rule: 'none',
+    test: 'test/unit/commands/range-reply.test.ts',
+    edits: [{ file: 'src/kv/collections/element-store.js', find: 'this.#scans?.invalidate(key);', replace: '' }],
   },
   {
     name: 'failed-light-call-stays',

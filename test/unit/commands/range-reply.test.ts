@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { mock } from 'node:test';
 import t from 'tap';
 import { ReplyWriter, writeReply } from '../../../src/api/resp/reply-writer.js';
 import { Budget, BudgetExceeded } from '../../../src/commands/budget.js';
@@ -9,6 +10,7 @@ import { REPLY_TOO_LARGE } from '../../../src/commands/reply-limit.js';
 import { callNamed, CALLS } from '../../../src/commands/table.js';
 import type { Reply } from '../../../src/commands/types.js';
 import { withTime } from '../../../src/kv/batch-time.js';
+import { CacheBudget } from '../../../src/kv/cache.js';
 import { KvStateMachine } from '../../../src/state-machine/index.js';
 import { SUPPORTED_LEVEL } from '../../../src/state-machine/supported-level.js';
 import { batchOf, bytes, MapBase } from '../kv/support.js';
@@ -27,9 +29,10 @@ function callOf(line: string) {
 
 function openStore() {
   const base = new MapBase();
-  const kv = KvStateMachine.open(base, null);
+  const kv = KvStateMachine.open(base, null, undefined, new CacheBudget(8 << 20));
   let nowMs = 1_800_000_000_000;
   return {
+    base,
     kv,
     write: (...lines: string[]): void => {
       const calls = { list: lines.map(callOf), keyBytes: 100, valueBytes: 1 << 20, level: SUPPORTED_LEVEL };
@@ -84,6 +87,7 @@ t.test('a range encodes like the reply of `run`, also after later writes', async
     change(member(6));
     for (const name of size > 400 ? [member(7)] : [member(7), member(8)]) {
       // The replies of `run` would mark the leaves as shared, so the ranges are first compared with themselves.
+      for (const line of READS.slice(0, 5)) read(line); // Fills the cache of scans.
       const held = READS.map((line) => read(line));
       const before = held.map(encodings);
       change(name);
@@ -123,4 +127,20 @@ t.test('strings that lie far apart in one block are encoded whole', async (t) =>
     return block.subarray(start, start + 4 * at);
   });
   t.ok(encodings(range) === encodings(views));
+});
+
+t.test('a large hash is read from the checkpoint twice, and then only after a write', async (t) => {
+  const { base, checkpoint, read, write } = openStore();
+  write(`hset h ${words(300, (at) => `field${at} value${at}`)}`);
+  checkpoint();
+  const scans = mock.method(base, 'range').mock;
+  const countScans = (): number => {
+    scans.resetCalls();
+    for (let count = 0; count < 5; count++) read('hgetall h');
+    return scans.callCount();
+  };
+  t.equal(countScans(), 2);
+  write('hset h field7 changed');
+  t.equal(countScans(), 2);
+  t.ok(encodings(read('hgetall h')) === encodings(read('hgetall h', readCall)));
 });

@@ -65,7 +65,7 @@ t.test('the execution window holds back scripts and transactions, but no light w
     commandTimeMs: 30_000,
     keepAlive() {},
   });
-  share.window.onExecuted(10, Number.MAX_SAFE_INTEGER);
+  share.onExecuted(10, Number.MAX_SAFE_INTEGER);
   const script = ['EVAL', 'return redis.call("INCR", KEYS[1])', '1', 'n'];
   for (const [unit, isHeld] of [
     [[script], true],

@@ -59,6 +59,10 @@ class Records implements Collection {
     this.records.delete(subKey);
   }
 
+  visit(): never {
+    throw new Error('a tree uses only point reads');
+  }
+
   scan(): readonly SubRecord[] {
     throw new Error('a tree uses only point reads');
   }
