@@ -10,6 +10,7 @@ import type { Words } from '../collection-calls.js';
 import type { ClientParts } from './client.js';
 import { LACKS_COMMAND } from './front.js';
 import { pipe, SimSocket } from './redis-socket.js';
+import type { Keyspace } from '../../../../replica/router.js';
 
 const CONNECT_MS = 300;
 /** The chance of moving to another replica between two rounds. */
@@ -72,6 +73,8 @@ export class RedisConnection {
   readonly #stop: () => void;
   #socket: SimSocket | null = null;
   #received = '';
+  /** The server's side of the connection, until it has answered SELECT. */
+  #selecting: { readonly keyspace: Keyspace } | undefined;
 
   /** Connects and selects the keyspace. Rejects with `cannot_connect`. */
   static async open(parts: ClientParts, at: SimProcess, keyspace = MIXED_KEYSPACE): Promise<RedisConnection> {
@@ -92,8 +95,15 @@ export class RedisConnection {
     const accept = (): boolean => {
       this.served = at.served?.takesClients === true ? at.served : null;
       if (this.served === null) return false;
-      this.#socket = new SimSocket(pipe(cluster, prng, (chunk) => cluster.guard(() => this.#onChunk(chunk))));
-      this.#onServer((socket) => this.served?.redis.accept(socket));
+      const back = pipe(cluster, prng, (chunk) => cluster.guard(() => this.#onChunk(chunk)));
+      this.#socket = new SimSocket((chunk) => {
+        this.#onFirstReply();
+        back(chunk);
+      });
+      this.#onServer((socket) => {
+        this.served?.redis.accept(socket);
+        this.#selecting = [...(this.served?.redis.clients() ?? [])].at(-1);
+      });
       early.forEach(there);
       return true;
     };
@@ -165,6 +175,13 @@ export class RedisConnection {
     if (socket.bytesWritten === 0 && this.served !== null)
       this.history = this.#parts.cluster.historyAt(this.served) ?? 0;
     socket.receive(chunk);
+  }
+
+  /** A SELECT that waits for its replica to catch up may find a later creation than the one at its arrival. */
+  #onFirstReply(): void {
+    if (this.#selecting !== undefined && !this.#selecting.keyspace.lineage?.ended && this.served !== null)
+      this.history = this.#parts.cluster.historyAt(this.served) ?? this.history;
+    this.#selecting = undefined;
   }
 
   #onChunk(chunk: Buffer | null): void {
