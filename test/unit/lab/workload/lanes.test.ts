@@ -99,11 +99,16 @@ t.test('RESP: an array of bulk strings, nulls and integers is one reply', async 
   t.equal(readIn(new RespReader(), Buffer.from('*4\r\n:1\r\n$2\r\nab\r\n$-1\r\n$1\r\nc\r\n$1\r\nd\r\n'), 3).length, 2);
 });
 
+t.test('RESP: a nested array, such as a page of SCAN, is one reply', async (t) => {
+  const page = '*2\r\n$1\r\n0\r\n*2\r\n$1\r\na\r\n$1\r\nb\r\n';
+  t.equal(readIn(new RespReader(), Buffer.from(page.repeat(3)), 5).length, 3);
+});
+
 t.test('RESP: what is no reply', async (t) => {
   for (const bytes of [
     '*0\r\n',
     '*x\r\n',
-    '*2\r\n*2\r\n',
+    '*2\r\n*0\r\n',
     'HTTP/1.1 400\r\n',
     '$x\r\n',
     '$-2\r\n',
