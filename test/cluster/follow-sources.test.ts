@@ -24,7 +24,7 @@ t.test('commands across databases and partitions, libraries and expiries arrive 
   );
   await redis.set('bitmap', Buffer.alloc(3_000_000));
   await arrived(client, 'late');
-  t.ok(Number(await client.command(['TTL', 'late'])) > 1e9, 'only the source expires a key');
+  t.equal(await client.command(['PEXPIRETIME', 'late']), await redis.pexpiretime('late'), 'expiries are true');
   await finish(importer);
   t.same(
     (await client.functionLibraries()).map(({ name }) => name),
