@@ -60,13 +60,12 @@ t.test('a writer that still runs at Ctrl-C leaves the import unfinished', async 
   await finish(await inSync(follow()));
 });
 
-t.test('a split stops the importer with its cause, and --overwrite starts over', async (t) => {
+t.test('the importer continues through a split', async (t) => {
   const [redis, url] = await sourceOf(t, startReferenceRedis, AT_ONCE);
   const { client, finish, follow } = await moveFrom(t, url);
   await say(redis, 'SET a 0');
   const importer = await inSync(follow());
   await client.splitKeyspace('default');
-  await say(redis, 'MSET a 1 b 2 c 3 d 4');
-  t.match(await failure(importer), /^2[^]*has had a split[^]*--overwrite/);
-  await finish(await inSync(follow('--overwrite')));
+  await say(redis, 'INCR a; MSET b 2 c 3 d 4; RENAME a b');
+  await finish(importer);
 });

@@ -16,6 +16,8 @@ import type { GroupDisks } from '../../disks/group-disks.js';
 const DRAINING_GROWTH_BYTES = 64 * 1024;
 /** The most that a script may add after it has taken a lock: the bookkeeping for thousands of running jobs. */
 const LOCKED_GROWTH_BYTES = 1024 * 1024;
+/** The most that a step of a move or an import may add. The end of an import lets keys expire, and so frees space. */
+const STATE_GROWTH_BYTES = 1024;
 /** A lock is a short string that expires soon. */
 const LOCK_BYTES_MAX = 64;
 const LOCK_MS_MAX = 10 * 60_000;
@@ -57,8 +59,10 @@ function roomFor(tx: Staged, stored: Stored, hasScripts: boolean): keyof Room {
   const [first] = tx.done;
   if (first === undefined || tx.clears || tx.done.every(isRemoval)) return 'deleteBytes';
   // A request that only writes private records keeps no key, and yet is no delete.
-  if (tx.privateChanges.length > 0)
-    return growthOf(tx, stored, 0) <= (takesOut(first) ? DRAINING_GROWTH_BYTES : 0) ? 'drainBytes' : 'writeBytes';
+  if (tx.privateChanges.length > 0) {
+    const growthMax = takesOut(first) ? DRAINING_GROWTH_BYTES : tx.changes.size === 0 ? STATE_GROWTH_BYTES : 0;
+    return growthOf(tx, stored, 0) <= growthMax ? 'drainBytes' : 'writeBytes';
+  }
   const kept = [...tx.changes.values()].filter((item) => item !== null);
   if (kept.length === 0) return 'deleteBytes';
   const loggedBytes = bytesOfCalls(tx.done);

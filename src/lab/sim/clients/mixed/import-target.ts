@@ -10,7 +10,7 @@ import { chance, pick } from '../../plan/random.js';
 import type { SimProcess } from '../../world/types.js';
 import type { ClientParts } from './client.js';
 
-const RETRY = { attempts: 6, pauseMs: 30 } as const;
+const RETRY = { attempts: 30, pauseMs: 40, timeoutMs: 400 } as const;
 /** The chance that a request is delivered again, and the latest time for that. */
 const DUPLICATE = { chance: 0.1, withinMs: 500 } as const;
 /** Shortens the importer's waits, which are meant for real clusters. */
@@ -62,6 +62,7 @@ export class SimulatedTarget implements TargetCluster, TargetKeyspace {
       if (!(answer instanceof KvorumError)) return answer;
       if (answer.code === 'crosses_partitions') throw answer;
       cluster.guard(() => connection.checkRefusal(answer));
+      if (cluster.isDraining && this.#requests < Infinity) break;
       this.#at = pick(prng, cluster.replicas);
       await cluster.sleep(RETRY.pauseMs);
     }
@@ -98,7 +99,9 @@ export class SimulatedTarget implements TargetCluster, TargetKeyspace {
         cluster.after(0, () => resolve(isAnswer ? answer : new KvorumError('outcome_unknown')));
       };
       const stop = cluster.clientNetwork.send(at, enter, end);
-      const cancel = cluster.after(cluster.attemptMs, () => end({ type: 'lost' }));
+      const cancel = cluster.after(cluster.isDraining ? cluster.attemptMs : RETRY.timeoutMs, () =>
+        end({ type: 'lost' }),
+      );
     });
   }
 

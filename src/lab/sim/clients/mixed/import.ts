@@ -7,7 +7,6 @@ import { Databases } from '../../../../importer/databases.js';
 import { completeBatch, handOver } from '../../../../importer/finish.js';
 import { readJournal } from '../../../../importer/journal.js';
 import type { Position, StreamCommand } from '../../../../importer/stream.js';
-import { PRIVATE_RECORDS_LEVEL } from '../../../../kv/feature-level.js';
 import type { SystemControl } from '../../../../replica/system-control.js';
 import { ImportCheck } from '../../checks/mixed/import.js';
 import { flushedCopiesOf, IMPORTED_KEYSPACE } from '../../plan/mixed-clients.js';
@@ -16,11 +15,11 @@ import { Violation } from '../../world/types.js';
 import { TAGS, type ClientParts, type MixedClient } from './client.js';
 import { SimulatedTarget } from './import-target.js';
 
-const PARTITIONS = { first: 2, max: 4, splitChance: 0.08 } as const;
+const PARTITIONS = { first: 2, max: 4, splitChance: 0.15 } as const;
 /** One tag for each final partition. Each has a string, `s`, and a list, `l`. */
 const OWN_TAGS = TAGS.filter((_, at) => at % 2 === 0);
 /** The number of requests after which a run is killed. */
-const LIFE = [10, 90] as const;
+const LIFE = [20, 100] as const;
 const END_CHANCE = 0.08;
 /** Far below the data, so that only import mode keeps the overdue keys from being evicted. */
 const BOUND = { maxBytes: 2000, eviction: 'volatile-lru' } as const;
@@ -45,11 +44,11 @@ export class ImportClient implements MixedClient {
 
   async round(): Promise<void> {
     const { cluster, prng } = this.#parts;
-    if (this.#partitions > 0) return await this.#run(prng.between(...LIFE), chance(prng, END_CHANCE));
+    if (this.#partitions > 0)
+      return await this.#run(prng.between(...LIFE), this.#backlog.length > 0 && chance(prng, END_CHANCE));
     const placed = cluster.isPlaced && { replicationFactor: flushedCopiesOf(cluster) };
     const options = { engine: cluster.engine, partitions: PARTITIONS.first, ...BOUND, ...placed };
-    if (cluster.replicas.some(({ served }) => (served?.level.current ?? 0) >= PRIVATE_RECORDS_LEVEL))
-      this.#operate((system) => system.create(IMPORTED_KEYSPACE, options));
+    this.#operate((system) => system.create(IMPORTED_KEYSPACE, options));
   }
 
   async finish(): Promise<void> {

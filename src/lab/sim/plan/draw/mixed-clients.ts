@@ -34,7 +34,7 @@ const CLIENT_TEMPLATES: Readonly<Record<DrawnKind, ClientTemplate>> = {
   leaderboard: { count: [1, 1], thinkMeanMs: [30, 80], needsOrder: true, usesTime: false },
   cache: { count: [0, 1], thinkMeanMs: [100, 200], needsOrder: true, usesTime: true },
   stream: { count: [2, 3], thinkMeanMs: [150, 400], needsOrder: false, usesTime: false },
-  import: { count: [0, 1], thinkMeanMs: [100, 300], needsOrder: true, usesTime: true },
+  import: { count: [0, 1], thinkMeanMs: [20, 60], needsOrder: true, usesTime: false },
 };
 
 /** Draws the clients. Each kind has its own PRNG fork, so adding a kind changes no other clients. */
