@@ -5,7 +5,7 @@ import type { Item, KeyString, Operation } from './types.js';
 const RELEASED_KEY = /(lock|election):\{[^{}]+\}:[\w-]{12}$/;
 
 /** Only the lease of an election has a value. */
-function hasReleasedForm(key: KeyString, valueBytes: number): boolean {
+export function hasReleasedForm(key: KeyString, valueBytes: number): boolean {
   const kind = RELEASED_KEY.exec(key)?.[1];
   return kind === 'election' || (kind === 'lock' && valueBytes === 0);
 }

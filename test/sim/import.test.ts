@@ -1,4 +1,4 @@
-/** The importer and MOVE through kills, failovers, splits, checkpoints and repairs. */
+/** The importer and MOVE through kills, failovers, splits, full disks and repairs. */
 import t from 'tap';
 import { runPlan } from '../../src/lab/sim/run.js';
 import { IS_LONG } from '../fixtures/effort.js';
@@ -7,6 +7,7 @@ import { importing, semisyncReading, type Action } from '../mutants/directed.js'
 const ACTIONS: readonly Action[] = [
   ['checkpoint', { target: 'all' }],
   ['crash', { target: 'leader', restartMs: 300 }],
+  ['fill-disk', { target: 'all', freeKiB: 1000, durationMs: 300 }],
   ['checkpoint', { target: 'all' }],
   ['crash', { target: 'all', restartMs: 20 }],
   ['lose-disk', { target: 'leader', loss: 'nothing', restartMs: 2 }],

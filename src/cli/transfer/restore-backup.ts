@@ -1,8 +1,10 @@
+import type { BackupItem } from '../../backup/items.js';
 import { keyspaceIn } from '../../backup/settings.js';
 import { systemClock } from '../../base/clock.js';
 import { KvorumError } from '../../base/errors/error.js';
 import type { RestoredItems } from '../../client/admin.js';
 import type { KvorumClient } from '../../client/client.js';
+import { hasReleasedForm } from '../../kv/locks.js';
 import { itemsOf, type BackupChain } from './backup-chain.js';
 import { CollectionSupport } from './collection-support.js';
 import { isCheckpointItem, keyspacesMarkedBy05, UNFINISHED_05 } from './follow/legacy/marks.js';
@@ -150,6 +152,7 @@ async function restoreKeys(
   const merging = views.flatMap(({ conflicts, keyspace }) => (conflicts === 'merge' ? keyspace : []));
   const delivered = await deliveredKeys({ links, summary }, names);
   for (const warning of unfinishedWarnings(summary.parts.filter(({ keyspace }) => names.has(keyspace)))) warn(warning);
+  const lacksMarks = /^0\.[1-5]\./.test(summary.version);
   let reduced = 0;
   for (const [at, own] of links.entries()) {
     const saved = summary.parts[at]?.keyspace ?? '';
@@ -163,12 +166,19 @@ async function restoreKeys(
         continue;
       }
       if (item.values.length > 1 && merging.includes(keyspace)) reduced++;
-      await sender.add(keyspace, item);
+      await sender.add(keyspace, lacksMarks ? withLockMark(item) : item);
     }
   }
   if (reduced > 0)
     warn(`The older siblings of ${reduced} keys were left out: a keyspace with conflicts: merge takes the newest.`);
   return await sender.finish();
+}
+
+/** Marks a possible lease of a backup from before 0.6, as an upgrade would keep it. */
+function withLockMark(item: BackupItem): BackupItem {
+  const [value, sibling] = item.values;
+  if (value === undefined || value.expiresAtMs === null || sibling !== undefined) return item;
+  return hasReleasedForm(item.key, value.end - value.start) ? { ...item, values: [{ ...value, isLock: true }] } : item;
 }
 
 /** Throws if the backup has collections for a keyspace that cannot hold them. A new keyspace gets the saved engine. */

@@ -73,7 +73,7 @@ export const IMPORT_ROUTES: readonly RouteSpec[] = [
     fields: {
       keyspace: KEYSPACE,
       commands: {
-        body: { commands: { ...part.list(COMMAND), description: 'The commands of one log entry' } },
+        body: { commands: { ...part.list(COMMAND), writeOnly: true, description: 'The commands of one log entry' } },
         isNeeded: true,
         read: (_exchange: Exchange, body: JsonObject | null) => member(body ?? {}, 'commands'),
       },
