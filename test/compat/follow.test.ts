@@ -3,9 +3,14 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { ChunkCutter } from '../../src/backup/chunks.js';
+import type { Findings } from '../../src/cli/transfer/findings.js';
+import type { follow as followRedis } from '../../src/cli/transfer/follow/follow.js';
+import type { Targets } from '../../src/cli/transfer/import-targets.js';
+import type { Progress } from '../../src/cli/transfer/progress.js';
+import type { redisAddress } from '../../src/cli/transfer/redis.js';
 import { loadCall } from '../../src/commands/chunks.js';
 import { readCollection } from '../../src/commands/read.js';
-import type { KvorumClient } from '../../src/client/client.js';
+import type { connect as connectClient, KvorumClient } from '../../src/client/client.js';
 import { withTime } from '../../src/kv/batch-time.js';
 import { KvStateMachine } from '../../src/state-machine/index.js';
 import { arrived, AT_ONCE, failure, moveFrom, say, sourceOf } from '../cluster/following.js';
@@ -16,13 +21,15 @@ import { requireReleased } from './build.js';
 
 t.setTimeout(240_000);
 
-type Released = typeof import('../../src/cli/transfer/follow/follow.js') &
-  typeof import('../../src/cli/transfer/findings.js') &
-  typeof import('../../src/cli/transfer/import-targets.js') &
-  typeof import('../../src/cli/transfer/progress.js') &
-  typeof import('../../src/cli/transfer/redis.js') &
-  typeof import('../../src/client/client.js') &
-  typeof import('../../src/state-machine/index.js');
+interface Released {
+  readonly follow: typeof followRedis;
+  readonly Findings: typeof Findings;
+  readonly Targets: typeof Targets;
+  readonly Progress: typeof Progress;
+  readonly redisAddress: typeof redisAddress;
+  readonly connect: typeof connectClient;
+  readonly KvStateMachine: typeof KvStateMachine;
+}
 
 const folder = requireReleased('8d7ca481');
 const TRANSFER = ['follow/follow', 'findings', 'import-targets', 'progress', 'redis'].map(

@@ -120,6 +120,14 @@ t.test('the log names who did what, and no secret', async (t) => {
   t.notMatch(JSON.stringify(lines), /secret of mine|correct horse|kvt_/);
 });
 
+t.test('the steps of an import are one line a minute, without their values', async (t) => {
+  lines.length = 0;
+  for (const value of ['secret1', 'secret2'])
+    await app.ask('POST', '/admin/import', { body: { commands: [['NOSUCH', 'k', value]] }, headers: basic('root') });
+  t.has(lines, [['audit', { action: 'importCommands', user: 'root' }]]);
+  t.strictSame([lines.length, JSON.stringify(lines).includes('secret')], [1, false]);
+});
+
 t.test('a restore is thousands of requests, and one line a minute', async (t) => {
   lines.length = 0;
   const restore = (keyspace: string) =>
