@@ -94,7 +94,9 @@ const HGETALL_LARGE = readOf('HGETALL, 200 fields', 'HGETALL wide', 'HSET wide <
 const LRANGE = readOf('LRANGE, 1,000', 'LRANGE elements 0 -1', 'RPUSH elements <value>', 1000);
 const ZRANGE = readOf('ZRANGE, 100 with scores', 'ZRANGE ranks 0 99 WITHSCORES', 'ZADD ranks <score> <key>', 1000);
 const SMEMBERS = readOf('SMEMBERS, 1,000', 'SMEMBERS members', 'SADD members <key>', 1000);
-const PFCOUNT = readOf('PFCOUNT, 10,000', 'PFCOUNT visitors', 'PFADD visitors <key>', 10_000);
+/** Enough elements for a dense sketch, in one call, because each call copies it. */
+const VISITORS = Array.from({ length: 3000 }, (_, at) => at).join(' ');
+const PFCOUNT = readOf('PFCOUNT, dense', 'PFCOUNT visitors', `PFADD visitors ${VISITORS}`, 1);
 const SCAN: Work = {
   name: 'SCAN, 100 of 10,000 keys',
   request: { command: 'SCAN 0 MATCH key:0000000042* COUNT 10000' },
