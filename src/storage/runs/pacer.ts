@@ -37,9 +37,10 @@ export class Pacer {
 
 /** Rests after `workMs` of work while a pacer's `flag` is set. Returns true if it has rested. */
 export async function rest(flag: Int32Array | undefined, workMs: number): Promise<boolean> {
+  if (flag === undefined) return false;
   let leftMs = REST_FACTOR * workMs;
   let hasRested = false;
-  for (; leftMs > 0 && flag !== undefined && Atomics.load(flag, 0) !== 0; leftMs -= SLEEP_MS_MAX) {
+  for (; leftMs > 0 && Atomics.load(flag, 0) !== 0; leftMs -= SLEEP_MS_MAX) {
     await sleep(Math.min(leftMs, SLEEP_MS_MAX));
     hasRested = true;
   }

@@ -142,7 +142,7 @@ t.test('an expired key in a damaged block counts as live, and other errors are n
     const damaged: KvBase = {
       has: (key) => base.has(key),
       get: (key) => (key.endsWith('second') ? fail() : base.get(key)),
-      range: (...bounds) => (fails === 'index' ? fail() : base.range(...bounds)),
+      range: (start, end, isReverse) => (fails === 'index' ? fail() : base.range(start, end, isReverse)),
     };
     const { reader } = DottedKv.open(damaged, frozen.meta, LWW);
     reader.nowMs = 100;
