@@ -1,4 +1,5 @@
 import { CommandAborted } from '../kv/containment.js';
+import type { KeyString } from '../kv/types.js';
 import { integerOf, stringOf, wordOf } from './arguments.js';
 import type { ErrorReply } from './replies.js';
 import type { Transaction } from './transaction.js';
@@ -6,6 +7,8 @@ import type { CallSpec } from './types.js';
 
 /** The longest value of a lease, and the longest life of a new one, which bound the bytes that leases add. */
 const LEASE = { valueBytes: 128, lifeMs: 5 * 60_000 } as const;
+/** The most bytes in the arguments of a note. */
+const NOTE_BYTES = 4096;
 const UNIT_MS: ReadonlyMap<string, number> = new Map([
   ['px', 1],
   ['ex', 1000],
@@ -13,13 +16,15 @@ const UNIT_MS: ReadonlyMap<string, number> = new Map([
 
 /**
  * Judges the commands of one script in a full keyspace. As in Redis, the first write decides: it is refused if it may
- * add data. Unlike in Redis, a move between keys and a lease pass, because a queue's workers begin with those.
+ * add data. Unlike in Redis, a move between keys, a lease and a note pass, because a queue's workers begin with those.
  */
 export class ScriptBound {
   readonly #tx: Transaction;
   readonly #refusal: ErrorReply;
   #isAdmitted = false;
   #hasLease = false;
+  /** The key of the script's last EXISTS. */
+  #checked: KeyString | null = null;
 
   constructor(tx: Transaction, refusal: ErrorReply) {
     this.#tx = tx;
@@ -33,12 +38,22 @@ export class ScriptBound {
 
   /** The error for a command, or null. A refusal after a lease throws, so that the script is undone as a whole. */
   refusalOf(spec: CallSpec, flags: readonly string[], args: readonly Uint8Array[]): ErrorReply | null {
+    if (spec.name === 'exists') this.#checked = stringOf(args[0]);
     if (this.#isAdmitted || !spec.writes) return null;
-    if (spec.removes !== undefined || !flags.includes('denyoom')) this.admit();
+    if (spec.removes !== undefined || !flags.includes('denyoom') || this.#isNote(spec, args)) this.admit();
     else if (spec.name === 'set' && this.#isLease(args)) this.#hasLease = true;
     else if (this.#hasLease) throw new CommandAborted(this.#refusal.error);
     else return this.#refusal;
     return null;
+  }
+
+  /** True for a short addition to a hash that the script has found, or to its log. A refusal would fail every job that reports progress. */
+  #isNote({ name }: CallSpec, args: readonly Uint8Array[]): boolean {
+    const hash = this.#checked;
+    if (hash === null || args.reduce((sum, { length }) => sum + length, 0) > NOTE_BYTES) return false;
+    const key = stringOf(args[0]);
+    const isOfHash = name === 'hset' ? key === hash : name === 'rpush' && key.startsWith(hash);
+    return isOfHash && this.#tx.get(hash)?.type === 'hash';
   }
 
   #isLease([key, value, ...options]: readonly Uint8Array[]): boolean {

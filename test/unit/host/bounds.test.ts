@@ -49,6 +49,7 @@ t.test('INFO, CONFIG GET and the list of keyspaces give the account of one datab
 t.test('with boundScripts, the first write decides whether a script runs in a full keyspace', async (t) => {
   const redis = await open(t, 2, { maxBytes: 500 });
   const add = "return redis.call('RPUSH', 'list', 'x')";
+  await redis.hset('job', 'name', 'mail');
   await redis.set('k', VALUE);
   t.equal(await redis.eval(add, 0), 1, 'without the option all scripts run');
   await admin.setBound('2', { boundScripts: true });
@@ -61,6 +62,17 @@ t.test('with boundScripts, the first write decides whether a script runs in a fu
   await redis.function('LOAD', `#!lua name=jobs\n${register('plain', '')} ${register('allowed', "'allow-oom'")}`);
   await t.rejects(redis.fcall('plain', 0), OOM);
   t.equal(await redis.fcall('allowed', 0), 4);
+  const note = (checked: string, key: string, value = 'x'): Promise<unknown> =>
+    redis.eval(
+      "redis.call('EXISTS', KEYS[1]) return redis.call('HSET', KEYS[2], 'f', ARGV[1])",
+      2,
+      checked,
+      key,
+      value,
+    );
+  t.equal(await note('job', 'job'), 1);
+  await t.rejects(note('job', 'job', VALUE.repeat(5)), OOM);
+  for (const checked of ['job', 'job2']) await t.rejects(note(checked, 'job2'), OOM);
   const lease = "redis.call('SET', 'lease', ARGV[1], 'EX', ARGV[2])";
   await t.rejects(redis.eval(lease, 0, VALUE, 200), OOM);
   await t.rejects(redis.eval(lease, 0, 'me', 9000), OOM);
@@ -80,6 +92,8 @@ t.test('a full BullMQ queue refuses jobs, and its worker drains it', async (t) =
     'mail',
     async (job, token = '') => {
       await job.extendLock(token, 600_000);
+      await job.updateProgress(50);
+      await job.log('half done');
       if (job.attemptsMade === 0) throw new Error('The first attempt fails');
     },
     { connection },
