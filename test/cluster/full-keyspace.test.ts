@@ -99,3 +99,16 @@ t.test('a restore gives an undeclared database its bound', async (t) => {
   t.has(await kvorum('restore four.backup --keyspace default.4 --into default.5'), { exit: 0 });
   t.has(await cluster.client('n1').database(5), { max_bytes: 5000, eviction: 'volatile-ttl' });
 });
+
+t.test('a restore evicts no key that the saved bound kept', async (t) => {
+  const client = cluster.client('n1');
+  const boundAfter = async (saved: string, name: string): Promise<unknown> => {
+    t.has(await kvorum(`restore ${saved} --into ${name}`), { exit: 0 });
+    return (await client.keyspaces()).find(({ keyspace }) => keyspace === name);
+  };
+  const [capped, four] = ['capped.backup --keyspace capped', 'four.backup --keyspace default.4'];
+  await client.createKeyspace('small', { maxBytes: 100, eviction: 'volatile-lru' });
+  t.has(await boundAfter(four, 'small'), { max_bytes: 5000, eviction: 'volatile-ttl' });
+  t.has(await boundAfter(capped, 'small'), { max_bytes: 400, eviction: 'noeviction' });
+  t.has(await boundAfter(capped, 'default'), { eviction: 'noeviction' }, 'maxmemory would evict');
+});

@@ -69,18 +69,38 @@ export async function createKeyspace(
   }
 }
 
-/** Gives an undeclared database its saved bound, unless it has a policy. Returns the names of the restored options. */
+/**
+ * The saved options that an empty keyspace takes; null for none. A topology lacks the changes of `keyspace alter`, so its
+ * bound, or `maxmemory`, could evict keys that the saved bound kept.
+ */
+function boundToRestore(name: string, saved: BoundOptions, present: BoundOptions): BoundOptions | null {
+  const { boundScripts = false, eviction, maxBytes } = saved;
+  if (eviction === undefined || present.eviction === 'noeviction') return null;
+  if (present.eviction === undefined) {
+    if (parseDatabaseName(name) !== null) return { boundScripts, eviction, maxBytes };
+    return eviction === 'noeviction' ? { eviction } : null;
+  }
+  const sparesKeys =
+    eviction === 'noeviction' || (eviction.startsWith('volatile-') && present.eviction.startsWith('allkeys-'));
+  return sparesKeys || (maxBytes ?? 0) > (present.maxBytes ?? 0) ? { eviction, maxBytes: maxBytes ?? 0 } : null;
+}
+
+/** Returns the names of the restored options. */
 async function restoreBound(
   client: KvorumClient,
   name: string,
   saved: BoundOptions,
   present: BoundOptions,
+  warn: Warn,
 ): Promise<readonly string[]> {
-  const { boundScripts = false, eviction, maxBytes } = saved;
-  if (parseDatabaseName(name) === null || eviction === undefined || present.eviction !== undefined) return [];
-  const bound = { boundScripts, eviction, maxBytes };
+  const bound = boundToRestore(name, saved, present);
+  if (bound === null) return [];
   try {
     await withRetries(RETRY_TIMEOUT_MS, () => client.setBound(name, bound));
+    if (present.eviction !== undefined)
+      warn(
+        `Keyspace ${name} takes its saved bound and policy, which evict less. To change them: kvorum keyspace alter ${name}`,
+      );
     return Object.keys(bound);
   } catch (error) {
     if (!isKvorumError(error)) throw error;
@@ -90,7 +110,7 @@ async function restoreBound(
 
 /**
  * Compares an existing keyspace with its saved options and warns of differences. An empty one gets the saved write
- * quorum, and an empty undeclared database the saved bound. `present` is undefined if the cluster is too old to report its options.
+ * quorum, and may get the saved bound. `present` is undefined if the cluster is too old to report its options.
  */
 export async function alignKeyspace(
   client: KvorumClient,
@@ -101,7 +121,7 @@ export async function alignKeyspace(
   warn: Warn,
 ): Promise<void> {
   if (present === undefined) return warn(`Keyspace ${name} exists, and keeps its options.`);
-  const restored = isEmpty ? await restoreBound(client, name, saved, present) : [];
+  const restored = isEmpty ? await restoreBound(client, name, saved, present, warn) : [];
   // The first leader means nothing once the keyspace runs. Options of another engine are not compared.
   const compared = Object.keys({ ...saved, ...('reads' in saved && present) }).filter(
     (option) => option !== 'leader' && option !== 'writeQuorum' && !restored.includes(option),
