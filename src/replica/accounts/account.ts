@@ -13,6 +13,8 @@ const EMPTY_BYTES = 512 * 1024;
 export interface AccountHost extends UseTime {
   /** False until the replica has caught up with the system group. A bound that was since raised would delete keys. */
   readonly isCurrent: boolean;
+  /** True after a loss of contact with the system group, until a read shows that the replica has missed no change. */
+  readonly isInDoubt: boolean;
   readonly level: number;
   /** The memory that the replica's thread uses. */
   readonly memoryBytes: number;
@@ -28,7 +30,7 @@ export interface Holder {
 
 /** A member's access to the account of its keyspace. */
 export interface PartitionAccount {
-  readonly keyspace: Pick<KeyspaceAccount, 'bound' | 'recency' | 'refusal' | 'scriptRefusal'>;
+  readonly keyspace: Pick<KeyspaceAccount, 'bound' | 'evicts' | 'recency' | 'refusal' | 'scriptRefusal'>;
   readonly partition: number;
   readonly partitions: number;
   /** The stored bytes above which the partition evicts; Infinity while it must not. */
@@ -74,6 +76,10 @@ export class KeyspaceAccount {
   /** True if the keyspace's members record the uses of keys in `recency`. */
   get isLru(): boolean {
     return this.bound?.policy.endsWith('-lru') === true;
+  }
+
+  get evicts(): boolean {
+    return this.bound !== null && this.bound.policy !== 'noeviction';
   }
 
   get isHeld(): boolean {
@@ -170,7 +176,8 @@ export class KeyspaceAccount {
       holders.delete(partition);
       ledger.count(partition, null);
     };
-    const limitBytes = (): number => ledger.limitOf(partition, this.#roomOf(ledger));
+    const limitBytes = (): number =>
+      this.#host.isInDoubt ? Number.POSITIVE_INFINITY : ledger.limitOf(partition, this.#roomOf(ledger));
     return { keyspace: this, partition, partitions, limitBytes, count, close };
   }
 
@@ -183,7 +190,7 @@ export class KeyspaceAccount {
   #wakeEvictors(layout: Layout): void {
     const { holders, ledger } = layout;
     const room = this.#roomOf(ledger);
-    if (ledger.totals.bytes <= room || this.bound?.policy === 'noeviction') return;
+    if (ledger.totals.bytes <= room || !this.evicts || this.#host.isInDoubt) return;
     const division = ledger.divide(room);
     if (division === layout.wokenFor) return;
     layout.wokenFor = division;
@@ -199,6 +206,11 @@ export class KeyspaceAccount {
       holder.leads() ? (ledger.countOf(partition) ?? []) : [],
     );
     return { partitions: ledger.partitions, policy: this.bound?.policy ?? '', sizes };
+  }
+
+  /** An outdated size may refuse writes, but must not evict keys. */
+  expireReports(): void {
+    if (this.evicts) this.#current.ledger.expireReports();
   }
 
   onReport({ partitions, policy, sizes }: SizeReport): void {

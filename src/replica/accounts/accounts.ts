@@ -1,4 +1,5 @@
 import { getHeapStatistics } from 'node:v8';
+import type { ReplicaId } from '../../base/brand.js';
 import { parseDatabaseName } from '../../base/databases.js';
 import { policyNamed, type Bound, type BoundOptions } from '../../base/eviction.js';
 import { memoryOf, redisSettingsOf, settingsInForce } from '../../config/redis-options.js';
@@ -26,11 +27,16 @@ export interface BoundMetadata {
   /** The keyspaces that only other topologies declare. */
   readonly adopted: ReadonlyMap<string, KeyspaceConfig>;
   readonly alterations: ReadonlyMap<string, Alteration>;
+  /** The other members of the cluster. */
+  readonly peers?: readonly ReplicaId[];
 }
 
 /** Gives each keyspace its account, with the bound from its own options, or else from `maxmemory`. */
 export class Accounts implements AccountHost {
   isCurrent: boolean;
+  isInDoubt = false;
+  /** True if the policy of any keyspace evicts. */
+  hasCache = false;
   seconds = 0;
   /** The accounts with `needsReports`. */
   reporting: readonly KeyspaceAccount[] = [];
@@ -131,6 +137,7 @@ export class Accounts implements AccountHost {
 
   #defineAll(): void {
     this.#level = this.#options.level.current;
+    this.hasCache = false;
     for (const name of this.#metadata.records.keys()) this.of(name);
     for (const account of this.#accounts.values()) {
       const wasDropped =
@@ -144,10 +151,12 @@ export class Accounts implements AccountHost {
   #define(account: KeyspaceAccount): boolean {
     const { name } = account;
     const definition = this.definitionOf(name);
-    const options = definition === undefined ? {} : optionsInForce(definition, this.#metadata.alterations.get(name));
+    const { alterations, peers } = this.#metadata;
+    const options = definition === undefined ? {} : optionsInForce(definition, alterations.get(name), peers);
     const like = (definition ?? this.definitionOf(parseDatabaseName(name)?.like ?? name))?.config;
     const canEvict = this.#level >= EVICTION_LEVEL && like !== undefined && !('conflicts' in like);
     account.define(definition?.config, options, this.#boundOf(options, canEvict));
+    this.hasCache ||= account.evicts;
     return definition !== undefined;
   }
 

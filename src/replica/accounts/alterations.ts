@@ -33,15 +33,26 @@ function isOutdated({ option, overrides }: AlteredOption, { options }: Definitio
   return options[option] !== overrides;
 }
 
+function evictsLess({ option, value }: AlteredOption, { options }: Definition): boolean {
+  if (option === 'maxBytes') return value === 0 || Number(value) > (options.maxBytes ?? Number.POSITIVE_INFINITY);
+  return value === 'noeviction';
+}
+
 function alteredOptions({ created }: Definition, alteration: Alteration | undefined): readonly AlteredOption[] {
   return alteration?.created === created ? alteration.options : [];
 }
 
 /** Overlays the defined options with the altered ones. The result is valid in a topology, so a backup can restore it. */
-export function optionsInForce(definition: Definition, alteration: Alteration | undefined): BoundOptions {
+export function optionsInForce(
+  definition: Definition,
+  alteration: Alteration | undefined,
+  peers: readonly ReplicaId[] = [],
+): BoundOptions {
   const options = { ...definition.options };
   for (const altered of alteredOptions(definition, alteration)) {
-    if (!isOutdated(altered, definition)) Object.assign(options, { [altered.option]: altered.value });
+    // A file that differs from the origin's may be the older one. The origin deletes the option once its own file changes.
+    const isSafer = peers.includes(altered.origin) && evictsLess(altered, definition);
+    if (isSafer || !isOutdated(altered, definition)) Object.assign(options, { [altered.option]: altered.value });
   }
   const { boundScripts, eviction, maxBytes = 0 } = options;
   return {

@@ -10,6 +10,9 @@ const LARGE_SHARE_MAX = 0.5;
  */
 const REUSED = { partitionShare: 1 / 16, boundShare: 0.01 } as const;
 
+/** The age from which a report is outdated. Leaders repeat theirs every one to two seconds. */
+const REPORT_SECONDS = 4;
+
 /** The sums over the partitions of known size. */
 class Totals {
   bytes = 0;
@@ -50,7 +53,9 @@ export class Ledger {
   readonly partitions: number;
   readonly #counted = new Map<number, PartitionSize>();
   readonly #reported = new Map<number, PartitionSize>();
+  readonly #reportedSeconds = new Map<number, number>();
   readonly #time: UseTime;
+  #expiredSeconds = 0;
   #totals = new Totals();
   #changes = 0;
   #division: Division | null = null;
@@ -66,7 +71,17 @@ export class Ledger {
   }
 
   report(size: PartitionSize): void {
-    if (size.partition < this.partitions) this.#enter(this.#reported, size.partition, size);
+    if (size.partition >= this.partitions) return;
+    this.#enter(this.#reported, size.partition, size);
+    this.#reportedSeconds.set(size.partition, this.#time.seconds);
+  }
+
+  expireReports(): void {
+    if (this.#expiredSeconds === this.#time.seconds) return;
+    this.#expiredSeconds = this.#time.seconds;
+    for (const [partition, seconds] of this.#reportedSeconds) {
+      if (this.#time.seconds - seconds > REPORT_SECONDS) this.#enter(this.#reported, partition, null);
+    }
   }
 
   #enter(sizes: Map<number, PartitionSize>, partition: number, size: PartitionSize | null): boolean {

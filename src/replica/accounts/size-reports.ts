@@ -27,6 +27,7 @@ export class SizeReports {
   tick(nowMs: number): void {
     const options = this.#options;
     for (const account of options.accounts.reporting) {
+      account.expireReports();
       const sent = this.#sent.get(account);
       const ageMs = nowMs - (sent?.atMs ?? Number.NEGATIVE_INFINITY);
       if (ageMs < INTERVAL_MS.changed) continue;

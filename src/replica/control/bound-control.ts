@@ -11,6 +11,7 @@ import {
   type AlteredOption,
   type Definition,
 } from '../accounts/alterations.js';
+import type { Keyspace } from '../router.js';
 import type { SettingControl } from '../system-control.js';
 import { isDroppable, itemsUnder, parse, replacement, type PlacedRecord } from './system/records.js';
 import type { SystemGroup } from './system/system-group.js';
@@ -21,7 +22,13 @@ const PREFIX = 'bound/';
 const ATTEMPTS_MAX = 16;
 
 export interface BoundControlOptions {
-  readonly replica: { readonly self: ReplicaId; readonly accounts: Accounts };
+  readonly replica: {
+    readonly self: ReplicaId;
+    readonly accounts: Accounts;
+    readonly cluster: { readonly ids: readonly ReplicaId[] };
+  };
+  /** The system group as a keyspace. */
+  readonly store: Pick<Keyspace, 'read'>;
   readonly group: Pick<SystemGroup, 'adopted' | 'member' | 'records'>;
   readonly settings: Pick<SettingControl, 'stored'>;
   submit(operations: readonly Operation[]): Promise<CommandResult>;
@@ -31,6 +38,7 @@ export interface BoundControlOptions {
 export class BoundControl {
   readonly #options: BoundControlOptions;
   #hasCaughtUp = false;
+  #isConfirming = false;
 
   constructor(options: BoundControlOptions) {
     this.#options = options;
@@ -47,12 +55,33 @@ export class BoundControl {
       ]),
     );
     const alterations = readAlterations(member.reader);
-    replica.accounts.follow({ settings: settings.stored, records, adopted, alterations }, this.#hasCaughtUp);
+    const peers = replica.cluster.ids.filter((id) => id !== replica.self);
+    replica.accounts.follow({ settings: settings.stored, records, adopted, alterations, peers }, this.#hasCaughtUp);
+  }
+
+  /** Suspends eviction, since a bound may be raised meanwhile. */
+  onLagging(): void {
+    this.#options.replica.accounts.isInDoubt = this.#hasCaughtUp;
+  }
+
+  /** Resumes eviction after a linearizable read, because a heartbeat does not tell a follower how far it lags. */
+  #confirm(): void {
+    const {
+      replica: { accounts },
+      store,
+    } = this.#options;
+    if (!accounts.isInDoubt || !accounts.hasCache || this.#isConfirming) return;
+    this.#isConfirming = true;
+    const onReadable = (): void => {
+      this.#isConfirming = accounts.isInDoubt = false;
+      this.follow();
+    };
+    store.read('linearizable', { onReadable, onError: () => void (this.#isConfirming = false) }, 0);
   }
 
   /** Puts the bounds in force, and deletes the altered options that the topology has replaced, lest a later edit revive them. */
   onCaughtUp(): void {
-    if (this.#hasCaughtUp) return;
+    if (this.#hasCaughtUp) return this.#confirm();
     this.#hasCaughtUp = true;
     this.follow();
     const { group, replica } = this.#options;

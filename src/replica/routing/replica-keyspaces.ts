@@ -165,6 +165,7 @@ export class ReplicaKeyspaces {
       control.databases.tick();
       control.bounds.onCaughtUp();
     };
+    group.onLagging = () => control.bounds.onLagging();
     group.onLeading = () => {
       identity.propose();
       control.placeFirst();

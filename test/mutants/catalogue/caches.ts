@@ -6,6 +6,7 @@ const USAGE = { rule: 'none', test: 'test/unit/kv/eviction/usage.test.ts' } as c
 const EVICTOR = { rule: 'none', test: 'test/unit/replica/groups/evictor.test.ts' } as const;
 const ACCOUNTS = { rule: 'none', test: 'test/unit/replica/accounts/accounts.test.ts' } as const;
 const CLUSTER = { rule: 'none', test: 'test/unit/replica/accounts/cluster.test.ts' } as const;
+const OUTDATED = { rule: 'none', test: 'test/unit/replica/accounts/outdated.test.ts' } as const;
 const ACCOUNT_FILE = 'src/replica/accounts/account.js';
 const LEDGER_FILE = 'src/replica/accounts/ledger.js';
 const EVICT_FILE = 'src/commands/evict.js';
@@ -74,6 +75,24 @@ export const CACHE_MUTANTS: readonly Mutant[] = [
     name: 'outdated-bound-evicts',
     title: 'a restarted replica evicts by a bound that was raised meanwhile',
     edits: [{ file: ACCOUNT_FILE, find: ' || !this.#host.isCurrent', replace: '' }],
+  },
+  {
+    ...OUTDATED,
+    name: 'cut-off-leader-evicts',
+    title: 'a leader that is cut off from the system group evicts by its last known bound',
+    edits: [
+      {
+        file: 'src/replica/control/bound-control.js',
+        find: 'isInDoubt = this.#hasCaughtUp',
+        replace: 'isInDoubt = false',
+      },
+    ],
+  },
+  {
+    ...OUTDATED,
+    name: 'outdated-size-evicts',
+    title: 'the last report of an unreachable partition counts for ever',
+    edits: [{ file: 'src/replica/accounts/size-reports.js', find: 'account.expireReports();', replace: '' }],
   },
   {
     ...ACCOUNTS,

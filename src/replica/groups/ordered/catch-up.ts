@@ -2,6 +2,8 @@
  * The lag at which a member no longer counts as caught up: more than a busy replica ever has, less than clients wait.
  */
 const LAG_MS_MAX = 2000;
+/** Longer than an election, and than a member that is back in contact takes to notice its lag. */
+const OUTDATED_MS = 3000;
 
 /**
  * Tracks whether a member keeps up with its group. Under load it is always some entries behind, so it counts as caught
@@ -16,6 +18,9 @@ export class CatchUp {
    * started.
    */
   hasCaughtUp = false;
+  /** True once the member has not kept up with a leader for OUTDATED_MS, until it has done so for as long. */
+  isOutdated = false;
+  #differsSinceMs: number | null = null;
 
   /** True while the member lags by less than LAG_MS_MAX; false until it has first caught up. */
   get caughtUp(): boolean {
@@ -39,6 +44,14 @@ export class CatchUp {
       this.#caughtUp = this.hasCaughtUp = true;
       this.#aim(known, nowMs);
     } else if (nowMs - this.#sinceMs >= LAG_MS_MAX) this.#caughtUp = false;
+  }
+
+  /** Updates `isOutdated`, after `check`. */
+  checkContact(hasLeader: boolean, nowMs: number): void {
+    const lags = this.hasCaughtUp && !(hasLeader && this.#caughtUp);
+    if (lags !== this.isOutdated && nowMs - (this.#differsSinceMs ??= nowMs) < OUTDATED_MS) return;
+    this.isOutdated = lags;
+    this.#differsSinceMs = null;
   }
 
   #aim(known: number, nowMs: number): void {

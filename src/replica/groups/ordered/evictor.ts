@@ -28,7 +28,7 @@ const LARGE_KEY_SHARE = 1 / 4;
 export interface EvictorOptions extends UseReportsOptions {
   readonly account: PartitionAccount;
   readonly state: Pick<AppliedState, 'index' | 'kv'>;
-  /** False until the copy has caught up, so that its size may be long outdated. */
+  /** False while the size of the copy may be long outdated. */
   isCurrent(): boolean;
   /** The log, if this member leads and has applied all entries of its predecessors; otherwise null. */
   ledLog(): LeaderLog | null;

@@ -261,7 +261,7 @@ export abstract class OrderedMember<
       account,
       self: options.self,
       state: this.applied,
-      isCurrent: () => this.hasCaughtUp,
+      isCurrent: () => this.hasCaughtUp && !(this.#catchUp.isOutdated && account.keyspace.evicts),
       ledLog: () => (this.#leadsAppliedLog() ? this.core : null),
       mayAppend: () => this.featureLevel >= EVICTION_LEVEL && !this.executor.holdsEffects && !this.transfers.isStalled,
       append: (batch) => this.time.stamp(batch, (payload) => this.step({ type: 'propose', id: OWN_PROPOSAL, payload })),
@@ -592,7 +592,9 @@ export abstract class OrderedMember<
     this.levels.expire(dueMs);
     this.sessions.expire(dueMs, this.revision);
     this.#catchUp.check(this.applied.index, core?.groupCommitIndex ?? null, nowMs);
-    if ((core?.leader ?? null) !== null) this.#retryPostponed();
+    const hasLeader = (core?.leader ?? null) !== null;
+    this.#catchUp.checkContact(hasLeader, nowMs);
+    if (hasLeader) this.#retryPostponed();
   }
 
   /** Runs background work on the state, and halts the member if it meets damage. */

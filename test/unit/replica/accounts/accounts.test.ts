@@ -110,3 +110,13 @@ t.test('an altered option holds until the topology changes that option', async (
   t.same(withChange(edited, altered, {}, replicaId('n2')), altered.options, 'another file may be outdated');
   t.same(optionsInForce(defined(CACHE, 7), altered), CACHE, 'a later keyspace of that name is not altered');
 });
+
+t.test("a topology that differs from the origin's does not evict keys that the alteration keeps", async (t) => {
+  const inForce = (change: BoundOptions): BoundOptions => {
+    const options = withChange(defined({}), undefined, change, N1);
+    return optionsInForce(defined(CACHE), { created: 0, revision: revision(1), options }, [N1]);
+  };
+  t.same(inForce({ eviction: 'noeviction' }), { ...CACHE, eviction: 'noeviction' });
+  t.same(inForce({ maxBytes: 9000 }), { ...CACHE, maxBytes: 9000 });
+  t.same(inForce({ maxBytes: 5 }), CACHE);
+});

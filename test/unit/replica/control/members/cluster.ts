@@ -151,6 +151,10 @@ export class GrowingCluster {
     }
   }
 
+  cut(one: string, other: string): void {
+    this.#network.cut(replicaId(one), replicaId(other));
+  }
+
   get nowMs(): number {
     return this.#time.clock.monotonicMs();
   }
