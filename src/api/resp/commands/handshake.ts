@@ -109,8 +109,9 @@ function hello(client: Client, request: Request): Answer | Promise<Answer> {
   const { credentials, name } = options;
   const answer = (refusal: Refusal | null): Answer => {
     if (refusal !== null) return failed(refusal.message);
-    const { missing } = client.server.access;
-    if (client.principal.isNobody) return failed(missing === null ? HELLO_FIRST : errorLine(missing));
+    const { missing, openSentinel } = client.server.access;
+    // A RESP3 client begins its connection to a sentinel with HELLO.
+    if (client.principal.isNobody && !openSentinel) return failed(missing === null ? HELLO_FIRST : errorLine(missing));
     client.name = name ?? client.name;
     return (out) => {
       // An asynchronous reply has its own writer, so the connection's version is set explicitly.

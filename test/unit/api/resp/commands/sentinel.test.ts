@@ -167,11 +167,14 @@ t.test('openSentinel answers discovery without a login, and nothing else', async
   t.equal(await masterOf(client), N1);
   for (const query of ['masters', 'master mymaster', 'slaves mymaster', 'sentinels mymaster'])
     t.match(await client.ask('SENTINEL', ...query.split(' ')), /^\*\d/, query);
-  const refused = `GET k; SET k v; PING; INFO; ROLE; HELLO 3; MULTI; CLIENT LIST; PUBSUB CHANNELS; SENTINEL failover mymaster;
+  const refused = `GET k; SET k v; PING; INFO; ROLE; MULTI; CLIENT LIST; PUBSUB CHANNELS; SENTINEL failover mymaster;
     PUBLISH +sdown x; SUBSCRIBE +sdown news; SUBSCRIBE __sentinel__:hello; PSUBSCRIBE *; SSUBSCRIBE +sdown`;
   for (const line of refused.split(/;\s+/)) t.match(await client.ask(...line.split(' ')), /^-NOAUTH /, line);
   t.equal(words(await client.ask('SUBSCRIBE', '+switch-master')), 'subscribe +switch-master');
   access.follow({ users: USERS.slice(0, 1), tokens: [], secret: null });
   t.equal(words(await client.ask('PING', 'x')), 'pong x', 'a change of users keeps the subscription');
   t.equal(words(await client.ask('UNSUBSCRIBE')), 'unsubscribe +switch-master');
+  t.match(await client.ask('HELLO', '3', 'AUTH', 'nobody', 'wrong'), /^-WRONGPASS /);
+  t.match(await client.ask('HELLO', '3'), /^%\d/, 'the handshake of ioredis and node-redis');
+  for (const line of refused.split(/;\s+/)) t.match(await client.ask(...line.split(' ')), /^-NOAUTH /, line);
 });
