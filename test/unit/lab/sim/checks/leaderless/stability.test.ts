@@ -146,6 +146,11 @@ t.test('rule G6: tombstones are forgotten up to where every member has everythin
     Stage.broken(() => stage.turn('n1', { collectedTo }));
   const most = (): Stage => new Stage().has('n1 n2 n3', batch(A, 1)).has('n1 n2', batch(B, 1, { counter: 2 }));
   t.equal(collect(most(), 1), null);
+  t.equal(
+    Stage.broken(() => most().turn('n1', { stable: 2 })),
+    'collected-is-stable',
+    'before any collection',
+  );
   t.equal(collect(most(), 2), 'collected-is-stable');
   t.equal(collect(most().has('n3', batch(B, 1, { counter: 2 })), 2), null);
   t.equal(collect(most().checkpoint('n3', [dot(A, 1), dot(B, 1)]), 2), null, 'also by a full sync');

@@ -31,6 +31,7 @@ export const [A, B, C] = ['n1~a', 'n2~b', 'n3~c'] as [OriginId, OriginId, Origin
 export class FakeMember {
   vector = new Map<OriginId, number>();
   collectedTo = 0;
+  stable = 0;
   hash = 'hash';
   nowMs = 0;
   tombstones = 0;
@@ -50,7 +51,7 @@ export class FakeMember {
   }
 
   get core(): object {
-    return { origin: this.origin, ready: this.ready, checkInvariants: () => this.invariant() };
+    return { origin: this.origin, ready: this.ready, stable: this.stable, checkInvariants: () => this.invariant() };
   }
 
   status(): object {
