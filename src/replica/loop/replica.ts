@@ -714,7 +714,7 @@ export class Replica implements ReplicaView {
         (group === FRESHNESS_GROUP ? this.#probes : this.#readRounds).onMessage(message);
         continue;
       }
-      if (message.type === 'sizeReport') {
+      if (message.type === 'sizeReport' && group === SIZES_GROUP) {
         this.#sizeReports.onReport(message);
         continue;
       }
