@@ -1,3 +1,5 @@
+import { once } from 'node:events';
+import { connect } from 'node:net';
 import type { Redis } from 'ioredis';
 import t, { type Test } from 'tap';
 import { parseInfo } from '../../src/cli/transfer/redis.js';
@@ -53,6 +55,40 @@ t.test('a hangup suspends the import, and a promotion meanwhile prevents its fin
   second.signal('SIGINT');
   t.match(await failure(second), /^2[^]*continuing from offset[^]*error: .*has been promoted/);
   t.match(await cli('doctor'), { stdout: /import_unfinished/ });
+});
+
+t.test('a promotion prevents the finish, also while the promoted server is down', async (t) => {
+  const { follow, replica } = await replicatedSource(t);
+  const importer = await inSync(follow());
+  await say(replica, 'REPLICAOF NO ONE; INCR n');
+  await importer.until('stderr', /has been promoted/);
+  replica.call('SHUTDOWN', 'NOSAVE').catch(() => undefined);
+  await new Promise((resolve) => replica.once('close', resolve));
+  importer.signal('SIGINT');
+  t.match(await failure(importer), /^2[^]*error: .*may be deposed/);
+});
+
+t.test('a promotion prevents the finish, also while the master lists the replica as in contact', async (t) => {
+  const { follow, master, replica, replicaUrl } = await replicatedSource(t);
+  // This link outlives the promotion, as the replica's own does if its end is lost in a partition.
+  const link = connect(Number(master.options.port), '127.0.0.1').on('error', () => undefined);
+  link.resume().write(`AUTH p@ss\r\nREPLCONF capa eof listening-port ${new URL(replicaUrl).port}\r\n`);
+  await once(link, 'data');
+  link.write('PSYNC ? -1\r\n');
+  const timer = setInterval(() => link.write('REPLCONF ACK 1\r\n'), 200);
+  t.teardown(() => (clearInterval(timer), link.destroy()));
+  const importer = await inSync(follow());
+  await say(replica, 'REPLICAOF NO ONE; INCR n');
+  importer.signal('SIGINT');
+  t.match(await failure(importer), /^2[^]*error: .*has been promoted/);
+});
+
+t.test('an idle master whose replica has left before the import gets a warning', async (t) => {
+  const { follow, replica } = await replicatedSource(t);
+  await say(replica, 'REPLICAOF NO ONE; INCR n');
+  const importer = await inSync(follow());
+  importer.signal('SIGINT');
+  t.match(await failure(importer), /^0[^]*warning: .*has taken no write/);
 });
 
 t.test('a shutdown does not wait for the importer, which then names the successor', async (t) => {

@@ -15,7 +15,7 @@ import { BoundTally } from '../transfer/bound-tally.js';
 import { clusterClock } from '../transfer/cluster-clock.js';
 import { compare } from '../transfer/comparison.js';
 import { Findings } from '../transfer/findings.js';
-import { UNFINISHED } from '../transfer/follow/context.js';
+import { UNFINISHED, type FollowContext } from '../transfer/follow/context.js';
 import { EXPORTED_UNFINISHED, isCheckpointItem, isMarkerItem } from '../transfer/follow/legacy/marks.js';
 import type { ImportContext, ImportSource, Page } from '../transfer/import-source.js';
 import { Targets, type Target } from '../transfer/import-targets.js';
@@ -72,8 +72,7 @@ interface ImportFlags extends RedisLoginFiles {
   readonly overwrite?: boolean;
 }
 
-interface Run extends ImportContext {
-  readonly client: KvorumClient;
+interface Run extends ImportContext, Pick<FollowContext, 'client' | 'connectTo'> {
   readonly command: Command;
 }
 
@@ -146,7 +145,17 @@ async function withRun(flags: ImportFlags, command: Command, use: (run: Run) => 
   const targets = await Targets.of(client, connect, flags.keyspace, findings, new Exclusions(flags.exclude));
   try {
     const connection = connectionWords(command);
-    await use({ client, command, connection, findings, progress, targets, nowMs: await clusterClock(client) });
+    const connectTo: Run['connectTo'] = (node, timeoutMs) => clientOf(command, timeoutMs, node);
+    await use({
+      client,
+      command,
+      connection,
+      connectTo,
+      findings,
+      progress,
+      targets,
+      nowMs: await clusterClock(client),
+    });
   } finally {
     progress.end();
   }

@@ -32,6 +32,13 @@ export const TRANSFER_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'restarted-successor-goes-unnoticed',
+    title: 'an import finishes at a master whose promoted replica has restarted',
+    rule: 'none',
+    test: 'test/unit/cli/source-rules.test.ts',
+    edits: [{ file: 'src/cli/transfer/follow/source-rules.js', find: '[...other.keys()]', replace: '[]' }],
+  },
+  {
     name: 'oversized-backlog-is-created',
     title: 'PSYNC creates a backlog that makes Redis evict',
     rule: 'none',

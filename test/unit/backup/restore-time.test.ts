@@ -22,6 +22,10 @@ t.test("a restore leaves out the keys that have expired by the cluster's time", 
 });
 
 t.test("an import counts times to live from the cluster's time", async (t) => {
-  const nowMs = await clusterClock({ status: async () => (await app.ask('GET', '/status')).json as unknown as Status });
+  const nowMs = await clusterClock(
+    { status: async () => (await app.ask('GET', '/status')).json as unknown as Status },
+    undefined,
+    async () => undefined,
+  );
   t.ok(nowMs() >= clusterMs && nowMs() < clusterMs + HOUR_MS);
 });

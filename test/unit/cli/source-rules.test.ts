@@ -83,6 +83,11 @@ t.test('a master is confirmed only if none of its replicas can have been promote
   const after = (answer: Info | 'down' | 'silent'): Standing =>
     standingOf({ ...calm, departed: new Map([['r:1', answer]]) });
   t.strictSame(after(info('role:master master_replid:b master_replid2:a')), { kind: 'superseded', host: 'r:1' });
+  t.equal(
+    after(info('role:master master_replid:b master_replid2:00 db3:keys=1')).kind,
+    'superseded',
+    'after a restart',
+  );
   const replica = info('role:slave master_replid:b master_link_status:up master_host:::1 master_port:2');
   t.strictSame(after(replica), { kind: 'superseded', host: '[::1]:2' });
   t.strictSame(after('silent'), { kind: 'doubtful', host: 'r:1' });

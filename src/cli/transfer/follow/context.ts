@@ -14,6 +14,8 @@ export const UNFINISHED = `An import --follow has not finished, so no key expire
 export interface FollowContext extends ImportContext {
   /** A client of the default keyspace. */
   readonly client: KvorumClient;
+  /** Creates a client of one replica. */
+  readonly connectTo: (node: string, timeoutMs: number) => KvorumClient;
   readonly silenceMs: number;
   /** Whether a database that has keys may be emptied. */
   readonly overwrite: boolean;

@@ -8,6 +8,7 @@ import { PRIVATE_RECORDS_LEVEL } from '../../../kv/feature-level.js';
 import { warnOfStored } from '../bound-tally.js';
 import { CollectionSupport, hasLeader } from '../collection-support.js';
 import { withRetries } from '../retries.js';
+import { largestAccounts } from './accounts.js';
 import { RETRY_MS, type FollowContext } from './context.js';
 import { finishImportOf05 } from './legacy/finish.js';
 import { functionRunner } from './libraries.js';
@@ -38,8 +39,7 @@ async function finishImport(cluster: HttpTarget, run: FollowContext): Promise<bo
   // A kill between the start of a database's import and the next checkpoint leaves it in import mode.
   if (await adoptOrphans(checkpoint, marked)) defect ??= NO_CHECKPOINT;
   await databases.reopen();
-  for (const view of await withRetries(RETRY_MS, () => client.keyspaces()))
-    if (databases.open.has(view.database ?? -1)) warnOfStored(run, view);
+  for (const view of await largestAccounts(run)) if (databases.open.has(view.database ?? -1)) warnOfStored(run, view);
   await handOver(checkpoint, databases, defect === null);
   if (defect !== null)
     throw new KvorumError(

@@ -19,6 +19,7 @@ import { layoutOf, mastersOf } from '../redis-source.js';
 import type { Info, RedisAddress, SlotRange } from '../redis.js';
 import { withRetries } from '../retries.js';
 import { ItemSender } from '../senders.js';
+import { largestAccounts } from './accounts.js';
 import {
   CHOICES,
   OtherHistory,
@@ -339,7 +340,10 @@ class Attempt implements Disposable {
 
   /** Reads the cluster's own account, since the data and the bounds may have changed after the snapshot. */
   async #warnOfBounds(isLast: boolean): Promise<void> {
-    for (const view of await withRetries(RETRY_MS, () => this.#context.client.keyspaces())) {
+    const views = isLast
+      ? largestAccounts(this.#context)
+      : withRetries(RETRY_MS, () => this.#context.client.keyspaces());
+    for (const view of await views) {
       const { bound, database = -1, keyspace } = view;
       const isDue = isLast || (!this.#overfull.has(keyspace) && bound?.counting === false);
       if (isDue && database in this.#checkpoint.state.databases && warnOfStored(this.#context, view))

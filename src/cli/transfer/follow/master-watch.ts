@@ -6,8 +6,8 @@ import { kvorumLine } from '../../pasted-command.js';
 import { atHost, RedisConnection, type Info, type RedisAddress } from '../redis.js';
 import { OtherHistory, type FollowContext } from './context.js';
 import type { MasterLink } from './master-link.js';
-import { replicasIn, standingOf, type Standing } from './source-rules.js';
-import { adviseMaster, ask, askOnce, checkSuspension } from './source.js';
+import { replicasIn, seemsAbandoned, standingOf, type Standing } from './source-rules.js';
+import { adviseMaster, ask, askOnce, checkSuspension, infoOf } from './source.js';
 
 const POLL_MS = 1000;
 /** The time that a replica gets to answer. */
@@ -17,12 +17,8 @@ const REPLICAS_MAX = 64;
 /** The longest wait for a failover at the finish. */
 const UNDECIDED_MS = 30_000;
 
-function replicationOf(redis: RedisConnection): Promise<Info> {
-  return redis.requiredInfo('replication');
-}
-
 async function probe(address: RedisAddress, hasAnswered: boolean): Promise<Info | 'down' | 'silent'> {
-  return await askOnce(address, PROBE_MS, replicationOf).catch((error: unknown) => {
+  return await askOnce(address, PROBE_MS, infoOf).catch((error: unknown) => {
     if (!isKvorumError(error)) throw error;
     return hasAnswered && (error.cause as NodeJS.ErrnoException | undefined)?.code === 'ECONNREFUSED'
       ? 'down'
@@ -40,6 +36,7 @@ export class MasterWatch implements Disposable {
   /** The last INFO, and whether the server has failed to answer since. */
   #info: Info | null = null;
   #isLost = false;
+  #firstInfo: Info | null = null;
   #failure: unknown = null;
 
   constructor(link: MasterLink, checkpoint: Checkpoint, context: FollowContext) {
@@ -64,10 +61,18 @@ export class MasterWatch implements Disposable {
         const reply = await redis.ifAllowed((each) => each.call('PUBSUB', 'NUMSUB', '__sentinel__:hello'));
         return await this.#observe(redis, Array.isArray(reply) && Number(reply[1]) > 0);
       });
-      if (standing.kind === 'master') return;
+      if (standing.kind === 'master') return this.#warnIfAbandoned();
       if (standing.kind !== 'undecided' || performance.now() - sinceMs > UNDECIDED_MS) throw this.#refusal(standing);
       this.#context.progress.show(() => `waiting: ${this.#textOf(standing)}`);
     }
+  }
+
+  /** A master does not name the replicas that left before the import, so their promotion can only be suspected. */
+  #warnIfAbandoned(): void {
+    if (this.#firstInfo !== null && this.#info !== null && seemsAbandoned(this.#firstInfo, this.#info))
+      this.#context.findings.warn(
+        `${this.#link.name} has taken no write during this run, and has no replica: check that the applications used it last`,
+      );
   }
 
   async #run(): Promise<void> {
@@ -90,7 +95,7 @@ export class MasterWatch implements Disposable {
     }
   }
 
-  /** Whether each replica that was ever seen has answered the importer, by host. */
+  /** Whether each replica that was ever seen has answered the importer, and was then no successor, by host. */
   get #known(): Readonly<Record<string, boolean>> {
     return this.#checkpoint.state.replicas?.[this.#link.address.url.host] ?? {};
   }
@@ -102,23 +107,30 @@ export class MasterWatch implements Disposable {
 
   async #observe(redis: RedisConnection, hasSentinel: boolean): Promise<Standing> {
     const info = (this.#info = await redis.requiredInfo());
+    this.#firstInfo ??= info;
     if (info.has('shutdown_in_milliseconds')) this.#link.leaveAt(Number(info.get('master_repl_offset')));
     return await this.#judge(info, replicasIn(info), hasSentinel);
   }
 
-  /** Asks the replicas that are new, or that `listed` does not show in contact with the master. */
+  /** Asks the replicas that are new, or that `listed` does not show in contact with the master. The finish asks all that answer. */
   async #judge(info: Info, listed: ReadonlyMap<string, boolean>, hasSentinel: boolean): Promise<Standing> {
     const added = [...listed.keys()].filter((host) => !(host in this.#known));
     for (const host of added) this.#remember(host, false);
     const departed = new Map<string, Info | 'down' | 'silent'>();
     const probes = Object.entries(this.#known).map(async ([host, hasAnswered]) => {
-      if (listed.get(host) === true && !added.includes(host)) return;
+      const isInContact = listed.get(host) === true;
+      if (isInContact && !added.includes(host) && !(hasAnswered && this.#context.finish.aborted)) return;
       const answer = await probe(atHost(this.#link.address, host), hasAnswered);
       if (typeof answer !== 'string') this.#remember(host, true);
-      if (listed.get(host) !== true) departed.set(host, answer);
+      // Behind a partition, a master lists a promoted replica for some seconds. Behind NAT, the address may be another server's.
+      const isPromoted = typeof answer !== 'string' && answer.get('master_replid2') === info.get('master_replid');
+      if (!isInContact || isPromoted) departed.set(host, answer);
     });
     await Promise.all(probes);
-    return standingOf({ info, departed, hasSentinel, watchedMs: performance.now() - this.#startMs });
+    const standing = standingOf({ info, departed, hasSentinel, watchedMs: performance.now() - this.#startMs });
+    // A successor that goes down may have taken writes.
+    if (standing.kind === 'superseded') this.#remember(standing.host, false);
+    return standing;
   }
 
   #textOf(standing: Exclude<Standing, { kind: 'master' }>): string {

@@ -50,7 +50,7 @@ export function replicasIn(info: Info): ReadonlyMap<string, boolean> {
 
 export interface Observation {
   readonly info: Info;
-  /** The INFO of each replica that has lost contact, by host. `down`: a host that once answered refuses connections. */
+  /** The INFO of each replica that has lost contact, by host. `down`: a host that was no successor at its last answer refuses connections. */
   readonly departed: ReadonlyMap<string, Info | 'down' | 'silent'>;
   readonly hasSentinel: boolean;
   readonly watchedMs: number;
@@ -69,15 +69,25 @@ export function standingOf({ departed, hasSentinel, info, watchedMs }: Observati
   if (info.get('role') !== 'master') return { kind: 'demoted', host: masterIn(info) };
   for (const [host, other] of departed) {
     if (typeof other === 'string' || other.get('master_replid') === info.get('master_replid')) continue;
-    // A server that has restarted empty has no earlier replication id.
-    if (other.get('role') === 'master' && /[^0]/.test(other.get('master_replid2') ?? ''))
-      return { kind: 'superseded', host };
+    // A server that has restarted empty has neither an earlier replication id nor keys.
+    const hasHistory =
+      /[^0]/.test(other.get('master_replid2') ?? '') || [...other.keys()].some((field) => /^db\d+$/.test(field));
+    if (other.get('role') === 'master' && hasHistory) return { kind: 'superseded', host };
     if (other.get('master_link_status') === 'up') return { kind: 'superseded', host: masterIn(other) };
   }
   for (const [host, other] of departed) if (other === 'silent') return { kind: 'doubtful', host };
   if (hasSentinel && replicasIn(info).size + departed.size === 0 && watchedMs < DEMOTION_MS)
     return { kind: 'undecided', reason: 'has no replica, so Sentinel may be about to demote it' };
   return { kind: 'master' };
+}
+
+/** Whether a master has had replicas besides the importer, has none now, and is idle, as after an earlier promotion. */
+export function seemsAbandoned(first: Info, last: Info): boolean {
+  return (
+    numberIn(last, 'sync_full') + numberIn(last, 'sync_partial_ok') > 1 &&
+    replicasIn(last).size === 0 &&
+    !hasWritten(first, last)
+  );
 }
 
 /** Whether a client has written between two readings. Unlike the offset, the count excludes expiries and pings. */

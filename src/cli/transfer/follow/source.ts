@@ -24,7 +24,7 @@ export function checkSuspension({ suspend }: FollowContext): void {
 export function adviseMaster(master: RedisAddress, { connection, findings, targets }: FollowContext): void {
   const excluded = targets.exclusions.patterns.flatMap((pattern) => ['--exclude', pattern]);
   findings.warn(
-    `if ${master.url.host} is the master now, follow it. If it lacks the offset, its snapshot replaces the cluster's copy:`,
+    `if ${master.url.host} is the master now, follow it. If it lacks the offset, its snapshot replaces the cluster's copy, so writes that only the former master took are lost:`,
     kvorumLine(['import', ...loginWords(master), '--follow', '--overwrite', ...excluded], connection),
   );
 }

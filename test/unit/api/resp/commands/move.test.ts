@@ -286,6 +286,34 @@ atBothLevels('a record that a client has written reaches no key of another keysp
   }
 });
 
+t.test('a move completes if the level rises before any of its writes', async (t) => {
+  for (const at of STEPS) {
+    const bench = await benchOf(t, PRIVATE_RECORDS_LEVEL - 1);
+    const reply = await bench.move((step) => {
+      if (step === at) for (const each of bench.known) each.featureLevel = PRIVATE_RECORDS_LEVEL;
+    });
+    t.equal(reply, ':1\r\n');
+    checkEnd(t, bench, reply, `write ${at}`);
+  }
+});
+
+atBothLevels('a flush during a move revives no key, and leaves nothing behind', async (t, level) => {
+  for (const side of ['from', 'to'] as const) {
+    for (const at of STEPS) {
+      const bench = await benchOf(t, level);
+      const reply = await bench.move((step) => void (step === at && call(bench[side], 'flushdb')));
+      await bench.settle();
+      // The flush deletes the original until it is taken, and the copy once it is stored.
+      const survives = side === 'from' ? at > TAKE : at < TAKE;
+      t.strictSame(
+        [reply, jobsIn(bench.from), jobsIn(bench.to).join(''), privateKeysIn(bench.from, bench.to)],
+        [side === 'to' || survives ? ':1\r\n' : ':0\r\n', [], survives ? JOBS : '', []],
+        `${side} before write ${at}`,
+      );
+    }
+  }
+});
+
 t.test('a grant on a prefix does not cover the exact form of a move of 0.5', async (t) => {
   const users = [userWith('part', { role: 'write', keyspace: 'default', prefix: 'k' })];
   const { client } = await openRespSession(t, { access: accessWith({ users }) });
