@@ -60,7 +60,7 @@ export interface BackupOptions extends CallOptions {
   readonly expiringFields?: boolean | undefined;
   /** True if the caller reads backup format 5. Otherwise a partition that holds a key above 1,900 bytes is refused. */
   readonly longKeys?: boolean | undefined;
-  /** Whether to include the keys that an unfinished MOVE has taken. */
+  /** Whether to include the keys that an unfinished MOVE has taken. If absent, the call fails with `busy` while one is in transit. */
   readonly moving?: boolean;
 }
 
@@ -183,7 +183,7 @@ export class AdminClient {
       expiring_fields: expiringFields === true ? 'true' : undefined,
       long_keys: longKeys === true ? 'true' : undefined,
     };
-    const path = `/admin/backup${query({ keyspace, since, history, moving: moving === true ? 'true' : undefined, ...reads })}`;
+    const path = `/admin/backup${query({ keyspace, since, history, moving: moving?.toString(), ...reads })}`;
     return await this.requests.open(path, { timeoutMs: CHECKPOINT_MS, ...call });
   }
 

@@ -19,7 +19,14 @@ import { startCalmCluster } from './calm-cluster.js';
 const LARGE = 'v'.repeat(5000);
 const ignore = (): void => undefined;
 
-t.test('a backup and its increment keep each key of an interrupted MOVE once, and an export shows none', async (t) => {
+async function copiedKeys(client: KvorumClient, options = {}): Promise<string[]> {
+  const keys: string[] = [];
+  for await (const items of copyKeyspace(client, await chosenKeyspace(client, 'default'), options))
+    keys.push(...items.map(({ key }) => key));
+  return keys;
+}
+
+t.test('a backup and its increment keep each key of an interrupted MOVE once, and an export misses none', async (t) => {
   t.capture(Sweeper.prototype, 'sweep', async () => undefined);
   const cluster = await startCalmCluster({ default: { engine: 'raft' }, other: { engine: 'raft' } }, undefined, 1);
   t.teardown(() => cluster.close());
@@ -43,10 +50,8 @@ t.test('a backup and its increment keep each key of an interrupted MOVE once, an
   }
   await client.put('reused', 'new');
   for (const key of ['delivered', 'z']) await clientOf('other').put(key, 'there');
-  const exported: string[] = [];
-  for await (const items of copyKeyspace(client, await chosenKeyspace(client, 'default')))
-    exported.push(...items.map(({ key }) => key));
-  t.strictSame(exported, ['reused']);
+  t.strictSame(await copiedKeys(client, { moving: false }), ['reused']);
+  await t.rejects(client.openBackup('default', { collections: true }), { code: /^busy$/ });
 
   const directory = testDirectory(t);
   const files = ['full', 'increment'].map((name) => ({ name, file: join(directory, name) }));
@@ -75,4 +80,9 @@ t.test('a backup and its increment keep each key of an interrupted MOVE once, an
     );
     t.match(warnings.join(), /reused of default was written again during its MOVE/);
   }
+  await submitted(
+    router.defaultKeyspace,
+    commandOf(['a', 'delivered'].map((key) => ['private.del', `move:1{${key}}`])),
+  );
+  t.strictSame(await copiedKeys(client), ['kvorum:moved:1{reused}', 'reused', 'z']);
 });

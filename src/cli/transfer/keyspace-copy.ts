@@ -3,6 +3,7 @@ import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import { readDocument, type PartHead } from '../../backup/documents.js';
 import { FRAME } from '../../backup/frames.js';
 import { readItems, type BackupItem } from '../../backup/items.js';
+import type { BackupOptions } from '../../client/admin.js';
 import type { KvorumClient } from '../../client/client.js';
 import type { KeyspaceView } from '../../client/status.js';
 import { namedKeyspaces, partName, readPart } from './take-backup.js';
@@ -20,11 +21,12 @@ export async function chosenKeyspace(client: KvorumClient, name: string | undefi
 export async function* copyKeyspace(
   client: KvorumClient,
   view: KeyspaceView,
+  options: BackupOptions = {},
 ): AsyncGenerator<readonly BackupItem[], readonly number[], undefined> {
   const { keyspace } = view;
   let revisions: number[] = [];
   for (let { partitions } = view; revisions.length < partitions;) {
-    const found = yield* copyPartition(client, keyspace, revisions.length, partitions);
+    const found = yield* copyPartition(client, keyspace, revisions.length, partitions, options);
     const factor = found.partitions / partitions;
     if (!Number.isInteger(factor)) throw changed(keyspace);
     if (factor === 1) revisions.push(found.revision);
@@ -61,10 +63,11 @@ async function* copyPartition(
   keyspace: string,
   partition: number,
   partitions: number,
+  options: BackupOptions,
 ): AsyncGenerator<readonly BackupItem[], Pick<PartHead, 'partitions' | 'revision'>, undefined> {
   let revision = 0;
   try {
-    for await (const frame of readPart(client, partName(keyspace, partition, partitions))) {
+    for await (const frame of readPart(client, partName(keyspace, partition, partitions), options)) {
       if (frame.kind === FRAME.items) yield [...readItems(frame.body)];
       if (frame.kind !== FRAME.part) continue;
       const head = readDocument<PartHead>(frame, ['partitions', 'revision']);

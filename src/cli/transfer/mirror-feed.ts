@@ -37,7 +37,8 @@ export function feedSource(client: KvorumClient, keyspace: string): FeedSource {
     watch: (options) => client.watch(options),
     partitions: async () => (await chosenKeyspace(client, keyspace)).partitions,
     async *copy() {
-      return yield* copyKeyspace(client, await chosenKeyspace(client, keyspace));
+      // For a watch, a key that a MOVE has taken is deleted.
+      return yield* copyKeyspace(client, await chosenKeyspace(client, keyspace), { moving: false });
     },
   };
 }

@@ -54,7 +54,13 @@ const LOAD = inQuery(
   }),
 );
 
-const MOVING = queryFlag('moving', { description: 'Include the keys that an unfinished MOVE has taken' });
+const MOVING = converted(
+  queryFlag('moving', {
+    description:
+      'Whether to include the keys that an unfinished MOVE has taken. If absent, the answer is `busy` while one is in transit',
+  }),
+  (includes, exchange) => (exchange.query.has('moving') ? includes : undefined),
+);
 const IMPORTING = queryFlag('importing', {
   description: 'The keyspace is in import mode, so values that have expired are written too',
 });
@@ -94,26 +100,26 @@ interface Contents {
   readonly long_keys: boolean;
 }
 
-function backup(
-  exchange: Exchange,
-  keyspace: Keyspace,
-  earlier: EarlierEnd | null,
-  reads: Contents & { readonly moving: boolean },
-): void {
+type Reads = Contents & { readonly moving: boolean | undefined };
+
+function backup(exchange: Exchange, keyspace: Keyspace, earlier: EarlierEnd | null, reads: Reads): void {
   withCopy(exchange, keyspace, (copy, place) => {
     exchange.later(refuseUnread(exchange, copy, place, reads), () =>
-      streamBackup(exchange, place, copy, earlier, reads.moving),
+      streamBackup(exchange, place, copy, earlier, reads.moving !== false),
     );
   });
 }
 
 /** Rejects, and closes the copy, if it holds a kind of data that the client cannot read and would take for damage. */
-async function refuseUnread(exchange: Exchange, copy: StateCopy, place: PartPlace, reads: Contents): Promise<void> {
+async function refuseUnread(exchange: Exchange, copy: StateCopy, place: PartPlace, reads: Reads): Promise<void> {
   const refuse = (what: string, flag: keyof Contents): never => {
     const detail = `Keyspace ${place.keyspace} holds ${what}, which this client cannot copy: upgrade it, or ask with ${flag}=true`;
     throw new KvorumError('unsupported_operation', detail);
   };
   try {
+    // Only a client that reads `moving` in the header can tell whether the destination has the key too.
+    if (reads.moving === undefined && copy.moving?.().some(({ facts }) => facts.to !== undefined) === true)
+      throw new KvorumError('busy', `A MOVE is carrying a key out of keyspace ${place.keyspace}`);
     const unread = KEY_KINDS.filter((kind) => !(kind === 'long' ? reads.long_keys : reads.collections));
     const found = await kindsIn(exchange, copy, unread);
     if (found.includes('collection')) refuse('hashes, lists, sets, sorted sets or streams', 'collections');
