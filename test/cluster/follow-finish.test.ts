@@ -75,7 +75,13 @@ async function interruptTransaction(t: Test) {
   };
   const findings = new Findings();
   const targets = await Targets.of(client, failing, undefined, findings);
-  const options = { nowMs: Date.now, silenceMs: 60_000, overwrite: false, finish: new AbortController().signal };
+  const options = {
+    connectTo: () => cluster.client(),
+    nowMs: Date.now,
+    silenceMs: 60_000,
+    overwrite: false,
+    finish: new AbortController().signal,
+  };
   await t.rejects(replicate(redisAddress(url), { client, findings, targets, progress: new Progress(), ...options }), {
     code: /^forbidden$/,
   });

@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { ChunkCutter } from '../../src/backup/chunks.js';
 import type { Findings } from '../../src/cli/transfer/findings.js';
-import type { follow as followRedis } from '../../src/cli/transfer/follow/follow.js';
+import type { FollowContext } from '../../src/cli/transfer/follow/context.js';
 import type { Targets } from '../../src/cli/transfer/import-targets.js';
 import type { Progress } from '../../src/cli/transfer/progress.js';
-import type { redisAddress } from '../../src/cli/transfer/redis.js';
+import type { RedisAddress, redisAddress } from '../../src/cli/transfer/redis.js';
 import { loadCall } from '../../src/commands/chunks.js';
 import { readCollection } from '../../src/commands/read.js';
 import type { connect as connectClient, KvorumClient } from '../../src/client/client.js';
@@ -22,7 +22,7 @@ import { requireReleased } from './build.js';
 t.setTimeout(240_000);
 
 interface Released {
-  readonly follow: typeof followRedis;
+  readonly follow: (address: RedisAddress, context: Omit<FollowContext, 'connectTo'>) => Promise<number>;
   readonly Findings: typeof Findings;
   readonly Targets: typeof Targets;
   readonly Progress: typeof Progress;

@@ -32,7 +32,11 @@ function viewsOf(sizes: Readonly<Record<string, number>>): KeyspaceView[] {
 t.test('the last check of the bounds passes over replicas that lag or are down', async (t) => {
   const answers: Record<string, KeyspaceView[]> = { n1: viewsOf({ a: 1, b: 7 }), n2: viewsOf({ a: 9, b: 2, new: 3 }) };
   const connectTo = (node: string) => ({
-    keyspaces: async () => answers[node] ?? (await Promise.reject(new KvorumError('cannot_connect'))),
+    async keyspaces(): Promise<KeyspaceView[]> {
+      const views = answers[node];
+      if (views === undefined) throw new KvorumError('cannot_connect');
+      return views;
+    },
     close: () => undefined,
   });
   const status = async () => ({ replicas: ['n1', 'n2', 'n3', null].map((http) => ({ http })) }) as unknown as Status;
