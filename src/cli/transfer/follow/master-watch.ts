@@ -69,7 +69,8 @@ export class MasterWatch implements Disposable {
 
   /** A master does not name the replicas that left before the import, so their promotion can only be suspected. */
   #warnIfAbandoned(): void {
-    if (this.#firstInfo !== null && this.#info !== null && seemsAbandoned(this.#firstInfo, this.#info))
+    if (!this.#checkpoint.isNew || this.#firstInfo === null || this.#info === null) return;
+    if (seemsAbandoned(this.#firstInfo, this.#info))
       this.#context.findings.warn(
         `${this.#link.name} has taken no write during this run, and has no replica: check that the applications used it last`,
       );
