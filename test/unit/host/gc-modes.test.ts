@@ -1,4 +1,4 @@
-import { getHeapSpaceStatistics } from 'node:v8';
+import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import t from 'tap';
 import { AllocationWatch } from '../../../src/host/allocation-watch.js';
@@ -107,10 +107,13 @@ t.test("V8's young generation follows the modes, and the watch sees real collect
     return isDone();
   };
   const entry = Array.from({ length: 100 }, () => 0);
-  const startMiB = youngMiB();
-  const isLarge = (): boolean => youngMiB() > startMiB;
+  const isLarge = (): boolean => youngMiB() >= 16;
   const { modes } = stage({});
   modes.start(1);
+  // Other tests of this process may have grown the young generation.
+  setFlagsFromString('--optimize-for-size');
+  await allocateUntil(() => youngMiB() <= 4);
+  setFlagsFromString('--no-optimize-for-size');
   t.notOk(await allocateUntil(isLarge, 50), 'it stays small');
   new AllocationWatch(() => modes.onBusy()).start();
   t.ok(await allocateUntil(isLarge), 'it grows');
