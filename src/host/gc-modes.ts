@@ -16,15 +16,22 @@ const MODE_FLAGS = [
   { quiet: '--semi-space-growth-factor=1', busy: '--semi-space-growth-factor=2' },
 ] as const;
 
+/**
+ * At a trickle, optimizing code takes a third of the CPU time for minutes, and saves less. The quiet mode therefore waits
+ * until a function has run 16 times as much. Later versions of Node.js lack this flag.
+ */
+const NODE_20_FLAGS = [{ quiet: '--interrupt-budget=1081344', busy: '--interrupt-budget=67584' }] as const;
+
 export interface GcModesOptions {
   readonly scheduler?: Pick<Scheduler, 'after'>;
   readonly setFlag?: (flag: string) => void;
   /** The flags that the user gave to Node.js, which are left alone. */
   readonly given?: readonly string[];
+  readonly nodeVersion?: string;
 }
 
 /**
- * Tunes V8's garbage collector for throughput while any replica is busy, and for memory otherwise. V8's flags apply to
+ * Tunes V8 for throughput while any replica is busy, and for little memory and compiling otherwise. V8's flags apply to
  * the whole process, so the main thread sets them from the reports of each thread's `AllocationWatch`.
  */
 export class GcModes {
@@ -36,8 +43,9 @@ export class GcModes {
     scheduler = backgroundScheduler,
     setFlag = setFlagsFromString,
     given = process.execArgv,
+    nodeVersion = process.versions.node,
   }: GcModesOptions = {}) {
-    this.#options = { scheduler, setFlag, given };
+    this.#options = { scheduler, setFlag, given, nodeVersion };
   }
 
   /** Call this after the threads have started: changed flags invalidate V8's code cache (bundle.ts). */
@@ -59,7 +67,8 @@ export class GcModes {
 
   #enter(mode: 'busy' | 'quiet'): void {
     this.#mode = mode;
-    for (const flags of MODE_FLAGS) this.#set(flags[mode]);
+    const compilerFlags = this.#options.nodeVersion.startsWith('20.') ? NODE_20_FLAGS : [];
+    for (const flags of [...MODE_FLAGS, ...compilerFlags]) this.#set(flags[mode]);
   }
 
   #set(flag: string): void {

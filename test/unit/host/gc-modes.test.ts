@@ -19,7 +19,7 @@ function stage(options: GcModesOptions): { modes: GcModes; pass: (ms: number) =>
   const pass = (ms: number): void => {
     for (const timer of timers) if ((timer.leftMs -= ms) <= 0 && timers.delete(timer)) timer.task();
   };
-  return { modes: new GcModes({ scheduler: { after }, given: [], ...options }), pass };
+  return { modes: new GcModes({ scheduler: { after }, given: [], nodeVersion: '24.0.0', ...options }), pass };
 }
 
 t.test('the collector favours memory at first, and after no replica has been busy for a while', async (t) => {
@@ -52,6 +52,15 @@ t.test("the user's flags are left alone, in any spelling", async (t) => {
   modes.start(3, 2);
   pass(QUIET_MS);
   t.same(flags, QUIET.slice(1));
+});
+
+t.test('Node.js 20 optimizes later in the quiet mode', async (t) => {
+  const flags: string[] = [];
+  const { modes } = stage({ setFlag: (flag) => flags.push(flag), nodeVersion: '20.15.0' });
+  modes.start(1, 2);
+  t.equal(flags.at(-1), '--interrupt-budget=1081344');
+  modes.onBusy();
+  t.equal(flags.at(-1), '--interrupt-budget=67584');
 });
 
 /** The times of the reports within 10 s, with a collection every 100 ms. */
