@@ -8,7 +8,7 @@ import { Queue, Worker } from 'bullmq';
 import { keyName } from '../../../src/lab/workload/lanes/protocol.js';
 import { request, RespReader } from '../../../src/lab/workload/lanes/resp.js';
 import { meter } from '../../../src/lab/workload/meter.js';
-import { checkUsage, numberArgument } from '../../arguments.js';
+import { checkUsage, hasFlag, numberArgument } from '../../arguments.js';
 import { writeCheckpoints } from '../checkpoints.js';
 import { milliseconds, print, type Row } from '../output.js';
 import { processClock, processorUs, residentMiB } from '../processes.js';
@@ -16,12 +16,12 @@ import { marksCell } from '../series.js';
 import { chosenSystems, withSystem } from './selection.js';
 import { kvorum, valkey, type RunningSystem, type SystemSpec } from './systems.js';
 
-checkUsage('[--rate 200] [--burst 1] [--jobs 0] [--age 50000] [--intervals 3] [--seconds 30] [--only kvorum,valkey]');
+checkUsage('[--rate 200] [--burst 1] [--jobs 50] [--age 50000] [--intervals 3] [--seconds 30] [--only kvorum,valkey]');
 
 const RATE = numberArgument('rate', 200);
 const BURST = numberArgument('burst', 1);
 /** Jobs per second, beside the writes. */
-const JOBS = numberArgument('jobs', 0);
+const JOBS = hasFlag('jobs') ? numberArgument('jobs', 50) : 0;
 /** The serial writes before the load. The default fills the retained log, which the load would take minutes to do. */
 const AGE = numberArgument('age', 50_000);
 const INTERVALS = numberArgument('intervals', 3);
