@@ -36,7 +36,10 @@ async function verdictOn(reply: string, mayAwaitMerge: boolean): Promise<string 
     sockets.push(socket);
     socket.write('+OK\r\n');
   };
-  const replica = { request: now, served: { takesClients: true, redis: { accept } } } as unknown as SimProcess;
+  const replica = {
+    request: now,
+    served: { takesClients: true, redis: { accept, clients: () => [] } },
+  } as unknown as SimProcess;
   const parts = { cluster, prng: createPrng(1), connection: { name: 'c1' } } as unknown as ClientParts;
   const sent = (await RedisConnection.open(parts, replica)).send([['incrby', 'k', '1']]);
   sockets[0]?.write(`-${reply}\r\n`);
