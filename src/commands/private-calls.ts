@@ -75,7 +75,7 @@ const dump: Run = (tx, [name]) => {
   return payload instanceof Uint8Array ? [payload, tx.get(keyAt(name))?.expiresAtMs ?? 0] : payload;
 };
 
-/** It uses the group's time even in import mode, in which a load can be abandoned too. */
+/** Deletes an expired private value. The group's time decides even in import mode, where a load can be abandoned too. */
 const reclaim: Run = (tx, [name]) => {
   const item = tx.get(keyAt(name));
   return item === null || isExpired(item, tx.nowMs) ? Number(tx.delete(keyAt(name))) : UNMET;
