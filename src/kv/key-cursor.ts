@@ -1,12 +1,12 @@
 import type { KeyString } from './types.js';
+import type { Loan } from './records.js';
 
 /** The keys [start, end) that a cursor visits, and its direction. A null `end` is unbounded. */
 export interface Span {
   readonly start: KeyString;
   readonly end: KeyString | null;
   readonly reverse: boolean;
-  /** See KvBase.range. */
-  readonly borrows?: boolean;
+  readonly loan?: Loan | undefined;
 }
 
 /** A position in an ordered sequence of keys. */

@@ -138,9 +138,9 @@ class RecordCursor implements KeyCursor {
   readonly #prefix: string;
   readonly #iterator: Iterator<readonly [string, Uint8Array]>;
 
-  constructor(base: KvBase, prefix: string, prefixEnd: string, { borrows, end, reverse, start }: Span) {
+  constructor(base: KvBase, prefix: string, prefixEnd: string, { end, loan, reverse, start }: Span) {
     this.#prefix = prefix;
-    const records = base.range(prefix + start, end === null ? prefixEnd : prefix + end, reverse, borrows);
+    const records = base.range(prefix + start, end === null ? prefixEnd : prefix + end, reverse, loan);
     this.#iterator = records[Symbol.iterator]();
     this.advance();
   }

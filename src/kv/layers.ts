@@ -6,7 +6,7 @@ import type { Span } from './key-cursor.js';
 import { BaseCursor, LayerCursor, memtableChanges, overlayChanges } from './layer-cursor.js';
 import type { Memtable } from './memtable.js';
 import type { Overlay } from './overlay.js';
-import type { FrozenRecords, KvBase, KvChange, KvRange } from './records.js';
+import { WHOLE_RECORDS, type FrozenRecords, type KvBase, type KvChange, type KvRange, type Loan } from './records.js';
 import type { KeyString } from './types.js';
 
 /** The number of tombstones at which a seek drops the range that it has passed. Skipping fewer beats a second seek. */
@@ -17,6 +17,8 @@ export interface LayerCodec<T> {
   readonly prefix: string;
   /** The exclusive end of the prefix's range: the next character. */
   readonly prefixEnd: string;
+  /** The part of a record that a scan of keys needs; all of it by default. */
+  readonly metadata?: Loan;
   /** Encodes the value of a checkpoint record, which may be a view of the empty `writer`'s buffer. */
   encode(value: T, writer: ByteWriter): Uint8Array;
   /** Decodes the value of a checkpoint record. Throws `checkpoint_corrupt`. */
@@ -160,16 +162,16 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
 
   /**
    * Opens a cursor over [start, end), with `above` as the topmost layers. It is valid until the next change, and must
-   * be closed. With `borrows`, values of the checkpoint are not copied, and are valid only until the cursor moves.
+   * be closed. With `keysOnly`, values of the checkpoint hold only metadata, and only until the cursor moves.
    */
   cursor(
     start: KeyString,
     end: KeyString | null,
     reverse = false,
     above: readonly Overlay<T>[] = [],
-    borrows = false,
+    keysOnly = false,
   ): LayerCursor<T> {
-    const span = { start, end, reverse, borrows };
+    const span = { start, end, reverse, loan: keysOnly ? (this.#codec.metadata ?? WHOLE_RECORDS) : undefined };
     if (above.length === 0) return this.#seek(span);
     const last = above.findIndex(({ hidesBelow }) => hidesBelow);
     const overlays = overlayChanges(last < 0 ? above : above.slice(0, last + 1), span);

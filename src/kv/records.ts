@@ -40,6 +40,19 @@ export const PREFIX_END = {
   evicted: 'y',
 } as const;
 
+/** Marks a scan that borrows its records: each is valid only until the next step. */
+export interface Loan {
+  /** The length of a record's metadata, at most; 0 if the scan needs all records whole. */
+  readonly headBytes: number;
+  /** Tells from its head whether a record is needed whole. If not, its length is right but its other bytes are arbitrary. */
+  needsTail(record: Uint8Array): boolean;
+}
+
+export const WHOLE_RECORDS: Loan = { headBytes: 0, needsTail: () => true };
+
+/** Omits the values of strings. An item's metadata is at most 4 bytes and 4 varints; a typed item begins with two zeros. */
+export const ITEM_HEADS: Loan = { headBytes: 48, needsTail: (record) => record[0] === 0 && record[1] === 0 };
+
 /** Read access to the last durable checkpoint; implemented by CheckpointReader in storage. */
 export interface KvBase {
   /** Reads one checkpoint record. The caller may retain the returned bytes. */
@@ -47,15 +60,12 @@ export interface KvBase {
   /** Like `get` without a copy: the bytes are valid only until the next read. */
   peek?(key: string): Uint8Array | undefined;
   has(key: string): boolean;
-  /**
-   * Iterates over the records in [start, end), in byte order or its reverse; a null `end` is unbounded. With `borrows`,
-   * a value is valid only until the next step.
-   */
+  /** Iterates over the records in [start, end), in byte order or its reverse; a null `end` is unbounded. */
   range(
     start: string,
     end: string | null,
     isReverse?: boolean,
-    borrows?: boolean,
+    loan?: Loan,
   ): Iterable<readonly [key: string, value: Uint8Array]>;
 }
 

@@ -21,7 +21,16 @@ import { commitChangeSet, type VacatedKey } from './commit-change-set.js';
 import { isTransientKeyOf05 } from './legacy/state-keys.js';
 import { PROGRESS_CHANGES, type Overlay } from './overlay.js';
 import { IMPORT_MODE, PRIVATE, privateItem, privateItems, SWEPT, type PrivateEntry } from './private-records.js';
-import { decodeItem, encodeItem, PREFIX, PREFIX_END, type FrozenRecords, type KvBase, type KvMeta } from './records.js';
+import {
+  decodeItem,
+  encodeItem,
+  ITEM_HEADS,
+  PREFIX,
+  PREFIX_END,
+  type FrozenRecords,
+  type KvBase,
+  type KvMeta,
+} from './records.js';
 import { scanLayers } from './scan.js';
 import type { Closing, Item, KeyString, KvReader, ScanOptions, ScanPage } from './types.js';
 import { LIMITS } from '../base/limits.js';
@@ -34,6 +43,7 @@ import type { SharedUses } from './eviction/victims.js';
 const ITEMS: LayerCodec<Item> = {
   prefix: PREFIX.data,
   prefixEnd: PREFIX_END.data,
+  metadata: ITEM_HEADS,
   encode: encodeItem,
   decode: decodeItem,
 };

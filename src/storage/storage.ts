@@ -8,6 +8,7 @@ import type { PlacedQuorum } from '../engines/semisync/messages.js';
 import type { RepairRecord } from './repair-record.js';
 import type { ReserveFile } from './reserve.js';
 import type { RunStats } from './runs/stats.js';
+import type { Loan } from '../kv/records.js';
 
 /**
  * The contract of a replica's storage: one write-ahead log for all groups, and one checkpoint store per group. `wal/`
@@ -130,7 +131,7 @@ export interface CheckpointReader {
     start: string,
     end: string | null,
     isReverse?: boolean,
-    borrows?: boolean,
+    loan?: Loan,
   ): Iterable<readonly [key: string, value: Uint8Array]>;
 }
 

@@ -35,12 +35,18 @@ export function snappyLength(block: Uint8Array): SnappyLength {
  * fallback, half as fast as the native library.
  */
 export function decodeSnappy(block: Uint8Array): Uint8Array {
-  const length = snappyLength(block);
-  const target = new Uint8Array(length.bytes);
+  const target = new Uint8Array(snappyLength(block).bytes);
+  decodeSnappyInto(block, target, Number.POSITIVE_INFINITY);
+  return target;
+}
+
+/** Decodes at least the first `wantedBytes` of a block into `target`, which has the block's uncompressed length. */
+export function decodeSnappyInto(block: Uint8Array, target: Uint8Array, wantedBytes: number): void {
   const end = block.length;
-  let { at } = length;
+  let { at } = snappyLength(block);
   let to = 0;
   while (at < end) {
+    if (to >= wantedBytes) return;
     const tag = block[at++] as number;
     const kind = tag & 3;
     let bytes = (tag >>> 2) + 1;
@@ -74,7 +80,6 @@ export function decodeSnappy(block: Uint8Array): Uint8Array {
     for (const stop = to + bytes; to < stop; to++) target[to] = target[to - distance] as number;
   }
   if (to !== target.length) throw new RangeError('compressed block ends early');
-  return target;
 }
 
 function littleEndian(block: Uint8Array, at: number, width: number): number {

@@ -31,6 +31,7 @@ import type { Table } from './table.js';
 import { manifestOf, VersionSet } from './version-set.js';
 import type { BottomLayer, Pair, Version } from './version.js';
 import { LIMITS } from '../../base/limits.js';
+import type { Loan } from '../../kv/records.js';
 
 /** The checkpoint store of one group as a log-structured merge tree; see DESIGN.md. */
 export class RunStore implements CheckpointStore {
@@ -124,10 +125,10 @@ export class RunStore implements CheckpointStore {
     return this.#readable.has(key);
   }
 
-  *range(start: string, end: string | null, isReverse = false, borrows = false): Generator<Pair, void> {
+  *range(start: string, end: string | null, isReverse = false, loan?: Loan): Generator<Pair, void> {
     const version = this.#pin();
     try {
-      yield* version.pairs(...spanOf(start, end), isReverse, borrows);
+      yield* version.pairs(...spanOf(start, end), isReverse, loan);
     } finally {
       this.#versions.unpin(version);
     }

@@ -1,11 +1,13 @@
 import { crc32 } from '../../base/crc32.js';
 import { LIMITS } from '../../base/limits.js';
-import { uncompress } from '../../base/snappy/index.js';
+import { uncompress, uncompressedBytes } from '../../base/snappy/index.js';
 import { errorCode } from '../file-system.js';
 import { CachedFile, type DescriptorCache } from './descriptor-cache.js';
 import { corrupt, storageError } from './errors.js';
 import { COMPRESSED, HEADER_BYTES, keyEndOf, recordEndOf, RecordView } from './record.js';
 import { SearchKey, TableIndex } from './table-index.js';
+import type { Loan } from '../../kv/records.js';
+import { decodeSnappyInto } from '../../base/snappy/decoder.js';
 
 export const MANIFEST_NAME = 'MANIFEST';
 /** Size of a read buffer; a larger block gets a buffer of its own. */
@@ -39,6 +41,8 @@ export function tablePath(dir: string, id: number): string {
 export class TableRecord extends RecordView {
   table: Table | null = null;
   block = 0;
+  /** Receives the heads of compressed values. The kernel never maps its untouched pages. */
+  #heads: Uint8Array | null = null;
 
   /** Returns the value: a view into the read buffer, unless it was compressed. */
   peekValue(): Uint8Array {
@@ -51,8 +55,26 @@ export class TableRecord extends RecordView {
     return this.kind === COMPRESSED ? this.peekValue() : this.bytes.slice(this.keyEnd, this.end);
   }
 
-  #uncompressed(stored: Uint8Array): Uint8Array {
+  /** Like `peekValue`, but decompresses only as much as the loan needs. */
+  lendValue(loan: Loan): Uint8Array {
+    if (this.kind !== COMPRESSED || loan.headBytes === 0) return this.peekValue();
+    return this.#uncompressed(this.bytes.subarray(this.keyEnd, this.end), loan);
+  }
+
+  #head(stored: Uint8Array, headBytes: number): Uint8Array {
+    const bytes = uncompressedBytes(stored);
+    if (this.#heads === null || this.#heads.length < bytes) this.#heads = new Uint8Array(bytes);
+    const value = this.#heads.subarray(0, bytes);
+    decodeSnappyInto(stored, value, headBytes);
+    return value;
+  }
+
+  #uncompressed(stored: Uint8Array, loan?: Loan): Uint8Array {
     try {
+      if (loan !== undefined) {
+        const value = this.#head(stored, loan.headBytes);
+        if (!loan.needsTail(value)) return value;
+      }
       return uncompress(stored, LIMITS.frameBytes);
     } catch (error) {
       if (!(error instanceof RangeError) || this.table === null) throw error;

@@ -3,6 +3,7 @@ import { MergeCursor } from './merge-cursor.js';
 import { higher, lower, successor, TOMBSTONE, UNBOUNDED } from './record.js';
 import { firstRange, lastRange, lookUp, tablesOf, type Run } from './run.js';
 import type { Table } from './table.js';
+import type { Loan } from '../../kv/records.js';
 
 export type Pair = readonly [key: string, value: Uint8Array];
 
@@ -62,7 +63,7 @@ export class Version implements VersionContent {
   }
 
   /** Iterates over the live pairs in [start, end). The caller pins the version. A borrowed value lasts one step. */
-  *pairs(start: string, end: string, isReverse: boolean, borrows = false): Generator<Pair, void> {
+  *pairs(start: string, end: string, isReverse: boolean, loan?: Loan): Generator<Pair, void> {
     const cursor = new MergeCursor(this.runs, start, end, isReverse);
     try {
       if (this.bottom !== null) {
@@ -76,7 +77,7 @@ export class Version implements VersionContent {
         }
       }
       for (let record = cursor.skipTombstones(); record !== null; record = cursor.skipTombstones()) {
-        yield [record.key, borrows ? record.peekValue() : record.copyValue()];
+        yield [record.key, loan === undefined ? record.copyValue() : record.lendValue(loan)];
         cursor.advance();
       }
     } finally {

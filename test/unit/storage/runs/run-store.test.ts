@@ -6,6 +6,9 @@ import type { CheckpointChange, KeyRange } from '../../../../src/storage/storage
 import { markAt } from '../../../contract/storage-fixture.js';
 import { exactly } from '../../../fixtures/patterns.js';
 import { bottomWith, contentOf, CountingDisk, DIR, diskBytes, keyAt, openStore, text } from './fixture.js';
+import type { Revision } from '../../../../src/base/brand.js';
+import { decodeItem, encodeItem, ITEM_HEADS } from '../../../../src/kv/records.js';
+import type { Item } from '../../../../src/kv/types.js';
 
 const VALUE = Buffer.alloc(100, 'v');
 const RECORD_BYTES = 6 + keyAt(0).length + VALUE.length;
@@ -341,4 +344,27 @@ t.test('migration: a bottom layer that is missing or damaged is reported', async
   t.same([bottom.isRemoved, fs.listSync(DIR)], [false, ['MANIFEST']]);
   await store.close();
   t.throws(() => openStore(fs), { code: exactly('checkpoint_corrupt') });
+});
+
+t.test('a scan of keys decompresses the metadata of strings, and the whole of collections', async (t) => {
+  const { store } = openStore(new CountingDisk(), { tuning: SCALED, compresses: () => true });
+  const highest = Number.MAX_SAFE_INTEGER as Revision;
+  const items = [{}, { expiresAtMs: highest }, { type: 'hash' } as const, { expiresAtMs: 5 }].map((rest, at): Item => {
+    const source = Buffer.alloc(at === 1 ? 90_000 : 4000 + at, `value ${at}`);
+    const revisions = { createRevision: highest, modRevision: highest, version: highest - at };
+    return { source, start: 0, end: source.length, ...revisions, ...rest };
+  });
+  await store.write(
+    markAt(1),
+    items.map((item, at) => [keyAt(at), encodeItem(item)]),
+  );
+  const metadata = ({ end, source: _source, start, ...rest }: Item) => ({ ...rest, bytes: end - start });
+  const seen = Array.from(store.range('', null, false, ITEM_HEADS), ([key, record]) => ({
+    ...metadata(decodeItem(key, record)),
+    isWhole: record.at(-1) !== 0,
+  }));
+  t.strictSame(
+    seen,
+    items.map((item) => Object.assign(metadata(item), { isWhole: item.type !== undefined })),
+  );
 });
