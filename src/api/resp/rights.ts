@@ -135,11 +135,14 @@ export function maySubscribe({
   );
 }
 
-/** True for the queries of SENTINEL, and for the commands that begin, check and end a subscription to its events. */
+/** The handshake and health check of redis-py, which gives up at NOAUTH. A bare `client` is an unknown subcommand. */
+const GREETINGS: ReadonlySet<string> = new Set(['ping', 'client', 'client|setinfo', 'client|setname']);
+
+/** True for greetings, the queries of SENTINEL, and the commands that begin and end a subscription to its events. */
 function isDiscovery({ subscriber }: Client, { channels, flags, name }: AccessRequest): boolean {
   if (name === 'subscribe' || name === 'psubscribe') return channels.every(isSentinelEvent);
-  if (name === 'ping' || name === 'unsubscribe' || name === 'punsubscribe') return subscriber.active;
-  return name.startsWith('sentinel|') && !flags.includes('admin');
+  if (name === 'unsubscribe' || name === 'punsubscribe') return subscriber.active;
+  return GREETINGS.has(name) || (name.startsWith('sentinel|') && !flags.includes('admin'));
 }
 
 /** Refuses a command that a restricted client may not run, and records the denial. */

@@ -167,7 +167,10 @@ t.test('openSentinel answers discovery without a login, and nothing else', async
   t.equal(await masterOf(client), N1);
   for (const query of ['masters', 'master mymaster', 'slaves mymaster', 'sentinels mymaster'])
     t.match(await client.ask('SENTINEL', ...query.split(' ')), /^\*\d/, query);
-  const refused = `GET k; SET k v; PING; INFO; ROLE; MULTI; CLIENT LIST; PUBSUB CHANNELS; SENTINEL failover mymaster;
+  for (const line of ['PING', 'CLIENT SETINFO LIB-NAME redis-py', 'CLIENT SETNAME web'])
+    t.match(await client.ask(...line.split(' ')), /^\+/, line);
+  t.match(await client.ask('CLIENT', 'MAINT_NOTIFICATIONS', 'ON'), /^-ERR unknown subcommand/);
+  const refused = `GET k; SET k v; CLIENT INFO; CLIENT kIlL ID 1; INFO; ROLE; MULTI; CLIENT LIST; PUBSUB CHANNELS; SENTINEL failover mymaster;
     PUBLISH +sdown x; SUBSCRIBE +sdown news; SUBSCRIBE __sentinel__:hello; PSUBSCRIBE *; SSUBSCRIBE +sdown`;
   for (const line of refused.split(/;\s+/)) t.match(await client.ask(...line.split(' ')), /^-NOAUTH /, line);
   t.equal(words(await client.ask('SUBSCRIBE', '+switch-master')), 'subscribe +switch-master');
