@@ -48,6 +48,15 @@ export class GcModes {
     this.#options = { scheduler, setFlag, given, nodeVersion };
   }
 
+  /**
+   * Disables the memory reducer of the threads that start afterwards. Its collections at rest free the hidden classes
+   * without a live instance, and with them about 300 optimized functions; ordinary collections retain both. The bundle's
+   * code cache is written under this flag, and V8 rejects the cache without it.
+   */
+  beforeThreads(): void {
+    this.#set('--no-memory-reducer');
+  }
+
   /** Call this after the threads have started: changed flags invalidate V8's code cache (bundle.ts). */
   start(replicas: number, cores: number = availableParallelism()): void {
     // V8 counts buffers towards a heap's growth, and by default collects a small heap several times a second under write

@@ -82,6 +82,7 @@ export class Launcher {
    * If a replica cannot start, stops the others and rejects with its error.
    */
   async start(): Promise<boolean> {
+    this.gcModes.beforeThreads();
     const replicas = [...this.replicas.values()];
     const failure = (): SupervisedReplica | undefined =>
       replicas.find(({ state }) => state === 'failed' || state === 'backing-off');

@@ -12,6 +12,7 @@ import { sockets } from '../../transport/tcp/sockets.js';
 import { CORRUPTED_GROUP } from './disk-faults.js';
 import { FaultyNetwork } from './network.js';
 import type { Conditions, FromReplica, ToReplica } from './replica-process.js';
+import { GcModes } from '../../host/gc-modes.js';
 
 /**
  * The entry point of a lab replica's process: the production replica, on a network and a clock that the lab controls.
@@ -46,6 +47,7 @@ function setConditions(conditions: Conditions): void {
 function startReplica(start: ReplicaStart): void {
   labDirectory = start.topology.dataDir;
   const bundle = fileURLToPath(new URL('../../host/replica-thread.cjs', import.meta.url));
+  new GcModes().beforeThreads(); // The code cache needs the same flags.
   const { startReplicaThread } = runBundle(bundle) as typeof replicaThread;
   const { port1, port2 } = new MessageChannel();
   port1.on('message', (message: ReplicaToHost) => send(message));

@@ -25,6 +25,8 @@ function stage(options: GcModesOptions): { modes: GcModes; pass: (ms: number) =>
 t.test('the collector favours memory at first, and after no replica has been busy for a while', async (t) => {
   const flags: string[] = [];
   const { modes, pass } = stage({ setFlag: (flag) => flags.push(flag) });
+  modes.beforeThreads();
+  t.same(flags.splice(0), ['--no-memory-reducer']);
   modes.onBusy();
   pass(QUIET_MS);
   t.same(flags, [], 'no flag changes while threads load their code');
