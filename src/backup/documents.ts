@@ -57,6 +57,16 @@ export interface MovingKey {
   readonly to?: string;
 }
 
+/** The moves out of one partition: the answer of GET /admin/backup/moves. */
+export interface MoveActivity {
+  /** The partition count of the keyspace. */
+  readonly partitions: number;
+  /** The random id of the last MOVE that has taken a key; 0 if none has. */
+  readonly last_move: number;
+  /** The destination keyspaces of the running moves. */
+  readonly moving_to: readonly string[];
+}
+
 /** Header of a part: one replica's point-in-time copy of one partition. */
 export interface PartHead extends KeyspaceSettings {
   readonly partition: number;

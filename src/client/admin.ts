@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { json } from 'node:stream/consumers';
 import type { SavedUsers } from '../backup/access.js';
+import type { MoveActivity } from '../backup/documents.js';
 import type { ClusterSettings } from '../backup/settings.js';
 import { isKvorumError, KvorumError } from '../base/errors/error.js';
 import type { Body } from './answers.js';
@@ -60,7 +61,7 @@ export interface BackupOptions extends CallOptions {
   readonly expiringFields?: boolean | undefined;
   /** True if the caller reads backup format 5. Otherwise a partition that holds a key above 1,900 bytes is refused. */
   readonly longKeys?: boolean | undefined;
-  /** Whether to include the keys that an unfinished MOVE has taken. If absent, the call fails with `busy` while one is in transit. */
+  /** Whether to include the keys that an unfinished MOVE has taken. If absent, the call waits until none is in transit. */
   readonly moving?: boolean;
 }
 
@@ -203,6 +204,19 @@ export class AdminClient {
     const answer = await json(await this.requests.open(path, { timeoutMs: CHECKPOINT_MS, ...options }));
     const { collections, expiring_fields: expiringFields, long_keys: longKeys } = answer as Body;
     return { collections: collections === true, expiringFields: expiringFields === true, longKeys: longKeys === true };
+  }
+
+  /** Reports the MOVE commands out of a keyspace, or out of one partition (src/backup/FORMAT.md#moves). */
+  async moveActivity(keyspace: string, options: CallOptions = {}): Promise<MoveActivity> {
+    checkOptions('moveActivity', options, CALL);
+    return (await json(await this.requests.open(`/admin/backup/moves${query({ keyspace })}`, options))) as MoveActivity;
+  }
+
+  /** Delays new MOVE commands out of a keyspace for `pauseMs`, at most 30 s. 0 ends the pause. Idempotent. */
+  async pauseMoves(keyspace: string, pauseMs: number, options: CallOptions = {}): Promise<void> {
+    checkOptions('pauseMoves', options, CALL);
+    const path = `/admin/backup/moves${query({ keyspace })}`;
+    await this.requests.call({ kind: 'read', method: 'POST', path, body: { pause_ms: pauseMs } }, options);
   }
 
   /** Writes the items of one backup frame. Idempotent. */

@@ -36,6 +36,10 @@ export const SWEPT: PrivateRange = { start: FLUSHED.start, end: rangeOfKind(PRIV
 
 /** Exists while the group is in import mode, and counts the revisions that the importer has taken. */
 export const IMPORT_MODE = `${PRIVATE.group}importing`;
+/** The id of the last MOVE that has taken a key out of the group, by which a backup detects one between its snapshots. */
+export const LAST_MOVE = `${PRIVATE.group}last-move`;
+/** No MOVE out of the group starts until this record expires. */
+export const MOVE_PAUSE = `${PRIVATE.group}move-pause`;
 
 export function rangeOfKind(kind: string): PrivateRange {
   return { start: NEXT_ID_KEY + kind, end: `${NEXT_ID_KEY}${kind}\xff` };

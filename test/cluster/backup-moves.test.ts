@@ -1,5 +1,6 @@
 import { createWriteStream } from 'node:fs';
 import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { finished } from 'node:stream/promises';
 import t from 'tap';
 import { commandOf } from '../../src/api/resp/across/move-side.js';
@@ -26,63 +27,70 @@ async function copiedKeys(client: KvorumClient, options = {}): Promise<string[]>
   return keys;
 }
 
-t.test('a backup and its increment keep each key of an interrupted MOVE once, and an export misses none', async (t) => {
-  t.capture(Sweeper.prototype, 'sweep', async () => undefined);
-  const cluster = await startCalmCluster({ default: { engine: 'raft' }, other: { engine: 'raft' } }, undefined, 1);
-  t.teardown(() => cluster.close());
-  const { endpoints, router } = assertDefined(cluster.nodes[0], 'the cluster has a replica');
-  const clientOf = (keyspace = 'default'): KvorumClient => {
-    const each = connect({ node: String(endpoints.http), keyspace });
-    t.teardown(() => each.close());
-    return each;
-  };
-  const client = clientOf();
-  for (const [key, state] of Object.entries({ a: 'taken', delivered: 'taken', reused: 'refused', z: 'refused' })) {
-    await client.command(['RPUSH', key, LARGE]);
-    const record = JSON.stringify([state, 1, key, 'default', 'other']);
-    await submitted(
-      router.defaultKeyspace,
-      commandOf([
-        ['private.take', `value:1{${key}}`, key],
-        ['private.set', `move:1{${key}}`, record],
-      ]),
-    );
-  }
-  await client.put('reused', 'new');
-  for (const key of ['delivered', 'z']) await clientOf('other').put(key, 'there');
-  t.strictSame(await copiedKeys(client, { moving: false }), ['reused']);
-  await t.rejects(client.openBackup('default', { collections: true }), { code: /^busy$/ });
+t.test(
+  'backups of one keyspace keep the keys of interrupted moves, and an export waits for those in transit',
+  async (t) => {
+    t.capture(Sweeper.prototype, 'sweep', async () => undefined);
+    const cluster = await startCalmCluster({ default: { engine: 'raft' }, other: { engine: 'raft' } }, undefined, 1);
+    t.teardown(() => cluster.close());
+    const { endpoints, router } = assertDefined(cluster.nodes[0], 'the cluster has a replica');
+    const clientOf = (keyspace = 'default'): KvorumClient => {
+      const each = connect({ node: String(endpoints.http), keyspace });
+      t.teardown(() => each.close());
+      return each;
+    };
+    const client = clientOf();
+    for (const [key, state] of Object.entries({ a: 'taken', reused: 'refused', z: 'refused' })) {
+      await client.command(['RPUSH', key, LARGE]);
+      const record = JSON.stringify([state, 1, key, 'default', 'other']);
+      await submitted(
+        router.defaultKeyspace,
+        commandOf([
+          ['private.take', `value:1{${key}}`, key],
+          ['private.set', `move:1{${key}}`, record],
+        ]),
+      );
+    }
+    await client.put('reused', 'new');
+    t.strictSame(await copiedKeys(client, { moving: false }), ['reused']);
 
-  const directory = testDirectory(t);
-  const files = ['full', 'increment'].map((name) => ({ name, file: join(directory, name) }));
-  for (const [at, { file, name }] of files.entries()) {
-    const earlier = at === 0 ? null : await readEarlier(join(directory, 'full'), ignore);
-    const out = createWriteStream(file);
-    await takeBackup(
-      client,
-      { write: async (bytes) => void out.write(bytes) },
-      { names: [], earlier, users: false, onProgress: ignore },
-    );
-    await finished(out.end());
-    const warnings: string[] = [];
-    const names = new Map([
-      ['default', name],
-      ['other', `${name}-other`],
-    ]);
-    const options = { names, isWhole: false, overwrite: false, keys: true, users: false, bump: 1 };
-    const hooks = { warn: (text: string) => void warnings.push(text), onProtected: ignore, onProgress: ignore };
-    await restoreBackup(await readChain(files.slice(0, at + 1)), new RestoreLogin(clientOf), { ...options, ...hooks });
-    const [restored, lists] = [clientOf(name), ['a', 'kvorum:moved:1{reused}', 'z']];
-    t.strictSame(await restored.commands(lists.map((key) => ['LPOP', key])), [LARGE, LARGE, LARGE], name);
-    t.strictSame(
-      (await restored.scanKeys()).items.map(({ key }) => key),
-      ['reused'],
-    );
-    t.match(warnings.join(), /reused of default was written again during its MOVE/);
-  }
-  await submitted(
-    router.defaultKeyspace,
-    commandOf(['a', 'delivered'].map((key) => ['private.del', `move:1{${key}}`])),
-  );
-  t.strictSame(await copiedKeys(client), ['kvorum:moved:1{reused}', 'reused', 'z']);
-});
+    const directory = testDirectory(t);
+    const files = ['full', 'increment'].map((name) => ({ name, file: join(directory, name) }));
+    for (const [at, { file, name }] of files.entries()) {
+      const earlier = at === 0 ? null : await readEarlier(join(directory, 'full'), ignore);
+      const out = createWriteStream(file);
+      await takeBackup(
+        client,
+        { write: async (bytes) => void out.write(bytes) },
+        { names: ['default'], earlier, users: false, onProgress: ignore },
+      );
+      await finished(out.end());
+      const warnings: string[] = [];
+      const names = new Map([['default', name]]);
+      const options = { names, isWhole: false, overwrite: false, keys: true, users: false, bump: 1 };
+      const hooks = { warn: (text: string) => void warnings.push(text), onProtected: ignore, onProgress: ignore };
+      await restoreBackup(await readChain(files.slice(0, at + 1)), new RestoreLogin(clientOf), {
+        ...options,
+        ...hooks,
+      });
+      const [restored, lists] = [clientOf(name), ['a', 'kvorum:moved:1{reused}', 'z']];
+      t.strictSame(await restored.commands(lists.map((key) => ['LPOP', key])), [LARGE, LARGE, LARGE], name);
+      t.strictSame(
+        (await restored.scanKeys()).items.map(({ key }) => key),
+        ['reused'],
+      );
+      t.match(warnings.join(), /reused of default was written again during its MOVE/);
+    }
+
+    // The replica's first write is the pause, so its snapshot has met the key in transit.
+    const source = router.defaultKeyspace;
+    const submit = source.submit.bind(source);
+    source.submit = (...args) => {
+      source.submit = submit;
+      submit(...args);
+      void submitted(source, commandOf([['private.del', 'move:1{a}']]));
+    };
+    await t.resolves(client.openBackup('default', { collections: true }).then(buffer));
+    t.strictSame(await copiedKeys(client), ['kvorum:moved:1{reused}', 'reused', 'z']);
+  },
+);

@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import type { PartSummary } from '../../backup/checker.js';
 import type { BackupHead } from '../../backup/documents.js';
 import { KvorumError } from '../../base/errors/error.js';
+import { FirstMoveError } from '../transfer/cut.js';
 import { keyspacesMarkedBy05 } from '../transfer/follow/legacy/marks.js';
 import { isSameFile, withFiles } from '../transfer/input-file.js';
 import { OutputFile } from '../transfer/output-file.js';
@@ -86,7 +87,8 @@ async function run(path: string, flags: BackupFlags, command: Command): Promise<
   } catch (error) {
     progress.end();
     file.discard();
-    throw error;
+    if (!(error instanceof FirstMoveError) || file.directory === undefined) throw error;
+    await run(path, { ...flags, keyspace: names }, command);
   }
 }
 

@@ -3,8 +3,8 @@ import { readItems } from '../../backup/items.js';
 import { readBackup } from '../../backup/checker.js';
 import { FRAME, type Frame } from '../../backup/frames.js';
 import type { KvorumClient } from '../../client/client.js';
-import { namedKeyspaces } from './take-backup.js';
 import { readChain } from './backup-chain.js';
+import { openCut } from './cut.js';
 import { chunksOf, withFiles } from './input-file.js';
 import { copyKeyspace } from './keyspace-copy.js';
 
@@ -19,11 +19,13 @@ export async function* exportCluster(
   client: KvorumClient,
   names: readonly string[],
 ): AsyncGenerator<ExportedPage, void, undefined> {
-  for (const view of await namedKeyspaces(client, names)) {
+  using cut = await openCut(client, names);
+  for (const view of cut.views) {
     const { keyspace } = view;
     yield { keyspace, items: [] }; // An empty keyspace is reported too.
-    for await (const items of copyKeyspace(client, view)) yield { keyspace, items };
+    for await (const items of copyKeyspace(client, view, { cut })) yield { keyspace, items };
   }
+  await cut.confirm();
 }
 
 /** Exports a backup file. It is verified in a first pass, so that a damaged file produces no output. */

@@ -6,7 +6,10 @@ import { readItems, type BackupItem } from '../../backup/items.js';
 import type { BackupOptions } from '../../client/admin.js';
 import type { KvorumClient } from '../../client/client.js';
 import type { KeyspaceView } from '../../client/status.js';
-import { namedKeyspaces, partName, readPart } from './take-backup.js';
+import type { Cut } from './cut.js';
+import { namedKeyspaces, partName, readPart } from './parts.js';
+
+type CopyOptions = BackupOptions & { readonly cut?: Cut };
 
 /** The keyspace that `--keyspace` names, or the default one. Throws `unknown_keyspace`. */
 export async function chosenKeyspace(client: KvorumClient, name: string | undefined): Promise<KeyspaceView> {
@@ -21,7 +24,7 @@ export async function chosenKeyspace(client: KvorumClient, name: string | undefi
 export async function* copyKeyspace(
   client: KvorumClient,
   view: KeyspaceView,
-  options: BackupOptions = {},
+  options: CopyOptions = {},
 ): AsyncGenerator<readonly BackupItem[], readonly number[], undefined> {
   const { keyspace } = view;
   let revisions: number[] = [];
@@ -63,11 +66,13 @@ async function* copyPartition(
   keyspace: string,
   partition: number,
   partitions: number,
-  options: BackupOptions,
+  { cut, ...options }: CopyOptions,
 ): AsyncGenerator<readonly BackupItem[], Pick<PartHead, 'partitions' | 'revision'>, undefined> {
+  const name = partName(keyspace, partition, partitions);
+  const opened = cut?.take(keyspace, name);
   let revision = 0;
   try {
-    for await (const frame of readPart(client, partName(keyspace, partition, partitions), options)) {
+    for await (const frame of readPart(client, name, options, opened)) {
       if (frame.kind === FRAME.items) yield [...readItems(frame.body)];
       if (frame.kind !== FRAME.part) continue;
       const head = readDocument<PartHead>(frame, ['partitions', 'revision']);
@@ -77,7 +82,7 @@ async function* copyPartition(
     return { partitions, revision };
   } catch (error) {
     // The name of a keyspace stands for its only partition until the first split.
-    if (partitions > 1 || !isKvorumError(error) || error.code !== 'bad_request') throw error;
+    if (partitions > 1 || !isKvorumError(error) || error.code !== 'busy') throw error;
     const now = await chosenKeyspace(client, keyspace);
     if (now.partitions === 1) throw error;
     return { partitions: now.partitions, revision };

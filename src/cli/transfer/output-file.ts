@@ -68,6 +68,11 @@ export class OutputFile {
     return this.#file === process.stdout;
   }
 
+  /** The directory of a regular file, which can be discarded and written again; otherwise undefined. */
+  get directory(): string | undefined {
+    return this.#replacement === null ? undefined : dirname(this.#replacement.target);
+  }
+
   async write(bytes: Uint8Array): Promise<void> {
     this.#check();
     if (!this.#stream.write(bytes)) await once(this.#stream, 'drain').catch(() => undefined);

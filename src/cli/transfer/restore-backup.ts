@@ -24,7 +24,7 @@ import {
   savedOptions,
   type Warn,
 } from './restore-keyspaces.js';
-import { deliveredKeys, unfinishedWarnings } from './restore-unfinished.js';
+import { unfinishedWarnings } from './restore-unfinished.js';
 import { planUsers, restoreUsers, type RestoreLogin } from './restore-users.js';
 import { RETRY_TIMEOUT_MS, withRetries } from './retries.js';
 import { restoreLibraries } from './saved-libraries.js';
@@ -150,7 +150,6 @@ async function restoreKeys(
   const sender = new ItemSender(client, onProgress);
   const views = await withRetries(RETRY_TIMEOUT_MS, () => client.keyspaces());
   const merging = views.flatMap(({ conflicts, keyspace }) => (conflicts === 'merge' ? keyspace : []));
-  const delivered = await deliveredKeys({ links, summary }, names);
   for (const warning of unfinishedWarnings(summary.parts.filter(({ keyspace }) => names.has(keyspace)))) warn(warning);
   const lacksMarks = /^0\.[1-5]\./.test(summary.version);
   let reduced = 0;
@@ -159,7 +158,6 @@ async function restoreKeys(
     const keyspace = names.get(saved);
     if (keyspace === undefined) continue;
     for await (const item of itemsOf(own)) {
-      if (delivered.size > 0 && delivered.has(`${saved}/${item.key}`)) continue;
       if (isCheckpointItem(item)) {
         // The keyspace's own checkpoint does not describe the restored keys either.
         await withRetries(RETRY_TIMEOUT_MS, () => connect(keyspace).delete(item.key));

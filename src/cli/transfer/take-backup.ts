@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { systemClock } from '../../base/clock.js';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
-import { PartChecker, type PartSummary } from '../../backup/checker.js';
+import type { PartSummary } from '../../backup/checker.js';
 import {
   COLLECTIONS_MAGIC,
   LEVEL_3_MAGIC,
@@ -12,14 +12,16 @@ import {
   type BackupHead,
   type PartEnd,
 } from '../../backup/documents.js';
-import { damaged, FRAME, FrameDecoder, sealJson, type Frame } from '../../backup/frames.js';
+import { FRAME, sealJson, type Frame } from '../../backup/frames.js';
 import { PartIncrement, type EarlierPart } from '../../backup/increment.js';
 import { keyspaceIn, type ClusterSettings } from '../../backup/settings.js';
 import type { BackupOptions } from '../../client/admin.js';
 import type { KvorumClient } from '../../client/client.js';
 import type { KeyspaceView } from '../../client/status.js';
 import { VERSION } from '../../version.js';
+import { openCut } from './cut.js';
 import type { EarlierBackup } from './earlier-backup.js';
+import { askForPart, namedKeyspaces, partName, readPart, splitMeanwhile } from './parts.js';
 import { RETRY_TIMEOUT_MS, withRetries } from './retries.js';
 import { librariesOf } from './saved-libraries.js';
 
@@ -31,6 +33,8 @@ export interface TakenBackup {
 }
 
 export interface BackupTarget {
+  /** The place for temporary files; by default that of the system. */
+  readonly directory?: string | undefined;
   write(bytes: Uint8Array): Promise<void>;
 }
 
@@ -57,9 +61,18 @@ export async function takeBackup(
       `The earlier backup is of cluster ${earlier.cluster}, this one is ${cluster}`,
     );
   }
-  const { access, keyspaces: settings, protected: isProtected, redis } = await settingsOf(client);
-  const keyspaces = await namedKeyspaces(client, names);
+  const { access, keyspaces: known, protected: isProtected, redis } = await settingsOf(client);
+  const listed = await namedKeyspaces(client, names);
   const functions = names.length === 0 ? await librariesOf(client) : [];
+  const ofStrings = earlier === null ? MAGIC : INCREMENT_MAGIC;
+  const magic = await magicOf(client, listed, functions.length > 0 ? LEVEL_3_MAGIC : ofStrings);
+  const baseOf = basesIn(earlier, known);
+  const optionsOf = (view: KeyspaceView, partition: number): BackupOptions => {
+    const base = baseOf(view, partition);
+    return { history: base?.history, since: base?.revision, moving: true };
+  };
+  using cut = await openCut(client, names, { optionsOf, directory: target.directory });
+  const [keyspaces, settings] = [cut.views, known && { ...cut.settings, ...known }];
   const hash = createHash('sha256');
   let bytes = 0;
   const write = async (piece: Buffer): Promise<void> => {
@@ -67,8 +80,7 @@ export async function takeBackup(
     bytes += piece.length;
     await target.write(piece);
   };
-  const ofStrings = earlier === null ? MAGIC : INCREMENT_MAGIC;
-  await write(Buffer.from(await magicOf(client, keyspaces, functions.length > 0 ? LEVEL_3_MAGIC : ofStrings)));
+  await write(Buffer.from(magic));
   const head: BackupHead = {
     cluster,
     version: VERSION,
@@ -87,13 +99,13 @@ export async function takeBackup(
   };
   await write(sealJson(FRAME.file, head));
   const parts: PartSummary[] = [];
-  for (const { keyspace, partitions } of keyspaces) {
-    const continued = lineagesDiffer(earlier?.settings, settings, keyspace) ? null : earlier;
+  for (const view of keyspaces) {
+    const { keyspace, partitions } = view;
     for (let partition = 0; partition < partitions; partition++) {
       const name = partName(keyspace, partition, partitions);
-      const before = continued?.parts.find((part) => part.keyspace === keyspace && part.partition === partition);
-      const frames =
-        before?.partitions === partitions ? changesOf(client, name, before) : readPart(client, name, { moving: true });
+      const base = baseOf(view, partition);
+      const sent = readPart(client, name, optionsOf(view, partition), cut.take(keyspace, name));
+      const frames = base === undefined ? sent : changesOf(sent, base);
       let next = await frames.next();
       for (; next.done !== true; next = await frames.next()) {
         await write(next.value.bytes);
@@ -104,34 +116,31 @@ export async function takeBackup(
       parts.push(part);
     }
   }
-  const after = await settingsOf(client);
-  const replaced = head.keyspaces.find((keyspace) => lineagesDiffer(settings, after.keyspaces, keyspace));
-  if (replaced !== undefined) {
-    throw new KvorumError('busy', `Keyspace ${replaced} was created again while it was read: take the backup again`);
-  }
+  await checkLineages(client, head);
+  await cut.confirm();
   const keys = parts.reduce((sum, part) => sum + part.keys, 0);
   const end = sealJson(FRAME.fileEnd, { parts: parts.length, keys, sha256: hash.digest('hex') });
   await target.write(end);
   return { head, parts, keys, bytes: bytes + end.length };
 }
 
-/** The name by which a replica is asked for a partition. */
-export function partName(keyspace: string, partition: number, partitions: number): string {
-  return partitions === 1 ? keyspace : `${keyspace}/${partition}`;
+/** Finds the part of the earlier backup that a partition continues. */
+function basesIn(
+  earlier: EarlierBackup | null,
+  settings: BackupHead['settings'],
+): (view: KeyspaceView, partition: number) => EarlierPart | undefined {
+  return ({ keyspace, partitions }, partition) => {
+    if (lineagesDiffer(earlier?.settings, settings, keyspace)) return undefined;
+    const base = earlier?.parts.find((part) => part.keyspace === keyspace && part.partition === partition);
+    return base?.partitions === partitions ? base : undefined;
+  };
 }
 
-function splitMeanwhile(keyspace: string): KvorumError {
-  return new KvorumError('busy', `Keyspace ${keyspace} was split while it was read: take the backup again`);
-}
-
-/** Sends a request for the part `name`. After a keyspace's first split, a replica refuses its name as ambiguous. */
-async function askForPart<T>(client: KvorumClient, name: string, request: () => Promise<T>): Promise<T> {
-  try {
-    return await withRetries(RETRY_TIMEOUT_MS, request);
-  } catch (error) {
-    if (!isKvorumError(error) || error.code !== 'bad_request') throw error;
-    const isSplit = (await client.keyspaces()).some(({ keyspace, partitions }) => keyspace === name && partitions > 1);
-    throw isSplit ? splitMeanwhile(name) : error;
+async function checkLineages(client: KvorumClient, { keyspaces, settings }: BackupHead): Promise<void> {
+  const after = await settingsOf(client);
+  const replaced = keyspaces.find((keyspace) => lineagesDiffer(settings, after.keyspaces, keyspace));
+  if (replaced !== undefined) {
+    throw new KvorumError('busy', `Keyspace ${replaced} was created again while it was read: take the backup again`);
   }
 }
 
@@ -175,23 +184,11 @@ export async function settingsOf(
   return { protected: (await client.users().catch(() => [])).length > 0 };
 }
 
-/** Looks up the named keyspaces, or all if `names` is empty. Throws `unknown_keyspace`. */
-export async function namedKeyspaces(client: KvorumClient, names: readonly string[]): Promise<readonly KeyspaceView[]> {
-  const all = await client.keyspaces();
-  const unknown = names.find((name) => !all.some(({ keyspace }) => keyspace === name));
-  if (unknown === undefined) return names.length === 0 ? all : all.filter(({ keyspace }) => names.includes(keyspace));
-  const known = all.map(({ keyspace }) => keyspace).join(', ');
-  throw new KvorumError('unknown_keyspace', `There is no keyspace ${unknown}; there are: ${known}`);
-}
-
 /** Yields the frames of a part's changes since an earlier backup, or the whole part if that cannot be continued. */
 async function* changesOf(
-  client: KvorumClient,
-  name: string,
+  frames: ReturnType<typeof readPart>,
   earlier: EarlierPart,
 ): AsyncGenerator<Pick<Frame, 'bytes'>, PartSummary, undefined> {
-  const { history, revision: since } = earlier;
-  const frames = readPart(client, name, { history, since, moving: true });
   let increment: PartIncrement | null = null;
   for (;;) {
     const next = await frames.next();
@@ -206,33 +203,4 @@ async function* changesOf(
     }
     if (kind !== FRAME.unchanged) yield next.value;
   }
-}
-
-/** Streams one replica's copy of a keyspace or partition, verifying each frame before yielding it. */
-export async function* readPart(
-  client: KvorumClient,
-  name: string,
-  options: BackupOptions = {},
-): AsyncGenerator<Frame, PartSummary, undefined> {
-  const decoder = new FrameDecoder();
-  const checker = new PartChecker();
-  let summary: PartSummary | null = null;
-  const chunks = await askForPart(client, name, () =>
-    client.openBackup(name, { ...options, collections: true, expiringFields: true, longKeys: true }),
-  );
-  try {
-    for await (const chunk of chunks) {
-      for (const frame of decoder.read(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length))) {
-        if (summary !== null) throw damaged('has extra data after its end');
-        summary = checker.accept(frame);
-        yield frame;
-      }
-    }
-  } catch (error) {
-    if (error instanceof KvorumError) throw error;
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new KvorumError('cannot_connect', `The replica stopped sending ${name}: ${reason}`, { cause: error });
-  }
-  if (summary === null) throw new KvorumError('cannot_connect', `The replica stopped sending ${name}`);
-  return summary;
 }

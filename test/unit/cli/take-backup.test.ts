@@ -1,6 +1,6 @@
 import t from 'tap';
 import { KvorumError } from '../../../src/base/errors/error.js';
-import { readPart } from '../../../src/cli/transfer/take-backup.js';
+import { readPart } from '../../../src/cli/transfer/parts.js';
 import type { KvorumClient } from '../../../src/client/client.js';
 import { exactly } from '../../fixtures/patterns.js';
 

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { FRAME } from '../../../src/backup/frames.js';
 import { readItems } from '../../../src/backup/items.js';
-import { readPart } from '../../../src/cli/transfer/take-backup.js';
+import { readPart } from '../../../src/cli/transfer/parts.js';
 import type { Leader, Lock } from '../../../src/client/client.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';

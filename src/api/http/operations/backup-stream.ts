@@ -71,12 +71,15 @@ export function streamBackup(
     .finally(() => copy.close());
 }
 
+/** Concurrent streams queue for turns, so that many delay other requests no more than one does. */
+let lastTurn: Promise<void> = Promise.resolve();
+
 async function sendAll(response: ServerResponse, frames: Iterable<Buffer>, isOver: () => boolean): Promise<void> {
   const gone = new AbortController();
   response.once('close', () => gone.abort());
   for (const frame of frames) {
     if (!response.write(frame)) await once(response, 'drain', { signal: gone.signal });
-    await nextTurn();
+    await (lastTurn = lastTurn.then(() => nextTurn()));
     if (isOver()) throw new Error('the replica is shutting down');
     gone.signal.throwIfAborted();
   }

@@ -1,10 +1,15 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import { DecodeError } from '../../../kv/decode-error.js';
+import { PRIVATE_RECORDS_LEVEL } from '../../../kv/feature-level.js';
+import type { KvReader } from '../../../kv/types.js';
 import { LOAD_ID_MAX } from '../../../commands/chunks.js';
 import { readItems } from '../../../backup/items.js';
 import type { KeyKind } from '../../../replica/group-admin.js';
 import type { Keyspace, StateCopy } from '../../../replica/router.js';
+import { hasPrivateRecords } from '../../../replica/routing/collection-load.js';
+import { moveActivityOf, PAUSE_MS_MAX, pauseMoves } from '../../resp/across/move-pause.js';
 import { kindsIn, placeOf, streamBackup, type EarlierEnd, type PartPlace } from '../operations/backup-stream.js';
 import { mediaType } from '../schema/body.js';
 import type { Exchange } from '../exchange.js';
@@ -20,6 +25,8 @@ const BYTES = 'application/octet-stream';
 const CHECKPOINT_MS = 600_000;
 /** The highest revision that a restore may ask for. It leaves 8 * 10^15 exact revisions below 2^53. */
 const RAISED_REVISION_MAX = 10 ** 15;
+/** The wait for keys in transit. It outlasts the two sweeps that settle an abandoned MOVE. */
+const TRANSIT = { firstDelayMs: 20, pauseMs: 2000, waitMs: 30_000 } as const;
 const KEY_KINDS: readonly KeyKind[] = ['collection', 'long'];
 
 export const KEYSPACE = converted(
@@ -57,7 +64,7 @@ const LOAD = inQuery(
 const MOVING = converted(
   queryFlag('moving', {
     description:
-      'Whether to include the keys that an unfinished MOVE has taken. If absent, the answer is `busy` while one is in transit',
+      'Whether to include the keys that an unfinished MOVE has taken. If absent, the answer waits until none is in transit',
   }),
   (includes, exchange) => (exchange.query.has('moving') ? includes : undefined),
 );
@@ -65,8 +72,8 @@ const IMPORTING = queryFlag('importing', {
   description: 'The keyspace is in import mode, so values that have expired are written too',
 });
 
-/** Takes a snapshot of a keyspace's only group, or redirects to a replica that holds it. `use` must close the copy. */
-function withCopy(exchange: Exchange, keyspace: Keyspace, use: (copy: StateCopy, place: PartPlace) => void): void {
+/** Passes the read barrier of a keyspace's only group, or redirects to a replica that holds it. A leaderless group gives no reader. */
+function withGroup(exchange: Exchange, keyspace: Keyspace, use: (group: Keyspace, reader?: KvReader) => void): void {
   const [group = keyspace, ...others] = keyspace.partitions?.groups ?? [];
   if (others.length > 0) {
     const length = others.length + 1;
@@ -80,17 +87,60 @@ function withCopy(exchange: Exchange, keyspace: Keyspace, use: (copy: StateCopy,
     return;
   }
   exchange.extendTimeout(CHECKPOINT_MS);
-  const start = (): void => {
-    // The read barrier may have been passed at a peer.
-    if (group.isUnderRepair === true) return exchange.run(() => withCopy(exchange, keyspace, use));
-    const place = placeOf(exchange.router, group);
-    exchange.later(group.admin?.copy?.() ?? Promise.reject(new KvorumError('busy')), (copy) => use(copy, place));
-  };
-  if (!group.can.order) return start();
+  // The read barrier may have been passed at a peer.
+  const start = (_token: number, reader: KvReader): void =>
+    exchange.run(() => (group.isUnderRepair === true ? withGroup(exchange, keyspace, use) : use(group, reader)));
+  if (!group.can.order) return use(group);
   // The read barrier makes the backup include every write acknowledged before the request, on any replica.
   const reading = { onReadable: start, onError: (_token: number, error: KvorumError) => exchange.fail(error) };
   if (group.can.writeQuorum) group.read('bounded', reading, 0, { here: true });
   else group.read('linearizable', reading, 0);
+}
+
+type UseCopy = (copy: StateCopy, place: PartPlace) => void;
+
+/** Takes a snapshot of a keyspace's only group. `use` must close the copy. */
+function withCopy(exchange: Exchange, keyspace: Keyspace, use: UseCopy): void {
+  withGroup(exchange, keyspace, (group) => {
+    const place = placeOf(exchange.router, group);
+    exchange.later(group.admin?.copy?.() ?? Promise.reject(new KvorumError('busy')), (copy) => use(copy, place));
+  });
+}
+
+/** Like `withCopy`, but pauses moves and takes new snapshots until one has no key in transit. */
+function withSettledCopy(exchange: Exchange, keyspace: Keyspace, use: UseCopy, waitedMs = 0): void {
+  const pause = (ms: number): Promise<void> => pauseMoves(exchange.router, keyspace, ms).catch(() => undefined);
+  withCopy(exchange, keyspace, (copy, place) => {
+    let isSettled = false;
+    try {
+      isSettled = (copy.moving?.() ?? []).every(({ facts }) => facts.to === undefined);
+    } finally {
+      if (!isSettled) copy.close();
+    }
+    if (isSettled && waitedMs > 0) void pause(0);
+    if (isSettled) return use(copy, place);
+    if (waitedMs > TRANSIT.waitMs || exchange.isDraining || exchange.request.raw.socket.destroyed)
+      throw new KvorumError('busy', `A MOVE is carrying a key out of keyspace ${place.keyspace}`);
+    const delayMs = Math.min(TRANSIT.firstDelayMs + waitedMs, TRANSIT.pauseMs / 2);
+    const drained = pause(TRANSIT.pauseMs).then(() => sleep(delayMs));
+    exchange.later(drained, () => withSettledCopy(exchange, keyspace, use, waitedMs + delayMs));
+  });
+}
+
+function reportMoves(exchange: Exchange, keyspace: Keyspace): void {
+  withGroup(exchange, keyspace, (group, reader) => {
+    const { keyspace: name, partitions } = placeOf(exchange.router, group);
+    const activity = reader === undefined ? { last_move: 0, moving_to: [] } : moveActivityOf(reader, name);
+    exchange.json(200, { partitions, ...activity });
+  });
+}
+
+function setPause(exchange: Exchange, keyspace: Keyspace, pauseMs: number): void {
+  if (!keyspace.can.order)
+    throw new KvorumError('unsupported_by_engine', `Keyspace ${keyspace.name} has no leader, and so no MOVE`);
+  if (!hasPrivateRecords(exchange.router))
+    throw new KvorumError('unsupported_operation', `Pausing MOVE needs feature level ${PRIVATE_RECORDS_LEVEL}`);
+  exchange.jsonLater(pauseMoves(exchange.router, keyspace, pauseMs).then(() => ({ pause_ms: pauseMs })));
 }
 
 /** The kinds of data beyond format 2 that a snapshot holds, or that a client can read. */
@@ -103,7 +153,9 @@ interface Contents {
 type Reads = Contents & { readonly moving: boolean | undefined };
 
 function backup(exchange: Exchange, keyspace: Keyspace, earlier: EarlierEnd | null, reads: Reads): void {
-  withCopy(exchange, keyspace, (copy, place) => {
+  // A client that does not say `moving` may be a mirror, which must not get such keys, or a backup, which must.
+  const take = reads.moving === undefined ? withSettledCopy : withCopy;
+  take(exchange, keyspace, (copy, place) => {
     exchange.later(refuseUnread(exchange, copy, place, reads), () =>
       streamBackup(exchange, place, copy, earlier, reads.moving !== false),
     );
@@ -117,9 +169,6 @@ async function refuseUnread(exchange: Exchange, copy: StateCopy, place: PartPlac
     throw new KvorumError('unsupported_operation', detail);
   };
   try {
-    // Only a client that reads `moving` in the header can tell whether the destination has the key too.
-    if (reads.moving === undefined && copy.moving?.().some(({ facts }) => facts.to !== undefined) === true)
-      throw new KvorumError('busy', `A MOVE is carrying a key out of keyspace ${place.keyspace}`);
     const unread = KEY_KINDS.filter((kind) => !(kind === 'long' ? reads.long_keys : reads.collections));
     const found = await kindsIn(exchange, copy, unread);
     if (found.includes('collection')) refuse('hashes, lists, sets, sorted sets or streams', 'collections');
@@ -208,6 +257,40 @@ export const BACKUP_ROUTES: readonly RouteSpec[] = [
       307: part.json('A replica that holds the partition', { location: part.TEXT }),
     }),
     handle: (exchange, { keyspace }) => probe(exchange, keyspace),
+  }),
+  route('GET', '/admin/backup/moves', {
+    id: 'moveActivity',
+    needs: 'admin',
+    tag: 'admin',
+    summary: 'The MOVE commands out of a keyspace, or out of one partition',
+    description: 'A backup compares the answers before and after its snapshots (src/backup/FORMAT.md).',
+    fields: { keyspace: KEYSPACE },
+    response: part.responses([400, 404, 503], {
+      200: part.json('The id of the last move or 0, and the destinations of the running ones', {
+        partitions: part.COUNT,
+        last_move: part.COUNT,
+        moving_to: part.list(part.TEXT),
+      }),
+      307: part.json('A replica that holds the partition', { location: part.TEXT }),
+    }),
+    handle: (exchange, { keyspace }) => reportMoves(exchange, keyspace),
+  }),
+  route('POST', '/admin/backup/moves', {
+    id: 'pauseMoves',
+    needs: 'admin',
+    tag: 'admin',
+    summary: 'Delay new MOVE commands out of a keyspace, while a backup takes its snapshots',
+    fields: {
+      keyspace: KEYSPACE,
+      pauseMs: needed(
+        integer('pause_ms', { minimum: 0, maximum: PAUSE_MS_MAX, description: 'Replaces an earlier pause; 0 ends it' }),
+        '"pause_ms" is missing',
+      ),
+    },
+    response: part.responses([400, 404, 415, 503, 504], {
+      200: part.json('Every partition has the pause', { pause_ms: part.COUNT }),
+    }),
+    handle: (exchange, { keyspace, pauseMs }) => setPause(exchange, keyspace, pauseMs),
   }),
   route('POST', '/admin/restore', {
     id: 'restore',

@@ -2,6 +2,7 @@
 import { randomInt } from 'node:crypto';
 import type { Revision } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
+import type { Scheduler } from '../../../base/scheduler.js';
 import {
   abandoning,
   LOAD_ID_MAX,
@@ -24,6 +25,7 @@ export const TRIES = 5;
 
 export interface Route {
   readonly router: Router;
+  readonly scheduler: Scheduler;
   readonly from: Keyspace;
   readonly to: Keyspace;
   readonly key: KeyString;

@@ -69,6 +69,11 @@ export abstract class MoveSide {
   abstract discardExpired(): Promise<boolean>;
   abstract hasValue(reader: KvReader): boolean;
 
+  /** Opens the record of the source, unless a backup has paused moves (move-pause.ts). */
+  begin(): Promise<boolean> {
+    return this.swap(null, 'open');
+  }
+
   /** Tests the state by a write, which a deposed leader cannot answer. */
   isIn(state: State | null): Promise<boolean> {
     return this.swap(state, state);

@@ -1,7 +1,7 @@
 /**
  * MOVE between two keyspaces, whose logs are independent. The key is never in both, so no element is delivered twice:
  *
- *     1  source        stores a record, as `open`
+ *     1  source        stores a record, as `open`, once no backup pauses moves
  *     2  destination   stores a record, as `open`
  *     3  destination   stores the copy under a private name
  *     4  source        renames the key to a private name if it is unchanged; the record becomes `taken`
@@ -26,6 +26,7 @@ import { localConsistency } from '../../../replica/routing/supply.js';
 import { readOf } from '../keyspace-promises.js';
 import { copyOnce, loadIdOf, TRIES, type Route } from './copy.js';
 import { KeySide } from './legacy/key-side.js';
+import { PAUSE_MS_MAX } from './move-pause.js';
 import { absent, type MoveSide } from './move-side.js';
 import { PrivateSide } from './private-side.js';
 
@@ -33,6 +34,7 @@ import { PrivateSide } from './private-side.js';
 type Outcome = 'moved' | 'stayed' | 'waiting' | 'unknown';
 
 const SHOWN_KEY_BYTES = 200;
+const PAUSE_POLL_MS = 100;
 
 export type SideClass = new (router: Router, keyspace: Keyspace, move: Move) => MoveSide;
 
@@ -65,6 +67,15 @@ async function restore(source: MoveSide): Promise<Outcome> {
   return (await source.isIn('refused')) ? 'waiting' : 'unknown';
 }
 
+/** Step 1. */
+async function begin({ checkRights, scheduler }: Route, source: MoveSide): Promise<void> {
+  for (let waitedMs = 0; !(await source.begin()); waitedMs += PAUSE_POLL_MS) {
+    if (waitedMs > PAUSE_MS_MAX) throw new KvorumError('busy', 'A backup has paused MOVE');
+    await new Promise<void>((resolve) => void scheduler.after(PAUSE_POLL_MS, resolve));
+    checkRights();
+  }
+}
+
 /** Steps 1 to 4. */
 async function take(route: Route, source: MoveSide, destination: MoveSide): Promise<'taken' | 'stayed' | 'changed'> {
   const { key } = route;
@@ -75,7 +86,7 @@ async function take(route: Route, source: MoveSide, destination: MoveSide): Prom
       // Earlier chunks are reclaimed like any load, and may take longer than a record stays open.
       if (!isLast) return await destination.submit({ ...command, guards: [absent(key)] });
       isOpened = true;
-      await source.swap(null, 'open');
+      await begin(route, source);
       await destination.swap(null, 'open');
       return await destination.store(command);
     });

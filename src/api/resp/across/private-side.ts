@@ -2,7 +2,7 @@ import { assertDefined } from '../../../base/assert.js';
 import { isUnmet, PRIVATE_CHECK } from '../../../commands/private-calls.js';
 import { isExpired } from '../../../kv/collections/field-expiry.js';
 import type { Move, State } from '../../../kv/move-record.js';
-import { PRIVATE, privateItem } from '../../../kv/private-records.js';
+import { LAST_MOVE, MOVE_PAUSE, PRIVATE, privateItem } from '../../../kv/private-records.js';
 import type { Command, CommandResult, Guard, KvReader } from '../../../kv/types.js';
 import type { Keyspace, Router } from '../../../replica/router.js';
 import { absent, MoveSide, requestOf, type Call } from './move-side.js';
@@ -17,6 +17,15 @@ export class PrivateSide extends MoveSide {
 
   #check(state: State | null): Call {
     return [PRIVATE_CHECK, this.record, state === null ? '' : this.encode(state)];
+  }
+
+  /** The hash tag that routes a record of the whole group like the key. */
+  get #tag(): string {
+    return this.record.slice(this.record.indexOf('{'));
+  }
+
+  override begin(): Promise<boolean> {
+    return this.swap(null, 'open', [], ['private.reclaim', MOVE_PAUSE + this.#tag]);
   }
 
   swap(from: State | null, to: State | null, guards: readonly Guard[] = [], ...calls: Call[]): Promise<boolean> {
@@ -34,7 +43,8 @@ export class PrivateSide extends MoveSide {
   }
 
   take(isUnchanged: Guard): Promise<boolean> {
-    return this.swap('open', 'taken', [isUnchanged], ['private.take', this.value, this.move.key]);
+    const stamp: Call = ['private.set', LAST_MOVE + this.#tag, String(this.move.id)];
+    return this.swap('open', 'taken', [isUnchanged], ['private.take', this.value, this.move.key], stamp);
   }
 
   discard(state: State): Promise<boolean> {

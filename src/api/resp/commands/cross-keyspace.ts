@@ -78,7 +78,7 @@ function across(
   const target = request.byteString(targetAt);
   const to = targetOf(client, request, at, target);
   if (to instanceof Refusal) return refused(to);
-  const { router } = client.server;
+  const { router, scheduler } = client.server;
   const why =
     checkKey(request, targetAt, to.limits) ??
     leaderlessRefusal(from, router, needsOrder(needsLeader)) ??
@@ -89,7 +89,17 @@ function across(
   if (consistency instanceof Refusal) return refused(consistency);
   if (from === to && key === target) return refused(new Refusal('ERR source and destination objects are the same'));
   return answerOf(
-    run({ router, from, to, key, target, replaces, consistency, checkRights: () => checkRightsKept(client) }),
+    run({
+      router,
+      scheduler,
+      from,
+      to,
+      key,
+      target,
+      replaces,
+      consistency,
+      checkRights: () => checkRightsKept(client),
+    }),
   );
 }
 

@@ -1,19 +1,19 @@
 import { DATABASES } from '../../../base/databases.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { KvorumClient } from '../../../client/client.js';
+import { openCut } from '../cut.js';
 import { Findings } from '../findings.js';
 import { isImporterItem, isMarkerItem } from '../follow/legacy/marks.js';
 import { librariesOf } from '../import-source.js';
 import { copyKeyspace } from '../keyspace-copy.js';
 import { OutputFile } from '../output-file.js';
 import { Progress } from '../progress.js';
-import { namedKeyspaces } from '../take-backup.js';
 import { RdbOutput, type RdbFormat } from './rdb-output.js';
 
 /** Writes the keyspaces of a running cluster, or only one, to stdout as the databases of their numbers. */
 export async function exportRdb(client: KvorumClient, format: RdbFormat, only: string | undefined): Promise<void> {
   if (process.stdout.isTTY) throw new KvorumError('usage', 'An RDB file is binary: redirect it, as in > dump.rdb');
-  const views = await namedKeyspaces(client, only === undefined ? [] : [only]);
+  using cut = await openCut(client, only === undefined ? [] : [only]);
   const [findings, progress, file] = [new Findings(), new Progress(), await OutputFile.open('-')];
   const all = await librariesOf(client);
   const needsCheck = format !== 'rdb-valkey-9' && all.length > 0;
@@ -22,7 +22,7 @@ export async function exportRdb(client: KvorumClient, format: RdbFormat, only: s
   using output = new RdbOutput(format, (bytes) => file.write(bytes), findings);
   for (const { code } of libraries) output.addLibrary(code);
   try {
-    for (const view of views) {
+    for (const view of cut.views) {
       const { keyspace } = view;
       const database = view.database ?? (view.default || only !== undefined ? 0 : null);
       if (database === null) {
@@ -30,7 +30,7 @@ export async function exportRdb(client: KvorumClient, format: RdbFormat, only: s
         continue;
       }
       output.select(database);
-      for await (const copied of copyKeyspace(client, view)) {
+      for await (const copied of copyKeyspace(client, view, { cut })) {
         if (copied.some(isMarkerItem))
           findings.omit(`the true expiries of keyspace ${keyspace}, which an unfinished import --follow holds back`);
         await output.add(copied.filter((item) => !isImporterItem(item)));
@@ -44,6 +44,7 @@ export async function exportRdb(client: KvorumClient, format: RdbFormat, only: s
   } finally {
     progress.end();
   }
+  await cut.confirm();
   await output.finish();
   await file.finish();
   if (libraries.length > 0) progress.line(`${libraries.length} function libraries`);
