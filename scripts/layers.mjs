@@ -44,6 +44,7 @@ const ROWS = [
     'lab/sim/': {
       never: ['client/', 'observe/', 'api/', 'host/', 'lab/workload/'],
       except: [
+        'api/resp/across/move-pause.',
         'api/resp/across/sweeper.',
         'api/resp/service.',
         'api/resp/types.',

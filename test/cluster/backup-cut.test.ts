@@ -109,10 +109,13 @@ t.test('a backup waits for a key that is delivered, and not yet deleted in its s
   const moved = move();
   await delivered;
   const pause = client.pauseMoves.bind(client);
-  client.pauseMoves = (...args) => pause(...args).then(resume);
+  client.pauseMoves = (keyspace, ms) => pause(keyspace, ms && 30_000).then(resume);
   t.strictSame(await backup(), ['k']);
   resume();
   await moved;
+  const starts = t.capture(PrivateSide.prototype, 'begin', Reflect.get(PrivateSide.prototype, 'begin'));
+  await move();
+  t.equal(starts().length, 1, 'the backup has ended its pause');
 });
 
 t.test('backups and exports finish under a steady stream of moves', async (t) => {

@@ -8,6 +8,7 @@ import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import type { BackupOptions } from '../../client/admin.js';
 import type { KvorumClient } from '../../client/client.js';
 import type { KeyspaceView } from '../../client/status.js';
+import type { EngineName } from '../../config/topology.js';
 import { CAPABILITIES } from '../../replica/capabilities.js';
 import { askForPart, namedKeyspaces, openPart, partName, splitMeanwhile } from './parts.js';
 import { RETRY_TIMEOUT_MS, withRetries } from './retries.js';
@@ -108,14 +109,14 @@ async function drain(client: KvorumClient, names: readonly string[], timeoutMs: 
 }
 
 /** Reads the moves of all partitions, again if one is split meanwhile. Replicas before 0.6 report none. */
-function survey(client: KvorumClient, names: readonly string[]): Promise<Survey> {
+async function survey(client: KvorumClient, names: readonly string[]): Promise<Survey> {
   const ask = async (part: Part): Promise<Part & MoveActivity> => {
     const activity = await askForPart(client, part.name, () => client.moveActivity(part.name));
     if (activity.partitions !== part.view.partitions) throw splitMeanwhile(part.view.keyspace);
     return { ...part, ...activity };
   };
   const once = async (views: readonly KeyspaceView[]): Promise<Survey> => {
-    const ordered = views.filter(({ engine }) => CAPABILITIES[engine].order);
+    const ordered = views.filter(({ engine }) => CAPABILITIES[engine as EngineName].order);
     // Without names, even one keyspace counts, since a MOVE may create its destination.
     if (names.length > 0 && ordered.length < 2) return { views, parts: [] };
     try {
@@ -126,10 +127,8 @@ function survey(client: KvorumClient, names: readonly string[]): Promise<Survey>
     }
   };
   // Outside the retries, a wrong address or name fails at once.
-  return namedKeyspaces(client, names).then((views) => {
-    const listed = [views];
-    return withRetries(RETRY_TIMEOUT_MS, async () => once(listed.pop() ?? (await namedKeyspaces(client, names))));
-  });
+  const listed = [await namedKeyspaces(client, names)];
+  return await withRetries(RETRY_TIMEOUT_MS, async () => once(listed.pop() ?? (await namedKeyspaces(client, names))));
 }
 
 function partsOf(view: KeyspaceView): Part[] {

@@ -3,6 +3,7 @@ import { edit, type Mutant } from '../mutant.js';
 
 const RECORDS = { rule: 'none', test: 'test/unit/kv/private-records.test.ts' } as const;
 const TARGET = { rule: 'none', test: 'test/unit/importer/target.test.ts' } as const;
+const CUT = { rule: 'none', test: 'test/cluster/backup-cut.test.ts' } as const;
 const WORLD = { rule: 'none', plan: importing([['checkpoint', { target: 'all' }]], { everyMs: 3000 }) } as const;
 const IMPORT = { ...WORLD, by: ['import-once', 'import-continues'] } as const;
 
@@ -38,6 +39,18 @@ export const PRIVATE_STATE_MUTANTS: readonly Mutant[] = [
     title: 'MOVE delivers its copy while the source still has the key',
     by: ['move-once'],
     edits: [edit('api/resp/across/private-side', "'private.take'", "'private.copy'")],
+  },
+  {
+    ...CUT,
+    name: 'backup-straddles-move',
+    title: 'a backup misses a MOVE between two of its snapshots',
+    edits: [edit('api/resp/across/private-side', 'String(this.move.id)', 'String(1)')],
+  },
+  {
+    ...CUT,
+    name: 'backup-ignores-transit',
+    title: 'a backup takes its snapshots while a key is in transit',
+    edits: [edit('cli/transfer/cut', 'isCarrying(before, names)', 'false')],
   },
   {
     ...RECORDS,

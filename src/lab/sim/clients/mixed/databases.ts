@@ -1,7 +1,8 @@
+import { pauseMoves } from '../../../../api/resp/across/move-pause.js';
 import { KvorumError } from '../../../../base/errors/error.js';
 import { isMoveKeyOf05 } from '../../../../base/legacy-move-keys.js';
 import { isError } from '../../../../commands/replies.js';
-import { LONG_KEYS_LEVEL } from '../../../../kv/feature-level.js';
+import { LONG_KEYS_LEVEL, PRIVATE_RECORDS_LEVEL } from '../../../../kv/feature-level.js';
 import { DatabaseCheck, type KeyMove } from '../../checks/mixed/databases.js';
 import { chance, pick } from '../../plan/random.js';
 import { partsOf } from '../collection-calls.js';
@@ -16,6 +17,8 @@ const NEXT_CHANCE = 0.3;
 const LONG = { chance: 0.3, bytes: 5000 };
 /** The chance that replicas settle a MOVE while it runs, and the latest time for that. */
 const SWEEP = { chance: 0.5, withinMs: 20 };
+/** Every so many moves meet the pause of a backup whose client has died. */
+const PAUSE = { everyMoves: 3, ms: 250 };
 
 /**
  * Sends the first writes to undeclared databases through two replicas at once, and lists each at a third. From feature level 4
@@ -109,6 +112,7 @@ export class DatabasesClient implements MixedClient {
     await this.#connected([move.from, move.to, move.from], async (all) => {
       const [mover, destination, source] = all as [RedisConnection, RedisConnection, RedisConnection];
       this.#check.moving(move);
+      if (moves.size % PAUSE.everyMoves === 0) this.#pause(mover, move.from);
       if (chance(prng, SWEEP.chance)) cluster.after(prng.uint32() % SWEEP.withinMs, () => this.#sweep());
       const [reply] = await mover.send([['move', move.key, String(move.to)]]);
       if (reply === 1) cluster.statistics.mixed.keysMoved++;
@@ -116,6 +120,13 @@ export class DatabasesClient implements MixedClient {
       if (!(await this.#list(destination, move.to)).includes(move.key)) return;
       this.#check.moved(move, (await this.#list(source, move.from)).includes(move.key));
     });
+  }
+
+  #pause({ served }: RedisConnection, database: number): void {
+    const keyspace = served?.router.databases[database];
+    if (!served || keyspace === undefined || served.level.current < PRIVATE_RECORDS_LEVEL) return;
+    const at = this.#parts.cluster.replicas.find((each) => each.served === served);
+    at?.request(() => void pauseMoves(served.router, keyspace, PAUSE.ms).catch(() => undefined));
   }
 
   /** Has every replica settle the moves whose records it holds. That takes two sweeps. */
