@@ -160,7 +160,7 @@ export const CAPABILITY = {
   intents: since(RELEASE_0_6),
   /** Exchanges address statements (`AddressBook` in peer.proto). */
   addresses: since(RELEASE_0_6),
-  /** Accepts the sizes of placed partitions (`SizeReport` in peer.proto). */
+  /** Accepts the sizes of partitions, and queries for them (`SizeReport` and `SizeQuery` in peer.proto). */
   sizeReports: since(RELEASE_0_6),
 } as const;
 

@@ -226,7 +226,7 @@ export interface PartitionSize {
   readonly isImporting: boolean;
 }
 
-/** The sizes of the placed partitions that the sender leads (replica/accounts/size-reports.ts). Not seen by engines. */
+/** The sizes of partitions that the sender leads (replica/accounts/size-reports.ts). Not seen by engines. */
 export interface SizeReport {
   readonly type: 'sizeReport';
   readonly from: ReplicaId;
@@ -235,6 +235,20 @@ export interface SizeReport {
   readonly partitions: number;
   readonly policy: string;
   readonly sizes: readonly PartitionSize[];
+  /** The round of the query that it answers; 0 for a periodic report. */
+  readonly round: number;
+}
+
+/** Asks the leaders of partitions for their sizes as of a linearizable read (replica/accounts/confirmations.ts). */
+export interface SizeQuery {
+  readonly type: 'sizeQuery';
+  readonly from: ReplicaId;
+  readonly to: ReplicaId;
+  readonly keyspace: string;
+  readonly created: number;
+  readonly partitions: number;
+  readonly round: number;
+  readonly wanted: readonly number[];
 }
 
 /** Asks a member to answer its writes in flight, or reports that it has (replica/groups/ordered/drainer.ts). */
@@ -291,6 +305,7 @@ export type EngineMessage =
   | DigestMessage
   | KeyUses
   | SizeReport
+  | SizeQuery
   | DrainMessage
   | ReplayRequest
   | ReplayResponse;
@@ -350,6 +365,7 @@ const PROTOCOLS_OF: Readonly<Record<EngineMessage['type'], readonly Protocol[]>>
   readRoundResponse: [],
   diskReport: [],
   sizeReport: [],
+  sizeQuery: [],
   incarnations: [],
   rebuildRequest: [],
   rebuildResponse: [],

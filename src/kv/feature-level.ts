@@ -60,6 +60,9 @@ export const DECLARATIONS_LEVEL = 5;
 /** The feature level from which the bound and policy of any keyspace can change at run time. */
 export const ALTERATIONS_LEVEL = 5;
 
+/** The level from which `key.evict` names a revision, and spares the keys that were written after it. */
+export const EVICTION_FENCE_LEVEL = 5;
+
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = 5;
 

@@ -71,7 +71,11 @@ const FORWARDING_FIELD_FIRST = 34;
 /** True when a peer that speaks `version` understands the message: an unknown one would cost the connection. */
 export function isSupportedIn(version: number, { message }: WireEnvelope): boolean {
   if (!versionSupports(version, CAPABILITY.drains) && message.type === 'drain') return false;
-  if (!versionSupports(version, CAPABILITY.sizeReports) && message.type === 'sizeReport') return false;
+  if (
+    !versionSupports(version, CAPABILITY.sizeReports) &&
+    (message.type === 'sizeReport' || message.type === 'sizeQuery')
+  )
+    return false;
   if (!versionSupports(version, CAPABILITY.keyUses) && message.type === 'keyUses') return false;
   if (!versionSupports(version, CAPABILITY.diskReports) && message.type === 'diskReport') return false;
   if (!versionSupports(version, CAPABILITY.repair) && MESSAGE_FIELDS[message.type] >= MESSAGE_FIELDS.incarnations)

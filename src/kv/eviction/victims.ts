@@ -125,9 +125,9 @@ export class Victims {
 
   /**
    * Chooses victims that free `wantedBytes`, or fewer in bounded time. Repeated calls on the same state find a victim
-   * if any key is evictable.
+   * if any key is evictable, unless the cold ones were written after the revision `fence`.
    */
-  choose(wantedBytes: number, bytesOf: (key: KeyString, item: Item) => number): Victim[] {
+  choose(wantedBytes: number, bytesOf: (key: KeyString, item: Item) => number, fence = Infinity): Victim[] {
     const coldRank = this.#coldRank();
     const victims: Victim[] = [];
     const left = { wantedBytes, ...(CHOICE as Record<keyof typeof CHOICE, number>) };
@@ -138,6 +138,7 @@ export class Victims {
         const { key, value: item } = cursor;
         left.bytes -= key.length + item.end - item.start;
         if (!this.#mayEvict(key, item) || this.#rankOf(this.#offer(key, item)) > coldRank) continue;
+        if (item.modRevision > fence) continue;
         const bytes = bytesOf(key, item);
         victims.push({ key, version: item.version, bytes });
         left.wantedBytes -= bytes;

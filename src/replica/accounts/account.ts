@@ -2,30 +2,36 @@ import { KvorumError } from '../../base/errors/error.js';
 import type { Bound, BoundOptions, BoundStatus } from '../../base/eviction.js';
 import { RELEASE_0_6 } from '../../base/releases.js';
 import type { KeyspaceConfig } from '../../config/topology.js';
-import type { PartitionSize, SizeReport } from '../../engines/messages.js';
+import type { PartitionSize, SizeQuery, SizeReport } from '../../engines/messages.js';
 import { UseSketch, type UseTime } from '../../kv/eviction/use-sketch.js';
+import { Confirmations, type RoundHost } from './confirmations.js';
 import { Ledger, type Division } from './ledger.js';
 
 /** About the memory of an empty Redis, which refuses all writes under a lower `maxmemory`. Test suites rely on that. */
 const EMPTY_BYTES = 512 * 1024;
 
 /** The facts about the replica that all of its accounts share. */
-export interface AccountHost extends UseTime {
+export interface AccountHost extends UseTime, RoundHost {
   /** False until the replica has caught up with the system group. A bound that was since raised would delete keys. */
   readonly isCurrent: boolean;
-  /** True after a loss of contact with the system group, until a read shows that the replica has missed no change. */
-  readonly isInDoubt: boolean;
   readonly level: number;
   /** The memory that the replica's thread uses. */
   readonly memoryBytes: number;
   /** The size of the checkpoints and logs of a keyspace whose engine does not count stored bytes. */
   leaderlessBytes(keyspace: string): number;
+  /** Sends a query to all other replicas. */
+  ask(query: Query): void;
 }
+
+export type Query = Omit<SizeQuery, 'from' | 'to' | 'type'>;
+export type Report = Omit<SizeReport, 'from' | 'to' | 'type'>;
 
 /** The local member of a partition. */
 export interface Holder {
   leads(): boolean;
   wake(): void;
+  /** Calls `then` after a linearizable read of the partition, and never if that fails. */
+  confirm(then: () => void): void;
 }
 
 /** A member's access to the account of its keyspace. */
@@ -33,8 +39,10 @@ export interface PartitionAccount {
   readonly keyspace: Pick<KeyspaceAccount, 'bound' | 'evicts' | 'recency' | 'refusal' | 'scriptRefusal'>;
   readonly partition: number;
   readonly partitions: number;
-  /** The stored bytes above which the partition evicts; Infinity while it must not. */
+  /** The stored bytes that the partition may have by the last known bound and sizes, which may be outdated. */
   limitBytes(): number;
+  /** Gives the limit by a bound and sizes that were read after this call; Infinity if the bound could not be read. */
+  confirm(then: (limitBytes: () => number) => void): void;
   /** Enters the size of the local copy; null while that is outdated. */
   count(size: PartitionSize | null): void;
   close(): void;
@@ -44,6 +52,7 @@ export interface PartitionAccount {
 interface Layout {
   readonly ledger: Ledger;
   readonly holders: Map<number, Holder>;
+  readonly confirmations: Confirmations;
   /** The division for which the holders were last woken. */
   wokenFor?: Division;
 }
@@ -55,6 +64,8 @@ export class KeyspaceAccount {
   options: BoundOptions = {};
   /** The bound in force, from `options` or from `maxmemory`. */
   bound: Bound | null = null;
+  /** See Definition.created. */
+  created = 0;
   readonly #host: AccountHost;
   readonly #layouts = new Map<number, Layout>();
   #current: Layout;
@@ -157,9 +168,35 @@ export class KeyspaceAccount {
   }
 
   #layoutOf(partitions: number): Layout {
-    const layout = this.#layouts.get(partitions) ?? { ledger: new Ledger(partitions, this.#host), holders: new Map() };
+    const layout = this.#layouts.get(partitions) ?? this.#createLayout(partitions);
     this.#layouts.set(partitions, layout);
     return layout;
+  }
+
+  #createLayout(partitions: number): Layout {
+    const host = this.#host;
+    const [ledger, holders] = [new Ledger(partitions, host), new Map<number, Holder>()];
+    const confirmations: Confirmations = new Confirmations({
+      host,
+      wanted: () => (this.#confirmsSizes(ledger) ? ledger.sizes.map(({ partition }) => partition) : []),
+      ask: (round, wanted) => {
+        const query = { keyspace: this.name, created: this.created, partitions, round, wanted };
+        const remote = wanted.filter((partition) => holders.get(partition)?.leads() !== true);
+        if (remote.length > 0) host.ask({ ...query, wanted: remote });
+        this.onQuery(query, (report) => this.onReport(report));
+      },
+      collect: (sizes) => {
+        const confirmed = new Ledger(partitions, host);
+        for (const size of this.#confirmsSizes(ledger) ? sizes : ledger.sizes) confirmed.report(size);
+        return confirmed;
+      },
+    });
+    return { ledger, holders, confirmations };
+  }
+
+  /** A leader needs no confirmation of its own size, and a leader of 0.5 gives none. */
+  #confirmsSizes({ partitions }: Ledger): boolean {
+    return partitions > 1 && this.#host.level >= RELEASE_0_6.level;
   }
 
   /** Registers the local member of a partition, which replaces an earlier one. */
@@ -176,9 +213,15 @@ export class KeyspaceAccount {
       holders.delete(partition);
       ledger.count(partition, null);
     };
-    const limitBytes = (): number =>
-      this.#host.isInDoubt ? Number.POSITIVE_INFINITY : ledger.limitOf(partition, this.#roomOf(ledger));
-    return { keyspace: this, partition, partitions, limitBytes, count, close };
+    const limitBytes = (): number => ledger.limitOf(partition, this.#roomOf(ledger));
+    const limitBy = (confirmed: Ledger | null): number => {
+      const size = ledger.countOf(partition);
+      if (confirmed === null || size === undefined) return Number.POSITIVE_INFINITY;
+      return Math.max(limitBytes(), confirmed.limitBeside(size, this.#roomOf(ledger)));
+    };
+    const confirm: PartitionAccount['confirm'] = (then) =>
+      layout.confirmations.request((confirmed) => then(() => limitBy(confirmed)));
+    return { keyspace: this, partition, partitions, limitBytes, confirm, count, close };
   }
 
   #onResized(layout: Layout): void {
@@ -190,7 +233,7 @@ export class KeyspaceAccount {
   #wakeEvictors(layout: Layout): void {
     const { holders, ledger } = layout;
     const room = this.#roomOf(ledger);
-    if (ledger.totals.bytes <= room || !this.evicts || this.#host.isInDoubt) return;
+    if (ledger.totals.bytes <= room || !this.evicts) return;
     const division = ledger.divide(room);
     if (division === layout.wokenFor) return;
     layout.wokenFor = division;
@@ -200,24 +243,44 @@ export class KeyspaceAccount {
   }
 
   /** The sizes of the partitions that this replica leads. */
-  get report(): Pick<SizeReport, 'partitions' | 'policy' | 'sizes'> {
+  get report(): Report {
     const { holders, ledger } = this.#current;
     const sizes = [...holders].flatMap(([partition, holder]) =>
       holder.leads() ? (ledger.countOf(partition) ?? []) : [],
     );
-    return { partitions: ledger.partitions, policy: this.bound?.policy ?? '', sizes };
+    return this.#reportOf(ledger, sizes, 0);
   }
 
-  /** An outdated size may refuse writes, but must not evict keys. */
+  #reportOf({ partitions }: Ledger, sizes: readonly PartitionSize[], round: number): Report {
+    return { keyspace: this.name, partitions, policy: this.bound?.policy ?? '', sizes, round };
+  }
+
+  /** Answers for each led partition separately, so that one without a quorum delays no other. */
+  onQuery({ created, partitions, round, wanted }: Query, answer: (report: Report) => void): void {
+    const layout = this.#layouts.get(partitions);
+    if (layout === undefined || created !== this.created) return;
+    for (const partition of wanted) {
+      const holder = layout.holders.get(partition);
+      if (holder?.leads() !== true) continue;
+      holder.confirm(() => {
+        const size = layout.ledger.countOf(partition);
+        if (size !== undefined && holder.leads()) answer(this.#reportOf(layout.ledger, [size], round));
+      });
+    }
+  }
+
+  /** An outdated size may refuse writes. In a cache it would only start rounds that confirm no excess. */
   expireReports(): void {
     if (this.evicts) this.#current.ledger.expireReports();
   }
 
-  onReport({ partitions, policy, sizes }: SizeReport): void {
+  onReport({ partitions, policy, round, sizes: given }: Report): void {
+    // Under another policy, other keys are evictable.
+    const sizes = policy === this.bound?.policy ? given : given.map((size) => ({ ...size, isExhausted: false }));
+    if (round !== 0) for (const size of sizes) this.#layouts.get(partitions)?.confirmations.onSize(round, size);
     const { ledger } = this.#current;
     if (!this.needsReports || partitions !== ledger.partitions) return;
-    // Under another policy, other keys are evictable.
-    for (const size of sizes) ledger.report(policy === this.bound?.policy ? size : { ...size, isExhausted: false });
+    for (const size of sizes) ledger.report(size);
     this.#onResized(this.#current);
   }
 }

@@ -1,12 +1,14 @@
 import { getHeapStatistics } from 'node:v8';
 import type { ReplicaId } from '../../base/brand.js';
 import { parseDatabaseName } from '../../base/databases.js';
-import { policyNamed, type Bound, type BoundOptions } from '../../base/eviction.js';
+import { policyNamed, type Bound, type BoundOptions, type EvictionPolicy } from '../../base/eviction.js';
+import type { Prng } from '../../base/prng.js';
 import { memoryOf, redisSettingsOf, settingsInForce } from '../../config/redis-options.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
 import { EVICTION_LEVEL } from '../../kv/feature-level.js';
-import { KeyspaceAccount, type AccountHost } from './account.js';
+import { KeyspaceAccount, type AccountHost, type Query } from './account.js';
 import { optionsInForce, type Alteration, type Definition } from './alterations.js';
+import type { Confirmations } from './confirmations.js';
 
 /** The time for which a measurement of the memory, or of a leaderless keyspace, is reused. */
 const MEASURED_MS = 100;
@@ -16,6 +18,11 @@ export interface AccountsOptions {
   readonly hasSystemGroup: boolean;
   readonly startMs: number;
   readonly level: { readonly current: number };
+  readonly requestTimeoutMs: number;
+  /** Draws the first id of a round. */
+  readonly prng: Pick<Prng, 'uint32'>;
+  /** See AccountHost.ask. */
+  ask(query: Query): void;
   /** See AccountHost.leaderlessBytes. */
   leaderlessBytes(keyspace: string): number;
 }
@@ -34,9 +41,9 @@ export interface BoundMetadata {
 /** Gives each keyspace its account, with the bound from its own options, or else from `maxmemory`. */
 export class Accounts implements AccountHost {
   isCurrent: boolean;
-  isInDoubt = false;
-  /** True if the policy of any keyspace evicts. */
-  hasCache = false;
+  /** BoundControl replaces it. Without a system group, no bound changes. */
+  confirmBounds: AccountHost['confirmBounds'] = (then) => then(!this.#options.hasSystemGroup);
+  readonly confirming = new Set<Confirmations>();
   seconds = 0;
   /** The accounts with `needsReports`. */
   reporting: readonly KeyspaceAccount[] = [];
@@ -47,6 +54,7 @@ export class Accounts implements AccountHost {
   #stored: Bound | null = null;
   #local: Bound | null | undefined;
   #level: number;
+  #lastRound = 0;
   #nowMs: number;
   #measuredMs = Number.NEGATIVE_INFINITY;
   #memoryBytes = 0;
@@ -64,6 +72,25 @@ export class Accounts implements AccountHost {
     return this.#level;
   }
 
+  /** Shorter than the time for which the executor holds a write. */
+  get roundTimeoutMs(): number {
+    return this.#options.requestTimeoutMs / 2;
+  }
+
+  nextRound(): number {
+    this.#lastRound ||= this.#options.prng.uint32() * 2 ** 20;
+    return ++this.#lastRound;
+  }
+
+  ask(query: Query): void {
+    this.#options.ask(query);
+  }
+
+  /** Unlike `of`, creates no account. */
+  find(name: string): KeyspaceAccount | undefined {
+    return this.#accounts.get(name);
+  }
+
   get all(): Iterable<KeyspaceAccount> {
     return this.#accounts.values();
   }
@@ -76,6 +103,10 @@ export class Accounts implements AccountHost {
       this.#define(account);
     }
     return account;
+  }
+
+  get nowMs(): number {
+    return this.#nowMs;
   }
 
   /** Sets the time of the following uses of keys, and of measurements. */
@@ -112,7 +143,7 @@ export class Accounts implements AccountHost {
     this.#defineAll();
   }
 
-  /** Takes the settings of the Redis port. A CONFIG SET that the cluster has not stored can refuse writes, but evicts nothing. */
+  /** Takes the settings of the Redis port. A CONFIG SET that the cluster has not stored can refuse writes and spare keys, but evicts none. */
   followLocal(settings: ReadonlyMap<string, string | null>): void {
     this.#local = maxMemoryOf(settings);
     this.#defineAll();
@@ -137,7 +168,6 @@ export class Accounts implements AccountHost {
 
   #defineAll(): void {
     this.#level = this.#options.level.current;
-    this.hasCache = false;
     for (const name of this.#metadata.records.keys()) this.of(name);
     for (const account of this.#accounts.values()) {
       const wasDropped =
@@ -155,18 +185,28 @@ export class Accounts implements AccountHost {
     const options = definition === undefined ? {} : optionsInForce(definition, alterations.get(name), peers);
     const like = (definition ?? this.definitionOf(parseDatabaseName(name)?.like ?? name))?.config;
     const canEvict = this.#level >= EVICTION_LEVEL && like !== undefined && !('conflicts' in like);
+    account.created = definition?.created ?? 0;
     account.define(definition?.config, options, this.#boundOf(options, canEvict));
-    this.hasCache ||= account.evicts;
     return definition !== undefined;
   }
 
   #boundOf({ eviction, maxBytes }: BoundOptions, canEvict: boolean): Bound | null {
     if (maxBytes !== undefined) return canEvict ? { maxBytes, policy: eviction ?? 'noeviction' } : null;
     const stored = this.#stored;
-    if (canEvict && eviction === undefined && stored !== null && stored.policy !== 'noeviction') return stored;
     const local = this.#local === undefined ? stored : this.#local;
+    if (canEvict && eviction === undefined && evicts(stored) && evicts(local)) return milderOf(stored, local);
     return local?.policy === 'noeviction' ? { ...local, isSoft: true } : null;
   }
+}
+
+function evicts(bound: Bound | null): bound is Bound & { readonly policy: Exclude<EvictionPolicy, 'noeviction'> } {
+  return bound !== null && bound.policy !== 'noeviction';
+}
+
+/** A bound that evicts only keys that both would. */
+function milderOf(stored: Bound, local: Bound): Bound {
+  const { policy } = local.policy.startsWith('volatile-') ? local : stored;
+  return { maxBytes: Math.max(stored.maxBytes, local.maxBytes), policy };
 }
 
 function maxMemoryOf(settings: ReadonlyMap<string, string | null>): Bound | null {

@@ -109,6 +109,19 @@ export class Ledger {
     return this.#counted.get(partition) ?? this.#reported.get(partition);
   }
 
+  /** The known sizes of the partitions that store anything. */
+  get sizes(): PartitionSize[] {
+    return [...new Map([...this.#reported, ...this.#counted]).values()].filter(({ bytes }) => bytes > 0);
+  }
+
+  /** The limit of a partition of the given size beside the reported sizes of the others. */
+  limitBeside(size: PartitionSize, maxBytes: number): number {
+    this.count(size.partition, size);
+    const limitBytes = this.limitOf(size.partition, maxBytes);
+    this.count(size.partition, null);
+    return limitBytes;
+  }
+
   get totals(): Readonly<Omit<Totals, 'add'>> {
     return this.#totals;
   }

@@ -29,7 +29,7 @@ export interface BoundControlOptions {
   };
   /** The system group as a keyspace. */
   readonly store: Pick<Keyspace, 'read'>;
-  readonly group: Pick<SystemGroup, 'adopted' | 'member' | 'records'>;
+  readonly group: Pick<SystemGroup, 'adopted' | 'isFollowed' | 'member' | 'records' | 'whenFollowed'>;
   readonly settings: Pick<SettingControl, 'stored'>;
   submit(operations: readonly Operation[]): Promise<CommandResult>;
 }
@@ -38,10 +38,10 @@ export interface BoundControlOptions {
 export class BoundControl {
   readonly #options: BoundControlOptions;
   #hasCaughtUp = false;
-  #isConfirming = false;
 
   constructor(options: BoundControlOptions) {
     this.#options = options;
+    options.replica.accounts.confirmBounds = (then) => this.#confirm(then);
   }
 
   /** Runs when the metadata has changed. */
@@ -59,29 +59,17 @@ export class BoundControl {
     replica.accounts.follow({ settings: settings.stored, records, adopted, alterations, peers }, this.#hasCaughtUp);
   }
 
-  /** Suspends eviction, since a bound may be raised meanwhile. */
-  onLagging(): void {
-    this.#options.replica.accounts.isInDoubt = this.#hasCaughtUp;
-  }
-
-  /** Resumes eviction after a linearizable read, because a heartbeat does not tell a follower how far it lags. */
-  #confirm(): void {
-    const {
-      replica: { accounts },
-      store,
-    } = this.#options;
-    if (!accounts.isInDoubt || !accounts.hasCache || this.#isConfirming) return;
-    this.#isConfirming = true;
-    const onReadable = (): void => {
-      this.#isConfirming = accounts.isInDoubt = false;
-      this.follow();
-    };
-    store.read('linearizable', { onReadable, onError: () => void (this.#isConfirming = false) }, 0);
+  /** See RoundHost.confirmBounds. It fails at once without a leader, so that no write waits for a timeout. */
+  #confirm(then: (isConfirmed: boolean) => void): void {
+    const { group, store } = this.#options;
+    if (!group.member.caughtUp) return then(false);
+    const onReadable = (): void => (group.isFollowed ? then(true) : group.whenFollowed(() => then(group.isFollowed)));
+    store.read('linearizable', { onReadable, onError: () => then(false) }, 0);
   }
 
   /** Puts the bounds in force, and deletes the altered options that the topology has replaced, lest a later edit revive them. */
   onCaughtUp(): void {
-    if (this.#hasCaughtUp) return this.#confirm();
+    if (this.#hasCaughtUp) return;
     this.#hasCaughtUp = true;
     this.follow();
     const { group, replica } = this.#options;

@@ -248,12 +248,21 @@ export class Replica implements ReplicaView {
     return this.#options.transport;
   }
 
-  #createAccounts({ hasSystemGroup = false, topology }: ReplicaOptions): Accounts {
+  #createAccounts({ hasSystemGroup = false, prng, topology }: ReplicaOptions): Accounts {
     const leaderlessBytes = (keyspace: string): number =>
       this.leaderlessMembers
         .filter(({ group, reader }) => parseGroupId(group).keyspace === keyspace && reader.size > 0)
         .reduce((sum, { checkpoint }) => sum + checkpoint.dataBytes, 0);
-    return new Accounts({ topology, hasSystemGroup, startMs: this.#startedMs, level: this.level, leaderlessBytes });
+    return new Accounts({
+      topology,
+      hasSystemGroup,
+      startMs: this.#startedMs,
+      level: this.level,
+      requestTimeoutMs: topology.timing.requestTimeoutMs,
+      prng,
+      ask: (query) => this.#sizeReports.ask(query),
+      leaderlessBytes,
+    });
   }
 
   #createSizeReports({ self, transport }: ReplicaOptions): SizeReports {
@@ -714,8 +723,8 @@ export class Replica implements ReplicaView {
         (group === FRESHNESS_GROUP ? this.#probes : this.#readRounds).onMessage(message);
         continue;
       }
-      if (message.type === 'sizeReport' && group === SIZES_GROUP) {
-        this.#sizeReports.onReport(message);
+      if (group === SIZES_GROUP && (message.type === 'sizeReport' || message.type === 'sizeQuery')) {
+        this.#sizeReports.onMessage(message);
         continue;
       }
       if (isRebuildMessage(message) || isDigestMessage(message)) {

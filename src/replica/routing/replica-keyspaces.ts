@@ -165,7 +165,6 @@ export class ReplicaKeyspaces {
       control.databases.tick();
       control.bounds.onCaughtUp();
     };
-    group.onLagging = () => control.bounds.onLagging();
     group.onLeading = () => {
       identity.propose();
       control.placeFirst();

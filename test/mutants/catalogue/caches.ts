@@ -83,16 +83,52 @@ export const CACHE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replica/control/bound-control.js',
-        find: 'isInDoubt = this.#hasCaughtUp',
-        replace: 'isInDoubt = false',
+        find: "store.read('linearizable'",
+        replace: "store.read('stale'",
       },
     ],
   },
   {
     ...OUTDATED,
-    name: 'outdated-size-evicts',
+    name: 'outdated-size-counts',
     title: 'the last report of an unreachable partition counts for ever',
     edits: [{ file: 'src/replica/accounts/size-reports.js', find: 'account.expireReports();', replace: '' }],
+  },
+  {
+    ...OUTDATED,
+    name: 'outdated-size-evicts',
+    title: 'a leader evicts by the last known sizes of other partitions',
+    edits: [{ file: ACCOUNT_FILE, find: '? sizes : ledger.sizes', replace: '? ledger.sizes : ledger.sizes' }],
+  },
+  {
+    ...ACCOUNTS,
+    name: 'earlier-round-confirms-size',
+    title: 'the answer to an earlier round confirms a size',
+    edits: [{ file: 'src/replica/accounts/confirmations.js', find: ' || round.id !== id', replace: '' }],
+  },
+  {
+    ...ACCOUNTS,
+    name: 'deposed-leader-confirms-size',
+    title: 'a leader confirms its size without a read',
+    edits: [{ file: ACCOUNT_FILE, find: 'holder.confirm(', replace: '((then) => then())(' }],
+  },
+  {
+    ...ACCOUNTS,
+    name: 'dropped-keyspace-confirms-size',
+    title: 'a keyspace evicts by the sizes of an earlier one of its name',
+    edits: [{ file: ACCOUNT_FILE, find: ' || created !== this.created', replace: '' }],
+  },
+  {
+    ...EVICTOR,
+    name: 'victim-is-newer-than-round',
+    title: 'a key that was written during a round is chosen as a victim',
+    edits: [{ file: 'src/kv/eviction/victims.js', find: 'item.modRevision > fence', replace: 'false' }],
+  },
+  {
+    ...EVICTOR,
+    name: 'eviction-ignores-fence',
+    title: 'a victim is evicted although it was created again after the choice',
+    edits: [{ file: EVICT_FILE, find: 'item.modRevision > Number(fence)', replace: 'false' }],
   },
   {
     ...ACCOUNTS,

@@ -368,8 +368,19 @@ const anyRepair: fc.Arbitrary<EngineMessage> = fc.oneof(
     )
     .map(
       (sizes) =>
-        ({ type: 'sizeReport', ...ROUTE, keyspace: 'pages', partitions: 4, policy: 'allkeys-lru', sizes }) as const,
+        ({
+          type: 'sizeReport',
+          ...ROUTE,
+          keyspace: 'pages',
+          partitions: 4,
+          policy: 'allkeys-lru',
+          sizes,
+          round: 2 ** 52,
+        }) as const,
     ),
+  fc
+    .record({ created: fc.nat(), round: fc.nat(), wanted: fc.array(fc.nat()) })
+    .map((fields) => ({ type: 'sizeQuery', ...ROUTE, keyspace: 'pages', partitions: 4, ...fields }) as const),
   fc.uint8Array().map((hashes) => ({ type: 'keyUses', ...ROUTE, hashes }) as const),
   fc.record({ index, term }).map((fields) => ({ type: 'replayRequest', ...ROUTE, ...fields }) as const),
   fc

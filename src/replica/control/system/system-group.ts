@@ -103,8 +103,6 @@ export class SystemGroup {
   onLeading: () => void = () => undefined;
   /** Called at each tick while this replica keeps up with the system group. */
   onCaughtUp: () => void = () => undefined;
-  /** Called at each tick while this replica knows no leader of the system group, or lags behind it. */
-  onLagging: () => void = () => undefined;
   /** The claimed database numbers, as of `records`. */
   claims: Claims = NO_CLAIMS;
   /** The names of the keyspaces whose record has `conflicts: merge`. */
@@ -285,8 +283,7 @@ export class SystemGroup {
     this.recovery.check(this.#records, nowMs);
     this.#advance(nowMs);
     this.reconciler.check(nowMs);
-    if (!this.member.caughtUp) this.onLagging();
-    else if (this.isFollowed) {
+    if (this.member.caughtUp && this.isFollowed) {
       if (!this.#isClean) this.#removeDropped();
       if (!this.#hasStatedRack) this.#stateRack();
       if (this.#options.declared.check(this.reconciler)) this.onChanged();

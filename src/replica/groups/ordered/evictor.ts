@@ -1,4 +1,4 @@
-import { indexAfter } from '../../../base/brand.js';
+import { indexAfter, type Revision } from '../../../base/brand.js';
 import type { Bound } from '../../../base/eviction.js';
 import { evictCommand } from '../../../commands/evict.js';
 import type { KeyUses, PartitionSize } from '../../../engines/messages.js';
@@ -32,10 +32,20 @@ export interface EvictorOptions extends UseReportsOptions {
   isCurrent(): boolean;
   /** The log, if this member leads and has applied all entries of its predecessors; otherwise null. */
   ledLog(): LeaderLog | null;
+  /** The feature level at which the member writes. */
+  level(): number;
   /** False while no entry of the leader's own may be appended. */
   mayAppend(): boolean;
   /** Appends an entry, unless the engine refuses it. */
   append(payload: Uint8Array): void;
+}
+
+/** The request for a confirmed limit, which permits one eviction. */
+interface Request {
+  /** The applied revision before the round. A later write may follow a change that the round has missed. */
+  readonly fence: Revision;
+  /** Null until the round has ended. */
+  limitBytes: (() => number) | null;
 }
 
 /** Keeps a group within the limit that its account gives: every member counts, and the leader logs evictions (kv/eviction/DESIGN.md). */
@@ -50,6 +60,9 @@ export class Evictor {
   #freedBytes = 0;
   /** The stored and unapplied bytes above which writes wait. */
   #ceiling = Number.POSITIVE_INFINITY;
+  #request: Request | null = null;
+  /** The bytes by which the last confirmed limit exceeded the known one. No write waits for their eviction. */
+  #unconfirmedBytes = 0;
   #builder: BatchBuilder | null = null;
 
   constructor(options: EvictorOptions) {
@@ -72,6 +85,11 @@ export class Evictor {
     const { usage } = this.#options.state.kv;
     if (usage?.isCounted !== true || usage.policy !== this.#bound?.policy || !this.#reports.isEmpty) return false;
     return !this.#canEvict(usage) || usage.bytes <= this.#options.account.limitBytes();
+  }
+
+  /** True if a round has ended, so that `run` is due. */
+  get hasAnswer(): boolean {
+    return this.#request !== null && this.#request.limitBytes !== null;
   }
 
   get status(): BoundStatus | undefined {
@@ -100,12 +118,15 @@ export class Evictor {
 
   /** Forgets the last eviction after a leader change, which may have dropped its entry. */
   forget(): void {
-    this.#evictionIndex = this.#freedBytes = 0;
+    this.#evictionIndex = this.#freedBytes = this.#unconfirmedBytes = 0;
+    this.#request = null;
     this.#ceiling = Number.POSITIVE_INFINITY;
   }
 
   /** Runs at each tick, and after entries are applied. Throws `checkpoint_corrupt`. */
   run(isTick: boolean): void {
+    const answered = this.hasAnswer ? this.#request : null;
+    if (answered !== null) this.#request = null;
     if (isTick) this.#reports.flush();
     const usage = this.#followBound();
     if (usage === null || this.#bound === null) return;
@@ -116,7 +137,7 @@ export class Evictor {
     const log = this.#options.ledLog();
     usage.victims?.uses?.reserve(size.keyCount);
     account.count(log !== null || this.#options.isCurrent() ? size : null);
-    if (log !== null && this.#canEvict(usage)) this.#evict(usage, account.limitBytes(), shareBytes, log);
+    if (log !== null && this.#canEvict(usage)) this.#enforce(usage, shareBytes, log, answered);
     else this.#ceiling = Number.POSITIVE_INFINITY;
   }
 
@@ -168,19 +189,41 @@ export class Evictor {
     return isCounted && (victims?.evictable ?? 0) > 0 && isSettled === true && closed === 0;
   }
 
-  #evict(usage: Usage, maxBytes: number, shareBytes: number, log: LeaderLog): void {
+  #enforce(usage: Usage, shareBytes: number, log: LeaderLog, answered: Request | null): void {
+    const { account, state } = this.#options;
+    if (state.index < this.#evictionIndex) return;
+    const knownBytes = account.limitBytes();
+    const isOver = usage.bytes > knownBytes;
+    if (!isOver) this.#unconfirmedBytes = 0;
+    else if (answered?.limitBytes) this.#unconfirmedBytes = answered.limitBytes() - knownBytes;
+    const maxBytes = knownBytes + this.#unconfirmedBytes;
+    this.#lowerCeiling(usage.bytes, maxBytes, SLACK_SHARE * Math.max(maxBytes, shareBytes));
+    if (answered !== null) this.#evict(usage, maxBytes, answered.fence, log);
+    else if (isOver && this.#request === null) this.#ask();
+  }
+
+  #ask(): void {
+    const options = this.#options;
+    const request: Request = { fence: options.state.kv.reader.revision, limitBytes: null };
+    this.#request = request;
+    options.account.confirm((limitBytes) => {
+      request.limitBytes = limitBytes;
+      options.wake();
+    });
+  }
+
+  #evict(usage: Usage, maxBytes: number, fence: Revision, log: LeaderLog): void {
     const options = this.#options;
     const { bytes, victims } = usage;
-    if (options.state.index < this.#evictionIndex) return;
-    this.#lowerCeiling(bytes, maxBytes, SLACK_SHARE * Math.max(maxBytes, shareBytes));
     if (victims === null || bytes <= maxBytes || !options.mayAppend()) return;
     const wantedBytes = bytes - maxBytes + Math.min(HEADROOM.share * maxBytes, HEADROOM.bytesMax);
-    const choose = (): Victim[] => victims.choose(wantedBytes, (key, item) => usage.bytesOf(key, item));
+    const choose = (): Victim[] => victims.choose(wantedBytes, (key, item) => usage.bytesOf(key, item), fence);
     let chosen = choose();
     if (chosen.length === 0) chosen = choose(); // The hand has wrapped around, or has skipped warm keys.
-    if (chosen.length === 0) return;
+    // Writes may be waiting, so a fence that hides all cold keys is moved without a tick.
+    if (chosen.length === 0) return fence < options.state.kv.reader.revision ? this.#ask() : undefined;
     const builder = (this.#builder ??= new BatchBuilder(true));
-    builder.addCommand(evictCommand(chosen, victims.isVolatile));
+    builder.addCommand(evictCommand(chosen, victims.isVolatile, fence, options.level()));
     const before = log.lastIndex;
     options.append(builder.take());
     if (log.lastIndex === before) return;

@@ -45,6 +45,7 @@ import type { ReclaimOrder } from '../common/log-retention.js';
 import type { Rejoin } from '../groups.js';
 import type { RejoinFloor } from '../../../storage/repair-record.js';
 import type { Holder, PartitionAccount } from '../../accounts/account.js';
+import type { ReadWaiter } from '../../router.js';
 import { Evictor } from './evictor.js';
 import { PARKED_MS_MAX } from '../common/parked.js';
 import { Drainer } from './drainer.js';
@@ -76,6 +77,8 @@ interface MemberWrites {
 /** The read path, as OrderedMember drives it. */
 interface MemberReads {
   readonly pendingBatches: number;
+  /** Serves a linearizable read at the leader. */
+  strong(waiter: ReadWaiter, token: number): void;
   seal(): void;
   serveBacklog(): void;
   retry(): void;
@@ -172,7 +175,7 @@ export abstract class OrderedMember<
     this.compressor = new BatchCompressor(stats, () => options.compresses?.(members()) === true);
     this.disks = this.#createDisks(options);
     this.executor = this.#createExecutor(options);
-    this.account = options.openAccount?.({ leads: () => this.#leadsAppliedLog(), wake: () => options.wake() }) ?? null;
+    this.account = this.#openAccount(options);
     this.evictor = this.account && this.#createEvictor(options, this.account);
     this.haltable = {
       state: this.applied,
@@ -256,6 +259,15 @@ export abstract class OrderedMember<
     });
   }
 
+  #openAccount(options: OrderedMemberOptions): PartitionAccount | null {
+    const holder: Holder = {
+      leads: () => this.#leadsAppliedLog(),
+      wake: () => options.wake(),
+      confirm: (onReadable) => this.reads.strong({ onReadable, onError: () => undefined }, 0),
+    };
+    return options.openAccount?.(holder) ?? null;
+  }
+
   #createEvictor(options: OrderedMemberOptions, account: PartitionAccount): Evictor {
     return new Evictor({
       account,
@@ -263,6 +275,7 @@ export abstract class OrderedMember<
       state: this.applied,
       isCurrent: () => this.hasCaughtUp && !(this.#catchUp.isOutdated && account.keyspace.evicts),
       ledLog: () => (this.#leadsAppliedLog() ? this.core : null),
+      level: () => this.featureLevel,
       mayAppend: () => this.featureLevel >= EVICTION_LEVEL && !this.executor.holdsEffects && !this.transfers.isStalled,
       append: (batch) => this.time.stamp(batch, (payload) => this.step({ type: 'propose', id: OWN_PROPOSAL, payload })),
       peers: () => this.peers,
@@ -627,6 +640,7 @@ export abstract class OrderedMember<
   drain(): MemberOutput | null {
     if (this.closed) return null;
     this.executor.checkLeadership();
+    if (this.evictor?.hasAnswer === true) this.#runEvictor(false);
     this.writes.sealIfDue();
     this.executor.run();
     this.reads.serveBacklog();

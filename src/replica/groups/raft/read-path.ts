@@ -77,6 +77,10 @@ export class ReadPath extends OrderedReads<ReadBatch> {
     this.#options.wake();
   }
 
+  strong(waiter: ReadWaiter, token: number): void {
+    this.read(waiter, token, false);
+  }
+
   /** True if the applied state has every acknowledged write, by the lease, and shows no expired key. */
   #needsNoRound(): boolean {
     const options = this.#options;

@@ -3,14 +3,19 @@ import { replicaId, revision } from '../../../../src/base/brand.js';
 import type { BoundOptions } from '../../../../src/base/eviction.js';
 import type { KeyspaceConfig } from '../../../../src/config/topology.js';
 import type { PartitionSize } from '../../../../src/engines/messages.js';
-import { optionsInForce, withChange, type Definition } from '../../../../src/replica/accounts/alterations.js';
+import {
+  optionsInForce,
+  withChange,
+  withoutBound,
+  type Definition,
+} from '../../../../src/replica/accounts/alterations.js';
 import { Ledger } from '../../../../src/replica/accounts/ledger.js';
 import { accountsOf } from '../../../fixtures/accounts.js';
 import * as fc from '../../../fixtures/fast-check.js';
 
 const CACHE = { maxBytes: 1000, eviction: 'allkeys-lru' } as const;
 const PAGES: KeyspaceConfig = { name: 'pages', engine: 'raft', reads: 'linearizable', partitions: 2, ...CACHE };
-const HOLDER = { leads: () => true, wake: () => undefined };
+const HOLDER = { leads: () => true, wake: () => undefined, confirm: (then: () => void) => then() };
 const EMPTY: PartitionSize = {
   partition: 0,
   bytes: 0,
@@ -82,6 +87,69 @@ t.test('a restarted replica evicts only once it knows whether the bound was rais
     true,
   );
   t.equal(partition.limitBytes(), 8000);
+});
+
+/** Partition 0 has 900 bytes, and partition 1 has reported as many. `limits` gets the result of each `confirm`. */
+function overfull() {
+  const accounts = accountsOf([{ ...PAGES, placement: {} as NonNullable<KeyspaceConfig['placement']> }]);
+  const account = accounts.of('pages');
+  const partition = account.open(0, 2, HOLDER);
+  const limits: number[] = [];
+  const report = (round: number, bytes: number): void =>
+    account.onReport({ ...account.report, round, sizes: [{ ...EMPTY, partition: 1, bytes }] });
+  partition.count({ ...EMPTY, bytes: 900 });
+  report(0, 900);
+  return { accounts, limits, report, confirm: () => partition.confirm((limit) => void limits.push(limit())) };
+}
+
+t.test('only the answers to a round that began after a request confirm its sizes', async (t) => {
+  const { confirm, limits, report } = overfull();
+  confirm();
+  confirm();
+  for (const round of [0, 1, 1]) report(round, 900);
+  t.same(limits, [500]);
+  report(2, 0);
+  t.same(limits, [500, 950]);
+});
+
+t.test('a silent partition counts as empty, and delays one round', async (t) => {
+  const { accounts, confirm, limits, report } = overfull();
+  confirm();
+  accounts.nowMs += accounts.roundTimeoutMs;
+  for (const confirmations of accounts.confirming) confirmations.tick();
+  confirm();
+  t.same(limits, [950, 950]);
+  report(2, 900);
+  confirm();
+  report(3, 900);
+  t.same(limits, [950, 950, 500], 'until it answers again');
+});
+
+t.test('neither a deposed leader nor a dropped keyspace confirms a size', async (t) => {
+  const account = accountsOf([PAGES]).of('pages');
+  account.open(0, 2, HOLDER).count({ ...EMPTY, bytes: 1 });
+  account.open(1, 2, { ...HOLDER, confirm: () => undefined }).count({ ...EMPTY, partition: 1, bytes: 2 });
+  const answers: unknown[] = [];
+  for (const created of [0, 7]) {
+    const query = { keyspace: 'pages', created, partitions: 2, round: 1, wanted: [0, 1, 9] };
+    account.onQuery(query, ({ sizes }) => void answers.push(sizes[0]?.bytes));
+  }
+  t.same(answers, [1]);
+});
+
+t.test('a CONFIG SET that is not stored yet spares keys at its replica, and evicts none', async (t) => {
+  const accounts = accountsOf([withoutBound(PAGES)]);
+  const valuesOf = (bytes: number, policy: string): [string, string][] =>
+    Object.entries({ maxmemory: String(bytes), 'maxmemory-policy': policy });
+  const settings = new Map(valuesOf(1000, 'allkeys-lru').map(([name, value]) => [name, { value, overrides: null }]));
+  accounts.follow({ settings, records: new Map(), adopted: new Map(), alterations: new Map() }, true);
+  const boundAfter = (bytes: number, policy: string): unknown => {
+    accounts.followLocal(new Map(valuesOf(bytes, policy)));
+    return accounts.of('pages').bound;
+  };
+  t.has(boundAfter(1000, 'noeviction'), { policy: 'noeviction' });
+  t.same(boundAfter(9000, 'volatile-lru'), { maxBytes: 9000, policy: 'volatile-lru' });
+  t.same(boundAfter(5, 'allkeys-lfu'), { maxBytes: 1000, policy: 'allkeys-lru' });
 });
 
 t.test('a partition that a replica of 0.5 may lead keeps its even share', async (t) => {

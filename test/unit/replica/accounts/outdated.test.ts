@@ -1,7 +1,9 @@
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { assertDefined } from '../../../../src/base/assert.js';
 import { replicaId } from '../../../../src/base/brand.js';
+import type { BoundOptions } from '../../../../src/base/eviction.js';
 import { RaftMember } from '../../../../src/replica/groups/raft/member.js';
+import { SemisyncMember } from '../../../../src/replica/groups/semisync/member.js';
 import { GrowingCluster } from '../control/members/cluster.js';
 
 const IDS = ['n1', 'n2', 'n3'];
@@ -12,16 +14,16 @@ function keysOf(tag: string, count: number): string[] {
   return Array.from({ length: count }, (_, at) => `{${tag}}${at}`.padEnd(KEY_BYTES - 26, '.'));
 }
 
-function membersAt(cluster: GrowingCluster, id: string): RaftMember[] {
+function membersAt(cluster: GrowingCluster, id: string): (RaftMember | SemisyncMember)[] {
   return [...cluster.at(id).replica.members.values()]
-    .filter((member) => member instanceof RaftMember)
+    .filter((member) => member instanceof RaftMember || member instanceof SemisyncMember)
     .filter(({ group }) => group.startsWith('pages'));
 }
 
 /** Writes keys of KEY_BYTES each, and returns how many of them the replica has a while later. */
 async function keptOf(cluster: GrowingCluster, id: string, keys: readonly string[]): Promise<number> {
   await Promise.all(keys.map((key) => cluster.put(id, 'pages', key)));
-  await cluster.sleep(1500);
+  await cluster.sleep(4000);
   return keys.filter((key) => membersAt(cluster, id).some(({ reader }) => reader.has(key))).length;
 }
 
@@ -29,35 +31,74 @@ async function keptOf(cluster: GrowingCluster, id: string, keys: readonly string
 async function tagLedBy(cluster: GrowingCluster, id: string): Promise<string> {
   for (const tag of 'abcdefghijklmnopqrstuvwxyz') {
     await cluster.put(id, 'pages', tag);
-    if (membersAt(cluster, id).some(({ raft, reader }) => raft.leader === id && reader.has(tag))) return tag;
+    if (membersAt(cluster, id).some((member) => leaderOf(member) === id && member.reader.has(tag))) return tag;
   }
   throw new Error(`${id} leads no partition`);
 }
 
-t.test('a leader without a link to the leader of the system group does not evict by its old bound', async (t) => {
-  const cluster = await GrowingCluster.found(t, { pages: { ...CACHE, partitions: 4, replicationFactor: 3 } });
+function leaderOf(member: RaftMember | SemisyncMember): string | null | undefined {
+  return (member instanceof RaftMember ? member.raft : member.core)?.leader;
+}
+
+function storedAt(cluster: GrowingCluster, id: string): number {
+  return assertDefined(cluster.at(id).replica.accounts.of('pages').status, 'it has a bound').storedBytes;
+}
+
+/** Returns the cluster, the leader of its system group, and the two other replicas. */
+async function found(t: Test, options: object): Promise<[GrowingCluster, string, string, string]> {
+  const cluster = await GrowingCluster.found(t, { pages: { partitions: 4, replicationFactor: 3, ...options } });
   await cluster.sleep(5000);
   const first = assertDefined(cluster.at('n1').replica.system?.member.raft.leader, 'there is a leader');
-  const second = replicaId(first === 'n1' ? 'n2' : 'n1');
-  const tag = await tagLedBy(cluster, second);
-  cluster.cut(first, second);
-  await cluster.sleep(5000);
-  await cluster.at(first).system.setBound('pages', { maxBytes: 1000 * KEY_BYTES, eviction: 'noeviction' });
-  t.equal(await keptOf(cluster, second, keysOf(tag, 300)), 300);
-  cluster.isolate(second, false);
-  await cluster.sleep(10_000);
-  const stored = (): number[] => IDS.map((id) => cluster.at(id).replica.accounts.of('pages').status?.storedBytes ?? 0);
-  t.ok(Math.min(...stored()) >= 300 * KEY_BYTES, 'nor while it catches up');
-  await cluster.at(first).system.setBound('pages', CACHE);
-  await cluster.sleep(3000);
-  t.ok(Math.max(...stored()) <= CACHE.maxBytes, 'eviction resumes');
-});
+  const [second = '', third = ''] = IDS.filter((id) => id !== first);
+  return [cluster, first, second, third];
+}
 
-for (const replicationFactor of [1, 3]) {
-  t.test(`the last known size of an unreachable partition evicts nothing (${replicationFactor} copies)`, async (t) => {
-    const cluster = await GrowingCluster.found(t, { pages: { ...CACHE, partitions: 4, replicationFactor } });
+type Change = (
+  cluster: GrowingCluster,
+  id: string,
+  bound: Required<Omit<BoundOptions, 'boundScripts'>>,
+) => Promise<unknown>;
+const alter: Change = (cluster, id, bound) => cluster.at(id).system.setBound('pages', bound);
+const configSet: Change = (cluster, id, { eviction, maxBytes }) =>
+  cluster
+    .at(id)
+    .system.settings.store(
+      Object.entries({ maxmemory: maxBytes, 'maxmemory-policy': eviction }).map(([name, value]) => ({
+        name,
+        value: String(value),
+        origin: replicaId(id),
+        overrides: null,
+      })),
+    );
+
+for (const [change, to, waitMs] of [
+  [alter, { maxBytes: 1000 * KEY_BYTES, eviction: 'noeviction' }, 5000],
+  [alter, { ...CACHE, eviction: 'noeviction' }, 0],
+  [configSet, { ...CACHE, maxBytes: 1000 * KEY_BYTES }, 0],
+] as const) {
+  t.test(`a leader that misses ${change.name} ${waitMs} ms after a cut does not evict by its old bound`, async (t) => {
+    const [cluster, first, second] = await found(t, {});
+    await change(cluster, first, CACHE);
+    const tag = await tagLedBy(cluster, second);
+    // The link is half-open: only the other end notices the cut.
+    assertDefined(cluster.at(second).replica.system, 'it has one').member.onPeerDown = () => undefined;
+    cluster.cut(first, second);
+    await cluster.sleep(waitMs);
+    await change(cluster, first, to);
+    t.equal(await keptOf(cluster, second, keysOf(tag, 300)), 300);
+    cluster.isolate(second, false);
     await cluster.sleep(5000);
-    const [one = '', other = ''] = IDS.filter((id) => cluster.at(id).replica.system?.member.raft.leader !== id);
+    const stored = (): number[] => IDS.map((id) => storedAt(cluster, id));
+    t.ok(Math.min(...stored()) >= 300 * KEY_BYTES, 'nor while it catches up');
+    await change(cluster, first, CACHE);
+    await cluster.sleep(3000);
+    t.ok(Math.max(...stored()) <= CACHE.maxBytes, 'eviction resumes');
+  });
+}
+
+for (const options of [{ replicationFactor: 1 }, { replicationFactor: 3 }, { engine: 'semisync' }]) {
+  t.test(`the last known size of an unreachable partition evicts nothing: ${JSON.stringify(options)}`, async (t) => {
+    const [cluster, , one, other] = await found(t, { ...CACHE, ...options });
     const [deleted, kept] = [keysOf(await tagLedBy(cluster, one), 80), keysOf(await tagLedBy(cluster, other), 70)];
     t.equal(await keptOf(cluster, one, deleted), 80);
     cluster.cut(one, other);
@@ -66,7 +107,27 @@ for (const replicationFactor of [1, 3]) {
     await new Promise((resolve, onError) =>
       pages.submit({ operations }, { onPut: resolve, onResult: resolve, onError }, 0),
     );
-    await cluster.sleep(8000);
     t.equal(await keptOf(cluster, other, kept), 70);
+    await cluster.sleep(4000);
+    t.ok(storedAt(cluster, other) < CACHE.maxBytes, 'the size is withdrawn');
   });
+}
+
+for (const replicationFactor of [1, 3]) {
+  t.test(
+    `a full cache of ${replicationFactor} copies takes writes and evicts without the system group's leader`,
+    async (t) => {
+      const [cluster, first, second] = await found(t, { ...CACHE, replicationFactor });
+      const tag = await tagLedBy(cluster, second);
+      await keptOf(cluster, first, keysOf(await tagLedBy(cluster, first), 90));
+      cluster.isolate(first);
+      const outcomes = new Set<string>();
+      for (const key of keysOf(tag, 200)) {
+        outcomes.add(await cluster.put(second, 'pages', key));
+        await cluster.sleep(40);
+      }
+      t.same([...outcomes], ['ok']);
+      t.ok(storedAt(cluster, second) <= 1.05 * CACHE.maxBytes);
+    },
+  );
 }

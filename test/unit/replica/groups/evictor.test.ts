@@ -22,17 +22,20 @@ function putOf(key: string, ttlMs?: number): Operation {
 
 /** The leader of a cache, whose entries are applied on request. */
 class Leader {
-  readonly account = accountsOf().of('cache');
+  readonly accounts = accountsOf();
+  readonly account = this.accounts.of('cache');
+  level = 5;
   index = 0 as LogIndex;
   readonly kv = fresh();
   readonly role = 'leader';
   readonly term = 1 as Term;
   readonly evictor: Evictor = new Evictor({
-    account: this.account.open(0, 1, { leads: () => true, wake: () => undefined }),
+    account: this.account.open(0, 1, { leads: () => true, wake: () => undefined, confirm: (then) => then() }),
     self: replicaId('n1'),
     state: this,
     isCurrent: () => true,
     ledLog: () => this,
+    level: () => this.level,
     mayAppend: () => true,
     append: (payload) => void this.#payloads.push(payload),
     peers: () => [],
@@ -67,9 +70,15 @@ class Leader {
     while (this.index < this.lastIndex) this.applyNext();
   }
 
+  /** Runs the evictor, and again if its round has ended, as the next turn does. */
+  run(isTick: boolean): void {
+    this.evictor.run(isTick);
+    if (this.evictor.hasAnswer) this.evictor.run(false);
+  }
+
   applyNext(): void {
     this.kv.applyBatch(this.#payloads[this.index++] as Uint8Array, null);
-    this.evictor.run(false);
+    this.run(false);
   }
 
   /** Writes keys, and evicts until the cache is within its bound. */
@@ -118,7 +127,7 @@ t.test('a victim is found behind many keys that share its long prefix', async (t
   const names = keys('p'.repeat(170), 20_010);
   leader.write(names.slice(0, 19_990));
   leader.write(names.slice(19_990), 9000);
-  leader.evictor.run(true);
+  leader.run(true);
   t.equal(leader.lastIndex - leader.index, 1);
 });
 
@@ -143,18 +152,56 @@ t.test('a cache without an evictable key refuses writes, and holds none', async 
   }
 });
 
-t.test('a victim stays if it is written, or created again without an expiry, before its eviction', async (t) => {
-  const cases: readonly (readonly [readonly Operation[], number])[] = [
-    [[{ op: 'get', key: 'k' }], 0],
-    [[putOf('k', 1000)], 1],
-    [[{ op: 'delete', key: 'k' }, putOf('k')], 1],
-  ];
-  for (const [between, hits] of cases) {
-    const leader = new Leader('volatile-lru', 0.5);
-    leader.append([putOf('k', 1000)]);
-    leader.append(between);
-    for (let entry = 0; entry < 3; entry++) leader.applyNext();
-    t.same([leader.read(['k']), leader.kv.reader.evictedKeys], [hits, 1 - hits]);
+t.test(
+  'without a fence, a victim stays if it is written, or created again without an expiry, before its eviction',
+  async (t) => {
+    const cases: readonly (readonly [readonly Operation[], number])[] = [
+      [[{ op: 'get', key: 'k' }], 0],
+      [[putOf('k', 1000)], 1],
+      [[{ op: 'delete', key: 'k' }, putOf('k')], 1],
+    ];
+    for (const [between, hits] of cases) {
+      const leader = new Leader('volatile-lru', 0.5);
+      leader.level = 4;
+      leader.append([putOf('k', 1000)]);
+      leader.append(between);
+      for (let entry = 0; entry < 3; entry++) leader.applyNext();
+      t.same([leader.read(['k']), leader.kv.reader.evictedKeys], [hits, 1 - hits]);
+    }
+  },
+);
+
+t.test('a victim stays if it is created again with the same version before its eviction', async (t) => {
+  const leader = new Leader('allkeys-lru', 0.5);
+  leader.append([putOf('k')]);
+  leader.append([{ op: 'delete', key: 'k' }, putOf('k')]);
+  leader.applyNext();
+  leader.bound = null;
+  for (let entry = 0; entry < 2; entry++) leader.applyNext();
+  t.same([leader.lastIndex, leader.read(['k'])], [3, 1]);
+});
+
+t.test('a round permits one eviction, of keys that were written before it', async (t) => {
+  for (const level of [4, 5]) {
+    const leader = new Leader('volatile-ttl', 10);
+    const rounds: ((isConfirmed: boolean) => void)[] = [];
+    leader.level = level;
+    leader.accounts.confirmBounds = (then) => void rounds.push(then);
+    const [before, after] = [keys('b', 20), keys('a', 20)];
+    for (const names of [before, after]) leader.write(names, 9000);
+    t.same([leader.kv.reader.size, leader.evictor.holdsWrites], [40, true]);
+    rounds[0]?.(true);
+    leader.run(false);
+    leader.applyNext();
+    t.same([leader.read(before), leader.read(after), rounds.length], [0, 20, 2]);
+    leader.write(keys('c', 50), 9000);
+    rounds[1]?.(false);
+    leader.run(false);
+    t.same(
+      [leader.lastIndex - leader.index, leader.evictor.holdsWrites],
+      [0, false],
+      'a failed round frees the writes',
+    );
   }
 });
 
@@ -165,7 +212,7 @@ t.test('writes wait while they outrun eviction, of which one entry is in flight'
   leader.append(keys('b', 80).map((key) => putOf(key)));
   t.equal(leader.evictor.holdsWrites, true, 'unapplied entries count');
   leader.applyNext();
-  leader.evictor.run(true);
+  leader.run(true);
   t.same([leader.evictor.holdsWrites, leader.lastIndex - leader.index], [true, 1]);
   leader.applyNext();
   t.equal(leader.evictor.holdsWrites, false);
@@ -175,7 +222,7 @@ t.test('writes go on while a cache shrinks to a much lower bound', async (t) => 
   const leader = new Leader('allkeys-lru', 5000);
   leader.write(keys('a', 5000));
   leader.bound = { policy: 'allkeys-lru', maxBytes: 100 * KEY_BYTES };
-  leader.evictor.run(true);
+  leader.run(true);
   let written = 0;
   while (leader.kv.reader.size > 1000) {
     leader.applyNext();

@@ -25,6 +25,7 @@ const MESSAGES_SINCE: Readonly<Partial<Record<EngineMessage['type'], number>>> =
   keyUses: 10,
   drain: 11,
   sizeReport: 11,
+  sizeQuery: 11,
 };
 
 /** The highest closing level that release 0.2 applies. Higher ones reopen the groups of a cancelled split. */
