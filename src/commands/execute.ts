@@ -10,7 +10,8 @@ import { ARGUMENT_HEAP_BYTES, BUDGET, Budget, PROGRESS_WORK, UNLIMITED, type Bud
 import { runLoggedScript } from './logged-scripts.js';
 import { PRIVATE_CHECK } from './private-calls.js';
 import { ReadTransaction, readContained } from './read.js';
-import { isError, limitReasonOf, sizeAdviceOf, sizeLimitError, type ErrorReply } from './replies.js';
+import { isError, limitReasonOf, sizeAdviceOf, sizeLimitError } from './replies.js';
+import type { FullKeyspace } from './script-bound.js';
 import { AdmittedReplies, REPLY_DROPPED, REPLY_TOO_LARGE, ReplyLimit, sizeOfReply } from './reply-limit.js';
 import {
   callFunction,
@@ -52,7 +53,7 @@ export interface CallOptions {
   /** The limits of the leader's run, which precedes the entry. Absent for logged calls, whose level decides. */
   readonly limits?: BudgetLimits | undefined;
   /** See ScriptHost.full. */
-  readonly full?: ErrorReply | undefined;
+  readonly full?: FullKeyspace | undefined;
   /** Creates the transaction, if it is to be of a subclass. */
   readonly open?: (below: KeysBelow, options: StagingOptions) => StagedTransaction;
 }
@@ -102,7 +103,7 @@ function runContained(
   call: CallRequest,
   calls: Calls,
   replyLimit: Replies,
-  full?: ErrorReply,
+  full?: FullKeyspace,
 ): Reply {
   const spec = findCall(call.name, calls.level, ALL_CALLS);
   // The error of a single command has changed nothing, and keeps its own text.
@@ -145,7 +146,7 @@ function replyBytesOf({ budget }: Transaction, spec: CallSpec | undefined, reply
   return !budget.isLocal && (budget.isLimited || spec.writes) ? LIMITS.replyBytes : replyLimit.bytes;
 }
 
-function runUnlisted(tx: StagedTransaction, call: CallRequest, limits: Limits, full?: ErrorReply): Reply {
+function runUnlisted(tx: StagedTransaction, call: CallRequest, limits: Limits, full?: FullKeyspace): Reply {
   const { level = 0 } = limits;
   if (!isScript(call.name)) {
     return (level > 0 ? refusalOfUnknown(call.name, level) : null) ?? { error: `ERR unknown command '${call.name}'` };

@@ -14,21 +14,29 @@ const UNIT_MS: ReadonlyMap<string, number> = new Map([
   ['ex', 1000],
 ]);
 
+/** A keyspace that the leader finds full. */
+export interface FullKeyspace {
+  /** The error for a script that adds data. */
+  readonly refusal: ErrorReply;
+  /** False once notes have used up their reserve. */
+  admitsNote(): boolean;
+}
+
 /**
  * Judges the commands of one script in a full keyspace. As in Redis, the first write decides: it is refused if it may
  * add data. Unlike in Redis, a move between keys, a lease and a note pass, because a queue's workers begin with those.
  */
 export class ScriptBound {
   readonly #tx: Transaction;
-  readonly #refusal: ErrorReply;
+  readonly #full: FullKeyspace;
   #isAdmitted = false;
   #hasLease = false;
   /** The key of the script's last EXISTS. */
   #checked: KeyString | null = null;
 
-  constructor(tx: Transaction, refusal: ErrorReply) {
+  constructor(tx: Transaction, full: FullKeyspace) {
     this.#tx = tx;
-    this.#refusal = refusal;
+    this.#full = full;
   }
 
   /** Lets all further commands pass. */
@@ -40,10 +48,15 @@ export class ScriptBound {
   refusalOf(spec: CallSpec, flags: readonly string[], args: readonly Uint8Array[]): ErrorReply | null {
     if (spec.name === 'exists') this.#checked = stringOf(args[0]);
     if (this.#isAdmitted || !spec.writes) return null;
-    if (spec.removes !== undefined || !flags.includes('denyoom') || this.#isNote(spec, args)) this.admit();
+    if (
+      spec.removes !== undefined ||
+      !flags.includes('denyoom') ||
+      (this.#isNote(spec, args) && this.#full.admitsNote())
+    )
+      this.admit();
     else if (spec.name === 'set' && this.#isLease(args)) this.#hasLease = true;
-    else if (this.#hasLease) throw new CommandAborted(this.#refusal.error);
-    else return this.#refusal;
+    else if (this.#hasLease) throw new CommandAborted(this.#full.refusal.error);
+    else return this.#full.refusal;
     return null;
   }
 

@@ -19,7 +19,7 @@ import { callerMay } from './script-caller.js';
 import { callNamed, COLLECTIONS_LEVEL, hasArity, keysOf, refusalOfUnknown, runCall } from './table.js';
 import type { Transaction } from './transaction.js';
 import type { CallSpec, Reply } from './types.js';
-import { ScriptBound } from './script-bound.js';
+import { ScriptBound, type FullKeyspace } from './script-bound.js';
 import { withoutUses } from '../kv/eviction/no-touch.js';
 
 /** The commands and the message queue that a script works with, in either runtime. */
@@ -34,8 +34,8 @@ export interface ScriptHost {
   isElsewhere(spec: CallSpec, args: readonly Uint8Array[]): boolean;
   /** Queues a message until the commit. Absent for a script that runs outside the log. */
   publish?(message: ScriptMessage): void;
-  /** The error for a script that adds data, while the leader finds the keyspace full. */
-  full?: ErrorReply | undefined;
+  /** Absent unless the keyspace is full, and its bound holds for scripts. */
+  full?: FullKeyspace | undefined;
 }
 
 const UNKNOWN = 'ERR Unknown Redis command called from script';

@@ -91,6 +91,8 @@ export class DataCommands {
   #laneSlot = -1;
   /** The slots of started scripts and transactions, oldest first. */
   readonly #executedSlots: number[] = [];
+  /** The bytes of the writes to bounded keyspaces since no write was pending. */
+  #boundedBytes = 0;
   /** The keyspace of all pending writes, or null if they go to several. */
   #writesTo: Keyspace | null = null;
   /** The sessions in leaderless keyspaces with placed partitions. */
@@ -138,6 +140,7 @@ export class DataCommands {
     }
     if (command.isReady?.(this.#connection, pending) === false) return false;
     if (pending > pendingWrites && !this.#pinsReads()) return false;
+    if (this.#connection.account.bound !== null && !this.#fitsBound()) return false;
     const isExecuted = command.group === 'scripting' || this.#connection.transaction !== null;
     if (isExecuted && this.#exceedsWindow(nowMs)) return false;
     const isHeavy = command.work === 'unbounded' || this.#connection.transaction?.isHeavy === true;
@@ -157,6 +160,15 @@ export class DataCommands {
     const { keyspace, replies } = this.#connection;
     if (replies.pendingWrites === 0 || this.#writesTo !== keyspace || keyspace.isRerouting === true) return false;
     return this.#holdingSlot < replies.slots.head && !this.reads.holdsWrites;
+  }
+
+  /** Counts a write, unless it must wait. A refusal would be wrong, since the pending writes may only replace values. */
+  #fitsBound(): boolean {
+    const { account, replies, request, transaction } = this.#connection;
+    if (replies.pendingWrites === 0) this.#boundedBytes = 0;
+    else if (this.#boundedBytes >= account.windowBytes) return false;
+    this.#boundedBytes += transaction?.bufferBytes ?? request.end(request.count - 1) - request.start(0);
+    return true;
   }
 
   /** True if the connection's pending scripts and transactions fill its execution window. */

@@ -9,6 +9,10 @@ import { Ledger, type Division } from './ledger.js';
 
 /** About the memory of an empty Redis, which refuses all writes under a lower `maxmemory`. Test suites rely on that. */
 const EMPTY_BYTES = 512 * 1024;
+/** The growth of a full keyspace up to which notes pass: a share of the bound, and enough for the active jobs of a small queue. */
+const NOTE_RESERVE = { share: 0.1, bytesMin: 1024 * 1024 } as const;
+/** The share of the free bytes that one connection may have in flight. The minimum keeps pipelines batched. */
+const WINDOW = { share: 1 / 64, bytesMin: 16 * 1024 } as const;
 
 /** The facts about the replica that all of its accounts share. */
 export interface AccountHost extends UseTime, RoundHost {
@@ -36,7 +40,7 @@ export interface Holder {
 
 /** A member's access to the account of its keyspace. */
 export interface PartitionAccount {
-  readonly keyspace: Pick<KeyspaceAccount, 'bound' | 'evicts' | 'recency' | 'refusal' | 'scriptRefusal'>;
+  readonly keyspace: Pick<KeyspaceAccount, 'admitsNote' | 'bound' | 'evicts' | 'recency' | 'refusal' | 'scriptRefusal'>;
   readonly partition: number;
   readonly partitions: number;
   /** The stored bytes that the partition may have by the last known bound and sizes, which may be outdated. */
@@ -72,6 +76,8 @@ export class KeyspaceAccount {
   #config: KeyspaceConfig | undefined;
   #recency: UseSketch | null = null;
   #error: KvorumError | null = null;
+  /** The stored bytes at the first note since the keyspace became full. */
+  #notesFromBytes: number | null = null;
 
   constructor(name: string, host: AccountHost) {
     this.name = name;
@@ -134,6 +140,23 @@ export class KeyspaceAccount {
     return this.options.boundScripts === true ? this.refusal : null;
   }
 
+  /** Judges a note (script-bound.ts). The reserve begins at the first one, so that a queue far above a lowered bound drains too. */
+  admitsNote(): boolean {
+    const { bytes, counted, known } = this.#current.ledger.totals;
+    if (this.bound === null || (this.#notesFromBytes === null && counted < known)) return true;
+    this.#notesFromBytes ??= bytes;
+    return bytes - this.#notesFromBytes < Math.max(NOTE_RESERVE.bytesMin, NOTE_RESERVE.share * this.bound.maxBytes);
+  }
+
+  /** The bytes of unanswered writes at which a connection waits, because `refusal` knows only applied ones. */
+  get windowBytes(): number {
+    const { bound } = this;
+    const { bytes, exhausted, importing, known } = this.#current.ledger.totals;
+    if (bound === null || bound.isSoft === true || importing > 0 || (this.evicts && exhausted < known))
+      return Number.POSITIVE_INFINITY;
+    return Math.max(WINDOW.bytesMin, WINDOW.share * (bound.maxBytes - bytes));
+  }
+
   #isFull({ isSoft, maxBytes, policy }: Bound): boolean {
     const { ledger } = this.#current;
     const { bytes, exhausted, importing, known } = ledger.totals;
@@ -156,6 +179,7 @@ export class KeyspaceAccount {
     this.options = options;
     this.bound = bound;
     this.#error = null;
+    if (bound?.maxBytes !== before?.maxBytes) this.#notesFromBytes = null;
     this.#current = this.#layoutOf(config?.partitions ?? 1);
     for (const [partitions, layout] of this.#layouts) {
       if (layout.holders.size === 0 && layout !== this.#current) this.#layouts.delete(partitions);
@@ -225,6 +249,7 @@ export class KeyspaceAccount {
   }
 
   #onResized(layout: Layout): void {
+    if (this.#notesFromBytes !== null && this.refusal === null) this.#notesFromBytes = null;
     if (this.isLru) this.recency.reserve(layout.ledger.totals.keys, layout.holders.size);
     if (layout.ledger.partitions > 1) this.#wakeEvictors(layout);
   }

@@ -7,6 +7,7 @@ const EVICTOR = { rule: 'none', test: 'test/unit/replica/groups/evictor.test.ts'
 const ACCOUNTS = { rule: 'none', test: 'test/unit/replica/accounts/accounts.test.ts' } as const;
 const CLUSTER = { rule: 'none', test: 'test/unit/replica/accounts/cluster.test.ts' } as const;
 const OUTDATED = { rule: 'none', test: 'test/unit/replica/accounts/outdated.test.ts' } as const;
+const BOUNDS = { rule: 'none', test: 'test/unit/host/bounds.test.ts' } as const;
 const ACCOUNT_FILE = 'src/replica/accounts/account.js';
 const LEDGER_FILE = 'src/replica/accounts/ledger.js';
 const EVICT_FILE = 'src/commands/evict.js';
@@ -69,6 +70,20 @@ export const CACHE_MUTANTS: readonly Mutant[] = [
     title: 'a script adds data to a full keyspace with boundScripts',
     by: ['cache-bounded'],
     edits: [{ file: 'src/commands/execute.js', find: 'host.full = full;', replace: '' }],
+  },
+  {
+    ...BOUNDS,
+    name: 'notes-have-no-limit',
+    title: 'notes fill a full keyspace without end',
+    edits: [{ file: ACCOUNT_FILE, find: '#notesFromBytes ??= bytes', replace: '#notesFromBytes = bytes' }],
+  },
+  {
+    ...BOUNDS,
+    name: 'pipeline-passes-bound',
+    title: 'a whole pipeline is admitted before its first write counts',
+    edits: [
+      { file: 'src/api/resp/data-commands.js', find: 'this.#boundedBytes >= account.windowBytes', replace: 'false' },
+    ],
   },
   {
     ...ACCOUNTS,

@@ -104,6 +104,30 @@ t.test('a full BullMQ queue refuses jobs, and its worker drains it', async (t) =
   t.same(outcomes, ['completed', 'completed', 'completed']);
 });
 
+t.test('the notes of a full keyspace share one reserve, which deletes free again', async (t) => {
+  const redis = await open(t, 6, { maxBytes: 500, boundScripts: true });
+  await redis.hset('job', 'name', VALUE);
+  const script = "redis.call('EXISTS', 'job') return redis.call('RPUSH', 'job:logs', ARGV[1])";
+  const note = (): Promise<unknown> => redis.eval(script, 0, VALUE.repeat(4));
+  await Promise.allSettled(Array.from({ length: 400 }, note));
+  const count = await redis.llen('job:logs');
+  t.ok(count >= 250 && count <= 270, `${count} notes`);
+  await t.rejects(note(), OOM);
+  t.equal(await redis.eval("return redis.call('DEL', 'job:logs')", 0), 1);
+  t.equal(await note(), 1);
+});
+
+t.test('a pipeline stops at the bound, unless it replaces values', async (t) => {
+  const redis = await open(t, 7, { maxBytes: 20_000 });
+  await t.resolves(Promise.all(keys('k', 200).map(() => redis.set('k', VALUE))));
+  for (const wrap of [(set: string[]) => [set], (set: string[]) => [['multi'], set, ['exec']]]) {
+    await redis.pipeline(keys('k', 200).flatMap((key) => wrap(['set', key, VALUE]))).exec();
+    const count = await redis.dbsize();
+    t.ok(count >= 20 && count <= 37, `${count} keys`);
+    await redis.flushdb();
+  }
+});
+
 t.test('no audit of cold keys makes LRU evict the hot ones', async (t) => {
   const redis = await open(t, 4, { maxBytes: 42_000, eviction: 'allkeys-lru' });
   const [hot, cold] = [keys('hot', 10), keys('cold', 30)];

@@ -80,8 +80,8 @@ export interface ExecutorOptions {
   readonly append: (payload: Uint8Array) => void;
   /** True while the memtables, the disks or a cache are full, so that proposals wait in the queue. */
   readonly isStalled?: () => boolean;
-  /** See Slice.scriptRefusal. */
-  readonly scriptRefusal?: () => KvorumError | null;
+  /** See Slice.account. */
+  readonly account?: () => Slice['account'];
   /** Reports a damaged block, and returns whether another member is about to lead. */
   readonly expectsHandover?: ((damage: KvorumError) => boolean) | undefined;
   /** True if the comparison of copies has found this one to differ from the majority. */
@@ -331,7 +331,7 @@ export class Executor {
       libraries: this.#options.libraries,
     });
     slice.sheds = this.#isOverdue(job);
-    slice.scriptRefusal = this.#options.scriptRefusal?.() ?? null;
+    slice.account = this.#options.account?.();
     slice.refusesDamage = this.#damage !== null;
     this.#slices++;
     this.#fill(slice, job, request, (nowMs) => projection.bytes >= bytesMax || isTurnOver(nowMs));

@@ -14,6 +14,8 @@ import type { Calls, Command } from '../../../kv/types.js';
 import { scriptsFailure } from '../../../lua/index.js';
 import type { StagedRequest } from './disk-admission.js';
 import { Effects, effectsCommand, emptyCommand } from './effects.js';
+import type { FullKeyspace } from '../../../commands/script-bound.js';
+import type { KeyspaceAccount } from '../../accounts/account.js';
 import type { Projection } from './projection.js';
 import type { Answer } from './receipt.js';
 import { isScriptRequest, needsLeader, type RequestCommand } from './request.js';
@@ -50,8 +52,8 @@ export class Slice {
   hasRunaway = false;
   /** True if calls that meet a damaged block are refused. Otherwise `add` throws `checkpoint_corrupt`. */
   refusesDamage = true;
-  /** The error for scripts that add data, if the keyspace is full. */
-  scriptRefusal: KvorumError | null = null;
+  /** The account that judges the scripts of a full keyspace. */
+  account: Pick<KeyspaceAccount, 'admitsNote' | 'scriptRefusal'> | undefined;
   readonly #projection: Projection;
   readonly #writer: ByteWriter;
   readonly #limits: BudgetLimits;
@@ -158,6 +160,13 @@ export class Slice {
     writeCommand(this.#writer, command, true, this.#projection.onProgress);
   }
 
+  get #full(): FullKeyspace | undefined {
+    const { account } = this;
+    const refusal = account?.scriptRefusal ?? null;
+    if (account === undefined || refusal === null) return undefined;
+    return { refusal: { error: lineOf(refusal) }, admitsNote: () => account.admitsNote() };
+  }
+
   #stage(calls: Calls): ReturnType<Projection['stage']> | KvorumError {
     try {
       const { policy } = this.#limits;
@@ -166,7 +175,7 @@ export class Slice {
       const staged = this.#projection.stage(
         calls,
         hurries ? limitsOf({ ...policy, timeMs: HURRIED_MS }) : this.#limits,
-        this.scriptRefusal === null ? undefined : { error: lineOf(this.scriptRefusal) },
+        this.#full,
       );
       if (!staged.tx.budget.isOutOfTime) return staged;
       this.hasRunaway ||= !hurries;

@@ -241,7 +241,7 @@ export abstract class OrderedMember<
       append: (payload) => this.step({ type: 'propose', id: OWN_PROPOSAL, payload }),
       isStalled: () =>
         this.transfers.isStalled || this.disks?.isCongested === true || this.evictor?.holdsWrites === true,
-      scriptRefusal: () => this.account?.keyspace.scriptRefusal ?? null,
+      account: () => this.account?.keyspace,
       disks: this.disks,
       expectsHandover: options.expectsHandover,
       isOutvoted: () => this.withholdsState,
