@@ -147,3 +147,18 @@ t.test('a journal of several chunks is read whole, and leaves none behind a shor
     t.strictSame([spool?.next()?.words[0]?.length, spool?.next()], [length, null]);
   }
 });
+
+t.test('an importer that starts over ignores the stored offsets', async (t) => {
+  for (const isKilled of [false, true]) {
+    const target = new Target();
+    const first = await target.start();
+    await first.write(append('a', 100), append('b', 100, 1));
+    const positions = [0, 1].map(() => ({ replicationId: 'old', offset: 100, database: 0 }));
+    await first.checkpoint.save({ positions, databases: first.databases.progress });
+    const second = await target.start();
+    await second.databases.discard();
+    const { checkpoint, databases, write } = isKilled ? await target.start() : second;
+    await write(append('c', 5), append('d', 100, 1));
+    t.strictSame([target.log, checkpoint.state.positions, await databases.foreignChange()], ['cd', null, null]);
+  }
+});
