@@ -10,7 +10,7 @@
  * chunk while the collection is staged, and afterwards the id of the load that wrote it.
  *
  * In a merging keyspace a rename costs as much as its elements, and header fields are not replicated. `chunk.merge` therefore
- * adds to the destination itself, and the staging key holds only the index of the next chunk. Readers see the collection grow,
+ * adds to the destination itself, whose generation has a mark with the index of the next chunk. Readers see the collection grow,
  * an abandoned load deletes it, and an interrupted one leaves a part of it.
  */
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
@@ -44,6 +44,8 @@ export const STAGING_PREFIX = 'kvorum:loading:';
 /** The time to live of a staging key after its latest chunk: twice as long as a client may retry one request. */
 export const STAGING_MS = 240_000;
 const LOAD_FIELD = 15;
+/** The next index in the mark of a finished load, which outranks the marks of its repeated chunks. */
+const COMPLETE = 2 ** 32;
 /** The expiry that ends a load without effect, also in import mode. */
 const ABANDONED_MS = 1;
 const RESTORED = genericEvent('restore');
@@ -138,7 +140,32 @@ function load(tx: Transaction, target: LoadTarget, chunk: CollectionChunk): Load
   return 'loaded';
 }
 
-function loadInPlace(tx: Transaction, { key, replaces, staging }: LoadTarget, chunk: CollectionChunk): LoadOutcome {
+function loadInPlace(tx: Transaction, target: LoadTarget, chunk: CollectionChunk): LoadOutcome {
+  const { id, key, replaces, staging } = target;
+  const { expiresAtMs, index, isLast, type } = chunk;
+  const [marks, present] = [tx.loadMarks, tx.get(key)];
+  const next = present?.type === type && !isWhole(chunk) ? (marks?.nextChunk(key, id) ?? 0) : 0;
+  if (marks === undefined || (next === 0 && !isWhole(chunk) && tx.has(staging)))
+    return loadInPlaceOf05(tx, target, chunk);
+  if (next === COMPLETE) return 'loaded';
+  if (expiresAtMs !== null && expiresAtMs <= expiryTimeOf(tx)) {
+    if (next > 0) remove(tx, key);
+    return 'expired';
+  }
+  if (index !== next) return index < next ? 'staged' : 'lost';
+  if (index === 0 && present !== null && !replaces) return 'exists';
+  const collection = index === 0 ? tx.create(key, type) : assertDefined(tx.collection(key, type), 'the key exists');
+  add(tx, collection, chunk);
+  tx.store(collection);
+  if (!isWhole(chunk)) marks.markLoad(key, id, isLast ? COMPLETE : index + 1);
+  if (!isLast) return 'staged';
+  if (expiresAtMs !== null) tx.setExpiry(key, expiresAtMs);
+  tx.notify(RESTORED, key);
+  return 'loaded';
+}
+
+/** A load that has begun below feature level 5 counts its chunks in the staging key. */
+function loadInPlaceOf05(tx: Transaction, { key, replaces, staging }: LoadTarget, chunk: CollectionChunk): LoadOutcome {
   const { expiresAtMs, index, isLast, type } = chunk;
   const progress = isWhole(chunk) ? null : tx.get(staging);
   const next = progress === null ? 0 : Number(stringOf(progress.source.subarray(progress.start, progress.end)));

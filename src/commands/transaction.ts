@@ -117,6 +117,10 @@ export interface Transaction {
   deleteExpired?(key: KeyString, expiresAtMs: number, value?: Uint8Array): boolean;
   /** Precedes the `put` of a HyperLogLog, whose registers a merging keyspace replicates. */
   beforeSketch?(key: KeyString, sketch: Sketch): void;
+  /** The progress of loads into a merging keyspace (chunks.ts), from feature level 5. */
+  readonly loadMarks?:
+    | { nextChunk(key: KeyString, load: number): number; markLoad(key: KeyString, load: number, next: number): void }
+    | undefined;
   /** Returns a key's idle time. Absent for logged calls, whose replies must not depend on replica-local state. */
   idleSeconds?(key: KeyString): number;
 }

@@ -96,7 +96,7 @@ function touchedMembers({ effects }: LateKey, { generations }: MergedKey): reado
   const members = new Map<string, Uint8Array>();
   for (const [effect] of effects) {
     if ('generation' in effect && !isSameId(effect.generation, only.id)) return null;
-    if (effect.kind === 'cut' || effect.kind === 'expire') continue;
+    if (effect.kind === 'cut' || effect.kind === 'expire' || effect.kind === 'load') continue;
     if (!('member' in effect) || effect.part !== only.collections[0]?.type) return null;
     members.set(stringOf(effect.member), effect.member);
   }

@@ -6,7 +6,7 @@ import { amountOf, encodedBytesOf, subtract } from '../../kv/merged/amount.js';
 import { Archive } from '../../kv/merged/archive.js';
 import { ALL_VALUES, EVERYTHING, RECLAIMED, scopeOf, type Effect } from '../../kv/merged/effects.js';
 import { NO_BYTES } from '../../kv/merged/fields.js';
-import { collectionOf, deadlineOf, hasPassed, isExpired, isLive, lapsedAt, laterDeadline, partCount, partsOf, rankOf, type ElementType, type Generation, type Part, type RegisterPart } from '../../kv/merged/generation.js'; // prettier-ignore
+import { collectionOf, deadlineOf, hasPassed, isExpired, isLive, lapsedAt, laterDeadline, partCount, partsOf, rankOf, type ElementType, type Generation, type LoadMark, type Part, type RegisterPart } from '../../kv/merged/generation.js'; // prettier-ignore
 import { GENERATION_0, isSameId, type GenerationId } from '../../kv/merged/generation-id.js';
 import { generation0Of, generationOf, lastDeadlineOf, NO_KEY, shownOf, type MergedKey } from '../../kv/merged/key.js';
 import { KeyBusy } from '../../kv/merged/key-busy.js';
@@ -280,6 +280,24 @@ export class EffectRecorder {
       this.effects.cut(key, generation, part, member, this.#sharesOf(target, generation, member));
       this.effects.endCuts(key);
     }
+  }
+
+  /** The next chunk of a load into `key`; 0 if no open generation has its mark. */
+  nextChunk(key: KeyString, load: number): number {
+    const { effects } = this;
+    const stored = this.#reader.withLiveGenerations(key)?.generations ?? NONE;
+    const open = effects.openedOf(key) ?? stored.filter((each) => isLive(each, this.#reader.nowMs)).map(({ id }) => id);
+    const isOpen = (id: GenerationId): boolean => open.some((each) => isSameId(each, id));
+    const marks: Omit<LoadMark, 'stamp'>[] = stored.flatMap(({ id, loads }) => (isOpen(id) ? loads : []));
+    effects.budget.chargeLocal(effects.all.length);
+    for (const effect of effects.all)
+      if (effect.kind === 'load' && effect.key === key && isOpen(effect.generation)) marks.push(effect);
+    return marks.reduce((next, mark) => (mark.load === load ? Math.max(next, mark.next) : next), 0);
+  }
+
+  /** Follows the elements of a chunk. */
+  markLoad(key: KeyString, load: number, next: number): void {
+    this.effects.add({ kind: 'load', key, generation: this.#target(key), load, next });
   }
 
   #hasElement({ key, part }: Target, id: GenerationId, member: Uint8Array): boolean {

@@ -12,7 +12,7 @@ import { NO_BYTES, valueOfScore } from '../../kv/merged/fields.js';
 import type { ElementType } from '../../kv/merged/generation.js';
 import type { CollectionType, Item, KeyEvent, KeyString } from '../../kv/types.js';
 import type { Arguments, CallSpec } from '../definition.js';
-import { StagedTransaction, type KeysBelow, type StagingOptions } from '../transaction.js';
+import { StagedTransaction, type KeysBelow, type StagingOptions, type Transaction } from '../transaction.js';
 import type { EffectRecorder, Target } from './recorder.js';
 import { intentOf, needsOrder, orderedPartOf, type Intent } from './rules.js';
 
@@ -31,6 +31,10 @@ export class RecordingTransaction extends StagedTransaction {
     this.#recorder = recorder;
     this.#savepoint = recorder.effects.savepoint;
     recorder.effects.budget = this.budget;
+  }
+
+  get loadMarks(): Transaction['loadMarks'] {
+    return this.#recorder.hasGenerations ? this.#recorder : undefined;
   }
 
   #refuse(what: string): never {

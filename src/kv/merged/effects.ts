@@ -51,6 +51,7 @@ export type GenerationEffect = Readonly<
       | { kind: 'set'; deadlineMs: number; keepsDeadline: boolean; value: Uint8Array }
       /** Takes over the value of an item from before a switch. */
       | { kind: 'adopt'; deadlineMs: number; ranksAfter: number; value: Uint8Array }
+      | { kind: 'load'; load: number; next: number }
       | { kind: 'expire'; deadlineMs: number }
       | { kind: 'assign'; deadlineMs: number; part: ElementType; member: Uint8Array; value: Uint8Array }
       | { kind: 'remove'; part: ElementType; member: Uint8Array }
@@ -91,7 +92,7 @@ const GENERATIONS_FORMAT = RELEASE_0_6.formats.mergeBatch;
 const END = 0;
 const KEY = 1;
 const GENERATION = 17;
-const CODE = { clear: 2, cut: 3, set: 4, unset: 5, expire: 6, assign: 7, remove: 8, increment: 9, sketch: 10, raise: 11, dropItem: 12, event: 13, settle: 14, adopt: 15, lapse: 16, announce: 18, revoke: 19 } as const; // prettier-ignore
+const CODE = { clear: 2, cut: 3, set: 4, unset: 5, expire: 6, assign: 7, remove: 8, increment: 9, sketch: 10, raise: 11, dropItem: 12, event: 13, settle: 14, adopt: 15, lapse: 16, announce: 18, revoke: 19, load: 20 } as const; // prettier-ignore
 /** A register of a HyperLogLog has six bits. */
 const RANKS = 64;
 
@@ -182,6 +183,9 @@ function writeEffect(writer: ByteWriter, effect: Effect): void {
       return writeOrigins(writer, effect.origins);
     case 'announce':
       return writer.varint(effect.untilMs);
+    case 'load':
+      writer.varint(effect.load);
+      return writer.varint(effect.next);
     case 'revoke':
       return writer.varint(effect.ranksAfter);
     case 'cut':
@@ -278,6 +282,8 @@ export class EffectReader {
       return { kind: 'clear', key, generation, scope: reader.byte(), lapses: !this.hasGenerations };
     if (code === CODE.announce && this.hasGenerations) return { kind: 'announce', key, untilMs: reader.varint() };
     if (code === CODE.revoke && this.hasGenerations) return { kind: 'revoke', key, ranksAfter: reader.varint() };
+    if (code === CODE.load && this.hasGenerations)
+      return { kind: 'load', key, generation, load: reader.varint(), next: reader.varint() };
     return readEffect(reader, code, key, generation);
   }
 }

@@ -37,10 +37,10 @@ export class GenerationDraft implements CollectionObserver {
   #opened: MergedCollection[] | null = null;
 
   constructor(owner: GenerationOwner, before: Generation) {
-    const { additions, clears, collections, deadlines, id, shares, sketches, string } = before;
+    const { additions, clears, collections, deadlines, id, loads, shares, sketches, string } = before;
     this.id = id;
     this.#owner = owner;
-    this.#next = { id, clears, additions, deadlines, string, shares, sketches, collections };
+    this.#next = { id, clears, additions, deadlines, string, shares, sketches, collections, loads };
   }
 
   /** The state so far, except that the collections are those from before the draft. */
@@ -86,6 +86,9 @@ export class GenerationDraft implements CollectionObserver {
         return this.#expire(effect.deadlineMs, stamp, hasSeen);
       case 'remove':
         return this.#remove(effect, hasSeen);
+      case 'load':
+        next.loads = superseded(next.loads, { stamp, load: effect.load, next: effect.next }, hasSeen);
+        return undefined;
       case 'set':
         this.#set(effect, stamp, hasSeen);
         if (!effect.keepsDeadline) return undefined;
@@ -147,6 +150,7 @@ export class GenerationDraft implements CollectionObserver {
     if ((scope & DEADLINES) === 0) return;
     next.clears = lapses === true ? superseded(next.clears, { stamp }, hasSeen) : unseen(next.clears, hasSeen);
     next.additions = concurrent;
+    next.loads = unseen(next.loads, hasSeen);
     next.deadlines = unseen(next.deadlines, hasSeen);
   }
 
@@ -239,6 +243,7 @@ export class GenerationDraft implements CollectionObserver {
     this.#markRenewed((stamp) => theirs.additions.some((each) => each.isRenewed && isSameStamp(each.stamp, stamp)));
     next.clears = joinEntries(next.clears, theirs.clears, sides);
     next.deadlines = joinEntries(next.deadlines, theirs.deadlines, sides);
+    next.loads = joinEntries(next.loads, theirs.loads, sides);
     next.shares = joinShares(next.shares, theirs.shares, sides);
     next.sketches = joinEntries(next.sketches, theirs.sketches, sides).map(({ stamp, value }) => {
       const other = theirs.sketches.find((each) => isSameStamp(each.stamp, stamp))?.value ?? value;

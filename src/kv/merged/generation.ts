@@ -40,6 +40,12 @@ export interface Addition extends Deadline {
   readonly isRenewed: boolean;
 }
 
+/** The progress of a load in chunks (commands/chunks.ts). */
+export interface LoadMark extends Stamped {
+  readonly load: number;
+  readonly next: number;
+}
+
 export interface StoredCollection {
   readonly type: ElementType;
   readonly header: Uint8Array;
@@ -65,6 +71,7 @@ export interface Generation {
   readonly sketches: readonly Assignment[];
   /** The collections that have elements, in the order of PARTS. */
   readonly collections: readonly StoredCollection[];
+  readonly loads: readonly LoadMark[];
 }
 
 export function blankGeneration(id: GenerationId): Generation {
@@ -77,13 +84,23 @@ export function blankGeneration(id: GenerationId): Generation {
     shares: NONE,
     sketches: NONE,
     collections: NONE,
+    loads: NONE,
   };
 }
 
 /** True for a generation without data and metadata, which is not stored. */
-export function isBlank({ additions, clears, collections, deadlines, shares, sketches, string }: Generation): boolean {
+export function isBlank({
+  additions,
+  clears,
+  collections,
+  deadlines,
+  loads,
+  shares,
+  sketches,
+  string,
+}: Generation): boolean {
   const entries = additions.length + clears.length + deadlines.length + shares.length + sketches.length;
-  return string === null && entries + collections.length === 0;
+  return string === null && entries + collections.length + loads.length === 0;
 }
 
 /** The latest deadline that had passed when a concurrent clear was made; 0 if there is none. */

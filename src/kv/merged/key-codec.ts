@@ -6,7 +6,7 @@
  *              varint lastMs of the archive, or 0 | [varint firstMs | header] | union
  *              or, if it has nothing beyond feature level 4: writes | history | string | data, both of generation 0
  *   union      list of ids, the host's first | [byte type | unvisited: list of ids | varint cursor]
- *   generation id (generation-id.ts) | history | data
+ *   generation id (generation-id.ts) | history | list of (stamp, varint load, varint next) | data
  *   history    clears: list of stamps | additions | deadlines
  *   data       shares | list of (stamp, sketch) | list of (byte type, byte flags, [varint borrowed, varint foreign], header)
  *   deadlines  list of (stamp, varint time); additions likewise, each with a byte isRenewed
@@ -20,7 +20,7 @@ import type { ByteWriter } from '../byte-writer.js';
 import { DecodeError } from '../decode-error.js';
 import { readAmount, writeAmount } from './amount.js';
 import { readBytes, readElementType, readList, writeBytes, writePart, type OriginCodec } from './fields.js';
-import { isBlank, type Addition, type Deadline, type Generation, type StoredCollection, type StringVersion } from './generation.js'; // prettier-ignore
+import { isBlank, type Addition, type Deadline, type Generation, type LoadMark, type StoredCollection, type StringVersion } from './generation.js'; // prettier-ignore
 import { GENERATION_0, readId, writeId, type GenerationId } from './generation-id.js';
 import { generation0Of, stringIn, type MergedKey, type StoredArchive, type StoredUnion } from './key.js';
 import type { Register, Share } from './register.js';
@@ -112,7 +112,7 @@ export class KeyCodec {
   writeKey(writer: ByteWriter, key: MergedKey): void {
     const { announcedMs, archive, generations, string, union, writes } = key;
     this.#begin(true);
-    if (announcedMs === 0 && archive === null && union === null && generations.every(({ id }) => id === GENERATION_0)) {
+    if (announcedMs === 0 && archive === null && union === null && generations.every(isOfLevel4)) {
       this.#writeStamps(writer, writes);
       this.#writeHistory(writer, generation0Of(key));
       this.#writeString(writer, string);
@@ -148,7 +148,7 @@ export class KeyCodec {
   #readShortKey(reader: ByteReader, writes: readonly Stamped[]): MergedKey {
     const history = this.#readHistory(reader);
     const string = this.#readString(reader);
-    const generation = this.#readData(reader, GENERATION_0, history, string);
+    const generation = this.#readData(reader, GENERATION_0, history, NONE, string);
     return {
       writes,
       string,
@@ -173,11 +173,31 @@ export class KeyCodec {
   #writeGeneration(writer: ByteWriter, generation: Generation): void {
     writeId(writer, generation.id, this.#origins);
     this.#writeHistory(writer, generation);
+    this.#writeLoads(writer, generation.loads);
     this.#writeData(writer, generation);
   }
 
   #readGeneration(reader: ByteReader, string: StringVersion | null): Generation {
-    return this.#readData(reader, readId(reader, this.#origins), this.#readHistory(reader), string);
+    return this.#readData(
+      reader,
+      readId(reader, this.#origins),
+      this.#readHistory(reader),
+      this.#readLoads(reader),
+      string,
+    );
+  }
+
+  #writeLoads(writer: ByteWriter, loads: readonly LoadMark[]): void {
+    writer.varint(loads.length);
+    for (const { load, next, stamp } of loads) {
+      this.#writeStamp(writer, stamp);
+      writer.varint(load);
+      writer.varint(next);
+    }
+  }
+
+  #readLoads(reader: ByteReader): readonly LoadMark[] {
+    return readList(reader, () => ({ stamp: this.#readStamp(reader), load: reader.varint(), next: reader.varint() }));
   }
 
   #writeStamps(writer: ByteWriter, entries: readonly Stamped[]): void {
@@ -218,12 +238,18 @@ export class KeyCodec {
     for (const collection of collections) writeCollection(writer, collection);
   }
 
-  #readData(reader: ByteReader, id: GenerationId, history: History, string: StringVersion | null): Generation {
+  #readData(
+    reader: ByteReader,
+    id: GenerationId,
+    history: History,
+    loads: readonly LoadMark[],
+    string: StringVersion | null,
+  ): Generation {
     const { additions, clears, deadlines } = history;
     const shares = this.#readShares(reader);
     const sketches = readList(reader, () => ({ stamp: this.#readStamp(reader), value: readBytes(reader) }));
     const collections = readList(reader, () => readCollection(reader));
-    return { id, clears, additions, deadlines, string: stringIn(id, string), shares, sketches, collections };
+    return { id, clears, additions, deadlines, string: stringIn(id, string), shares, sketches, collections, loads };
   }
 
   #writeUnion(writer: ByteWriter, union: StoredUnion | null): void {
@@ -289,6 +315,10 @@ export class KeyCodec {
       generation: (flags & STRING.hasGeneration) === 0 ? GENERATION_0 : readId(reader, this.#origins),
     };
   }
+}
+
+function isOfLevel4({ id, loads }: Generation): boolean {
+  return id === GENERATION_0 && loads.length === 0;
 }
 
 function writeCollection(writer: ByteWriter, { borrowed, foreign, hasCounters, header, type }: StoredCollection): void {
