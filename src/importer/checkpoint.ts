@@ -7,6 +7,8 @@ import type { Position } from './stream.js';
 const HEARTBEAT_MS = 500;
 /** The time without a heartbeat after which an importer that was loading a snapshot counts as dead. */
 const LEASE_MS = 3000;
+/** Keeps `ownSyncs` between imports, so that a rehearsal is not mistaken for a replica that has left. */
+const SYNCS_RECORD = `${PRIVATE.import}syncs{0}`;
 
 export function checkpointMarker(cluster: TargetCluster): Swapped<CheckpointState> {
   return new Marker(cluster, cluster.home, `${PRIVATE.import}checkpoint{0}`);
@@ -45,6 +47,10 @@ export interface CheckpointState {
   readonly excluded?: readonly string[];
   /** The replicas of each master, and whether they have answered the importer, by host (master-watch.ts). */
   readonly replicas?: Readonly<Record<string, Readonly<Record<string, boolean>>>>;
+  /** The PSYNCs of this import and of earlier ones, by the server's `run_id`. */
+  readonly ownSyncs?: Readonly<Record<string, number>>;
+  /** By `run_id`: the count of changes of a master that may have been deposed before the import, or null for any other. */
+  readonly suspects?: Readonly<Record<string, number | null>>;
   /** The function libraries that came from the source. */
   readonly libraries: readonly string[];
 }
@@ -101,6 +107,14 @@ export class Checkpoint implements Disposable {
     }
   }
 
+  /** Takes over `ownSyncs` from the last import. */
+  async recallSyncs(): Promise<void> {
+    if (this.state.ownSyncs !== undefined) return;
+    const [text] = (await this.#cluster.home.run([['private.get', SYNCS_RECORD]])).replies;
+    if (isKvorumError(text)) throw text;
+    if (typeof text === 'string') this.note({ ownSyncs: JSON.parse(text) as Record<string, number> });
+  }
+
   /** Throws if a heartbeat has failed. */
   check(): void {
     if (this.#failure !== null) throw this.#failure;
@@ -137,7 +151,9 @@ export class Checkpoint implements Disposable {
   async remove(): Promise<void> {
     this.#stopHeartbeat();
     await this.#saved;
-    await this.#marker.commit(null, journalRemovals(this.state));
+    const { ownSyncs } = this.state;
+    const kept: Command[] = ownSyncs === undefined ? [] : [['private.set', SYNCS_RECORD, JSON.stringify(ownSyncs)]];
+    await this.#marker.commit(null, [...journalRemovals(this.state), ...kept]);
   }
 
   [Symbol.dispose](): void {

@@ -83,12 +83,30 @@ t.test('a promotion prevents the finish, also while the master lists the replica
   t.match(await failure(importer), /^2[^]*error: .*has been promoted/);
 });
 
-t.test('an idle master whose replica has left before the import gets a warning', async (t) => {
-  const { follow, replica } = await replicatedSource(t);
+t.test('a promotion before the import prevents every finish, until the master takes a write', async (t) => {
+  const { finish, follow, master, replica } = await replicatedSource(t);
   await say(replica, 'REPLICAOF NO ONE; INCR n');
-  const importer = await inSync(follow());
-  importer.signal('SIGINT');
-  t.match(await failure(importer), /^0[^]*warning: .*has taken no write/);
+  await eventually(
+    'the replica leaves',
+    PATIENCE_MS,
+    async () => (await stat(master, 'connected_slaves')) === 0 || undefined,
+  );
+  for (const attempt of ['first', 'repeated']) {
+    const importer = await inSync(follow());
+    importer.signal('SIGINT');
+    t.match(await failure(importer), /^2[^]*import --finish[^]*error: .*replicas left before the import/, attempt);
+  }
+  await master.incr('n');
+  await finish(await inSync(follow()));
+});
+
+t.test('a rehearsal does not make an idle master look deposed', async (t) => {
+  const [redis, url] = await sourceOf(t, startReferenceRedis, AT_ONCE);
+  await redis.set('n', 1);
+  const { cli, finish, follow } = await moveFrom(t, url);
+  await (await inSync(follow())).kill();
+  t.has(await cli('import', '--finish'), { exit: 0 });
+  await finish(await inSync(follow('--overwrite')));
 });
 
 t.test('a shutdown does not wait for the importer, which then names the successor', async (t) => {

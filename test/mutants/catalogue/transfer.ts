@@ -39,6 +39,37 @@ export const TRANSFER_MUTANTS: readonly Mutant[] = [
     edits: [{ file: 'src/cli/transfer/follow/source-rules.js', find: '[...other.keys()]', replace: '[]' }],
   },
   {
+    name: 'earlier-promotion-goes-unnoticed',
+    title: 'a save counts as a write to a master that its replicas have left',
+    rule: 'none',
+    test: 'test/unit/cli/source-rules.test.ts',
+    edits: [
+      { file: 'src/cli/transfer/follow/source-rules.js', find: 'changes > before', replace: 'changes !== before' },
+    ],
+  },
+  {
+    name: 'start-over-keeps-offsets',
+    title: 'an importer skips the commands of a new stream up to the offsets of the old one',
+    rule: 'none',
+    test: 'test/unit/importer/target.test.ts',
+    edits: [
+      { file: 'src/importer/partition.js', find: 'this.#change(BEGUN,', replace: 'this.#change(this.#state ?? BEGUN,' },
+    ],
+  },
+  {
+    name: 'full-sync-drops-load-marks',
+    title: 'a load into a merging keyspace cannot continue after a full sync',
+    rule: 'none',
+    test: 'test/unit/kv/merged/chunks.test.ts',
+    edits: [
+      {
+        file: 'src/kv/merged/generation-draft.js',
+        find: 'joinEntries(next.loads, theirs.loads, sides)',
+        replace: 'next.loads',
+      },
+    ],
+  },
+  {
     name: 'oversized-backlog-is-created',
     title: 'PSYNC creates a backlog that makes Redis evict',
     rule: 'none',

@@ -2,8 +2,11 @@ import t from 'tap';
 import { advisedBound } from '../../../src/cli/transfer/bound-advice.js';
 import {
   ACKNOWLEDGEMENT,
+  afterReading,
+  afterSync,
   continuationOf,
   hasWritten,
+  isSuspect,
   replicasIn,
   snapshotPauseMs,
   standingOf,
@@ -113,4 +116,25 @@ t.test('a save does not hide a writer', async (t) => {
     [at(5, 1), at(6, 1), at(5, 2)].map((after) => hasWritten(at(5, 1), after)),
     [false, true, true],
   );
+});
+
+t.test('a master whose replicas left before the import is a suspect until it takes a write', async (t) => {
+  for (const [fields, ownSyncs, expected] of [
+    ['sync_full:0', {}, false],
+    ['sync_full:1', {}, true],
+    ['sync_full:1 slave0:ip=h,port=1,lag=0', {}, false],
+    ['sync_full:1', { a: 1 }, false],
+    ['sync_full:1', { b: 1 }, true],
+    ['sync_full:1 sync_partial_ok:1', { a: 1 }, true],
+  ] as const) {
+    const first = info(`run_id:a ${fields}`);
+    const resumed = afterSync(afterSync({ ownSyncs }, first), info('run_id:a sync_full:9'));
+    t.equal(isSuspect(resumed, first), expected, `${fields} after ${JSON.stringify(ownSyncs)}`);
+  }
+  let evidence = afterSync({}, info('sync_full:1 rdb_changes_since_last_save:7'));
+  const verdicts = [7, 0, 1, 0].map((changes) => {
+    const reading = info(`rdb_changes_since_last_save:${changes}`);
+    return isSuspect((evidence = { ...evidence, ...afterReading(evidence, reading) }), reading);
+  });
+  t.strictSame(verdicts, [true, true, false, false], 'a save is no write');
 });

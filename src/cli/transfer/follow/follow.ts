@@ -34,7 +34,7 @@ import { changeLibraries, functionRunner } from './libraries.js';
 import { MasterLink } from './master-link.js';
 import { MasterWatch } from './master-watch.js';
 import { checkCluster, checkSnapshots, checkTarget, warnOfHabits } from './obstacles.js';
-import { hasWritten, snapshotPauseMs } from './source-rules.js';
+import { afterSync, hasWritten, snapshotPauseMs } from './source-rules.js';
 import { ask, askOnce, checkPatience, checkSuspension, infoOf, isMigrating, settledSlots, slotsOf } from './source.js';
 import { HttpTarget } from './target.js';
 
@@ -61,6 +61,7 @@ export async function follow(address: RedisAddress, context: FollowContext): Pro
     throw error;
   });
   using checkpoint = await Checkpoint.claim(cluster, true);
+  await checkpoint.recallSyncs();
   const { databases, excluded = [], layout, positions } = checkpoint.state;
   const excludesAlike = isDeepStrictEqual(excluded, targets.exclusions.patterns);
   let resumes = positions !== null && layout === layoutOf(slots) && excludesAlike;
@@ -153,6 +154,7 @@ class Attempt implements Disposable {
       await this.#confirmMasters();
       await this.#awaitQuiet(appliers);
       await this.#confirmMasters();
+      for (const watch of this.#watches) watch.checkInUse();
     } catch (error) {
       // The spool may hold the only copy of the last writes.
       if (error instanceof OtherHistory || (isKvorumError(error) && error.code.startsWith('external_'))) {
@@ -172,7 +174,8 @@ class Attempt implements Disposable {
 
   async #connect(positions: readonly Position[] | null): Promise<void> {
     const masters = this.#slots === null ? [this.#address] : mastersOf(this.#slots);
-    this.#links = masters.map((master, at) => new MasterLink(master, positions?.[at], this.#context));
+    const onSync = (info: Info): void => this.#checkpoint.note(afterSync(this.#checkpoint.state, info));
+    this.#links = masters.map((master, at) => new MasterLink(master, positions?.[at], this.#context, onSync));
     this.#watches = this.#links.map((link) => new MasterWatch(link, this.#checkpoint, this.#context));
     let [bytes, sinceMs] = [0, performance.now()];
     while (this.#links.some(({ stream }) => stream === null)) {

@@ -128,15 +128,17 @@ export class MasterLink {
   isUp = false;
   readonly #context: FollowContext;
   readonly #from: Position | undefined;
+  readonly #onSync: (info: Info) => void;
   #connection: Connection | null = null;
   #failure: unknown = null;
   #isClosed = false;
 
-  /** Starts to replicate at `from`, or else with a snapshot. */
-  constructor(address: RedisAddress, from: Position | undefined, context: FollowContext) {
+  /** Starts to replicate at `from`, or else with a snapshot. `onSync` gets the INFO that has preceded each accepted PSYNC. */
+  constructor(address: RedisAddress, from: Position | undefined, context: FollowContext, onSync: (info: Info) => void) {
     this.address = address;
     this.name = `Redis at ${address.url.host}`;
     this.#from = from;
+    this.#onSync = onSync;
     this.#context = context;
     this.#run().catch((error: unknown) => (this.#failure = error));
   }
@@ -195,6 +197,7 @@ export class MasterLink {
     checkBacklog(this.address, info, this.#context.findings);
     this.snapshot = { fd: openUnlinked(), name: `the snapshot of ${this.name}` };
     const [, replicationId = '', offset] = (await this.#ask(connection, 'PSYNC', '?', '-1')).split(' ');
+    this.#onSync(info);
     await connection.copySnapshot(this.snapshot.fd);
     return { start: { replicationId, offset: Number(offset), database: 0 }, spool: new Spool(Number(offset)) };
   }
@@ -205,6 +208,7 @@ export class MasterLink {
     let continuation = continuationOf(info, { ...from, offset });
     if (continuation === 'continues') {
       const reply = await this.#ask(connection, 'PSYNC', from.replicationId, String(offset + 1));
+      this.#onSync(info);
       const [status, replicationId = from.replicationId] = reply.split(' ');
       if (status === '+CONTINUE')
         return Object.assign(this.stream ?? { spool: new Spool(offset) }, { start: { ...from, replicationId } });

@@ -6,7 +6,7 @@ import { kvorumLine } from '../../pasted-command.js';
 import { atHost, RedisConnection, type Info, type RedisAddress } from '../redis.js';
 import { OtherHistory, type FollowContext } from './context.js';
 import type { MasterLink } from './master-link.js';
-import { replicasIn, seemsAbandoned, standingOf, type Standing } from './source-rules.js';
+import { afterReading, isSuspect, replicasIn, standingOf, type Standing } from './source-rules.js';
 import { adviseMaster, ask, askOnce, checkSuspension, infoOf } from './source.js';
 
 const POLL_MS = 1000;
@@ -36,7 +36,6 @@ export class MasterWatch implements Disposable {
   /** The last INFO, and whether the server has failed to answer since. */
   #info: Info | null = null;
   #isLost = false;
-  #firstInfo: Info | null = null;
   #failure: unknown = null;
 
   constructor(link: MasterLink, checkpoint: Checkpoint, context: FollowContext) {
@@ -61,19 +60,20 @@ export class MasterWatch implements Disposable {
         const reply = await redis.ifAllowed((each) => each.call('PUBSUB', 'NUMSUB', '__sentinel__:hello'));
         return await this.#observe(redis, Array.isArray(reply) && Number(reply[1]) > 0);
       });
-      if (standing.kind === 'master') return this.#warnIfAbandoned();
+      if (standing.kind === 'master') return;
       if (standing.kind !== 'undecided' || performance.now() - sinceMs > UNDECIDED_MS) throw this.#refusal(standing);
       this.#context.progress.show(() => `waiting: ${this.#textOf(standing)}`);
     }
   }
 
-  /** A master does not name the replicas that left before the import, so their promotion can only be suspected. */
-  #warnIfAbandoned(): void {
-    if (!this.#checkpoint.isNew || this.#firstInfo === null || this.#info === null) return;
-    if (seemsAbandoned(this.#firstInfo, this.#info))
-      this.#context.findings.warn(
-        `${this.#link.name} has taken no write during this run, and has no replica: check that the applications used it last`,
-      );
+  /** Throws if a promotion may have preceded the import. The copy has caught up by then, so `--finish` loses nothing. */
+  checkInUse(): void {
+    if (this.#info === null || !isSuspect(this.#checkpoint.state, this.#info)) return;
+    this.#adviseFinish();
+    throw new OtherHistory(
+      'follow_stopped',
+      `${this.#link.name} may be deposed: its replicas left before the import, and it has taken no write since the import began. If one was promoted, follow that one with --overwrite. Do not switch yet`,
+    );
   }
 
   async #run(): Promise<void> {
@@ -108,7 +108,7 @@ export class MasterWatch implements Disposable {
 
   async #observe(redis: RedisConnection, hasSentinel: boolean): Promise<Standing> {
     const info = (this.#info = await redis.requiredInfo());
-    this.#firstInfo ??= info;
+    this.#checkpoint.note(afterReading(this.#checkpoint.state, info));
     if (info.has('shutdown_in_milliseconds')) this.#link.leaveAt(Number(info.get('master_repl_offset')));
     return await this.#judge(info, replicasIn(info), hasSentinel);
   }
@@ -142,13 +142,15 @@ export class MasterWatch implements Disposable {
     return `${name} may be deposed: its replica ${standing.host} has left, and does not answer`;
   }
 
-  #refusal(standing: Exclude<Standing, { kind: 'master' }>): KvorumError {
+  #adviseFinish(): void {
     const { connection, findings } = this.#context;
+    const text = `only if the applications never left ${this.#link.name}, and have stopped, accept the copy:`;
+    findings.warn(text, kvorumLine(['import', '--finish'], connection));
+  }
+
+  #refusal(standing: Exclude<Standing, { kind: 'master' }>): KvorumError {
     if (standing.kind !== 'undecided') adviseMaster(atHost(this.#link.address, standing.host), this.#context);
-    if (standing.kind === 'superseded' || standing.kind === 'doubtful') {
-      const text = `only if the applications never left ${this.#link.name}, and have stopped, accept the copy:`;
-      findings.warn(text, kvorumLine(['import', '--finish'], connection));
-    }
+    if (standing.kind === 'superseded' || standing.kind === 'doubtful') this.#adviseFinish();
     return new OtherHistory('follow_stopped', `${this.#textOf(standing)}. Do not switch yet`);
   }
 

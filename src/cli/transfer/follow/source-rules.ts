@@ -1,4 +1,5 @@
 /** The decisions by which the importer spares its source, and notices a failover. Pure; ../README.md has the reasons. */
+import type { CheckpointState } from '../../../importer/checkpoint.js';
 import type { Info } from '../redis.js';
 import { numberIn } from '../source-memory.js';
 import type { Position } from './context.js';
@@ -11,6 +12,9 @@ const SNAPSHOT_PAUSE_MS = { min: 2000, max: 300_000 } as const;
 const DEMOTION_MS = 20_000;
 /** A replica acknowledges every second, and its lag is rounded. */
 const LAG_SECONDS_MAX = 2;
+/** The earlier sources whose synchronizations are remembered. */
+const SERVERS_MAX = 256;
+const CHANGES = 'rdb_changes_since_last_save';
 
 /** The pause before another snapshot, which costs the source a fork. It doubles, unless the last copy has lasted. */
 export function snapshotPauseMs(lastPauseMs: number, followedMs: number): number {
@@ -81,16 +85,37 @@ export function standingOf({ departed, hasSentinel, info, watchedMs }: Observati
   return { kind: 'master' };
 }
 
-/** Whether a master has had replicas besides the importer, has none now, and is idle, as after an earlier promotion. */
-export function seemsAbandoned(first: Info, last: Info): boolean {
-  return (
-    numberIn(last, 'sync_full') + numberIn(last, 'sync_partial_ok') > 1 &&
-    replicasIn(last).size === 0 &&
-    !hasWritten(first, last)
-  );
+type Evidence = Pick<CheckpointState, 'ownSyncs' | 'suspects'>;
+
+/**
+ * Accounts for a PSYNC of the importer, which `info` precedes. At an import's first one, a master becomes a suspect if it has
+ * served replicas other than importers and has none left: it names no former replica, so none can be asked.
+ */
+export function afterSync({ ownSyncs = {}, suspects = {} }: Evidence, info: Info): Evidence {
+  const id = info.get('run_id') ?? '';
+  const syncs = numberIn(info, 'sync_full') + numberIn(info, 'sync_partial_ok');
+  const { [id]: own = 0, ...others } = ownSyncs;
+  const isAbandoned = syncs > own && replicasIn(info).size === 0;
+  return {
+    // CONFIG RESETSTAT lowers the server's count.
+    ownSyncs: { ...Object.fromEntries(Object.entries(others).slice(-SERVERS_MAX)), [id]: Math.min(own, syncs) + 1 },
+    suspects: { [id]: isAbandoned ? numberIn(info, CHANGES) : null, ...suspects },
+  };
+}
+
+/** Clears a suspect that has taken a write, since applications still use it. A save only lowers its count of changes. */
+export function afterReading({ suspects = {} }: Evidence, info: Info): Evidence {
+  const id = info.get('run_id') ?? '';
+  const [before, changes] = [suspects[id] ?? null, numberIn(info, CHANGES)];
+  return before === null ? {} : { suspects: { ...suspects, [id]: changes > before ? null : changes } };
+}
+
+/** Whether a replica of this master may have been promoted before the import. */
+export function isSuspect({ suspects }: Evidence, info: Info): boolean {
+  return typeof suspects?.[info.get('run_id') ?? ''] === 'number';
 }
 
 /** Whether a client has written between two readings. Unlike the offset, the count excludes expiries and pings. */
 export function hasWritten(before: Info, after: Info): boolean {
-  return ['rdb_changes_since_last_save', 'rdb_last_save_time'].some((field) => before.get(field) !== after.get(field));
+  return [CHANGES, 'rdb_last_save_time'].some((field) => before.get(field) !== after.get(field));
 }
