@@ -3,6 +3,8 @@ import { above, busy, testWorlds } from './sweep.js';
 
 /** lww shares most of its code with causal. */
 const NEW_SEEDS = { raft: 20, semisync: 15, lww: 8, causal: 12 } as const;
+/** The fewest worlds over which a share is judged. */
+const SHARE_WORLDS = 4;
 
 for (const engine of SIMULATED_ENGINES) {
   const isOrdered = engine === 'raft' || engine === 'semisync';
@@ -20,11 +22,13 @@ for (const engine of SIMULATED_ENGINES) {
         ...(isOrdered && { fieldsExpired: statistics.mixed.fieldsExpired }),
         ...(engine === 'raft' && { jobsPopped, jobsPoppedBlocking }),
       };
-      return { ...busy(statistics), ...above(often, 1, statistics.runs), ...above({ splits: statistics.splits }) };
+      const { worldsImporting } = statistics.mixed;
+      const once = { splits: statistics.splits, ...(isOrdered && { worldsImporting }) };
+      return { ...busy(statistics), ...above(often, 1, statistics.runs), ...above(once) };
     },
-    rare: ({ crashes, cuts, members, mixed, pauses }) => {
+    rare: ({ crashes, cuts, members, mixed, pauses, runs }) => {
       const { collectionsRenamed, drops, historiesRefused, jobsPopped, jobsPoppedBlocking, locksLost } = mixed;
-      const { firstWrites, moves, transfersOverLimit } = mixed;
+      const { firstWrites, moves, transfersOverLimit, worldsImporting, worldsMoving } = mixed;
       const ordered = {
         collectionsRenamed,
         firstWrites,
@@ -38,8 +42,16 @@ for (const engine of SIMULATED_ENGINES) {
         locksLost,
         transfersOverLimit,
       };
+      const current = runs - mixed.worldsUpgraded;
       const changes = { left: members.removed + members.replaced };
-      return above({ ...changes, crashes, cuts, drops, historiesRefused, moves, pauses, ...(isOrdered && ordered) });
+      return {
+        ...above({ ...changes, crashes, cuts, drops, historiesRefused, moves, pauses, ...(isOrdered && ordered) }),
+        ...(isOrdered && {
+          'enough worlds': current >= SHARE_WORLDS,
+          ...above({ worldsImporting }, 2 / 3, current),
+          ...above({ worldsMoving }, 1 / 3, current),
+        }),
+      };
     },
   });
 }

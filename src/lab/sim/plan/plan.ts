@@ -72,6 +72,8 @@ export interface MixedPlan {
   readonly clocksAheadMs: readonly number[];
   /** The release with which each replica begins, by name. By default, all run the current one. */
   readonly releases?: readonly string[];
+  /** The longest time for which the faults wait for clients with a long setup. By default they do not wait. */
+  readonly setupMs?: number;
   readonly clients: readonly MixedClientPlan[];
 }
 

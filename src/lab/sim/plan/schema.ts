@@ -182,7 +182,11 @@ const MIXED = exact(
       maxItems: 64,
     },
   },
-  { copies: { type: 'integer', minimum: 1, maximum: 7 }, releases: { type: 'array', items: RELEASE, maxItems: 9 } },
+  {
+    copies: { type: 'integer', minimum: 1, maximum: 7 },
+    setupMs: MS,
+    releases: { type: 'array', items: RELEASE, maxItems: 9 },
+  },
 );
 
 const NEMESIS = exact({

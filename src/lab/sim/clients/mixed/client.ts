@@ -7,6 +7,8 @@ import type { Connection } from './connection.js';
 
 /** A client of the mixed workload, which checks the guarantees that it relies on. Both methods throw Violation. */
 export interface MixedClient {
+  /** False until a client with a long setup has completed it. Such a client starts early if the plan has `setupMs`. */
+  readonly isSetUp?: boolean;
   /** Runs one step of the client's work during the fault phase. A KvorumError only ends the round. */
   round(): Promise<void>;
   /** Runs the final checks once the cluster has healed and converged. Must resolve within the plan's `livenessMs`. */
@@ -18,6 +20,8 @@ export interface ClientParts {
   readonly connection: Connection;
   readonly prng: Prng;
 }
+
+export const SETUP_POLL_MS = 10;
 
 /** One hash tag for each of eight partitions, the most that splits produce. */
 export const TAGS: readonly string[] = ['{3}', '{b}', '{2}', '{c}', '{1}', '{d}', '{0}', '{a}'];

@@ -62,6 +62,8 @@ export class Cluster {
   /** The streams that are being written. */
   readonly streams = new Set<WriteStream>();
   readonly trace: ClusterOptions['trace'];
+  /** True until the fault phase begins. */
+  isSettingUp = true;
   /** True once faults have ended. Clients then start no long operations. */
   isDraining = false;
   readonly #options: ClusterOptions;
@@ -105,6 +107,10 @@ export class Cluster {
   /** Whether a replica may have lacked a feature at `calledMs`: the level had not yet risen on all of them. */
   mayBeOldAt(calledMs: number): boolean {
     return calledMs <= this.#upgradedAtMs;
+  }
+
+  get isAmidFaults(): boolean {
+    return !this.isSettingUp && !this.isDraining;
   }
 
   /** Whether an error message names a damaged block of the group that is beyond repair. */

@@ -6,13 +6,17 @@ import { LONG_KEYS_LEVEL, PRIVATE_RECORDS_LEVEL } from '../../../../kv/feature-l
 import { DatabaseCheck, type KeyMove } from '../../checks/mixed/databases.js';
 import { chance, pick } from '../../plan/random.js';
 import { partsOf } from '../collection-calls.js';
-import type { ClientParts, MixedClient } from './client.js';
+import { SETUP_POLL_MS, type ClientParts, type MixedClient } from './client.js';
 import { RedisConnection, shown } from './redis.js';
 
 /** The undeclared databases that the client writes. Each costs a group, so there are few. */
 const DATABASES = [3, 9, 15];
 /** The chance of going on to the next database after a round, which spreads the first writes over the faults. */
 const NEXT_CHANCE = 0.3;
+/** The moves of a round, which writes as many keys. */
+const MOVES = 2;
+/** The chance that a MOVE may have to create its destination, which rarely succeeds amid faults. */
+const ANY_DESTINATION_CHANCE = 0.25;
 /** The chance of a long key, and its length: more than older releases store, and than a block of a table. */
 const LONG = { chance: 0.3, bytes: 5000 };
 /** The chance that replicas settle a MOVE while it runs, and the latest time for that. */
@@ -27,6 +31,8 @@ const PAUSE = { everyMoves: 3, ms: 250 };
 export class DatabasesClient implements MixedClient {
   readonly #parts: ClientParts;
   readonly #check = new DatabaseCheck();
+  /** The keys whose MOVE was sent in the fault phase. */
+  readonly #amidFaults = new Set<string>();
   #current = 0;
   #keys = 0;
 
@@ -34,8 +40,14 @@ export class DatabasesClient implements MixedClient {
     this.#parts = parts;
   }
 
+  get isSetUp(): boolean {
+    return this.#check.written.size > 1;
+  }
+
   async round(): Promise<void> {
     const { cluster, prng } = this.#parts;
+    while (this.isSetUp && cluster.isSettingUp) await cluster.sleep(SETUP_POLL_MS);
+    for (let left = MOVES; left > 0 && cluster.isAmidFaults && this.#mayMove(); left--) await this.#move();
     const database = DATABASES[this.#current];
     if (database !== undefined) {
       await this.#connected([database, database, database], async (all) => {
@@ -44,7 +56,6 @@ export class DatabasesClient implements MixedClient {
       });
       if (this.#check.written.has(database) && chance(prng, NEXT_CHANCE)) this.#current++;
     }
-    if ((cluster.engine === 'raft' || cluster.engine === 'semisync') && this.#mayMove()) await this.#move();
   }
 
   async finish(): Promise<void> {
@@ -103,8 +114,9 @@ export class DatabasesClient implements MixedClient {
   async #move(): Promise<void> {
     const { cluster, prng } = this.#parts;
     const { moves, written } = this.#check;
+    const destinations = written.size > 1 && !chance(prng, ANY_DESTINATION_CHANCE) ? [...written.keys()] : DATABASES;
     const candidates = [...written].flatMap(([from, keys]) =>
-      DATABASES.flatMap((to) => keys.flatMap((key) => (to === from || moves.has(key) ? [] : { key, from, to }))),
+      destinations.flatMap((to) => keys.flatMap((key) => (to === from || moves.has(key) ? [] : { key, from, to }))),
     );
     if (candidates.length === 0) return;
     const move: KeyMove = pick(prng, candidates);
@@ -114,6 +126,7 @@ export class DatabasesClient implements MixedClient {
       this.#check.moving(move);
       if (moves.size % PAUSE.everyMoves === 0) this.#pause(mover, move.from);
       if (chance(prng, SWEEP.chance)) cluster.after(prng.uint32() % SWEEP.withinMs, () => this.#sweep());
+      if (cluster.isAmidFaults) this.#amidFaults.add(move.key);
       const [reply] = await mover.send([['move', move.key, String(move.to)]]);
       if (reply === 1) cluster.statistics.mixed.keysMoved++;
       if (reply === 1) this.#check.acknowledged(move.to, move.key);
@@ -139,6 +152,7 @@ export class DatabasesClient implements MixedClient {
 
   #mayMove(): boolean {
     const { cluster } = this.#parts;
+    if (cluster.engine !== 'raft' && cluster.engine !== 'semisync') return false;
     return (
       !cluster.mayBeOldAt(cluster.nowMs) ||
       cluster.replicas.every(({ served }) => (served?.level.current ?? 0) >= LONG_KEYS_LEVEL)
@@ -173,6 +187,8 @@ export class DatabasesClient implements MixedClient {
       const [isInSource, isInDestination] = [move.from, move.to].map((each) => listings.get(each)?.includes(move.key));
       if (isInDestination === true) check.moved(move, isInSource === true);
       else if (isInSource !== true) check.vanished(move);
+      if (isInDestination === true && this.#amidFaults.has(move.key))
+        this.#parts.cluster.statistics.mixed.worldsMoving = 1;
     }
   }
 }

@@ -53,7 +53,7 @@ export class SimulatedTarget implements TargetCluster, TargetKeyspace {
       const sent = this.#send(list);
       if (chance(prng, DUPLICATE.chance))
         cluster.after(prng.between(0, DUPLICATE.withinMs), () => void this.#send(list));
-      if (--this.#requests === 0) break;
+      if (attempt === 0 && !cluster.isSettingUp && --this.#requests === 0) break;
       const answer = await sent;
       cluster.trace?.(
         connection.name,

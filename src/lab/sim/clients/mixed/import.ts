@@ -18,8 +18,8 @@ import { SimulatedTarget } from './import-target.js';
 const PARTITIONS = { first: 2, max: 4, splitChance: 0.15 } as const;
 /** One tag for each final partition. Each has a string, `s`, and a list, `l`. */
 const OWN_TAGS = TAGS.filter((_, at) => at % 2 === 0);
-/** The number of requests after which a run is killed. */
-const LIFE = [20, 100] as const;
+/** The number of requests after which a run is killed. Retries and the requests before the faults do not count. */
+const LIFE = [20, 140] as const;
 const END_CHANCE = 0.08;
 /** Far below the data, so that only import mode keeps the overdue keys from being evicted. */
 const BOUND = { maxBytes: 2000, eviction: 'volatile-lru' } as const;
@@ -42,6 +42,10 @@ export class ImportClient implements MixedClient {
     this.#parts = parts;
   }
 
+  get isSetUp(): boolean {
+    return this.#parts.cluster.statistics.mixed.commandsImported > 0;
+  }
+
   async round(): Promise<void> {
     const { cluster, prng } = this.#parts;
     if (this.#partitions > 0)
@@ -52,7 +56,10 @@ export class ImportClient implements MixedClient {
   }
 
   async finish(): Promise<void> {
-    if (this.#backlog.length > 0) await this.#parts.connection.retryUntilDone(() => this.#run(Infinity, true));
+    const { connection } = this.#parts;
+    // Many upgrades reach feature level 5 only after the faults.
+    if (!this.isSetUp && this.#partitions > 0) await connection.retryUntilDone(() => this.#run(Infinity, false));
+    if (this.#backlog.length > 0) await connection.retryUntilDone(() => this.#run(Infinity, true));
   }
 
   get #partitions(): number {
@@ -115,12 +122,13 @@ export class ImportClient implements MixedClient {
     let next = this.#backlog.findLastIndex(({ offset }) => offset <= start.offset) + 1;
     const spool = { received: 0, next: () => (next < this.#backlog.length ? (this.#backlog[next++] ?? null) : null) };
     const applier = new Applier({ start, spool }, { ...context, master: 0 });
-    while (!cluster.isDraining) {
+    while (!cluster.isDraining || !this.isSetUp) {
       for (let count = prng.between(1, 4); count > 0; count--) this.#addTransaction();
-      if (this.#partitions < PARTITIONS.max && chance(prng, PARTITIONS.splitChance))
+      if (cluster.isAmidFaults && this.#partitions < PARTITIONS.max && chance(prng, PARTITIONS.splitChance))
         this.#operate((system) => system.split(IMPORTED_KEYSPACE));
       const [{ commands }, lanes] = [applier, context.databases.open.get(0)?.lanes.length];
       await applier.step();
+      if (applier.commands > commands && cluster.isAmidFaults) cluster.statistics.mixed.worldsImporting = 1;
       cluster.statistics.mixed.commandsImported += applier.commands - commands;
       if (context.databases.open.get(0)?.lanes.length !== lanes) cluster.statistics.mixed.importsSplit++;
     }

@@ -3,7 +3,7 @@ import { createPrng } from '../../../../base/prng.js';
 import type { MixedClientKind, MixedClientPlan } from '../../plan/mixed-clients.js';
 import { exponential } from '../../world/chance.js';
 import { BankClient } from './bank.js';
-import type { ClientParts, MixedClient } from './client.js';
+import { SETUP_POLL_MS, type ClientParts, type MixedClient } from './client.js';
 import type { Cluster } from './cluster.js';
 import { CollectionsClient } from './collections.js';
 import { Connection } from './connection.js';
@@ -77,8 +77,22 @@ export class MixedWorkload {
     return this.#busy.size === 0;
   }
 
-  start(): void {
-    for (const { client, parts, plan } of this.#clients) this.track(parts.connection.name, loop(client, parts, plan));
+  /** Starts the clients that have a setup, and the others when that is complete or `setupMs` have passed. */
+  start(setupMs: number, onSetUp: () => void): void {
+    const cluster = this.#cluster;
+    const untilMs = cluster.nowMs + setupMs;
+    const early = this.#clients.filter(({ client }) => setupMs > 0 && client.isSetUp === false);
+    const run = (clients: typeof early): void => {
+      for (const { client, parts, plan } of clients) this.track(parts.connection.name, loop(client, parts, plan));
+    };
+    const proceed = (): void => {
+      cluster.isSettingUp = cluster.nowMs < untilMs && early.some(({ client }) => client.isSetUp === false);
+      if (cluster.isSettingUp) return void cluster.after(SETUP_POLL_MS, proceed);
+      onSetUp();
+      run(this.#clients.filter((each) => !early.includes(each)));
+    };
+    run(early);
+    proceed();
   }
 
   /** Lets the current rounds finish, and starts no new ones. */

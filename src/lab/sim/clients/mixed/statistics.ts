@@ -46,6 +46,11 @@ export interface MixedStatistics {
   importsResumed: number;
   importsEnded: number;
   importsSplit: number;
+  /** The worlds in whose fault phase the importer has applied a batch, and a MOVE was sent that took effect. */
+  worldsImporting: number;
+  worldsMoving: number;
+  /** The worlds that begin with older releases, which cannot import. */
+  worldsUpgraded: number;
   librariesLoaded: number;
   functionsCalled: number;
   /** The acknowledged increments that the final totals of a merging keyspace had to contain. */
@@ -91,6 +96,9 @@ export function createMixedStatistics(): MixedStatistics {
     importsResumed: 0,
     importsEnded: 0,
     importsSplit: 0,
+    worldsImporting: 0,
+    worldsMoving: 0,
+    worldsUpgraded: 0,
     librariesLoaded: 0,
     functionsCalled: 0,
     increments: 0,

@@ -5,6 +5,8 @@ import { pick } from '../random.js';
 
 interface ClientTemplate {
   readonly count: readonly [min: number, max: number];
+  /** Replaces `count` in a leaderless world. */
+  readonly leaderlessCount?: ClientTemplate['count'];
   readonly thinkMeanMs: readonly number[];
   /** True if the client needs a leader-based keyspace. */
   readonly needsOrder: boolean;
@@ -27,24 +29,25 @@ const CLIENT_TEMPLATES: Readonly<Record<DrawnKind, ClientTemplate>> = {
   pipeline: { count: [1, 2], thinkMeanMs: [60, 150], needsOrder: false, usesTime: false },
   multi: { count: [2, 2], thinkMeanMs: [100, 250], needsOrder: true, usesTime: false },
   pubsub: { count: [1, 1], thinkMeanMs: [100, 300], needsOrder: false, usesTime: false },
-  databases: { count: [0, 1], thinkMeanMs: [150, 400], needsOrder: false, usesTime: false },
+  databases: { count: [1, 1], leaderlessCount: [0, 1], thinkMeanMs: [150, 400], needsOrder: false, usesTime: false },
   functions: { count: [0, 1], thinkMeanMs: [100, 200], needsOrder: true, usesTime: false },
   flush: { count: [0, 1], thinkMeanMs: [100, 200], needsOrder: true, usesTime: false },
   fields: { count: [1, 1], thinkMeanMs: [30, 80], needsOrder: true, usesTime: true },
   leaderboard: { count: [1, 1], thinkMeanMs: [30, 80], needsOrder: true, usesTime: false },
   cache: { count: [0, 1], thinkMeanMs: [100, 200], needsOrder: true, usesTime: true },
   stream: { count: [2, 3], thinkMeanMs: [150, 400], needsOrder: false, usesTime: false },
-  import: { count: [0, 1], thinkMeanMs: [20, 60], needsOrder: true, usesTime: false },
+  import: { count: [1, 1], thinkMeanMs: [20, 60], needsOrder: true, usesTime: false },
 };
 
 /** Draws the clients. Each kind has its own PRNG fork, so adding a kind changes no other clients. */
 export function drawMixedClients(prng: Prng, { leaderless }: Plan, timeFromMs: number): MixedClientPlan[] {
   const seed = prng.uint32();
   return (Object.keys(CLIENT_TEMPLATES) as DrawnKind[]).flatMap((kind) => {
-    const { count, needsOrder, thinkMeanMs, usesTime } = CLIENT_TEMPLATES[kind];
+    const { count, leaderlessCount = count, needsOrder, thinkMeanMs, usesTime } = CLIENT_TEMPLATES[kind];
     if (needsOrder && leaderless !== undefined) return [];
     const random = createPrng(seed).fork(kind);
     const behaviour = { fromMs: usesTime ? timeFromMs : 0, thinkMeanMs: pick(random, thinkMeanMs) };
-    return Array.from({ length: random.between(...count) }, () => ({ kind, seed: random.uint32(), ...behaviour }));
+    const length = random.between(...(leaderless === undefined ? count : leaderlessCount));
+    return Array.from({ length }, () => ({ kind, seed: random.uint32(), ...behaviour }));
   });
 }

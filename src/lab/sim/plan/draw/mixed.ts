@@ -30,6 +30,8 @@ const BURST_SCHEDULE: BurstSchedule = { bursts: [2, 3], calmMs: 800, calms: [1, 
 const AFTERMATH_MS = 1500;
 /** Heaps so small that some dozens of changes fill them, and committed entries wait for flushes. */
 const SMALL_HEAPS_BYTES = [16 * 1024, 64 * 1024];
+/** An import takes some 20 round trips to begin, which faults rarely leave it. In the other worlds, faults meet that setup. */
+const SETUP = { chance: 0.9, withinMs: 5000 } as const;
 /** The smallest cluster in which one wrong clock is a minority. */
 const REPLICAS_MIN = 3;
 
@@ -57,6 +59,7 @@ export function withMixedWorkload(plan: Plan, seed: number, options: DrawOptions
   for (let fill = 0; fill < fills; fill++) script.add(disks, 'fill-disk', disks.between(0, script.untilMs));
   const handovers = prng.fork('handovers');
   for (let left = 2; left > 0; left--) script.add(handovers, 'transfer', handovers.between(0, script.untilMs));
+  const mayImport = plan.leaderless === undefined && upgrades.releases === undefined;
   return {
     ...withGroups(plan, replicas, script, AFTERMATH_MS),
     knobs: {
@@ -69,6 +72,7 @@ export function withMixedWorkload(plan: Plan, seed: number, options: DrawOptions
     mixed: {
       ...keyspace,
       ...upgrades,
+      ...(mayImport && chance(prng.fork('setup'), SETUP.chance) && { setupMs: SETUP.withinMs }),
       clocksAheadMs,
       clients: drawMixedClients(prng.fork('clients'), plan, timeFromMs).filter(
         ({ kind }) => kind !== 'leaderboard' || options.transactions === true,

@@ -13,6 +13,8 @@ import type { KeyspaceView } from './view.js';
 export interface Clients {
   readonly observers: readonly Observer[];
   start(): void;
+  /** Whether the faults may begin. By default, they begin when the keyspace serves. */
+  isSetUp?(): boolean;
   /** Heals the clients' links, and lets them start no new operations. */
   heal(): void;
   /** Checks that the healed cluster serves, and that it has kept the clients' guarantees. Throws Violation. */

@@ -6,10 +6,11 @@ import { Connection } from '../../clients/mixed/connection.js';
 import { MixedWorkload } from '../../clients/mixed/index.js';
 import type { Done, Failed, Request } from '../../clients/mixed/messages.js';
 import { hasChanged, isServedHere } from '../../clients/wire.js';
-import { HEALED_CLIENT_LINKS } from '../../plan/healed.js';
+import { HEALED_CLIENT_LINKS, HEALED_LINKS } from '../../plan/healed.js';
 import type { MixedPlan } from '../../plan/plan.js';
 import { MIXED_KEYSPACE } from '../../world/options.js';
 import { Violation, type SimProcess, type World } from '../../world/types.js';
+import { SETTLED_WITHIN_MS } from '../ordered.js';
 import type { Clients, ClientsOptions } from './clients.js';
 
 /** Keys per final read, below the limit of a quorum read. */
@@ -19,6 +20,7 @@ const KEYS_PER_READ = 16;
 export function mixedClients(parts: ClientsOptions, mixed: MixedPlan): Clients {
   const { converge, options, plan, prng, run, statistics, view, world } = parts;
   setClocks(world, mixed.clocksAheadMs);
+  statistics.mixed.worldsUpgraded = Number(mixed.releases !== undefined);
   const cluster = new Cluster({
     plan,
     mixed,
@@ -34,8 +36,13 @@ export function mixedClients(parts: ClientsOptions, mixed: MixedPlan): Clients {
     prng: prng.fork('clients'),
   });
   const workload = new MixedWorkload(cluster, mixed.clients);
+  // The end of a setup restores the faults of the links, so it must precede the fault phase.
+  const isLate = (): boolean => world.time.nowMs > SETTLED_WITHIN_MS;
   // Clients begin when the keyspace serves, so that their times count like those of the nemeses.
-  const start = (): void => (view.isServing ? workload.start() : void cluster.after(5, start));
+  const start = (): void => {
+    if (view.isServing) workload.start(isLate() ? 0 : (mixed.setupMs ?? 0), healLinks(world, cluster));
+    else cluster.after(5, start);
+  };
   const mustEnd = async (what: string): Promise<void> => {
     await run(world.time.nowMs + plan.livenessMs, () => workload.ended);
     if (workload.ended) return;
@@ -47,6 +54,7 @@ export function mixedClients(parts: ClientsOptions, mixed: MixedPlan): Clients {
   return {
     observers: [cluster.observer],
     start,
+    ...(mixed.setupMs !== undefined && { isSetUp: () => !cluster.isSettingUp }),
     heal() {
       cluster.clientNetwork.links = HEALED_CLIENT_LINKS;
       workload.drain();
@@ -67,6 +75,17 @@ export function mixedClients(parts: ClientsOptions, mixed: MixedPlan): Clients {
       workload.track('last', readIntact(cluster, prng.fork('last reads')));
       await run(world.time.nowMs + plan.livenessMs, () => !workload.busy.includes('last'));
     },
+  };
+}
+
+/** Heals the links of peers and clients. Returns the function that restores their faults. */
+function healLinks({ network }: World, { clientNetwork }: Cluster): () => void {
+  const [{ faults }, { links }] = [network, clientNetwork];
+  network.faults = { ...HEALED_LINKS, capacityBytes: faults.capacityBytes };
+  clientNetwork.links = HEALED_CLIENT_LINKS;
+  return () => {
+    network.faults = faults;
+    clientNetwork.links = links;
   };
 }
 

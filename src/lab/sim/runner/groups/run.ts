@@ -128,8 +128,8 @@ export class GroupsRun implements EngineRun {
     if (founding !== undefined) await found({ world, run }, founding);
     await safetyPhase({
       ...phase,
-      settledWithinMs: world.time.nowMs + SETTLED_WITHIN_MS,
-      isSettled: () => view.isServing,
+      settledWithinMs: world.time.nowMs + SETTLED_WITHIN_MS + (plan.mixed?.setupMs ?? 0),
+      isSettled: () => workload.isSetUp?.() ?? view.isServing,
     });
     if (stage.losses !== undefined) await run(world.time.nowMs + OVERTIME_MS, () => stage.losses?.scripts === 0);
     stage.end();
