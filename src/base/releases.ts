@@ -162,6 +162,8 @@ export const CAPABILITY = {
   addresses: since(RELEASE_0_6),
   /** Accepts the sizes of partitions, and queries for them (`SizeReport` and `SizeQuery` in peer.proto). */
   sizeReports: since(RELEASE_0_6),
+  /** Answers polls for changed keys (`KeyPoll` in peer.proto). */
+  keyPolls: since(RELEASE_0_6),
 } as const;
 
 /** The part of a transport that knows the protocol version of each peer: 0 while the peer is disconnected. */

@@ -26,6 +26,7 @@ import { ALL_CALLS, COMMANDS_LEVEL, findCall, keyArguments, refusalOfUnknown, ru
 import { StagedTransaction, type KeysBelow, type StagingOptions, type Transaction } from './transaction.js';
 import type { CallSpec, Reply } from './types.js';
 import { withoutUses } from '../kv/eviction/no-touch.js';
+import { FootprintRecorder } from './footprint.js';
 
 type Limits = Omit<Calls, 'list'>;
 
@@ -38,7 +39,7 @@ const LARGE_REPLY_BYTES = 1024 * 1024;
 export interface StagedCalls {
   /** The transaction with the staged changes, which the caller commits. */
   readonly tx: StagedTransaction;
-  /** The reply of each call. */
+  /** The reply of each call, and then the footprint if one is wanted. */
   readonly replies: readonly Reply[];
 }
 
@@ -56,6 +57,12 @@ export interface CallOptions {
   readonly full?: FullKeyspace | undefined;
   /** Creates the transaction, if it is to be of a subclass. */
   readonly open?: (below: KeysBelow, options: StagingOptions) => StagedTransaction;
+}
+
+/** The parts of a run that only some requests have. */
+interface Extras {
+  readonly full: FullKeyspace | undefined;
+  readonly footprint: FootprintRecorder | null;
 }
 
 type Replies = Pick<ReplyLimit, 'bytes' | 'take'>;
@@ -81,8 +88,10 @@ export function stageCalls(below: KeysBelow, calls: Calls, options: CallOptions)
     : new ReplyLimit(options.wantsReplies, options.onProgress);
   const replies: Reply[] = [];
   const isAllOrNothing = list[0]?.name === PRIVATE_CHECK;
+  const footprint = budget.isLocal && list[0]?.wantsFootprint ? new FootprintRecorder() : null;
+  const extras = { full: options.full, footprint };
   for (const call of list) {
-    const runOne = (): Reply => runContained(tx, call, calls, replyLimit, options.full);
+    const runOne = (): Reply => runContained(tx, call, calls, replyLimit, extras);
     replies.push(call.noTouch ? withoutUses(runOne) : runOne());
     if (budget.exceeded === null && !(isAllOrNothing && hasFailed(replies.at(-1)))) continue;
     tx.discard();
@@ -90,6 +99,7 @@ export function stageCalls(below: KeysBelow, calls: Calls, options: CallOptions)
     const refusal = { error: budget.exceeded.message };
     return { tx, replies: list.map(() => refusal) };
   }
+  if (footprint !== null) replies.push(footprint.reply(tx.changesKeys));
   return { tx, replies };
 }
 
@@ -103,7 +113,7 @@ function runContained(
   call: CallRequest,
   calls: Calls,
   replyLimit: Replies,
-  full?: FullKeyspace,
+  extras: Extras,
 ): Reply {
   const spec = findCall(call.name, calls.level, ALL_CALLS);
   // The error of a single command has changed nothing, and keeps its own text.
@@ -111,7 +121,7 @@ function runContained(
   tx.replyBytes = replyBytesOf(tx, spec, replyLimit);
   tx.save(spec === undefined);
   try {
-    const reply = spec === undefined ? runUnlisted(tx, call, calls, full) : run(tx, spec, call);
+    const reply = spec === undefined ? runUnlisted(tx, call, calls, extras) : run(tx, spec, call, extras);
     const taken = replyLimit.take(reply, spec?.writes !== false);
     return isPart ? unlessLimit(tx, taken) : taken;
   } catch (error) {
@@ -146,13 +156,15 @@ function replyBytesOf({ budget }: Transaction, spec: CallSpec | undefined, reply
   return !budget.isLocal && (budget.isLimited || spec.writes) ? LIMITS.replyBytes : replyLimit.bytes;
 }
 
-function runUnlisted(tx: StagedTransaction, call: CallRequest, limits: Limits, full?: FullKeyspace): Reply {
+function runUnlisted(tx: StagedTransaction, call: CallRequest, limits: Limits, extras: Extras): Reply {
   const { level = 0 } = limits;
   if (!isScript(call.name)) {
     return (level > 0 ? refusalOfUnknown(call.name, level) : null) ?? { error: `ERR unknown command '${call.name}'` };
   }
-  const host = hostOf(call, limits, tx.seed, (spec, args) => unlessLimit(tx, run(tx, spec, { name: spec.name, args })));
-  host.full = full;
+  const host = hostOf(call, limits, tx.seed, (spec, args) =>
+    unlessLimit(tx, run(tx, spec, { name: spec.name, args }, extras)),
+  );
+  host.full = extras.full;
   host.publish = (message) => {
     tx.budget.chargeLogged(4 * LOGGED_CALL_BYTES + message.channel.length + message.payload.length);
     tx.budget.retain(2 * ARGUMENT_HEAP_BYTES + message.channel.length);
@@ -178,19 +190,22 @@ function runScriptCall(call: CallRequest, tx: Transaction, host: ScriptHost): Re
   return evalScript({ script: { sha, source }, keys, args: args.slice(2 + keys.length), isReadOnly, caller }, tx, host);
 }
 
-/** Runs a read-only script outside the log. */
+/** Runs a read-only script outside the log. A call that wants a footprint gets the pair of its reply and that. */
 export function readScript(reader: KvReader, call: CallRequest, limits: Limits): Reply {
   const tx = new ReadTransaction(reader);
   tx.isPartition = limits.isPartition === true;
+  const footprint = call.wantsFootprint && new FootprintRecorder();
   const host = hostOf(call, { ...limits, level: COMMANDS_LEVEL }, reader.revision, (spec, args) => {
     chargeCall(tx.budget, args);
+    footprint?.onCall(spec, args);
     return runCall(tx, spec, args);
   });
   // The replica that forwarded the call may be too old for the replies of a level that the group has not reached.
-  return readContained(
+  const reply = readContained(
     () => runScriptCall(call, tx, { ...host, level: reader.level ?? COMMANDS_LEVEL }),
     reader.onProgress,
   );
+  return footprint === undefined ? reply : [reply, footprint.reply(false)];
 }
 
 function hostOf(
@@ -228,8 +243,9 @@ export function admitArguments(tx: Transaction, spec: CallSpec, args: readonly U
   return refusal === null ? null : sizeLimitError(refusal);
 }
 
-function run(tx: StagedTransaction, spec: CallSpec, call: CallRequest): Reply {
+function run(tx: StagedTransaction, spec: CallSpec, call: CallRequest, { footprint }: Extras): Reply {
   const { args } = call;
+  footprint?.onCall(spec, args);
   const refusal = admitArguments(tx, spec, args);
   if (refusal !== null) return refusal;
   const { writeCount } = tx;
@@ -237,7 +253,10 @@ function run(tx: StagedTransaction, spec: CallSpec, call: CallRequest): Reply {
   tx.beginCall?.(spec, args);
   const reply = runCall(tx, spec, args);
   tx.share(reply);
-  if (tx.budget.isLocal && tx.writeCount !== writeCount) addEffect(tx, call, reply);
+  if (tx.budget.isLocal && tx.writeCount !== writeCount) {
+    addEffect(tx, call, reply);
+    footprint?.onWritten(spec, args, tx.changes);
+  }
   return reply;
 }
 
@@ -251,7 +270,7 @@ function addEffect(tx: StagedTransaction, call: CallRequest, reply: Reply): void
   tx.budget.retain(ARGUMENT_HEAP_BYTES * (1 + args.length));
   const replyBytes = sizeOfReply(reply, () => tx.budget.chargeLocal(PROGRESS_WORK));
   if (replyBytes > LARGE_REPLY_BYTES) tx.budget.expect({ heapBytes: replyBytes });
-  tx.done.push(args === call.args ? call : { name, args });
+  tx.done.push(args === call.args && !call.wantsFootprint ? call : { name, args });
 }
 
 function isEmpty({ length }: Uint8Array): boolean {

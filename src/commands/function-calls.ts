@@ -39,7 +39,7 @@ export function withCurrentCode(calls: Calls, applied: () => Libraries): Calls |
     if (libraries.revision >= script.target.revision) {
       const found = libraries.find(script.target.name);
       const current = boundCall(call, { found, revision: 0, carriesCode: true, caller: script.caller });
-      (list ??= [...calls.list])[at] = call.noTouch ? { ...current, noTouch: true } : current;
+      (list ??= [...calls.list])[at] = call.noTouch || call.wantsFootprint ? { ...call, ...current } : current;
     } else if (script.sha === NO_CODE.sha) {
       return new KvorumError('busy', 'The leader is still catching up with the function libraries');
     }

@@ -10,7 +10,7 @@ export const LIGHT = { argumentsMax: 32, argumentBytesMax: 64 * 1024 } as const;
 
 /** True for a request that consists of one light call. In a transaction, only the leader's run undoes the other calls. */
 export function isLight({ list }: Calls): boolean {
-  return list.length === 1 && lightSpecOf(list[0] as CallRequest) !== null;
+  return list.length === 1 && list[0]?.wantsFootprint !== true && lightSpecOf(list[0] as CallRequest) !== null;
 }
 
 /** The command of a light call; null for any other call. */

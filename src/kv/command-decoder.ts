@@ -255,7 +255,7 @@ function decodeCall(reader: ByteReader, onProgress?: () => void): CallRequest {
   let sha = '';
   let callerText = '';
   let uses17Digits = false;
-  let noTouch = false;
+  let marks: { noTouch?: true; wantsFootprint?: true } | undefined;
   let called = '';
   let revision = 0;
   const { buffer, byteOffset } = reader.source;
@@ -271,16 +271,17 @@ function decodeCall(reader: ByteReader, onProgress?: () => void): CallRequest {
     else if (tag === CALL.caller) callerText = byteString(reader, LIMITS.commandBytes);
     else if (tag === CALL.function) called = recurringString(reader, LIMITS.functionNameBytes);
     else if (tag === CALL.longDigits) uses17Digits = reader.varint() !== 0;
-    else if (tag === CALL.noTouch) noTouch = reader.varint() !== 0;
-    else if (tag === CALL.revision) revision = reader.varint();
+    else if (tag === CALL.noTouch || tag === CALL.wantsFootprint) {
+      if (reader.varint() !== 0) (marks ??= {})[tag === CALL.noTouch ? 'noTouch' : 'wantsFootprint'] = true;
+    } else if (tag === CALL.revision) revision = reader.varint();
     else reader.skip(tag);
   }
   if (name === '') throw new DecodeError('a call without a name');
-  if (sha === '') return noTouch ? { name, args, noTouch } : { name, args };
+  if (sha === '') return marks ? { name, args, ...marks } : { name, args };
   const caller = decodeScriptCaller(callerText, uses17Digits);
   if (caller === null) throw new DecodeError('a script with a malformed caller');
   const script = called === '' ? { sha, caller } : { sha, caller, target: { name: called, revision } };
-  return noTouch ? { name, args, script, noTouch } : { name, args, script };
+  return marks ? { name, args, script, ...marks } : { name, args, script };
 }
 
 function decodeGuard(reader: ByteReader): Guard {

@@ -260,8 +260,8 @@ function writeSession(writer: ByteWriter, clientId: Uint8Array, session: Session
   writer.head(SESSION.seq, session.seq);
 }
 
-function callSize({ args, name, noTouch, script }: CallRequest): number {
-  let size = fieldSize(name.length) + (noTouch ? 2 : 0);
+function callSize({ args, name, noTouch, script, wantsFootprint }: CallRequest): number {
+  let size = fieldSize(name.length) + (noTouch ? 2 : 0) + (wantsFootprint ? 2 : 0);
   for (const { length } of args) size += fieldSize(length);
   if (script === undefined) return size;
   if (script.caller.uses17Digits) size += 2;
@@ -284,6 +284,7 @@ function writeCall(writer: ByteWriter, call: CallRequest, onProgress?: () => voi
     if (++count % PROGRESS_ARGUMENTS === 0) onProgress?.();
   }
   if (call.noTouch) writer.head(CALL.noTouch, 1);
+  if (call.wantsFootprint) writer.head(CALL.wantsFootprint, 1);
   if (script === undefined) return;
   writeText(writer, CALL.sha, script.sha);
   writeText(writer, CALL.caller, encodeScriptCaller(script.caller));

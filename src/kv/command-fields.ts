@@ -34,6 +34,7 @@ export const CALL = {
   revision: 0x30,
   longDigits: 0x38,
   noTouch: 0x40,
+  wantsFootprint: 0x48,
 } as const;
 export const GUARD = { key: 0x0a, condition: 0x12 } as const;
 export const SESSION = { clientId: 0x0a, seq: 0x10 } as const;

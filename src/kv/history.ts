@@ -63,6 +63,8 @@ export class ChangeHistory {
   /** The oldest retained revision; above `last` if the history is empty. */
   first: Revision;
   last: Revision;
+  /** The revision of the last flush of all keys; 0 if there was none. */
+  flushed = 0;
   /**
    * One row for each change of a command, in revision order; the last one notes the revision's cause. A row without a
    * key stands for a run of plain puts, whose payload is its source, or else for a revision without changes.
@@ -246,6 +248,21 @@ export class ChangeHistory {
     return changes.reverse();
   }
 
+  /** The changed keys of a retained revision, without the deletions of the last flush. Unlike `at`, looks up no blind put. */
+  keysAt(revision: Revision): readonly KeyString[] {
+    const payload = this.#payloadAt(this.#lastRowOf(revision));
+    if (payload === null)
+      return this.at(revision).flatMap(({ item, key }) => (item === null && revision === this.flushed ? [] : key));
+    const reader = this.#readPut(payload, this.#slotOf(revision) * NUMBERS);
+    return [latin1Slice(payload, reader.keyStart, reader.keyEnd)];
+  }
+
+  #readPut(payload: Uint8Array, at: number): BatchReader {
+    const reader = new BatchReader(payload, this.#numbers[at + START]);
+    assert(reader.next() === 'put' || reader.matchExpiringPut(), 'the recorded offset points to a plain put');
+    return reader;
+  }
+
   /** The last row that begins at or before `revision`. */
   #lastRowOf(revision: Revision): number {
     assert(this.#rows.length > 0, 'each revision has its changes');
@@ -264,9 +281,7 @@ export class ChangeHistory {
   }
 
   #putAt(payload: Uint8Array, at: number, revision: Revision): Change & { readonly item: Item } {
-    const reader = new BatchReader(payload, this.#numbers[at + START]);
-    const form = reader.next();
-    assert(form === 'put' || reader.matchExpiringPut(), 'the recorded offset points to a plain put');
+    const reader = this.#readPut(payload, at);
     const key = latin1Slice(payload, reader.keyStart, reader.keyEnd);
     if (this.#numbers[at + VERSION] === 0) this.onBlind(key);
     const item = {

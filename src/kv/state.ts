@@ -596,6 +596,7 @@ export class KvState implements KvReader {
     if (elementChanges.size > 0) this.elements.commit(elementChanges);
     let orphans = firstNewId < this.elements.nextId ? idsIn(firstNewId, this.elements.nextId) : null;
     if (clears) {
+      if (this.history !== null) this.history.flushed = this.#revision;
       this.#hasDeletes = true;
       this.elements.release(FIRST_ID, firstNewId);
       this.#layers.drop('', null);

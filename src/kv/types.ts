@@ -124,6 +124,8 @@ export interface CallRequest {
   readonly script?: { readonly sha: string; readonly caller: ScriptCaller; readonly target?: FunctionTarget };
   /** Set for a read or script under CLIENT NO-TOUCH. */
   readonly noTouch?: true;
+  /** On the first call of a request: asks for its footprint (commands/footprint.ts). */
+  readonly wantsFootprint?: true;
 }
 
 /** The function of an `fcall` or `fcall_ro`. */

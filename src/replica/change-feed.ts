@@ -1,11 +1,14 @@
 import type { Revision, Term } from '../base/brand.js';
 import type { Cause, Change } from '../state-machine/index.js';
+import type { KeyString } from '../kv/types.js';
 
 /**
  * The most recent changes applied on this replica, by revision and without gaps. Revisions are identical on all
  * replicas, so a reader can resume at the next revision on any replica that still retains it.
  */
 export interface ChangeFeed {
+  /** The same changes without their values; absent for an unwritten database. */
+  readonly keys?: KeyFeed;
   /**
    * Set in a merging group, whose revisions are valid only in this feed, except that 0 is the empty state. A position
    * carries the identity as its epoch.
@@ -27,6 +30,26 @@ export interface ChangeFeed {
    * While a listener `isUrgent`, a follower has its leader announce each commit at once, which costs a message.
    */
   listen(onChanged: (isReplaced: boolean) => void, isUrgent?: boolean): () => void;
+}
+
+/** The names of the keys that change at a member, in every engine. Nothing is retained, so no observer can resume. */
+export interface KeyFeed {
+  /** Reports all later changes, at the end of their turn at the latest. Returns a function that unsubscribes. */
+  observe(observer: KeyObserver): () => void;
+  /** Reports the changes and expiries so far. It may be called between two commands of an entry. */
+  report(): void;
+}
+
+export interface KeyObserver {
+  /**
+   * The writing command is identified by its revision and an empty origin, or in a leaderless group by its Lamport
+   * counter and origin. The revision is 0 if the command is unknown.
+   */
+  onKey(key: KeyString, revision: number, origin: string): void;
+  /** All keys were deleted. */
+  onFlush(): void;
+  /** Any key may have changed. */
+  onGap(): void;
 }
 
 /**

@@ -32,6 +32,7 @@ const ELEMENTS_MAX: ElementsMax = {
   'peer.RebuildResponse': { vector: LIMITS.origins },
   'peer.ScrubItems': { leaves: LIMITS.scrubLeaves },
   'peer.ClientRead': { keys: LIMITS.batchOperations },
+  'peer.ChangedKeys': { keys: LIMITS.batchOperations },
   'peer.ClientResult': { operations: LIMITS.batchOperations },
 };
 const ELEMENTS_MAX_OF = new Map<protobuf.Type, Readonly<Record<string, number>>>(

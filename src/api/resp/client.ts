@@ -31,6 +31,8 @@ import type { ReplyMode } from './reply-mode.js';
 import type { ClientSubscriber, PushTarget } from './subscriber.js';
 import type { Transaction, Watches } from './transaction.js';
 import type { WatchedKeys } from './watched-keys.js';
+import type { Tracker } from './tracking/tracker.js';
+import type { Tracking } from './tracking/tracking.js';
 
 /** The server's counters, shown by INFO. */
 export interface ServerStats {
@@ -71,6 +73,9 @@ export interface ServerView {
   readonly times: CommandTimes;
   readonly monitors: Monitors;
   readonly notifications: Notifications;
+  /** Null while no client tracks keys. */
+  readonly tracking: Tracking | null;
+  startTracking(): Tracking;
   readonly sentinel: SentinelMonitor;
   readonly pause: Pause;
   readonly watched: WatchedKeys;
@@ -196,11 +201,17 @@ export interface Client extends PushTarget {
   unblock(withError: boolean): boolean;
   /** The connection's session in a keyspace; null if it needs none there. */
   sessionIn(keyspace: Keyspace): PlacedSession | null;
+  /** Sends the ready replies at the end of the turn. */
+  scheduleFlush(): void;
   buffers(): ClientBuffers;
   /** CLIENT KILL: closes the connection immediately, or after the reply to a pop that is in flight. */
   kill(): void;
   /** Closes the connection immediately. Commands in progress still take effect, without a reply. */
   destroy(): void;
+}
+
+export function trackerOf(client: Client): Tracker | undefined {
+  return client.server.tracking?.trackerOf(client);
 }
 
 /** The owner to which the client's memory is charged: its user, or its address if it has not logged in. */

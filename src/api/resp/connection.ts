@@ -13,7 +13,7 @@ import type { Reply } from '../../commands/types.js';
 import type { CommandResult, KvReader } from '../../kv/types.js';
 import type { Keyspace, ReadWaiter, WriteWaiter } from '../../replica/router.js';
 import type { BufferHolder, BufferPool } from './buffer-pool.js';
-import { addressText, type Client, type ClientBuffers, type ServerView } from './client.js';
+import { addressText, trackerOf, type Client, type ClientBuffers, type ServerView } from './client.js';
 import { lingeringClose } from './lingering-close.js';
 import { GET } from './commands/calls.js';
 import type { AnyReadCommand, WritePlan } from './commands/command.js';
@@ -41,6 +41,7 @@ import type { ClientSocket } from './types.js';
 import { asReadError, isOfLocalCopy } from '../../replica/damage-errors.js';
 import { countsUses, withoutUses } from '../../kv/eviction/no-touch.js';
 import { touches } from './metadata.js';
+import type { Dot } from '../../base/dot.js';
 
 /**
  * The unsent bytes above which pushed messages are charged to the buffer pool immediately, not at the end of the turn.
@@ -123,6 +124,8 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   /** The number of `holdReplies` in progress. */
   #holds = 0;
   #isHeapCounted = false;
+  /** Pushed messages are piling up in the socket, so the limits of a subscriber apply. */
+  #getsPushes = false;
   /** The time spent in commands since the last flush. */
   #busyMs = 0;
   #database = 0;
@@ -172,6 +175,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   set principal(principal: Principal) {
     this.#principal = principal;
     this.#grants = principal.grants;
+    trackerOf(this)?.onRightsChanged();
   }
 
   /** Commands that are checked but not answered yet must not use a right that is gone now. */
@@ -183,6 +187,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
       this.#data.blocking?.fail(lostRights());
     }
     this.#grants = grants;
+    trackerOf(this)?.onRightsChanged();
   }
 
   get hasLostRights(): boolean {
@@ -419,8 +424,9 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     return this.#closed;
   }
 
-  onPut(token: number): void {
+  onPut(token: number, _created: boolean, revision: number, dot?: Dot): void {
     if (this.#closed) return this.replies.releaseHeap(token);
+    this.replies.observerOf(token)?.onPut?.(revision, dot);
     this.replies.settleOk(token);
     this.scheduleFlush();
   }
@@ -431,6 +437,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     for (const message of result.published ?? []) this.server.pubsub.publish(message);
     if (this.#closed) return this.replies.releaseHeap(token);
     this.server.lookups.countPrevious(this.replies.slots.state(token) as WritePlan, result, this.database);
+    this.replies.observerOf(token)?.onResult?.(result);
     this.replies.settle(token, PHASE.result, result);
     this.scheduleFlush();
   }
@@ -452,13 +459,15 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     if (!touches(command, this.noTouch) && countsUses())
       return withoutUses(this.serve.bind(this, token, reader, reply));
     const shown = this.server.lookups.through(reader, command, this);
-    if (command === GET && reply === undefined) {
+    const observer = this.replies.observerOf(token);
+    if (command === GET && reply === undefined && observer === undefined) {
       this.replies.settleValue(token, shown.get(slots.state(token) as string));
       return this.#onReadSettled(token);
     }
     const isHeavy = isHeavyRead(command);
     const startMs = isHeavy ? this.server.clock.monotonicMs() : 0;
-    this.replies.settle(token, PHASE.found, reply === undefined ? command.look(shown, slots.state(token)) : reply);
+    const found = reply === undefined ? command.look(shown, slots.state(token)) : reply;
+    this.replies.settle(token, PHASE.found, observer?.onFound ? observer.onFound(found, reader.revision) : found);
     if (isHeavy) this.#onHeavyRead(command, this.server.clock.monotonicMs() - startMs);
     this.#onReadSettled(token);
   }
@@ -498,6 +507,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     // One message may match thousands of the client's patterns, all in one turn.
     if (replies.unsentBytes > this.server.limits.pushBytes) return this.#cutOff(replies.unsentBytes);
     replies.push(bytes);
+    this.#getsPushes ||= replies.socketBytes > 0;
     this.scheduleFlush();
     if (replies.unsentBytes > PUSH_COUNTED_BYTES) this.#countBuffers();
   }
@@ -596,8 +606,9 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     const { outputBytes } = this.server.limits;
     const exceeded =
       replies.socketBytes > outputBytes ||
-      ((this.subscriber.active || this.monitoring) &&
+      ((this.subscriber.active || this.monitoring || this.#getsPushes) &&
         this.#pushLimit.isExceeded(replies.socketBytes, this.server.clock.monotonicMs()));
+    if (replies.socketBytes === 0) this.#getsPushes = false;
     if (exceeded) this.#cutOff(replies.socketBytes);
   }
 
@@ -652,6 +663,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.#data.reads.close();
     this.subscriber.end();
     this.server.monitors.delete(this);
+    this.server.tracking?.forget(this);
     this.server.pause.forget(this);
     this.server.argumentHeap.leave(this);
     this.watches.clear();

@@ -182,11 +182,15 @@ export class DataCommands {
 
   #startWrite(command: WriteCommand, nowMs: number): void {
     const connection = this.#connection;
-    const { keyspace, request } = connection;
+    const { keyspace, replies, request } = connection;
     const hasLeader = keyspace.leaderless === null;
     const ttlMs = hasLeader ? timeToLiveOf(command, request) : 0;
     if (ttlMs > 0 || (command === SET && request.count === 3)) this.#put(command, ttlMs, nowMs);
-    else if (hasLeader && command.isLightCall?.(request, keyspace.limits, connection) === true)
+    else if (
+      hasLeader &&
+      replies.observer?.needsFootprint !== true &&
+      command.isLightCall?.(request, keyspace.limits, connection) === true
+    )
       this.#call(command, nowMs);
     else this.#write(command, nowMs);
   }
@@ -379,7 +383,8 @@ export class DataCommands {
       return;
     }
     const planned: Command = plan.command ?? { operations: plan.operations };
-    const submitted = connection.noTouch && keyspace.can.order ? withNoTouch(planned) : planned;
+    const tracked = replies.observer?.beforeSubmit?.(planned) ?? planned;
+    const submitted = connection.noTouch && keyspace.can.order ? withNoTouch(tracked) : tracked;
     const { keepAlive } = connection.server;
     const keys = keysOfCommand(submitted, keepAlive);
     // Only its run shows which keys a transaction or script uses, and the members of an LRU cache record those.

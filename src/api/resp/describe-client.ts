@@ -1,13 +1,17 @@
-import type { Client } from './client.js';
+import { trackerOf, type Client } from './client.js';
 
 /** The flags of CLIENT LIST: one letter per property, or N for none. */
 function flagsOf(client: Client): string {
+  const tracker = trackerOf(client);
   const flags = [
     client.monitoring ? 'O' : '',
     client.subscriber.active ? 'P' : '',
     client.transaction === null ? '' : 'x',
     client.closing ? 'c' : '',
     client.blocked ? 'b' : '',
+    tracker?.options ? 't' : '',
+    tracker?.isRedirectBroken === true ? 'R' : '',
+    tracker?.options?.mode === 'bcast' ? 'B' : '',
     client.readOnly ? 'r' : '',
     client.noEvict ? 'e' : '',
     client.noTouch ? 'T' : '',
@@ -50,7 +54,7 @@ export function describeClient(client: Client): string {
     ['events', socket > 0 ? 'rw' : 'r'],
     ['cmd', client.lastCommand],
     ['user', client.principal.user ?? 'default'],
-    ['redir', -1],
+    ['redir', trackerOf(client)?.redirectId ?? -1],
     ['resp', client.version],
     ['lib-name', client.libName],
     ['lib-ver', client.libVersion],

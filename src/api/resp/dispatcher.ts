@@ -24,6 +24,7 @@ import { Refusal, wrongArity } from './replies.js';
 import { refusedTo } from './rights.js';
 import { maxMemoryRefusal } from './max-memory.js';
 import { needsMemory } from './metadata.js';
+import { observerOf } from './tracking/tracked-request.js';
 
 const NOT_QUEUED = new Refusal('ERR There is no transaction');
 
@@ -52,7 +53,7 @@ export class Dispatcher {
 
   /** True while an asynchronous command is in progress, and no other may start. */
   get isHeld(): boolean {
-    return this.#isHeld || this.data.isHeld || this.#connection.gate.isHeld;
+    return this.#isHeld || this.data.isHeld || this.#connection.gate.isHeld || this.#connection.replies.isHeld;
   }
 
   /** True while the connection is blocked in WAIT. */
@@ -102,7 +103,7 @@ export class Dispatcher {
         return false;
       } else if (isQueued(connection, command)) {
         this.#queue(command, nowMs);
-      } else if (!(connection.gate.isOpen ? this.#run(command, nowMs) : this.#runPastGate(command, nowMs))) {
+      } else if (!this.#start(command, nowMs)) {
         return false;
       } else if (server.monitors.active) {
         server.monitors.show(command, request, connection);
@@ -161,6 +162,10 @@ export class Dispatcher {
     const { server } = connection;
     this.#stopAwaitingHeap();
     this.#isCounted = this.#isPrepared = false;
+    // As in Redis, CLIENT CACHING outlasts other CLIENT commands, and holds for a whole transaction.
+    const tracker = server.tracking?.trackerOf(connection);
+    if (tracker?.isException === true)
+      tracker.isException = connection.transaction !== null || connection.lastCommand.startsWith('client|');
     server.stats.commandsProcessed++;
     server.stats.commandRate.count(nowMs);
     // A suppressed reply schedules no flush, but answered commands are counted during one.
@@ -222,6 +227,15 @@ export class Dispatcher {
     }
     this.#abort(refusal);
     connection.replies.refuse(command, refusal, nowMs, true);
+  }
+
+  #start(command: RespCommand, nowMs: number): boolean {
+    const connection = this.#connection;
+    const { gate, replies, request, server, transaction } = connection;
+    if (server.tracking !== null || transaction !== null) replies.observer = observerOf(connection, command, request);
+    const isStarted = gate.isOpen ? this.#run(command, nowMs) : this.#runPastGate(command, nowMs);
+    replies.observer = null;
+    return isStarted;
   }
 
   #runPastGate(command: RespCommand, nowMs: number): boolean {

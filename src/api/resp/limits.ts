@@ -45,6 +45,8 @@ export interface RespLimits extends PushLimits, SubscriptionLimits {
   readonly commandHeapBytes: number;
   /** The heap limit for the queued commands and watched keys of all connections (base/shares.ts). */
   readonly transactionBytes: number;
+  /** The heap limit for tracked keys, beyond which the client with the most drops its cache. Prefixes get a quarter more. */
+  readonly trackingBytes: number;
 }
 
 /** The length of the kernel's accept queue. */
@@ -103,6 +105,8 @@ export const RESP_LIMITS: RespLimits = {
   argumentHeapBytes: Math.max(8 * MIB, Math.floor((memoryLimitBytes() - RESERVED_HEAP_BYTES) / 2)),
   commandHeapBytes: Math.floor(memoryLimitBytes() / 4),
   transactionBytes: Math.floor(memoryLimitBytes() / 4),
+  // V8 rehashes a growing Map in one step, which for more keys would approach an election timeout.
+  trackingBytes: Math.min(100 * MIB, Math.floor(memoryLimitBytes() / 10)),
   ...SUBSCRIPTION_LIMITS,
   pushBytes: 32 * MIB,
   pushSoftBytes: 8 * MIB,

@@ -3,7 +3,7 @@ import { pinHiddenClass } from '../../base/hidden-class.js';
 import type { ServerView } from './client.js';
 import { assert, InvariantViolation, unreachable } from '../../base/assert.js';
 import { toKvorumError, type KvorumError } from '../../base/errors/error.js';
-import type { CommandResult, Item } from '../../kv/types.js';
+import type { Command, CommandResult, Item } from '../../kv/types.js';
 import { Accounting, UNKNOWN_COMMAND } from './accounting.js';
 import type { CommandOutcome } from './command-usage.js';
 import type { AnyReadCommand, RespCommand, WritePlan } from './commands/command.js';
@@ -12,6 +12,7 @@ import { errorLine, type Refusal } from './replies.js';
 import { ReplyWriter } from './reply-writer.js';
 import { ReplyMode } from './reply-mode.js';
 import { PHASE, SlotRing, type Phase } from './slots.js';
+import type { Dot } from '../../base/dot.js';
 
 const MINUS = 45;
 /** Requests are kept for SLOWLOG by reference. From a buffer larger than this, only KEPT_HEAD_BYTES are copied. */
@@ -31,6 +32,23 @@ interface Owner {
   /** The full name of the running command. */
   readonly lastCommand: string;
   readonly request: { readonly count: number };
+}
+
+/** Follows one request up to its reply, for client tracking. */
+export interface ReplyObserver {
+  /** True if no later command may start until the reply is written. */
+  readonly holdsCommands?: boolean;
+  /** True if a light call must pass `beforeSubmit`. */
+  readonly needsFootprint?: boolean;
+  beforeSubmit?(command: Command): Command;
+  /** Called once the request has its slot or its reply. `onWritten` then follows, unless the connection closes. */
+  onStarted?(): void;
+  onPut?(revision: number, dot: Dot | undefined): void;
+  onResult?(result: CommandResult): void;
+  /** Gets what a read has found at `revision`, and returns what is to be answered. */
+  onFound?(found: unknown, revision: number): unknown;
+  /** Called between this reply and the next. */
+  onWritten(slot: number, isError: boolean): void;
 }
 
 /** The state of a slot whose reply was computed immediately and waits for earlier replies. */
@@ -62,6 +80,11 @@ export class ReplyQueue {
   waitingBytes = 0;
   /** The heap that the running request was admitted with (argument-heap.ts), which its slot takes over. */
   admittedBytes = 0;
+  /** The observer of the running request, which its slot takes over. */
+  observer: ReplyObserver | null = null;
+  readonly #observers = new Map<number, ReplyObserver>();
+  /** True while an observer `holdsCommands`. */
+  isHeld = false;
   readonly #owner: Owner;
   /** The heap and the argument count of each admitted command that awaits its result, by slot. */
   readonly #admitted = new Map<number, { readonly bytes: number; readonly count: number }>();
@@ -153,7 +176,26 @@ export class ReplyQueue {
     } else if (count > FEW_ARGUMENTS) this.#countWide(token, count);
     this.replyMode.opened(token);
     if (this.#owner.server.times.thresholdMs < Infinity) this.#keepRequest(token);
+    if (this.observer !== null) this.#observe(token, this.observer);
     return token;
+  }
+
+  #observe(token: number, observer: ReplyObserver): void {
+    this.observer = null;
+    this.#observers.set(token, observer);
+    this.isHeld ||= observer.holdsCommands === true;
+    observer.onStarted?.();
+  }
+
+  observerOf(token: number): ReplyObserver | undefined {
+    return this.#observers.size === 0 ? undefined : this.#observers.get(token);
+  }
+
+  #tellObserver(token: number, isError: boolean): void {
+    const observer = this.#observers.get(token);
+    this.#observers.delete(token);
+    if (observer?.holdsCommands === true) this.isHeld = false;
+    observer?.onWritten(token, isError);
   }
 
   #countWide(token: number, count: number): void {
@@ -211,6 +253,7 @@ export class ReplyQueue {
     const tookMs = this.accounting.answered(command.name, 'ok', slots.startedMs(token));
     if (tookMs >= this.#owner.server.times.thresholdMs) this.#onAnswered(command, tookMs, slots.request(token));
     slots.advance();
+    if (this.#observers.size > 0) this.#tellObserver(token, false);
     if (this.#admitted.size > 0) this.releaseHeap(token);
     if (slots.head < slots.tail && slots.phase(slots.head) !== PHASE.pending) this.writeReady();
   }
@@ -252,6 +295,7 @@ export class ReplyQueue {
   local(command: RespCommand | null, startedMs: number, write: (out: ReplyWriter) => void, isRefused = false): void {
     const fullName = this.#fullName(command);
     const { bytes: head, start } = this.#query; // The command may close the connection, which clears the buffer.
+    const { observer } = this;
     const direct = this.slots.size === 0;
     const out = direct ? this.out : this.#scratch;
     out.version = this.out.version;
@@ -264,8 +308,8 @@ export class ReplyQueue {
       out.rewind(mark);
       out.error(errorLine(toKvorumError(error)));
     }
+    const rejected = out.firstByte(mark) === MINUS;
     if (direct) {
-      const rejected = out.firstByte(mark) === MINUS;
       if (rejected) this.#countError(mark);
       const isMessage = command?.kind === 'barrier' && command.sendsMessages === true && !rejected;
       if (this.replyMode.now && !isMessage) out.rewind(mark);
@@ -277,6 +321,10 @@ export class ReplyQueue {
       this.slots.settle(token, PHASE.bytes, this.#encoded());
     }
     this.#endReply();
+    if (observer === null) return;
+    // A direct reply has no slot, and borrows the number of the one before it.
+    this.#observe(this.slots.tail - 1, observer);
+    if (direct) this.#tellObserver(this.slots.tail - 1, rejected);
   }
 
   /** Replies with an error. `isRefused` counts the command as rejected before it ran, rather than as failed. */
@@ -291,8 +339,10 @@ export class ReplyQueue {
     while (slots.head < slots.tail && !this.blocked) {
       const phase = slots.phase(slots.head);
       if (phase === PHASE.pending) return;
-      this.#write(slots.head, phase);
+      const token = slots.head;
+      const isError = this.#write(token, phase);
       slots.advance();
+      if (this.#observers.size > 0) this.#tellObserver(token, isError);
     }
   }
 
@@ -301,7 +351,8 @@ export class ReplyQueue {
     return this.slots.size > 0 && this.slots.phase(this.slots.head) !== PHASE.pending;
   }
 
-  #write(token: number, phase: Phase): void {
+  /** Returns true for an error reply. */
+  #write(token: number, phase: Phase): boolean {
     const { slots, out } = this;
     const { mark } = out;
     this.#isEncoding = true;
@@ -322,6 +373,7 @@ export class ReplyQueue {
     const name = local?.command ?? command?.name ?? UNKNOWN_COMMAND;
     const tookMs = this.accounting.answered(name, outcome, slots.startedMs(token));
     if (tookMs >= this.#owner.server.times.thresholdMs) this.#onAnswered(command, tookMs, slots.request(token));
+    return rejected;
   }
 
   #encode(token: number, phase: Phase): void {

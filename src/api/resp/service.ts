@@ -37,6 +37,7 @@ import { Settings } from './settings.js';
 import { SubscriptionBudget } from './subscription-budget.js';
 import type { ClientSocket, RespServerOptions } from './types.js';
 import { WatchedKeys } from './watched-keys.js';
+import { Tracking } from './tracking/tracking.js';
 
 /** The minimum interval between warnings about browsers and port scanners. */
 const CROSS_PROTOCOL_WARNING_MS = 60_000;
@@ -91,6 +92,7 @@ export class RespService implements ConnectionHost {
   readonly times = new CommandTimes(this.settings);
   readonly monitors = new Monitors();
   readonly notifications = new Notifications(this);
+  tracking: Tracking | null = null;
   readonly sentinel: SentinelMonitor;
   readonly pause = new Pause((isPaused) => this.blockedCalls.setPaused(isPaused));
   readonly watched = new WatchedKeys();
@@ -139,6 +141,15 @@ export class RespService implements ConnectionHost {
     this.port = options.port;
     this.lastingSettings = new LastingSettings(this, options.settings ?? new Map());
     this.#stopListening = defaultKeyspace.lineage?.listen(() => this.#onMetadataChanged());
+  }
+
+  startTracking(): Tracking {
+    return (this.tracking ??= new Tracking(this, () => this.#stopTracking()));
+  }
+
+  #stopTracking(): void {
+    this.tracking?.close();
+    this.tracking = null;
   }
 
   onMiss(key: string, database: number): void {
@@ -291,6 +302,7 @@ export class RespService implements ConnectionHost {
     this.#stop();
     for (const connection of this.#connections) connection.destroy();
     for (const socket of this.#sockets) socket.destroy();
+    this.#stopTracking();
     assert(this.#connections.size === 0, 'every connection was closed');
   }
 

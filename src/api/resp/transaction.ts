@@ -71,6 +71,8 @@ export class Transaction {
   needsMemory = false;
   /** A queued command may do unbounded work. */
   isHeavy = false;
+  /** CLIENT TRACKING or CLIENT CACHING is queued. */
+  configuresTracking = false;
   /** The heap that the arguments take once EXEC has made objects of them. */
   heapBytes = 0;
   /** The number of queued commands that this replica runs itself. */
@@ -172,6 +174,7 @@ export class Transaction {
     kept.setInline(Array.from({ length: request.count }, (_, at) => request.bytes(at)));
     this.queued.push({ kind: 'local', command, request: kept, run });
     this.locals++;
+    this.configuresTracking ||= command.name === 'client' && (request.is(1, 'tracking') || request.is(1, 'caching'));
     return null;
   }
 

@@ -97,6 +97,8 @@ export class DottedKv implements DottedStateMachine {
   readonly #retired = new Set<OriginId>();
   #counter = 0;
   #observer: ChangeObserver | null = null;
+  /** The version that is being merged, whose timestamp the observer gets. */
+  #taking: Version | null = null;
   #itemListener: ChangeListener | null = null;
   readonly #joined = new ChangedKeys();
 
@@ -186,11 +188,14 @@ export class DottedKv implements DottedStateMachine {
     const state = this.#state;
     this.#observer = observer;
     if (this.#itemListener !== null) state.listeners.delete(this.#itemListener);
-    this.merged.onCommand = observer && ((keys, events) => observer.onCommand(keys, events));
+    this.merged.onCommand = observer && ((keys, events, stamp) => observer.onCommand(keys, events, stamp));
+    this.reader.onExpiring = observer?.onExpiring;
     this.#itemListener = observer && {
       beforeChange: (key, before, after) => {
         if (valueStamps(before) === valueStamps(after)) return; // Only tombstones or indexes change.
-        observer.onItem(key, presenceOf(before, state.nowMs));
+        const stamp =
+          this.#taking === null ? undefined : { counter: this.#taking.counter, origin: this.#taking.write.origin };
+        observer.onItem(key, presenceOf(before, state.nowMs), stamp);
       },
     };
     if (this.#itemListener !== null) state.listeners.add(this.#itemListener);
@@ -260,9 +265,12 @@ export class DottedKv implements DottedStateMachine {
   #take(key: KeyString, version: Version, context: readonly Dot[] | undefined): boolean {
     try {
       if (this.merged.isUsed) this.merged.stragglers.onWrite(key, version);
+      this.#taking = version;
       return this.#merge.take(key, version, context);
     } catch (error) {
       return this.#skip(key, error, version.source === DELETED);
+    } finally {
+      this.#taking = null;
     }
   }
 
@@ -271,6 +279,7 @@ export class DottedKv implements DottedStateMachine {
     const { unreadable } = this.#state;
     const existed = unreadable.get(key)?.isDeleted !== true;
     unreadable.set(key, { damage: error, isDeleted });
+    this.#observer?.onGap();
     return existed;
   }
 

@@ -2,6 +2,7 @@ import type { OriginId, Revision } from '../../base/brand.js';
 import type { Dot, Vector } from '../../base/dot.js';
 import type { FrozenState } from '../records.js';
 import type { KeyNotice, KeyString, KeyVersion, KvReader, ResultSink } from '../types.js';
+import type { Timestamp } from '../../base/dot.js';
 
 /**
  * The contract of the state machine of leaderless keyspaces. Each item records its write's dot and Lamport timestamp
@@ -131,10 +132,12 @@ export type Presence = 'absent' | 'expired' | 'present';
 /** Follows the changes of a state, for watches and keyspace events. */
 export interface ChangeObserver {
   /** Called after each command of a merge batch, and without events after a full sync. */
-  onCommand(keys: Iterable<KeyString>, events: readonly KeyNotice[] | null): void;
+  onCommand(keys: Iterable<KeyString>, events: readonly KeyNotice[] | null, stamp?: Timestamp): void;
   /** Called before a plain item is written or collected. A merging keyspace has such items from before its switch. */
-  onItem(key: KeyString, before: Presence): void;
-  /** Called after a full sync whose changes are not reported. */
+  onItem(key: KeyString, before: Presence, stamp?: Timestamp): void;
+  /** Called when a reader looks up a key of which some data expires, with the next such time. */
+  readonly onExpiring?: ((key: KeyString, deadlineMs: number) => void) | undefined;
+  /** Called after a full sync whose changes are not reported, and for a write that damage keeps from being applied. */
   onGap(): void;
 }
 

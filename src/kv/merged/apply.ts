@@ -51,7 +51,7 @@ function applyCommand(state: MergedState, reader: EffectReader, stamp: Stamp, ho
       if (notice !== null && isObservable(effect)) notice.keys.add(effect.key);
     }
   }
-  if (notice !== null && notice.keys.size > 0) state.report(notice.keys, notice.events);
+  if (notice !== null && notice.keys.size > 0) state.report(notice.keys, notice.events, stamp);
 }
 
 function isObservable(effect: KeyEffect): boolean {

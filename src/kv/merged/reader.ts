@@ -10,6 +10,9 @@ import { NO_BYTES } from './fields.js';
 import { latestWrite, shownItem, type MergedKey } from './key.js';
 import type { MergedState } from './state.js';
 import { outlineOf } from './unarranged.js';
+import { versionsOf } from '../dotted/item.js';
+import type { ChangeObserver } from '../dotted/types.js';
+import { deadlineOf } from './generation.js';
 
 /** The most keys in both states that `size` counts once. */
 const COUNTED_MAX = 10_000;
@@ -29,6 +32,7 @@ function laterOf(merged: Item | null, plain: Item | null): Item | null {
 
 /** The client's view of a leaderless group: its merged keys, if it has any, and the plain items of its dotted state. */
 export class GroupReader extends StateReader {
+  onExpiring: ChangeObserver['onExpiring'];
   readonly #merged: MergedState;
   readonly #plain: DottedState;
 
@@ -112,14 +116,36 @@ export class GroupReader extends StateReader {
   }
 
   override get(key: KeyString): Item | undefined {
-    if (!this.#merged.isUsed) return super.get(key);
-    return laterOf(this.#mergedItem(key), this.plainItem(key)) ?? undefined;
+    const item = this.#merged.isUsed
+      ? (laterOf(this.#mergedItem(key), this.plainItem(key)) ?? undefined)
+      : super.get(key);
+    if (item !== undefined && this.onExpiring !== undefined) this.#reportDeadline(key);
+    return item;
   }
 
   override has(key: KeyString): boolean {
+    const exists = this.#exists(key);
+    if (exists && this.onExpiring !== undefined) this.#reportDeadline(key);
+    return exists;
+  }
+
+  #exists(key: KeyString): boolean {
     if (!this.#merged.isUsed) return super.has(key);
     const stored = this.stored(key);
     return (stored !== null && shownItem(stored, this.nowMs) !== null) || this.plainItem(key) !== null;
+  }
+
+  /** A sibling or a generation may expire before the rest of its key, so the item's own expiry is not enough. */
+  #reportDeadline(key: KeyString): void {
+    const plain = this.#hasPlainItems ? this.#plain.find(key) : null;
+    const stored = this.#merged.isUsed ? this.stored(key) : null;
+    const deadlines = [
+      ...(plain === null ? [] : versionsOf(plain).map(({ expiresAtMs }) => expiresAtMs)),
+      ...(stored?.generations.map((each) => deadlineOf(each)) ?? []),
+      stored?.archive?.lastMs ?? 0,
+    ];
+    const nextMs = deadlines.reduce((first, each) => (each > this.nowMs && each < first ? each : first), Infinity);
+    if (nextMs < Infinity) this.onExpiring?.(key, nextMs);
   }
 
   /** As `get`, but arranges no key, so a collection's header may be that of one generation. */

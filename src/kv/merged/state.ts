@@ -39,6 +39,7 @@ import {
 import { OVERLAP, Overlaps } from './overlaps.js';
 import { EMPTY_KEYS, EXPIRING_KEYS, keyRecords, PARTLY_EXPIRING_KEYS, type MergedMeta } from './records.js';
 import { Stragglers } from './stragglers.js';
+import type { Timestamp } from '../../base/dot.js';
 
 /** The bytes of a key's record besides its values, and the heap of its objects beyond those of a plain item. */
 const KEY_OVERHEAD = { bytes: 48, heapBytes: 490 } as const;
@@ -73,7 +74,8 @@ export class MergedState implements DraftHost {
   /** See MergedMeta. */
   hasGenerations: boolean;
   /** Called after each command with its keys and keyspace events, and after a full sync with the keys that it may have changed, and null. */
-  onCommand: ((keys: ReadonlySet<KeyString>, events: readonly KeyNotice[] | null) => void) | null = null;
+  onCommand: ((keys: ReadonlySet<KeyString>, events: readonly KeyNotice[] | null, stamp?: Timestamp) => void) | null =
+    null;
   /** Callback for every few milliseconds of long work, so that the replica keeps sending heartbeats. */
   onProgress: (() => void) | undefined;
   /** Arranges a key for a reader, or throws KeyBusy. Without this callback, a read runs the whole pass. */
@@ -242,9 +244,9 @@ export class MergedState implements DraftHost {
   }
 
   /** Calls `onCommand`. The drafts are written first, so that a failure to do so is not the observer's. */
-  report(keys: ReadonlySet<KeyString>, events: readonly KeyNotice[]): void {
+  report(keys: ReadonlySet<KeyString>, events: readonly KeyNotice[], stamp: Timestamp): void {
     this.#writeDrafts();
-    this.onCommand?.(keys, events);
+    this.onCommand?.(keys, events, stamp);
   }
 
   /** Ends a batch or a full sync. */

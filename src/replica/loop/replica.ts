@@ -541,6 +541,7 @@ export class Replica implements ReplicaView {
       leaderWaitMs: leaderWaitMsOf(topology.timing),
       canAsk: (peer) => peerSupports(transport, peer, CAPABILITY.forwarding),
       runsCalls: (peer) => peerSupports(transport, peer, CAPABILITY.readCalls),
+      canPoll: (peer) => peerSupports(transport, peer, CAPABILITY.keyPolls),
       send: (group, message) => {
         this.#outbox.addNamed(group, message);
         this.#turns.wake();

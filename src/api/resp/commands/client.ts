@@ -7,6 +7,7 @@ import type { Request } from '../request.js';
 import type { RespCommand } from './command.js';
 import { nameError } from './handshake.js';
 import { container, cString, type Subcommand } from './subcommands.js';
+import { TRACKING_SUBCOMMANDS } from './tracking.js';
 
 function setName(client: Client, request: Request, out: ReplyWriter): void {
   const error = nameError(request, 2);
@@ -107,17 +108,6 @@ function reply(client: Client, request: Request, out: ReplyWriter): void {
   else out.error(SYNTAX_ERROR.message);
 }
 
-function trackingInfo(_client: Client, _request: Request, out: ReplyWriter): void {
-  out.map(3);
-  out.text('flags');
-  out.set(1);
-  out.text('off');
-  out.text('redirect');
-  out.integer(-1);
-  out.text('prefixes');
-  out.array(0);
-}
-
 const FACTS = { flags: ['noscript', 'loading', 'stale'] } as const;
 const ADMIN = { flags: ['admin', 'noscript', 'loading', 'stale'] } as const;
 
@@ -213,15 +203,6 @@ const SUBCOMMANDS: readonly Subcommand[] = [
       if (client.name === '') out.nil();
       else out.byteString(client.name);
     },
-  },
-  {
-    ...FACTS,
-    name: 'client|getredir',
-    arity: 2,
-    since: '6.0.0',
-    summary: 'Get tracking notifications redirection client ID if any',
-    help: ['', 'Return -1: tracking is never enabled.'],
-    run: (_client, _request, out) => out.integer(-1),
   },
   {
     ...FACTS,
@@ -354,15 +335,7 @@ const SUBCOMMANDS: readonly Subcommand[] = [
     help: ['<name>', 'Assign the name <name> to the current connection.'],
     run: setName,
   },
-  {
-    ...FACTS,
-    name: 'client|trackinginfo',
-    arity: 2,
-    since: '6.2.0',
-    summary: 'Return information about server assisted client side caching for the current connection',
-    help: ['', 'Report that tracking is off.'],
-    run: trackingInfo,
-  },
+  ...TRACKING_SUBCOMMANDS,
   {
     ...ADMIN,
     name: 'client|unblock',

@@ -90,6 +90,7 @@ function reset(client: Client, _request: Request, out: ReplyWriter): void {
   endTransaction(client);
   client.replyMode.reset();
   client.subscriber.end();
+  client.server.tracking?.trackerOf(client)?.disable();
   client.principal = client.server.access.anonymous;
   client.monitoring = false;
   client.server.monitors.delete(client);

@@ -26,7 +26,7 @@ import { sha1 } from '../../../lua/redis-helpers.js';
 import { merges } from '../../../replica/capabilities.js';
 import type { ScriptControl } from '../../../replica/system-control.js';
 import { needsCalls } from '../../leaderless.js';
-import { keyspaceOf, type Client } from '../client.js';
+import { keyspaceOf, trackerOf, type Client } from '../client.js';
 import { isCutOff, unlessCutOff } from '../cut-off.js';
 import { subcommandNamed } from '../metadata.js';
 import { Refusal, SYNTAX_ERROR } from '../replies.js';
@@ -205,7 +205,9 @@ export function reading(name: string, summary: string, callOf = checkedCall): Re
     arguments: argumentsOf(name, 'RO access'),
     prepare: (request, client) => {
       const call = callOf(name, request, client);
-      return call instanceof Refusal ? call : { call, client };
+      if (call instanceof Refusal) return call;
+      // The request's observer takes the footprint out of the reply.
+      return { call: trackerOf(client)?.caches === true ? { ...call, wantsFootprint: true } : call, client };
     },
     call: ({ call }) => call,
     keysIn: ({ call }) => keysOfCall(call),

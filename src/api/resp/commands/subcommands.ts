@@ -61,7 +61,6 @@ function helpOf(
   };
 }
 
-const NO_TRACKING = 'turn client-side caching off, or subscribe to keyspace events';
 const NO_SLOT_MANAGEMENT = 'the cluster places its partitions itself; CLUSTER SHARDS and `kvorum status` show them';
 const SLOT_MANAGEMENT = `addslots addslotsrange bumpepoch count-failure-reports countkeysinslot delslots delslotsrange
   failover flushslots forget getkeysinslot links meet myshardid replicas replicate reset saveconfig set-config-epoch
@@ -70,8 +69,6 @@ const NO_ALLOCATOR = 'V8 manages the memory';
 
 /** The subcommands of Redis that are refused by name. Like refused commands, they are omitted from COMMAND. */
 const NOT_OFFERED: ReadonlyMap<string, string> = new Map([
-  ['client tracking', NO_TRACKING],
-  ['client caching', NO_TRACKING],
   ...SLOT_MANAGEMENT.map((name) => [`cluster ${name}`, NO_SLOT_MANAGEMENT] as const),
   ['memory malloc-stats', NO_ALLOCATOR],
   ['memory purge', NO_ALLOCATOR],

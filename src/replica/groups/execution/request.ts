@@ -68,7 +68,7 @@ export function withoutSentSources(calls: Calls, sent: ReadonlySet<string>): Cal
     }
     const args = call.args.slice();
     args[0] = OMITTED;
-    return call.noTouch ? { ...call, args } : { name, args, script };
+    return call.noTouch || call.wantsFootprint ? { ...call, args } : { name, args, script };
   });
   return { ...calls, list };
 }

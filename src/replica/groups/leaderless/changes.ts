@@ -11,6 +11,8 @@ import { isMergeBatch } from '../../../kv/merged/effects.js';
 import type { Item, KeyEvent, KeyNotice, KeyString, KvReader } from '../../../kv/types.js';
 import { notifyListeners, type ChangeFeed } from '../../change-feed.js';
 import { asReadError } from '../../damage-errors.js';
+import type { Timestamp } from '../../../base/dot.js';
+import { LeaderlessKeyFeed } from './key-feed.js';
 
 /** The least history per partition, and all that a new group keeps for a watch that began before its creation. */
 const BYTES_MIN = 64 * 1024;
@@ -33,6 +35,7 @@ export interface LocalChangesOptions {
   /** Whether the member has applied no write yet. */
   readonly beginsEmpty: boolean;
   merges(): boolean;
+  nowMs(): number;
   reader(): Pick<KvReader, 'get'>;
   /** Sets or removes the observer of the member's state. */
   observe(observer: ChangeObserver | null): void;
@@ -50,6 +53,7 @@ interface Recorded {
  */
 export class LocalChanges implements ChangeFeed, ChangeObserver {
   readonly identity: Term;
+  readonly keys: LeaderlessKeyFeed;
   first = 1 as Revision;
   last = 0 as Revision;
   readonly #options: LocalChangesOptions;
@@ -63,13 +67,28 @@ export class LocalChanges implements ChangeFeed, ChangeObserver {
   #announced = 0;
   /** Whether a listener came while the member did not merge. The feed is silent until it does. */
   #awaitsMerging = false;
+  #isRecording = false;
 
   constructor(options: LocalChangesOptions) {
     const { beginsEmpty, identity } = options;
     this.#options = options;
     this.identity = identity;
-    if (beginsEmpty && options.merges()) options.observe(this);
+    this.keys = new LeaderlessKeyFeed({
+      bytesMax: Math.max(options.bytesMax, BYTES_MIN),
+      nowMs: () => options.nowMs(),
+      onObservers: () => this.#setRecording(this.#isRecording),
+    });
+    if (beginsEmpty && options.merges()) this.#setRecording(true);
     else this.#skip();
+  }
+
+  #setRecording(isRecording: boolean): void {
+    this.#isRecording = isRecording;
+    this.#options.observe(isRecording || this.keys.isObserved ? this : null);
+  }
+
+  get onExpiring(): ChangeObserver['onExpiring'] {
+    return this.keys.isObserved ? (key, deadlineMs) => this.keys.onExpiring(key, deadlineMs) : undefined;
   }
 
   at(revision: Revision): readonly Change[] {
@@ -102,16 +121,19 @@ export class LocalChanges implements ChangeFeed, ChangeObserver {
 
   #beginIf(merges: boolean): void {
     this.#awaitsMerging = !merges;
-    if (merges) this.#options.observe(this);
+    if (merges) this.#setRecording(true);
   }
 
-  onItem(key: KeyString, before: Presence): void {
-    if (!this.#items.has(key)) this.#items.set(key, before);
+  onItem(key: KeyString, before: Presence, stamp?: Timestamp): void {
+    this.keys.onKey(key, stamp);
+    if (this.#isRecording && !this.#items.has(key)) this.#items.set(key, before);
   }
 
-  onCommand(keys: Iterable<KeyString>, events: readonly KeyNotice[] | null): void {
+  onCommand(keys: Iterable<KeyString>, events: readonly KeyNotice[] | null, stamp?: Timestamp): void {
     const changed = new Set(keys);
     for (const [, key] of events ?? []) changed.add(key); // Deleting a plain item may change no merged key.
+    for (const key of changed) this.keys.onKey(key, stamp);
+    if (!this.#isRecording) return;
     for (const key of changed) this.#items.delete(key);
     const expired = new Set(events?.flatMap(([{ name }, key]) => (name === EXPIRED_EVENT.name ? [key] : [])));
     this.#record(changed, events, (key) => (expired.has(key) ? 'expired' : 'present'));
@@ -119,11 +141,13 @@ export class LocalChanges implements ChangeFeed, ChangeObserver {
   }
 
   onGap(): void {
-    this.#skip();
+    this.keys.onGap();
+    if (this.#isRecording) this.#skip();
   }
 
   /** Notifies the listeners and trims the history. Called once per turn, and after a garbage collection. */
   announce(): void {
+    this.keys.report();
     if (this.#awaitsMerging) this.#beginIf(this.#options.merges());
     if (this.#items.size > 0) {
       this.#record(this.#items.keys(), null, (key) => this.#items.get(key) ?? 'absent');
@@ -172,7 +196,7 @@ export class LocalChanges implements ChangeFeed, ChangeObserver {
       this.#revisions.delete(this.first);
     }
     if (this.#listeners.size > 0 || this.first <= this.#announced + 1) return;
-    this.#options.observe(null);
+    this.#setRecording(false);
     this.#items.clear();
     this.#skip();
     this.#announced = this.last;

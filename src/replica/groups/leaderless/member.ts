@@ -191,6 +191,7 @@ export class LeaderlessMember implements GroupMember {
       bytesMax: historyBytes ?? retainBytes,
       beginsEmpty: this.#kv.counter === 0,
       merges: () => this.merges,
+      nowMs: () => this.#options.time.nowMs(),
       reader: () => this.reader,
       observe: (observer) => this.#kv.observe(observer),
     });

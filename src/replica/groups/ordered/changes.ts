@@ -2,6 +2,7 @@ import type { Revision } from '../../../base/brand.js';
 import type { Cause, Change, ChangeHistory } from '../../../state-machine/index.js';
 import { notifyListeners, type ChangeFeed } from '../../change-feed.js';
 import type { AppliedState } from './applied-state.js';
+import { OrderedKeyFeed } from './key-feed.js';
 
 /**
  * The least history per partition, so that a watch can resume after a short break even in a keyspace with very many
@@ -17,6 +18,7 @@ const BYTES_PER_CHANGE = 64;
  * an install.
  */
 export class AppliedChanges implements ChangeFeed {
+  readonly keys = new OrderedKeyFeed(() => this.#currentHistory());
   readonly #state: AppliedState;
   readonly #bytesMax: number;
   readonly #listeners = new Set<(isReplaced: boolean) => void>();
@@ -70,7 +72,7 @@ export class AppliedChanges implements ChangeFeed {
 
   /** True if a listener wants each change as soon as it is committed. */
   get isUrgent(): boolean {
-    return this.#urgentListeners > 0;
+    return this.#urgentListeners > 0 || this.keys.isObserved;
   }
 
   /**
@@ -83,6 +85,7 @@ export class AppliedChanges implements ChangeFeed {
     if (!isReplaced && history.last === this.#seen) return;
     this.#history = history;
     this.#seen = history.last;
+    this.keys.report();
     notifyListeners(this.#listeners, isReplaced);
     history.trim(this.#bytesMax / BYTES_PER_CHANGE, this.#bytesMax);
   }

@@ -13,7 +13,8 @@ import { isGiven, messageType, type Fields, type Messages } from '../../../wire/
 import { WireError } from '../../../wire/wire-error.js';
 import type { Acknowledged, ApiResponse } from '../../router.js';
 import { decodePlainPutAnswer } from './plain-write.js';
-import { readDot, readHeaders, readReplies } from './request.js';
+import { bytesOfKey, keyOfBytes, readDot, readHeaders, readReplies } from './request.js';
+import type { ChangedKeys } from './key-logs.js';
 
 /** The outcome of a forwarded request (ClientAnswerBody in peer.proto). */
 export type ForwardedAnswer =
@@ -22,6 +23,7 @@ export type ForwardedAnswer =
   /** The part of the partition's state that a read asked for (partial-state.ts). */
   | { readonly kind: 'state'; readonly state: Messages['peer.ClientState'] }
   | { readonly kind: 'api'; readonly response: ApiResponse }
+  | { readonly kind: 'keys'; readonly changed: ChangedKeys }
   | { readonly kind: 'error'; readonly error: KvorumError };
 
 export interface AnswerContext {
@@ -67,6 +69,10 @@ function answerFields(answer: EncodableAnswer, onProgress?: () => void): Fields<
       return { state: answer.state };
     case 'api':
       return { api: { ...answer.response, headers: Object.entries(answer.response.headers).flat() } };
+    case 'keys': {
+      const keys = answer.changed.keys.map(({ key, origin, revision }) => ({ key: bytesOfKey(key), revision, origin }));
+      return { keys: { ...answer.changed, keys } };
+    }
     case 'error': {
       const { code, extra, message } = answer.error;
       return { error: { code, detail: message, ...(extra !== undefined && { extra: JSON.stringify(extra) }) } };
@@ -125,7 +131,7 @@ function membersFields({ regions, required }: Acknowledged): Fields<'peer.Client
 export function decodeAnswer(bytes: Uint8Array, onProgress?: () => void): Answered {
   const plain = decodePlainPutAnswer(bytes);
   if (plain !== null) return plain;
-  const { api, epoch, error, members, put, result, state } = decodeChecked(AnswerType, bytes);
+  const { api, epoch, error, keys, members, put, result, state } = decodeChecked(AnswerType, bytes);
   const context = {
     ...(epoch > 0 && { epoch: epoch as Term }),
     ...(isGiven(members) && { acknowledged: readMembers(members) }),
@@ -137,8 +143,18 @@ export function decodeAnswer(bytes: Uint8Array, onProgress?: () => void): Answer
   if (isGiven(result)) return { kind: 'result', result: readResult(result, onProgress), ...context };
   if (isGiven(state)) return { kind: 'state', state, ...context };
   if (isGiven(api)) return { kind: 'api', response: { ...api, headers: readHeaders(api.headers) } };
+  if (isGiven(keys)) return { kind: 'keys', changed: readChangedKeys(keys) };
   if (isGiven(error)) return { kind: 'error', error: readError(error), ...context };
   throw new WireError('unknown_message', 'unknown kind of answer');
+}
+
+function readChangedKeys({ isGap, keys, log, next }: Messages['peer.ChangedKeys']): ChangedKeys {
+  return {
+    log,
+    next,
+    isGap,
+    keys: keys.map(({ key, origin, revision }) => ({ key: keyOfBytes(key), revision, origin })),
+  };
 }
 
 function dotMember(dot: Messages['peer.Dot'] | null): { readonly dot?: Dot } {

@@ -25,6 +25,8 @@ export interface ForwardingHost {
   canAsk(replica: ReplicaId): boolean;
   /** Whether the replica runs forwarded read calls; if absent, all replicas do. */
   runsCalls?(replica: ReplicaId): boolean;
+  /** Whether the replica is connected and answers polls for changed keys; if absent, none does. */
+  canPoll?(replica: ReplicaId): boolean;
   /** Sends due heartbeats while a large reply is decoded. */
   readonly keepAlive?: () => void;
   /** Hands a message to the peer link. If the link refuses it, Forwarder.onDropped is called. */

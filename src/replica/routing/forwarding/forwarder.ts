@@ -84,6 +84,8 @@ interface WriteQueue {
 export class Forwarder {
   /** The pending reads that their receivers may hold (ReadOptions.holds), for which nothing should wait. */
   heldReads = 0;
+  /** The callback of each group that client tracking follows. It gets the holder that has served a read or a call. */
+  readonly onServed = new Map<GroupId, (holder: ReplicaId) => void>();
   readonly #host: ForwardingHost;
   readonly #attempts: Attempts;
   readonly #queues = new Map<GroupId, WriteQueue>();
@@ -113,6 +115,15 @@ export class Forwarder {
 
   holders(group: GroupId): readonly ReplicaId[] {
     return this.#host.holders(group);
+  }
+
+  canPoll(holder: ReplicaId): boolean {
+    return holder === this.self || this.#host.canPoll?.(holder) === true;
+  }
+
+  #noteServed(group: GroupId, holder: ReplicaId, ending: AttemptOutcome): void {
+    if (this.onServed.size === 0 || typeof ending === 'string') return;
+    if (ending.kind === 'state' || ending.kind === 'result') this.onServed.get(group)?.(holder);
   }
 
   /** Makes the next writes of a leaderless group follow `dots`, which the local member has acknowledged. */
@@ -209,6 +220,7 @@ export class Forwarder {
 
   /** Handles the outcome of a read attempt. Reads are idempotent, so they are retried after a lost link too. */
   #onReadEnd(group: GroupId, read: Read, by: ReplicaId, ending: AttemptOutcome): void {
+    this.#noteServed(group, by, ending);
     if (ending === 'late') {
       const error = new KvorumError('read_timeout', `${by} did not answer in time`);
       return read.onAnswer({ kind: 'error', error });
@@ -286,6 +298,7 @@ export class Forwarder {
   }
 
   #onWriteEnd(group: GroupId, queue: WriteQueue, write: Write, by: ReplicaId, ending: AttemptOutcome): void {
+    this.#noteServed(group, by, ending);
     queue.open--;
     queue.trialEndMs = Infinity;
     const refusal = typeof ending === 'string' ? null : refusalIn(ending);

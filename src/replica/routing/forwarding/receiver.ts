@@ -41,6 +41,7 @@ import { decodeRequest, type ForwardedRead, type ForwardedWrite } from './reques
 import { asReadError } from '../../damage-errors.js';
 import type { FairShare } from '../../fair-share.js';
 import { withoutUses } from '../../../kv/eviction/no-touch.js';
+import { KeyLogs, type ChangedKeys, type KeyPosition } from './key-logs.js';
 
 export interface ReceiverHost {
   readonly self: ReplicaId;
@@ -88,10 +89,12 @@ export class ForwardedRequests {
   apiHandler: ApiHandler | null = null;
   readonly #host: ReceiverHost;
   readonly #held: HeldReads;
+  readonly #keyLogs: KeyLogs;
 
   constructor(host: ReceiverHost) {
     this.#host = host;
     this.#held = new HeldReads(host.scheduler);
+    this.#keyLogs = new KeyLogs(host);
   }
 
   onRequest(group: GroupId, { body, from, id }: ClientMessage): void {
@@ -111,6 +114,7 @@ export class ForwardedRequests {
       }
       answer.keyspace = keyspace;
       if (request.kind === 'read') this.#read(keyspace, request, answer);
+      else if (request.kind === 'keys') this.#pollKeys(group, keyspace, request, answer);
       else if (this.#host.refusesWrites?.(group) === true)
         answer.fail(new KvorumError('not_member', `${groupLabel(group)} is being split or handed over`));
       else write(this.#host, keyspace, request, answer);
@@ -122,9 +126,16 @@ export class ForwardedRequests {
     }
   }
 
-  /** Ends the held reads: their timers would outlive the replica, and a stopped member's keys never change. */
+  /** Ends the held reads and polls: their timers would outlive the replica, and a stopped member's keys never change. */
   releaseHeld(): void {
     this.#held.releaseAll();
+    this.#keyLogs.closeAll();
+  }
+
+  #pollKeys(group: GroupId, keyspace: Keyspace, position: KeyPosition, answer: AnswerSender): void {
+    const feed = keyspace.feed?.keys;
+    if (feed === undefined) answer.fail(new KvorumError('not_member', `${groupLabel(group)} has no change feed`));
+    else this.#keyLogs.poll(group, keyspace, feed, position, (changed) => answer.keys(changed));
   }
 
   #serveApi(from: ReplicaId, request: ApiRequest, answer: AnswerSender): void {
@@ -324,6 +335,10 @@ class AnswerSender implements WriteWaiter {
     const body = this.#encode({ kind: 'api', response: outcome });
     if (body.length <= ANSWER_BYTES_MAX) this.#send(body);
     else this.api({ failed: 'the answer is too long', sent: true });
+  }
+
+  keys(changed: ChangedKeys): void {
+    this.#answer({ kind: 'keys', changed });
   }
 
   fail(error: KvorumError): void {

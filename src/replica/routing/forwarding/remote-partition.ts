@@ -31,11 +31,14 @@ import type { Answered } from './answer.js';
 import type { Forwarder, OnAnswer } from './forwarder.js';
 import { PartialReader } from './partial-state.js';
 import { encodePlainWrite } from './plain-write.js';
-import { encodeRequest, type ForwardedRead } from './request.js';
+import { encodeKeyPoll, encodeRequest, type ForwardedRead } from './request.js';
 import { storableKeys } from '../../../commands/table.js';
 import type { Dot } from '../../../base/dot.js';
 import { dotsOf } from '../../../engines/leaderless/vector.js';
 import { shownByRead } from '../route/shown.js';
+import { POLL_TIMEOUT_MS } from '../freshness.js';
+import type { AttemptOutcome } from './attempts.js';
+import type { ChangedKeys, KeyPosition } from './key-logs.js';
 
 export interface RemotePartitionOptions {
   readonly group: GroupId;
@@ -297,6 +300,27 @@ export class RemotePartition implements Keyspace {
   /** The replicas that hold the partition, as far as known here. */
   get holders(): readonly ReplicaId[] {
     return this.#forwarder.holders(this.group);
+  }
+
+  get pollableHolders(): readonly ReplicaId[] {
+    return this.holders.filter((holder) => holder !== this.#forwarder.self && this.#forwarder.canPoll(holder));
+  }
+
+  /** Sets the group's one callback of `Forwarder.onServed`, and returns the function that removes it. */
+  observeHolders(onServed: (holder: ReplicaId) => void): () => void {
+    this.#forwarder.onServed.set(this.group, onServed);
+    return () => void this.#forwarder.onServed.delete(this.group);
+  }
+
+  /** Asks a holder for the keys that have changed there since `position`. `done` gets null after any failure. */
+  pollKeys(holder: ReplicaId, position: KeyPosition, done: (changed: ChangedKeys | null) => void): void {
+    if (!this.#forwarder.canPoll(holder)) return done(null);
+    const onEnd = (ending: AttemptOutcome): void => {
+      this.#forwarder.heldReads--;
+      done(typeof ending !== 'string' && ending.kind === 'keys' ? ending.changed : null);
+    };
+    this.#forwarder.heldReads++;
+    this.#forwarder.askOne(this.group, holder, encodeKeyPoll(position), onEnd, POLL_TIMEOUT_MS);
   }
 
   /** The refusal of an operation that needs a member of the group. */

@@ -20,6 +20,7 @@ import {
   type WriteOptions,
 } from '../../router.js';
 import { decodePlainWrite } from './plain-write.js';
+import type { KeyPosition } from './key-logs.js';
 
 /** A client request that one replica forwards to another (ClientRequestBody in peer.proto). */
 export type ForwardedRequest = ForwardedWrite | ForwardedRead;
@@ -48,6 +49,14 @@ const CONSISTENCIES: readonly Consistency[] = [
 
 export interface ForwardedApiRequest extends ApiRequest {
   readonly kind: 'api';
+}
+
+export interface KeyPoll extends KeyPosition {
+  readonly kind: 'keys';
+}
+
+export function encodeKeyPoll({ log, next }: KeyPosition): Uint8Array {
+  return RequestType.encode({ keys: { log, next } }).finish();
 }
 
 export function encodeApiRequest({ body, client, headers, method, url }: ApiRequest): Uint8Array {
@@ -97,6 +106,7 @@ function readFields({ consistency, options }: ForwardedRead): Fields<'peer.Clien
     ...(call !== undefined && { call: encodeReplies([bytesOfKey(call.name), ...call.args]) }),
     ...(holds && { holds }),
     ...(options.noTouch && { noTouch: true }),
+    ...(call?.wantsFootprint && { wantsFootprint: true }),
     ...(call?.script && { scriptSha: call.script.sha, scriptCaller: encodeScriptCaller(call.script.caller) }),
     ...(call?.script?.caller.uses17Digits && { scriptLongDigits: true }),
     ...(call?.script?.target && { scriptFunction: call.script.target.name }),
@@ -109,11 +119,12 @@ function rangeFields({ end, limit, maxBytes, reverse, start }: ScanOptions): Fie
 }
 
 /** Decodes a request, except for the command in `batch`. Throws WireError. */
-export function decodeRequest(bytes: Uint8Array): ForwardedRequest | ForwardedApiRequest {
+export function decodeRequest(bytes: Uint8Array): ForwardedRequest | ForwardedApiRequest | KeyPoll {
   const plain = decodePlainWrite(bytes);
   if (plain !== null) return plain;
-  const { api, read, seen, waitMs, write } = decodeChecked(RequestType, bytes);
+  const { api, keys, read, seen, waitMs, write } = decodeChecked(RequestType, bytes);
   if (isGiven(api)) return readApiRequest(api);
+  if (isGiven(keys)) return { kind: 'keys', log: keys.log, next: keys.next };
   const options = {
     ...(isGiven(seen) && { seen: readSeen(seen) }),
     ...(isGiven(waitMs) && { waitMs }),
@@ -156,7 +167,9 @@ function readRead(read: Messages['peer.ClientRead'], options: ReadOptions): Forw
       ...(consistency === 'bounded' && { maxStalenessMs }),
       ...(keys.length > 0 && { keys: keys.map(keyOfBytes) }),
       ...(isGiven(range) && { range: readRange(range), ...(range.keysOnly && { keysOnly: true }) }),
-      ...(isGiven(call) && { call: { ...readCall(call), ...readScript(read) } }),
+      ...(isGiven(call) && {
+        call: { ...readCall(call), ...readScript(read), ...(read.wantsFootprint && { wantsFootprint: true }) },
+      }),
       ...(holds && { holds }),
       ...(read.noTouch && { noTouch: true }),
     },

@@ -58,11 +58,11 @@ t.test('a script returns doubles and sets from feature level 2, when every repli
   }
 });
 
-t.test('client tracking is refused by name', async (t) => {
+t.test('subcommands that are not offered are refused by name', async (t) => {
   const { expect } = await openRespSession(t);
-  await expect([['client caching yes', /^-ERR CLIENT CACHING is not offered: /]]);
+  await expect([['memory purge', /^-ERR MEMORY PURGE is not offered: /]]);
   for (const [line, name] of [
-    ['CLIENT TRACKING on', 'CLIENT TRACKING'],
+    ['MEMORY PURGE', 'MEMORY PURGE'],
     ['CLUSTER MEET 127.0.0.1 1', 'CLUSTER MEET'],
   ] as const) {
     await expect([

@@ -17,6 +17,7 @@ class Stage {
     identity: term(7),
     bytesMax: 100_000,
     beginsEmpty: false,
+    nowMs: () => 0,
     merges: () => this.merges,
     reader: () => ({ get: itemOf }),
     observe: (observer) => void (this.observer = observer),

@@ -1,0 +1,86 @@
+import type { KeyString } from '../../../kv/types.js';
+
+/** The heap of an entry in both directions, besides its key. */
+const ENTRY_BYTES = 200;
+const PROGRESS_ENTRIES = 16_384;
+const NOBODY: readonly never[] = [];
+
+interface Owned {
+  /** The reply slot of the last read of each key. */
+  readonly slots: Map<KeyString, number>;
+  bytes: number;
+}
+
+/** The keys that each client may have cached. As in Redis, a name stands for the keys of all databases. */
+export class KeyTable<Owner extends object> {
+  bytes = 0;
+  /** The number of pairs of a key and a client. */
+  items = 0;
+  /** Most keys have one owner, and a Set for it would double the heap. */
+  readonly #byKey = new Map<KeyString, Owner | Set<Owner>>();
+  readonly #byOwner = new Map<Owner, Owned>();
+
+  get keys(): number {
+    return this.#byKey.size;
+  }
+
+  /** The client whose entries take the most bytes. */
+  get largest(): Owner | undefined {
+    let largest: readonly [Owner, Owned] | undefined;
+    for (const entry of this.#byOwner) if (entry[1].bytes > (largest?.[1].bytes ?? 0)) largest = entry;
+    return largest?.[0];
+  }
+
+  ownersOf(key: KeyString): Iterable<Owner> {
+    const owners = this.#byKey.get(key);
+    return owners === undefined ? NOBODY : owners instanceof Set ? owners : [owners];
+  }
+
+  has(owner: Owner): boolean {
+    return this.#byOwner.has(owner);
+  }
+
+  slotOf(owner: Owner, key: KeyString): number | undefined {
+    return this.#byOwner.get(owner)?.slots.get(key);
+  }
+
+  add(owner: Owner, key: KeyString, slot: number): void {
+    let owned = this.#byOwner.get(owner);
+    if (owned === undefined) this.#byOwner.set(owner, (owned = { slots: new Map(), bytes: 0 }));
+    if (owned.slots.size === owned.slots.set(key, slot).size) return;
+    this.#count(owned, key, 1);
+    const owners = this.#byKey.get(key);
+    if (owners instanceof Set) owners.add(owner);
+    else this.#byKey.set(key, owners === undefined ? owner : new Set([owners, owner]));
+  }
+
+  delete(owner: Owner, key: KeyString): void {
+    const owned = this.#byOwner.get(owner);
+    if (owned?.slots.delete(key) !== true) return;
+    if (owned.slots.size === 0) this.#byOwner.delete(owner);
+    this.#unlist(owner, owned, key);
+  }
+
+  deleteAll(owner: Owner, onProgress: () => void): void {
+    const owned = this.#byOwner.get(owner);
+    if (owned === undefined) return;
+    this.#byOwner.delete(owner);
+    for (const key of owned.slots.keys()) {
+      this.#unlist(owner, owned, key);
+      if (this.items % PROGRESS_ENTRIES === 0) onProgress();
+    }
+  }
+
+  #unlist(owner: Owner, owned: Owned, key: KeyString): void {
+    this.#count(owned, key, -1);
+    const owners = this.#byKey.get(key);
+    if (!(owners instanceof Set)) this.#byKey.delete(key);
+    else if (owners.delete(owner) && owners.size === 1) this.#byKey.set(key, owners.values().next().value as Owner);
+  }
+
+  #count(owned: Owned, key: KeyString, sign: 1 | -1): void {
+    owned.bytes += sign * (ENTRY_BYTES + key.length);
+    this.bytes += sign * (ENTRY_BYTES + key.length);
+    this.items += sign;
+  }
+}

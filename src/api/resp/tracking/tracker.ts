@@ -1,0 +1,219 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { Principal } from '../../../access/principal.js';
+import { LIMITS } from '../../../base/limits.js';
+import type { ExceededShare, Share } from '../../../base/shares.js';
+import type { KeyString } from '../../../kv/types.js';
+import { UNWRITTEN, type KeyChange } from '../../../replica/streams/invalidation/invalidations.js';
+import { ReplyWriter, type RespVersion } from '../reply-writer.js';
+import type { PushTarget } from '../subscriber.js';
+import type { Broadcasts } from './broadcasts.js';
+import type { KeyTable } from './key-table.js';
+import { OwnWrites } from './own-writes.js';
+
+const CHANNEL = '__redis__:invalidate';
+/** The heap of a prefix besides its text. */
+const PREFIX_BYTES = 400;
+
+/** A connection that tracks, or to which invalidations are redirected. */
+export interface TrackingClient extends PushTarget {
+  readonly id: number;
+  readonly principal: Principal;
+  readonly subscriber: { readonly active: boolean };
+  readonly closed: boolean;
+  scheduleFlush(): void;
+}
+
+/** The options of CLIENT TRACKING ON. */
+export interface TrackingOptions {
+  readonly mode: 'bcast' | 'default' | 'optin' | 'optout';
+  readonly noLoop: boolean;
+  readonly redirect: TrackingClient | null;
+}
+
+/** The state that the trackers of a replica share. */
+export interface TrackerHost {
+  readonly table: KeyTable<Tracker>;
+  readonly broadcasts: Broadcasts;
+  readonly tableBytesMax: number;
+  readonly keepAlive: () => void;
+}
+
+/** The tracking state of one connection. As in Redis, its keys stay in the table while tracking is off. */
+export class Tracker {
+  /** Null while tracking is off. */
+  options: TrackingOptions | null = null;
+  readonly prefixes = new Set<string>();
+  /** Set by CLIENT CACHING, for the next command or transaction. */
+  isException = false;
+  isRedirectBroken = false;
+  /** The number of observed requests in flight. */
+  requests = 0;
+  readonly own = new OwnWrites();
+  readonly #client: TrackingClient;
+  readonly #host: TrackerHost;
+  readonly #prefixMemory: Share;
+  /** The keyspaces that the client has read since it was last told to drop everything. */
+  readonly #keyspaces = new Set<string>();
+  #grants: Principal['grants'];
+
+  constructor(client: TrackingClient, host: TrackerHost, prefixMemory: Share) {
+    this.#client = client;
+    this.#host = host;
+    this.#prefixMemory = prefixMemory;
+    this.#grants = client.principal.grants;
+  }
+
+  /** Whether the client may cache what its next command reads. */
+  get caches(): boolean {
+    const mode = this.options?.mode;
+    return mode === 'optin' ? this.isException : mode === 'optout' ? !this.isException : mode !== undefined;
+  }
+
+  /** The reply of CLIENT GETREDIR. */
+  get redirectId(): number {
+    return this.options === null ? -1 : (this.options.redirect?.id ?? 0);
+  }
+
+  get isIdle(): boolean {
+    return this.options === null && this.requests === 0 && !this.#host.table.has(this);
+  }
+
+  /** Turns tracking on, or changes its options and adds prefixes. Returns the limit that the prefixes exceed, or null. */
+  enable(options: TrackingOptions, prefixes: readonly string[]): ExceededShare | null {
+    const added = prefixes.filter((prefix) => !this.prefixes.has(prefix));
+    const bytes = added.reduce((sum, { length }) => sum + PREFIX_BYTES + length, 0);
+    const exceeded = this.#prefixMemory.exceededBy(bytes);
+    if (exceeded !== null) return exceeded;
+    this.#prefixMemory.take(bytes);
+    this.options = options;
+    this.isRedirectBroken = false;
+    for (const prefix of added) {
+      this.prefixes.add(prefix);
+      this.#host.broadcasts.add(prefix, this);
+    }
+    return null;
+  }
+
+  disable(): void {
+    for (const prefix of this.prefixes) this.#host.broadcasts.delete(prefix, this);
+    this.prefixes.clear();
+    this.#prefixMemory.release();
+    this.options = null;
+    this.isException = this.isRedirectBroken = false;
+  }
+
+  close(): void {
+    this.disable();
+    this.invalidateAll();
+  }
+
+  /** Enters a key whose reply has just been written. `isOutdated` means that it may have changed since it was read. */
+  onRead(keyspace: string, key: KeyString, slot: number, isOutdated: boolean): void {
+    const { table, tableBytesMax } = this.#host;
+    if (this.options === null) return;
+    if (this.options.mode === 'bcast') {
+      if (isOutdated && [...this.prefixes].some((prefix) => key.startsWith(prefix))) this.#send([{ keyspace, key }]);
+      return;
+    }
+    // V8 hashes longer keys by their length alone, so they would make the table a list.
+    if (isOutdated || key.length > LIMITS.hashedChars) {
+      table.delete(this, key);
+      return this.#send([{ keyspace, key }]);
+    }
+    this.#keyspaces.add(keyspace);
+    table.add(this, key, slot);
+    while (table.bytes > tableBytesMax) table.largest?.invalidateAll();
+  }
+
+  onReadUnwritten(): void {
+    this.#keyspaces.add(UNWRITTEN);
+  }
+
+  /** Handles the change of a key that the table has for this client. */
+  onChange(change: KeyChange): void {
+    if (!mayRead(this.#client, change)) return;
+    this.own.whenKnown([change], () => {
+      const { table } = this.#host;
+      const [readAt, writtenAt] = [table.slotOf(this, change.key), this.#ownSlot(change)];
+      // The report of an own write may arrive after the client has read its result, and must not end that tracking.
+      if (readAt === undefined || readAt >= (writtenAt ?? Infinity)) return;
+      table.delete(this, change.key);
+      if (writtenAt === undefined && this.options?.mode !== 'bcast') this.#send([change]);
+    });
+  }
+
+  onBroadcast(changes: readonly KeyChange[]): void {
+    this.own.whenKnown(changes, () => {
+      const told = changes.filter((change) => mayRead(this.#client, change) && this.#ownSlot(change) === undefined);
+      if (told.length > 0) this.#send(told.filter(({ key }, at) => key !== told[at - 1]?.key));
+    });
+  }
+
+  #ownSlot(change: KeyChange): number | undefined {
+    return this.options?.noLoop === true ? this.own.slotOf(change) : undefined;
+  }
+
+  /** Handles unknown changes of a keyspace. As in Redis, a flush concerns every client that may read there. */
+  onGap(keyspace: string, isFlush: boolean): void {
+    this.own.forget();
+    const { reads, readPrefixes } = this.#client.principal.rightsIn(keyspace);
+    const mayCacheAny = (isFlush || this.options?.mode === 'bcast') && (reads || readPrefixes.length > 0);
+    if (mayCacheAny || this.#keyspaces.has(keyspace)) this.invalidateAll();
+  }
+
+  /** A client is not told of the keys that it may no longer read, so it must drop them now. */
+  onRightsChanged(): void {
+    const before = this.#grants;
+    this.#grants = this.#client.principal.grants;
+    if (!isDeepStrictEqual(before, this.#grants)) this.invalidateAll();
+  }
+
+  invalidateAll(): void {
+    this.#host.table.deleteAll(this, this.#host.keepAlive);
+    this.#keyspaces.clear();
+    this.#send(null);
+  }
+
+  /** Sends one invalidation; null stands for all keys. */
+  #send(keys: readonly NamedKey[] | null): void {
+    if (this.options === null) return;
+    const [client, { redirect }] = [this.#client, this.options];
+    if (redirect === null) {
+      if (client.version === 3) client.push(encodeInvalidation(keys, 3));
+    } else if (redirect.closed) {
+      this.isRedirectBroken = true;
+      if (client.version === 3) client.push(encodeBrokenRedirect(redirect.id));
+    } else if (redirect.version === 3 || redirect.subscriber.active) {
+      client.scheduleFlush(); // Connections are flushed in this order, so a reply leaves before its invalidation.
+      const mayLearn = keys?.every((key) => mayRead(redirect, key)) === true;
+      redirect.push(encodeInvalidation(mayLearn ? keys : null, redirect.version));
+    }
+  }
+}
+
+type NamedKey = Pick<KeyChange, 'key' | 'keyspace'>;
+
+export function mayRead({ principal }: TrackingClient, { key, keyspace }: NamedKey): boolean {
+  return principal.unlimited || principal.mayUse('read', keyspace, key);
+}
+
+const out = new ReplyWriter();
+
+function encodeInvalidation(keys: readonly NamedKey[] | null, version: RespVersion): Uint8Array {
+  const head = version === 3 ? ['invalidate'] : ['message', CHANNEL];
+  out.version = version;
+  out.push(head.length + 1);
+  for (const word of head) out.byteString(word);
+  if (keys === null) out.nil();
+  else out.array(keys.length);
+  for (const { key } of keys ?? []) out.byteString(key);
+  return out.takeCopy();
+}
+
+function encodeBrokenRedirect(id: number): Uint8Array {
+  out.version = 3;
+  out.push(2);
+  out.byteString('tracking-redir-broken');
+  out.integer(id);
+  return out.takeCopy();
+}

@@ -1,0 +1,95 @@
+import type { Scheduler } from '../../../base/scheduler.js';
+import { Shares } from '../../../base/shares.js';
+import type { Router } from '../../../replica/router.js';
+import { TRACKING_TICK_MS } from '../../../replica/routing/freshness.js';
+import {
+  Invalidations,
+  type InvalidationHost,
+  type InvalidationSink,
+  type KeyChange,
+} from '../../../replica/streams/invalidation/invalidations.js';
+import { Broadcasts } from './broadcasts.js';
+import { KeyTable } from './key-table.js';
+import { RecentChanges } from './recent-changes.js';
+import { Tracker, type TrackerHost, type TrackingClient } from './tracker.js';
+
+interface Host extends InvalidationHost {
+  readonly router: Router;
+  readonly scheduler: Scheduler;
+  readonly keepAlive: () => void;
+  readonly limits: { readonly trackingBytes: number };
+}
+
+/** Client tracking at one replica (DESIGN.md in replica/streams/invalidation). It exists only while a client tracks. */
+export class Tracking implements InvalidationSink, TrackerHost {
+  readonly table = new KeyTable<Tracker>();
+  readonly tableBytesMax: number;
+  readonly broadcasts: Broadcasts;
+  readonly recent = new RecentChanges();
+  readonly keepAlive: () => void;
+  readonly #trackers = new Map<TrackingClient, Tracker>();
+  readonly #prefixMemory: Shares;
+  readonly #invalidations: Invalidations;
+  readonly #stopTicks: () => void;
+
+  /** `onIdle` is called at a tick without any tracker. */
+  constructor(host: Host, onIdle: () => void) {
+    this.tableBytesMax = host.limits.trackingBytes;
+    this.keepAlive = host.keepAlive;
+    this.broadcasts = new Broadcasts((task) => host.router.atTurnEnd(task), host.keepAlive);
+    this.#prefixMemory = new Shares(host.limits.trackingBytes / 4);
+    this.#invalidations = new Invalidations(host, this);
+    this.#stopTicks = host.scheduler.every(TRACKING_TICK_MS, () => (this.#trackers.size > 0 ? this.#tick() : onIdle()));
+  }
+
+  trackerOf(client: TrackingClient): Tracker | undefined {
+    return this.#trackers.get(client);
+  }
+
+  /** Returns the client's tracker, which is off if it is new. Its prefixes are charged to `user`. */
+  open(client: TrackingClient, user: string): Tracker {
+    const tracker = this.#trackers.get(client) ?? new Tracker(client, this, this.#prefixMemory.open(user));
+    this.#trackers.set(client, tracker);
+    return tracker;
+  }
+
+  forget(client: TrackingClient): void {
+    this.#trackers.get(client)?.close();
+    this.#trackers.delete(client);
+  }
+
+  onChange(change: KeyChange): void {
+    this.recent.onChange(change.key);
+    for (const tracker of this.table.ownersOf(change.key)) tracker.onChange(change);
+    this.broadcasts.onChange(change);
+  }
+
+  onFlush(keyspace: string): void {
+    this.onGap(keyspace, true);
+    this.recent.flushedAt = this.recent.now;
+  }
+
+  onGap(keyspace: string, isFlush = false): void {
+    this.recent.onGap(keyspace);
+    for (const tracker of this.#trackers.values()) tracker.onGap(keyspace, isFlush);
+  }
+
+  /** Redis announces even the flush of an empty database, which no feed reports. */
+  onFlushAnswered(keyspace: string, startedAt: number): void {
+    this.#invalidations.report();
+    if (this.recent.flushedAt <= startedAt) this.onFlush(keyspace);
+  }
+
+  #tick(): void {
+    this.#invalidations.tick();
+    for (const [client, tracker] of this.#trackers) {
+      tracker.own.tick();
+      if (tracker.isIdle) this.forget(client);
+    }
+  }
+
+  close(): void {
+    this.#stopTicks();
+    this.#invalidations.close();
+  }
+}

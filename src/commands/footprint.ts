@@ -1,0 +1,69 @@
+/**
+ * The footprint of a request: the keys that its read-only commands have named, and whether it has written. Client
+ * tracking needs it from the replica that has run the request, so it travels as one more reply.
+ */
+import { latin1ToBytes } from '../../native-like/bytes/index.js';
+import type { KeyString } from '../kv/types.js';
+import { stringOf } from './arguments.js';
+import { calledCommand } from './container.js';
+import { keysOf } from './table.js';
+import type { CallSpec, Reply } from './types.js';
+
+/** The size beyond which the keys are not listed. Each counts KEY_BYTES besides its name. */
+const LISTED_BYTES_MAX = 1024 * 1024;
+const KEY_BYTES = 16;
+/** Tells a footprint from the plain reply of a release that ignores `CallRequest.wantsFootprint`. */
+const MARK = '\nfootprint';
+
+export interface Footprint {
+  readonly hasWritten: boolean;
+  /** The keys whose last use was a read; null if they are unknown. */
+  readonly read: readonly KeyString[] | null;
+  /** The keys that were written after a read. */
+  readonly overwritten: readonly KeyString[];
+}
+
+/** The keys of a read-only command; none for any other. */
+export function keysReadBy(spec: CallSpec, args: readonly Uint8Array[]): readonly KeyString[] {
+  return calledCommand(spec, args)?.flags.includes('readonly') === true ? keysOf(spec, args) : [];
+}
+
+export class FootprintRecorder {
+  readonly #read = new Set<KeyString>();
+  readonly #overwritten = new Set<KeyString>();
+  #bytes = 0;
+
+  onCall(spec: CallSpec, args: readonly Uint8Array[]): void {
+    for (const key of keysReadBy(spec, args)) {
+      if (this.#bytes > LISTED_BYTES_MAX) return;
+      if (this.#read.size < this.#read.add(key).size) this.#bytes += KEY_BYTES + key.length;
+    }
+  }
+
+  /** Notes a call that has written. Of its keys, those outside `changes` are only its sources. */
+  onWritten(spec: CallSpec, args: readonly Uint8Array[], changes: ReadonlyMap<KeyString, unknown>): void {
+    if (this.#read.size === 0) return;
+    for (const key of keysOf(spec, args)) if (changes.has(key) && this.#read.delete(key)) this.#overwritten.add(key);
+  }
+
+  reply(hasWritten: boolean): Reply {
+    const lists = this.#bytes > LISTED_BYTES_MAX ? [] : [this.#read, this.#overwritten];
+    return [
+      { status: MARK },
+      Number(hasWritten),
+      ...lists.map((keys) => Array.from(keys, (key) => latin1ToBytes(key))),
+    ];
+  }
+}
+
+/** Decodes `FootprintRecorder.reply`; null for any other reply. */
+export function footprintIn(reply: unknown): Footprint | null {
+  if (!Array.isArray(reply)) return null;
+  const [mark, hasWritten, read, overwritten] = reply as readonly unknown[];
+  if ((mark as { readonly status?: unknown } | null | undefined)?.status !== MARK) return null;
+  return { hasWritten: hasWritten === 1, read: keysIn(read), overwritten: keysIn(overwritten) ?? [] };
+}
+
+function keysIn(list: unknown): KeyString[] | null {
+  return Array.isArray(list) && list.every((key) => key instanceof Uint8Array) ? list.map(stringOf) : null;
+}
