@@ -1,46 +1,56 @@
-import { createReadStream, createWriteStream, mkdtempSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
+import { randomUUID } from 'node:crypto';
+import { open, unlink, writeFile, type FileHandle } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { pipeline } from 'node:stream/promises';
 import { KvorumError, toKvorumError } from '../../base/errors/error.js';
-import { temporary } from './temporary.js';
 
 export type Chunks = AsyncIterable<Uint8Array>;
 
-/** Receives responses into temporary files until their turn comes, because replicas and proxies close idle connections. */
+/**
+ * Receives responses into temporary files until their turn comes, because replicas and proxies close idle connections.
+ * The files are unlinked, so that not even a killed command leaves data behind.
+ */
 export class Spool {
-  readonly remove: () => void;
   readonly #directory: string;
-  #files = 0;
+  readonly #files: Promise<FileHandle>[] = [];
 
-  constructor(parent: string) {
-    try {
-      this.#directory = mkdtempSync(join(parent, '.kvorum-spool-'));
-    } catch (error) {
-      throw unwritable(parent, error);
-    }
-    this.remove = temporary(this.#directory);
+  constructor(directory: string) {
+    this.#directory = directory;
   }
 
   /** Starts to receive `chunks`. The result can be read once, and throws any error of the transfer. */
   add(chunks: Chunks): Chunks {
-    const path = join(this.#directory, String(this.#files++));
-    const received = pipeline(chunks, createWriteStream(path)).catch((error: unknown) => {
-      const { syscall } = error as NodeJS.ErrnoException;
-      throw syscall === 'open' || syscall === 'write' ? unwritable(this.#directory, error) : error;
-    });
-    received.catch(() => undefined);
-    return replay(path, received);
+    const file = this.#receive(chunks);
+    file.catch(() => undefined);
+    this.#files.push(file);
+    return replay(file);
+  }
+
+  /** Frees the files, each once its response has ended. */
+  remove(): void {
+    for (const file of this.#files) file.then((handle) => handle.close()).catch(() => undefined);
+  }
+
+  async #receive(chunks: Chunks): Promise<FileHandle> {
+    const directory = this.#directory;
+    const path = join(directory, `.kvorum-spool-${randomUUID()}`);
+    let file: FileHandle | undefined;
+    try {
+      file = await open(path, 'wx+', 0o600);
+      await unlink(path);
+      await writeFile(file, chunks);
+      return file;
+    } catch (cause) {
+      await file?.close();
+      const { syscall } = cause as NodeJS.ErrnoException;
+      if (syscall !== 'open' && syscall !== 'write') throw cause;
+      const where = directory === tmpdir() ? `${directory} (set TMPDIR for another)` : directory;
+      const detail = `Keyspaces that use MOVE need temporary room for their uncompressed data in ${where}`;
+      throw new KvorumError('file_unusable', `${detail}: ${toKvorumError(cause).message}`, { cause });
+    }
   }
 }
 
-async function* replay(path: string, received: Promise<void>): Chunks {
-  await received;
-  yield* createReadStream(path);
-  await rm(path);
-}
-
-function unwritable(directory: string, cause: unknown): KvorumError {
-  const detail = `Temporary files cannot be written in ${directory}: ${toKvorumError(cause).message}`;
-  return new KvorumError('usage', detail, { cause });
+async function* replay(file: Promise<FileHandle>): Chunks {
+  yield* (await file).createReadStream({ start: 0 });
 }
