@@ -77,6 +77,7 @@ export interface MonitorHost extends ShardedServer {
   readonly host: string;
   readonly port: number;
   clients(): Iterable<MonitoredClient>;
+  warn(event: string, fields: Readonly<Record<string, unknown>>): void;
 }
 
 export interface MonitorOptions {
@@ -235,6 +236,8 @@ export class SentinelMonitor {
       return { instance: last, downSinceMs: this.#options.clock.monotonicMs(), hasDisconnected: false };
     }
     if (before.hasDisconnected || this.#isElecting(before)) return before;
+    const detail = `No leader for ${this.downAfterMs} ms: the clients are to ask the sentinels again`;
+    this.#host.warn('clients_disconnected', { keyspace: keyspace.name, detail });
     this.#disconnectClients(keyspace);
     return { ...before, hasDisconnected: true };
   }
