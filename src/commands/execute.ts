@@ -245,7 +245,7 @@ export function admitArguments(tx: Transaction, spec: CallSpec, args: readonly U
 
 function run(tx: StagedTransaction, spec: CallSpec, call: CallRequest, { footprint }: Extras): Reply {
   const { args } = call;
-  footprint?.onCall(spec, args);
+  footprint?.onCall(spec, args, tx.changes);
   const refusal = admitArguments(tx, spec, args);
   if (refusal !== null) return refusal;
   const { writeCount } = tx;

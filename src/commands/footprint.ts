@@ -17,9 +17,9 @@ const MARK = '\nfootprint';
 
 export interface Footprint {
   readonly hasWritten: boolean;
-  /** The keys whose last use was a read; null if they are unknown. */
+  /** The keys whose last use may have been a read; null if they are unknown. */
   readonly read: readonly KeyString[] | null;
-  /** The keys that were written after a read. */
+  /** The keys that may have been written after a read. */
   readonly overwritten: readonly KeyString[];
 }
 
@@ -29,25 +29,33 @@ export function keysReadBy(spec: CallSpec, args: readonly Uint8Array[]): readonl
 }
 
 export class FootprintRecorder {
-  readonly #read = new Set<KeyString>();
+  /** True for a key that the request had changed before it read it. */
+  readonly #read = new Map<KeyString, boolean>();
   readonly #overwritten = new Set<KeyString>();
   #bytes = 0;
 
-  onCall(spec: CallSpec, args: readonly Uint8Array[]): void {
+  onCall(spec: CallSpec, args: readonly Uint8Array[], changes?: ReadonlyMap<KeyString, unknown>): void {
     for (const key of keysReadBy(spec, args)) {
       if (this.#bytes > LISTED_BYTES_MAX) return;
-      if (this.#read.size < this.#read.add(key).size) this.#bytes += KEY_BYTES + key.length;
+      if (this.#read.size < this.#read.set(key, changes?.has(key) === true).size) this.#bytes += KEY_BYTES + key.length;
     }
   }
 
   /** Notes a call that has written. Of its keys, those outside `changes` are only its sources. */
   onWritten(spec: CallSpec, args: readonly Uint8Array[], changes: ReadonlyMap<KeyString, unknown>): void {
     if (this.#read.size === 0) return;
-    for (const key of keysOf(spec, args)) if (changes.has(key) && this.#read.delete(key)) this.#overwritten.add(key);
+    const keys = keysOf(spec, args);
+    for (const key of keys) {
+      const wasChanged = this.#read.get(key);
+      if (wasChanged === undefined || !changes.has(key)) continue;
+      this.#overwritten.add(key);
+      // An earlier change hides whether the key is only a source here, so it counts as both.
+      if (!wasChanged || keys.length === 1) this.#read.delete(key);
+    }
   }
 
   reply(hasWritten: boolean): Reply {
-    const lists = this.#bytes > LISTED_BYTES_MAX ? [] : [this.#read, this.#overwritten];
+    const lists = this.#bytes > LISTED_BYTES_MAX ? [] : [this.#read.keys(), this.#overwritten];
     return [
       { status: MARK },
       Number(hasWritten),

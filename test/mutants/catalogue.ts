@@ -23,6 +23,7 @@ import { SAFEGUARD_MUTANTS } from './catalogue/safeguards.js';
 import { SEMISYNC_MUTANTS } from './catalogue/semisync.js';
 import { SPLIT_MUTANTS } from './catalogue/splits.js';
 import { STATE_MUTANTS } from './catalogue/state.js';
+import { TRACKING_PROTOCOL_MUTANTS } from './catalogue/tracking-protocol.js';
 import { TRANSFER_MUTANTS } from './catalogue/transfer.js';
 import { UPGRADE_MUTANTS } from './catalogue/upgrades.js';
 import { CACHE_MUTANTS } from './catalogue/caches.js';
@@ -51,6 +52,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...REDIS_MUTANTS,
   ...LIGHT_MUTANTS,
   ...CACHE_MUTANTS,
+  ...TRACKING_PROTOCOL_MUTANTS,
   ...TRANSFER_MUTANTS,
   ...PRIVATE_STATE_MUTANTS,
   ...DISK_MUTANTS,

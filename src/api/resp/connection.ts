@@ -124,8 +124,6 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   /** The number of `holdReplies` in progress. */
   #holds = 0;
   #isHeapCounted = false;
-  /** Pushed messages are piling up in the socket, so the limits of a subscriber apply. */
-  #getsPushes = false;
   /** The time spent in commands since the last flush. */
   #busyMs = 0;
   #database = 0;
@@ -505,9 +503,10 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     if (this.#closed || this.closing) return;
     const { replies } = this;
     // One message may match thousands of the client's patterns, all in one turn.
-    if (replies.unsentBytes > this.server.limits.pushBytes) return this.#cutOff(replies.unsentBytes);
+    if (Math.min(replies.unsentBytes, this.#pushLimit.messageBytes) > this.server.limits.pushBytes)
+      return this.#cutOff(replies.unsentBytes);
     replies.push(bytes);
-    this.#getsPushes ||= replies.socketBytes > 0;
+    this.#pushLimit.messageBytes += bytes.length;
     this.scheduleFlush();
     if (replies.unsentBytes > PUSH_COUNTED_BYTES) this.#countBuffers();
   }
@@ -561,6 +560,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     if (this.#closed) return;
     const nowMs = this.server.clock.monotonicMs();
     this.replies.socketBytes = this.#socket.writableLength;
+    this.#onDrained();
     this.#busyMs = 0;
     this.#data.reads.serveWaiting();
     if (this.#stalled || this.#scanner.refusal !== null) this.#process(nowMs);
@@ -603,13 +603,18 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
       if (replies.socketBytes === 0) replies.out.giveBack();
       else replies.out.forget();
     } while (replies.ready && !replies.blocked);
+    this.#onDrained();
     const { outputBytes } = this.server.limits;
+    // A tracking client may be receiving a large reply, so only its messages count.
+    const pushedBytes = this.subscriber.active || this.monitoring ? replies.socketBytes : this.#pushLimit.messageBytes;
     const exceeded =
       replies.socketBytes > outputBytes ||
-      ((this.subscriber.active || this.monitoring || this.#getsPushes) &&
-        this.#pushLimit.isExceeded(replies.socketBytes, this.server.clock.monotonicMs()));
-    if (replies.socketBytes === 0) this.#getsPushes = false;
+      (pushedBytes > 0 && this.#pushLimit.isExceeded(pushedBytes, this.server.clock.monotonicMs()));
     if (exceeded) this.#cutOff(replies.socketBytes);
+  }
+
+  #onDrained(): void {
+    this.#pushLimit.onDrained(this.replies.socketBytes + this.replies.unsentBytes);
   }
 
   #cutOff(unsentBytes: number): void {

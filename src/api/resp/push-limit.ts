@@ -7,14 +7,22 @@ export interface PushLimits {
   readonly pushSoftMs: number;
 }
 
-/** Detects a subscriber that reads too slowly, whose unsent messages would fill the memory. */
+/** Detects a subscriber or tracking client that reads too slowly, whose unsent messages would fill the memory. */
 export class PushLimit {
+  /** An upper bound of the unsent bytes that are messages, not replies. */
+  messageBytes = 0;
   readonly #limits: PushLimits;
   /** The time since which the soft limit has been exceeded. */
   #overSinceMs: number | null = null;
 
   constructor(limits: PushLimits) {
     this.#limits = limits;
+  }
+
+  /** Notes how many bytes of both kinds are still unsent. */
+  onDrained(unsentBytes: number): void {
+    this.messageBytes = Math.min(this.messageBytes, unsentBytes);
+    if (unsentBytes <= this.#limits.pushSoftBytes) this.#overSinceMs = null;
   }
 
   isExceeded(unsentBytes: number, nowMs: number): boolean {

@@ -38,6 +38,8 @@ export class Settings {
   slowLogMax = 128;
   /** The threshold of the latency monitor; 0 disables it. */
   latencyThresholdMs = 0;
+  /** The most key names in the table of client tracking; 0 leaves only its bound in bytes. */
+  trackedKeysMax = 1_000_000;
   /** The flags of notify-keyspace-events, as `eventFlags` returns them. */
   notifyKeyspaceEvents = '';
   /** The bound of each database without one of its own. 0 disables it, and null means that it was never set. */

@@ -69,7 +69,7 @@ export const CACHE_MUTANTS: readonly Mutant[] = [
     name: 'script-passes-bound',
     title: 'a script adds data to a full keyspace with boundScripts',
     by: ['cache-bounded'],
-    edits: [{ file: 'src/commands/execute.js', find: 'host.full = full;', replace: '' }],
+    edits: [{ file: 'src/commands/execute.js', find: 'host.full = extras.full;', replace: '' }],
   },
   {
     ...BOUNDS,

@@ -235,9 +235,7 @@ function stats(client: Client): Fields {
     ['pubsub_patterns', subscriptions.size('pattern')],
     ['pubsubshard_channels', subscriptions.size('shard')],
     ['migrate_cached_sockets', 0],
-    ['tracking_total_keys', client.server.tracking?.table.keys ?? 0],
-    ['tracking_total_items', client.server.tracking?.table.items ?? 0],
-    ['tracking_total_prefixes', client.server.tracking?.broadcasts.size ?? 0],
+    ...trackingTotals(client),
     ['total_error_replies', counted.errorReplies],
     ['client_query_buffer_limit_disconnections', counted.queryBufferDisconnections],
     ['client_output_buffer_limit_disconnections', counted.outputBufferDisconnections],
@@ -376,3 +374,13 @@ export const INFO: RespCommand = {
   summary: 'Get information and statistics about the server',
   run: info,
 };
+
+/** A count of distinct names tells whether another client tracks a guessed name, so it needs the right to read all keys. */
+function trackingTotals({ principal, server: { databases, tracking } }: Client): Fields {
+  if (databases.some((each) => each !== undefined && !principal.mayUseAll('read', each.name))) return [];
+  return [
+    ['tracking_total_keys', tracking?.table.keys ?? 0],
+    ['tracking_total_items', tracking?.table.items ?? 0],
+    ['tracking_total_prefixes', tracking?.broadcasts.size ?? 0],
+  ];
+}

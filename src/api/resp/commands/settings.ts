@@ -138,7 +138,11 @@ function tune(name: string, before: string): readonly Setting[] {
   return hadZiplist ? [setting, { ...setting, name: name.replace('listpack', 'ziplist') }] : [setting];
 }
 
-function integer(name: string, field: 'slowerThanMicros' | 'slowLogMax' | 'latencyThresholdMs', min: bigint): Setting {
+function integer(
+  name: string,
+  field: 'slowerThanMicros' | 'slowLogMax' | 'latencyThresholdMs' | 'trackedKeysMax',
+  min: bigint,
+): Setting {
   return {
     name,
     value: ({ server }) => String(server.settings[field]),
@@ -204,6 +208,7 @@ export const SETTINGS: ReadonlyMap<string, Setting> = new Map(
     integer('slowlog-log-slower-than', 'slowerThanMicros', -1n),
     integer('slowlog-max-len', 'slowLogMax', 0n),
     integer('latency-monitor-threshold', 'latencyThresholdMs', 0n),
+    integer('tracking-table-max-keys', 'trackedKeysMax', 0n),
     MAX_MEMORY,
     MAX_MEMORY_POLICY,
     LUA_NUMBER_FORMAT,

@@ -7,7 +7,7 @@ import type { Request } from '../request.js';
 import type { Tracker, TrackingOptions } from '../tracking/tracker.js';
 import { cString, type Subcommand } from './subcommands.js';
 
-/** The prefixes of a connection are compared in pairs, and each change costs a lookup for every length. */
+/** Each change costs a lookup for every length of a prefix. */
 const PREFIXES = { countMax: 1024, bytesMax: 1024 } as const;
 const SWITCHES = ['bcast', 'optin', 'optout', 'noloop'] as const;
 const OFF_FIRST = 'before disabling tracking for this client, and then re-enabling it with a different mode.';
@@ -46,16 +46,29 @@ function modeError({ prefixes, switches }: Asked, before: TrackingOptions['mode'
   if (before !== undefined && isBroadcast !== (before === 'bcast'))
     return `ERR You can't switch BCAST mode on/off ${OFF_FIRST}`;
   if (isBroadcast && (optsIn || optsOut)) return 'ERR OPTIN and OPTOUT are not compatible with BCAST';
-  if (optsIn && optsOut) return "ERR You can't use both OPTIN and OPTOUT";
+  if (optsIn && optsOut) return "ERR You can't specify both OPTIN mode and OPTOUT mode";
   const isReversed = (optsIn && before === 'optout') || (optsOut && before === 'optin');
   return isReversed ? `ERR You can't switch OPTIN/OPTOUT mode ${OFF_FIRST}` : null;
+}
+
+/** The prefixes that overlap another. Comparing all pairs of long ones would stall the replica. */
+function overlappingOf(prefixes: readonly string[]): Set<string> {
+  const overlapping = new Set<string>();
+  let shortest: string | null = null;
+  for (const prefix of prefixes.toSorted()) {
+    if (shortest !== null && prefix.startsWith(shortest)) overlapping.add(shortest).add(prefix);
+    else shortest = prefix;
+  }
+  return overlapping;
 }
 
 function prefixError(given: readonly string[], existing: readonly string[]): string | null {
   const { bytesMax, countMax } = PREFIXES;
   if (given.length + existing.length > countMax || given.some(({ length }) => length > bytesMax))
     return `ERR A client tracks at most ${countMax} prefixes of at most ${bytesMax} bytes`;
+  const overlapping = overlappingOf([...given, ...existing]);
   for (const [at, prefix] of given.entries()) {
+    if (!overlapping.has(prefix)) continue;
     const overlaps = (other: string): boolean => other.startsWith(prefix) || prefix.startsWith(other);
     const old = existing.find(overlaps);
     const other = old ?? given.slice(at + 1).find(overlaps);

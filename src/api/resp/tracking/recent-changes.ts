@@ -14,24 +14,30 @@ export class RecentChanges {
   flushedAt = 0;
   readonly #changedAt = new Float64Array(BUCKETS);
   readonly #gapAt = new Map<string, number>();
+  readonly #seed: number;
 
-  onChange(key: KeyString): void {
-    this.#changedAt[bucketOf(key)] = ++this.now;
+  /** With a known `seed`, a user could watch a foreign key through a colliding one. */
+  constructor(seed: number) {
+    this.#seed = seed;
+  }
+
+  onChange(keyspace: string, key: KeyString): void {
+    this.#changedAt[this.#bucketOf(keyspace, key)] = ++this.now;
   }
 
   onGap(keyspace: string): void {
     this.#gapAt.set(keyspace, ++this.now);
   }
 
-  hasChanged(key: KeyString, since: number): boolean {
-    return this.now > since && (this.#changedAt[bucketOf(key)] as number) > since;
+  hasChanged(keyspace: string, key: KeyString, since: number): boolean {
+    return this.now > since && (this.#changedAt[this.#bucketOf(keyspace, key)] as number) > since;
   }
 
   hasGap(keyspace: string, since: number): boolean {
     return (this.#gapAt.get(keyspace) ?? 0) > since;
   }
-}
 
-function bucketOf(key: KeyString): number {
-  return keyHash(key, 0) & (BUCKETS - 1);
+  #bucketOf(keyspace: string, key: KeyString): number {
+    return keyHash(key, keyHash(keyspace, this.#seed)) & (BUCKETS - 1);
+  }
 }

@@ -172,7 +172,12 @@ class TrackedRequest implements ReplyObserver {
     let count = 0;
     for (const key of keys) {
       if (!mayRead(this.#client, { keyspace, key })) return this.#tracker.invalidateAll();
-      this.#tracker.onRead(keyspace, key, slot, hasGap || (!isCurrent && recent.hasChanged(key, this.#startedAt)));
+      this.#tracker.onRead(
+        keyspace,
+        key,
+        slot,
+        hasGap || (!isCurrent && recent.hasChanged(keyspace, key, this.#startedAt)),
+      );
       if (++count % PROGRESS_ARGUMENTS === 0) keepAlive();
     }
   }

@@ -34,8 +34,8 @@ export interface TrackingOptions {
 export interface TrackerHost {
   readonly table: KeyTable<Tracker>;
   readonly broadcasts: Broadcasts;
-  readonly tableBytesMax: number;
   readonly keepAlive: () => void;
+  trimTable(): void;
 }
 
 /** The tracking state of one connection. As in Redis, its keys stay in the table while tracking is off. */
@@ -75,7 +75,7 @@ export class Tracker {
   }
 
   get isIdle(): boolean {
-    return this.options === null && this.requests === 0 && !this.#host.table.has(this);
+    return this.options === null && this.requests === 0;
   }
 
   /** Turns tracking on, or changes its options and adds prefixes. Returns the limit that the prefixes exceed, or null. */
@@ -109,7 +109,7 @@ export class Tracker {
 
   /** Enters a key whose reply has just been written. `isOutdated` means that it may have changed since it was read. */
   onRead(keyspace: string, key: KeyString, slot: number, isOutdated: boolean): void {
-    const { table, tableBytesMax } = this.#host;
+    const { table } = this.#host;
     if (this.options === null) return;
     if (this.options.mode === 'bcast') {
       if (isOutdated && [...this.prefixes].some((prefix) => key.startsWith(prefix))) this.#send([{ keyspace, key }]);
@@ -122,7 +122,7 @@ export class Tracker {
     }
     this.#keyspaces.add(keyspace);
     table.add(this, key, slot);
-    while (table.bytes > tableBytesMax) table.largest?.invalidateAll();
+    this.#host.trimTable();
   }
 
   onReadUnwritten(): void {

@@ -18,28 +18,35 @@ interface Host extends InvalidationHost {
   readonly scheduler: Scheduler;
   readonly keepAlive: () => void;
   readonly limits: { readonly trackingBytes: number };
+  readonly settings: { readonly trackedKeysMax: number };
 }
 
-/** Client tracking at one replica (DESIGN.md in replica/streams/invalidation). It exists only while a client tracks. */
+/** Client tracking at one replica (src/replica/streams/invalidation/DESIGN.md). It exists only while a client tracks. */
 export class Tracking implements InvalidationSink, TrackerHost {
   readonly table = new KeyTable<Tracker>();
-  readonly tableBytesMax: number;
   readonly broadcasts: Broadcasts;
-  readonly recent = new RecentChanges();
+  readonly recent: RecentChanges;
   readonly keepAlive: () => void;
+  readonly #host: Host;
   readonly #trackers = new Map<TrackingClient, Tracker>();
   readonly #prefixMemory: Shares;
   readonly #invalidations: Invalidations;
   readonly #stopTicks: () => void;
 
-  /** `onIdle` is called at a tick without any tracker. */
+  /** `onIdle` is called at a tick at which no client tracks. */
   constructor(host: Host, onIdle: () => void) {
-    this.tableBytesMax = host.limits.trackingBytes;
+    this.#host = host;
+    // No client knows the nanoseconds, and a simulation repeats them.
+    this.recent = new RecentChanges(((host.clock.monotonicMs() % 1000) * 1e6) >>> 0);
     this.keepAlive = host.keepAlive;
     this.broadcasts = new Broadcasts((task) => host.router.atTurnEnd(task), host.keepAlive);
     this.#prefixMemory = new Shares(host.limits.trackingBytes / 4);
     this.#invalidations = new Invalidations(host, this);
-    this.#stopTicks = host.scheduler.every(TRACKING_TICK_MS, () => (this.#trackers.size > 0 ? this.#tick() : onIdle()));
+    this.#stopTicks = host.scheduler.every(TRACKING_TICK_MS, () => (this.#isIdle ? onIdle() : this.#tick()));
+  }
+
+  get #isIdle(): boolean {
+    return [...this.#trackers.values()].every(({ isIdle }) => isIdle);
   }
 
   trackerOf(client: TrackingClient): Tracker | undefined {
@@ -58,8 +65,16 @@ export class Tracking implements InvalidationSink, TrackerHost {
     this.#trackers.delete(client);
   }
 
+  /** Makes the clients with the most keys drop their caches, until the table is within its bounds. */
+  trimTable(): void {
+    const { table } = this;
+    const { limits, settings } = this.#host;
+    const keysMax = settings.trackedKeysMax || Infinity;
+    while (table.bytes > limits.trackingBytes || table.keys > keysMax) table.largest?.invalidateAll();
+  }
+
   onChange(change: KeyChange): void {
-    this.recent.onChange(change.key);
+    this.recent.onChange(change.keyspace, change.key);
     for (const tracker of this.table.ownersOf(change.key)) tracker.onChange(change);
     this.broadcasts.onChange(change);
   }
@@ -82,9 +97,11 @@ export class Tracking implements InvalidationSink, TrackerHost {
 
   #tick(): void {
     this.#invalidations.tick();
+    this.trimTable();
     for (const [client, tracker] of this.#trackers) {
       tracker.own.tick();
-      if (tracker.isIdle) this.forget(client);
+      // A transaction may turn tracking on after its own message has closed the connection.
+      if (client.closed || (tracker.isIdle && !this.table.has(tracker))) this.forget(client);
     }
   }
 

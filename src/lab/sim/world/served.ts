@@ -42,7 +42,7 @@ export interface Served {
 
 const ignore = (): undefined => undefined;
 /** Simulated replicas keep no metrics, because the registry samples the real process. */
-const NO_METRICS = {
+export const NO_METRICS = {
   onScrape: ignore,
   countRefused: ignore,
   observeRequest: ignore,
