@@ -45,7 +45,7 @@ export interface RespLimits extends PushLimits, SubscriptionLimits {
   readonly commandHeapBytes: number;
   /** The heap limit for the queued commands and watched keys of all connections (base/shares.ts). */
   readonly transactionBytes: number;
-  /** The heap limit for tracked keys, beyond which the client with the most drops its cache. Prefixes get a quarter more. */
+  /** The heap limit for tracked keys, beyond which the client with the most loses its oldest. Prefixes get a quarter more. */
   readonly trackingBytes: number;
 }
 

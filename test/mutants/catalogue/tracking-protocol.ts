@@ -20,7 +20,7 @@ export const TRACKING_PROTOCOL_MUTANTS: readonly Mutant[] = [
     ...UNIT,
     name: 'noloop-owns-idle-call',
     title: 'a call that changes nothing hides the foreign write before it',
-    edits: [edit('api/resp/tracking/tracked-request', 'footprint?.hasWritten === true &&', '')],
+    edits: [edit('api/resp/tracking/tracked-request', 'footprint?.hasWritten === true &&', 'footprint !== null &&')],
   },
   {
     ...UNIT,
@@ -107,5 +107,11 @@ export const TRACKING_PROTOCOL_MUTANTS: readonly Mutant[] = [
     name: 'revoked-reply-stays-cached',
     title: 'a client keeps a reply that follows a revocation',
     edits: [edit('api/resp/tracking/tracked-request', '!mayRead(this.#client, { keyspace, key })', 'false')],
+  },
+  {
+    ...UNIT,
+    name: 'gap-names-no-keys',
+    title: 'a gap is a null, which leaves stale values in node-redis 5',
+    edits: [edit('api/resp/tracking/tracker', '#emptyCache(!isFlush)', '#emptyCache(false)')],
   },
 ];

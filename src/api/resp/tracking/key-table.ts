@@ -36,8 +36,13 @@ export class KeyTable<Owner extends object> {
     return owners === undefined ? NOBODY : owners instanceof Set ? owners : [owners];
   }
 
-  has(owner: Owner): boolean {
-    return this.#byOwner.has(owner);
+  countOf(owner: Owner): number {
+    return this.#byOwner.get(owner)?.slots.size ?? 0;
+  }
+
+  /** The keys of a client, oldest first. */
+  keysOf(owner: Owner): Iterable<KeyString> {
+    return this.#byOwner.get(owner)?.slots.keys() ?? NOBODY;
   }
 
   slotOf(owner: Owner, key: KeyString): number | undefined {

@@ -171,12 +171,12 @@ class TrackedRequest implements ReplyObserver {
     const hasGap = recent.hasGap(keyspace, this.#startedAt);
     let count = 0;
     for (const key of keys) {
-      if (!mayRead(this.#client, { keyspace, key })) return this.#tracker.invalidateAll();
+      const isRevoked = !mayRead(this.#client, { keyspace, key });
       this.#tracker.onRead(
         keyspace,
         key,
         slot,
-        hasGap || (!isCurrent && recent.hasChanged(keyspace, key, this.#startedAt)),
+        hasGap || isRevoked || (!isCurrent && recent.hasChanged(keyspace, key, this.#startedAt)),
       );
       if (++count % PROGRESS_ARGUMENTS === 0) keepAlive();
     }

@@ -13,6 +13,9 @@ import { OwnWrites } from './own-writes.js';
 const CHANNEL = '__redis__:invalidate';
 /** The heap of a prefix besides its text. */
 const PREFIX_BYTES = 400;
+const MESSAGE_KEYS_MAX = 256;
+/** The table does not record the database of a key. Only grants for all keyspaces cover this name. */
+const ANY_KEYSPACE = '';
 
 /** A connection that tracks, or to which invalidations are redirected. */
 export interface TrackingClient extends PushTarget {
@@ -55,12 +58,14 @@ export class Tracker {
   /** The keyspaces that the client has read since it was last told to drop everything. */
   readonly #keyspaces = new Set<string>();
   #grants: Principal['grants'];
+  #user: Principal['user'];
 
   constructor(client: TrackingClient, host: TrackerHost, prefixMemory: Share) {
     this.#client = client;
     this.#host = host;
     this.#prefixMemory = prefixMemory;
     this.#grants = client.principal.grants;
+    this.#user = client.principal.user;
   }
 
   /** Whether the client may cache what its next command reads. */
@@ -158,14 +163,37 @@ export class Tracker {
     this.own.forget();
     const { reads, readPrefixes } = this.#client.principal.rightsIn(keyspace);
     const mayCacheAny = (isFlush || this.options?.mode === 'bcast') && (reads || readPrefixes.length > 0);
-    if (mayCacheAny || this.#keyspaces.has(keyspace)) this.invalidateAll();
+    if (mayCacheAny || this.#keyspaces.has(keyspace)) this.#emptyCache(!isFlush);
   }
 
   /** A client is not told of the keys that it may no longer read, so it must drop them now. */
   onRightsChanged(): void {
-    const before = this.#grants;
+    const [before, user] = [this.#grants, this.#user];
+    this.#user = this.#client.principal.user;
     this.#grants = this.#client.principal.grants;
-    if (!isDeepStrictEqual(before, this.#grants)) this.invalidateAll();
+    if (!isDeepStrictEqual(before, this.#grants)) this.#emptyCache(user === this.#user);
+  }
+
+  /** Prefers names to a null, after which node-redis 5 still caches the replies that are under way. */
+  #emptyCache(mayName: boolean): void {
+    if (!mayName || this.options?.mode === 'bcast') return this.invalidateAll();
+    this.#keyspaces.clear();
+    this.invalidateOldest(1);
+  }
+
+  /** Invalidates a share of the client's keys by name. */
+  invalidateOldest(share: number): void {
+    const { keepAlive, table } = this.#host;
+    let left = Math.ceil(share * table.countOf(this));
+    const keys: NamedKey[] = [];
+    for (const key of table.keysOf(this)) {
+      table.delete(this, key);
+      keys.push({ keyspace: ANY_KEYSPACE, key });
+      if (--left > 0 && keys.length < MESSAGE_KEYS_MAX) continue;
+      this.#send(keys.splice(0));
+      keepAlive();
+      if (left === 0) return;
+    }
   }
 
   invalidateAll(): void {

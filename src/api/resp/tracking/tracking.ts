@@ -13,6 +13,9 @@ import { KeyTable } from './key-table.js';
 import { RecentChanges } from './recent-changes.js';
 import { Tracker, type TrackerHost, type TrackingClient } from './tracker.js';
 
+/** The share of a client's keys that is evicted at once, since finding that client and its oldest key takes linear time. */
+const EVICTED_SHARE = 1 / 16;
+
 interface Host extends InvalidationHost {
   readonly router: Router;
   readonly scheduler: Scheduler;
@@ -65,12 +68,12 @@ export class Tracking implements InvalidationSink, TrackerHost {
     this.#trackers.delete(client);
   }
 
-  /** Makes the clients with the most keys drop their caches, until the table is within its bounds. */
+  /** Invalidates old keys of the clients that have the most, until the table is within its bounds. */
   trimTable(): void {
     const { table } = this;
     const { limits, settings } = this.#host;
     const keysMax = settings.trackedKeysMax || Infinity;
-    while (table.bytes > limits.trackingBytes || table.keys > keysMax) table.largest?.invalidateAll();
+    while (table.bytes > limits.trackingBytes || table.keys > keysMax) table.largest?.invalidateOldest(EVICTED_SHARE);
   }
 
   onChange(change: KeyChange): void {
@@ -101,7 +104,7 @@ export class Tracking implements InvalidationSink, TrackerHost {
     for (const [client, tracker] of this.#trackers) {
       tracker.own.tick();
       // A transaction may turn tracking on after its own message has closed the connection.
-      if (client.closed || (tracker.isIdle && !this.table.has(tracker))) this.forget(client);
+      if (client.closed || (tracker.isIdle && this.table.countOf(tracker) === 0)) this.forget(client);
     }
   }
 

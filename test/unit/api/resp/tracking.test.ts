@@ -151,21 +151,31 @@ t.test('expiry and eviction invalidate, also under NOLOOP', async (t) => {
   t.equal(await client(), '+OK, !victim');
 });
 
-t.test('in a full table, the client with the most keys drops its cache', async (t) => {
+t.test('in a full table, the client with the most keys loses its oldest', async (t) => {
   const { open, sleep } = await start(t, { limits: { trackingBytes: 2100 } });
   const [small, large] = [await open(ON, 'GET k'), await open(ON, `EXISTS ${names('a', 9).join(' ')}`)];
-  t.strictSame([await small('GET l'), await large()], ['_', '!all']);
+  t.strictSame([await small('GET l'), await large()], ['_', '!a0']);
   t.equal(await large('CONFIG GET tracking-table-max-keys'), '%1 tracking-table-max-keys 1000000');
-  t.equal(await large('CONFIG SET tracking-table-max-keys 0', 'EXISTS a b c'), '+OK, :0');
-  large.socket.send('CONFIG SET tracking-table-max-keys 4');
+  t.equal(await large('CONFIG SET tracking-table-max-keys 0', 'EXISTS a8'), '+OK, :0');
+  large.socket.send('CONFIG SET tracking-table-max-keys 8');
   await sleep(1000);
-  t.equal(await large('SET k v'), '+OK, !all, +OK');
+  t.equal(await large('SET k v'), '+OK, !a1, !a2, +OK');
   t.equal(await small(), '!k');
   const long = 'k'.repeat(17_000);
   t.ok((await small(`EXISTS ${long}`)) === `:0, !${long}`, 'a very long name is not kept');
   const script = "for\ti=1,1100\tdo\tredis.call('EXISTS',string.rep('k',1000)..i)end";
   t.equal(await small(`EVAL_RO ${script} 0`), '_, !all', 'nor are the keys of a script that reads too many');
   t.match(await large('CLIENT TRACKING OFF', `${ON} BCAST PREFIX a PREFIX b PREFIX c`), /^\+OK, -.*tracked prefixes/);
+});
+
+t.test('a gap names the tracked keys, since node-redis 5 keeps the replies that accompany a null', async (t) => {
+  const { open, service } = await start(t);
+  const keys = names('k', 600);
+  const [client, all] = [await open(ON, `EXISTS ${keys.join(' ')}`), await open(`${ON} BCAST`)];
+  client.socket.send('MULTI', 'GET pending', 'EXEC');
+  service.tracking?.onGap('default');
+  t.equal((await client()).replaceAll(/(?<=\d), !/g, ' '), `+OK, +QUEUED, !${keys.join(' ')}, *1 _, !pending`);
+  t.strictSame([await all(), service.tracking?.table.bytes], ['!all', 0]);
 });
 
 t.test('prefixes are bounded, and must not overlap', async (t) => {
@@ -278,10 +288,10 @@ t.test('a user learns only of keys that it may read', async (t) => {
   t.equal(await app(), '');
   grant('new:');
   await root('MSET app:k v new:k v secret v');
-  t.strictSame([await app(), await all(), await changing()], ['!all', '!all, !new:k', '!all'], 'so does a revocation');
+  t.strictSame([await app(), await all(), await changing()], ['!app:k', '!all, !new:k', ''], 'so does a revocation');
 
   await app('MULTI', 'GET new:k');
   app.socket.send('EXEC');
   grant('app:');
-  t.equal(await app(), '!all, *1 v, !all', 'also behind a reply that was under way');
+  t.equal(await app(), '*1 v, !new:k', 'also behind a reply that was under way');
 });
