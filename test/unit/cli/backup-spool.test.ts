@@ -4,9 +4,10 @@ import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import t from 'tap';
 import { Spool } from '../../../src/cli/transfer/spool.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 t.test('spooled data has no name on disk, even while it arrives', async (t) => {
-  const directory = t.testdir();
+  const directory = testDirectory(t);
   const spool = new Spool(directory);
   async function* chunks(): AsyncGenerator<Buffer> {
     yield Buffer.from('one ');
@@ -18,7 +19,7 @@ t.test('spooled data has no name on disk, even while it arrives', async (t) => {
 });
 
 t.test('the reader gets the error of the transfer, or of the directory', async (t) => {
-  const directory = t.testdir();
+  const directory = testDirectory(t);
   const broken = new Readable({ read: () => void broken.destroy(new Error('reset')) });
   await t.rejects(text(new Spool(directory).add(broken)), { message: /^reset$/ });
   const missing = new Spool(join(directory, 'missing'));
