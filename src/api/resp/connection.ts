@@ -494,7 +494,10 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.#data.onWriteAnswered(token);
     if (this.#closed) return this.replies.releaseHeap(token);
     this.#data.reads.onSettled(token);
+    // rueidis caches through MULTI. It seeks another replica when its connection closes, but not when EXEC fails.
+    const isStranded = error.spec.resp === 'CLUSTERDOWN' && this.replies.slots.command(token)?.name === 'exec';
     this.replies.fail(token, error);
+    if (isStranded && !this.server.isStandalone && trackerOf(this)?.options) this.dismiss();
     this.scheduleFlush();
   }
 

@@ -40,6 +40,10 @@ export class KeyTable<Owner extends object> {
     return this.#byOwner.get(owner)?.slots.size ?? 0;
   }
 
+  bytesOf(owner: Owner): number {
+    return this.#byOwner.get(owner)?.bytes ?? 0;
+  }
+
   /** The keys of a client, oldest first. */
   keysOf(owner: Owner): Iterable<KeyString> {
     return this.#byOwner.get(owner)?.slots.keys() ?? NOBODY;

@@ -14,6 +14,8 @@ const CHANNEL = '__redis__:invalidate';
 /** The heap of a prefix besides its text. */
 const PREFIX_BYTES = 400;
 const MESSAGE_KEYS_MAX = 256;
+/** The most table bytes that are invalidated by name at once. More could stall the replica, or exceed the client's push limit. */
+const NAMED_BYTES_MAX = 16 * 1024 * 1024;
 /** The table does not record the database of a key. Only grants for all keyspaces cover this name. */
 const ANY_KEYSPACE = '';
 
@@ -177,6 +179,7 @@ export class Tracker {
   /** Prefers names to a null, after which node-redis 5 still caches the replies that are under way. */
   #emptyCache(mayName: boolean): void {
     if (!mayName || this.options?.mode === 'bcast') return this.invalidateAll();
+    if (this.#host.table.bytesOf(this) > NAMED_BYTES_MAX) return this.invalidateAll();
     this.#keyspaces.clear();
     this.invalidateOldest(1);
   }

@@ -176,6 +176,9 @@ t.test('a gap names the tracked keys, since node-redis 5 keeps the replies that 
   service.tracking?.onGap('default');
   t.equal((await client()).replaceAll(/(?<=\d), !/g, ' '), `+OK, +QUEUED, !${keys.join(' ')}, *1 _, !pending`);
   t.strictSame([await all(), service.tracking?.table.bytes], ['!all', 0]);
+  await client(`EXISTS ${names('k'.repeat(16_000), 1100).join(' ')}`);
+  service.tracking?.onGap('default');
+  t.ok((await client()) === '!all', 'unless they could exceed the push limit');
 });
 
 t.test('prefixes are bounded, and must not overlap', async (t) => {
