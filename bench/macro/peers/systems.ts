@@ -14,6 +14,8 @@ export interface RunningSystem {
   readonly httpPort?: number;
   /** The HTTP addresses of Kvorum's replicas; absent for other systems. */
   readonly nodes?: readonly string[];
+  /** The Redis ports of all replicas; absent for etcd. */
+  readonly redisPorts?: readonly number[];
   /** Finds the ports of the present leader; absent if the leader does not move. */
   leader?(): Promise<Pick<RunningSystem, 'port' | 'httpPort'>>;
   /** The ids of the system's processes. */
@@ -111,7 +113,14 @@ export function kvorum(processes: 1 | 3, { executable = EXECUTABLE, nodeFlags = 
         const [httpPort = 0, port = 0] = ports.slice((await kvorumLeader(ports)) * 3 + 1);
         return { port, httpPort };
       };
-      return { ...(await leader()), leader, nodes: replicas.map(({ http }) => `http://${http}`), ...running };
+      const redisPorts = ports.filter((_, at) => at % 3 === 2);
+      return {
+        ...(await leader()),
+        leader,
+        redisPorts,
+        nodes: replicas.map(({ http }) => `http://${http}`),
+        ...running,
+      };
     },
   };
 }
@@ -182,7 +191,7 @@ function redisServer(name: 'redis' | 'valkey'): Omit<SystemSpec, 'promise'> {
       const children = ports.map((each) => spawnRedis(program, folder, each, each === port ? null : port));
       for (const each of ports) await reachable(each);
       await redisReplicated(port);
-      return { port, ...processesOf(children) };
+      return { port, redisPorts: ports, ...processesOf(children) };
     },
   };
 }
