@@ -24,6 +24,7 @@ export const LONG_FILES: readonly string[] = [
   'cli/status',
   'cluster/applications',
   'cluster/backup',
+  'cluster/caching/faults',
   'cluster/client/failover',
   'cluster/databases',
   'cluster/dead-replicas',

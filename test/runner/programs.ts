@@ -13,9 +13,17 @@ const PACKAGES = {
   'ruby-sidekiq': 'command -v sidekiq',
 };
 
-/** A line that names the missing packages; empty if there are none. */
+const succeeds = (command: string): boolean => spawnSync('sh', ['-c', command]).status === 0;
+
+export const hasRueidis = (): boolean => succeeds('command -v rueidis-reader');
+
+/** The lines that name the missing programs; empty if there are none. */
 export function missingPrograms(): string {
-  const missing = Object.entries(PACKAGES).filter(([, command]) => spawnSync('sh', ['-c', command]).status !== 0);
-  if (missing.length === 0) return '';
-  return `# MISSING, so that tests will fail or be skipped: apt-get install ${missing.map(([name]) => name).join(' ')}\n`;
+  const packages = Object.entries(PACKAGES).flatMap(([name, command]) => (succeeds(command) ? [] : [name]));
+  return [
+    ...(packages.length === 0 ? [] : [`apt-get install ${packages.join(' ')}`]),
+    ...(hasRueidis() ? [] : ['rueidis-reader (see test/README.md)']),
+  ]
+    .map((missing) => `# MISSING, so that tests will fail or be skipped: ${missing}\n`)
+    .join('');
 }
