@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import type { Histogram } from 'node:perf_hooks';
+import type { RecordableHistogram } from 'node:perf_hooks';
 import { BasicClientSideCache, createClient } from 'redis';
 import { createPrng } from '../../../src/base/prng.js';
 import { createKeyChooser } from '../../../src/lab/workload/keys/chooser.js';
@@ -11,6 +11,7 @@ import type { Sample } from '../../../src/lab/workload/meter.js';
 
 export const CALLERS = 50;
 const KEYS = Array.from({ length: 10_000 }, (_, at) => `key:${at}`);
+const FILL_BATCH = 500;
 const WRITE_SHARE = 0.01;
 const VALUE_BYTES = 256;
 const INVALIDATION_MS_MAX = 30_000;
@@ -30,12 +31,12 @@ interface CachingClient {
 export interface MixSample extends Sample {
   readonly hitRate: number;
   /** The latencies of the writes. */
-  readonly latencies: Histogram;
+  readonly latencies: RecordableHistogram;
 }
 
 export interface DelaySample extends Sample {
   /** The times from sending a write until its invalidation arrives. */
-  readonly delays: Readonly<Record<'leader' | 'follower', Histogram>>;
+  readonly delays: Readonly<Record<'leader' | 'follower', RecordableHistogram>>;
 }
 
 export interface OpenLoad<T extends Sample> {
@@ -59,8 +60,11 @@ const randomValue = (): string => randomBytes((VALUE_BYTES * 3) / 4).toString('b
 export async function openMix(port: number, confirmation: string | undefined): Promise<OpenLoad<MixSample>> {
   const { cache, client } = await connectCaching(port);
   const writers = await Promise.all(Array.from({ length: CALLERS }, () => connect(port)));
-  for (let at = 0; at < KEYS.length; at += CALLERS)
-    await Promise.all(KEYS.slice(at, at + CALLERS).map((key) => client.set(key, randomValue())));
+  for (let at = 0; at < KEYS.length; at += FILL_BATCH) {
+    const keys = KEYS.slice(at, at + FILL_BATCH);
+    await Promise.all(keys.map((key) => client.set(key, randomValue())));
+    await Promise.all(keys.map((key) => client.get(key)));
+  }
   const prng = createPrng(1);
   const choose = createKeyChooser('zipfian', KEYS.length, 0);
 

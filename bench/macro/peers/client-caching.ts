@@ -30,31 +30,34 @@ async function measure<T extends Sample>(
   warmUp: Readonly<Record<'kvorum' | 'native', number>>,
   open: (system: System, leaderPort: number) => Promise<OpenLoad<T>>,
 ): Promise<Series<T>[]> {
-  const contenders: (Contender<T> & { readonly load: OpenLoad<T> })[] = [];
+  const loads = new Map<System, OpenLoad<T> & { readonly port: number }>();
+  /** The clients stay connected between runs, unless the leader has moved. */
+  const loadOf = async (system: System): Promise<OpenLoad<T>> => {
+    const { port } = (await system.leader?.()) ?? system;
+    const known = loads.get(system);
+    if (known?.port === port) return known;
+    const load = { ...(await open(system, port)), port };
+    known?.close();
+    loads.set(system, load);
+    return load;
+  };
+  const contenders = systems.map((system): Contender<T> => {
+    const { name, nodes, pids, protocol } = system;
+    return {
+      name,
+      pids,
+      warmUpOperations: protocol === 'kvorum' ? warmUp.kvorum : warmUp.native,
+      checkpoint: nodes && (() => writeCheckpoints(nodes)),
+      run: async (seconds) => {
+        const load = await loadOf(system);
+        return meter(processClock(pids), () => load.run(seconds));
+      },
+    };
+  });
   try {
-    for (const system of systems) {
-      const { name, nodes, pids, protocol } = system;
-      const leaderPort = async (): Promise<number> => ((await system.leader?.()) ?? system).port;
-      const port = await leaderPort();
-      const load = await open(system, port);
-      const run: Contender<T>['run'] = async (seconds) => {
-        const sample = await meter(processClock(pids), () => load.run(seconds));
-        if ((await leaderPort()) !== port) throw new Error(`The leader of ${name} has moved away from its clients`);
-        return sample;
-      };
-      const warmUpOperations = protocol === 'kvorum' ? warmUp.kvorum : warmUp.native;
-      contenders.push({
-        name,
-        pids,
-        load,
-        run,
-        warmUpOperations,
-        checkpoint: nodes && (() => writeCheckpoints(nodes)),
-      });
-    }
     return await alternate(contenders, await warm(contenders));
   } finally {
-    for (const { load } of contenders) load.close();
+    for (const load of loads.values()) load.close();
   }
 }
 
