@@ -54,8 +54,8 @@ export class CachedCluster {
     await this.#underLoad(this.cluster.ids, () => this.#at('n1').writer.splitKeyspace('default'));
   }
 
-  /** With `followsSlots`, any reader may be connected to the cut-off replica, and so may fail until the network heals. */
-  async cutOff(role: 'leader' | 'follower', followsSlots: boolean): Promise<void> {
+  /** The reader of the cut-off replica may fail until the network heals. The others must become current before that. */
+  async cutOff(role: 'leader' | 'follower'): Promise<void> {
     const { ids, network } = this.cluster;
     const leader = (await this.cluster.leader()).id;
     const [cut = ''] = role === 'leader' ? [leader] : this.#except(leader);
@@ -63,8 +63,8 @@ export class CachedCluster {
     try {
       await this.#write(this.#except(cut));
       const isNotStale = ({ value }: Read): boolean => value === null || value === String(this.#version);
-      await Promise.all(ids.map((id) => this.#until(`the end of stale reads at ${id}`, id, isNotStale)));
-      if (!followsSlots) await this.#untilCurrent(this.#except(cut));
+      await this.#until(`the end of stale reads at ${cut}`, cut, isNotStale);
+      await this.#untilCurrent(this.#except(cut));
     } finally {
       await network.heal();
     }

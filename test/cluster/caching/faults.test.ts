@@ -7,18 +7,18 @@ t.setTimeout(900_000);
 
 const RUEIDIS = { open: openRueidis, skip: !hasRueidis() && 'rueidis-reader is not on the PATH' };
 const LIBRARIES = [
-  { name: 'node-redis', open: openNodeRedis, skip: false, followsSlots: false },
-  { name: 'rueidis', ...RUEIDIS, followsSlots: false },
+  { name: 'node-redis', open: openNodeRedis, skip: false, redisStandalone: true },
+  { name: 'rueidis', ...RUEIDIS, redisStandalone: true },
   // rueidis becomes a cluster client wherever CLUSTER SLOTS is answered.
-  { name: 'rueidis as a cluster client', ...RUEIDIS, followsSlots: true },
+  { name: 'rueidis as a cluster client', ...RUEIDIS, redisStandalone: false },
 ];
 
-for (const { followsSlots, name, open, skip } of LIBRARIES) {
+for (const { name, open, redisStandalone, skip } of LIBRARIES) {
   t.test(`the caches of ${name} become current`, { skip, timeout: 300_000 }, async (t) => {
-    const cached = await CachedCluster.start(t, open, { settings: { api: { redisStandalone: !followsSlots } } });
+    const cached = await CachedCluster.start(t, open, { settings: { api: { redisStandalone } } });
     await t.resolves(cached.killLeader(), 'after a kill of the leader');
-    await t.resolves(cached.cutOff('follower', followsSlots), 'after a follower was cut off');
-    await t.resolves(cached.cutOff('leader', followsSlots), 'after the leader was cut off');
+    await t.resolves(cached.cutOff('follower'), 'after a follower was cut off');
+    await t.resolves(cached.cutOff('leader'), 'after the leader was cut off');
     await t.resolves(cached.split(), 'after a split');
   });
 }
