@@ -108,6 +108,16 @@ export function importing(actions: readonly Action[], setting: Setting = {}): Pl
   return directed(actions, { everyMs: 1000, ...setting, expected: 0, clients: 0, knobs, mixed });
 }
 
+/** A small cluster that repairs itself, whose only clients cache their reads. `copies` places the keyspace. */
+export function tracking(actions: readonly Action[], setting: Setting = {}, copies?: number): Plan {
+  const seeds = [1, 2, 3, 4, 5].map((at) => 10 * (setting.seed ?? 1) + at);
+  const clients = seeds.map((seed) => ({ kind: 'tracking' as const, seed, fromMs: 0, thinkMeanMs: 150 }));
+  const mixed = { isCreated: false, partitions: 1, clocksAheadMs: [], clients, ...(copies && { copies }) };
+  const timing = { tickMs: 25, heartbeatMs: 50, electionTimeoutMs: [200, 400] as const };
+  const knobs = { ...timing, repairs: true, leaseReads: false };
+  return directed(actions, { ...setting, expected: 0, clients: 0, knobs, mixed });
+}
+
 /** A small cluster with distant replicas, whose only clients stream commands without a pause. `copies` places the keyspace. */
 export function streaming(actions: readonly Action[], setting: Setting = {}, copies: number | null = 2): Plan {
   const seeds = [1, 2, 3, 4].map((at) => 10 * (setting.seed ?? 1) + at);

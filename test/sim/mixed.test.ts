@@ -18,6 +18,8 @@ for (const engine of SIMULATED_ENGINES) {
       const often = {
         sessionReads,
         keysExpired,
+ cachedCompared: statistics.mixed.cachedCompared,
+ cachedInvalidated: statistics.mixed.cachedInvalidated,
         ...(isOrdered && { watchEvents, watchesResumed, locksHeld, transfers, jobsPushed, collectionsCompared }),
         ...(isOrdered && { fieldsExpired: statistics.mixed.fieldsExpired }),
         ...(engine === 'raft' && { jobsPopped, jobsPoppedBlocking }),
@@ -46,6 +48,7 @@ for (const engine of SIMULATED_ENGINES) {
       const changes = { left: members.removed + members.replaced };
       return {
         ...above({ ...changes, crashes, cuts, drops, historiesRefused, moves, pauses, ...(isOrdered && ordered) }),
+        ...above({ cachedThroughFaults: mixed.cachedThroughFaults }),
         ...(isOrdered && {
           'enough worlds': current >= SHARE_WORLDS,
           ...above({ worldsImporting }, 2 / 3, current),

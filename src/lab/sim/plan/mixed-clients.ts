@@ -21,6 +21,7 @@ export const MIXED_CLIENT_KINDS = [
   'cache',
   'stream',
   'import',
+  'tracking',
 ] as const;
 export type MixedClientKind = (typeof MIXED_CLIENT_KINDS)[number];
 
@@ -34,6 +35,8 @@ export interface MixedClientPlan {
   readonly thinkMeanMs: number;
 }
 
+/** The keyspace that the `flush` client creates, so that other clients keep their keys. */
+export const FLUSHED_KEYSPACE = 'flushed';
 /** The keyspace that the `cache` client creates. */
 export const CACHE_KEYSPACE = 'cache';
 /** The keyspace that the `import` client creates. */

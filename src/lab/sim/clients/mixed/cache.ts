@@ -22,7 +22,7 @@ const POLICY_CHANCE = 0.03;
 const ADDING_SCRIPT = "return redis.call('SET', KEYS[1], ARGV[1], 'EX', ARGV[2])";
 const PARTITIONS = { first: 2, max: 4, splitChance: 0.05 } as const;
 /** Longer than any clock of a world is wrong, so that only eviction removes keys. */
-const TTL_SECONDS = String(100 * 365 * 86_400);
+export const TTL_SECONDS = String(100 * 365 * 86_400);
 /** The names per hash tag and type. They are few, so that writes meet victims. */
 const NAMES = 4;
 /** The persistent keys together fit the smallest partition. */

@@ -1,14 +1,12 @@
 import { isError } from '../../../../commands/replies.js';
 import type { SystemControl } from '../../../../replica/system-control.js';
 import { FlushCheck } from '../../checks/mixed/flush.js';
-import { flushedCopiesOf } from '../../plan/mixed-clients.js';
+import { FLUSHED_KEYSPACE, flushedCopiesOf } from '../../plan/mixed-clients.js';
 import { chance, pick } from '../../plan/random.js';
 import { COLLECTION_CALLS, COLLECTION_TYPES, padded, partsOf, type Words } from '../collection-calls.js';
 import { TAGS, type ClientParts, type MixedClient } from './client.js';
 import { isUnknown, reconnecting, type RedisConnection } from './redis.js';
 
-/** A keyspace of its own, so that no other client loses keys. */
-const KEYSPACE = 'flushed';
 const SPLIT_CHANCE = 0.1;
 const PARTITIONS_MAX = 4;
 /** The number of newest keys that a round reads. */
@@ -19,7 +17,7 @@ const ELEMENTS = ['a', 'b', 'c', 'd', 'e', 'f'].map((name) => padded(name, 900))
 /** Creates and splits a keyspace, and writes new keys to it, each once, while another connection flushes it. */
 export function flushClient(parts: ClientParts): MixedClient {
   const { cluster, connection, prng } = parts;
-  const [writer, flusher] = [reconnecting(parts, KEYSPACE), reconnecting(parts, KEYSPACE)];
+  const [writer, flusher] = [reconnecting(parts, FLUSHED_KEYSPACE), reconnecting(parts, FLUSHED_KEYSPACE)];
   const check = new FlushCheck();
   let position = 0;
 
@@ -55,7 +53,7 @@ export function flushClient(parts: ClientParts): MixedClient {
     for (const [at, key] of keys.entries()) check.read(key, begin, partsOf(replies[3 * at + 2])[0] === 1);
   };
   const partitions = (): number =>
-    Math.max(...cluster.replicas.map(({ served }) => served?.router.configOf(KEYSPACE)?.partitions ?? 0));
+    Math.max(...cluster.replicas.map(({ served }) => served?.router.configOf(FLUSHED_KEYSPACE)?.partitions ?? 0));
 
   return {
     async round() {
@@ -65,9 +63,9 @@ export function flushClient(parts: ClientParts): MixedClient {
           partitions: 2,
           ...(cluster.isPlaced && { replicationFactor: flushedCopiesOf(cluster) }),
         };
-        return operate((system) => system.create(KEYSPACE, options));
+        return operate((system) => system.create(FLUSHED_KEYSPACE, options));
       }
-      if (partitions() < PARTITIONS_MAX && chance(prng, SPLIT_CHANCE)) operate((system) => system.split(KEYSPACE));
+      if (partitions() < PARTITIONS_MAX && chance(prng, SPLIT_CHANCE)) operate((system) => system.split(FLUSHED_KEYSPACE));
       const [redis, other] = [await writer(), await flusher()];
       await Promise.all([write(redis), chance(prng, 0.3) && flush(other)]);
       await read(

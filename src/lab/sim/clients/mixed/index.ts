@@ -24,6 +24,7 @@ import { sessionClient } from './session.js';
 import { WatchClient } from './watch.js';
 import { CacheClient } from './cache.js';
 import { StreamClient } from './stream.js';
+import { TrackingClient } from './tracking.js';
 
 const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedClient>> = {
   session: sessionClient,
@@ -44,6 +45,7 @@ const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedCli
   fields: (parts) => new FieldsClient(parts),
   cache: (parts) => new CacheClient(parts),
   import: (parts) => new ImportClient(parts),
+  tracking: (parts) => new TrackingClient(parts),
   merging: mergingClient,
   leaderboard: (parts) => new LeaderboardClient(parts),
 };

@@ -6,7 +6,7 @@ import { chance, pick } from '../../plan/random.js';
 import { MIXED_KEYSPACE } from '../../world/options.js';
 import type { Served } from '../../world/served.js';
 import { Violation, type SimProcess } from '../../world/types.js';
-import type { Words } from '../collection-calls.js';
+import { partsOf, type Words } from '../collection-calls.js';
 import type { ClientParts } from './client.js';
 import { LACKS_COMMAND } from './front.js';
 import { pipe, SimSocket } from './redis-socket.js';
@@ -26,7 +26,7 @@ export function isUnknown(reply: Reply | undefined): boolean {
   return isError(reply) && reply.error.startsWith('UNKNOWN ');
 }
 
-/** Decodes the RESP2 reply at the start of `text`, and returns it with the rest. Null if it is incomplete. */
+/** Decodes the reply or push at the start of `text`, and returns it with the rest. Null if it is incomplete. */
 function decode(text: string): readonly [Reply, string] | null {
   const end = text.indexOf('\r\n');
   if (end < 0) return null;
@@ -34,12 +34,13 @@ function decode(text: string): readonly [Reply, string] | null {
   const size = Number(line);
   let rest = text.slice(end + 2);
   if (kind === '+' || kind === '-') return [kind === '+' ? { status: line } : { error: line }, rest];
-  if (!/^[:$*]-?\d+$/.test(kind + line)) throw new Violation('reply-framing', `a reply is ${text.slice(0, 80)}`);
+  if (kind === '_') return [null, rest];
+  if (!/^[:$*%>]-?\d+$/.test(kind + line)) throw new Violation('reply-framing', `a reply is ${text.slice(0, 80)}`);
   if (kind === ':' || size < 0) return [kind === ':' ? size : null, rest];
   if (kind === '$')
     return rest.length < size + 2 ? null : [Buffer.from(rest.slice(0, size), 'latin1'), rest.slice(size + 2)];
   const parts: Reply[] = [];
-  while (parts.length < size) {
+  while (parts.length < (kind === '%' ? 2 * size : size)) {
     const part = decode(rest);
     if (part === null) return null;
     parts.push(part[0]);
@@ -55,7 +56,7 @@ export function shown(reply: Reply | undefined): string {
   return typeof reply === 'object' && reply !== null ? Object.values(reply).join('') : String(reply);
 }
 
-/** A RESP2 connection to the Redis port of one replica. Any error that a valid command must not get is a Violation. */
+/** A connection to the Redis port of one replica. Any error that a valid command must not get is a Violation. */
 export class RedisConnection {
   readonly at: SimProcess;
   /** The run of the replica that accepted the connection. */
@@ -67,6 +68,10 @@ export class RedisConnection {
   error: string | null = null;
   /** Receives the published messages. */
   onMessage: (channel: string, text: string) => void = () => undefined;
+  /** Receives the invalidations of RESP3; null stands for all keys. */
+  onInvalidate: (keys: readonly string[] | null) => void = () => undefined;
+  /** Receives each reply in its order among the invalidations, which a promise would not keep. */
+  onReply: (reply: Reply) => void = () => undefined;
   readonly #parts: ClientParts;
   readonly #send: (bytes: Buffer | null) => void;
   readonly #waiting: ((reply: Reply) => void)[] = [];
@@ -189,10 +194,14 @@ export class RedisConnection {
     this.#received += chunk.toString('latin1');
     for (let next = decode(this.#received); next !== null; next = decode(this.#received)) {
       const [reply] = next;
+      const isPush = this.#received.startsWith('>');
       this.#received = next[1];
       const parts = Array.isArray(reply) ? (reply as readonly Reply[]).map(shown) : [];
       if (parts[0] === 'message' || parts[0] === 'pmessage') this.onMessage(parts[1] ?? '', parts.at(-1) ?? '');
-      else if (this.#waiting.length > 0) this.#waiting.shift()?.(reply);
+      else if (isPush) {
+const [, keys] = partsOf(reply);
+this.onInvalidate(keys === null ? null : partsOf(keys).map(shown));
+} else if (this.#waiting.length > 0) {this.onReply(reply); this.#waiting.shift()?.(reply);}
       else throw new Violation('reply-framing', `${this.at.id} sends ${shown(reply)}, which answers no command`);
     }
   }

@@ -59,6 +59,11 @@ export interface MixedStatistics {
   leaderboardWrites: number;
   leaderboardReads: number;
   leaderboardsFenced: number;
+  /** The values in clients' caches that were invalidated by name. */
+  cachedInvalidated: number;
+  /** The cached values that proved current: those read before the cluster had converged, and those read afterwards. */
+  cachedThroughFaults: number;
+  cachedCompared: number;
 }
 
 export function createMixedStatistics(): MixedStatistics {
@@ -105,5 +110,8 @@ export function createMixedStatistics(): MixedStatistics {
     leaderboardWrites: 0,
     leaderboardReads: 0,
     leaderboardsFenced: 0,
+ cachedInvalidated: 0,
+cachedThroughFaults: 0,
+cachedCompared: 0,
   };
 }

@@ -10,7 +10,7 @@ import { CopyChecks } from '../../checks/placed/copies.js';
 import { MemberChecks } from '../../checks/placed/members.js';
 import { RepairChecks } from '../../checks/placed/repairs.js';
 import { VersionChecks } from '../../checks/placed/versions.js';
-import { CACHE_KEYSPACE, flushedCopiesOf, IMPORTED_KEYSPACE } from '../../plan/mixed-clients.js';
+import { CACHE_KEYSPACE, FLUSHED_KEYSPACE, flushedCopiesOf, IMPORTED_KEYSPACE } from '../../plan/mixed-clients.js';
 import type { Plan } from '../../plan/plan.js';
 import { forwardTo } from '../../world/forward.js';
 import type { KeyspaceShape } from '../../world/group-names.js';
@@ -183,7 +183,7 @@ function shapeOf({ mixed, placed }: Plan): KeyspaceShape {
 
 /** The other keyspaces that use the world's engine. */
 function otherShapesOf(shape: KeyspaceShape, plan: Plan): readonly KeyspaceShape[] {
-  const created = ['flushed', CACHE_KEYSPACE, IMPORTED_KEYSPACE].map((name) => createdShapeOf(name, shape, plan));
+  const created = [FLUSHED_KEYSPACE, CACHE_KEYSPACE, IMPORTED_KEYSPACE].map((name) => createdShapeOf(name, shape, plan));
   return plan.engine === 'semisync' ? [...created, LATE_SHAPE] : created;
 }
 
