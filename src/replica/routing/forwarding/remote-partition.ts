@@ -306,6 +306,11 @@ export class RemotePartition implements Keyspace {
     return this.holders.filter((holder) => holder !== this.#forwarder.self && this.#forwarder.canPoll(holder));
   }
 
+  /** Whether client tracking follows the group. */
+  get isObserved(): boolean {
+    return this.#forwarder.onServed.has(this.group);
+  }
+
   /** Sets the group's one callback of `Forwarder.onServed`, and returns the function that removes it. */
   observeHolders(onServed: (holder: ReplicaId) => void): () => void {
     this.#forwarder.onServed.set(this.group, onServed);

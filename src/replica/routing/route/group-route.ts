@@ -368,8 +368,12 @@ export class GroupRoute implements PartitionKeyspace {
     const again = (): void => this.read(consistency, given, token, options);
     if (serving === null && this.#held !== null) return this.#held.add(again, (error) => given.onError(token, error));
     const needsLeader = consistency === 'leader' || consistency === 'strong';
-    if (serving === null || (needsLeader && this.#leaderAt(serving) === 'peer'))
-      return this.#forwardRead(consistency, given, token, options);
+    if (serving === null) return this.#forwardRead(consistency, given, token, options);
+    if (needsLeader && this.#leaderAt(serving) === 'peer') {
+      // A leader may apply later than this member, which would not invalidate the replaced value a second time.
+      const floored = this.remote.isObserved ? after(shownByMember(serving.member), options) : options;
+      return this.#forwardRead(consistency, given, token, floored);
+    }
     const waiter: ReadWaiter = {
       onReadable: (...answer) => given.onReadable(...answer),
       onError: (_token, error) =>
