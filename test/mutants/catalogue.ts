@@ -7,6 +7,7 @@ import { APPLICATION_MUTANTS } from './catalogue/applications.js';
 import { CONSENSUS_MUTANTS } from './catalogue/consensus.js';
 import { DISK_MUTANTS } from './catalogue/disks.js';
 import { DURABILITY_MUTANTS } from './catalogue/durability.js';
+import { INVALIDATION_MUTANTS } from './catalogue/invalidation.js';
 import { LEADERLESS_MUTANTS } from './catalogue/leaderless.js';
 import { LIGHT_MUTANTS } from './catalogue/light.js';
 import { MEMBERSHIP_MUTANTS } from './catalogue/membership.js';
@@ -53,6 +54,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...LIGHT_MUTANTS,
   ...CACHE_MUTANTS,
   ...TRACKING_PROTOCOL_MUTANTS,
+  ...INVALIDATION_MUTANTS,
   ...TRANSFER_MUTANTS,
   ...PRIVATE_STATE_MUTANTS,
   ...DISK_MUTANTS,

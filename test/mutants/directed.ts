@@ -130,6 +130,11 @@ export function streaming(actions: readonly Action[], setting: Setting = {}, cop
 
 /** Moves the partitions away from a replica, which then takes partitions again. */
 export const MOVE: Action = ['drain', { target: 'any', backMs: 600 }];
+/** Damages the copy of a running replica, which repairs it without a restart. */
+export const DAMAGE: Action = [
+  'damage',
+  { target: 'follower', file: 'table', how: 'scatter', restartAfterMs: 600_000, isOfSystem: false },
+];
 export const TRANSFER: Action = ['transfer', { to: 'follower' }];
 
 /** A partition with one copy. */

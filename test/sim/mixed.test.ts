@@ -18,8 +18,8 @@ for (const engine of SIMULATED_ENGINES) {
       const often = {
         sessionReads,
         keysExpired,
- cachedCompared: statistics.mixed.cachedCompared,
- cachedInvalidated: statistics.mixed.cachedInvalidated,
+        cachedCompared: statistics.mixed.cachedCompared,
+        cachedInvalidated: statistics.mixed.cachedInvalidated,
         ...(isOrdered && { watchEvents, watchesResumed, locksHeld, transfers, jobsPushed, collectionsCompared }),
         ...(isOrdered && { fieldsExpired: statistics.mixed.fieldsExpired }),
         ...(engine === 'raft' && { jobsPopped, jobsPoppedBlocking }),

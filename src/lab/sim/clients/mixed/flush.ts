@@ -65,7 +65,8 @@ export function flushClient(parts: ClientParts): MixedClient {
         };
         return operate((system) => system.create(FLUSHED_KEYSPACE, options));
       }
-      if (partitions() < PARTITIONS_MAX && chance(prng, SPLIT_CHANCE)) operate((system) => system.split(FLUSHED_KEYSPACE));
+      if (partitions() < PARTITIONS_MAX && chance(prng, SPLIT_CHANCE))
+        operate((system) => system.split(FLUSHED_KEYSPACE));
       const [redis, other] = [await writer(), await flusher()];
       await Promise.all([write(redis), chance(prng, 0.3) && flush(other)]);
       await read(

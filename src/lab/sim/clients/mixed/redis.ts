@@ -199,10 +199,12 @@ export class RedisConnection {
       const parts = Array.isArray(reply) ? (reply as readonly Reply[]).map(shown) : [];
       if (parts[0] === 'message' || parts[0] === 'pmessage') this.onMessage(parts[1] ?? '', parts.at(-1) ?? '');
       else if (isPush) {
-const [, keys] = partsOf(reply);
-this.onInvalidate(keys === null ? null : partsOf(keys).map(shown));
-} else if (this.#waiting.length > 0) {this.onReply(reply); this.#waiting.shift()?.(reply);}
-      else throw new Violation('reply-framing', `${this.at.id} sends ${shown(reply)}, which answers no command`);
+        const [, keys] = partsOf(reply);
+        this.onInvalidate(keys === null ? null : partsOf(keys).map(shown));
+      } else if (this.#waiting.length > 0) {
+        this.onReply(reply);
+        this.#waiting.shift()?.(reply);
+      } else throw new Violation('reply-framing', `${this.at.id} sends ${shown(reply)}, which answers no command`);
     }
   }
 }

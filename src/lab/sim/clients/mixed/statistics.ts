@@ -110,8 +110,8 @@ export function createMixedStatistics(): MixedStatistics {
     leaderboardWrites: 0,
     leaderboardReads: 0,
     leaderboardsFenced: 0,
- cachedInvalidated: 0,
-cachedThroughFaults: 0,
-cachedCompared: 0,
+    cachedInvalidated: 0,
+    cachedThroughFaults: 0,
+    cachedCompared: 0,
   };
 }

@@ -183,7 +183,9 @@ function shapeOf({ mixed, placed }: Plan): KeyspaceShape {
 
 /** The other keyspaces that use the world's engine. */
 function otherShapesOf(shape: KeyspaceShape, plan: Plan): readonly KeyspaceShape[] {
-  const created = [FLUSHED_KEYSPACE, CACHE_KEYSPACE, IMPORTED_KEYSPACE].map((name) => createdShapeOf(name, shape, plan));
+  const created = [FLUSHED_KEYSPACE, CACHE_KEYSPACE, IMPORTED_KEYSPACE].map((name) =>
+    createdShapeOf(name, shape, plan),
+  );
   return plan.engine === 'semisync' ? [...created, LATE_SHAPE] : created;
 }
 

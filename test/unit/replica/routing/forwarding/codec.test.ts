@@ -13,6 +13,7 @@ import {
 import { PartialReader, stateOf } from '../../../../../src/replica/routing/forwarding/partial-state.js';
 import {
   decodeRequest,
+  encodeKeyPoll,
   encodeRequest,
   type ForwardedRequest,
 } from '../../../../../src/replica/routing/forwarding/request.js';
@@ -104,6 +105,12 @@ const result = fc
     dot: fc.option(dot, { nil: undefined }),
   })
   .map(({ dot: at, ...fields }): CommandResult => ({ ...fields, ...(at && { dot: at }) }));
+const keyPosition = { log: fc.constantFrom('', '17 4.5 0'), next: number };
+const changedKey = fc.record({
+  key: fc.oneof(fc.constant(''), key),
+  revision: number,
+  origin: fc.oneof(fc.constant(''), origin),
+});
 const anyAnswer = fc.oneof(
   fc
     .record({ created: fc.boolean(), revision, dot: fc.option(dot, { nil: undefined }) })
@@ -146,6 +153,30 @@ t.test('an answer comes back as it was sent', async (t) => {
   t.has(back.error, { code: 'not_leader', message: 'The leader is n2', extra: { leader: 'n2' } });
 });
 
+const keyPoll = fc.record({ kind: fc.constant('keys' as const), ...keyPosition });
+const keyAnswer = fc.record({
+  kind: fc.constant('keys' as const),
+  changed: fc.record({ ...keyPosition, isGap: fc.boolean(), keys: fc.array(changedKey, { maxLength: 4 }) }),
+});
+
+t.test('the messages of client tracking come back as they were sent', async (t) => {
+  fc.assert(
+    fc.property(keyPoll, keyAnswer, (poll, answer) => {
+      t.strictSame(
+        shown([decodeRequest(encodeKeyPoll(poll)), decodeAnswer(encodeAnswer(answer))]),
+        shown([poll, answer]),
+      );
+    }),
+  );
+  const first = { kind: 'keys', log: '', next: 0 };
+  t.strictSame(decodeRequest(encodeKeyPoll(first)), first, 'a first poll has only default values');
+  const call = { name: 'get', args: [Buffer.from('k')], wantsFootprint: true } as const;
+  const request = { kind: 'read', consistency: 'stale', options: { call } } as const;
+  t.strictSame(shown(decodeRequest(encodeRequest(request))), shown(request));
+  const keys = Array.from({ length: LIMITS.batchOperations + 1 }, () => ({ key: 'k', revision: 1, origin: '' }));
+  t.throws(() => decodeAnswer(encodeAnswer({ kind: 'keys', changed: { ...first, isGap: false, keys } })), WireError);
+});
+
 t.test('damaged bytes give a WireError, or something else that was meant', async (t) => {
   const prng = createPrng(1);
   const samples = [
@@ -153,6 +184,8 @@ t.test('damaged bytes give a WireError, or something else that was meant', async
       .sample(anyRequest, { numRuns: 100, seed: 1 })
       .map((request) => [encodeRequest(request), decodeRequest] as const),
     ...fc.sample(anyAnswer, { numRuns: 100, seed: 1 }).map((answer) => [encodeAnswer(answer), decodeAnswer] as const),
+    ...fc.sample(keyPoll, { numRuns: 20, seed: 1 }).map((poll) => [encodeKeyPoll(poll), decodeRequest] as const),
+    ...fc.sample(keyAnswer, { numRuns: 40, seed: 1 }).map((answer) => [encodeAnswer(answer), decodeAnswer] as const),
   ];
   let refused = 0;
   for (const [encoded, decode] of samples) {
