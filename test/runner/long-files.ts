@@ -105,6 +105,7 @@ export const LONG_FILES: readonly string[] = [
   'sim/order-statistic',
   'sim/runs',
   'sim/sweeps',
+  'sim/tracking',
   'unit/host/layouts',
   'unit/host/levels',
   'unit/host/moved-and-lost',
