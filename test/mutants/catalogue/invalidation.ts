@@ -34,7 +34,7 @@ export const INVALIDATION_MUTANTS: readonly Mutant[] = [
   },
   {
     ...SIMULATED,
-    plan: tracking(['split'], LEADERLESS),
+    plan: tracking([['checkpoint', { target: 'all' }], 'split'], LEADERLESS),
     name: 'split-keeps-sources',
     title: 'the parents of a split remain the only sources',
     edits: [

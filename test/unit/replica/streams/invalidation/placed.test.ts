@@ -39,7 +39,10 @@ t.test('each of two holders that lag differently reports the changes after its o
     await stage.redis.sleep(CALM_MS);
     const isOld = (await client.call('get k')) !== value;
     stage.link('heal', behind);
-    if (isOld) return void t.ok(await client.isInvalidatedWithin(3000), 'the old value is invalidated');
+    if (isOld) {
+      t.ok(await client.isInvalidatedWithin(3000), 'the old value is invalidated');
+      return;
+    }
     await stage.redis.sleep(CALM_MS);
   }
   t.fail('the preferred holder serves its old value');
