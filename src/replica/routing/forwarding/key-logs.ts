@@ -11,6 +11,8 @@ import { Freshness, POLL_TIMEOUT_MS, TRACKING_TICK_MS } from '../freshness.js';
 const BYTES_MAX = 8 * 1024 * 1024;
 const ENTRY_BYTES = 128;
 const ANSWER_BYTES_MAX = 1024 * 1024;
+/** The whole ticks for which an entry is kept. A peer behind a slow link gets a gap instead of ever later keys. */
+const KEPT_TICKS = 2;
 
 /** A position in a key log. An unknown log, such as the empty one of a first poll, is answered with a gap. */
 export interface KeyPosition {
@@ -109,8 +111,10 @@ class KeyLog implements KeyObserver {
   /** The number of the first entry. */
   #first = 0;
   /** The functions that answer the held polls. */
-  #held: (() => void)[] = [];
+  readonly #held: (() => void)[] = [];
   #polledMs = 0;
+  /** The end of the log at each recent tick. */
+  readonly #ends: number[] = [];
 
   constructor(logs: KeyLogs, id: string, member: Keyspace, feed: KeyFeed) {
     this.feed = feed;
@@ -188,6 +192,7 @@ class KeyLog implements KeyObserver {
 
   tick(): void {
     this.feed.report();
+    if (this.#ends.push(this.#end) > KEPT_TICKS) this.#drop(Math.max(0, (this.#ends.shift() ?? 0) - this.#first));
     if (!this.#freshness.tick()) this.onGap();
     this.#release();
   }

@@ -16,9 +16,14 @@ function observedFeed(nowMs: () => number): { readonly feed: LeaderlessKeyFeed; 
 
 t.test('a key log answers with a gap for a position that it does not have', async (t) => {
   const { feed } = observedFeed(() => 0);
-  const member = { can: { order: false } } as Keyspace;
-  const scheduler = { after: () => () => undefined, nextTurn: (task: () => void) => task() };
-  const logs = new KeyLogs({ clock: systemClock, scheduler, ownGroup: () => member });
+  const member = { can: { order: false }, feed: { keys: feed } } as unknown as Keyspace;
+  const ticks: (() => void)[] = [];
+  const after = (_ms: number, tick: () => void) => {
+    ticks.push(tick);
+    return () => undefined;
+  };
+  const scheduler = { after, nextTurn: (task: () => void) => task() };
+  const logs = new KeyLogs({ clock: { ...systemClock, monotonicMs: () => 0 }, scheduler, ownGroup: () => member });
   const poll = (position: KeyPosition, changes: number): ChangedKeys => {
     for (let at = 0; at < changes; at++) feed.onKey(String(at));
     feed.report();
@@ -32,7 +37,11 @@ t.test('a key log answers with a gap for a position that it does not have', asyn
   const rest = poll(page, 0);
   t.ok(page.keys.length <= LIMITS.batchOperations, 'an answer can be decoded');
   t.equal(new Set([...page.keys, ...rest.keys].map(({ key }) => key)).size, 12_000);
-  const late = poll(rest, 70_000);
+  const slow = poll(rest, 12_000);
+  for (let count = 0; count < 3; count++) ticks.shift()?.();
+  const skipped = poll(slow, 0);
+  t.ok(skipped.isGap, 'a backlog that has lasted a second is a gap');
+  const late = poll(skipped, 70_000);
   t.ok(late.isGap, 'a dropped position is a gap');
   t.ok(logs.bytes <= 8 * 1024 * 1024, 'the log is bounded');
   feed.onGap();
