@@ -12,10 +12,15 @@ const HEAP_STRING_BYTES_MAX = MIB;
 export const UNCOUNTED_BYTES = 256 * ARGUMENT_BYTES;
 
 /** Estimates the heap that the arguments of a request take while it runs, with its keys as strings. */
-export function heapOfRequest({ keys, movableKeys }: CommandMetadata, request: Request): number {
+export function heapOfRequest(command: CommandMetadata, request: Request): number {
+  return ARGUMENT_BYTES * request.count + keyBytesOf(command, request);
+}
+
+/** The heap of a request's keys as strings. If they are movable, every argument counts. */
+export function keyBytesOf({ keys, movableKeys }: CommandMetadata, request: Request): number {
   const { count } = request;
   const [first, last, step] = movableKeys === undefined ? keys : [1, -1, 1];
-  let bytes = ARGUMENT_BYTES * count;
+  let bytes = 0;
   if (first === 0) return bytes;
   for (let at = first, end = last < 0 ? count + last : Math.min(last, count - 1); at <= end; at += step) {
     const length = request.byteLength(at);

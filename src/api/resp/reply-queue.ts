@@ -13,6 +13,8 @@ import { ReplyWriter } from './reply-writer.js';
 import { ReplyMode } from './reply-mode.js';
 import { PHASE, SlotRing, type Phase } from './slots.js';
 import type { Dot } from '../../base/dot.js';
+import { keyBytesOf } from './argument-heap.js';
+import type { Request } from './request.js';
 
 const MINUS = 45;
 /** Requests are kept for SLOWLOG by reference. From a buffer larger than this, only KEPT_HEAD_BYTES are copied. */
@@ -22,6 +24,8 @@ const KEPT_HEAD_BYTES = 1024;
 const COMMAND_HEAP_BYTES = 128;
 const ARGUMENT_HEAP_BYTES = 100;
 const FEW_ARGUMENTS = 8;
+/** The key bytes from which a command's keys are counted, and those of a connection at which further commands wait. */
+const LONG_KEYS = { countedBytes: 256, pauseBytes: 256 * 1024 } as const;
 const SCRATCH_BYTES_MAX = 64 * 1024;
 
 /** The connection that owns a reply queue. */
@@ -31,7 +35,7 @@ interface Owner {
   readonly name: string;
   /** The full name of the running command. */
   readonly lastCommand: string;
-  readonly request: { readonly count: number };
+  readonly request: Request;
 }
 
 /** Follows one request up to its reply, for client tracking. */
@@ -92,6 +96,9 @@ export class ReplyQueue {
   /** The argument counts of commands with many arguments, by slot; `#wideArguments` is their sum. */
   readonly #wide = new Map<number, number>();
   #wideArguments = 0;
+  /** The slots whose state holds long keys as strings, in order; `#longKeyBytes` is their sum. */
+  readonly #longKeys: { readonly token: number; readonly bytes: number }[] = [];
+  #longKeyBytes = 0;
   /** The connection's input, which begins with the running request. */
   readonly #query: QueryBuffer;
   /** The writer for replies that cannot be sent yet. */
@@ -139,7 +146,20 @@ export class ReplyQueue {
   /** An estimate of the heap that the commands in the slots take. */
   get heapBytes(): number {
     if (this.#wideArguments > 0) this.#forgetAnswered();
-    return this.slots.size * COMMAND_HEAP_BYTES + this.#wideArguments * ARGUMENT_HEAP_BYTES;
+    return this.slots.size * COMMAND_HEAP_BYTES + this.#wideArguments * ARGUMENT_HEAP_BYTES + this.#heldKeyBytes();
+  }
+
+  #heldKeyBytes(): number {
+    while (this.#longKeyBytes > 0 && (this.#longKeys[0]?.token ?? Infinity) < this.slots.head)
+      this.#longKeyBytes -= this.#longKeys.shift()?.bytes ?? 0;
+    return this.#longKeyBytes;
+  }
+
+  #countKeys(token: number, command: RespCommand): void {
+    const bytes = keyBytesOf(command, this.#owner.request);
+    if (bytes < LONG_KEYS.countedBytes) return;
+    this.#longKeys.push({ token, bytes });
+    this.#longKeyBytes += bytes;
   }
 
   #forgetAnswered(): void {
@@ -152,7 +172,7 @@ export class ReplyQueue {
 
   /** True if no further command may run until replies have been sent. */
   get full(): boolean {
-    return this.blocked || this.waitingBytes >= this.#pauseBytes;
+    return this.blocked || this.waitingBytes >= this.#pauseBytes || this.#heldKeyBytes() >= LONG_KEYS.pauseBytes;
   }
 
   #encoded(): Buffer {
@@ -173,7 +193,11 @@ export class ReplyQueue {
     if (this.admittedBytes > 0 && (command.kind === 'read' || command.kind === 'write')) {
       this.#admitted.set(token, { bytes: this.admittedBytes, count });
       this.#owner.server.argumentHeap.take(this.admittedBytes);
-    } else if (count > FEW_ARGUMENTS) this.#countWide(token, count);
+    } else {
+      if (count > FEW_ARGUMENTS) this.#countWide(token, count);
+      // The arguments of a script are mostly values, and stay bytes.
+      if (state !== null && command.group !== 'scripting') this.#countKeys(token, command);
+    }
     this.replyMode.opened(token);
     if (this.#owner.server.times.thresholdMs < Infinity) this.#keepRequest(token);
     if (this.observer !== null) this.#observe(token, this.observer);
