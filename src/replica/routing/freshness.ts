@@ -13,7 +13,7 @@ export class Freshness implements ReadWaiter {
   readonly repeatsItself = true;
   readonly #group: Keyspace;
   readonly #clock: Clock;
-  /** The start of the last barrier that has passed. */
+  /** The time up to which all acknowledged writes are known to be applied. */
   #provenMs: number;
   /** The start of the pending barrier, or null. */
   #askedMs: number | null = null;
@@ -39,13 +39,16 @@ export class Freshness implements ReadWaiter {
       if (group.can.writeQuorum) group.read('bounded', this, 0, { maxStalenessMs: 0, here: true });
       else group.read('linearizable', this, 0);
     }
+    // A semisync follower's barrier takes several heartbeats, and each of them already bounds its staleness.
+    if (group.can.writeQuorum && group.leader()?.isSelf === false)
+      this.#provenMs = Math.max(this.#provenMs, nowMs - (group.admin?.semisync?.stalenessMs() ?? Infinity));
     const isSameEpoch = this.#epoch === group.epoch;
     this.#epoch = group.epoch;
     return isSameEpoch && nowMs - this.#provenMs < OUTDATED_MS;
   }
 
   onReadable(): void {
-    this.#provenMs = this.#askedMs ?? this.#provenMs;
+    this.#provenMs = Math.max(this.#provenMs, this.#askedMs ?? 0);
     this.#askedMs = null;
   }
 

@@ -81,7 +81,10 @@ class RemoteSource implements GroupSource {
   #poll(holder: ReplicaId, position: KeyPosition): void {
     this.#remote.pollKeys(holder, position, (changed) => {
       if (this.#isClosed) return;
-      if (changed === null) return void this.#holders.set(holder, 'failed');
+      if (changed === null) {
+        this.#holders.set(holder, 'failed');
+        return;
+      }
       if (changed.isGap) this.#observer.onGap();
       for (const { key, origin, revision } of changed.keys) this.#observer.onKey(key, revision, origin);
       this.#poll(holder, changed);

@@ -24,6 +24,13 @@ for (const [engine, reads] of [
   });
 }
 
+t.test('an idle semisync follower keeps its caches under slow heartbeats', async (t) => {
+  const timing = { heartbeatMs: 800, electionTimeoutMs: [4000, 6000], diskStallMs: 20_000 };
+  const stage = await Stage.start(t, { engine: 'semisync', reads: 'follower', maxLagMs: 3000 }, { timing });
+  const client = await stage.cache(stage.nodes[1]);
+  t.notOk(await client.isInvalidatedWithin(15_000));
+});
+
 t.test('a snapshot empties caches', async (t) => {
   const stage = await Stage.start(t, {}, SHORT_LOG);
   const [leader, follower] = stage.nodes;
