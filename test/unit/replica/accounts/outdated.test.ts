@@ -60,16 +60,14 @@ type Change = (
 ) => Promise<unknown>;
 const alter: Change = (cluster, id, bound) => cluster.at(id).system.setBound('pages', bound);
 const configSet: Change = (cluster, id, { eviction, maxBytes }) =>
-  cluster
-    .at(id)
-    .system.settings.store(
-      Object.entries({ maxmemory: maxBytes, 'maxmemory-policy': eviction }).map(([name, value]) => ({
-        name,
-        value: String(value),
-        origin: replicaId(id),
-        overrides: null,
-      })),
-    );
+  cluster.at(id).system.settings.store(
+    Object.entries({ maxmemory: maxBytes, 'maxmemory-policy': eviction }).map(([name, value]) => ({
+      name,
+      value: String(value),
+      origin: replicaId(id),
+      overrides: null,
+    })),
+  );
 
 for (const [change, to, waitMs] of [
   [alter, { maxBytes: 1000 * KEY_BYTES, eviction: 'noeviction' }, 5000],

@@ -17,7 +17,7 @@ function splitting() {
   };
   const options = {
     group,
-    replica: {},
+    replica: { accounts: {} },
     topology: { keyspaces: [] },
     keyspace: () => ({}),
   } as unknown as RuntimeKeyspacesOptions;
