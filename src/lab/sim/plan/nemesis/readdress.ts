@@ -42,6 +42,14 @@ function isMidChange(others: readonly SimProcess[], moved: SimProcess): boolean 
   return [...sizes.values()].some((seen) => Math.min(...seen) <= 2 && Math.max(...seen) > 2);
 }
 
+/** Whether all voters that a replica knows have moved unknown to it, so that no leader can show it that they are no clones. */
+function isStranded({ world }: Stage, process: SimProcess): boolean {
+  const member = process.memberOf(SYSTEM_GROUP);
+  const voters = !member || isLeaderless(member) ? [] : member.memberships.latest.membership.voters;
+  const peers = voters.flatMap((id) => (id === process.id ? [] : (world.processes.get(id) ?? [])));
+  return peers.length > 1 && !peers.some((peer) => knowsAddress(process, peer));
+}
+
 /** Follows the manual where a group has no majority without the moved replica. Goes on after the faults have ended. */
 function vouchFor(stage: Stage, moved: SimProcess, leaderlessMs = 0): void {
   const { processes, time } = stage.world;
@@ -49,7 +57,10 @@ function vouchFor(stage: Stage, moved: SimProcess, leaderlessMs = 0): void {
   const unaware = others.filter((other) => other.served !== null && !knowsAddress(other, moved));
   if (!processes.has(moved.id) || others.every((other) => knowsAddress(other, moved))) return;
   const isWhole = others.every(({ served }) => served?.repair.isBusy === false) && !isMidChange(others, moved);
-  const isLed = isWhole && others.some((other) => other.memberOf(SYSTEM_GROUP)?.caughtUp !== false);
+  const isLed =
+    isWhole &&
+    !unaware.some((other) => isStranded(stage, other)) &&
+    others.some((other) => other.memberOf(SYSTEM_GROUP)?.caughtUp !== false);
   const { address, id } = moved;
   for (const other of leaderlessMs >= PATIENCE_MS ? unaware : []) {
     other.configure((topology) => withPeerPort(withLater(topology, id), id, address.port));
