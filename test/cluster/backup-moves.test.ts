@@ -92,5 +92,21 @@ t.test(
     };
     await t.resolves(client.openBackup('default', { collections: true }).then(buffer));
     t.strictSame(await copiedKeys(client), ['kvorum:moved:1{reused}', 'reused', 'z']);
+
+    await clientOf('other').put('z', 'there');
+    const whole = { name: 'whole', file: join(directory, 'whole') };
+    const out = createWriteStream(whole.file);
+    const taking = { names: [], earlier: null, users: false, onProgress: ignore };
+    await takeBackup(client, { write: async (bytes) => void out.write(bytes) }, taking);
+    await finished(out.end());
+    const names = new Map(Object.entries({ default: 'whole', other: 'whole-other' }));
+    const options = { names, isWhole: false, overwrite: false, keys: true, users: false, bump: 1 };
+    const hooks = { warn: ignore, onProtected: ignore, onProgress: ignore };
+    await restoreBackup(await readChain([whole]), new RestoreLogin(clientOf), { ...options, ...hooks });
+    t.strictSame(
+      [await clientOf('whole').command(['LPOP', 'z']), await clientOf('whole-other').command(['GET', 'z'])],
+      [LARGE, 'there'],
+      'a backup of both keyspaces keeps both values of a refused move',
+    );
   },
 );
