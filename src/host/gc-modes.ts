@@ -18,9 +18,13 @@ const MODE_FLAGS = [
 
 /**
  * At a trickle, optimizing code takes a third of the CPU time for minutes, and saves less. The quiet mode therefore waits
- * until a function has run 16 times as much. Later versions of Node.js lack this flag.
+ * until a function has run about 16 times as much. A larger --interrupt-budget would do that too, but each function keeps
+ * its budget into the busy mode, which costs 15 % of the throughput. Later versions of Node.js lack these flags.
  */
-const NODE_20_FLAGS = [{ quiet: '--interrupt-budget=1081344', busy: '--interrupt-budget=67584' }] as const;
+const NODE_20_FLAGS = [
+  { quiet: '--ticks-before-optimization=64', busy: '--ticks-before-optimization=3' },
+  { quiet: '--max-bytecode-size-for-early-opt=0', busy: '--max-bytecode-size-for-early-opt=81' },
+] as const;
 
 export interface GcModesOptions {
   readonly scheduler?: Pick<Scheduler, 'after'>;

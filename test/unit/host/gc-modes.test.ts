@@ -60,9 +60,9 @@ t.test('Node.js 20 optimizes later in the quiet mode', async (t) => {
   const flags: string[] = [];
   const { modes } = stage({ setFlag: (flag) => flags.push(flag), nodeVersion: '20.15.0' });
   modes.start(1, 2);
-  t.equal(flags.at(-1), '--interrupt-budget=1081344');
+  t.same(flags.slice(-2), ['--ticks-before-optimization=64', '--max-bytecode-size-for-early-opt=0']);
   modes.onBusy();
-  t.equal(flags.at(-1), '--interrupt-budget=67584');
+  t.same(flags.slice(-2), ['--ticks-before-optimization=3', '--max-bytecode-size-for-early-opt=81']);
 });
 
 /** The times of the reports within 10 s, with a collection every 100 ms. */
