@@ -11,7 +11,7 @@ import { groupsOfTopology, type MemberStart } from '../../groups/groups.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { ClusterAdmission } from '../admission.js';
 import type { ClusterLevel } from '../cluster-level.js';
-import { intentsGuard, readIntents } from '../members/intents.js';
+import { intentsGuard, leaversOf, readIntents, type Intents } from '../members/intents.js';
 import type { Reconciler } from '../members/reconciler.js';
 import { foundingMembership } from '../members/situation.js';
 import { coreOf } from '../system/move-driver.js';
@@ -229,11 +229,41 @@ export class DeclaredGroups {
     const { level, storage } = this.#options;
     // A joining replica would otherwise learn the level only through a group that may not exist.
     if (this.#applied.revision !== null) level.raiseTo(DECLARATIONS_LEVEL);
-    if (storage.folder === null || level.current < DECLARATIONS_LEVEL) return false;
+    if (storage.folder === null) return false;
+    if (this.#settled === null) this.#abandonUnused(reconciler.intents);
+    if (level.current < DECLARATIONS_LEVEL) return false;
     if (this.#settled === null) this.#silenceUnknown();
     this.#formRecorded();
     this.#steps.run('declarations', () => this.#persist() ?? this.#report(reconciler));
     return this.#closeRetired();
+  }
+
+  /**
+   * Makes the undeclared groups that began with the founders, but have seen no term, wait for a declaration once founders
+   * are gone. Such a member has promised nothing, and a restart at DECLARATIONS_LEVEL would make it wait as well.
+   */
+  #abandonUnused(intents: Intents): void {
+    const { admission, level, members, self, system, transport } = this.#options;
+    const { removed } = system.memberships.committed.membership;
+    const isLost = (id: ReplicaId): boolean =>
+      id !== self &&
+      !transport.isUp(id) &&
+      leaversOf(intents).some((it) => it.id === id && it.givesUpAfterMs !== undefined);
+    const { voters } = admission.membership;
+    const gone = voters.filter((id) => removed.includes(id) || isLost(id)).length;
+    // Older releases still run the group with a majority of the founders.
+    if (gone === 0 || (level.current < DECLARATIONS_LEVEL && 2 * gone < voters.length)) return;
+    for (const config of this.#listed) {
+      if (declarationOf(this.#applied, config.name) !== undefined) continue;
+      for (const group of groupsOf(config)) {
+        const member = members.get(group);
+        if (member === undefined || isLeaderless(member) || coreOf(member)?.term !== 0) continue;
+        if (this.#waiting.has(group) || this.#isStored(group) || this.#options.isRebuilding(group)) continue;
+        member.form(UNKNOWN_MEMBERSHIP);
+        this.#waiting.set(group, config);
+        this.#options.onChanged();
+      }
+    }
   }
 
   /** Precedes the report, after which a declaration may name this replica as a first voter of a group that it waits to join. */

@@ -146,14 +146,14 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
   }
 
   /**
-   * Recreates the engine with the membership that the bootstrap has agreed on. The first engine has had no message and
-   * no tick, so only its queue of reads is lost.
+   * Recreates the engine with another initial membership. The former engine has at most taken part in pre-votes, so
+   * only those and its queue of reads are lost.
    */
   form(membership: Membership): void {
     const output = this.drain();
     assert(
-      output === null || (output.persist === null && output.messages.length === 0),
-      'the engine has had no event before the bootstrap',
+      output === null || (output.persist === null && (output.messages.length === 0 || this.#raft.term === 0)),
+      'the former engine has promised nothing',
     );
     this.#replaceEngine(this.#createRaft(membership));
   }

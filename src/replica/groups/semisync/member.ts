@@ -161,10 +161,7 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
     this.control = new MemberControl(this);
   }
 
-  /**
-   * Creates the engine with the membership that the bootstrap has agreed on. The member has had no message and no tick
-   * before.
-   */
+  /** Creates the engine with its initial membership. A former engine has seen no epoch. */
   form(membership: Membership): void {
     this.#memberships = new Memberships(membership);
     this.#core = createCore(this.#options, membership, this.applied);

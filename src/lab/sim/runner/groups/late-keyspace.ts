@@ -2,6 +2,7 @@ import { Buffer } from 'node:buffer';
 import { groupId } from '../../../../base/brand.js';
 import type { Prng } from '../../../../base/prng.js';
 import { keyspaceFrom } from '../../../../config/keyspace.js';
+import { coreOf } from '../../../../replica/control/system/move-driver.js';
 import { isLeaderless } from '../../../../replica/groups/any-member.js';
 import { shuffled, type Stage } from '../../plan/nemesis/stage.js';
 import type { Plan } from '../../plan/plan.js';
@@ -61,6 +62,8 @@ export class LateKeyspace implements Observer {
     if (member === null || isLeaderless(member)) return;
     const { index, membership } = member.memberships.latest;
     if (index > 0 || membership.voters.length === 0) return;
+    // Before its first term, a member may still abandon the founders (FOUNDING.md).
+    if ((coreOf(member)?.term ?? 0) === 0) return;
     const voters = membership.voters.toSorted().join();
     if (voters !== (this.#firstVoters ??= voters))
       throw new Violation(

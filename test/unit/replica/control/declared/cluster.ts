@@ -22,21 +22,22 @@ const TIMING = { tickMs: 50, heartbeatMs: 200, electionTimeoutMs: [800, 1600], d
 const WAIT_MS = 60_000;
 export const THREE = ['n1', 'n2', 'n3'];
 
-function topologyOf(self: string, keyspaces: object): Topology {
+function topologyOf(self: string, keyspaces: object, founders = 1): Topology {
   const replicas = [1, 2, 3, ...(self === 'n4' ? [4] : [])].map((port) => ({
     id: `n${port}`,
     peer: `127.0.0.1:${port}`,
-    joining: port > 1,
+    joining: port > founders,
   }));
   const options = { cluster: 'c', local: [self], repair: { auto: true }, timing: TIMING };
   return loadTopology({ text: JSON.stringify({ ...options, replicas, keyspaces: { default: {}, ...keyspaces } }) })
     .topology;
 }
 
-/** A cluster that n1 has founded, whose replicas restart with other topologies. Disks, network and time are simulated. */
+/** A cluster that its first replicas have founded, whose replicas restart with other topologies. Disks, network and time are simulated. */
 export class GrownCluster {
   /** The highest feature level of the replicas that start from now on. */
   level = SUPPORTED_LEVEL;
+  readonly founders: number = 1;
   readonly note = new MachineNote();
   readonly #nodes = new Map<string, { readonly replica: Replica; readonly keyspaces: ReplicaKeyspaces }>();
   readonly #disks = new Map<string, SimulatedFileSystem>();
@@ -49,11 +50,11 @@ export class GrownCluster {
     t.teardown(() => this.stop(...this.#nodes.keys()));
   }
 
-  static async grow(t: Test, keyspaces: object = {}, level = SUPPORTED_LEVEL): Promise<GrownCluster> {
-    const cluster = Object.assign(new GrownCluster(t), { level });
+  static async grow(t: Test, keyspaces: object = {}, level = SUPPORTED_LEVEL, founders = 1): Promise<GrownCluster> {
+    const cluster = Object.assign(new GrownCluster(t), { level, founders });
     for (const id of THREE) await cluster.start(id, keyspaces);
     await cluster.until(() => cluster.at('n1').system?.member.caughtUp === true);
-    for (const id of ['n2', 'n3']) await cluster.change('n1', add(id));
+    for (const id of THREE.slice(founders)) await cluster.change('n1', add(id));
     await cluster.sleep(500);
     return cluster;
   }
@@ -61,7 +62,7 @@ export class GrownCluster {
   /** Starts or restarts a replica. */
   async start(id: string, declared: object = {}): Promise<void> {
     await this.stop(id);
-    const [self, topology] = [replicaId(id), topologyOf(id, declared)];
+    const [self, topology] = [replicaId(id), topologyOf(id, declared, this.founders)];
     const fs = this.#disks.get(id) ?? new SimulatedFileSystem();
     this.#disks.set(id, fs);
     const directory = { fs, dir: '/data', identity: { cluster: 'c', replica: self }, layouts: topology.keyspaces };

@@ -80,3 +80,26 @@ void t.test('a copy that was lost while its keyspace was retired is rebuilt befo
   await cluster.start('n1', orders);
   for (const id of THREE) await cluster.holds(id, 'orders');
 });
+
+for (const upgrades of ['before', 'after']) {
+  void t.test(`an unused keyspace outlasts two of three founders, with the upgrade ${upgrades} the loss`, async (t) => {
+    const cluster = await GrownCluster.grow(t, {}, DECLARATIONS_LEVEL - 1, 3);
+    await cluster.start('n4');
+    await cluster.change('n1', add('n4'));
+    await cluster.change('n1', remove('n3'));
+    await cluster.stop('n3');
+    cluster.level = DECLARATIONS_LEVEL;
+    await cluster.start('n2', ORDERED);
+    await cluster.start('n4');
+    await cluster.sleep(4000);
+    t.equal(cluster.voters('n2', 'orders'), 'n1,n2,n3', 'it begins with the founders');
+    if (upgrades === 'before') {
+      await cluster.start('n1');
+      await cluster.until(() => cluster.at('n4').members.has(groupId('orders', 0)));
+    }
+    await cluster.stop('n1');
+    await cluster.sleep(4000);
+    await cluster.change('n2', remove('n1'));
+    for (const name of Object.keys(ORDERED)) t.equal(await cluster.put(['n2', 'n4'], name), 'n2,n4');
+  });
+}
