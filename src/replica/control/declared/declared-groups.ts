@@ -63,6 +63,8 @@ export class DeclaredGroups {
   readonly #waiting = new Map<GroupId, KeyspaceConfig>();
   /** The groups that began with the cluster's founders, and lacked some of its voters when they were opened. */
   readonly #behind = new Set<GroupId>();
+  /** The running groups without a term or a declaration whose remaining founders are no majority. */
+  readonly #stranded = new Set<GroupId>();
   /** The keyspaces that were closed in this run. Only a start reads their logs again. */
   readonly #closed = new Set<string>();
   #applied: Declarations;
@@ -148,7 +150,7 @@ export class DeclaredGroups {
   /** Whether the group exists only in this replica's topology, so that no membership change waits for it. */
   isUnrecorded(group: GroupId): boolean {
     const config = this.#waiting.get(group);
-    if (config === undefined) return false;
+    if (config === undefined) return this.#stranded.has(group);
     const declaration = declarationOf(this.#applied, config.name);
     return declaration === undefined || !fits(declaration, config);
   }
@@ -239,29 +241,29 @@ export class DeclaredGroups {
   }
 
   /**
-   * Makes the undeclared groups that began with the founders, but have seen no term, wait for a declaration once founders
-   * are gone. Such a member has promised nothing, and a restart at DECLARATIONS_LEVEL would make it wait as well.
+   * Handles the undeclared groups that began with the founders, but have seen no term, once founders are gone. Such a member
+   * has promised nothing, so at DECLARATIONS_LEVEL it waits for a declaration, as it would after a restart. Below that level it
+   * keeps running, because peers that use the group may need its vote.
    */
   #abandonUnused(intents: Intents): void {
-    const { admission, level, members, self, system, transport } = this.#options;
+    const { admission, level, members, system } = this.#options;
     const { removed } = system.memberships.committed.membership;
-    const isLost = (id: ReplicaId): boolean =>
-      id !== self &&
-      !transport.isUp(id) &&
-      leaversOf(intents).some((it) => it.id === id && it.givesUpAfterMs !== undefined);
+    const lost = leaversOf(intents).flatMap(({ givesUpAfterMs, id }) => (givesUpAfterMs === undefined ? [] : id));
     const { voters } = admission.membership;
-    const gone = voters.filter((id) => removed.includes(id) || isLost(id)).length;
-    // Older releases still run the group with a majority of the founders.
-    if (gone === 0 || (level.current < DECLARATIONS_LEVEL && 2 * gone < voters.length)) return;
+    const gone = voters.filter((id) => removed.includes(id) || lost.includes(id)).length;
+    this.#stranded.clear();
+    if (gone === 0) return;
     for (const config of this.#listed) {
       if (declarationOf(this.#applied, config.name) !== undefined) continue;
       for (const group of groupsOf(config)) {
         const member = members.get(group);
         if (member === undefined || isLeaderless(member) || coreOf(member)?.term !== 0) continue;
         if (this.#waiting.has(group) || this.#isStored(group) || this.#options.isRebuilding(group)) continue;
-        member.form(UNKNOWN_MEMBERSHIP);
-        this.#waiting.set(group, config);
-        this.#options.onChanged();
+        if (level.current >= DECLARATIONS_LEVEL) {
+          member.form(UNKNOWN_MEMBERSHIP);
+          this.#waiting.set(group, config);
+          this.#options.onChanged();
+        } else if (2 * gone >= voters.length) this.#stranded.add(group);
       }
     }
   }

@@ -163,6 +163,9 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
 
   /** Creates the engine with its initial membership. A former engine has seen no epoch. */
   form(membership: Membership): void {
+    this.operators.failPromotions(
+      new KvorumError('starting', 'The keyspace is new, and its first members have changed'),
+    );
     this.#memberships = new Memberships(membership);
     this.#core = createCore(this.#options, membership, this.applied);
     this.#options.wake();

@@ -181,7 +181,12 @@ export class OperatorPath {
   failAll(unknown: KvorumError, certain: KvorumError): void {
     this.#stopped = certain;
     this.#failChanges(() => true, unknown);
-    for (const { reject } of this.#promotions.values()) reject(unknown);
+    this.failPromotions(unknown);
+  }
+
+  /** Promotions have no deadline: only the engine that began them answers them. */
+  failPromotions(error: KvorumError): void {
+    for (const { reject } of this.#promotions.values()) reject(error);
     this.#promotions.clear();
   }
 }

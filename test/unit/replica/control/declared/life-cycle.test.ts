@@ -1,8 +1,9 @@
-import t from 'tap';
-import { groupId } from '../../../../../src/base/brand.js';
+import t, { type Test } from 'tap';
+import { groupId, replicaId } from '../../../../../src/base/brand.js';
 import { DECLARATIONS_LEVEL } from '../../../../../src/kv/feature-level.js';
 import { add, remove } from '../members/cluster.js';
 import { GrownCluster, THREE } from './cluster.js';
+import type { SemisyncMember } from '../../../../../src/replica/groups/semisync/member.js';
 
 const ORDERED = { orders: { engine: 'raft' }, feed: { engine: 'semisync', writeQuorum: 1, promotion: 'auto' } };
 const ALL = { ...ORDERED, carts: { engine: 'lww' } };
@@ -81,13 +82,19 @@ void t.test('a copy that was lost while its keyspace was retired is rebuilt befo
   for (const id of THREE) await cluster.holds(id, 'orders');
 });
 
+/** Three founders below the feature level, of which n4 has replaced n3. */
+async function withReplacedFounder(t: Test): Promise<GrownCluster> {
+  const cluster = await GrownCluster.grow(t, {}, DECLARATIONS_LEVEL - 1, 3);
+  await cluster.start('n4');
+  await cluster.change('n1', add('n4'));
+  await cluster.change('n1', remove('n3'));
+  await cluster.stop('n3');
+  return cluster;
+}
+
 for (const upgrades of ['before', 'after']) {
   void t.test(`an unused keyspace outlasts two of three founders, with the upgrade ${upgrades} the loss`, async (t) => {
-    const cluster = await GrownCluster.grow(t, {}, DECLARATIONS_LEVEL - 1, 3);
-    await cluster.start('n4');
-    await cluster.change('n1', add('n4'));
-    await cluster.change('n1', remove('n3'));
-    await cluster.stop('n3');
+    const cluster = await withReplacedFounder(t);
     cluster.level = DECLARATIONS_LEVEL;
     await cluster.start('n2', ORDERED);
     await cluster.start('n4');
@@ -103,3 +110,27 @@ for (const upgrades of ['before', 'after']) {
     for (const name of Object.keys(ORDERED)) t.equal(await cluster.put(['n2', 'n4'], name), 'n2,n4');
   });
 }
+
+void t.test('below the feature level an unused keyspace begins when its lost founder returns', async (t) => {
+  const cluster = await withReplacedFounder(t);
+  await cluster.stop('n1');
+  for (const id of ['n2', 'n4']) await cluster.start(id, ALL);
+  await cluster.sleep(5000);
+  // The leaderless keyspace makes the removal wait for n1.
+  const members = cluster.keyspaces('n2').system?.members;
+  await members?.change(remove('n1'), null);
+  await cluster.sleep(1000);
+  await members?.cancel(replicaId('n1'));
+  await cluster.start('n1', ALL);
+  await cluster.put(['n1', 'n2'], 'orders');
+  await t.resolves(cluster.holds('n4', 'orders'));
+});
+
+void t.test('a new initial membership answers a pending promotion', async (t) => {
+  const cluster = await withReplacedFounder(t);
+  await cluster.start('n2', { feed: { engine: 'semisync', writeQuorum: 1, promotion: 'manual' } });
+  const member = cluster.at('n2').member(groupId('feed', 0)) as SemisyncMember;
+  const promotion = member.operators.promote(false);
+  member.form(member.founders);
+  await t.rejects(promotion, { code: /^starting$/, message: /first members have changed/ });
+});
