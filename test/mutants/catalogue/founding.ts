@@ -46,4 +46,11 @@ export const FOUNDING_MUTANTS: readonly Mutant[] = [
       edit(DECLARED, 'lacked.length === 0 || isEnough', 'true'),
     ],
   },
+  {
+    name: 'unused-keyspace-keeps-founders',
+    title: 'a keyspace without a term keeps founders that are gone, and blocks the next removal',
+    rule: 'M4',
+    test: 'test/unit/replica/control/declared/life-cycle.test.ts',
+    edits: [edit(DECLARED, 'if (gone === 0)', 'if (true)')],
+  },
 ];

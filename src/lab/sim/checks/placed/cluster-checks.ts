@@ -14,6 +14,8 @@ export interface ClusterChecksOptions {
   readonly records: RecordChecks;
   /** The replicas that were removed without a handover. */
   readonly givenUp: ReadonlySet<ReplicaId>;
+  /** The first voters of a group that was declared after the bootstrap; null for any other. */
+  readonly declaredVoters: (group: GroupId) => readonly string[] | null;
   /** Creates a further observer for a group of these keyspaces. */
   readonly observerOf: (group: GroupId) => Observer;
 }
@@ -68,12 +70,13 @@ export class ClusterChecks {
     const shape = shapes.find((each) => partitionNamed(each, group) !== null) ?? shapes[0];
     const partition = partitionNamed(shape, group);
     const founders = records.records.find(({ config }) => config.name === shape.name)?.membership.voters;
+    const copies = shape.copies ?? (founders ?? world.topology.replicas).length;
     const checks = createGroupChecks({
       group,
       partition,
       engine: partition === null ? 'raft' : engine,
       parent: partition?.parent ? this.of(partition.parent) : null,
-      copies: shape.copies ?? (founders ?? world.topology.replicas).length,
+      copies: () => this.#options.declaredVoters(group)?.length ?? copies,
       givenUp,
       nowMs: () => world.time.nowMs,
       holders: () => (shape.copies === undefined ? [...world.processes.keys()] : records.holders(group)),

@@ -22,8 +22,8 @@ export interface GroupChecksOptions {
   readonly partition: Partition | null;
   /** The checks of the parent partition; null for a group that existed from the start. */
   readonly parent: GroupChecks | null;
-  /** The replication factor. */
-  readonly copies: number;
+  /** The number of the group's first voters, which is settled by its first election. */
+  readonly copies: () => number;
   /** The replicas that were removed without a handover. */
   readonly givenUp: ReadonlySet<ReplicaId>;
   readonly nowMs: () => number;
@@ -81,7 +81,9 @@ function checksOf(options: GroupChecksOptions): EngineChecks {
 
 function semisyncChecksOf({ copies, nowMs, parent }: GroupChecksOptions): EngineChecks {
   const checks = createSemisyncChecks({
-    followers: copies - 1,
+    get followers() {
+      return copies() - 1;
+    },
     formedWith: 1,
     nowMs,
     tick: () => 0, // Only forced promotions need the clients' logical clock.

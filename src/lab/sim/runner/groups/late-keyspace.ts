@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import { groupId } from '../../../../base/brand.js';
+import { groupId, type GroupId } from '../../../../base/brand.js';
 import type { Prng } from '../../../../base/prng.js';
 import { keyspaceFrom } from '../../../../config/keyspace.js';
 import { coreOf } from '../../../../replica/control/system/move-driver.js';
@@ -55,6 +55,10 @@ export class LateKeyspace implements Observer {
     const waiter = { onPut: onDone, onResult: onDone, onError: () => undefined };
     const operations = [{ op: 'put', key, value: Buffer.from(key) }] as const;
     process.request(() => process.served?.keyspace(LATE_SHAPE.name)?.submit({ operations }, waiter, 0));
+  }
+
+  firstVotersOf(group: GroupId): readonly string[] | null {
+    return group === GROUP ? (this.#firstVoters?.split(',') ?? null) : null;
   }
 
   onTurn(process: SimProcess): void {

@@ -77,6 +77,7 @@ export class GroupsRun implements EngineRun {
       records,
       givenUp,
       engine: plan.engine,
+      declaredVoters: (group) => this.#stage.late.firstVotersOf(group),
       observerOf: (group) => new OrderedTriggers({ fire }, statistics, (at) => coreOf(at.memberOf(group))).observer,
     }));
     this.#stage = new GroupsStage({

@@ -8,7 +8,7 @@ import { A, batch, FakeMember, GROUP, stored } from '../leaderless/stage.js';
 const id = replicaId('n1');
 
 function checksOf(group: GroupId, parent: GroupChecks | null): GroupChecks {
-  const placement = { partition: null, copies: 1, holders: () => [id], coming: () => null };
+  const placement = { partition: null, copies: () => 1, holders: () => [id], coming: () => null };
   return createGroupChecks({
     group,
     parent,
