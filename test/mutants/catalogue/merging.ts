@@ -1,12 +1,13 @@
 import { HEALED_LINKS } from '../../../src/lab/sim/plan/healed.js';
 import type { MergingMix, Plan } from '../../../src/lab/sim/plan/plan.js';
 import { cutOffSwitch } from '../../sim/switch-plan.js';
-import { directed, type Action } from '../directed.js';
+import { directed, repeated, type Action } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
 const MERGING = { engine: 'lww', merge: true, rule: 'G5', by: ['merged-as-specified'] } as const;
 
 const APART: Action = ['compact-apart', { durationMs: 300 }];
+const SLOW_TURNS: Action = ['slow-process', { target: 'all', turnMs: 25, durationMs: 990 }];
 const WIPE: Action = ['wipe', { target: 'any', restartMs: 20, replace: true }];
 
 /** Busy clients of one type, on links so slow that most writes are concurrent. */
@@ -105,6 +106,8 @@ export const MERGING_MUTANTS: readonly Mutant[] = [
     name: 'executes-before-applying',
     title: 'a batch depends on durable writes that its commands have not seen',
     rule: 'D1',
+    // A command has to arrive in the turn in which a peer's batch becomes durable.
+    plan: contended({ types: ['hash', 'zset'], removals: 0.3 }, repeated(4, SLOW_TURNS), 1000),
     edits: [
       {
         file: 'src/engines/leaderless/index.js',

@@ -106,7 +106,7 @@ for (const upgrades of ['before', 'after']) {
     }
     await cluster.stop('n1');
     await cluster.sleep(4000);
-    await cluster.change('n2', remove('n1'));
+    t.equal(await cluster.change('n2', remove('n1')).catch(String), undefined, 'the removal ends');
     for (const name of Object.keys(ORDERED)) t.equal(await cluster.put(['n2', 'n4'], name), 'n2,n4');
   });
 }
