@@ -1,4 +1,24 @@
+import type { Plan } from '../../../src/lab/sim/plan/plan.js';
+import { directed, repeated } from '../directed.js';
 import type { Mutant } from '../mutant.js';
+
+/** Slow sessions return when busy ones have taken a recreated keyspace beyond their revisions. Earlier, the revision alone refuses them. */
+const RECREATED: Plan = directed(repeated(6, ['recreate', { absentMs: 0 }]), {
+  everyMs: 600,
+  expected: 0,
+  clients: 0,
+  mixed: {
+    isCreated: true,
+    partitions: 1,
+    clocksAheadMs: [],
+    clients: [20, 20, 400, 400, 400, 400, 400, 400].map((thinkMeanMs, seed) => ({
+      kind: 'session',
+      seed,
+      fromMs: 0,
+      thinkMeanMs,
+    })),
+  },
+});
 
 /** Mistakes that show only where features meet: in the mixed workload. */
 export const MIXED_MUTANTS: readonly Mutant[] = [
@@ -70,6 +90,7 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     title: 'a keyspace that was created again takes the positions of the earlier one',
     rule: 'D4',
     mixed: true,
+    plan: RECREATED,
     edits: [
       {
         file: 'src/replica/routing/position/position.js',
