@@ -42,7 +42,7 @@ export const FOUNDING_MUTANTS: readonly Mutant[] = [
     by: ['declared-on-members'],
     plan: LATE_DECLARATION,
     edits: [
-      edit(DECLARED, 'if (level.current >= DECLARATIONS_LEVEL)', 'if (false)'),
+      edit(DECLARED, 'if (level.current >= DECLARATIONS_LEVEL)\n            return false;', ''),
       edit(DECLARED, 'lacked.length === 0 || isEnough', 'true'),
     ],
   },
