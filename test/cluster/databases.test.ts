@@ -74,19 +74,32 @@ t.test('a restore under another default keyspace carries the grants over to the 
   t.notMatch(repeated.stderr, /other rights/);
 });
 
-t.test('a backup of a half-loaded hash with expiring fields has their format', async (t) => {
+t.test('a hash with expiring fields is in a backup, and decides its format, once its load is complete', async (t) => {
   const cluster = await start(t, { default: {} }, 1);
-  const builder = new ChunkBuilder();
-  builder.add({ kind: 'field', field: Buffer.from('f'), value: Buffer.from('v'), expiresAtMs: 4_102_444_800_000 });
-  const chunk = { type: 'hash', index: 0, isLast: false, expiresAtMs: null, elements: builder.take() } as const;
-  const writer = new ItemWriter();
-  writer.add({ key: 'h', revision: 0, values: [], chunk });
-  const headers = { 'content-type': 'application/octet-stream' };
-  t.ok((await fetch(`${cluster.url('n1')}/admin/restore?load=7`, { method: 'POST', headers, body: writer.take() })).ok);
+  const backupAfterChunk = async (index: number, isLast: boolean): Promise<string> => {
+    const builder = new ChunkBuilder();
+    builder.add({
+      kind: 'field',
+      field: Buffer.from(`field${index}`),
+      value: Buffer.from('v'),
+      ...(!isLast && { expiresAtMs: 4_102_444_800_000 }),
+    });
+    const chunk = { type: 'hash', index, isLast, expiresAtMs: null, elements: builder.take() } as const;
+    const writer = new ItemWriter();
+    writer.add({ key: 'h', revision: 0, values: [], chunk });
+    const headers = { 'content-type': 'application/octet-stream' };
+    t.ok(
+      (await fetch(`${cluster.url('n1')}/admin/restore?load=7`, { method: 'POST', headers, body: writer.take() })).ok,
+    );
+    const file = join(cluster.folder, `${index}.backup`);
+    t.match(await run(['backup', file, '--node', cluster.url('n1')]), { exit: 0 });
+    return readFileSync(file, 'latin1');
+  };
+  const half = await backupAfterChunk(0, false);
+  t.same([half.slice(0, 16), half.includes('field0')], ['KVORUM-BACKUP 1\n', false]);
+  const whole = await backupAfterChunk(1, true);
+  t.same([whole.slice(0, 16), whole.includes('field0')], ['KVORUM-BACKUP 4\n', true]);
   await t.rejects(cluster.client('n1').openBackup('default', { collections: true }), /expiring hash fields/);
-  const file = join(cluster.folder, 'all.backup');
-  t.match(await run(['backup', file, '--node', cluster.url('n1')]), { exit: 0 });
-  t.equal(readFileSync(file, 'latin1').slice(0, 16), 'KVORUM-BACKUP 4\n');
 });
 
 t.test('a write quorum and a forced promotion in the default keyspace include its databases', async (t) => {

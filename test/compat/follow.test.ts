@@ -1,8 +1,9 @@
 /** The importer of 0.5 against this build, and the imports and loads that 0.5 has left unfinished. */
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { ChunkCutter } from '../../src/backup/chunks.js';
+import { ItemWriter } from '../../src/backup/items.js';
 import type { Findings } from '../../src/cli/transfer/findings.js';
 import type { FollowContext } from '../../src/cli/transfer/follow/context.js';
 import type { Targets } from '../../src/cli/transfer/import-targets.js';
@@ -12,12 +13,16 @@ import { loadCall } from '../../src/commands/chunks.js';
 import { readCollection } from '../../src/commands/read.js';
 import type { connect as connectClient, KvorumClient } from '../../src/client/client.js';
 import { withTime } from '../../src/kv/batch-time.js';
+import { ChunkBuilder } from '../../src/kv/collections/chunk.js';
 import { KvStateMachine } from '../../src/state-machine/index.js';
+import { run } from '../cli/program.js';
+import { eventually, PATIENCE_MS } from '../cluster/eventually.js';
+import { TestCluster } from '../cluster/test-cluster.js';
 import { arrived, AT_ONCE, failure, moveFrom, say, sourceOf } from '../cluster/following.js';
 import { startReferenceRedis } from '../fixtures/redis-server.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { batchOf, MapBase } from '../unit/kv/support.js';
-import { requireReleased } from './build.js';
+import { CURRENT_CLI, releasedCli, requireReleased } from './build.js';
 
 t.setTimeout(240_000);
 
@@ -129,4 +134,25 @@ t.test('a load that 0.5 has staged is completed at feature level 5', async (t) =
   const after = KvStateMachine.open(base, frozen.meta);
   after.applyBatch(last, null);
   t.strictSame([readCollection(after.reader, 'k')?.length, after.reader.size], [1500, 1]);
+});
+
+t.test('beside 0.5, a backup of a half-loaded hash with expiring fields has their format', async (t) => {
+  const cluster = await TestCluster.of(t, {});
+  await Promise.all(
+    ['n1', 'n2', 'n3'].map((id) => cluster.start(id, { cli: id === 'n1' ? CURRENT_CLI : releasedCli(folder) })),
+  );
+  await cluster.ready(['n1', 'n2', 'n3']);
+  const builder = new ChunkBuilder();
+  builder.add({ kind: 'field', field: Buffer.from('f'), value: Buffer.from('v'), expiresAtMs: 4_102_444_800_000 });
+  const chunk = { type: 'hash', index: 0, isLast: false, expiresAtMs: null, elements: builder.take() } as const;
+  const writer = new ItemWriter();
+  writer.add({ key: 'h', revision: 0, values: [], chunk });
+  const request = { method: 'POST', headers: { 'content-type': 'application/octet-stream' }, body: writer.take() };
+  const isStaged = async (): Promise<true | undefined> =>
+    (await fetch(`${cluster.url('n1')}/admin/restore?load=7`, request)).ok || undefined;
+  await eventually('the chunk is staged', PATIENCE_MS, isStaged);
+  await t.rejects(cluster.client('n1').openBackup('default', { collections: true }), /expiring hash fields/);
+  const file = join(testDirectory(t), 'all.backup');
+  t.match(await run(['backup', file, '--node', cluster.url('n1')]), { exit: 0 });
+  t.equal(readFileSync(file, 'latin1').slice(0, 16), 'KVORUM-BACKUP 4\n');
 });
