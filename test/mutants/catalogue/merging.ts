@@ -7,7 +7,7 @@ import type { Mutant } from '../mutant.js';
 const MERGING = { engine: 'lww', merge: true, rule: 'G5', by: ['merged-as-specified'] } as const;
 
 const APART: Action = ['compact-apart', { durationMs: 300 }];
-const SLOW_TURNS: Action = ['slow-process', { target: 'all', turnMs: 25, durationMs: 990 }];
+const SLOW_TURNS: Action = ['slow-process', { target: 'any', turnMs: 25, durationMs: 5000 }];
 const WIPE: Action = ['wipe', { target: 'any', restartMs: 20, replace: true }];
 
 /** Busy clients of one type, on links so slow that most writes are concurrent. */
@@ -107,7 +107,7 @@ export const MERGING_MUTANTS: readonly Mutant[] = [
     title: 'a batch depends on durable writes that its commands have not seen',
     rule: 'D1',
     // A command has to arrive in the turn in which a peer's batch becomes durable.
-    plan: contended({ types: ['hash', 'zset'], removals: 0.3 }, repeated(4, SLOW_TURNS), 1000),
+    plan: contended({ types: ['hash', 'zset'], removals: 0.3 }, repeated(7, SLOW_TURNS), 1000),
     edits: [
       {
         file: 'src/engines/leaderless/index.js',

@@ -66,7 +66,7 @@ export class LateKeyspace implements Observer {
     if (member === null || isLeaderless(member)) return;
     const { index, membership } = member.memberships.latest;
     if (index > 0 || membership.voters.length === 0) return;
-    // Before its first term, a member may still abandon the founders (FOUNDING.md).
+    // Before its first term, a member may still abandon the founders, to whom it has promised nothing.
     if ((coreOf(member)?.term ?? 0) === 0) return;
     const voters = membership.voters.toSorted().join();
     if (voters !== (this.#firstVoters ??= voters))
