@@ -1,13 +1,12 @@
 import { HEALED_LINKS } from '../../../src/lab/sim/plan/healed.js';
 import type { MergingMix, Plan } from '../../../src/lab/sim/plan/plan.js';
 import { cutOffSwitch } from '../../sim/switch-plan.js';
-import { directed, repeated, type Action } from '../directed.js';
+import { directed, type Action } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
 const MERGING = { engine: 'lww', merge: true, rule: 'G5', by: ['merged-as-specified'] } as const;
 
 const APART: Action = ['compact-apart', { durationMs: 300 }];
-const SLOW_TURNS: Action = ['slow-process', { target: 'any', turnMs: 25, durationMs: 5000 }];
 const WIPE: Action = ['wipe', { target: 'any', restartMs: 20, replace: true }];
 
 /** Busy clients of one type, on links so slow that most writes are concurrent. */
@@ -102,12 +101,11 @@ export const MERGING_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
-    ...MERGING,
     name: 'executes-before-applying',
     title: 'a batch depends on durable writes that its commands have not seen',
     rule: 'D1',
-    // A command has to arrive in the turn in which a peer's batch becomes durable.
-    plan: contended({ types: ['hash', 'zset'], removals: 0.3 }, repeated(7, SLOW_TURNS), 1000),
+    // A command has to arrive in the turn in which a peer's batch becomes durable, which is rare in simulations.
+    test: 'test/unit/engines/leaderless/delivery.test.ts',
     edits: [
       {
         file: 'src/engines/leaderless/index.js',

@@ -51,7 +51,7 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     name: 'lease-ignores-fast-time',
     title: 'the holder of a lock counts on its whole time to live',
     rule: 'none',
-    mixed: true,
+    test: 'test/unit/client/lock-timing.test.ts',
     edits: [{ file: 'src/client/lease.js', find: 'options.ttlMs * (1 - TIME_DRIFT_MAX)', replace: 'options.ttlMs' }],
   },
   {

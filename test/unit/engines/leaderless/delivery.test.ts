@@ -57,6 +57,19 @@ t.test('rule D1: three members, a reply is never seen before what it replies to'
   t.end();
 });
 
+t.test("rule D1: a peer's durable batch counts as undelivered until it is drained", (t) => {
+  const net = new Network(['a', 'b'], 1, { engine: 'causal' });
+  net.run(5);
+  const { engine } = net.member('b');
+  const route = { from: 'a' as ReplicaId, to: 'b' as ReplicaId };
+  engine.step({ type: 'message', message: { type: 'gossipDelta', ...route, batches: [make(A, 1, 1)], more: false } });
+  engine.step({ type: 'persisted', batch: engine.drain().persist!.batch });
+  t.equal(engine.hasUndelivered, true, 'a command executed now would depend on a write that it has not seen');
+  t.same(names(engine.drain().deliver), ['a1']);
+  t.equal(engine.hasUndelivered, false);
+  t.end();
+});
+
 t.test('rule D2: one origin that is held up fills its own buffer only', (t) => {
   const limits = { bufferedBatches: 8, bufferedBytes: 100_000 };
   const net = new Network(['a', 'b', 'c'], 3, { engine: 'causal', limits });
