@@ -85,7 +85,7 @@ export class KeyspaceTable {
     this.#unwritten.delete(config.name);
     // The engines differ if the topology of the creating replica does.
     const keyspace = unwritten?.engine === config.engine ? unwritten : this.#routed(target, config);
-    if (keyspace === unwritten) keyspace.release(target, () => isWritable(target));
+    if (keyspace === unwritten) keyspace.release(target, () => isReady(target));
     return { keyspace, placed, partitions: config.partitions, created, isHeld: false, groups };
   }
 
@@ -195,7 +195,7 @@ export class KeyspaceTable {
       for (const { remote } of entry.groups) remote.retire();
       if (entry.placed === null) entry.groups = this.#groupsOf(config, groupsOfRecord(record));
       const target = entry.placed?.keyspace ?? this.#ofGroups(config, entry.groups);
-      keyspace.release(target, () => isWritable(target));
+      keyspace.release(target, () => isReady(target));
     } else if (wasHeld && !entry.isHeld) {
       // The split was cancelled.
       keyspace.release(keyspace.target, () => this.#options.replica.system?.isReopened(record) !== false);
@@ -254,17 +254,29 @@ export class KeyspaceTable {
   }
 }
 
-function isWritable(keyspace: Keyspace): boolean {
-  return (keyspace.partitions?.groups ?? [keyspace]).every(takesWrites);
+function isReady(keyspace: Keyspace): boolean {
+  return (keyspace.partitions?.groups ?? [keyspace]).every(takesRequests);
 }
 
-/** Whether a group can accept writes, as far as known here. A semisync leader also needs enough available followers. */
-function takesWrites(group: Keyspace): boolean {
+/** Whether a group can take requests, as far as known here. A semisync leader also needs enough available followers. */
+function takesRequests(group: Keyspace): boolean {
   const { admin } = group;
-  if (admin === null || !group.can.order || group.isUnderRepair === true) return true;
+  if (admin === null || group.isUnderRepair === true) return true;
+  if (!group.can.order) return group.isRemote === true || !isStarting(group);
   const leader = group.leader();
   if (leader === null || admin.semisync === null) return leader !== null;
   const { engine } = admin.status();
   const isAvailable = engine.engine === 'semisync' && engine.available >= engine.writeQuorum;
   return leader.isSelf ? isAvailable : Number.isFinite(admin.semisync.stalenessMs());
+}
+
+/** Whether the local member of a new leaderless group still refuses reads, because it has not caught up with its peers. */
+function isStarting(group: Keyspace): boolean {
+  let isRefused = false;
+  group.read(
+    'one',
+    { onReadable: () => undefined, onError: (_token, { code }) => (isRefused = code === 'starting') },
+    0,
+  );
+  return isRefused;
 }

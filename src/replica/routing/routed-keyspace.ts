@@ -3,10 +3,10 @@
  * replaces the groups behind it.
  *
  * While the split copies data, requests pass through to the parent groups. When the system group records the hold
- * (control/system/split.ts), `hold` makes new writes wait in a queue; reads still go to the parents, and join the queue
- * only if a closed parent refuses them. When the split is done or cancelled, `release` runs the queue in arrival order
- * against the child groups or the reopened parents, as soon as those have leaders. A request that has waited for
- * `holdMs` fails with `no_leader`, and one that finds the queue full with `busy`; neither has taken effect.
+ * (control/system/split.ts), `hold` makes new writes wait in a queue; reads still go to the groups, and join the queue
+ * only if a closed parent or a starting child refuses them. When the split is done or cancelled, `release` runs the
+ * queue in arrival order against the child groups or the reopened parents, as soon as those serve. A request that has
+ * waited for `holdMs` fails with `no_leader`, and one that finds the queue full with `busy`; neither has taken effect.
  *
  * Invariant: a write is submitted to the groups of one layout only, and its session position is translated for that
  * layout at the moment when it runs. So no write is applied twice, and writes keep their order across the split.
@@ -49,6 +49,8 @@ export interface RoutedKeyspaceOptions {
 
 /** Interval for polling whether the groups after a split have elected their leaders. */
 const READY_POLL_MS = 5;
+/** The refusals of a closed parent, and of a child that has yet to reach its other members. */
+const SWITCH_REFUSALS: ReadonlySet<KvorumError['code']> = new Set(['not_member', 'starting']);
 /** Reads of a keyspace with a leader that any member serves from its own state. */
 const LOCAL_READS: ReadonlySet<Consistency> = new Set(['stale', 'follower', 'bounded']);
 
@@ -168,7 +170,7 @@ export class RoutedKeyspace implements Keyspace {
       // Retry a multi-partition read that overlapped a split: its reader numbers the partitions by the old layout.
       onReadable: (...answer) => (isGathered && this.#layout !== layout ? run() : waiter.onReadable(...answer)),
       onError: (sent, error) => {
-        if (error.code !== 'not_member' || !(wasHeld || this.#layout !== layout)) waiter.onError(sent, error);
+        if (!SWITCH_REFUSALS.has(error.code) || !(wasHeld || this.#layout !== layout)) waiter.onError(sent, error);
         else if (this.#held === null) run();
         else this.#held.add(run, (late) => waiter.onError(token, late));
       },
