@@ -91,15 +91,21 @@ t.test('a clone does not displace a running original, and an empty disk succeeds
   await start('n3', { ...FOUNDERS, n2: 7 });
   await meet('n1', 'n3');
   // If the original led a group, n2 would refuse the clone before the clone could withdraw.
-  await until('n1 leads', () => {
+  const deposeOriginal = (): void => {
     for (const member of node('n3').replica.raftMembers) handOver(member, replicaId('n1'));
+  };
+  await until('n1 leads', () => {
+    deposeOriginal();
     return node('n1').replica.raftMembers.every(({ raft }) => raft.leader === 'n1');
   });
   await start('n3', { ...FOUNDERS, n3: 4 }, 'copy');
   const closings = (link: number): number => node('copy').router.links()[link]?.closedBy['duplicate_replica'] ?? 0;
   await until('the refusal by n1', () => closings(0) > 0);
   await start('n2', { ...FOUNDERS, n3: 7 });
-  await until('the clone withdraws from n2, which is cut off from the original', () => closings(1) > 1);
+  await until('the clone withdraws from n2, which is cut off from the original', () => {
+    deposeOriginal(); // It may have won another election.
+    return closings(1) > 1;
+  });
   t.has(node('n2').router.links()[1], { address: at(7).peer, connected: false });
 
   await stop('copy', 'n3');
