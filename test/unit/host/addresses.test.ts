@@ -103,7 +103,7 @@ t.test('a clone does not displace a running original, and an empty disk succeeds
   await until('the refusal by n1', () => closings(0) > 0);
   await start('n2', { ...FOUNDERS, n3: 7 });
   await until('the clone withdraws from n2, which is cut off from the original', () => {
-    deposeOriginal(); // It may have won another election.
+    deposeOriginal(); // The original n3 may have won another election.
     return closings(1) > 1;
   });
   t.has(node('n2').router.links()[1], { address: at(7).peer, connected: false });
