@@ -240,6 +240,8 @@ export interface Keyspace {
   readonly reader?: KvReader | null | undefined;
   /** Whether the group is remote only until its local member is repaired. */
   readonly isUnderRepair?: boolean | undefined;
+  /** The error with which the serving local member of a leaderless group refuses all reads; otherwise absent. */
+  readonly readRefusal?: KvorumError | undefined;
   /** Whether other replicas are about to serve the group, if its local copy has just shown damage. */
   readonly expectsHandover?: boolean | undefined;
   /** The write settings of a leaderless keyspace; null for a keyspace with a leader. */

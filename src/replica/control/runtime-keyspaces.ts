@@ -527,10 +527,7 @@ export class RuntimeKeyspaces implements SystemControl {
 /** Whether a new group can serve: it has a leader or, if leaderless, has reached another member. */
 function serves(group: Keyspace): boolean {
   if (group.isRemote === true) return true; // Forwarded requests wait at the partition's members.
-  if (group.can.order) return group.leader() !== null;
-  let isReadable = false;
-  group.read('one', { onReadable: () => (isReadable = true), onError: () => undefined }, 0);
-  return isReadable;
+  return group.can.order ? group.leader() !== null : group.readRefusal === undefined;
 }
 
 function exists(name: string): KvorumError {

@@ -262,21 +262,10 @@ function isReady(keyspace: Keyspace): boolean {
 function takesRequests(group: Keyspace): boolean {
   const { admin } = group;
   if (admin === null || group.isUnderRepair === true) return true;
-  if (!group.can.order) return group.isRemote === true || !isStarting(group);
+  if (!group.can.order) return group.readRefusal?.code !== 'starting';
   const leader = group.leader();
   if (leader === null || admin.semisync === null) return leader !== null;
   const { engine } = admin.status();
   const isAvailable = engine.engine === 'semisync' && engine.available >= engine.writeQuorum;
   return leader.isSelf ? isAvailable : Number.isFinite(admin.semisync.stalenessMs());
-}
-
-/** Whether the local member of a new leaderless group still refuses reads, because it has not caught up with its peers. */
-function isStarting(group: Keyspace): boolean {
-  let isRefused = false;
-  group.read(
-    'one',
-    { onReadable: () => undefined, onError: (_token, { code }) => (isRefused = code === 'starting') },
-    0,
-  );
-  return isRefused;
 }

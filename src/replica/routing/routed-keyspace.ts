@@ -47,7 +47,7 @@ export interface RoutedKeyspaceOptions {
   readonly switching?: ReadonlySet<unknown>;
 }
 
-/** Interval for polling whether the groups after a split have elected their leaders. */
+/** Interval for polling whether the groups after a split take requests. */
 const READY_POLL_MS = 5;
 /** The refusals of a closed parent, and of a child that has yet to reach its other members. */
 const SWITCH_REFUSALS: ReadonlySet<KvorumError['code']> = new Set(['not_member', 'starting']);
@@ -275,6 +275,10 @@ export class RoutedKeyspace implements Keyspace {
 
   get isUnderRepair(): Keyspace['isUnderRepair'] {
     return this.#target.isUnderRepair;
+  }
+
+  get readRefusal(): Keyspace['readRefusal'] {
+    return this.#target.readRefusal;
   }
 
   get expectsHandover(): Keyspace['expectsHandover'] {

@@ -285,9 +285,13 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     return { ...command, operations: [{ ...put, context }] };
   }
 
+  get readRefusal(): KvorumError | undefined {
+    return this.refusal() ?? this.#member.unreadable ?? undefined;
+  }
+
   read(consistency: Consistency, waiter: ReadWaiter, token: number, options?: ReadOptions): void {
-    const refusal = this.refusal() ?? this.#member.unreadable;
-    if (refusal !== null) return waiter.onError(token, refusal);
+    const refusal = this.readRefusal;
+    if (refusal !== undefined) return waiter.onError(token, refusal);
     if (isLevel(consistency) && isLocal(consistency)) {
       if (options === undefined || this.#member.sessions.awaited(options).length === 0) {
         this.#member.stats.readsServed++;
@@ -305,8 +309,8 @@ export class LeaderlessKeyspace extends GroupKeyspace {
 
   /** Orders a read among the pending writes; possible only at the levels that this member serves alone. */
   readInOrder(consistency: Consistency, waiter: ReadWaiter, token: number): boolean {
-    if (!isLevel(consistency) || !isLocal(consistency) || this.refusal() !== null) return false;
-    return this.#member.unreadable === null && this.#member.writes.read(waiter, token);
+    if (!isLevel(consistency) || !isLocal(consistency) || this.readRefusal !== undefined) return false;
+    return this.#member.writes.read(waiter, token);
   }
 
   #serve(waiter: ReadWaiter, token: number): void {

@@ -58,7 +58,7 @@ interface Local {
   readonly group: GroupId;
   readonly member: AnyMember;
   readonly drainer: Drainer | null;
-  readonly keyspace: GroupKeyspace & Pick<Keyspace, 'call' | 'feed'>;
+  readonly keyspace: GroupKeyspace & Pick<Keyspace, 'call' | 'feed' | 'readRefusal'>;
 }
 
 export class GroupRoute implements PartitionKeyspace {
@@ -444,6 +444,10 @@ export class GroupRoute implements PartitionKeyspace {
 
   get isUnderRepair(): boolean {
     return this.#serving === null && this.#local !== null && !this.#isArriving;
+  }
+
+  get readRefusal(): Keyspace['readRefusal'] {
+    return this.#serving?.keyspace.readRefusal;
   }
 
   get expectsHandover(): boolean {
