@@ -13,6 +13,20 @@ const PYTHON = '/usr/bin/python3';
 const LOG_CHARS_MAX = 6000;
 /** The pause before a worker that has quit is started again. */
 const RESTART_MS = 200;
+/**
+ * RQ's scheduler exits on a connection error and leaves its lock behind. `rq worker --with-scheduler` restarts it only every
+ * ten minutes, so the test supervises the scheduler itself.
+ */
+const RQ_SCHEDULER = `
+from redis.sentinel import Sentinel
+from rq.scheduler import RQScheduler
+from rq_settings import SENTINEL
+
+master = Sentinel(SENTINEL["INSTANCES"]).master_for(SENTINEL["MASTER_NAME"])
+scheduler = RQScheduler(["default"], master)
+scheduler.release_locks()
+scheduler.work()
+`;
 
 /**
  * A library of another language. Its producer reads one request per line, a job's number or `examples`, and answers `ok`
@@ -23,6 +37,8 @@ interface Library {
   readonly configuration: string;
   readonly producer: readonly string[];
   readonly worker: readonly string[];
+  /** A separate process that enqueues delayed jobs. */
+  readonly scheduler?: readonly string[];
   readonly lostPopsMax: number;
 }
 
@@ -44,7 +60,8 @@ const LIBRARIES: Readonly<Record<string, Library>> = {
   RQ: {
     configuration: 'rq_settings.py',
     producer: [PYTHON, '-m', 'rq_jobs'],
-    worker: ['rq', 'worker', '-c', 'rq_settings', '--with-scheduler'],
+    worker: ['rq', 'worker', '-c', 'rq_settings'],
+    scheduler: [PYTHON, '-c', RQ_SCHEDULER],
     // The job that the worker has popped, or whose work horse fails before it runs the job.
     lostPopsMax: 2,
   },
@@ -69,6 +86,7 @@ class ExternalApplication implements QueueApplication {
     this.#producer = this.#spawn(library.producer);
     this.#answers = createInterface({ input: this.#producer.stdout })[Symbol.asyncIterator]();
     this.#supervise(library.worker);
+    if (library.scheduler !== undefined) this.#supervise(library.scheduler);
   }
 
   #spawn([command = '', ...args]: readonly string[]): ChildProcessWithoutNullStreams {
