@@ -152,7 +152,7 @@ t.test('beside 0.5, a backup of a half-loaded hash with expiring fields has thei
     (await fetch(`${cluster.url('n1')}/admin/restore?load=7`, request)).ok || undefined;
   await eventually('the chunk is staged', PATIENCE_MS, isStaged);
   await t.rejects(cluster.client('n1').openBackup('default', { collections: true }), /expiring hash fields/);
-  const file = join(testDirectory(t), 'all.backup');
+  const file = join(cluster.folder, 'all.backup');
   t.match(await run(['backup', file, '--node', cluster.url('n1')]), { exit: 0 });
   t.equal(readFileSync(file, 'latin1').slice(0, 16), 'KVORUM-BACKUP 4\n');
 });
