@@ -90,13 +90,14 @@ t.test('a clone does not displace a running original, and an empty disk succeeds
   await stop('n2', 'n3');
   await start('n3', { ...FOUNDERS, n2: 7 });
   await meet('n1', 'n3');
+  const groupsAt = (id: string) => [node(id).replica.raftMember(SYSTEM_GROUP), ...node(id).replica.raftMembers];
   // If the original led a group, n2 would refuse the clone before the clone could withdraw.
   const deposeOriginal = (): void => {
-    for (const member of node('n3').replica.raftMembers) handOver(member, replicaId('n1'));
+    for (const member of groupsAt('n3')) handOver(member, replicaId('n1'));
   };
   await until('n1 leads', () => {
     deposeOriginal();
-    return node('n1').replica.raftMembers.every(({ raft }) => raft.leader === 'n1');
+    return groupsAt('n1').every(({ raft }) => raft.leader === 'n1');
   });
   await start('n3', { ...FOUNDERS, n3: 4 }, 'copy');
   const closings = (link: number): number => node('copy').router.links()[link]?.closedBy['duplicate_replica'] ?? 0;
