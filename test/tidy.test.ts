@@ -50,27 +50,35 @@ function offenders(pattern: RegExp, where: (path: string) => boolean): string[] 
 
 t.test('forbidden calls stay where they belong', async (t) => {
   const inSrc = (path: string): boolean => path.startsWith('src/');
-  t.same(offenders(/\bconsole\./, inSrc), [], 'console is not used: results go to stdout, logs through the logger');
-  t.same(
+  t.strictSame(
+    offenders(/\bconsole\./, inSrc),
+    [],
+    'console is not used: results go to stdout, logs through the logger',
+  );
+  t.strictSame(
     offenders(/\bprocess\.exit\(/, (path) => inSrc(path) && !path.startsWith('src/cli/')),
     ['src/host/replica-thread.ts', 'src/host/stand-in-main.ts'],
     'only the command line and the entries of threads and processes end anything',
   );
-  t.same(
+  t.strictSame(
     offenders(/\.versionOf\(/, (path) => inSrc(path) && !path.startsWith('src/transport/')),
     ['src/base/releases.ts'],
     'one module decides what a peer supports',
   );
-  t.same(
+  t.strictSame(
     offenders(/\brunPlan\(drawPlan\(\d|\bdrawPlan\([\d_]{4}/, () => true),
     [],
     'a regression test saves its plan, because a seed draws another world after a change',
   );
-  t.same(offenders(/\bMath\.random\(/, inSrc), [], 'randomness is injected');
-  t.same(offenders(/\bDate\.now\(/, inSrc), ['src/base/clock.ts'], 'the wall clock is read in one place');
-  t.same(offenders(/\bas any\b|: any\b|@ts-ignore|@ts-nocheck|@ts-expect-error/, inSrc), [], 'no way around the types');
-  t.same(offenders(/\beval\(|new Function\(/, inSrc), [], 'nothing is evaluated');
-  t.same(
+  t.strictSame(offenders(/\bMath\.random\(/, inSrc), [], 'randomness is injected');
+  t.strictSame(offenders(/\bDate\.now\(/, inSrc), ['src/base/clock.ts'], 'the wall clock is read in one place');
+  t.strictSame(
+    offenders(/\bas any\b|: any\b|@ts-ignore|@ts-nocheck|@ts-expect-error/, inSrc),
+    [],
+    'no way around the types',
+  );
+  t.strictSame(offenders(/\beval\(|new Function\(/, inSrc), [], 'nothing is evaluated');
+  t.strictSame(
     offenders(/\.testdir\(/, () => true),
     ['test/fixtures/test-directory.ts'],
     'the directory of a test is removed after its teardowns',
@@ -79,7 +87,7 @@ t.test('forbidden calls stay where they belong', async (t) => {
 
 t.test('nothing is left for later', async (t) => {
   const marks = new RegExp(['TO', 'DO|FIX', 'ME|XX', 'X\\b'].join(''));
-  t.same(
+  t.strictSame(
     sources.filter((path) => marks.test(text.get(path) ?? '')),
     [],
   );
@@ -105,7 +113,7 @@ t.test('no source file is dead', async (t) => {
     queue.push(...importsOf(path).filter((target) => text.has(target)));
   }
   const dead = sources.filter((path) => !reached.has(path));
-  t.same(dead, [], 'every file is reached from an entry point, or from a test');
+  t.strictSame(dead, [], 'every file is reached from an entry point, or from a test');
 });
 
 t.test('a server loads nothing of src/lab', async (t) => {
@@ -119,7 +127,7 @@ t.test('a server loads nothing of src/lab', async (t) => {
     queue.push(...importsOf(path).filter((target) => text.has(target) && !onDemand.has(specifierOf(path, target))));
   }
   t.ok(loaded.size > 300, 'it is a whole server');
-  t.same(
+  t.strictSame(
     [...loaded].filter((path) => path.startsWith('src/lab/')),
     [],
   );
@@ -133,7 +141,7 @@ function specifierOf(from: string, target: string): string {
 t.test('every folder of src is explained in src/README.md', async (t) => {
   const architecture = readFileSync(join(root, 'src/README.md'), 'utf8');
   const folders = new Set(sources.filter((path) => path.startsWith('src/')).map((path) => dirname(path)));
-  for (const folder of folders) t.match(architecture, containing(`${folder}/`), `src/README.md names ${folder}/`);
+  for (const folder of folders) t.matchStrict(architecture, containing(`${folder}/`), `src/README.md names ${folder}/`);
 });
 
 t.test('what is cited can be opened', async (t) => {
@@ -144,7 +152,7 @@ t.test('what is cited can be opened', async (t) => {
   for (const [path, content] of text) {
     for (const [cited] of content.matchAll(/\brules? [A-Z]\d+(?:(?:, |-)[A-Z]\d+)*/g)) {
       const unknown = cited.match(/[A-Z]\d+/g)?.filter((rule) => !rules.has(rule));
-      t.same(unknown, [], `${path} cites ${cited}`);
+      t.strictSame(unknown, [], `${path} cites ${cited}`);
     }
     for (const [name] of content.matchAll(/(?<![\w./-])(?:docs\/)?[\w-]+\.md\b/g)) {
       t.ok(isFile(name) || isFile(join(dirname(path), name)), `${path} refers to ${name}`);
@@ -170,14 +178,14 @@ t.test('the links of all pages resolve, and the architecture lists every design 
       const target = path ? join(dirname(page), path) : page;
       return !existsSync(join(root, target)) || (anchor !== undefined && !anchorsOf(target).includes(anchor));
     });
-    t.same(
+    t.strictSame(
       broken.map(([link]) => link),
       [],
       page,
     );
   }
   const index = prose('docs/architecture.md');
-  t.same(
+  t.strictSame(
     pages.filter((page) => /(DESIGN|FORMAT)\.md$/.test(page) && !index.includes(`(../${page})`)),
     [],
   );
@@ -190,7 +198,7 @@ t.test('the pages and anchors that source, configs and other pages cite exist', 
     const [, page = '', anchor] = /([\w/-]+\.md)(?:#([\w-]+))?$/.exec(line) ?? [];
     return !pages.includes(page) || (anchor !== undefined && !anchorsOf(page).includes(anchor));
   });
-  t.same(broken, []);
+  t.strictSame(broken, []);
 });
 
 function wordsOf(page: string): number {
@@ -220,7 +228,7 @@ t.test('every error of the catalogue is used', async (t) => {
     .filter((path) => path.startsWith('src/') && !path.endsWith('catalogue.ts'))
     .map(code)
     .join('\n');
-  for (const name of Object.keys(ERRORS)) t.match(uses, containing(`'${name}'`), name);
+  for (const name of Object.keys(ERRORS)) t.matchStrict(uses, containing(`'${name}'`), name);
 });
 
 t.test('the package says the truth about itself', async (t) => {
@@ -230,18 +238,19 @@ t.test('the package says the truth about itself', async (t) => {
   t.equal(newest, VERSION);
   for (const page of ['docs/deploy.md', 'docs/service.md', 'docs/upgrading.md']) {
     const named = readFileSync(join(root, page), 'utf8').match(/kvorum-[\d.]+tgz/g);
-    t.same([...new Set(named)], [`kvorum-${VERSION}.tgz`], page);
+    t.strictSame([...new Set(named)], [`kvorum-${VERSION}.tgz`], page);
   }
   const lock = readFileSync(join(root, 'package-lock.json'), 'utf8');
-  t.has(JSON.parse(lock), { version: VERSION, packages: { '': { version: VERSION } } });
+  t.hasStrict(JSON.parse(lock), { version: VERSION, packages: { '': { version: VERSION } } });
   t.notMatch(lock, '"resolved"', 'the lock carries no addresses');
   const dependencies = { ...(manifest['dependencies'] as object), ...(manifest['devDependencies'] as object) };
-  for (const [name, version] of Object.entries(dependencies)) t.match(version, /^\d/, `${name} is pinned exactly`);
+  for (const [name, version] of Object.entries(dependencies))
+    t.matchStrict(version, /^\d/, `${name} is pinned exactly`);
 });
 
 t.test('nothing generated is committed', async (t) => {
   const files = execFileSync('git', ['ls-files'], { cwd: root, encoding: 'utf8' }).split('\n');
-  t.same(
+  t.strictSame(
     files.filter((path) => /^(dist|data|\.out|\.tap)\/|\/generated\//.test(path)),
     [],
   );

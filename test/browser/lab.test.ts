@@ -37,7 +37,7 @@ async function killsTheLeader(t: Test, page: Page, lab: RunningLab): Promise<voi
 
   const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Save')]);
   const saved = JSON.parse(readFileSync(await download.path(), 'utf8')) as SavedTimeline;
-  t.same(saved.faults, [{ at_ms: 1000, fault: `kill ${killed}` }]);
+  t.strictSame(saved.faults, [{ at_ms: 1000, fault: `kill ${killed}` }]);
   await press(page, 'Replay');
   await card(page, 'Replay of a timeline').getByText('As expected', { exact: true }).waitFor();
   await shows(page, killed, 'Killed');
@@ -94,9 +94,9 @@ async function provesAnomalies(t: Test, page: Page): Promise<void> {
   await button(page, 'Violated: show the proof that lww is not linearizable').click();
   const evidence = page.getByRole('group', { name: 'Evidence' });
   await evidence.getByRole('heading', { name: 'Proof that lww is not linearizable' }).waitFor();
-  t.match(await evidence.innerText(), /\[1\][^]*put round-\d+\/[xy] = "\d+"[^]*get round-\d+\/[xy] → /);
+  t.matchStrict(await evidence.innerText(), /\[1\][^]*put round-\d+\/[xy] = "\d+"[^]*get round-\d+\/[xy] → /);
   await page.getByRole('row', { name: /^Linearizable Holds / }).waitFor();
-  t.same(await accessibilityProblems(page), [], 'during a partition, with a proof');
+  t.strictSame(await accessibilityProblems(page), [], 'during a partition, with a proof');
   await evidence.getByLabel('Operations to show').selectOption('');
   await evidence.getByRole('heading', { name: 'Latest operations' }).waitFor();
 
@@ -128,7 +128,7 @@ async function runsScenarios(t: Test, page: Page, lab: RunningLab): Promise<void
   await page.setViewportSize(NARROW);
   await page.locator('[data-theme=dark] .ring.small').waitFor();
   t.notOk(await overflows(page));
-  t.same(await accessibilityProblems(page), [], 'after a scenario, dark and narrow');
+  t.strictSame(await accessibilityProblems(page), [], 'after a scenario, dark and narrow');
 
   const upload = async (text: string): Promise<void> => {
     const [chooser] = await Promise.all([page.waitForEvent('filechooser'), press(page, 'Load')]);

@@ -51,12 +51,12 @@ async function stored(path: string): Promise<Readonly<Record<string, unknown>>> 
 
 /** Checks the page as it is now with axe-core: wide and light, then narrow and dark. */
 async function audit(t: Test, page: Page, what: string): Promise<void> {
-  t.same(await accessibilityProblems(page), [], `${what}, wide and light`);
+  t.strictSame(await accessibilityProblems(page), [], `${what}, wide and light`);
   await page.setViewportSize(NARROW);
   await page.emulateMedia({ colorScheme: 'dark' });
   await page.getByRole('button', { name: 'Light theme' }).or(page.locator('[data-theme=dark] .sign-in')).waitFor();
   await page.evaluate('new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve)))');
-  t.same(await accessibilityProblems(page), [], `${what}, narrow and dark`);
+  t.strictSame(await accessibilityProblems(page), [], `${what}, narrow and dark`);
   t.notOk(await overflows(page), `${what} fits a phone`);
   await page.setViewportSize(WIDE);
   await page.emulateMedia({ colorScheme: 'light' });
@@ -76,7 +76,7 @@ if (IS_LONG) {
     const charted = sees(card(page, 'Latency'), /p99 [\d.]+ m?s/).then(() => true);
     do await ask('GET', '/kv/absent');
     while (!(await Promise.race([charted, page.waitForTimeout(100)])));
-    t.same(
+    t.strictSame(
       requests.filter((url) => !/\/(admin\/live|ui\/icon\.svg)$/.test(url)),
       [],
       'the page does not poll',
@@ -134,25 +134,29 @@ t.test('keys are listed by prefix and in pages, edited with a revision check, an
   await sees(page, 'a positive number of seconds');
   await page.getByLabel('Time to live in seconds').fill('7200');
   await save(page);
-  t.match(await stored('/kv/note%2F1'), { value: exactly('first'), expires_at_ms: Number });
+  t.matchStrict(await stored('/kv/note%2F1'), { value: exactly('first'), expires_at_ms: Number });
   await sees(card(page, 'Keys of default'), /^(1 h 5\d min|2 h)/);
 
   await valueField(page).fill('mine');
   await ask('PUT', '/kv/note%2F1', { value: 'theirs', ttl_ms: 7_200_000 });
   await click(page, 'Save');
   await sees(page, 'Now: theirs');
-  t.has(await stored('/kv/note%2F1'), { value: 'theirs' }, 'a conflict writes nothing');
+  t.hasStrict(await stored('/kv/note%2F1'), { value: 'theirs' }, 'a conflict writes nothing');
   await audit(t, page, 'the editor with a conflict');
   await click(page, 'Keep my edits');
   await save(page);
-  t.match(await stored('/kv/note%2F1'), { value: exactly('mine'), expires_at_ms: Number }, 'the time to live is kept');
+  t.matchStrict(
+    await stored('/kv/note%2F1'),
+    { value: exactly('mine'), expires_at_ms: Number },
+    'the time to live is kept',
+  );
   await page.getByLabel('Remove the time to live').check();
   await ask('PUT', '/kv/note%2F1', { value: 'theirs again', ttl_ms: 7_200_000 });
   await click(page, 'Save');
   await click(page, 'Keep my edits');
   await save(page);
   const { expires_at_ms: expiresAtMs, value } = await stored('/kv/note%2F1');
-  t.same([value, expiresAtMs], ['theirs again', undefined], 'an edit of the time to live leaves the value alone');
+  t.strictSame([value, expiresAtMs], ['theirs again', undefined], 'an edit of the time to live leaves the value alone');
 
   await valueField(page).fill('unwanted');
   await ask('PUT', '/kv/note%2F1', { value: 'newest' });
@@ -163,7 +167,7 @@ t.test('keys are listed by prefix and in pages, edited with a revision check, an
   await click(page, 'Delete');
   await click(page, 'Delete for good');
   await sees(page, 'Deleted note/1');
-  t.has(await stored('/kv/note%2F1'), { code: 'key_not_found' });
+  t.hasStrict(await stored('/kv/note%2F1'), { code: 'key_not_found' });
 
   await click(page, 'Follow changes');
   await sees(card(page, 'Changes'), 'Following');
@@ -199,13 +203,13 @@ t.test('markup and odd bytes stay text, and survive an edit', async (t) => {
   await valueField(page).fill('ef bb bf 0d 0a 00 5c ff 21');
   await click(page, 'Escaped');
   await save(page);
-  t.has(await stored('/keyspaces/feed/kv/%FF%00%2F%25%23%3F'), { value_base64: '77u/DQoAXP8h' });
+  t.hasStrict(await stored('/keyspaces/feed/kv/%FF%00%2F%25%23%3F'), { value_base64: '77u/DQoAXP8h' });
   await click(page, 'Close');
 
   await click(page, '..', 'link');
   await valueField(page).fill('edited');
   await save(page);
-  t.has(await stored('/keyspaces/feed/kv?prefix=..'), { items: [{ key: '..', value: 'edited' }] });
+  t.hasStrict(await stored('/keyspaces/feed/kv?prefix=..'), { items: [{ key: '..', value: 'edited' }] });
 });
 
 t.test('undeclared databases are listed by number, and browsed', async (t) => {
@@ -213,7 +217,7 @@ t.test('undeclared databases are listed by number, and browsed', async (t) => {
   const page = await open(t, 'keyspaces');
   const rows = card(page, 'All keyspaces').getByRole('row', { name: /^default/ });
   await rows.nth(2).waitFor();
-  t.same(await rows.locator('td:nth-child(2)').allTextContents(), ['0', '7', '9']);
+  t.strictSame(await rows.locator('td:nth-child(2)').allTextContents(), ['0', '7', '9']);
   await click(page, 'default.7', 'link');
   await click(page, 'Browse keys', 'link');
   await sees(card(page, 'Keys of default.7'), 'in:7');
@@ -247,7 +251,7 @@ if (IS_LONG) {
     await click(page, 'Delete');
     await click(page, 'Delete for good');
     await sees(page, 'Deleted queue:wait');
-    t.has(await stored('/kv/queue:wait'), { code: 'key_not_found' });
+    t.hasStrict(await stored('/kv/queue:wait'), { code: 'key_not_found' });
   });
 
   t.test('siblings are merged, and a leaderless keyspace is followed', async (t) => {
@@ -257,7 +261,7 @@ if (IS_LONG) {
     await page.getByRole('listitem').filter({ hasText: 'bread' }).getByRole('button').click();
     await save(page);
     const { siblings = [{}], value } = await stored('/keyspaces/carts/kv/cart');
-    t.same([value, (siblings as unknown[]).length], ['bread', 1]);
+    t.strictSame([value, (siblings as unknown[]).length], ['bread', 1]);
 
     await page.getByLabel('Keyspace').selectOption('likes');
     await sees(page, 'This keyspace is empty');
@@ -303,7 +307,7 @@ if (IS_LONG) {
     await sees(card(page, 'Recent events'), `lost the link to ${victim}`);
     await cluster.kill(own);
     await sees(page, `The connection to ${own} is lost`);
-    t.same(await accessibilityProblems(page), []);
+    t.strictSame(await accessibilityProblems(page), []);
     await Promise.all([cluster.start(own), cluster.start(victim)]);
     await sees(page, 'All ready');
     await sees(page, `Live from ${own}`);
@@ -333,7 +337,7 @@ if (IS_LONG) {
     });
     await sees(page, 'No link from ap-south to eu-west, us-east, us-west');
     t.equal(await page.locator('.tile').count(), 100);
-    t.same(await accessibilityProblems(page), []);
+    t.strictSame(await accessibilityProblems(page), []);
     await click(page, 'Next page');
     await sees(page, '13–24 of 100');
     await click(page, 'Keyspaces', 'link');
@@ -385,7 +389,7 @@ t.test('the page acts with the rights of the user who signs in', async (t) => {
   t.ok(await page.getByRole('button', { name: 'New key' }).isDisabled());
   await page.getByLabel('Keyspace').selectOption('orders');
   await sees(page, 'You have no role in this keyspace');
-  t.same(await page.context().cookies(), [], 'no request of another site carries the login');
+  t.strictSame(await page.context().cookies(), [], 'no request of another site carries the login');
   await click(page, 'Sign out ann');
   await sees(page, 'Sign in to Kvorum');
   t.equal(await page.evaluate('sessionStorage.length'), 0);

@@ -65,13 +65,13 @@ t.test('a cold or disturbed run says so beside its figures', async (t) => {
   const warmUp = { operations: 900, seconds: 3.1, isWarm: false, first: { operationsPerSecond: 200, serverUs: 311 } };
   const marked = { ...row({ cost }), warmUp };
   const text = formatSummary(marked);
-  t.match(
+  t.matchStrict(
     text,
     /^warm-up {5}900 operations in 3\.1 s, beginning at 200 ops\/s and 311\.0 us of server CPU each\nCOLD /m,
   );
-  t.match(text, /^DISTURBED {3}other processes took 31 % and the hypervisor took 2 % .*\nthroughput/m);
-  t.match(text, /servers unknown/);
-  t.match(formatSweep([marked]), / - +COLD, DISTURBED$/m);
+  t.matchStrict(text, /^DISTURBED {3}other processes took 31 % and the hypervisor took 2 % .*\nthroughput/m);
+  t.matchStrict(text, /servers unknown/);
+  t.matchStrict(formatSweep([marked]), / - +COLD, DISTURBED$/m);
   t.notMatch(formatSummary({ ...row(), warmUp: { ...warmUp, isWarm: true } }), /COLD|DISTURBED/);
 });
 
@@ -82,7 +82,7 @@ t.test('errors, with what is unknown in capitals', async (t) => {
     { code: 'cannot_connect', operation: 'connect', unknown: false, count: 1, example: 'ECONNREFUSED' },
   ];
   const text = formatSummary(row({ errors, failed: 3, unknown: 12, byKind: new Map(), latencies: createLatencies() }));
-  t.match(
+  t.matchStrict(
     text,
     containing(`errors      3 failed, 12 with an unknown outcome
 code            operation  outcome   count  first message
@@ -91,17 +91,17 @@ BUSY            read       failed        3  BUSY
 cannot_connect  connect    not sent      1  ECONNREFUSED
 `),
   );
-  t.match(text, /^all +0 +- +-/m, 'nothing succeeded');
+  t.matchStrict(text, /^all +0 +- +-/m, 'nothing succeeded');
 });
 
 t.test('an open loop tells of its schedule, empty reads of themselves', async (t) => {
   const lateness = createLatencies();
   recordMs(lateness, 0.02);
   const text = formatSummary(row({ settings: settings({ rate: 500 }), lateness, misses: 2 }));
-  t.match(text, /open loop at 500\/s/);
-  t.match(text, /^schedule {4}sent p50 20 us, p99 20 us after it was due; at most 3 waiting, 4 dropped$/m);
-  t.match(text, /^misses {6}2 reads \(100 %\) found no key: --load writes the keys first$/m);
-  t.match(formatSummary(row({ settings: settings({ rate: 500 }) })), /nothing that was due was sent/);
+  t.matchStrict(text, /open loop at 500\/s/);
+  t.matchStrict(text, /^schedule {4}sent p50 20 us, p99 20 us after it was due; at most 3 waiting, 4 dropped$/m);
+  t.matchStrict(text, /^misses {6}2 reads \(100 %\) found no key: --load writes the keys first$/m);
+  t.matchStrict(formatSummary(row({ settings: settings({ rate: 500 }) })), /nothing that was due was sent/);
 });
 
 t.test('a sweep ends with a table', async (t) => {
@@ -124,10 +124,10 @@ t.test('a line for each second, a bar on a terminal only', async (t) => {
   recordMs(latencies, 1);
   const second = { second: 3, lengthMs: 500, operations: 10, errors: 1, latencies };
   t.equal(formatSecond(second), '    3 s         20 ops/s  p50    1000 us  p99    1000 us  1 error');
-  t.match(formatSecond({ ...second, latencies: createLatencies() }), /p50 +- us/);
+  t.matchStrict(formatSecond({ ...second, latencies: createLatencies() }), /p50 +- us/);
   t.equal(formatBar('run', 5, 10, 's'), 'run [###############...............] 50 % of 10 s');
   t.equal(formatBar('run', 7, null, 'operations'), 'run 7 operations');
-  t.match(formatBar('run', 12, 10, 's'), /\[#{30}\] 100 %/);
+  t.matchStrict(formatBar('run', 12, 10, 's'), /\[#{30}\] 100 %/);
 
   const written = (isTTY: boolean): string => {
     let text = '';
@@ -139,5 +139,5 @@ t.test('a line for each second, a bar on a terminal only', async (t) => {
   };
   t.equal(written(false), `${formatSecond(second)}\n`);
   const onTerminal = written(true).replaceAll('\r\u001b[2K', '<erase>');
-  t.match(onTerminal, /^run \[\.+\] 0 % of 10 s<erase> +3 s .*\n[^]*run \[#{9}\.+\] 30 % of 10 s<erase>$/);
+  t.matchStrict(onTerminal, /^run \[\.+\] 0 % of 10 s<erase> +3 s .*\n[^]*run \[#{9}\.+\] 30 % of 10 s<erase>$/);
 });

@@ -28,12 +28,12 @@ t.test('each program prints a usage with the options that it reads and that its 
   ];
   for (const program of PROGRAMS) {
     const { stdout, ...rest } = run(program, '--help');
-    t.same(rest, { status: 0, stderr: '' }, program);
-    t.match(stdout, new RegExp(`^usage: node dist/bench/${program}\\.js.*\\n$`));
+    t.strictSame(rest, { status: 0, stderr: '' }, program);
+    t.matchStrict(stdout, new RegExp(`^usage: node dist/bench/${program}\\.js.*\\n$`));
     const read = [...sourceOf(program).matchAll(/(?:rgument|hasFlag)\('([a-z-]+)'/g)].map(([, name]) => `--${name}`);
     const used = blocks.flatMap(([, name, args = '']) => (`macro/${name}` === program ? optionsIn(args) : []));
     const undeclared = [...read, ...used].filter((option) => !optionsIn(stdout).includes(option));
-    t.same(undeclared, [], program);
+    t.strictSame(undeclared, [], program);
   }
 });
 
@@ -51,12 +51,12 @@ t.test('a program refuses a command line that its usage does not describe', asyn
     ['<directory of the other build> is missing', 'macro/pairs', '--driver', 'http'],
   ] as const) {
     const { status, stderr, stdout } = run(program, ...args);
-    t.same([status, stdout, stderr.split('\n')[0]], [2, '', reason]);
+    t.strictSame([status, stdout, stderr.split('\n')[0]], [2, '', reason]);
   }
 });
 
 t.test('a program runs with the options of its usage', async (t) => {
   const { status, stdout } = run('micro/main', '--filter', 'crc32c', '--seconds', '0.01');
   t.equal(status, 0);
-  t.match(stdout, /crc32c\//);
+  t.matchStrict(stdout, /crc32c\//);
 });

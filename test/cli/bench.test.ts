@@ -71,18 +71,18 @@ t.test('against a cluster', async (t) => {
   await t.test('a summary on stdout, seconds on stderr', async (t) => {
     const { exit, stderr, stdout } = await bench('--load', '--mix', 'a');
     t.equal(exit, 0, stderr);
-    t.match(stdout, /^workload {4}50 % read, 50 % update, 500 keys, zipfian, values of 256 bytes\n/);
-    t.match(stdout, /^load {8}resp, closed loop, 4 clients x pipeline 1, 1 thread, warm-up 0 s$/m);
-    t.match(stdout, /^throughput {2}\d+ ops\/s \(\d+ operations in 0\.\d\d s\)$/m);
-    t.match(stdout, /^operation +count +mean +p50 +p90 +p99 +p99\.9 +p99\.99 +max$/m);
-    t.match(stdout, /^read +\d+( +\d+\.\d){7}$/m);
-    t.match(stdout, /^errors {6}none$/m);
+    t.matchStrict(stdout, /^workload {4}50 % read, 50 % update, 500 keys, zipfian, values of 256 bytes\n/);
+    t.matchStrict(stdout, /^load {8}resp, closed loop, 4 clients x pipeline 1, 1 thread, warm-up 0 s$/m);
+    t.matchStrict(stdout, /^throughput {2}\d+ ops\/s \(\d+ operations in 0\.\d\d s\)$/m);
+    t.matchStrict(stdout, /^operation +count +mean +p50 +p90 +p99 +p99\.9 +p99\.99 +max$/m);
+    t.matchStrict(stdout, /^read +\d+( +\d+\.\d){7}$/m);
+    t.matchStrict(stdout, /^errors {6}none$/m);
     t.notMatch(stdout, /misses/, 'the keys were loaded');
-    t.match(stderr, /^loaded 500 keys in /m);
-    t.match(stderr, /^ +1 s +\d+ ops\/s {2}p50 +\d+ us {2}p99 +\d+ us {2}0 errors$/m);
+    t.matchStrict(stderr, /^loaded 500 keys in /m);
+    t.matchStrict(stderr, /^ +1 s +\d+ ops\/s {2}p50 +\d+ us {2}p99 +\d+ us {2}0 errors$/m);
     // oxlint-disable-next-line no-control-regex -- what only terminals understand is looked for
     t.notMatch(stderr, /\u001b/, 'no bar: it is no terminal');
-    t.match(stdout, /^[ -~\n]*$/, 'plain ASCII');
+    t.matchStrict(stdout, /^[ -~\n]*$/, 'plain ASCII');
   });
 
   await t.test('one JSON document, also in a file, and the distribution in another', async (t) => {
@@ -90,15 +90,15 @@ t.test('against a cluster', async (t) => {
     const outcome = await bench('-o', 'json', '--out', out, '--hgrm', hgrm, '--seed', '7', '--threads', '2');
     t.equal(outcome.exit, 0, outcome.stderr);
     const document = parsed(outcome);
-    t.same(JSON.parse(readFileSync(out, 'utf8')), document);
-    t.match(document, {
+    t.strictSame(JSON.parse(readFileSync(out, 'utf8')), document);
+    t.matchStrict(document, {
       schemaVersion: 1,
       machine: { node: exactly(process.version), cpu: String, cores: Number, version: String, date: /^\d{4}-/ },
       target: { cluster: exactly('test') },
     });
     t.equal(document.target.endpoints.length, 3);
     const [first] = document.runs;
-    t.match(first, {
+    t.matchStrict(first, {
       valid: true,
       settings: { seed: 7, clients: 4, threads: 2, keyspace: null, mix: { read: 0.5, update: 0.5 } },
       latency: { p50Us: Number, p99Us: Number, p999Us: Number, p9999Us: Number, maxUs: Number },
@@ -116,7 +116,7 @@ t.test('against a cluster', async (t) => {
       first?.seconds.reduce((sum, { operations }) => sum + operations, 0),
       first?.operations,
     );
-    t.match(readFileSync(hgrm, 'utf8'), new RegExp(`Total count {4}= +${first?.operations}\\]`));
+    t.matchStrict(readFileSync(hgrm, 'utf8'), new RegExp(`Total count {4}= +${first?.operations}\\]`));
   });
 
   await t.test('without --warmup, writes that are not counted precede the run', async (t) => {
@@ -134,7 +134,11 @@ t.test('against a cluster', async (t) => {
       '0.3',
     ];
     const [first] = parsed(await run(['bench', ...args, '-o', 'json'])).runs;
-    t.match(first?.warmUp, { isWarm: false, first: { operationsPerSecond: Number } }, 'the time limit has ended it');
+    t.matchStrict(
+      first?.warmUp,
+      { isWarm: false, first: { operationsPerSecond: Number } },
+      'the time limit has ended it',
+    );
     const [warming, measured] = [first?.warmUp?.operations ?? 0, first?.operations ?? 0];
     t.ok(warming > 0 && Number(await revisionAt(topology.http[0])) - before >= warming + measured);
   });
@@ -149,8 +153,8 @@ t.test('against a cluster', async (t) => {
       const outcome = await run(['bench', '--topology', topology.file, ...flags.split(' ')]);
       t.equal(outcome.exit, 0, outcome.stderr);
       const [first] = parsed(outcome).runs;
-      t.same(Object.keys(first?.latencyByOperation ?? {}).sort(), kinds);
-      t.same(first?.errors, []);
+      t.strictSame(Object.keys(first?.latencyByOperation ?? {}).sort(), kinds);
+      t.strictSame(first?.errors, []);
     }
   });
 
@@ -174,18 +178,18 @@ t.test('against a cluster', async (t) => {
     for (const node of topology.http) {
       const asked = ['--node', node, '--leader', '--operations', '10', '--keys', '5', '--warmup', '0', '-o', 'json'];
       const found = parsed(await run(['bench', ...asked]));
-      t.same(found.target.endpoints, counted.target.endpoints);
+      t.strictSame(found.target.endpoints, counted.target.endpoints);
     }
     const open = parsed(await bench('--rate', '200', '--read-ratio', '1', '-o', 'json'));
-    t.match(open.runs[0], { settings: { rate: 200 }, schedule: { dropped: 0 } });
+    t.matchStrict(open.runs[0], { settings: { rate: 200 }, schedule: { dropped: 0 } });
     t.ok((open.runs[0]?.operations ?? 0) >= 95, 'all that were due in half a second');
   });
 
   await t.test('a rate that nobody can keep: the figures are shown, and exit code 9', async (t) => {
     const { exit, stderr, stdout } = await bench('--rate', '1000000', '--timeout', '300', '-o', 'json');
     t.equal(exit, 9);
-    t.match(stderr, /^error: The run is INVALID: .*the rate of 1000000\/s was not kept/m);
-    t.match(JSON.parse(stdout), { runs: [{ valid: false }] });
+    t.matchStrict(stderr, /^error: The run is INVALID: .*the rate of 1000000\/s was not kept/m);
+    t.matchStrict(JSON.parse(stdout), { runs: [{ valid: false }] });
     const reasons = (JSON.parse(stdout) as BenchDocument).runs[0]?.invalid.map(({ reason }) => reason);
     t.ok(reasons?.includes('rate_not_kept'));
   });
@@ -195,10 +199,10 @@ t.test('against a cluster', async (t) => {
     const args = ['--sweep', 'clients=1,2', '--sweep', 'value-bytes=10,20', '--seconds', '0.2', '--load', '--out', out];
     const { exit, stdout } = await bench(...args);
     t.equal(exit, 0);
-    t.match(stdout, /^clients +value-bytes +ops\/s +p50 us .* valid +spread +CPU us +marks$/m);
-    t.match(stdout, /^ +2 +20 +\d+( +\d+\.\d){4} +0 +0 +yes +- +\d+\.\d +(-|DISTURBED)$/m);
+    t.matchStrict(stdout, /^clients +value-bytes +ops\/s +p50 us .* valid +spread +CPU us +marks$/m);
+    t.matchStrict(stdout, /^ +2 +20 +\d+( +\d+\.\d){4} +0 +0 +yes +- +\d+\.\d +(-|DISTURBED)$/m);
     const { runs } = JSON.parse(readFileSync(out, 'utf8')) as BenchDocument;
-    t.same(
+    t.strictSame(
       runs.map(({ step }) => step),
       [
         { clients: 1, 'value-bytes': 10 },
@@ -207,7 +211,7 @@ t.test('against a cluster', async (t) => {
         { clients: 2, 'value-bytes': 20 },
       ],
     );
-    t.match(runs[0]?.load, { keys: 500, failed: 0 });
+    t.matchStrict(runs[0]?.load, { keys: 500, failed: 0 });
   });
 
   await t.test('what the target has not is named, before anything is run', async (t) => {
@@ -215,7 +219,7 @@ t.test('against a cluster', async (t) => {
       [['--sweep', 'engine=raft,lww'], 2, /No keyspace of the target has the engine lww: it has default \(raft\)/],
       [['--keyspace', 'nope'], 7, /no keyspace nope: the target has default \(raft\)/],
     ] as const) {
-      t.match(await bench(...args), { exit, stdout: '', stderr: message });
+      t.matchStrict(await bench(...args), { exit, stdout: '', stderr: message });
     }
   });
 
@@ -228,7 +232,7 @@ t.test('against a cluster', async (t) => {
     await server.kill();
     const { exit, stderr, stdout } = await outcome;
     t.equal(exit, 0, 'the run goes on, and its figures are those of the store');
-    t.match(stderr, new RegExp(`^warning: http://127.0.0.1:${unused} cannot be reached`, 'm'));
+    t.matchStrict(stderr, new RegExp(`^warning: http://127.0.0.1:${unused} cannot be reached`, 'm'));
     const { runs } = JSON.parse(stdout) as BenchDocument;
     const errors = runs[0]?.errors ?? [];
     t.ok(errors.some(({ code, operation }) => code === 'connection_lost' && operation === 'update'));
@@ -241,28 +245,28 @@ t.test('errors are counted by code, unknown outcomes apart', async (t) => {
   const busy = await answering(t, '-BUSY The replica has too much work in progress\r\n');
   const { exit, stdout } = await run(['bench', '--node', busy, ...QUICK, '--read-ratio', '0']);
   t.equal(exit, 0);
-  t.match(stdout, /^errors {6}\d+ failed, 0 with an unknown outcome$/m);
-  t.match(stdout, /^BUSY +update +failed +\d+ +BUSY The replica has too much work in progress$/m);
+  t.matchStrict(stdout, /^errors {6}\d+ failed, 0 with an unknown outcome$/m);
+  t.matchStrict(stdout, /^BUSY +update +failed +\d+ +BUSY The replica has too much work in progress$/m);
   const unknown = await answering(t, '-UNKNOWN The write may or may not have taken effect\r\n');
   const document = parsed(await run(['bench', '--node', unknown, ...QUICK, '--read-ratio', '0', '-o', 'json']));
-  t.match(document.runs[0], { operations: 0, latency: null, failed: 0, cost: { serverUs: null } });
-  t.has(document.runs[0]?.errors, [{ code: 'UNKNOWN', operation: 'update', unknown: true }]);
+  t.matchStrict(document.runs[0], { operations: 0, latency: null, failed: 0, cost: { serverUs: null } });
+  t.hasStrict(document.runs[0]?.errors, [{ code: 'UNKNOWN', operation: 'update', unknown: true }]);
   t.ok((document.runs[0]?.unknown ?? 0) > 0);
-  t.match(document.target, { cluster: null, version: null });
+  t.matchStrict(document.target, { cluster: null, version: null });
 });
 
 t.test('reads that find nothing are reported', async (t) => {
   const empty = await answering(t, '$-1\r\n');
   const { stdout } = await run(['bench', '--node', empty, ...QUICK, '--read-ratio', '1']);
-  t.match(stdout, /^misses {6}\d+ reads \(100 %\) found no key: --load writes the keys first$/m);
+  t.matchStrict(stdout, /^misses {6}\d+ reads \(100 %\) found no key: --load writes the keys first$/m);
 });
 
 t.test('nothing can be reached: exit code 4', async (t) => {
   const [port = 0] = await portsBelowEphemeral(1);
   for (const node of [`http://127.0.0.1:${port}`, `redis://127.0.0.1:${port}`]) {
     const { exit, stderr, stdout } = await run(['bench', '--node', node, ...QUICK]);
-    t.match({ exit, stdout }, { exit: 4, stdout: '' }, node);
-    t.match(stderr, /^error: .*127\.0\.0\.1:\d+ cannot be reached: .*ECONNREFUSED/);
+    t.matchStrict({ exit, stdout }, { exit: 4, stdout: '' }, node);
+    t.matchStrict(stderr, /^error: .*127\.0\.0\.1:\d+ cannot be reached: .*ECONNREFUSED/);
   }
 });
 
@@ -288,9 +292,9 @@ t.test('what cannot be meant: exit code 2', async (t) => {
     [['--node', 'redis://127.0.0.1:1', '--sweep', 'engine=raft'], /needs Kvorum replicas/],
   ];
   for (const [args, message] of refused) {
-    t.match(await run(['bench', ...args]), { exit: 2, stdout: '', stderr: message }, args.join(' '));
+    t.matchStrict(await run(['bench', ...args]), { exit: 2, stdout: '', stderr: message }, args.join(' '));
   }
   t.notOk(existsSync('x.hgrm'));
   const topology = await run(['bench', '--topology', 'no-such.yaml']);
-  t.match(topology, { exit: 3, stdout: '', stderr: /no-such\.yaml/ });
+  t.matchStrict(topology, { exit: 3, stdout: '', stderr: /no-such\.yaml/ });
 });

@@ -35,7 +35,7 @@ t.test('a linearizable history: exit code 0', async (t) => {
   const { exit, stderr, stdout } = await run(['check', '--model', 'kv', GOOD]);
   t.equal(exit, 0);
   t.equal(stderr, '');
-  t.match(
+  t.matchStrict(
     Buffer.from(stdout, 'latin1').toString(),
     /ok-concurrent-writes\.ndjson: linearizable · model kv · 3 operations · 1 key · [\d.]+ ms\n$/,
   );
@@ -44,19 +44,22 @@ t.test('a linearizable history: exit code 0', async (t) => {
 t.test('one that is not: exit code 9, with the reason on stdout', async (t) => {
   const { exit, stderr, stdout } = await run(['check', BAD]);
   t.equal(exit, 9);
-  t.match(Buffer.from(stdout, 'latin1').toString(), /bad-stale-read\.ndjson: not linearizable · model kv/);
-  t.match(stdout, containing('line 3, client 2, 40 to 50: get "1" cannot be linearized.'));
-  t.match(stdout, /^ {2}1 {2}\|1 put "1"\| +\|2 put "2"\|\n {2}2 +\|X get "1"\|$/m);
-  t.match(stderr, /^error: .*bad-stale-read\.ndjson is not linearizable: key "x"\n[^]*docs\/errors\.md, check_failed/);
+  t.matchStrict(Buffer.from(stdout, 'latin1').toString(), /bad-stale-read\.ndjson: not linearizable · model kv/);
+  t.matchStrict(stdout, containing('line 3, client 2, 40 to 50: get "1" cannot be linearized.'));
+  t.matchStrict(stdout, /^ {2}1 {2}\|1 put "1"\| +\|2 put "2"\|\n {2}2 +\|X get "1"\|$/m);
+  t.matchStrict(
+    stderr,
+    /^error: .*bad-stale-read\.ndjson is not linearizable: key "x"\n[^]*docs\/errors\.md, check_failed/,
+  );
 });
 
 t.test('-o json says the same', async (t) => {
   const good = await run(['check', '-o', 'json', GOOD]);
   t.equal(good.exit, 0);
-  t.has(JSON.parse(good.stdout), { verdict: 'ok', model: 'kv', operations: 3, keys: 1, violation: null });
+  t.hasStrict(JSON.parse(good.stdout), { verdict: 'ok', model: 'kv', operations: 3, keys: 1, violation: null });
   const bad = await run(['-o', 'json', 'check', BAD]);
   t.equal(bad.exit, 9);
-  t.has(JSON.parse(bad.stdout), {
+  t.hasStrict(JSON.parse(bad.stdout), {
     verdict: 'violation',
     undecided: EMPTY,
     violation: {
@@ -79,25 +82,25 @@ t.test('--html writes a page, for a violation only', async (t) => {
   t.throws(() => readFileSync(file));
   const bad = await run(['check', BAD, '--html', file]);
   t.equal(bad.exit, 9);
-  t.match(bad.stderr, containing(`timeline in ${file}`));
-  t.match(readFileSync(file, 'utf8'), /^<!DOCTYPE html>[^]*<svg [^]*class="culprit"[^]*<\/html>\n$/);
+  t.matchStrict(bad.stderr, containing(`timeline in ${file}`));
+  t.matchStrict(readFileSync(file, 'utf8'), /^<!DOCTYPE html>[^]*<svg [^]*class="culprit"[^]*<\/html>\n$/);
 });
 
 t.test('stdin, --init, --absent-empty and --model', async (t) => {
   const input = (...lines: readonly object[]): Buffer =>
     Buffer.from(lines.map((line) => JSON.stringify(line)).join('\r\n'));
-  t.match(await run(['check', '-'], { input: input(read(null)) }), { exit: 0, stdout: /^stdin: linearizable/ });
-  t.match(await run(['check', '-'], { input: input(read('')) }), { exit: 9 });
-  t.match(await run(['check', '--init', '', '-'], { input: input(read('')) }), { exit: 0 });
-  t.match(await run(['check', '--absent-empty', '-'], { input: input(read('')) }), { exit: 0 });
-  t.match(await run(['check', '--init', 'x', '-'], { input: input(read('x')) }), { exit: 0 });
+  t.matchStrict(await run(['check', '-'], { input: input(read(null)) }), { exit: 0, stdout: /^stdin: linearizable/ });
+  t.matchStrict(await run(['check', '-'], { input: input(read('')) }), { exit: 9 });
+  t.matchStrict(await run(['check', '--init', '', '-'], { input: input(read('')) }), { exit: 0 });
+  t.matchStrict(await run(['check', '--absent-empty', '-'], { input: input(read('')) }), { exit: 0 });
+  t.matchStrict(await run(['check', '--init', 'x', '-'], { input: input(read('x')) }), { exit: 0 });
   const append = { ...read('a'), op: 'append' };
-  t.match(await run(['check', '--model', 'register', '-'], { input: input(read(null), append) }), {
+  t.matchStrict(await run(['check', '--model', 'register', '-'], { input: input(read(null), append) }), {
     exit: 2,
     stderr: /stdin:2: "op" is "append"; allowed: put, get\n/,
   });
   const empty = await run(['check', '-'], { input: Buffer.from('') });
-  t.match(empty, {
+  t.matchStrict(empty, {
     exit: 0,
     stderr: /nothing was checked/,
     stdout: /^stdin: nothing was checked, there is no operation/,
@@ -109,10 +112,10 @@ t.test('undecided is not a pass: exit code 9 with words of its own (rule H1)', a
   writeFileSync(file, undecidable('k').map(formatOperation).join('\n'));
   const { exit, stderr, stdout } = await run(['check', '--budget', '30000', file]);
   t.equal(exit, 9);
-  t.match(stdout, /history\.ndjson: undecided .*\nundecided: "k"\nA larger --budget may decide it/);
-  t.match(stderr, /^error: .* is undecided: a key took more steps, or memory, than allowed\n/);
+  t.matchStrict(stdout, /history\.ndjson: undecided .*\nundecided: "k"\nA larger --budget may decide it/);
+  t.matchStrict(stderr, /^error: .* is undecided: a key took more steps, or memory, than allowed\n/);
   const json = await run(['check', '--budget', '30000', '-o', 'json', file]);
-  t.has(JSON.parse(json.stdout), { verdict: 'unknown', undecided: ['k'], violation: null });
+  t.hasStrict(JSON.parse(json.stdout), { verdict: 'unknown', undecided: ['k'], violation: null });
 });
 
 t.test('what cannot be read: exit code 2, with file, line and what is allowed', async (t) => {
@@ -120,17 +123,17 @@ t.test('what cannot be read: exit code 2, with file, line and what is allowed', 
   const { exit, stderr, stdout } = await run(['check', file]);
   t.equal(exit, 2);
   t.equal(stdout, '');
-  t.match(stderr, containing(`error: ${file}:2: "op" is "gte"; allowed: put, get, append, delete, cas\n`));
-  t.match(stderr, containing('docs/errors.md, history_invalid'));
-  t.match(await run(['check', '-'], { input: Buffer.from([0x22, 0xff, 0x22]) }), {
+  t.matchStrict(stderr, containing(`error: ${file}:2: "op" is "gte"; allowed: put, get, append, delete, cas\n`));
+  t.matchStrict(stderr, containing('docs/errors.md, history_invalid'));
+  t.matchStrict(await run(['check', '-'], { input: Buffer.from([0x22, 0xff, 0x22]) }), {
     exit: 2,
     stderr: /stdin:1: the line is not UTF-8/,
   });
-  t.match(await run(['check', join(HISTORIES, 'missing.ndjson')]), { exit: 2, stderr: /cannot be read: ENOENT/ });
-  t.match(await run(['check', HISTORIES]), { exit: 2, stderr: /cannot be read: EISDIR/ });
-  t.match(await run(['check']), { exit: 2, stderr: /missing required argument/ });
-  t.match(await run(['check', GOOD, '--model', 'list']), { exit: 2, stderr: /register, cas-register, kv/ });
-  t.match(await run(['check', GOOD, '--budget', '0']), { exit: 2, stderr: /a whole number from 1/ });
+  t.matchStrict(await run(['check', join(HISTORIES, 'missing.ndjson')]), { exit: 2, stderr: /cannot be read: ENOENT/ });
+  t.matchStrict(await run(['check', HISTORIES]), { exit: 2, stderr: /cannot be read: EISDIR/ });
+  t.matchStrict(await run(['check']), { exit: 2, stderr: /missing required argument/ });
+  t.matchStrict(await run(['check', GOOD, '--model', 'list']), { exit: 2, stderr: /register, cas-register, kv/ });
+  t.matchStrict(await run(['check', GOOD, '--budget', '0']), { exit: 2, stderr: /a whole number from 1/ });
 });
 
 t.test('a long history is checked in threads', async (t) => {
@@ -142,11 +145,11 @@ t.test('a long history is checked in threads', async (t) => {
     kinds: ['put', 'get'],
   });
   const input = Buffer.from(history.map(formatOperation).join('\n'));
-  t.match(await run(['check', '-'], { input }), { exit: 0, stdout: /60000 operations/ });
+  t.matchStrict(await run(['check', '-'], { input }), { exit: 0, stdout: /60000 operations/ });
   const wrong = JSON.stringify({ ...read('stale'), key: 'k9', call: 1e7, return: 1e7 + 1 });
   const bad = await run(['check', '-'], { input: Buffer.concat([input, Buffer.from(`\n${wrong}\n`)]) });
   t.equal(bad.exit, 9);
-  t.match(bad.stdout, containing('key "k9" is not linearizable'));
+  t.matchStrict(bad.stdout, containing('key "k9" is not linearizable'));
 });
 
 /** One session writes x, then y; another one sees y. What it finds under x is `value`. */
@@ -165,22 +168,28 @@ t.test('--model causal: exit code 0 or 9, with the pattern and what it takes to 
   const good = await run(['check', '--model', 'causal', '--html', html, '-'], { input: causal('1') });
   t.equal(good.exit, 0);
   t.equal(good.stderr, '');
-  t.match(
+  t.matchStrict(
     Buffer.from(good.stdout, 'latin1').toString(),
     /^stdin: causally consistent · model causal \(ccv\) · 4 operations · 2 sessions · 2 keys · [\d.]+ ms\n$/,
   );
   t.throws(() => readFileSync(html));
   const bad = await run(['check', '--model', 'causal', '--html', html, '-'], { input: causal(null) });
   t.equal(bad.exit, 9);
-  t.match(bad.stdout, /^stdin: not causally consistent/);
-  t.match(bad.stdout, containing('\nWriteCOInitRead: a read did not see any of the writes that happened before it\n'));
-  t.match(bad.stdout, containing('  [1] line 1, client a, 0 to 5: put "x" "1", version [1,"n1"]\n'));
-  t.match(
+  t.matchStrict(bad.stdout, /^stdin: not causally consistent/);
+  t.matchStrict(
+    bad.stdout,
+    containing('\nWriteCOInitRead: a read did not see any of the writes that happened before it\n'),
+  );
+  t.matchStrict(bad.stdout, containing('  [1] line 1, client a, 0 to 5: put "x" "1", version [1,"n1"]\n'));
+  t.matchStrict(
     bad.stdout,
     containing('[1] happened before [4]: [1], later in its session [2], read by [3], later in its session [4].'),
   );
-  t.match(bad.stderr, /^timeline in .*\nerror: stdin is not causally consistent: WriteCOInitRead\n/);
-  t.match(readFileSync(html, 'utf8'), /^<!DOCTYPE html>[^]*<svg [^]*class="culprit"[^]*class="culprit"[^]*<\/html>\n$/);
+  t.matchStrict(bad.stderr, /^timeline in .*\nerror: stdin is not causally consistent: WriteCOInitRead\n/);
+  t.matchStrict(
+    readFileSync(html, 'utf8'),
+    /^<!DOCTYPE html>[^]*<svg [^]*class="culprit"[^]*class="culprit"[^]*<\/html>\n$/,
+  );
 });
 
 t.test('--model causal: levels, sessions and -o json', async (t) => {
@@ -196,13 +205,13 @@ t.test('--model causal: levels, sessions and -o json', async (t) => {
   );
   const check = (input: Buffer, ...flags: readonly string[]): ReturnType<typeof run> =>
     run(['check', '--model', 'causal', ...flags, '-'], { input });
-  t.match(await check(stale, '--level', 'cc'), { exit: 0, stdout: /model causal \(cc\)/ });
-  t.match(await check(stale, '--level', 'cm'), { exit: 0 });
-  t.match(await check(stale), { exit: 9, stderr: /CyclicCF/ });
-  t.match(await check(causal(null, { session: 2 })), { exit: 0, stdout: /3 sessions/ });
+  t.matchStrict(await check(stale, '--level', 'cc'), { exit: 0, stdout: /model causal \(cc\)/ });
+  t.matchStrict(await check(stale, '--level', 'cm'), { exit: 0 });
+  t.matchStrict(await check(stale), { exit: 9, stderr: /CyclicCF/ });
+  t.matchStrict(await check(causal(null, { session: 2 })), { exit: 0, stdout: /3 sessions/ });
   const json = await check(causal(null), '-o', 'json');
   t.equal(json.exit, 9);
-  t.has(JSON.parse(json.stdout), {
+  t.hasStrict(JSON.parse(json.stdout), {
     verdict: 'violation',
     model: 'causal',
     level: 'ccv',
@@ -216,18 +225,18 @@ t.test('--model causal: levels, sessions and -o json', async (t) => {
     },
   });
   const deleted = JSON.stringify({ client: 'd', op: 'delete', key: 'x', call: 0, return: 99, ok: true });
-  t.match(await check(Buffer.concat([causal(null), Buffer.from(`\n${deleted}`)])), { exit: 0, stderr: '' });
+  t.matchStrict(await check(Buffer.concat([causal(null), Buffer.from(`\n${deleted}`)])), { exit: 0, stderr: '' });
   const two = Buffer.concat([causal(null), Buffer.from(`\n${deleted}\n${deleted.replace('"d"', '"e"')}`)]);
-  t.match(await check(two), { exit: 0, stderr: /^warning: 1 read may be of several writes/ });
+  t.matchStrict(await check(two), { exit: 0, stderr: /^warning: 1 read may be of several writes/ });
   const long = Array.from({ length: 2001 }, (_, at) =>
     JSON.stringify({ ...read(null), call: at * 3, return: at * 3 + 1 }),
   );
-  t.match(await check(Buffer.from(long.join('\n')), '--level', 'cm'), {
+  t.matchStrict(await check(Buffer.from(long.join('\n')), '--level', 'cm'), {
     exit: 9,
     stdout: /undecided: cm is checked for at most 2000 operations/,
     stderr: /is undecided: cm is checked for at most 2000/,
   });
-  t.match(await check(Buffer.from('')), { exit: 0, stderr: /nothing was checked/ });
+  t.matchStrict(await check(Buffer.from('')), { exit: 0, stderr: /nothing was checked/ });
 });
 
 t.test('--model sessions: read your writes and monotonic reads by versions (rule D5)', async (t) => {
@@ -237,28 +246,31 @@ t.test('--model sessions: read your writes and monotonic reads by versions (rule
     });
   const put = { ...read('2'), op: 'put', version: [2, 'n1'] };
   const get = (version?: readonly unknown[]): object => ({ ...read('2'), call: 3, return: 4, version });
-  t.match(await check(put, get([2, 'n1'])), { exit: 0, stdout: /^stdin: session-consistent .* model sessions/ });
-  t.match(await check(put, get([1, 'n9'])), {
+  t.matchStrict(await check(put, get([2, 'n1'])), { exit: 0, stdout: /^stdin: session-consistent .* model sessions/ });
+  t.matchStrict(await check(put, get([1, 'n9'])), {
     exit: 9,
     stdout: /ReadYourWrites: [^]*Later in the same session \[2\] read version/,
   });
-  t.match(await check({ ...put, version: undefined }, get()), {
+  t.matchStrict(await check({ ...put, version: undefined }, get()), {
     exit: 0,
     stderr: /1 read without a version was not checked/,
   });
-  t.match(await check(put, get([1])), { exit: 2, stderr: /"version" is \[1\]; allowed: a counter and a replica/ });
+  t.matchStrict(await check(put, get([1])), {
+    exit: 2,
+    stderr: /"version" is \[1\]; allowed: a counter and a replica/,
+  });
 });
 
 t.test('options that a model has no use for are refused', async (t) => {
   const refused = async (option: string, ...flags: readonly string[]): Promise<void> => {
-    t.match(await run(['check', ...flags, GOOD]), { exit: 2, stderr: new RegExp(`has no use for ${option}`) });
+    t.matchStrict(await run(['check', ...flags, GOOD]), { exit: 2, stderr: new RegExp(`has no use for ${option}`) });
   };
   await refused('--level', '--level', 'cc');
   await refused('--level', '--model', 'sessions', '--level', 'cc');
   await refused('--budget', '--model', 'causal', '--budget', '9');
   await refused('--init', '--model', 'sessions', '--init', 'x');
   await refused('--absent-empty', '--model', 'sessions', '--absent-empty');
-  t.match(await run(['check', '--model', 'causal', '--level', 'sc', GOOD]), { exit: 2, stderr: /cc, ccv, cm/ });
+  t.matchStrict(await run(['check', '--model', 'causal', '--level', 'sc', GOOD]), { exit: 2, stderr: /cc, ccv, cm/ });
 });
 
 t.test('nanoseconds since 1970 are compared, and shown, to the last digit', async (t) => {
@@ -269,8 +281,8 @@ t.test('nanoseconds since 1970 are compared, and shown, to the last digit', asyn
   const html = join(testDirectory(t), 'why.html');
   const { exit, stdout } = await run(['check', '-o', 'json', '-', '--html', html], { input });
   t.equal(exit, 9);
-  t.has(JSON.parse(stdout), { violation: { culprit: { times: [at(180n), at(225n)] } } });
-  t.match(
+  t.hasStrict(JSON.parse(stdout), { violation: { culprit: { times: [at(180n), at(225n)] } } });
+  t.matchStrict(
     readFileSync(html, 'utf8'),
     containing(`<td class="number">${at(180n)}</td><td class="number">${at(225n)}</td>`),
   );

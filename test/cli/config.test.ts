@@ -24,15 +24,15 @@ function run(args: readonly string[], env: Readonly<Record<string, string>> = {}
 t.test('check says in one line that a file is right', (t) => {
   const stdout =
     'configs/local.yaml: ok · cluster local · 3 replicas, all here · default (raft), carts (causal), likes (lww), feed (semisync)\n';
-  t.same(run(['check', 'configs/local.yaml']), { stdout, stderr: '', exit: 0 });
+  t.strictSame(run(['check', 'configs/local.yaml']), { stdout, stderr: '', exit: 0 });
   t.end();
 });
 
 t.test('check sends warnings to stderr', (t) => {
   const { exit, stderr, stdout } = run(['check', 'configs/hosts/n1.yaml']);
   t.equal(exit, 0);
-  t.match(stdout, /3 replicas, here: n1/);
-  t.match(stderr, /^configs\/hosts\/n1\.yaml:\d+:\d+: warning: replicas\.n1\.peer listens on 192\.0\.2\.1:7101/);
+  t.matchStrict(stdout, /3 replicas, here: n1/);
+  t.matchStrict(stderr, /^configs\/hosts\/n1\.yaml:\d+:\d+: warning: replicas\.n1\.peer listens on 192\.0\.2\.1:7101/);
   t.end();
 });
 
@@ -41,7 +41,7 @@ t.test('check refuses a broken file with exit code 3 and all that is wrong', (t)
   t.equal(exit, 3);
   t.equal(stdout, '', 'stdout is for results');
   t.equal(stderr.match(/: error: /g)?.length, 5);
-  t.match(stderr, /unknown option "memroy": did you mean "memory"\?\n/);
+  t.matchStrict(stderr, /unknown option "memroy": did you mean "memory"\?\n/);
   t.notOk(stderr.includes('\u001b'), 'no colour where there is no terminal');
   t.end();
 });
@@ -50,19 +50,22 @@ t.test('explain shows values, origins and what was overruled', (t) => {
   const flags = ['--timing-heartbeat-ms', '20', '--memory', '--set', 'replicas.node1.http=127.0.0.1:9000'];
   const { exit, stdout } = run(['explain', 'configs/raft.yaml', ...flags], { KVORUM_LOG_LEVEL: 'debug' });
   t.equal(exit, 0);
-  t.match(stdout, /^option +value +origin\n/);
-  t.match(stdout, /^timing\.heartbeatMs +20 ms +flag --timing-heartbeat-ms \(configs\/raft\.yaml:\d+:\d+ has 50\)$/m);
-  t.match(stdout, /^memory +true +flag --memory$/m);
-  t.match(stdout, /^log\.level +debug +environment KVORUM_LOG_LEVEL$/m);
-  t.match(stdout, /^replicas\.node1\.http +127\.0\.0\.1:9000 +flag --set replicas\.node1\.http /m);
-  t.match(stdout, /^storage\.segmentBytes +67108864 bytes +default$/m);
+  t.matchStrict(stdout, /^option +value +origin\n/);
+  t.matchStrict(
+    stdout,
+    /^timing\.heartbeatMs +20 ms +flag --timing-heartbeat-ms \(configs\/raft\.yaml:\d+:\d+ has 50\)$/m,
+  );
+  t.matchStrict(stdout, /^memory +true +flag --memory$/m);
+  t.matchStrict(stdout, /^log\.level +debug +environment KVORUM_LOG_LEVEL$/m);
+  t.matchStrict(stdout, /^replicas\.node1\.http +127\.0\.0\.1:9000 +flag --set replicas\.node1\.http /m);
+  t.matchStrict(stdout, /^storage\.segmentBytes +67108864 bytes +default$/m);
   t.end();
 });
 
 t.test('explain as JSON; a flag before the file does not swallow it', (t) => {
   const { stdout } = run(['explain', '--no-storage-fsync', 'configs/local.yaml', '-o', 'json']);
   const { options } = JSON.parse(stdout) as { options: { option: string }[] };
-  t.same(
+  t.strictSame(
     options.find(({ option }) => option === 'storage.fsync'),
     { option: 'storage.fsync', value: false, unit: null, origin: 'flag --storage-fsync', overruled: [] },
   );
@@ -70,13 +73,13 @@ t.test('explain as JSON; a flag before the file does not swallow it', (t) => {
 });
 
 t.test('schema prints JSON', (t) => {
-  t.has(JSON.parse(run(['schema']).stdout), { title: 'Kvorum topology', required: ['cluster', 'replicas'] });
+  t.hasStrict(JSON.parse(run(['schema']).stdout), { title: 'Kvorum topology', required: ['cluster', 'replicas'] });
   t.end();
 });
 
 t.test('a wrong command line is exit code 2', (t) => {
-  t.match(run(['check', 'configs/local.yaml', '--set', 'memory']), { exit: 2, stderr: /write path=value/ });
-  t.match(run(['chek']), { exit: 2, stderr: /Did you mean check/ });
+  t.matchStrict(run(['check', 'configs/local.yaml', '--set', 'memory']), { exit: 2, stderr: /write path=value/ });
+  t.matchStrict(run(['chek']), { exit: 2, stderr: /Did you mean check/ });
   t.end();
 });
 

@@ -17,15 +17,23 @@ t.test('kvorum init --anew writes a new cluster with the authority and options o
   const [authority, operator] = [read('ca/ca.crt'), read('clients/operator.crt')];
 
   const anew = await run(['init', '--hosts', 'db1,db2,db4', '--anew'], { cwd });
-  t.match(anew, { exit: 0, stdout: exactly('n5  for db1\nn6  for db2\nn7  for db4\n'), stderr: /kvorum restore/ });
-  t.same([read('ca/ca.crt'), read('n7/ca.crt'), read('clients/operator.crt')], [authority, authority, operator]);
-  t.same([existsSync(join(cwd, 'n4')), existsSync(join(cwd, 'lost/n4/n4.key'))], [false, true]);
+  t.matchStrict(anew, {
+    exit: 0,
+    stdout: exactly('n5  for db1\nn6  for db2\nn7  for db4\n'),
+    stderr: /kvorum restore/,
+  });
+  t.strictSame([read('ca/ca.crt'), read('n7/ca.crt'), read('clients/operator.crt')], [authority, authority, operator]);
+  t.strictSame([existsSync(join(cwd, 'n4')), existsSync(join(cwd, 'lost/n4/n4.key'))], [false, true]);
   for (const id of ['.', 'n5', 'n7']) {
     const { topology } = loadTopology({ file: join(cwd, id, 'kvorum.yaml') });
     const replicas = topology.replicas.map(({ id, joining, peer }) => `${id} ${peer.advertise.port} ${joining}`);
-    t.same(replicas, ['n5 7101 false', 'n6 7101 false', 'n7 7101 false'], id);
+    t.strictSame(replicas, ['n5 7101 false', 'n6 7101 false', 'n7 7101 false'], id);
     if (id === '.') continue;
-    t.has(topology, { local: [id], timing: { heartbeatMs: 70 }, keyspaces: [{}, { leader: 'n5', writeQuorum: 2 }] });
+    t.hasStrict(topology, {
+      local: [id],
+      timing: { heartbeatMs: 70 },
+      keyspaces: [{}, { leader: 'n5', writeQuorum: 2 }],
+    });
   }
-  t.has(await run(['init', '--hosts', 'db8', '--add'], { cwd }), { exit: 0, stdout: 'n8  for db8\n' });
+  t.hasStrict(await run(['init', '--hosts', 'db8', '--add'], { cwd }), { exit: 0, stdout: 'n8  for db8\n' });
 });

@@ -19,27 +19,37 @@ t.test(
 
     const args = ['--hosts', 'db1,db2.example.com,10.0.0.3', '--cluster', 'shop', '--replicas-per-host', '2'];
     const made = await run(['init', ...args, '-o', 'json'], { cwd: parent });
-    t.same(JSON.parse(made.stdout).folders[2], { host: '10.0.0.3', folder: 'shop/n3', replicas: ['n3-1', 'n3-2'] });
+    t.strictSame(JSON.parse(made.stdout).folders[2], {
+      host: '10.0.0.3',
+      folder: 'shop/n3',
+      replicas: ['n3-1', 'n3-2'],
+    });
     const first = ['n1-1 db1 7101', 'n1-2 db1 7102', 'n2-1 db2_example_com 7101', 'n2-2 db2_example_com 7102'];
     const listed = [...first, 'n3-1 10_0_0_3 7101', 'n3-2 10_0_0_3 7102'];
-    t.same([listedIn('.'), listedIn('n2')], [listed, listed]);
-    t.has(topologyIn('n2'), { local: ['n2-1', 'n2-2'], keyspaces: [{ partitions: 8, placement: { copies: 3 } }] });
+    t.strictSame([listedIn('.'), listedIn('n2')], [listed, listed]);
+    t.hasStrict(topologyIn('n2'), {
+      local: ['n2-1', 'n2-2'],
+      keyspaces: [{ partitions: 8, placement: { copies: 3 } }],
+    });
 
-    t.match(await run(['certs', 'renew', 'n1/n1.crt'], { cwd }), { exit: 0 });
+    t.matchStrict(await run(['certs', 'renew', 'n1/n1.crt'], { cwd }), { exit: 0 });
     const certificate = new X509Certificate(readFileSync(join(cwd, 'n1/n1.crt')));
     const ids = topologyIn('.').replicas.map(({ id }) => id as string);
     const isProven = (id: string): boolean =>
       identityProblem(certificate, { id, host: 'localhost', others: ids.filter((other) => other !== id) }) === null;
-    t.same(ids.filter(isProven), ['n1-1', 'n1-2'], 'a certificate proves the replicas of its host and no others');
+    t.strictSame(ids.filter(isProven), ['n1-1', 'n1-2'], 'a certificate proves the replicas of its host and no others');
 
     const added = await run(['init', '--hosts', 'db4', '--add'], { cwd });
-    t.match(added, { stdout: exactly('n4  for db4\n'), stderr: /add n4-1 --promote.*add n4-2 --promote\n$/s });
-    t.same(listedIn('n1'), [...listed, 'n4-1 db4 7101', 'n4-2 db4 7102']);
-    t.same(topologyIn('n4').local, ['n4-1', 'n4-2']);
+    t.matchStrict(added, { stdout: exactly('n4  for db4\n'), stderr: /add n4-1 --promote.*add n4-2 --promote\n$/s });
+    t.strictSame(listedIn('n1'), [...listed, 'n4-1 db4 7101', 'n4-2 db4 7102']);
+    t.strictSame(topologyIn('n4').local, ['n4-1', 'n4-2']);
 
-    t.match(await run(['init', '--hosts', 'db1,db6,db7', '--anew'], { cwd }), { exit: 0, stdout: /^n5 {2}for db1\n/ });
-    t.same(listedIn('n7').slice(0, 3), ['n5-1 db1 7101', 'n5-2 db1 7102', 'n6-1 db6 7101']);
-    t.has(topologyIn('n7'), { local: ['n7-1', 'n7-2'], keyspaces: [{ partitions: 8 }] });
+    t.matchStrict(await run(['init', '--hosts', 'db1,db6,db7', '--anew'], { cwd }), {
+      exit: 0,
+      stdout: /^n5 {2}for db1\n/,
+    });
+    t.strictSame(listedIn('n7').slice(0, 3), ['n5-1 db1 7101', 'n5-2 db1 7102', 'n6-1 db6 7101']);
+    t.hasStrict(topologyIn('n7'), { local: ['n7-1', 'n7-2'], keyspaces: [{ partitions: 8 }] });
   },
 );
 
@@ -49,11 +59,11 @@ t.test('fewer than three hosts have a copy each, and one replica per host has no
     await run(['init', '--hosts', 'db1,db2', '--out', out, ...args], { cwd });
     return loadTopology({ file: join(cwd, out, 'n1/kvorum.yaml') }).topology;
   };
-  t.match((await topologyOf('two', '--replicas-per-host', '2')).keyspaces, [
+  t.matchStrict((await topologyOf('two', '--replicas-per-host', '2')).keyspaces, [
     { partitions: 4, placement: { copies: 2 } },
   ]);
   const { keyspaces, local, replicas } = await topologyOf('one', '--replicas-per-host', '1');
-  t.same(
+  t.strictSame(
     [local, replicas[0]?.rack, keyspaces[0]?.partitions, keyspaces[0]?.placement],
     [['n1'], undefined, 1, undefined],
   );
@@ -67,7 +77,7 @@ t.test('a layout that cannot work is refused, and nothing is written', async (t)
     [['db1,db2,db3', '--replicas-per-host', '1.5'], /a whole number from 1 to 64/],
     [['db4', '--replicas-per-host', '2', '--add'], /cannot be used with/],
   ] as const) {
-    t.match(await run(['init', '--hosts', ...args], { cwd }), { exit: 2, stderr });
+    t.matchStrict(await run(['init', '--hosts', ...args], { cwd }), { exit: 2, stderr });
   }
   t.notOk(existsSync(join(cwd, 'kvorum')));
 });

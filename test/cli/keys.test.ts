@@ -38,7 +38,7 @@ t.test('arguments that npx has changed are refused', { skip: process.platform !=
   child.stderr.on('data', (chunk: Buffer) => (stderr += chunk.toString()));
   const [exit] = (await once(child, 'close')) as [number | null];
   t.equal(exit, 2);
-  t.match(stderr, /npx replaces .*--key-encoding percent/);
+  t.matchStrict(stderr, /npx replaces .*--key-encoding percent/);
 });
 
 t.test('whatever key was typed', async (t) => {
@@ -55,30 +55,30 @@ t.test('whatever key was typed', async (t) => {
     { skip: process.platform !== 'linux' },
     async (t) => {
       const [first, second] = [Buffer.from('caf\xe9', 'latin1'), Buffer.from('caf\xe8', 'latin1')];
-      t.match(await runBytes(node, ['put', first, '1']), { exit: 0, stdout: /^created/ });
-      t.match(await runBytes(node, ['put', second, first]), { exit: 0, stdout: /^created/ }, 'another key');
+      t.matchStrict(await runBytes(node, ['put', first, '1']), { exit: 0, stdout: /^created/ });
+      t.matchStrict(await runBytes(node, ['put', second, first]), { exit: 0, stdout: /^created/ }, 'another key');
       t.equal((await client.get(first))?.value, '1');
-      t.same(Buffer.from((await client.get(second))?.valueBytes ?? []), first);
-      t.has(await runBytes(node, ['get', first]), { exit: 0, stdout: '1\n' });
-      t.match(await runBytes(node, ['cas', first, '1', '2']), { exit: 0 });
-      t.match(await runBytes(node, ['del', first]), { exit: 0, stdout: /^deleted/ });
-      t.match(await runBytes(node, ['del', first]), { exit: 7, stderr: /There is no key "caf\\xe9"/ });
-      t.match(await runBytes(node, ['put', 'caf\ufffd', '3']), { exit: 0, stdout: /^created/ }, 'U+FFFD itself');
+      t.strictSame(Buffer.from((await client.get(second))?.valueBytes ?? []), first);
+      t.hasStrict(await runBytes(node, ['get', first]), { exit: 0, stdout: '1\n' });
+      t.matchStrict(await runBytes(node, ['cas', first, '1', '2']), { exit: 0 });
+      t.matchStrict(await runBytes(node, ['del', first]), { exit: 0, stdout: /^deleted/ });
+      t.matchStrict(await runBytes(node, ['del', first]), { exit: 7, stderr: /There is no key "caf\\xe9"/ });
+      t.matchStrict(await runBytes(node, ['put', 'caf\ufffd', '3']), { exit: 0, stdout: /^created/ }, 'U+FFFD itself');
       t.equal((await client.get('caf\ufffd'))?.value, '3');
     },
   );
 
   await t.test('other forms', async (t) => {
-    t.match(await kvorum('put', '%00a%FF', '1', '--key-encoding', 'percent', '-o', 'json'), {
+    t.matchStrict(await kvorum('put', '%00a%FF', '1', '--key-encoding', 'percent', '-o', 'json'), {
       exit: 0,
       stdout: /"key": null,\s+"key_base64": "AGH\/"/,
     });
-    t.has(await kvorum('get', 'AGH/', '--key-encoding', 'base64'), { exit: 0, stdout: '1\n' });
-    t.match(await kvorum('cas', 'AGH_', '1', '2', '--key-encoding', 'base64'), { exit: 0 }, 'or base64url');
-    t.match(await kvorum('scan', '%00', '--key-encoding', 'percent'), { exit: 0, stdout: /\n\\x00a\\xff +2 / });
-    t.match(await kvorum('del', '%00a%ff', '--key-encoding', 'percent'), { exit: 0 });
-    t.match(await kvorum('get', '%0', '--key-encoding', 'percent'), { exit: 2, stderr: /two hex digits/ });
-    t.match(await kvorum('get', '#', '--key-encoding', 'base64'), { exit: 2, stderr: /not base64/ });
+    t.hasStrict(await kvorum('get', 'AGH/', '--key-encoding', 'base64'), { exit: 0, stdout: '1\n' });
+    t.matchStrict(await kvorum('cas', 'AGH_', '1', '2', '--key-encoding', 'base64'), { exit: 0 }, 'or base64url');
+    t.matchStrict(await kvorum('scan', '%00', '--key-encoding', 'percent'), { exit: 0, stdout: /\n\\x00a\\xff +2 / });
+    t.matchStrict(await kvorum('del', '%00a%ff', '--key-encoding', 'percent'), { exit: 0 });
+    t.matchStrict(await kvorum('get', '%0', '--key-encoding', 'percent'), { exit: 2, stderr: /two hex digits/ });
+    t.matchStrict(await kvorum('get', '#', '--key-encoding', 'base64'), { exit: 2, stderr: /not base64/ });
   });
 
   await t.test('the empty key is refused', async (t) => {
@@ -88,7 +88,7 @@ t.test('whatever key was typed', async (t) => {
       ['del', ''],
       ['cas', '', '1', '2'],
     ]) {
-      t.match(await kvorum(...args), { exit: 2, stdout: '', stderr: /empty_key/ }, args.join(' '));
+      t.matchStrict(await kvorum(...args), { exit: 2, stdout: '', stderr: /empty_key/ }, args.join(' '));
     }
   });
 
@@ -100,8 +100,8 @@ t.test('whatever key was typed', async (t) => {
     ] as const) {
       writeFileSync(file, Buffer.alloc(bytes, of));
       const { exit, stderr, stdout } = await kvorum('put', 'z', '--file', file);
-      t.same([exit, stdout], [2, ''], stderr);
-      t.match(stderr, /_too_large/);
+      t.strictSame([exit, stdout], [2, ''], stderr);
+      t.matchStrict(stderr, /_too_large/);
       t.notMatch(stderr, /may have|may or may not|^ +at /m);
     }
   });
@@ -111,14 +111,14 @@ t.test('whatever key was typed', async (t) => {
       await client.mput(Array.from({ length: 5000 }, (_, at) => [`many:${batch}:${at}`, 'v'] as const));
     }
     const all = await kvorum('scan', 'many:', '--limit', '1000000', '-o', 'json');
-    t.match(all, { exit: 0, stderr: '' });
+    t.matchStrict(all, { exit: 0, stderr: '' });
     const { items, next_cursor: next } = JSON.parse(all.stdout) as { items: { key: string }[]; next_cursor: null };
-    t.same([new Set(items.map(({ key }) => key)).size, next], [15_000, null]);
+    t.strictSame([new Set(items.map(({ key }) => key)).size, next], [15_000, null]);
     const some = await kvorum('scan', 'many:', '--limit', '12000', '-o', 'json');
-    t.match(some, { exit: 0, stderr: /^more keys follow: add --cursor \S+\n$/ });
+    t.matchStrict(some, { exit: 0, stderr: /^more keys follow: add --cursor \S+\n$/ });
     t.equal((JSON.parse(some.stdout) as { items: unknown[] }).items.length, 12_000);
     const none = await kvorum('scan', 'nothing', '-o', 'json');
-    t.match(JSON.parse(none.stdout), { items: EMPTY, next_cursor: null });
+    t.matchStrict(JSON.parse(none.stdout), { items: EMPTY, next_cursor: null });
     t.equal((await kvorum('scan', 'many:', '--limit', '12000')).stdout.split('\n').length, 12_002);
   });
 });
@@ -127,15 +127,15 @@ t.test('bytes of arguments', async (t) => {
   const samples = [[0xff], [0xc3, 0xa9, 0xc3], [0xed, 0xa0, 0x80], [0xf0, 0x9f, 0x98, 0x80, 0x80], [0x61]];
   for (const sample of samples) {
     const bytes = Buffer.from(sample);
-    t.same(Buffer.from(typedBytes(escapeBytes(bytes))), bytes);
+    t.strictSame(Buffer.from(typedBytes(escapeBytes(bytes))), bytes);
   }
   t.equal(typedBytes('ü😀'), 'ü😀');
-  t.same(keyArgument('a%25b', 'percent'), Buffer.from('a%b'));
-  t.same(keyArgument('ü%20', 'percent'), Buffer.from('ü '), 'what is not escaped stands for itself');
+  t.strictSame(keyArgument('a%25b', 'percent'), Buffer.from('a%b'));
+  t.strictSame(keyArgument('ü%20', 'percent'), Buffer.from('ü '), 'what is not escaped stands for itself');
 });
 
 t.test('addresses', async (t) => {
-  t.same(nodesOf('http://a:1, b:2,25711,:8101'), [
+  t.strictSame(nodesOf('http://a:1, b:2,25711,:8101'), [
     'http://a:1',
     'http://b:2',
     'http://127.0.0.1:25711',
@@ -146,7 +146,7 @@ t.test('addresses', async (t) => {
 
 t.test('a table shows what would drive the terminal', async (t) => {
   const cells = ['\u001b[31mred\u001b[0m', '\u001b]0;title\u0007', 'a\u202eb\u200bc\n', '👩‍🚀 ü'];
-  t.same(
+  t.strictSame(
     formatTable(
       ['key'],
       cells.map((cell) => [cell]),

@@ -57,24 +57,30 @@ async function refusesOtherSites(t: Test, lab: RunningLab): Promise<void> {
   const own = { 'content-type': 'application/json' };
   const post = (headers: OutgoingHttpHeaders, body = '{"fault":"kill all"}'): Promise<object> =>
     ask(`${lab.url}/lab/faults`, 'POST', headers, body);
-  t.has(await post({ ...own, origin: 'http://other.test' }), { status: 403, code: 'forbidden_origin' });
-  t.has(await post({ ...own, origin: 'http://127.0.0.1:1' }), { status: 403, code: 'forbidden_origin' });
-  t.has(await post({ ...own, 'sec-fetch-site': 'cross-site' }), { status: 403, code: 'forbidden_origin' });
-  t.has(await post({ ...own, host: 'other.test', origin: 'http://other.test' }), { code: 'forbidden_host' });
-  t.match(await post({ 'content-type': 'text/plain' }), { status: 415 });
-  t.match(await post({}), { status: 415 });
-  t.match(await ask(`${lab.url}/lab/faults?fault=kill+all`, 'GET', {}), { status: 405 });
-  t.has(await ask(`${lab.url}/lab/state`, 'GET', { host: 'localhost.other.test' }), { code: 'forbidden_host' });
-  t.has(await ask(`${lab.url}/lab/events`, 'GET', { 'sec-fetch-site': 'cross-site' }), { code: 'forbidden_origin' });
-  t.has(await post(own, '{"fault":'), { code: 'malformed_json' });
-  t.has(await post(own, 'null'), { code: 'bad_request' });
-  t.has(await post(own, '{"fault":"wipe ../real"}'), { code: 'unknown_replica' });
-  t.match(await post(own, `"${'x'.repeat(600_000)}"`), { status: 413 });
+  t.hasStrict(await post({ ...own, origin: 'http://other.test' }), { status: 403, code: 'forbidden_origin' });
+  t.hasStrict(await post({ ...own, origin: 'http://127.0.0.1:1' }), { status: 403, code: 'forbidden_origin' });
+  t.hasStrict(await post({ ...own, 'sec-fetch-site': 'cross-site' }), { status: 403, code: 'forbidden_origin' });
+  t.hasStrict(await post({ ...own, host: 'other.test', origin: 'http://other.test' }), { code: 'forbidden_host' });
+  t.matchStrict(await post({ 'content-type': 'text/plain' }), { status: 415 });
+  t.matchStrict(await post({}), { status: 415 });
+  t.matchStrict(await ask(`${lab.url}/lab/faults?fault=kill+all`, 'GET', {}), { status: 405 });
+  t.hasStrict(await ask(`${lab.url}/lab/state`, 'GET', { host: 'localhost.other.test' }), { code: 'forbidden_host' });
+  t.hasStrict(await ask(`${lab.url}/lab/events`, 'GET', { 'sec-fetch-site': 'cross-site' }), {
+    code: 'forbidden_origin',
+  });
+  t.hasStrict(await post(own, '{"fault":'), { code: 'malformed_json' });
+  t.hasStrict(await post(own, 'null'), { code: 'bad_request' });
+  t.hasStrict(await post(own, '{"fault":"wipe ../real"}'), { code: 'unknown_replica' });
+  t.matchStrict(await post(own, `"${'x'.repeat(600_000)}"`), { status: 413 });
   const { cluster, timeline } = await lab.remote.request<LabDocument>('state');
   t.notOk(cluster.has_faults || timeline.some(({ kind }) => kind === 'fault'), 'no refused request had an effect');
   const replica = cluster.replicas[0]?.http ?? '';
-  t.match(await ask(`${replica}/lab/faults`, 'POST', own, '{}'), { status: 404 }, 'a replica has no fault controls');
-  t.has(await ask(`${lab.url}/kv/x`, 'PUT', { origin: 'http://other.test' }, '1'), { code: 'forbidden_origin' });
+  t.matchStrict(
+    await ask(`${replica}/lab/faults`, 'POST', own, '{}'),
+    { status: 404 },
+    'a replica has no fault controls',
+  );
+  t.hasStrict(await ask(`${lab.url}/kv/x`, 'PUT', { origin: 'http://other.test' }, '1'), { code: 'forbidden_origin' });
 }
 
 t.test('a lab on a real topology, controlled from a second terminal', async (t) => {
@@ -88,11 +94,14 @@ t.test('a lab on a real topology, controlled from a second terminal', async (t) 
     const { replicas } = await lab.untilHealthy();
     const [, second = ''] = replicas.map(({ http }) => http);
     await refusesOtherSites(t, lab);
-    t.match(await run(['lab', '--port', String(lab.port)]), { exit: 1, stderr: /in use, perhaps by another lab/ });
+    t.matchStrict(await run(['lab', '--port', String(lab.port)]), {
+      exit: 1,
+      stderr: /in use, perhaps by another lab/,
+    });
 
-    t.match(await control(lab, 'kil', 'n1'), { exit: 2, stderr: /did you mean kill\?/ });
-    t.match(await control(lab, 'delay', 'n1'), { exit: 2, stderr: /Write: delay <replicas>[^]*, usage\n/ });
-    t.has(await control(lab, 'clock', 'us', '-3600'), { exit: 0, stdout: 'clock n2 -3600s\n' });
+    t.matchStrict(await control(lab, 'kil', 'n1'), { exit: 2, stderr: /did you mean kill\?/ });
+    t.matchStrict(await control(lab, 'delay', 'n1'), { exit: 2, stderr: /Write: delay <replicas>[^]*, usage\n/ });
+    t.hasStrict(await control(lab, 'clock', 'us', '-3600'), { exit: 0, stdout: 'clock n2 -3600s\n' });
     const status = (await ask(`${second}/status`, 'GET', {})) as { time_ms: number };
     t.ok(Math.abs(Date.now() - 3_600_000 - status.time_ms) < 600_000, 'the replica reads the shifted clock');
 
@@ -105,18 +114,18 @@ t.test('a lab on a real topology, controlled from a second terminal', async (t) 
     await untilWritable(lab, 'raft', 'n1');
     await untilWritable(lab, 'raft', 'n2', false);
     await lab.until('engines', (engines) => engines[3]?.verdicts.linearizable.status === 'violated');
-    t.match((await control(lab, 'status')).stdout, /n1 - n2 +cut[^]*lww is not linearizable: [^]*\[2\] /);
+    t.matchStrict((await control(lab, 'status')).stdout, /n1 - n2 +cut[^]*lww is not linearizable: [^]*\[2\] /);
 
     await eventually(async () => {
       const put = await ask(`${lab.url}/kv/kept`, 'PUT', {}, 'yes');
       if (!('revision' in put)) throw new Error(JSON.stringify(put));
     });
     await lab.apply('wipe n2');
-    t.same(readdirSync(join(lab.temporary, readdirSync(lab.temporary)[0] ?? '')).sort(), ['n1', 'n3']);
+    t.strictSame(readdirSync(join(lab.temporary, readdirSync(lab.temporary)[0] ?? '')).sort(), ['n1', 'n3']);
     await lab.apply('repair');
-    t.has((await lab.untilHealthy()).replicas[1], { name: 'n2', id: 'n2', http: second, clock_offset_ms: 0 });
+    t.hasStrict((await lab.untilHealthy()).replicas[1], { name: 'n2', id: 'n2', http: second, clock_offset_ms: 0 });
     for (const engine of ENGINES) await untilWritable(lab, engine, 'n2');
-    t.has(
+    t.hasStrict(
       await eventually(async () => {
         const read = await ask(`${second}/kv/kept`, 'GET', {});
         return 'value' in read ? read : Promise.reject(new Error(JSON.stringify(read)));
@@ -124,32 +133,32 @@ t.test('a lab on a real topology, controlled from a second terminal', async (t) 
       { value: 'yes' },
       'the rebuilt replica has the data',
     );
-    t.same(
+    t.strictSame(
       (await lab.brokenPromises()).filter(({ engine }) => engine === 'raft'),
       [],
       'raft raises no alarm',
     );
 
     const file = join(directory, 'timeline.json');
-    t.match(await control(lab, 'save', file), { exit: 0 });
+    t.matchStrict(await control(lab, 'save', file), { exit: 0 });
     const saved = JSON.parse(readFileSync(file, 'utf8')) as SavedTimeline;
     const faults = ['clock n2 -3600s', 'pause n2', 'partition n2', 'resume n2', 'wipe n2', 'repair'];
-    t.same(
+    t.strictSame(
       saved.faults.map(({ fault }) => fault),
       faults,
     );
     writeFileSync(file, JSON.stringify({ ...saved, faults: saved.faults.slice(0, 2) }));
-    t.match(await control(lab, 'replay', file), { exit: 0, stdout: /\$ clock n2 -3600s\n +\$ pause n2\n$/ });
+    t.matchStrict(await control(lab, 'replay', file), { exit: 0, stdout: /\$ clock n2 -3600s\n +\$ pause n2\n$/ });
     await lab.until('cluster', (cluster) => cluster.replicas[1]?.state === 'paused');
 
     lab.child.kill('SIGINT');
     t.equal(await lab.ended, 0);
-    t.same(readdirSync(lab.temporary), [], 'Ctrl-C leaves no files');
-    t.same(await Promise.all(replicas.map(({ http }) => accepts(http))), [false, false, false], 'and no process');
-    t.match(await control(lab, 'kill', 'n1'), { exit: 4, stderr: /No lab answers/ });
+    t.strictSame(readdirSync(lab.temporary), [], 'Ctrl-C leaves no files');
+    t.strictSame(await Promise.all(replicas.map(({ http }) => accepts(http))), [false, false, false], 'and no process');
+    t.matchStrict(await control(lab, 'kill', 'n1'), { exit: 4, stderr: /No lab answers/ });
   });
 
-  t.same(
+  t.strictSame(
     readdirSync(real, { recursive: true, encoding: 'utf8' }).sort(),
     ['n2', 'n2/precious'],
     "the topology's own data is untouched",
@@ -164,14 +173,14 @@ if (IS_LONG) {
     await lab.apply('wipe n1,n2');
     await lab.apply('restart n1,n2');
     await lab.until('cluster', ({ replicas }) => replicas[0]?.state === 'joining' && replicas[0].detail !== null);
-    t.match(await control(lab, 'reset'), { exit: 0 });
+    t.matchStrict(await control(lab, 'reset'), { exit: 0 });
     const { replicas } = await lab.untilHealthy();
-    t.same(
+    t.strictSame(
       replicas.map(({ id }) => id),
       ['n1', 'n2', 'n3'],
     );
     for (const engine of ENGINES) await untilWritable(lab, engine, 'n3');
-    t.same(await lab.brokenPromises(), []);
+    t.strictSame(await lab.brokenPromises(), []);
 
     await lab.apply('pause n3');
     lab.child.kill('SIGKILL');
@@ -206,7 +215,7 @@ if (IS_LONG) {
     await lab.apply('repair');
     await lab.untilHealthy();
     await untilConverged(lab);
-    t.same(await lab.brokenPromises(), []);
+    t.strictSame(await lab.brokenPromises(), []);
   });
 
   t.test('a wiped replica that holds placed partitions is rebuilt', async (t) => {
@@ -218,7 +227,7 @@ if (IS_LONG) {
       await lab.apply('wipe n1');
       await lab.apply('restart n1');
       await lab.until('cluster', ({ replicas }) => replicas[0]?.state !== 'running');
-      t.has((await lab.untilHealthy()).replicas[0], { id: 'n1', detail: null }, `loss ${round} is not held`);
+      t.hasStrict((await lab.untilHealthy()).replicas[0], { id: 'n1', detail: null }, `loss ${round} is not held`);
     }
   });
 }

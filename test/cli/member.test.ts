@@ -41,56 +41,67 @@ t.test('members are added, promoted, listed and removed', async (t) => {
   const shown = async (node = n1.http): Promise<Shown> =>
     JSON.parse((await kvorum('member list -o json', node)).stdout) as Shown;
 
-  t.match(await kvorum('get x', n2.http), { exit: 5, stderr: /n2 waits to be added: kvorum member add n2/ });
-  t.match(await kvorum('status', n2.http), { exit: 5, stderr: /n2 waits to be added: kvorum member add n2/ });
+  t.matchStrict(await kvorum('get x', n2.http), { exit: 5, stderr: /n2 waits to be added: kvorum member add n2/ });
+  t.matchStrict(await kvorum('status', n2.http), { exit: 5, stderr: /n2 waits to be added: kvorum member add n2/ });
 
-  t.match(await kvorum('member promote n2'), { exit: 7, stderr: /There is no member n2/ });
-  t.match(await kvorum(`member add n9`), { exit: 2, stderr: /"peer" is missing/ });
-  t.match(await kvorum(`member add n9 --peer ${n1.peer}`), { exit: 6, stderr: /is the peer address of n1/ });
+  t.matchStrict(await kvorum('member promote n2'), { exit: 7, stderr: /There is no member n2/ });
+  t.matchStrict(await kvorum(`member add n9`), { exit: 2, stderr: /"peer" is missing/ });
+  t.matchStrict(await kvorum(`member add n9 --peer ${n1.peer}`), { exit: 6, stderr: /is the peer address of n1/ });
 
   const add = `member add n2 --peer ${n2.peer} --http ${n2.http}`;
-  t.has(await kvorum(add), {
+  t.hasStrict(await kvorum(add), {
     exit: 0,
     stdout: 'n2 added (keyspace default)\nn2 added (keyspace other)\n',
     stderr: 'n2 is a learner and does not vote yet: kvorum member promote n2\n',
   });
-  t.match(await kvorum(add), { exit: 0, stdout: /^n2 is a member already \(keyspace default\)\n/ });
-  t.match(await kvorum(`member add n2 --peer 127.0.0.1:1`), { exit: 6, stderr: /n2 is a member already, with other/ });
-  t.match(await kvorum('leader transfer --to n2'), { exit: 5, stderr: /n2 is a learner/ });
-  t.match(await kvorum('member promote n2 --wait'), { exit: 0, stdout: /^n2 promoted \(keyspace default\)\n/ });
+  t.matchStrict(await kvorum(add), { exit: 0, stdout: /^n2 is a member already \(keyspace default\)\n/ });
+  t.matchStrict(await kvorum(`member add n2 --peer 127.0.0.1:1`), {
+    exit: 6,
+    stderr: /n2 is a member already, with other/,
+  });
+  t.matchStrict(await kvorum('leader transfer --to n2'), { exit: 5, stderr: /n2 is a learner/ });
+  t.matchStrict(await kvorum('member promote n2 --wait'), { exit: 0, stdout: /^n2 promoted \(keyspace default\)\n/ });
   const three = JSON.parse((await kvorum('member add n3 --promote -o json', n2.http)).stdout) as unknown;
-  t.has(three, { id: 'n3', results: [{ done: ['added', 'promoted'] }, { keyspace: 'other', ok: true }] });
+  t.hasStrict(three, { id: 'n3', results: [{ done: ['added', 'promoted'] }, { keyspace: 'other', ok: true }] });
 
   await eventually('n2 leads', PATIENCE_MS, async () => {
     const { exit, stdout } = await kvorum('leader transfer --to n2', n3.http);
     return exit === 0 && stdout === 'n2 leads (keyspace default)\n' ? true : undefined;
   });
   await kvorum('leader transfer --to n2 --keyspace other');
-  t.match(await kvorum('leader show', n3.http), { stdout: new RegExp(`^default +n2 +http://${n2.http}$`, 'm') });
+  t.matchStrict(await kvorum('leader show', n3.http), { stdout: new RegExp(`^default +n2 +http://${n2.http}$`, 'm') });
   const list = await kvorum('member list', n2.http);
-  t.match(list.stdout, /^id +role +keyspaces +peer +http +lag +folder +connected\n/);
-  t.match(list.stdout, /^n3 +voter +default other +127\.0\.0\.1:\d+ +\S+ +\d+(?: \(\w+\))? +known +yes$/m);
-  t.match(list.stdout, /^n2 +leader /m);
-  t.match((await kvorum('member list')).stdout, /^n3 +voter .* \d+(?: \(\w+\))? +known +yes$/m, 'asked of a follower');
-  t.match((await kvorum('status')).stdout, /^default +voter +n1 n2 n3 +-$/m);
+  t.matchStrict(list.stdout, /^id +role +keyspaces +peer +http +lag +folder +connected\n/);
+  t.matchStrict(list.stdout, /^n3 +voter +default other +127\.0\.0\.1:\d+ +\S+ +\d+(?: \(\w+\))? +known +yes$/m);
+  t.matchStrict(list.stdout, /^n2 +leader /m);
+  t.matchStrict(
+    (await kvorum('member list')).stdout,
+    /^n3 +voter .* \d+(?: \(\w+\))? +known +yes$/m,
+    'asked of a follower',
+  );
+  t.matchStrict((await kvorum('status')).stdout, /^default +voter +n1 n2 n3 +-$/m);
 
   // SIGTERM drains: leadership is handed over before the process goes.
   await kvorum('put x 1');
   servers.get('n2')?.signal('SIGTERM');
   t.equal(await servers.get('n2')?.ended(), 0);
-  t.match(await kvorum('put x 2'), { exit: 0 }, 'the next write needs no retry');
-  t.match((await shown()).keyspaces, [{ leader: /n1|n3/ }, { leader: /n1|n3/ }]);
+  t.matchStrict(await kvorum('put x 2'), { exit: 0 }, 'the next write needs no retry');
+  t.matchStrict((await shown()).keyspaces, [{ leader: /n1|n3/ }, { leader: /n1|n3/ }]);
 
-  t.match(await kvorum('member remove n2', n3.http), { exit: 0, stdout: /^n2 removed \(keyspace default\)\n/ });
-  t.match(await kvorum('member remove n2'), { exit: 0, stdout: /^n2 was removed before \(keyspace default\)\n/ });
-  t.match(await kvorum(add), { exit: 6, stderr: /never used again, choose another/ });
-  t.has((await shown()).keyspaces, [{ voters: ['n1', 'n3'] }, { voters: ['n1', 'n3'] }]);
+  t.matchStrict(await kvorum('member remove n2', n3.http), { exit: 0, stdout: /^n2 removed \(keyspace default\)\n/ });
+  t.matchStrict(await kvorum('member remove n2'), { exit: 0, stdout: /^n2 was removed before \(keyspace default\)\n/ });
+  t.matchStrict(await kvorum(add), { exit: 6, stderr: /never used again, choose another/ });
+  t.hasStrict((await shown()).keyspaces, [{ voters: ['n1', 'n3'] }, { voters: ['n1', 'n3'] }]);
   const lastFollower = await kvorum('member remove n3 --keyspace other');
-  t.has(lastFollower, { exit: 0, stdout: 'n3 removed (keyspace other)\n' });
-  t.match(lastFollower.stderr, /^keyspace other now acknowledges writes that only n1 has$/m);
-  t.match(await kvorum('member remove n1 --keyspace other'), { exit: 6, stderr: /n1 is the only voter/ });
-  t.match(await kvorum('member remove n1'), { exit: 6, stderr: /last_voter/ });
-  t.same((await shown()).keyspaces[0]?.voters, ['n1', 'n3'], 'a removal that one keyspace refuses changes no other');
+  t.hasStrict(lastFollower, { exit: 0, stdout: 'n3 removed (keyspace other)\n' });
+  t.matchStrict(lastFollower.stderr, /^keyspace other now acknowledges writes that only n1 has$/m);
+  t.matchStrict(await kvorum('member remove n1 --keyspace other'), { exit: 6, stderr: /n1 is the only voter/ });
+  t.matchStrict(await kvorum('member remove n1'), { exit: 6, stderr: /last_voter/ });
+  t.strictSame(
+    (await shown()).keyspaces[0]?.voters,
+    ['n1', 'n3'],
+    'a removal that one keyspace refuses changes no other',
+  );
 });
 
 t.test('a learner is never handed leadership when the only voter drains', async (t) => {
@@ -111,13 +122,13 @@ t.test('a learner is never handed leadership when the only voter drains', async 
   const servers = ['n1', 'n2'].map((id) => new Server([file, '--replica', id]));
   t.teardown(() => Promise.all(servers.map((server) => server.kill())));
   for (const server of servers) await server.ready();
-  t.match(await run(['member', 'add', 'n2', '--node', `127.0.0.1:${http1}`]), { exit: 0 });
+  t.matchStrict(await run(['member', 'add', 'n2', '--node', `127.0.0.1:${http1}`]), { exit: 0 });
   const absent = ['member', 'add', 'n3', '--peer', '127.0.0.1:1', '--http', '127.0.0.1:1', '--promote'];
-  t.match(await run([...absent, '--timeout', '500', '--node', `127.0.0.1:${http1}`]), {
+  t.matchStrict(await run([...absent, '--timeout', '500', '--node', `127.0.0.1:${http1}`]), {
     exit: 6,
     stderr: /n3 has 0 of \d+ log entries.* n3 reports: nothing: no replica answers at 127.0.0.1:1/,
   });
-  t.match(await run(['put', 'x', '1', '--node', `127.0.0.1:${http2}`]), { exit: 0 }, 'a learner forwards');
+  t.matchStrict(await run(['put', 'x', '1', '--node', `127.0.0.1:${http2}`]), { exit: 0 }, 'a learner forwards');
   await eventually('a stale read', PATIENCE_MS, async () => {
     const { stdout } = await run(['get', 'x', '--consistency', 'stale', '--node', `127.0.0.1:${http2}`]);
     return stdout === '1\n' ? true : undefined;
@@ -128,8 +139,8 @@ t.test('a learner is never handed leadership when the only voter drains', async 
     const outcome = await run(['status', '--node', `127.0.0.1:${http2}`]);
     return outcome.exit === 5 ? outcome : undefined;
   });
-  t.match(status, { stdout: /^default +learner +n1 +n2 n3$/m, stderr: /n2 is not ready: .*group default\/0: / });
-  t.has(await run(['get', 'x', '--consistency', 'stale', '--node', `127.0.0.1:${http2}`]), {
+  t.matchStrict(status, { stdout: /^default +learner +n1 +n2 n3$/m, stderr: /n2 is not ready: .*group default\/0: / });
+  t.hasStrict(await run(['get', 'x', '--consistency', 'stale', '--node', `127.0.0.1:${http2}`]), {
     exit: 0,
     stdout: '1\n',
   });

@@ -38,7 +38,7 @@ t.test('a replica takes many more keys than its heap has room for', async (t) =>
     });
   }
   const metrics = await (await fetch(`${url}/metrics`)).text();
-  t.match(metrics, new RegExp(`^kvorum_keys\\{keyspace="default".*\\} ${BATCH * BATCHES}$`, 'm'));
+  t.matchStrict(metrics, new RegExp(`^kvorum_keys\\{keyspace="default".*\\} ${BATCH * BATCHES}$`, 'm'));
   t.equal((await fetch(`${url}/kv/${encodeURIComponent('key 0 7')}`)).status, 200);
   t.notMatch(server.stderr, /replica_crashed|replica_exited/);
   server.signal('SIGTERM');

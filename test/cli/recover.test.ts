@@ -55,8 +55,8 @@ t.test('a majority is lost for good: one survivor goes on, and new replicas join
   const { ask, dataDir, file, http, peer, start } = await host(t, 'feed: { engine: semisync }');
   const three = file('n1', 'n2', 'n3');
   const all = await start(three);
-  t.match(await run(['put', 'kept', 'yes', '--node', http('n1')]), { exit: 0 });
-  t.match(await ask('n2', 'put', 'liked', '1', '--keyspace', 'likes'), { exit: 0 });
+  t.matchStrict(await run(['put', 'kept', 'yes', '--node', http('n1')]), { exit: 0 });
+  t.matchStrict(await ask('n2', 'put', 'liked', '1', '--keyspace', 'likes'), { exit: 0 });
   await eventually('feed is written', PATIENCE_MS, async () => {
     const outcomes = await Promise.all(
       ['n1', 'n2', 'n3'].map((id) => ask(id, 'put', 'post', 'x', '--keyspace', 'feed')),
@@ -65,14 +65,14 @@ t.test('a majority is lost for good: one survivor goes on, and new replicas join
   });
   const { position } = (await (await fetch(`http://${http('n1')}/kv`)).json()) as { position: string };
   const [n1, n2, n3] = ['n1', 'n2', 'n3'].map((id) => join(dataDir, id)) as [string, string, string];
-  t.match(await run(['recover', n2]), { exit: 1, stderr: /held by process/ }, 'not while it runs');
+  t.matchStrict(await run(['recover', n2]), { exit: 1, stderr: /held by process/ }, 'not while it runs');
   await all.kill();
 
   const plan = JSON.parse((await run(['recover', '--plan', n1, n2, n3, '-o', 'json'])).stdout) as {
     most_complete: string;
   };
-  t.has(plan, { majority: true, survivors: [{ replica: 'n1' }, {}, {}] });
-  t.match(await run(['recover', '--plan', n1]), { exit: 0, stderr: /only one directory was compared/ });
+  t.hasStrict(plan, { majority: true, survivors: [{ replica: 'n1' }, {}, {}] });
+  t.matchStrict(await run(['recover', '--plan', n1]), { exit: 0, stderr: /only one directory was compared/ });
   const best = plan.most_complete;
   const id = best.slice(-2);
   const old = IDS.find((other) => other !== id && other !== 'n4') ?? '';
@@ -80,24 +80,24 @@ t.test('a majority is lost for good: one survivor goes on, and new replicas join
 
   // A crash between its two steps: the file IDENTITY is new, the log is not.
   cpSync(join(best, 'log'), join(dataDir, 'log-before'), { recursive: true });
-  t.match(await run(['recover', best]), { exit: 0 });
+  t.matchStrict(await run(['recover', best]), { exit: 0 });
   rmSync(join(best, 'log'), { recursive: true });
   renameSync(join(dataDir, 'log-before'), join(best, 'log'));
   const recovered = await run(['recover', best]);
-  t.match(recovered, {
+  t.matchStrict(recovered, {
     exit: 0,
     stdout: /is the only voter now/,
     stderr: /^Lost: every write that was acknowledged after/,
   });
 
   await start(three, '--replica', id);
-  t.has(await ask(id, 'get', 'kept'), { exit: 0, stdout: 'yes\n' });
+  t.hasStrict(await ask(id, 'get', 'kept'), { exit: 0, stdout: 'yes\n' });
   const watch = await fetch(`http://${http(id)}/watch?prefix=`, { headers: { 'last-event-id': position } });
   t.equal(watch.status, 410, 'it begins a new history');
   await watch.body?.cancel();
-  t.has(await ask(id, 'get', 'liked', '--keyspace', 'likes'), { exit: 0, stdout: '1\n' });
-  t.has(await ask(id, 'get', 'post', '--keyspace', 'feed'), { exit: 0, stdout: 'x\n' });
-  t.match(
+  t.hasStrict(await ask(id, 'get', 'liked', '--keyspace', 'likes'), { exit: 0, stdout: '1\n' });
+  t.hasStrict(await ask(id, 'get', 'post', '--keyspace', 'feed'), { exit: 0, stdout: 'x\n' });
+  t.matchStrict(
     await ask(id, 'put', 'post', 'y', '--keyspace', 'feed'),
     { exit: 0 },
     'alone, semisync has nobody to wait for',
@@ -105,23 +105,23 @@ t.test('a majority is lost for good: one survivor goes on, and new replicas join
 
   await start(file(id, 'n4'), '--replica', 'n4');
   const added = await ask(id, 'member', 'add', 'n4', '--peer', peer('n4'), '--http', http('n4'), '--promote');
-  t.has(
+  t.hasStrict(
     added,
     { exit: 0, stdout: 'n4 added and promoted (keyspace default)\nn4 added (keyspace feed)\n' },
     added.stderr,
   );
-  t.has(await ask('n4', 'get', 'kept'), { exit: 0, stdout: 'yes\n' });
+  t.hasStrict(await ask('n4', 'get', 'kept'), { exit: 0, stdout: 'yes\n' });
 
   await start(three, '--replica', old);
   await eventually('a member of before is refused with the reason', PATIENCE_MS, async () => {
     const text = await (await fetch(`http://${http(old)}/readyz`)).text();
     return /admission failed: replica n\d goes on without n\d since `kvorum recover`/.test(text) ? true : undefined;
   });
-  t.match(await ask(old, 'get', 'nothing', '--consistency', 'stale'), {
+  t.matchStrict(await ask(old, 'get', 'nothing', '--consistency', 'stale'), {
     exit: 7,
     stderr: /may be incomplete: no leader is known/,
   });
-  t.match(await ask(id, 'put', 'kept', 'still'), { exit: 0 }, 'which disturbs nobody');
+  t.matchStrict(await ask(id, 'put', 'kept', 'still'), { exit: 0 }, 'which disturbs nobody');
 });
 
 t.test('what a stopped replica holds is written out, and put into another cluster', async (t) => {
@@ -130,10 +130,10 @@ t.test('what a stopped replica holds is written out, and put into another cluste
   const bytes = Buffer.from([0xff, 0, 0x0a]);
   const put = await fetch(`http://${http('n1')}/kv/%FF%00`, { method: 'PUT', body: bytes });
   t.equal(put.status, 201);
-  t.match(await ask('n1', 'put', 'a', 'x "quoted"\n'), { exit: 0 });
-  t.match(await ask('n1', 'put', 'gone', '1'), { exit: 0 });
-  t.match(await ask('n1', 'del', 'gone'), { exit: 0 });
-  t.match(await ask('n1', 'put', 'short', '1', '--keyspace', 'likes', '--ttl', '3600000'), { exit: 0 });
+  t.matchStrict(await ask('n1', 'put', 'a', 'x "quoted"\n'), { exit: 0 });
+  t.matchStrict(await ask('n1', 'put', 'gone', '1'), { exit: 0 });
+  t.matchStrict(await ask('n1', 'del', 'gone'), { exit: 0 });
+  t.matchStrict(await ask('n1', 'put', 'short', '1', '--keyspace', 'likes', '--ttl', '3600000'), { exit: 0 });
   await first.kill();
   const dir = join(dataDir, 'n1');
 
@@ -143,21 +143,24 @@ t.test('what a stopped replica holds is written out, and put into another cluste
     .trimEnd()
     .split('\n')
     .map((line) => JSON.parse(line) as Record<string, unknown>);
-  t.match(lines, [
+  t.matchStrict(lines, [
     { keyspace: exactly('default'), key: exactly('a'), value: exactly('x "quoted"\n') },
     { keyspace: exactly('default'), key_base64: exactly('/wA='), value_base64: exactly('/wAK') },
     { keyspace: exactly('likes'), key: exactly('short'), value: exactly('1'), expires_at_ms: Number },
   ]);
   t.equal(lines.length, 3);
-  t.match(await run(['export', dir, '--keyspace', 'likes']), { exit: 0, stdout: /^\{"keyspace":"likes"[^\n]*\n$/ });
-  t.match(await run(['export', dir, '--keyspace', 'none']), { exit: 7, stderr: /it has: default, likes, other/ });
+  t.matchStrict(await run(['export', dir, '--keyspace', 'likes']), {
+    exit: 0,
+    stdout: /^\{"keyspace":"likes"[^\n]*\n$/,
+  });
+  t.matchStrict(await run(['export', dir, '--keyspace', 'none']), { exit: 7, stderr: /it has: default, likes, other/ });
 
   const dump = await run(['wal', 'dump', dir, '--limit', '0']);
-  t.match(dump.stdout, /put "a"="x \\"quoted\\"\\n"$/m);
-  t.match(dump.stdout, /put base64:\/wA==base64:\/wAK$/m);
-  t.match(dump.stdout, /delete "gone"$/m);
+  t.matchStrict(dump.stdout, /put "a"="x \\"quoted\\"\\n"$/m);
+  t.matchStrict(dump.stdout, /put base64:\/wA==base64:\/wAK$/m);
+  t.matchStrict(dump.stdout, /delete "gone"$/m);
   const records = await run(['wal', 'dump', dir, '--limit', '0', '-o', 'json']);
-  t.match(
+  t.matchStrict(
     records.stdout,
     /"commands":\[\{"operations":\[\{"op":"put","key_base64":"\/wA=","value_base64":"\/wAK"\}\]\}\]/,
   );
@@ -165,11 +168,11 @@ t.test('what a stopped replica holds is written out, and put into another cluste
   const ndjson = join(dataDir, 'all.ndjson');
   writeFileSync(ndjson, exported.stdout);
   await start(file('n2'), '--replica', 'n2');
-  t.has(await ask('n2', 'import', ndjson), { exit: 0, stdout: '3 keys imported, 0 had expired\n' });
-  t.has(await ask('n2', 'get', 'a'), { exit: 0, stdout: 'x "quoted"\n\n' });
+  t.hasStrict(await ask('n2', 'import', ndjson), { exit: 0, stdout: '3 keys imported, 0 had expired\n' });
+  t.hasStrict(await ask('n2', 'get', 'a'), { exit: 0, stdout: 'x "quoted"\n\n' });
   const copied = await fetch(`http://${http('n2')}/kv/%FF%00`, { headers: { accept: 'application/octet-stream' } });
-  t.same(Buffer.from(await copied.arrayBuffer()), bytes);
-  t.match(await ask('n2', 'get', 'short', '--keyspace', 'likes', '-o', 'json'), { exit: 0, stdout: /expires/ });
+  t.strictSame(Buffer.from(await copied.arrayBuffer()), bytes);
+  t.matchStrict(await ask('n2', 'get', 'short', '--keyspace', 'likes', '-o', 'json'), { exit: 0, stdout: /expires/ });
   writeFileSync(ndjson, '{"key":"b","value":"1"}\nnonsense\n');
-  t.match(await ask('n2', 'import', ndjson), { exit: 2, stderr: /all.ndjson:2 is not JSON/ });
+  t.matchStrict(await ask('n2', 'import', ndjson), { exit: 2, stderr: /all.ndjson:2 is not JSON/ });
 });

@@ -54,7 +54,7 @@ t.test('it drains when npm, or its shell, is ended while it waits', async (t) =>
   const { log, parent, pid } = await shell(t, testDirectory(t), 'KVORUM > log 2>&1; true', true);
   parent.kill('SIGTERM');
   await until('its end', () => !runs(pid) || undefined, 60_000);
-  t.match(log(), /^npm has ended: draining/m);
+  t.matchStrict(log(), /^npm has ended: draining/m);
 });
 
 t.test('it drains when npm is killed, and the shell between them is not', async (t) => {
@@ -95,7 +95,7 @@ t.test('SIGHUP of a service manager stops no server, with or without tls', async
   const started = await shell(t, testDirectory(t), 'setsid KVORUM > log 2>&1 & echo $! > pid');
   process.kill(started.pid, 'SIGHUP');
   await until('the reload', () => /^SIGHUP: /m.test(started.log()) || undefined, 60_000);
-  t.match(started.log(), /^SIGHUP: looking at the certificates/m);
+  t.matchStrict(started.log(), /^SIGHUP: looking at the certificates/m);
   t.ok(runs(started.pid));
 });
 
@@ -112,7 +112,7 @@ t.test('a terminal that closes drains the server', async (t) => {
   process.kill(Number(read('pid')), 'SIGHUP');
   await until('the drain', () => /^SIGHUP: draining/m.test(read('log')) || undefined, 60_000);
   if (runs(Number(read('pid')))) process.kill(Number(read('pid')), 'SIGHUP'); // A terminal sends it more than once.
-  t.same(await ended, [0, null]);
+  t.strictSame(await ended, [0, null]);
   t.notMatch(read('log'), /stopped at once/);
 });
 
@@ -123,7 +123,7 @@ t.test('SIGHUP does nothing to a server that nohup has started', async (t) => {
   server.signal('SIGHUP');
   server.signal('SIGTERM');
   t.equal(await server.ended(), 0);
-  t.match(server.stderr, /^SIGTERM: draining/m);
+  t.matchStrict(server.stderr, /^SIGTERM: draining/m);
   t.notMatch(server.stderr, /^SIGHUP/m);
 });
 
@@ -158,5 +158,5 @@ t.test('a second signal ends the process though a thread hangs in the system', a
   await server.until('stderr', /draining/);
   server.signal('SIGTERM');
   await server.ended();
-  t.match(server.stderr, /^stopped at once$/m);
+  t.matchStrict(server.stderr, /^stopped at once$/m);
 });

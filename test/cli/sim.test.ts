@@ -31,9 +31,9 @@ t.test('seeds that keep every promise: a table, exit 0, nothing saved', async (t
   const out = join(testDirectory(t), 'failures');
   const { exit, stderr, stdout } = await run(['sim', '--seeds', '1..4', '--jobs', '2', '--out', out]);
   t.equal(exit, 0, stderr);
-  t.match(stdout, /^seeds +4$/m);
-  t.match(stdout, /^operations acknowledged +\d+$/m);
-  t.match(stdout, /^4 seeds in .*0 violations; ended because all seeds are done$/m);
+  t.matchStrict(stdout, /^seeds +4$/m);
+  t.matchStrict(stdout, /^operations acknowledged +\d+$/m);
+  t.matchStrict(stdout, /^4 seeds in .*0 violations; ended because all seeds are done$/m);
   t.notOk(existsSync(out));
 });
 
@@ -41,17 +41,23 @@ t.test('JSON, restricted faults, a fixed number of replicas', async (t) => {
   const args = ['sim', '--seeds', '5', '--faults', 'crash,power', '--replicas', '5', '--jobs', '1', '-o', 'json'];
   const { exit, stdout } = await run([...args, '--check-determinism']);
   t.equal(exit, 0);
-  t.has(document(stdout), { ok: true, engine: 'raft', endedBy: 'seeds', violations: EMPTY, statistics: { runs: 1 } });
+  t.hasStrict(document(stdout), {
+    ok: true,
+    engine: 'raft',
+    endedBy: 'seeds',
+    violations: EMPTY,
+    statistics: { runs: 1 },
+  });
 });
 
 t.test('a trace shows elections, messages, what is durable and the answers to clients', async (t) => {
   const { exit, stdout } = await run(['sim', '--seeds', '2..2', '--faults', 'none', '--replicas', '3', '--trace']);
   t.equal(exit, 0);
-  t.match(stdout, /^ +\d+\.\d{3} +\d+ n\d +is leader in term \d+$/m);
-  t.match(stdout, /-> n\d appendRequest term=/);
-  t.match(stdout, / durable: term \d+ vote n\d/);
-  t.match(stdout, / acknowledges revision \d+$/m);
-  t.match(await run(['sim', '--seeds', '1..2', '--trace']), { exit: 2, stderr: /--trace shows one seed/ });
+  t.matchStrict(stdout, /^ +\d+\.\d{3} +\d+ n\d +is leader in term \d+$/m);
+  t.matchStrict(stdout, /-> n\d appendRequest term=/);
+  t.matchStrict(stdout, / durable: term \d+ vote n\d/);
+  t.matchStrict(stdout, / acknowledges revision \d+$/m);
+  t.matchStrict(await run(['sim', '--seeds', '1..2', '--trace']), { exit: 2, stderr: /--trace shows one seed/ });
 });
 
 t.test('a plan is replayed; a broken promise is exit 9, with the line that replays it', async (t) => {
@@ -64,9 +70,9 @@ t.test('a plan is replayed; a broken promise is exit 9, with the line that repla
   const file = join(folder, 'bad.json');
   const bad = await run(['sim', '--plan', file]);
   t.equal(bad.exit, 9);
-  t.match(bad.stderr, /liveness, at [\d.]+ ms, event \d+: a healed quorum does not serve/);
-  t.match(bad.stderr, new RegExp(`^replay: kvorum sim --plan ${file}$`, 'm'));
-  t.match(bad.stderr, /docs\/errors\.md, check_failed/);
+  t.matchStrict(bad.stderr, /liveness, at [\d.]+ ms, event \d+: a healed quorum does not serve/);
+  t.matchStrict(bad.stderr, new RegExp(`^replay: kvorum sim --plan ${file}$`, 'm'));
+  t.matchStrict(bad.stderr, /docs\/errors\.md, check_failed/);
 });
 
 t.test('every engine has worlds of its own', async (t) => {
@@ -83,7 +89,7 @@ t.test('every engine has worlds of its own', async (t) => {
       'json',
     ]);
     t.equal(exit, 0, stderr);
-    t.has(document(stdout), { engine, ok: true, statistics: { runs: 2 } });
+    t.hasStrict(document(stdout), { engine, ok: true, statistics: { runs: 2 } });
   }
 });
 
@@ -98,8 +104,8 @@ t.test('what cannot be is refused: exit 2', async (t) => {
     [['--plan', 'no-such-file.json'], /no-such-file\.json: ENOENT/],
   ];
   for (const [args, message] of refused) {
-    t.match(await run(['sim', ...args]), { exit: 2, stdout: '', stderr: message }, args.join(' '));
+    t.matchStrict(await run(['sim', ...args]), { exit: 2, stdout: '', stderr: message }, args.join(' '));
   }
   const file = join(testDirectory(t, { 'odd.json': '{"plan":{"version":7}}' }), 'odd.json');
-  t.match(await run(['sim', '--plan', file]), { exit: 2, stderr: /Not a plan of the simulator/ });
+  t.matchStrict(await run(['sim', '--plan', file]), { exit: 2, stderr: /Not a plan of the simulator/ });
 });

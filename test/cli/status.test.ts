@@ -10,18 +10,18 @@ t.test('status names whom a cluster waits for at first', async (t) => {
   t.teardown(() => server.kill());
   const [node = ''] = topology.http;
   await server.ready();
-  t.match(await run(['status', '--node', node]), {
+  t.matchStrict(await run(['status', '--node', node]), {
     exit: 5,
     stdout: /^replica n1 .* cluster test .* not ready [^]*(?<!detail)\n$/,
     stderr: /^replica n1 is not ready: waiting for n2, n3\n$/,
   });
   const { exit, stdout } = await run(['status', '--node', topology.http.join(','), '-o', 'json']);
   t.equal(exit, 5, 'the one of several that answers');
-  t.has(JSON.parse(stdout), { id: 'n1', ready: false });
+  t.hasStrict(JSON.parse(stdout), { id: 'n1', ready: false });
   const others = new Server([topology.file, '--replica', 'n2', '--replica', 'n3']);
   t.teardown(() => others.kill());
   await server.until('stdout', /^ready after /m);
-  t.match(await run(['status', '--node', node]), { exit: 0, stdout: / cluster test \S+ ready /, stderr: '' });
+  t.matchStrict(await run(['status', '--node', node]), { exit: 0, stdout: / cluster test \S+ ready /, stderr: '' });
 });
 
 t.test('a replica that the others refuse is reported with their reason', async (t) => {

@@ -21,44 +21,49 @@ t.test('users and tokens by command', async (t) => {
     run(line.split(' '), { env });
   const secret = (name: string): string => `--new-password-file ${join(folder, name)}`;
 
-  t.match(await kvorum(`user create ann --role read ${secret('ann')}`, node), { exit: 6, stderr: /role admin/ });
-  t.match(await kvorum(`user create ann ${secret('ann')}`, node), {
+  t.matchStrict(await kvorum(`user create ann --role read ${secret('ann')}`, node), { exit: 6, stderr: /role admin/ });
+  t.matchStrict(await kvorum(`user create ann ${secret('ann')}`, node), {
     exit: 0,
     stdout: exactly('user ann created: admin\n'),
     stderr: /from now on everything needs a user/,
   });
-  t.match(await kvorum('get x', node), { exit: 2, stderr: /--user/ });
-  t.match(await kvorum('get x', { ...node, KVORUM_USER: 'ann' }), { exit: 2, stderr: /there is no terminal/ });
-  t.match(await kvorum('get x', { ...node, KVORUM_USER: 'ann', KVORUM_PASSWORD: 'wrong' }), {
+  t.matchStrict(await kvorum('get x', node), { exit: 2, stderr: /--user/ });
+  t.matchStrict(await kvorum('get x', { ...node, KVORUM_USER: 'ann' }), { exit: 2, stderr: /there is no terminal/ });
+  t.matchStrict(await kvorum('get x', { ...node, KVORUM_USER: 'ann', KVORUM_PASSWORD: 'wrong' }), {
     exit: 2,
     stderr: /password or the token is wrong/,
   });
-  t.match(await kvorum('put x 1'), { exit: 0 });
+  t.matchStrict(await kvorum('put x 1'), { exit: 0 });
 
-  t.match(await kvorum(`user create shop --role write --prefix cart- ${secret('shop')}`), { exit: 0 });
-  t.has(await kvorum('user grant shop read'), { stdout: 'shop may: write keys cart-*; read\n' });
-  t.match(await kvorum('user list'), { stdout: /^user .*\nann +admin .*\nshop +write keys cart-\*; read +yes +0\n$/ });
+  t.matchStrict(await kvorum(`user create shop --role write --prefix cart- ${secret('shop')}`), { exit: 0 });
+  t.hasStrict(await kvorum('user grant shop read'), { stdout: 'shop may: write keys cart-*; read\n' });
+  t.matchStrict(await kvorum('user list'), {
+    stdout: /^user .*\nann +admin .*\nshop +write keys cart-\*; read +yes +0\n$/,
+  });
   const { stdout: token } = await kvorum('token create shop --expires 1d --label till');
   const shop = { ...node, KVORUM_TOKEN: token.trim() };
-  t.match(await kvorum('put cart-1 x', shop), { exit: 0 });
-  t.match(await kvorum('put other x', shop), { exit: 2, stderr: /role write for this key/ });
-  t.match(await kvorum('keyspace create no', shop), { exit: 2, stderr: /role admin/ });
+  t.matchStrict(await kvorum('put cart-1 x', shop), { exit: 0 });
+  t.matchStrict(await kvorum('put other x', shop), { exit: 2, stderr: /role write for this key/ });
+  t.matchStrict(await kvorum('keyspace create no', shop), { exit: 2, stderr: /role admin/ });
   const [, id = ''] = /^(\w{8}) +shop +till /m.exec((await kvorum('token list')).stdout) ?? [];
   const revoked = await kvorum(`token revoke ${token.trim()}`);
-  t.has(revoked, { stdout: `token ${id} revoked\n` }, 'the token itself does as well as its id');
-  t.match(await kvorum(`token revoke ${id}`), { stderr: new RegExp(`There is no token ${id}`) });
-  t.match(await kvorum('get x', shop), { exit: 2 });
-  t.has(await kvorum('user revoke shop read'), { stdout: 'shop may: write keys cart-*\n' });
-  t.match(await kvorum('user delete ann'), { exit: 6, stderr: /No user with the role admin/ });
-  t.has(await kvorum('user delete shop'), { stdout: 'user shop deleted\n' });
+  t.hasStrict(revoked, { stdout: `token ${id} revoked\n` }, 'the token itself does as well as its id');
+  t.matchStrict(await kvorum(`token revoke ${id}`), { stderr: new RegExp(`There is no token ${id}`) });
+  t.matchStrict(await kvorum('get x', shop), { exit: 2 });
+  t.hasStrict(await kvorum('user revoke shop read'), { stdout: 'shop may: write keys cart-*\n' });
+  t.matchStrict(await kvorum('user delete ann'), { exit: 6, stderr: /No user with the role admin/ });
+  t.hasStrict(await kvorum('user delete shop'), { stdout: 'user shop deleted\n' });
 
-  t.match(await kvorum(`user reset-admin ${join(folder, 'data', 'n1')} --name ann ${secret('again')}`, {}), {
+  t.matchStrict(await kvorum(`user reset-admin ${join(folder, 'data', 'n1')} --name ann ${secret('again')}`, {}), {
     exit: 0,
   });
   await server.until('stderr', /"action":"resetAdmin"/);
-  t.match(await kvorum('get x'), { exit: 2 });
+  t.matchStrict(await kvorum('get x'), { exit: 2 });
   const again = { ...ann, KVORUM_PASSWORD_FILE: join(folder, 'again') };
-  t.has(await kvorum('get x', again), { exit: 0, stdout: '1\n' });
+  t.hasStrict(await kvorum('get x', again), { exit: 0, stdout: '1\n' });
   t.notMatch(server.stderr + server.stdout, /secret of|another secret|kvt_/);
-  t.match(await kvorum(`user reset-admin ${folder} ${secret('again')}`, {}), { exit: 2, stderr: /no data directory/ });
+  t.matchStrict(await kvorum(`user reset-admin ${folder} ${secret('again')}`, {}), {
+    exit: 2,
+    stderr: /no data directory/,
+  });
 });

@@ -48,12 +48,12 @@ t.test('verify: a whole log', async (t) => {
   const before = readFileSync(segment);
   const { exit, stderr, stdout } = run('wal', 'verify', dir);
   t.equal(exit, 0, stderr);
-  t.match(stdout, /^segment +first +last +bytes/);
-  t.match(stdout, /^default\/0 +4 +n2 +0 +4 +4$/m);
-  t.match(stdout, /^carts\/0 +0 +- +0 +1 +1$/m);
-  t.match(stdout, /: ok, 8 records in \d+ bytes\n$/);
+  t.matchStrict(stdout, /^segment +first +last +bytes/);
+  t.matchStrict(stdout, /^default\/0 +4 +n2 +0 +4 +4$/m);
+  t.matchStrict(stdout, /^carts\/0 +0 +- +0 +1 +1$/m);
+  t.matchStrict(stdout, /: ok, 8 records in \d+ bytes\n$/);
   const json = JSON.parse(run('-o', 'json', 'wal', 'verify', dir).stdout) as Record<string, unknown>;
-  t.has(json, {
+  t.hasStrict(json, {
     ok: true,
     cluster: 'demo',
     replica: 'n1',
@@ -70,9 +70,9 @@ t.test('verify: a torn tail is no damage, and is left alone', async (t) => {
   writeFileSync(segment, bytes.subarray(0, -40));
   const { exit, stdout } = run('wal', 'verify', dir);
   t.equal(exit, 0);
-  t.match(stdout, /torn tail: \d+ bytes after offset \d+ of .*segment-0+1\.log .*never durable/);
+  t.matchStrict(stdout, /torn tail: \d+ bytes after offset \d+ of .*segment-0+1\.log .*never durable/);
   t.equal(readFileSync(segment).length, bytes.length - 40);
-  t.has(JSON.parse(run('-o', 'json', 'wal', 'verify', dir).stdout), { ok: true, tornTail: { file: segment } });
+  t.hasStrict(JSON.parse(run('-o', 'json', 'wal', 'verify', dir).stdout), { ok: true, tornTail: { file: segment } });
 });
 
 t.test('verify: damage ends with exit code 9, naming file and offset', async (t) => {
@@ -84,22 +84,25 @@ t.test('verify: damage ends with exit code 9, naming file and offset', async (t)
   const { exit, stderr, stdout } = run('wal', 'verify', dir);
   t.equal(exit, 9);
   t.equal(stdout, '');
-  t.match(stderr, /segment-0+1\.log: offset \d+ \(record 3\): the payload checksum is wrong/);
-  t.has(JSON.parse(run('-o', 'json', 'wal', 'verify', dir).stdout), { ok: false, damage: { seq: 3, file: segment } });
+  t.matchStrict(stderr, /segment-0+1\.log: offset \d+ \(record 3\): the payload checksum is wrong/);
+  t.hasStrict(JSON.parse(run('-o', 'json', 'wal', 'verify', dir).stdout), {
+    ok: false,
+    damage: { seq: 3, file: segment },
+  });
   const dumped = run('wal', 'dump', dir);
   t.equal(dumped.exit, 9);
-  t.match(dumped.stdout, /hardState/, 'what is good is listed');
+  t.matchStrict(dumped.stdout, /hardState/, 'what is good is listed');
 });
 
 t.test('dump: lists records, of one group, up to a limit', async (t) => {
   const { dir } = await folder(t);
   const { exit, stdout } = run('wal', 'dump', dir);
   t.equal(exit, 0);
-  t.match(stdout, /^ *2 +\d+ +hardState +default\/0 +4 +vote n2 commit 0 voters n1 n2$/m);
-  t.match(stdout, /^ *3 +\d+ +entry +default\/0 +1 +4 +100 +commands$/m);
-  t.match(stdout, /^ *8 +\d+ +mark +everything up to 7 is durable$/m);
+  t.matchStrict(stdout, /^ *2 +\d+ +hardState +default\/0 +4 +vote n2 commit 0 voters n1 n2$/m);
+  t.matchStrict(stdout, /^ *3 +\d+ +entry +default\/0 +1 +4 +100 +commands$/m);
+  t.matchStrict(stdout, /^ *8 +\d+ +mark +everything up to 7 is durable$/m);
   const lines = run('-o', 'json', 'wal', 'dump', dir, '--group', 'carts/0').stdout.trim().split('\n');
-  t.same(
+  t.strictSame(
     lines.map((line) => JSON.parse(line) as unknown),
     [
       {
@@ -116,7 +119,7 @@ t.test('dump: lists records, of one group, up to a limit', async (t) => {
   );
   const limited = run('-o', 'json', 'wal', 'dump', dir, '--limit', '2');
   t.equal(limited.stdout.trim().split('\n').length, 2);
-  t.match(limited.stderr, /stopped after 2/);
+  t.matchStrict(limited.stderr, /stopped after 2/);
 });
 
 t.test('dump: write quorums, epochs by force, and who is being rebuilt (rules Q3, Q4)', async (t) => {
@@ -141,15 +144,15 @@ t.test('dump: write quorums, epochs by force, and who is being rebuilt (rules Q3
   await append(storage.log, [state(null), restart]);
   await storage.close();
   const { stdout } = run('wal', 'dump', dir);
-  t.match(stdout, /hardState +feed\/0 +66 +vote n2 commit 0$/m);
-  t.match(stdout, /entry +feed\/0 +1 +66 +0 +noop$/m);
-  t.match(stdout, /entry +feed\/0 +2 +66 +1 +quorum 3$/m);
-  t.match(stdout, /entry +feed\/0 +3 +66 +1 +noop by force$/m);
-  t.match(stdout, /entry +feed\/0 +4 +66 +2 +noop quorum 1$/m);
-  t.match(stdout, /entry +feed\/0 +5 +66 +2 +noop by force quorum 2$/m);
-  t.match(stdout, /hardState +feed\/0 +66 +vote - commit 0 rebuilding$/m);
-  t.match(stdout, /checkpoint +feed\/0 +2 +130 +of another history$/m);
-  t.match(run('wal', 'verify', dir).stdout, /^feed\/0 +66 +- +2 +2 +0$/m);
+  t.matchStrict(stdout, /hardState +feed\/0 +66 +vote n2 commit 0$/m);
+  t.matchStrict(stdout, /entry +feed\/0 +1 +66 +0 +noop$/m);
+  t.matchStrict(stdout, /entry +feed\/0 +2 +66 +1 +quorum 3$/m);
+  t.matchStrict(stdout, /entry +feed\/0 +3 +66 +1 +noop by force$/m);
+  t.matchStrict(stdout, /entry +feed\/0 +4 +66 +2 +noop quorum 1$/m);
+  t.matchStrict(stdout, /entry +feed\/0 +5 +66 +2 +noop by force quorum 2$/m);
+  t.matchStrict(stdout, /hardState +feed\/0 +66 +vote - commit 0 rebuilding$/m);
+  t.matchStrict(stdout, /checkpoint +feed\/0 +2 +130 +of another history$/m);
+  t.matchStrict(run('wal', 'verify', dir).stdout, /^feed\/0 +66 +- +2 +2 +0$/m);
 });
 
 t.test('a folder that is in use, or none, is refused', async (t) => {
@@ -161,7 +164,7 @@ t.test('a folder that is in use, or none, is refused', async (t) => {
   child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr += text));
   const exit = await new Promise((resolve) => child.on('close', resolve));
   t.equal(exit, 1);
-  t.match(stderr, new RegExp(`held by process ${process.pid}`));
+  t.matchStrict(stderr, new RegExp(`held by process ${process.pid}`));
   await storage.close();
   t.equal(run('wal', 'verify', testDirectory(t)).exit, 2);
 });
@@ -182,10 +185,10 @@ t.test('the logs of origins are listed with their group, by position and boot', 
   await storage.close();
   const verified = run('wal', 'verify', dir);
   t.equal(verified.exit, 0, verified.stderr);
-  t.match(verified.stdout, /^likes\/0@n1~0123456789abcdef +3 +- +0 +1 +1$/m);
-  t.match(verified.stdout, /^likes\/0@n2~0123456789abcdef +2 +- +70 +70 +0$/m);
+  t.matchStrict(verified.stdout, /^likes\/0@n1~0123456789abcdef +3 +- +0 +1 +1$/m);
+  t.matchStrict(verified.stdout, /^likes\/0@n2~0123456789abcdef +2 +- +70 +70 +0$/m);
   const dumped = run('wal', 'dump', dir, '--group', 'likes/0').stdout.trim().split('\n').slice(1);
-  t.match(dumped[0], /entry +likes\/0@n1~0123456789abcdef +1 +3 +10/);
-  t.match(dumped[1], /checkpoint +likes\/0@n2~0123456789abcdef +70 +2/);
+  t.matchStrict(dumped[0], /entry +likes\/0@n1~0123456789abcdef +1 +3 +10/);
+  t.matchStrict(dumped[1], /checkpoint +likes\/0@n2~0123456789abcdef +70 +2/);
   t.equal(dumped.length, 2, 'and nothing of other groups');
 });

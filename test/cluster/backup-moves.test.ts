@@ -79,7 +79,7 @@ t.test(
         (await restored.scanKeys()).items.map(({ key }) => key),
         ['reused'],
       );
-      t.match(warnings.join(), /reused of default was written again during its MOVE/);
+      t.matchStrict(warnings.join(), /reused of default was written again during its MOVE/);
     }
 
     // The replica's first write is the pause, so its snapshot has met the key in transit.

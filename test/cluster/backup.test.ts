@@ -78,7 +78,7 @@ t.test('a backup under load holds exactly what was there at its revision', async
   );
   t.teardown(() => second.close());
   const restored = await run(['restore', file, '--node', urlOf(second)]);
-  t.match(restored, { exit: 0, stdout: /^created feed, carts\n\d+ keys restored in / }, restored.stderr);
+  t.matchStrict(restored, { exit: 0, stdout: /^created feed, carts\n\d+ keys restored in / }, restored.stderr);
 
   const { parts } = JSON.parse(taken.stdout) as { parts: { keyspace: string; revision: number }[] };
   for (const name of ['default', 'feed']) {
@@ -90,27 +90,27 @@ t.test('a backup under load holds exactly what was there at its revision', async
     }
     const kept = [...expected].filter(([, value]) => value !== null);
     t.ok(kept.length > 20, `${name}: ${kept.length} keys at revision ${revision}`);
-    t.same(await contentOf(connect({ node: urlOf(second), keyspace: name })), new Map(kept), name);
+    t.strictSame(await contentOf(connect({ node: urlOf(second), keyspace: name })), new Map(kept), name);
   }
   const likes = connect({ node: urlOf(second), keyspace: 'likes' });
-  t.match(await likes.get('kept'), { value: exactly('long'), expiresAtMs: Number });
+  t.matchStrict(await likes.get('kept'), { value: exactly('long'), expiresAtMs: Number });
   t.equal(await likes.get('gone'), null);
   const cart = await connect({ node: urlOf(second), keyspace: 'carts' }).get('c');
-  t.same(
+  t.strictSame(
     cart?.siblings?.map(({ value }) => value),
     ['two', 'one'],
     'siblings are siblings again',
   );
 
-  t.match(await run(['restore', file, '--node', urlOf(second)]), { exit: 6, stderr: /keyspace_not_empty/ });
+  t.matchStrict(await run(['restore', file, '--node', urlOf(second)]), { exit: 6, stderr: /keyspace_not_empty/ });
   const again = ['restore', file, '--node', urlOf(second), '--overwrite'];
-  t.match(await run(again), { exit: 0 }, 'it may be repeated');
+  t.matchStrict(await run(again), { exit: 0 }, 'it may be repeated');
   t.equal((await connect({ node: urlOf(second), keyspace: 'carts' }).get('c'))?.siblings?.length, 2);
 
   const bytes = readFileSync(file);
   writeFileSync(file, bytes.subarray(0, bytes.length >> 1));
   const damaged = await run(['restore', file, '--node', urlOf(second), '--keyspace', 'default', '--into', 'other']);
-  t.match(damaged, { exit: 9, stderr: /cut off at byte/ });
+  t.matchStrict(damaged, { exit: 9, stderr: /cut off at byte/ });
   const names = (await likes.keyspaces()).map(({ keyspace }) => keyspace);
   t.notOk(names.includes('other'), 'nothing is changed because of a damaged file');
 });
@@ -149,7 +149,7 @@ t.test('a full backup and two increments under load, after the loss of all hosts
     last = JSON.parse(taken.stdout) as typeof last;
     sizes.push(readFileSync(file).length);
   }
-  t.same(
+  t.strictSame(
     last.parts.map(({ since }) => since !== undefined),
     [true, true, true, true, false],
     'a keyspace without a leader is saved whole',
@@ -164,9 +164,9 @@ t.test('a full backup and two increments under load, after the loss of all hosts
   t.teardown(() => second.close());
   const [monday = '', tuesday = '', wednesday = ''] = files;
   const gap = await run(['restore', monday, wednesday, '--node', urlOf(second)]);
-  t.match(gap, { exit: 9, stderr: /backup_not_continued/ });
-  t.match(await run(['export', tuesday]), { exit: 9, stderr: /tuesday.backup.gz is an increment/ });
-  t.match(await run(['restore', ...files, '--node', urlOf(second)]), { exit: 0, stdout: /keys restored/ });
+  t.matchStrict(gap, { exit: 9, stderr: /backup_not_continued/ });
+  t.matchStrict(await run(['export', tuesday]), { exit: 9, stderr: /tuesday.backup.gz is an increment/ });
+  t.matchStrict(await run(['restore', ...files, '--node', urlOf(second)]), { exit: 0, stdout: /keys restored/ });
   for (const name of ['default', 'feed']) {
     const revision = last.parts.find(({ keyspace }) => keyspace === name)?.revision ?? 0;
     const changes = written.flatMap((each) => (each.keyspace === name ? each.changes : []));
@@ -177,7 +177,7 @@ t.test('a full backup and two increments under load, after the loss of all hosts
       if (change.revision <= revision) expected.set(change.key, change.value);
     }
     const kept = [...expected].filter(([, value]) => value !== null).sort(([a], [b]) => (a < b ? -1 : 1));
-    t.same([...(await contentOf(connect({ node: urlOf(second), keyspace: name })))], kept, name);
+    t.strictSame([...(await contentOf(connect({ node: urlOf(second), keyspace: name })))], kept, name);
   }
   t.equal((await connect({ node: urlOf(second), keyspace: 'likes' }).get('a'))?.value, '1');
 });

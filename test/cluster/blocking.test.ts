@@ -52,7 +52,7 @@ t.test('producers and workers at both followers see no error while the leader is
   await Promise.all(producers.map(produce));
   await producers[0]?.ask('LPUSH', 'q', ...workers.map(() => 'stop'));
   await working;
-  t.same(errors, []);
-  t.same(popped.sort(), pushed.sort());
+  t.strictSame(errors, []);
+  t.strictSame(popped.sort(), pushed.sort());
   await launcher.untilServing();
 });

@@ -27,18 +27,23 @@ t.test('a backup restores databases and keyspaces under their numbers', async (t
     'SET k 12',
   );
   const file = join(cluster.folder, 'all.backup');
-  t.match(await run(['backup', file, '--node', cluster.url('n1')]), { exit: 0 });
+  t.matchStrict(await run(['backup', file, '--node', cluster.url('n1')]), { exit: 0 });
   const target = await start(t, { cache: {} }, 1);
   await target.client('n1').createKeyspace('other');
   const restored = await run(['restore', file, '--node', target.url('n1')]);
-  t.match(restored, {
+  t.matchStrict(restored, {
     exit: 0,
     stderr: /late is Redis database 66 here \(was 64\)[^]*CONFIG SET notify-keyspace-events/,
   });
-  t.match(await numbersAt(target, 'n1'), { cache: 0, 'cache.6': 6, jobs: 12 });
-  t.same(await (await talkTo(t, target, 'n1'))('SELECT 6', 'GET k', 'SELECT 12', 'GET k'), ['+OK', '6', '+OK', '12']);
+  t.matchStrict(await numbersAt(target, 'n1'), { cache: 0, 'cache.6': 6, jobs: 12 });
+  t.strictSame(await (await talkTo(t, target, 'n1'))('SELECT 6', 'GET k', 'SELECT 12', 'GET k'), [
+    '+OK',
+    '6',
+    '+OK',
+    '12',
+  ]);
   const taken = await start(t, { default: {}, likes: { engine: 'lww' } }, 1);
-  t.match(await run(['restore', file, '--node', taken.url('n1')]), {
+  t.matchStrict(await run(['restore', file, '--node', taken.url('n1')]), {
     stderr: /default.1 is database 1, which is keyspace likes/,
   });
 });
@@ -54,13 +59,13 @@ t.test('a restore under another default keyspace carries the grants over to the 
   await admin.createUser({ name: 'guest', password, role: 'read', keyspace: 'cache' });
   const file = join(cluster.folder, 'all.backup');
   const login = { env: { KVORUM_USER: 'root', KVORUM_PASSWORD: password } };
-  t.match(await run(['backup', file, '--node', cluster.url('n1')], login), { exit: 0 });
+  t.matchStrict(await run(['backup', file, '--node', cluster.url('n1')], login), { exit: 0 });
   const target = await start(t, { cache: {} }, 1);
   const restore = ['restore', file, '--node', target.url('n1')];
-  t.match(await run(restore), { exit: 0, stderr: /the grants of guest for it also cover cache.5, cache.6/ });
+  t.matchStrict(await run(restore), { exit: 0, stderr: /the grants of guest for it also cover cache.5, cache.6/ });
   const app = await talkTo(t, target, 'n1', `AUTH app ${password}`, 'SELECT 6');
   const denied = /^-NOPERM/;
-  t.match(await app('GET app:k', 'GET k', 'SET app:k v', 'SELECT 0', 'GET app:k'), [
+  t.matchStrict(await app('GET app:k', 'GET k', 'SET app:k v', 'SELECT 0', 'GET app:k'), [
     /^6$/,
     denied,
     denied,
@@ -68,7 +73,7 @@ t.test('a restore under another default keyspace carries the grants over to the 
     denied,
   ]);
   const five = await talkTo(t, target, 'n1', `AUTH five ${password}`, 'SELECT 5');
-  t.match(await five('GETSET app:k v', 'SELECT 6', 'GET app:k'), [/^5$/, exactly('+OK'), denied]);
+  t.matchStrict(await five('GETSET app:k v', 'SELECT 6', 'GET app:k'), [/^5$/, exactly('+OK'), denied]);
   const repeated = await run([...restore, '--overwrite', '--users'], login);
   t.equal(repeated.exit, 0);
   t.notMatch(repeated.stderr, /other rights/);
@@ -92,13 +97,13 @@ t.test('a hash with expiring fields is in a backup, and decides its format, once
       (await fetch(`${cluster.url('n1')}/admin/restore?load=7`, { method: 'POST', headers, body: writer.take() })).ok,
     );
     const file = join(cluster.folder, `${index}.backup`);
-    t.match(await run(['backup', file, '--node', cluster.url('n1')]), { exit: 0 });
+    t.matchStrict(await run(['backup', file, '--node', cluster.url('n1')]), { exit: 0 });
     return readFileSync(file, 'latin1');
   };
   const half = await backupAfterChunk(0, false);
-  t.same([half.slice(0, 16), half.includes('field0')], ['KVORUM-BACKUP 1\n', false]);
+  t.strictSame([half.slice(0, 16), half.includes('field0')], ['KVORUM-BACKUP 1\n', false]);
   const whole = await backupAfterChunk(1, true);
-  t.same([whole.slice(0, 16), whole.includes('field0')], ['KVORUM-BACKUP 4\n', true]);
+  t.strictSame([whole.slice(0, 16), whole.includes('field0')], ['KVORUM-BACKUP 4\n', true]);
   await t.rejects(cluster.client('n1').openBackup('default', { collections: true }), /expiring hash fields/);
 });
 
@@ -112,13 +117,13 @@ t.test('a write quorum and a forced promotion in the default keyspace include it
     },
   );
   await talkTo(t, cluster, 'n1', 'SELECT 2', 'SET k 2', 'SELECT 9', 'SET k 9');
-  t.has(await cluster.client('n1').setWriteQuorum(1), { new: 1, databases: ['default.2', 'default.9'] });
-  t.match(await cluster.client('n1').writeQuorum('default.9'), { write_quorum: 1 });
+  t.hasStrict(await cluster.client('n1').setWriteQuorum(1), { new: 1, databases: ['default.2', 'default.9'] });
+  t.matchStrict(await cluster.client('n1').writeQuorum('default.9'), { write_quorum: 1 });
   await Promise.all([cluster.kill('n1'), cluster.kill('n2')]);
   const force = ['leader', 'transfer', '--force', '--to', 'n3', '--write-quorum', '1', '--node', cluster.url('n3')];
-  t.match(await run(force), { exit: 0, stdout: /n3 also leads default.2, default.9\n/, stderr: /may be lost/ });
+  t.matchStrict(await run(force), { exit: 0, stdout: /n3 also leads default.2, default.9\n/, stderr: /may be lost/ });
   const talk = await talkTo(t, cluster, 'n3');
-  t.same(await talk('SELECT 2', 'SET k new', 'SELECT 9', 'SET k new'), ['+OK', '+OK', '+OK', '+OK']);
+  t.strictSame(await talk('SELECT 2', 'SET k new', 'SELECT 9', 'SET k new'), ['+OK', '+OK', '+OK', '+OK']);
 
   // Promoted alone, the default keyspace keeps its databases busy with promotions that lack promises.
   await cluster.node('n4').router.defaultKeyspace.admin?.semisync?.promote(true);
@@ -127,8 +132,8 @@ t.test('a write quorum and a forced promotion in the default keyspace include it
     const engine = admin?.status().engine;
     return (engine?.engine === 'semisync' && engine.role === 'pre-candidate') || undefined;
   });
-  t.has(await cluster.client('n4').promote({ force: true }), { databases: ['default.2', 'default.9'] });
-  t.same(await (await talkTo(t, cluster, 'n4', 'SELECT 2'))('SET k newer'), ['+OK']);
+  t.hasStrict(await cluster.client('n4').promote({ force: true }), { databases: ['default.2', 'default.9'] });
+  t.strictSame(await (await talkTo(t, cluster, 'n4', 'SELECT 2'))('SET k newer'), ['+OK']);
 });
 
 t.test('a survivor recovers after members have left, and after a split and a drop', async (t) => {
@@ -141,13 +146,13 @@ t.test('a survivor recovers after members have left, and after a split and a dro
   await cluster.client('n1').dropKeyspace('brief');
   await cluster.client('n1').splitKeyspace('default');
   await cluster.stopAll('drain');
-  t.match(await run(['recover', join(cluster.dataDir, 'n1'), '--yes']), { exit: 0 });
+  t.matchStrict(await run(['recover', join(cluster.dataDir, 'n1'), '--yes']), { exit: 0 });
   // The topology of a survivor that had joined the cluster marks it as joining.
   const { replicas } = JSON.parse(readFileSync(cluster.file('n1'), 'utf8')) as { replicas: object[] };
   await cluster.start('n1', { settings: { replicas: replicas.with(0, { ...replicas[0], joining: true }) } });
   await cluster.ready(['n1']);
   const talk = await talkTo(t, cluster, 'n1');
-  t.same(await talk('SELECT 1', 'INCR k', 'SELECT 2', 'INCR k', 'SELECT 3', 'INCR k'), [
+  t.strictSame(await talk('SELECT 1', 'INCR k', 'SELECT 2', 'INCR k', 'SELECT 3', 'INCR k'), [
     '+OK',
     ':2',
     '+OK',
@@ -166,10 +171,10 @@ t.test('a survivor recovers a semisync database that was created after a member 
   await cluster.stopAll('kill');
   const { exit, stdout } = await run(['recover', join(cluster.dataDir, 'n2'), '--yes']);
   t.equal(exit, 0);
-  t.match(stdout, /default\.1\/0 +semisync +n2 n3 /);
+  t.matchStrict(stdout, /default\.1\/0 +semisync +n2 n3 /);
   await cluster.start('n2');
   await cluster.ready(['n2']);
-  t.same(await (await talkTo(t, cluster, 'n2', 'SELECT 1'))('INCR k'), [':2']);
+  t.strictSame(await (await talkTo(t, cluster, 'n2', 'SELECT 1'))('INCR k'), [':2']);
 });
 
 t.test('a database follows the leader of the default keyspace, and can be split', async (t) => {
@@ -180,9 +185,9 @@ t.test('a database follows the leader of the default keyspace, and can be split'
   await cluster.client(before).transferLeader(target);
   await cluster.leader('default.10', new Set(cluster.ids.filter((id) => id !== target)));
   const talk = await talkTo(t, cluster, target, 'SELECT 10');
-  t.same(await talk('SET k v', 'WAIT 2 0'), ['+OK', ':2']);
-  t.match(await cluster.client('n1').splitKeyspace('default.10'), { database: 10, partitions: 2 });
-  t.same(await talk('GET k', 'DBSIZE', 'FLUSHDB'), ['v', ':2', '+OK']);
+  t.strictSame(await talk('SET k v', 'WAIT 2 0'), ['+OK', ':2']);
+  t.matchStrict(await cluster.client('n1').splitKeyspace('default.10'), { database: 10, partitions: 2 });
+  t.strictSame(await talk('GET k', 'DBSIZE', 'FLUSHDB'), ['v', ':2', '+OK']);
 });
 
 t.test('a database is leaderless or placed like the default keyspace', async (t) => {
@@ -192,10 +197,13 @@ t.test('a database is leaderless or placed like the default keyspace', async (t)
       talkTo(t, cluster, 'n1', 'SELECT 2'),
       talkTo(t, cluster, 'n3', 'SELECT 2'),
     ]);
-    t.match(await other('GET k', 'DEL k', 'ROLE'), [exactly('$-1'), exactly(':0'), /^\*3 master/]);
-    t.same(await one('SET k v', 'GET k'), ['+OK', 'v']);
+    t.matchStrict(await other('GET k', 'DEL k', 'ROLE'), [exactly('$-1'), exactly(':0'), /^\*3 master/]);
+    t.strictSame(await one('SET k v', 'GET k'), ['+OK', 'v']);
     await eventually('the write arrives', PATIENCE_MS, async () => (await other('GET k'))[0] === 'v' || undefined);
-    t.has(await cluster.client('n2').database(2), { engine: options.engine, partitions: options.partitions ?? 1 });
+    t.hasStrict(await cluster.client('n2').database(2), {
+      engine: options.engine,
+      partitions: options.partitions ?? 1,
+    });
   }
 });
 
@@ -217,7 +225,7 @@ t.test(
     await cluster.kill('n3');
     cluster.wipe('n3');
     await cluster.start('n3', { settings: { keyspaces: { default: {}, b: {}, a: {} } } });
-    t.same(await Promise.all([read('1'), read('4')]), ['1', '4']);
-    t.same(await (await talkTo(t, cluster, 'n3'))('CONFIG GET slowlog-max-len'), ['*2 slowlog-max-len 3']);
+    t.strictSame(await Promise.all([read('1'), read('4')]), ['1', '4']);
+    t.strictSame(await (await talkTo(t, cluster, 'n3'))('CONFIG GET slowlog-max-len'), ['*2 slowlog-max-len 3']);
   },
 );

@@ -88,7 +88,7 @@ t.test(
       t.equal((await clientOf(cluster, 'n1', keyspace).get(key, { consistency: 'quorum' }))?.value, 'only here');
     for (const engine of ENGINES) {
       const items = await eventually('a read', PATIENCE_MS, () => clientOf(cluster, 'n5', engine).mget(KEYS));
-      t.same(new Set(items.map((item) => item?.value)), new Set(['two']), engine);
+      t.strictSame(new Set(items.map((item) => item?.value)), new Set(['two']), engine);
     }
     await until('n5 is not dead', async () => (await cluster.client('n1').status()).dead_replicas?.length === 0);
   },
@@ -104,7 +104,7 @@ t.test('an announced replica keeps its partitions, and removal releases the tomb
   await cluster.kill('n4');
   await cluster.kill('n5');
   await finding(cluster, 'n5', 'replica_dead');
-  t.same(
+  t.strictSame(
     (await findings(cluster, 'n4')).map((each) => each.finding),
     ['no_answer', 'downtime_announced'],
   );
@@ -116,7 +116,7 @@ t.test('an announced replica keeps its partitions, and removal releases the tomb
   await finding(cluster, 'n5', 'tombstones_held', /has: kvorum member remove n5$/);
   await admin.removeMember('n5');
   await until('no tombstone is left', () => cluster.running.every(({ id }) => tombstonesAt(cluster, id) === 0));
-  t.same((await admin.status()).dead_replicas, []);
+  t.strictSame((await admin.status()).dead_replicas, []);
 });
 
 t.test('without automatic moves, a drain and a removal release the tombstones', async (t) => {

@@ -76,7 +76,7 @@ t.test('expiries leave and enter a cluster with their fields', async (t) => {
     const { elements } = (await (await fetch(`${leader.endpoints.http}/kv/small/elements`)).json()) as {
       elements: object[];
     };
-    t.same(
+    t.strictSame(
       [elements[0], elements[3]],
       [
         { field: 'f0', value: 'v', expires_at_ms: LATE_MS },
@@ -92,38 +92,41 @@ t.test('expiries leave and enter a cluster with their fields', async (t) => {
 
   await t.test('a backup, and an increment after a field has expired', async (t) => {
     await runAll(redis, [setting('brief', ['kept']), setting('brief', ['gone'], 'PXAT', String(LATE_MS))]);
-    t.match(await kvorum(['backup', full, '--keyspace', 'default']), { exit: 0 });
+    t.matchStrict(await kvorum(['backup', full, '--keyspace', 'default']), { exit: 0 });
     t.equal(readFileSync(full, 'latin1').slice(0, 16), 'KVORUM-BACKUP 4\n');
     await runAll(redis, [['HPEXPIRE', 'brief', '1', 'FIELDS', '1', 'gone']]);
     await reclaimed(`${leader.endpoints.http}/kv/brief`);
-    t.match(await kvorum(['backup', increment, '--since', full, '--keyspace', 'default']), {
+    t.matchStrict(await kvorum(['backup', increment, '--since', full, '--keyspace', 'default']), {
       exit: 0,
       stdout: containing('\n1 key'),
     });
-    t.match(await kvorum(['restore', full, increment, '--into', 'spread']), { exit: 0 });
-    t.same([await wrongIn(askOf(spread)), await leavesOf(spread, 'HKEYS', 'brief')], [[], ['kept']]);
+    t.matchStrict(await kvorum(['restore', full, increment, '--into', 'spread']), { exit: 0 });
+    t.strictSame([await wrongIn(askOf(spread)), await leavesOf(spread, 'HKEYS', 'brief')], [[], ['kept']]);
   });
 
   await t.test('JSON lines', async (t) => {
     const { stdout } = await kvorum(['export', '--keyspace', 'spread']);
-    t.match(stdout, containing(`["f2","v",${LATE_MS + 1}],["kept","v"]]`));
+    t.matchStrict(stdout, containing(`["f2","v",${LATE_MS + 1}],["kept","v"]]`));
     const input = Buffer.from(`${stdout}{"key":"past","type":"hash","elements":[["f","v",1]]}\n`);
-    t.match(await kvorum(['import', '-', '--keyspace', 'feed'], { input }), { exit: 0 });
-    t.same([await wrongIn(askOf(feed)), await leavesOf(feed, 'EXISTS', 'past')], [[], ['0']]);
+    t.matchStrict(await kvorum(['import', '-', '--keyspace', 'feed'], { input }), { exit: 0 });
+    t.strictSame([await wrongIn(askOf(feed)), await leavesOf(feed, 'EXISTS', 'past')], [[], ['0']]);
     const bad = Buffer.from('{"key":"k","type":"hash","elements":[["f","v","soon"]]}\n');
-    t.match(await kvorum(['import', '-'], { input: bad }), { exit: 2, stderr: /a field's expiry in milliseconds/ });
+    t.matchStrict(await kvorum(['import', '-'], { input: bad }), {
+      exit: 2,
+      stderr: /a field's expiry in milliseconds/,
+    });
   });
 
   await t.test('MOVE and COPY', async (t) => {
     await runAll(redis, [['FLUSHDB']]);
-    t.match(await kvorum(['backup', '-', '--keyspace', 'default']), { stdout: /^KVORUM-BACKUP 1\n/ });
+    t.matchStrict(await kvorum(['backup', '-', '--keyspace', 'default']), { stdout: /^KVORUM-BACKUP 1\n/ });
     await runAll(
       spread,
       Object.keys(HASHES).map((key, at) =>
         at % 2 === 0 ? ['COPY', key, key, 'DB', 'default'] : ['MOVE', key, 'default'],
       ),
     );
-    t.same(await wrongIn(askOf(redis)), []);
+    t.strictSame(await wrongIn(askOf(redis)), []);
   });
 
   await t.test('many fields expire at once', async (t) => {
@@ -137,8 +140,8 @@ t.test('expiries leave and enter a cluster with their fields', async (t) => {
       ...[0, 1, 2, 3, 4].map((part) => setting('many', namesOf(count / 5, part * count), 'PX', '1')),
       ['EXEC'],
     ]);
-    t.match(await subscriber.reply(), /many\r\n$/);
-    t.same(await leavesOf(feed, 'HGETALL', 'many'), ['kept', 'v']);
+    t.matchStrict(await subscriber.reply(), /many\r\n$/);
+    t.strictSame(await leavesOf(feed, 'HGETALL', 'many'), ['kept', 'v']);
     await reclaimed(`${leader.endpoints.http}/keyspaces/feed/kv/many`);
   });
 });
@@ -153,20 +156,24 @@ async function survives(t: Test, engine: string): Promise<void> {
       [await cluster.client(id).command([name, ...args])].flat().map(String);
   for (const words of SAMPLE) await askAt('n1')(...words);
   await cluster.client('n1').splitKeyspace('default');
-  t.same(await wrongIn(askAt('n2')), [], 'after a split');
+  t.strictSame(await wrongIn(askAt('n2')), [], 'after a split');
   const stored = async (id: string): Promise<unknown[]> => {
     const answers = ['0', '1'].map((partition) =>
       cluster.ask(id, 'GET', `/admin/backup/collections?keyspace=default/${partition}`),
     );
     return (await Promise.all(answers)).map(({ body }) => body['expiring_fields']);
   };
-  t.same(await stored('n1'), [true, true], 'both children have the index');
+  t.strictSame(await stored('n1'), [true, true], 'both children have the index');
   await cluster.kill('n3');
   cluster.wipe('n3');
   await cluster.start('n3');
   await cluster.ready();
-  t.same(await eventually('the copy', PATIENCE_MS, () => wrongIn(askAt('n3'))), [], 'after a repair from a snapshot');
-  t.same(await stored('n3'), [true, true]);
+  t.strictSame(
+    await eventually('the copy', PATIENCE_MS, () => wrongIn(askAt('n3'))),
+    [],
+    'after a repair from a snapshot',
+  );
+  t.strictSame(await stored('n3'), [true, true]);
   await askAt('n1')('HPEXPIRE', 'small', '1500', 'FIELDS', '3', ...namesOf(3));
   await stored('n1'); // Takes a checkpoint.
   await cluster.stopAll('kill');

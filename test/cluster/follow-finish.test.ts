@@ -25,7 +25,7 @@ t.test('without Redis, Ctrl-C ends the importer, and --finish ends import mode',
   await impatient.until('stderr', /draining/);
   // Under npm, signals within a second count as one.
   const pressing = setInterval(() => impatient.signal('SIGINT'), 100);
-  t.match(await failure(impatient), /has not finished[^]*--finish/);
+  t.matchStrict(await failure(impatient), /has not finished[^]*--finish/);
   clearInterval(pressing);
   await say(redis, 'CONFIG SET maxclients 100');
   const importer = await inSync(follow());
@@ -35,21 +35,21 @@ t.test('without Redis, Ctrl-C ends the importer, and --finish ends import mode',
   await importer.until('stderr', /reconnecting/);
   redis.disconnect();
   importer.signal('SIGINT');
-  t.match(await failure(importer), /^4[^]*--finish/);
-  t.match(await cli('doctor'), { exit: 9, stdout: /import_unfinished/ });
-  t.match(
+  t.matchStrict(await failure(importer), /^4[^]*--finish/);
+  t.matchStrict(await cli('doctor'), { exit: 9, stdout: /import_unfinished/ });
+  t.matchStrict(
     await (await fetch(`${cluster.nodes[0]?.endpoints.http}/metrics`)).text(),
     /^kvorum_warning\{.*import_unfinished.* 1$/m,
   );
-  t.same(
+  t.strictSame(
     [await client.command(['PEXPIRETIME', 'a']), await client.count()],
     [atMs, 3],
     'a true expiry, and no foreign key',
   );
   await t.rejects(client.importCommands('default', [['private.set', 'move:1{a}', '1']]), { code: /^bad_request$/ });
   await t.rejects(client.command(['import.end', '{0}']), { code: /^bad_request$/ });
-  t.match(await cli('import', '--finish'), { exit: 0 });
-  t.same(
+  t.matchStrict(await cli('import', '--finish'), { exit: 0 });
+  t.strictSame(
     await client.commands([
       ['PEXPIRETIME', 'a'],
       ['HPEXPIRETIME', 'h', 'FIELDS', 1, 'f'],
@@ -92,15 +92,15 @@ async function interruptTransaction(t: Test) {
 t.test('--finish asks before it completes a batch over the writes of a client', async (t) => {
   const { cli, client } = await interruptTransaction(t);
   await client.put('a', 'mine');
-  t.match(await cli('import', '--finish'), { stderr: /last batch may be incomplete\. Add --overwrite/ });
-  t.match(await cli('import', '--finish'), { stderr: /last batch was not completed/ });
-  t.same([(await client.get('a'))?.value, await client.count({ prefix: 'kvorum:' })], ['mine', 0]);
+  t.matchStrict(await cli('import', '--finish'), { stderr: /last batch may be incomplete\. Add --overwrite/ });
+  t.matchStrict(await cli('import', '--finish'), { stderr: /last batch was not completed/ });
+  t.strictSame([(await client.get('a'))?.value, await client.count({ prefix: 'kvorum:' })], ['mine', 0]);
 });
 
 t.test('--finish completes a transaction that has reached only one database', async (t) => {
   const { cli, client, url } = await interruptTransaction(t);
-  t.match(await cli('import', '--finish'), { exit: 0 });
-  t.match(await cli('import', url, '--verify'), { exit: 0, stdout: /2 keys are equal, 0 differ/ });
+  t.matchStrict(await cli('import', '--finish'), { exit: 0 });
+  t.matchStrict(await cli('import', url, '--verify'), { exit: 0, stdout: /2 keys are equal, 0 differ/ });
   t.equal(await client.count({ prefix: 'kvorum:' }), 0);
 });
 
@@ -111,13 +111,13 @@ t.test('a backup during an import restores true expiries, and no import', async 
   await say(redis, `SET a 1 PXAT ${atMs}`);
   const importer = await inSync(follow());
   const warned = { exit: 0, stderr: /default was saved during an import/ };
-  t.match(await cli('backup', file), warned);
+  t.matchStrict(await cli('backup', file), warned);
   await finish(importer);
-  t.match(await cli('restore', file, '--keyspace', 'default', '--into', 'copy'), warned);
+  t.matchStrict(await cli('restore', file, '--keyspace', 'default', '--into', 'copy'), warned);
   using copy = connect({ node: String(cluster.nodes[0]?.endpoints.http), keyspace: 'copy' });
-  t.same([await copy.command(['PEXPIRETIME', 'a']), await copy.count()], [atMs, 1]);
+  t.strictSame([await copy.command(['PEXPIRETIME', 'a']), await copy.count()], [atMs, 1]);
   await copy.put('kvorum:loading:follow', 'x');
-  t.match(await cli('import', '--finish'), { exit: 0, stdout: /^no import is unfinished/ });
+  t.matchStrict(await cli('import', '--finish'), { exit: 0, stdout: /^no import is unfinished/ });
   t.equal(await copy.count(), 2, 'the name of the checkpoint of 0.5 is an ordinary one');
 });
 
@@ -125,7 +125,7 @@ t.test('a restore over an unfinished import outlasts a failover at any of its re
   const { cli, client, cluster } = await interruptTransaction(t);
   await client.command(['RPUSH', 'list', 1]);
   const file = join(testDirectory(t), 'during.backup');
-  t.match(await cli('backup', file), { exit: 0 });
+  t.matchStrict(await cli('backup', file), { exit: 0 });
   const chain = await readChain([{ file, name: file }]);
   const names = new Map(chain.summary.keyspaces.map((name) => [name, name]));
   const ignore = (): void => undefined;
@@ -143,7 +143,10 @@ t.test('a restore over an unfinished import outlasts a failover at any of its re
     });
     await client.delete('a');
     await restoreBackup(chain, login, { ...options, warn: ignore, onProtected: ignore, onProgress: ignore });
-    t.same([calls > 1, (await client.get('a'))?.value], [true, '1'], method);
+    t.strictSame([calls > 1, (await client.get('a'))?.value], [true, '1'], method);
   }
-  t.match(await cli('import', '--finish'), { exit: 2, stderr: /or a restore, and the last batch may be incomplete/ });
+  t.matchStrict(await cli('import', '--finish'), {
+    exit: 2,
+    stderr: /or a restore, and the last batch may be incomplete/,
+  });
 });

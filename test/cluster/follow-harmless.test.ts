@@ -34,27 +34,27 @@ t.test('WAIT and FAILOVER pass the importer over, and it continues at the new ma
   await arrived(client, 'seen');
   t.ok((await master.wait(2, 500)) < 2);
   await master.call('FAILOVER');
-  t.match(
+  t.matchStrict(
     await failure(first),
     new RegExp(`^2[^]*kvorum import redis://${new URL(replicaUrl).host} --follow[^]*has become a replica`),
   );
   await replica.incr('n');
   const second = await inSync(followAt(replicaUrl));
   second.signal('SIGINT');
-  t.match(await failure(second), /^0[^]*continuing from offset/);
-  t.same([(await client.get('n'))?.value, await stat(replica, 'sync_full')], ['3', 0]);
+  t.matchStrict(await failure(second), /^0[^]*continuing from offset/);
+  t.strictSame([(await client.get('n'))?.value, await stat(replica, 'sync_full')], ['3', 0]);
 });
 
 t.test('a hangup suspends the import, and a promotion meanwhile prevents its finish', async (t) => {
   const { cli, follow, replica } = await replicatedSource(t);
   const first = await inSync(follow());
   first.signal('SIGHUP');
-  t.match(await failure(first), /^2[^]*suspended/);
+  t.matchStrict(await failure(first), /^2[^]*suspended/);
   await say(replica, 'REPLICAOF NO ONE; INCR n');
   const second = await inSync(follow());
   second.signal('SIGINT');
-  t.match(await failure(second), /^2[^]*continuing from offset[^]*error: .*has been promoted/);
-  t.match(await cli('doctor'), { stdout: /import_unfinished/ });
+  t.matchStrict(await failure(second), /^2[^]*continuing from offset[^]*error: .*has been promoted/);
+  t.matchStrict(await cli('doctor'), { stdout: /import_unfinished/ });
 });
 
 t.test('a promotion prevents the finish, also while the promoted server is down', async (t) => {
@@ -65,7 +65,7 @@ t.test('a promotion prevents the finish, also while the promoted server is down'
   replica.call('SHUTDOWN', 'NOSAVE').catch(() => undefined);
   await new Promise((resolve) => replica.once('close', resolve));
   importer.signal('SIGINT');
-  t.match(await failure(importer), /^2[^]*error: .*may be deposed/);
+  t.matchStrict(await failure(importer), /^2[^]*error: .*may be deposed/);
 });
 
 t.test('a promotion prevents the finish, also while the master lists the replica as in contact', async (t) => {
@@ -80,7 +80,7 @@ t.test('a promotion prevents the finish, also while the master lists the replica
   const importer = await inSync(follow());
   await say(replica, 'REPLICAOF NO ONE; INCR n');
   importer.signal('SIGINT');
-  t.match(await failure(importer), /^2[^]*error: .*has been promoted/);
+  t.matchStrict(await failure(importer), /^2[^]*error: .*has been promoted/);
 });
 
 t.test('a promotion before the import prevents every finish, until the master takes a write', async (t) => {
@@ -94,7 +94,11 @@ t.test('a promotion before the import prevents every finish, until the master ta
   for (const attempt of ['first', 'repeated']) {
     const importer = await inSync(follow());
     importer.signal('SIGINT');
-    t.match(await failure(importer), /^2[^]*import --finish[^]*error: .*replicas left before the import/, attempt);
+    t.matchStrict(
+      await failure(importer),
+      /^2[^]*import --finish[^]*error: .*replicas left before the import/,
+      attempt,
+    );
   }
   await master.incr('n');
   await finish(await inSync(follow()));
@@ -105,7 +109,7 @@ t.test('a rehearsal does not make an idle master look deposed', async (t) => {
   await redis.set('n', 1);
   const { cli, finish, follow } = await moveFrom(t, url);
   await (await inSync(follow())).kill();
-  t.has(await cli('import', '--finish'), { exit: 0 });
+  t.hasStrict(await cli('import', '--finish'), { exit: 0 });
   await finish(await inSync(follow('--overwrite')));
 });
 
@@ -116,7 +120,7 @@ t.test('a shutdown does not wait for the importer, which then names the successo
   master.call('SHUTDOWN', 'NOSAVE').catch(() => undefined);
   await importer.until('stderr', /ECONNREFUSED/);
   await say(replica, 'REPLICAOF NO ONE');
-  t.match(await failure(importer), /^2[^]*error: .*has been promoted/);
+  t.matchStrict(await failure(importer), /^2[^]*error: .*has been promoted/);
 });
 
 t.test('an offset beyond the backlog costs one snapshot', async (t) => {
@@ -149,25 +153,25 @@ t.test('a full cache loses no key to a dry run, an import, a comparison or a bac
     async () => (await stat(redis, 'mem_clients_normal')) < 100_000 || undefined,
   );
   await redis.config('SET', 'maxmemory', (await stat(redis, 'used_memory')) + 400_000);
-  t.match(await cli('import', url, '--follow', '--dry-run'), {
+  t.matchStrict(await cli('import', url, '--follow', '--dry-run'), {
     exit: 2,
     stderr: /--askpass CONFIG SET repl-backlog-size \d+\n/,
   });
-  t.match(await failure(follow()), /^2[^]*would make it evict/);
-  t.has(await cli('import', url), { exit: 0 });
-  t.match(await cli('import', url, '--verify'), { exit: 0, stdout: /^204 keys are equal/ });
-  t.same([await stat(redis, 'evicted_keys'), await stat(redis, 'sync_full')], [0, 0]);
+  t.matchStrict(await failure(follow()), /^2[^]*would make it evict/);
+  t.hasStrict(await cli('import', url), { exit: 0 });
+  t.matchStrict(await cli('import', url, '--verify'), { exit: 0, stdout: /^204 keys are equal/ });
+  t.strictSame([await stat(redis, 'evicted_keys'), await stat(redis, 'sync_full')], [0, 0]);
 });
 
 for (const start of [startRedisServer, startValkeyServer]) {
   t.test(`a dry run finds a denied PSYNC without a snapshot (${start.name})`, async (t) => {
     const [redis, url] = await sourceOf(t, start, AT_ONCE);
     const { cli } = await moveFrom(t, url);
-    t.has(await cli('import', url, '--follow', '--dry-run'), { exit: 0 });
+    t.hasStrict(await cli('import', url, '--follow', '--dry-run'), { exit: 0 });
     await say(redis, 'ACL SETUSER default -psync');
-    t.match(await cli('import', url, '--follow', '--dry-run'), { exit: 2, stderr: /needs PSYNC/ });
-    t.match(await cli('import', url, '--dry-run'), { exit: 0, stderr: /--follow would stop.*needs PSYNC/ });
-    t.same([await stat(redis, 'sync_full'), await stat(redis, 'repl_backlog_active')], [0, 0]);
+    t.matchStrict(await cli('import', url, '--follow', '--dry-run'), { exit: 2, stderr: /needs PSYNC/ });
+    t.matchStrict(await cli('import', url, '--dry-run'), { exit: 0, stderr: /--follow would stop.*needs PSYNC/ });
+    t.strictSame([await stat(redis, 'sync_full'), await stat(redis, 'repl_backlog_active')], [0, 0]);
   });
 }
 
@@ -177,15 +181,15 @@ t.test('a key that does not fit stops --follow before its first write, unless it
   const exclude = ['--exclude', 'big:*'];
   await say(redis, 'SET a 1; SETRANGE big:1 9000000 x');
   await client.put('mine', '1');
-  t.match(await failure(follow('--overwrite')), /^2[^]*big:1[^]*--exclude/);
-  t.same([(await client.get('mine'))?.value, await client.count()], ['1', 1]);
+  t.matchStrict(await failure(follow('--overwrite')), /^2[^]*big:1[^]*--exclude/);
+  t.strictSame([(await client.get('mine'))?.value, await client.count()], ['1', 1]);
   await (await inSync(follow('--overwrite', ...exclude))).kill();
   await say(redis, 'APPEND big:1 y; MSET big:2 1 b 2; RENAME a big:3');
-  t.match(await failure(follow()), /^2[^]*another --exclude/);
+  t.matchStrict(await failure(follow()), /^2[^]*another --exclude/);
   const importer = await inSync(follow(...exclude));
   importer.signal('SIGINT');
   t.equal(await importer.ended(), 0);
-  t.match(await cli('import', url, '--verify', ...exclude), { exit: 0, stdout: /^1 keys are equal/ });
+  t.matchStrict(await cli('import', url, '--verify', ...exclude), { exit: 0, stdout: /^1 keys are equal/ });
   t.equal(await client.count(), 1);
 });
 
@@ -209,7 +213,7 @@ t.test('the dry run sizes each type as the cluster does, also where CONFIG is di
     ...(await cli('import', url, '--dry-run')).stderr.matchAll(/will store (\S+) kB.*\n {2}kvorum (.*)/g),
   ];
   t.equal(advice.length, writes.length);
-  for (const [, , line = ''] of advice) t.has(await run(line.split(' ')), { exit: 0 });
+  for (const [, , line = ''] of advice) t.hasStrict(await run(line.split(' ')), { exit: 0 });
   t.notMatch((await cli('import', url)).stderr, /warning/);
   for (const [at, [, kilobytes]] of advice.entries()) {
     await eventually(`database ${at} stores ${kilobytes} kB`, PATIENCE_MS, async () => {
@@ -224,14 +228,16 @@ t.test('data that outgrows its bound after the snapshot is announced by either f
   const [redis, url] = await sourceOf(t, startReferenceRedis, AT_ONCE);
   const { cli, follow } = await moveFrom(t, url);
   const announced = /exceeds its bound of 100000 bytes, so it will evict.*\n {2}kvorum keyspace alter default/;
-  t.has(await cli('keyspace', 'alter', 'default', '--max-bytes', '100000', '--eviction', 'allkeys-lru'), { exit: 0 });
+  t.hasStrict(await cli('keyspace', 'alter', 'default', '--max-bytes', '100000', '--eviction', 'allkeys-lru'), {
+    exit: 0,
+  });
   await redis.set('a', 1);
   const importer = await inSync(follow('--overwrite'));
   await say(redis, 'SETRANGE a 200000 x');
   importer.signal('SIGINT');
-  t.match(await failure(importer), announced);
+  t.matchStrict(await failure(importer), announced);
   await (await inSync(follow('--overwrite'))).kill();
-  t.match(await cli('import', '--finish'), { exit: 0, stderr: announced });
+  t.matchStrict(await cli('import', '--finish'), { exit: 0, stderr: announced });
 });
 
 t.test('the stream commands of Redis 8 arrive, and the dry run finds idempotent producers', async (t) => {
@@ -252,10 +258,10 @@ t.test('the stream commands of Redis 8 arrive, and the dry run finds idempotent 
     await say(redis, `XTRIM ${mode} MINID 3 ${mode}; XADD ${mode} MAXLEN 3 ${mode} * f v`);
   }
   await finish(importer);
-  t.has(await cli('import', url, '--follow', '--overwrite', '--dry-run'), { exit: 0 });
+  t.hasStrict(await cli('import', url, '--follow', '--overwrite', '--dry-run'), { exit: 0 });
   await finish(await inSync(follow('--overwrite')));
   await say(redis, 'XCFGSET ACKED IDMP-MAXSIZE 9; XADD once IDMP producer 1 * f v');
-  t.match(await cli('import', url, '--dry-run'), {
+  t.matchStrict(await cli('import', url, '--dry-run'), {
     exit: 2,
     stderr: /has run XCFGSET, which stops[^]*left out: .*IDMP/,
   });
@@ -267,7 +273,7 @@ t.test('a later database that has keys stops the dry run, and the run before its
   await say(redis, 'SELECT 1; SET b 1');
   await cli('import', url);
   await say(redis, 'SELECT 0; SET a 1');
-  t.match(await cli('import', url, '--follow', '--dry-run'), { exit: 2, stderr: /default\.1 has keys/ });
-  t.match(await failure(follow()), /^2[^]*default\.1 has keys/);
-  t.match(await cli('import', '--finish'), { stdout: /^no import is unfinished/ });
+  t.matchStrict(await cli('import', url, '--follow', '--dry-run'), { exit: 2, stderr: /default\.1 has keys/ });
+  t.matchStrict(await failure(follow()), /^2[^]*default\.1 has keys/);
+  t.matchStrict(await cli('import', '--finish'), { stdout: /^no import is unfinished/ });
 });

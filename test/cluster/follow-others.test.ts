@@ -10,21 +10,21 @@ t.test('after writes of others the importer neither continues nor deletes, excep
   await arrived(client, 'a');
   await killed.kill();
   await say(redis, 'INCR a; RPUSH l job');
-  t.match(await cli('import', url), { exit: 0 });
-  t.match(await failure(follow()), /^2[^]*changed by another client[^]*--overwrite/);
+  t.matchStrict(await cli('import', url), { exit: 0 });
+  t.matchStrict(await failure(follow()), /^2[^]*changed by another client[^]*--overwrite/);
   await finish(await inSync(follow('--overwrite')));
 
   await client.deleteRange({ all: true });
   const running = await inSync(follow());
   await client.put('mine', '1');
   await redis.swapdb(1, 2);
-  t.match(await failure(running), /^2[^]*changed by another client/);
+  t.matchStrict(await failure(running), /^2[^]*changed by another client/);
   t.equal((await client.get('mine'))?.value, '1');
 
   const last = await inSync(follow('--overwrite'));
   await client.delete('a');
   last.signal('SIGINT');
-  t.match(await failure(last), /^9[^]*changed by another client[^]*--verify/);
+  t.matchStrict(await failure(last), /^9[^]*changed by another client[^]*--verify/);
 });
 
 t.test('--verify tells a delivery count that Redis has not replicated from another value', async (t) => {
@@ -33,7 +33,10 @@ t.test('--verify tells a delivery count that Redis has not replicated from anoth
   await say(redis, 'XADD w 1-1 a 1; XGROUP CREATE w g 0; XREADGROUP GROUP g c STREAMS w >; COPY w v');
   await cli('import', url);
   await say(redis, 'XREADGROUP GROUP g c STREAMS w 0; XACK v g 1-1');
-  t.match(await cli('import', url, '--verify'), { exit: 9, stdout: /another value \(v\)[^]*counters only.*\(w\)/ });
+  t.matchStrict(await cli('import', url, '--verify'), {
+    exit: 9,
+    stdout: /another value \(v\)[^]*counters only.*\(w\)/,
+  });
 });
 
 t.test('--overwrite keeps a database that is empty at the source, and says so', async (t) => {
@@ -43,7 +46,7 @@ t.test('--overwrite keeps a database that is empty at the source, and says so', 
   await say(redis, 'SELECT 1; SET a 1');
   const importer = await inSync(follow('--overwrite'));
   await say(redis, 'SELECT 0; INCR later');
-  t.match(await failure(importer), /database 0 is empty at the source[^]*Keyspace default has keys/);
+  t.matchStrict(await failure(importer), /database 0 is empty at the source[^]*Keyspace default has keys/);
   t.equal((await client.get('own'))?.value, '1');
   await client.delete('own');
   await finish(await inSync(follow()));
@@ -56,7 +59,7 @@ t.test('a writer that still runs at Ctrl-C leaves the import unfinished', async 
   const ended = failure(importer);
   importer.signal('SIGINT');
   while (typeof (await Promise.race([ended, redis.incr('n')])) === 'number');
-  t.match(await ended, /^2[^]*a writer still runs/);
+  t.matchStrict(await ended, /^2[^]*a writer still runs/);
   await finish(await inSync(follow()));
 });
 

@@ -26,7 +26,7 @@ t.test('commands across databases and partitions, libraries and expiries arrive 
   await arrived(client, 'late');
   t.equal(await client.command(['PEXPIRETIME', 'late']), await redis.pexpiretime('late'), 'expiries are true');
   await finish(importer);
-  t.same(
+  t.strictSame(
     (await client.functionLibraries()).map(({ name }) => name),
     ['new'],
   );
@@ -40,7 +40,7 @@ t.test('all masters of a Redis Cluster are followed, and each flushes only its s
   const importer = await inSync(follow());
   await Promise.all([say(low, 'FLUSHALL; INCR c'), high.incr('a')]);
   await finish(importer);
-  t.same(
+  t.strictSame(
     (await client.mget(['a', 'b', 'c'])).map((item) => item?.value),
     ['2', undefined, '1'],
   );

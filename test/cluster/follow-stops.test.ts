@@ -9,33 +9,37 @@ t.test('it stops at a denied PSYNC, at keys of others, and at a command that fai
   const { cli, client, follow } = await moveFrom(t, url);
   await client.put('mine', '1');
   await say(redis, 'SET a 1; ACL SETUSER default -psync');
-  t.match(await failure(follow()), /^[1-9][^]*refuses PSYNC[^]*without --follow/);
+  t.matchStrict(await failure(follow()), /^[1-9][^]*refuses PSYNC[^]*without --follow/);
   await say(redis, 'ACL SETUSER default +psync');
-  t.match(await failure(follow()), /^2[^]*has keys[^]*--overwrite[^]*cannot keep the cluster equal/);
+  t.matchStrict(await failure(follow()), /^2[^]*has keys[^]*--overwrite[^]*cannot keep the cluster equal/);
   t.equal(await client.count(), 1, 'nothing was written');
   const importer = await inSync(follow('--overwrite'));
   t.equal(await client.get('mine'), null);
   await client.put('a', 'text');
   await redis.incr('a');
-  t.match(await failure(importer), /^2[^]*INCR on the key a, which failed here/);
-  t.match(await failure(follow()), /^2[^]*cannot be continued/);
-  t.match(await cli('import', '--finish'), { exit: 2, stderr: /parts of transactions may be missing/ });
+  t.matchStrict(await failure(importer), /^2[^]*INCR on the key a, which failed here/);
+  t.matchStrict(await failure(follow()), /^2[^]*cannot be continued/);
+  t.matchStrict(await cli('import', '--finish'), { exit: 2, stderr: /parts of transactions may be missing/ });
   await client.delete('a');
   const again = await inSync(follow());
   await say(redis, 'DEBUG CHANGE-REPL-ID; CLIENT KILL TYPE replica');
-  t.match(await failure(again), /^2[^]*another replication id[^]*--overwrite/);
+  t.matchStrict(await failure(again), /^2[^]*another replication id[^]*--overwrite/);
   await cli('import', '--finish');
   await client.delete('a');
   const swapping = await inSync(follow('--overwrite'));
   await say(redis, 'MULTI; SWAPDB 1 2; DEBUG CHANGE-REPL-ID; EXEC');
-  t.match(await failure(swapping), /^2[^]*SWAPDB[^]*another replication id/, 'nor does a start over accept one');
+  t.matchStrict(await failure(swapping), /^2[^]*SWAPDB[^]*another replication id/, 'nor does a start over accept one');
   const overwriting = await inSync(follow('--overwrite'));
   await say(redis, 'DEBUG CHANGE-REPL-ID; CLIENT KILL TYPE replica');
-  t.match(await failure(overwriting), /^2[^]*another replication id/, '--overwrite does not cover a later change');
+  t.matchStrict(
+    await failure(overwriting),
+    /^2[^]*another replication id/,
+    '--overwrite does not cover a later change',
+  );
   t.equal((await client.get('a'))?.value, '2');
   const last = await inSync(follow('--overwrite'));
   await redis.multi().set('innocent', 'x'.repeat(100)).setrange('big', 9_000_000, 'x').exec();
-  t.match(await failure(last), /^2[^]*SETRANGE on the key big/);
+  t.matchStrict(await failure(last), /^2[^]*SETRANGE on the key big/);
 });
 
 t.test('a stream of Redis 6 has times to live, and a command that Kvorum lacks is named', async (t) => {
@@ -70,7 +74,7 @@ t.test('a stream of Redis 6 has times to live, and a command that Kvorum lacks i
   for (const key of ['a', 'c']) t.equal(Math.round(Number(await client.command(['TTL', key])) / 1000), 90);
   replicas[0]?.write(['INCR b', 'PERSIST b', 'SET late 1'].map(encoded).join(''));
   await arrived(client, 'late');
-  t.same(
+  t.strictSame(
     await client.commands([
       ['GET', 'b'],
       ['TTL', 'b'],
@@ -80,5 +84,5 @@ t.test('a stream of Redis 6 has times to live, and a command that Kvorum lacks i
   );
   replicas[0]?.write(encoded('JSON.SET doc $ 1'));
   t.equal(await importer.ended(), 2);
-  t.match(importer.stderr, /JSON.SET on the key doc, which Kvorum lacks/);
+  t.matchStrict(importer.stderr, /JSON.SET on the key doc, which Kvorum lacks/);
 });

@@ -28,7 +28,7 @@ t.test(
     const second = await inSync(follow());
     const third = await inSync(follow());
     t.equal(await second.ended(), 2);
-    t.match(second.stderr, /continuing from offset[^]*Another import --follow/);
+    t.matchStrict(second.stderr, /continuing from offset[^]*Another import --follow/);
     await (await cluster.leader()).close();
     await redis.set('elected', 1);
     await arrived(client, 'elected');

@@ -36,7 +36,7 @@ export async function moveFrom(t: Test, url: string, replicas = 1, partitions = 
   const finish = async (importer: Server): Promise<void> => {
     importer.signal('SIGINT');
     t.equal(await importer.ended(), 0, 'the importer catches up', { stderr: importer.stderr });
-    t.match(await run(['import', ...args, '--verify']), { exit: 0, stdout: /equal, 0 differ/ });
+    t.matchStrict(await run(['import', ...args, '--verify']), { exit: 0, stdout: /equal, 0 differ/ });
     t.equal(await client.count({ prefix: 'kvorum:' }), 0, 'no marker is left');
   };
   return {

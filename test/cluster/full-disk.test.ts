@@ -53,7 +53,7 @@ class Writes {
       const found = await eventually(`a read of ${key} at ${replica.id}`, PATIENCE_MS, () => get(replica, key));
       if (found !== value) wrong.push(key);
     }
-    t.same(wrong, [], `${this.#acknowledged.size} acknowledged writes are whole at ${replica.id}`);
+    t.strictSame(wrong, [], `${this.#acknowledged.size} acknowledged writes are whole at ${replica.id}`);
   }
 }
 

@@ -37,23 +37,23 @@ function untilAllAnswer(reply: RegExp): Promise<true> {
 t.test('a lowered bound refuses writes, which doctor reports', async (t) => {
   await untilAllAnswer(/^\+OK/);
   await talk(...keys('saved').map((key, at) => `SET ${key} v${at % 2 === 0 ? '' : ' EX 9999'}`));
-  t.has(await kvorum('keyspace alter capped --max-bytes 400'), { exit: 0 });
+  t.hasStrict(await kvorum('keyspace alter capped --max-bytes 400'), { exit: 0 });
   await untilAllAnswer(/^-OOM .*capped stores more than its bound of 400 bytes/);
-  t.match(await kvorum('put x 1 --keyspace capped'), { exit: 6, stderr: /keyspace_full/ });
-  t.match(await kvorum('doctor'), { exit: 9, stdout: /keyspace_full +capped/ });
-  t.match(await kvorum('keyspace list'), { stdout: /^capped .* noeviction +400 +\d{5} +exempt$/m });
+  t.matchStrict(await kvorum('put x 1 --keyspace capped'), { exit: 6, stderr: /keyspace_full/ });
+  t.matchStrict(await kvorum('doctor'), { exit: 9, stdout: /keyspace_full +capped/ });
+  t.matchStrict(await kvorum('keyspace list'), { stdout: /^capped .* noeviction +400 +\d{5} +exempt$/m });
   const { keyspaces } = await cluster.client('n1').status();
-  t.has(
+  t.hasStrict(
     keyspaces.find(({ keyspace }) => keyspace === 'capped'),
     { eviction: 'noeviction', max_bytes: 400 },
   );
 });
 
 t.test('the bound does not stop a restore', async (t) => {
-  t.has(await kvorum('backup capped.backup --keyspace capped'), { exit: 0 });
+  t.hasStrict(await kvorum('backup capped.backup --keyspace capped'), { exit: 0 });
   await talk(...keys('saved').map((key) => `DEL ${key}`));
-  t.has(await kvorum('restore capped.backup --keyspace capped --overwrite'), { exit: 0 });
-  t.same(await talk('DBSIZE'), [`:${2 * KEYS}`]);
+  t.hasStrict(await kvorum('restore capped.backup --keyspace capped --overwrite'), { exit: 0 });
+  t.strictSame(await talk('DBSIZE'), [`:${2 * KEYS}`]);
 });
 
 t.test('an import and its dry run warn of data that exceeds the bound', async (t) => {
@@ -63,22 +63,22 @@ t.test('an import and its dry run warn of data that exceeds the bound', async (t
   };
   const warned = { exit: 0, stderr: /capped exceeds its bound of 400 bytes, so it will refuse writes/ };
   t.notMatch((await importing(300, ' --dry-run')).stderr, /exceeds/);
-  t.match(await importing(500, ' --dry-run'), warned);
-  t.match(await importing(500), warned);
+  t.matchStrict(await importing(500, ' --dry-run'), warned);
+  t.matchStrict(await importing(500), warned);
 });
 
 t.test('a raised bound takes writes again', async (t) => {
-  t.has(await cluster.client('n2').setMaxBytes('capped', 1_000_000), { max_bytes: 1_000_000 });
+  t.hasStrict(await cluster.client('n2').setMaxBytes('capped', 1_000_000), { max_bytes: 1_000_000 });
   await untilAllAnswer(/^\+OK/);
   await t.rejects(cluster.client('n2').setMaxBytes('capped', -1), { message: /must be an integer from 0/ });
-  t.match(await kvorum('keyspace alter 3 --eviction allkeys-lru'), { stderr: /needs a bound beside it/ });
-  t.has(await kvorum('keyspace alter 3 --max-bytes 400 --eviction allkeys-lru --bound-scripts'), {
+  t.matchStrict(await kvorum('keyspace alter 3 --eviction allkeys-lru'), { stderr: /needs a bound beside it/ });
+  t.hasStrict(await kvorum('keyspace alter 3 --max-bytes 400 --eviction allkeys-lru --bound-scripts'), {
     stdout: 'keyspace default.3 has maxBytes: 400, eviction: allkeys-lru, boundScripts: true\n',
   });
-  t.has(await kvorum('keyspace alter default.3 --max-bytes 0'), {
+  t.hasStrict(await kvorum('keyspace alter default.3 --max-bytes 0'), {
     stdout: 'keyspace default.3 has eviction: noeviction, boundScripts: true\n',
   });
-  t.has(await kvorum('keyspace alter capped'), { exit: 2 });
+  t.hasStrict(await kvorum('keyspace alter capped'), { exit: 2 });
 });
 
 t.test('a full keyspace renews a held lock, and grants no new one', async (t) => {
@@ -95,20 +95,20 @@ t.test('a full keyspace renews a held lock, and grants no new one', async (t) =>
 
 t.test('a restore gives an undeclared database its bound', async (t) => {
   await cluster.client('n1').setBound('4', { maxBytes: 5000, eviction: 'volatile-ttl' });
-  t.has(await kvorum('backup four.backup --keyspace default.4'), { exit: 0 });
-  t.has(await kvorum('restore four.backup --keyspace default.4 --into default.5'), { exit: 0 });
-  t.has(await cluster.client('n1').database(5), { max_bytes: 5000, eviction: 'volatile-ttl' });
+  t.hasStrict(await kvorum('backup four.backup --keyspace default.4'), { exit: 0 });
+  t.hasStrict(await kvorum('restore four.backup --keyspace default.4 --into default.5'), { exit: 0 });
+  t.hasStrict(await cluster.client('n1').database(5), { max_bytes: 5000, eviction: 'volatile-ttl' });
 });
 
 t.test('a restore evicts no key that the saved bound kept', async (t) => {
   const client = cluster.client('n1');
   const boundAfter = async (saved: string, name: string): Promise<unknown> => {
-    t.has(await kvorum(`restore ${saved} --into ${name}`), { exit: 0 });
+    t.hasStrict(await kvorum(`restore ${saved} --into ${name}`), { exit: 0 });
     return (await client.keyspaces()).find(({ keyspace }) => keyspace === name);
   };
   const [capped, four] = ['capped.backup --keyspace capped', 'four.backup --keyspace default.4'];
   await client.createKeyspace('small', { maxBytes: 100, eviction: 'volatile-lru' });
-  t.has(await boundAfter(four, 'small'), { max_bytes: 5000, eviction: 'volatile-ttl' });
-  t.has(await boundAfter(capped, 'small'), { max_bytes: 400, eviction: 'noeviction' });
-  t.has(await boundAfter(capped, 'default'), { eviction: 'noeviction' }, 'maxmemory would evict');
+  t.hasStrict(await boundAfter(four, 'small'), { max_bytes: 5000, eviction: 'volatile-ttl' });
+  t.hasStrict(await boundAfter(capped, 'small'), { max_bytes: 400, eviction: 'noeviction' });
+  t.hasStrict(await boundAfter(capped, 'default'), { eviction: 'noeviction' }, 'maxmemory would evict');
 });

@@ -47,7 +47,7 @@ t.test(
     t.equal(endpoints.flatMap(({ leads }) => leads?.partitions ?? []).length, 8);
     const partitions = (await client.placement('default'))[0]?.partitions ?? [];
     const folderOf = (id: string | undefined): string => id?.split('-')[0] ?? '';
-    t.same(
+    t.strictSame(
       partitions.map(({ replicas }) => replicas.map(folderOf).toSorted()),
       Array.from({ length: 8 }, () => FOLDERS),
       'each partition has one copy on each host',
@@ -75,7 +75,7 @@ t.test(
     await writing;
 
     const items = await eventually('the reads', PATIENCE_MS, () => client.mget(acknowledged));
-    t.same(
+    t.strictSame(
       items.map((item) => item?.value),
       acknowledged,
       `all ${acknowledged.length} acknowledged writes are there`,

@@ -27,15 +27,15 @@ t.test('keys come from files, backups and Redis', async (t) => {
       file,
       '\ufeff{"key":"a","value":"1"}\r\n\r\n{"key":"a","value":"2"}\r\n{"key":"gone","value":"x","expires_at_ms":7}',
     );
-    t.has(await kvorum(['import', file]), { exit: 0, stdout: '2 keys imported, 1 had expired\n' });
-    t.has(await client.get('a'), { value: '2' }, 'the last line of a key counts');
+    t.hasStrict(await kvorum(['import', file]), { exit: 0, stdout: '2 keys imported, 1 had expired\n' });
+    t.hasStrict(await client.get('a'), { value: '2' }, 'the last line of a key counts');
     const input = Buffer.from('{"key":"b","value":"3"}\n{"key":"c"}\n');
-    t.match(await kvorum(['import', '-'], { input }), { exit: 2, stderr: /stdin:2 has no "value"/ });
+    t.matchStrict(await kvorum(['import', '-'], { input }), { exit: 2, stderr: /stdin:2 has no "value"/ });
     t.equal(await client.get('b'), null, 'nothing of a wrong file is written');
     const named = Buffer.from('{"keyspace":"nope","key":"b","value":"3"}');
-    t.match(await kvorum(['import', '-'], { input: named }), { exit: 7, stderr: /stdin:1 is for keyspace nope/ });
+    t.matchStrict(await kvorum(['import', '-'], { input: named }), { exit: 7, stderr: /stdin:1 is for keyspace nope/ });
     const large = Buffer.from(`{"key":"b","value":"3"}\n{"key":"large","value":"${'x'.repeat(8_400_000)}"}`);
-    t.match(await kvorum(['import', '-'], { input: large }), {
+    t.matchStrict(await kvorum(['import', '-'], { input: large }), {
       exit: 2,
       stderr: /stdin:2 \(large\) has a value of 8400000 bytes/,
     });
@@ -44,12 +44,16 @@ t.test('keys come from files, backups and Redis', async (t) => {
 
   await t.test('a running cluster and a backup are exported', async (t) => {
     const running = await kvorum(['export', '--keyspace', 'default']);
-    t.match(running, { exit: 0, stdout: /^\{"keyspace":"default","key":"a","value":"2","revision":\d+\}\n$/ });
+    t.matchStrict(running, { exit: 0, stdout: /^\{"keyspace":"default","key":"a","value":"2","revision":\d+\}\n$/ });
     const file = join(folder, 'all.backup');
     await kvorum(['backup', file]);
-    t.match(await kvorum(['export', file]), { exit: 0, stdout: exactly(running.stdout), stderr: /default: 1 keys\n/ });
-    t.match(await kvorum(['export', file, '--keyspace', 'nope']), { exit: 7 });
-    t.match(await kvorum(['export', join(folder, 'none')]), { exit: 2 });
+    t.matchStrict(await kvorum(['export', file]), {
+      exit: 0,
+      stdout: exactly(running.stdout),
+      stderr: /default: 1 keys\n/,
+    });
+    t.matchStrict(await kvorum(['export', file, '--keyspace', 'nope']), { exit: 7 });
+    t.matchStrict(await kvorum(['export', join(folder, 'none')]), { exit: 2 });
   });
 
   await t.test('Redis', async (t) => {
@@ -66,21 +70,25 @@ t.test('keys come from files, backups and Redis', async (t) => {
     }
     source.close();
     const limited = await kvorum(['import', `redis://127.0.0.1:${redis.port}/1`]);
-    t.match(limited, { exit: 2, stdout: exactly('1 keys imported, 0 had expired\n'), stderr: /2 keys do not fit/ });
+    t.matchStrict(limited, {
+      exit: 2,
+      stdout: exactly('1 keys imported, 0 had expired\n'),
+      stderr: /2 keys do not fit/,
+    });
     for (const line of ['more than 8388608 bytes (large)', '1 with an empty name']) {
-      t.match(limited.stderr, containing(line));
+      t.matchStrict(limited.stderr, containing(line));
     }
-    t.match(await client.get('far'), { expiresAtMs: Number.MAX_SAFE_INTEGER });
+    t.matchStrict(await client.get('far'), { expiresAtMs: Number.MAX_SAFE_INTEGER });
     const args = ['import', `redis://127.0.0.1:${redis.port}/0`, '--keyspace', 'likes'];
     const { exit, stderr, stdout } = await kvorum(args);
-    t.has({ exit, stdout }, { exit: 0, stdout: '2 keys imported, 0 had expired\n' });
-    t.match(stderr, /1 of type list \(list\)/);
-    t.match(stderr, /1 of type hash \(hash\), as the engine lww of keyspace likes holds only strings/);
-    t.match(stderr, containing('1 of type set (\\x1b[2J\\nset)'));
-    t.match((await kvorum(['get', 'e', '--keyspace', 'likes', '-o', 'json'])).stdout, /"expires_at_ms": \d{13}/);
+    t.hasStrict({ exit, stdout }, { exit: 0, stdout: '2 keys imported, 0 had expired\n' });
+    t.matchStrict(stderr, /1 of type list \(list\)/);
+    t.matchStrict(stderr, /1 of type hash \(hash\), as the engine lww of keyspace likes holds only strings/);
+    t.matchStrict(stderr, containing('1 of type set (\\x1b[2J\\nset)'));
+    t.matchStrict((await kvorum(['get', 'e', '--keyspace', 'likes', '-o', 'json'])).stdout, /"expires_at_ms": \d{13}/);
     const [free = 0] = await portsBelowEphemeral(1);
     const refused = await kvorum(['import', `redis://127.0.0.1:${free}`]);
-    t.match(refused, { stdout: '', exit: 4, stderr: /Redis at 127\.0\.0\.1:\d+ cannot be reached/ });
+    t.matchStrict(refused, { stdout: '', exit: 4, stderr: /Redis at 127\.0\.0\.1:\d+ cannot be reached/ });
   });
 
   await t.test('all masters of a Redis Cluster', async (t) => {
@@ -91,7 +99,7 @@ t.test('keys come from files, backups and Redis', async (t) => {
       node.close();
     }
     for (const port of ports.slice(0, 1)) {
-      t.match(await kvorum(['import', `redis://127.0.0.1:${port}`]), { exit: 0, stdout: /^20 keys imported/ });
+      t.matchStrict(await kvorum(['import', `redis://127.0.0.1:${port}`]), { exit: 0, stdout: /^20 keys imported/ });
     }
   });
 
@@ -105,7 +113,7 @@ t.test('keys come from files, backups and Redis', async (t) => {
       if (exported.length === 0) await client.splitKeyspace('halved');
       exported.push(...items.map(({ key }) => key));
     }
-    t.same(exported.sort(), keys);
+    t.strictSame(exported.sort(), keys);
 
     const earlier = await chosenKeyspace(client, 'halved');
     await client.dropKeyspace('halved');

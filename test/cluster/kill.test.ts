@@ -111,7 +111,7 @@ async function verify(
     for (const [key, value] of writer.acknowledged)
       if (found.get(key) !== value) lost.push(`${key}: ${value} is ${found.get(key)}`);
   }
-  t.same(lost, [], `round ${round}: every acknowledged write is there with its value`);
+  t.strictSame(lost, [], `round ${round}: every acknowledged write is there with its value`);
   for (const { key, acknowledged, unknown } of counters) {
     const value = Number(found.get(key) ?? 0);
     t.ok(value >= acknowledged && value <= acknowledged + unknown, `${key} is ${value} of ${acknowledged}+${unknown}`);

@@ -12,7 +12,7 @@ t.test('the guided scenarios happen as they say', async (t) => {
   const topology = readFileSync(shipped('lab/topology.yaml'), 'utf8').replace('[800, 1600]', '[2000, 4000]');
   const lab = await RunningLab.start(t, topology);
   const { scenarios } = await lab.remote.request<LabDocument>('state');
-  t.same(
+  t.strictSame(
     scenarios.map(({ unavailable }) => unavailable),
     Array.from({ length: 10 }, () => null),
   );
@@ -20,7 +20,7 @@ t.test('the guided scenarios happen as they say', async (t) => {
   for (const { name, title } of scenarios.slice(0, effort(1, scenarios.length))) {
     const { exit, stderr, stdout } = await run(['lab', 'run', name, '--port', String(lab.port)]);
     t.equal(exit, 0, name, { stdout, stderr });
-    t.match(stdout, containing(`${title}\n\n1. `));
-    t.same(await lab.brokenPromises(), [], 'the load beside it finds no broken promise');
+    t.matchStrict(stdout, containing(`${title}\n\n1. `));
+    t.strictSame(await lab.brokenPromises(), [], 'the load beside it finds no broken promise');
   }
 });

@@ -78,7 +78,7 @@ t.test('a large hash and sorted set survive restart, snapshot, split, backup and
   await eventually('the lagging replica has both keys', PATIENCE_MS, async () =>
     (await lagging.ask('EXISTS', 'hash', 'zset')) === ':2\r\n' ? true : undefined,
   );
-  t.match(
+  t.matchStrict(
     (await cluster.node('n3').router.metricsText()).match(/^kvorum_snapshots_total.*/gm)?.join('\n'),
     /^kvorum_snapshots_total\{.*keyspace="default.*event="received".*\} [1-9]/m,
   );
@@ -88,9 +88,12 @@ t.test('a large hash and sorted set survive restart, snapshot, split, backup and
   t.equal(await differenceAt(await served('n3')), null, 'after a split');
 
   const file = join(cluster.folder, 'all.backup');
-  t.match(await run(['backup', file, '--node', node]), { exit: 0, stdout: /default\/3.*\n2 keys/s });
+  t.matchStrict(await run(['backup', file, '--node', node]), { exit: 0, stdout: /default\/3.*\n2 keys/s });
   await admin.createKeyspace('copy');
-  t.match(await run(['restore', file, '--into', 'copy', '--node', node]), { exit: 0, stdout: /^2 keys restored/ });
+  t.matchStrict(await run(['restore', file, '--into', 'copy', '--node', node]), {
+    exit: 0,
+    stdout: /^2 keys restored/,
+  });
   t.equal(await differenceAt(await served('n1', 'copy')), null, 'after a restore');
 
   await cluster.stopAll('kill');
@@ -98,5 +101,9 @@ t.test('a large hash and sorted set survive restart, snapshot, split, backup and
   const [stopped, saved] = await Promise.all(sources.map((source) => run(['export', ...source])));
   const elementsIn = (text = ''): string[] => (text.match(/"key":.*\]\]/g) ?? []).sort();
   t.ok(elementsIn(saved?.stdout).length > 2);
-  t.same(elementsIn(stopped?.stdout), elementsIn(saved?.stdout), 'a stopped replica exports what the backup holds');
+  t.strictSame(
+    elementsIn(stopped?.stdout),
+    elementsIn(saved?.stdout),
+    'a stopped replica exports what the backup holds',
+  );
 });

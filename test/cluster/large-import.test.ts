@@ -57,8 +57,11 @@ t.test('a file that is larger than the heap is imported through a change of lead
   });
   t.equal(await survivor.ask('KEYS', '[kl][vi]*'), '*0\r\n', 'no key shows the staged list');
   await cluster.kill(leader.id);
-  t.match(await importing, { exit: 0, stdout: containing(`${STRINGS + 1} keys imported`) });
-  t.same(await leavesOf(survivor, 'LLEN', 'list'), [String(ELEMENTS)], 'no chunk is lost or repeated');
-  t.same(await leavesOf(survivor, 'LINDEX', 'list', '456789'), [String(valueOf(456_789, 120))]);
-  t.match(await run([...args, '--verify'], { env }), { exit: 0, stdout: containing(`${STRINGS + 1} keys are equal`) });
+  t.matchStrict(await importing, { exit: 0, stdout: containing(`${STRINGS + 1} keys imported`) });
+  t.strictSame(await leavesOf(survivor, 'LLEN', 'list'), [String(ELEMENTS)], 'no chunk is lost or repeated');
+  t.strictSame(await leavesOf(survivor, 'LINDEX', 'list', '456789'), [String(valueOf(456_789, 120))]);
+  t.matchStrict(await run([...args, '--verify'], { env }), {
+    exit: 0,
+    stdout: containing(`${STRINGS + 1} keys are equal`),
+  });
 });

@@ -20,13 +20,14 @@ t.test('lease reads on the Redis port behave like other reads', async (t) => {
   };
   const [one, two, ok] = ['$1\r\n1\r\n', '$1\r\n2\r\n', '+OK\r\n'];
 
-  t.same(await pipeline('SET k 1', 'GET k', 'SET k 2', 'GET k'), [ok, one, ok, two]);
-  t.same(await pipeline('GET k', 'PING', 'SET k 1', 'GET k'), [two, '+PONG\r\n', ok, one]);
+  t.strictSame(await pipeline('SET k 1', 'GET k', 'SET k 2', 'GET k'), [ok, one, ok, two]);
+  t.strictSame(await pipeline('GET k', 'PING', 'SET k 1', 'GET k'), [two, '+PONG\r\n', ok, one]);
 
   await pipeline('CONFIG RESETSTAT');
   await pipeline('GET k', 'GET k', 'GET absent');
   const info = await client.ask('INFO', 'all');
-  for (const line of ['keyspace_hits:2', 'keyspace_misses:1', 'cmdstat_get:calls=3,']) t.match(info, containing(line));
+  for (const line of ['keyspace_hits:2', 'keyspace_misses:1', 'cmdstat_get:calls=3,'])
+    t.matchStrict(info, containing(line));
 
   await pipeline('SET brief 1 PX 20');
   while ((await client.ask('GET', 'brief')) === one);
@@ -40,11 +41,11 @@ t.test('lease reads on the Redis port behave like other reads', async (t) => {
     const reply = pipeline(wait, 'GET k');
     while (!(await other.ask('INFO', 'clients')).includes('blocked_clients:1'));
     await other.ask(...write.split(' '));
-    t.match(await reply, [/element/, exactly(one)], wait);
+    t.matchStrict(await reply, [/element/, exactly(one)], wait);
   }
-  t.match(await pipeline('XREAD BLOCK 0 STREAMS stream 0', 'GET k'), [/element/, exactly(one)]);
+  t.matchStrict(await pipeline('XREAD BLOCK 0 STREAMS stream 0', 'GET k'), [/element/, exactly(one)]);
 
   await other.ask('MONITOR');
   await pipeline('GET k');
-  t.match(await other.reply(), containing('"GET" "k"'));
+  t.matchStrict(await other.reply(), containing('"GET" "k"'));
 });

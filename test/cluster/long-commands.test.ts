@@ -52,7 +52,7 @@ for (const [engine, keyspace] of Object.entries(ENGINES)) {
       const refused = runaway.eval("redis.call('SET', 'k', 'after') while true do end", 0).finally(() => ended.abort());
       await Promise.all([t.rejects(refused, /limits\.commandTimeMs/), t.resolves(Promise.all(others))]);
       t.equal(await runaway.get('k'), 'before');
-      t.same(await termsOf(cluster), terms);
+      t.strictSame(await termsOf(cluster), terms);
     });
   }
 }
@@ -69,5 +69,5 @@ t.test('values at the default limit depose no semisync leader at the default tim
     for (let count = 0; count < 4; count++) await client.set(key, value);
   };
   await t.resolves(Promise.all(['a', 'b', 'c', 'd'].map(write)));
-  t.same(await termsOf(cluster), terms);
+  t.strictSame(await termsOf(cluster), terms);
 });

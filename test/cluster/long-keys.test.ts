@@ -114,7 +114,7 @@ t.test('collections, scripts, transactions and watches take them', async (t) => 
   ]);
   t.strictSame(await talk('KEYS k*g'), [`*1 ${LONG}g`]);
   const [refusal] = await talk(`EVAL return(redis.call('SET',ARGV[1]..'ss',1)) 0 ${LONG}`);
-  t.match(refusal, /65537 bytes.*Nothing was changed\. Use a shorter key/);
+  t.matchStrict(refusal, /65537 bytes.*Nothing was changed\. Use a shorter key/);
   const seen: string[] = [];
   for await (const { changes, synced } of cluster.client('n2').watch({ prefix: LONG, state: true })) {
     seen.push(...changes.map(({ key, type }) => `${type} ${key?.slice(LONG.length)}`));
@@ -128,7 +128,7 @@ t.test('they outlast a restart, a backup and an export', async (t) => {
   await cluster.stopAll('drain');
   await cluster.startAll();
   const talk = await talkTo(t, cluster, 'n1');
-  t.match(await kvorum('backup', 'all.backup'), { exit: 0 });
+  t.matchStrict(await kvorum('backup', 'all.backup'), { exit: 0 });
   for (const format of ['jsonl', 'rdb-redis-7.4']) {
     const { exit, stderr, stdout } = await kvorum('export', '--format', format, '--keyspace', 'default');
     t.equal(exit, 0, stderr);
@@ -143,7 +143,7 @@ t.test('they outlast a restart, a backup and an export', async (t) => {
     t.strictSame(await talk('FLUSHDB'), ['+OK']);
     const { exit, stderr } = await kvorum(...words.filter((word) => word !== '--verify'));
     t.equal(exit, 0, stderr);
-    if (words.includes('--verify')) t.match(await kvorum(...words), { exit: 0 });
+    if (words.includes('--verify')) t.matchStrict(await kvorum(...words), { exit: 0 });
     await holdsKeys('n2', 'default');
     t.strictSame(await talk(`HLEN ${LONG}g`), [':600']);
   }

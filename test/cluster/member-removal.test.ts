@@ -33,10 +33,11 @@ for (const [replicas, asked, engine] of [
     const cluster = await start(t, replicas, engine);
     const { results } = await cluster.client(asked).removeMember('n1', { timeoutMs: PATIENCE_MS });
     await cluster.kill('n1');
-    for (const name of CREATED) t.same(results.find(({ keyspace }) => keyspace === name)?.done, ['removed'], name);
+    for (const name of CREATED)
+      t.strictSame(results.find(({ keyspace }) => keyspace === name)?.done, ['removed'], name);
     const client = cluster.client('n2');
     for (const { keyspace, voters } of (await client.members()).keyspaces)
-      t.same(voters, cluster.ids.slice(1), keyspace);
+      t.strictSame(voters, cluster.ids.slice(1), keyspace);
     await t.resolves(client.createKeyspace('later'), 'the system group has a quorum');
   });
 }
@@ -60,9 +61,9 @@ t.test('a removal that would stop a semisync keyspace is refused before any keys
   await eventually('a write', PATIENCE_MS, () => client.setWriteQuorum(2, 'feed'));
   for (const id of cluster.ids)
     await t.rejects(client.removeMember(id), { code: /^would_lose_quorum$/, message: /quorum 1 --keyspace feed$/ });
-  t.same(await voters(), [3, 3]);
+  t.strictSame(await voters(), [3, 3]);
   await client.setWriteQuorum(1, 'feed');
   const { id: leader } = await cluster.leader('feed');
   await client.removeMember(leader === 'n3' ? 'n2' : 'n3', { timeoutMs: PATIENCE_MS });
-  t.same(await voters(), [2, 2]);
+  t.strictSame(await voters(), [2, 2]);
 });

@@ -70,7 +70,7 @@ async function promised(t: Test, { router }: ReplicaNode, { expected }: Appender
       const answer = await caller.read(router.defaultKeyspace, key);
       return answer.ok ? answer : undefined;
     });
-    t.has(read, { ok: true, value }, `${key} as it was promised`);
+    t.hasStrict(read, { ok: true, value }, `${key} as it was promised`);
   }
 }
 
@@ -94,7 +94,7 @@ t.test('a cluster grows from 1 to 5 and shrinks to 1 while clients write', async
     const { peer, http } = addressesOf(cluster.replica(id));
     const client = cluster.client(asked);
     const results = await changed(`${id} joins`, () => client.addMember({ id, peer, http }, { promote: true }));
-    t.has(results, [{ keyspace: 'default', ok: true }], `${id}, asked of ${asked}`);
+    t.hasStrict(results, [{ keyspace: 'default', ok: true }], `${id}, asked of ${asked}`);
     await eventually(
       `${id} votes`,
       PATIENCE_MS,
@@ -121,13 +121,13 @@ t.test('a cluster grows from 1 to 5 and shrinks to 1 while clients write', async
     );
     const [gone, asked] = left.length % 2 === 1 ? [leader, follower] : [follower, follower];
     const results = await changed(`${gone} leaves`, () => cluster.client(asked).removeMember(gone));
-    t.has(results, [{ keyspace: 'default', ok: true }], `${gone}, asked of ${asked}; ${leader} led`);
+    t.hasStrict(results, [{ keyspace: 'default', ok: true }], `${gone}, asked of ${asked}; ${leader} led`);
     left.splice(left.indexOf(gone), 1);
     const removed = cluster.node(gone);
     await eventually(`${gone} knows`, PATIENCE_MS, async () =>
       removed.router.readiness().some(({ detail }) => detail === 'removed from the cluster') ? true : undefined,
     );
-    t.has(await new Caller().read(removed.router.defaultKeyspace, 'w1:0', 'stale'), {
+    t.hasStrict(await new Caller().read(removed.router.defaultKeyspace, 'w1:0', 'stale'), {
       ok: false,
       code: 'not_member',
     });
@@ -143,7 +143,7 @@ t.test('a cluster grows from 1 to 5 and shrinks to 1 while clients write', async
   await writers.stop();
   const last = await leaderOf(cluster);
   await promised(t, last, writers);
-  t.same([...writers.caller.answeredTwice], []);
+  t.strictSame([...writers.caller.answeredTwice], []);
   const client = cluster.client(last.id);
   await t.rejects(client.removeMember(last.id), { code: exactly('last_voter') });
   const back = last.id === 'n5' ? 'n4' : 'n5';
@@ -183,7 +183,7 @@ t.test('a dead voter is replaced, whichever replica dies meanwhile', async (t) =
   await changed('the request, repeated', () => cluster.client(asked).addMember(n4, { promote: true }));
   await agreed(cluster, 'n1', 'n2', 'n3', 'n4');
   const results = await changed('the dead one goes', () => cluster.client(other).removeMember(first.id));
-  t.match(results, [{ ok: true }]);
+  t.matchStrict(results, [{ ok: true }]);
   await agreed(cluster, ...[asked, other, 'n4'].sort());
 
   // Two of three: what would leave one of two voters is refused (rule M8), the dead one may go.
@@ -199,7 +199,7 @@ t.test('a dead voter is replaced, whichever replica dies meanwhile', async (t) =
     code: exactly('would_lose_quorum'),
     message: /\(no response from n4\)/,
   });
-  t.match(await changed('n4 goes', () => cluster.client(follower).removeMember('n4')), [{ ok: true }]);
+  t.matchStrict(await changed('n4 goes', () => cluster.client(follower).removeMember('n4')), [{ ok: true }]);
 
   await promised(t, leader, writers);
   t.comment(`${writers.acknowledged} appends, ${writers.retries} repeated`);
@@ -239,5 +239,5 @@ t.test('a replica that was away follows a leader that it does not know', async (
   await agreed(cluster, 'n1', 'n2', 'n3', 'n4');
   t.ok(leads(cluster.node('n4')), 'no leader had to step down');
   t.equal(raftStatus(leader.status().engine).term, term, 'and there was no election');
-  t.match(await new Caller().put(n3.router.defaultKeyspace, 'k', 'v'), { ok: true }, 'n3 reaches it as well');
+  t.matchStrict(await new Caller().put(n3.router.defaultKeyspace, 'k', 'v'), { ok: true }, 'n3 reaches it as well');
 });

@@ -71,7 +71,7 @@ t.test('PostgreSQL', async (t) => {
     ]) {
       t.equal(await copy(target, change('a'), change('b'), change('x'), change('x', null)), 2);
       await target.apply([change('b', null), change('c', 'v', Number.MAX_SAFE_INTEGER), change('past', 'v', 7)], '2');
-      t.same(await column('SELECT key, expires_at::text FROM edited ORDER BY key'), ['a', null, 'c', 'infinity']);
+      t.strictSame(await column('SELECT key, expires_at::text FROM edited ORDER BY key'), ['a', null, 'c', 'infinity']);
       await target.check();
       await database.query(sql);
       await target.apply([change('d')], '3');
@@ -104,7 +104,7 @@ t.test('PostgreSQL', async (t) => {
     await copy(target, change('a'), change('b'));
     said.length = 0;
     await target.apply([change('a', '\0'), change('\xff'), change('\xfe', null)], '2');
-    t.same([await column('SELECT key FROM words'), said], [['b'], ['left out a', 'left out \xff']]);
+    t.strictSame([await column('SELECT key FROM words'), said], [['b'], ['left out a', 'left out \xff']]);
   });
 
   await t.test('a key that PostgreSQL cannot index is left out', async (t) => {
@@ -143,7 +143,7 @@ t.test('PostgreSQL', async (t) => {
     await copy(target);
     await database.query('BEGIN; LOCK locked');
     const applied = target.apply([change('a')], '2');
-    t.match(await reported, /waiting for PostgreSQL .* holds a lock/);
+    t.matchStrict(await reported, /waiting for PostgreSQL .* holds a lock/);
     await database.query('COMMIT');
     await t.resolves(applied);
   });
@@ -185,7 +185,10 @@ t.test('Redis', async (t) => {
     await redis.ask('SET', 'foreign', '1');
     said.length = 0;
     t.equal(await copy(target, change('a'), change('kvorum:mirror')), 1);
-    t.same([await has('a', 'foreign'), await redis.ask('DBSIZE'), said], [2, ':3\r\n', ['left out kvorum:mirror']]);
+    t.strictSame(
+      [await has('a', 'foreign'), await redis.ask('DBSIZE'), said],
+      [2, ':3\r\n', ['left out kvorum:mirror']],
+    );
     t.equal(await target.open(), '1');
   });
 
@@ -214,7 +217,7 @@ t.test('Redis', async (t) => {
     t.equal(await target.open(), '12');
     await target.check();
     await copy(target);
-    t.same([await has('shop:stale'), await has('shop:carts:stale')], [0, 1]);
+    t.strictSame([await has('shop:stale'), await has('shop:carts:stale')], [0, 1]);
   });
 
   await t.test('a refusal is permanent', async (t) => {

@@ -83,10 +83,10 @@ t.test('a mirror has each change once, wherever it is cut off', async (t) => {
       await isEqual();
     }
     const { rows } = await database.query('SELECT key FROM seen GROUP BY key, revision HAVING count(*) > 1');
-    t.same(rows, [], 'nothing was written twice');
+    t.strictSame(rows, [], 'nothing was written twice');
     t.equal(await end(mirror, 'SIGTERM'), 0);
     const other = await run(['mirror', ...args, '--keyspace', 'nope']);
-    t.match(other, { exit: 7, stderr: /unknown_keyspace/ });
+    t.matchStrict(other, { exit: 7, stderr: /unknown_keyspace/ });
   });
 
   await t.test('a split during the full copy', async (t) => {
@@ -109,7 +109,7 @@ t.test('a mirror has each change once, wherever it is cut off', async (t) => {
       if (copied.size === 0 && page.length > 0) await client.splitKeyspace('halved');
       for (const { key } of page) copied.add(key);
     }
-    t.same([...copied].sort(), keys);
+    t.strictSame([...copied].sort(), keys);
   });
 
   await t.test('Redis', async (t) => {
@@ -120,7 +120,7 @@ t.test('a mirror has each change once, wherever it is cut off', async (t) => {
     t.teardown(() => target.close());
     await target.ask('SET', 'foreign', '1');
     const to = ['--to', `redis://127.0.0.1:${redis.port}/0`];
-    t.match(await run(['mirror', ...node, ...to]), { exit: 2, stderr: /not from a mirror/ });
+    t.matchStrict(await run(['mirror', ...node, ...to]), { exit: 2, stderr: /not from a mirror/ });
     const mirror = startMirror(t, [...node, ...to, '--prefix', 'kv:']);
     await write(client, 1000, 30);
     await client.put('last', 'one');

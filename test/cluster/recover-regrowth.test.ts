@@ -35,7 +35,7 @@ for (const [survivor, who] of [
     }
     await cluster.ready(['n1', 'n2', 'n3', 'n4']);
     await cluster.stopAll('kill');
-    t.match(await run(['recover', join(cluster.dataDir, survivor)]), { exit: 0 });
+    t.matchStrict(await run(['recover', join(cluster.dataDir, survivor)]), { exit: 0 });
     await cluster.start(survivor);
     await add('n5', survivor);
     for (const keyspace of KEYSPACES) {

@@ -118,7 +118,7 @@ t.test('from Redis and Valkey to Kvorum, and back', async (t) => {
     runAll(target, [['FUNCTION', 'FLUSH'], ...DATABASES.flatMap((database) => [['SELECT', database], ['FLUSHDB']])]);
   const exported = async (t: Test, format: string, exit: number, stderr: RegExp): Promise<string> => {
     const outcome = await kvorum(['export', '--format', format]);
-    t.match({ exit: outcome.exit, stderr: outcome.stderr }, { exit, stderr });
+    t.matchStrict({ exit: outcome.exit, stderr: outcome.stderr }, { exit, stderr });
     const folder = testDirectory(t);
     writeFileSync(join(folder, 'dump.rdb'), outcome.stdout, 'latin1');
     return folder;
@@ -136,40 +136,40 @@ t.test('from Redis and Valkey to Kvorum, and back', async (t) => {
     await runAll(client, [['SAVE']]);
     const file = join(folder, 'dump.rdb');
     const bytes = readFileSync(file);
-    t.match(await kvorum(['import', file, '--dry-run']), {
+    t.matchStrict(await kvorum(['import', file, '--dry-run']), {
       exit: 0,
       stdout: new RegExp(`^${KEYS} keys would be imported .*4 stream.*; 1 function libraries`),
       stderr: containing('database 15 → keyspace default.15 (raft, new)'),
     });
     const cut = await kvorum(['import', '-'], { input: bytes.subarray(0, -20) });
-    t.match(cut, {
+    t.matchStrict(cut, {
       exit: 9,
       stderr: new RegExp(`stdin is truncated at offset ${bytes.length - 20}.*Nothing was imported`),
     });
-    t.match(await kvorum(['import', file, '--keyspace', 'default']), {
+    t.matchStrict(await kvorum(['import', file, '--keyspace', 'default']), {
       exit: 2,
       stderr: /0, 3, 15, which --keyspace would merge/,
     });
-    t.same(
+    t.strictSame(
       [(await admin.keyspaces()).length, await leavesOf(target, 'DBSIZE')],
       [2, ['0']],
       'nothing is written so far',
     );
 
-    t.match(await kvorum(['import', '-'], { input: gzipSync(bytes) }), {
+    t.matchStrict(await kvorum(['import', '-'], { input: gzipSync(bytes) }), {
       exit: 0,
       stdout: containing(`${KEYS} keys imported`),
     });
-    t.same(differences(await everything(target), await everything(client)), []);
-    t.same(await leavesOf(target, 'FCALL', 'answer', '0'), ['42']);
-    t.match(await kvorum(['import', file, '--verify']), {
+    t.strictSame(differences(await everything(target), await everything(client)), []);
+    t.strictSame(await leavesOf(target, 'FCALL', 'answer', '0'), ['42']);
+    t.matchStrict(await kvorum(['import', file, '--verify']), {
       exit: 0,
       stdout: containing(`${KEYS} keys are equal, 0 differ\n`),
     });
 
     const back = await serverOf(t, startRedisServer, await exported(t, 'rdb', 0, /default\.3 → database 3: 1 keys/));
-    t.same(differences(await everything(back.client), await everything(client)), [], 'Redis loads the export');
-    t.same(await leavesOf(back.client, 'FCALL', 'answer', '0'), ['42']);
+    t.strictSame(differences(await everything(back.client), await everything(client)), [], 'Redis loads the export');
+    t.strictSame(await leavesOf(back.client, 'FCALL', 'answer', '0'), ['42']);
 
     await runAll(target, [
       ['SELECT', '0'],
@@ -185,7 +185,7 @@ t.test('from Redis and Valkey to Kvorum, and back', async (t) => {
     const { exit, stdout } = await kvorum(['import', file, '--verify', '-o', 'json']);
     const found = (JSON.parse(stdout) as { differences: { kind: string; names: string[] }[] }).differences;
     t.equal(exit, 9);
-    t.same(Object.fromEntries(found.map(({ kind, names }) => [kind, names.join()])), {
+    t.strictSame(Object.fromEntries(found.map(({ kind, names }) => [kind, names.join()])), {
       missing: 'int8',
       extra: 'more',
       type: 'set32',
@@ -207,31 +207,34 @@ t.test('from Redis and Valkey to Kvorum, and back', async (t) => {
     await runAll(client, [['SELECT', '3'], ...EXPIRING_FIELDS, ['SAVE']]);
     const wanted = await everything(client);
     await empty();
-    t.match(await kvorum(['import', join(folder, 'dump.rdb')]), {
+    t.matchStrict(await kvorum(['import', join(folder, 'dump.rdb')]), {
       exit: 0,
       stdout: containing(`${KEYS + 2} keys imported`),
     });
-    t.same(differences(await everything(target), wanted), []);
-    t.same(await fieldExpiries(target), FIELD_EXPIRIES);
+    t.strictSame(differences(await everything(target), wanted), []);
+    t.strictSame(await fieldExpiries(target), FIELD_EXPIRIES);
 
     const back = await serverOf(t, startValkeyServer, await exported(t, 'rdb-valkey-9', 0, /1 function libraries/));
-    t.same(differences(await everything(back.client), wanted), [], 'Valkey loads the export');
-    t.same(await fieldExpiries(back.client), FIELD_EXPIRIES);
+    t.strictSame(differences(await everything(back.client), wanted), [], 'Valkey loads the export');
+    t.strictSame(await fieldExpiries(back.client), FIELD_EXPIRIES);
     if (!IS_LONG) return;
 
-    t.match(await kvorum(['import', url, '--verify']), { exit: 0, stdout: containing(`${KEYS + 2} keys are equal`) });
+    t.matchStrict(await kvorum(['import', url, '--verify']), {
+      exit: 0,
+      stdout: containing(`${KEYS + 2} keys are equal`),
+    });
     const common = await serverOf(
       t,
       startValkeyServer,
       await exported(t, 'rdb', 2, /left out: 2 hashes \(leases, tokens\) lack their expiring/),
     );
-    t.same(await fieldExpiries(common.client), ['-2', '-1', '-2', '-1', '-2'], 'no field becomes permanent');
+    t.strictSame(await fieldExpiries(common.client), ['-2', '-1', '-2', '-1', '-2'], 'no field becomes permanent');
     const forRedis = join(await exported(t, 'rdb-redis-7.4', 0, /database 0/), 'dump.rdb');
     await runAll(target, [
       ['HPERSIST', 'tokens', 'FIELDS', '1', 'short'],
       ['HPEXPIRE', 'leases', '500000', 'FIELDS', '1', 'f7'],
     ]);
-    t.match(await kvorum(['import', forRedis, '--verify']), {
+    t.matchStrict(await kvorum(['import', forRedis, '--verify']), {
       exit: 9,
       stdout:
         /, 2 differ\n1 with other expiring fields \(leases\) in keyspace default.3\n1 with another value \(tokens\)/,
@@ -244,18 +247,21 @@ t.test('from Redis and Valkey to Kvorum, and back', async (t) => {
       ['SADD', 'refused', 'x'],
       ['SWAPDB', '5', '6'],
     ]);
-    t.match(await kvorum(['import', url, '--dry-run']), {
+    t.matchStrict(await kvorum(['import', url, '--dry-run']), {
       exit: 2,
       stderr: /left out: the command SWAPDB \(1 calls\)/,
     });
     const live = await kvorum(['import', url]);
-    t.match(live, { exit: 2, stdout: containing(`${KEYS + 3} keys imported, 0 had expired; 1 function libraries`) });
-    t.match(
+    t.matchStrict(live, {
+      exit: 2,
+      stdout: containing(`${KEYS + 3} keys imported, 0 had expired; 1 function libraries`),
+    });
+    t.matchStrict(
       live.stderr,
       containing('warning: database 1 goes to keyspace likes, whose engine lww guarantees less than raft'),
     );
-    t.match(live.stderr, containing('left out: 1 of type set (refused) in database 1, as the engine lww'));
-    t.same(differences(withoutTimes(await everything(target)), withoutTimes(wanted)), []);
+    t.matchStrict(live.stderr, containing('left out: 1 of type set (refused) in database 1, as the engine lww'));
+    t.strictSame(differences(withoutTimes(await everything(target)), withoutTimes(wanted)), []);
     const offsets = (await fieldExpiries(target)).map((atMs, at) =>
       Math.abs(Number(atMs) - Number(FIELD_EXPIRIES[at])),
     );
@@ -271,9 +277,9 @@ t.test('from Redis and Valkey to Kvorum, and back', async (t) => {
       ['SET', 'foo', 'in slot 12182'],
     ]);
     await empty();
-    t.match(await kvorum(['import', `redis://127.0.0.1:${ports[0]}`]), { exit: 0, stdout: /^1 keys imported/ });
+    t.matchStrict(await kvorum(['import', `redis://127.0.0.1:${ports[0]}`]), { exit: 0, stdout: /^1 keys imported/ });
     await runAll(target, [['SELECT', '3']]);
-    t.same(await leavesOf(target, 'GET', 'foo'), ['in slot 12182']);
+    t.strictSame(await leavesOf(target, 'GET', 'foo'), ['in slot 12182']);
   });
 
   const bases = [
@@ -306,16 +312,16 @@ t.test('from Redis and Valkey to Kvorum, and back', async (t) => {
       await empty();
       await runAll(target, [['SET', 'other data', 'stays']]);
       const directory = join(folder, 'appendonlydir');
-      t.match(await kvorum(['import', directory]), {
+      t.matchStrict(await kvorum(['import', directory]), {
         exit: 0,
         stdout: containing(`${KEYS} keys imported, 0 had expired; 1 function`),
       });
-      t.same(await leavesOf(target, 'GETDEL', 'other data'), ['stays']);
+      t.strictSame(await leavesOf(target, 'GETDEL', 'other data'), ['stays']);
       const [found, wanted] = [await everything(target), await everything(client)].map((content) =>
         Object.fromEntries(Object.entries(content).map(([key, text]) => [key, text.replaceAll(/seen-time\|\d+/g, '')])),
       );
-      t.same(differences(found ?? {}, wanted ?? {}), []);
-      if (preamble === 'yes') t.match(await kvorum(['import', directory, '--verify']), { exit: 0 });
+      t.strictSame(differences(found ?? {}, wanted ?? {}), []);
+      if (preamble === 'yes') t.matchStrict(await kvorum(['import', directory, '--verify']), { exit: 0 });
     });
   }
 });
@@ -348,8 +354,8 @@ t.test('a dry run lists what the import then leaves out', async (t) => {
     const { keys, left_out: leftOut, libraries } = JSON.parse(stdout) as Record<string, unknown>;
     return { exit, keys, libraries, leftOut: (leftOut as string[]).sort() };
   });
-  t.same(foreseen, found);
-  t.match(found, {
+  t.strictSame(foreseen, found);
+  t.matchStrict(found, {
     exit: 2,
     keys: 3,
     libraries: 1,
@@ -361,16 +367,19 @@ t.test('a dry run lists what the import then leaves out', async (t) => {
   });
   if (!IS_LONG) return; // Each run of the program costs a second of CPU time.
 
-  t.match(await kvorum(['-', '--dry-run'], { input: Buffer.from('{"keyspace":"default.7","key":"a","value":"1"}') }), {
-    stderr: /keyspace default.7, which does not exist/,
-  });
+  t.matchStrict(
+    await kvorum(['-', '--dry-run'], { input: Buffer.from('{"keyspace":"default.7","key":"a","value":"1"}') }),
+    {
+      stderr: /keyspace default.7, which does not exist/,
+    },
+  );
 
   const bytes = readFileSync(file);
   const base = join(folder, 'appendonly.aof.1.base.rdb');
   writeFileSync(base, Buffer.concat([bytes, bytes]));
   const { stderr } = await kvorum([base, '--dry-run']);
-  t.match(stderr, new RegExp(`left out: the ${bytes.length} bytes of .* behind the end of its RDB data`));
-  t.match(stderr, containing('holds only the writes before the last rewrite'));
+  t.matchStrict(stderr, new RegExp(`left out: the ${bytes.length} bytes of .* behind the end of its RDB data`));
+  t.matchStrict(stderr, containing('holds only the writes before the last rewrite'));
   const marked = await kvorum(['-', '--dry-run'], { input: Buffer.concat([bytes, Buffer.alloc(40, 'f')]) });
   t.notMatch(marked.stderr, 'behind the end', 'the mark of redis-cli --rdb is no data');
 
@@ -381,7 +390,7 @@ t.test('a dry run lists what the import then leaves out', async (t) => {
     input: Buffer.from('{"key":"a","value":"1"}'),
     env: { KVORUM_USER: 'app', KVORUM_PASSWORD: root.password },
   };
-  t.match(await kvorum(['-', '--dry-run'], line), {
+  t.matchStrict(await kvorum(['-', '--dry-run'], line), {
     exit: 2,
     stderr: containing('left out: all keys, as an import takes the role admin'),
   });

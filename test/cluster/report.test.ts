@@ -78,26 +78,26 @@ function exitCodeFor(folder: string): number {
 function checkPicture(t: Test, file: string): void {
   const png = readFileSync(file);
   t.equal(png.subarray(0, 8).toString('latin1'), '\u0089PNG\r\n\u001a\n', `${file} is a PNG`);
-  t.same([png.readUInt32BE(16), png.readUInt32BE(20)], [PICTURE.width, PICTURE.height], 'of the right size');
+  t.strictSame([png.readUInt32BE(16), png.readUInt32BE(20)], [PICTURE.width, PICTURE.height], 'of the right size');
 }
 
 function checkQuorums(t: Test, summary: Summary): void {
   const { quorum } = summary;
-  t.has(quorum?.cluster, { leader: 'lead', followers: 2, keyspace: 'default' });
-  t.match(quorum?.restored, { writeQuorum: 2, done: true });
-  t.same(
+  t.hasStrict(quorum?.cluster, { leader: 'lead', followers: 2, keyspace: 'default' });
+  t.matchStrict(quorum?.restored, { writeQuorum: 2, done: true });
+  t.strictSame(
     quorum?.quorums.map(({ writeQuorum }) => writeQuorum),
     [1, 2],
   );
   for (const { concurrent, parity, sequential, writeQuorum } of quorum?.quorums ?? []) {
-    t.match(concurrent, { count: 40, failed: 0, unknown: 0, errors: {} }, `W=${writeQuorum} at once`);
-    t.match(sequential, { count: 10, failed: 0, unknown: 0, errors: {} }, `W=${writeQuorum} one by one`);
-    t.has(parity, { inSync: true, keys: 20, followers: [{ comparedBy: 'values' }, { comparedBy: 'values' }] });
+    t.matchStrict(concurrent, { count: 40, failed: 0, unknown: 0, errors: {} }, `W=${writeQuorum} at once`);
+    t.matchStrict(sequential, { count: 10, failed: 0, unknown: 0, errors: {} }, `W=${writeQuorum} one by one`);
+    t.hasStrict(parity, { inSync: true, keys: 20, followers: [{ comparedBy: 'values' }, { comparedBy: 'values' }] });
   }
 }
 
 function checkReplication(t: Test, { replication }: Summary): void {
-  t.same(
+  t.strictSame(
     replication?.rows.map(({ engine, replicas, valueBytes }) => `${engine} ${replicas} x ${valueBytes}`),
     ['1 x 256', '3 x 256', '3 x 4096'].flatMap((point) =>
       ['raft', 'semisync', 'causal', 'lww'].map((engine) => `${engine} ${point}`),
@@ -135,9 +135,9 @@ t.test('kvorum report starts its clusters, measures, draws, and leaves nothing b
     '--value-bytes',
     '256,4096',
   ]);
-  t.match(ran.stdout, /W {2}expected ms/, ran.stderr);
+  t.matchStrict(ran.stdout, /W {2}expected ms/, ran.stderr);
   t.equal(ran.code, exitCodeFor(out), ran.stderr);
-  t.same(
+  t.strictSame(
     readdirSync(out).toSorted(),
     ['engines.png', 'perf_summary.json', 'quorum_vs_latency.png', 'replicas.png', 'value_sizes.png'],
     'and nothing else',
@@ -150,7 +150,7 @@ t.test('kvorum report starts its clusters, measures, draws, and leaves nothing b
     t.ok((sequential.meanMs ?? 0) > 2, 'nothing is answered before the shortest delay');
     t.type(deviation?.percent, 'number');
   }
-  t.same(
+  t.strictSame(
     summary.engines?.rows.map(({ engine, shape }) => `${engine}, ${shape}`),
     ['1 client', '50 clients', '50 clients x 16 in flight'].flatMap((shape) =>
       ['raft', 'semisync', 'causal', 'lww'].map((engine) => `${engine}, ${shape}`),
@@ -161,7 +161,7 @@ t.test('kvorum report starts its clusters, measures, draws, and leaves nothing b
   }
   checkReplication(t, summary);
   for (const { cost, spread, warmUp } of [...(summary.engines?.rows ?? []), ...(summary.replication?.rows ?? [])]) {
-    t.match(
+    t.matchStrict(
       { cost, spread, warmUp },
       { cost: { serverUs: Number }, spread: { samples: 1 }, warmUp: { first: Object } },
     );
@@ -197,7 +197,7 @@ t.test('SPAWN_CLUSTER=0: a cluster that is running, asked at a follower; its wri
   const summary = summaryIn(out);
   checkQuorums(t, summary);
   t.equal(summary.engines, null, 'one engine is nothing to compare');
-  t.match(summary.quorum?.cluster, { spawned: false, delaysMs: null }, 'its delays are unknown');
+  t.matchStrict(summary.quorum?.cluster, { spawned: false, delaysMs: null }, 'its delays are unknown');
   t.equal(summary.quorum?.quorums[0]?.expectedMs, null);
   t.notOk(existsSync(join(out, 'engines.png')));
   checkPicture(t, join(out, 'quorum_vs_latency.png'));
@@ -222,7 +222,7 @@ t.test('it measures a cluster with TLS and users', async (t) => {
   const out = join(folder, 'reports');
   const args = [...SMALL, '--out', out, '--ca', authority.ca, '--cert', cert, '--key', key];
   const env = { SPAWN_CLUSTER: '0', KVORUM_URL: cluster.nodes[1]?.endpoints.http ?? '' };
-  t.match(await kvorumReport(args, env), { code: 2, stderr: /Authentication required/ });
+  t.matchStrict(await kvorumReport(args, env), { code: 2, stderr: /Authentication required/ });
   const login = ['--user', 'admin', '--password-file', join(folder, 'password')];
   const ran = await kvorumReport([...args, ...login], env);
   t.equal(ran.code, exitCodeFor(out), ran.stderr);

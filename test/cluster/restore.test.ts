@@ -48,19 +48,21 @@ t.test('function libraries are saved with the whole cluster, and replace others 
   await kvorum(source, 'backup', before);
   await Promise.all([load(source, 'a', 1), load(target, 'a', 9)]);
   await load(source, 'b', 2);
-  t.match(await kvorum(source, 'backup', full, '--since', before), { exit: 0, stdout: /2 function libraries/ });
+  t.matchStrict(await kvorum(source, 'backup', full, '--since', before), { exit: 0, stdout: /2 function libraries/ });
   await kvorum(source, 'backup', part, '--keyspace', 'default');
-  t.same(
+  t.strictSame(
     [before, full, part].map((file) => readFileSync(file, 'latin1')[14]),
     ['1', '4', '1'],
   );
 
   await kvorum(target, 'restore', before, full, '--keyspace', 'default');
-  t.same(await results(), [':9\r\n', '-ERR Function not found\r\n']);
-  t.match(await kvorum(target, 'restore', before, full), { exit: 0, stderr: /library a exists with other code/ });
-  t.same(await results(), [':9\r\n', ':2\r\n']);
-  t.match(await kvorum(target, 'restore', before, full, '--overwrite'), { stdout: /1 function libraries restored/ });
-  t.same(await results(), [':1\r\n', ':2\r\n']);
+  t.strictSame(await results(), [':9\r\n', '-ERR Function not found\r\n']);
+  t.matchStrict(await kvorum(target, 'restore', before, full), { exit: 0, stderr: /library a exists with other code/ });
+  t.strictSame(await results(), [':9\r\n', ':2\r\n']);
+  t.matchStrict(await kvorum(target, 'restore', before, full, '--overwrite'), {
+    stdout: /1 function libraries restored/,
+  });
+  t.strictSame(await results(), [':1\r\n', ':2\r\n']);
 });
 
 t.test('a protected cluster is restored after the loss of all hosts', async (t) => {
@@ -89,7 +91,7 @@ t.test('a protected cluster is restored after the loss of all hosts', async (t) 
   });
 
   const taken = await run(['backup', file, '--node', urlsOf(first)[0] ?? '', '--token', admin.token]);
-  t.match(taken, { exit: 0, stdout: /2 users and 2 tokens/, stderr: /^$/ });
+  t.matchStrict(taken, { exit: 0, stdout: /2 users and 2 tokens/, stderr: /^$/ });
   const unread = spawn(
     process.execPath,
     [CURRENT_CLI, 'backup', '-', '--node', urlsOf(first).join(), '--token', admin.token],
@@ -98,7 +100,7 @@ t.test('a protected cluster is restored after the loss of all hosts', async (t) 
     },
   );
   unread.stdout.destroy();
-  t.same(await once(unread, 'exit'), [2, null], 'a backup that has lost its reader fails');
+  t.strictSame(await once(unread, 'exit'), [2, null], 'a backup that has lost its reader fails');
   const bytes = readFileSync(file, 'latin1');
   t.notOk([ANN.password, shop.token, admin.token].some((secret) => bytes.includes(secret)));
   t.notMatch((await run(['restore', file, '--verify', '-o', 'json'])).stdout, /salt|"hash"/);
@@ -115,19 +117,26 @@ t.test('a protected cluster is restored after the loss of all hosts', async (t) 
   const now = (keyspace = 'default'): KvorumClient => connect({ nodes, keyspace, timeoutMs: PATIENCE_MS, ...ANN });
 
   const single = await restore('--keyspace', 'default', '--into', 'look');
-  t.match(single, { exit: 0, stderr: /warning: The users of the backup \(ann, shop\) are not restored.*has no users/ });
+  t.matchStrict(single, {
+    exit: 0,
+    stderr: /warning: The users of the backup \(ann, shop\) are not restored.*has no users/,
+  });
 
   const restored = await restore();
-  t.match(restored, { exit: 0, stdout: /41 keys restored.*\n2 users and 2 tokens restored/ }, restored.stderr);
+  t.matchStrict(restored, { exit: 0, stdout: /41 keys restored.*\n2 users and 2 tokens restored/ }, restored.stderr);
   t.notMatch(restored.stderr, /warning/);
   await t.rejects(connect({ nodes }).get('far'), { code: exactly('unauthenticated') });
   const program = connect({ nodes, keyspace: 'placed', token: shop.token, timeoutMs: PATIENCE_MS });
   t.equal((await program.scan({ consistency: 'strong' })).items.length, 40);
-  t.same((await now().tokens()).map(({ id }) => id).sort(), [shop.id, admin.id].sort(), 'the restore leaves no token');
+  t.strictSame(
+    (await now().tokens()).map(({ id }) => id).sort(),
+    [shop.id, admin.id].sort(),
+    'the restore leaves no token',
+  );
   t.equal((await now().get('far'))?.expiresAtMs, FAR_MS);
 
   const { keyspaces } = await now().backupSettings();
-  for (const name of ['placed', 'audit']) t.same(keyspaces[name]?.options, options[name]?.options, name);
+  for (const name of ['placed', 'audit']) t.strictSame(keyspaces[name]?.options, options[name]?.options, name);
   await now('feed').put('after', 'the change of the quorum', { consistency: 'all' });
   t.equal((await now().writeQuorum('feed')).write_quorum, 2);
 
@@ -140,7 +149,7 @@ t.test('a protected cluster is restored after the loss of all hosts', async (t) 
 
   await now().revokeToken(shop.id);
   const again = await restore('--overwrite', '--token', admin.token, '--bump-revision', String(10 ** 13));
-  t.match(again, { exit: 0, stderr: /--users adds them.*partitions is 8 \(was 4\)/s });
+  t.matchStrict(again, { exit: 0, stderr: /--users adds them.*partitions is 8 \(was 4\)/s });
   await t.rejects(program.get('key 1'), { code: /wrong_password|unauthenticated/ }, 'a revoked token stays revoked');
   const { revision } = await now().put('counted', '1');
   t.ok(revision > 10 ** 13);

@@ -49,14 +49,14 @@ for (const [name, keyspaces] of Object.entries(KEYSPACES)) {
     await progress();
 
     await add('n4', 'n1');
-    t.same(await members('n1'), ['n1', 'n2', 'n3', 'n4']);
+    t.strictSame(await members('n1'), ['n1', 'n2', 'n3', 'n4']);
     await progress();
 
     await cluster.kill('n3');
     cluster.wipe('n3');
     await client('n2').removeMember('n3');
     await add('n5', 'n4');
-    t.same(await members('n2'), ['n1', 'n2', 'n4', 'n5']);
+    t.strictSame(await members('n2'), ['n1', 'n2', 'n4', 'n5']);
     await progress();
 
     const led = await leader('n4');
@@ -64,7 +64,7 @@ for (const [name, keyspaces] of Object.entries(KEYSPACES)) {
     const asked = assertDefined(others[0], 'others stay');
     await client(asked).removeMember(led);
     await cluster.process(led).kill();
-    t.same(await members(asked), others, 'a leader hands over before it leaves');
+    t.strictSame(await members(asked), others, 'a leader hands over before it leaves');
     await progress();
 
     const next = await leader(asked);
@@ -79,7 +79,7 @@ for (const [name, keyspaces] of Object.entries(KEYSPACES)) {
       const values = await eventually('a read of everything', PATIENCE_MS, async () =>
         client(await leader(left)).mget(acknowledged, { consistency: 'strong' }),
       );
-      t.same(
+      t.strictSame(
         acknowledged.filter((key, at) => String(values[at]?.value) !== key),
         [],
         `${acknowledged.length} acknowledged writes are there`,
@@ -103,11 +103,11 @@ for (const [name, keyspaces] of Object.entries(KEYSPACES)) {
         const { body } = await cluster.ask('n1', 'POST', '/admin/quorum', { write_quorum: 1 });
         return body['leader'] === 'n3' ? body : undefined;
       });
-    t.has(await redirect(), { code: 'not_leader', leader_http: `http://${added.http}` });
+    t.hasStrict(await redirect(), { code: 'not_leader', leader_http: `http://${added.http}` });
 
     const moved = { ...added, http: added.http.replace('127.0.0.1', 'localhost'), joining: true };
     await cluster.kill('n1');
     await cluster.start('n1', { settings: { replicas: [...first, moved] } });
-    t.has(await redirect(), { leader_http: `http://${moved.http}` }, 'an address in the topology wins');
+    t.hasStrict(await redirect(), { leader_http: `http://${moved.http}` }, 'an address in the topology wins');
   });
 }

@@ -33,29 +33,36 @@ t.test('the endpoints of the leader-follower document, word by word', async (t) 
   const cluster = await startShipped(t);
   const leader = await cluster.agreedLeader();
   t.equal(leader, 'leader');
-  t.has(await cluster.ask('leader', 'PUT', '/kv/a', { value: '1' }), { status: 201, body: { result: 'created' } });
-  t.has(await cluster.ask('leader', 'GET', '/kv/a'), { status: 200, body: { key: 'a', value: '1' } });
-  t.match(await cluster.ask('follower3', 'PUT', '/kv/b', { value: '2' }), { status: 201 }, 'a follower passes it on');
-  t.has(await cluster.ask('follower3', 'GET', '/kv/b'), { status: 200, body: { value: '2' } });
+  t.hasStrict(await cluster.ask('leader', 'PUT', '/kv/a', { value: '1' }), {
+    status: 201,
+    body: { result: 'created' },
+  });
+  t.hasStrict(await cluster.ask('leader', 'GET', '/kv/a'), { status: 200, body: { key: 'a', value: '1' } });
+  t.matchStrict(
+    await cluster.ask('follower3', 'PUT', '/kv/b', { value: '2' }),
+    { status: 201 },
+    'a follower passes it on',
+  );
+  t.hasStrict(await cluster.ask('follower3', 'GET', '/kv/b'), { status: 200, body: { value: '2' } });
   const redirected = await cluster.ask('follower3', 'PUT', '/kv/b?forward=false', { value: '3' });
   t.equal(redirected.status, 307);
   t.equal(redirected.headers.get('location'), `${cluster.url('leader')}/kv/b?forward=false`);
-  t.match(await cluster.ask('leader', 'POST', '/admin/quorum', { write_quorum: 5 }), {
+  t.matchStrict(await cluster.ask('leader', 'POST', '/admin/quorum', { write_quorum: 5 }), {
     status: 200,
     body: { old: 1, new: 5 },
   });
-  t.has(await cluster.ask('follower1', 'POST', '/admin/quorum', { write_quorum: 1 }), {
+  t.hasStrict(await cluster.ask('follower1', 'POST', '/admin/quorum', { write_quorum: 1 }), {
     status: 403,
     body: { code: 'not_leader', leader: 'leader', leader_http: cluster.url('leader') },
   });
-  t.match(await cluster.ask('leader', 'POST', '/admin/quorum', { write_quorum: 6 }), { status: 400 });
+  t.matchStrict(await cluster.ask('leader', 'POST', '/admin/quorum', { write_quorum: 6 }), { status: 400 });
   await agreed(cluster);
   const status = await cluster.ask('leader', 'GET', '/admin/replica-status');
   const data = { a: '1', b: '2' };
-  t.has(status.body, { leader: { id: 'leader', data, write_quorum: 5 }, in_sync: true });
+  t.hasStrict(status.body, { leader: { id: 'leader', data, write_quorum: 5 }, in_sync: true });
   const followers = status.body['followers'] as Record<string, Answer['body']>;
-  t.same(Object.keys(followers).sort(), ['follower1', 'follower2', 'follower3', 'follower4', 'follower5']);
-  for (const follower of Object.values(followers)) t.has(follower, { in_sync: true, lag: 0, error: null, data });
+  t.strictSame(Object.keys(followers).sort(), ['follower1', 'follower2', 'follower3', 'follower4', 'follower5']);
+  for (const follower of Object.values(followers)) t.hasStrict(follower, { in_sync: true, lag: 0, error: null, data });
 });
 
 t.test('rule Q3: the next write takes the new quorum', async (t) => {
@@ -66,19 +73,27 @@ t.test('rule Q3: the next write takes the new quorum', async (t) => {
     cluster.ask('leader', 'POST', '/admin/quorum', { write_quorum: writeQuorum });
   t.equal((await set(2)).status, 200);
   t.equal((await put('both')).status, 201);
-  t.match(await set(1), { status: 200, body: { old: 2, new: 1 } });
+  t.matchStrict(await set(1), { status: 200, body: { old: 2, new: 1 } });
   await cluster.process('follower2').kill();
   await untilAvailable(cluster, 1, 'leader');
   t.equal((await put('one')).status, 201, 'one follower is enough');
-  t.match(await set(2), { status: 200, body: { old: 1, new: 2 } }, 'the change itself takes the old one');
-  t.has(await put('refused'), { status: 503, body: { code: 'not_enough_replicas' } }, 'the next write the new one');
-  t.has(await set(1), { status: 503, body: { code: 'not_enough_replicas' } }, 'which two know, or none');
+  t.matchStrict(await set(2), { status: 200, body: { old: 1, new: 2 } }, 'the change itself takes the old one');
+  t.hasStrict(
+    await put('refused'),
+    { status: 503, body: { code: 'not_enough_replicas' } },
+    'the next write the new one',
+  );
+  t.hasStrict(await set(1), { status: 503, body: { code: 'not_enough_replicas' } }, 'which two know, or none');
   await cluster.process('leader').kill();
   await cluster.process('follower2').start();
   await cluster.process('leader').start();
   const leader = await cluster.agreedLeader();
-  t.match(await cluster.ask(leader, 'GET', '/admin/quorum'), { body: { write_quorum: 2 } }, 'whichever replica leads');
-  t.same(await agreed(cluster), { both: 'both', one: 'one' });
+  t.matchStrict(
+    await cluster.ask(leader, 'GET', '/admin/quorum'),
+    { body: { write_quorum: 2 } },
+    'whichever replica leads',
+  );
+  t.strictSame(await agreed(cluster), { both: 'both', one: 'one' });
 });
 
 t.test('rule Q7: what a follower more costs', async (t) => {
@@ -106,18 +121,22 @@ t.test('rule Q1: with too few followers writes are refused at once, until one re
   await Promise.all(['follower1', 'follower2'].map((id) => cluster.process(id).kill()));
   await untilAvailable(cluster, 1, 'leader');
   const refused = await put('refused');
-  t.has(refused, { status: 503, body: { code: 'not_enough_replicas', retry: 'after' } });
-  t.match(refused.body['detail'], /1 of .*2/, 'it says how many there are, and how many it takes');
+  t.hasStrict(refused, { status: 503, body: { code: 'not_enough_replicas', retry: 'after' } });
+  t.matchStrict(refused.body['detail'], /1 of .*2/, 'it says how many there are, and how many it takes');
   t.ok(refused.tookMs < REFUSED_MS_MAX, `${refused.tookMs.toFixed(0)} ms`);
-  t.match(await cluster.ask('follower3', 'PUT', '/kv/refused', { value: 'x' }), { status: 503 }, 'by a follower, too');
-  t.match(await cluster.ask('leader', 'POST', '/admin/quorum', { write_quorum: 1 }), { status: 503 });
+  t.matchStrict(
+    await cluster.ask('follower3', 'PUT', '/kv/refused', { value: 'x' }),
+    { status: 503 },
+    'by a follower, too',
+  );
+  t.matchStrict(await cluster.ask('leader', 'POST', '/admin/quorum', { write_quorum: 1 }), { status: 503 });
   t.equal((await cluster.ask('leader', 'GET', '/kv/before0')).status, 200, 'reads go on');
   t.equal((await cluster.ask('leader', 'GET', '/kv/refused')).status, 404, 'nothing was written');
   await cluster.process('follower1').start();
   await untilAvailable(cluster, 2, 'leader');
   for (let at = 0; at < WRITES; at++) t.equal((await put(`after${at}`)).status, 201);
   await cluster.process('follower2').start();
-  t.has(await agreed(cluster), acknowledged, 'nothing acknowledged is missing on any follower');
+  t.hasStrict(await agreed(cluster), acknowledged, 'nothing acknowledged is missing on any follower');
 });
 
 t.test('rule Q4: the leader is killed under load, and nothing acknowledged is lost', async (t) => {
@@ -154,7 +173,7 @@ t.test('rule Q4: the leader is killed under load, and nothing acknowledged is lo
   for (const writer of writers) writer.close();
   t.comment(`${Math.round(gapMs)} ms to the next acknowledged write; ${total} writes, ${unknown} asked again`);
   const data = await agreed(cluster, followers);
-  t.same(
+  t.strictSame(
     [...acknowledged].filter(([key, value]) => data[key] !== value),
     [],
     'every acknowledged write is there',
@@ -162,15 +181,15 @@ t.test('rule Q4: the leader is killed under load, and nothing acknowledged is lo
 
   await cluster.process(first).start();
   const all = await agreed(cluster);
-  t.same(all, data, 'the old leader follows, and has what the others have');
-  t.has((await cluster.status(first)).keyspaces[0], { role: 'follower', leader: next, diverged: false });
+  t.strictSame(all, data, 'the old leader follows, and has what the others have');
+  t.hasStrict((await cluster.status(first)).keyspaces[0], { role: 'follower', leader: next, diverged: false });
   const { body } = await cluster.ask(first, 'GET', '/admin/failovers');
-  t.has(body, { acknowledged_lost: 0, failovers: [{ leader: next, before: first, forced: false }] });
+  t.hasStrict(body, { acknowledged_lost: 0, failovers: [{ leader: next, before: first, forced: false }] });
 
   t.equal(await cluster.process(next).drain(), 0);
   const left = cluster.ids.filter((id) => id !== next);
   const again = await cluster.agreedLeader(left);
-  t.has(await cluster.ask(again, 'GET', '/admin/failovers'), {
+  t.hasStrict(await cluster.ask(again, 'GET', '/admin/failovers'), {
     body: { failovers: [{ leader: again, before: next }] },
   });
   const stopped = await cluster.ask(
@@ -192,11 +211,11 @@ t.test(
     t.equal(first.status, 201);
     await cluster.process('follower2').kill();
     await untilAvailable(cluster, 1, 'leader');
-    t.has(await put('refused'), { status: 503, body: { code: 'not_enough_replicas' } });
+    t.hasStrict(await put('refused'), { status: 503, body: { code: 'not_enough_replicas' } });
     const promote = (body: object): Promise<Answer> => cluster.ask('leader', 'POST', '/admin/promote', body);
-    t.match(await cluster.ask('leader', 'POST', '/admin/quorum', { write_quorum: 1 }), { status: 503 });
-    t.match(await promote({ write_quorum: 1 }), { status: 400 }, 'by force only');
-    t.has(await promote({ force: true, write_quorum: 1 }), {
+    t.matchStrict(await cluster.ask('leader', 'POST', '/admin/quorum', { write_quorum: 1 }), { status: 503 });
+    t.matchStrict(await promote({ write_quorum: 1 }), { status: 400 }, 'by force only');
+    t.hasStrict(await promote({ force: true, write_quorum: 1 }), {
       status: 200,
       body: { leader: 'leader', required: 2, loss_possible: false, write_quorum: 1 },
     });
@@ -208,10 +227,10 @@ t.test(
     });
     t.equal(seen.status, 200, 'nothing is lost: sessions of before go on');
     await cluster.process('follower2').start();
-    t.same(await agreed(cluster), acknowledged, 'who comes back after all has everything');
+    t.strictSame(await agreed(cluster), acknowledged, 'who comes back after all has everything');
     const { body } = await cluster.ask('follower2', 'GET', '/admin/failovers');
-    t.has(body, { acknowledged_lost: 0, failovers: [{ leader: 'leader', before: 'leader', forced: false }] });
-    t.match(await cluster.ask('follower2', 'GET', '/admin/quorum'), { body: { write_quorum: 1 } });
+    t.hasStrict(body, { acknowledged_lost: 0, failovers: [{ leader: 'leader', before: 'leader', forced: false }] });
+    t.matchStrict(await cluster.ask('follower2', 'GET', '/admin/quorum'), { body: { write_quorum: 1 } });
   },
 );
 
@@ -226,14 +245,14 @@ t.test('rule Q5: what a promotion by force discards is reported, to operators an
   await agreed(cluster, ['leader', 'follower1']);
   for (const id of ['leader', 'follower1']) cluster.process(id).pause(); // Who restarts does not know what was acknowledged.
   await cluster.process('follower2').start();
-  t.match(await cluster.ask('follower2', 'PUT', '/kv/new', { value: '2' }), { status: 503 });
+  t.matchStrict(await cluster.ask('follower2', 'PUT', '/kv/new', { value: '2' }), { status: 503 });
   const refused = await cluster.ask('follower2', 'POST', '/admin/promote', {});
-  t.has(refused, { status: 503, body: { code: 'not_enough_promises' } });
-  t.has(await cluster.ask('follower2', 'POST', '/admin/promote', { force: true }), {
+  t.hasStrict(refused, { status: 503, body: { code: 'not_enough_promises' } });
+  t.hasStrict(await cluster.ask('follower2', 'POST', '/admin/promote', { force: true }), {
     status: 200,
     body: { leader: 'follower2', promised: ['follower2'], required: 2, loss_possible: true },
   });
-  t.has(await cluster.ask('follower2', 'PUT', '/kv/new', { value: '2' }), {
+  t.hasStrict(await cluster.ask('follower2', 'PUT', '/kv/new', { value: '2' }), {
     body: { code: 'not_enough_replicas' },
   });
   cluster.process('follower1').resume();
@@ -245,18 +264,18 @@ t.test('rule Q5: what a promotion by force discards is reported, to operators an
     const answer = await cluster.ask(id, 'GET', '/kv/kept?consistency=follower', undefined, {
       'X-Kvorum-Session': token,
     });
-    t.has(answer, { status: 410, body: { code: 'causal_history_lost' } }, `${id} does not pretend`);
+    t.hasStrict(answer, { status: 410, body: { code: 'causal_history_lost' } }, `${id} does not pretend`);
   }
   cluster.process('leader').resume();
-  t.same(await agreed(cluster), { kept: '1', new: '2' });
+  t.strictSame(await agreed(cluster), { kept: '1', new: '2' });
   for (const id of ['follower1', 'leader']) {
     const { body } = await cluster.ask(id, 'GET', '/admin/failovers');
-    t.has(body, { acknowledged_lost: 1, failovers: [{ leader: 'follower2', forced: true }] }, id);
+    t.hasStrict(body, { acknowledged_lost: 1, failovers: [{ leader: 'follower2', forced: true }] }, id);
     const found = (body['failovers'] as { discarded: { file: string } | null }[]).find(
       (each) => each.discarded !== null,
     );
     const file = encodeURIComponent(found?.discarded?.file ?? '');
     const { body: writes } = await cluster.ask(id, 'GET', `/admin/failovers?file=${file}`);
-    t.has(writes, { commands: [{ operations: [{ op: 'put', key: 'lost', value: '1' }] }] }, 'the write itself');
+    t.hasStrict(writes, { commands: [{ operations: [{ op: 'put', key: 'lost', value: '1' }] }] }, 'the write itself');
   }
 });

@@ -129,7 +129,7 @@ for (const [turn, heapsMiB] of [
     await cluster.ready(cluster.ids, PATIENCE_MS);
     t.equal(await client.insist((each) => each.send(encodeRequest('SET', 'after', '1'))), 'ok');
     for (const { process } of cluster.members)
-      t.same(
+      t.strictSame(
         process.stderr.split('\n').filter((line) => ENDED.test(line)),
         [],
       );

@@ -58,9 +58,9 @@ for (const isEncrypted of [false, true]) {
     t.equal(await ask(`${url}/livez`, options), '200 ok');
     t.equal(await ask(`${url}/livez?verbose`, options), '200 [+]replica ok\n[+]disk ok\nlivez check passed\n');
     t.equal(hasEnded, false);
-    t.match((await ended)[0], /limits\.commandTimeMs/);
-    t.match(await written, /^201 /);
-    if (stranger !== null) t.match(await stranger, /^403 .*client certificate/);
+    t.matchStrict((await ended)[0], /limits\.commandTimeMs/);
+    t.matchStrict(await written, /^201 /);
+    if (stranger !== null) t.matchStrict(await stranger, /^403 .*client certificate/);
     t.ok((await ask(`${url}/kv/k`, options)).includes(value));
     await cluster.drain('n1');
     await cluster.startAll();
@@ -76,8 +76,8 @@ t.test('without a client certificate, the replica gives the status of a probe an
   for (const path of ['livez', 'readyz?verbose', 'readyz?exclude=writes'])
     t.equal(await ask(`${url}/${path}`, { ca }), '200 ok');
   for (const path of ['healthz', 'status', 'metrics', 'kv/k', 'readyz/status'])
-    t.match(await ask(`${url}/${path}`, { ca }), /^403 .*client certificate/, path);
-  t.match(await ask(`${url}/readyz`, { ca, method: 'POST' }), /^403 /);
+    t.matchStrict(await ask(`${url}/${path}`, { ca }), /^403 .*client certificate/, path);
+  t.matchStrict(await ask(`${url}/readyz`, { ca, method: 'POST' }), /^403 /);
 });
 
 t.test('with TLS, a leader is kept while its script advances, and replaced once it stands still', async (t) => {

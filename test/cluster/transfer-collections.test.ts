@@ -42,7 +42,11 @@ t.test('collections leave and enter a cluster whole', async (t) => {
     ['RPUSH', 'gone', 'x'],
     ['DEL', 'gone'],
   ]);
-  t.match(await kvorum(['backup', '-']), { exit: 0, stdout: /^KVORUM-BACKUP 1\n/ }, 'strings keep the old format');
+  t.matchStrict(
+    await kvorum(['backup', '-']),
+    { exit: 0, stdout: /^KVORUM-BACKUP 1\n/ },
+    'strings keep the old format',
+  );
   t.equal((await fetch(`${leader.endpoints.http}/admin/backup`).then((got) => got.blob().then(() => got))).status, 200);
   await runAll(redis, sampleCollections(1100));
 
@@ -51,7 +55,7 @@ t.test('collections leave and enter a cluster whole', async (t) => {
   });
 
   await t.test('a backup and an increment, into another layout', async (t) => {
-    t.match(await kvorum(['backup', full, '--keyspace', 'default']), {
+    t.matchStrict(await kvorum(['backup', full, '--keyspace', 'default']), {
       exit: 0,
       stdout: containing(`\n${SAMPLE_KEYS} keys`),
     });
@@ -65,39 +69,45 @@ t.test('collections leave and enter a cluster whole', async (t) => {
       ['DEL', 'string'],
       ['HSET', 'string', 'a hash', 'now'],
     ]);
-    t.match(await kvorum(['backup', increment, '--since', full, '--keyspace', 'default']), {
+    t.matchStrict(await kvorum(['backup', increment, '--since', full, '--keyspace', 'default']), {
       exit: 0,
       stdout: containing('\n5 keys'),
     });
     const refused = await kvorum(['restore', full, increment, '--into', 'likes']);
-    t.match(refused, { exit: 2, stderr: /engine lww of keyspace likes holds only strings .*Nothing was restored/s });
+    t.matchStrict(refused, {
+      exit: 2,
+      stderr: /engine lww of keyspace likes holds only strings .*Nothing was restored/s,
+    });
     const restored = await kvorum(['restore', full, increment, '--into', 'spread']);
-    t.match(restored, { exit: 0, stdout: containing(`${SAMPLE_KEYS - 1} keys restored`) }, restored.stderr);
-    t.same(differences(await contentOf(spread), await contentOf(redis)), []);
+    t.matchStrict(restored, { exit: 0, stdout: containing(`${SAMPLE_KEYS - 1} keys restored`) }, restored.stderr);
+    t.strictSame(differences(await contentOf(spread), await contentOf(redis)), []);
   });
 
   await t.test('JSON lines, into another engine', async (t) => {
     const exported = await kvorum(['export', '--keyspace', 'spread']);
-    t.match(exported, { exit: 0, stderr: containing(`spread: ${SAMPLE_KEYS - 1} keys\n`) });
+    t.matchStrict(exported, { exit: 0, stderr: containing(`spread: ${SAMPLE_KEYS - 1} keys\n`) });
     const input = Buffer.from(exported.stdout, 'latin1');
     const refused = await kvorum(['import', '-', '--keyspace', 'likes'], { input });
-    t.match(refused, { exit: 2, stderr: /is a \w+, and the engine lww of keyspace likes .*Nothing was imported/s });
-    t.same(await leavesOf(await redisClientOf(t, leader, 'likes'), 'DBSIZE'), ['0']);
+    t.matchStrict(refused, {
+      exit: 2,
+      stderr: /is a \w+, and the engine lww of keyspace likes .*Nothing was imported/s,
+    });
+    t.strictSame(await leavesOf(await redisClientOf(t, leader, 'likes'), 'DBSIZE'), ['0']);
     await runAll(feed, [
       ['RPUSH', 'list:large', 'replaced'],
       ['SET', 'hash:small', 'replaced', 'EX', '1000'],
     ]);
     const imported = await kvorum(['import', '-', '--keyspace', 'feed'], { input });
-    t.match(imported, { exit: 0, stdout: containing(`${SAMPLE_KEYS - 1} keys imported`) }, imported.stderr);
-    t.same(differences(await contentOf(feed), await contentOf(redis)), []);
+    t.matchStrict(imported, { exit: 0, stdout: containing(`${SAMPLE_KEYS - 1} keys imported`) }, imported.stderr);
+    t.strictSame(differences(await contentOf(feed), await contentOf(redis)), []);
   });
 
   await t.test('MOVE from partitions on other replicas', async (t) => {
     const wanted = await contentOf(redis);
     await runAll(redis, [['FLUSHDB']]);
-    for (const key of Object.keys(wanted)) t.same(await leavesOf(spread, 'MOVE', key, 'default'), ['1']);
-    t.same(differences(await contentOf(redis), wanted), []);
-    t.same(await leavesOf(spread, 'DBSIZE'), ['0']);
+    for (const key of Object.keys(wanted)) t.strictSame(await leavesOf(spread, 'MOVE', key, 'default'), ['1']);
+    t.strictSame(differences(await contentOf(redis), wanted), []);
+    t.strictSame(await leavesOf(spread, 'DBSIZE'), ['0']);
   });
 
   const server = await startReferenceRedis();
@@ -108,7 +118,7 @@ t.test('collections leave and enter a cluster whole', async (t) => {
   const url = `redis://127.0.0.1:${server.port}`;
 
   await t.test('the mirror refuses them by name', async (t) => {
-    t.match(await kvorum(['mirror', '--to', `${url}/1`]), {
+    t.matchStrict(await kvorum(['mirror', '--to', `${url}/1`]), {
       exit: 2,
       stderr: /The key .* holds a \w+.*--skip-collections/s,
     });
@@ -122,11 +132,11 @@ t.test('collections leave and enter a cluster whole', async (t) => {
       ['RPUSH', 'oversize', 'x'.repeat(8_400_000)],
     ]);
     const imported = await kvorum(['import', `${url}/0`, '--keyspace', 'spread']);
-    t.match(imported, {
+    t.matchStrict(imported, {
       exit: 2,
       stdout: containing(`${SAMPLE_KEYS} keys imported, 0 had expired`),
       stderr: /8388608 bytes \(oversize\)/,
     });
-    t.same(differences(withoutTimes(await contentOf(spread)), withoutTimes(wanted)), []);
+    t.strictSame(differences(withoutTimes(await contentOf(spread)), withoutTimes(wanted)), []);
   });
 });

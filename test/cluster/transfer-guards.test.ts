@@ -38,31 +38,34 @@ t.test('an import replaces no key in a keyspace that has its number by position'
   const file = rdb([0, 1, 2, 3].map((database) => `fe0${database} 00 0161 036e6577`).join(''));
   const { exit, stderr } = await imported('all.rdb', file);
   t.equal(exit, 2);
-  t.match(stderr.replaceAll(/\s+/g, ' '), /1 keys \(a\) of keyspace billing; database 2 [^;]* likes\. .*--overwrite/);
+  t.matchStrict(
+    stderr.replaceAll(/\s+/g, ' '),
+    /1 keys \(a\) of keyspace billing; database 2 [^;]* likes\. .*--overwrite/,
+  );
   t.strictSame(await talk('EXISTS a', 'SELECT 1', 'HGET a f'), [':0', '+OK', 'old']);
   const apart = await imported(
     'apart.rdb',
     rdb('fe01 00 0162 0131 fc0100000000000000 00 0163 0131  fe03 00 0161 036e6577'),
   );
-  t.match(apart, { exit: 0, stdout: /^2 keys imported, 1 had expired/ }, 'other keys, and a stated number');
-  t.match(await kvorum('import', 'all.rdb', '--overwrite'), { exit: 0 });
+  t.matchStrict(apart, { exit: 0, stdout: /^2 keys imported, 1 had expired/ }, 'other keys, and a stated number');
+  t.matchStrict(await kvorum('import', 'all.rdb', '--overwrite'), { exit: 0 });
   t.strictSame(await talk('GET a', 'SELECT 0'), ['new', '+OK']);
 });
 
 t.test('a file that is empty, or packed, is named as that', async (t) => {
-  t.match(await imported('DUMP.RDB.bak', ''), { exit: 9, stderr: /truncated/ });
-  t.match(await imported('dump.rdb.xz', Buffer.from('fd377a585a000004', 'hex')), {
+  t.matchStrict(await imported('DUMP.RDB.bak', ''), { exit: 9, stderr: /truncated/ });
+  t.matchStrict(await imported('dump.rdb.xz', Buffer.from('fd377a585a000004', 'hex')), {
     exit: 2,
     stderr: /compressed with xz/,
   });
   const tar = Buffer.alloc(1024).fill('dump.rdb', 0, 8).fill('ustar', 257, 262);
-  t.match(await imported('dump.tgz', gzipSync(tar)), { exit: 2, stderr: /is a tar archive/ });
+  t.matchStrict(await imported('dump.tgz', gzipSync(tar)), { exit: 2, stderr: /is a tar archive/ });
   const directory = join(cluster.folder, 'aof');
   mkdirSync(directory);
   writeFileSync(join(directory, 'a.aof.manifest'), 'file a.aof.1.incr.aof seq 1 type i\n');
   writeFileSync(join(directory, '._a.aof.manifest'), '\0\x05\x16\x07');
   writeFileSync(join(directory, 'a.aof.1.incr.aof'), '*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n');
-  t.match(await kvorum('import', 'aof'), { exit: 0, stdout: /^1 keys imported/ });
+  t.matchStrict(await kvorum('import', 'aof'), { exit: 0, stdout: /^1 keys imported/ });
 });
 
 t.test('the expiries of KeyDB and a negative zero are imported', async (t) => {
@@ -74,7 +77,7 @@ t.test('the expiries of KeyDB and a negative zero are imported', async (t) => {
     'keydb.rdb',
     rdb(`${hash} 02 0173 01 0161 ${expiry('a', '5')} 05 017a 01 016d 0000000000000080`),
   );
-  t.match(outcome, { exit: 2, stderr: /left out: 1 keys \(s\) lack the expiries/ });
+  t.matchStrict(outcome, { exit: 2, stderr: /left out: 1 keys \(s\) lack the expiries/ });
   t.strictSame(await talk('HPEXPIRETIME h FIELDS 2 a b', 'ZSCORE z m'), ['*2 :-2 :4102444800000', '-0']);
 });
 
@@ -89,7 +92,7 @@ t.test('Redis loads an export, which has the keys and libraries that it counts',
     await talk.client.ask('FUNCTION', 'LOAD', `#!lua name=${name}\n${code}`);
   const { exit, stderr, stdout } = await kvorum('export', '--format', 'rdb', '--keyspace', 'default');
   t.equal(exit, 2);
-  t.match(
+  t.matchStrict(
     stderr,
     /database 0: 1 keys\n2 function libraries\nwarning: the function library later uses[^]*left out: the function library valkey/,
   );

@@ -32,10 +32,10 @@ async function repliesIn(keyspace: string, commands = READS): Promise<readonly s
 }
 
 t.test('a keyspace is switched from the command line', async (t) => {
-  t.has(await kvorum('keyspace create carts --engine causal --conflicts siblings'), { exit: 0 });
+  t.hasStrict(await kvorum('keyspace create carts --engine causal --conflicts siblings'), { exit: 0 });
   await repliesIn('carts', ['SET old sibling', 'SET count 10', 'SET gone v']);
   await cluster.ask('n1', 'PUT', '/keyspaces/carts/kv/old', { value: 'plain' });
-  t.has(await kvorum('keyspace alter carts --conflicts merge --yes'), { exit: 0 });
+  t.hasStrict(await kvorum('keyspace alter carts --conflicts merge --yes'), { exit: 0 });
   const pairs = Array.from({ length: 3000 }, (_, at) => `${at} ${at}`).join(' ');
   await repliesIn('carts', [
     'INCRBY count 5',
@@ -47,30 +47,30 @@ t.test('a keyspace is switched from the command line', async (t) => {
     'PFADD sketch a b c',
     'PEXPIREAT set 4102444800000',
   ]);
-  t.same(await repliesIn('carts'), REPLIES);
+  t.strictSame(await repliesIn('carts'), REPLIES);
 });
 
 t.test('a backup and an increment are restored into a new, a partitioned and a raft keyspace', async (t) => {
   await repliesIn('carts', ['SADD deleted-later m']);
-  t.has(await kvorum('backup full --keyspace carts'), { exit: 0 });
+  t.hasStrict(await kvorum('backup full --keyspace carts'), { exit: 0 });
   await repliesIn('carts', ['DEL deleted-later']);
-  t.has(await kvorum('backup next --since full --keyspace carts'), { exit: 0 });
+  t.hasStrict(await kvorum('backup next --since full --keyspace carts'), { exit: 0 });
   await repliesIn('spread', ['SADD set replaced', 'INCR hash', 'INCR count']);
   for (const into of ['made', 'spread', 'default']) {
-    t.match(await kvorum(`restore full next --into ${into} --overwrite`), {
+    t.matchStrict(await kvorum(`restore full next --into ${into} --overwrite`), {
       exit: 0,
       stdout: /6 keys restored/,
       ...(into !== 'default' && { stderr: /older siblings of 1 keys/ }),
     });
-    t.same(await repliesIn(into), REPLIES, into);
-    t.same(await repliesIn(into, ['INCR count', 'PFADD sketch d', 'PFCOUNT sketch']), [':16', ':1', ':4']);
+    t.strictSame(await repliesIn(into), REPLIES, into);
+    t.strictSame(await repliesIn(into, ['INCR count', 'PFADD sketch d', 'PFCOUNT sketch']), [':16', ':1', ':4']);
   }
 });
 
 t.test('lists, streams and expiring fields are named', async (t) => {
   await repliesIn('default', ['RPUSH list a']);
   await kvorum('backup ordered --keyspace default');
-  t.match(await kvorum('restore ordered --into imported'), {
+  t.matchStrict(await kvorum('restore ordered --into imported'), {
     exit: 2,
     stderr: /holds no lists.*Nothing\s+was\s+restored/s,
   });
@@ -79,19 +79,19 @@ t.test('lists, streams and expiring fields are named', async (t) => {
   const { exit, stderr } = await kvorum('import - --keyspace imported', { input });
   t.equal(exit, 2);
   for (const named of [/of type list \(list\)/, /of type stream \(stream\)/, /with expiring fields \(hash\)/])
-    t.match(stderr, named);
-  t.same(await repliesIn('imported', ['DBSIZE', 'EXISTS hash']), [':5', ':0']);
+    t.matchStrict(stderr, named);
+  t.strictSame(await repliesIn('imported', ['DBSIZE', 'EXISTS hash']), [':5', ':0']);
 });
 
 t.test('an export is imported, and equals that of the stopped replica', async (t) => {
   const { stdout } = await kvorum('export --keyspace carts');
-  t.has(await kvorum('import - --keyspace imported', { input: Buffer.from(stdout, 'latin1') }), { exit: 0 });
-  t.same(await repliesIn('imported'), REPLIES);
+  t.hasStrict(await kvorum('import - --keyspace imported', { input: Buffer.from(stdout, 'latin1') }), { exit: 0 });
+  t.strictSame(await repliesIn('imported'), REPLIES);
   await cluster.kill('n1');
   const dir = join(cluster.dataDir, 'n1');
-  t.match((await run(['wal', 'dump', dir])).stdout, /increment "hash" hash "7" by 1/);
+  t.matchStrict((await run(['wal', 'dump', dir])).stdout, /increment "hash" hash "7" by 1/);
   t.ok((await run(['export', dir, '--keyspace', 'carts'])).stdout === stdout);
-  t.match(
+  t.matchStrict(
     await run(['export', dir, '--keyspace', 'imported']),
     { exit: 0, stderr: /: 6 keys\n/ },
     'from the log alone',

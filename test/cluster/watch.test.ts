@@ -53,13 +53,13 @@ t.test('leaders are killed while clients watch and lock', async (t) => {
   done.abort();
   await Promise.all(contending);
   t.ok(tokens.length > clients.length);
-  t.same(
+  t.strictSame(
     tokens,
     [...new Set(tokens)].toSorted((one, other) => one - other),
     'each holder has a higher token',
   );
   const wanted = Array.from({ length: count + 1 }, (_, value) => String(value));
   for (const values of await Promise.all(watching))
-    t.same(values, wanted, 'nothing is missed, and nothing comes twice');
+    t.strictSame(values, wanted, 'nothing is missed, and nothing comes twice');
   await launcher.untilServing(); // What was killed is started again.
 });

@@ -25,21 +25,21 @@ t.setTimeout(240_000);
 t.jobs = 2; // Each test waits for the sweep of unfinished moves.
 
 async function finishesImport(t: Test, cluster: TestCluster, { nearMs }: BusyFacts, exit: number): Promise<void> {
-  t.same(await send(cluster, 'default', 'GET near'), ['$1 1'], 'a held key has not expired');
-  t.has(await run(['import', '--finish', '--node', cluster.url('n1')]), { exit });
+  t.strictSame(await send(cluster, 'default', 'GET near'), ['$1 1'], 'a held key has not expired');
+  t.hasStrict(await run(['import', '--finish', '--node', cluster.url('n1')]), { exit });
   const [near, ...others] = await send(
     cluster,
     'default',
     'PEXPIRETIME near; PEXPIRETIME far; HPEXPIRETIME h FIELDS 1 f; GET streamed',
   );
   t.equal(near, Date.now() < nearMs ? `:${nearMs}` : ':-2');
-  t.same(others, [`:${FAR_MS}`, `*1 :${FAR_MS}`, '$1 4']);
-  t.same(await keysOf(cluster, 'default', 'kvorum:'), []);
+  t.strictSame(others, [`:${FAR_MS}`, `*1 :${FAR_MS}`, '$1 4']);
+  t.strictSame(await keysOf(cluster, 'default', 'kvorum:'), []);
 }
 
 async function merges(t: Test, cluster: TestCluster, { merged }: BusyFacts): Promise<void> {
   await converged(cluster);
-  for (const id of cluster.ids) t.same(await mergedAt(cluster, id), merged, `the merged keys at ${id}`);
+  for (const id of cluster.ids) t.strictSame(await mergedAt(cluster, id), merged, `the merged keys at ${id}`);
   const writes =
     'INCR count:ttl; HINCRBY hash:ttl n 1; SREM set:ttl m5; ZINCRBY zset:ttl 1 sum; PFADD sketch:ttl new; PERSIST text:ttl; DEL geo:ttl';
   const reads =
@@ -48,13 +48,13 @@ async function merges(t: Test, cluster: TestCluster, { merged }: BusyFacts): Pro
   for (const keyspace of MERGING) {
     await Promise.all(cluster.ids.map((id) => send(cluster, keyspace, writes, id)));
     await converged(cluster);
-    t.same(await send(cluster, keyspace, reads), expected, `${keyspace} merges new writes with the old ones`);
+    t.strictSame(await send(cluster, keyspace, reads), expected, `${keyspace} merges new writes with the old ones`);
   }
 }
 
 async function evicts(t: Test, cluster: TestCluster, { pages }: BusyFacts): Promise<void> {
-  t.same(await keysOf(cluster, 'pages', 'old'), pages, 'the cache has its keys');
-  t.same([...new Set(await fillCache(cluster, 'new'))], ['+OK']);
+  t.strictSame(await keysOf(cluster, 'pages', 'old'), pages, 'the cache has its keys');
+  t.strictSame([...new Set(await fillCache(cluster, 'new'))], ['+OK']);
   await eventually(
     'the eviction of old keys',
     PATIENCE_MS,
@@ -82,7 +82,7 @@ async function finishesMoves(t: Test, cluster: TestCluster): Promise<void> {
   });
   const reads = MOVED_KEYS.map((key) => `LRANGE ${key} 0 -1`).join(';');
   const lists = (await Promise.all(sides.map((side) => send(cluster, side, reads)))).flat();
-  t.same(
+  t.strictSame(
     lists.filter((list) => list !== '*0').sort(),
     MOVED_KEYS.map((key) => `*1 $${key.length} ${key}`).sort(),
     'each key is in one keyspace',
@@ -103,7 +103,7 @@ for (const release of RELEASES.slice(RELEASES.indexOf('8d7ca481'))) {
       t.teardown(() => cluster.close());
       await cluster.startAll();
       if (isRestored)
-        t.has(await run(['restore', 'full.backup', '--node', cluster.url('n1')], { cwd: folder }), { exit: 0 });
+        t.hasStrict(await run(['restore', 'full.backup', '--node', cluster.url('n1')], { cwd: folder }), { exit: 0 });
       // After a restore, exit code 2 says that a transaction may be partial.
       await finishesImport(t, cluster, facts, isRestored ? 2 : 0);
       await merges(t, cluster, facts);

@@ -32,7 +32,7 @@ t.test('while an older replica runs, nothing is evicted and no policy can be set
   for (const id of ['n1', 'n2']) await upgrade(id);
   const talk = await talkTo(t, cluster, 'n1', 'SELECT 1');
   await untilReplies(talk, { DBSIZE: `:${KEYS}` });
-  t.match(await talk('CONFIG SET maxmemory-policy allkeys-lru'), [/^-.*feature level 4/]);
+  t.matchStrict(await talk('CONFIG SET maxmemory-policy allkeys-lru'), [/^-.*feature level 4/]);
   await t.rejects(cluster.client('n1').createKeyspace('made', keyspaces.pages), { message: /feature level 4.*n3/ });
   await untilReplies(await talkTo(t, cluster, 'n3', 'SELECT 1'), { DBSIZE: `:${KEYS}` });
 });
@@ -41,5 +41,5 @@ t.test('then the cache counts and evicts its old keys, and the stored maxmemory 
   await upgrade('n3');
   const talk = await talkTo(t, cluster, 'n3', 'SELECT 1');
   await eventually('the eviction', PATIENCE_MS, async () => (await talk('DBSIZE'))[0] === ':9' || undefined);
-  t.same(await talk('SELECT 0', 'DBSIZE', 'CONFIG GET maxmemory'), ['+OK', `:${KEYS}`, '*2 maxmemory 1000']);
+  t.strictSame(await talk('SELECT 0', 'DBSIZE', 'CONFIG GET maxmemory'), ['+OK', `:${KEYS}`, '*2 maxmemory 1000']);
 });

@@ -82,8 +82,8 @@ const LIBRARY = "#!lua name=a\nserver.register_function('f', function() return s
 
 /** An upgraded replica refuses functions below their level, and answers the rest of FUNCTION like the release. */
 async function checkNoFunctions(t: Test, id: string): Promise<void> {
-  t.match(await ask(id, 'default', ['FUNCTION', 'LOAD', LIBRARY]), /^-ERR .*FUNCTION LOAD needs feature level 3/);
-  t.match(await ask(id, 'default', ['FCALL', 'f', '0']), /^-ERR FCALL needs feature level 3/);
+  t.matchStrict(await ask(id, 'default', ['FUNCTION', 'LOAD', LIBRARY]), /^-ERR .*FUNCTION LOAD needs feature level 3/);
+  t.matchStrict(await ask(id, 'default', ['FCALL', 'f', '0']), /^-ERR FCALL needs feature level 3/);
   for (const line of ['LIST', 'LIST x', 'STATS', 'FLUSH', 'FLUSH SYNC x', 'DELETE a', 'KILL']) {
     const words = ['FUNCTION', ...line.split(' ')];
     t.equal(await ask(id, 'default', words), await ask('n3', 'default', words), line);
@@ -96,8 +96,8 @@ const ADD_PLACE = ['GEOADD', 'places', '13.361389', '38.115556', 'Palermo'];
 /** An upgraded replica refuses expiring fields and geo commands below their level, also in a script. */
 async function checkNoLaterCommands(t: Test, id: string): Promise<void> {
   for (const words of [SET_FIELD, ADD_PLACE]) {
-    t.match(await ask(id, 'default', words), new RegExp(`^-ERR ${words[0]} needs feature level 3`));
-    t.match(await ask(id, 'default', ['EVAL', 'return redis.call(unpack(ARGV))', '0', ...words]), /^-ERR /);
+    t.matchStrict(await ask(id, 'default', words), new RegExp(`^-ERR ${words[0]} needs feature level 3`));
+    t.matchStrict(await ask(id, 'default', ['EVAL', 'return redis.call(unpack(ARGV))', '0', ...words]), /^-ERR /);
   }
   t.equal(await ask(id, 'default', ['DEL', 'session', 'places']), ':0\r\n');
 }
@@ -111,7 +111,7 @@ t.test('the level rises with the last replica, and an upgraded one can go back u
     ['n1', CURRENT_CLI],
   ] as const) {
     await moreRounds();
-    t.match(await cluster.status('n2'), { feature_level: { current: 2 } });
+    t.matchStrict(await cluster.status('n2'), { feature_level: { current: 2 } });
     await restart(cluster, id, cli);
     if (id !== 'n2') continue;
     await checkNoFunctions(t, id);

@@ -32,27 +32,27 @@ await upgrade('n1');
 const early = await talkTo(t, cluster, 'n1', 'SELECT 5');
 
 t.test('among old replicas a database is empty, refuses writes, and is not database 0', async (t) => {
-  t.match(await early('GET k', 'FLUSHDB', 'SET k 5'), [
+  t.matchStrict(await early('GET k', 'FLUSHDB', 'SET k 5'), [
     exactly('$-1'),
     exactly('+OK'),
     /^-ERR Writing to database 5 needs feature level 3.*n2, n3/,
   ]);
-  t.same(await (await talkTo(t, cluster, 'n2'))('GET k'), ['0']);
+  t.strictSame(await (await talkTo(t, cluster, 'n2'))('GET k'), ['0']);
   await t.rejects(cluster.client('n1').createKeyspace('x', { database: 7 }), {
     code: exactly('unsupported_operation'),
   });
   await t.rejects(cluster.client('n2').database(7), { code: exactly('unsupported_operation') });
-  t.has(await cluster.client('n2').database(2), { keyspace: 'placed' });
+  t.hasStrict(await cluster.client('n2').database(2), { keyspace: 'placed' });
 });
 
 t.test('an old replica reuses the number of a keyspace that a new one has dropped', async (t) => {
   await cluster.client('n1').dropKeyspace('dropped');
   await cluster.client('n2').createKeyspace('again');
-  t.has(await cluster.client('n1').database(64), { keyspace: 'again' });
+  t.hasStrict(await cluster.client('n1').database(64), { keyspace: 'again' });
 });
 
 t.test('CONFIG SET holds at its replica, and everywhere after the upgrade', async (t) => {
-  t.match(await early('CONFIG SET slowlog-max-len 5', 'CONFIG GET slowlog-max-len', 'CONFIG REWRITE'), [
+  t.matchStrict(await early('CONFIG SET slowlog-max-len 5', 'CONFIG GET slowlog-max-len', 'CONFIG REWRITE'), [
     exactly('+OK'),
     / 5$/,
     /^-ERR/,
@@ -65,9 +65,10 @@ t.test('CONFIG SET holds at its replica, and everywhere after the upgrade', asyn
 });
 
 t.test('the same connection writes after the upgrade, and the numbers of the release stay', async (t) => {
-  t.same(await early('SET k 5'), ['+OK']);
+  t.strictSame(await early('SET k 5'), ['+OK']);
   await restart(cluster, 'n2', CURRENT_CLI); // With the first order.
   const talk = await talkTo(t, cluster, 'n2');
-  for (const database of ['0', '2', '5', '65']) t.same(await talk(`SELECT ${database}`, 'GET k'), ['+OK', database]);
-  t.has(await cluster.client('n2').database(1), { keyspace: 'likes' });
+  for (const database of ['0', '2', '5', '65'])
+    t.strictSame(await talk(`SELECT ${database}`, 'GET k'), ['+OK', database]);
+  t.hasStrict(await cluster.client('n2').database(1), { keyspace: 'likes' });
 });

@@ -70,9 +70,9 @@ async function following(t: Test) {
   });
   await arrived(move.client, 'near');
   const checkEnd = async (): Promise<void> => {
-    t.match(await move.cli('import', url, '--verify'), { exit: 0, stdout: /equal, 0 differ/ });
+    t.matchStrict(await move.cli('import', url, '--verify'), { exit: 0, stdout: /equal, 0 differ/ });
     t.equal(await move.client.command(['PEXPIRETIME', 'near']), atMs);
-    t.same(await move.client.command(['HPEXPIRETIME', 'h', 'FIELDS', 1, 'f']), [atMs]);
+    t.strictSame(await move.client.command(['HPEXPIRETIME', 'h', 'FIELDS', 1, 'f']), [atMs]);
     t.equal(await move.client.count({ prefix: 'kvorum:' }), 0);
   };
   return { ...move, checkEnd, ended, finish, redis };
@@ -92,22 +92,22 @@ t.test(
     const { checkEnd, cli, ended, follow, redis } = await following(t);
     await say(redis, 'MULTI; INCR near; SET m 1 EX 800; MOVE m 1; SELECT 1; INCR m; SET p 1 PX 500; PERSIST p; EXEC');
     await t.rejects(ended, { message: /^killed$/ });
-    t.match(await failure(follow()), /^2[^]*of 0.5 has not finished/);
-    t.match(await cli('doctor'), { exit: 9, stdout: /import_unfinished/ });
-    t.match(await cli('export', '--format', 'rdb'), { exit: 2, stderr: /left out: the true expiries/ });
+    t.matchStrict(await failure(follow()), /^2[^]*of 0.5 has not finished/);
+    t.matchStrict(await cli('doctor'), { exit: 9, stdout: /import_unfinished/ });
+    t.matchStrict(await cli('export', '--format', 'rdb'), { exit: 2, stderr: /left out: the true expiries/ });
     const directory = testDirectory(t);
     const [lines, file, backup] = [await cli('export'), join(directory, 'lines'), join(directory, 'backup')];
-    t.match(lines, { exit: 0, stderr: /--finish` after importing/ });
+    t.matchStrict(lines, { exit: 0, stderr: /--finish` after importing/ });
     writeFileSync(file, lines.stdout);
-    t.match(await cli('backup', backup), { exit: 0, stderr: /--finish` after restoring/ });
-    t.match(await cli('import', '--finish'), { exit: 0 });
+    t.matchStrict(await cli('backup', backup), { exit: 0, stderr: /--finish` after restoring/ });
+    t.matchStrict(await cli('import', '--finish'), { exit: 0 });
     await checkEnd();
     for (const words of [
       ['import', file],
       ['restore', backup],
     ]) {
-      t.match(await cli(...words, '--overwrite'), { exit: 0, stderr: /--finish/ });
-      t.match(await cli('import', '--finish'), { exit: 2, stderr: /no checkpoint[^]*Expiries are restored/ });
+      t.matchStrict(await cli(...words, '--overwrite'), { exit: 0, stderr: /--finish/ });
+      t.matchStrict(await cli('import', '--finish'), { exit: 2, stderr: /no checkpoint[^]*Expiries are restored/ });
       await checkEnd();
     }
   },
@@ -153,6 +153,6 @@ t.test('beside 0.5, a backup of a half-loaded hash with expiring fields has thei
   await eventually('the chunk is staged', PATIENCE_MS, isStaged);
   await t.rejects(cluster.client('n1').openBackup('default', { collections: true }), /expiring hash fields/);
   const file = join(cluster.folder, 'all.backup');
-  t.match(await run(['backup', file, '--node', cluster.url('n1')]), { exit: 0 });
+  t.matchStrict(await run(['backup', file, '--node', cluster.url('n1')]), { exit: 0 });
   t.equal(readFileSync(file, 'latin1').slice(0, 16), 'KVORUM-BACKUP 4\n');
 });

@@ -63,7 +63,7 @@ t.test('totals are exact, and the data of the release keeps its deadline', async
     await writeDuring(cluster.ids, () => cluster.ready());
   }
   const last = await talkTo(t, cluster, 'n3');
-  t.same(await last('INCR old', 'HSET cart tea 1'), [':6', ':1']);
+  t.strictSame(await last('INCR old', 'HSET cart tea 1'), [':6', ':1']);
   const windows = Array.from({ length: Math.ceil(rounds / WINDOW) }, (_, at): [string, string] => [
     `HGET window:${at} f`,
     String(Math.min(WINDOW, rounds - at * WINDOW)),
@@ -87,14 +87,14 @@ t.test('totals are exact, and the data of the release keeps its deadline', async
 t.test('the release refuses the directories, whose digests are equal', async (t) => {
   for (const id of cluster.ids) await cluster.drain(id);
   await t.rejects(cluster.start('n3', { cli: RELEASED_CLI }));
-  t.match(cluster.process('n3').stderr, /feature level 5/);
+  t.matchStrict(cluster.process('n3').stderr, /feature level 5/);
   const { topology } = loadTopology({ file: cluster.file('n1') });
   await using opened = await createCluster({ topology: { ...topology, local: topology.replicas.map(({ id }) => id) } });
   const members = opened.nodes.flatMap(({ replica }) => [...replica.members.values()].filter(isLeaderless));
   await eventually('equal digests', PATIENCE_MS, async () => {
     return new Set(members.map(({ kv }) => `${kv.digest()} ${kv.root().hash}`)).size === 1 || undefined;
   });
-  t.same(
+  t.strictSame(
     members.map(({ kv }) => kv.merged.hasGenerations),
     [true, true, true],
   );

@@ -41,7 +41,7 @@ t.test('while an older replica runs, the keyspaces keep their former rule', asyn
   for (const database of [0, 1, 5]) {
     await setAt('n1', database, 'mixed');
     const [refusal] = await (await talkTo(t, cluster, 'n1', `SELECT ${database}`))('INCR mixed');
-    t.match(refusal, /^-.*feature level 4/);
+    t.matchStrict(refusal, /^-.*feature level 4/);
     await untilReplies(await talkTo(t, cluster, 'n3', `SELECT ${database}`), { 'GET mixed': '10' });
   }
   await t.rejects(cluster.client('n1').createKeyspace('made', keyspaces.default), { message: /feature level 4.*n3/ });
@@ -56,7 +56,7 @@ t.test('then they merge, with their data', async (t) => {
     for (const database of [0, 1, 5]) {
       await setAt(id, database, 'new');
       const talk = await talkTo(t, cluster, id, `SELECT ${database}`);
-      t.same(await talk('INCR mixed', 'INCR old'), [`:${11 + at}`, `:${(database === 5 ? 1 : 11) + at}`]);
+      t.strictSame(await talk('INCR mixed', 'INCR old'), [`:${11 + at}`, `:${(database === 5 ? 1 : 11) + at}`]);
     }
   }
 });
@@ -64,7 +64,7 @@ t.test('then they merge, with their data', async (t) => {
 t.test('the older release refuses the directory, and leaves it intact', async (t) => {
   await cluster.drain('n3');
   await t.rejects(cluster.start('n3', { cli: RELEASED_CLI }));
-  t.match(cluster.process('n3').stderr, new RegExp(`feature level ${SUPPORTED_LEVEL}`));
+  t.matchStrict(cluster.process('n3').stderr, new RegExp(`feature level ${SUPPORTED_LEVEL}`));
   await cluster.start('n3', { cli: CURRENT_CLI, settings: { keyspaces } });
   await untilReplies(await talkTo(t, cluster, 'n3'), { 'GET old': '13' });
 });

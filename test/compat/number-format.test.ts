@@ -24,7 +24,7 @@ t.test('a script names the same fields before, during and after a rolling upgrad
       (await converse(cluster, id, [['EVAL', WRITE, '0']])).find((reply) => reply.startsWith('*')),
     );
   const fields = await write('n1');
-  t.match(fields, /^\*8\r\n.*0\.10000000000000001/s);
+  t.matchStrict(fields, /^\*8\r\n.*0\.10000000000000001/s);
 
   // The leader goes last, so that the release runs scripts that upgraded replicas forward.
   const leader = await cluster.agreedLeader();
@@ -41,5 +41,5 @@ t.test('a script names the same fields before, during and after a rolling upgrad
   for (const id of cluster.ids) t.equal(await write(id), fields, `at ${id}, at the new level`);
 
   await talkTo(t, cluster, 'n2', 'CONFIG SET lua-number-format shortest');
-  t.match(await write('n1'), /\r\n0\.1\r\n/, 'the default format names other fields');
+  t.matchStrict(await write('n1'), /\r\n0\.1\r\n/, 'the default format names other fields');
 });

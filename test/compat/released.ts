@@ -48,14 +48,14 @@ TESTS.set('error codes mean what they meant', async (t, from) => {
   for (const [code, before] of Object.entries(ERRORS)) {
     const now = kvorum.ERRORS[code as kvorum.ErrorCode];
     const { exit, http, resp, retry } = before;
-    t.has(now, { exit, http, resp, retry }, code);
+    t.hasStrict(now, { exit, http, resp, retry }, code);
   }
 });
 
 TESTS.set('metrics keep their names, types and labels', async (t, from) => {
   const before = (await load(from, 'observe/catalogue.js'))['METRICS'] as typeof METRICS;
   for (const [name, { labels, type }] of Object.entries(before)) {
-    t.has(METRICS[name as keyof typeof METRICS], { type, labels }, name);
+    t.hasStrict(METRICS[name as keyof typeof METRICS], { type, labels }, name);
   }
 });
 
@@ -70,7 +70,7 @@ TESTS.set('options keep their names, units and defaults', async (t, from) => {
   for (const option of before) {
     const now = OPTIONS.find(({ path, scope }) => path === option.path && scope === option.scope);
     const { kind, unit } = option as { kind?: string; unit?: string };
-    t.has(
+    t.hasStrict(
       now,
       { ...(kind && { kind }), ...(unit && { unit }), default: RAISED[option.path] ?? option.default },
       option.path,
@@ -89,7 +89,7 @@ TESTS.set('topology files are read as before', async (t, from) => {
     const text = readFileSync(file, 'utf8');
     const raised = (['keyBytes', 'valueBytes'] as const).filter((name) => !text.includes(name));
     const limits = { ...topology.limits, ...Object.fromEntries(raised.map((name) => [name, LIMITS[name]])) };
-    t.has(kvorum.loadTopology({ file }).topology, { ...topology, limits }, file.slice(configs.length));
+    t.hasStrict(kvorum.loadTopology({ file }).topology, { ...topology, limits }, file.slice(configs.length));
   }
 });
 
@@ -106,7 +106,7 @@ TESTS.set('commands keep their flags', async (t, from) => {
   t.ok(before.size > 20, `${before.size} commands`);
   for (const [command, flags] of before) {
     const missing = flags.filter((flag) => now.get(command)?.includes(flag) !== true);
-    t.same(missing, [], `kvorum ${command}`);
+    t.strictSame(missing, [], `kvorum ${command}`);
   }
 });
 
@@ -185,7 +185,7 @@ TESTS.set('data directories of the released version open whole, after kill -9', 
   await holdsAll(t, cluster, load);
   const now = await pathsOf(cluster.url('n1'));
   for (const [path, methods] of Object.entries(paths)) {
-    t.same(
+    t.strictSame(
       Object.keys(methods).filter((method) => !(method in (now[path] ?? {}))),
       [],
       `routes of ${path}`,
@@ -247,7 +247,7 @@ function putLongKey(url: string, keyspace: string): Promise<Response> {
 /** Older replicas could not decode the entry. */
 async function refusesLongKeys(t: Test, url: string): Promise<void> {
   for (const keyspace of KEYSPACES) {
-    t.match(
+    t.matchStrict(
       await (await putLongKey(url, keyspace)).text(),
       /key_too_large.*until every replica|until every replica.*key_too_large/s,
       keyspace,
@@ -263,7 +263,7 @@ async function goesBack(t: Test, from: Released, cluster: TestCluster, load: Loa
     if (cli === CURRENT_CLI) await load.until(load.least + WRITES);
   }
   if (!hasLmdb(from)) return;
-  t.same(
+  t.strictSame(
     checkpointFiles(cluster, 'n1').filter((file) => !file.includes('/gen-')),
     [],
     'an upgraded replica keeps LMDB files while it may go back',
@@ -283,7 +283,11 @@ TESTS.set('a cluster is upgraded replica by replica while it takes writes', asyn
     if (id === cluster.ids[0] && lacksLongKeys(from)) await refusesLongKeys(t, cluster.url(id));
     if (id === cluster.ids.at(-1) || from.release !== RELEASES[0]) continue;
     const early = await createUser(cluster.url(id));
-    t.has(early, { status: 503, code: 'not_enough_replicas' }, 'replicas of the first release would ask for no user');
+    t.hasStrict(
+      early,
+      { status: 503, code: 'not_enough_replicas' },
+      'replicas of the first release would ask for no user',
+    );
     t.equal((await fetch(`${cluster.url(id)}/kv/n1-0`)).status, 200, 'and nothing has changed');
   }
   await isMigrated(t, cluster);
@@ -297,7 +301,7 @@ TESTS.set('a cluster is upgraded replica by replica while it takes writes', asyn
     load.acknowledged.get(keyspace)?.set(LONG_KEY, 'long');
   }
   await holdsAll(t, cluster, load);
-  t.match(await createUser(cluster.url('n1')), { status: 201 });
+  t.matchStrict(await createUser(cluster.url('n1')), { status: 201 });
   for (const id of cluster.ids) {
     await eventually(`${id} asks for a user`, PATIENCE_MS, async () =>
       (await fetch(`${cluster.url(id)}/kv/n1-0`)).status === 401 ? true : undefined,

@@ -151,7 +151,7 @@ const before = await listing(cluster.url('n1'));
 await cluster.stopAll('kill');
 
 t.test('both state machines have the same digest after every entry', async (t) => {
-  t.same(
+  t.strictSame(
     statuses.filter((status) => status >= 300),
     [],
     'the release has taken every operation',
@@ -169,15 +169,19 @@ t.test('both state machines have the same digest after every entry', async (t) =
     t.fail(`seed ${FIRST_SEED}: the states differ after ${commands.map(commandText).join('; ')}`);
     return;
   }
-  t.same([...unused], [], 'the log holds every call of the release');
+  t.strictSame([...unused], [], 'the log holds every call of the release');
 });
 
 t.test('this version opens the directory, and runs new scripts at the new feature level', async (t) => {
   await cluster.startAll();
-  t.same(await listing(cluster.url('n1')), before);
+  t.strictSame(await listing(cluster.url('n1')), before);
   const client = await RawClient.open(cluster.replica('n1').redisPort);
   t.teardown(() => client.close());
-  t.match(await client.ask('GET', 'caught-0'), containing('-2147483648'), 'the wrong result of the release is kept');
+  t.matchStrict(
+    await client.ask('GET', 'caught-0'),
+    containing('-2147483648'),
+    'the wrong result of the release is kept',
+  );
   t.equal(await client.ask('EVAL', "return string.format('%d', 1735689600000)", '0'), '$13\r\n1735689600000\r\n');
 });
 

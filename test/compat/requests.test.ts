@@ -48,7 +48,7 @@ t.test('what was read can be sent back', async (t) => {
   t.equal((await app.ask('POST', '/kv/mput', { body: found })).status, 200, 'mget to mput');
   for (const url of ['/admin/quorum?keyspace=feed', '/admin/read-policy']) {
     const { json } = await app.ask('GET', url);
-    t.match(await app.ask('POST', url, { body: json }), { status: 200 }, url);
+    t.matchStrict(await app.ask('POST', url, { body: json }), { status: 200 }, url);
   }
 });
 
@@ -106,7 +106,7 @@ t.test('names that ask for something that would not happen are refused, and noth
   for (const [method, url, body] of requests) {
     const { json } = await app.ask(method, url, { body });
     const detail = /^There is no (member|parameter)|part of the path|given twice/;
-    t.match(json, { status: 400, detail }, `${method} ${url} ${JSON.stringify(body)}`);
+    t.matchStrict(json, { status: 400, detail }, `${method} ${url} ${JSON.stringify(body)}`);
   }
   t.equal((await app.ask('GET', '/kv/z')).status, 404);
 });

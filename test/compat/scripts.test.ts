@@ -109,7 +109,7 @@ const loads = KEYSPACES.map((keyspace) => new ScriptLoad(keyspace));
 t.teardown(() => Promise.all(loads.map((load) => load.stop())));
 
 t.test('the level stays 0 while one replica is old or down, and an upgraded replica can go back', async (t) => {
-  t.same(await nextTimes(), [WRONG_TIME]);
+  t.strictSame(await nextTimes(), [WRONG_TIME]);
   for (const [id, cli] of [
     ['n1', CURRENT_CLI],
     ['n1', RELEASED_CLI],
@@ -117,20 +117,23 @@ t.test('the level stays 0 while one replica is old or down, and an upgraded repl
     ['n2', CURRENT_CLI],
   ] as const) {
     await restart(cluster, id, cli);
-    t.same(await nextTimes(), [WRONG_TIME], `after a restart of ${id}`);
+    t.strictSame(await nextTimes(), [WRONG_TIME], `after a restart of ${id}`);
   }
   await cluster.drain('n3');
-  t.same(await nextTimes(), [WRONG_TIME], 'without n3');
+  t.strictSame(await nextTimes(), [WRONG_TIME], 'without n3');
   const keyspaces = KEYSPACES.map((keyspace) => ({ keyspace, feature_level: 0 }));
   for (const id of ['n1', 'n2'])
-    t.has(await cluster.status(id), { feature_level: { current: 0, waits_for: ['n3'] }, keyspaces });
-  t.match(await ask('n1', 'default', 'LPUSH', 'list', 'x'), /^-ERR LPUSH needs feature level 2.* \(waiting for n3\)/);
+    t.hasStrict(await cluster.status(id), { feature_level: { current: 0, waits_for: ['n3'] }, keyspaces });
+  t.matchStrict(
+    await ask('n1', 'default', 'LPUSH', 'list', 'x'),
+    /^-ERR LPUSH needs feature level 2.* \(waiting for n3\)/,
+  );
 });
 
 t.test('the level rises with the last replica', async (t) => {
   await restart(cluster, 'n3', CURRENT_CLI);
   await allRaised(FIRST);
-  t.same(await nextTimes(), [RIGHT_TIME]);
+  t.strictSame(await nextTimes(), [RIGHT_TIME]);
   t.equal(await ask('n3', 'default', 'LPUSH', 'list', 'x'), ':1\r\n');
 });
 
@@ -141,12 +144,12 @@ t.test('no acknowledged script is lost, and none has run twice', async (t) => {
     const leader = (await cluster.status('n1')).keyspaces.find((each) => each.keyspace === keyspace)?.leader ?? '';
     const reply = await ask(leader, keyspace, 'MGET', 'count', ...Array.from({ length: sent }, (_, id) => `run:${id}`));
     const [count, ...runs] = [...reply.matchAll(/\$(?:-1|\d+\r\n(\d+))/g)].map(([, value]) => Number(value ?? 0));
-    t.same(
+    t.strictSame(
       acknowledged.filter(({ id }) => runs[id] !== 1),
       [],
       `${keyspace}: each acknowledged script has run once`,
     );
-    t.same([Math.max(...runs), count], [1, runs.filter((run) => run === 1).length], 'each script has run whole');
+    t.strictSame([Math.max(...runs), count], [1, runs.filter((run) => run === 1).length], 'each script has run whole');
     t.equal(new Set(acknowledged.map((run) => run.count)).size, acknowledged.length, 'no two saw the same count');
   }
 });
@@ -165,7 +168,7 @@ t.test('a replica of the release is not added, but one of this version is', asyn
     PATIENCE_MS,
     async () => reason.test(JSON.stringify(await cluster.status('n4'))) || undefined,
   );
-  t.match(await (await add()).json(), { code: exactly('unsupported_operation'), detail: reason });
+  t.matchStrict(await (await add()).json(), { code: exactly('unsupported_operation'), detail: reason });
   await cluster.drain('n4');
   await cluster.start('n4');
   await eventually('n4 is added', PATIENCE_MS, async () => (await add()).ok || undefined);

@@ -94,9 +94,9 @@ async function compareAt(t: Test, id: string): Promise<void> {
     const [passes = 0, groups] = await metricsOf(id, 'comparison_passes_total', 'raft_is_leader');
     return passes >= before + 2 ? groups : undefined;
   });
-  t.same([await cluster.agreedLeader(), ledGroups], [id, 1], 'the passes are not those of the system group');
+  t.strictSame([await cluster.agreedLeader(), ledGroups], [id, 1], 'the passes are not those of the system group');
   for (const each of cluster.ids) {
-    t.same(await metricsOf(each, 'repair_groups', 'integrity_mismatch_total'), [0, 0], `${each} raises no alarm`);
+    t.strictSame(await metricsOf(each, 'repair_groups', 'integrity_mismatch_total'), [0, 0], `${each} raises no alarm`);
   }
 }
 

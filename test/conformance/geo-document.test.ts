@@ -49,47 +49,60 @@ t.test('the geo document', async (t) => {
       ask('GET', id, '/health/').then(({ body }) => body['ready'] === true || undefined),
     );
   }
-  t.has(await ask('GET', 'us1', '/health/'), { status: 200, body: { status: 'ok', id: 'us1', region: 'us-east' } });
+  t.hasStrict(await ask('GET', 'us1', '/health/'), {
+    status: 200,
+    body: { status: 'ok', id: 'us1', region: 'us-east' },
+  });
 
   const ada = { key: 'user:1', value: 'Ada' };
-  t.has(await ask('POST', 'us1', '/kv/', ada), { status: 201, body: { result: 'created', key: 'user:1' } });
-  t.has(await ask('POST', 'us1', '/kv/', ada), { status: 409, body: { code: 'key_exists' } });
-  t.has(await ask('POST', 'us1', '/kv/', { key: 'user:2' }), { status: 400, body: { code: 'missing_value' } });
-  t.has(await ask('GET', 'ap2', '/kv/user:1?consistency=quorum'), { status: 200, body: ada });
+  t.hasStrict(await ask('POST', 'us1', '/kv/', ada), { status: 201, body: { result: 'created', key: 'user:1' } });
+  t.hasStrict(await ask('POST', 'us1', '/kv/', ada), { status: 409, body: { code: 'key_exists' } });
+  t.hasStrict(await ask('POST', 'us1', '/kv/', { key: 'user:2' }), { status: 400, body: { code: 'missing_value' } });
+  t.hasStrict(await ask('GET', 'ap2', '/kv/user:1?consistency=quorum'), { status: 200, body: ada });
   const put = await ask('PUT', 'eu2', '/kv/user:1?consistency=each_quorum', { value: 'Eve' });
   const everywhere = { 'us-east': 1, 'eu-west': 1, 'ap-south': 1 };
-  t.has(put, { status: 200, body: { result: 'replaced', required: 3, acks: 3, acks_by_region: everywhere } });
-  for (const id of REPLICAS) t.has(await ask('GET', id, '/kv/user:1'), { status: 200, body: { value: 'Eve' } }, id);
-  t.has(await ask('GET', 'us1', '/kv/user:1?consistency=strong'), {
+  t.hasStrict(put, { status: 200, body: { result: 'replaced', required: 3, acks: 3, acks_by_region: everywhere } });
+  for (const id of REPLICAS)
+    t.hasStrict(await ask('GET', id, '/kv/user:1'), { status: 200, body: { value: 'Eve' } }, id);
+  t.hasStrict(await ask('GET', 'us1', '/kv/user:1?consistency=strong'), {
     status: 400,
     body: { code: 'unsupported_consistency', ordered_keyspaces: ['orders'] },
   });
-  t.has(await ask('DELETE', 'ap1', '/kv/user:1?consistency=quorum'), { status: 200, body: { result: 'deleted' } });
-  t.has(await ask('GET', 'us1', '/kv/user:1?consistency=quorum'), { status: 404, body: { code: 'key_not_found' } });
-  t.match(await ask('DELETE', 'us1', '/kv/user:1?consistency=quorum'), { status: 404 });
+  t.hasStrict(await ask('DELETE', 'ap1', '/kv/user:1?consistency=quorum'), {
+    status: 200,
+    body: { result: 'deleted' },
+  });
+  t.hasStrict(await ask('GET', 'us1', '/kv/user:1?consistency=quorum'), {
+    status: 404,
+    body: { code: 'key_not_found' },
+  });
+  t.matchStrict(await ask('DELETE', 'us1', '/kv/user:1?consistency=quorum'), { status: 404 });
 
   const entries = ['a', 'b', 'c'].map((key) => ({ key, value: key }));
   const batch = await ask('POST', 'us2', '/replicate/', { entries });
-  t.has(batch, { status: 200, body: { result: 'ok', entries: 3, acks_by_region: everywhere } });
-  t.match(await ask('POST', 'us2', '/replicate/', { entries: [] }), { status: 400 });
+  t.hasStrict(batch, { status: 200, body: { result: 'ok', entries: 3, acks_by_region: everywhere } });
+  t.matchStrict(await ask('POST', 'us2', '/replicate/', { entries: [] }), { status: 400 });
   const sync = await ask('POST', 'ap1', '/replicate/sync');
-  t.has(sync, { status: 200, body: { id: 'ap1', from: ['us1', 'us2', 'eu1', 'eu2'], equal: true, differing: EMPTY } });
+  t.hasStrict(sync, {
+    status: 200,
+    body: { id: 'ap1', from: ['us1', 'us2', 'eu1', 'eu2'], equal: true, differing: EMPTY },
+  });
   const near = await ask('POST', 'ap1', '/replicate/sync', { region: 'eu-west' });
-  t.has(near, { status: 200, body: { from: ['eu1', 'eu2'], equal: true } });
-  t.match(await ask('POST', 'ap1', '/replicate/sync', { region: 'moon' }), { status: 400 });
+  t.hasStrict(near, { status: 200, body: { from: ['eu1', 'eu2'], equal: true } });
+  t.matchStrict(await ask('POST', 'ap1', '/replicate/sync', { region: 'moon' }), { status: 400 });
 
   const metrics = await ask('GET', 'eu1', '/admin/metrics');
   t.equal(metrics.status, 200);
   t.ok(JSON.stringify(metrics.body).includes('kvorum_uptime_seconds'));
   const rebalance = await ask('POST', 'eu1', '/admin/rebalance');
-  t.has(rebalance, { status: 200, body: { moves: 0, keyspaces: [{ keyspace: 'default', violations: EMPTY }] } });
-  t.match(await ask('GET', 'us1', '/admin/rebalance'), { status: 200, body: { done: true } });
-  t.match(await ask('POST', 'eu1', '/admin/rebalance', { drain: ['us9'] }), { status: 404 });
+  t.hasStrict(rebalance, { status: 200, body: { moves: 0, keyspaces: [{ keyspace: 'default', violations: EMPTY }] } });
+  t.matchStrict(await ask('GET', 'us1', '/admin/rebalance'), { status: 200, body: { done: true } });
+  t.matchStrict(await ask('POST', 'eu1', '/admin/rebalance', { drain: ['us9'] }), { status: 404 });
 
   const levels = ['one', 'local_one', 'local_quorum', 'quorum', 'each_quorum', 'all'];
   for (const id of ['us1', 'ap2'] as const) {
     const regions = await ask('GET', id, '/admin/regions');
-    t.has(regions, {
+    t.hasStrict(regions, {
       status: 200,
       body: { regions: ['us-east', 'eu-west', 'ap-south'].map((region) => ({ region })) },
     });

@@ -61,17 +61,17 @@ t.test('the document of the store with Lamport clocks', async (t) => {
   await Promise.all([...processes.values()].map((process) => process.ready()));
 
   // Basic functionality: PUT to A, GET from B, STATUS from C.
-  t.match(await client('A', 'put x 1'), { exit: 0, stdout: /^created \(version \d+@A~/ });
+  t.matchStrict(await client('A', 'put x 1'), { exit: 0, stdout: /^created \(version \d+@A~/ });
   await eventually('x is at B', async () => (await client('B', 'get x')).stdout === '1\n');
   await eventually('and at C', async () => (await statusOf('C')).keyspaces[0]?.keys === 1);
   const { id, keyspaces } = await statusOf('C');
   t.equal(id, 'C');
-  t.has(keyspaces[0], { state: 'ready', keys: 1, peers: [{ id: 'A', alive: true }, { id: 'B' }] });
+  t.hasStrict(keyspaces[0], { state: 'ready', keys: 1, peers: [{ id: 'A', alive: true }, { id: 'B' }] });
   t.ok((keyspaces[0]?.clock ?? 0) >= 1, 'the clock of C is above that of the write at A');
   const table = await client('C', 'status');
-  t.match(table.stdout, /^replica C /);
-  t.match(table.stdout, /keyspace +engine +state +clock +keys/);
-  t.match(table.stdout, /default +A +yes/, 'its peers');
+  t.matchStrict(table.stdout, /^replica C /);
+  t.matchStrict(table.stdout, /keyspace +engine +state +clock +keys/);
+  t.matchStrict(table.stdout, /default +A +yes/, 'its peers');
 
   // Scenario B: concurrent writes to one key.
   const writes = await Promise.all([client('A', 'put z 1 -o json'), client('B', 'put z 2 -o json')]);
@@ -87,17 +87,17 @@ t.test('the document of the store with Lamport clocks', async (t) => {
 
   // Scenario: C is stopped, A and B go on, C comes back and catches up without a further write.
   await processes.get('C')?.kill();
-  t.match(await client('A', 'put k 10'), { exit: 0 });
-  t.match(await client('B', 'put m 20'), { exit: 0 });
-  t.match(await client('C', 'get k'), { exit: 4 }, 'no replica answers');
+  t.matchStrict(await client('A', 'put k 10'), { exit: 0 });
+  t.matchStrict(await client('B', 'put m 20'), { exit: 0 });
+  t.matchStrict(await client('C', 'get k'), { exit: 4 }, 'no replica answers');
   processes.set('C', await start('C').ready());
   await eventually('C has k and m', async () => {
     const values = await Promise.all([shown('C', 'k'), shown('C', 'm')]);
     return values[0]?.value === '10' && values[1]?.value === '20';
   });
-  t.has(await client('C', 'get x'), { stdout: '1\n' }, 'and what it had before');
+  t.hasStrict(await client('C', 'get x'), { stdout: '1\n' }, 'and what it had before');
 
-  t.match(await client('C', 'del x'), { exit: 0, stdout: /^deleted/ });
+  t.matchStrict(await client('C', 'del x'), { exit: 0, stdout: /^deleted/ });
   await eventually('deletes travel, too', async () => (await client('A', 'get x')).exit === 7);
-  t.match(await client('A', 'cas x 1 2'), { exit: 2, stderr: /unsupported_by_engine/ });
+  t.matchStrict(await client('A', 'cas x 1 2'), { exit: 2, stderr: /unsupported_by_engine/ });
 });

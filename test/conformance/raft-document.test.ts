@@ -72,34 +72,42 @@ t.test('the document of the Raft key-value store', async (t) => {
   // Test Operations.
   const first = '{"client_id":"cli1","seq":1,"value":"myvalue"}';
   const created = await put('http://localhost:8080/kv/mykey', first);
-  t.has(created, { status: 201, body: { result: 'created', key: 'mykey' } });
-  t.has(await ask('http://localhost:8080/kv/mykey'), { status: 200, body: { key: 'mykey', value: 'myvalue' } });
-  t.has(await ask('http://localhost:8080/status'), { status: 200, body: { id: 'node1', cluster: 'raft' } });
+  t.hasStrict(created, { status: 201, body: { result: 'created', key: 'mykey' } });
+  t.hasStrict(await ask('http://localhost:8080/kv/mykey'), { status: 200, body: { key: 'mykey', value: 'myvalue' } });
+  t.hasStrict(await ask('http://localhost:8080/status'), { status: 200, body: { id: 'node1', cluster: 'raft' } });
   const batch = '{"client_id":"cli1","seq":2,"entries":[{"key":"a","value":"1"},{"key":"b","value":"2"}]}';
   const batched = await post('http://localhost:8080/kv/mput', batch);
   t.equal(batched.status, 200);
-  t.has(await ask('http://localhost:8080/kv/b'), { body: { value: '2' } });
+  t.hasStrict(await ask('http://localhost:8080/kv/b'), { body: { value: '2' } });
   t.equal((await ask('http://localhost:8080/healthz')).status, 200);
 
   // Client Deduplication.
-  t.same((await post('http://localhost:8081/kv/mput', batch)).body, batched.body, 'the kept result, on any replica');
-  t.has(await put('http://localhost:8080/kv/mykey', first), { status: 409, body: { code: 'stale_seq' } });
-  t.match(await ask('http://localhost:8080/kv/mykey'), { body: { version: 1 } }, 'nothing was applied twice');
+  t.strictSame(
+    (await post('http://localhost:8081/kv/mput', batch)).body,
+    batched.body,
+    'the kept result, on any replica',
+  );
+  t.hasStrict(await put('http://localhost:8080/kv/mykey', first), { status: 409, body: { code: 'stale_seq' } });
+  t.matchStrict(await ask('http://localhost:8080/kv/mykey'), { body: { version: 1 } }, 'nothing was applied twice');
 
   // Read Policies.
   for (const policy of ['stale', 'readindex']) {
-    t.has(await post('http://localhost:8080/admin/read-policy', `{"policy":"${policy}"}`), {
+    t.hasStrict(await post('http://localhost:8080/admin/read-policy', `{"policy":"${policy}"}`), {
       status: 200,
       body: { policy },
     });
-    t.has(await ask('http://localhost:8080/kv/mykey'), { body: { value: 'myvalue' } }, policy);
+    t.hasStrict(await ask('http://localhost:8080/kv/mykey'), { body: { value: 'myvalue' } }, policy);
   }
   t.equal((await post('http://localhost:8080/admin/read-policy', '{"policy":"psychic"}')).status, 400);
 
   // Automatic redirect: every replica takes writes; asked not to forward, a follower says where the leader is.
   for (const port of [8080, 8081, 8082]) {
-    t.has(await put(`http://localhost:${port}/kv/from`, `{"value":"${port}"}`), { body: { key: 'from' } });
-    t.has(await ask(`http://localhost:${port}/kv/from`), { body: { value: String(port) } }, 'reads its own write');
+    t.hasStrict(await put(`http://localhost:${port}/kv/from`, `{"value":"${port}"}`), { body: { key: 'from' } });
+    t.hasStrict(
+      await ask(`http://localhost:${port}/kv/from`),
+      { body: { value: String(port) } },
+      'reads its own write',
+    );
   }
   const leader = firstKeyspace(await ask('http://localhost:8080/status'))?.leader;
   const at = IDS.findIndex((id) => id === leader);
@@ -111,7 +119,7 @@ t.test('the document of the Raft key-value store', async (t) => {
     redirect: 'manual',
   });
   t.equal(redirect.status, 307);
-  t.match(redirect.headers.get('location'), containing(`:${8080 + at}/kv/from`));
+  t.matchStrict(redirect.headers.get('location'), containing(`:${8080 + at}/kv/from`));
   await redirect.arrayBuffer();
 
   // Fault Tolerance: a single node failure, the leader's.
@@ -121,7 +129,7 @@ t.test('the document of the Raft key-value store', async (t) => {
     () => put(`${survivor}/kv/after`, '{"client_id":"cli1","seq":3,"value":"survived"}'),
     ({ status }) => status === 201,
   );
-  t.has(await ask(`${survivor}/kv/mykey`), { body: { value: 'myvalue' } }, 'what was acknowledged is there');
+  t.hasStrict(await ask(`${survivor}/kv/mykey`), { body: { value: 'myvalue' } }, 'what was acknowledged is there');
   t.not(firstKeyspace(await ask(`${survivor}/status`))?.leader, leader);
 
   const back = start(String(leader));

@@ -13,6 +13,6 @@ t.test('redis-benchmark runs its default tests without an error', async (t) => {
   // redis-benchmark exits with 1 at the first error reply.
   const args = ['-h', host, '-p', port, '-n', '40', '-c', '4', '-r', '20', '--csv'];
   const { stderr, stdout } = await promisify(execFile)('redis-benchmark', args);
-  t.same(stdout.match(/(?<=^")[A-Z][\w]+/gm), TESTS);
+  t.strictSame(stdout.match(/(?<=^")[A-Z][\w]+/gm), TESTS);
   t.equal(stderr, '');
 });

@@ -217,7 +217,7 @@ t.test('blocked clients are served as by redis-server', async (t) => {
   for (const [name, steps] of Object.entries(SCENARIOS)) {
     for (const version of ['2', '3']) {
       const [ours, theirs] = await Promise.all([play(follower, version, steps), play(redis.port, version, steps)]);
-      t.same(ours, theirs, `${name}, RESP${version}`);
+      t.strictSame(ours, theirs, `${name}, RESP${version}`);
     }
   }
 });

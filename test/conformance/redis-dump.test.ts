@@ -108,7 +108,7 @@ t.test('payloads are exchanged with redis-server', async (t) => {
     for (const [from, to, direction] of [[ours, theirs, 'to'] as const, [theirs, ours, 'from'] as const]) {
       from.send(Buffer.concat([['DEL', 'k'], ...commands].map((words) => encodeRequest(...words))));
       const errors = (await from.replies(1 + commands.length)).filter((reply) => reply.startsWith('-'));
-      t.same([errors, await arrives(from, to)], [[], true], `${name}, ${direction} Redis`);
+      t.strictSame([errors, await arrives(from, to)], [[], true], `${name}, ${direction} Redis`);
       t.equal(await ours.ask('OBJECT', 'ENCODING', 'k'), await theirs.ask('OBJECT', 'ENCODING', 'k'));
     }
   }
@@ -131,7 +131,7 @@ t.test('payloads are exchanged with redis-server', async (t) => {
     const isKept = (await ours.ask('EXISTS', 'k')) === ':1\r\n' ? arrives(ours, theirs) : hasNoField(payload);
     if (!(await isKept)) lost.push(payload.toString('hex'));
   }
-  t.same(lost, [], 'Redis restores the dump of each mutated payload that is accepted here');
+  t.strictSame(lost, [], 'Redis restores the dump of each mutated payload that is accepted here');
 });
 
 const PAYLOADS = ['plain list', 'intset', 'hash in a listpack', 'plain sorted set', 'stream 2']

@@ -113,7 +113,7 @@ t.test('these sequences of commands are answered as by redis-server', async (t) 
   const server = await createRespServer(createFakeRouter(), { host: '127.0.0.1', port: 0 });
   t.teardown(() => server.close());
   for (const [title, commands] of Object.entries(SEQUENCES)) {
-    t.same(await repliesOf(server.address.port, commands), await repliesOfRedis(redis.port, commands), title);
+    t.strictSame(await repliesOf(server.address.port, commands), await repliesOfRedis(redis.port, commands), title);
   }
 });
 
@@ -149,5 +149,5 @@ t.test('keymiss events are those of redis-server', async (t) => {
     }),
   );
   t.ok((ours?.length ?? 0) > READS.length);
-  t.same(ours, theirs);
+  t.strictSame(ours, theirs);
 });

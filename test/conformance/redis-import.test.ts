@@ -54,8 +54,8 @@ t.test('the collections of a running Redis arrive with every element', async (t)
     const list = chunk === undefined ? [] : [loadCall({ key, staging: 'staging', id: 1, replaces: true }, chunk)];
     router.defaultKeyspace.store.apply({ operations: [], calls: { list, ...LIMITS, level: SUPPORTED_LEVEL } });
   }
-  t.same(differences(withoutTimes(await contentOf(client)), withoutTimes(await contentOf(redis))), []);
-  t.same(findings.document, { others: {}, over_limits: {}, changed: {}, left_out: [], warnings: [] });
+  t.strictSame(differences(withoutTimes(await contentOf(client)), withoutTimes(await contentOf(redis))), []);
+  t.strictSame(findings.document, { others: {}, over_limits: {}, changed: {}, left_out: [], warnings: [] });
 });
 
 t.test(
@@ -77,9 +77,9 @@ t.test(
       if (chunk?.index === 0) await runAll(redis, [changes[key] ?? []]);
       if (chunk?.isLast === true) completed.push(key);
     }
-    t.same(completed, ['popped']);
+    t.strictSame(completed, ['popped']);
     const { changed, over_limits: overLimits } = findings.document as Record<string, object>;
-    t.same(changed, { list: { count: 1, names: ['popped'] } });
-    t.same(overLimits, { value_too_large: { count: 1, names: ['oversize'] } });
+    t.strictSame(changed, { list: { count: 1, names: ['popped'] } });
+    t.strictSame(overLimits, { value_too_large: { count: 1, names: ['oversize'] } });
   },
 );

@@ -90,7 +90,7 @@ t.test('COMMAND DOCS returns the arguments that redis-server returns', async (t)
   );
   t.ok((ours?.size ?? 0) > names.length, 'subcommands are among them');
   for (const [name, described] of ours ?? []) {
-    if (!NEWER.includes(name)) t.same(described, theirs?.get(name), name);
+    if (!NEWER.includes(name)) t.strictSame(described, theirs?.get(name), name);
   }
 });
 
@@ -111,7 +111,7 @@ t.test('COMMAND INFO returns arity, flags, keys and categories as redis-server d
   // As in Valkey, giving a field an expiry counts as no growth: it is accepted without memory, and creates no database.
   for (const name of ['hexpire', 'hpexpire', 'hexpireat', 'hpexpireat'])
     (theirs.get(name) as unknown[])[1] = ['write', 'fast'];
-  for (const [name, fields] of ours) if (!NEWER.includes(name)) t.same(fields, theirs.get(name), name);
+  for (const [name, fields] of ours) if (!NEWER.includes(name)) t.strictSame(fields, theirs.get(name), name);
 });
 
 function fieldNames(line: string): string[] {
@@ -137,7 +137,7 @@ t.test('COMMAND GETKEYS and GETKEYSANDFLAGS answer what redis-server answers', a
           redis.call('COMMAND', subcommand, name, ...words).catch((error: unknown) => String(error)),
         ),
       );
-      t.same(ours, theirs, `${subcommand} ${name} ${words.join(' ')}`);
+      t.strictSame(ours, theirs, `${subcommand} ${name} ${words.join(' ')}`);
     }
   }
 });
@@ -147,9 +147,9 @@ t.test('CLIENT LIST and CLIENT INFO have the fields of redis-server, in its orde
   if (both === null) return;
   for (const command of ['LIST', 'INFO']) {
     const [ours, theirs] = await Promise.all([both.ours, both.theirs].map((redis) => redis.call('CLIENT', command)));
-    t.same(fieldNames(String(ours)), fieldNames(String(theirs)));
-    t.match(String(ours), new RegExp(` cmd=client\\|${command.toLowerCase()} `));
-    t.match(String(theirs), new RegExp(` cmd=client\\|${command.toLowerCase()} `));
+    t.strictSame(fieldNames(String(ours)), fieldNames(String(theirs)));
+    t.matchStrict(String(ours), new RegExp(` cmd=client\\|${command.toLowerCase()} `));
+    t.matchStrict(String(theirs), new RegExp(` cmd=client\\|${command.toLowerCase()} `));
   }
 });
 
@@ -173,10 +173,10 @@ t.test('INFO counts hits and misses of the same commands', async (t) => {
     const key = ['a', 'b', 'c', 'd'][prng.between(0, 3)] ?? '';
     await Promise.all([both.ours, both.theirs].map((redis) => redis.call(name, key, ...rest).catch(() => null)));
     if (step % 50 > 0) continue;
-    t.same(await counts(both.ours), await counts(both.theirs), `after ${name} ${key} ${rest.join(' ')}`);
+    t.strictSame(await counts(both.ours), await counts(both.theirs), `after ${name} ${key} ${rest.join(' ')}`);
   }
   await Promise.all([both.ours, both.theirs].map((redis) => redis.call('CONFIG', 'RESETSTAT')));
-  t.same(await counts(both.ours), ['keyspace_hits:0', 'keyspace_misses:0']);
+  t.strictSame(await counts(both.ours), ['keyspace_hits:0', 'keyspace_misses:0']);
 });
 
 t.test('settings that are known here are settings of redis-server', async (t) => {

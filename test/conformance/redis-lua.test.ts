@@ -228,5 +228,5 @@ t.test('Lua and its libraries give the results and errors of redis-server', asyn
         JSON.stringify({ script: script.replace(/local function show[^]*?show/, ''), expected, actual }),
       );
   }
-  t.same(differences, [], `${SCRIPTS.length} scripts`);
+  t.strictSame(differences, [], `${SCRIPTS.length} scripts`);
 });

@@ -70,7 +70,7 @@ t.test('publish and subscribe answer what redis-server answers', async (t) => {
         }),
       );
       if (JSON.stringify(ours) === JSON.stringify(theirs)) continue;
-      t.same(ours, theirs, `seed ${seed}, step ${step}: ${JSON.stringify(words)}`);
+      t.strictSame(ours, theirs, `seed ${seed}, step ${step}: ${JSON.stringify(words)}`);
       return;
     }
     for (const client of sides.flat()) client.close();

@@ -104,7 +104,7 @@ t.test('every command of the version that INFO reports is offered or refused by 
   t.teardown(() => theirs.disconnect());
   const { client } = await openRespSession(t);
   const version = redisVersionAt(SUPPORTED_LEVEL);
-  t.match(await client.ask('INFO', 'server'), containing(`redis_version:${version}\r\n`));
+  t.matchStrict(await client.ask('INFO', 'server'), containing(`redis_version:${version}\r\n`));
   const names = namesUpTo((await theirs.call('COMMAND', 'DOCS')) as Docs, version);
   t.ok(names.length > 300, `${names.length} names`);
   const unknown: string[] = [];
@@ -118,5 +118,5 @@ t.test('every command of the version that INFO reports is offered or refused by 
     if (words.length > 1 && reply.includes('inside a transaction')) reply = await client.ask(...words);
     if (/unknown (sub)?command/i.test(reply)) unknown.push(name);
   }
-  t.same(unknown, []);
+  t.strictSame(unknown, []);
 });

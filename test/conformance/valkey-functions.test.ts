@@ -105,7 +105,7 @@ t.test('libraries are accepted, refused and listed as by Valkey', { skip }, asyn
     ['FCALL', 'f', '0'],
     ['FUNCTION', 'FLUSH'],
   ]);
-  for (const version of ['3', '2']) t.same(await differences([['HELLO', version], ...tried]), []);
+  for (const version of ['3', '2']) t.strictSame(await differences([['HELLO', version], ...tried]), []);
 });
 
 t.test('functions give the results and errors of Valkey', { skip }, async (t) => {
@@ -114,7 +114,7 @@ t.test('functions give the results and errors of Valkey', { skip }, async (t) =>
       redis.register_function{function_name='read', callback=f, flags={'no-writes'}}`),
     ...['FCALL run', 'FCALL read', 'FCALL_RO run', 'FCALL_RO READ'].map((call) => `${call} 1 k v`.split(' ')),
   ]);
-  for (const version of ['3', '2']) t.same(await differences([['HELLO', version], ...calls]), []);
+  for (const version of ['3', '2']) t.strictSame(await differences([['HELLO', version], ...calls]), []);
 });
 
 const REQUESTS =
@@ -147,7 +147,7 @@ function drawCommand(prng: Prng): Words {
 }
 
 t.test('generated sequences give the replies of Valkey, alone and in transactions', { skip }, async (t) => {
-  t.same(await differences([load(`#!lua name=a\nredis.register_function('f', ${F})`), ...REQUESTS]), []);
+  t.strictSame(await differences([load(`#!lua name=a\nredis.register_function('f', ${F})`), ...REQUESTS]), []);
   for (let seed = FIRST_SEED; seed < FIRST_SEED + effort(10, 100); seed++) {
     const prng = createPrng(seed);
     const parts = Array.from({ length: 12 }, () => {
@@ -155,7 +155,7 @@ t.test('generated sequences give the replies of Valkey, alone and in transaction
       return prng.between(0, 2) === 0 ? [['MULTI'], ...commands, ['EXEC']] : commands;
     });
     const found = await differences([['HELLO', String(2 + (seed % 2))], ...parts.flat()]);
-    t.same(found, [], `seed ${seed}`);
+    t.strictSame(found, [], `seed ${seed}`);
   }
 });
 
@@ -190,7 +190,7 @@ for (const [name, theirs] of Object.entries({ Valkey: valkey, Redis: redis })) {
       replies.push(await to.ask('FUNCTION', 'RESTORE', payloadIn(await to.ask('DUMP', 'k'))));
       outcomes.push(replies);
     }
-    t.same(outcomes[1], outcomes[0]);
-    t.same(outcomes[1]?.slice(0, 4), ['+OK\r\n', ':1\r\n', ':2\r\n', ':3\r\n']);
+    t.strictSame(outcomes[1], outcomes[0]);
+    t.strictSame(outcomes[1]?.slice(0, 4), ['+OK\r\n', ':1\r\n', ':2\r\n', ':3\r\n']);
   });
 }

@@ -57,7 +57,7 @@ export function fileSystemContract(t: Test, open: (t: Test) => { fs: FileSystem;
       file.writevSync([Buffer.from(name)], 0);
       file.closeSync();
     }
-    t.same(fs.listSync(dir), ['a', 'b', 'c']);
+    t.strictSame(fs.listSync(dir), ['a', 'b', 'c']);
     fs.renameSync(`${dir}/a`, `${dir}/b`);
     t.equal(readFileSync(fs, `${dir}/b`).toString(), 'a');
     fs.unlinkSync(`${dir}/c`);
@@ -65,7 +65,7 @@ export function fileSystemContract(t: Test, open: (t: Test) => { fs: FileSystem;
     t.throws(() => fs.renameSync(`${dir}/c`, `${dir}/d`), { code: exactly('ENOENT') });
     replaceFileSync(fs, dir, `${dir}/b`, Buffer.from('replaced'));
     t.equal(readFileSync(fs, `${dir}/b`).toString(), 'replaced');
-    t.same(fs.listSync(dir), ['b']);
+    t.strictSame(fs.listSync(dir), ['b']);
   });
 
   t.test('syncs answer later', async (t) => {

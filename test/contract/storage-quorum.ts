@@ -24,9 +24,13 @@ export function quorumContract(t: Test, open: (t: Test) => Promise<StorageUnderT
     if (reopen === null) return storage.close();
     const again = await reopen();
     const recovered = again.log.recovered.get(GROUP);
-    t.same(recovered?.hardState, { term: 66, vote: null, commit: 1 }, 'without a vote: its log was being replaced');
+    t.strictSame(
+      recovered?.hardState,
+      { term: 66, vote: null, commit: 1 },
+      'without a vote: its log was being replaced',
+    );
     t.equal(recovered?.memberships, null);
-    t.same(
+    t.strictSame(
       recovered?.entries.map(({ kind, payload }) => [kind, ...payload]),
       [
         ['noop', 1],
@@ -47,7 +51,7 @@ export function quorumContract(t: Test, open: (t: Test) => Promise<StorageUnderT
     if (reopen === null) return storage.close();
     const again = await reopen();
     const recovered = again.log.recovered.get(GROUP);
-    t.match(recovered, { baseIndex: 1, baseTerm: 130, entries: [{ index: 2 }] });
+    t.matchStrict(recovered, { baseIndex: 1, baseTerm: 130, entries: [{ index: 2 }] });
     t.equal(recovered?.entries.length, 1);
     return again.close();
   });
@@ -56,23 +60,23 @@ export function quorumContract(t: Test, open: (t: Test) => Promise<StorageUnderT
     const { storage, reopen } = await open(t);
     const store = storage.checkpoint(GROUP);
     await store.write({ ...markAt(11), quorum }, [put('a', '1')]);
-    t.same(store.mark?.quorum, quorum);
+    t.strictSame(store.mark?.quorum, quorum);
     const copy = storage.checkpoint(groupId('copy', 0));
     await copy.write(markAt(20), [put('b', '2')]);
     t.notOk(Object.hasOwn(copy.mark ?? {}, 'quorum'), 'raft has none');
     const sink = copy.openInstall();
     for (const piece of pieces(store, 100)) sink.write(piece);
-    t.same((await sink.finish()).quorum, quorum);
-    t.same(copy.mark?.quorum, quorum, 'also where the state goes back');
+    t.strictSame((await sink.finish()).quorum, quorum);
+    t.strictSame(copy.mark?.quorum, quorum, 'also where the state goes back');
     t.equal(copy.mark?.index, 11);
     const formed = storage.checkpoint(groupId('formed', 0));
     const zero = { index: logIndex(0), writeQuorum: 0, forcedTerm: term(0) };
     await formed.write({ ...markAt(3), quorum: zero }, []);
     if (reopen === null) return storage.close();
     const again = await reopen();
-    t.same(again.checkpoint(GROUP).mark?.quorum, quorum);
-    t.same(again.checkpoint(groupId('copy', 0)).mark?.quorum, quorum);
-    t.same(again.checkpoint(groupId('formed', 0)).mark?.quorum, zero, 'zeros are distinguished from nothing');
+    t.strictSame(again.checkpoint(GROUP).mark?.quorum, quorum);
+    t.strictSame(again.checkpoint(groupId('copy', 0)).mark?.quorum, quorum);
+    t.strictSame(again.checkpoint(groupId('formed', 0)).mark?.quorum, zero, 'zeros are distinguished from nothing');
     return again.close();
   });
 }

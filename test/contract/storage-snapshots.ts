@@ -55,7 +55,7 @@ export function snapshotContract(t: Test, open: (t: Test) => Promise<StorageUnde
       const mark = await sink.finish();
       t.equal(mark.index, 70);
       t.equal(Buffer.from(mark.meta).toString(), 'the meta');
-      t.same(pairs(to), expected);
+      t.strictSame(pairs(to), expected);
       t.equal(to.mark?.index, 70);
       await to.write(markAt(71), [['k0001', null]]);
       t.equal(to.has('k0001'), false);
@@ -85,8 +85,8 @@ export function snapshotContract(t: Test, open: (t: Test) => Promise<StorageUnde
     const [first, second] = thousandPairs(100);
     const textOf = (value: Uint8Array | null | undefined): string => Buffer.from(value ?? []).toString();
     t.equal(textOf(source.reader?.get(second?.[0] ?? '')), textOf(second?.[1]), 'point reads see the same checkpoint');
-    t.same([source.reader?.has(second?.[0] ?? ''), source.reader?.has('absent')], [true, false]);
-    t.same(
+    t.strictSame([source.reader?.has(second?.[0] ?? ''), source.reader?.has('absent')], [true, false]);
+    t.strictSame(
       [...(source.reader?.range(first?.[0] ?? '', null) ?? [])].map(([, value]) => textOf(value)),
       thousandPairs(100).map(([, value]) => textOf(value)),
     );
@@ -97,7 +97,7 @@ export function snapshotContract(t: Test, open: (t: Test) => Promise<StorageUnde
     const sink = copy.openInstall();
     for (const piece of all) if (piece !== null) sink.write(piece);
     t.equal((await sink.finish()).index, 1);
-    t.same(
+    t.strictSame(
       pairs(copy).map(([key, value]) => `${key}=${value}`),
       thousandPairs(100).map(([key, value]) => `${key}=${Buffer.from(value ?? []).toString()}`),
     );
@@ -138,10 +138,10 @@ export function snapshotContract(t: Test, open: (t: Test) => Promise<StorageUnde
       for (const piece of all.slice(0, -1)) early.write(piece);
       await t.rejects(early.finish(), { code: exactly('checkpoint_corrupt') });
       early.abort();
-      t.same(pairs(to), [['a', '1']]);
+      t.strictSame(pairs(to), [['a', '1']]);
       t.equal(to.mark?.index, 1);
       await to.write(markAt(2), [put('b', '2')]);
-      t.same(pairs(to).length, 2);
+      t.strictSame(pairs(to).length, 2);
       await storage.close();
     },
   );
@@ -159,9 +159,9 @@ export function snapshotContract(t: Test, open: (t: Test) => Promise<StorageUnde
     const sink = store.openInstall();
     for (const piece of pieces(other, 100)) sink.write(piece);
     await sink.finish();
-    t.same(pairs(store), [['new', 'state']]);
+    t.strictSame(pairs(store), [['new', 'state']]);
     for (let piece = source.next(4000); piece !== null; piece = source.next(4000)) streamed.push(piece);
-    t.same(streamed, all);
+    t.strictSame(streamed, all);
     source.close();
     await storage.close();
   });

@@ -27,9 +27,9 @@ function logContract(t: Test, open: (t: Test) => Promise<StorageUnderTest>): voi
         done.push(4);
         resolve();
       });
-      t.same(done, []);
+      t.strictSame(done, []);
     });
-    t.same(done, [1, 2, 3, 4]);
+    t.strictSame(done, [1, 2, 3, 4]);
     t.equal(storage.log.failed, null);
     t.equal(storage.log.stalledMs(), 0);
     await storage.close();
@@ -53,7 +53,7 @@ function logContract(t: Test, open: (t: Test) => Promise<StorageUnderTest>): voi
     const again = await reopen();
     const recovered = again.log.recovered.get(GROUP);
     t.equal(recovered?.baseIndex, 2);
-    t.same(
+    t.strictSame(
       recovered?.entries.map((entry) => [entry.index, Buffer.from(entry.payload).toString()]),
       [
         [3, 'p3'],
@@ -71,7 +71,7 @@ function checkpointContract(t: Test, open: (t: Test) => Promise<StorageUnderTest
     t.equal(store.mark, null);
     t.equal(store.get('a'), undefined);
     t.equal(store.has('a'), false);
-    t.same(pairs(store), []);
+    t.strictSame(pairs(store), []);
     t.equal(storage.checkpoint(GROUP), store);
     const other = storage.checkpoint(groupId('default', 1));
     await store.write(markAt(1), [put('a', '1')]);
@@ -85,14 +85,14 @@ function checkpointContract(t: Test, open: (t: Test) => Promise<StorageUnderTest
     await store.write(markAt(5, 'first'), [put('b', '2'), put('a', '1'), put('c', '')]);
     await store.write(markAt(9, 'second'), [put('a', 'one'), ['b', null], ['never', null], put('d', '4')]);
     const check = (store: CheckpointStore): void => {
-      t.same(pairs(store), [
+      t.strictSame(pairs(store), [
         ['a', 'one'],
         ['c', ''],
         ['d', '4'],
       ]);
       t.equal(store.mark?.index, 9);
       t.equal(store.mark?.term, 2);
-      t.same(store.mark?.membership.membership.voters, ['n1', 'n2']);
+      t.strictSame(store.mark?.membership.membership.voters, ['n1', 'n2']);
       t.equal(Buffer.from(store.mark?.meta ?? []).toString(), 'second');
       t.equal(store.has('b'), false);
       t.equal(store.has('c'), true);
@@ -114,24 +114,24 @@ function checkpointContract(t: Test, open: (t: Test) => Promise<StorageUnderTest
       markAt(1),
       [...keys.toReversed(), long].map((key) => put(key, key)),
     );
-    t.same(
+    t.strictSame(
       pairs(store).map(([key]) => key),
       [...keys.slice(0, 9), long, ...keys.slice(9)],
     );
-    t.same(
+    t.strictSame(
       pairs(store, 'a', 'b').map(([key]) => key),
       keys.slice(2, 8),
     );
-    t.same(
+    t.strictSame(
       pairs(store, 'a\0', 'a\x80').map(([key]) => key),
       keys.slice(3, 6),
     );
-    t.same(
+    t.strictSame(
       pairs(store, '\xff').map(([key]) => key),
       ['\xff', '\xff\xff'],
     );
-    t.same(pairs(store, 'b', 'b'), []);
-    t.same(pairs(store, 'x', 'y'), []);
+    t.strictSame(pairs(store, 'b', 'b'), []);
+    t.strictSame(pairs(store, 'x', 'y'), []);
     t.equal(Buffer.from(store.get(long) ?? []).toString(), long);
     for (const [key] of store.range('', null)) if (key === 'a') break;
     await storage.close();
@@ -150,7 +150,7 @@ function checkpointContract(t: Test, open: (t: Test) => Promise<StorageUnderTest
           if (reverse?.join() !== forward?.toReversed().join()) t.fail(JSON.stringify({ size, start, end }));
         }
       }
-      t.same(
+      t.strictSame(
         [...store.range('k0499', 'k0501', true)].map(([key]) => key),
         ['k0499x', 'k0499'],
       );
@@ -173,11 +173,11 @@ function checkpointContract(t: Test, open: (t: Test) => Promise<StorageUnderTest
       ],
     );
     const check = (store: CheckpointStore): void => {
-      t.same(
+      t.strictSame(
         pairs(store).map(([key, value]) => `${key}=${value.slice(0, 4)}`),
         ['k0001=vvvv', 'k0005=kept', 'k0998=vvvv', 'z=late'],
       );
-      t.same(
+      t.strictSame(
         ['k0000', 'k0002', 'k0997', 'k0998', 'k0999'].filter((key) => store.has(key)),
         ['k0998'],
       );
@@ -197,7 +197,7 @@ function checkpointContract(t: Test, open: (t: Test) => Promise<StorageUnderTest
       for (const key of 'ba') yield [key, shared.fill(key)];
     };
     await store.write(markAt(1), changes());
-    t.same(pairs(store).join(' '), 'a,a b,b');
+    t.strictSame(pairs(store).join(' '), 'a,a b,b');
     await storage.close();
   });
 
@@ -238,7 +238,7 @@ function checkpointContract(t: Test, open: (t: Test) => Promise<StorageUnderTest
     );
     await store.write(markAt(2), changes);
     running = false;
-    t.same([...seen], ['old old false 2 1']);
+    t.strictSame([...seen], ['old old false 2 1']);
     t.ok(turns > 3, `${turns} turns`);
     t.equal(Buffer.from(store.get('k0000') ?? []).toString(), 'new');
     t.equal(store.mark?.index, 2);
@@ -255,10 +255,10 @@ function checkpointContract(t: Test, open: (t: Test) => Promise<StorageUnderTest
       throw new Error('the source failed');
     };
     await t.rejects(store.write(markAt(2), broken()));
-    t.same(pairs(store), [['a', '1']]);
+    t.strictSame(pairs(store), [['a', '1']]);
     t.equal(store.mark?.index, 1);
     await store.write(markAt(3), [put('b', '2')]);
-    t.same(pairs(store), [
+    t.strictSame(pairs(store), [
       ['a', '1'],
       ['b', '2'],
     ]);
@@ -270,12 +270,12 @@ function writingContract(t: Test, open: (t: Test) => Promise<StorageUnderTest>):
   t.test('writing: each start of a process is one boot of one incarnation (rule G1)', async (t) => {
     const { storage, reopen } = await open(t);
     const first = storage.beginWriting();
-    t.match(first.incarnation, /^[0-9a-f]{16}$/);
-    t.match(first, { boot: 1, fresh: true });
-    t.same(storage.beginWriting(), first, 'asking again begins nothing');
+    t.matchStrict(first.incarnation, /^[0-9a-f]{16}$/);
+    t.matchStrict(first, { boot: 1, fresh: true });
+    t.strictSame(storage.beginWriting(), first, 'asking again begins nothing');
     if (reopen === null) return storage.close();
     const again = await reopen();
-    t.same(again.beginWriting(), { incarnation: first.incarnation, boot: 2, fresh: false });
+    t.strictSame(again.beginWriting(), { incarnation: first.incarnation, boot: 2, fresh: false });
     return again.close();
   });
 
@@ -284,14 +284,18 @@ function writingContract(t: Test, open: (t: Test) => Promise<StorageUnderTest>):
     const first = storage.beginWriting();
     const second = storage.renewIncarnation();
     t.ok(second.incarnation > first.incarnation);
-    t.match(second, { boot: 1, fresh: true });
-    t.same(storage.beginWriting(), second);
+    t.matchStrict(second, { boot: 1, fresh: true });
+    t.strictSame(storage.beginWriting(), second);
     const above = ['n1~fffffffffff0fff0', 'n1~fffffffffff00000', 'n2~fffffffffffffffe', 'n1~strange'].map(originId);
     const third = storage.renewIncarnation(above);
-    t.match(third.incarnation, /^fffffffffff1[0-9a-f]{4}$/, 'of the moment after the greatest, with digits of its own');
+    t.matchStrict(
+      third.incarnation,
+      /^fffffffffff1[0-9a-f]{4}$/,
+      'of the moment after the greatest, with digits of its own',
+    );
     if (reopen === null) return storage.close();
     const again = await reopen();
-    t.same(again.beginWriting(), { incarnation: third.incarnation, boot: 2, fresh: false });
+    t.strictSame(again.beginWriting(), { incarnation: third.incarnation, boot: 2, fresh: false });
     return again.close();
   });
 
@@ -299,7 +303,7 @@ function writingContract(t: Test, open: (t: Test) => Promise<StorageUnderTest>):
     const { storage, reopen } = await open(t);
     const group = groupId('l'.repeat(64), 0);
     const [own, other] = ['1', '2'].map((n) => originId(`${n.repeat(64)}~0123456789abcdef`)) as [OriginId, OriginId];
-    t.same(parseOriginLog(originLog(group, own)), { group, origin: own });
+    t.strictSame(parseOriginLog(originLog(group, own)), { group, origin: own });
     t.equal(parseOriginLog(group), null);
     const append = (
       origin: typeof own,
@@ -329,8 +333,8 @@ function writingContract(t: Test, open: (t: Test) => Promise<StorageUnderTest>):
         entries: log?.entries.map(({ index, term }) => [index, term]),
       };
     };
-    t.same(seen(own), { base: 2, boot: 1, entries: [[3, 4]] });
-    t.same(seen(other), { base: 70, boot: 2, entries: [[71, 3]] });
+    t.strictSame(seen(own), { base: 2, boot: 1, entries: [[3, 4]] });
+    t.strictSame(seen(other), { base: 70, boot: 2, entries: [[71, 3]] });
     t.equal(again.checkpoint(group, 'none').mark?.index, 1);
     t.equal(again.log.recovered.has(group), false);
     await again.close();

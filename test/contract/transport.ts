@@ -77,7 +77,7 @@ export function transportContract(name: string, open: () => Promise<TransportHar
     t.notOk(a.transport.send(N3, [ping(N1, N3, 1)]), 'dropped');
     t.notOk(a.transport.send('n9' as ReplicaId, [ping(N1, 'n9' as ReplicaId, 1)]), 'dropped');
     const status = a.transport.status();
-    t.has(status, [
+    t.hasStrict(status, [
       { peer: 'n2', connected: true, reconnects: 0, queuedBytes: 0 },
       { peer: 'n3', connected: false },
     ]);
@@ -102,10 +102,10 @@ export function transportContract(name: string, open: () => Promise<TransportHar
     t.ok(b.transport.send(N1, [ping(N2, N1, 4)]), 'the other direction');
     await b.recorder.until(() => b.recorder.frames.length === 2);
     await a.recorder.until(() => a.recorder.frames.length === 1);
-    t.has(a.recorder.frames[0], { from: 'n2', envelopes: [ping(N2, N1, 4)] });
+    t.hasStrict(a.recorder.frames[0], { from: 'n2', envelopes: [ping(N2, N1, 4)] });
     t.equal(b.recorder.frames[0]?.from, N1);
     t.equal(b.recorder.frames[0]?.envelopes.length, 4, 'one call for one frame');
-    t.has(b.recorder.frames[0]?.envelopes, envelopes);
+    t.hasStrict(b.recorder.frames[0]?.envelopes, envelopes);
     const received = b.recorder.frames[1]?.envelopes[0]?.message;
     if (received?.type !== 'appendRequest') throw new Error('not what was sent');
     t.strictSame(
@@ -117,8 +117,8 @@ export function transportContract(name: string, open: () => Promise<TransportHar
       ],
     );
     t.ok(Buffer.from(received.entries[1]?.payload ?? []).equals(Buffer.alloc(200_000, 'kvorum')));
-    t.match(a.transport.status()[0], { sentFrames: 2 });
-    t.has(b.transport.status()[0], { peer: 'n1', receivedFrames: 2 });
+    t.matchStrict(a.transport.status()[0], { sentFrames: 2 });
+    t.hasStrict(b.transport.status()[0], { peer: 'n1', receivedFrames: 2 });
   });
 
   t.test(`${name}: a ping shows that the peer is there`, async (t) => {
@@ -156,7 +156,7 @@ export function transportContract(name: string, open: () => Promise<TransportHar
     while (a.transport.send(N2, [append(N1, N2, accepted, [payload])])) accepted++;
     t.ok(accepted > 0);
     t.ok(a.transport.queuedBytes(N2) <= harness.queueBytesMax, 'the queue is bounded');
-    t.match(a.transport.status()[0]?.closedBy, { queue_full: 1 }, 'the drop is counted');
+    t.matchStrict(a.transport.status()[0]?.closedBy, { queue_full: 1 }, 'the drop is counted');
     t.ok(a.transport.isUp(N2), 'the link stays');
     await b.recorder.until(() => b.recorder.frames.length === accepted);
     const order = b.recorder.envelopes.map(({ message }) =>
@@ -242,7 +242,7 @@ export function transportContract(name: string, open: () => Promise<TransportHar
     t.test(`${name}: ${code}: no message in either direction, and both sides know why (rules M4, M5)`, async (t) => {
       const [, a, b] = await unidentified(t, () => code);
       await b.recorder.until(() => b.recorder.refusals.length > 0);
-      t.match(b.recorder.refusals[0], { by: exactly('n1'), code: exactly(code), text: /n1.*n2/ });
+      t.matchStrict(b.recorder.refusals[0], { by: exactly('n1'), code: exactly(code), text: /n1.*n2/ });
       t.notOk(a.transport.isUp(N2));
       t.notOk(b.transport.isUp(N1));
       t.notOk(a.transport.send(N2, [ping(N1, N2, 1)]));
@@ -269,7 +269,7 @@ export function transportContract(name: string, open: () => Promise<TransportHar
     a.recorder.verdict = (peer) => (peer === 'n2' ? 'removed_replica' : null);
     a.transport.setPeers([harness.addressOf(N2)]);
     await b.recorder.until(() => b.recorder.refusals.length > 0);
-    t.has(b.recorder.refusals[0], { by: 'n1', code: 'removed_replica' });
+    t.hasStrict(b.recorder.refusals[0], { by: 'n1', code: 'removed_replica' });
     t.notOk(a.transport.isUp(N2));
     t.notOk(b.transport.isUp(N1));
     a.transport.setPeers([]);

@@ -59,18 +59,18 @@ function tree(t: Test): Tree {
 
 t.test('a build replaces the one before as a whole, and a failed one leaves it', async (t) => {
   const { build, folder, has, main } = tree(t);
-  t.match(build(), { status: 0, stderr: /building dist\/ from the sources/ });
+  t.matchStrict(build(), { status: 0, stderr: /building dist\/ from the sources/ });
   t.equal(readFileSync(main, 'utf8'), 'one');
   writeFileSync(join(folder, 'dist/src/old.js'), 'of a source that is gone');
   writeFileSync(join(folder, 'src/a.ts'), 'two, longer');
   writeFileSync(join(folder, 'broken'), '');
-  t.match(build(), { status: 1, stderr: /the build failed; dist\/ is as it was before/ });
+  t.matchStrict(build(), { status: 1, stderr: /the build failed; dist\/ is as it was before/ });
   t.equal(readFileSync(main, 'utf8'), 'one');
   rmSync(join(folder, 'broken'));
-  t.match(build(), { status: 0 });
+  t.matchStrict(build(), { status: 0 });
   t.equal(readFileSync(main, 'utf8'), 'two, longer');
   t.notOk(has('dist/src/old.js'));
-  t.same(
+  t.strictSame(
     readdirSync(folder).filter((name) => name.startsWith('.build')),
     [],
     'nothing is left beside it',
@@ -81,11 +81,11 @@ t.test('nothing is compiled when nothing has changed, and everything when an out
   const { build, folder } = tree(t);
   const compilations = (): number => readFileSync(join(folder, 'compiled'), 'utf8').split('\n').length - 1;
   build();
-  t.match(build(), { status: 0, stderr: '' });
+  t.matchStrict(build(), { status: 0, stderr: '' });
   t.equal(compilations(), 1);
   rmSync(join(folder, 'dist/src/a.js'));
-  t.match(build(), { status: 0 });
-  t.match(build(['--force']), { status: 0 });
+  t.matchStrict(build(), { status: 0 });
+  t.matchStrict(build(['--force']), { status: 0 });
   t.equal(compilations(), 3);
 });
 
@@ -93,14 +93,18 @@ t.test('without a compiler what was built stays, or one line says what to do', a
   const { build, folder } = tree(t);
   rmSync(join(folder, 'node_modules'), { recursive: true });
   const advice = /^kvorum: the compiler is not installed .*npm ci --include=dev`\n$/;
-  t.match(build(), { status: 1, stderr: advice }, 'npm start');
-  t.match(build(['--prepare'], { npm_command: 'ci' }), { status: 0, stderr: advice }, 'npm ci goes on');
-  t.match(build(['--prepare'], { npm_command: 'pack' }), { status: 1, stderr: advice }, 'no package without code');
+  t.matchStrict(build(), { status: 1, stderr: advice }, 'npm start');
+  t.matchStrict(build(['--prepare'], { npm_command: 'ci' }), { status: 0, stderr: advice }, 'npm ci goes on');
+  t.matchStrict(
+    build(['--prepare'], { npm_command: 'pack' }),
+    { status: 1, stderr: advice },
+    'no package without code',
+  );
   const built = tree(t);
   built.build();
   rmSync(join(built.folder, 'node_modules'), { recursive: true });
   writeFileSync(join(built.folder, 'src/a.ts'), 'newer');
-  t.match(built.build(), { status: 0, stderr: '' });
+  t.matchStrict(built.build(), { status: 0, stderr: '' });
   t.equal(readFileSync(built.main, 'utf8'), 'one');
 });
 
@@ -108,5 +112,5 @@ t.test('dependencies of an older version do not run an older build silently', as
   const { build, folder } = tree(t);
   build();
   rmSync(join(folder, 'node_modules/.bin/esbuild'));
-  t.match(build(), { status: 1, stderr: /^kvorum: esbuild is not installed: .*`npm ci`\n$/ });
+  t.matchStrict(build(), { status: 1, stderr: /^kvorum: esbuild is not installed: .*`npm ci`\n$/ });
 });

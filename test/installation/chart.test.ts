@@ -17,14 +17,14 @@ const OWN_SECRETS = '--set=tls.existingSecret=a,tls.existingClientSecret=b,auth.
 const read = (file: string): string => readFileSync(join(CHART, file), 'utf8');
 
 t.test('the chart has the version and the alerts of the package', async (t) => {
-  t.has(parse(read('Chart.yaml')), { version: VERSION, appVersion: VERSION });
+  t.hasStrict(parse(read('Chart.yaml')), { version: VERSION, appVersion: VERSION });
   // Helm reads no file outside a chart, and npm packs no symbolic link.
   t.equal(read('files/alerts.yaml'), read('../monitoring/alerts.yaml'), 'files/alerts.yaml is a copy');
 });
 
 t.test('it passes helm lint, and refuses wrong values', WITH_HELM, async (t) => {
   const helm = new Helm(testDirectory(t));
-  t.match(await helm.run('lint', '--strict', CHART, EVERYTHING), /0 chart\(s\) failed/);
+  t.matchStrict(await helm.run('lint', '--strict', CHART, EVERYTHING), /0 chart\(s\) failed/);
   for (const wrong of ['replicas=2', 'backup.keep=0', 'replcas=3', 'topology.auth.password=in-the-clear']) {
     await t.rejects(helm.render(`--set=${wrong}`), /specifications of the schema/, wrong);
   }
@@ -45,7 +45,7 @@ t.test('as a dependency it takes a name of its own, and it can listen on IPv6', 
   const manifests = await new Helm(testDirectory(t)).render(EVERYTHING, OWN_SECRETS, values);
   t.notMatch(JSON.stringify(manifests), /\bkv\b/);
   const { topology } = loadTopology({ text: find(manifests, 'ConfigMap', 'store-topology').data['topology.yaml'] });
-  t.has(topology.replicas[0], { id: 'store-0', peer: { listen: { host: '::' } } });
+  t.hasStrict(topology.replicas[0], { id: 'store-0', peer: { listen: { host: '::' } } });
 });
 
 t.test('its manifests fit together', WITH_HELM, async (t) => {
@@ -55,12 +55,12 @@ t.test('its manifests fit together', WITH_HELM, async (t) => {
   const { serviceName, template } = find(manifests, 'StatefulSet').spec;
   const { labels } = template.metadata;
   t.notOk(manifests.some(({ kind }) => kind === 'Secret'));
-  t.same(
+  t.strictSame(
     template.spec.volumes.flatMap(({ secret }: Manifest) => secret?.secretName ?? []),
     ['c', 'b', 'a'],
   );
-  t.has(template.spec.securityContext, { runAsNonRoot: true, seccompProfile: { type: 'RuntimeDefault' } });
-  t.has(template.spec.containers[0].securityContext, {
+  t.hasStrict(template.spec.securityContext, { runAsNonRoot: true, seccompProfile: { type: 'RuntimeDefault' } });
+  t.hasStrict(template.spec.containers[0].securityContext, {
     allowPrivilegeEscalation: false,
     capabilities: { drop: ['ALL'] },
   });
@@ -69,21 +69,21 @@ t.test('its manifests fit together', WITH_HELM, async (t) => {
   t.equal(topology.replicas.length, 5);
   t.equal(topology.auth.openMetrics, false);
   const headless = find(manifests, 'Service', serviceName);
-  t.has(headless.spec, { clusterIP: 'None', publishNotReadyAddresses: true });
+  t.hasStrict(headless.spec, { clusterIP: 'None', publishNotReadyAddresses: true });
   for (const { spec } of [headless, find(manifests, 'Service')]) {
-    t.same(spec.selector, labels);
+    t.strictSame(spec.selector, labels);
     for (const { name, port } of spec.ports)
-      t.has(topology.replicas[0], { [name]: { listen: { host: '0.0.0.0', port } } });
+      t.hasStrict(topology.replicas[0], { [name]: { listen: { host: '0.0.0.0', port } } });
   }
-  t.has(headless.metadata.labels, find(manifests, 'ServiceMonitor').spec.selector.matchLabels);
-  t.same(find(manifests, 'PodDisruptionBudget').spec, { maxUnavailable: 1, selector: { matchLabels: labels } });
+  t.hasStrict(headless.metadata.labels, find(manifests, 'ServiceMonitor').spec.selector.matchLabels);
+  t.strictSame(find(manifests, 'PodDisruptionBudget').spec, { maxUnavailable: 1, selector: { matchLabels: labels } });
 
   const job = find(manifests, 'CronJob', 'kv-backup').spec.jobTemplate.spec.template.metadata.labels;
   t.notHas(job, labels, 'no Service selects a backup');
   const [peers, clients, ...others] = find(manifests, 'NetworkPolicy').spec.ingress;
-  t.same(peers, { ports: [{ port: 7101 }], from: [{ podSelector: { matchLabels: labels } }] });
-  for (const pod of [job, labels]) t.has(pod, clients.from[0].podSelector.matchLabels);
-  t.same([clients.from.length, others], [1, []], 'empty lists admit nobody');
+  t.strictSame(peers, { ports: [{ port: 7101 }], from: [{ podSelector: { matchLabels: labels } }] });
+  for (const pod of [job, labels]) t.hasStrict(pod, clients.from[0].podSelector.matchLabels);
+  t.strictSame([clients.from.length, others], [1, []], 'empty lists admit nobody');
 
   const scope = 'namespace="shop",service="kv-peers"';
   const alerts = find(manifests, 'PrometheusRule').spec;
@@ -91,7 +91,7 @@ t.test('its manifests fit together', WITH_HELM, async (t) => {
     t.notMatch(rule.expr, /\b(up|kvorum_\w+)\b(?!\{namespace)/, `${rule.alert} sees only this release`);
     rule.expr = rule.expr.replaceAll(`{${scope}}`, '').replaceAll(`${scope},`, '');
   }
-  t.has(alerts, parse(read('../monitoring/alerts.yaml')));
+  t.hasStrict(alerts, parse(read('../monitoring/alerts.yaml')));
 });
 
 t.test('replicas start from its files, pass its probes, and are backed up and restored', WITH_HELM, async (t) => {
@@ -139,16 +139,19 @@ t.test('replicas start from its files, pass its probes, and are backed up and re
     secretValue(manifests, reference),
   );
   const target = { host: pods.addresses.get('kv-0'), port: portOf(port), path, servername: tlsConfig.serverName, ca };
-  t.match(await https({ ...target, cert, key }), { status: 200, body: /^kvorum_raft_has_leader/m });
-  t.has(await https(target), { status: 403 }, 'metrics need a certificate');
-  t.has(await https({ ...target, cert, key, path: '/kv/greeting' }), { status: 401 }, 'data needs a login too');
+  t.matchStrict(await https({ ...target, cert, key }), { status: 200, body: /^kvorum_raft_has_leader/m });
+  t.hasStrict(await https(target), { status: 403 }, 'metrics need a certificate');
+  t.hasStrict(await https({ ...target, cert, key, path: '/kv/greeting' }), { status: 401 }, 'data needs a login too');
 
   const backups = join(folder, 'job/backups/kv');
   mkdirSync(backups, { recursive: true });
   for (const name of ['20010101T020000Z', '20010102T020000Z', 'manual'])
     writeFileSync(join(backups, `${name}.backup`), '');
   await eventually('a backup', PATIENCE_MS, () => runJob('kv-backup'));
-  t.match(readdirSync(backups).sort().join(' '), /^20010102T020000Z\.backup \d{8}T\d{6}Z\.backup manual\.backup$/);
+  t.matchStrict(
+    readdirSync(backups).sort().join(' '),
+    /^20010102T020000Z\.backup \d{8}T\d{6}Z\.backup manual\.backup$/,
+  );
   await kvorum('del', 'greeting');
   await runJob('kv-restore');
 

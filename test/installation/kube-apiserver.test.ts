@@ -36,7 +36,7 @@ t.test('a real API server accepts the chart, and its upgrades', OPTIONS, async (
   const template = async (): Promise<Manifest> =>
     (await api('GET', '/apis/apps/v1/namespaces/shop/statefulsets/kv')).spec.template;
 
-  t.match(await install(), /STATUS: deployed/);
+  t.matchStrict(await install(), /STATUS: deployed/);
   const [generated, replica] = [await secrets(), await template()];
   const { items } = await api('GET', '/apis/batch/v1/namespaces/shop/cronjobs');
   for (const { spec } of [replica, ...items.map((job: Manifest) => job.spec.jobTemplate.spec.template)]) {
@@ -49,7 +49,7 @@ t.test('a real API server accepts the chart, and its upgrades', OPTIONS, async (
     '--set=topology.log.level=info,spread.nodes=preferred,spread.zones=required,monitoring.tokenSecret=a,monitoring.labels.b=c',
     '--set=image.pullSecrets={a},nodeSelector.b=c,tolerations[0].key=d,podAnnotations.e=f,backup.restoreArgs={g,--overwrite}',
   );
-  t.same(await secrets(), generated, 'an upgrade keeps the Secrets');
+  t.strictSame(await secrets(), generated, 'an upgrade keeps the Secrets');
   const [before, after] = [replica, await template()].map(({ metadata }) => metadata.annotations['checksum/topology']);
   t.not(after, before, 'a new topology replaces the pods');
   await t.rejects(install('--set=replicas=1,topology.keyspaces.default.engine=lww'), /replicas must stay 3/);
@@ -58,17 +58,17 @@ t.test('a real API server accepts the chart, and its upgrades', OPTIONS, async (
 
   await helm.run('uninstall', 'kv');
   await install();
-  t.same(await secrets(), generated, 'the Secrets outlive the release');
+  t.strictSame(await secrets(), generated, 'the Secrets outlive the release');
 
   await api('DELETE', `${shop}/secrets/kv-tls`);
   await install();
   const renewed = (await secrets())[3];
   const certificate = (data: Manifest): X509Certificate => new X509Certificate(Buffer.from(data['tls.crt'], 'base64'));
-  t.notSame(renewed, generated[3]);
+  t.strictNotSame(renewed, generated[3]);
   t.ok(certificate(renewed).verify(certificate(generated[1]).publicKey), 'the same CA renews a deleted certificate');
-  t.same(await template(), replica, 'without a restart');
+  t.strictSame(await template(), replica, 'without a restart');
   await helm.run('rollback', 'kv', '1', '--no-hooks');
-  t.same((await secrets())[3], renewed, 'a rollback keeps the renewed certificate');
+  t.strictSame((await secrets())[3], renewed, 'a rollback keeps the renewed certificate');
 
   await api('DELETE', `${shop}/secrets/kv-ca`);
   await t.rejects(install(), /does not trust kv-ca/);

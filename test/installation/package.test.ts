@@ -32,7 +32,7 @@ t.test('the README shows a program and a topology that work as they stand', asyn
   const block = (language: string): string => readme.split(`\`\`\`${language}\n`)[1]?.split('```')[0] ?? '';
   t.equal(node(['--input-type=module', '-e', block('js')]), '1\n');
   const file = join(testDirectory(t, { 'kvorum.yaml': block('yaml') }), 'kvorum.yaml');
-  t.match(node(['dist/src/cli/kvorum.cjs', 'config', 'check', file]), /ok · cluster shop · 3 replicas/);
+  t.matchStrict(node(['dist/src/cli/kvorum.cjs', 'config', 'check', file]), /ok · cluster shop · 3 replicas/);
 });
 
 t.test('the package can be required by CommonJS programs', async (t) => {
@@ -64,7 +64,7 @@ t.test('the package holds what a server needs, and nothing else', async (t) => {
   const [manifest] = Object.values(parsed as Record<string, { files: { path: string }[] }>);
   const paths = (manifest?.files ?? []).map(({ path }) => path);
   const forbidden = /\.map$|^configs\/broken|^dist\/(test|bench)|\.tsx?$(?<!\.d\.ts)|\.tsbuildinfo$|^\.|\/\.sources$/;
-  t.same(
+  t.strictSame(
     paths.filter((path) => forbidden.test(path)),
     [],
   );
@@ -87,7 +87,7 @@ t.test('the package holds what a server needs, and nothing else', async (t) => {
     const omitted = links.filter(
       (link) => !paths.some((path) => `${path}/`.startsWith(join(dirname(page), link, '/'))),
     );
-    t.same(omitted, [], `the package has the files that ${page} links to`);
+    t.strictSame(omitted, [], `the package has the files that ${page} links to`);
   }
   const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { dependencies: object };
   const code = paths.filter((path) => path.endsWith('js')).map((path) => readFileSync(join(root, path), 'utf8'));

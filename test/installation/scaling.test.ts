@@ -86,7 +86,7 @@ t.test('under real controllers, a release scales, rolls out and recovers', OPTIO
   const isNew = (name: string): boolean =>
     pod(name).metadata.annotations.version === 'new' && kubelet.ready.includes(name);
   await setBroken('kv-0');
-  t.match(await upgrade('podAnnotations.version=new'), /THE ROLLOUT IS HELD, because kv-0/);
+  t.matchStrict(await upgrade('podAnnotations.version=new'), /THE ROLLOUT IS HELD, because kv-0/);
   await setBroken();
   await until('the return of kv-0', () => kubelet.ready.length === 3);
   t.notOk(kubelet.listed.some(({ metadata }) => metadata.deletionTimestamp ?? metadata.annotations?.version));

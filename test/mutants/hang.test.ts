@@ -7,7 +7,7 @@ function probed(...readingsMs: number[]): boolean[] {
 }
 
 t.test('a run hangs if it loops or waits, but not if it is starved', async (t) => {
-  t.same(probed(500, 505, 510), [false, false], 'starved');
-  t.same(probed(500, 590, 680), [false, true], 'looping');
-  t.same(probed(500, 505, 505), [false, true], 'waiting');
+  t.strictSame(probed(500, 505, 510), [false, false], 'starved');
+  t.strictSame(probed(500, 590, 680), [false, true], 'looping');
+  t.strictSame(probed(500, 505, 505), [false, true], 'waiting');
 });

@@ -24,5 +24,5 @@ t.test("a mutant's own crash does not count as noticing it", async (t) => {
 
 t.test('rule T6: a search finds nothing in the unchanged program', async (t) => {
   t.plan(1);
-  await search([null], { seeds: 2 }, (_, outcome) => t.has(outcome, { runs: 2, finding: null }));
+  await search([null], { seeds: 2 }, (_, outcome) => t.hasStrict(outcome, { runs: 2, finding: null }));
 });

@@ -93,7 +93,7 @@ const files = good.listSync(FILES).map((name) => ({ name, bytes: good.content(`$
 
 t.test('the undamaged files are read in every way', async (t) => {
   t.ok(files.length >= 5, files.map(({ name }) => name).join());
-  t.same(await refusals(good, 'MANIFEST', good.content(`${FILES}/MANIFEST`)), []);
+  t.strictSame(await refusals(good, 'MANIFEST', good.content(`${FILES}/MANIFEST`)), []);
 });
 
 t.test('a flipped bit is reported with its file, and never gives a wrong or missing value', async (t) => {
@@ -104,13 +104,13 @@ t.test('a flipped bit is reported with its file, and never gives a wrong or miss
       flipped.writeUInt8(flipped.readUInt8(bit >> 3) ^ (1 << (bit & 7)), bit >> 3);
       if ((await refusals(good, name, flipped)).length === 0) unnoticed.push(bit);
     }
-    t.same(unnoticed, [], name);
+    t.strictSame(unnoticed, [], name);
   }
 });
 
 t.test('a file that is missing or cut short is reported at the start', async (t) => {
   for (const { bytes, name } of files) {
-    t.same(await refusals(good, name, null), ['start'], `without ${name}`);
+    t.strictSame(await refusals(good, name, null), ['start'], `without ${name}`);
     for (let length = bytes.length - 1; length >= 0; length -= effort(199, 7)) {
       assert.deepEqual(await refusals(good, name, bytes.subarray(0, length)), ['start'], `${name}: ${length} bytes`);
     }
@@ -120,13 +120,14 @@ t.test('a file that is missing or cut short is reported at the start', async (t)
 t.test('a file of zeros, or with the content of another, is reported', async (t) => {
   for (const [at, { bytes, name }] of files.entries()) {
     const other = Buffer.concat([files.at(at - 1)?.bytes ?? Buffer.of(), bytes]).subarray(0, bytes.length);
-    for (const content of [Buffer.alloc(bytes.length), other]) t.notSame(await refusals(good, name, content), [], name);
+    for (const content of [Buffer.alloc(bytes.length), other])
+      t.strictNotSame(await refusals(good, name, content), [], name);
   }
 });
 
 t.test('the log exposes the loss of a checkpoint that had no file but its manifest', async (t) => {
   const fs = await diskWith(WRITES.slice(-1));
-  t.same(fs.listSync(FILES), ['MANIFEST']);
+  t.strictSame(fs.listSync(FILES), ['MANIFEST']);
   fs.replace(`${FILES}/MANIFEST`, null);
   const storage = await openStorage(optionsOn(fs));
   t.throws(() => recover(storage), {
@@ -146,7 +147,7 @@ t.test('a merge that meets damage reports it, and copies nothing under a new che
   );
   const store = recover(storage);
   await store.write(markAt(10), puts(5, 6, 'new', 300), [[keyOf(30), null]]);
-  t.match(await failure, { code: exactly('checkpoint_corrupt'), message: containing(`${FILES}/${name}`) });
+  t.matchStrict(await failure, { code: exactly('checkpoint_corrupt'), message: containing(`${FILES}/${name}`) });
   t.throws(() => stateOf(store), { code: exactly('checkpoint_corrupt') });
   await storage.close();
 });

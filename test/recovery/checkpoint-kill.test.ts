@@ -51,7 +51,7 @@ t.test('kill -9 at any moment leaves one whole checkpoint, at least the last tha
     t.ok(stateOf(store) === stateAfter(...history.map(changesOf)), 'the state is that of the round');
     await stopped.close();
     const leftovers = readdirSync(checkpointDir(dir, GROUP)).filter((name) => !/^MANIFEST$|\.run$|\.mdb/.test(name));
-    t.same(leftovers, []);
+    t.strictSame(leftovers, []);
   }
   t.equal(formatOf(dir, GROUP), 'runs');
 });

@@ -31,7 +31,7 @@ for (const [name, expected] of [
 
     const { exit, stderr, stdout } = await run(['export', dir]);
     t.equal(exit, 0, stderr);
-    t.same(
+    t.strictSame(
       shown(
         stdout
           .trimEnd()
@@ -48,6 +48,6 @@ for (const [name, expected] of [
     t.teardown(() => server.kill());
     await server.ready();
     const listed = await run(['scan', '--node', `http://${http}`, '-o', 'json']);
-    t.same(shown((JSON.parse(listed.stdout) as { items: Pair[] }).items), expected);
+    t.strictSame(shown((JSON.parse(listed.stdout) as { items: Pair[] }).items), expected);
   });
 }

@@ -132,7 +132,7 @@ t.test('a flipped bit is refused or does no harm: no wrong value, no short range
     for (const way of ['open', 'get', 'range', 'stream'] as const) {
       const what = `${way} ${outcome[way] ?? 'not tried'}`;
       counts.set(what, (counts.get(what) ?? 0) + 1);
-      t.match(what, /exact|refused|absent|not tried/, JSON.stringify(outcome));
+      t.matchStrict(what, /exact|refused|absent|not tried/, JSON.stringify(outcome));
     }
     // A key may seem absent to a single read: LMDB's own pages have no checksums. A full reading finds the damage.
     if (outcome.get === 'absent') t.not(outcome.range, 'exact', JSON.stringify(outcome));
@@ -156,7 +156,7 @@ t.test('a record is bound to its key; an error names file and key', async (t) =>
     t.throws(() => openRecord('f', `${key}.`, record), { code: exactly('checkpoint_corrupt') });
   }
   const large = Buffer.alloc(1_000_000, 'large');
-  t.same(openRecord('f', 'k', sealRecord('k', large)), large);
+  t.strictSame(openRecord('f', 'k', sealRecord('k', large)), large);
   t.equal(openRecord('f', 'k', sealRecord('k', Buffer.alloc(0))).length, 0);
   t.throws(() => openRecord('/d/gen-1.mdb', 'ab', Buffer.from('bad')), { message: /gen-1\.mdb: .*0x6162 / });
 });
@@ -165,7 +165,7 @@ t.test('a compressed record gives back its value, and no damage', async (t) => {
   const value = Buffer.from('city: Oslo, '.repeat(300));
   const record = Buffer.from(sealRecord('k', compress(value) ?? value, true));
   t.ok(record.length < value.length / 5);
-  t.same(openRecord('f', 'k', record), value);
+  t.strictSame(openRecord('f', 'k', record), value);
   for (let bit = 0; bit < record.length * 8; bit++) {
     const flipped = Buffer.from(record);
     flipped[bit >> 3] = (flipped[bit >> 3] ?? 0) ^ (1 << (bit & 7));

@@ -61,9 +61,9 @@ t.test('kill -9 at any moment leaves one whole checkpoint, at least the last tha
       values.add(Buffer.from(value).toString().trim());
       count++;
     }
-    t.same([...values], [String(round)], 'all keys are of one round');
+    t.strictSame([...values], [String(round)], 'all keys are of one round');
     t.equal(count, 18_000);
-    t.same(
+    t.strictSame(
       readdirSync(dir).filter((name) => !/^gen-\d+\.mdb(-lock)?$/.test(name)),
       [],
       'nothing is left over',

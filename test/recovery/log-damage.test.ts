@@ -85,7 +85,7 @@ t.test('a torn tail is saved, cut and reported once; the log goes on after it', 
   const damaged = new SimulatedFileSystem();
   damaged.replace(path, bytes.subarray(0, end - 4));
   const after = openOn(damaged);
-  t.same(indexes(after), [1, 2]);
+  t.strictSame(indexes(after), [1, 2]);
   const { tornTail } = after.report;
   t.equal(tornTail?.file, path);
   t.ok(damaged.content(tornTail?.savedAs ?? '').equals(bytes.subarray(tornTail?.offset, end - 4)));
@@ -94,7 +94,7 @@ t.test('a torn tail is saved, cut and reported once; the log goes on after it', 
   await append(after, [entryRecord(3, 'again')]);
   const disk = damaged.crash({ survives: () => false });
   const again = openOn(disk);
-  t.same(indexes(again), [1, 2, 3]);
+  t.strictSame(indexes(again), [1, 2, 3]);
   t.equal(again.report.tornTail, null);
   t.ok(disk.content(tornTail?.savedAs ?? '').equals(bytes.subarray(tornTail?.offset, end - 4)), 'the copy is durable');
 });
@@ -179,9 +179,9 @@ t.test('what was recovered from the page cache after kill -9 is durable from the
   const log = openOn(fs);
   await append(log, [entryRecord(1)]);
   await append(log, [entryRecord(2)], false);
-  t.same(indexes(openOn(fs.crash({ survives: () => false }))), [1]);
-  t.same(indexes(openOn(fs)), [1, 2]);
-  t.same(indexes(openOn(fs.crash({ survives: () => false }))), [1, 2]);
+  t.strictSame(indexes(openOn(fs.crash({ survives: () => false }))), [1]);
+  t.strictSame(indexes(openOn(fs)), [1, 2]);
+  t.strictSame(indexes(openOn(fs.crash({ survives: () => false }))), [1, 2]);
 });
 
 t.test('a segment is whole on disk before the next one has its name', async (t) => {
@@ -281,7 +281,7 @@ t.test('records cut at a record boundary in a middle segment are missed', async 
   const damaged = fs.clone();
   damaged.replace(second, bytes.subarray(0, bytes.lastIndexOf('KVR1')));
   const after = recover(damaged);
-  t.match(after instanceof Error ? after.message : '', /the records \d+ to \d+ are missing/);
+  t.matchStrict(after instanceof Error ? after.message : '', /the records \d+ to \d+ are missing/);
 });
 
 interface Workload {
@@ -348,7 +348,7 @@ t.test('fail or crash at every operation: acknowledged <= recovered <= submitted
       }
     }
   }
-  t.same(wrong, []);
+  t.strictSame(wrong, []);
   t.comment(`${runs} crashes`);
 });
 
@@ -394,7 +394,7 @@ t.test('a crash at every operation of a recovery that cuts a torn tail', async (
       const prng = createPrng(failAt);
       const after = recover(disk.crash({ survives: () => prng.float() < 0.5 }));
       t.notOk(after instanceof Error);
-      if (!(after instanceof Error)) t.same(indexes(after), [1, 2]);
+      if (!(after instanceof Error)) t.strictSame(indexes(after), [1, 2]);
       if (finished && disk.operations < failAt) break;
     }
   }

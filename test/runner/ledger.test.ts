@@ -29,12 +29,12 @@ t.test('a pass counts for its content, until its seed fails', async (t) => {
   on('a').add(result(SWEEP, 'a', 1));
   on('b').add(result(SWEEP, 'b', 1));
   on('c').add(result(SWEEP, 'c', 1, { skipped: ['needs root'] }));
-  t.same(
+  t.strictSame(
     ['a', 'b', 'c', 'd'].map((content) => on(content).passes(SWEEP).length),
     [1, 1, 0, 0],
   );
   on('a').add(result(SWEEP, 'a', 1, { fail: 1 }));
-  t.same(on('a').passes(SWEEP), []);
+  t.strictSame(on('a').passes(SWEEP), []);
 });
 
 t.test('the search is complete with 1,300 seeds, every mutant and no open failure', async (t) => {
@@ -61,16 +61,16 @@ t.test('the search repeats open failures, then covers the rest, then draws furth
   for (const [tests, seed] of searchJobs(BOTH, ledger, true)) {
     jobs.push(`${tests.name} ${seed < 1000 ? seed : 'new'}`);
     if (jobs.length === 3)
-      t.same([...searchJobs(BOTH, ledger, false)], [], 'without a time, it ends once all has passed');
+      t.strictSame([...searchJobs(BOTH, ledger, false)], [], 'without a time, it ends once all has passed');
     ledger.add(result(tests, 'new', seed, { fail: Number(jobs.length === 4) }));
   }
-  t.same(jobs, ['sweep 7', 'mutants new', 'sweep new', 'sweep new']);
+  t.strictSame(jobs, ['sweep 7', 'mutants new', 'sweep new', 'sweep new']);
 });
 
 t.test('the slices of a file hold each case once', async (t) => {
   for (const length of [0, 1, 7, 140]) {
     const cases = Array.from({ length }, (_, at) => at);
-    t.same(
+    t.strictSame(
       [1, 2, 3].flatMap((number) => cases.slice(...sliceOf(length, `${number}/3`))),
       cases,
     );

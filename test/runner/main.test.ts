@@ -42,12 +42,12 @@ t.test('--resume runs exactly the tests whose imports, files or programs have ch
     t.equal(status, 0);
     return [...stdout.matchAll(/^\[\d\/3, \d+ s\] ok contract\/(\w+).* passed$/gm)].map(([, name = '']) => name).sort();
   };
-  t.same(ranAfter('docs/locks.md'), ['imports', 'reads', 'spawns']);
+  t.strictSame(ranAfter('docs/locks.md'), ['imports', 'reads', 'spawns']);
   write();
-  t.same(ranAfter('docs/locks.md'), [], 'neither another page nor a modification time voids a pass');
-  t.same(ranAfter('docs/queues.md'), ['reads']);
-  t.same(ranAfter('dist/src/bundle.cjs'), ['spawns']);
-  t.same(ranAfter('dist/src/b.js'), ['imports', 'spawns']);
+  t.strictSame(ranAfter('docs/locks.md'), [], 'neither another page nor a modification time voids a pass');
+  t.strictSame(ranAfter('docs/queues.md'), ['reads']);
+  t.strictSame(ranAfter('dist/src/bundle.cjs'), ['spawns']);
+  t.strictSame(ranAfter('dist/src/b.js'), ['imports', 'spawns']);
 });
 
 t.test('the time of a file in a shared process includes all of its tests', async (t) => {
@@ -58,7 +58,7 @@ t.test('the time of a file in a shared process includes all of its tests', async
     'dist/test/unit/d/a.test.js': `import t from 'tap'; ${test('')} ${test('')} ${test(spin)}`,
     'dist/test/unit/d/b.test.js': `import t from 'tap'; ${test('')}`,
   });
-  t.match(run('parts').stdout, /total: 4, pass: 4 \}/);
+  t.matchStrict(run('parts').stdout, /total: 4, pass: 4 \}/);
   const [, seconds] =
     /([\d.]+) s CPU +unit\/d\/a/.exec(readFileSync(join(root, '.out/tests/parts-times.txt'), 'utf8')) ?? [];
   t.ok(Number(seconds) >= 0.3, `${seconds} s`);
@@ -70,7 +70,7 @@ t.test("a file's teardown runs before the next file of its process, and does not
     'dist/test/unit/d/a.test.js': `import t from 'tap'; globalThis.isOpen = true; t.teardown(() => (globalThis.isOpen = false)); ${test}`,
     'dist/test/unit/d/b.test.js': `import t from 'tap'; ${test}`,
   });
-  t.match(run('parts').stdout, /total: 2, pass: 2 \}/);
+  t.matchStrict(run('parts').stdout, /total: 2, pass: 2 \}/);
 });
 
 t.test('a search that is ended records a failed assertion, but no unfinished pass', async (t) => {
@@ -80,7 +80,10 @@ t.test('a search that is ended records a failed assertion, but no unfinished pas
     'dist/test/slow.test.js': endless,
     'dist/test/wrong.test.js': `${endless} console.log('not ok 1 - lost'); process.kill(Number(process.env.RUNNER));`,
   });
-  t.match(run('search', '--minutes', '0.002', 'slow'), { status: 0, stdout: /not passed: slow.*\n.*NOT complete/ });
+  t.matchStrict(run('search', '--minutes', '0.002', 'slow'), {
+    status: 0,
+    stdout: /not passed: slow.*\n.*NOT complete/,
+  });
   t.equal(run('search', '--report', 'slow').status, 1);
-  t.match(run('search', 'wrong'), { status: 1, stdout: /not ok 1 - lost[^]*OPEN FAILURE wrong\.test\.js/ });
+  t.matchStrict(run('search', 'wrong'), { status: 1, stdout: /not ok 1 - lost[^]*OPEN FAILURE wrong\.test\.js/ });
 });

@@ -9,5 +9,5 @@ t.test('replicas move while the majority needs them, and a disk is lost', async 
   const addresses = new Set<string>();
   const observer: Observer = { onMessage: ({ address, id }) => addresses.add(`${id}:${address.port}`) };
   const { statistics, violation } = await runPlan(readdressing([move, move, loss]), { observers: [observer] });
-  t.same([violation, addresses.size, statistics.repair.replacements], [null, 5, 1]);
+  t.strictSame([violation, addresses.size, statistics.repair.replacements], [null, 5, 1]);
 });

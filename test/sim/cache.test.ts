@@ -16,7 +16,7 @@ for (const engine of IS_LONG ? (['raft', 'semisync'] as const) : (['raft'] as co
     const { statistics, violation } = await runPlan(
       caching(ACTIONS, engine === 'raft' ? {} : semisyncReading('strong')),
     );
-    t.same([violation, statistics.repair.replacements], [null, 1]);
+    t.strictSame([violation, statistics.repair.replacements], [null, 1]);
     t.ok(statistics.mixed.keysEvicted > 0);
   });
 }

@@ -32,6 +32,6 @@ if (IS_LONG)
   t.test('pipelines keep their order through a move and a split', async (t) => {
     const { statistics, violation } = await runPlan(streaming([MOVE, 'split'], { ...LEADERLESS, leaderless }));
     const { moves, streamedCommands, streamErrors } = statistics.mixed;
-    t.same([violation, streamErrors, statistics.splits], [null, 0, 1]);
+    t.strictSame([violation, streamErrors, statistics.splits], [null, 0, 1]);
     t.ok(moves > 0 && streamedCommands > 100);
   });

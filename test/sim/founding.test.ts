@@ -7,7 +7,7 @@ import { changing, semisyncReading, type Action } from '../mutants/directed.js';
 
 t.test('an emptied founder that returns first is rebuilt', async (t) => {
   const { statistics, violation } = await runPlan(FOUNDER_RETURNS_FIRST);
-  t.same([violation, statistics.repair.replacements], [null, 1]);
+  t.strictSame([violation, statistics.repair.replacements], [null, 1]);
 });
 
 t.test('a keyspace that a grown cluster declares outlasts the founder’s disk', async (t) => {
@@ -19,7 +19,7 @@ t.test('a keyspace that a grown cluster declares outlasts the founder’s disk',
     },
   };
   const { statistics, violation } = await runPlan(LATE_DECLARATION, { observers: [observer] });
-  t.same([violation, statistics.repair.replacements, writes > 0], [null, 1, true]);
+  t.strictSame([violation, statistics.repair.replacements, writes > 0], [null, 1, true]);
 });
 
 t.test('the first promotion in a declared keyspace counts the members that the cluster has left', async (t) => {
@@ -28,5 +28,5 @@ t.test('the first promotion in a declared keyspace counts the members that the c
   const { statistics, violation } = await runPlan(
     changing([removal, removal, ['declare', { files: 9, stepMs: 0 }]], setting),
   );
-  t.same([violation, statistics.members.removed], [null, 2]);
+  t.strictSame([violation, statistics.members.removed], [null, 2]);
 });

@@ -18,7 +18,7 @@ for (const engine of IS_LONG ? (['raft', 'semisync'] as const) : (['raft'] as co
     const { statistics, violation } = await runPlan(
       importing(ACTIONS, { everyMs: 600, ...(engine === 'semisync' && semisyncReading('strong')) }),
     );
-    t.same([violation, statistics.repair.replacements], [null, 1]);
+    t.strictSame([violation, statistics.repair.replacements], [null, 1]);
     for (const name of ['commandsImported', 'importsResumed', 'importsEnded', 'keysMoved'] as const)
       t.ok(statistics.mixed[name] > 0, `${name}: ${statistics.mixed[name]}`);
   });

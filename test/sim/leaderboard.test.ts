@@ -17,7 +17,7 @@ if (!IS_SLICE) {
   t.test(`${engine}: leaderboards stay exact through a checkpoint, a split, a rebuild and a restart`, async (t) => {
     const plan = leaderboards(ACTIONS, engine === 'raft' ? {} : semisyncReading('strong'));
     const { statistics, violation } = await runPlan(plan);
-    t.same([violation, statistics.repair.replacements], [null, 1]);
+    t.strictSame([violation, statistics.repair.replacements], [null, 1]);
     const { checkpoints, mixed, snapshotsInstalled, splits } = statistics;
     const coverage = {
       ...above({ checkpoints, snapshotsInstalled, splits }),

@@ -67,7 +67,7 @@ t.test('an older sibling from before a switch is shown once the newer one has ex
     history.add({ dot, counter: seq, dependencies: new Map(), writes: [write] });
   }
   const shown = [49, 50].map((nowMs) => history.valueAt('k', new Map([[origin, 2]]), nowMs)?.elements.get(WHOLE));
-  t.same(shown, ['new', 'old']);
+  t.strictSame(shown, ['new', 'old']);
 });
 
 const READS: Record<string, (value: Value | null, args: string[], nowMs: number) => unknown> = {

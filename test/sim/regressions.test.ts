@@ -16,6 +16,6 @@ for (const name of readdirSync(join(projectRoot(), FOLDER))) {
       MUTANTS.some((mutant) => mutant.plan === `${FOLDER}/${name}`),
       'a mutant reverts its fix',
     );
-    t.same((await runPlan(plan)).violation, null);
+    t.strictSame((await runPlan(plan)).violation, null);
   });
 }

@@ -49,7 +49,7 @@ t.test('a world beyond repair checks its history', async (t) => {
   const client = { keys: 20, paddingBytes: 2000, thinkMeanMs: 5, operations: 30 };
   const plan = repairing(['damage-all-copies'], { client, everyMs: 300 });
   const sound = await runPlan(plan);
-  t.same([sound.violation, sound.statistics.repair.beyondRepair], [null, 1]);
+  t.strictSame([sound.violation, sound.statistics.repair.beyondRepair], [null, 1]);
   const misread: History['push'] = function (this: History, operation) {
     this.operations.push(operation.kind === 'get' ? { ...operation, value: 'never written' } : operation);
   };
@@ -70,7 +70,7 @@ t.test('a checker tolerates corruption only in a block that was damaged', async 
   const { path } = assertDefined(disk.damage(createPrng(1), target), 'there is a table');
   const isNamed = (offset: number): boolean => disk.damageNamedBy(corrupt(path, offset, '').message) !== undefined;
   const offsets = Array.from({ length: 16_384 }, (_, offset) => offset);
-  t.same([offsets.some(isNamed), offsets.every(isNamed)], [true, false]);
+  t.strictSame([offsets.some(isNamed), offsets.every(isNamed)], [true, false]);
   const meet = (file: string): null =>
     unlessDamaged(disk, () => {
       throw corrupt(file, offsets.findIndex(isNamed), 'a block has a wrong checksum');
@@ -94,7 +94,7 @@ t.test('the acknowledgements of a group are checked while its replica repairs an
     },
   };
   const plan = repairing([['damage', damage]], { placed, client: { keys: 8, thinkMeanMs: 5, operations: 20 } });
-  t.same([(await runPlan(plan, { observers: [observer] })).violation, isChecked], [null, true]);
+  t.strictSame([(await runPlan(plan, { observers: [observer] })).violation, isChecked], [null, true]);
 });
 
 t.test('a semisync replica without a leader is checked, unless it relays the answer of a peer', async (t) => {

@@ -7,20 +7,20 @@ for (const founding of ['grown', 'replaced'] as const) {
   t.test(`each disk of a ${founding} cluster is lost in turn`, async (t) => {
     const plan = repairing([['lose-disks-in-turn', { count: 3 }]], { knobs: { founding }, clients: 1 });
     const { statistics, violation } = await runPlan(plan);
-    t.same([violation, statistics.repair.replacements], [null, 3]);
+    t.strictSame([violation, statistics.repair.replacements], [null, 3]);
   });
 }
 
 t.test('an only copy returns with its disk', async (t) => {
   const plan = repairing([['lose-disk', { target: 'leader', loss: 'nothing', restartMs: 2 }]], SINGLE);
   const { statistics, violation } = await runPlan(plan);
-  t.same([violation, statistics.repair.unmounts, statistics.repair.replacements], [null, 1, 0]);
+  t.strictSame([violation, statistics.repair.unmounts, statistics.repair.replacements], [null, 1, 0]);
 });
 
 t.test('a rebuild does not wait for the timeout of a snapshot that was sent to its silent member', async (t) => {
   const plan = repairing([['lose-disks-in-turn', { count: 3 }]]);
   const { statistics, violation } = await runPlan(plan);
-  t.same([violation, statistics.repair.wipes], [null, 3]);
+  t.strictSame([violation, statistics.repair.wipes], [null, 3]);
 });
 
 t.test('a new incarnation does not rebuild the children that it has copied itself in a split', async (t) => {
@@ -31,7 +31,7 @@ t.test('a new incarnation does not rebuild the children that it has copied itsel
     onMessage: (_process, group, { type }) => type === 'rebuildRequest' && rebuilt.add(group),
   };
   const { statistics, violation } = await runPlan(plan, { observers: [observer] });
-  t.same([violation, statistics.splits, [...rebuilt].sort()], [null, 1, ['default/0', '~system/0']]);
+  t.strictSame([violation, statistics.splits, [...rebuilt].sort()], [null, 1, ['default/0', '~system/0']]);
 });
 
 t.test('a replica whose system group has a damaged table becomes a new incarnation', async (t) => {
@@ -40,14 +40,14 @@ t.test('a replica whose system group has a damaged table becomes a new incarnati
   const { statistics, violation } = await runPlan(
     repairing([['damage', damage]], { placed, clients: 0, livenessMs: 2000 }),
   );
-  t.same([violation, statistics.repair.replacements], [null, 1]);
+  t.strictSame([violation, statistics.repair.replacements], [null, 1]);
 });
 
 for (const setting of [{ engine: 'raft' as const }, { ...semisyncReading('strong'), clients: 2 }]) {
   t.test(`a ${setting.engine} group of two is rebuilt from its survivor`, async (t) => {
     const loss = ['lose-disk', { target: 'leader', loss: 'nothing', restartMs: 2 }] as const;
     const { statistics, violation } = await runPlan(repairing([loss], { ...setting, ...PAIR }));
-    t.same([violation, statistics.repair.wipes], [null, 1]);
+    t.strictSame([violation, statistics.repair.wipes], [null, 1]);
   });
 }
 
@@ -77,7 +77,7 @@ for (const [setting, target] of [
       const plan = repairing([['damage', damage]], { ...setting, seed, knobs, client, clients: 6, everyMs: 1200 });
       const nemeses = plan.nemeses.map((each) => ({ ...each, seed, atMs: 150 }));
       const { statistics, violation } = await runPlan({ ...plan, nemeses }, { observers: [observer] });
-      t.same([violation, statistics.clients.unknown], [null, 0], `seed ${seed}`);
+      t.strictSame([violation, statistics.clients.unknown], [null, 0], `seed ${seed}`);
       if (replays > 0) break;
     }
     t.ok(replays > 0, 'a peer has supplied results');
@@ -86,13 +86,13 @@ for (const [setting, target] of [
 
 t.test('the survivor of two is elected although the damaged copy had a longer log', async (t) => {
   const { statistics, violation } = await runPlan(DAMAGED_PAIR);
-  t.same([violation, statistics.repair.groupsSetAside], [null, 1]);
+  t.strictSame([violation, statistics.repair.groupsSetAside], [null, 1]);
 });
 
 t.test('one sound semisync copy is promoted with the floors of two damaged ones', async (t) => {
   const setting = { ...semisyncReading('strong'), clients: 2, livenessMs: 5000 };
   const { statistics, violation } = await runPlan(repairing([['damage-two-copies', { how: 'flip' }]], setting));
-  t.same([violation, statistics.repair.groupsSetAside], [null, 2]);
+  t.strictSame([violation, statistics.repair.groupsSetAside], [null, 2]);
 });
 
 t.test('a rebuilt semisync member that loses its manifest is rebuilt again, although its log is whole', async (t) => {
@@ -101,13 +101,13 @@ t.test('a rebuilt semisync member that loses its manifest is rebuilt again, alth
   const setting = { ...semisyncReading('strong'), clients: 0, everyMs: 4000, livenessMs: 5000 };
   const knobs = { ...setting.knobs, retainBytes: 1_000_000 };
   const { statistics, violation } = await runPlan(repairing([loss, ['damage', damage]], { ...setting, knobs }));
-  t.same([violation, statistics.repair.wipes, statistics.repair.groupsSetAside], [null, 3, 1]);
+  t.strictSame([violation, statistics.repair.wipes, statistics.repair.groupsSetAside], [null, 3, 1]);
 });
 
 t.test('a disk that is brought back to restore the majority does not commit its own retirement', async (t) => {
   const plan = repairing([['lose-majority', { target: 'leader', durationMs: 3000 }]], { clients: 0 });
   const { statistics, violation } = await runPlan(plan);
-  t.same([violation, statistics.repair.outages, statistics.repair.replacements], [null, 1, 1]);
+  t.strictSame([violation, statistics.repair.outages, statistics.repair.replacements], [null, 1, 1]);
 });
 
 const FIVE = { ...semisyncReading('strong'), replicas: 5, clients: 1, livenessMs: 5000 };
@@ -132,7 +132,7 @@ for (const [target, isKept] of [
         onRepair: ({ repair }) => repair.incarnations.epoch > 0 && (downAtRetirement ??= down.size),
       };
       const { violation } = await runPlan({ ...plan, nemeses }, { observers: [observer] });
-      t.same([violation, downAtRetirement], [null, isKept ? 0 : 1]);
+      t.strictSame([violation, downAtRetirement], [null, isKept ? 0 : 1]);
     },
   );
 }

@@ -57,7 +57,7 @@ t.test('crashes: the leader goes down at the chosen instant, and comes back', as
     const { diary, statistics, violation } = await play(crash);
     t.equal(violation, null, when);
     t.equal(statistics.crashes, 1, when);
-    t.match(diary.lines[3], new RegExp(`^\\d+ ${diary.leaders[0]} killed$`), when);
+    t.matchStrict(diary.lines[3], new RegExp(`^\\d+ ${diary.leaders[0]} killed$`), when);
     t.equal(diary.count('starts'), 4, when);
     t.ok(statistics.elections >= 2, when);
   }
@@ -66,7 +66,7 @@ t.test('crashes: the leader goes down at the chosen instant, and comes back', as
     action(510, 'crash-leader', { when: 'now', delayMs: 0, restartMs: 300 }),
   );
   t.equal(elected.violation, null);
-  t.match(elected.statistics, { crashes: 1, powerLosses: 1 }, 'the new leader loses power as it is elected');
+  t.matchStrict(elected.statistics, { crashes: 1, powerLosses: 1 }, 'the new leader loses power as it is elected');
 });
 
 t.test('correlated power loss hits all replicas at once; nothing acknowledged is lost', async (t) => {
@@ -163,13 +163,13 @@ t.test('a disk that lied and lost power is replaced before its replica votes aga
   const lie = { target: 'leader', afterMs: 0, loss: 'unsynced', restartMs: 20 };
   const power = await play(action(500, 'lost-sync', { ...lie, next: 'power' }));
   t.equal(power.violation, null);
-  t.match(power.statistics, { lostSyncs: 1, lyingDisks: 1, damagedDisks: 1, powerLosses: 1 });
+  t.matchStrict(power.statistics, { lostSyncs: 1, lyingDisks: 1, damagedDisks: 1, powerLosses: 1 });
   t.equal(power.diary.count('wiped'), 1);
   t.equal(power.statistics.membershipChanges, 3, 'removed, and a new one added and promoted');
   for (const next of ['kill', 'nothing']) {
     const harmless = await play(action(500, 'lost-sync', { ...lie, next }));
     t.equal(harmless.violation, null, next);
-    t.match(harmless.statistics, { lostSyncs: 1, lyingDisks: 0, damagedDisks: 0 }, next);
+    t.matchStrict(harmless.statistics, { lostSyncs: 1, lyingDisks: 0, damagedDisks: 0 }, next);
     t.equal(harmless.diary.count('wiped'), 0, next);
     t.equal(harmless.diary.count('starts'), next === 'kill' ? 4 : 3, next);
   }
@@ -182,7 +182,7 @@ t.test('a lie that a later sync made up for costs nothing when the power goes', 
   const knobs = { ...CALM.knobs, segmentBytes: 65_536, checkpointBytes: 1_000_000 };
   const { statistics, violation } = await runPlan({ ...CALM, knobs, nemeses: [action(500, 'lost-sync', lie), power] });
   t.equal(violation, null);
-  t.match(statistics, { lostSyncs: 1, lyingDisks: 0, powerLosses: 3 });
+  t.matchStrict(statistics, { lostSyncs: 1, lyingDisks: 0, powerLosses: 3 });
 });
 
 t.test('disks never lie to more replicas at a time than the group can lose', async (t) => {
@@ -237,8 +237,8 @@ t.test('the same plan gives the same run, with and without observers (rule T1)',
   const plan = { ...CALM, nemeses: [action(500, 'power', { target: 'all', loss: 'bytes', restartMs: 20 })] };
   const first = await runPlan(plan);
   const second = await runPlan(plan, { observers: [new Diary()] });
-  t.same(second, first);
-  t.same((await runTwice(plan)).violation, null);
+  t.strictSame(second, first);
+  t.strictSame((await runTwice(plan)).violation, null);
   t.not((await runPlan({ ...plan, seed: plan.seed + 1 })).hash, first.hash);
 });
 
@@ -249,7 +249,7 @@ t.test('a run that depends on more than its plan is found out', async (t) => {
     if (runs === 2) time.after(700, () => time.fold(1));
   };
   const { violation } = await runTwice({ ...CALM, safetyMs: 1000 }, { onWorld });
-  t.match(violation, { invariant: exactly('determinism'), detail: /^event \d+ at 700 ms has hash/, atMs: 700 });
+  t.matchStrict(violation, { invariant: exactly('determinism'), detail: /^event \d+ at 700 ms has hash/, atMs: 700 });
 });
 
 t.test('a violation ends the run, and says when', async (t) => {
@@ -259,18 +259,18 @@ t.test('a violation ends the run, and says when', async (t) => {
     },
   };
   const { violation } = await runPlan(CALM, { observers: [observer] });
-  t.has(violation, { invariant: 'twenty', detail: 'there is a revision 20' });
+  t.hasStrict(violation, { invariant: 'twenty', detail: 'there is a revision 20' });
   t.ok((violation?.atMs ?? 0) > 0 && (violation?.event ?? 0) > 0);
 });
 
 t.test('an error of the simulator is a finding with a seed, not the end of a sweep', async (t) => {
   const broken = { ...CALM, nemeses: [action(500, 'no such nemesis', {})] };
-  t.match((await runCaught(broken, false)).violation, {
+  t.matchStrict((await runCaught(broken, false)).violation, {
     invariant: exactly('simulator'),
     detail: /names a known nemesis/,
   });
   const shrunk = await shrinkPlan({ plan: broken, invariant: 'simulator', runsMax: 200, timeMaxMs: 20_000 });
-  t.same(shrunk.plan.nemeses, broken.nemeses, 'the one thing that is needed stays');
-  t.same(shrunk.plan.clients, []);
+  t.strictSame(shrunk.plan.nemeses, broken.nemeses, 'the one thing that is needed stays');
+  t.strictSame(shrunk.plan.clients, []);
   t.equal(shrunk.plan.replicas, 1);
 });

@@ -183,6 +183,6 @@ t.test('the members of a keyspace follow those of the cluster, and no acknowledg
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
     const cluster = new ChangingCluster(seed);
     for (let round = 0; round < ROUNDS; round++) await cluster.change();
-    t.same(await cluster.missing(), [], `seed ${seed}`);
+    t.strictSame(await cluster.missing(), [], `seed ${seed}`);
   }
 });

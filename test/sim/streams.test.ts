@@ -9,7 +9,7 @@ for (const setting of IS_LONG ? [{}, LEADERLESS] : [semisyncReading('strong')]) 
   t.test(`${plan.engine}: a move, a handover and a split keep the order, and give no error`, async (t) => {
     const { statistics, violation } = await runPlan(plan);
     const { moves, streamedCommands, streamErrors } = statistics.mixed;
-    t.same([violation, streamErrors, statistics.splits], [null, 0, 1]);
+    t.strictSame([violation, streamErrors, statistics.splits], [null, 0, 1]);
     t.ok(moves > 0 && streamedCommands > 1000);
   });
 }

@@ -66,7 +66,7 @@ export function testWorlds(...table: readonly Worlds[]): void {
       t.test(`${commandOf(worlds)}: fixed seeds keep the invariants and reach the coverage`, async (t) => {
         const isDone = (sum: Statistics): boolean =>
           sum.runs >= COVERAGE_SEEDS_MAX || (sum.runs >= Math.max(1, seeds[0]) && missing(sum).length === 0);
-        t.same(missing(await sweep(t, worlds, 1, isDone)), [], 'coverage');
+        t.strictSame(missing(await sweep(t, worlds, 1, isDone)), [], 'coverage');
       });
     }
     const [start, end] = sliceOf(seeds[1]);
@@ -104,7 +104,7 @@ async function sweep(
     if (result.statistics.undecidedKeys > 0) undecided++;
     // Asserted at once, because the search may end this process at any time.
     const violations = result.violations.map(({ detail, invariant }) => `${invariant}: ${detail}`);
-    t.same(violations, [], `${commandOf(worlds)} --seeds ${seed}`);
+    t.strictSame(violations, [], `${commandOf(worlds)} --seeds ${seed}`);
     await setImmediate(); // The test's time limit needs a turn of the event loop.
   }
   const { system, user } = process.cpuUsage(before);

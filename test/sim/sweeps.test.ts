@@ -17,14 +17,14 @@ const OPTIONS: SweepOptions = {
 t.test('every seed is run once, whichever worker does it', async (t) => {
   const seen: number[] = [];
   const sweep = new Sweep({ ...OPTIONS, onProgress: ({ statistics }) => seen.push(statistics.runs) });
-  t.has(await sweep.run(), { endedBy: 'seeds', violations: EMPTY, statistics: { runs: 6 } });
+  t.hasStrict(await sweep.run(), { endedBy: 'seeds', violations: EMPTY, statistics: { runs: 6 } });
   t.equal(seen.at(-1), 6);
   await sweep.close();
 });
 
 t.test('it ends when its time is over, or when it is stopped', async (t) => {
   const late = new Sweep({ ...OPTIONS, timeMaxMs: 0 });
-  t.has(await late.run(), { endedBy: 'time', statistics: { runs: 0 } });
+  t.hasStrict(await late.run(), { endedBy: 'time', statistics: { runs: 0 } });
   await late.close();
   const stopped: Sweep = new Sweep({ ...OPTIONS, lastSeed: 10_000, onProgress: () => void stopped.stop() });
   const result = await stopped.run();
@@ -38,7 +38,7 @@ t.test('a failing plan is reduced in a worker', async (t) => {
   const plan: Plan = { ...CALM, faults: ['crash', 'power'], nemeses: [crash], livenessMs: 1, healAll: false };
   const shrunk = await sweep.shrink({ plan, invariant: 'liveness', runsMax: 150, timeMaxMs: 15_000 });
   t.equal(shrunk.violation?.invariant, 'liveness');
-  t.match(shrunk.plan, { nemeses: EMPTY, clients: EMPTY, replicas: 1, faults: EMPTY });
+  t.matchStrict(shrunk.plan, { nemeses: EMPTY, clients: EMPTY, replicas: 1, faults: EMPTY });
   t.ok(shrunk.runs <= 150);
   await sweep.close();
 });

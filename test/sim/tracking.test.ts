@@ -10,7 +10,7 @@ for (const setting of IS_LONG ? [{}, semisyncReading('strong'), LEADERLESS] : [{
   const plan = tracking(ACTIONS, { ...setting, everyMs: 700 });
   t.test(`${plan.engine}: each cached value is invalidated or current`, async (t) => {
     const { statistics, violation } = await runPlan(plan);
-    t.same([violation, statistics.splits, statistics.repair.damagedFiles], [null, 1, 1]);
+    t.strictSame([violation, statistics.splits, statistics.repair.damagedFiles], [null, 1, 1]);
     for (const name of ['cachedInvalidated', 'cachedCompared'] as const)
       t.ok(statistics.mixed[name] > 0, `${name}: ${statistics.mixed[name]}`);
   });

@@ -10,7 +10,7 @@ for (const engine of ENGINES) {
     const cluster = await TestCluster.start(t, { settings: settingsOf(engine, CALM) });
     for (const victim of ['leader', 'own', 'other'] as const) {
       const { errors, pausesMs } = await runKills(cluster, engine, victim, 1);
-      t.same(errors, [], `${victim}, ${pausesMs.join(' ')} ms`);
+      t.strictSame(errors, [], `${victim}, ${pausesMs.join(' ')} ms`);
     }
   });
 }

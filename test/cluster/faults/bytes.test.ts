@@ -30,7 +30,7 @@ t.test('bytes one by one, gathered, delayed, throttled: slower, and the same', a
   }
   assertLinearizable(t, await workload.stop(), 'afterwards');
   const { closed } = await linkCounters(cluster);
-  t.same(closed, before, 'no connection was given up for it');
+  t.strictSame(closed, before, 'no connection was given up for it');
 });
 
 t.test('damaged bytes close the connection, never reach a log, and are counted', async (t) => {
@@ -54,6 +54,6 @@ t.test('damaged bytes close the connection, never reach a log, and are counted',
   t.comment(`${flipped()} bits flipped; closed by ${JSON.stringify(closed)}; ${reconnects} reconnects`);
   t.notOk(closed['malformed'] ?? closed['out_of_range'] ?? 0, 'nothing damaged got past the checksums');
   const metrics = await Promise.all(cluster.replicas.map(async ({ http }) => (await fetch(`${http}/metrics`)).text()));
-  t.match(metrics.join('\n'), /kvorum_peer_closed_total\{[^}]*reason="bad_(crc|header)"[^}]*\} [1-9]/);
+  t.matchStrict(metrics.join('\n'), /kvorum_peer_closed_total\{[^}]*reason="bad_(crc|header)"[^}]*\} [1-9]/);
   assertLinearizable(t, await workload.stop(), 'through damaged links');
 });

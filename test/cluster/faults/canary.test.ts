@@ -72,7 +72,7 @@ t.test('a stale read of a cut-off replica is found to be stale', async (t) => {
   const ending = await reader.call(get, null);
   end(ending);
   await heal(cluster);
-  t.has(ending, { outcome: 'ok', value: before }, 'what it has, however old');
+  t.hasStrict(ending, { outcome: 'ok', value: before }, 'what it has, however old');
   const { verdict, violation } = check(history.operations);
   t.equal(verdict, 'violation', 'reads: stale is not linearizable, and the whole pipeline says so');
   t.ok((violation?.operations.length ?? 0) >= 3, 'and shows the operations of the key');
@@ -89,9 +89,9 @@ t.test('increments that count twice, never, or backwards are found', async (t) =
     null,
     'an unknown one counted',
   );
-  t.match(checkIncrements([one, { call: 2, return: 3, result: 3 }]), /without a request/, 'counted twice');
-  t.match(checkIncrements([one, { ...one }]), /two increments/, 'lost');
-  t.match(
+  t.matchStrict(checkIncrements([one, { call: 2, return: 3, result: 3 }]), /without a request/, 'counted twice');
+  t.matchStrict(checkIncrements([one, { ...one }]), /two increments/, 'lost');
+  t.matchStrict(
     checkIncrements([
       { ...one, result: 2 },
       { call: 2, return: 3, result: 1 },

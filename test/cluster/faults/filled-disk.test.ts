@@ -49,12 +49,12 @@ t.test('deletes get a replica out of a disk that its own data has filled', { ski
   const written: number[] = [];
   let answer = await request('PUT', keyAt(0));
   while (answer.ok) answer = await request('PUT', keyAt(written.push(written.length)));
-  t.has(JSON.parse(answer.text), { code: 'disk_full', accepts_deletes: true });
+  t.hasStrict(JSON.parse(answer.text), { code: 'disk_full', accepts_deletes: true });
   for (const number of written) if (!isKept(number)) await accepted('DELETE', keyAt(number));
   for (let number = 0; number < written.length / 4; number++) await accepted('PUT', `new${number}`);
   const wrong: number[] = [];
   for (const number of written) {
     if (((await request('GET', keyAt(number))).text === VALUE) !== isKept(number)) wrong.push(number);
   }
-  t.same(wrong, [], `of ${written.length} keys, the deleted ones are gone and the others whole`);
+  t.strictSame(wrong, [], `of ${written.length} keys, the deleted ones are gone and the others whole`);
 });

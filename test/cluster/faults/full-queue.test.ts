@@ -50,7 +50,7 @@ for (const removeOnComplete of [true, false]) {
       while (error === null) error = await add();
       return added.length >= JOBS_MIN ? error : undefined;
     });
-    t.match(refusal.message, /^MISCONF The disk of .* left.* reads and deletes go on/);
+    t.matchStrict(refusal.message, /^MISCONF The disk of .* left.* reads and deletes go on/);
 
     const done: string[] = [];
     const worker = new Worker('jobs', () => Promise.resolve('done'), { connection, concurrency: 8 });
@@ -62,9 +62,9 @@ for (const removeOnComplete of [true, false]) {
         if (done.push(id) === added.length) resolve();
       });
     });
-    t.same(done.toSorted(), added.toSorted(), `each of ${added.length} jobs is done once`);
+    t.strictSame(done.toSorted(), added.toSorted(), `each of ${added.length} jobs is done once`);
     const counts = { wait: 0, active: 0, failed: 0, completed: removeOnComplete ? 0 : added.length };
-    t.same(await queue.getJobCounts('wait', 'active', 'failed', 'completed'), counts);
+    t.strictSame(await queue.getJobCounts('wait', 'active', 'failed', 'completed'), counts);
     if (!removeOnComplete) t.equal((await queue.clean(0, 0, 'completed')).length, added.length);
     await eventually('a job is accepted again', PATIENCE_MS, async () => (await add()) === null || undefined);
     await cluster.ready();

@@ -60,7 +60,7 @@ t.test('3 → 5 → 3 under faults, with wiped disks in between', async (t) => {
     const name = kinds.join(' + ');
     await marks.set(name);
     await nemesis.carryOut({ kinds, order, lastsMs: 150, restMs: 0 });
-    t.same(await marks.missing(), [], `${cluster.ids.join(' ')} after ${name}: nothing is lost`);
+    t.strictSame(await marks.missing(), [], `${cluster.ids.join(' ')} after ${name}: nothing is lost`);
     assertLinearizable(t, await workload.nextEpoch(), name);
   };
   // One of the first is known to the others by what the cluster was formed with (rule M5), …
@@ -99,14 +99,14 @@ t.test('1 → 3 → 5 → 1 under load, the leader leaving first', async (t) => 
   }
   await cluster.ready();
   await checkLinks(cluster);
-  t.same(await marks.missing(), [], '5 have what the one had');
+  t.strictSame(await marks.missing(), [], '5 have what the one had');
   while (cluster.members.length > 1) {
     const leaving: Replica = await cluster.leader();
     await operator.remove(leaving);
     await operator.retire(leaving);
     await served(`without ${leaving.id}`);
   }
-  t.same(await marks.missing(), [], 'the last one has what all had');
+  t.strictSame(await marks.missing(), [], 'the last one has what all had');
   assertLinearizable(t, await workload.stop(), 'from one to five to one');
   t.comment(JSON.stringify({ ...workload.tally, ...operator.failures }));
 });

@@ -48,8 +48,8 @@ function first(seed: number, count: number, changes: boolean): PlannedFault[] {
 }
 
 t.test('one seed, one plan', async (t) => {
-  t.same(first(7, 50, false), first(7, 50, false));
-  t.notSame(first(7, 50, false), first(8, 50, false));
+  t.strictSame(first(7, 50, false), first(7, 50, false));
+  t.strictNotSame(first(7, 50, false), first(8, 50, false));
 });
 
 t.test('no kind of fault is left to chance', async (t) => {

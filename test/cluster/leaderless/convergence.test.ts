@@ -18,12 +18,14 @@ t.test('both sides of a cut take writes; one of two concurrent values wins every
   await untilEverywhere(cluster, 'likes', 'z', 'theirs');
   const conflicts = await cluster.ask('n1', 'GET', '/admin/conflicts?keyspace=likes');
   const [likes] = conflicts.body['keyspaces'] as { conflicts: object[] }[];
-  t.has(
+  t.hasStrict(
     likes?.conflicts.find((conflict) => 'value' in conflict && conflict.value === 'ours'),
     { key: 'z', lost: 'put', loser: { replica: 'n1' }, winner: { replica: 'n3' } },
     'what was lost can be looked at',
   );
-  t.match((await cluster.ask('n2', 'POST', '/admin/scrub')).body, { keyspaces: [{ equal: true }, { equal: true }] });
+  t.matchStrict((await cluster.ask('n2', 'POST', '/admin/scrub')).body, {
+    keyspaces: [{ equal: true }, { equal: true }],
+  });
 });
 
 t.test('a replica that was away catches up without a further write', async (t) => {
@@ -39,7 +41,9 @@ t.test('a replica that was away catches up without a further write', async (t) =
   await untilEverywhere(cluster, 'default', 'm', '20');
   await untilEverywhere(cluster, 'default', 'x', null);
   const sync = await cluster.ask('n3', 'GET', '/admin/sync');
-  t.has(sync.body, { keyspaces: [{ synced: true, behind: EMPTY, peers: [{ id: 'n1', alive: true }, { id: 'n2' }] }] });
+  t.hasStrict(sync.body, {
+    keyspaces: [{ synced: true, behind: EMPTY, peers: [{ id: 'n1', alive: true }, { id: 'n2' }] }],
+  });
 });
 
 t.test('levels count members, and fail before anything is written', async (t) => {
@@ -48,7 +52,11 @@ t.test('levels count members, and fail before anything is written', async (t) =>
     cluster.ask('n1', 'PUT', `/kv/x?consistency=${level}`, { value });
   t.equal((await put('all', '1')).status, 201);
   for (const id of cluster.ids) {
-    t.has(await cluster.ask(id, 'GET', '/kv/x?consistency=one'), { body: { value: '1' } }, `${id} has it already`);
+    t.hasStrict(
+      await cluster.ask(id, 'GET', '/kv/x?consistency=one'),
+      { body: { value: '1' } },
+      `${id} has it already`,
+    );
   }
   await cluster.kill('n3');
   await until('n1 knows that n3 is gone', async () => {
@@ -56,12 +64,14 @@ t.test('levels count members, and fail before anything is written', async (t) =>
     const [{ peers }] = body['keyspaces'] as [{ peers: { id: string; alive: boolean }[] }];
     return peers.some(({ id, alive }) => id === 'n3' && !alive);
   });
-  t.has(await put('all', '2'), { status: 503, body: { code: 'not_enough_replicas' } });
-  t.has(await cluster.ask('n1', 'GET', '/kv/x'), { body: { value: '1' } }, 'nothing was written');
+  t.hasStrict(await put('all', '2'), { status: 503, body: { code: 'not_enough_replicas' } });
+  t.hasStrict(await cluster.ask('n1', 'GET', '/kv/x'), { body: { value: '1' } }, 'nothing was written');
   t.equal((await put('quorum', '3')).status, 200);
-  t.has(await cluster.ask('n2', 'GET', '/kv/x?consistency=quorum'), { body: { value: '3' } });
-  t.match(await cluster.ask('n2', 'GET', '/kv/x?consistency=all'), { status: 503 });
-  t.has(await cluster.ask('n2', 'GET', '/kv/x?consistency=strong'), { body: { code: 'unsupported_consistency' } });
+  t.hasStrict(await cluster.ask('n2', 'GET', '/kv/x?consistency=quorum'), { body: { value: '3' } });
+  t.matchStrict(await cluster.ask('n2', 'GET', '/kv/x?consistency=all'), { status: 503 });
+  t.hasStrict(await cluster.ask('n2', 'GET', '/kv/x?consistency=strong'), {
+    body: { code: 'unsupported_consistency' },
+  });
   t.equal((await cluster.ask('n2', 'GET', '/kv?consistency=quorum')).status, 400, 'a scan asks one replica');
 });
 
@@ -69,11 +79,11 @@ t.test('a level that was not reached in time is not known, and not taken back', 
   const cluster = await startLeaderless(t, { default: { engine: 'lww' } }, SHORT);
   isolate(cluster.network, 'n3', 'both');
   const written = await cluster.ask('n1', 'PUT', '/kv/x?consistency=all', { value: '1' });
-  t.match(written, {
+  t.matchStrict(written, {
     status: 504,
     body: { code: exactly('outcome_unknown'), retry: exactly('outcome-unknown'), detail: /2 of 3/ },
   });
-  t.has(await cluster.ask('n1', 'GET', '/kv/x'), { body: { value: '1' } });
+  t.hasStrict(await cluster.ask('n1', 'GET', '/kv/x'), { body: { value: '1' } });
   await cluster.network.heal();
   await untilEverywhere(cluster, 'default', 'x', '1');
 });
@@ -89,7 +99,7 @@ t.test('siblings stay until a client that has seen them decides', async (t) => {
     return answers.every(({ body }) => (body['siblings'] as object[] | undefined)?.length === 2);
   });
   const { body } = await cluster.ask('n2', 'GET', '/kv/cart');
-  t.same((body['siblings'] as { value: string }[]).map(({ value }) => value).sort(), ['apples', 'pears']);
+  t.strictSame((body['siblings'] as { value: string }[]).map(({ value }) => value).sort(), ['apples', 'pears']);
   const merged = { value: 'apples and pears', context: body['context'] };
   t.equal((await cluster.ask('n2', 'PUT', '/kv/cart', merged)).status, 200);
   await untilEverywhere(cluster, 'default', 'cart', 'apples and pears');
@@ -99,10 +109,10 @@ t.test('siblings stay until a client that has seen them decides', async (t) => {
 t.test('the causal API of all replicas can be served by one', async (t) => {
   const cluster = await startLeaderless(t, { default: { engine: 'causal', forwardTo: 'n1' } });
   const written = await cluster.ask('n3', 'PUT', '/kvs/x', { value: '1' });
-  t.has(written, { status: 201, body: { result: 'created', 'causal-metadata': { clock: { n1: 1 } } } });
+  t.hasStrict(written, { status: 201, body: { result: 'created', 'causal-metadata': { clock: { n1: 1 } } } });
   t.equal(written.headers.get('x-kvorum-forwarded-to'), 'n1');
   const body = { 'causal-metadata': written.body['causal-metadata'] };
-  t.has(await cluster.ask('n2', 'DELETE', '/kvs/x', body), { status: 200, body: { result: 'deleted' } });
+  t.hasStrict(await cluster.ask('n2', 'DELETE', '/kvs/x', body), { status: 200, body: { result: 'deleted' } });
   await cluster.kill('n1');
   const request = { value: '1', ...body };
   // The first request may find a connection that has just ended: then its outcome is unknown.
@@ -110,6 +120,6 @@ t.test('the causal API of all replicas can be served by one', async (t) => {
     return (await cluster.ask('n3', 'PUT', '/kvs/x', request)).status === 503;
   });
   const down = await cluster.ask('n3', 'PUT', '/kvs/x', request);
-  t.match(down, { status: 503, body: { error: /^Cannot forward request: /, ...body } });
+  t.matchStrict(down, { status: 503, body: { error: /^Cannot forward request: /, ...body } });
   t.equal((await cluster.ask('n3', 'PUT', '/kv/y', { value: '1' })).status, 201, '/kv is not forwarded');
 });

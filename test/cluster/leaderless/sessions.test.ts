@@ -25,12 +25,12 @@ t.test('a replica that is cut off does not pretend', async (t) => {
   for (const { body, headers, status } of refusals) {
     t.equal(status, 503);
     t.ok(Number(headers.get('retry-after')) >= 1);
-    t.has(body, { error: 'Causal dependencies not satisfied; try again later', ...seen }, 'metadata unchanged');
-    t.has(body['missing'], [{ replica: 'n1', have: 0, need: 1 }]);
+    t.hasStrict(body, { error: 'Causal dependencies not satisfied; try again later', ...seen }, 'metadata unchanged');
+    t.hasStrict(body['missing'], [{ replica: 'n1', have: 0, need: 1 }]);
   }
   const token = String(written.headers.get('x-kvorum-session'));
   const raw = await cluster.ask('n3', 'GET', '/kv/x', undefined, { 'X-Kvorum-Session': token, Prefer: 'wait=0' });
-  t.has(raw, { status: 503, body: { code: 'dependencies_not_satisfied', retry: 'after' } });
+  t.hasStrict(raw, { status: 503, body: { code: 'dependencies_not_satisfied', retry: 'after' } });
   t.equal((await cluster.ask('n3', 'GET', '/kvs/x')).status, 404, 'without a session it answers with what it has');
   t.equal((await cluster.ask('n3', 'PUT', '/kvs/own', { value: '3' })).status, 201, 'and takes writes');
 
@@ -39,7 +39,7 @@ t.test('a replica that is cut off does not pretend', async (t) => {
     return (await cluster.ask('n3', 'GET', `/kvs/x${query}`)).status === 200;
   });
   const later = await cluster.ask('n3', 'PUT', '/kvs/x', { value: '2', ...seen });
-  t.has(later, { status: 200, body: { result: 'replaced' } });
+  t.hasStrict(later, { status: 200, body: { result: 'replaced' } });
   await untilEverywhere(cluster, 'default', 'x', '2');
   await untilEverywhere(cluster, 'default', 'own', '3');
 });
@@ -86,7 +86,7 @@ t.test('what only a lost disk had is lost, and the session is refused with that 
     return (await cluster.ask('n2', 'GET', '/kvs/x', undefined, sessionOf(body))).status === 410;
   });
   const lost = await cluster.ask('n2', 'PUT', '/kvs/x', { value: '2', ...body });
-  t.has(lost, { status: 410, body: { code: 'causal_history_lost', ...body } });
+  t.hasStrict(lost, { status: 410, body: { code: 'causal_history_lost', ...body } });
   await untilEverywhere(cluster, 'default', 'kept', '1');
   await until('n1 takes writes again', async () => {
     return (await cluster.ask('n1', 'PUT', '/kvs/x', { value: '3' })).status === 201;

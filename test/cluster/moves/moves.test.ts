@@ -8,10 +8,14 @@ for (const engine of ['lww', 'raft']) {
     const report = await growAndShrink(cluster, { clients: 6, keys: 60, rate: 50 }, 0);
     for (const { moves, name } of report.phases)
       if (moves !== null) {
-        t.same(moves, { planned: moves.fewest, done: moves.fewest, fewest: moves.fewest }, `${name}: no move too many`);
+        t.strictSame(
+          moves,
+          { planned: moves.fewest, done: moves.fewest, fewest: moves.fewest },
+          `${name}: no move too many`,
+        );
         t.ok(moves.fewest > 0);
       }
-    t.same(report.lost, [], 'every acknowledged write is everywhere');
+    t.strictSame(report.lost, [], 'every acknowledged write is everywhere');
     t.equal(report.outdatedReads, 0, 'clients saw their own writes');
     t.comment(`${report.writes} writes, failed: ${JSON.stringify(report.failed)}`);
   });

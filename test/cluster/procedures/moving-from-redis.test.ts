@@ -129,9 +129,9 @@ t.test('the advised backlog can be pasted for a secured Redis, and a mirror logs
   const { cluster, folder, paste } = await setUp(t);
   const redis = await startServer(t, folder, ['maxmemory 32mb', 'repl-backlog-size 256mb']);
   const dryRun = `kvorum import ${addressOf(redis)} --follow --dry-run`;
-  t.match(await paste(dryRun.replace(/--redis-cert.*key/, '')).ended, /^[24] .*add --redis-cert/);
+  t.matchStrict(await paste(dryRun.replace(/--redis-cert.*key/, '')).ended, /^[24] .*add --redis-cert/);
   t.equal(await paste(printedCommands(await paste(dryRun).ended)[0]).ended, '0 OK\n');
-  t.match(await paste(dryRun).ended, /^0 /);
+  t.matchStrict(await paste(dryRun).ended, /^0 /);
   await cluster.client().put('a', '1');
   const withoutFile = addressOf(redis).replace(/--redis-password-file \S+/, '');
   await paste(`REDISCLI_AUTH=${PASSWORD} kvorum mirror --to ${withoutFile}`).until(/1 keys copied/);
@@ -158,12 +158,12 @@ t.test('a secured Redis at 95 % of its memory moves through a rehearsal and a fa
   };
   const importer = await underLoad(async () => {
     const report = await nextStep().ended;
-    t.match(report, /^0 /, 'the dry run');
-    for (const line of printedCommands(report)) t.match(await paste(line).ended, /^0 /, line.trim());
+    t.matchStrict(report, /^0 /, 'the dry run');
+    for (const line of printedCommands(report)) t.matchStrict(await paste(line).ended, /^0 /, line.trim());
     const rehearsal = nextStep();
     await rehearsal.until(/in sync/);
-    t.match(await rehearsal.interrupt(), /^2 [^]*a writer still runs/);
-    t.match(await nextStep().ended, /^0 finished without the source/);
+    t.matchStrict(await rehearsal.interrupt(), /^2 [^]*a writer still runs/);
+    t.matchStrict(await nextStep().ended, /^0 finished without the source/);
     const run = nextStep();
     await run.until(/in sync/);
     return run;
@@ -172,13 +172,13 @@ t.test('a secured Redis at 95 % of its memory moves through a rehearsal and a fa
   await Promise.all([moved.failOver(), control.failOver()]);
   const successor = await underLoad(async () => {
     const refusal = await importer.interrupt();
-    t.match(refusal, /^2 [^]*Do not switch yet/, 'the deposed master gives no success');
+    t.matchStrict(refusal, /^2 [^]*Do not switch yet/, 'the deposed master gives no success');
     const run = paste(printedCommands(refusal)[0]);
     await run.until(/in sync/);
     return run;
   });
-  t.match(await successor.interrupt(), /^0 /);
-  t.match(await nextStep().ended, /^0 [^]* 0 differ/);
+  t.matchStrict(await successor.interrupt(), /^0 /);
+  t.matchStrict(await nextStep().ended, /^0 [^]* 0 differ/);
 
   const [evicted, expected] = [await moved.evicted(), await control.evicted()];
   t.ok(evicted <= expected, `Redis has evicted ${evicted} keys, and the control ${expected}`);

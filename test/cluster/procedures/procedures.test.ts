@@ -39,7 +39,7 @@ ssh root@db5 systemctl stop kvorum`;
 async function follow(t: Test, machines: Machines, page: string, heading: string): Promise<void> {
   await machines.follow(page, heading);
   await machines.writesGoOn();
-  t.same(machines.failed, [], heading);
+  t.strictSame(machines.failed, [], heading);
 }
 
 /** Every write that was acknowledged is there. */
@@ -50,7 +50,7 @@ async function checkWrites(t: Test, machines: Machines, nodes: readonly string[]
   const found = new Set<string>();
   for await (const { key, value } of client.entries()) if (value !== null && value === key) found.add(value);
   client.close();
-  t.same(
+  t.strictSame(
     keys.filter((key) => !found.has(key)),
     [],
     `all ${keys.length} acknowledged writes are there`,
@@ -66,7 +66,7 @@ t.test('certificates, tokens, passwords and hosts are replaced while a program w
   for (const step of DEPLOYMENT) await machines.follow('docs/deploy.md', step);
   await machines.type('test "$(kvorum get greeting)" = hello; ssh root@web1 systemctl start shop');
   await machines.writesGoOn();
-  t.same(machines.failed, [], 'a new cluster');
+  t.strictSame(machines.failed, [], 'a new cluster');
   await follow(t, machines, 'docs/rotation.md', 'Certificates');
   await follow(t, machines, 'docs/rotation.md', 'The authority');
   await follow(t, machines, 'docs/rotation.md', 'Tokens');
@@ -78,7 +78,7 @@ t.test('certificates, tokens, passwords and hosts are replaced while a program w
   await follow(t, machines, 'docs/members.md', 'Remove a replica');
   await machines.type(REPLACEMENTS_OF_0_5);
   await machines.writesGoOn();
-  t.same(machines.failed, [], 'the commands of 0.5');
+  t.strictSame(machines.failed, [], 'the commands of 0.5');
   const read = (file: string): string => machines.read('web1', file);
   const tls = { ca: read('ca.crt'), cert: read('web1.crt'), key: read('web1.key') };
   await checkWrites(t, machines, nodes, { tls, user: 'shop', password: read('secret').trim() });

@@ -139,7 +139,7 @@ async function take(t: Test, site: Site, step: Step): Promise<void> {
   };
   const typed = machines.type(joins === undefined ? command : `${command}; ${copyAndStart(joins)}`);
   const [output] = await Promise.all([typed, joins === undefined ? crash() : typed.then(crash)]);
-  if (isDead) t.match(output, new RegExp(`discards any writes to likes that only n${leaves} has`));
+  if (isDead) t.matchStrict(output, new RegExp(`discards any writes to likes that only n${leaves} has`));
   else t.notMatch(output, /are discarded|will be lost/);
   if (joins !== undefined) {
     hosts.add(joins);
@@ -153,7 +153,7 @@ async function take(t: Test, site: Site, step: Step): Promise<void> {
   }
   await load.goesOn();
   const { members } = JSON.parse(machines.read('web1', 'members')) as MembersView;
-  t.same(
+  t.strictSame(
     new Set(members.flatMap(({ id, role }) => (role === 'removed' ? [] : `${id} ${role.replace('leader', 'voter')}`))),
     new Set([...hosts].map((n) => `n${n} voter`)),
     `${command}, with a kill of the ${kills}`,
@@ -163,7 +163,7 @@ async function take(t: Test, site: Site, step: Step): Promise<void> {
 }
 
 async function check(t: Test, { hosts, load, machines }: Site): Promise<void> {
-  t.same(await load.finish(), [], `all ${load.jobs.length} acknowledged jobs are completed`);
+  t.strictSame(await load.finish(), [], `all ${load.jobs.length} acknowledged jobs are completed`);
   const { acknowledged, sent } = load.increments;
   for (const n of hosts) {
     const counter = await load.replicatedTo(machines.address(n));
@@ -173,11 +173,11 @@ async function check(t: Test, { hosts, load, machines }: Site): Promise<void> {
     );
   }
   const { findings } = JSON.parse(await machines.type('kvorum doctor -o json || true')) as { findings: Finding[] };
-  t.same(
+  t.strictSame(
     findings.filter(({ finding }) => !OF_SPEED.test(finding)),
     [],
   );
-  t.match(
+  t.matchStrict(
     await machines.type('rm -r n10; kvorum init --add --hosts db11'),
     /^n11 {2}for/m,
     'no id was skipped, or is reissued',

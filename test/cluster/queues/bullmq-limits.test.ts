@@ -32,9 +32,9 @@ t.test('a large result completes its job, and one above the limit fails it with 
     const job = await queue.getJob(id);
     return [await job?.getState(), job?.failedReason ?? String(job?.returnvalue).length];
   };
-  t.same(await outcomeOf(5_000_000), ['completed', 5_000_000]);
+  t.strictSame(await outcomeOf(5_000_000), ['completed', 5_000_000]);
   for (const bytes of [9_000_000, 40_000_000])
-    t.match(await outcomeOf(bytes), [exactly('failed'), /limit/], `${bytes} bytes`);
+    t.matchStrict(await outcomeOf(bytes), [exactly('failed'), /limit/], `${bytes} bytes`);
 });
 
 t.test('removeOnComplete trims a backlog of completed jobs in one run', async (t) => {
@@ -49,7 +49,7 @@ t.test('removeOnComplete trims a backlog of completed jobs in one run', async (t
   const worker = new Worker('mail', async () => void runs++, { connection, removeOnComplete: { count: 100 } });
   t.teardown(() => Promise.all([worker.close(), queue.close(), client.quit()]));
   await Promise.all([queue.add('send', {}, { attempts: 2 }), nextEnd(worker)]);
-  t.same([runs, await queue.getJobCounts('completed', 'failed')], [1, { completed: 100, failed: 0 }]);
+  t.strictSame([runs, await queue.getJobCounts('completed', 'failed')], [1, { completed: 100, failed: 0 }]);
   t.equal(await client.exists('bull:mail:old0'), 0);
 });
 
@@ -58,9 +58,9 @@ t.test('a flow has many children', async (t) => {
   t.teardown(() => flows.close());
   const children = Array.from({ length: CHILDREN }, (_, data) => ({ name: 'part', queueName: 'parts', data }));
   const { job } = await flows.add({ name: 'whole', queueName: 'wholes', children });
-  t.match(await job.getDependenciesCount(), { unprocessed: CHILDREN });
+  t.matchStrict(await job.getDependenciesCount(), { unprocessed: CHILDREN });
 });
 
 t.test('no term has risen', async (t) => {
-  t.same(await termsOf(cluster), terms);
+  t.strictSame(await termsOf(cluster), terms);
 });

@@ -143,8 +143,8 @@ for (const keyspace of KEYSPACES) {
     const cluster = await startReplicas(t, keyspace);
     const application = await startApplication(t, cluster);
     await runThroughKills(t, cluster, application);
-    t.same(await application.removeMany((queue) => queue.drain()), [MANY_JOBS, 0], 'drain');
-    t.same(await application.removeMany((queue) => queue.clean(-60_000, 0, 'wait')), [MANY_JOBS, 0], 'clean');
+    t.strictSame(await application.removeMany((queue) => queue.drain()), [MANY_JOBS, 0], 'drain');
+    t.strictSame(await application.removeMany((queue) => queue.clean(-60_000, 0, 'wait')), [MANY_JOBS, 0], 'clean');
   });
 }
 

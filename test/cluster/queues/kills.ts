@@ -120,7 +120,7 @@ export async function runThroughKills(t: Test, cluster: TestCluster, application
     t.fail(String(error), { log: application.log() });
   }
   t.ok(run.acknowledged.length >= 2 * (BEFORE_KILL + AFTER_KILL), 'jobs were acknowledged before and after both kills');
-  t.same(run.missing(), [], 'every acknowledged job was run, or was being popped at a kill');
+  t.strictSame(run.missing(), [], 'every acknowledged job was run, or was being popped at a kill');
   const done = application.done();
   t.comment(`${run.acknowledged.filter((job) => !done.has(job)).length} of ${run.acknowledged.length} were lost pops`);
 }

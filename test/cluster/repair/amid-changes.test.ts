@@ -64,7 +64,7 @@ t.test('a disk is lost while splits and moves run', async (t) => {
   await loseDisk(cluster, second);
   await cluster.ready();
   for (const id of cluster.ids) {
-    t.same(await repairing.wrongAt(id), [], `${id} has every acknowledged write`);
+    t.strictSame(await repairing.wrongAt(id), [], `${id} has every acknowledged write`);
     t.notMatch(cluster.process(id).stderr, /replica_(failed|crashed)/);
   }
 });
@@ -102,7 +102,7 @@ t.test('copies are rebuilt after a forced promotion, from the history that it ch
   await cluster.ready();
   await repairing.write('n3');
   for (const id of cluster.ids) {
-    t.same(await repairing.wrongAt(id), [], `${id} has every write of the chosen history`);
+    t.strictSame(await repairing.wrongAt(id), [], `${id} has every write of the chosen history`);
     t.equal(await isAt(id, 'lost'), false);
     t.notMatch(cluster.process(id).stderr, /replica_(failed|crashed)/);
   }

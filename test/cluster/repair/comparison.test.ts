@@ -91,7 +91,8 @@ t.test(
         return statuses().reduce((sum, { rebuilt }) => sum + rebuilt, 0) === rebuilds || undefined;
       });
       for (const keyspace of NAMES) for (const node of nodes) t.equal(valueAt(node, keyspace), 'value', keyspace);
-      for (const status of statuses()) t.same([status.damaged, status.differing, status.rebuilding], [[], [], []]);
+      for (const status of statuses())
+        t.strictSame([status.damaged, status.differing, status.rebuilding], [[], [], []]);
     }
   },
 );
@@ -101,7 +102,7 @@ t.test('without repair.auto the minority is only reported, also in an idle clust
   const node = await until('a follower', () => cluster.nodes.find((each) => !coordinates(each, 'default')));
   flip(node, 'default');
   const damage = await until('the damage', () => node.replica.repair.status().damaged[0]);
-  t.match(damage, {
+  t.matchStrict(damage, {
     group: exactly('default/0'),
     isRepaired: false,
     detail: /^Its data differs from that of n\d, n\d at log index \d+$/,
@@ -116,9 +117,10 @@ t.test('two copies that differ raise an alert, which ends when they agree again'
   await until('the differences', () => differ(NAMES.length));
   for (const node of nodes) {
     const metrics = await textOf(node, '/metrics');
-    t.match(metrics, /kvorum_warning\{.*copies_differ.*\} 1/);
-    for (const name of NAMES) t.match(metrics, new RegExp(`kvorum_integrity_mismatch_total\\{.*"${name}".*\\} [1-9]`));
-    t.same(node.replica.repair.status().damaged, []);
+    t.matchStrict(metrics, /kvorum_warning\{.*copies_differ.*\} 1/);
+    for (const name of NAMES)
+      t.matchStrict(metrics, new RegExp(`kvorum_integrity_mismatch_total\\{.*"${name}".*\\} [1-9]`));
+    t.strictSame(node.replica.repair.status().damaged, []);
   }
   for (const keyspace of NAMES) await put(cluster, keyspace, 'key', 'another');
   await until('the end of the warnings', () => differ(0));

@@ -61,7 +61,7 @@ async function repairs(
   await cluster.startAll();
   const clients = running ?? damaged.clients();
   await rebuilt().finally(() => clients.stop());
-  t.same(clients.wrong, [], 'no error and no wrong answer');
+  t.strictSame(clients.wrong, [], 'no error and no wrong answer');
   for (const id of cluster.ids) {
     const isSound = async (): Promise<true | undefined> =>
       (await damaged.metric(id, 'kvorum_repair_groups')) === 0 || undefined;
@@ -167,8 +167,8 @@ t.test('the same data damaged everywhere is reported, and the intact keys are se
   }
   const redis = await RawClient.open(cluster.replica('n1').redisPort);
   t.teardown(() => redis.close());
-  t.match(await redis.ask('GET', VICTIM), /^-ERR .*wrong checksum/);
-  t.match(await redis.ask('EVAL', "return redis.call('GET', KEYS[1])", '1', VICTIM), /^-ERR .*wrong checksum/);
+  t.matchStrict(await redis.ask('GET', VICTIM), /^-ERR .*wrong checksum/);
+  t.matchStrict(await redis.ask('EVAL', "return redis.call('GET', KEYS[1])", '1', VICTIM), /^-ERR .*wrong checksum/);
   t.equal(await redis.ask('STRLEN', 'cold-40'), ':4200\r\n');
   for (const id of cluster.ids) t.notOk(damaged.hasSetAside(id));
 });

@@ -251,7 +251,7 @@ async function repairs(t: Test, subject: Subject, kind: Kind, harm: Harm, role: 
     await eventually('sound files', PATIENCE_MS, () => Promise.resolve(isReplaced() || undefined));
     await subject.whole(id);
   }, state === 'stopped');
-  t.same(wrong, [], 'no wrong answer');
+  t.strictSame(wrong, [], 'no wrong answer');
   if (state === 'running')
     t.equal(
       logged(subject.cluster, id, 'replica_failed', 'replica_crashed').length,
@@ -259,7 +259,7 @@ async function repairs(t: Test, subject: Subject, kind: Kind, harm: Harm, role: 
       'the replica keeps running',
     );
   await subject.survivesCrash(t, id);
-  t.same(
+  t.strictSame(
     cluster.ids.flatMap((each) => logged(cluster, each, 'replica_crashed')),
     [],
   );
@@ -314,7 +314,7 @@ t.test('damage to the files that hold no state needs no repair', async (t) => {
           await subject.write();
           await subject.whole(id);
           await subject.survivesCrash(t, id);
-          t.same(
+          t.strictSame(
             logged(subject.cluster, id, 'damage_found', 'data_dir_set_aside', 'replica_failed', 'replica_crashed'),
             [],
           );

@@ -56,7 +56,7 @@ async function checkData(t: Test, cluster: TestCluster, id: string, name: string
   const base = `/keyspaces/${name}`;
   const redis = await open(t, cluster, id, NAMES.indexOf(name));
   const expect = async (line: string, reply: RegExp): Promise<void> =>
-    void t.match(await redis.ask(...line.split(' ')), reply, `${name}: ${line}`);
+    void t.matchStrict(await redis.ask(...line.split(' ')), reply, `${name}: ${line}`);
   await expect('DBSIZE', /^:2\r/);
   await expect('KEYS *', /^\*2\r/);
   await expect('SCAN 0', /\*2\r\n\$1\r\na\r\n\$1\r\nb/);
@@ -69,8 +69,8 @@ async function checkData(t: Test, cluster: TestCluster, id: string, name: string
     await expect(line, /^[^-]/);
   const { headers } = await cluster.ask(id, 'PUT', `${base}/kv/b`, { value: 'b' });
   const session = { 'x-kvorum-session': headers.get('x-kvorum-session') ?? '' };
-  t.has(await cluster.ask(id, 'GET', `${base}/kv/b`, undefined, session), { body: { value: 'b' } });
-  t.has(await cluster.ask(id, 'GET', `${base}/kv`), { body: { items: [{ key: 'a' }, { key: 'b' }] } });
+  t.hasStrict(await cluster.ask(id, 'GET', `${base}/kv/b`, undefined, session), { body: { value: 'b' } });
+  t.hasStrict(await cluster.ask(id, 'GET', `${base}/kv`), { body: { items: [{ key: 'a' }, { key: 'b' }] } });
   if (name === 'likes' || name === 'carts') return;
   await expect('RPUSH {a}list 2 1', /^:2/);
   await expect('LRANGE {a}list 0 -1', /^\*2/);
@@ -100,7 +100,7 @@ for (const layout of LAYOUTS) {
     const watch = await fetch(`${cluster.url(id)}/watch?key=a`);
 
     const finish = await emptyMembers(cluster, id);
-    t.match(await watch.text(), /watch_ended/);
+    t.matchStrict(await watch.text(), /watch_ended/);
     t.equal(await subscriber.untilClosed(), '', 'a subscriber learns of the gap in the events');
     // A write reveals the new leaders. Once SENTINEL is in use, that news disconnects the clients of a demoted master.
     for (const name of NAMES) await cluster.ask(id, 'PUT', `/keyspaces/${name}/kv/a`, { value: 'a' });
@@ -113,12 +113,12 @@ for (const layout of LAYOUTS) {
     t.equal(backup.status, 307, 'a backup is taken from a peer');
     const producer = await open(t, cluster, id);
     await producer.ask('RPUSH', 'jobs', 'first');
-    t.match(await popped, /first/, 'a blocked command outlasts the switch');
+    t.matchStrict(await popped, /first/, 'a blocked command outlasts the switch');
 
     const poppedLater = worker.ask('BLPOP', 'jobs', '0');
     await finish();
     await producer.ask('RPUSH', 'jobs', 'second');
-    t.match(await poppedLater, /second/, 'and the switch back');
+    t.matchStrict(await poppedLater, /second/, 'and the switch back');
   });
 }
 
@@ -149,7 +149,7 @@ t.test('pipelined writes keep their order, and are read back, across both switch
   await until('the switch back', isLocal);
   state.isDone = true;
   await Promise.all(writing);
-  t.same(wrong, []);
+  t.strictSame(wrong, []);
 
   const clients = await Promise.all(NAMES.map((_, database) => open(t, cluster, 'n2', database)));
   const stopped = NAMES.map((name) => {
@@ -166,6 +166,6 @@ t.test('pipelined writes keep their order, and are read back, across both switch
   });
   for (const group of groups) t.ok(repair.contain(group, DAMAGE));
   for (const outcomes of await Promise.all(stopped))
-    t.same(outcomes, ['written', 'written'], 'the open batch of a stopped member is forwarded');
+    t.strictSame(outcomes, ['written', 'written'], 'the open batch of a stopped member is forwarded');
   for (const client of clients) t.equal(await client.ask('GET', 'key'), '$1\r\n2\r\n');
 });

@@ -41,7 +41,7 @@ t.test('each replica of a grown cluster in turn loses its disk, and is rebuilt',
     await cluster.kill(id);
     cluster.wipe(id);
     await cluster.startAll();
-    t.same(await repairing.wrongAt(id), [], id);
+    t.strictSame(await repairing.wrongAt(id), [], id);
   }
 });
 
@@ -80,7 +80,7 @@ t.test('the first replica waits for the members in its note, and without one for
   cluster.process('n3').resume();
   await repairing.readyzMatches('n1', /repair failed/);
   await cluster.startAll();
-  t.same(await repairing.wrongAt('n1'), []);
+  t.strictSame(await repairing.wrongAt('n1'), []);
 });
 
 t.test('a cluster that was formed while all members were down stops when it meets one', async (t) => {
@@ -109,5 +109,5 @@ t.test('a first replica with neither a note nor a listed peer stops when a membe
   await stopsAsSecondCluster(repairing);
   cluster.wipe('n1');
   await cluster.startAll();
-  t.same(await repairing.wrongAt('n1'), []);
+  t.strictSame(await repairing.wrongAt('n1'), []);
 });

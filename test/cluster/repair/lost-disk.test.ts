@@ -17,12 +17,12 @@ t.test('each replica in turn loses its disk, and comes back under its name', asy
     await cluster.ready([id]);
   }
   await cluster.ready();
-  for (const id of cluster.ids) t.same(await repairing.wrongAt(id), [], `${id} has every acknowledged write`);
+  for (const id of cluster.ids) t.strictSame(await repairing.wrongAt(id), [], `${id} has every acknowledged write`);
 
   await cluster.stopAll('kill');
   await cluster.startAll();
   await repairing.write('n1');
-  t.same(await repairing.wrongAt('n2'), [], 'the new incarnations restart like any member');
+  t.strictSame(await repairing.wrongAt('n2'), [], 'the new incarnations restart like any member');
 });
 
 t.test('a directory that returns after its replacement is set aside', async (t) => {
@@ -40,7 +40,7 @@ t.test('a directory that returns after its replacement is set aside', async (t) 
   await cluster.startAll();
   const [entry = ''] = readdirSync(join(dir, 'set-aside'));
   t.ok(existsSync(join(dir, 'set-aside', entry, 'IDENTITY')), 'its data is kept');
-  t.same(await repairing.wrongAt('n3'), []);
+  t.strictSame(await repairing.wrongAt('n3'), []);
 
   for (const isHeld of [false, true]) {
     await cluster.kill('n3');
@@ -48,7 +48,7 @@ t.test('a directory that returns after its replacement is set aside', async (t) 
     await cluster.start('n3');
     if (!isHeld) await cluster.ready();
   }
-  t.match(await repairing.readyzMatches('n3', /is held/), /n3 has come back empty 4 times within an hour/);
+  t.matchStrict(await repairing.readyzMatches('n3', /is held/), /n3 has come back empty 4 times within an hour/);
 });
 
 t.test('two of three empty replicas are not admitted, and found no cluster', async (t) => {
@@ -71,7 +71,7 @@ t.test('two of three empty replicas are not admitted, and found no cluster', asy
   cluster.wipe('n2');
   renameSync(unmounted, join(cluster.dataDir, 'n2'));
   await cluster.startAll();
-  t.same(await repairing.wrongAt('n3'), [], 'with a majority of intact members, the third is rebuilt');
+  t.strictSame(await repairing.wrongAt('n3'), [], 'with a majority of intact members, the third is rebuilt');
 });
 
 t.test('a rebuilt replica can be the survivor of kvorum recover, and the cluster grows from it', async (t) => {
@@ -83,13 +83,13 @@ t.test('a rebuilt replica can be the survivor of kvorum recover, and the cluster
   cluster.wipe('n1');
   await cluster.startAll();
   await cluster.stopAll('kill');
-  t.match(await run(['recover', join(cluster.dataDir, 'n1'), '--yes']), { exit: 0 });
+  t.matchStrict(await run(['recover', join(cluster.dataDir, 'n1'), '--yes']), { exit: 0 });
   await cluster.start('n1');
   await cluster.start('n4');
   const { peerPort } = cluster.replica('n4');
   await cluster.client('n1').addMember({ id: 'n4', peer: `127.0.0.1:${peerPort}` }, { promote: true });
   await cluster.ready(['n1', 'n4']);
-  t.same(await repairing.wrongAt('n4'), []);
+  t.strictSame(await repairing.wrongAt('n4'), []);
 });
 
 t.test('an empty replica, which cannot know whether there are users, lets no client in', async (t) => {
@@ -105,7 +105,7 @@ t.test('an empty replica, which cannot know whether there are users, lets no cli
     socket.destroy();
     return String(reply);
   };
-  for (const line of ['SUBSCRIBE news', 'HELLO 3']) t.match(await replyTo('n3', line), /^-(?!NOAUTH)/, line);
+  for (const line of ['SUBSCRIBE news', 'HELLO 3']) t.matchStrict(await replyTo('n3', line), /^-(?!NOAUTH)/, line);
   await cluster.startAll();
-  t.match(await replyTo('n3', 'HELLO 3'), /^%/, 'until it has been rebuilt');
+  t.matchStrict(await replyTo('n3', 'HELLO 3'), /^%/, 'until it has been rebuilt');
 });

@@ -66,24 +66,27 @@ t.test('two of five replicas lose their disks, and their common partitions go on
   const way = /partitions failed: default\/0.* `kvorum keyspace recover` continues from .*may lack the latest writes/;
   t.notMatch(await repairing.readyzMatches(survivor, way), /~/, 'no internal name');
   const doctor = await kvorum(cluster, survivor, 'doctor');
-  t.match(doctor, { exit: 9, stdout: /^replica .*\ncluster +partitions_unavailable .*`kvorum keyspace recover`/ });
+  t.matchStrict(doctor, {
+    exit: 9,
+    stdout: /^replica .*\ncluster +partitions_unavailable .*`kvorum keyspace recover`/,
+  });
   t.notMatch(doctor.stdout, /--write-quorum 0/, 'no second remedy');
   const plan = await kvorum(cluster, survivor, 'keyspace', 'recover', 'default', '--plan');
-  t.match(plan, {
+  t.matchStrict(plan, {
     exit: 0,
     stdout: new RegExp(`default/0 +raft +${survivor} `),
     stderr: /Lost: the writes to default\/0/,
   });
   await repairing.readyzMatches(survivor, way);
 
-  t.match(await kvorum(cluster, survivor, 'keyspace', 'recover', 'default'), {
+  t.matchStrict(await kvorum(cluster, survivor, 'keyspace', 'recover', 'default'), {
     exit: 0,
     stdout: /recovered default\/0/,
   });
   await recoverAll(cluster, [survivor, ...cluster.ids]);
   await t.rejects(session.get('k0'), { code: exactly('causal_history_lost') }, 'revisions may have been used again');
   for (const name of Object.keys(KEYSPACES))
-    t.same(
+    t.strictSame(
       (await holdersOf(cluster, survivor, name)).map(({ length }) => length),
       [3, 3],
       name,
@@ -92,7 +95,7 @@ t.test('two of five replicas lose their disks, and their common partitions go on
   await repairing.write(first);
   await cluster.stopAll('kill');
   await cluster.startAll();
-  for (const id of cluster.ids) t.same(await repairing.wrongAt(id), [], `${id} has every write`);
+  for (const id of cluster.ids) t.strictSame(await repairing.wrongAt(id), [], `${id} has every write`);
 });
 
 for (const engine of ['raft', 'semisync']) {
@@ -108,19 +111,22 @@ for (const engine of ['raft', 'semisync']) {
       const client = cluster.client(survivor);
       await until('the diagnosis', async () => (await client.recoverPartitions()).length > 0);
       const refused = await kvorum(cluster, survivor, 'keyspace', 'recover');
-      t.match(refused.stderr, new RegExp(`Not recovered: default/0. Start ${down.join(', ')}`.replace(/n\d/g, 'n\\d')));
+      t.matchStrict(
+        refused.stderr,
+        new RegExp(`Not recovered: default/0. Start ${down.join(', ')}`.replace(/n\d/g, 'n\\d')),
+      );
       t.not(refused.exit, 0);
       await t.rejects(client.recoverPartitions({ lost: [survivor] }), { code: exactly('bad_request') });
       await t.rejects(client.recoverPartitions({ lost: ['n9'] }), { code: exactly('unknown_replica') });
 
-      t.has(await client.recoverPartitions({ lost: down }), [{ partition: 0, survivors: [survivor] }]);
+      t.hasStrict(await client.recoverPartitions({ lost: down }), [{ partition: 0, survivors: [survivor] }]);
       await recoverAll(cluster, up, down);
       await repairing.write(survivor);
-      t.same((await holdersOf(cluster, survivor, 'default'))[0]?.toSorted(), up);
+      t.strictSame((await holdersOf(cluster, survivor, 'default'))[0]?.toSorted(), up);
 
       await cluster.startAll();
       await until('the end of the old group', () => down.every((id) => cluster.node(id).replica.members.size === 1));
-      for (const id of cluster.ids) t.same(await repairing.wrongAt(id), [], `${id} has every write`);
+      for (const id of cluster.ids) t.strictSame(await repairing.wrongAt(id), [], `${id} has every write`);
     },
   );
 }
@@ -142,15 +148,15 @@ t.test('kvorum recover names the partitions that it gives up, which are reported
   }
   await cluster.stopAll('kill');
   const { stderr, stdout } = await run(['recover', join(cluster.dataDir, 'n1'), '--yes']);
-  for (const name of missing) t.match(stderr, new RegExp(`^ +${name} +n[23]`, 'm'), name);
-  t.match(stdout, /kvorum keyspace recover/);
+  for (const name of missing) t.matchStrict(stderr, new RegExp(`^ +${name} +n[23]`, 'm'), name);
+  t.matchStrict(stdout, /kvorum keyspace recover/);
   t.notMatch(stdout, /~/, 'no internal name');
 
   await cluster.start('n1');
   await repairing.readyzMatches('n1', /partitions failed: .*`kvorum keyspace recover` starts .* empty/);
-  t.match(await kvorum(cluster, 'n1', 'doctor'), { exit: 9, stdout: /partitions_unavailable[^]*copies_missing/ });
+  t.matchStrict(await kvorum(cluster, 'n1', 'doctor'), { exit: 9, stdout: /partitions_unavailable[^]*copies_missing/ });
   const plans = await cluster.client('n1').recoverPartitions();
-  t.same(plans.map(({ keyspace, partition }) => `${keyspace}/${partition}`).sort(), missing.sort());
+  t.strictSame(plans.map(({ keyspace, partition }) => `${keyspace}/${partition}`).sort(), missing.sort());
   await cluster.ready(['n1']);
   const lost = await repairing.wrongAt('n1');
   t.ok(lost.length > 0 && lost.every((text) => text.includes('key_not_found')), lost.join());

@@ -47,12 +47,12 @@ for (const [how, writer] of [
       'HINCRBY hash field-7. 1',
       'HGET hash field-7.',
     ];
-    t.same(await talk(...pipeline), [':1', ':101', ':2', ':102', '102']);
+    t.strictSame(await talk(...pipeline), [':1', ':101', ':2', ':102', '102']);
     await eventually('the rebuild', PATIENCE_MS, async () =>
       leaderlessAt(cluster, 'n1').find((each) => each !== damaged && each.caughtUp),
     );
     await converged(cluster);
-    t.same(await (await talkTo(t, cluster, 'n1'))('INCR count', 'HINCRBY hash field-7. 1', 'HLEN hash'), [
+    t.strictSame(await (await talkTo(t, cluster, 'n1'))('INCR count', 'HINCRBY hash field-7. 1', 'HLEN hash'), [
       ':3',
       ':103',
       ':2000',
@@ -99,5 +99,5 @@ t.test('a retired disk gives back its increments once, also if a copy of it retu
   await returnDisk('writes_returned');
   await untilReplies(await talkTo(t, cluster, 'n1'), replies);
   await returnDisk('writes_not_returned');
-  t.same(await at('n3', ...Object.keys(replies)), Object.values(replies));
+  t.strictSame(await at('n3', ...Object.keys(replies)), Object.values(replies));
 });

@@ -86,10 +86,10 @@ for (const engine of ['raft', 'semisync', 'lww']) {
         if (!/lacks room: add at least (?!1 )/.test(readyz)) throw new Error(readyz);
         return readyz;
       });
-      t.match(text, /repair failed: the rebuild of default\/0 lacks room: add at least \d+ MiB/);
+      t.matchStrict(text, /repair failed: the rebuild of default\/0 lacks room: add at least \d+ MiB/);
       disk.makeRoom();
       await cluster.ready();
-      t.match(await cluster.status('n3'), { keyspaces: [{ keys: 4 * DATA_MIB }] });
+      t.matchStrict(await cluster.status('n3'), { keyspaces: [{ keys: 4 * DATA_MIB }] });
     },
   );
 }
@@ -101,5 +101,5 @@ t.test('the banner does not call a replica ready during its rebuild', { skip }, 
   disk.fill(DISK_MIB - DATA_MIB);
   const server = new Server([cluster.file('n3')]);
   t.teardown(() => server.kill());
-  t.match((await server.ready()).stdout, /^not serving yet/m);
+  t.matchStrict((await server.ready()).stdout, /^not serving yet/m);
 });

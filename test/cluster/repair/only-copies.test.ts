@@ -27,7 +27,7 @@ for (const [what, keyspace, id] of [
     cluster.wipe(id);
     renameSync(unmounted, dir);
     await cluster.startAll();
-    t.same(await repairing.wrongAt(id), []);
+    t.strictSame(await repairing.wrongAt(id), []);
     t.notOk(existsSync(join(dir, 'set-aside')));
   });
 }
@@ -54,7 +54,7 @@ t.test(
       const { text } = await cluster.ask(deciding, 'GET', '/status');
       return text.includes(`only copy of acknowledged writes to single/${partition}`) || undefined;
     });
-    t.same(logged(cluster, deciding, 'replica_replaced'), []);
+    t.strictSame(logged(cluster, deciding, 'replica_replaced'), []);
 
     const successor = replicas.find((each) => each !== id) ?? '';
     await eventually('a forced promotion', PATIENCE_MS, async () => {
@@ -70,13 +70,13 @@ t.test('the advised commands work although the first node is the empty replica',
   const repairing = await RepairingCluster.start(t, { default: { engine: 'raft' }, single });
   const { cluster } = repairing;
   const kvorum = (line: string) => run([...line.split(' '), '--node', `${cluster.url('n1')},${cluster.url('n2')}`]);
-  t.match(await kvorum('member promote n3'), { exit: 0, stderr: /kvorum quorum 1 --keyspace single/ });
+  t.matchStrict(await kvorum('member promote n3'), { exit: 0, stderr: /kvorum quorum 1 --keyspace single/ });
   await cluster.kill('n1');
   cluster.wipe('n1');
   await cluster.start('n1');
   await repairing.readyzMatches('n1', /restart n1\. If .*kvorum leader transfer --keyspace single/);
-  t.has(await kvorum('keyspace recover --plan'), { exit: 0 });
-  t.has(await kvorum('leader transfer --keyspace single --to n2 --force --yes'), { exit: 0 });
+  t.hasStrict(await kvorum('keyspace recover --plan'), { exit: 0 });
+  t.hasStrict(await kvorum('leader transfer --keyspace single --to n2 --force --yes'), { exit: 0 });
   await cluster.ready();
 });
 
@@ -100,7 +100,7 @@ t.test('an unmounted disk is kept while the only other holder that runs may have
   cluster.wipe(id);
   renameSync(unmounted, dir);
   await cluster.startAll();
-  t.same(await repairing.wrongAt(lost), []);
+  t.strictSame(await repairing.wrongAt(lost), []);
 });
 
 for (const engine of ['raft', 'semisync']) {
@@ -122,7 +122,7 @@ for (const engine of ['raft', 'semisync']) {
     cluster.wipe('n1');
     renameSync(unmounted, dir);
     await cluster.startAll();
-    t.same(await repairing.wrongAt('n3'), []);
+    t.strictSame(await repairing.wrongAt('n3'), []);
   });
 }
 
@@ -153,7 +153,7 @@ t.test('an unmounted disk is kept beside a damaged and a lagging copy of a parti
   cluster.wipe(id);
   renameSync(unmounted, dir);
   await cluster.startAll();
-  t.same(await repairing.wrongAt(behind), []);
+  t.strictSame(await repairing.wrongAt(behind), []);
 });
 
 t.test('a retired disk that returns gives back the leaderless writes that only it had', async (t) => {
@@ -194,14 +194,14 @@ t.test('a retired disk that returns gives back the leaderless writes that only i
   const read = async (keys: string) => await ask('n1', 'GET', keys, undefined, 'all');
   const valuesOf = async (key: string) =>
     (await read(key)).map(({ text }) => [...new Set(text.match(/\b(first|lone|later)\b/g))].sort().join());
-  t.same(await valuesOf('alone'), ['lone', 'lone']);
-  t.same(await valuesOf('concurrent'), ['', 'later'], 'a delete spares a sibling that it has not seen');
-  t.same(await valuesOf('both'), ['later', 'later,lone'], 'a later write wins, or becomes a sibling');
-  t.same(
+  t.strictSame(await valuesOf('alone'), ['lone', 'lone']);
+  t.strictSame(await valuesOf('concurrent'), ['', 'later'], 'a delete spares a sibling that it has not seen');
+  t.strictSame(await valuesOf('both'), ['later', 'later,lone'], 'a later write wins, or becomes a sibling');
+  t.strictSame(
     (await read('deleted-there deleted-later')).map(({ status }) => status),
     [404, 404, 404, 404],
   );
-  t.same(readdirSync(join(dir, 'returned')), []);
+  t.strictSame(readdirSync(join(dir, 'returned')), []);
 });
 
 t.test('a quorum write survives two checkpoints that do not open, although the third copy lacks it', async (t) => {
@@ -224,7 +224,7 @@ t.test('a quorum write survives two checkpoints that do not open, although the t
     t.equal(readdirSync(join(cluster.dataDir, id, 'set-aside')).length, 2);
   }
   await cluster.startAll();
-  t.same(await repairing.wrongAt('n3'), []);
+  t.strictSame(await repairing.wrongAt('n3'), []);
 });
 
 t.test('an emptied replica is not ready beside a peer that has missed every write', async (t) => {
@@ -239,5 +239,5 @@ t.test('an emptied replica is not ready beside a peer that has missed every writ
   await repairing.readyzMatches('n1', /may lack quorum writes until it has caught up with n2/);
   await cluster.startAll();
   await cluster.kill('n2');
-  t.same(await repairing.wrongAt('n3'), []);
+  t.strictSame(await repairing.wrongAt('n3'), []);
 });

@@ -115,7 +115,7 @@ t.test('with TLS, users and BullMQ, each replica in turn loses its disk, and no 
   for (const { acknowledged, client, keyspace } of writers) {
     const lost: number[] = [];
     for (const number of acknowledged) if ((await client.get(`k${number}`)) === null) lost.push(number);
-    t.same(lost, [], `${keyspace} has its ${acknowledged.length} acknowledged writes`);
+    t.strictSame(lost, [], `${keyspace} has its ${acknowledged.length} acknowledged writes`);
   }
   await eventually('every job', PATIENCE_MS, async () => jobs.acknowledged.every((job) => done.has(job)) || undefined);
   t.pass(`all ${jobs.acknowledged.length} acknowledged jobs were run`);

@@ -103,7 +103,7 @@ for (const release of archivedReleases()) {
     t.equal(exit, 0, stderr);
     const [found, recorded] = [await contentOf(cluster), readJson(folder, 'content.json') as Content];
     t.strictSame(found.keys, recorded.keys);
-    t.match(stderr, /send: CONFIG SET slowlog-max-len '77'/);
+    t.matchStrict(stderr, /send: CONFIG SET slowlog-max-len '77'/);
     const isData = (reply: string): boolean => !reply.includes('slowlog-max-len');
     t.strictSame(found.replies.filter(isData), recorded.replies.filter(isData));
   });

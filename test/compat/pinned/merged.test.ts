@@ -34,7 +34,7 @@ for (const [level, file] of Object.entries(MERGED_FILES)) {
           .join('|'),
         '11 98 null|0.5|5000|y|5000000|3|2',
       );
-      t.same(member.kv.root().hash, replayed.kv.root().hash);
+      t.strictSame(member.kv.root().hash, replayed.kv.root().hash);
     }
   });
 }

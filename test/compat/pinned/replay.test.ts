@@ -58,7 +58,7 @@ t.test('each command has a record', async (t) => {
       .map((level) => `${name} ${level}`)
       .filter((call) => !succeeded.has(call));
   });
-  t.same(missing, [], 'add calls to calls.ts, and record their level as CONTRIBUTING.md describes');
+  t.strictSame(missing, [], 'add calls to calls.ts, and record their level as CONTRIBUTING.md describes');
 });
 
 t.test('a member at which no client waits for the replies reaches the same states', async (t) => {

@@ -11,9 +11,9 @@ t.test('grants add up, by keyspace and prefix', async (t) => {
     { role: 'write', keyspace: 'carts' },
     { role: 'write', keyspace: 'users', prefix: 'é' },
   ] as const;
-  t.same(rightsIn(grants, 'carts'), { reads: true, writes: true, readPrefixes: [], writePrefixes: [] });
-  t.has(rightsIn(grants, 'users'), { reads: true, writes: false, writePrefixes: ['\xc3\xa9'] });
-  t.match(rightsIn(grants, 'default'), { reads: true, writes: false, writePrefixes: EMPTY });
+  t.strictSame(rightsIn(grants, 'carts'), { reads: true, writes: true, readPrefixes: [], writePrefixes: [] });
+  t.hasStrict(rightsIn(grants, 'users'), { reads: true, writes: false, writePrefixes: ['\xc3\xa9'] });
+  t.matchStrict(rightsIn(grants, 'default'), { reads: true, writes: false, writePrefixes: EMPTY });
 });
 
 t.test('a range is covered when all its keys begin with the prefix', async (t) => {
@@ -81,7 +81,7 @@ t.test('tokens, until they expire or are revoked', async (t) => {
   const access = accessWith({ users: USERS, tokens }, { clock, scheduler });
   const first = await access.byToken(lasting.text);
   const second = await access.byToken(ending.text);
-  t.has([first, second], [{ user: 'writer' }, { user: 'writer' }]);
+  t.hasStrict([first, second], [{ user: 'writer' }, { user: 'writer' }]);
   t.equal(access.byPassword('writer', ending.text), second, 'in the place of a password');
   t.equal(access.byPassword('reader', ending.text), null);
   t.equal(access.byToken(`${lasting.text.slice(0, -1)}!`), null);
@@ -106,9 +106,9 @@ t.test('while users may have changed, those who say who they are wait', async (t
   const reader = access.principalNamed('reader');
   access.follow({ users: USERS.filter(({ name }) => name !== 'reader'), tokens: [token], secret: null });
   end();
-  t.has(await Promise.all(found.map(async (each) => each)), [{ user: 'writer' }, null, null]);
+  t.hasStrict(await Promise.all(found.map(async (each) => each)), [{ user: 'writer' }, null, null]);
   t.ok(reader?.isNobody);
-  t.has(access.byToken(text), { user: 'writer' }, 'at once from then on');
+  t.hasStrict(access.byToken(text), { user: 'writer' }, 'at once from then on');
 });
 
 t.test('replicas know each other by a secret that clients never get', async (t) => {

@@ -11,9 +11,9 @@ t.test('a flood delays other networks and other users by one check, and loses it
   const ask = (network: string, user: string): Promise<string> =>
     queue.run({ network, user }, async () => void started.push(`${network} ${user}`)).then(() => 'ran', codeOf);
   const flood = Array.from({ length: 6 }, () => ask('a', 'app'));
-  t.same(await Promise.all([ask('b', 'ann'), ask('a', 'bob')]), ['ran', 'ran']);
-  t.same(await Promise.all(flood), ['ran', 'ran', 'ran', 'busy', 'busy', 'busy']);
-  t.same(started, ['a app', 'a app', 'b ann', 'a bob', 'a app']);
+  t.strictSame(await Promise.all([ask('b', 'ann'), ask('a', 'bob')]), ['ran', 'ran']);
+  t.strictSame(await Promise.all(flood), ['ran', 'ran', 'ran', 'busy', 'busy', 'busy']);
+  t.strictSame(started, ['a app', 'a app', 'b ann', 'a bob', 'a app']);
 });
 
 t.test('wrong passwords are limited for each user and address', async (t) => {
@@ -21,7 +21,7 @@ t.test('wrong passwords are limited for each user and address', async (t) => {
   const login = (name: string, password: string, address: string): Promise<unknown> =>
     Promise.resolve(access.byPassword(name, password, address)).then((found) => found?.user ?? 'wrong', codeOf);
   const flood = await Promise.all(Array.from({ length: 40 }, (_, at) => login('reader', `guess ${at}`, '10.0.0.1')));
-  t.same(flood, [...Array<string>(6).fill('wrong'), ...Array<string>(34).fill('rate_limited')]);
+  t.strictSame(flood, [...Array<string>(6).fill('wrong'), ...Array<string>(34).fill('rate_limited')]);
   t.equal(await login('reader', 'a later guess', '10.0.0.1'), 'rate_limited');
   t.equal(access.byPassword('reader', 'guess 0', '10.0.0.1'), null, 'a repeated one is not checked again');
   t.equal(await login('root', PASSWORD, '10.0.0.1'), 'root', 'another user from that address');

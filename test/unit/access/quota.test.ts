@@ -7,7 +7,7 @@ import * as fc from '../../fixtures/fast-check.js';
 t.test('a bucket holds what one second refills', async (t) => {
   const quota = new Quota({ requestsPerSecond: 10, bytesPerSecond: null, connections: null }, 'x');
   const burst = Array.from({ length: 11 }, () => quota.request('a', 0));
-  t.same(burst, [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0], 'one more, as the last is taken while there is anything');
+  t.strictSame(burst, [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0], 'one more, as the last is taken while there is anything');
   t.equal(quota.request('a', 0), 100);
   t.equal(quota.request('b', 0), 0, 'another client has its own');
   t.equal(quota.request('a', 99), 1);
@@ -59,7 +59,7 @@ t.test('memory is bounded: those without a bucket of their own share one', async
 
 t.test('connections are counted by address', async (t) => {
   const quota = new Quota({ requestsPerSecond: null, bytesPerSecond: null, connections: 2 }, 'x');
-  t.same(['::1', '::2', '::3', '10.0.0.1'].map((address) => quota.connected(address)), [true, true, false, true]); // prettier-ignore
+  t.strictSame(['::1', '::2', '::3', '10.0.0.1'].map((address) => quota.connected(address)), [true, true, false, true]); // prettier-ignore
   quota.disconnected('::1');
   t.ok(quota.connected('::3'));
 });
@@ -80,5 +80,5 @@ t.test('who a client is', async (t) => {
     const principal = access.principalNamed(user);
     return principal === null ? '' : quotaName(principal, '10.0.0.1');
   };
-  t.same([name('reader'), name('root'), name('default')], ['user reader', null, '10.0.0.1']); // prettier-ignore
+  t.strictSame([name('reader'), name('root'), name('default')], ['user reader', null, '10.0.0.1']); // prettier-ignore
 });

@@ -26,7 +26,7 @@ t.test('HTTP and Redis refuse each user as docs/security.md says', async (t) => 
     'a user with the role for other keys only': ['part', PASSWORD],
   };
   const rows = rowsOf('## Authorization errors');
-  t.same(
+  t.strictSame(
     rows.map(({ who }) => who),
     Object.keys(clients),
   );

@@ -17,7 +17,7 @@ t.test('HTTP: too many requests are answered 429 with the time to wait', async (
   const app = await createHttpApp({ quota, access });
   t.teardown(() => app.close());
   const ask = (name: string, headers = {}) => app.ask('GET', '/status', { headers: { ...basic(name), ...headers } });
-  t.same([(await ask('reader')).status, (await ask('reader')).status], [200, 200]);
+  t.strictSame([(await ask('reader')).status, (await ask('reader')).status], [200, 200]);
   const refused = await ask('reader');
   t.equal(
     (await ask('reader', { 'x-kvorum-passed-on': quota.passedOn })).status,
@@ -25,13 +25,13 @@ t.test('HTTP: too many requests are answered 429 with the time to wait', async (
     'another replica has counted it',
   );
   t.equal((await ask('reader', { 'x-kvorum-passed-on': 'x' })).status, 429);
-  t.match(refused.json, {
+  t.matchStrict(refused.json, {
     status: 429,
     code: exactly('rate_limited'),
     retry: exactly('after'),
     retry_after_ms: Number,
   });
-  t.match(refused.headers['retry-after'], /^[12]$/);
+  t.matchStrict(refused.headers['retry-after'], /^[12]$/);
   t.equal((await ask('writer')).status, 200, 'another user has a bucket of its own');
   for (let count = 0; count < 4; count++) t.equal((await ask('root')).status, 200, 'administrators always get in');
   t.equal((await app.ask('GET', '/readyz')).status, 200);
@@ -41,7 +41,7 @@ t.test('HTTP: bytes, where everybody may do everything', async (t) => {
   const app = await createHttpApp({ quota: new Quota({ ...NOTHING, bytesPerSecond: 1000 }, 'x') });
   t.teardown(() => app.close());
   t.equal((await app.ask('PUT', '/kv/a', { body: 'x'.repeat(60_000) })).status, 201);
-  t.match((await app.ask('GET', '/kv/b')).headers['retry-after'], /^(?:59|60)$/);
+  t.matchStrict((await app.ask('GET', '/kv/b')).headers['retry-after'], /^(?:59|60)$/);
 });
 
 t.test('Redis: -BUSY with the time to wait, and no command is counted twice', async (t) => {
@@ -52,8 +52,8 @@ t.test('Redis: -BUSY with the time to wait, and no command is counted twice', as
   const { client } = await openRespSession(t, { quota });
   client.send('GET a\r\nSET a 1\r\nGET a\r\n');
   const replies = await client.replies(3);
-  t.same(replies.slice(0, 2), ['$-1\r\n', '+OK\r\n'], 'the write waits for the read, and is offered again');
-  t.match(replies[2], /^-BUSY This client asks for more than it may: retry in \d+ ms\r\n$/);
+  t.strictSame(replies.slice(0, 2), ['$-1\r\n', '+OK\r\n'], 'the write waits for the read, and is offered again');
+  t.matchStrict(replies[2], /^-BUSY This client asks for more than it may: retry in \d+ ms\r\n$/);
 });
 
 t.test('connections from one address', async (t) => {
@@ -65,7 +65,7 @@ t.test('connections from one address', async (t) => {
   const http = await createHttpServer(new FakeRouter({ quota }), { host: '127.0.0.1', port: 0 });
   t.teardown(() => http.close());
   const answer = await fetch(`http://127.0.0.1:${http.address.port}/livez`);
-  t.match(
+  t.matchStrict(
     [answer.status, await answer.json()],
     [429, { code: exactly('rate_limited'), detail: /too many connections/ }],
   );

@@ -35,7 +35,7 @@ function checked(items: readonly BackupItem[], keys: number): unknown {
 
 t.test('a backup whose collection lacks or repeats a chunk is damaged', async (t) => {
   const [first, second, last] = chunksOf('a');
-  t.match(checked([first, second, last, STRING], 2), { keys: 2, collections: 1 });
+  t.matchStrict(checked([first, second, last, STRING], 2), { keys: 2, collections: 1 });
   const damages: [readonly BackupItem[], RegExp][] = [
     [[first, second], /without its last chunk before the frame/],
     [[first, second, STRING], /without its last chunk in the frame/],
@@ -84,7 +84,7 @@ t.test('JSON lines keep every element exactly', async (t) => {
   };
   for (const [type, elements] of Object.entries(collections)) {
     const line = { keyspace: 'k', key: 'a', type, elements, revision: 0, expires_at_ms: 9 };
-    t.same(
+    t.strictSame(
       imported(line).map((item) => lineOf('k', item)),
       [`${JSON.stringify(line)}\n`],
       type,
@@ -92,7 +92,7 @@ t.test('JSON lines keep every element exactly', async (t) => {
   }
   const long = imported({ key: 'a', type: 'list', elements: Array.from({ length: 2500 }, (_, at) => String(at)) });
   t.equal(long.length, 3, 'a long line is cut into chunks');
-  t.same(imported(...long.map((item) => lineOf('k', item))), long);
+  t.strictSame(imported(...long.map((item) => lineOf('k', item))), long);
 });
 
 t.test('JSON lines with an incomplete or impossible collection are refused', async (t) => {
@@ -142,8 +142,8 @@ t.test(
     };
     const sender = new ItemSender({ restoreItems }, () => undefined);
     for (const item of [STRING, ...chunksOf('q'), ...chunksOf('cut').slice(0, 2), STRING]) await sender.add('k', item);
-    t.same(await sender.finish(), { keys: 3, expired: 0 });
-    t.same(requests, { q: ['q@0', 'q0@1', 'q1@1', 'q1@1', 'q2@1', 'q@0'], cut: ['cut0@2', 'cut!@2'] });
+    t.strictSame(await sender.finish(), { keys: 3, expired: 0 });
+    t.strictSame(requests, { q: ['q@0', 'q0@1', 'q1@1', 'q1@1', 'q2@1', 'q@0'], cut: ['cut0@2', 'cut!@2'] });
   },
 );
 
@@ -172,7 +172,7 @@ t.test('the source runs ahead of the cluster by a bounded backlog, which a failu
     for (; ; accepted++) await sender.send('k', body);
   })();
   await new Promise(setImmediate);
-  t.same([accepted, pending.length], [63, 4]);
+  t.strictSame([accepted, pending.length], [63, 4]);
   pending.shift()?.();
   await new Promise(setImmediate);
   t.equal(accepted, 64, 'a written frame makes room for one more');
@@ -203,8 +203,8 @@ t.test('distinct keys all arrive, with strings and small collections in separate
   });
   const items = [...pairs.flat(), ...chunksOf('large')];
   await sender.addDistinct('k', items);
-  t.same(await sender.finish(), { keys: 221, expired: 0 });
-  t.same(
+  t.strictSame(await sender.finish(), { keys: 221, expired: 0 });
+  t.strictSame(
     frames
       .flat()
       .map(({ key }) => key)

@@ -36,7 +36,7 @@ t.test('a symbolic link stays, and its target gets the backup', async (t) => {
   const failed = await OutputFile.open(join(folder, 'old'));
   await failed.write(Buffer.from('half'));
   failed.discard();
-  t.same(readdirSync(join(folder, 'share')), ['new', 'old']);
+  t.strictSame(readdirSync(join(folder, 'share')), ['new', 'old']);
   t.ok(readFileSync(join(folder, 'old')).equals(CONTENT));
 });
 
@@ -76,5 +76,5 @@ t.test('only copies need the temporary directory, and they are removed', async (
   await t.rejects(read(packed), { code: exactly('usage'), message: /TMPDIR/ });
   mkdirSync(temporary);
   t.ok((await read(packed)).equals(CONTENT));
-  t.same(readdirSync(temporary), []);
+  t.strictSame(readdirSync(temporary), []);
 });

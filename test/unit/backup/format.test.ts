@@ -75,8 +75,8 @@ t.test('what is written is read, however it arrives', async (t) => {
     );
     const file = fileOf(parts);
     const result = await read(file, prng.between(1, 300));
-    t.same(result.items.map(plain), parts.flat().map(plain), `seed ${seed}`);
-    t.has(result, { keys: parts.flat().length, bytes: file.length, cluster: 'c' });
+    t.strictSame(result.items.map(plain), parts.flat().map(plain), `seed ${seed}`);
+    t.hasStrict(result, { keys: parts.flat().length, bytes: file.length, cluster: 'c' });
   }
 });
 

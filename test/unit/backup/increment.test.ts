@@ -115,7 +115,7 @@ t.test('a full backup with its increments holds what was there at the last one, 
     for (let increment = 1; increment <= 3; increment++) {
       model.change(prng, prng.between(0, keys / 4), keys);
       paths.push(await save(folder, `increment-${increment}`, model, paths.at(-1) ?? null));
-      t.same(await restored(paths), model.content(), `seed ${seed}, increment ${increment}`);
+      t.strictSame(await restored(paths), model.content(), `seed ${seed}, increment ${increment}`);
     }
   }
 });
@@ -139,7 +139,7 @@ t.test('files that do not continue each other are refused', async (t) => {
   for (const [paths, message] of refusals) {
     await t.rejects(restored(paths), { code: exactly('backup_not_continued'), message });
   }
-  t.same(await restored([full, first, second]), model.content());
+  t.strictSame(await restored([full, first, second]), model.content());
 });
 
 t.test('another keyspace with the same name is not taken for the earlier one', async (t) => {

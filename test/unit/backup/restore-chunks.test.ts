@@ -48,9 +48,9 @@ t.test('a request whose chunks a failover has dropped or reordered can be retrie
       setImmediate(isDropped ? fail : () => submit(command, waiter, token));
     };
     const items = listOf(2500);
-    t.has(await restore(app, items), { code: isDropped ? 'outcome_unknown' : 'busy' });
+    t.hasStrict(await restore(app, items), { code: isDropped ? 'outcome_unknown' : 'busy' });
     t.equal(app.store.has('q'), false);
-    t.same(await restore(app, items), { keys: 1, expired: 0 });
+    t.strictSame(await restore(app, items), { keys: 1, expired: 0 });
     t.equal(collectionLength(app.store.get('q') as Item), 2500);
   }
 });
@@ -58,12 +58,12 @@ t.test('a request whose chunks a failover has dropped or reordered can be retrie
 t.test('chunks that cannot become a collection are refused, and write nothing', async (t) => {
   const app = await open(t);
   const items = listOf(2500);
-  t.has(await restore(app, items.slice(1)), { code: 'collection_incomplete' });
-  t.match(await restore(app, items, ''), { code: exactly('bad_request'), detail: /"load" is missing/ });
-  t.has(await restore(app, listOf(1, Buffer.alloc(1024 * 1024 + 1))), { code: 'value_too_large' });
+  t.hasStrict(await restore(app, items.slice(1)), { code: 'collection_incomplete' });
+  t.matchStrict(await restore(app, items, ''), { code: exactly('bad_request'), detail: /"load" is missing/ });
+  t.hasStrict(await restore(app, listOf(1, Buffer.alloc(1024 * 1024 + 1))), { code: 'value_too_large' });
   const unreadable = items.map((item, at) =>
     at === 2 && item.chunk !== undefined ? { ...item, chunk: { ...item.chunk, elements: Uint8Array.of(9) } } : item,
   );
-  t.has(await restore(app, unreadable), { code: 'bad_request' });
+  t.hasStrict(await restore(app, unreadable), { code: 'bad_request' });
   t.equal(app.store.size, 0);
 });

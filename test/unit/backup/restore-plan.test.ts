@@ -31,14 +31,14 @@ function plan(backup: Parameters<typeof planUsers>[0], more: Partial<UserCircums
 }
 
 t.test('a restore adds the users, or says that the cluster stays open', async (t) => {
-  t.same(plan(BACKUP, {}), ['ann,shop,abcdefgh', '']);
-  t.same(plan(BACKUP, { isWhole: false, wanted: true }), ['ann,shop,abcdefgh', '']);
+  t.strictSame(plan(BACKUP, {}), ['ann,shop,abcdefgh', '']);
+  t.strictSame(plan(BACKUP, { isWhole: false, wanted: true }), ['ann,shop,abcdefgh', '']);
   const staysOpen = [/^$/, /This cluster has no users/];
-  t.match(plan(BACKUP, { isWhole: false }), staysOpen);
-  t.match(plan(BACKUP, { wanted: false }), staysOpen);
-  t.match(plan({ protected: true }, {}), staysOpen, 'the users were left out');
-  t.match(plan({}, {}), staysOpen, 'a backup of an earlier version');
-  t.same(plan({ protected: false, access: access(null, []) }, {}), ['', '']);
+  t.matchStrict(plan(BACKUP, { isWhole: false }), staysOpen);
+  t.matchStrict(plan(BACKUP, { wanted: false }), staysOpen);
+  t.matchStrict(plan({ protected: true }, {}), staysOpen, 'the users were left out');
+  t.matchStrict(plan({}, {}), staysOpen, 'a backup of an earlier version');
+  t.strictSame(plan({ protected: false, access: access(null, []) }, {}), ['', '']);
   t.throws(() => plan({}, { wanted: true }), { code: exactly('usage') });
   t.throws(() => plan(BACKUP, { target: { protected: false } }), { code: exactly('unsupported_operation') });
 });
@@ -46,20 +46,23 @@ t.test('a restore adds the users, or says that the cluster stays open', async (t
 t.test('users that exist stay as they are', async (t) => {
   const ann = { ...ANN, password: { ...PASSWORD, hash: base64(32, 2) } };
   const target = { protected: true, access: access('new', [ann]) };
-  t.match(plan(BACKUP, { target }), [/^shop,abcdefgh$/, /keep their passwords: ann/]);
+  t.matchStrict(plan(BACKUP, { target }), [/^shop,abcdefgh$/, /keep their passwords: ann/]);
   const stronger = { protected: true, access: access('new', [ANN, { ...SHOP, grants: ANN.grants }]) };
-  t.match(plan(BACKUP, { target: stronger }), [/^$/, /tokens are not restored: shop/]);
+  t.matchStrict(plan(BACKUP, { target: stronger }), [/^$/, /tokens are not restored: shop/]);
 });
 
 t.test('deleted users do not come back to a cluster that is in use', async (t) => {
   const same = { protected: true, access: access('old', [ANN]) };
-  t.match(plan(BACKUP, { target: same }), [/^$/, /--users adds them/]);
-  t.match(plan(BACKUP, { target: { ...same, access: access('new', [ANN]) }, overwrites: true }), [/^$/, /--users/]);
-  t.same(plan(BACKUP, { target: same, wanted: true }), ['shop,abcdefgh', '']);
+  t.matchStrict(plan(BACKUP, { target: same }), [/^$/, /--users adds them/]);
+  t.matchStrict(plan(BACKUP, { target: { ...same, access: access('new', [ANN]) }, overwrites: true }), [
+    /^$/,
+    /--users/,
+  ]);
+  t.strictSame(plan(BACKUP, { target: same, wanted: true }), ['shop,abcdefgh', '']);
 });
 
 t.test('users of a backup are checked', async (t) => {
-  t.same(checkedUsers([{ ...ANN, created: 7 }, SHOP], [TOKEN]), { users: [ANN, SHOP], tokens: [TOKEN] });
+  t.strictSame(checkedUsers([{ ...ANN, created: 7 }, SHOP], [TOKEN]), { users: [ANN, SHOP], tokens: [TOKEN] });
   const passwords = [{ cost: 2 ** 30 }, { cost: 1000 }, { hash: base64(31) }, { salt: 5 }];
   const users = [
     null,
@@ -95,7 +98,7 @@ t.test('the saved options make the same keyspace', async (t) => {
   ];
   for (const options of all) {
     const config = keyspaceFrom(THREE, 'k', options);
-    t.same(keyspaceFrom(THREE, 'k', optionsOf(config)), config);
+    t.strictSame(keyspaceFrom(THREE, 'k', optionsOf(config)), config);
   }
 });
 
@@ -116,14 +119,14 @@ t.test('only the options that do not fit the cluster are given up, each with a w
   const semisync = { engine: 'semisync', writeQuorum: 2, reads: 'strong' };
   const others = topologyOf(['n4', 'n5', 'n6'], 'us');
   const [renamed, withoutLeader] = await restore(others, semisync);
-  t.has(renamed, semisync);
-  t.same(withoutLeader, ['leader']);
-  t.same((await restore(topologyOf(['n1', 'n2'], 'eu'), semisync))[1], ['writeQuorum']);
+  t.hasStrict(renamed, semisync);
+  t.strictSame(withoutLeader, ['leader']);
+  t.strictSame((await restore(topologyOf(['n1', 'n2'], 'eu'), semisync))[1], ['writeQuorum']);
   const placed = { replicationFactor: 2, leaderRegion: 'eu', reads: 'stale' };
-  t.same((await restore(others, placed))[1], ['leaderRegion']);
+  t.strictSame((await restore(others, placed))[1], ['leaderRegion']);
   const [alone, unplaced] = await restore(topologyOf(['n1'], 'eu'), placed);
-  t.same([alone['reads'], unplaced], ['stale', ['leaderRegion', 'replicationFactor']]);
-  t.same((await restore(others, { engine: 'causal', forwardTo: 'n1', writes: 'all' }))[1], ['forwardTo']);
+  t.strictSame([alone['reads'], unplaced], ['stale', ['leaderRegion', 'replicationFactor']]);
+  t.strictSame((await restore(others, { engine: 'causal', forwardTo: 'n1', writes: 'all' }))[1], ['forwardTo']);
 });
 
 t.test('revisions go on above all that were given out', async (t) => {
@@ -144,6 +147,6 @@ t.test('revisions go on above all that were given out', async (t) => {
   t.equal(after(backup, 61_000), 1_006_000_900, 'a later restore of the same backup starts higher');
   t.equal(after(backup, 1000, 'one'), null, 'the same keyspace has kept counting');
   t.equal(after(backup, 1000, 'one', undefined, 969), 1_000_000_900, 'unless it was rolled back');
-  t.same([after(backup, 1000, 'one', 5), after(backup, 1000, 'other', 0)], [905, null]);
-  t.same(savedOptions(backup, 'k'), { engine: 'semisync', partitions: 2, writeQuorum: 2 });
+  t.strictSame([after(backup, 1000, 'one', 5), after(backup, 1000, 'other', 0)], [905, null]);
+  t.strictSame(savedOptions(backup, 'k'), { engine: 'semisync', partitions: 2, writeQuorum: 2 });
 });

@@ -18,7 +18,7 @@ t.test("a restore leaves out the keys that have expired by the cluster's time", 
     items.add({ key, revision: 1, values: [{ source: Buffer.from('v'), start: 0, end: 1, expiresAtMs }] });
   }
   const request = { body: Buffer.from(items.take()), headers: { 'content-type': 'application/octet-stream' } };
-  t.same((await app.ask('POST', '/admin/restore?keyspace=default', request)).json, { keys: 1, expired: 1 });
+  t.strictSame((await app.ask('POST', '/admin/restore?keyspace=default', request)).json, { keys: 1, expired: 1 });
 });
 
 t.test("an import counts times to live from the cluster's time", async (t) => {

@@ -52,9 +52,13 @@ t.test('a queue of connections is emptied before the next turn', async (t) => {
     const loop = new Loop(100);
     loop.queued = 200;
     while (loop.queued > 0) loop.iterate(event);
-    t.same([loop.turns.length, loop.drain.isHolding], [0, true], event);
+    t.strictSame([loop.turns.length, loop.drain.isHolding], [0, true], event);
     loop.iterate();
-    t.same([loop.turns.length, loop.drain.isHolding], [1, false], 'the first iteration without a connection ends it');
+    t.strictSame(
+      [loop.turns.length, loop.drain.isHolding],
+      [1, false],
+      'the first iteration without a connection ends it',
+    );
   }
 });
 
@@ -76,7 +80,7 @@ t.test('held tasks keep their order, and without a drain nothing is held', async
   loop.queued = 1;
   loop.iterate();
   for (const number of [1, 2, 3]) loop.drain.run(() => ran.push(number));
-  t.same(ran, [0]);
+  t.strictSame(ran, [0]);
   loop.iterate();
-  t.same(ran, [0, 1, 2, 3]);
+  t.strictSame(ran, [0, 1, 2, 3]);
 });

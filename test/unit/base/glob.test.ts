@@ -70,6 +70,6 @@ t.test('patterns of many elements match as the same regular expression does', as
       if (matches(text) !== new RegExp(`^${expression}$`).test(text)) wrong.push(`${pattern} ${text}`);
     }
   }
-  t.same(wrong, []);
+  t.strictSame(wrong, []);
   t.ok(matched > 1000 && matched < 3000);
 });

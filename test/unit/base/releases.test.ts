@@ -23,12 +23,12 @@ t.test('the table ends with this build, and the compatibility tests cover every 
   t.equal(RELEASES.at(-1), CURRENT_RELEASE);
   t.ok(VERSION.startsWith(`${CURRENT_RELEASE.name}.`));
   t.equal(CURRENT_RELEASE.level, SUPPORTED_LEVEL);
-  t.same(PROTOCOL_VERSIONS, { min: 3, max: CURRENT_RELEASE.protocol });
+  t.strictSame(PROTOCOL_VERSIONS, { min: 3, max: CURRENT_RELEASE.protocol });
   t.equal(INCREMENT_MAGIC, `KVORUM-BACKUP ${RELEASE_0_2.formats.backup}\n`);
   t.equal(COLLECTIONS_MAGIC, `KVORUM-BACKUP ${RELEASE_0_3.formats.backup}\n`);
   t.equal(LEVEL_3_MAGIC, `KVORUM-BACKUP ${RELEASE_0_4.formats.backup}\n`);
   t.equal(LONG_KEYS_MAGIC, `KVORUM-BACKUP ${CURRENT_RELEASE.formats.backup}\n`);
-  t.same(
+  t.strictSame(
     RELEASES.flatMap(({ commit }) => commit ?? []),
     TESTED_COMMITS,
   );
@@ -48,7 +48,7 @@ t.test('no number falls from one release to the next', async (t) => {
   const rows = RELEASES.map(({ formats, level, protocol }) => ({ ...formats, level, protocol }));
   for (const column of Object.keys(rows[0] ?? {}) as (keyof (typeof rows)[number])[]) {
     const numbers = rows.map((row) => row[column]);
-    t.same(
+    t.strictSame(
       numbers,
       numbers.toSorted((a, b) => a - b),
       column,
@@ -59,10 +59,10 @@ t.test('no number falls from one release to the next', async (t) => {
 t.test('a peer that is down neither supports nor lacks a capability', async (t) => {
   const answers = (version: number): boolean[] =>
     [peerSupports, peerLacks].map((ask) => ask({ versionOf: () => version }, replicaId('n2'), CAPABILITY.readCalls));
-  t.same(answers(0), [false, false]);
-  t.same(answers(6), [false, true]);
-  t.same(answers(8), [true, false]);
-  t.same(answers(9), [true, false]);
+  t.strictSame(answers(0), [false, false]);
+  t.strictSame(answers(6), [false, true]);
+  t.strictSame(answers(8), [true, false]);
+  t.strictSame(answers(9), [true, false]);
   t.notOk(versionSupports(undefined, CAPABILITY.readCalls), 'a peer that was never connected');
   t.notOk(versionLacks(undefined, CAPABILITY.readCalls));
 });

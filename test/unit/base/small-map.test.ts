@@ -28,5 +28,5 @@ t.test('it behaves like a Map, as a list and after it has outgrown one', async (
       if (found !== expected) differences.push(`${found} instead of ${expected}`);
     }
   }
-  t.same(differences.slice(0, 1), []);
+  t.strictSame(differences.slice(0, 1), []);
 });

@@ -9,7 +9,7 @@ t.test('an unwritten database has the engine of the default keyspace', async (t)
   ];
   const client = { keyspaces: async () => keyspaces, status: async () => ({ feature_level: null }) };
   const support = await CollectionSupport.of(client as unknown as KvorumClient);
-  t.has(support.refusal('likes.5'), { code: 'unsupported_by_engine' });
+  t.hasStrict(support.refusal('likes.5'), { code: 'unsupported_by_engine' });
   t.equal(support.refusal('jobs'), null);
   t.equal(support.refusal('missing'), null);
 });

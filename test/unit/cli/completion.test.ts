@@ -26,21 +26,28 @@ COMP_WORDS=(kvorum "$@"); COMP_CWORD=$#; _kvorum; printf '%s\\n' "\${COMPREPLY[@
 }
 
 t.test('bash completes commands, options and choices', async (t) => {
-  t.same(offered('m'), ['member']);
-  t.same(offered('member', 'a'), ['add']);
-  t.same(offered('member', 'add', '--p'), ['--peer']);
-  t.same(offered('status', '-o', ''), ['json', 'table']);
-  t.same(offered('status', '--output', 'j'), ['json']);
-  t.same(offered('status', 'member', '-'), ['--help', '--output'], 'a command is not looked for below another one');
+  t.strictSame(offered('m'), ['member']);
+  t.strictSame(offered('member', 'a'), ['add']);
+  t.strictSame(offered('member', 'add', '--p'), ['--peer']);
+  t.strictSame(offered('status', '-o', ''), ['json', 'table']);
+  t.strictSame(offered('status', '--output', 'j'), ['json']);
+  t.strictSame(
+    offered('status', 'member', '-'),
+    ['--help', '--output'],
+    'a command is not looked for below another one',
+  );
 });
 
 t.test('the scripts for other shells have the same words', async (t) => {
-  t.match(completionScript(program(), 'zsh'), /^#compdef kvorum\n[^]*" member add"\) found="--output --peer --help"/);
+  t.matchStrict(
+    completionScript(program(), 'zsh'),
+    /^#compdef kvorum\n[^]*" member add"\) found="--output --peer --help"/,
+  );
   const fish = completionScript(program(), 'fish');
-  t.match(
+  t.matchStrict(
     fish,
     containing("complete -c kvorum -n 'not __fish_seen_subcommand_from member status help' -f -a member -d 'Members'"),
   );
-  t.match(fish, containing("-f -a add -d 'Adds one that wasn\\'t there'"));
-  t.match(fish, containing("-l output -s o -x -a 'table json' -d 'form'"));
+  t.matchStrict(fish, containing("-f -a add -d 'Adds one that wasn\\'t there'"));
+  t.matchStrict(fish, containing("-l output -s o -x -a 'table json' -d 'form'"));
 });

@@ -19,7 +19,7 @@ t.test('a command that cannot be undone asks at a terminal', async (t) => {
   for (const answer of ['y', 'Yes', ' YES ']) {
     const { shown, terminal: typed } = terminal(answer);
     await confirm({ opts: () => ({}) } as never, WHAT, typed);
-    t.match(shown(), /n2 leaves the cluster for ever\.\s+Go on\? \[y\/N\]/);
+    t.matchStrict(shown(), /n2 leaves the cluster for ever\.\s+Go on\? \[y\/N\]/);
   }
   for (const answer of ['', 'n', 'yup', null]) {
     const asked = confirm({ opts: () => ({}) } as never, WHAT, terminal(answer).terminal);

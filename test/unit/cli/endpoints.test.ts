@@ -21,23 +21,23 @@ function linesToTry(listen: string, options: object = {}): string[] {
 t.test('where a replica listens on all addresses, the lines to try have the one of its certificate', async (t) => {
   for (const listen of ['0.0.0.0', '[::]']) {
     const [put, get, redis] = linesToTry(listen, { tls: TLS });
-    t.match(put, / https:\/\/db1:8101\/kv\/greeting /);
-    t.match(get, / https:\/\/db1:8101\/kv\/greeting$/);
-    t.match(redis, /redis-cli --tls .* -h db1 -p 6101 GET greeting$/);
+    t.matchStrict(put, / https:\/\/db1:8101\/kv\/greeting /);
+    t.matchStrict(get, / https:\/\/db1:8101\/kv\/greeting$/);
+    t.matchStrict(redis, /redis-cli --tls .* -h db1 -p 6101 GET greeting$/);
   }
-  t.match(linesToTry('127.0.0.1')[1], / http:\/\/127\.0\.0\.1:8101\/kv\/greeting$/);
+  t.matchStrict(linesToTry('127.0.0.1')[1], / http:\/\/127\.0\.0\.1:8101\/kv\/greeting$/);
 });
 
 t.test('where the topology has a first user, the lines to try name it', async (t) => {
   const [put, get, redis] = linesToTry('127.0.0.1', { auth: { user: 'ann', password: 'secret of ann' } });
-  t.match(put, /curl -u ann -X PUT/);
-  t.match(get, /curl -u ann http/);
-  t.match(redis, /redis-cli --user ann --askpass -p 6101/);
+  t.matchStrict(put, /curl -u ann -X PUT/);
+  t.matchStrict(get, /curl -u ann http/);
+  t.matchStrict(redis, /redis-cli --user ann --askpass -p 6101/);
 });
 
 t.test('the certificates that a browser needs are named', async (t) => {
   const steps = (options: object): string => linesToTry('127.0.0.1', options).slice(3).join('\n');
   t.equal(steps({}), '');
-  t.match(steps({ tls: TLS }), /^ +import \S*ca\.crt into the browser as an authority$/);
-  t.match(steps({ tls: { ...TLS, clients: 'required' } }), /openssl pkcs12 -export -in clients\/operator\.crt/);
+  t.matchStrict(steps({ tls: TLS }), /^ +import \S*ca\.crt into the browser as an authority$/);
+  t.matchStrict(steps({ tls: { ...TLS, clients: 'required' } }), /openssl pkcs12 -export -in clients\/operator\.crt/);
 });

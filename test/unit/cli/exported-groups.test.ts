@@ -11,8 +11,8 @@ t.test('a data directory exports its present partitions, and names those that it
     [split as unknown as PlacedRecord],
     [{ name: 'default', partitions: 1 }],
   );
-  t.same([...current], ['default/0', 'carts~7x4/0', 'carts~7x4.2/3']);
-  t.match(leftOut, [
+  t.strictSame([...current], ['default/0', 'carts~7x4/0', 'carts~7x4.2/3']);
+  t.matchStrict(leftOut, [
     { text: /^carts~7\/0, which is left over/ },
     { text: /^partitions 1, 2 of carts/ },
     { text: /^dropped~9/ },

@@ -32,13 +32,13 @@ t.test('errors of the system are not called a bug', async (t) => {
     [() => 'x'.repeat(-1), 'internal', /Invalid count/],
   ];
   for (const [action, code, message] of cases)
-    t.match(failureIn(action), { code: exactly(code), message }, String(message));
+    t.matchStrict(failureIn(action), { code: exactly(code), message }, String(message));
 
   const { status, stderr } = spawnSync(process.execPath, [KVORUM, 'completion', 'bash'], {
     stdio: ['ignore', full, 'pipe'],
     encoding: 'utf8',
   });
-  t.match(
+  t.matchStrict(
     { status, stderr },
     { status: 1, stderr: /^error: stdout: no space left on device/ },
     'a full disk behind stdout',
@@ -57,7 +57,7 @@ t.test('a password in an address is masked wherever a message repeats it', async
   ]) {
     const masked = withoutPasswords(`${address} or ${JSON.stringify(address)}`, [address, undefined]);
     t.notMatch(masked, /secret/, address);
-    t.match(masked, /host/);
+    t.matchStrict(masked, /host/);
   }
   t.equal(
     withoutPasswords('http://admin:secret@host', ['admin:secret@host']),
@@ -70,5 +70,5 @@ t.test('a password in an address is masked wherever a message repeats it', async
   const { stderr } = spawnSync(process.execPath, [KVORUM, 'status', '--too=redis://:secret@host'], {
     encoding: 'utf8',
   });
-  t.match(stderr, containing("unknown option '--too=redis://:***@host'"));
+  t.matchStrict(stderr, containing("unknown option '--too=redis://:***@host'"));
 });

@@ -48,7 +48,7 @@ t.test('what is exported is imported, however the file was saved since', async (
     const utf16 = prng.between(0, 1) === 0;
     const bytes = Buffer.from(bom + whole, utf16 ? 'utf16le' : 'utf8');
     const file = utf16 && bom !== '' && prng.between(0, 1) === 0 ? Buffer.from(bytes).swap16() : bytes;
-    t.same((await read(file, prng.between(1, 50))).map(plain), items.map(plain), `seed ${seed}`);
+    t.strictSame((await read(file, prng.between(1, 50))).map(plain), items.map(plain), `seed ${seed}`);
   }
 });
 

@@ -6,7 +6,7 @@ t.test('a history differs by a new creation or cluster, not by what a replica do
   const known = historyText({ cluster: 'ab', created: 7 });
   const unnamed = historyText({ cluster: null, created: 7 });
   for (const same of [known, unnamed, null, undefined]) {
-    t.same([isOtherHistory(known, same), isOtherHistory(same, known)], [false, false], String(same));
+    t.strictSame([isOtherHistory(known, same), isOtherHistory(same, known)], [false, false], String(same));
   }
   t.ok(isOtherHistory(known, historyText({ cluster: 'cd', created: 7 })));
   t.ok(isOtherHistory(unnamed, historyText({ cluster: 'ab', created: 9 })));

@@ -63,13 +63,13 @@ t.test('a keyspace that no replica holds whole gets a watch for each partition',
     [2, 4],
   );
   const first = new MirrorFeed(source, null, endingWith(t).signal);
-  t.same(await keysOf(first.state()), ['a', 'b', 'c']);
+  t.strictSame(await keysOf(first.state()), ['a', 'b', 'c']);
   t.equal(first.position, '0/2=a2 1/2=b1');
 
   const second = new MirrorFeed(source, first.position, endingWith(t).signal);
   const keys: string[] = [];
   while (keys.length < 2) keys.push(...(await second.next()).map(({ key }) => key));
-  t.same(keys.sort(), ['d', 'e']);
+  t.strictSame(keys.sort(), ['d', 'e']);
   t.equal(second.position, '0/2=a3 2/4=b1 3/4=b2', 'halves that have moved apart go on from the id of the whole');
 });
 
@@ -78,7 +78,7 @@ t.test('replicas whose watches cannot begin with the state are copied from their
   const feed = new MirrorFeed(source, null, endingWith(t).signal);
   const keys = await keysOf(feed.state());
   while (feed.position !== '4,5') keys.push(...(await feed.next()).map(({ key }) => key));
-  t.same(keys, ['copied', 'later']);
+  t.strictSame(keys, ['copied', 'later']);
 });
 
 t.test('a slow target holds the watch back', async (t) => {
@@ -89,7 +89,7 @@ t.test('a slow target holds the watch back', async (t) => {
     [1000, '2000'],
     [500, '2500'],
   ]) {
-    t.same([(await feed.next()).length, feed.position], [size, position]);
+    t.strictSame([(await feed.next()).length, feed.position], [size, position]);
   }
 });
 
@@ -132,14 +132,14 @@ const STATE = { state: [put('new', 'a', true)] };
 
 t.test('all keys are copied again when the position or the target is of no use', async (t) => {
   const lost = mirrorOf(t, scripted({ ...STATE, old: [new KvorumError('causal_history_lost')] }), {});
-  t.same([await lost.line(), await lost.line()], ['causal_history_lost', 'replace a at new']);
+  t.strictSame([await lost.line(), await lost.line()], ['causal_history_lost', 'replace a at new']);
 
   const findings = [targetChanged('emptied')];
   const check = async (): Promise<void> => {
     for (const finding of findings.splice(0)) throw finding;
   };
   const emptied = mirrorOf(t, scripted(STATE), { check });
-  t.same(
+  t.strictSame(
     [await emptied.line(), await emptied.line()],
     ['mirror_target_changed', 'replace a at new'],
     'with no change in the keyspace',
@@ -155,7 +155,7 @@ t.test('a transient error is tried again from the position, and a permanent one 
     return 'old';
   };
   const transient = mirrorOf(t, scripted({ old: [put('next', 'b')] }), { open });
-  t.same([await transient.line(), await transient.line()], ['external_unavailable', 'apply b at next']);
+  t.strictSame([await transient.line(), await transient.line()], ['external_unavailable', 'apply b at next']);
 
   const replace = (): Promise<number> => Promise.reject(new KvorumError('external_refused'));
   await t.rejects(
@@ -179,7 +179,7 @@ t.test('a collection ends the mirror by name, in the first copy and later, unles
   }
   const skipped: string[] = [];
   const feed = new MirrorFeed(source, 'old', endingWith(t).signal, (key, type) => void skipped.push(`${type} ${key}`));
-  t.same(
+  t.strictSame(
     (await feed.next()).map(({ key, value }) => [key, value === null]),
     [
       ['before', false],
@@ -187,5 +187,5 @@ t.test('a collection ends the mirror by name, in the first copy and later, unles
     ],
     'a string that the collection has replaced is deleted',
   );
-  t.same(skipped, ['list jobs']);
+  t.strictSame(skipped, ['list jobs']);
 });

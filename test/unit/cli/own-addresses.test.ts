@@ -10,12 +10,14 @@ const { topology } = loadTopology({ text });
 const error = new KvorumError('config_invalid', 'cannot listen on 10.0.0.1:7101: listen EADDRNOTAVAIL');
 
 t.test('a start of the replicas of all hosts on one host asks to name its own', async (t) => {
-  t.match(withOwnAddresses(error, topology, new Set(['10.0.0.2'])), {
+  t.matchStrict(withOwnAddresses(error, topology, new Set(['10.0.0.2'])), {
     code: exactly('address_not_local'),
     message:
       /does not have the address 10\.0\.0\.1, where n1 listens\. Start only n2 here: add --replica n2, or `local: \[n2\]`/,
   });
-  t.match(withOwnAddresses(error, topology, new Set()), { message: /Name the replicas that run here with --replica/ });
+  t.matchStrict(withOwnAddresses(error, topology, new Set()), {
+    message: /Name the replicas that run here with --replica/,
+  });
   const other = new KvorumError('address_in_use', 'in use');
   t.equal(withOwnAddresses(other, topology), other);
 });

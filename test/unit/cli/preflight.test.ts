@@ -20,8 +20,8 @@ t.test('a dry run reports a replica without room, and a target without its write
   const client: object = { users: async () => [], status: async () => status };
   const findings = new Findings();
   await reportRefusals(client as KvorumClient, [{ view: { keyspace: 'jobs' } } as Target], findings);
-  t.match(findings.document, { warnings: [containing('replica n1: 1 MiB left')] });
-  t.same((findings.document as Record<string, unknown>)['left_out'], [
+  t.matchStrict(findings.document, { warnings: [containing('replica n1: 1 MiB left')] });
+  t.strictSame((findings.document as Record<string, unknown>)['left_out'], [
     'all keys, as replica n1 refuses writes: the disk is full',
     'keyspace jobs: n2 is away',
   ]);
@@ -40,7 +40,7 @@ t.test('a dry run loads the libraries in order, over those of the cluster', asyn
   ];
   const findings = new Findings();
   t.equal(await countLoadable(client as KvorumClient, imported.map(libraryOf), findings), 2);
-  t.match(findings.document, {
+  t.matchStrict(findings.document, {
     left_out: [
       exactly('the function library clash: Function g already exists'),
       /^the function library broken: Error compiling/,

@@ -99,12 +99,12 @@ t.test('CRC-64 has its check value, in pieces of any length', async (t) => {
   const bytes = Uint8Array.from({ length: 200_000 }, () => prng.between(0, 255));
   const bytewise = new Crc64();
   for (let at = 0; at < bytes.length; at += 7) bytewise.add(bytes.subarray(at, at + 7));
-  t.same(bytewise.digest(), crc64(bytes));
+  t.strictSame(bytewise.digest(), crc64(bytes));
 });
 
 t.test('every opcode is read', async (t) => {
   const open = opener(t);
-  t.same(read(open(fileOf('REDIS0015', ...OPCODES))), [
+  t.strictSame(read(open(fileOf('REDIS0015', ...OPCODES))), [
     'script 1',
     'library f',
     'omission: the function library n, which a release candidate of Redis 7.0 wrote',
@@ -118,11 +118,15 @@ t.test('every opcode is read', async (t) => {
     '3/t hash x 1 y 2',
     '3/u hash x 3 y 4',
   ]);
-  t.match(read(open(fileOf('VALKEY080', 'f3 016a 02 0001 0507  00 0161 0131'))), [
+  t.matchStrict(read(open(fileOf('VALKEY080', 'f3 016a 02 0001 0507  00 0161 0131'))), [
     /^warning: .* slots/,
     exactly('0/a 1'),
   ]);
-  t.same(read(open(Buffer.concat([Buffer.from('REDIS0004'), hex('00 0161 0131 ff')]))), ['0/a 1'], 'before checksums');
+  t.strictSame(
+    read(open(Buffer.concat([Buffer.from('REDIS0004'), hex('00 0161 0131 ff')]))),
+    ['0/a 1'],
+    'before checksums',
+  );
   t.throws(
     () => read(open(fileOf('REDIS0014', '21 0161'))),
     /is intact. A server wrote it as RDB version 14, and Kvorum cannot read the type or opcode 33 before offset 10/,
@@ -211,13 +215,13 @@ t.test('a listpack is decoded as its elements are taken', async (t) => {
 t.test('a type means what the server of the header means by it', async (t) => {
   const open = opener(t);
   for (const [name, { body, content, version }] of Object.entries(EXPIRING_SAMPLES)) {
-    t.same(read(open(fileOf(version === 80 ? 'VALKEY080' : 'REDIS0012', keyed(body)))), [`0/k ${content}`], name);
+    t.strictSame(read(open(fileOf(version === 80 ? 'VALKEY080' : 'REDIS0012', keyed(body)))), [`0/k ${content}`], name);
   }
   const { consumers, counters, entries, group, pending } = STREAM_PARTS;
   const [first, second] = ['00000000000000050000000000000001', '00000000000000060000000000000000'];
   const owner = `01 0163 ${TIME} ${TIME} 01 ${first}`;
   const body = `1b ${entries.slice(2)} ${counters} ${group} ${pending} ${owner} 01 ${second} 0101 01 0170 01 0169 0501 0100`;
-  t.match(read(open(fileOf('REDIS0014', keyed(body)))), [/consumer consumer 5-1>c 6-0>$/, /^omission: .*IDMP/]);
+  t.matchStrict(read(open(fileOf('REDIS0014', keyed(body)))), [/consumer consumer 5-1>c 6-0>$/, /^omission: .*IDMP/]);
   t.throws(() => read(open(fileOf('VALKEY080', keyed(`1a ${consumers}`)))), /cannot read the type or opcode 26/);
 });
 
@@ -229,7 +233,7 @@ t.test('a key above every limit is passed over without its bytes', async (t) => 
   }
   // A listpack that would decompress to 4 GB.
   writer.raw(hex('10 0163 c3 02 80f0000000 0000  00 0164 0131'));
-  t.same(read(opener(t)(fileOf('REDIS0010', writer.take()))), [
+  t.strictSame(read(opener(t)(fileOf('REDIS0010', writer.take()))), [
     '0/a lost: size',
     '0/b too large',
     '0/c too large',
@@ -267,7 +271,7 @@ t.test('a file that is cut off, or has a changed bit, is refused with an offset'
     if (at >= 9)
       match(refusal(WHOLE.map((byte, index) => (index === at ? byte ^ (1 << (at % 8)) : byte))), /^KvorumError/);
   }
-  t.same(
+  t.strictSame(
     read(open(Buffer.concat([WHOLE.subarray(0, -8), Buffer.alloc(8)]))),
     read(open(WHOLE)),
     'a checksum of 0 is off',
@@ -348,7 +352,7 @@ async function replayer(t: Test): Promise<(...files: readonly Uint8Array[]) => P
 t.test('an append-only file is replayed as Redis loads it', async (t) => {
   const replay = await replayer(t);
   const expect = async (commands: readonly string[], wanted: readonly string[], name: string): Promise<void> =>
-    void t.same(await replay(logOf(...commands)), wanted, name);
+    void t.strictSame(await replay(logOf(...commands)), wanted, name);
   await expect(
     [
       '#TS:5',
@@ -440,7 +444,7 @@ t.test('an append-only file is replayed as Redis loads it', async (t) => {
   );
   await expect(['SET a old PXAT 1000', 'MSETEX 2 a 1 b 2 KEEPTTL'], ['0/a@1000 1', '0/b 2'], 'MSETEX');
   const preamble = fileOf('REDIS0009', 'fe 01  fc e803000000000000 01 016c 01 0161');
-  t.same(await replay(Buffer.concat([preamble, logOf('SET a 1', 'SELECT 1', 'RPUSH l b')]), logOf('INCR a')), [
+  t.strictSame(await replay(Buffer.concat([preamble, logOf('SET a 1', 'SELECT 1', 'RPUSH l b')]), logOf('INCR a')), [
     '0/a 2',
     '1/l@1000 list a b',
   ]);
@@ -455,7 +459,7 @@ t.test('only the last file may have a torn tail, which ends at the last whole tr
     deepStrictEqual(key, '0/a 1');
     match(warning, new RegExp(`offset ${whole.length}: the last ${at} bytes are ignored`));
   }
-  t.same(await replay(Buffer.concat([whole, tail])), ['0/a 2']);
+  t.strictSame(await replay(Buffer.concat([whole, tail])), ['0/a 2']);
   await t.rejects(replay(whole.subarray(0, -1), whole), {
     code: exactly('source_damaged'),
     message: /truncated at offset 26/,
@@ -493,14 +497,14 @@ t.test('a replay that is larger than its memtable', async (t) => {
   const deletes = pushes.map((_, at) => `DEL big${at}`);
   const log = logOf(`HSET h ${fields}`, 'SET n 1', ...pushes, 'INCR n', 'HINCRBY h f7 1', 'MOVE h 1', ...deletes);
   const [counter, hash = '', ...others] = await (await replayer(t))(log);
-  t.same([counter, hash.split(' ').length, / f7 8\b/.test(hash), others], ['0/n 2', 6002, true, []]);
+  t.strictSame([counter, hash.split(' ').length, / f7 8\b/.test(hash), others], ['0/n 2', 6002, true, []]);
 });
 
 t.test('a manifest lists the base file, and then the incremental files', async (t) => {
   const folder = testDirectory(t);
   const path = join(folder, 'a.manifest');
   writeFileSync(path, '# note\nfile old seq 1 type h\nfile "a\\x20b" seq 2 type i\nseq 2 type b file type\n');
-  t.same(filesOfManifest(path), [join(folder, 'type'), join(folder, 'a b')]);
+  t.strictSame(filesOfManifest(path), [join(folder, 'type'), join(folder, 'a b')]);
   writeFileSync(path, 'file a seq 1 type b\nfile ../b seq 1 type i\n');
   t.throws(() => filesOfManifest(path), { code: exactly('source_damaged'), message: /offset 20/ });
 });

@@ -24,7 +24,7 @@ t.test('a password comes from the file, the address or the environment, and is n
     const address = withLogin(redisAddress(url), files, env);
     t.equal(decodeURIComponent(address.url.password), password);
     t.equal(loginWords(address)[0], 'redis://u@h');
-    t.match(redisCliLine(address, ['PING'], env), line);
+    t.matchStrict(redisCliLine(address, ['PING'], env), line);
   }
 });
 

@@ -21,6 +21,6 @@ for (const [name, options, expected] of [
     await reportUsage(redis, findings).finally(() => redis.close());
     const { warnings } = findings.document as { readonly warnings: readonly string[] };
     t.equal(warnings.length, expected.length);
-    for (const [at, pattern] of expected.entries()) t.match(warnings[at], pattern);
+    for (const [at, pattern] of expected.entries()) t.matchStrict(warnings[at], pattern);
   });
 }

@@ -25,7 +25,7 @@ t.test('entries follow the cluster, and keep what it cannot know', async (t) => 
 t.test('a successor keeps the address of an unreachable member', async (t) => {
   const successor = { id: 'n4', peer: 'db3:7101' };
   const members = [memberView('n3', { peer: 'db3:7101', connected: false })];
-  t.same(currentEntries([successor], membersView({ members })), [successor]);
+  t.strictSame(currentEntries([successor], membersView({ members })), [successor]);
 });
 
 t.test('a shorter list leaves a valid topology, whose remaining founder cannot found a cluster', async (t) => {
@@ -40,7 +40,7 @@ t.test('a shorter list leaves a valid topology, whose remaining founder cannot f
       loadTopology({ text: document.toString() }).topology.replicas.every(({ joining }) => joining),
       keyspace,
     );
-    t.has(entriesIn(document), [{ id: 'n3' }, { id: 'n4' }]);
-    t.match(document.toString(), /# ours/);
+    t.hasStrict(entriesIn(document), [{ id: 'n3' }, { id: 'n4' }]);
+    t.matchStrict(document.toString(), /# ours/);
   }
 });

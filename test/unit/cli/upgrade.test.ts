@@ -15,16 +15,16 @@ function replica(id: string, version: string, leader = 'n1'): Status {
 
 t.test('leaders are restarted last, and replicas that run the version not at all', async (t) => {
   const plan = upgradePlan([replica('n1', '0.1.0'), replica('n2', '0.2.0'), replica('n3', '0.1.0')], '0.2.0');
-  t.same(plan.steps, [
+  t.strictSame(plan.steps, [
     { id: 'n3', version: '0.1.0', leads: ['many (1 partitions)'] },
     { id: 'n1', version: '0.1.0', leads: ['default', 'many (3 partitions)'] },
   ]);
-  t.match(plan.notes, [/^Replicas of 0\.1 and 0\.2 work together/, /make a backup/]);
+  t.matchStrict(plan.notes, [/^Replicas of 0\.1 and 0\.2 work together/, /make a backup/]);
 });
 
 t.test('notes are of the versions that are crossed', async (t) => {
-  t.same(upgradePlan([replica('n1', '0.2.0')], '0.2.0'), { steps: [], notes: [] });
-  t.same(upgradePlan([replica('n1', '0.2.0')], '0.2.1').notes, []);
+  t.strictSame(upgradePlan([replica('n1', '0.2.0')], '0.2.0'), { steps: [], notes: [] });
+  t.strictSame(upgradePlan([replica('n1', '0.2.0')], '0.2.1').notes, []);
   const notesOf = (from: string, to: string): readonly string[] => upgradePlan([replica('n1', from)], to).notes;
   const steps = RELEASES.slice(1).flatMap(({ name }, at) => notesOf(`${RELEASES[at]?.name}.0`, `${name}.0`));
   t.strictSame(notesOf('0.1.0', '0.10.0'), steps);
@@ -36,6 +36,6 @@ t.test('the notes of each release name the feature level that it brings', async 
     const previous = RELEASES[at - 1];
     if (previous === undefined || previous.level === level) continue;
     const { notes } = upgradePlan([replica('n1', `${previous.name}.0`)], `${name}.0`);
-    t.match(notes.join(' '), containing(`rises to feature level ${level},`), name);
+    t.matchStrict(notes.join(' '), containing(`rises to feature level ${level},`), name);
   }
 });

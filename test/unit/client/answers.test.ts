@@ -5,13 +5,13 @@ t.test('a write at a level shows which replicas have it', async (t) => {
   const written = { result: 'created', revision: 3 };
   const counts = { level: 'each_quorum', required: 2, acks: 3 };
   const regions = { eu: 2, us: 1 };
-  t.same(toWriteResult({ ...written, ...counts, acks_by_region: regions }), {
+  t.strictSame(toWriteResult({ ...written, ...counts, acks_by_region: regions }), {
     ...written,
     ...counts,
     acksByRegion: regions,
   });
-  t.same(toWriteResult({ ...written, ...counts }), { ...written, ...counts }, 'where only the leader knows');
-  t.same(toWriteResult(written), written);
+  t.strictSame(toWriteResult({ ...written, ...counts }), { ...written, ...counts }, 'where only the leader knows');
+  t.strictSame(toWriteResult(written), written);
   const batch = { revision: 3, results: [] };
-  t.same(toBatchResult({ ...batch, ...counts }), { ...batch, ...counts });
+  t.strictSame(toBatchResult({ ...batch, ...counts }), { ...batch, ...counts });
 });

@@ -117,15 +117,23 @@ t.test('objects and arrays are kept as JSON', async (t) => {
   await client.put('k', { apples: 3 });
   await client.put('k', [1, 'ü']);
   await client.put('k', runInNewContext('new Uint8Array([97])') as Uint8Array);
-  t.same(
+  t.strictSame(
     replica.seen.map(({ body }) => (JSON.parse(body) as { value: unknown }).value),
     ['{"apples":3}', '[1,"ü"]', 'a'],
   );
   replica.answering = answer(200, { ...item, value: '{"apples":3}' });
   const found = await client.get('k');
   t.equal(found?.value, '{"apples":3}');
-  t.same(found?.json<{ apples: number }>(), { apples: 3 });
-  t.same(Object.keys(found ?? {}), ['key', 'keyBytes', 'value', 'valueBytes', 'revision', 'createRevision', 'version']);
+  t.strictSame(found?.json<{ apples: number }>(), { apples: 3 });
+  t.strictSame(Object.keys(found ?? {}), [
+    'key',
+    'keyBytes',
+    'value',
+    'valueBytes',
+    'revision',
+    'createRevision',
+    'version',
+  ]);
   replica.answering = answer(200, { ...item, value: 'plain' });
   const plain = await client.get('k');
   t.throws(() => plain?.json(), { code: exactly('not_json'), message: /"k" is not JSON/ });
@@ -138,7 +146,7 @@ t.test('batches', async (t) => {
   );
   using client = connect(replica.url);
   const raw = new Uint8Array([0xff]);
-  t.same(
+  t.strictSame(
     await client.mput(
       new Map<string, string | object>([
         ['a', '1'],
@@ -157,8 +165,8 @@ t.test('batches', async (t) => {
     ],
   });
   const found = await client.mget(['a', 'x'], { consistency: 'stale' });
-  t.has(found, [{ key: 'a', value: '1', revision: 9 }, null]);
-  t.same(
+  t.hasStrict(found, [{ key: 'a', value: '1', revision: 9 }, null]);
+  t.strictSame(
     replica.seen.map(({ body, method, url }) => [method, url, body]),
     [
       ['POST', '/kv/mput', '{"entries":[{"key":"a","value":"1"},{"key":"b","value":"{\\"c\\":2}"}]}'],

@@ -11,7 +11,7 @@ t.test('times to live, empty lists and revision 0', async (t) => {
 
   await kv.mput([{ key: 'a', value: '1', ttlMs: 60_000 }, { key: 'b', value: '1' }, ['c', '1']]);
   await kv.cas('c', '1', '2', { ttlMs: 60_000 });
-  t.same([await expires('a'), await expires('b'), await expires('c')], [true, false, true]);
+  t.strictSame([await expires('a'), await expires('b'), await expires('c')], [true, false, true]);
 
   for (const name of ['ttl', 'ttl_ms', 'ttlMS', 'ex', 'expires']) {
     const entry = { op: 'put', key: 'd', value: '1', [name]: 5 } as const;
@@ -21,15 +21,15 @@ t.test('times to live, empty lists and revision 0', async (t) => {
     await t.rejects(kv.txn({ then: [entry] }), refusal, name);
   }
   t.equal(await kv.get('d'), null);
-  t.has(
+  t.hasStrict(
     await kv.mput([{ ...(await kv.get('b')), key: 'e', value: '1' }]),
     { results: ['created'] },
     'an item that was read',
   );
 
-  t.same(await kv.mget([]), []);
-  t.same([(await kv.mput([])).results, (await kv.mdelete([])).results], [[], []]);
-  t.has(await kv.put('f', '1', { ifRevision: 0 }), { result: 'created' });
+  t.strictSame(await kv.mget([]), []);
+  t.strictSame([(await kv.mput([])).results, (await kv.mdelete([])).results], [[], []]);
+  t.hasStrict(await kv.put('f', '1', { ifRevision: 0 }), { result: 'created' });
   await t.rejects(kv.put('f', '2', { ifRevision: 0 }), { code: exactly('precondition_failed') });
 });
 

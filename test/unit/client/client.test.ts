@@ -59,8 +59,8 @@ t.test('a replica that has done nothing names the leader, who is asked instead, 
   const named = (url: string): Handler => json(403, { code: 'not_leader', detail: 'd', leader_http: url });
   const { client, seen } = await serve(t, named(leader.url));
   t.equal((await client.put('k', 'v')).revision, 7);
-  t.same([seen.length, leader.seen.length], [1, 1]);
-  t.has(leader.seen[0], { method: 'PUT', url: '/kv/k', body: '{"value":"v"}' });
+  t.strictSame([seen.length, leader.seen.length], [1, 1]);
+  t.hasStrict(leader.seen[0], { method: 'PUT', url: '/kv/k', body: '{"value":"v"}' });
   const other = await serve(t, named(leader.url));
   const { client: twice } = await serve(t, named(other.url));
   await t.rejects(
@@ -73,7 +73,7 @@ t.test('a replica that has done nothing names the leader, who is asked instead, 
 
 t.test('requests are those of the HTTP interface', async (t) => {
   const { client, seen } = await serve(t, WRITTEN);
-  t.same(await client.put('a/b ü', 'v', { session: { clientId: 'c', seq: 3 }, ifRevision: 9 }), {
+  t.strictSame(await client.put('a/b ü', 'v', { session: { clientId: 'c', seq: 3 }, ifRevision: 9 }), {
     result: 'replaced',
     revision: 7,
   });
@@ -81,19 +81,19 @@ t.test('requests are those of the HTTP interface', async (t) => {
   await client.delete('k');
   await client.cas('k', null, 'new');
   await client.cas('k', new Uint8Array([0xff]), new Uint8Array([0x61]));
-  t.has(seen[0], { method: 'PUT', url: '/kv/a%2Fb%20%C3%BC', headers: { 'if-match': '"9"' } });
-  t.same(JSON.parse(seen[0]?.body ?? ''), { value: 'v', client_id: 'c', seq: 3 });
-  t.has(seen[1]?.headers, { 'if-none-match': '*', 'content-type': 'application/json' });
-  t.has(seen[2], { method: 'DELETE', body: '' });
+  t.hasStrict(seen[0], { method: 'PUT', url: '/kv/a%2Fb%20%C3%BC', headers: { 'if-match': '"9"' } });
+  t.strictSame(JSON.parse(seen[0]?.body ?? ''), { value: 'v', client_id: 'c', seq: 3 });
+  t.hasStrict(seen[1]?.headers, { 'if-none-match': '*', 'content-type': 'application/json' });
+  t.hasStrict(seen[2], { method: 'DELETE', body: '' });
   t.notOk(seen[2]?.headers['content-type'], 'no type without a body');
-  t.has(seen[3], { method: 'POST', url: '/kv/k/cas', body: '{"expected":null,"value":"new"}' });
-  t.has(seen[4], { body: '{"expected_base64":"/w==","value":"a"}' }, 'base64 only where it must be');
+  t.hasStrict(seen[3], { method: 'POST', url: '/kv/k/cas', body: '{"expected":null,"value":"new"}' });
+  t.hasStrict(seen[4], { body: '{"expected_base64":"/w==","value":"a"}' }, 'base64 only where it must be');
 });
 
 t.test('keys are sent as they are, dots and bytes included', async (t) => {
   const { client, seen } = await serve(t, WRITTEN);
   for (const key of ['..', '.', '%2e', '?#', new Uint8Array([0, 0xff])]) await client.put(key, '');
-  t.same(
+  t.strictSame(
     seen.map(({ url }) => url),
     ['/kv/..', '/kv/.', '/kv/%252e', '/kv/%3F%23', '/kv/%00%FF'],
   );
@@ -106,28 +106,28 @@ t.test('bytes that are not UTF-8 come back as bytes', async (t) => {
     json(200, { key: null, key_base64: '/wA=', value: null, value_base64: '/w==', ...counters }),
   );
   const found = await client.get(new Uint8Array([0xff, 0]));
-  t.match(found, { key: null, value: null, revision: 5, createRevision: 4, version: 2 });
-  t.same([...(found?.keyBytes ?? [])], [0xff, 0]);
-  t.same([...(found?.valueBytes ?? [])], [0xff]);
+  t.matchStrict(found, { key: null, value: null, revision: 5, createRevision: 4, version: 2 });
+  t.strictSame([...(found?.keyBytes ?? [])], [0xff, 0]);
+  t.strictSame([...(found?.valueBytes ?? [])], [0xff]);
 });
 
 t.test('text comes as text and as its bytes', async (t) => {
   const { client } = await serve(t, json(200, { key: 'k', value: 'ü', revision: 5, create_revision: 5, version: 1 }));
   const found = await client.get('k');
   t.equal(found?.value, 'ü');
-  t.same([...(found?.valueBytes ?? [])], [0xc3, 0xbc]);
+  t.strictSame([...(found?.valueBytes ?? [])], [0xc3, 0xbc]);
 });
 
 t.test('scan pages', async (t) => {
   const item = { key: 'k', value: 'v', revision: 1, create_revision: 1, version: 1 };
   const { client, seen } = await serve(t, json(200, { items: [item], next_cursor: 'abc', revision: 3 }));
-  t.has(await client.scan({ prefix: 'ü&', limit: 1, consistency: 'stale' }), {
+  t.hasStrict(await client.scan({ prefix: 'ü&', limit: 1, consistency: 'stale' }), {
     items: [{ key: 'k', value: 'v' }],
     cursor: 'abc',
     revision: 3,
   });
   await client.scan();
-  t.same(
+  t.strictSame(
     seen.map(({ url }) => url),
     ['/kv?prefix=%C3%BC%26&limit=1&consistency=stale', '/kv'],
   );
@@ -241,7 +241,7 @@ t.test('the client goes on where its answers left it, on every replica', async (
     response.writeHead(200, headers).end('{"result":"replaced","revision":7,"version":"7@n1"}');
   });
   t.equal(client.sessionToken, null);
-  t.same(await client.put('k', 'v'), { result: 'replaced', revision: 7, version: '7@n1' });
+  t.strictSame(await client.put('k', 'v'), { result: 'replaced', revision: 7, version: '7@n1' });
   t.equal(client.sessionToken, 't1');
   await client.put('k', 'v');
   t.notOk(seen[0]?.headers['x-kvorum-session']);
@@ -249,7 +249,7 @@ t.test('the client goes on where its answers left it, on every replica', async (
   t.equal(client.sessionToken, 't2', 'which holds what t1 held');
   await Promise.all([client.put('a', 'v'), client.put('b', 'v')]);
   t.equal(seen[3]?.headers['x-kvorum-session'], 't2', 'sent before the other was answered');
-  t.same(client.sessionToken?.split(',').sort(), ['t3', 't4'], 'neither answer knows of the other');
+  t.strictSame(client.sessionToken?.split(',').sort(), ['t3', 't4'], 'neither answer knows of the other');
   await client.put('k', 'v');
   t.equal(client.sessionToken, 't5');
   client.forgetSession();
@@ -291,10 +291,10 @@ t.test('what leaderless keyspaces have beside', async (t) => {
     json(200, one.method === 'GET' ? { ...item, siblings } : written)(one, response, response.socket!);
   });
   await client.put('k', 'v', { consistency: 'quorum', ttlMs: 100, context: 'ctx' });
-  t.has(seen[0], { url: '/kv/k?consistency=quorum', body: '{"value":"v","ttl_ms":100,"context":"ctx"}' });
+  t.hasStrict(seen[0], { url: '/kv/k?consistency=quorum', body: '{"value":"v","ttl_ms":100,"context":"ctx"}' });
   await client.delete('k', { consistency: 'all', context: 'ctx' });
-  t.has(seen[1], { url: '/kv/k?consistency=all', body: '{"context":"ctx"}' });
-  t.has(await client.get('k', { consistency: 'each_quorum' }), {
+  t.hasStrict(seen[1], { url: '/kv/k?consistency=all', body: '{"context":"ctx"}' });
+  t.hasStrict(await client.get('k', { consistency: 'each_quorum' }), {
     revision: 9,
     version: '9@n2',
     createRevision: null,

@@ -56,7 +56,7 @@ t.test('collections in a cluster of three', async (t) => {
       for (const commands of Object.values(FILLS)) await writer.commands(commands);
       for (const node of nodes) {
         using kv = connect({ node, keyspace, timeoutMs: 60_000, session: writer.sessionToken ?? true });
-        for (const key of Object.keys(FILLS)) t.same(await namesIn(kv, key), NAMES, `${key} at ${node}`);
+        for (const key of Object.keys(FILLS)) t.strictSame(await namesIn(kv, key), NAMES, `${key} at ${node}`);
         const options = { readOnly: true, consistency: 'session' } as const;
         t.equal(await kv.command(['LINDEX', 'list', -1], options), NAMES.at(-1));
         t.equal(await kv.command(['HGET', 'hash', 'none']), null);
@@ -65,8 +65,8 @@ t.test('collections in a cluster of three', async (t) => {
         await t.rejects(kv.get('hash'), { code: exactly('wrong_type') });
         const listed = Object.keys(FILLS).sort();
         const expected = listed.map((type) => ({ key: type, type, length: LENGTH }));
-        t.has((await kv.scanKeys()).items, expected);
-        t.match((await kv.mget(listed)).map((item) => item?.valueBytes.length), [0, 0, 0, 0, 0]); // prettier-ignore
+        t.hasStrict((await kv.scanKeys()).items, expected);
+        t.matchStrict((await kv.mget(listed)).map((item) => item?.valueBytes.length), [0, 0, 0, 0, 0]); // prettier-ignore
       }
     });
   }
@@ -103,9 +103,9 @@ t.test('collections in a cluster of three', async (t) => {
       ['ZINCRBY', 'z', -Infinity, 'm'],
       ['LLEN', 'h'],
     ]);
-    t.same(replies.slice(0, 3), [2n ** 60n, [bytes], -Infinity]);
-    t.has(replies[3], { code: 'wrong_type' });
-    t.has(await kv.scanElements('h'), { key: 'h', elements: [{ field: null, fieldBytes: bytes }] });
+    t.strictSame(replies.slice(0, 3), [2n ** 60n, [bytes], -Infinity]);
+    t.hasStrict(replies[3], { code: 'wrong_type' });
+    t.hasStrict(await kv.scanElements('h'), { key: 'h', elements: [{ field: null, fieldBytes: bytes }] });
     t.equal((await kv.elements('z', 'zset').next()).value?.score, -Infinity);
   });
 
@@ -113,16 +113,16 @@ t.test('collections in a cluster of three', async (t) => {
     using kv = connect({ nodes });
     await using watch = kv.watch({ key: 'list', state: true });
     const next = async (): Promise<unknown> => (await watch.next()).value?.changes[0];
-    t.has(await next(), { type: 'update', item: { type: 'list', length: LENGTH, value: null } });
+    t.hasStrict(await next(), { type: 'update', item: { type: 'list', length: LENGTH, value: null } });
     await kv.command(['LPOP', 'list']);
-    t.has(await next(), { type: 'update', item: { type: 'list', length: LENGTH - 1, version: 2 } });
+    t.hasStrict(await next(), { type: 'update', item: { type: 'list', length: LENGTH - 1, version: 2 } });
     await kv.command(['LPOP', 'list', LENGTH]);
-    t.has(await next(), { type: 'delete', item: null });
+    t.hasStrict(await next(), { type: 'delete', item: null });
   });
 
   await t.test('a dump lists collections apart from the values', async (t) => {
     const dump = (await (await fetch(`${nodes[0]}/dump?keyspace=feed`)).json()) as Record<string, unknown>;
-    t.same(dump['data'], {});
-    t.has(dump['collections'], { length: 5, 0: { key: 'hash', type: 'hash', length: LENGTH } });
+    t.strictSame(dump['data'], {});
+    t.hasStrict(dump['collections'], { length: 5, 0: { key: 'hash', type: 'hash', length: LENGTH } });
   });
 });

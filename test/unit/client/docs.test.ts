@@ -67,6 +67,6 @@ t.test('the examples of the client compile, run, and print what their comments p
     const log = t.capture(console, 'log', (...words: unknown[]) => void printed.push(words.map(String).join(' ')));
     await import(join(folder, `example${at}.js`));
     log.restore();
-    t.same(printed, prints, code);
+    t.strictSame(printed, prints, code);
   }
 });

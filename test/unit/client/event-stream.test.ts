@@ -10,7 +10,7 @@ function parse(pieces: readonly string[]): StreamEvent[] {
 t.test('what the fields of an event mean', (t) => {
   const text =
     ': a comment\nretry: 10\nevent:end\nid: 7\ndata: a\ndata:  b\ndata\n\ndata: c\nignored: x\n\nid: 9\n\ndata: cut';
-  t.same(parse([text]), [
+  t.strictSame(parse([text]), [
     { name: 'end', id: '7', data: 'a\n b\n' },
     { name: 'message', id: null, data: 'c' },
   ]);
@@ -41,7 +41,7 @@ t.test('the same events, however the text is cut', (t) => {
         .map((line) => line + eol)
         .join('');
       const at = [0, ...cuts.toSorted((one, other) => one - other), text.length];
-      t.same(parse(at.map((cut, index) => text.slice(cut, at[index + 1] ?? text.length))), events);
+      t.strictSame(parse(at.map((cut, index) => text.slice(cut, at[index + 1] ?? text.length))), events);
     }),
     { seed: 15, numRuns: 300 },
   );

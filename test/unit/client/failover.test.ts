@@ -39,7 +39,7 @@ t.test('a replica that is gone: the next one answers', async (t) => {
   await client.put('k', 'v');
   await replicas[0]?.kill();
   t.equal((await client.put('k', 'v')).revision, 7);
-  t.same(
+  t.strictSame(
     replicas.map(({ seen }) => seen.length),
     [1, 1, 0],
   );
@@ -50,7 +50,7 @@ t.test('a write that broke off is decided by the same name at another replica', 
   t.equal((await client.put('k', 'v')).revision, 7);
   await client.put('k', 'w');
   const [first, second] = replicas.map(({ seen }) => seen.map(nameOf));
-  t.match(first?.[0], /^[\w-]{16}:1$/);
+  t.matchStrict(first?.[0], /^[\w-]{16}:1$/);
   t.equal(second?.[0], first?.[0], 'it is applied once, by whichever replica');
   t.equal(second?.[1], first?.[0]?.replace(/:1$/, ':2'), 'the next write has the next number');
 });
@@ -106,7 +106,7 @@ t.test('a process that was busy for long takes the connection that was made mean
   const answer = caller.send({ method: 'GET', path: '/kv/k', headers: {}, body: null, connectMs: 50 });
   await new Promise((resolve) => process.nextTick(resolve)); // The connection is begun.
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
-  t.match(await answer, { status: 200 });
+  t.matchStrict(await answer, { status: 200 });
 });
 
 t.test('a cluster that restarts is waited for', async (t) => {
@@ -131,7 +131,7 @@ t.test('a write that broke off is repeated until the only known replica is back'
 t.test('what must change is refused once', async (t) => {
   const { client, replicas } = await cluster(t, [refuse(412, 'precondition_failed'), WRITTEN]);
   await t.rejects(client.put('k', 'v', { ifRevision: 3 }), { code: exactly('precondition_failed') });
-  t.same(
+  t.strictSame(
     replicas.map(({ seen }) => seen.length),
     [1, 0],
   );
@@ -168,7 +168,7 @@ t.test('keyspaces without an order: no names; only what broke off is written aga
   const { client, replicas } = await cluster(t, [ordered, WRITTEN]);
   await client.put('k', 'v');
   await client.put('k', 'v');
-  t.same(
+  t.strictSame(
     replicas[0]?.seen.map(({ headers }) => headers['x-kvorum-seq']),
     ['1', undefined, undefined],
   );
@@ -253,7 +253,7 @@ t.test('changes by an operator are sent once, to a replica that answers', async 
   await replicas[0]?.kill();
   await t.rejects(client.transferLeader('n2'), { code: exactly('transfer_failed') });
   await t.rejects(client.promote(), { code: exactly('cannot_connect') }, 'meant for the first one');
-  t.same(
+  t.strictSame(
     replicas.map(({ seen }) => seen.length),
     [0, 1, 0],
   );

@@ -138,7 +138,7 @@ for (const ttlMs of [100, 20_000]) {
     const first = await a.lock({ ttlMs });
     a.failure = 'cannot_connect';
     await b.lock();
-    t.match(first.lost.reason, { code: exactly('lock_lost'), message: /not renewed in time/ });
+    t.matchStrict(first.lost.reason, { code: exactly('lock_lost'), message: /not renewed in time/ });
   });
 }
 
@@ -156,10 +156,10 @@ scenario('a lock of 24 days has one key, and notices within seconds that it is g
   t.throws(() => a.lock({ ttlMs: 30 * DAY_MS }), { code: exactly('usage') });
   const lock = await a.lock({ ttlMs: 24 * DAY_MS });
   await keyspace.sleep(60_000);
-  t.same([lock.lost.aborted, keyspace.items.size], [false, 1]);
+  t.strictSame([lock.lost.aborted, keyspace.items.size], [false, 1]);
   keyspace.clear();
   await keyspace.sleep(5100);
-  t.match(lock.lost.reason, { code: exactly('lock_lost'), message: /deleted/ });
+  t.matchStrict(lock.lost.reason, { code: exactly('lock_lost'), message: /deleted/ });
 });
 
 scenario('a time to live below the time of a write is named, and the attempts end', async (t, keyspace, a) => {
@@ -183,7 +183,7 @@ scenario('timeoutMs and signal hold while a write hangs, and its key is removed'
   await t.rejects(a.lock({ ttlMs: DAY_MS, signal: controller.signal }), { message: exactly('enough') });
   t.equal(keyspace.nowMs, 500);
   await keyspace.sleep(20_000);
-  t.same([keyspace.revision, keyspace.items.size], [2, 0]);
+  t.strictSame([keyspace.revision, keyspace.items.size], [2, 0]);
 });
 
 scenario('a lock and an observer wait for a leader as long as it takes', async (t, keyspace, a) => {
@@ -208,13 +208,13 @@ scenario('writes whose answers are lost leave one key, which is held', async (t,
   const lock = await a.lock();
   a.answersToLose = 1;
   await keyspace.sleep(30_000);
-  t.same([lock.token, lock.lost.aborted, keyspace.items.size], [1, false, 1]);
+  t.strictSame([lock.token, lock.lost.aborted, keyspace.items.size], [1, false, 1]);
 });
 
 scenario('timeoutMs 0 takes a free lock, and leaves no key behind a held one', async (t, keyspace, a, b) => {
   const lock = await a.lock({ timeoutMs: 0 });
   await t.rejects(b.lock({ timeoutMs: 0 }), { code: exactly('lock_timeout'), message: /not free/ });
-  t.same([...keyspace.items.keys()], [lock.key]);
+  t.strictSame([...keyspace.items.keys()], [lock.key]);
 });
 
 scenario('a release that fails is repeated', async (t, keyspace, a) => {
@@ -232,7 +232,7 @@ scenario('a dropped keyspace ends the holder and the waiter', async (t, keyspace
   await keyspace.sleep(100);
   a.failure = b.failure = 'unknown_keyspace';
   await Promise.all([once(lock.lost, 'abort'), t.rejects(waiting, { code: exactly('unknown_keyspace') })]);
-  t.has(lock.lost.reason, { code: 'lock_lost', cause: { code: 'unknown_keyspace' } });
+  t.hasStrict(lock.lost.reason, { code: 'lock_lost', cause: { code: 'unknown_keyspace' } });
   t.ok(keyspace.nowMs < 5100);
 });
 

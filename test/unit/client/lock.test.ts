@@ -27,11 +27,11 @@ t.test('locks and elections', async (t) => {
       waiting.push(hold());
       while ((await keys()) < name + 1) await new Promise((resolve) => setImmediate(resolve));
     }
-    t.same(got, []);
+    t.strictSame(got, []);
     t.ok(await kv.lock('b'), 'another name is another lock');
     await first.release();
     await Promise.all(waiting);
-    t.same(got, [1, 2, 3]);
+    t.strictSame(got, [1, 2, 3]);
     t.equal(first.lost.aborted, false);
   });
 
@@ -59,7 +59,7 @@ t.test('locks and elections', async (t) => {
       const headers = { 'if-none-match': '*', 'x-kvorum-lock': mark };
       return (await fetch(`${endpoints.http}/kv/own${query}`, { method: 'PUT', body: 'me', headers })).status;
     };
-    t.same(
+    t.strictSame(
       [await put('', 'true'), await put('?ttl_ms=600000', '1'), await put('?ttl_ms=600000', 'true')],
       [400, 400, 201],
     );
@@ -84,18 +84,18 @@ t.test('locks and elections', async (t) => {
     const created = await kv.get(lock.key);
     await using watch = kv.watch({ key: lock.key });
     const { value: renewal } = await watch.next();
-    t.match(renewal?.changes, [{ item: { createRevision: created?.createRevision, value: '' } }]);
+    t.matchStrict(renewal?.changes, [{ item: { createRevision: created?.createRevision, value: '' } }]);
     const lost = new Promise((resolve) => lock.lost.addEventListener('abort', resolve));
     await kv.delete(lock.key);
     await lost;
-    t.has(lock.lost.reason, { code: 'lock_lost' });
+    t.hasStrict(lock.lost.reason, { code: 'lock_lost' });
   });
 
   await t.test('the lock of a client that is gone becomes free', async (t) => {
     const other = cluster.client();
     const lock = await other.lock('e', { ttlMs: 300 });
     other.close();
-    t.has(lock.lost.reason, { code: 'lock_lost' });
+    t.hasStrict(lock.lost.reason, { code: 'lock_lost' });
     await t.rejects(other.lock('e', { timeoutMs: 1 }), { code: exactly('lock_timeout') });
     const next = await kv.lock('e');
     t.ok(next.token > lock.token);
@@ -107,14 +107,14 @@ t.test('locks and elections', async (t) => {
     const seen = async (): Promise<Leader | null | undefined> => (await leaders.next()).value ?? null;
     t.equal(await seen(), null);
     const one = await kv.elect('f', { value: 'one' });
-    t.same(await seen(), { value: 'one', token: one.token });
+    t.strictSame(await seen(), { value: 'one', token: one.token });
     const electing: Promise<Lock> = kv.elect('f', { value: 'two' });
     await one.release();
     const two = await electing;
     let leader = await seen();
     // Between the two there may have been nobody.
     if (leader === null) leader = await seen();
-    t.same(leader, { value: 'two', token: two.token });
+    t.strictSame(leader, { value: 'two', token: two.token });
     await two.release();
     t.equal(await seen(), null);
     await leaders.return();

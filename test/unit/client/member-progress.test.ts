@@ -45,7 +45,7 @@ t.test('a removal whose reply is lost is followed, and not resent', async (t) =>
       server.view = AFTER;
     },
   });
-  t.same([changed.members, seen, server.removals], [AFTER.members, [LEAVING], 1]);
+  t.strictSame([changed.members, seen, server.removals], [AFTER.members, [LEAVING], 1]);
 });
 
 t.test('a removal that left no trace has an unknown outcome', async (t) => {
@@ -58,16 +58,20 @@ t.test('a wait does not believe a removed replica, which knows of no change', as
   const keyspaces = [{ ...log, joint: false, voters: ['n1'], outgoing: [], learners: [], removed: ['n2'] }];
   const own = membersView({ id: 'n2', keyspaces, members: [memberView('n1'), memberView('n2', { role: 'member' })] });
   const [removed, member] = [await replica(t, own), await replica(t, DURING)];
-  t.same((await connect({ nodes: [removed.node, member.node] }).members()).changes, [LEAVING]);
+  t.strictSame((await connect({ nodes: [removed.node, member.node] }).members()).changes, [LEAVING]);
   await t.rejects(connect({ node: removed.node }).waitForMembers(), { code: /^not_member$/ });
   const electing = await replica(t, { ...DURING, keyspaces: keyspaces.map((each) => ({ ...each, leader: null })) });
-  t.same((await connect({ nodes: [removed.node, electing.node] }).members()).changes, [LEAVING], 'during an election');
+  t.strictSame(
+    (await connect({ nodes: [removed.node, electing.node] }).members()).changes,
+    [LEAVING],
+    'during an election',
+  );
 });
 
 t.test('a wait for all members lasts until the partitions have moved', async (t) => {
   const server = await replica(t, { ...BEFORE, moves: 2 });
   const client = connect({ node: server.node });
-  t.has(await client.waitForMembers({ ids: ['n2'] }), { moves: 2 }, 'a wait for named members does not');
+  t.hasStrict(await client.waitForMembers({ ids: ['n2'] }), { moves: 2 }, 'a wait for named members does not');
   await t.rejects(
     settled(async () => server.view, { timeoutMs: 0 }),
     { code: /^change_pending$/, message: /2 left/ },

@@ -75,7 +75,7 @@ t.test('a thousand concurrent calls share five connections, and each gets its ow
   await t.rejects(client.get('k'.repeat(600_000)), { code: exactly('headers_too_large') });
   await client.put('large', 'v'.repeat(900_000));
   const large = await many(4, async () => (await client.get('large'))?.value?.length);
-  t.same(large, [900_000, 900_000, 900_000, 900_000]);
+  t.strictSame(large, [900_000, 900_000, 900_000, 900_000]);
 });
 
 t.test('a slow, aborted or late call does not disturb the others', async (t) => {
@@ -88,7 +88,7 @@ t.test('a slow, aborted or late call does not disturb the others', async (t) => 
   const [first, aborted] = [client.put('slow', '1'), client.put('aborted', '1', { signal: aborting.signal })];
   await until(() => slow.length === 2);
   defaultKeyspace.held = null;
-  t.has(await client.put('quick', '1'), { result: 'created' }, 'answered before the earlier calls');
+  t.hasStrict(await client.put('quick', '1'), { result: 'created' }, 'answered before the earlier calls');
   aborting.abort(new Error('not needed'));
   await t.rejects(aborted, { message: exactly('not needed') });
 
@@ -101,12 +101,12 @@ t.test('a slow, aborted or late call does not disturb the others', async (t) => 
   await until(() => slow.length === 7);
   const withdrawn = caller.send({ ...call, signal: withdrawing.signal });
   withdrawing.abort();
-  t.has(await withdrawn.catch((error: unknown) => error), { stage: 'not-sent' });
+  t.hasStrict(await withdrawn.catch((error: unknown) => error), { stage: 'not-sent' });
 
   await t.rejects(client.put('late', '1', { timeoutMs: 20 }), { code: exactly('outcome_unknown') });
   await t.rejects(client.get('late', { timeoutMs: 20 }), { code: /read_timeout|cannot_connect/ });
   defaultKeyspace.release();
-  t.has(await first, { result: 'created' });
+  t.hasStrict(await first, { result: 'created' });
   await filling;
   t.equal(await client.get('withdrawn'), null);
 });
@@ -122,7 +122,7 @@ t.test('a broken connection leaves outcomes unknown, or has its writes repeated 
     await until(() => defaultKeyspace.held?.length === 20);
     for (const socket of sockets) socket.destroy();
     defaultKeyspace.release();
-    t.same(new Set(await outcomes), new Set([retryWrites ? 'created' : 'outcome_unknown']));
+    t.strictSame(new Set(await outcomes), new Set([retryWrites ? 'created' : 'outcome_unknown']));
     t.equal(defaultKeyspace.reader.revision, 20);
   }
 });
@@ -173,7 +173,7 @@ t.test('a server that does not upgrade is asked once, and gets a connection per 
   await once(server.listen(0, '127.0.0.1'), 'listening');
   t.teardown(() => server.close());
   using client = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
-  for (const round of [1, 2]) t.same(new Set(await many(20, () => client.get(`k${round}`))), new Set([null]));
+  for (const round of [1, 2]) t.strictSame(new Set(await many(20, () => client.get(`k${round}`))), new Set([null]));
   t.equal(upgrades, 1);
 });
 
@@ -181,9 +181,12 @@ t.test('the server upgrades only direct clients, and stops at a malformed frame'
   const { server } = await start(t);
   const ask = (protocol: string, more = ''): string =>
     `GET /multiplex HTTP/1.1\r\nhost: localhost\r\nconnection: upgrade, close\r\nupgrade: ${protocol}\r\n${more}\r\n`;
-  t.match(await exchangeBytes(server, [ask('h2c')]), /^HTTP\/1.1 404/);
-  t.match(await exchangeBytes(server, [ask(MULTIPLEX_PROTOCOL, 'x-forwarded-for: 10.0.0.1\r\n')]), /^HTTP\/1.1 404/);
-  t.match(
+  t.matchStrict(await exchangeBytes(server, [ask('h2c')]), /^HTTP\/1.1 404/);
+  t.matchStrict(
+    await exchangeBytes(server, [ask(MULTIPLEX_PROTOCOL, 'x-forwarded-for: 10.0.0.1\r\n')]),
+    /^HTTP\/1.1 404/,
+  );
+  t.matchStrict(
     await exchangeBytes(server, [ask(MULTIPLEX_PROTOCOL).replace('localhost', 'other.example')]),
     /forbidden_host/,
   );
@@ -200,6 +203,6 @@ t.test('the server upgrades only direct clients, and stops at a malformed frame'
     const reader = new FrameReader(Infinity);
     reader.push(Buffer.from(text.slice(text.indexOf('\r\n\r\n') + 4), 'latin1'));
     const frames = [reader.next(), reader.next(), reader.next()];
-    t.match(frames, [{ id: 0, head: /^5$/ }, { id: 5, head: /^404\n/ }, null], JSON.stringify(bad.head));
+    t.matchStrict(frames, [{ id: 0, head: /^5$/ }, { id: 5, head: /^404\n/ }, null], JSON.stringify(bad.head));
   }
 });

@@ -53,18 +53,21 @@ t.test('daily commands in a cluster of three', async (t) => {
         listed.push(...page.items.map(({ value }) => value ?? ''));
         cursor = page.cursor;
       }
-      t.same(listed, inside.map(hex).reverse());
+      t.strictSame(listed, inside.map(hex).reverse());
       const keys = await all(kv.keys({ prefix }));
-      t.same(
+      t.strictSame(
         keys.map(({ keyBytes }) => hex(keyBytes)),
         inside.map(hex),
       );
       t.notOk(keys.some((key) => 'value' in key));
-      t.has(await all(kv.keys({ reverse: true, limit: 1 })), [{ key: 'b' }]);
-      t.same([await kv.count({ prefix }), await kv.count(), await kv.count({ start: 'z', end: 'a' })], [61, 63, 0]);
+      t.hasStrict(await all(kv.keys({ reverse: true, limit: 1 })), [{ key: 'b' }]);
+      t.strictSame(
+        [await kv.count({ prefix }), await kv.count(), await kv.count({ start: 'z', end: 'a' })],
+        [61, 63, 0],
+      );
 
       t.equal(await kv.deleteRange({ prefix, start: Buffer.of(...prefix, 120) }), 30);
-      t.match(await ask('DELETE', `/keyspaces/${keyspace}/range?prefix=a%FF`), { deleted: 31, complete: true });
+      t.matchStrict(await ask('DELETE', `/keyspaces/${keyspace}/range?prefix=a%FF`), { deleted: 31, complete: true });
       t.equal(await kv.deleteRange({ all: true }), 2);
       t.equal(await kv.count(), 0);
     });
@@ -89,7 +92,7 @@ t.test('daily commands in a cluster of three', async (t) => {
       using kv = clientOf(keyspace);
       const expiry = async (key: string): Promise<number | undefined> => (await kv.get(key))?.expiresAtMs;
       const sums = await Promise.all(Array.from({ length: 20 }, () => kv.incr('n', 1, { ttlMs: 600_000 })));
-      t.same(
+      t.strictSame(
         sums.toSorted((a, b) => a - b),
         Array.from({ length: 20 }, (_, at) => at + 1),
       );
@@ -98,11 +101,11 @@ t.test('daily commands in a cluster of three', async (t) => {
       t.ok(first !== undefined && first === (await expiry('n')), 'only the creation sets the time to live');
       t.equal(await kv.expire('n', 5_000_000), true);
       t.ok(((await expiry('n')) ?? 0) > (first ?? 0));
-      t.same([await kv.persist('n'), await kv.persist('n'), await expiry('n')], [true, true, undefined]);
-      t.same([await kv.expire('none', 1000), await kv.persist('none')], [false, false]);
+      t.strictSame([await kv.persist('n'), await kv.persist('n'), await expiry('n')], [true, true, undefined]);
+      t.strictSame([await kv.expire('none', 1000), await kv.persist('none')], [false, false]);
 
       const session = { clientId: 'till', seq: 1 };
-      t.same([await kv.incr('n', 1, { session }), await kv.incr('n', 1, { session })], [-4, -4]);
+      t.strictSame([await kv.incr('n', 1, { session }), await kv.incr('n', 1, { session })], [-4, -4]);
       t.equal(await kv.incr('big', 2n ** 63n - 2n), 2n ** 63n - 2n);
       await t.rejects(kv.incr('big'), { code: exactly('usage'), extra: { value: exactly(String(2n ** 63n - 1n)) } });
       await t.rejects(kv.incr('big', 1n), { code: exactly('integer_overflow') });
@@ -124,7 +127,7 @@ t.test('daily commands in a cluster of three', async (t) => {
     await t.rejects(kv.incr('n', 0.5), { code: exactly('usage') });
     await t.rejects(kv.expire('n', 0), { code: exactly('usage') });
     for (const query of ['', 'prefix=', 'start=a&end=', 'prefix=a&limit=1', 'all=true&prefix=a', 'key=a']) {
-      t.has(await ask('DELETE', `/range?${query}`), { code: 'bad_request' }, query);
+      t.hasStrict(await ask('DELETE', `/range?${query}`), { code: 'bad_request' }, query);
     }
     for (const path of [
       'incr?delta=5',
@@ -133,7 +136,7 @@ t.test('daily commands in a cluster of three', async (t) => {
       'expire?ttl_ms=5&client_id=a&seq=1',
       'persist?ttl_ms=5',
     ]) {
-      t.has(await ask('POST', `/kv/n/${path}`), { code: 'bad_request' }, path);
+      t.hasStrict(await ask('POST', `/kv/n/${path}`), { code: 'bad_request' }, path);
     }
     const { cursor } = await kv.scan({ limit: 1 });
     await t.rejects(kv.scan({ reverse: true, cursor: cursor ?? '' }), { code: exactly('bad_request') });
@@ -149,7 +152,7 @@ t.test('daily commands in a cluster of three', async (t) => {
     await using watch = kv.watch({ prefix: '' });
     await watch.ready;
     await kv.put('a', '1');
-    t.match((await watch.next()).value, { changes: [{ key: /^a$/, item: { key: /^a$/ } }] });
+    t.matchStrict((await watch.next()).value, { changes: [{ key: /^a$/, item: { key: /^a$/ } }] });
     await kv.mput([
       ['b', '2'],
       [Buffer.of(0xff), '3'],
@@ -157,15 +160,15 @@ t.test('daily commands in a cluster of three', async (t) => {
     await kv.cas('a', '1', '4');
     t.equal(await kv.incr('a'), 5);
     t.equal((await plain.get('app/a'))?.value, '5');
-    t.same(
+    t.strictSame(
       (await all(kv.entries())).map(({ keyBytes }) => hex(keyBytes)),
       ['61', '62', 'ff'],
     );
-    t.same(
+    t.strictSame(
       (await all(kv.keys({ end: 'c', reverse: true }))).map(({ key }) => key),
       ['b', 'a'],
     );
-    t.same(
+    t.strictSame(
       (await kv.mget(['b', 'c'])).map((item) => item?.key),
       ['b', undefined],
     );
@@ -178,10 +181,13 @@ t.test('daily commands in a cluster of three', async (t) => {
       // oxlint-disable-next-line unicorn/no-thenable
       then: [{ op: 'get', key: lock?.key ?? '' }],
     });
-    t.same([fenced.succeeded, fenced.results[0]?.item?.key], [true, lock?.key]);
+    t.strictSame([fenced.succeeded, fenced.results[0]?.item?.key], [true, lock?.key]);
     await lock?.release();
 
-    t.same([await kv.count(), await kv.deleteRange({ all: true }), await plain.count({ prefix: 'app' })], [3, 3, 2]);
+    t.strictSame(
+      [await kv.count(), await kv.deleteRange({ all: true }), await plain.count({ prefix: 'app' })],
+      [3, 3, 2],
+    );
     for (const keyPrefix of ['a{}', 'a{b'])
       t.throws(() => clientOf('parts', { keyPrefix }), { code: exactly('usage') });
   });

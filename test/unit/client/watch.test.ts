@@ -45,15 +45,15 @@ t.test('a watch goes on behind the last event, at whichever replica', async (t) 
   const { client } = await cluster(t, answering, answering);
   const watch = client.watch({ prefix: 'a b', from: 1 });
   await watch.ready;
-  t.same(await take(watch, 4), ['1', '2', '3', '4']);
-  t.same(asked, [undefined, '2', '3']);
+  t.strictSame(await take(watch, 4), ['1', '2', '3', '4']);
+  t.strictSame(asked, [undefined, '2', '3']);
   t.equal(watch.id, '4');
 });
 
 t.test('what is forgotten everywhere is an error, and so is what will never do', async (t) => {
   const compacted = refuse(410, 'compacted');
   const { client, replicas } = await cluster(t, compacted, stream([8], 'wait'));
-  t.same(await take(client.watch({ key: 'k', after: '7' }), 1), ['8'], 'the other one has it');
+  t.strictSame(await take(client.watch({ key: 'k', after: '7' }), 1), ['8'], 'the other one has it');
   const [, second] = replicas;
   if (second !== undefined) second.answering = compacted;
   await t.rejects(client.watch({ key: 'k', after: '7' }).next(), { code: exactly('compacted') });
@@ -61,7 +61,7 @@ t.test('what is forgotten everywhere is an error, and so is what will never do',
   const refused = client.watch({ key: 'k' });
   await t.rejects(refused.next(), { code: exactly('unsupported_by_engine') });
   await t.rejects(refused.ready, { code: exactly('unsupported_by_engine') });
-  t.same(await refused.next(), { done: true, value: undefined }, 'it has ended');
+  t.strictSame(await refused.next(), { done: true, value: undefined }, 'it has ended');
 });
 
 t.test('a watch ends with its signal, its client, and by itself', async (t) => {
@@ -76,12 +76,12 @@ t.test('a watch ends with its signal, its client, and by itself', async (t) => {
   await closed.next();
   const last = closed.next();
   closed.close();
-  t.match(await last, { done: true });
+  t.matchStrict(await last, { done: true });
   const other = client.watch({ key: 'k' });
   await other.next();
   const pending = other.next();
   client.close();
-  t.match(await pending, { done: true });
+  t.matchStrict(await pending, { done: true });
 });
 
 t.test('options', (t) => {

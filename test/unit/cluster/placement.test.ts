@@ -18,7 +18,7 @@ keyspaces: { carts: { engine: raft }, default: { engine: raft } }
 t.test('one group per partition of each keyspace, on every replica', (t) => {
   const members = ['n1', 'n2', 'n3'];
   const keyspaces = topology.keyspaces.map((config) => ({ ...config, partitions: config.name === 'carts' ? 2 : 1 }));
-  t.same(groupsOf({ ...topology, keyspaces }), [
+  t.strictSame(groupsOf({ ...topology, keyspaces }), [
     { group: 'default/0', keyspace: 'default', partition: 0, members },
     { group: 'carts/0', keyspace: 'carts', partition: 0, members },
     { group: 'carts/1', keyspace: 'carts', partition: 1, members },

@@ -27,14 +27,14 @@ t.test('a count is reused only for equal bytes, and at the same charge', async (
   const cache = new Cardinalities(100_000);
   const content = denseSketch('ab');
   const { work } = count(cache, 'key', content);
-  t.same(count(cache, 'key', content.slice()), { count: 2n, isHit: true, work });
+  t.strictSame(count(cache, 'key', content.slice()), { count: 2n, isHit: true, work });
   content.set(denseSketch('abc'));
-  t.same(count(cache, 'key', content), { count: 3n, isHit: false, work }, 'after an edit in place');
-  t.same(count(cache, 'key', denseSketch('ab')), { count: 2n, isHit: false, work }, 'after a rollback');
+  t.strictSame(count(cache, 'key', content), { count: 3n, isHit: false, work }, 'after an edit in place');
+  t.strictSame(count(cache, 'key', denseSketch('ab')), { count: 2n, isHit: false, work }, 'after a rollback');
 });
 
 t.test('a full cache drops its oldest entry', async (t) => {
   const cache = new Cardinalities(30_000);
   const hits = ['a', 'b', 'a', 'c', 'b', 'a'].map((key) => count(cache, key, denseSketch(key)).isHit);
-  t.same(hits, [false, false, true, false, true, false]);
+  t.strictSame(hits, [false, false, true, false, true, false]);
 });

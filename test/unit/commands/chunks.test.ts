@@ -70,20 +70,20 @@ t.test('repeated and delayed chunks add no element twice, and the last one repla
   const chunks = cut('list', values(2500), 1_900_000_000_000);
   const [first, second, last] = chunks;
   group.run('set', 'k', 'old');
-  t.same(
+  t.strictSame(
     [first, first, second, first, second].map((chunk) => group.load(chunk)),
     Array.from({ length: 5 }, () => 'staged'),
   );
   t.equal(group.machine.reader.get('k')?.type, undefined, 'the old value stays meanwhile');
-  t.same(
+  t.strictSame(
     [last, last, first, second, last].map((chunk) => group.load(chunk)),
     Array.from({ length: 5 }, () => 'loaded'),
   );
   t.ok(group.content()?.equals(joined(chunks)));
-  t.same([group.machine.reader.size, group.machine.reader.get('k')?.expiresAtMs], [1, 1_900_000_000_000]);
+  t.strictSame([group.machine.reader.size, group.machine.reader.get('k')?.expiresAtMs], [1, 1_900_000_000_000]);
 
   const again = cut('list', values(1500));
-  t.same(
+  t.strictSame(
     again.map((chunk) => group.load(chunk, { ...TARGET, id: 78 })),
     ['staged', 'loaded'],
   );
@@ -94,16 +94,19 @@ t.test('repeated and delayed chunks add no element twice, and the last one repla
 t.test('a load that lacks a chunk never reaches its key, and leaves nothing behind', async (t) => {
   const [first, second, last] = cut('list', values(2500));
   const group = new Group();
-  t.same([group.load(second), group.load(first), group.load(last)], ['lost', 'staged', 'lost']);
+  t.strictSame([group.load(second), group.load(first), group.load(last)], ['lost', 'staged', 'lost']);
   group.nowMs += STAGING_MS;
   t.equal(group.load(second), 'lost', 'the staging key has expired');
-  t.same([group.content(), group.content('staging')], [null, null]);
+  t.strictSame([group.content(), group.content('staging')], [null, null]);
 
-  t.same([group.load(first), group.load(abandoning('list')), group.machine.reader.size], ['staged', 'expired', 0]);
+  t.strictSame(
+    [group.load(first), group.load(abandoning('list')), group.machine.reader.size],
+    ['staged', 'expired', 0],
+  );
   const keeping = { ...TARGET, replaces: false };
   t.equal(group.load(first, keeping), 'staged');
   group.run('set', 'k', 'meanwhile');
-  t.same([group.load(second, keeping), group.machine.reader.size, group.content()], ['exists', 1, null]);
+  t.strictSame([group.load(second, keeping), group.machine.reader.size, group.content()], ['exists', 1, null]);
   t.equal(group.load(cut('set', values(1), 5)[0]), 'expired');
   t.ok(group.machine.reader.has('k'), 'an expired collection deletes no key');
 });
@@ -125,9 +128,13 @@ t.test('a chunk that cannot be stored changes nothing', async (t) => {
     [cut('hash', [])[0], /no elements/],
     [{ ...(list as CollectionChunk), elements: new Uint8Array(1025) }, /too many elements/],
   ];
-  for (const [chunk, message] of refused) t.match(group.load(chunk), message);
+  for (const [chunk, message] of refused) t.matchStrict(group.load(chunk), message);
   t.ok(group.content()?.equals(joined([list as CollectionChunk])));
-  t.match(new Group().call(loadCall(TARGET, list as CollectionChunk), 1), /unknown command/, 'below feature level 2');
+  t.matchStrict(
+    new Group().call(loadCall(TARGET, list as CollectionChunk), 1),
+    /unknown command/,
+    'below feature level 2',
+  );
 });
 
 t.test('reading resumes within the groups, consumers and pending entries of a stream', async (t) => {
@@ -228,5 +235,5 @@ t.test('a loaded field expires in a group that has never read the time', async (
     { kind: 'field', field: value, value },
   ];
   t.equal(group.call(loadCall(TARGET, cut('hash', elements)[0] as CollectionChunk), 3), 'loaded');
-  t.same([group.machine.timeMs, group.machine.nextExpiryMs], [group.nowMs, expiresAtMs]);
+  t.strictSame([group.machine.timeMs, group.machine.nextExpiryMs], [group.nowMs, expiresAtMs]);
 });

@@ -63,22 +63,26 @@ class Key {
 t.test('every encoding is restored, and its dump again', async (t) => {
   for (const [name, { body, content, version }] of Object.entries(SAMPLES)) {
     const [first, second] = [new Key(), new Key()];
-    t.same([first.restore(sealed(body, version)), first.content()], ['OK', content], name);
-    t.same([second.restore(first.call('dump') as Uint8Array), second.content()], ['OK', content], `${name}, dumped`);
+    t.strictSame([first.restore(sealed(body, version)), first.content()], ['OK', content], name);
+    t.strictSame(
+      [second.restore(first.call('dump') as Uint8Array), second.content()],
+      ['OK', content],
+      `${name}, dumped`,
+    );
   }
 });
 
 t.test('from level 3, hashes with expiring fields are restored, and dumped as Redis 7.4 does', async (t) => {
   for (const [name, { body, version }] of Object.entries(EXPIRING_SAMPLES)) {
     const key = new Key({ level: 3 });
-    t.same([key.restore(sealed(body, version)), key.content()], ['OK', 'hash a 1 b 2'], name);
-    t.same(Buffer.from(key.call('dump') as Uint8Array), sealed(EXPIRING_SAMPLES['Redis 7.4']?.body ?? '', 12));
+    t.strictSame([key.restore(sealed(body, version)), key.content()], ['OK', 'hash a 1 b 2'], name);
+    t.strictSame(Buffer.from(key.call('dump') as Uint8Array), sealed(EXPIRING_SAMPLES['Redis 7.4']?.body ?? '', 12));
     t.equal(new Key().restore(sealed(body, version)), BAD_FORMAT);
   }
   const key = new Key({ level: 3 });
   const [expired, permanent] = ['0161 c001 0100000000000000', '0162 c002 ffffffffffffffff'];
-  t.same([key.restore(sealed(`16 02 ${expired} ${permanent}`, 80)), key.content()], ['OK', 'hash b 2']);
-  t.same([key.restore(sealed(`16 01 ${expired}`, 80)), key.store.size], ['OK', 0], 'no field is left');
+  t.strictSame([key.restore(sealed(`16 02 ${expired} ${permanent}`, 80)), key.content()], ['OK', 'hash b 2']);
+  t.strictSame([key.restore(sealed(`16 01 ${expired}`, 80)), key.store.size], ['OK', 0], 'no field is left');
   t.equal(key.restore(sealed(`16 02 ${permanent} ${permanent}`, 80)), BAD_FORMAT);
   t.equal(key.restore(sealed('16 01 0161 c001 feffffffffffffff', 80)), BAD_FORMAT, 'a negative time');
 });
@@ -130,7 +134,7 @@ t.test('an invalid collection is refused, and the key keeps its value', async (t
   const { revision } = key.store;
   for (const [name, body] of Object.entries(INVALID)) t.equal(key.restore(sealed(body)), BAD_FORMAT, name);
   t.equal(key.restore(sealed('01 01 0161', 13)), WRONG_FOOTER, 'an unknown version');
-  t.same([key.content(), key.store.revision], ['list kept', revision]);
+  t.strictSame([key.content(), key.store.revision], ['list kept', revision]);
 });
 
 t.test('limits.valueBytes bounds each element, and not the payload', async (t) => {
@@ -166,9 +170,9 @@ t.test('RESTORE reads both forms of a backward length of 16,383 from feature lev
   };
   const [long, short] = [setWith([0, 0xff, 0xff]), setWith([0x7f, 0xff])];
   const key = new Key({ level: 3 });
-  for (const payload of [long, short]) t.same([key.restore(payload), key.text('sismember', member)], ['OK', '1']);
+  for (const payload of [long, short]) t.strictSame([key.restore(payload), key.text('sismember', member)], ['OK', '1']);
   t.equal(key.restore(setWith([0x7e, 0xff])), BAD_FORMAT);
-  t.same([new Key().restore(long), new Key().restore(short)], ['OK', BAD_FORMAT]);
+  t.strictSame([new Key().restore(long), new Key().restore(short)], ['OK', BAD_FORMAT]);
 });
 
 t.test('RESTORE sets the expiry, and one that has passed deletes the key', async (t) => {
@@ -176,7 +180,7 @@ t.test('RESTORE sets the expiry, and one that has passed deletes the key', async
   const payload = sealed('01 01 0161');
   key.call('restore', '4102444800000', payload, 'ABSTTL');
   t.equal(key.call('pexpiretime'), 4_102_444_800_000);
-  t.match(key.text('restore', '0', payload), /^BUSYKEY/);
+  t.matchStrict(key.text('restore', '0', payload), /^BUSYKEY/);
   key.restore(payload);
   t.equal(key.call('pexpiretime'), -1);
   t.equal(key.text('restore', '1', payload, 'ABSTTL', 'REPLACE'), 'OK');
@@ -191,7 +195,7 @@ t.test('the budget ends a payload that would expand beyond it, before it is deco
   writer.integer(compressed.length);
   writer.integer(1 + 264 * references);
   writer.raw(compressed);
-  t.match(new Key().restore(sealed(writer.take())), OVER_BUDGET);
+  t.matchStrict(new Key().restore(sealed(writer.take())), OVER_BUDGET);
 });
 
 t.test('a few kilobytes of collection payloads end a batch, since they may be compressed', async (t) => {
@@ -209,7 +213,7 @@ t.test('the budget ends the dump of a collection that is too large', async (t) =
   const key = new Key();
   const element = Buffer.alloc(1024 * 1024);
   for (let pushes = 0; pushes < 4; pushes++) key.call('rpush', ...Array.from({ length: 10 }, () => element));
-  t.match(key.text('dump'), OVER_BUDGET);
+  t.matchStrict(key.text('dump'), OVER_BUDGET);
 });
 
 t.test('a mutated payload is refused without a change, or restored as a collection that can be dumped', async (t) => {

@@ -30,7 +30,7 @@ t.test('a dumped value is restored', async (t) => {
     values.push(String.fromCharCode(...Array.from({ length: 20 }, () => prng.between(0, 255))));
   for (const value of values) {
     const bytes = latin1ToBytes(value);
-    t.same(Buffer.from(decodeDump(encodeDump(bytes), MAX) as Uint8Array).toString('latin1'), value);
+    t.strictSame(Buffer.from(decodeDump(encodeDump(bytes), MAX) as Uint8Array).toString('latin1'), value);
   }
 });
 
@@ -42,7 +42,7 @@ t.test('what redis-server 7.0 has dumped is read', async (t) => {
     short: '000573686f72740a00c47ccd5215235c12',
   };
   for (const [value, bytes] of Object.entries(dumped)) {
-    t.same(Buffer.from(decodeDump(hex(bytes), MAX) as Uint8Array).toString('latin1'), value);
+    t.strictSame(Buffer.from(decodeDump(hex(bytes), MAX) as Uint8Array).toString('latin1'), value);
   }
 });
 
@@ -65,7 +65,7 @@ t.test('damaged payloads are told from others, and none is taken for a string', 
 });
 
 t.test('no compressed bytes are read outside of what there is', async (t) => {
-  t.same(
+  t.strictSame(
     decompressLzf(hex('0041e0ff00'), 265),
     Uint8Array.from({ length: 265 }, () => 0x41),
   );

@@ -169,7 +169,7 @@ t.test('the same commands give the same replies, state and events alone, in MULT
       for (const event of expected.events) seen.add(event.split(' ')[1] ?? '');
       for (const [how, way] of Object.entries(WAYS)) {
         const shown = how === 'from EVAL' ? asLuaSees : (outcome: Outcome) => outcome;
-        t.same(shown(await outcomeOf(t, way, commands)), shown(expected), `${name}: ${how}`);
+        t.strictSame(shown(await outcomeOf(t, way, commands)), shown(expected), `${name}: ${how}`);
       }
     }
   }
@@ -190,7 +190,7 @@ t.test('the fallbacks of feature level 0 give the replies and the state of `run`
       });
       const expected = await outcomeOf(t, EACH_IN_MULTI, commands);
       const { replies, state } = await outcomeOf(t, { ...PLAIN, level: 0 }, commands);
-      t.same({ replies, state }, { replies: expected.replies, state: expected.state }, name);
+      t.strictSame({ replies, state }, { replies: expected.replies, state: expected.state }, name);
     }
   }
 });
@@ -207,11 +207,11 @@ t.test('at feature level 0 the commands that predate calls are logged as operati
     history.keepsCauses = true;
     await ask(client, commands);
     const forms = commands.flatMap((_, at) => Object.keys(history.causeOf((at + 1) as Revision) ?? {}));
-    t.same(forms, Array(commands.length).fill(form), `level ${featureLevel}`);
+    t.strictSame(forms, Array(commands.length).fill(form), `level ${featureLevel}`);
   }
 });
 
 t.test('an error that quotes a line end is the same from EVAL', async (t) => {
   const commands = [['EXPIRE', 'a', '1', 'x\r\n']];
-  t.same(await outcomeOf(t, WAYS['from EVAL'] as Way, commands), await outcomeOf(t, PLAIN, commands));
+  t.strictSame(await outcomeOf(t, WAYS['from EVAL'] as Way, commands), await outcomeOf(t, PLAIN, commands));
 });

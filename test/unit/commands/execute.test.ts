@@ -24,24 +24,24 @@ function repliesOf({ replies = [] }: CommandResult): unknown[] {
 t.test('calls see the ones before them, and share one revision', async (t) => {
   const machine = fresh();
   const result = run(machine, calls('set a 1', 'incr a', 'get a', 'get none'));
-  t.same(repliesOf(result), [{ status: 'OK' }, 2, '2', null]);
+  t.strictSame(repliesOf(result), [{ status: 'OK' }, 2, '2', null]);
   t.equal(result.revision, 1);
-  t.match(machine.reader.get('a'), { createRevision: 1, modRevision: 1, version: 2 });
+  t.matchStrict(machine.reader.get('a'), { createRevision: 1, modRevision: 1, version: 2 });
   t.equal(run(machine, calls('get a')).revision, 1, 'a read takes none');
 });
 
 t.test('one that answers an error changes nothing, the others take effect', async (t) => {
   const machine = fresh();
   const [set, failed, after] = repliesOf(run(machine, calls('set a x', 'incr a', 'set a y')));
-  t.same([set, after], [{ status: 'OK' }, { status: 'OK' }]);
-  t.match(failed, { error: /^ERR value is not an integer/ });
+  t.strictSame([set, after], [{ status: 'OK' }, { status: 'OK' }]);
+  t.matchStrict(failed, { error: /^ERR value is not an integer/ });
   t.equal(textOf(machine.reader.get('a')), 'y');
 });
 
 t.test('keys and values are bounded as the entry says', async (t) => {
   const machine = fresh();
   const replies = repliesOf(run(machine, calls('set 123456789 x', 'set  x', 'set a 123456789', 'get 123456789')));
-  t.match(replies, [
+  t.matchStrict(replies, [
     { error: /^ERR The key has 9 bytes, the limit is 8/ },
     { error: /^ERR / },
     { error: /^ERR / },
@@ -57,7 +57,7 @@ t.test(
     const machine = fresh();
     run(machine, { operations: [put('a', '0123456789')] });
     const result = run(machine, calls('setbit a 7 1', 'rename a b', 'persist b', 'append b x', 'del ', 'get b'));
-    t.match(repliesOf(result), [
+    t.matchStrict(repliesOf(result), [
       0,
       { status: exactly('OK') },
       0,
@@ -72,9 +72,9 @@ t.test('guards decide whether calls are run', async (t) => {
   const machine = fresh();
   run(machine, { operations: [put('a', '1')] });
   const guards = [{ key: 'a', condition: { kind: 'revision', revision: 1 as Revision } }] as const;
-  t.has(run(machine, { ...calls('set a 2'), guards }), { held: true, revision: 2, replies: [{ status: 'OK' }] });
+  t.hasStrict(run(machine, { ...calls('set a 2'), guards }), { held: true, revision: 2, replies: [{ status: 'OK' }] });
   const again = run(machine, { ...calls('set a 3'), guards });
-  t.match(again, { held: false, revision: 2 });
+  t.matchStrict(again, { held: false, revision: 2 });
   t.equal(again.replies, undefined);
   t.equal(textOf(machine.reader.get('a')), '2');
 });

@@ -104,66 +104,70 @@ t.test('each expired field is counted once, however it is removed', async (t) =>
     group.reclaim();
     return [group.kv.reader.expiredFields, group.kv.reader.expiredKeys];
   };
-  t.same(counted(), [2, 0], 'with their hash, which is no expired key');
-  t.same(
+  t.strictSame(counted(), [2, 0], 'with their hash, which is no expired key');
+  t.strictSame(
     counted((group) => group.restart()),
     [2, 0],
     'with a hash in the checkpoint',
   );
-  t.same(counted('hset h kept 1'), [2, 0], 'by the leader');
-  t.same(counted('hset h kept 1', 10, 'hset h a 3'), [2, 0], 'by a write');
-  t.same(counted('hset h kept 1', 10, 'hdel h kept'), [2, 0], 'with the last live field');
-  t.same(counted('hpexpire h 0 fields 3 a a none', 'hgetex h pxat 1 fields 1 b'), [2, 0], 'by a time in the past');
-  t.same(counted('hsetex h pxat 1 fields 2 a 1 c 3'), [3, 0], 'as they are set');
-  t.same(counted('hdel h a', 'hpersist h fields 1 b'), [0, 0], 'deleted and persistent fields do not count');
-  t.same(counted('pexpire h 5'), [0, 1], 'nor do those of a key that expires first');
+  t.strictSame(counted('hset h kept 1'), [2, 0], 'by the leader');
+  t.strictSame(counted('hset h kept 1', 10, 'hset h a 3'), [2, 0], 'by a write');
+  t.strictSame(counted('hset h kept 1', 10, 'hdel h kept'), [2, 0], 'with the last live field');
+  t.strictSame(
+    counted('hpexpire h 0 fields 3 a a none', 'hgetex h pxat 1 fields 1 b'),
+    [2, 0],
+    'by a time in the past',
+  );
+  t.strictSame(counted('hsetex h pxat 1 fields 2 a 1 c 3'), [3, 0], 'as they are set');
+  t.strictSame(counted('hdel h a', 'hpersist h fields 1 b'), [0, 0], 'deleted and persistent fields do not count');
+  t.strictSame(counted('pexpire h 5'), [0, 1], 'nor do those of a key that expires first');
 });
 
 t.test('a field is absent from the millisecond of its expiry, before it is reclaimed', async (t) => {
   const group = new Group();
   group.write('hset h kept 1 gone 2');
-  t.same(group.write('hpexpire h 100 fields 2 gone none'), [1, -2]);
+  t.strictSame(group.write('hpexpire h 100 fields 2 gone none'), [1, -2]);
   t.equal(group.kv.nextExpiryMs, START_MS + 100);
   group.pass(99);
-  t.same([group.read('hpttl h fields 2 gone kept'), group.read('hlen h'), group.reclaim()], [[1, -1], 2, null]);
+  t.strictSame([group.read('hpttl h fields 2 gone kept'), group.read('hlen h'), group.reclaim()], [[1, -1], 2, null]);
   group.pass(1);
   const reads = ['hget h gone', 'hexists h gone', 'hstrlen h gone', 'hlen h', 'hkeys h', 'httl h fields 1 gone'];
-  t.same(
+  t.strictSame(
     reads.map((line) => group.read(line)),
     [null, 0, 0, 1, ['kept'], [-2]],
   );
-  t.same(group.read('hrandfield h -3'), ['kept', 'kept', 'kept']);
-  t.same(group.read('hscan h 0 novalues'), ['0', ['kept']]);
+  t.strictSame(group.read('hrandfield h -3'), ['kept', 'kept', 'kept']);
+  t.strictSame(group.read('hscan h 0 novalues'), ['0', ['kept']]);
   group.write('rpush l h');
-  t.same(group.read('sort_ro l by nosort get *->gone get *->kept'), [null, '1']);
+  t.strictSame(group.read('sort_ro l by nosort get *->gone get *->kept'), [null, '1']);
   t.equal(group.kv.nextExpiryMs, group.nowMs + 1, 'reads log the time, since a later expiry of this hash is unknown');
   const { modRevision } = group.kv.reader.get('h') ?? {};
-  t.same(
+  t.strictSame(
     group.eventsOf(() => t.equal(group.reclaim(), 1)),
     ['hexpired h'],
   );
   t.not(group.kv.reader.get('h')?.modRevision, modRevision, 'WATCH, watches and incremental backups see it');
-  t.same([group.kv.nextExpiryMs, group.reclaim(), group.read('object encoding h')], [null, null, 'listpackex']);
+  t.strictSame([group.kv.nextExpiryMs, group.reclaim(), group.read('object encoding h')], [null, null, 'listpackex']);
 });
 
 t.test('a write over an expired field starts anew, and publishes the expiry first', async (t) => {
   const group = new Group();
   group.write('hset h kept 1');
   group.write('hsetex h px 10 fields 2 a 5 b 5');
-  t.same([group.write('hincrby h a 1'), group.read('hpttl h fields 1 a')], [6n, [10]]);
+  t.strictSame([group.write('hincrby h a 1'), group.read('hpttl h fields 1 a')], [6n, [10]]);
   group.pass(10);
-  t.same(
+  t.strictSame(
     group.eventsOf(() => t.equal(group.write('hincrby h a 1'), 1n)),
     ['hexpired h', 'hincrby h'],
   );
-  t.same([group.read('httl h fields 2 a b'), group.reclaim()], [[-1, -2], null]);
+  t.strictSame([group.read('httl h fields 2 a b'), group.reclaim()], [[-1, -2], null]);
 });
 
 t.test('expired keys and emptied hashes are removed under one revision, each with its own events', async (t) => {
   const group = new Group();
   for (const line of ['set a v px 10', 'hsetex b px 10 fields 1 f v', 'set c v px 10']) group.write(line);
   const { revision } = group.kv.reader;
-  t.same(
+  t.strictSame(
     group.eventsOf(() => group.pass(10)),
     ['expired a', 'hexpired b', 'del b', 'expired c'],
   );
@@ -175,15 +179,15 @@ t.test('a hash ends with its last field', async (t) => {
   for (const key of ['h', 'other']) group.write(['hsetex', key, 'px', '10', ...pairs(names(500))]);
   group.write('hpexpire h 20 fields 1 f0');
   t.equal(group.read('pttl h'), -1);
-  t.same(
+  t.strictSame(
     group.eventsOf(() => group.pass(10)),
     ['hexpired other', 'del other'],
   );
   t.ok(group.kv.keepHistory().at(group.kv.reader.revision)[0]?.hasExpired, 'a watch shows it as an expiry');
   group.kv.hideUntil(START_MS + 20);
-  t.same([group.read('exists h'), group.read('type h'), group.read('keys *')], [0, { status: 'none' }, []]);
+  t.strictSame([group.read('exists h'), group.read('type h'), group.read('keys *')], [0, { status: 'none' }, []]);
   group.nowMs += 10;
-  t.same([group.write('rpush h x'), group.read('dbsize')], [1, 1]);
+  t.strictSame([group.write('rpush h x'), group.read('dbsize')], [1, 1]);
   group.restart();
   t.equal([...group.base.range(PREFIX.expiry, PREFIX_END.element)].length, 1, 'only the counter of ids is left');
 });
@@ -203,13 +207,13 @@ t.test('no request grows with the number of expired fields', async (t) => {
     );
   };
   const lines = ['hlen h', 'hkeys h', 'hrandfield h 5', 'hdel h kept later', 'hset h f1 v', 'copy h c'];
-  t.same(lines.map(replyOf), [2, ['kept', 'later'], ['kept', 'later'], 2, 1, 1]);
-  t.match(replyOf('hrandfield h'), /^(kept|later)$/);
+  t.strictSame(lines.map(replyOf), [2, ['kept', 'later'], ['kept', 'later'], 2, 1, 1]);
+  t.matchStrict(replyOf('hrandfield h'), /^(kept|later)$/);
   t.type(replyOf('dump h'), 'string');
-  t.match(replyOf('hscan h 0'), [/^[1-9]/, Array]);
+  t.matchStrict(replyOf('hscan h 0'), [/^[1-9]/, Array]);
   const batches: unknown[] = [];
   for (let reclaimed = group.reclaim(); reclaimed !== null; reclaimed = group.reclaim()) batches.push(reclaimed);
-  t.same(batches, [...Array.from({ length: count >> 12 }, () => 4096), count % 4096]);
+  t.strictSame(batches, [...Array.from({ length: count >> 12 }, () => 4096), count % 4096]);
 });
 
 t.test('HSCAN returns a field that gains or loses its expiry during the iteration', async (t) => {
@@ -224,7 +228,7 @@ t.test('HSCAN returns a field that gains or loses its expiry during the iteratio
     seen.push(...page);
     cursor = next;
   }
-  t.same(seen.toSorted(), all.toSorted());
+  t.strictSame(seen.toSorted(), all.toSorted());
 });
 
 t.test('chunks carry expiries, and a staged hash outlives its fields', async (t) => {
@@ -238,22 +242,22 @@ t.test('chunks carry expiries, and a staged hash outlives its fields', async (t)
     const chunk = { type: 'hash', index, isLast, expiresAtMs: null, elements: builder.take() } as const;
     return group.call(loadCall({ key: 'h', staging: 's', id: group.nowMs, replaces: true }, chunk), level);
   };
-  t.match(load(0, true, [['a', 5]], 2), { error: /need feature level 3/ });
-  t.same(load(0, false, [['past', -5], ['soon', 5]]), { status: 'staged' }); // prettier-ignore
+  t.matchStrict(load(0, true, [['a', 5]], 2), { error: /need feature level 3/ });
+  t.strictSame(load(0, false, [['past', -5], ['soon', 5]]), { status: 'staged' }); // prettier-ignore
   group.pass(10);
   t.equal(group.reclaim(), null);
-  t.same(load(1, true, [['later', 50]]), { status: 'loaded' });
-  t.same([group.read('hkeys h'), group.read('hpttl h fields 1 later'), group.reclaim()], [['later'], [50], 2]);
+  t.strictSame(load(1, true, [['later', 50]]), { status: 'loaded' });
+  t.strictSame([group.read('hkeys h'), group.read('hpttl h fields 1 later'), group.reclaim()], [['later'], [50], 2]);
   const chunk = readChunkOf(group.call(readChunkCall('h', null))) as ReadChunk;
-  t.match(elementsOf(chunk), [{ expiresAtMs: START_MS + 60 }]);
-  t.same([load(0, true, [['past', 0]]), group.read('hlen h')], [{ status: 'expired' }, 1]);
+  t.matchStrict(elementsOf(chunk), [{ expiresAtMs: START_MS + 60 }]);
+  t.strictSame([load(0, true, [['past', 0]]), group.read('hlen h')], [{ status: 'expired' }, 1]);
 });
 
 t.test('options may follow the fields, as in Redis 8', async (t) => {
   const group = new Group();
   t.equal(group.write('hsetex h fields 2 a 1 px 2 px 50 fnx'), 1);
-  t.same(group.write('hpexpire h 70 fields 2 a px lt'), [0, 0]);
-  t.same([group.write('hgetex h fields 1 px persist'), group.read('hpttl h fields 2 a px')], [['2'], [50, -1]]);
+  t.strictSame(group.write('hpexpire h 70 fields 2 a px lt'), [0, 0]);
+  t.strictSame([group.write('hgetex h fields 1 px persist'), group.read('hpttl h fields 2 a px')], [['2'], [50, -1]]);
 });
 
 t.test('NOVALUES and NOSCORES are syntax errors in entries of level 2', async (t) => {
@@ -261,7 +265,7 @@ t.test('NOVALUES and NOSCORES are syntax errors in entries of level 2', async (t
   group.write('hset h f v');
   group.write('zadd z 1 m');
   for (const line of ['hscan h 0 novalues', 'zscan z 0 noscores']) {
-    t.same(group.call(callOf(line.split(' ')), 2), { error: 'ERR syntax error' });
+    t.strictSame(group.call(callOf(line.split(' ')), 2), { error: 'ERR syntax error' });
   }
 });
 

@@ -62,13 +62,13 @@ t.test('a cursor continues in a later script, and each key is returned once', as
     pages.push(page[1]);
     [cursor] = page;
   } while (cursor !== '0');
-  t.same(
+  t.strictSame(
     pages.map(({ length }) => length),
     [1200, 1200, 100],
   );
   t.equal(pages.flat().join(), names.join());
   t.equal(pageOf(state, '0')[1].length, 10, 'the default COUNT');
-  t.match(runAtLeader(state, call('scan', '7')), { error: /^ERR invalid cursor/ });
+  t.matchStrict(runAtLeader(state, call('scan', '7')), { error: /^ERR invalid cursor/ });
 });
 
 t.test('a replica that does not know a cursor finds its key, or starts over if that is gone', async (t) => {
@@ -77,14 +77,14 @@ t.test('a replica that does not know a cursor finds its key, or starts over if t
   const [cursor] = pageOf(state, '0');
   forget(cursor);
   const [next, second] = pageOf(state, cursor);
-  t.same(second, names.slice(10, 20));
+  t.strictSame(second, names.slice(10, 20));
   runAtLeader(state, call('del', names[20] as string));
   forget(next);
-  t.same(pageOf(state, next)[1], names.slice(0, 10));
+  t.strictSame(pageOf(state, next)[1], names.slice(0, 10));
 });
 
 t.test('among more than 100,000 keys, SCAN reads a page and KEYS all', async (t) => {
   const state = stateWith(namesOf('k', 101_001));
-  t.same(pageOf(state, '0', 'count', '2')[1], ['k000000', 'k000001']);
-  t.same(runAtLeader(state, script('return redis.call("keys", "*101000")'), LIMITS), ['k101000']);
+  t.strictSame(pageOf(state, '0', 'count', '2')[1], ['k000000', 'k000001']);
+  t.strictSame(runAtLeader(state, script('return redis.call("keys", "*101000")'), LIMITS), ['k101000']);
 });

@@ -31,8 +31,8 @@ t.test('a command is unknown to entries below its feature level, also in scripts
     return [replies?.[0], store.has('k')];
   };
   const script = ['eval', 'return redis.pcall("later", "k")', '0'];
-  t.same(outcome(0, ['later', 'k']), [{ error: "ERR unknown command 'later'" }, false]);
-  t.same(outcome(0, script), [{ error: 'ERR Unknown Redis command called from script' }, false]);
-  t.same(outcome(1, ['later', 'k']), [1, true]);
-  t.same(outcome(1, script), [1, true]);
+  t.strictSame(outcome(0, ['later', 'k']), [{ error: "ERR unknown command 'later'" }, false]);
+  t.strictSame(outcome(0, script), [{ error: 'ERR Unknown Redis command called from script' }, false]);
+  t.strictSame(outcome(1, ['later', 'k']), [1, true]);
+  t.strictSame(outcome(1, script), [1, true]);
 });

@@ -90,8 +90,8 @@ t.test('light calls have the replies, events and state of staged ones, also afte
     }
   }
   const marked = [...CALLS.values()].filter(({ isLight }) => isLight !== undefined);
-  t.same(names, new Set(marked.map(({ name }) => name)), 'every light command has run');
-  t.same(new Set(marked.map(({ keys }) => keys.join())), new Set(['1,1,1']), 'and has its only key first');
+  t.strictSame(names, new Set(marked.map(({ name }) => name)), 'every light command has run');
+  t.strictSame(new Set(marked.map(({ keys }) => keys.join())), new Set(['1,1,1']), 'and has its only key first');
 });
 
 t.test('a bug ends a light call with an error, and a local exception passes; neither leaves a write', async (t) => {
@@ -99,9 +99,9 @@ t.test('a bug ends a light call with an error, and a local exception passes; nei
   const call = { name: 'hset', args: ['hash', 'field', 'v'.repeat(5000)].map(bytes), keyBytes: 9, valueBytes: 9000 };
   const spec = lightSpecOf(call) ?? assert.fail();
   const tx = new LightTransaction(stored.state, SUPPORTED_LEVEL);
-  t.match(tx.apply(failing(spec, new TypeError('a bug')), call), { error: /^ERR A bug in Kvorum .*: a bug$/ });
+  t.matchStrict(tx.apply(failing(spec, new TypeError('a bug')), call), { error: /^ERR A bug in Kvorum .*: a bug$/ });
   t.throws(() => tx.apply(failing(spec, new Error('no memory')), call), /no memory/);
-  t.same([stored.state.revision, stored.storedElements(), stored.state.elements.isUsed], [0, 0, false]);
+  t.strictSame([stored.state.revision, stored.storedElements(), stored.state.elements.isUsed], [0, 0, false]);
 });
 
 t.test('a light call from a socket has the bytes of the general encoder, and is read back', async (t) => {
@@ -133,7 +133,7 @@ t.test('a light call from a socket has the bytes of the general encoder, and is 
   );
   const matches: boolean[] = [];
   while (reader.next() !== 'end') matches.push(reader.soleCall(1) !== null);
-  t.same(matches, [true, false, false], 'a transaction or a guard needs the general decoder');
+  t.strictSame(matches, [true, false, false], 'a transaction or a guard needs the general decoder');
 });
 
 t.test('a group that a split has closed applies no light call', async (t) => {
@@ -154,7 +154,7 @@ t.test('the short headers of one entry share a block, and keep their bytes', asy
       apart.state.end();
     }
     together.state.end();
-    t.same(digestsOf(together), digestsOf(apart));
+    t.strictSame(digestsOf(together), digestsOf(apart));
   }
   const [long, one, other] = [0, 1, 2].map((key) => together.state.find(`hash${key}`)?.source);
   t.ok(one === other && one !== long);

@@ -38,10 +38,10 @@ t.test('a light call stages none of the large values beside it', async (t) => {
     const { changes, elementChanges } = stageCalls(state, callsOf(line), { wantsReplies: false }).tx;
     const sizes = [...changes.values()].map((item) => (item === null ? 0 : item.end - item.start));
     sizes.push(...[...elementChanges.values()].map((value) => value?.length ?? 0));
-    t.same([isLight(callsOf(line)), Math.max(0, ...sizes) < 16 * 1024], [true, true], line);
+    t.strictSame([isLight(callsOf(line)), Math.max(0, ...sizes) < 16 * 1024], [true, true], line);
   }
   const marked = [...CALLS.values()].filter((spec) => spec.isLight !== undefined).map(({ name }) => name);
-  t.same(new Set(LIGHT.map((line) => line.split(' ')[0])), new Set(marked), 'every light command has a case');
+  t.strictSame(new Set(LIGHT.map((line) => line.split(' ')[0])), new Set(marked), 'every light command has a case');
 });
 
 t.test('other calls are not light', async (t) => {

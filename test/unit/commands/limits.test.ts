@@ -60,7 +60,7 @@ t.test('a limit on keys or values undoes the whole request, and its error names 
     [['set', '', 'v'], 'empty'],
   ] as const) {
     for (const [form, list] of Object.entries(formsOf(words))) {
-      t.match(
+      t.matchStrict(
         outcomeOf(stage(list)),
         new RegExp(`^Request too large: .*${option}.*Nothing was changed`),
         `${words[0]}: ${form}`,
@@ -77,12 +77,12 @@ t.test('an error that Redis has leaves the earlier changes', async (t) => {
     ['setbit', 'k', String(2 ** 32), '1'],
   ]) {
     for (const [form, list] of Object.entries(formsOf(words)))
-      t.match(outcomeOf(stage(list)), /^changed/, `${words[0]}: ${form}`);
+      t.matchStrict(outcomeOf(stage(list)), /^changed/, `${words[0]}: ${form}`);
   }
 });
 
 t.test('a single command keeps its own error', async (t) => {
-  t.match(outcomeOf(stage([call('setrange', 'k', '100', 'x')])), /^ERR string exceeds maximum allowed size/);
+  t.matchStrict(outcomeOf(stage([call('setrange', 'k', '100', 'x')])), /^ERR string exceeds maximum allowed size/);
 });
 
 t.test('the limits of replies and of Lua undo the whole request', async (t) => {
@@ -90,20 +90,23 @@ t.test('the limits of replies and of Lua undo the whole request', async (t) => {
   const reads = Array.from({ length: 9 }, () => call('get', 'large'));
   const outcome = (...list: readonly CallRequest[]): string =>
     outcomeOf(stage([large, ...list], {}, { valueBytes: 8 * MIB }));
-  t.match(outcome(...reads), /^Request too large: the replies of one request/);
-  t.match(outcome(call('mget', ...reads.map(() => 'large'))), /^Request too large: the replies of one request/);
+  t.matchStrict(outcome(...reads), /^Request too large: the replies of one request/);
+  t.matchStrict(outcome(call('mget', ...reads.map(() => 'large'))), /^Request too large: the replies of one request/);
   const repeating = "local v, t = redis.call('GET', 'large'), {} for i = 1, 9 do t[i] = v end return t";
-  t.match(outcome(script(repeating)), /^Request too large: the replies of one request/);
+  t.matchStrict(outcome(script(repeating)), /^Request too large: the replies of one request/);
   const doubling = "pcall(function() local s = 'x' while true do s = s .. s end end)";
-  t.match(outcome(script(doubling)), /^Request too large: a script has ended: not enough memory/);
-  t.match(outcomeOf(stage([script(`redis.call('SET', 'k', 1) ${doubling}`)])), /^ERR Script ended: not enough memory/);
+  t.matchStrict(outcome(script(doubling)), /^Request too large: a script has ended: not enough memory/);
+  t.matchStrict(
+    outcomeOf(stage([script(`redis.call('SET', 'k', 1) ${doubling}`)])),
+    /^ERR Script ended: not enough memory/,
+  );
 });
 
 t.test('a forwarded request is refused if its replies would not fit one frame', async (t) => {
   const reads = Array.from({ length: 4 }, () => call('get', 'large'));
   const list = [call('setrange', 'large', String(8 * MIB - 1), 'x'), ...reads];
   const { replies, tx } = stage(list, {}, { valueBytes: 8 * MIB, isForwarded: true });
-  t.match([tx.hasChanges, budgetRefusal(replies)], [false, /a request that another replica runs/]);
+  t.matchStrict([tx.hasChanges, budgetRefusal(replies)], [false, /a request that another replica runs/]);
   t.ok(stage(list, {}, { valueBytes: 8 * MIB }).tx.hasChanges);
 });
 
@@ -111,13 +114,13 @@ t.test('the clock ends a request at limits.commandTimeMs', async (t) => {
   let nowMs = 0;
   const policy = { timeMs: 60_000, clock: { monotonicMs: () => (nowMs += 1000) } };
   const outcome = outcomeOf(stage([script("redis.call('SET', 'k', 1) while true do end")], policy));
-  t.match(outcome, /^Request too large: .*60000 ms \(limits.commandTimeMs\)/);
+  t.matchStrict(outcome, /^Request too large: .*60000 ms \(limits.commandTimeMs\)/);
   t.equal(nowMs, 62_000);
 });
 
 t.test('what a request may stage follows from the heap', async (t) => {
   const filling = [script("for i = 1, 50000 do redis.call('SET', i, i) end return 1")];
-  t.match(outcomeOf(stage(filling, { heapBytes: 128 * MIB })), /a heap of 128 MiB \(--max-old-space-size\)/);
+  t.matchStrict(outcomeOf(stage(filling, { heapBytes: 128 * MIB })), /a heap of 128 MiB \(--max-old-space-size\)/);
   t.equal(outcomeOf(stage(filling, { heapBytes: 512 * MIB })), 'changed: 1');
 });
 
@@ -131,13 +134,13 @@ t.test('a pop is refused if the replicas could not build its reply', async (t) =
       { wantsReplies: true, limits: limitsOf({ ...DEFAULT_POLICY, heapBytes }) },
     );
   state.commit(run(call('rpush', 'list', ...members), 1024 * MIB).tx);
-  t.match(outcomeOf(run(call('lpop', 'list', '100000'), 100 * MIB)), /a heap of 100 MiB/);
+  t.matchStrict(outcomeOf(run(call('lpop', 'list', '100000'), 100 * MIB)), /a heap of 100 MiB/);
   t.ok(run(call('lpop', 'list', '100000'), 256 * MIB).tx.hasChanges);
 });
 
 t.test('the log carries DEL with the keys that it has deleted', async (t) => {
   const { tx } = stage([BEFORE, call('del', 'absent', 'before', 'before'), call('del', 'absent')]);
-  t.same(
+  t.strictSame(
     tx.done.map(({ args, name }) => `${name} ${args.length}`),
     ['set 2', 'del 1'],
   );

@@ -78,7 +78,7 @@ t.test('one request can search and trim a list of a million elements', (t) => {
   call(state, 'lset', 'k', -2, 'needle!');
   t.equal(call(state, 'lpos', 'k', 'needle!'), 999_998);
   call(state, 'ltrim', 'k', -2, -1);
-  t.same(call(state, 'lrange', 'k', 0, -1), ['needle!', 'element']);
+  t.strictSame(call(state, 'lrange', 'k', 0, -1), ['needle!', 'element']);
   t.end();
 });
 
@@ -86,8 +86,8 @@ t.test('a pop that no reply can carry is refused, and removes nothing', (t) => {
   const state = new CollectionState();
   const large = new Uint8Array(LIMITS.replyBytes / 8);
   for (let count = 0; count < 8; count++) call(state, 'rpush', 'k', large);
-  t.match(call(state, 'lpop', 'k', 8), /^ERR Reply too large/);
-  t.match(call(state, 'lmpop', 1, 'k', 'right', 'count', 100), /^ERR Reply too large/);
+  t.matchStrict(call(state, 'lpop', 'k', 8), /^ERR Reply too large/);
+  t.matchStrict(call(state, 'lmpop', 1, 'k', 'right', 'count', 100), /^ERR Reply too large/);
   t.equal(call(state, 'llen', 'k'), 8);
   t.end();
 });
@@ -102,23 +102,23 @@ t.test('in a partition, SORT follows only patterns that keep the hash tag of its
   const state = new CollectionState();
   call(state, 'rpush', '{q}ids', 1, 2);
   call(state, 'mset', '{q}w1', 9, '{q}w2', 8, 'w1', 7, 'w2', 6);
-  t.same(sortIn(state, true, '{q}ids', 'by', '{q}w*', 'get', '#', 'get', '{q}w*'), ['2', '8', '1', '9']);
-  t.same(sortIn(state, true, '{q}ids', 'by', 'nosort', 'get', 'nothing'), [null, null]);
-  t.same(sortIn(state, false, '{q}ids', 'by', 'w*'), ['2', '1']);
+  t.strictSame(sortIn(state, true, '{q}ids', 'by', '{q}w*', 'get', '#', 'get', '{q}w*'), ['2', '8', '1', '9']);
+  t.strictSame(sortIn(state, true, '{q}ids', 'by', 'nosort', 'get', 'nothing'), [null, null]);
+  t.strictSame(sortIn(state, false, '{q}ids', 'by', 'w*'), ['2', '1']);
   for (const pattern of ['w*', '{p}w*', '*{q}', '{q*}', '{}{q}*', 'q*']) {
-    t.match(sortIn(state, true, '{q}ids', 'by', pattern), /^ERR BY option of SORT denied/, pattern);
-    t.match(sortIn(state, true, '{q}ids', 'get', pattern), /^ERR GET option of SORT denied/, pattern);
+    t.matchStrict(sortIn(state, true, '{q}ids', 'by', pattern), /^ERR BY option of SORT denied/, pattern);
+    t.matchStrict(sortIn(state, true, '{q}ids', 'get', pattern), /^ERR GET option of SORT denied/, pattern);
   }
-  t.same(sortIn(state, true, 'absent', 'by', 'w*'), [], 'an absent key needs no lookup');
+  t.strictSame(sortIn(state, true, 'absent', 'by', 'w*'), [], 'an absent key needs no lookup');
   t.end();
 });
 
 t.test('SORT stores under no key that is out of bounds, and its results are bounded', (t) => {
   const state = new CollectionState();
   call(state, 'rpush', 'k', ...Array<number>(200).fill(1));
-  t.match(sortIn(state, false, 'k', 'store', ''), /The key is empty/);
-  t.match(sortIn(state, false, 'k', 'store', 'k'.repeat(17)), /The key has 17 bytes, the limit is 16/);
+  t.matchStrict(sortIn(state, false, 'k', 'store', ''), /The key is empty/);
+  t.matchStrict(sortIn(state, false, 'k', 'store', 'k'.repeat(17)), /The key has 17 bytes, the limit is 16/);
   call(state, 'set', 'v1', new Uint8Array(1 << 20));
-  t.match(sortIn(state, false, 'k', 'get', 'v*', 'store', 'out'), /^ERR Request too large/);
+  t.matchStrict(sortIn(state, false, 'k', 'get', 'v*', 'store', 'out'), /^ERR Request too large/);
   t.end();
 });

@@ -16,5 +16,5 @@ t.test('a scan sees the staged records of each collection that has some', async 
   const ids = [1, 2 ** 40 + 1, 257];
   for (const id of ids) staged.set(`${prefixOf(id)}a`, Uint8Array.of(1));
   const countOf = (id: number): number => staged.scan({ start: prefixOf(id), end: prefixOf(id + 1), limit: 9 }).length;
-  t.same([...ids, 2].map(countOf), [1, 1, 1, 0]);
+  t.strictSame([...ids, 2].map(countOf), [1, 1, 1, 0]);
 });

@@ -59,12 +59,12 @@ t.test('the progress reports of a measurement do not depend on earlier measureme
     sizeOfReply(reply, () => count++);
     return count;
   };
-  t.same([reports(), reports(), reports(), reports()], [1, 1, 1, 1]);
+  t.strictSame([reports(), reports(), reports(), reports()], [1, 1, 1, 1]);
 });
 
 t.test('every command of the table has a large call', async (t) => {
   const covered = new Set(LARGE_CALLS.map((line) => line.split(' ')[0]));
-  t.same(
+  t.strictSame(
     [...CALLS.keys()].filter((name) => !covered.has(name)),
     [],
   );

@@ -100,14 +100,14 @@ t.test('a range encodes like the reply of `run`, also after later writes', async
     }
   }
   const defined = [...CALLS.values()].filter(({ readRange }) => readRange !== undefined).map(({ name }) => name);
-  t.same([...ranged].sort(), defined.sort());
+  t.strictSame([...ranged].sort(), defined.sort());
 });
 
 t.test('a range ends at the size limit of replies, and at the budget', async (t) => {
   const { kv, read, write } = openStore();
   for (let count = 0; count < 64; count++) write(`rpush large ${'v'.repeat(1 << 20)}`);
   t.ok(read('lrange large 0 62') instanceof RangeReply);
-  t.same([read('lrange large 0 63'), read('lrange large 0 63', readCall)], [REPLY_TOO_LARGE, REPLY_TOO_LARGE]);
+  t.strictSame([read('lrange large 0 63'), read('lrange large 0 63', readCall)], [REPLY_TOO_LARGE, REPLY_TOO_LARGE]);
   write(`rpush long ${words(1000, String)}`);
   const within = (line: string) =>
     callNamed('lrange').readRange?.(

@@ -76,7 +76,7 @@ t.test('a consumer is seen by each call, and active only when it gets a pending 
   t.equal(group.ask('XINFO CONSUMERS s g'), consumers);
   group.copy('s', 'copy');
   t.equal(group.ask('XINFO CONSUMERS copy g'), consumers, 'chunks carry both times');
-  t.match(group.ask('XCLAIM s g new 0 1; XINFO CONSUMERS s g'), /^name new pending :1 idle :0 inactive :0 /);
+  t.matchStrict(group.ask('XCLAIM s g new 0 1; XINFO CONSUMERS s g'), /^name new pending :1 idle :0 inactive :0 /);
 });
 
 t.test('a chunk has the active time as a repetition of the consumer, which earlier releases read', async (t) => {
@@ -86,7 +86,7 @@ t.test('a chunk has the active time as a repetition of the consumer, which earli
   builder.add(element);
   const elements = builder.take();
   t.strictSame([...elements], [3, 1, 0x61, 1, 0x61, 3, 3, 1, 0x61, 1, 0x61, 5]);
-  t.same(elementsOf({ type: 'stream', elements }), [element]);
+  t.strictSame(elementsOf({ type: 'stream', elements }), [element]);
   let count = 0;
   builder.add({ kind: 'consumer', group: name, consumer: long, seenMs: 5 });
   while (builder.add(element)) count++;
@@ -137,7 +137,7 @@ t.test('scripts behave as in Redis 7.0 until the level has risen', async (t) => 
     ["return redis.call('wait', 1, 0)", /not allowed from script/, ':0'],
   ];
   for (const [source, before, after] of scripts) {
-    t.match(evaluate(3, source), before, source);
+    t.matchStrict(evaluate(3, source), before, source);
     t.equal(evaluate(4, source), after, source);
   }
 });

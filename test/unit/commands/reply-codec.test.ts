@@ -28,7 +28,7 @@ const { reply } = fc.letrec<{ reply: Reply }>((tie) => ({
 t.test('replies decode to what was encoded', async (t) => {
   fc.assert(
     fc.property(fc.array(reply, { maxLength: 4 }), (replies) => {
-      if (!t.same(decodeReplies(encodeReplies(replies)), replies)) throw new Error('they differ');
+      if (!t.strictSame(decodeReplies(encodeReplies(replies)), replies)) throw new Error('they differ');
     }),
     { numRuns: 50 },
   );
@@ -38,7 +38,7 @@ t.test('replies may stand anywhere in a larger Buffer, as messages from other re
   const replies = [3, 0.5, -7n, 'x'].map((each) => (typeof each === 'string' ? Buffer.from(each) : each));
   const encoded = encodeReplies(replies);
   const larger = Buffer.concat([Buffer.alloc(3, 1), encoded, Buffer.alloc(2, 1)]);
-  t.same(decodeReplies(larger.subarray(3, 3 + encoded.length)), replies);
+  t.strictSame(decodeReplies(larger.subarray(3, 3 + encoded.length)), replies);
 });
 
 t.test('bytes that are no replies are refused', async (t) => {

@@ -45,9 +45,9 @@ t.test('no write removes more elements than one frame can carry to the replica t
     return stageCalls(new CollectionState().state, calls, { wantsReplies: true }).replies.slice(-lines.length);
   };
   const refused = (replies: readonly Reply[]): readonly unknown[] => [isError(replies[0]) && replies[0], replies[1]];
-  t.same(refused(repliesOf(['rpush k'], 'lpop k 5', 'llen k')), [REPLY_TOO_LARGE, 5]);
-  t.same(refused(repliesOf(['sadd k'], 'spop k 5', 'scard k')), [REPLY_TOO_LARGE, 5]);
-  t.same(refused(repliesOf(['zadd k 0'], 'zpopmin k 5', 'zcard k')), [REPLY_TOO_LARGE, 5]);
+  t.strictSame(refused(repliesOf(['rpush k'], 'lpop k 5', 'llen k')), [REPLY_TOO_LARGE, 5]);
+  t.strictSame(refused(repliesOf(['sadd k'], 'spop k 5', 'scard k')), [REPLY_TOO_LARGE, 5]);
+  t.strictSame(refused(repliesOf(['zadd k 0'], 'zpopmin k 5', 'zcard k')), [REPLY_TOO_LARGE, 5]);
   const delivered = repliesOf(['xgroup create k g 0 mkstream', 'xadd k * f'], 'xreadgroup group g c noack streams k >');
   const { length } = encodeReplies(delivered);
   t.ok(length > 21 * MIB && length < LIMITS.frameBytes, `${length} bytes are delivered`);

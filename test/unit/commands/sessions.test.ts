@@ -107,7 +107,10 @@ t.test('a value that stays as it was counts as unchanged for those who watch its
   };
   run('bitfield', 'a', 'set', 'u8', '0', '255');
   t.equal(state.writeCount, 1);
-  t.same(run('bitfield', 'a', 'set', 'u8', '0', '255', 'overflow', 'fail', 'incrby', 'u8', '0', '1'), [255n, null]);
+  t.strictSame(run('bitfield', 'a', 'set', 'u8', '0', '255', 'overflow', 'fail', 'incrby', 'u8', '0', '1'), [
+    255n,
+    null,
+  ]);
   t.equal(state.writeCount, 1);
 });
 

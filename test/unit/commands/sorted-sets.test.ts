@@ -29,7 +29,7 @@ function texts(reply: Reply): string[] {
 t.test('ZRANDMEMBER draws distinct members, or with a negative count each member about equally often', async (t) => {
   const call = withSet(300);
   t.equal(new Set(texts(call('zrandmember', 'z', '299'))).size, 299);
-  t.same(texts(call('zrandmember', 'z', '300')), texts(call('zrevrange', 'z', '0', '-1')));
+  t.strictSame(texts(call('zrandmember', 'z', '300')), texts(call('zrevrange', 'z', '0', '-1')));
   const counts = new Map<string, number>();
   for (const member of texts(call('zrandmember', 'z', '-30000'))) counts.set(member, (counts.get(member) ?? 0) + 1);
   t.equal(counts.size, 300);
@@ -53,14 +53,14 @@ t.test('ZSCAN returns each lasting member once, while scores change and other me
     call('zrem', 'z', `other${pages++ - 2}`);
   } while (cursor !== '0');
   t.ok(pages > 20);
-  t.same([seen.length, new Set(seen).size], [500, 500]);
+  t.strictSame([seen.length, new Set(seen).size], [500, 500]);
 });
 
 t.test('long members: a pop that no reply could carry removes nothing, and a union tells them apart', async (t) => {
   const call = withSet(1);
   for (let at = 1; at <= 9; at++) call('zadd', 'z', String(at), Buffer.alloc(8 * MIB).fill(at, 8 * MIB - 1));
-  t.same(call('zpopmax', 'z', '9'), REPLY_TOO_LARGE);
-  t.same(call('zrange', 'z', '0', '-1'), REPLY_TOO_LARGE);
+  t.strictSame(call('zpopmax', 'z', '9'), REPLY_TOO_LARGE);
+  t.strictSame(call('zrange', 'z', '0', '-1'), REPLY_TOO_LARGE);
   t.equal(call('zcard', 'z'), 10);
   t.equal(call('zrangestore', 'two', 'z', '1', '2'), 2);
   t.equal(call('zunionstore', 'union', '2', 'two', 'two'), 2);

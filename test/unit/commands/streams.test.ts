@@ -48,16 +48,16 @@ class ClockedState extends MemoryCallState {
 
 t.test('generated ids follow the clock, and never go back with it', async (t) => {
   const tx = new ClockedState();
-  t.same([ask(tx, 'XADD s * f v'), ask(tx, 'XADD s * f v')], ['5000-0', '5000-1']);
+  t.strictSame([ask(tx, 'XADD s * f v'), ask(tx, 'XADD s * f v')], ['5000-0', '5000-1']);
   tx.clockMs = 4000;
   t.equal(ask(tx, 'XADD s * f v'), '5000-2');
   tx.clockMs = 6000;
   t.equal(ask(tx, 'XADD s * f v'), '6000-0');
   ask(tx, `XADD s 6000-${MAX} f v`);
-  t.match(ask(tx, 'XADD s 6000-* f v'), /^-ERR The ID specified in XADD is equal or smaller/);
+  t.matchStrict(ask(tx, 'XADD s 6000-* f v'), /^-ERR The ID specified in XADD is equal or smaller/);
   t.equal(ask(tx, 'XADD s * f v'), '6001-0');
   ask(tx, `XADD s ${MAX}-${MAX} f v`);
-  t.match(ask(tx, 'XADD s * f v'), /^-ERR The stream has exhausted the last possible ID/);
+  t.matchStrict(ask(tx, 'XADD s * f v'), /^-ERR The stream has exhausted the last possible ID/);
   t.equal(ask(tx, `XREAD STREAMS s ${MAX}-${MAX}`), '*-1');
 });
 
@@ -91,14 +91,14 @@ t.test('a call without a consumer that finds nothing to do writes nothing', asyn
 
 t.test('logged calls below feature level 5 know no reference policy', async (t) => {
   const tx = Object.assign(new MemoryCallState(), { level: 4 });
-  t.match(ask(tx, 'XADD s KEEPREF 1 f v'), /^-ERR Invalid stream ID/);
+  t.matchStrict(ask(tx, 'XADD s KEEPREF 1 f v'), /^-ERR Invalid stream ID/);
   t.equal(ask(tx, 'XTRIM s MAXLEN 0 ACKED'), '-ERR syntax error');
 });
 
 t.test('entries and names above their limits are refused, and change nothing', async (t) => {
   const tx = new MemoryCallState({ valueBytes: 100 });
   const large = new Uint8Array(4 * MIB);
-  t.match(ask(tx, 'XADD s *', large, large), /^-ERR Elements are too large to be stored/);
+  t.matchStrict(ask(tx, 'XADD s *', large, large), /^-ERR Elements are too large to be stored/);
   const name = 'n'.repeat(101);
   const refusal = '-ERR The name has 101 bytes, the limit is 100 (limits.valueBytes)';
   t.equal(ask(tx, `XGROUP CREATE s ${name} 0 MKSTREAM`), refusal);
@@ -113,11 +113,11 @@ t.test('a consumer gets no more entries than its reply can hold', async (t) => {
   const tx = new MemoryCallState();
   ask(tx, 'XGROUP CREATE s g 0 MKSTREAM');
   for (let left = 10; left > 0; left--) call(tx, 'XADD s * f', new Uint8Array(7 * MIB));
-  t.match(ask(tx, 'XRANGE s - +'), /^-ERR Reply too large/);
+  t.matchStrict(ask(tx, 'XRANGE s - +'), /^-ERR Reply too large/);
   for (const count of [3, 3, 3, 1]) t.equal(deliveredBy(tx, 'XREADGROUP GROUP g c STREAMS s >').length, count);
   t.equal(deliveredBy(tx, 'XREADGROUP GROUP g c STREAMS s 0').length, 3);
   const [cursor, claimed] = call(tx, 'XAUTOCLAIM s g other 0 0') as [Uint8Array, Reply[]];
-  t.same([stringOf(cursor), claimed.length], [`${tx.nowMs}-3`, 3]);
+  t.strictSame([stringOf(cursor), claimed.length], [`${tx.nowMs}-3`, 3]);
 });
 
 t.test('the largest entry is delivered in a reply of its own', async (t) => {
@@ -127,11 +127,11 @@ t.test('the largest entry is delivered in a reply of its own', async (t) => {
     return runCall(tx, callNamed('xadd'), [...['s', '*'].map(latin1ToBytes), ...fields]);
   };
   ask(tx, 'XGROUP CREATE s g 0 MKSTREAM');
-  t.match(xadd(ENTRY_STRINGS_MAX + 2), { error: /^ERR Elements are too large/ });
+  t.matchStrict(xadd(ENTRY_STRINGS_MAX + 2), { error: /^ERR Elements are too large/ });
   for (const strings of [ENTRY_STRINGS_MAX / 2, ENTRY_STRINGS_MAX]) xadd(strings);
   for (let left = 2; left > 0; left--) {
     const delivered = deliveredBy(tx, 'XREADGROUP GROUP g c NOACK STREAMS s >');
-    t.same([delivered.length, sizeOfReply(delivered) < LIMITS.replyBytes], [1, true]);
+    t.strictSame([delivered.length, sizeOfReply(delivered) < LIMITS.replyBytes], [1, true]);
   }
 });
 
@@ -174,24 +174,24 @@ t.test('XREAD waits for an entry after the id that `$` was when it blocked', asy
     t.equal(waitOf(line), null);
   ask(tx, 'XADD s 5 f v');
   const wait = waitOf('XREAD BLOCK 0 STREAMS s t $ $');
-  t.match(wait, { timeoutMs: Infinity, demand: 0 });
+  t.matchStrict(wait, { timeoutMs: Infinity, demand: 0 });
   const pinned = wait?.sources.map((source) => source.pin?.(tx).map(stringOf).join(' '));
-  t.same(pinned, ['COUNT 10000 BLOCK 0 STREAMS s 5-0', 'COUNT 10000 BLOCK 0 STREAMS t 0-0']);
+  t.strictSame(pinned, ['COUNT 10000 BLOCK 0 STREAMS s 5-0', 'COUNT 10000 BLOCK 0 STREAMS t 0-0']);
   const source = waitOf(`XREAD ${pinned?.[0]}`)?.sources[0] as Source;
   const supplies = ['XLEN s', 'XADD s 6 f v', 'XDEL s 6', 'DEL s'].map((line) => (ask(tx, line), source.supply(tx)));
-  t.same(supplies, [0, 1, 0, 0]);
+  t.strictSame(supplies, [0, 1, 0, 0]);
 });
 
 t.test('XREADGROUP waits for undelivered entries, as long as its group exists', async (t) => {
   const tx = new MemoryCallState();
   t.equal(waitOf('XREADGROUP GROUP g c BLOCK 5 STREAMS s t > 0'), null);
   const wait = waitOf('XREADGROUP GROUP g c NOACK COUNT 2 BLOCK 5 STREAMS s >');
-  t.match(wait, { timeoutMs: 5, demand: 2 });
+  t.matchStrict(wait, { timeoutMs: 5, demand: 2 });
   const source = wait?.sources[0] as Source;
   const woken = `XREADGROUP ${source.args.map(stringOf).join(' ')}`;
   t.equal(woken, 'XREADGROUP GROUP g c COUNT 2 BLOCK 0 NOACK STREAMS s >');
   const lines = ['XGROUP CREATE s g $ MKSTREAM', 'XADD s * f v', 'XADD s * f v', 'XADD s * f v', woken, 'XGROUP DESTROY s g', 'SET s text']; // prettier-ignore
-  t.same(
+  t.strictSame(
     lines.map((line) => (ask(tx, line), source.supply(tx))),
     [
       0,

@@ -16,18 +16,18 @@ function spec(name: string): CallSpec {
 t.test('a call runs on the state that it is given', async (t) => {
   const state = new MemoryCallState();
   const run = (name: string, ...args: string[]): Reply => runCall(state, spec(name), words(...args));
-  t.same(run('set', 'n', '41', 'ex', '10'), { status: 'OK' });
+  t.strictSame(run('set', 'n', '41', 'ex', '10'), { status: 'OK' });
   t.equal(run('incr', 'n'), 42n);
   t.equal(state.get('n')?.expiresAtMs, state.nowMs + 10_000, 'a counter keeps its expiry');
-  t.same(run('get', 'n'), latin1ToBytes('42'));
+  t.strictSame(run('get', 'n'), latin1ToBytes('42'));
   t.equal(run('del', 'n', 'm', 'n'), 1);
   t.equal(run('get', 'n'), null);
-  t.same(run('get'), { error: "ERR wrong number of arguments for 'get' command" });
+  t.strictSame(run('get'), { error: "ERR wrong number of arguments for 'get' command" });
 });
 
 t.test('keys and the number of arguments are found as Redis describes them', async (t) => {
-  t.same(keysOf(spec('del'), words('a', 'b', 'a')), ['a', 'b', 'a']);
-  t.same(keysOf(spec('set'), words('k', 'v', 'get')), ['k']);
+  t.strictSame(keysOf(spec('del'), words('a', 'b', 'a')), ['a', 'b', 'a']);
+  t.strictSame(keysOf(spec('set'), words('k', 'v', 'get')), ['k']);
   t.notOk(hasArity(spec('del'), []));
   t.ok(hasArity(spec('set'), words('k', 'v', 'nx', 'get')));
   t.notOk(hasArity(spec('get'), words('k', 'l')));
@@ -38,7 +38,7 @@ t.test('the commands of feature level 0 are exactly those of the released log fo
     expiretime flushall flushdb get getbit getdel getex getrange getset incr incrby incrbyfloat keys lcs mget mset msetnx
     object persist pexpire pexpireat pexpiretime psetex pttl randomkey rename renamenx restore scan set setbit setex setnx
     setrange sort sort_ro strlen substr touch ttl type unlink`;
-  t.same(
+  t.strictSame(
     [...CALLS.keys()].filter((name) => findCall(name, 0)).sort(),
     released.split(/\s+/),
     'a new command needs a new level',
@@ -48,11 +48,11 @@ t.test('the commands of feature level 0 are exactly those of the released log fo
 
 t.test('arity and key positions are derived from the declared arguments', async (t) => {
   const derived = (name: string): unknown => [spec(name).arity, spec(name).keys, spec(name).values];
-  t.same(derived('setex'), [4, [1, 1, 1], [3, 3, 1]]);
-  t.same(derived('mset'), [-3, [1, -1, 2], [2, -1, 2]]);
-  t.same(derived('bitop'), [-4, [2, -1, 1], [0, 0, 0]]);
-  t.same(derived('copy'), [-3, [1, 2, 1], [0, 0, 0]]);
-  t.same(keysOf(spec('sort'), words('a', 'limit', '0', '1', 'store', 'b')), ['a', 'b']);
+  t.strictSame(derived('setex'), [4, [1, 1, 1], [3, 3, 1]]);
+  t.strictSame(derived('mset'), [-3, [1, -1, 2], [2, -1, 2]]);
+  t.strictSame(derived('bitop'), [-4, [2, -1, 1], [0, 0, 0]]);
+  t.strictSame(derived('copy'), [-3, [1, 2, 1], [0, 0, 0]]);
+  t.strictSame(keysOf(spec('sort'), words('a', 'limit', '0', '1', 'store', 'b')), ['a', 'b']);
 });
 
 t.test('from feature level 1 the value limit applies to values only', async (t) => {

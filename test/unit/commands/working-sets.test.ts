@@ -31,7 +31,7 @@ t.test('a call whose size is known is refused before its work', async (t) => {
   ]) {
     const request = keys.callOf(line);
     const [refused, admitted] = [TIGHT, ROOMY].map((limits) => stageAtLeader(keys.state, request, limits));
-    t.match(refused?.replies[0], NO_HEAP, line);
+    t.matchStrict(refused?.replies[0], NO_HEAP, line);
     t.notOk(isError(admitted?.replies[0]));
     t.ok(Number(refused?.tx.budget.spent) < Number(admitted?.tx.budget.spent) / 5, 'with a fraction of the work');
   }
@@ -52,7 +52,7 @@ t.test('a working set that grows with the data is refused once it exceeds the he
     'bitop or new <keys>',
     'keys *',
   ]) {
-    t.match(stageAtLeader(keys.state, keys.callOf(line), TIGHT).replies[0], NO_HEAP, line);
+    t.matchStrict(stageAtLeader(keys.state, keys.callOf(line), TIGHT).replies[0], NO_HEAP, line);
   }
 });
 
@@ -72,9 +72,9 @@ t.test('XREADGROUP delivers what the smallest heap can hold, and every replica d
   const small = limitsOf({ timeMs: 60_000, heapBytes: 6 * MIB });
   const { tx } = stageAtLeader(state, keys.callOf('xreadgroup group idle reader count 99999 streams stream >'), small);
   const applied = stageCalls(state, { ...callsOf(tx.done), isEffects: true }, { wantsReplies: false }).tx;
-  t.same([...applied.elementChanges], [...tx.elementChanges]);
+  t.strictSame([...applied.elementChanges], [...tx.elementChanges]);
   state.commit(applied);
-  t.match(runAtLeader(state, call('xpending', 'stream', 'idle')), [1024]);
+  t.matchStrict(runAtLeader(state, call('xpending', 'stream', 'idle')), [1024]);
 });
 
 t.test('XAUTOCLAIM with a huge COUNT claims a part with a heap of 128 MiB, and returns a cursor', async (t) => {
@@ -85,6 +85,6 @@ t.test('XAUTOCLAIM with a huge COUNT claims a part with a heap of 128 MiB, and r
     const [cursor, claimed] = runAtLeader(keys.state, request, limits) as [string, string[]];
     return [cursor, claimed.length];
   };
-  t.same(claimFrom('0'), ['10001-0', 10_000]);
-  t.same(claimFrom('10001-0'), ['0-0', 2000]);
+  t.strictSame(claimFrom('0'), ['10001-0', 10_000]);
+  t.strictSame(claimFrom('10001-0'), ['0-0', 2000]);
 });

@@ -10,10 +10,10 @@ function read(text: string): HostPort {
 }
 
 t.test('addresses are parsed, or the error is reported', (t) => {
-  t.same(read('127.0.0.1:7101'), { host: '127.0.0.1', port: 7101 });
-  t.same(read('[::1]:7101'), { host: '::1', port: 7101 });
-  t.same(read('db-1.example.org:0'), { host: 'db-1.example.org', port: 0 });
-  t.same(read('*:7101'), { host: '0.0.0.0', port: 7101 });
+  t.strictSame(read('127.0.0.1:7101'), { host: '127.0.0.1', port: 7101 });
+  t.strictSame(read('[::1]:7101'), { host: '::1', port: 7101 });
+  t.strictSame(read('db-1.example.org:0'), { host: 'db-1.example.org', port: 0 });
+  t.strictSame(read('*:7101'), { host: '0.0.0.0', port: 7101 });
   const wrong: [string, RegExp][] = [
     ['7101', /a host is missing; write 127\.0\.0\.1:7101/],
     [':7101', /a host is missing/],
@@ -27,7 +27,7 @@ t.test('addresses are parsed, or the error is reported', (t) => {
     ['http://host:80', /^an address is no URL; write host:80$/],
     ['ho st:80', /"ho st" is not a host name/],
   ];
-  for (const [text, problem] of wrong) t.match(parseAddress(text), problem, text);
+  for (const [text, problem] of wrong) t.matchStrict(parseAddress(text), problem, text);
   t.end();
 });
 

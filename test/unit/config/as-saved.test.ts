@@ -35,7 +35,7 @@ t.test('files as editors and shells save them', async (t) => {
     const file = join(testDirectory(t), 'a.yaml');
     writeFileSync(file, bytes);
     const { file: _name, ...topology } = loadTopology({ file }).topology;
-    t.same(topology, expected, form);
+    t.strictSame(topology, expected, form);
   }
 });
 
@@ -60,12 +60,12 @@ t.test('text copied from elsewhere: one error, which names the cause', async (t)
   for (const [text, message] of cases) {
     const found = errors({ text });
     t.equal(found.length, 1, text.slice(0, 40));
-    t.match(found[0], message);
+    t.matchStrict(found[0], message);
   }
   const json = errors({ text: '{"cluster":"demo","replicas":[],"nobody":1}' });
   t.notMatch(json.join(), /without a space/, 'JSON needs none');
   const legal = `# \u201cquoted\u201d\u00a0comment\n${SMALL}dataDir: "/srv/\u201ca\u201d b\u00a0c" # \u00a0\n`;
-  t.same(errors({ text: legal }), [], 'where they mean themselves they are left alone');
+  t.strictSame(errors({ text: legal }), [], 'where they mean themselves they are left alone');
   t.ok(errors({ text: 'a: b: c\n'.repeat(300) }).length <= 5, 'consequences are not listed');
 });
 
@@ -110,7 +110,7 @@ t.test('the data directory means the same from a file, the environment and a fla
     for (const request of all(written)) {
       const found = errors(request);
       t.equal(found.length, 1, written);
-      t.match(found[0], message);
+      t.matchStrict(found[0], message);
     }
   }
   t.equal(
@@ -118,7 +118,11 @@ t.test('the data directory means the same from a file, the environment and a fla
     join(homedir(), 'x'),
     'without an environment',
   );
-  t.same(errors({ text: `${SMALL}dataDir: file\nmemory: true\n`, workingDir: dir }), [], 'not when it is not used');
+  t.strictSame(
+    errors({ text: `${SMALL}dataDir: file\nmemory: true\n`, workingDir: dir }),
+    [],
+    'not when it is not used',
+  );
 });
 
 t.test('quotes of an environment file are no part of any value', async (t) => {
@@ -129,7 +133,7 @@ t.test('quotes of an environment file are no part of any value', async (t) => {
     KVORUM_LOCAL: '"n1"',
   };
   const { local, log, memory, timing } = loadTopology({ text: SMALL, env }).topology;
-  t.has(
+  t.hasStrict(
     { local, log, memory, tickMs: timing.tickMs },
     { local: ['n1'], log: { level: 'info' }, memory: true, tickMs: 5 },
   );
@@ -137,15 +141,21 @@ t.test('quotes of an environment file are no part of any value', async (t) => {
 
 t.test('hints are values that are allowed', async (t) => {
   const hint = (more: string, text = SMALL): string | undefined => errors({ text: `${text}${more}` })[0];
-  t.match(hint('', SMALL.replace('demo', '1.10')), /cluster is 1\.10: allowed is a text of 1 to 64 characters [^;]*$/);
-  t.match(hint('', SMALL.replace('id: n1', 'id: 01')), /is 01: .*; write "01" in quotes$/);
+  t.matchStrict(
+    hint('', SMALL.replace('demo', '1.10')),
+    /cluster is 1\.10: allowed is a text of 1 to 64 characters [^;]*$/,
+  );
+  t.matchStrict(hint('', SMALL.replace('id: n1', 'id: 01')), /is 01: .*; write "01" in quotes$/);
   for (const written of ['1MiB', '1_048_576', '1,048,576', '1024KiB', '1 mib']) {
-    t.match(hint(`limits: { valueBytes: "${written}" }\n`), /; write 1048576$/, written);
+    t.matchStrict(hint(`limits: { valueBytes: "${written}" }\n`), /; write 1048576$/, written);
   }
-  t.match(hint('limits: { valueBytes: 1PiB }\n'), /allowed is a whole number from \d+ to \d+ bytes$/);
-  t.match(hint('timing: { requestTimeoutMs: 5s }\n'), /; write 5000$/);
-  t.match(hint('timing: { heartbeatMs: 50ms }\n'), /; write 50$/);
-  t.match(hint('timing: { electionTimeoutMs: 150-300 }\n'), /; write \[150, 300\]$/);
-  t.match(hint('timing: { electionTimeoutMs: [150ms, 300ms] }\n'), /; write \[150, 300\]$/);
-  t.match(hint('', SMALL.replace('peer: 127', 'peer: http://127')), /an address is no URL; write 127\.0\.0\.1:7101$/);
+  t.matchStrict(hint('limits: { valueBytes: 1PiB }\n'), /allowed is a whole number from \d+ to \d+ bytes$/);
+  t.matchStrict(hint('timing: { requestTimeoutMs: 5s }\n'), /; write 5000$/);
+  t.matchStrict(hint('timing: { heartbeatMs: 50ms }\n'), /; write 50$/);
+  t.matchStrict(hint('timing: { electionTimeoutMs: 150-300 }\n'), /; write \[150, 300\]$/);
+  t.matchStrict(hint('timing: { electionTimeoutMs: [150ms, 300ms] }\n'), /; write \[150, 300\]$/);
+  t.matchStrict(
+    hint('', SMALL.replace('peer: 127', 'peer: http://127')),
+    /an address is no URL; write 127\.0\.0\.1:7101$/,
+  );
 });

@@ -30,7 +30,7 @@ for (const name of names) {
   t.test(`${name} is refused for exactly what is wrong with it`, (t) => {
     const file = `configs/broken/${name}`;
     t.ok(expected(file).length > 0, 'the file names the expected message');
-    t.same(reported(file), expected(file));
+    t.strictSame(reported(file), expected(file));
     t.end();
   });
 }

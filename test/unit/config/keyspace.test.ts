@@ -9,7 +9,7 @@ t.test('a keyspace is created whatever protects the listeners that other machine
   for (const protection of [{ tls }, { insecureAllowRemote: true }]) {
     const { topology } = loadTopology({ text: JSON.stringify({ cluster: 'shop', replicas, ...protection }) });
     const { engine, name } = keyspaceFrom(topology, 'feed', { engine: 'lww' });
-    t.same({ engine, name }, { engine: 'lww', name: 'feed' });
+    t.strictSame({ engine, name }, { engine: 'lww', name: 'feed' });
     t.throws(() => keyspaceFrom(topology, 'feed', { engine: 'none' }), { code: exactly('bad_request') });
   }
 });

@@ -28,12 +28,12 @@ function messages(more: string, request: LoadRequest = {}): string[] {
 
 t.test('a small file is completed by defaults', (t) => {
   const { topology, warnings } = load('', { workingDir: '/srv' });
-  t.same(warnings, []);
+  t.strictSame(warnings, []);
   t.equal(topology.dataDir, resolve('/srv/data'), 'relative to the working directory, not to the file');
-  t.same(topology.local, ['n1', 'n2', 'n3'], 'all replicas are local');
-  t.same(topology.keyspaces, [{ name: 'default', engine: 'raft', reads: 'linearizable', partitions: 1 }]);
+  t.strictSame(topology.local, ['n1', 'n2', 'n3'], 'all replicas are local');
+  t.strictSame(topology.keyspaces, [{ name: 'default', engine: 'raft', reads: 'linearizable', partitions: 1 }]);
   t.equal(topology.defaultKeyspace, 'default');
-  t.same(topology.replicas[1], {
+  t.strictSame(topology.replicas[1], {
     id: 'n2',
     region: null,
     joining: false,
@@ -42,9 +42,9 @@ t.test('a small file is completed by defaults', (t) => {
     redis: null,
     delayMs: null,
   });
-  t.same(topology.timing.electionTimeoutMs, [150, 300]);
+  t.strictSame(topology.timing.electionTimeoutMs, [150, 300]);
   t.equal(topology.storage.fsync, true);
-  t.same(structuredClone(topology), topology, 'can be handed to a worker thread');
+  t.strictSame(structuredClone(topology), topology, 'can be handed to a worker thread');
   t.end();
 });
 
@@ -56,10 +56,10 @@ t.test('file, environment and flags overrule each other in this order', (t) => {
   t.equal(topology.timing.heartbeatMs, 20);
   t.equal(topology.dataDir, '/var/lib/kvorum');
   t.equal(topology.memory, false, 'an empty variable counts as unset');
-  t.same(topology.local, ['n2']);
-  t.same(topology.replicas[2]?.redis?.listen, { host: '127.0.0.1', port: 6103 });
+  t.strictSame(topology.local, ['n2']);
+  t.strictSame(topology.replicas[2]?.redis?.listen, { host: '127.0.0.1', port: 6103 });
   const file = { kind: 'file', file: 'a.yaml', line: 6, column: 24 };
-  t.same(origins.get('timing.heartbeatMs'), {
+  t.strictSame(origins.get('timing.heartbeatMs'), {
     path: 'timing.heartbeatMs',
     value: 20,
     origin: { kind: 'flag', name: '--timing-heartbeat-ms' },
@@ -68,14 +68,14 @@ t.test('file, environment and flags overrule each other in this order', (t) => {
       { value: 40, origin: file },
     ],
   });
-  t.same(origins.get('local')?.origin, { kind: 'flag', name: '--replica' });
-  t.same(origins.get('limits.keyBytes')?.origin, { kind: 'default' });
+  t.strictSame(origins.get('local')?.origin, { kind: 'flag', name: '--replica' });
+  t.strictSame(origins.get('limits.keyBytes')?.origin, { kind: 'default' });
   t.end();
 });
 
 t.test('flags may bear the names that commander gives them', (t) => {
   const { topology } = load('', { flags: { replica: ['n1'], dataDir: '/tmp/x', timingHeartbeatMs: 60, memory: true } });
-  t.same(
+  t.strictSame(
     [topology.local, topology.dataDir, topology.timing.heartbeatMs, topology.memory],
     [['n1'], '/tmp/x', 60, true],
   );
@@ -93,7 +93,7 @@ t.test('the environment can supply what the file must not leave out', (t) => {
 });
 
 t.test('mistakes in the environment and in flags are named as such', (t) => {
-  t.same(
+  t.strictSame(
     messages('timing: { tickMs: 5 }\n', {
       env: {
         KVORUM_LOG_LEVEL: 'warm',
@@ -136,7 +136,7 @@ t.test('a file that cannot be read', (t) => {
 
 t.test('an even number of voters is warned about', (t) => {
   const { warnings } = load('  - { id: n4, peer: 127.0.0.1:7104 }\n');
-  t.match(formatDiagnostics(warnings), /^a\.yaml:2:1: warning: 4 voters survive 1 failure, no more than 3 would/);
+  t.matchStrict(formatDiagnostics(warnings), /^a\.yaml:2:1: warning: 4 voters survive 1 failure, no more than 3 would/);
   t.end();
 });
 
@@ -149,7 +149,7 @@ replicas:
   - { id: n3, peer: { listen: "[::]:7101", advertise: "[2001:db8::3]:7101" } }
 `;
   const { topology, warnings } = loadTopology({ text: `${text}local: [n1]\n` });
-  t.same(topology.replicas[2]?.peer.advertise, { host: '2001:db8::3', port: 7101 });
+  t.strictSame(topology.replicas[2]?.peer.advertise, { host: '2001:db8::3', port: 7101 });
   t.equal(warnings.length, 1, 'the exposure is warned about at every start');
   t.throws(
     () => loadTopology({ text }),
@@ -164,7 +164,7 @@ t.test('aliases are followed and positions point at what they stand for', (t) =>
   const words =
     'linearizable, lease, stale, leader, strong, follower, session, one, quorum, local_quorum, each_quorum, all';
   const allowed = `allowed is one of ${words}`;
-  t.same(messages('keyspaces: { default: &k { engine: raft, reads: x }, b: *k }\n'), [
+  t.strictSame(messages('keyspaces: { default: &k { engine: raft, reads: x }, b: *k }\n'), [
     `a.yaml:6:49: error: keyspaces.default.reads is "x": ${allowed}`,
     `a.yaml:6:49: error: keyspaces.b.reads is "x": ${allowed}`,
   ]);
@@ -173,7 +173,7 @@ t.test('aliases are followed and positions point at what they stand for', (t) =>
 
 t.test('the default keyspace comes first', (t) => {
   const { topology } = load('keyspaces: { a: { engine: raft }, default: { engine: raft, reads: stale } }\n');
-  t.same(
+  t.strictSame(
     topology.keyspaces.map(({ name }) => name),
     ['default', 'a'],
   );
@@ -195,26 +195,26 @@ t.test('options of leaderless keyspaces have defaults of their own', (t) => {
     conflictLog: 1000,
     forwardTo: null,
   };
-  t.same(topology.keyspaces, [
+  t.strictSame(topology.keyspaces, [
     { name: 'default', engine: 'lww', ...defaults },
     { name: 'carts', engine: 'causal', ...defaults, writes: 'quorum' },
   ]);
   const siblings = 'conflicts: siblings, conflictLog: 0, forwardTo: n2, reads: quorum';
-  t.has(load(`keyspaces: { default: { engine: causal, ${siblings} } }\n`).topology.keyspaces[0], {
+  t.hasStrict(load(`keyspaces: { default: { engine: causal, ${siblings} } }\n`).topology.keyspaces[0], {
     conflicts: 'siblings',
     conflictLog: 0,
     forwardTo: 'n2',
     reads: 'quorum',
   });
-  t.same(topology.session, { waitMs: 1000, key: null });
+  t.strictSame(topology.session, { waitMs: 1000, key: null });
   t.equal(topology.timing.startGraceMs, 10 * topology.timing.gossipMs, 'ten rounds');
   t.end();
 });
 
 t.test('rule Q1: a keyspace with a write quorum waits for no more followers than there are', (t) => {
   const { topology, warnings } = load('keyspaces: { default: { engine: semisync } }\n');
-  t.same(warnings, []);
-  t.same(topology.keyspaces, [
+  t.strictSame(warnings, []);
+  t.strictSame(topology.keyspaces, [
     {
       name: 'default',
       engine: 'semisync',
@@ -229,35 +229,45 @@ t.test('rule Q1: a keyspace with a write quorum waits for no more followers than
   ]);
   const asked = 'leader: n2, writeQuorum: 2, promotion: manual, reads: follower, maxLagMs: 200';
   const all = load(`keyspaces: { default: { engine: semisync, ${asked} } }\n`);
-  t.has(all.topology.keyspaces[0], {
+  t.hasStrict(all.topology.keyspaces[0], {
     leader: 'n2',
     writeQuorum: 2,
     promotion: 'manual',
     reads: 'follower',
     maxLagMs: 200,
   });
-  t.match(
+  t.matchStrict(
     formatDiagnostics(all.warnings),
     /writeQuorum is 2, all 2 followers: writes fail while any one of them is down/,
   );
-  t.match(messages('keyspaces: { default: { engine: semisync, leader: n1, writeQuorum: 3 } }\n'), [
+  t.matchStrict(messages('keyspaces: { default: { engine: semisync, leader: n1, writeQuorum: 3 } }\n'), [
     /writeQuorum is 3, and there are 2 followers: the leader is not counted; write 2 or less/,
   ]);
   const join = { env: { KVORUM_REPLICAS_N1_JOINING: 'true' } };
-  t.same(messages('keyspaces: { default: { engine: semisync, writeQuorum: 2 } }\n', join), [], 'it may have joined');
+  t.strictSame(
+    messages('keyspaces: { default: { engine: semisync, writeQuorum: 2 } }\n', join),
+    [],
+    'it may have joined',
+  );
   t.equal(load('keyspaces: { default: { engine: semisync } }\n', join).topology.keyspaces[0]?.engine, 'semisync');
   const async = load('keyspaces: { default: { engine: semisync, writeQuorum: 0, allowAsync: true } }\n');
-  t.match(async.topology.keyspaces[0], { writeQuorum: 0, allowAsync: true });
+  t.matchStrict(async.topology.keyspaces[0], { writeQuorum: 0, allowAsync: true });
   t.end();
 });
 
 t.test('delays are warned about at every start, more so when heartbeats come too late', (t) => {
   const delayed = (range: string): string =>
     formatDiagnostics(load('', { env: { KVORUM_REPLICAS_N2_DELAY_MS: range } }).warnings);
-  t.match(delayed('5,50'), /^environment KVORUM_REPLICAS_N2_DELAY_MS: warning: messages to n2 are delayed on purpose/);
+  t.matchStrict(
+    delayed('5,50'),
+    /^environment KVORUM_REPLICAS_N2_DELAY_MS: warning: messages to n2 are delayed on purpose/,
+  );
   t.notMatch(delayed('5,49'), /a failed leader/);
-  t.match(delayed('5,50'), /delayMs is \[5, 50\].*timing.electionTimeoutMs is \[150, 300\].*: such late heartbeats/s);
-  t.match(delayed('7,7'), /delayed on purpose/, 'always the same is a delay like others');
+  t.matchStrict(
+    delayed('5,50'),
+    /delayMs is \[5, 50\].*timing.electionTimeoutMs is \[150, 300\].*: such late heartbeats/s,
+  );
+  t.matchStrict(delayed('7,7'), /delayed on purpose/, 'always the same is a delay like others');
   t.equal(load('').topology.network.delaySeed, 1);
   t.end();
 });
@@ -266,13 +276,13 @@ t.test('delays between regions name regions that there are', (t) => {
   const loaded = (env: Record<string, string>): ReturnType<typeof load> =>
     load('', { env: { KVORUM_REPLICAS_N1_REGION: 'eu', KVORUM_REPLICAS_N2_REGION: 'us', ...env } });
   const warned = (env: Record<string, string>): string => formatDiagnostics(loaded(env).warnings);
-  t.match(warned({ KVORUM_NETWORK_REGION_DELAY_MS: '20,25' }), /between regions are delayed on purpose/);
-  t.match(
+  t.matchStrict(warned({ KVORUM_NETWORK_REGION_DELAY_MS: '20,25' }), /between regions are delayed on purpose/);
+  t.matchStrict(
     warned({ KVORUM_NETWORK_REGION_PAIRS: 'eu us 5 60' }),
     /regionPairs is \[eu us 5 60\].*such late heartbeats/s,
   );
   const { network } = loaded({ KVORUM_NETWORK_REGION_PAIRS: 'eu us 5 6' }).topology;
-  t.has(network, { regionDelayMs: null, regionPairs: ['eu us 5 6'] });
+  t.hasStrict(network, { regionDelayMs: null, regionPairs: ['eu us 5 6'] });
   for (const [pair, why] of [
     ['eu ap 5 6', /no replica is in the region ap/],
     ['eu us 6 5', /the minimum is above the maximum/],
@@ -294,12 +304,15 @@ t.test('an even number of replicas gives no warning where no keyspace votes', (t
 
 t.test('levels of regions are warned about where replicas have none', (t) => {
   const keyspaces = 'keyspaces: { default: { engine: lww, writes: each_quorum } }\n';
-  t.match(formatDiagnostics(load(keyspaces).warnings), /writes is "each_quorum", but no replica has region: those/);
+  t.matchStrict(
+    formatDiagnostics(load(keyspaces).warnings),
+    /writes is "each_quorum", but no replica has region: those/,
+  );
   const env = { KVORUM_REPLICAS_N1_REGION: 'eu', KVORUM_REPLICAS_N2_REGION: 'us' };
-  t.match(formatDiagnostics(load(keyspaces, { env }).warnings), /but n3 have no region/);
+  t.matchStrict(formatDiagnostics(load(keyspaces, { env }).warnings), /but n3 have no region/);
   const all = { ...env, KVORUM_REPLICAS_N3_REGION: 'us' };
   t.equal(load(keyspaces, { env: all }).warnings.length, 0);
-  t.match(
+  t.matchStrict(
     formatDiagnostics(load('session: { waitMs: 5000 }\n').warnings),
     /before their missing dependencies are reported/,
   );
@@ -312,7 +325,7 @@ t.test('the key of sessions is never shown', (t) => {
   });
   t.equal(loaded.topology.session.key, 'staple-correct-horse');
   const explained = explainTopology(loaded);
-  t.has(
+  t.hasStrict(
     explained.find(({ option }) => option === 'session.key'),
     { value: '(hidden)', origin: 'environment KVORUM_SESSION_KEY', overruled: [{ value: '(hidden)' }] },
   );

@@ -18,10 +18,10 @@ function delays(network: Record<string, unknown>, to: string, more: Record<strin
 
 t.test('what replicas of other regions send is delayed, by their pair of regions or like all others', async (t) => {
   const network = { regionDelayMs: [10, 20], regionPairs: ['b a 30 40'] };
-  t.same(delays(network, 'a1'), { a1: '0,0', a2: '0,0', b1: '30,40', c1: '10,20', x1: '0,0' });
-  t.same(delays(network, 'b1')?.['a2'], '30,40', 'in both directions');
-  t.same(delays(network, 'c1')?.['b1'], '10,20');
-  t.same(delays(network, 'a1', { delayMs: [1, 2] })?.['b1'], '31,42', 'a slow replica is slower still');
+  t.strictSame(delays(network, 'a1'), { a1: '0,0', a2: '0,0', b1: '30,40', c1: '10,20', x1: '0,0' });
+  t.strictSame(delays(network, 'b1')?.['a2'], '30,40', 'in both directions');
+  t.strictSame(delays(network, 'c1')?.['b1'], '10,20');
+  t.strictSame(delays(network, 'a1', { delayMs: [1, 2] })?.['b1'], '31,42', 'a slow replica is slower still');
 });
 
 t.test('without delays nothing stands between the replicas', async (t) => {

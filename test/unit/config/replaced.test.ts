@@ -15,8 +15,8 @@ function keyspaceWith(joining: number, options: object): KeyspaceConfig | undefi
 }
 
 t.test('a semisync keyspace loads after all initial replicas have been replaced', async (t) => {
-  t.has(keyspaceWith(3, { engine: 'semisync' }), { leader: 'n4' });
-  t.has(keyspaceWith(3, { engine: 'semisync', leader: 'n5' }), { leader: 'n5' });
+  t.hasStrict(keyspaceWith(3, { engine: 'semisync' }), { leader: 'n4' });
+  t.hasStrict(keyspaceWith(3, { engine: 'semisync', leader: 'n5' }), { leader: 'n5' });
   t.ok(keyspaceWith(1, { engine: 'semisync', leader: 'n1', writeQuorum: 3 }), 'options that fit former members');
   t.throws(() => keyspaceWith(0, { engine: 'semisync', leader: 'n1' }), /those are n4, n5, n6/);
 });

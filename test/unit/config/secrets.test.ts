@@ -45,7 +45,7 @@ t.test('no message about a topology shows a secret', async (t) => {
       message,
     });
   }
-  t.match(
+  t.matchStrict(
     messageOf(`${HEAD}auth:\n  password: hunter2-hunter2\nmemory: perhaps`),
     /\| memory: perhaps/,
     'other lines are shown',

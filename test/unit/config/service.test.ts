@@ -12,13 +12,13 @@ t.test('the topology is valid without --replica', async (t) => {
 
 t.test('each replica of the topology has the name and the address of its container', async (t) => {
   const { services } = parse(read('compose.yaml'), { merge: true });
-  t.same(
+  t.strictSame(
     Object.keys(services),
     topology.replicas.map(({ id }) => id),
   );
   for (const { id, peer } of topology.replicas) {
-    t.same(services[id].command, ['/etc/kvorum/topology.yaml', '--replica', id]);
-    t.same(services[id].networks.kv.aliases, [peer.advertise.host]);
+    t.strictSame(services[id].command, ['/etc/kvorum/topology.yaml', '--replica', id]);
+    t.strictSame(services[id].networks.kv.aliases, [peer.advertise.host]);
     t.ok(services[id].volumes.includes(`${id}:/data`));
   }
 });

@@ -36,13 +36,13 @@ t.test('environment names and flags are unique', (t) => {
 
 t.test('every default is allowed, and the unit stands in the name', (t) => {
   for (const spec of OPTIONS) {
-    if (spec.unit === 'ms') t.match(spec.path, /Ms$/);
-    if (spec.unit === 'bytes') t.match(spec.path, /Bytes$/);
+    if (spec.unit === 'ms') t.matchStrict(spec.path, /Ms$/);
+    if (spec.unit === 'bytes') t.matchStrict(spec.path, /Bytes$/);
     if (spec.default === undefined || spec.path.includes('*')) continue;
     const text = Array.isArray(spec.default)
       ? spec.default.join(',')
       : JSON.stringify(spec.default).replaceAll('"', '');
-    t.same(parseText(spec, text), spec.default, `${spec.path} can be written as text`);
+    t.strictSame(parseText(spec, text), spec.default, `${spec.path} can be written as text`);
     const replicas = 'replicas: [{ id: n1, peer: 127.0.0.1:7101 }]';
     t.doesNotThrow(() => loadTopology({ text: `cluster: demo\n${replicas}`, flags: { [spec.path]: text } }), spec.path);
   }
@@ -54,10 +54,10 @@ t.test('the resolved topology holds exactly the sections and options of the tabl
   for (const [name, section] of Object.entries(topology)) {
     if (!isRecord(section)) continue;
     const keys = OPTIONS.filter(({ scope }) => scope === name).map(({ path }) => path.slice(name.length + 1));
-    t.same(Object.keys(section), keys, name);
+    t.strictSame(Object.keys(section), keys, name);
   }
   const sections = Object.keys(topology).filter((name) => name in SCOPES);
-  t.same(sections, [
+  t.strictSame(sections, [
     'timing',
     'limits',
     'storage',
@@ -88,7 +88,7 @@ for (const file of SHIPPED) {
     t.equal(topology.defaultKeyspace, 'default');
     const expected = /geo|hosts|semisync/.test(file) ? 1 : 0;
     t.equal(warnings.length, expected, 'the exposure of a real network, or a slow one');
-    t.match(readFileSync(file, 'utf8'), /^# yaml-language-server: \$schema=(\.\.?\/)+schema\.json\n/);
+    t.matchStrict(readFileSync(file, 'utf8'), /^# yaml-language-server: \$schema=(\.\.?\/)+schema\.json\n/);
     t.end();
   });
 }
@@ -99,35 +99,35 @@ t.test('shipped topologies have the promised ports and do not collide', (t) => {
   t.equal(new Set(seen.slice(0, 6).map(({ dataDir }) => dataDir)).size, 6, 'and directories of their own');
   const ports = (at: number) =>
     seen[at]?.replicas.map(({ http, redis, peer }) => [http?.listen.port, redis?.listen.port, peer.listen.port]);
-  t.same(
+  t.strictSame(
     ports(0),
     [1, 2, 3].map((n) => [8100 + n, 6100 + n, 7100 + n]),
   );
-  t.same(
+  t.strictSame(
     ports(1),
     [0, 1, 2].map((n) => [8080 + n, 6080 + n, 7080 + n]),
   );
-  t.same(
+  t.strictSame(
     ports(2),
     [0, 1, 2].map((n) => [8000 + n, 6000 + n, 7000 + n]),
   );
-  t.same(
+  t.strictSame(
     ports(3),
     [0, 1, 2].map((n) => [8090 + n, 6090 + n, 7090 + n]),
   );
-  t.same(
+  t.strictSame(
     ports(4),
     [0, 1, 2, 3, 4, 5].map((n) => [8200 + n, 6200 + n, 7200 + n]),
   );
-  t.same(
+  t.strictSame(
     ports(5),
     Array.from({ length: 3 }, () => [8101, 6101, 7101]),
   );
-  t.same(
+  t.strictSame(
     ports(8),
     [0, 1, 2, 3, 4, 5].map((n) => [8300 + n, 6300 + n, 7300 + n]),
   );
-  t.same(
+  t.strictSame(
     seen.slice(5, 8).map(({ local }) => local),
     [['n1'], ['n2'], ['n3']],
   );

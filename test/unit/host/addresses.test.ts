@@ -23,8 +23,8 @@ t.test('peers follow a moved replica once they have a leader without it, and rem
   await meet('n1', 'n3');
   await until('a leader that runs', () => !['n2', undefined].includes(node('n1').router.defaultKeyspace.leader()?.id));
   t.equal(await call('n1', 'SET', 'k', 'v'), '+OK\r\n');
-  t.has(seen('n1', 'n3'), { ...at(4), http: `http://${at(4).http}` });
-  t.match(await call('n1', 'CLUSTER', 'NODES'), new RegExp(` ${at(4).redis}@`));
+  t.hasStrict(seen('n1', 'n3'), { ...at(4), http: `http://${at(4).http}` });
+  t.matchStrict(await call('n1', 'CLUSTER', 'NODES'), new RegExp(` ${at(4).redis}@`));
   const system = node('n1').replica.raftMember(SYSTEM_GROUP);
   await until('the record', () => readStatement(system, replicaId('n3'))?.current.peer === at(4).peer);
 
@@ -52,8 +52,8 @@ t.test('Sentinel announces a master that has moved', async (t) => {
   await subscriber.replies(1);
   await stop('n3');
   await start('n3', { ...FOUNDERS, n3: 4 });
-  t.match((await subscriber.replies(1)).join(), new RegExp(` ${portAt(3)} 127.0.0.1 ${portAt(4)}\r`));
-  t.match(await call('n1', 'SENTINEL', 'get-master-addr-by-name', 'default'), new RegExp(`\n${portAt(4)}\r`));
+  t.matchStrict((await subscriber.replies(1)).join(), new RegExp(` ${portAt(3)} 127.0.0.1 ${portAt(4)}\r`));
+  t.matchStrict(await call('n1', 'SENTINEL', 'get-master-addr-by-name', 'default'), new RegExp(`\n${portAt(4)}\r`));
 });
 
 t.test('a cluster without a system group follows a moved replica, under TLS', async (t) => {
@@ -67,7 +67,7 @@ t.test('a cluster without a system group follows a moved replica, under TLS', as
   await stop('n2', 'n3');
   await start('n3', { ...FOUNDERS, n3: 4 });
   await meet('n1', 'n3');
-  t.has(node('n1').router.links()[1], { address: at(4).peer, connected: true, encrypted: true });
+  t.hasStrict(node('n1').router.links()[1], { address: at(4).peer, connected: true, encrypted: true });
 });
 
 t.test('a clone does not displace a running original, and an empty disk succeeds a stopped one', async (t) => {
@@ -84,7 +84,7 @@ t.test('a clone does not displace a running original, and an empty disk succeeds
     await stop('n1');
     await start('n1');
     await meet('n1', 'n2', 'n3');
-    t.same([seen('n1', 'n3')?.peer, seen('n2', 'n3')?.peer], [at(3).peer, at(3).peer], disk);
+    t.strictSame([seen('n1', 'n3')?.peer, seen('n2', 'n3')?.peer], [at(3).peer, at(3).peer], disk);
     await stop(disk);
   }
   await stop('n2', 'n3');
@@ -107,7 +107,7 @@ t.test('a clone does not displace a running original, and an empty disk succeeds
     deposeOriginal(); // The original n3 may have won another election.
     return closings(1) > 1;
   });
-  t.has(node('n2').router.links()[1], { address: at(7).peer, connected: false });
+  t.hasStrict(node('n2').router.links()[1], { address: at(7).peer, connected: false });
 
   await stop('copy', 'n3');
   await start('n3', { ...FOUNDERS, n3: 4 }, 'empty');
@@ -132,14 +132,14 @@ t.test('a refused clone takes no leaderless write, and a closed replica still an
       .router.links()
       .every(({ closedBy }) => 'duplicate_replica' in closedBy),
   );
-  t.match(await call('copy', 'SET', 'k', 'lost'), /^-.*a second n3/);
+  t.matchStrict(await call('copy', 'SET', 'k', 'lost'), /^-.*a second n3/);
 });
 
 t.test('the members find a joining and an emptied replica whose listed peers have gone', async (t) => {
   const { at, call, dir, meet, node, seen, start, stop } = await sites(t);
   const change = async (request: MemberRequest): Promise<void> => {
     const results = await node('n1').router.system?.members.change(request, 30_000);
-    t.same(
+    t.strictSame(
       results?.filter(({ ok }) => !ok),
       [],
       `${request.op} ${request.id}`,
@@ -153,8 +153,8 @@ t.test('the members find a joining and an emptied replica whose listed peers hav
     await change({ op: 'add', id, member, promote: true });
   }
   await meet('n1', 'n2', 'n3', 'n4', 'n5');
-  t.has(seen('n1', 'n4'), { redis: at(4).redis, region: 'us' }, 'what the addition omitted');
-  t.has(seen('n4', 'n2'), { redis: at(2).redis, region: 'eu' }, 'a founder, whose membership has no addresses');
+  t.hasStrict(seen('n1', 'n4'), { redis: at(4).redis, region: 'us' }, 'what the addition omitted');
+  t.hasStrict(seen('n4', 'n2'), { redis: at(2).redis, region: 'eu' }, 'a founder, whose membership has no addresses');
   t.equal(node('n1').replica.regions, 2);
 
   for (const id of ['n2', 'n3']) await change({ op: 'remove', id: replicaId(id) });

@@ -39,12 +39,12 @@ t.test('blocked clients', async (t) => {
     const plain = await open('SET before 1', 'BLPOP k 0', 'SET behind 1');
     const flooding = await open('BLPOP k 0', `ECHO ${'x'.repeat(2_000_000)}`);
     await untilBlocked(2);
-    t.match(await router.metricsText(), /^kvorum_blocking_commands\S* 2$/m);
+    t.matchStrict(await router.metricsText(), /^kvorum_blocking_commands\S* 2$/m);
     for (const { socket } of [plain, flooding]) socket.end();
-    t.same([await plain.untilClosed(), await flooding.untilClosed()], ['+OK\r\n', '']);
+    t.strictSame([await plain.untilClosed(), await flooding.untilClosed()], ['+OK\r\n', '']);
     await untilBlocked(0);
     await ask('RPUSH k a');
-    t.same([await ask('LPOP k'), await ask('EXISTS behind')], ['$1\r\na\r\n', ':0\r\n']);
+    t.strictSame([await ask('LPOP k'), await ask('EXISTS behind')], ['$1\r\na\r\n', ':0\r\n']);
   });
 
   await t.test('a command is counted and shown once, without its wait', async (t) => {
@@ -57,7 +57,7 @@ t.test('blocked clients', async (t) => {
     await untilBlocked(1);
     await ask('RPUSH k a');
     await worker.reply();
-    t.match(await ask('INFO commandstats'), /cmdstat_brpop:calls=2,.*failed_calls=0/);
+    t.matchStrict(await ask('INFO commandstats'), /cmdstat_brpop:calls=2,.*failed_calls=0/);
     t.notMatch(await ask('SLOWLOG GET'), /0\.3/);
     await ask('ECHO end');
     const shown: string[] = [];
@@ -68,7 +68,7 @@ t.test('blocked clients', async (t) => {
 
   await t.test('a leaderless keyspace refuses', async (t) => {
     const client = await open('SELECT 1', 'BLPOP k 0', 'XREAD BLOCK 0 STREAMS s $');
-    t.match(await client.replies(3), [exactly('+OK\r\n'), /unsupported_by_engine/, /unsupported_by_engine/]);
+    t.matchStrict(await client.replies(3), [exactly('+OK\r\n'), /unsupported_by_engine/, /unsupported_by_engine/]);
   });
 
   await t.test('a revoked right ends the wait', async (t) => {
@@ -79,7 +79,7 @@ t.test('blocked clients', async (t) => {
     const ann = await open(`AUTH ann ${PASSWORD}`, 'BLPOP k 0');
     await untilBlocked(1);
     await users.revoke('ann', { role: 'write' });
-    t.match(await ann.replies(2), [exactly('+OK\r\n'), /^-NOPERM/]);
+    t.matchStrict(await ann.replies(2), [exactly('+OK\r\n'), /^-NOPERM/]);
   });
 
   await t.test('a shutdown delivers the pop in flight, and closes the other connections', async (t) => {
@@ -96,7 +96,7 @@ t.test('blocked clients', async (t) => {
       });
     });
     await ask('RPUSH k a');
-    t.same(await Promise.all(clients.map((client) => client.untilClosed())), [
+    t.strictSame(await Promise.all(clients.map((client) => client.untilClosed())), [
       '+OK\r\n*2\r\n$1\r\nk\r\n$1\r\na\r\n',
       '+OK\r\n',
     ]);

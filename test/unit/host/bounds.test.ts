@@ -31,19 +31,19 @@ function keys(prefix: string, count: number): string[] {
 t.test('INFO, CONFIG GET and the list of keyspaces give the account of one database', async (t) => {
   const redis = await open(t, 1, { maxBytes: 5000, eviction: 'volatile-lfu' });
   await redis.set('k', VALUE);
-  t.match(await redis.info('memory'), /used_memory:1026\r.*\nmaxmemory:5000\r.*maxmemory_policy:volatile-lfu\r/s);
-  t.same(await redis.call('CONFIG', 'GET', 'maxmemory', 'maxmemory-policy'), [
+  t.matchStrict(await redis.info('memory'), /used_memory:1026\r.*\nmaxmemory:5000\r.*maxmemory_policy:volatile-lfu\r/s);
+  t.strictSame(await redis.call('CONFIG', 'GET', 'maxmemory', 'maxmemory-policy'), [
     'maxmemory',
     '5000',
     'maxmemory-policy',
     'volatile-lfu',
   ]);
-  t.same(
+  t.strictSame(
     (await admin.keyspaces()).map(({ bound }) => bound),
     [undefined, { max_bytes: 5000, policy: 'volatile-lfu', scripts: false, stored_bytes: 1026, counting: false }],
   );
   await redis.select(0);
-  t.match(await redis.info('memory'), /maxmemory_policy:noeviction/);
+  t.matchStrict(await redis.info('memory'), /maxmemory_policy:noeviction/);
 });
 
 t.test('with boundScripts, the first write decides whether a script runs in a full keyspace', async (t) => {
@@ -54,7 +54,7 @@ t.test('with boundScripts, the first write decides whether a script runs in a fu
   t.equal(await redis.eval(add, 0), 1, 'without the option all scripts run');
   await admin.setBound('2', { boundScripts: true });
   await t.rejects(redis.eval(`redis.call('GET', 'k') ${add}`, 0), OOM);
-  t.match(await redis.multi().eval(add, 0).exec(), [[OOM]]);
+  t.matchStrict(await redis.multi().eval(add, 0).exec(), [[OOM]]);
   t.equal(await redis.eval(`redis.call('DEL', 'none') ${add}`, 0), 2);
   t.equal(await redis.eval(`#!lua flags=allow-oom\n${add}`, 0), 3);
   const register = (name: string, flags: string): string =>
@@ -101,7 +101,7 @@ t.test('a full BullMQ queue refuses jobs, and its worker drains it', async (t) =
   worker.on('error', ({ message }) => outcomes.push(message)).on('completed', () => outcomes.push('completed'));
   await until('all jobs have ended', async () => outcomes.length >= 3);
   await Promise.all([worker.close(), queue.close()]);
-  t.same(outcomes, ['completed', 'completed', 'completed']);
+  t.strictSame(outcomes, ['completed', 'completed', 'completed']);
 });
 
 t.test('the notes of a full keyspace share one reserve, which deletes free again', async (t) => {
@@ -146,7 +146,7 @@ t.test('no audit of cold keys makes LRU evict the hot ones', async (t) => {
   await redis.call('CLIENT', 'NO-TOUCH', 'ON');
   await audit('GET');
   for (const key of keys('new', 15)) await redis.set(key, VALUE);
-  t.same([await redis.exists(hot), (await redis.exists(cold)) < 20], [10, true]);
+  t.strictSame([await redis.exists(hot), (await redis.exists(cold)) < 20], [10, true]);
 });
 
 t.test('beyond maxmemory, MOVE still runs, as in Redis', async (t) => {
@@ -158,5 +158,5 @@ t.test('beyond maxmemory, MOVE still runs, as in Redis', async (t) => {
     .exec();
   await redis.config('SET', 'maxmemory', 1);
   await t.rejects(redis.set('k', 'v'), { message: /^OOM command not allowed/ });
-  t.same([await redis.move('string', 0), await redis.move('list', 0)], [1, 1]);
+  t.strictSame([await redis.move('string', 0), await redis.move('list', 0)], [1, 1]);
 });

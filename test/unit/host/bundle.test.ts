@@ -6,7 +6,7 @@ import { testDirectory } from '../../fixtures/test-directory.js';
 
 t.test('the bundle of a replica runs in strict mode, as its modules do', (t) => {
   const bundle = readFileSync(new URL('../../../src/host/replica-thread.cjs', import.meta.url), 'utf8');
-  t.match(bundle.slice(0, 100), /^"use strict";/);
+  t.matchStrict(bundle.slice(0, 100), /^"use strict";/);
   t.end();
 });
 
@@ -23,5 +23,5 @@ t.test('a code cache is used only whole, and only by the Node.js binary that wro
 
   writeFileSync(`${path}.compiled`, readFileSync(`${path}.compiled`).subarray(0, -8));
   t.equal(readCache(path), undefined);
-  t.same(runBundle(path), { answer: 42 });
+  t.strictSame(runBundle(path), { answer: 42 });
 });

@@ -33,7 +33,7 @@ t.test('a file that is damaged or cannot be written counts as a reboot', async (
       return at > 0 && new ClockFile(dir, systemClock).load() !== null;
     }),
   );
-  t.same(accepted, [], 'no truncation and no flipped bit is accepted');
+  t.strictSame(accepted, [], 'no truncation and no flipped bit is accepted');
   mkdirSync(join(dir, 'CLOCK.new'));
   const file = new ClockFile(dir, systemClock);
   file.save({ agreedMs: 1, floorMs: 1 });

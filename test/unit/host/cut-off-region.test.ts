@@ -45,7 +45,7 @@ async function checkServing(t: Test, count: number): Promise<void> {
     ['FUNCTION', 'LIST'],
     ['HELLO', '2'],
   );
-  t.match(replies, [
+  t.matchStrict(replies, [
     /OK/,
     /[\da-f]{40}/,
     /NOSCRIPT/,
@@ -69,7 +69,7 @@ async function checkServing(t: Test, count: number): Promise<void> {
 
 t.test('a connected replica is ready for each keyspace', async (t) => {
   await nodes.start(...IDS);
-  t.match(await nodes.pipeline('n3', ['FUNCTION', 'LOAD', LIBRARY], ['SELECT', '1']), [/lib/, /OK/]);
+  t.matchStrict(await nodes.pipeline('n3', ['FUNCTION', 'LOAD', LIBRARY], ['SELECT', '1']), [/lib/, /OK/]);
   await until(
     'merging',
     () => nodes.node('n3').router.keyspace('likes')?.leaderless?.conflicts === 'merge' || undefined,
@@ -78,7 +78,7 @@ t.test('a connected replica is ready for each keyspace', async (t) => {
   // After a restart, a member without any data needs the clock of a peer.
   for (const name of ['everywhere', 'likes'])
     await nodes.pipeline('n3', ['SELECT', name], ...['a', 'b', 'c', 'd', 'e', 'f'].map((key) => ['SET', key, '1']));
-  t.match(await nodes.pipeline('n3', ['INFO', 'replication']), [
+  t.matchStrict(await nodes.pipeline('n3', ['INFO', 'replication']), [
     /connected_slaves:0.*connected_peers:2\r\npeer0:id=n1,/s,
   ]);
 });
@@ -86,7 +86,7 @@ t.test('a connected replica is ready for each keyspace', async (t) => {
 t.test('a cut-off replica serves its merging keyspaces', async (t) => {
   await nodes.stop('n1', 'n2');
   await checkServing(t, 1);
-  t.match(await nodes.pipeline('n3', ['INFO', 'replication']), [
+  t.matchStrict(await nodes.pipeline('n3', ['INFO', 'replication']), [
     /peer1:id=n2,region=\w*,state=down,behind=[1-9]\d*,lag=\d/,
   ]);
 });

@@ -14,23 +14,18 @@ t.test('undeclared databases of a raft cluster', async (t) => {
     const talk = await talkTo(t, cluster, 'n1');
     for (let database = 1; database < 16; database++) {
       const replies = await talk(`SELECT ${database}`, 'DBSIZE', 'SCAN 0', 'GET k', 'KEYS *', 'FLUSHDB', 'DEL a b');
-      t.same(replies, ['+OK', ':0', '*2 0 *0', '$-1', '*0', '+OK', ':0']);
+      t.strictSame(replies, ['+OK', ':0', '*2 0 *0', '$-1', '*0', '+OK', ':0']);
     }
-    t.same(await talk('LPOP l', 'EXPIRE k 1', 'BLPOP l 0.01', 'MOVE k 3', 'RANDOMKEY', 'MEMORY USAGE k', 'FLUSHALL'), [
-      '$-1',
-      ':0',
-      '*-1',
-      ':0',
-      '$-1',
-      '$-1',
-      '+OK',
-    ]);
+    t.strictSame(
+      await talk('LPOP l', 'EXPIRE k 1', 'BLPOP l 0.01', 'MOVE k 3', 'RANDOMKEY', 'MEMORY USAGE k', 'FLUSHALL'),
+      ['$-1', ':0', '*-1', ':0', '$-1', '$-1', '+OK'],
+    );
     t.equal((await talk('WATCH k', 'MULTI', 'GET k', 'DBSIZE', 'HGETALL h', 'EXEC')).at(-1), '*3 $-1 :0 *0');
-    t.match(await talk('XREADGROUP GROUP g c BLOCK 0 STREAMS s >', 'EVAL_RO return(redis.call("exists","k")) 0'), [
-      /^-NOGROUP/,
-      exactly(':0'),
-    ]);
-    t.match(
+    t.matchStrict(
+      await talk('XREADGROUP GROUP g c BLOCK 0 STREAMS s >', 'EVAL_RO return(redis.call("exists","k")) 0'),
+      [/^-NOGROUP/, exactly(':0')],
+    );
+    t.matchStrict(
       await talk('ROLE', 'INFO', 'WAIT 1 0', 'CLUSTER SLOTS', 'CLIENT INFO', 'CONFIG GET databases', 'SELECT 16'),
       [
         /^\*3 master/,
@@ -43,7 +38,7 @@ t.test('undeclared databases of a raft cluster', async (t) => {
       ],
     );
     t.equal(await cluster.client('n2', { keyspace: 'default.4' }).get('k'), null);
-    t.same(await numbersAt(cluster, 'n1'), { default: 0 });
+    t.strictSame(await numbersAt(cluster, 'n1'), { default: 0 });
     t.equal(cluster.node('n1').replica.members.size, 2, 'the default keyspace and the system group');
   });
 
@@ -55,7 +50,7 @@ t.test('undeclared databases of a raft cluster', async (t) => {
     t.equal(await talk.next(), 'long');
     const replies = await talk('MULTI', 'FCALL_RO f 0', 'EVAL_RO return(#redis.call("time")[1]) 0', 'EXEC');
     t.equal(replies.at(-1), '*2 :7 :10');
-    t.same(await numbersAt(cluster, 'n1'), { default: 0 });
+    t.strictSame(await numbersAt(cluster, 'n1'), { default: 0 });
   });
 
   await t.test('concurrent first writes make one keyspace, and pipelines keep their order', async (t) => {
@@ -65,13 +60,13 @@ t.test('undeclared databases of a raft cluster', async (t) => {
         talk(`GET k${at}`, `DEL k${at}`, `SET k${at} a`, `APPEND k${at} b`, `GET k${at}`, 'INCR n'),
       ),
     );
-    for (const each of replies) t.same(each.slice(0, 5), ['$-1', ':0', '+OK', ':2', 'ab']);
-    t.same(
+    for (const each of replies) t.strictSame(each.slice(0, 5), ['$-1', ':0', '+OK', ':2', 'ab']);
+    t.strictSame(
       replies.map((each) => each[5]).toSorted((one = '', other = '') => one.localeCompare(other)),
       [':1', ':2', ':3'],
     );
-    t.same(await numbersAt(cluster, 'n2'), { default: 0, 'default.1': 1 });
-    t.match(await (await talkTo(t, cluster, 'n3'))('DBSIZE', 'SELECT default.1', 'GET n', 'INFO keyspace'), [
+    t.strictSame(await numbersAt(cluster, 'n2'), { default: 0, 'default.1': 1 });
+    t.matchStrict(await (await talkTo(t, cluster, 'n3'))('DBSIZE', 'SELECT default.1', 'GET n', 'INFO keyspace'), [
       exactly(':0'),
       exactly('+OK'),
       exactly('3'),
@@ -97,7 +92,7 @@ t.test('undeclared databases of a raft cluster', async (t) => {
       async () => /blocked_clients:2/.exec((await observer('INFO'))[0] ?? '') ?? undefined,
     );
     t.equal((await writer('MULTI', 'SET w 1', 'RPUSH l x', 'XADD s 1-1 f v', 'EXEC', 'DEL w'))[4], '*3 +OK :1 1-1');
-    t.same(await blocked, [['*2 l x'], ['*1 *2 s *1 *2 1-1 *2 f v']]);
+    t.strictSame(await blocked, [['*2 l x'], ['*1 *2 s *1 *2 1-1 *2 f v']]);
     t.equal(await listener.next(), '*3 message __keyspace@5__:w set');
     t.equal(await listener.next(), '*3 message __keyspace@5__:w del');
     t.equal((await watcher('MULTI', 'SET w 2', 'EXEC'))[2], '*-1');
@@ -105,16 +100,16 @@ t.test('undeclared databases of a raft cluster', async (t) => {
 
   await t.test('MOVE, COPY, a script and HTTP write first, and FLUSHALL empties them all', async (t) => {
     const talk = await talkTo(t, cluster, 'n1');
-    t.same(await talk('SET a 0', 'HSET h f v', 'COPY a b DB 6', 'MOVE h 7'), ['+OK', ':1', ':1', ':1']);
-    t.same(await talk('SELECT 8', 'EVAL return(redis.call("set","a",8)) 0'), ['+OK', '+OK']);
+    t.strictSame(await talk('SET a 0', 'HSET h f v', 'COPY a b DB 6', 'MOVE h 7'), ['+OK', ':1', ':1', ':1']);
+    t.strictSame(await talk('SELECT 8', 'EVAL return(redis.call("set","a",8)) 0'), ['+OK', '+OK']);
     await cluster.client('n2', { keyspace: 'default.9' }).put('a', '9');
     const other = await talkTo(t, cluster, 'n3');
     const reads = ['SELECT 6', 'GET b', 'SELECT 7', 'HGET h f', 'SELECT 8', 'GET a', 'SELECT 9', 'GET a'];
-    t.same(
+    t.strictSame(
       (await other(...reads)).filter((reply) => reply !== '+OK'),
       ['0', 'v', '8', '9'],
     );
-    t.same(await other('SELECT 15', 'FLUSHALL', 'INFO keyspace'), ['+OK', '+OK', '# Keyspace']);
+    t.strictSame(await other('SELECT 15', 'FLUSHALL', 'INFO keyspace'), ['+OK', '+OK', '# Keyspace']);
   });
 
   await t.test('a watch over HTTP sees the first write, and MONITOR names its database', async (t) => {
@@ -124,8 +119,8 @@ t.test('undeclared databases of a raft cluster', async (t) => {
     let text = '';
     for await (const chunk of response.body ?? [])
       if ((text += Buffer.from(chunk).toString()).includes('watched')) break;
-    t.match(text, /"type":"put","key":"watched"/);
-    t.match([await monitor.next(), await monitor.next()], [/"SELECT" "10"/, /\[10 .*"SET" "watched"/]);
+    t.matchStrict(text, /"type":"put","key":"watched"/);
+    t.matchStrict([await monitor.next(), await monitor.next()], [/"SELECT" "10"/, /\[10 .*"SET" "watched"/]);
   });
 
   await t.test('ioredis does not go on in database 0 after its opening SELECT was refused', async (t) => {
@@ -135,9 +130,9 @@ t.test('undeclared databases of a raft cluster', async (t) => {
     await t.rejects(redis.flushdb(), /SELECT 16 was refused/);
     await redis.select(0);
     t.equal(await redis.get('kept'), '1');
-    t.match(await talk('SELECT 16', 'INFO server', 'GET kept'), [/^-ERR/, /redis_version/, exactly('1')]);
-    t.match(await (await talkTo(t, cluster, 'n1'))('SELECT 16', 'GET kept'), [/^-ERR/, exactly('1')]);
-    t.match(await (await talkTo(t, cluster, 'n1'))('SELECT 16', 'INFO', 'GET kept'), [
+    t.matchStrict(await talk('SELECT 16', 'INFO server', 'GET kept'), [/^-ERR/, /redis_version/, exactly('1')]);
+    t.matchStrict(await (await talkTo(t, cluster, 'n1'))('SELECT 16', 'GET kept'), [/^-ERR/, exactly('1')]);
+    t.matchStrict(await (await talkTo(t, cluster, 'n1'))('SELECT 16', 'INFO', 'GET kept'), [
       /^-ERR/,
       /redis_version/,
       /^\$?1$/,
@@ -149,7 +144,7 @@ t.test('undeclared databases of a raft cluster', async (t) => {
   });
 
   await t.test('a client that handles a refused SELECT may flush database 0, as in Redis and in 0.3', async (t) => {
-    t.match(await (await talkTo(t, cluster, 'n1'))('SELECT 16', 'FLUSHDB', 'EXISTS kept'), [
+    t.matchStrict(await (await talkTo(t, cluster, 'n1'))('SELECT 16', 'FLUSHDB', 'EXISTS kept'), [
       /^-ERR/,
       exactly('+OK'),
       /0/,
@@ -159,7 +154,7 @@ t.test('undeclared databases of a raft cluster', async (t) => {
   await t.test('without a majority the first write fails, and leaves a transaction closed', async (t) => {
     const talk = await talkTo(t, cluster, 'n1', 'SELECT 14');
     await Promise.all([cluster.kill('n2'), cluster.kill('n3')]);
-    t.match(await talk('SET k v', 'MULTI', 'SET k v', 'EXEC', 'PING'), [
+    t.matchStrict(await talk('SET k v', 'MULTI', 'SET k v', 'EXEC', 'PING'), [
       /^-CLUSTERDOWN The first write to database 14 needs a majority/,
       exactly('+OK'),
       exactly('+QUEUED'),
@@ -167,7 +162,7 @@ t.test('undeclared databases of a raft cluster', async (t) => {
       exactly('+PONG'),
     ]);
     await cluster.startAll();
-    t.same(await talk('SET k v', 'SELECT 10', 'GET watched'), ['+OK', '+OK', 'v']);
+    t.strictSame(await talk('SET k v', 'SELECT 10', 'GET watched'), ['+OK', '+OK', 'v']);
   });
 });
 
@@ -217,13 +212,13 @@ for (const [engine, partitions] of [
       await statusOf('POST', '/commands', { command: ['LPOP', 'l'] }),
       await statusOf('POST', '/commands', { command: ['LPUSHX', 'l', 'x'] }),
     ];
-    t.same(statuses, [410, 404, 200, 200, 404, 404, 200, 200, 200]);
+    t.strictSame(statuses, [410, 404, 200, 200, 404, 404, 200, 200, 200]);
     const talk = await talkTo(t, cluster, 'n1', 'SELECT 3');
     const replies = await talk('SORT l', 'BITFIELD b GET u8 0', 'SET k v XX', 'BLMOVE l {l}2 LEFT LEFT 0.01');
-    t.same(replies, ['*0', '*1 :0', '$-1', '*-1']);
-    t.same(await numbersAt(cluster, 'n1'), { default: 0 });
+    t.strictSame(replies, ['*0', '*1 :0', '$-1', '*-1']);
+    t.strictSame(await numbersAt(cluster, 'n1'), { default: 0 });
 
-    t.same(await talk('SET first 1'), ['+OK']);
+    t.strictSame(await talk('SET first 1'), ['+OK']);
     t.notMatch(await until(/"type":"put","key":"first"/), /event: end/);
     await withState(/"type":"put","key":"first"/);
     await (
@@ -252,7 +247,7 @@ t.test('databases, keyspaces and splits that do not fit the smallest heap are re
     /The split of keyspace one does not fit/,
   );
   await client.dropKeyspace('one');
-  t.match(await client.createKeyspace('other', {}), { created: true });
+  t.matchStrict(await client.createKeyspace('other', {}), { created: true });
 });
 
 t.test('a number keeps its keyspace when the topology changes, and when a keyspace is dropped', async (t) => {
@@ -260,15 +255,15 @@ t.test('a number keeps its keyspace when the topology changes, and when a keyspa
   const client = cluster.client('n1');
   await talkTo(t, cluster, 'n1', 'SELECT 1', 'SET k a', 'SELECT 3', 'SET k 3');
   const waiting = await talkTo(t, cluster, 'n1', 'SELECT 5');
-  t.match(await client.createKeyspace('five', { database: 5, engine: 'lww' }), { database: 5, created: true });
+  t.matchStrict(await client.createKeyspace('five', { database: 5, engine: 'lww' }), { database: 5, created: true });
   t.equal(await waiting.client.untilClosed(), '', 'a client of the unwritten database connects again');
   for (const database of [1, 3, 5]) await t.rejects(client.createKeyspace('x', { database }), /belongs to keyspace/);
   for (const database of [0, 1.5, '7', 10_000])
     await t.rejects(client.createKeyspace('x', { database }), /whole number/);
-  t.match(await client.createKeyspace('first'), { database: 64 });
+  t.matchStrict(await client.createKeyspace('first'), { database: 64 });
   const ofDropped = await talkTo(t, cluster, 'n1', 'SET k 0', 'SELECT 64');
   for (const name of ['first', 'five']) await client.dropKeyspace(name);
-  t.match(await ofDropped('MOVE k 6', 'FLUSHALL', 'SELECT 0', 'GET k'), [
+  t.matchStrict(await ofDropped('MOVE k 6', 'FLUSHALL', 'SELECT 0', 'GET k'), [
     /was dropped/,
     /was dropped/,
     exactly('+OK'),
@@ -279,25 +274,25 @@ t.test('a number keeps its keyspace when the topology changes, and when a keyspa
     encodeRequest('FUNCTION', 'LOAD', "#!lua name=l\nredis.register_function('f', function() end)"),
   );
   t.equal(await ofDropped.next(), '+QUEUED');
-  t.match(await ofDropped('EXEC', 'FUNCTION LIST'), [/^-EXECABORT .* SELECT 5 was refused/, /^\*0$/]);
-  t.match(await client.createKeyspace('second'), { database: 65 });
-  t.match(await client.createKeyspace('first'), { database: 64 });
+  t.matchStrict(await ofDropped('EXEC', 'FUNCTION LIST'), [/^-EXECABORT .* SELECT 5 was refused/, /^\*0$/]);
+  t.matchStrict(await client.createKeyspace('second'), { database: 65 });
+  t.matchStrict(await client.createKeyspace('first'), { database: 64 });
   const claims = (): number | undefined => cluster.node('n1').replica.system?.claims.owners.size;
   const claimed = claims();
-  t.match(await client.createKeyspace('five'), { database: 5 });
+  t.matchStrict(await client.createKeyspace('five'), { database: 5 });
   await client.dropKeyspace('five');
   t.equal(claims(), claimed, 'a name has one claim, however often it is created');
   await t.rejects(client.database(5), { code: exactly('unknown_keyspace') });
-  t.has(await client.database(7), { keyspace: 'default.7', database: 7, engine: 'raft', created: false });
+  t.hasStrict(await client.database(7), { keyspace: 'default.7', database: 7, engine: 'raft', created: false });
 
   await cluster.drain('n1');
   const keyspaces = { default: {}, c: { engine: 'lww' }, d: { database: 4 }, e: { database: 3 }, a: {} };
   await cluster.start('n1', { settings: { keyspaces } });
   await cluster.ready();
   const talk = await talkTo(t, cluster, 'n1');
-  t.same(await talk('SELECT 1', 'GET k', 'SELECT 3', 'GET k'), ['+OK', 'a', '+OK', '3']);
-  t.match(await numbersAt(cluster, 'n1'), { a: 1, 'default.3': 3, d: 4, c: 16, e: 17 });
-  t.match(await talk('SELECT 2', 'SET k lost', 'SELECT 3', 'GET k'), [
+  t.strictSame(await talk('SELECT 1', 'GET k', 'SELECT 3', 'GET k'), ['+OK', 'a', '+OK', '3']);
+  t.matchStrict(await numbersAt(cluster, 'n1'), { a: 1, 'default.3': 3, d: 4, c: 16, e: 17 });
+  t.matchStrict(await talk('SELECT 2', 'SET k lost', 'SELECT 3', 'GET k'), [
     /^-ERR DB index is out of range. Database 2 is reserved for keyspace b/,
     /^-ERR SELECT 2 was refused/,
     exactly('+OK'),
@@ -313,7 +308,7 @@ t.test('the grants for the default keyspace cover the undeclared databases, and 
   await admin.createUser({ name: 'app', password, role: 'write', keyspace: 'default', prefix: 'app:' });
   await admin.createUser({ name: 'guest', password, role: 'write', keyspace: 'other' });
   const app = await talkTo(t, cluster, 'n1', `AUTH app ${password}`);
-  t.match(await app('SELECT 2', 'SET k v', 'SET app:k v', 'SELECT 1', 'SET app:k v'), [
+  t.matchStrict(await app('SELECT 2', 'SET k v', 'SET app:k v', 'SELECT 1', 'SET app:k v'), [
     exactly('+OK'),
     /^-NOPERM/,
     exactly('+OK'),
@@ -321,7 +316,7 @@ t.test('the grants for the default keyspace cover the undeclared databases, and 
     /^-NOPERM/,
   ]);
   const guest = await talkTo(t, cluster, 'n1', `AUTH guest ${password}`);
-  t.match(await guest('SELECT 3', 'SET k v', 'SELECT 2', 'GET app:k'), [
+  t.matchStrict(await guest('SELECT 3', 'SET k v', 'SELECT 2', 'GET app:k'), [
     exactly('+OK'),
     /^-NOPERM/,
     exactly('+OK'),
@@ -333,8 +328,11 @@ t.test('the grants for the default keyspace cover the undeclared databases, and 
   const ofApp = cluster.client('n1', { user: 'app', password, keyspace: 'default.4' });
   t.equal(await ofApp.get('app:k'), null);
   await ofApp.put('app:k', 'v');
-  t.has(await ofApp.get('app:k'), { value: 'v' }, 'the session of the unwritten database goes on');
-  t.has((await admin.keyspaces()).slice(2), [{ keyspace: 'default.2', partitions: 2 }, { keyspace: 'default.4' }]);
+  t.hasStrict(await ofApp.get('app:k'), { value: 'v' }, 'the session of the unwritten database goes on');
+  t.hasStrict((await admin.keyspaces()).slice(2), [
+    { keyspace: 'default.2', partitions: 2 },
+    { keyspace: 'default.4' },
+  ]);
   t.equal((await admin.keyspaces()).length, 4);
 });
 
@@ -344,9 +342,9 @@ t.test('a semisync database is written at the master of the default keyspace, al
   const redis = new Redis({ sentinels, name: 'mymaster', db: 3 }).on('error', () => undefined);
   t.teardown(() => redis.disconnect());
   t.equal(await redis.incr('n'), 1);
-  t.match(await (await talkTo(t, cluster, 'n1', 'SELECT 3'))('INCR n'), [/^-READONLY .* n2 /]);
+  t.matchStrict(await (await talkTo(t, cluster, 'n1', 'SELECT 3'))('INCR n'), [/^-READONLY .* n2 /]);
   await cluster.client('n2').transferLeader('n3');
-  t.same(await (await talkTo(t, cluster, 'n3', 'SELECT 3'))('INCR n'), [':2']);
+  t.strictSame(await (await talkTo(t, cluster, 'n3', 'SELECT 3'))('INCR n'), [':2']);
   const isAtMaster = (): boolean => redis.status === 'ready' && redis.stream.remotePort === sentinels[2]?.port;
   await eventually('the client follows', PATIENCE_MS, async () => isAtMaster() || undefined);
   await cluster.kill('n3');
@@ -356,14 +354,14 @@ t.test('a semisync database is written at the master of the default keyspace, al
 
 t.test('where a database cannot exist, its client works in no other', async (t) => {
   const leaderless = await start(t, { default: { engine: 'lww' } }, 1);
-  t.match(await (await talkTo(t, leaderless, 'n1', 'SET k 0'))('SELECT 1', 'FLUSHDB', 'SELECT 0', 'GET k'), [
+  t.matchStrict(await (await talkTo(t, leaderless, 'n1', 'SET k 0'))('SELECT 1', 'FLUSHDB', 'SELECT 0', 'GET k'), [
     /^-ERR DB index is out of range. .* must be declared/,
     /^-ERR SELECT 1 was refused/,
     exactly('+OK'),
     exactly('0'),
   ]);
   const sharded = await start(t, { default: {} }, 1, { api: { redisCluster: true } });
-  t.match(await (await talkTo(t, sharded, 'n1'))('SELECT 1', 'info', 'FLUSHDB', 'CONFIG GET databases'), [
+  t.matchStrict(await (await talkTo(t, sharded, 'n1'))('SELECT 1', 'info', 'FLUSHDB', 'CONFIG GET databases'), [
     exactly('-ERR SELECT is not allowed in cluster mode'),
     /redis_mode:cluster/,
     /^-ERR SELECT 1 was refused/,
@@ -375,7 +373,7 @@ t.test('a client above its rate limit still gets the database that it selects', 
   const cluster = await start(t, { default: {} }, 1, { api: { clientRequestsPerSecond: 5 } });
   const talk = await talkTo(t, cluster, 'n1');
   const replies = await talk(...Array.from({ length: 50 }, () => 'PING'), 'SELECT 1');
-  t.match(replies.slice(-2), [/^-BUSY/, exactly('+OK')]);
+  t.matchStrict(replies.slice(-2), [/^-BUSY/, exactly('+OK')]);
 });
 
 t.test('FUNCTION answers no client while a new replica does not know the users', async (t) => {
@@ -383,10 +381,10 @@ t.test('FUNCTION answers no client while a new replica does not know the users',
   const talk = await talkTo(t, cluster, 'n1');
   cluster.node('n1').router.access.wait(() => new KvorumError('starting'));
   const [refusal = ''] = await talk('GET k');
-  t.match(refusal, /^-/);
+  t.matchStrict(refusal, /^-/);
   for (const command of ['LIST', 'STATS', 'DUMP', 'DELETE l', 'FLUSH'])
-    t.same(await talk(`FUNCTION ${command}`), [refusal]);
-  t.match(await talk('MULTI', 'FUNCTION LIST', 'EXEC', 'PING'), [
+    t.strictSame(await talk(`FUNCTION ${command}`), [refusal]);
+  t.matchStrict(await talk('MULTI', 'FUNCTION LIST', 'EXEC', 'PING'), [
     exactly('+OK'),
     exactly(refusal),
     /^-EXECABORT/,

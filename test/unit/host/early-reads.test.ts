@@ -22,5 +22,5 @@ t.test('a read from before the bootstrap, such as that of the users, is answered
     });
     await nextTurn();
   }
-  t.match(await outcome, /^(read|no_leader)$/);
+  t.matchStrict(await outcome, /^(read|no_leader)$/);
 });

@@ -69,11 +69,11 @@ for (const [what, exchange] of Object.entries(EXCHANGES)) {
     stopped.abort();
     await settled;
     await node.close().catch(() => undefined);
-    t.match(message, /no longer the directory that the replica has opened/);
+    t.matchStrict(message, /no longer the directory that the replica has opened/);
     t.ok(FATAL_CODES.includes(code), 'no restart opens the other directory unasked');
-    t.same(contentOf(dir), before);
+    t.strictSame(contentOf(dir), before);
 
     await start();
-    t.has(await connect({ node: `http://${http}` }).get('key'), { value: 'of the other directory' });
+    t.hasStrict(await connect({ node: `http://${http}` }).get('key'), { value: 'of the other directory' });
   });
 }

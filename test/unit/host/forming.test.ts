@@ -74,11 +74,11 @@ t.test('bootstrap, and a lost disk, as shown by /readyz and in answers to client
   const { dataDir, ...host } = await hosts(t);
   const three = host.topology(['n1', 'n2', 'n3']);
   const n1 = await host.start(three, 'n1');
-  t.match(await readyz(n1), { status: 503, text: /\[-\]formation failed: waiting for n2, n3\n/ });
+  t.matchStrict(await readyz(n1), { status: 503, text: /\[-\]formation failed: waiting for n2, n3\n/ });
   await until('it refuses requests', () => n1.replica.admission.notBootstrapped ?? undefined);
   const early = await fetch(`${n1.endpoints.http}/kv/k`, { method: 'PUT', body: 'v' });
   t.equal(early.status, 503);
-  t.match(await early.json(), { code: exactly('no_leader'), detail: /not formed yet: waiting for n2, n3/ });
+  t.matchStrict(await early.json(), { code: exactly('no_leader'), detail: /not formed yet: waiting for n2, n3/ });
   const n2 = await host.start(three, 'n2');
   const n3 = await host.start(three, 'n3');
   const leader = await leading([n1, n2, n3]);
@@ -90,13 +90,13 @@ t.test('bootstrap, and a lost disk, as shown by /readyz and in answers to client
   await until('it is refused', () => wiped.router.readiness().find((check) => check.name === 'admission' && !check.ok));
   const answer = await readyz(wiped);
   t.equal(answer.status, 503);
-  t.match(answer.text, /\[-\]formation failed: .*waiting for n1, n2/);
-  t.match(
+  t.matchStrict(answer.text, /\[-\]formation failed: .*waiting for n1, n2/);
+  t.matchStrict(
     answer.text,
     /\[-\]admission failed: replica n[12] knows replica n3 with another data directory: its disk was wiped/,
   );
   const read: unknown = await (await fetch(`${wiped.endpoints.http}/kv/a`)).json();
-  t.match(read, {
+  t.matchStrict(read, {
     code: exactly('no_leader'),
     detail: /^n3 takes no part: replica n[12] knows replica n3 with another/,
   });
@@ -127,11 +127,18 @@ t.test('one topology has another address of a replica: both sides name the diffe
   await failed(n1, 'formation');
   await failed(n3, 'addresses');
   await failed(n3, 'formation');
-  t.match((await readyz(n3)).text, difference);
+  t.matchStrict((await readyz(n3)).text, difference);
   await n3.close();
   const moved = await host.start(three, 'n3');
   await leading([n1, n2, moved]);
-  t.match(moved.router.readiness(), [{}, {}, {}, {}, {}, { name: exactly('addresses'), ok: true, detail: /^no / }]);
+  t.matchStrict(moved.router.readiness(), [
+    {},
+    {},
+    {},
+    {},
+    {},
+    { name: exactly('addresses'), ok: true, detail: /^no / },
+  ]);
 });
 
 t.test('a replica that joins is let in where it was added, and its disk is known once it votes', async (t) => {
@@ -167,7 +174,7 @@ t.test('a replica that joins is let in where it was added, and its disk is known
   await defaultKeyspace.changeMembership({ op: 'promote', replica: member.id, untilCaughtUp: true });
   const folderOf = (id: ReplicaId): string | null | undefined =>
     defaultKeyspace.memberships().committed.membership.members.find((info) => info.id === id)?.folder;
-  t.match(folderOf(member.id), /^[0-9a-f]{32}$/);
+  t.matchStrict(folderOf(member.id), /^[0-9a-f]{32}$/);
   await until('n4 is ready', () => (n4.router.readiness().every(({ ok }) => ok) ? true : undefined));
 
   await n4.close();
@@ -180,7 +187,7 @@ t.test('a replica that joins is let in where it was added, and its disk is known
   rmSync(join(dataDir, 'n4'), { recursive: true });
   const wiped = await host.start(four, 'n4');
   await until('refused', () => wiped.router.readiness().find((check) => check.name === 'admission' && !check.ok));
-  t.match(wiped.router.links(), [{ connected: false }, { connected: false }, { connected: false }]);
+  t.matchStrict(wiped.router.links(), [{ connected: false }, { connected: false }, { connected: false }]);
 });
 
 t.test(

@@ -19,7 +19,7 @@ t.test('writes end before the heap does, and begin again when there is room', as
   t.equal(heap.refusal, null);
   count = (790 * MIB) / CHANGE_BYTES;
   heap.check();
-  t.match(
+  t.matchStrict(
     heap.refusal,
     { code: exactly('memory_full'), message: /heap of 1000 MiB is 83 % full, with 33135[\d.]+ changes/ },
     'before anything was collected',
@@ -29,14 +29,14 @@ t.test('writes end before the heap does, and begin again when there is room', as
   t.equal(heap.refusal, null, 'the changes were smaller than estimated');
   count += (250 * MIB) / CHANGE_BYTES;
   heap.check();
-  t.has(heap.refusal, { code: 'memory_full' });
+  t.hasStrict(heap.refusal, { code: 'memory_full' });
   count -= (80 * MIB) / CHANGE_BYTES;
   heap.check();
-  t.has(heap.refusal, { code: 'memory_full' }, 'a little room is not enough');
+  t.hasStrict(heap.refusal, { code: 'memory_full' }, 'a little room is not enough');
   count -= (50 * MIB) / CHANGE_BYTES;
   heap.check();
   t.equal(heap.refusal, null);
-  t.same(events, ['memory_full', 'memory_has_room', 'memory_full', 'memory_has_room']);
+  t.strictSame(events, ['memory_full', 'memory_has_room', 'memory_full', 'memory_has_room']);
 });
 
 t.test(
@@ -53,7 +53,7 @@ t.test(
     count -= (300 * MIB) / CHANGE_BYTES;
     heap.onCollected(790 * MIB);
     heap.check(1000);
-    t.has([heap.refusal, collections], [{ code: 'memory_full' }, 1]);
+    t.hasStrict([heap.refusal, collections], [{ code: 'memory_full' }, 1]);
     // So was this one: a request that is in progress holds its memory, too.
     heap.onCollected(850 * MIB);
     heap.check(2000);
@@ -91,7 +91,7 @@ t.test('a checkpoint makes room before writes are refused, one at a time', async
   count = (600 * MIB) / CHANGE_BYTES;
   heap.check();
   heap.check();
-  t.match([heap.refusal, written.length], [null, 1]);
+  t.matchStrict([heap.refusal, written.length], [null, 1]);
   written[0]?.();
   await Promise.resolve();
   heap.check();
@@ -113,7 +113,7 @@ t.test('a burst of writes is refused before the timer checks again', async (t) =
   t.equal(heap.refusal, null);
   count = (790 * MIB) / CHANGE_BYTES;
   while (heap.refusal === null); // No timer runs meanwhile.
-  t.has(heap.refusal, { code: 'memory_full' });
+  t.hasStrict(heap.refusal, { code: 'memory_full' });
 });
 
 t.test('the heap of this thread is collected, and its size read again', async (t) => {
@@ -128,7 +128,7 @@ t.test('the heap of this thread is collected, and its size read again', async (t
   count = 0;
   heap.onCollected(0.9 * heapBytes);
   heap.check();
-  t.has(heap.refusal, { code: 'memory_full' });
+  t.hasStrict(heap.refusal, { code: 'memory_full' });
   while (heap.refusal !== null) {
     await new Promise((resolve) => setImmediate(resolve));
     heap.check();
@@ -137,13 +137,13 @@ t.test('the heap of this thread is collected, and its size read again', async (t
 
 t.test('heaps follow from the memory that there is', async (t) => {
   const [memory, none] = [16_384 * MIB, ['']];
-  t.same(heapSizes(1, memory, none), { firstMiB: 8192, lastMiB: 12_288 });
-  t.same(heapSizes(4, memory, none), { firstMiB: 2048, lastMiB: 3072 });
-  t.same(heapSizes(3, 100 * MIB, none), { firstMiB: 128, lastMiB: 128 });
+  t.strictSame(heapSizes(1, memory, none), { firstMiB: 8192, lastMiB: 12_288 });
+  t.strictSame(heapSizes(4, memory, none), { firstMiB: 2048, lastMiB: 3072 });
+  t.strictSame(heapSizes(3, 100 * MIB, none), { firstMiB: 128, lastMiB: 128 });
   t.equal(heapSizes(1, memory, ['--max-old-space-size=200']), null, 'the option of node wins');
   t.equal(heapSizes(1, memory, ['--no-warnings --max_old_space_size=200']), null);
 });
 
 t.test('a small heap gets a small young generation, whatever the default of Node.js', async (t) => {
-  t.same(threadLimits(128), { maxOldGenerationSizeMb: 128, maxYoungGenerationSizeMb: 48 });
+  t.strictSame(threadLimits(128), { maxOldGenerationSizeMb: 128, maxYoungGenerationSizeMb: 48 });
 });

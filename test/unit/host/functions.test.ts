@@ -49,7 +49,7 @@ t.test('every replica runs the new code as soon as a load, a replacement or a de
     t.equal(await ask(third, 'FCALL_RO lib_get 1 k'), `:${round * 1001 - 1}\r\n`);
     t.equal(await ask(other, 'FCALL lib_add 1 k'), `:${round * 1001}\r\n`);
   }
-  t.match(await ask('n2', 'INFO memory'), /number_of_functions:2\r\nnumber_of_libraries:1\r\n/);
+  t.matchStrict(await ask('n2', 'INFO memory'), /number_of_functions:2\r\nnumber_of_libraries:1\r\n/);
   t.equal(await ask('n1', 'FUNCTION DELETE lib'), OK);
   for (const id of IDS) t.equal(await ask(id, 'FCALL_RO lib_get 1 k'), NOT_FOUND);
 });
@@ -86,7 +86,7 @@ t.test('calls reach the partitions of other replicas, also when they do not carr
         ['FCALL_RO', 'lib_get', '1', key],
       );
       const count = 1000 + 3 * at;
-      t.same(
+      t.strictSame(
         [replies[0], ...replies.slice(4)],
         [`:${count + 1}\r\n`, `*2\r\n:${count + 2}\r\n:${count + 3}\r\n`, `:${count + 3}\r\n`],
       );
@@ -104,7 +104,7 @@ t.test('calls reach the partitions of other replicas, also when they do not carr
   );
   t.equal(first.at(-1), '*2\r\n-ERR Library not found\r\n:1001\r\n');
   await selectAll('likes');
-  t.match(await ask('n1', 'FCALL lib_add 1 k'), /^-ERR unsupported_by_engine .*A function reads and writes/);
+  t.matchStrict(await ask('n1', 'FCALL lib_add 1 k'), /^-ERR unsupported_by_engine .*A function reads and writes/);
   await selectAll('default');
 });
 
@@ -127,14 +127,14 @@ t.test('a transaction changes libraries in order, unless it is discarded or a wa
       call,
     );
     const name = '$3\r\nlib\r\n';
-    t.same(
+    t.strictSame(
       [replies[0], ...replies.slice(-2)],
       [':1001\r\n', `*6\r\n:1002\r\n${name}:2003\r\n${OK}${NOT_FOUND}${name}`, ':3004\r\n'],
     );
   }
   await nodes.pipeline('n2', ['MULTI'], replace(4), ['DISCARD'], ['MULTI'], replace(5), ['GET'], ['EXEC']);
   const watched = await nodes.pipeline('n2', ['WATCH', 'multi'], call, ['MULTI'], replace(6), ['EXEC'], call);
-  t.same(watched.slice(-2), ['*-1\r\n', ':3006\r\n']);
+  t.strictSame(watched.slice(-2), ['*-1\r\n', ':3006\r\n']);
   const held = await nodes.pipeline('n2', ['WATCH', 'multi', 'absent'], ['MULTI'], replace(7), ['EXEC'], call);
   t.equal(held.at(-1), ':7007\r\n');
 });
@@ -144,14 +144,17 @@ t.test('what exceeds a limit is refused, and changes nothing', async (t) => {
     ask('n2', 'FUNCTION LOAD REPLACE', `#!lua name=lib\n${program}`);
   const register = (count: number, description: string): string =>
     `for at = 1, ${count} do redis.register_function{function_name='f' .. at, callback=function() end, description=${description}} end`;
-  t.match(await attempt('while true do end'), /FUNCTION LOAD timeout/);
-  t.match(await attempt('local s = "x" while true do s = s .. s end'), /not enough memory/);
-  t.match(await attempt('local function f() return 1 + f() end f()'), /stack overflow/);
-  t.match(await attempt(register(LIMITS.functions + 1, '""')), /A cluster keeps at most/);
-  t.match(await attempt(register(30, '("\\0"):rep(60000)')), /A cluster keeps at most/);
-  t.match(await attempt(register(1, '("x"):rep(1e6)')), /A description has at most/);
-  t.match(await ask('n2', 'FUNCTION LOAD', library(1, 'large', LIMITS.libraryBytes - 500)), /A cluster keeps at most/);
-  t.match(await ask('n2', 'FUNCTION LOAD', library(1, 'n'.repeat(1001))), /name has at most/);
+  t.matchStrict(await attempt('while true do end'), /FUNCTION LOAD timeout/);
+  t.matchStrict(await attempt('local s = "x" while true do s = s .. s end'), /not enough memory/);
+  t.matchStrict(await attempt('local function f() return 1 + f() end f()'), /stack overflow/);
+  t.matchStrict(await attempt(register(LIMITS.functions + 1, '""')), /A cluster keeps at most/);
+  t.matchStrict(await attempt(register(30, '("\\0"):rep(60000)')), /A cluster keeps at most/);
+  t.matchStrict(await attempt(register(1, '("x"):rep(1e6)')), /A description has at most/);
+  t.matchStrict(
+    await ask('n2', 'FUNCTION LOAD', library(1, 'large', LIMITS.libraryBytes - 500)),
+    /A cluster keeps at most/,
+  );
+  t.matchStrict(await ask('n2', 'FUNCTION LOAD', library(1, 'n'.repeat(1001))), /name has at most/);
   t.equal(await ask('n3', 'FCALL_RO lib_get 1 none'), ':7000\r\n');
 });
 
@@ -177,7 +180,7 @@ t.test('a replica that was down runs no replaced code, and libraries outlast a c
 t.test('the client lists and loads libraries over HTTP', async (t) => {
   const code = Buffer.from(`${library(9, 'http')}\xff`, 'latin1');
   t.equal(await httpClient().loadFunctionLibrary(code), 'http');
-  t.same((await httpClient().functionLibraries())[0], { name: 'http', code });
+  t.strictSame((await httpClient().functionLibraries())[0], { name: 'http', code });
   const broken = httpClient().loadFunctionLibraries([
     Buffer.from(library(1, 'http')),
     Buffer.from('#!lua name=x\nx x'),
@@ -219,13 +222,13 @@ t.test('only a grant for all keyspaces covers libraries, and a call needs the ri
     const [get, post] = await Promise.allSettled([client.functionLibraries(), client.loadFunctionLibraries([])]);
     permitted[user] = [...names, `GET ${get.status}`, `POST ${post.status}`].join(' ');
     if (user === 'writer') continue;
-    t.match(await nodes.pipeline('n1', ['MULTI'], ['FUNCTION', 'FLUSH'], ['EXEC']), [
+    t.matchStrict(await nodes.pipeline('n1', ['MULTI'], ['FUNCTION', 'FLUSH'], ['EXEC']), [
       exactly(OK),
       /QUEUED/,
       /^\*1\r\n-NOPERM/,
     ]);
   }
-  t.same(permitted, {
+  t.strictSame(permitted, {
     part: 'list GET rejected POST rejected',
     tenant: 'list read call GET rejected POST rejected',
     reader: 'list code dump read GET fulfilled POST rejected',
@@ -245,5 +248,5 @@ t.test('without a quorum of the system group, known functions run where a keyspa
   await nodes.stop('n2', 'n3');
   await until('n1 has no leader', () => nodes.node('n1').router.system?.group.leader() === null || undefined);
   t.equal(await ask('n1', 'FCALL lib_add 1 k'), ':8001\r\n');
-  t.match(await ask('n1', 'FCALL other 0'), /^-CLUSTERDOWN /);
+  t.matchStrict(await ask('n1', 'FCALL other 0'), /^-CLUSTERDOWN /);
 });

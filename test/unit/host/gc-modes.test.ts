@@ -26,25 +26,25 @@ t.test('the collector favours memory at first, and after no replica has been bus
   const flags: string[] = [];
   const { modes, pass } = stage({ setFlag: (flag) => flags.push(flag) });
   modes.beforeThreads();
-  t.same(flags.splice(0), ['--no-memory-reducer']);
+  t.strictSame(flags.splice(0), ['--no-memory-reducer']);
   modes.onBusy();
   pass(QUIET_MS);
-  t.same(flags, [], 'no flag changes while threads load their code');
+  t.strictSame(flags, [], 'no flag changes while threads load their code');
   modes.start(3, 2);
-  t.same(flags.splice(0), ['--heap-growing-percent=300', '--no-parallel-scavenge', ...QUIET]);
+  t.strictSame(flags.splice(0), ['--heap-growing-percent=300', '--no-parallel-scavenge', ...QUIET]);
   modes.onBusy();
-  t.same(flags.splice(0), BUSY);
+  t.strictSame(flags.splice(0), BUSY);
   pass(QUIET_MS - 1);
   modes.onBusy();
   pass(QUIET_MS - 1);
-  t.same(flags, []);
+  t.strictSame(flags, []);
   pass(1);
-  t.same(flags.splice(0), QUIET);
+  t.strictSame(flags.splice(0), QUIET);
   modes.onBusy();
   modes.onBusy();
-  t.same(flags.splice(0), BUSY);
+  t.strictSame(flags.splice(0), BUSY);
   pass(QUIET_MS);
-  t.same(flags, QUIET);
+  t.strictSame(flags, QUIET);
 });
 
 t.test("the user's flags are left alone, in any spelling", async (t) => {
@@ -53,16 +53,16 @@ t.test("the user's flags are left alone, in any spelling", async (t) => {
   const { modes, pass } = stage({ setFlag: (flag) => flags.push(flag), given });
   modes.start(3, 2);
   pass(QUIET_MS);
-  t.same(flags, QUIET.slice(1));
+  t.strictSame(flags, QUIET.slice(1));
 });
 
 t.test('Node.js 20 optimizes later in the quiet mode', async (t) => {
   const flags: string[] = [];
   const { modes } = stage({ setFlag: (flag) => flags.push(flag), nodeVersion: '20.15.0' });
   modes.start(1, 2);
-  t.same(flags.slice(-2), ['--ticks-before-optimization=64', '--max-bytecode-size-for-early-opt=0']);
+  t.strictSame(flags.slice(-2), ['--ticks-before-optimization=64', '--max-bytecode-size-for-early-opt=0']);
   modes.onBusy();
-  t.same(flags.slice(-2), ['--ticks-before-optimization=3', '--max-bytecode-size-for-early-opt=81']);
+  t.strictSame(flags.slice(-2), ['--ticks-before-optimization=3', '--max-bytecode-size-for-early-opt=81']);
 });
 
 /** The times of the reports within 10 s, with a collection every 100 ms. */
@@ -77,27 +77,27 @@ function reportsOf(youngMiBPerSecond: number, retainedMiBAt: (seconds: number) =
 
 t.test('a thread is busy while it allocates or retains fast, and says so once a second', async (t) => {
   const eachSecondFrom = (firstMs: number): number[] => Array.from({ length: 10 }, (_, at) => firstMs + 1000 * at);
-  t.same(
+  t.strictSame(
     reportsOf(10, (seconds) => 80 + seconds / 4),
     [],
     'a light load',
   );
-  t.same(
+  t.strictSame(
     reportsOf(10, (seconds) => (seconds < 5 ? 80 : 86)),
     [],
     'a small flush',
   );
-  t.same(
+  t.strictSame(
     reportsOf(500, () => 80),
     eachSecondFrom(200),
     'reads, which retain nothing',
   );
-  t.same(
+  t.strictSame(
     reportsOf(0, (seconds) => 80 + 20 * (seconds % 3)),
     eachSecondFrom(500),
     'a follower, which retains buffers',
   );
-  t.same(
+  t.strictSame(
     reportsOf(10, (seconds) => (seconds < 5 ? 80 : 500)),
     [5000],
     'a burst is not reported after its end',

@@ -57,13 +57,13 @@ t.test('a replica does not start with another layout than that of its data, and 
   }
   const path = join(dataDir, 'n1', 'IDENTITY');
   const { checksum: _, layouts, ...older } = JSON.parse(readFileSync(path, 'utf8')) as Record<string, unknown>;
-  t.same(layouts, [{ name: 'default', engine: 'raft', partitions: 2 }]);
+  t.strictSame(layouts, [{ name: 'default', engine: 'raft', partitions: 2 }]);
   writeFileSync(path, JSON.stringify({ ...older, layouts: [{ name: 'default' }] }));
   await t.rejects(createCluster({ topology: topologyOf({ partitions: 2 }) }), { message: /invalid keyspace layouts/ });
   writeFileSync(path, JSON.stringify(older));
   await refusesOthers();
   await using again = await createCluster({ topology: topologyOf({ partitions: 2 }) });
-  t.same(await valuesAt(clientOf(again.nodes[0])), KEYS);
+  t.strictSame(await valuesAt(clientOf(again.nodes[0])), KEYS);
 });
 
 t.test(
@@ -77,7 +77,7 @@ t.test(
     const plain = new Redis(port, '127.0.0.1');
     const aware = new Cluster([{ host: '127.0.0.1', port }]);
     for (const [at, key] of KEYS.entries()) await (at % 2 === 0 ? plain : aware).set(key, key);
-    t.has(await plain.cluster('SLOTS'), [[0, 16_383, ['127.0.0.1', port]]]);
+    t.hasStrict(await plain.cluster('SLOTS'), [[0, 16_383, ['127.0.0.1', port]]]);
     const other = KEYS.find(
       (key) => partitionOf(key, 4, 7) !== partitionOf('k0', 4, 7) && partitionOf(key, 4) === partitionOf('k0', 4),
     );
@@ -85,17 +85,17 @@ t.test(
     t.equal(await plain.msetnx('{k0}a', '1', '{k0}b', '2'), 1);
     plain.disconnect();
     aware.disconnect();
-    t.match(await clientOf(first).placement('default'), [{ hash_seed: 7 }]);
-    t.match(await clientOf(second).splitKeyspace('default'), { partitions: 8 });
+    t.matchStrict(await clientOf(first).placement('default'), [{ hash_seed: 7 }]);
+    t.matchStrict(await clientOf(second).splitKeyspace('default'), { partitions: 8 });
     await clientOf(first).createKeyspace('later', { partitions: 2, hashSeed: 9 });
-    t.match(await clientOf(second).placement('later'), [{ hash_seed: 9 }]);
+    t.matchStrict(await clientOf(second).placement('later'), [{ hash_seed: 9 }]);
     await cluster.close();
 
     await t.rejects(createCluster({ topology: topologyOf({ ...options, hashSeed: 8 }) }), {
       code: exactly('data_dir_mismatch'),
     });
     await using again = await createCluster({ topology: topologyOf(options) });
-    for (const node of again.nodes) t.same(await valuesAt(clientOf(node)), KEYS);
+    for (const node of again.nodes) t.strictSame(await valuesAt(clientOf(node)), KEYS);
   },
 );
 
@@ -103,8 +103,8 @@ t.test('a keyspace with one partition shows its seed, and has it in a backup', a
   const topologyOf = await topologies(testDirectory(t), 1);
   await using cluster = await createCluster({ topology: topologyOf({ hashSeed: 7 }) });
   const client = clientOf(cluster.nodes[0]);
-  t.match(await client.placement('default'), [{ hash_seed: 7 }]);
+  t.matchStrict(await client.placement('default'), [{ hash_seed: 7 }]);
   const frames = [...new FrameDecoder().read(await buffer(await client.openBackup('default')))];
   const head = frames.find(({ kind }) => kind === FRAME.part);
-  t.match(JSON.parse(String(head?.body)), { partitions: 1, hash_seed: 7 });
+  t.matchStrict(JSON.parse(String(head?.body)), { partitions: 1, hash_seed: 7 });
 });

@@ -76,18 +76,18 @@ t.test(
     for (const node of nodes) {
       for (const [at, keyspace] of ['default', 'likes', 'posts'].entries()) {
         const got = await call(node, 'GET', `/keyspaces/${keyspace}/kv/k`, undefined, session);
-        t.has(got.json, { value: `${at}` }, `${keyspace} at ${node.id}`);
+        t.hasStrict(got.json, { value: `${at}` }, `${keyspace} at ${node.id}`);
       }
     }
     const named = await call(n1, 'PUT', '/keyspaces/likes/kv/k', { value: '1', client_id: 'c', seq: 1 });
-    t.has(named, { status: 409, json: { ordered_keyspaces: ['default', 'feed'] } }, 'both have a leader');
+    t.hasStrict(named, { status: 409, json: { ordered_keyspaces: ['default', 'feed'] } }, 'both have a leader');
     const forged = `${session.slice(0, -2)}${session.endsWith('AA') ? 'BA' : 'AA'}`;
     const refused = await call(n1, 'GET', '/keyspaces/likes/kv/k', undefined, forged);
-    t.has(refused, { status: 400, json: { code: 'session_token_invalid' } });
+    t.hasStrict(refused, { status: 400, json: { code: 'session_token_invalid' } });
     const metrics = await n2.router.metricsText();
-    t.match(metrics, /kvorum_leaderless_ready\{keyspace="likes",replica="n2"\} 1/);
-    t.match(metrics, /kvorum_origin_position\{keyspace="likes",origin="n2~[0-9a-f]{16}",replica="n2"\} 1/);
-    t.match(metrics, /kvorum_member_lag_batches\{keyspace="posts",peer="n1",replica="n2"\} 0/);
+    t.matchStrict(metrics, /kvorum_leaderless_ready\{keyspace="likes",replica="n2"\} 1/);
+    t.matchStrict(metrics, /kvorum_origin_position\{keyspace="likes",origin="n2~[0-9a-f]{16}",replica="n2"\} 1/);
+    t.matchStrict(metrics, /kvorum_member_lag_batches\{keyspace="posts",peer="n1",replica="n2"\} 0/);
     const status = await call(n3, 'GET', '/status');
     t.equal(status.status, 200);
   },
@@ -102,15 +102,15 @@ t.test('where no keyspace votes one replica serves alone, and the others catch u
   await Promise.all(nodes.map((node) => node.close()));
   const n2 = await start(topology, 'n2', 2);
   t.teardown(() => n2.close());
-  t.has((await call(n2, 'GET', '/kv/k')).json, { value: '1' });
+  t.hasStrict((await call(n2, 'GET', '/kv/k')).json, { value: '1' });
   const alone = await call(n2, 'PUT', '/kv/k', { value: '2' });
   t.ok(alone.status < 300, JSON.stringify(alone.json));
   const quorum = await call(n2, 'PUT', '/kv/k?consistency=quorum', { value: '3' });
-  t.has(quorum, { status: 503, json: { code: 'not_enough_replicas' } });
+  t.hasStrict(quorum, { status: 503, json: { code: 'not_enough_replicas' } });
   const n3 = await start(topology, 'n3', 2);
   t.teardown(() => n3.close());
   await ready([n3]);
-  t.has((await call(n3, 'GET', '/kv/k')).json, { value: '2' }, 'ready means caught up');
+  t.hasStrict((await call(n3, 'GET', '/kv/k')).json, { value: '2' }, 'ready means caught up');
 });
 
 t.test(
@@ -125,12 +125,12 @@ t.test(
     const n4 = await start(topology, 'n4');
     t.teardown(() => n4.close());
     const early = await call(n4, 'PUT', '/keyspaces/likes/kv/early', { value: '1' });
-    t.has(early, { status: 503, json: { code: 'not_member' } }, 'it waits to be added');
+    t.hasStrict(early, { status: 503, json: { code: 'not_member' } }, 'it waits to be added');
     const peer = assertDefined(topology.replicas[3]?.peer.advertise.port, 'n4 has a port');
     const added = await call(n1, 'POST', '/admin/members', { id: 'n4', peer: `127.0.0.1:${peer}` });
     t.ok(added.status < 300, JSON.stringify(added.json));
     await ready([n4]);
-    t.has((await call(n4, 'GET', '/keyspaces/likes/kv/k')).json, { value: '1' });
+    t.hasStrict((await call(n4, 'GET', '/keyspaces/likes/kv/k')).json, { value: '1' });
     const all = await call(n4, 'PUT', '/keyspaces/likes/kv/all?consistency=all', { value: '4' });
     t.ok(all.status < 300, JSON.stringify(all.json));
     const removed = await call(n1, 'DELETE', '/admin/members/n3');
@@ -139,7 +139,7 @@ t.test(
       n3.router.readiness().some(({ ok, name }) => name === 'group likes/0' && !ok) ? true : undefined,
     );
     const late = await call(n3, 'PUT', '/keyspaces/likes/kv/late', { value: '1' });
-    t.has(late, { status: 503, json: { code: 'not_member' } });
+    t.hasStrict(late, { status: 503, json: { code: 'not_member' } });
     const members = (): readonly string[] =>
       n4.router.keyspaces[1]?.memberships().latest.membership.voters.map(String).sort() ?? [];
     await until('n4 knows', () => (members().join() === 'n1,n2,n4' ? true : undefined));

@@ -27,7 +27,7 @@ t.test('every engine takes the same levels, at every replica, and shows who has 
         const name = `${engine} ${level} at ${id}: ${JSON.stringify(json)}`;
         t.equal(status, 201, name);
         const least = Math.max(required, ALWAYS[engine]);
-        t.has(json, { level, required: least }, name);
+        t.hasStrict(json, { level, required: least }, name);
         t.ok(Number(json['acks']) >= least, name);
         const regions = json['acks_by_region'] as Record<string, number> | undefined;
         if (regions !== undefined)
@@ -35,26 +35,30 @@ t.test('every engine takes the same levels, at every replica, and shows who has 
             Object.values(regions).reduce((sum, count) => sum + count, 0),
             json['acks'],
           );
-        if (level === 'each_quorum') t.same(regions, { a: 2, b: 2, c: 1 }, name);
+        if (level === 'each_quorum') t.strictSame(regions, { a: 2, b: 2, c: 1 }, name);
         if (level === 'local_quorum') t.equal(regions?.[id.charAt(0)], 2, `${name}: of the region that was asked`);
         const read = await cluster.ask(id, 'GET', engine, key);
         const isSeen = level.includes('quorum') || level === 'all';
-        t.has(read, isSeen ? { status: 200, json: { value: '1' } } : { json: {} }, `${name}, read at the same level`);
+        t.hasStrict(
+          read,
+          isSeen ? { status: 200, json: { value: '1' } } : { json: {} },
+          `${name}, read at the same level`,
+        );
       }
     }
     const deleted = await cluster.ask('b1', 'DELETE', engine, '/all%20a1?consistency=each_quorum');
-    t.has(deleted, { status: 200, json: { level: 'each_quorum', acks_by_region: { a: 2, b: 2, c: 1 } } });
+    t.hasStrict(deleted, { status: 200, json: { level: 'each_quorum', acks_by_region: { a: 2, b: 2, c: 1 } } });
   }
   for (const engine of ['raft', 'semisync'] as const) {
     t.equal((await cluster.ask('b1', 'PUT', engine, '/s?consistency=strong', { value: '1' })).status, 201);
-    t.has((await cluster.ask('c1', 'GET', engine, '/s?consistency=strong')).json, { value: '1' });
+    t.hasStrict((await cluster.ask('c1', 'GET', engine, '/s?consistency=strong')).json, { value: '1' });
   }
   for (const engine of ['causal', 'lww'] as const) {
     const refused = {
       status: 400,
       json: { code: 'unsupported_consistency', ordered_keyspaces: ['default', 'semisync'] },
     };
-    t.has(await cluster.ask('b1', 'PUT', engine, '/s?consistency=strong', { value: '1' }), refused);
-    t.has(await cluster.ask('b1', 'GET', engine, '/s?consistency=strong'), refused);
+    t.hasStrict(await cluster.ask('b1', 'PUT', engine, '/s?consistency=strong', { value: '1' }), refused);
+    t.hasStrict(await cluster.ask('b1', 'GET', engine, '/s?consistency=strong'), refused);
   }
 });

@@ -31,7 +31,7 @@ t.test('a script that arrives before the bootstrap runs at the top feature level
   const reply = nodes.client('n1').ask('EVAL', "return string.format('%d', 2^40)", '0');
   await nodes.start('n2', 'n3');
   // On a slow machine the bootstrap takes longer than requests wait.
-  t.match(await reply, /^\$13\r\n1099511627776|^-/);
+  t.matchStrict(await reply, /^\$13\r\n1099511627776|^-/);
 });
 
 t.test('a script is known at every replica as soon as its load is answered', async (t) => {
@@ -52,8 +52,8 @@ t.test('loading a stored script again, and EVAL, write nothing to the system gro
   const stored = member.reader.get(`script/${shaOf('return 100')}`);
   t.equal(stored?.version, 1);
   await askUncached('n2', 'EVAL', 'return 101', '0');
-  t.match(await askUncached('n2', 'EVALSHA', shaOf('return 101'), '0'), NO_SCRIPT);
-  t.match(await askUncached('n2', 'SCRIPT', 'LOAD', 'not Lua'), /^-ERR Error compiling script/);
+  t.matchStrict(await askUncached('n2', 'EVALSHA', shaOf('return 101'), '0'), NO_SCRIPT);
+  t.matchStrict(await askUncached('n2', 'SCRIPT', 'LOAD', 'not Lua'), /^-ERR Error compiling script/);
   t.notOk(member.reader.has(`script/${shaOf('not Lua')}`));
 });
 
@@ -70,7 +70,13 @@ t.test('a pipeline keeps its order while a replica looks for a script', async (t
     ['APPEND', 'order', 'c'],
     ['GET', 'order'],
   );
-  t.match(replies, [exactly('+OK\r\n'), NO_SCRIPT, exactly(':2\r\n'), exactly(':3\r\n'), exactly('$3\r\nabc\r\n')]);
+  t.matchStrict(replies, [
+    exactly('+OK\r\n'),
+    NO_SCRIPT,
+    exactly(':2\r\n'),
+    exactly(':3\r\n'),
+    exactly('$3\r\nabc\r\n'),
+  ]);
 });
 
 t.test(
@@ -88,7 +94,7 @@ t.test(
       again,
       ['EXEC'],
     );
-    t.same([replies[3], replies[6]], ['*2\r\n:1\r\n:2\r\n', '*1\r\n:3\r\n']);
+    t.strictSame([replies[3], replies[6]], ['*2\r\n:1\r\n:2\r\n', '*1\r\n:3\r\n']);
   },
 );
 
@@ -117,14 +123,18 @@ t.test('a replica that was down learns loads and flushes, which outlast a checkp
     );
   await nodes.start();
   t.equal(await nodes.client('n2').ask('SCRIPT', 'FLUSH'), '+OK\r\n');
-  t.match(await nodes.client('n1').ask('EVALSHA', shaOf('return 300'), '0'), NO_SCRIPT, 'the caches are flushed too');
+  t.matchStrict(
+    await nodes.client('n1').ask('EVALSHA', shaOf('return 300'), '0'),
+    NO_SCRIPT,
+    'the caches are flushed too',
+  );
   await askUncached('n2', 'SCRIPT', 'LOAD', 'return 301');
   for (const id of ['n1', 'n2']) await nodes.node(id).replica.system?.member.checkpointNow();
   await nodes.stop('n1', 'n2');
   await nodes.start(...IDS);
   for (const id of IDS) {
     t.equal(await askUncached(id, 'EVALSHA', shaOf('return 301'), '0'), ':301\r\n', id);
-    t.match(await askUncached(id, 'EVALSHA', shaOf('return 300'), '0'), NO_SCRIPT, id);
+    t.matchStrict(await askUncached(id, 'EVALSHA', shaOf('return 300'), '0'), NO_SCRIPT, id);
   }
 });
 
@@ -139,7 +149,7 @@ t.test('a loaded script runs although the cache is emptied while its replica cat
 
 t.test('a follower of a semisync keyspace loads scripts for its leader', async (t) => {
   for (const id of ['n1', 'n2']) await nodes.client(id).ask('SELECT', '1');
-  t.match(await askUncached('n2', 'SCRIPT', 'LOAD', 'return 400'), containing(shaOf('return 400')));
+  t.matchStrict(await askUncached('n2', 'SCRIPT', 'LOAD', 'return 400'), containing(shaOf('return 400')));
   t.equal(await askUncached('n1', 'EVALSHA', shaOf('return 400'), '0'), ':400\r\n');
 });
 
@@ -147,8 +157,8 @@ t.test('without a quorum of the system group, a keyspace that still takes writes
   await nodes.stop('n2', 'n3');
   await until('n1 has no leader', () => nodes.node('n1').router.system?.group.leader() === null || undefined);
   t.equal(await askUncached('n1', 'EVALSHA', shaOf('return 400'), '0'), ':400\r\n');
-  t.match(await askUncached('n1', 'EVALSHA', shaOf('return 500'), '0'), NO_SCRIPT);
-  t.match(await askUncached('n1', 'SCRIPT', 'LOAD', 'return 500'), containing(shaOf('return 500')));
+  t.matchStrict(await askUncached('n1', 'EVALSHA', shaOf('return 500'), '0'), NO_SCRIPT);
+  t.matchStrict(await askUncached('n1', 'SCRIPT', 'LOAD', 'return 500'), containing(shaOf('return 500')));
   t.equal(await nodes.client('n1').ask('EVALSHA', shaOf('return 500'), '0'), ':500\r\n');
-  t.match(await nodes.client('n1').ask('SCRIPT', 'FLUSH'), /^-/, 'a flush that cannot be replicated fails');
+  t.matchStrict(await nodes.client('n1').ask('SCRIPT', 'FLUSH'), /^-/, 'a flush that cannot be replicated fails');
 });

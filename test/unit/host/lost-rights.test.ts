@@ -53,7 +53,7 @@ t.test('a change of users asks for its right again after its password is hashed'
   const created = users.guardedBy(() => isAllowed || lost()).create('eve', PASSWORD, [{ role: 'admin' }]);
   isAllowed = false;
   await t.rejects(created, { code: exactly('forbidden') });
-  t.same(
+  t.strictSame(
     users.known.users.map(({ name }) => name),
     ['ann'],
   );
@@ -62,6 +62,6 @@ t.test('a change of users asks for its right again after its password is hashed'
 t.test('a token is revoked by itself as well as by its id', async (t) => {
   const { id, token } = await assertDefined(router.system, 'a keyspace votes').users.createToken('ann', null, null);
   const answer = await fetch(`${endpoints.http}/admin/tokens/${token}`, { method: 'DELETE', headers: basic('ann') });
-  t.same(await answer.json(), { revoked: id });
+  t.strictSame(await answer.json(), { revoked: id });
   t.equal(await router.access.byToken(token), null);
 });

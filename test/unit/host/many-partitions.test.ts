@@ -47,7 +47,7 @@ for (const engine of ['raft', 'lww']) {
     };
     const [single, shared] = [await seriesOf(one), await seriesOf(many)];
     const named = (series: Map<string, number>): string[] => [...series.keys()].map((name) => name.replace(/~\w+/, ''));
-    t.same(named(shared), named(single), 'no series more');
+    t.strictSame(named(shared), named(single), 'no series more');
     const valueOf = (name: string): number | undefined => shared.get(`${name}{keyspace="default",replica="n1"}`);
     t.equal(valueOf('kvorum_keys'), KEYS);
     t.equal(valueOf('kvorum_commands_applied_total'), KEYS);
@@ -58,10 +58,10 @@ for (const engine of ['raft', 'lww']) {
     }
     const checkOf = ({ router }: ReplicaNode, name: string): unknown =>
       router.readiness().filter((check) => check.name.startsWith(name));
-    t.has(checkOf(one, 'group '), [{ name: 'group default/0', ok: true }]);
-    t.match(checkOf(many, 'keyspace '), [
+    t.hasStrict(checkOf(one, 'group '), [{ name: 'group default/0', ok: true }]);
+    t.matchStrict(checkOf(many, 'keyspace '), [
       { name: exactly('keyspace default'), ok: true, detail: containing(`${PARTITIONS} partitions`) },
     ]);
-    t.same(checkOf(many, 'group '), []);
+    t.strictSame(checkOf(many, 'group '), []);
   });
 }

@@ -55,23 +55,24 @@ t.test('declared keyspaces with siblings are switched replica by replica, and no
     2,
     'an empty disk applies the old rule',
   );
-  t.same(await (await talkTo(t, cluster, 'n3'))('MGET during-n1 during-n2 during-n3', 'DEL cart', 'HSET cart milk 2'), [
-    '*3 v v v',
-    ':1',
-    ':1',
-  ]);
+  t.strictSame(
+    await (
+      await talkTo(t, cluster, 'n3')
+    )('MGET during-n1 during-n2 during-n3', 'DEL cart', 'HSET cart milk 2'),
+    ['*3 v v v', ':1', ':1'],
+  );
 });
 
 t.test('a keyspace of run time is switched online, and not back', async (t) => {
   const cluster = await start(t, { default: {}, likes: { engine: 'lww' } });
   const admin = cluster.client('n1');
-  t.has(await admin.createKeyspace('fresh', { engine: 'lww', conflicts: 'merge' }), { conflicts: 'merge' });
+  t.hasStrict(await admin.createKeyspace('fresh', { engine: 'lww', conflicts: 'merge' }), { conflicts: 'merge' });
   await admin.createKeyspace('carts', { ...SIBLINGS, database: 7, partitions: 2, replicationFactor: 2, writes: 'all' });
   const talks = await Promise.all(cluster.ids.map((id) => talkTo(t, cluster, id, 'SELECT 7')));
   await talkTo(t, cluster, 'n1', 'SELECT 7', 'SET count 10');
   for (const id of ['n2', 'n3'])
-    t.has(await cluster.client(id).setConflicts('carts', 'merge'), { conflicts: 'merge', siblings: false });
-  for (const [at, talk] of talks.entries()) t.same(await talk('INCR count'), [`:${11 + at}`]);
+    t.hasStrict(await cluster.client(id).setConflicts('carts', 'merge'), { conflicts: 'merge', siblings: false });
+  for (const [at, talk] of talks.entries()) t.strictSame(await talk('INCR count'), [`:${11 + at}`]);
   await t.rejects(admin.setConflicts('carts', 'siblings'), { message: /no way back/ });
   await t.rejects(admin.setConflicts('carts', 'other'), { code: exactly('bad_request') });
   await t.rejects(admin.setConflicts('likes', 'merge'), { message: /set keyspaces.likes.conflicts in the file/ });
@@ -81,13 +82,13 @@ t.test('a keyspace of run time is switched online, and not back', async (t) => {
   await untilReplies(await talkTo(t, cluster, 'n2', 'SELECT 7'), { 'GET count': '13' });
   await cluster.client('n1').createKeyspace('plain', { engine: 'lww' });
   await cluster.drain('n3');
-  t.has(await cluster.client('n1').setConflicts('plain', 'merge'), { conflicts: 'merge' }, 'with a replica down');
+  t.hasStrict(await cluster.client('n1').setConflicts('plain', 'merge'), { conflicts: 'merge' }, 'with a replica down');
 });
 
 t.test('a new cluster merges as soon as it is ready', async (t) => {
   for (const more of [{}, { votes: {} }]) {
     const cluster = await start(t, { default: { engine: 'lww', conflicts: 'merge' }, ...more });
-    for (const id of cluster.ids) t.same(await (await talkTo(t, cluster, id))(`INCR ${id}`), [':1']);
+    for (const id of cluster.ids) t.strictSame(await (await talkTo(t, cluster, id))(`INCR ${id}`), [':1']);
   }
 });
 
@@ -99,8 +100,8 @@ t.test('a causal keyspace of an older release must state its former rule, and ma
     /Set `switchedFrom` to the former value/,
   );
   const mistaken = layoutsAfter('d', [old], groups, [{ ...old, ...SWITCHED, switchedFrom: 'lww' }]);
-  t.has(layoutsAfter('d', mistaken, groups, [{ ...old, ...SWITCHED }]), [{ conflicts: 'merge' }]);
-  t.has(
+  t.hasStrict(layoutsAfter('d', mistaken, groups, [{ ...old, ...SWITCHED }]), [{ conflicts: 'merge' }]);
+  t.hasStrict(
     layoutsAfter('d', mistaken, groups, [{ ...old, ...SIBLINGS }]),
     [SIBLINGS],
     'below the feature level there is a way back',

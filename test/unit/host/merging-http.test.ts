@@ -60,7 +60,7 @@ t.test('three replicas', async (t) => {
         const { body } = await cluster.ask('n1', 'POST', `/keyspaces/${keyspace}/commands?consistency=all`, {
           commands,
         });
-        t.has(body, { replies: [1, 3], acks: keyspace === 'placed' ? 2 : 3 });
+        t.hasStrict(body, { replies: [1, 3], acks: keyspace === 'placed' ? 2 : 3 });
         const other = clientAt('n2', keyspace);
         for (const consistency of [
           'one',
@@ -73,7 +73,10 @@ t.test('three replicas', async (t) => {
         ] as const) {
           t.equal(await other.command(['HGET', key, 'f'], { consistency }), '3', consistency);
           t.strictSame(await other.commands([['HLEN', key], ['TYPE', key]], { consistency }), [1, 'hash']); // prettier-ignore
-          t.has(await other.scanElements(key, { consistency }), { length: 1, elements: [{ field: 'f', value: '3' }] });
+          t.hasStrict(await other.scanElements(key, { consistency }), {
+            length: 1,
+            elements: [{ field: 'f', value: '3' }],
+          });
         }
       }
     });
@@ -149,7 +152,7 @@ t.test('three replicas', async (t) => {
       (await cluster.ask('n3', 'GET', '/keyspaces/lww/kv/likes', undefined, { 'if-none-match': tag })).status;
     t.strictSame(await Promise.all([...tags, merged.headers.get('etag')].map(statusWith)), [200, 200, 304]);
     const { body } = await cluster.ask('n1', 'GET', '/admin/conflicts?keyspace=lww');
-    t.has(body, {
+    t.hasStrict(body, {
       keyspaces: [{ policy: 'merge', conflicts: [{ key: 'both', value: 'a set of 1 element, hidden by a hash' }] }],
     });
   });

@@ -47,32 +47,32 @@ t.test('one replica with only leaderless keyspaces', async (t) => {
 
     await t.test(`${engine}: what needs one order is refused alone, in MULTI and in scripts`, async (t) => {
       for (const command of NEED_ORDER) {
-        t.match(
+        t.matchStrict(
           await talk(command, 'MULTI', 'INCR before', command, 'INCR after', 'EXEC', `EVAL ${CALL} 0 ${command}`),
           [TO_RAFT, /^\+OK/, /^\+QUEUED/, TO_RAFT, /^\+QUEUED/, /^-EXECABORT .*\braft\b/, TO_RAFT],
           command,
         );
       }
       for (const command of ['LLEN k', 'XREAD BLOCK 0 STREAMS k $', 'MOVE k 0', 'COPY k l DB 0']) {
-        t.match(await talk(command), [TO_RAFT], command);
+        t.matchStrict(await talk(command), [TO_RAFT], command);
       }
       const caught = "EVAL redis.call('INCR','k');pcall(redis.pcall,'RPUSH','l','v');redis.call('INCR','k') 0";
-      t.match(await talk(caught), [TO_RAFT], 'a script cannot catch the refusal');
-      t.match((await talk('MULTI', 'INCR before', caught, 'INCR after', 'EXEC'))[4], TO_RAFT);
+      t.matchStrict(await talk(caught), [TO_RAFT], 'a script cannot catch the refusal');
+      t.matchStrict((await talk('MULTI', 'INCR before', caught, 'INCR after', 'EXEC'))[4], TO_RAFT);
       t.strictSame(await talk('SORT k BY store DESC', 'DBSIZE'), ['*0', ':0']);
     });
 
     await t.test(`${engine}: the transaction behind a refused WATCH does not run`, async (t) => {
-      t.match(await talk('WATCH k', 'MULTI', 'INCR k', 'EXEC'), [TO_RAFT, /^\+OK/, /^\+QUEUED/, /^-EXECABORT /]);
+      t.matchStrict(await talk('WATCH k', 'MULTI', 'INCR k', 'EXEC'), [TO_RAFT, /^\+OK/, /^\+QUEUED/, /^-EXECABORT /]);
       t.strictSame(await talk('MULTI', 'INCR k', 'PING', 'EXEC'), ['+OK', '+QUEUED', '+QUEUED', '*2 :1 +PONG']);
     });
 
     await t.test(`${engine}: scripts are loaded without a system group, which functions need`, async (t) => {
       const [sha] = await talk(`SCRIPT LOAD ${COUNT}`);
       t.strictSame(await talk(`EVALSHA ${sha} 1 n`, `EVAL_RO ${CALL} 0 GET n`, 'SCRIPT FLUSH'), [':1', '1', '+OK']);
-      t.match(await talk(`EVALSHA ${sha} 1 n`, 'SCRIPT LOAD ('), [/^-NOSCRIPT /, /^-ERR Error compiling/]);
+      t.matchStrict(await talk(`EVALSHA ${sha} 1 n`, 'SCRIPT LOAD ('), [/^-NOSCRIPT /, /^-ERR Error compiling/]);
       t.equal((await talk('MULTI', `SCRIPT LOAD ${COUNT}`, `EVALSHA ${sha} 1 n`, 'EXEC'))[3], `*2 ${sha} :2`);
-      t.match(await talk.client.ask('FUNCTION', 'LOAD', LIBRARY), /^-ERR .*needs the system group/);
+      t.matchStrict(await talk.client.ask('FUNCTION', 'LOAD', LIBRARY), /^-ERR .*needs the system group/);
       const subscriber = await talkTo(t, cluster, 'n1');
       await subscriber('SUBSCRIBE news');
       await talk(`EVAL ${CALL} 0 PUBLISH news hello`);
@@ -92,10 +92,10 @@ t.test('one replica with only leaderless keyspaces', async (t) => {
   await t.test('a plain keyspace names conflicts: merge where that would help', async (t) => {
     for (const command of [...MERGEABLE, ...NEED_ORDER, 'WATCH k', 'LLEN k']) {
       const [reply = ''] = await talk(command);
-      t.match(reply, /^-ERR unsupported_by_engine /, command);
+      t.matchStrict(reply, /^-ERR unsupported_by_engine /, command);
       t.equal(reply.includes('conflicts: merge'), MERGEABLE.includes(command), reply);
     }
-    t.match(await talk('MULTI', 'DISCARD'), [/^-ERR unsupported_by_engine .*conflicts: merge/, /^\+OK/]);
+    t.matchStrict(await talk('MULTI', 'DISCARD'), [/^-ERR unsupported_by_engine .*conflicts: merge/, /^\+OK/]);
   });
 
   await t.test('FLUSHDB splits a page that is too large, and reports a failure after the first deletes', async (t) => {
@@ -107,7 +107,7 @@ t.test('one replica with only leaderless keyspaces', async (t) => {
       if (command.operations.every(({ key }) => key !== 'key8')) submit(command, waiter, token);
       else waiter.onError(token, new KvorumError('request_too_large'));
     };
-    t.match(await flushing('FLUSHDB', 'KEYS *', 'FLUSHDB'), [/^-UNKNOWN 9 keys /, /^\*1 key8$/, /^-ERR /]);
+    t.matchStrict(await flushing('FLUSHDB', 'KEYS *', 'FLUSHDB'), [/^-UNKNOWN 9 keys /, /^\*1 key8$/, /^-ERR /]);
   });
 
   await t.test('FLUSHALL empties the merging keyspaces', async (t) => {
@@ -158,7 +158,7 @@ t.test('three replicas', async (t) => {
       t.strictSame(await talk('SCAN 0 COUNT 100 TYPE hash'), ['*2 0 *3 {a} {b} {c}']);
       t.strictSame(await talk('MSET a 1 b 2 c 3', 'MGET a b c', 'DEL a b c d'), ['+OK', '*3 1 2 3', ':3']);
       const isSpread = name === 'partitioned' || name === 'placed';
-      t.match((await talk('MULTI', 'INCR a', 'INCR b', 'EXEC'))[3], isSpread ? /^-CROSSSLOT / : /^\*2 :1 :1$/);
+      t.matchStrict((await talk('MULTI', 'INCR a', 'INCR b', 'EXEC'))[3], isSpread ? /^-CROSSSLOT / : /^\*2 :1 :1$/);
       t.strictSame(await talk(`MSET ${keysOf(effort(20, 3000))}`, 'FLUSHDB', 'KEYS *'), ['+OK', '+OK', '*0']);
     });
   }
@@ -181,7 +181,7 @@ t.test('three replicas', async (t) => {
     cluster.network.cut(holder, other);
     const reply = here('INCR once');
     await shows(there, 'GET once', '1');
-    t.match(await reply, [/^-UNKNOWN /]);
+    t.matchStrict(await reply, [/^-UNKNOWN /]);
     await cluster.network.heal();
     await shows(here, 'GET once', '1');
     t.strictSame(await here('INCR once'), [':2']);
@@ -213,7 +213,7 @@ t.test('a keyspace that does not merge yet says what it waits for', async (t) =>
       const cluster = await TestCluster.of(t, { hosts: 'this thread', settings });
       await cluster.start('n1');
       const talk = await talkTo(t, cluster, 'n1');
-      t.match(await talk('INCR k', 'EXPIRE k 1', 'MULTI'), [refusal, refusal, refusal]);
+      t.matchStrict(await talk('INCR k', 'EXPIRE k 1', 'MULTI'), [refusal, refusal, refusal]);
     });
   }
 });

@@ -116,7 +116,7 @@ t.test(
     await (
       await talkTo(t, cluster, 'n2')
     )('INCR k1', 'DEL k2');
-    t.same([await next(watch), await next(watch)], ['put k1 2', 'delete k2']);
+    t.strictSame([await next(watch), await next(watch)], ['put k1 2', 'delete k2']);
     await eventually('the collection of tombstones', PATIENCE_MS, async () => {
       return cluster.node('n2').router.defaultKeyspace.admin?.leaderless?.tombstones.count === 0 || undefined;
     });

@@ -60,11 +60,11 @@ for (const engine of ['semisync', 'raft']) {
 
       await client.rebalance({ drain: [lost.id] });
       await eventually('the others have its partitions', PATIENCE_MS, isDone);
-      t.same(others.map(heldBy), [PARTITIONS, PARTITIONS, PARTITIONS]);
+      t.strictSame(others.map(heldBy), [PARTITIONS, PARTITIONS, PARTITIONS]);
       await write('three');
       for (const node of others) {
         const items = await eventually(`${node.id} answers`, PATIENCE_MS, () => clientOf(node).mget(KEYS));
-        t.same(
+        t.strictSame(
           items.map((item) => item?.value),
           KEYS.map((key) => `${key} three`),
         );

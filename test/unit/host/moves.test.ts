@@ -74,17 +74,17 @@ for (const engine of ['raft', 'semisync', 'lww', 'causal']) {
         return items.length > 0 && items.every((item, at) => item?.value === `${KEYS[at]} ${value}`);
       });
     await write('one');
-    t.same(held(cluster), [4, 4, 4, 4]);
+    t.strictSame(held(cluster), [4, 4, 4, 4]);
 
     const drained = [first.id];
     const plan = await rebalance(cluster, { drain: drained });
     t.equal(plan.keyspaces[0]?.moves.length, 4, 'not more than it held');
-    t.same(held(cluster), [0, 8, 4, 4]);
+    t.strictSame(held(cluster), [0, 8, 4, 4]);
     await read('one');
     await write('two');
 
     await rebalance(cluster, { undrain: drained });
-    t.same(held(cluster), [4, 4, 4, 4]);
+    t.strictSame(held(cluster), [4, 4, 4, 4]);
     await read('two');
     await write('three');
     await rebalance(cluster, { drain: drained });
@@ -93,14 +93,14 @@ for (const engine of ['raft', 'semisync', 'lww', 'causal']) {
     await cluster.close();
 
     const again = await createCluster({ topology });
-    t.same(held(again), [4, 4, 4, 4]);
+    t.strictSame(held(again), [4, 4, 4, 4]);
     await until(async () => (await clientOf(again.nodes[0] as ReplicaNode).get('k1').catch(() => null))?.value === 'k1 three'); // prettier-ignore
     await rebalance(again, { drain: drained });
     await again.close();
 
     const empty = await createCluster({ topology });
     await rebalance(empty, { undrain: drained });
-    t.same(held(empty), [4, 4, 4, 4], 'the first partition of a replica that held none when it was started');
+    t.strictSame(held(empty), [4, 4, 4, 4], 'the first partition of a replica that held none when it was started');
     await empty.close();
   });
 }

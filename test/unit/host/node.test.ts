@@ -58,7 +58,7 @@ t.test('a drained leader hands over, answers, and closes', async (t) => {
   await Promise.all(puts);
   const drained = leader.drain();
   const ready = leader.router.readiness().find(({ name }) => name === 'draining');
-  t.match(ready, { ok: false }, 'readiness is false at once');
+  t.matchStrict(ready, { ok: false }, 'readiness is false at once');
   t.equal((await client.put('late', '1')).result, 'created', 'while leadership moves, requests are still served');
   await drained;
   const rest = cluster.nodes.filter((node) => node !== leader);

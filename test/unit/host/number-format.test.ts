@@ -38,7 +38,7 @@ async function setFormat(id: string, format: string): Promise<string | undefined
 
 t.test('lua-number-format applies to every kind of script, in every engine and at every replica', async (t) => {
   await converse(cluster, 'n1', [['FUNCTION', 'LOAD', LIBRARY]]);
-  t.match(await setFormat('n2', '16-digits'), /^-ERR .*shortest, 17-digits/);
+  t.matchStrict(await setFormat('n2', '16-digits'), /^-ERR .*shortest, 17-digits/);
   t.equal(await firstWrite('n1'), SHORT, 'the default');
   t.equal(await setFormat('n2', '17-DIGITS'), '+OK\r\n');
   for (const [database, name] of Object.keys(keyspaces).entries()) {
@@ -52,7 +52,7 @@ t.test('lua-number-format applies to every kind of script, in every engine and a
         FCALL,
         ['EXEC'],
       ]);
-      t.same(
+      t.strictSame(
         replies.filter((reply) => !reply.startsWith('+')),
         [...CALLS.map(() => LONG), `*2\r\n${LONG}${LONG}`],
         `${name} at ${id}`,
@@ -82,5 +82,5 @@ t.test('the format holds after a crash of all replicas, also at one that is alon
   await cluster.start('n2');
   t.equal(await firstWrite('n2', 1), LONG, 'in a merging keyspace');
   await Promise.all([cluster.start('n1'), cluster.start('n3')]);
-  t.same(await Promise.all(cluster.ids.map((id) => firstWrite(id))), [LONG, LONG, LONG]);
+  t.strictSame(await Promise.all(cluster.ids.map((id) => firstWrite(id))), [LONG, LONG, LONG]);
 });

@@ -11,11 +11,15 @@ t.test('connections never take the files that the replicas need', async (t) => {
   const few = fitConnections(topology, 1024);
   t.ok(connections(few.topology) * 6 < 1024 - 100, `${connections(few.topology)} for each of six listeners`);
   t.ok(connections(few.topology) > 100);
-  t.match(few.warning, /may open 1024 files, so each listener takes \d+ connections instead of 10000: raise/);
+  t.matchStrict(few.warning, /may open 1024 files, so each listener takes \d+ connections instead of 10000: raise/);
   const [, enough = ''] = /raise the limit to (\d+)/.exec(few.warning ?? '') ?? [];
-  t.same(fitConnections(topology, Number(enough)), { topology, warning: null }, 'the limit of the warning is enough');
+  t.strictSame(
+    fitConnections(topology, Number(enough)),
+    { topology, warning: null },
+    'the limit of the warning is enough',
+  );
   t.ok(connections(fitConnections(topology, Number(enough) - 6).topology) < 10_000);
-  t.same(fitConnections(topology, null), { topology, warning: null });
+  t.strictSame(fitConnections(topology, null), { topology, warning: null });
   t.equal(connections(fitConnections(topology, 64).topology), 1, 'it starts in any case');
 });
 

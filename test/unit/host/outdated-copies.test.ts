@@ -53,7 +53,7 @@ t.test('an outdated copy of a semisync leader does not resume at a new address',
   await until('the move', () => seen('n1', 'n3')?.peer === at(NEW_SITE).peer);
   await meet('n1', 'n2');
   const leader = node('n1').router.defaultKeyspace.leader()?.id ?? '';
-  t.match(leader, /n[12]/);
+  t.matchStrict(leader, /n[12]/);
   t.equal(await call(leader, 'GET', 'k'), '$1\r\nv\r\n');
 });
 

@@ -69,12 +69,12 @@ t.test('requests that span semisync partitions with different leaders work at ev
     const client = clientOf(node);
     const expected = KEYS.map(() => node.id);
     await client.mput(KEYS.map((key) => [key, node.id]));
-    t.same(
+    t.strictSame(
       (await client.mget(KEYS)).map((item) => item?.value),
       expected,
       `mget at ${node.id}`,
     );
-    t.same(
+    t.strictSame(
       (await client.scan()).items.map(({ value }) => value),
       expected,
       `scan at ${node.id}`,
@@ -88,9 +88,9 @@ t.test('so they do on the Redis port of a replica that leads nothing', async (t)
   t.teardown(() => redis.disconnect());
   t.equal(await redis.mset('a', '1', 'b', '2', 'c', '3', 'd', '4'), 'OK');
   t.equal(await redis.incr('a'), 2);
-  t.same(await redis.mget(KEYS), ['2', '2', '3', '4']);
-  t.same((await redis.keys('?')).sort(), KEYS);
-  t.same(await redis.multi().incr('b').get('b').exec(), [
+  t.strictSame(await redis.mget(KEYS), ['2', '2', '3', '4']);
+  t.strictSame((await redis.keys('?')).sort(), KEYS);
+  t.strictSame(await redis.multi().incr('b').get('b').exec(), [
     [null, 3],
     [null, '3'],
   ]);
@@ -100,37 +100,37 @@ t.test('so they do on the Redis port of a replica that leads nothing', async (t)
 t.test('a client that declines forwarding is sent to the leader of its partition', async (t) => {
   const answer = await fetch(`${n3.endpoints.http}/kv/a?forward=false`, { redirect: 'manual' });
   t.equal(answer.status, 307);
-  t.has(await answer.json(), { leader: 'n2' });
+  t.hasStrict(await answer.json(), { leader: 'n2' });
 });
 
 t.test('members, failovers and the state of gossip cover all partitions', async (t) => {
   const { keyspaces: shown, members } = await clientOf(n3).members();
-  t.has(shown, [{ keyspace: 'default', leader: null, leaders: { n1: 1, n2: 1 } }, { keyspace: 'votes' }]);
-  t.same(
+  t.hasStrict(shown, [{ keyspace: 'default', leader: null, leaders: { n1: 1, n2: 1 } }, { keyspace: 'votes' }]);
+  t.strictSame(
     members.map(({ role }) => role),
     ['leader', 'leader', 'voter'],
   );
-  t.match(
+  t.matchStrict(
     (await clientOf(n2).failovers()).failovers.find(({ leader }) => leader === 'n2'),
     { partition: 1 },
   );
   const dump = await fetch(`${n1.endpoints.http}/dump`);
-  t.match(await dump.json(), { code: exactly('bad_request'), detail: /name one, default\/0 to default\/1/ });
+  t.matchStrict(await dump.json(), { code: exactly('bad_request'), detail: /name one, default\/0 to default\/1/ });
   t.equal((await fetch(`${n1.endpoints.http}/admin/sync`)).status, 200);
 });
 
 t.test('any replica changes the write quorum of all partitions, also of those that it does not hold', async (t) => {
-  t.has(await clientOf(n3).setWriteQuorum(2), { keyspace: 'default', old: 1, new: 2, partitions: 2 });
-  t.match(await clientOf(n1).writeQuorum('default/0'), { write_quorum: 2 });
-  t.match(await clientOf(n2).writeQuorum('default/1'), { write_quorum: 2 });
-  t.match(await clientOf(n3).setWriteQuorum(1), { old: 2, new: 1 });
-  t.has(await clientOf(n1).writeQuorum(), { keyspace: 'default', write_quorum: 1, leader: null });
-  t.match(await patiently('all have leaders', () => clientOf(n3).setWriteQuorum(1, 'placed')), { partitions: 4 });
+  t.hasStrict(await clientOf(n3).setWriteQuorum(2), { keyspace: 'default', old: 1, new: 2, partitions: 2 });
+  t.matchStrict(await clientOf(n1).writeQuorum('default/0'), { write_quorum: 2 });
+  t.matchStrict(await clientOf(n2).writeQuorum('default/1'), { write_quorum: 2 });
+  t.matchStrict(await clientOf(n3).setWriteQuorum(1), { old: 2, new: 1 });
+  t.hasStrict(await clientOf(n1).writeQuorum(), { keyspace: 'default', write_quorum: 1, leader: null });
+  t.matchStrict(await patiently('all have leaders', () => clientOf(n3).setWriteQuorum(1, 'placed')), { partitions: 4 });
 });
 
 t.test('a transfer gives the target all partitions', async (t) => {
   for (const name of ['default', 'votes']) {
-    t.has(await patiently('n3 leads', () => clientOf(n1).transferLeader('n3', name)), {
+    t.hasStrict(await patiently('n3 leads', () => clientOf(n1).transferLeader('n3', name)), {
       leader: 'n3',
       partitions: 2,
     });
@@ -154,7 +154,7 @@ t.test('a keyspace that needs all its followers: warned of, named in the status,
   await patiently('its partitions have moved', async () => (await client.rebalanceProgress()).done || undefined);
   await patiently('n1 leads', () => client.transferLeader('n1', 'votes'));
   const created = await client.createKeyspace('all', { engine: 'semisync', writeQuorum: 2, partitions: 2 });
-  t.match(created.warnings, [/writeQuorum is 2, all followers/]);
+  t.matchStrict(created.warnings, [/writeQuorum is 2, all followers/]);
   await patiently('it takes writes', () => clientOf(n1, 'all').mput(KEYS.map((key) => [key, ''])));
   await n3.close();
   const wayOut = /kvorum leader transfer --keyspace all --to n1 --force --write-quorum 1/;
@@ -162,15 +162,18 @@ t.test('a keyspace that needs all its followers: warned of, named in the status,
     const { without_write_quorum: found = [] } = await client.status();
     return found.length > 0 ? found : undefined;
   });
-  t.match(short, { keyspace: exactly('all'), detail: wayOut });
+  t.matchStrict(short, { keyspace: exactly('all'), detail: wayOut });
   await t.rejects(client.removeMember('n3', { timeoutMs: PATIENCE_MS }), {
     code: exactly('change_pending'),
     message: wayOut,
   });
-  t.match(await client.promote({ keyspace: 'all', force: true, writeQuorum: 1 }), { write_quorum: 1, partitions: 2 });
+  t.matchStrict(await client.promote({ keyspace: 'all', force: true, writeQuorum: 1 }), {
+    write_quorum: 1,
+    partitions: 2,
+  });
   await patiently('n3 is removed', () => client.removeMember('n3'));
   await patiently('it takes writes again', () => clientOf(n2, 'all').mput(KEYS.map((key) => [key, ''])));
-  t.same(
+  t.strictSame(
     (await client.status()).replicas.map(({ id }) => id),
     ['n1', 'n2'],
     'a removed replica is not listed',

@@ -58,7 +58,7 @@ t.test('every replica answers for every key, and holds its share', async (t) => 
       // What another replica has may be on its way in a leaderless keyspace.
       await until(async () => (await values()).every((value, at) => value === `v${at}`));
       const { items } = await clientOf(node, name).scan({ limit: 100 });
-      t.same(items.map(({ key }) => key), [...KEYS].sort(), `${node.id} lists all keys of ${name}`); // prettier-ignore
+      t.strictSame(items.map(({ key }) => key), [...KEYS].sort(), `${node.id} lists all keys of ${name}`); // prettier-ignore
     }
     const held = cluster.nodes.map(({ replica }) => {
       return [...replica.members.keys()].filter((group) => group.startsWith(`${name}~0/`)).length;
@@ -79,7 +79,7 @@ t.test(
       t.teardown(() => redis.disconnect());
       const pairs = KEYS.map((key) => [key, `${key} of ${node.id}`] as const);
       await until(async () => (await redis.mset(new Map(pairs)).catch(() => null)) === 'OK');
-      t.same(await redis.mget(KEYS), pairs.map(([, value]) => value)); // prettier-ignore
+      t.strictSame(await redis.mget(KEYS), pairs.map(([, value]) => value)); // prettier-ignore
       for (const key of KEYS) t.equal(await redis.set(key, node.id), 'OK');
       for (const key of KEYS) t.equal(await redis.get(key), node.id);
       const items = await clientOf(node).mget(KEYS);
@@ -128,7 +128,7 @@ t.test('a region is lost: the others serve what they hold, and everything is the
     method: 'PUT',
     body: 'x',
   });
-  t.has(await everywhere.json(), { code: 'not_enough_replicas' }, 'nothing was written');
+  t.hasStrict(await everywhere.json(), { code: 'not_enough_replicas' }, 'nothing was written');
   await cluster.close();
 
   await using again = await createCluster({ topology });
@@ -165,9 +165,9 @@ t.test('clients that know Redis Cluster find the replicas that hold their keys',
   const answers = await Promise.allSettled(KEYS.map((key) => single.get(key)));
   const moved = answers.flatMap((answer) => (answer.status === 'rejected' ? [String(answer.reason)] : []));
   t.ok(moved.length > 0 && moved.length < KEYS.length, `${moved.length} of ${KEYS.length} keys are elsewhere`);
-  for (const reason of moved) t.match(reason, /MOVED \d+ 127\.0\.0\.1:\d+/);
+  for (const reason of moved) t.matchStrict(reason, /MOVED \d+ 127\.0\.0\.1:\d+/);
   t.equal(await single.call('CLUSTER', 'KEYSLOT', 'foo'), 12_182);
-  t.match(await single.call('CLUSTER', 'INFO'), /cluster_state:ok\r\ncluster_slots_assigned:16384/);
+  t.matchStrict(await single.call('CLUSTER', 'INFO'), /cluster_state:ok\r\ncluster_slots_assigned:16384/);
   const nodes = String(await single.call('CLUSTER', 'NODES'))
     .trim()
     .split('\n');

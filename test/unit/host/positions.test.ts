@@ -71,22 +71,22 @@ for (const engine of ['raft', 'semisync']) {
     await putAll(kv, '1', ['a', 'b', 'c']);
     await admin.splitKeyspace(engine);
     await putAll(kv, '2', ['a', 'b', 'c']);
-    t.same(await take(half, 4), ['b=1', 'b=2', 'c=1', 'c=2'], 'a partition stands for both halves');
+    t.strictSame(await take(half, 4), ['b=1', 'b=2', 'c=1', 'c=2'], 'a partition stands for both halves');
     const whole = kv.watch({ prefix: '', after });
-    t.same(
+    t.strictSame(
       await take(whole, 6),
       ['a=1', 'a=2', 'b=1', 'b=2', 'c=1', 'c=2'],
       'from a position before the last writes of the parents',
     );
-    t.same(await take(kv.watch({ key: 'c', after }), 2), ['c=1', 'c=2']);
-    t.same(await take(kv.watch({ prefix: '', partition: 1, after }), 2), ['a=1', 'a=2']);
+    t.strictSame(await take(kv.watch({ key: 'c', after }), 2), ['c=1', 'c=2']);
+    t.strictSame(await take(kv.watch({ prefix: '', partition: 1, after }), 2), ['a=1', 'a=2']);
     await admin.splitKeyspace(engine);
     const late = kv.watch({ prefix: '', partition: 1, partitions: 2 });
     await late.ready;
     await putAll(kv, '3', ['a', 'b', 'c']);
-    t.same(await take(half, 2), ['b=3', 'c=3']);
-    t.same(await take(whole, 3), ['a=3', 'b=3', 'c=3']);
-    t.same(await take(late, 1), ['a=3']);
+    t.strictSame(await take(half, 2), ['b=3', 'c=3']);
+    t.strictSame(await take(whole, 3), ['a=3', 'b=3', 'c=3']);
+    t.strictSame(await take(late, 1), ['a=3']);
     await t.rejects(
       kv.watch({ prefix: '', after: half.id ?? '' }).ready,
       { code: exactly('bad_request') },
@@ -124,10 +124,10 @@ t.test('a watch begins with the state, while keys change and partitions are spli
   const listed = new Map<string, number>();
   for await (const { key, revision } of kv.entries({ prefix: 's:' })) listed.set(key ?? '', revision);
   t.ok(pages > 20, 'in bounded pages');
-  t.same(copy, listed);
+  t.strictSame(copy, listed);
   await kv.put('s:03', '3');
-  t.has((await watch.next()).value, { synced: undefined, changes: [{ key: 's:03' }] });
-  t.match((await kv.watch({ key: 'none', state: true }).next()).value, { synced: true, changes: { length: 0 } });
+  t.hasStrict((await watch.next()).value, { synced: undefined, changes: [{ key: 's:03' }] });
+  t.matchStrict((await kv.watch({ key: 'none', state: true }).next()).value, { synced: true, changes: { length: 0 } });
 });
 
 for (const engine of ['lww', 'causal']) {
@@ -152,7 +152,7 @@ t.test('a keyspace that is created again refuses the positions of its predecesso
   const watch = kv.watch({ prefix: '' });
   await watch.ready;
   await putAll(kv, 'old');
-  t.same(await take(watch, KEYS.length), all('old'));
+  t.strictSame(await take(watch, KEYS.length), all('old'));
   const { cursor } = await kv.scan({ limit: 1 });
   await admin.dropKeyspace('again');
   const next = await created('again');
@@ -163,7 +163,7 @@ t.test('a keyspace that is created again refuses the positions of its predecesso
   await t.rejects(next.scan({ cursor: cursor ?? '' }), lost);
   await t.rejects(kv.get('k0'), lost);
   t.equal((await kv.get('k0'))?.value, 'new', 'the session was told, and goes on');
-  t.same(await take(next.watch({ prefix: '', after: '2' }), KEYS.length), all('new'), 'a bare id is taken');
+  t.strictSame(await take(next.watch({ prefix: '', after: '2' }), KEYS.length), all('new'), 'a bare id is taken');
 });
 
 t.test('another cluster refuses positions, although it has reached their revisions', async (t) => {

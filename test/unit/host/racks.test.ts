@@ -30,13 +30,13 @@ t.test(
       const partitions = arriving.map(({ partition }) => partition);
       return partitions.filter((partition, at) => partitions.indexOf(partition) !== at);
     };
-    t.same(await sharedIn(), []);
+    t.strictSame(await sharedIn(), []);
     const { system } = cluster.node('a1').replica;
     await eventually(
       'the racks',
       PATIENCE_MS,
       async () => added.every(({ id }) => system?.statedRack(replicaId(id)) === 'd') || undefined,
     );
-    t.same(await sharedIn(), []);
+    t.strictSame(await sharedIn(), []);
   },
 );

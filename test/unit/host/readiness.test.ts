@@ -60,7 +60,7 @@ t.test('a replica that cannot connect to its leader is not ready, and names the 
   });
   t.equal(check.ok, false);
   const address = `127.0.0.1:${ports[leader.id === 'n2' ? 3 : 4]}`;
-  t.match(
+  t.matchStrict(
     check.detail,
     containing(
       `receives from the leader ${leader.id}, but cannot connect to it: no connection to ${leader.id} at ${address}`,
@@ -70,7 +70,7 @@ t.test('a replica that cannot connect to its leader is not ready, and names the 
     const onError = (_token: number, error: KvorumError): void => resolve(error);
     misled.router.defaultKeyspace.read('linearizable', { onError, onReadable: () => resolve(null) }, 0);
   });
-  t.match(refused, {
+  t.matchStrict(refused, {
     code: exactly('no_leader'),
     message: containing(`n1 cannot reach the leader ${leader.id}. Use another replica`),
   });
@@ -97,14 +97,14 @@ t.test('a replica whose snapshot cannot be stored is not ready, and gives the re
     await caller.put(leader.keyspace, `k${at}`, 'v'.repeat(16 * 1024));
   }
   await until('it has no leader', () => away.member.raft.leader === null || undefined);
-  t.match(check(away), { ok: false, detail: /^no leader is known/ });
+  t.matchStrict(check(away), { ok: false, detail: /^no leader is known/ });
   cluster.isolate(away.id, false);
   const failed = await until('it has tried', () => {
     const found = check(away);
     return found?.detail.includes('no space') ? found : undefined;
   });
   t.equal(failed.ok, false);
-  t.match(
+  t.matchStrict(
     failed.detail,
     /^has applied \d+ of \d+ \(leader n\d\); the snapshot that it needs cannot be stored: no space/,
   );

@@ -59,11 +59,11 @@ t.test('by default a standalone client sees all keys, and a keyspace of one grou
   for (const client of clients) {
     const [byNodes, ...others] = await mastersOf(client);
     t.equal(byNodes?.length, 1);
-    t.same(others, [byNodes, byNodes]);
-    t.match(await client.info(), /redis_mode:standalone[^]*role:master[^]*cluster_enabled:0/);
+    t.strictSame(others, [byNodes, byNodes]);
+    t.matchStrict(await client.info(), /redis_mode:standalone[^]*role:master[^]*cluster_enabled:0/);
     await client.select(1);
     await until(async () => (await client.mset(KEYS.flatMap((key) => [key, 'v']))) === 'OK');
-    t.same([await client.keys('*'), await client.dbsize()], [KEYS, KEYS.length]);
+    t.strictSame([await client.keys('*'), await client.dbsize()], [KEYS, KEYS.length]);
   }
 });
 
@@ -79,16 +79,16 @@ t.test('with api.redisCluster the masters list each key once', async (t) => {
     const shares = [];
     for (const master of masters) {
       const keys = await master.keys('*');
-      t.same((await master.scanStream({ count: 3 }).toArray()).flat(), keys);
+      t.strictSame((await master.scanStream({ count: 3 }).toArray()).flat(), keys);
       t.equal(await master.dbsize(), keys.length);
       t.ok(keys.includes((await master.randomkey()) ?? ''));
-      t.match(
+      t.matchStrict(
         await master.info(),
         new RegExp(`redis_mode:cluster[^]*role:master[^]*cluster_enabled:1[^]*db0:keys=${keys.length},`),
       );
       shares.push(keys);
     }
-    t.same(shares.flat().sort(), KEYS);
+    t.strictSame(shares.flat().sort(), KEYS);
     return shares;
   };
   await listed(client.nodes('master'));
@@ -99,7 +99,7 @@ t.test('with api.redisCluster the masters list each key once', async (t) => {
 
   const other = await createClusterClient({ rootNodes: [{ url: `redis://127.0.0.1:${port}` }] }).connect();
   const sizes = await Promise.all(other.masters.map(async (master) => (await other.nodeClient(master)).dbSize()));
-  t.same([await other.get(elsewhere), sizes.reduce((sum, size) => sum + size)], ['v', KEYS.length]);
+  t.strictSame([await other.get(elsewhere), sizes.reduce((sum, size) => sum + size)], ['v', KEYS.length]);
   other.destroy();
 
   await t.test('a keyspace of one group has one master and two slaves', async (t) => {
@@ -110,7 +110,7 @@ t.test('with api.redisCluster the masters list each key once', async (t) => {
       roles.push(String((await each.role())[0]));
       await each.select(0);
     }
-    t.same(roles.sort(), ['master', 'slave', 'slave']);
+    t.strictSame(roles.sort(), ['master', 'slave', 'slave']);
   });
 
   await first.flushdb();
@@ -122,8 +122,8 @@ t.test('with api.redisCluster the masters list each key once', async (t) => {
     await until(async () => (await mastersOf(each))[0]?.length === 2 && (await each.dbsize()) > 0);
   }
   await listed([first, second]);
-  t.match(JSON.stringify(await first.call('CLUSTER', 'SHARDS')), /"health"[,:]"fail"/);
-  t.match(await first.call('CLUSTER', 'NODES'), / slave,fail \w{40} 0 0 1 disconnected\n/);
+  t.matchStrict(JSON.stringify(await first.call('CLUSTER', 'SHARDS')), /"health"[,:]"fail"/);
+  t.matchStrict(await first.call('CLUSTER', 'NODES'), / slave,fail \w{40} 0 0 1 disconnected\n/);
 });
 
 t.test('with api.redisStandalone no reply describes a cluster or a slave that another reply denies', async (t) => {

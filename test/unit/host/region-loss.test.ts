@@ -70,7 +70,7 @@ t.test('what is left of each engine when one of three regions is lost', async (t
       const left = [...(got.status === 200 ? ['reads'] : []), ...(put.status < 300 ? ['writes'] : [])];
       const words = left.length === 0 ? 'nothing' : left.join(' and ');
       t.equal(words, cells[engine], `${engine} ${level}: ${JSON.stringify([put.json, got.json])}`);
-      if (put.status >= 500) t.has(put.json, { code: 'not_enough_replicas' }, 'nothing was written');
+      if (put.status >= 500) t.hasStrict(put.json, { code: 'not_enough_replicas' }, 'nothing was written');
       const listed = shown.find(({ keyspace }) => keyspace === (engine === 'raft' ? 'default' : engine));
       t.equal(listed?.writes.includes(level), left.includes('writes'), `/admin/regions: writes, ${engine} ${level}`);
       t.equal(listed?.reads.includes(level), left.includes('reads'), `/admin/regions: reads, ${engine} ${level}`);

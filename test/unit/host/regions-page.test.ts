@@ -31,7 +31,7 @@ t.test('"Writing in several regions" tells the truth', async (t) => {
       }
       if (link === 'up') await heal();
     }
-    t.match(JSON.stringify((await cluster.ask('n1', 'GET', '/admin/conflicts')).body), /"key":"thing"/);
+    t.matchStrict(JSON.stringify((await cluster.ask('n1', 'GET', '/admin/conflicts')).body), /"key":"thing"/);
   });
 
   await t.test('the script for rate-limiter-flexible counts a window that both sides open', async (t) => {
@@ -44,7 +44,7 @@ t.test('"Writing in several regions" tells the truth', async (t) => {
     await heal();
     for (const limiter of limiters) {
       const { consumedPoints, msBeforeNext = 0 } = (await limiter.get('ann')) ?? {};
-      t.same([consumedPoints, msBeforeNext > 0], [4, true]);
+      t.strictSame([consumedPoints, msBeforeNext > 0], [4, true]);
     }
   });
 });

@@ -47,6 +47,7 @@ t.test('every replica gives the same replies, from the first command of a new cl
   t.equal(await clients[0]?.ask('SADD', '{a}large', '7', ...MEMBERS), ':101\r\n');
   t.equal(await clients[1]?.ask('SADD', '{a}small', '7', '8'), ':2\r\n');
   for (const [at, client] of clients.entries()) {
-    for (const [line, reply] of EXPECTED) t.match(await client.ask(...line.split(' ')), reply, `n${at + 1}: ${line}`);
+    for (const [line, reply] of EXPECTED)
+      t.matchStrict(await client.ask(...line.split(' ')), reply, `n${at + 1}: ${line}`);
   }
 });

@@ -18,15 +18,15 @@ t.test('the progress of a rebuild leaves out the groups of earlier repairs', asy
 });
 
 t.test('a rebuild that waits names the command that ends the wait', async (t) => {
-  t.match(rebuildText(statusOf({ waitsForPeers: true })), /`kvorum recover` on a survivor$/);
-  t.match(rebuildText(statusOf({ waitsForPeers: true, isPlaced: true })), /`kvorum keyspace recover --plan`$/);
-  t.match(rebuildText(statusOf({ waitsForPeers: true, engine: 'semisync' })), /`kvorum leader transfer --force`/);
+  t.matchStrict(rebuildText(statusOf({ waitsForPeers: true })), /`kvorum recover` on a survivor$/);
+  t.matchStrict(rebuildText(statusOf({ waitsForPeers: true, isPlaced: true })), /`kvorum keyspace recover --plan`$/);
+  t.matchStrict(rebuildText(statusOf({ waitsForPeers: true, engine: 'semisync' })), /`kvorum leader transfer --force`/);
   t.notMatch(rebuildText(statusOf({ waitsForPeers: true, isOnlyCopy: true })), /drop|delete/);
 });
 
 t.test('the repair of one group fails the readiness check only if it lacks room', async (t) => {
-  t.same(repairChecks(statusOf({})), []);
-  t.match(repairChecks(statusOf({ lackingBytes: 11.5 * MIB })), [
+  t.strictSame(repairChecks(statusOf({})), []);
+  t.matchStrict(repairChecks(statusOf({ lackingBytes: 11.5 * MIB })), [
     { ok: false, detail: /likes\/0 lacks room: .* 12 MiB/ },
   ]);
 });

@@ -40,7 +40,7 @@ t.test('keyspaces of every engine are created, used on all replicas, and are the
   const [first, second, third] = cluster.nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
   await cluster.leader();
   for (const [name, engine] of Object.entries(ENGINES)) {
-    t.has(await clientOf(first, 'default').createKeyspace(name, { engine }), {
+    t.hasStrict(await clientOf(first, 'default').createKeyspace(name, { engine }), {
       keyspace: name,
       engine,
       created: true,
@@ -73,7 +73,7 @@ t.test('keyspaces of every engine are created, used on all replicas, and are the
   await using again = await createCluster({ topology });
   await again.leader();
   const [node] = again.nodes as [ReplicaNode];
-  t.same(
+  t.strictSame(
     (await clientOf(node, 'default').keyspaces()).map(({ keyspace }) => keyspace),
     ['default', ...Object.keys(ENGINES), 'wide'],
   );
@@ -87,7 +87,7 @@ t.test('keyspaces of every engine are created, used on all replicas, and are the
         )?.value === engine,
     );
   }
-  t.same((await clientOf(node, 'wide').mget(['a', 'b', 'c'])).map((item) => item?.value), ['1', '2', '3']); // prettier-ignore
+  t.strictSame((await clientOf(node, 'wide').mget(['a', 'b', 'c'])).map((item) => item?.value), ['1', '2', '3']); // prettier-ignore
 });
 
 t.test('a keyspace that is dropped is gone from every disk, also where the replica was down meanwhile', async (t) => {

@@ -28,7 +28,7 @@ for (const keyspace of [
         async () => (await client.ask('INCR', 'n')).startsWith(':') || undefined,
       );
     const writes = ['a', 'b?', 'bb'].flatMap(keysOf).map((key) => ['SET', key, 'v'.repeat(900)]);
-    t.same([...new Set(await nodes.pipeline('n1', ...writes))], ['+OK\r\n']);
+    t.strictSame([...new Set(await nodes.pipeline('n1', ...writes))], ['+OK\r\n']);
     for (const group of 'partitions' in keyspace ? ['default/0', 'default/1'] : ['default'])
       await writeCheckpoints([nodes.node('n1').endpoints.http ?? ''], group);
     await client.ask('DEL', 'b?10');
@@ -42,12 +42,12 @@ for (const keyspace of [
       pages.push(keys);
       cursor = next;
     }
-    t.same(pages.flat(), expected);
+    t.strictSame(pages.flat(), expected);
     t.ok(
       pages.every(({ length }) => length > 0),
       'no page lies outside the prefix',
     );
-    t.same(bulks(await client.ask('KEYS', 'b\\?*')), expected);
-    t.same(bulks(await client.ask('GET', 'b?11')), ['v'.repeat(900)]);
+    t.strictSame(bulks(await client.ask('KEYS', 'b\\?*')), expected);
+    t.strictSame(bulks(await client.ask('GET', 'b?11')), ['v'.repeat(900)]);
   });
 }

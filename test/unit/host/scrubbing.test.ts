@@ -44,13 +44,13 @@ t.test('a running replica replaces its IDENTITY and its whole WAL from memory, i
   const segments = readdirSync(join(dataDir, 'n1', 'log')).filter((name) => name.startsWith('segment-'));
   rmSync(join(dataDir, 'n1', 'log'), { recursive: true });
   for (const client of clients) await client.put('meanwhile', 'kept');
-  t.match(await repaired(), /^segment-/);
+  t.matchStrict(await repaired(), /^segment-/);
   const counted = new RegExp(`kvorum_scrub_damage_total\\{.*kind="segment".*\\} ${segments.length}\n`);
-  t.match(await (await fetch(`http://${http}/metrics`)).text(), counted);
+  t.matchStrict(await (await fetch(`http://${http}/metrics`)).text(), counted);
   await first.close();
-  t.match(readdirSync(join(dataDir, 'n1', 'log')), [/^newest-/, /^segment-/]);
+  t.matchStrict(readdirSync(join(dataDir, 'n1', 'log')), [/^newest-/, /^segment-/]);
   await using again = await createCluster({ topology });
   await again.leader();
   for (const client of clients)
-    t.has(await client.mget(['before', 'meanwhile']), [{ value: 'kept' }, { value: 'kept' }]);
+    t.hasStrict(await client.mget(['before', 'meanwhile']), [{ value: 'kept' }, { value: 'kept' }]);
 });

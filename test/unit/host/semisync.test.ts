@@ -55,11 +55,11 @@ t.test(
     t.teardown(() => Promise.all(nodes.map((node) => node.close())));
     await ready(nodes);
     const [n1, n2, n3] = nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
-    t.has(feed(n1).leader(), { id: 'n2', isSelf: false });
+    t.hasStrict(feed(n1).leader(), { id: 'n2', isSelf: false });
     await until('a follower', () =>
       (feed(n2).status().engine as { available: number }).available === 2 ? true : undefined,
     );
-    t.match(await put(feed(n2), 'k', '1'), { ok: true });
+    t.matchStrict(await put(feed(n2), 'k', '1'), { ok: true });
     const n4 = await start(topology, 'n4');
     t.teardown(() => n4.close());
     const peer = assertDefined(topology.replicas[3]?.peer.advertise.port, 'n4 has a port');
@@ -74,9 +74,9 @@ t.test(
     await n1.router.defaultKeyspace.changeMembership({ op: 'add', member: info });
     await ready([n4]);
     const feedCheck = n4.router.readiness().find(({ name }) => name === 'group feed/0');
-    t.match(feedCheck, { ok: true, detail: /not a member of the group yet/ });
-    t.has(await put(feed(n4), 'k', '2'), { ok: false, code: 'not_member' });
-    t.has(await get(feed(n4), 'k', 'follower'), { ok: false, code: 'not_member' });
+    t.matchStrict(feedCheck, { ok: true, detail: /not a member of the group yet/ });
+    t.hasStrict(await put(feed(n4), 'k', '2'), { ok: false, code: 'not_member' });
+    t.hasStrict(await get(feed(n4), 'k', 'follower'), { ok: false, code: 'not_member' });
     await t.rejects(assertDefined(feed(n4).semisync, 'it has a write quorum').promote(true), {
       code: exactly('not_member'),
     });
@@ -86,15 +86,15 @@ t.test(
         feed(n2).memberships().committed.membership.voters.join() === ids.join() ? true : undefined,
       );
     await members('n1', 'n2', 'n3', 'n4');
-    t.has(await get(feed(n4), 'k', 'follower'), { ok: true, value: '1' });
+    t.hasStrict(await get(feed(n4), 'k', 'follower'), { ok: true, value: '1' });
     await n1.router.defaultKeyspace.changeMembership({ op: 'remove', replica: replicaId('n3') });
     await until('that n3 knows', () => (n3.replica.raftMembers[0]?.membershipStatus === 'removed' ? true : undefined));
     await until('that it takes nothing', () =>
       n3.replica.semisyncMembers[0]?.membershipStatus === 'removed' ? true : undefined,
     );
-    t.has(await get(feed(n3), 'k', 'follower'), { ok: false, code: 'not_member' });
+    t.hasStrict(await get(feed(n3), 'k', 'follower'), { ok: false, code: 'not_member' });
     await members('n1', 'n2', 'n4');
-    t.match(await put(feed(n2), 'k', '3'), { ok: true });
+    t.matchStrict(await put(feed(n2), 'k', '3'), { ok: true });
   },
 );
 
@@ -108,18 +108,18 @@ t.test('a removed replica is disconnected also when a leader-follower group is t
   await ready(nodes);
   const [n1, n2, n3] = nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
   await until('followers', () => (feed(n2).status().engine as { available: number }).available === 2 || undefined);
-  t.match(await put(feed(n2), 'k', '1'), { ok: true });
+  t.matchStrict(await put(feed(n2), 'k', '1'), { ok: true });
   await n1.router.defaultKeyspace.changeMembership({ op: 'remove', replica: replicaId('n3') });
   const hasRemoved = ({ replica }: ReplicaNode): boolean =>
     [...replica.members.values()].every(
       (member) => member.engine !== 'raft' || member.memberships.committed.membership.removed.length === 1,
     );
   await until('the removal from all raft groups', () => [n1, n2].every(hasRemoved) || undefined);
-  t.match(await put(feed(n2), 'k', '2'), { ok: true }, 'the write quorum needs n3, so it stays in this group');
+  t.matchStrict(await put(feed(n2), 'k', '2'), { ok: true }, 'the write quorum needs n3, so it stays in this group');
   await assertDefined(feed(n2).semisync, 'it has a write quorum').setWriteQuorum(1);
   await until('the refusal of n3', () => n3.replica.semisyncMembers[0]?.membershipStatus === 'removed' || undefined);
-  t.has(await get(feed(n3), 'k', 'follower'), { ok: false, code: 'not_member' });
-  t.match(await put(feed(n2), 'k', '3'), { ok: true });
+  t.hasStrict(await get(feed(n3), 'k', 'follower'), { ok: false, code: 'not_member' });
+  t.matchStrict(await put(feed(n2), 'k', '3'), { ok: true });
 });
 
 t.test('a scrape has the write quorum, the followers and the discarded writes; a keyspace may be alone', async (t) => {
@@ -132,12 +132,12 @@ t.test('a scrape has the write quorum, the followers and the discarded writes; a
     const { engine } = n1.router.defaultKeyspace.status();
     return engine.engine === 'semisync' && engine.available === 2 ? true : undefined;
   });
-  t.match(await put(n1.router.defaultKeyspace, 'k', '1'), { ok: true });
+  t.matchStrict(await put(n1.router.defaultKeyspace, 'k', '1'), { ok: true });
   const metrics = await n1.router.metricsText();
-  t.match(metrics, /kvorum_semisync_write_quorum\{keyspace="default",replica="n1"\} 2/);
-  t.match(metrics, /kvorum_semisync_followers_available\{keyspace="default",replica="n1"\} 2/);
-  t.match(metrics, /kvorum_semisync_follower_lag_entries\{keyspace="default",peer="n2",replica="n1"\} \d/);
-  t.match(metrics, /kvorum_semisync_epoch\{keyspace="default",replica="n1"\} 64/);
-  t.match(metrics, /kvorum_failover_discarded_total\{keyspace="default",acked="yes",replica="n1"\} 0/);
-  t.match(await n2.router.metricsText(), /kvorum_semisync_is_leader\{keyspace="default",replica="n2"\} 0/);
+  t.matchStrict(metrics, /kvorum_semisync_write_quorum\{keyspace="default",replica="n1"\} 2/);
+  t.matchStrict(metrics, /kvorum_semisync_followers_available\{keyspace="default",replica="n1"\} 2/);
+  t.matchStrict(metrics, /kvorum_semisync_follower_lag_entries\{keyspace="default",peer="n2",replica="n1"\} \d/);
+  t.matchStrict(metrics, /kvorum_semisync_epoch\{keyspace="default",replica="n1"\} 64/);
+  t.matchStrict(metrics, /kvorum_failover_discarded_total\{keyspace="default",acked="yes",replica="n1"\} 0/);
+  t.matchStrict(await n2.router.metricsText(), /kvorum_semisync_is_leader\{keyspace="default",replica="n2"\} 0/);
 });

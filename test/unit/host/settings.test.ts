@@ -30,21 +30,25 @@ function untilAll(name: string, value: string): Promise<true> {
 t.test('the options of the topology take effect', async (t) => {
   const [listener, writer] = await Promise.all([talkTo(t, cluster, 'n1'), talkTo(t, cluster, 'n2')]);
   await listener('SUBSCRIBE __keyevent@0__:set');
-  t.same(await writer('SET k v', 'HSET h a 1 b 2', 'OBJECT ENCODING h'), ['+OK', ':2', 'hashtable']);
+  t.strictSame(await writer('SET k v', 'HSET h a 1 b 2', 'OBJECT ENCODING h'), ['+OK', ':2', 'hashtable']);
   t.equal(await listener.next(), '*3 message __keyevent@0__:set k');
 });
 
 t.test('CONFIG SET holds at every replica when it is answered, also from a transaction', async (t) => {
   const [listener, setter] = await Promise.all([talkTo(t, cluster, 'n1'), talkTo(t, cluster, 'n2')]);
   await listener('SUBSCRIBE __keyevent@0__:new');
-  t.same(await setter('CONFIG SET notify-keyspace-events AEn', 'SET new v', 'CONFIG REWRITE'), ['+OK', '+OK', '+OK']);
+  t.strictSame(await setter('CONFIG SET notify-keyspace-events AEn', 'SET new v', 'CONFIG REWRITE'), [
+    '+OK',
+    '+OK',
+    '+OK',
+  ]);
   t.equal(await listener.next(), '*3 message __keyevent@0__:new new');
   const replies = await setter('MULTI', 'CONFIG SET slowlog-max-len 8 zset-max-ziplist-value 1kb', 'SET k w', 'EXEC');
   t.equal(replies.at(-1), '*2 +OK +OK');
-  t.same(await valuesOf('slowlog-max-len'), ['8', '8', '8']);
-  t.same(await valuesOf('zset-max-listpack-value'), ['1024', '1024', '1024']);
+  t.strictSame(await valuesOf('slowlog-max-len'), ['8', '8', '8']);
+  t.strictSame(await valuesOf('zset-max-listpack-value'), ['1024', '1024', '1024']);
   await setter('MULTI', 'CONFIG SET slowlog-max-len 9', 'DISCARD', 'CONFIG SET slowlog-max-len 9 hz x');
-  t.same(await valuesOf('slowlog-max-len'), ['8', '8', '8']);
+  t.strictSame(await valuesOf('slowlog-max-len'), ['8', '8', '8']);
 });
 
 t.test('a value outlasts a restart, until the topology gives its option another one', async (t) => {
@@ -52,15 +56,15 @@ t.test('a value outlasts a restart, until the topology gives its option another 
   await cluster.startAll({ settings: { redis: { notifyKeyspaceEvents: 'Kx', slowlogMaxLen: 7 } } });
   await untilAll('slowlog-max-len', '8');
   await untilAll('zset-max-listpack-value', '1024');
-  t.same(await valuesOf('notify-keyspace-events'), ['xK', 'xK', 'xK']);
+  t.strictSame(await valuesOf('notify-keyspace-events'), ['xK', 'xK', 'xK']);
   await talkTo(t, cluster, 'n3', 'CONFIG SET notify-keyspace-events Eg');
-  t.same(await valuesOf('notify-keyspace-events'), ['gE', 'gE', 'gE']);
+  t.strictSame(await valuesOf('notify-keyspace-events'), ['gE', 'gE', 'gE']);
 });
 
 t.test('without a majority a value holds here, and is stored later', async (t) => {
   await Promise.all([cluster.kill('n2'), cluster.kill('n3')]);
   const talk = await talkTo(t, cluster, 'n1', 'CONFIG SET latency-monitor-threshold 5');
-  t.match(await talk('CONFIG GET latency-monitor-threshold', 'CONFIG REWRITE'), [
+  t.matchStrict(await talk('CONFIG GET latency-monitor-threshold', 'CONFIG REWRITE'), [
     exactly('*2 latency-monitor-threshold 5'),
     /^-ERR Rewriting config file: latency-monitor-threshold will be stored/,
   ]);
@@ -79,11 +83,11 @@ t.test('of two values that were set without a majority, the later one is stored'
   const [other = '', third = ''] = cluster.ids.filter((each) => each !== id);
   await Promise.all([cluster.kill(other), cluster.kill(third)]);
   // The first value enters the leader's log, and is committed when a follower is back.
-  t.same(await talk('CONFIG SET hz 11'), ['+OK']);
-  t.same(await talk('CONFIG SET hz 12'), ['+OK']);
+  t.strictSame(await talk('CONFIG SET hz 11'), ['+OK']);
+  t.strictSame(await talk('CONFIG SET hz 12'), ['+OK']);
   await cluster.start(other);
   await eventually('REWRITE', PATIENCE_MS, async () => (await talk('CONFIG REWRITE'))[0] === '+OK' || undefined);
-  t.same(await valuesOf('hz'), ['12', '12']);
+  t.strictSame(await valuesOf('hz'), ['12', '12']);
   await cluster.startAll();
 });
 
@@ -94,9 +98,9 @@ t.test('setting maxmemory back to the heap limit stores no cap for replicas with
     const response = await fetch(`${cluster.url('n2')}/admin/backup/settings`);
     return ((await response.json()) as ClusterSettings).redis?.['maxmemory'];
   };
-  t.match(await talk('CONFIG SET maxmemory 1', 'SET k v'), [exactly('+OK'), /^-OOM/]);
+  t.matchStrict(await talk('CONFIG SET maxmemory 1', 'SET k v'), [exactly('+OK'), /^-OOM/]);
   t.equal(await saved(), '1');
-  t.same(await talk(`CONFIG SET maxmemory ${limit}`, 'SET k v'), ['+OK', '+OK']);
-  t.same(await valuesOf('maxmemory'), [limit, limit, limit]);
+  t.strictSame(await talk(`CONFIG SET maxmemory ${limit}`, 'SET k v'), ['+OK', '+OK']);
+  t.strictSame(await valuesOf('maxmemory'), [limit, limit, limit]);
   t.equal(await saved(), undefined);
 });

@@ -37,7 +37,7 @@ for (const keyspace of [
     for (const reader of readers) reader.send(Buffer.concat([encodeRequest(...RUNAWAY), encodeRequest('GET', 'k')]));
     const answers = readers.map((reader) => reader.replies(2).finally(() => ended++));
     await Promise.race(answers);
-    t.same(
+    t.strictSame(
       [await other.ask('SET', 'k', 'v'), await other.ask('LRANGE', 'l', '0', '-1')],
       ['+OK\r\n', '*1\r\n$1\r\nx\r\n'],
     );
@@ -67,11 +67,11 @@ t.test('runaway scripts end, and do not hold the log for the sum of their limits
   const replies = await Promise.all(
     sources.map((source) => run(defaultKeyspace as unknown as Keyspace, script(source))),
   );
-  t.match(replies, [TIME_LIMIT, /^busy$/, /^7$/, TIME_LIMIT]);
+  t.matchStrict(replies, [TIME_LIMIT, /^busy$/, /^7$/, TIME_LIMIT]);
 
   await client.ask('SELECT', '3');
   client.send(Buffer.concat([['MULTI'], RUNAWAY, ['EXEC']].map((words) => encodeRequest(...words))));
-  t.match((await client.replies(3))[2], TIME_LIMIT, 'in an unwritten database');
+  t.matchStrict((await client.replies(3))[2], TIME_LIMIT, 'in an unwritten database');
 });
 
 t.test("a write waits for no sum of a reader's transactions, and the reader gets every answer", async (t) => {
@@ -86,7 +86,7 @@ t.test("a write waits for no sum of a reader's transactions, and the reader gets
   let ended = 0;
   const answers = readers.map((reader) => reader('EXEC').finally(() => ended++));
   await Promise.race(answers);
-  t.same(await writer('SET k v'), ['+OK']);
+  t.strictSame(await writer('SET k v'), ['+OK']);
   t.ok(ended < readers.length, `answered after ${ended} transactions`);
   const body = {
     commands: [
@@ -96,7 +96,7 @@ t.test("a write waits for no sum of a reader's transactions, and the reader gets
   };
   const overHttp = [1, 2, 3].map(() => cluster.ask('n1', 'POST', '/commands', body, basic('reader', password)));
   t.ok((await Promise.all(answers)).flat().every((reply) => TIME_LIMIT.test(reply)));
-  t.same(
+  t.strictSame(
     (await Promise.all(overHttp)).map(({ status }) => status),
     [200, 200, 200],
   );

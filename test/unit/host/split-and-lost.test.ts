@@ -43,7 +43,7 @@ for (const isHeld of [false, true]) {
     });
     await third.close();
     for (const key of KEYS.slice(50)) await write(key, 'new');
-    t.match(await split, { partitions: 2 });
+    t.matchStrict(await split, { partitions: 2 });
     await cluster.close();
 
     await using again = await createCluster({ topology });

@@ -86,8 +86,8 @@ t.test('a split that copies takes writes, and can be cancelled', async (t) => {
   withhold('copied');
   const { codes } = await stalledSplits(false);
   await writeAll('while it copies');
-  for (const name of NAMES) t.match(await clientOf(1).cancelSplit(name), { partitions: 1 });
-  t.same(await codes, CANCELLED);
+  for (const name of NAMES) t.matchStrict(await clientOf(1).cancelSplit(name), { partitions: 1 });
+  t.strictSame(await codes, CANCELLED);
   await t.rejects(clientOf(1).cancelSplit('lww'), { code: exactly('split_not_cancelled'), message: /No split of lww/ });
 });
 
@@ -95,14 +95,14 @@ t.test('a split that holds writes can be cancelled: the groups reopen', async (t
   withhold('prepared');
   const { codes } = await stalledSplits(true);
   await Promise.all(NAMES.map((name) => clientOf(1).cancelSplit(name)));
-  t.same(await codes, CANCELLED);
+  t.strictSame(await codes, CANCELLED);
   await writeAll('after the cancellation');
 });
 
 t.test('a split that holds writes is rolled back when a replica that it needs ends', async (t) => {
   const { codes } = await stalledSplits(true);
   await node(2).close();
-  t.same(await codes, CANCELLED);
+  t.strictSame(await codes, CANCELLED);
   await writeAll('last');
 });
 
@@ -111,7 +111,7 @@ t.test('the next split does not use the halves that a replica kept of a cancelle
   cluster = await createCluster({ topology });
   const split = (name: string): Promise<unknown> =>
     eventually(`${name} is split`, PATIENCE_MS, () => clientOf(0).splitKeyspace(name));
-  t.has(
+  t.hasStrict(
     await Promise.all(NAMES.map(split)),
     NAMES.map(() => ({ partitions: 2 })),
   );

@@ -38,7 +38,7 @@ for (const engine of ['lww', 'causal']) {
       }
     });
     try {
-      for (const partitions of [2, 4]) t.has(await cluster.client('n1').splitKeyspace('default'), { partitions });
+      for (const partitions of [2, 4]) t.hasStrict(await cluster.client('n1').splitKeyspace('default'), { partitions });
       const holder = cluster.ids.find((id) => leaderlessAt(cluster, id).length > 0) ?? '';
       await cluster
         .node('n1')
@@ -48,7 +48,7 @@ for (const engine of ['lww', 'causal']) {
       progress.isDone = true;
       await Promise.all(counting);
     }
-    t.same(errors, []);
+    t.strictSame(errors, []);
     await converged(cluster);
     for (const key of KEYS) {
       const replies = await talk(
@@ -59,7 +59,7 @@ for (const engine of ['lww', 'causal']) {
         `PERSIST s${key}`,
         `PFCOUNT p${key}`,
       );
-      t.same(replies, [...totals.splice(0, 3).map(String), ':299', ':1', ':2']);
+      t.strictSame(replies, [...totals.splice(0, 3).map(String), ':299', ':1', ':2']);
     }
     await untilReplies(talk, { DBSIZE: `:${5 * KEYS.length}` });
   });

@@ -28,11 +28,11 @@ for (const keyspace of [{ engine: 'lww' }, { engine: 'causal', replicationFactor
       }
     });
     try {
-      for (const partitions of [2, 4]) t.has(await cluster.client('n1').splitKeyspace('default'), { partitions });
+      for (const partitions of [2, 4]) t.hasStrict(await cluster.client('n1').splitKeyspace('default'), { partitions });
     } finally {
       progress.isDone = true;
       await Promise.all(reading);
     }
-    t.same([...answers], [true]);
+    t.strictSame([...answers], [true]);
   });
 }

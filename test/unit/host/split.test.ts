@@ -49,15 +49,15 @@ for (const engine of ['raft', 'semisync'])
       }
     };
     const writers = ['w1', 'w2', 'w3', 'w4'].map((key, at) => write(cluster.nodes[at % 3] as ReplicaNode, key));
-    t.match(await clientOf(second).splitKeyspace('default'), { partitions: 2 });
-    t.match(await clientOf(second).splitKeyspace('default'), { partitions: 4 });
+    t.matchStrict(await clientOf(second).splitKeyspace('default'), { partitions: 2 });
+    t.matchStrict(await clientOf(second).splitKeyspace('default'), { partitions: 4 });
     stop.abort();
     await Promise.all(writers);
 
     for (const node of cluster.nodes) {
-      t.same((await clientOf(node).mget(KEYS)).map((item) => item?.value), KEYS.map((key) => `${key} 0`)); // prettier-ignore
+      t.strictSame((await clientOf(node).mget(KEYS)).map((item) => item?.value), KEYS.map((key) => `${key} 0`)); // prettier-ignore
     }
-    t.same(await clientOf(third).get('k1'), before, 'with its revisions');
+    t.strictSame(await clientOf(third).get('k1'), before, 'with its revisions');
     await clientOf(third).put('k1', 'again', { ifRevision: before?.revision ?? 0 });
     await cluster.close();
 
@@ -65,7 +65,7 @@ for (const engine of ['raft', 'semisync'])
     const client = clientOf(again.nodes[0] as ReplicaNode);
     for (const [key, count] of counts) t.equal((await client.get(key))?.value, `${key} ${count}`);
     t.equal((await client.get('k1'))?.value, 'again');
-    t.match((await client.status()).keyspaces[0], { partitions: 4 });
+    t.matchStrict((await client.status()).keyspaces[0], { partitions: 4 });
   });
 
 t.test('a keyspace whose partitions are on some of the replicas is split, and moves on', async (t) => {
@@ -76,14 +76,14 @@ t.test('a keyspace whose partitions are on some of the replicas is split, and mo
   const client = connect({ node: first.endpoints.http ?? '', keyspace: 'wide' });
   while (!(await client.health()).ready) await new Promise((resolve) => setTimeout(resolve, 10));
   for (const key of KEYS) await client.put(key, key);
-  t.match(await clientOf(second).splitKeyspace('wide'), { partitions: 4 });
+  t.matchStrict(await clientOf(second).splitKeyspace('wide'), { partitions: 4 });
   const values = async (): Promise<readonly unknown[]> => (await client.mget(KEYS)).map((item) => item?.value);
-  t.same(await values(), KEYS);
-  t.has(await client.rebalance({ drain: [first.id] }), { drained: [first.id] });
+  t.strictSame(await values(), KEYS);
+  t.hasStrict(await client.rebalance({ drain: [first.id] }), { drained: [first.id] });
   while (!(await client.rebalanceProgress()).done) await new Promise((resolve) => setTimeout(resolve, 10));
-  t.same(await values(), KEYS);
+  t.strictSame(await values(), KEYS);
   const held = [...first.replica.members.keys()].filter((group) => group.startsWith('wide~'));
-  t.same(held, []);
+  t.strictSame(held, []);
 });
 
 for (const engine of ['lww', 'causal']) {
@@ -103,8 +103,8 @@ for (const engine of ['lww', 'causal']) {
       }
     };
     const writers = ['w1', 'w2', 'w3', 'w4'].map((key, at) => write(cluster.nodes[at % 3] as ReplicaNode, key));
-    t.match(await clientOf(second).splitKeyspace('default'), { partitions: 2 });
-    t.match(await clientOf(second).splitKeyspace('default'), { partitions: 4 });
+    t.matchStrict(await clientOf(second).splitKeyspace('default'), { partitions: 2 });
+    t.matchStrict(await clientOf(second).splitKeyspace('default'), { partitions: 4 });
     stop.abort();
     await Promise.all(writers);
     const check = async (nodes: readonly ReplicaNode[]): Promise<void> => {
@@ -123,7 +123,7 @@ for (const engine of ['lww', 'causal']) {
       }
     };
     await check(cluster.nodes);
-    t.same(await cluster.nodes[0]?.replica.leaderlessMembers[0]?.scrub(), []);
+    t.strictSame(await cluster.nodes[0]?.replica.leaderlessMembers[0]?.scrub(), []);
     await cluster.close();
     await using again = await createCluster({ topology });
     await check(again.nodes);

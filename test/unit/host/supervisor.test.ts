@@ -124,7 +124,7 @@ t.test('what a library prints goes to the log, not to the terminal', async (t) =
     const info = (event: string, fields?: Readonly<Record<string, unknown>>): void => resolve({ event, ...fields });
     supervise(t, 'n1', null, { ...silentLogger, info }).replica.start();
   });
-  t.same(await logged, { event: 'library_output', replica: 'n1', detail: 'Error: Input/output error' });
+  t.strictSame(await logged, { event: 'library_output', replica: 'n1', detail: 'Error: Input/output error' });
 });
 
 t.test('a thread that dies at every start is given up', async (t) => {
@@ -136,7 +136,7 @@ t.test('a thread that dies at every start is given up', async (t) => {
   }
   await reach('failed');
   t.equal(replica.restarts, 3);
-  t.has(replica.error, { code: 'internal' });
+  t.hasStrict(replica.error, { code: 'internal' });
   t.equal(time.timers.length, 0, 'no further start is planned');
 });
 
@@ -144,7 +144,7 @@ t.test('an error that a restart cannot cure ends it at once', async (t) => {
   const { replica, time, reach } = supervise(t, 'n3');
   replica.start();
   await reach('failed');
-  t.match(replica.error, { code: exactly('log_corrupt'), message: /damaged/ });
+  t.matchStrict(replica.error, { code: exactly('log_corrupt'), message: /damaged/ });
   await replica.drain();
   t.equal(replica.state, 'failed');
   t.equal(time.timers.length, 0);
@@ -223,10 +223,10 @@ t.test('a replica whose keys do not fit gets a larger heap once, and is given up
   const { replica, time, reach } = supervise(t, 'n7', { firstMiB: 16, lastMiB: 24 });
   replica.start();
   await reach('backing-off');
-  t.match(replica.error, { code: exactly('memory_full'), message: /heap of 16 MiB/ });
+  t.matchStrict(replica.error, { code: exactly('memory_full'), message: /heap of 16 MiB/ });
   time.advance(100);
   await reach('failed');
-  t.match(replica.error, { code: exactly('memory_full'), message: /heap of 24 MiB/ });
+  t.matchStrict(replica.error, { code: exactly('memory_full'), message: /heap of 24 MiB/ });
   t.equal(replica.restarts, 1, 'it would run out while it starts, each time');
 });
 
@@ -255,8 +255,8 @@ t.test('a thread that stands still is named in the log, as it can log nothing it
   replica.start();
   await reach('ready');
   time.advance(5000);
-  t.same(events, [], 'one answer may be late');
+  t.strictSame(events, [], 'one answer may be late');
   time.advance(5000);
   time.advance(5000);
-  t.same(events, [['thread_blocked', 'n5']]);
+  t.strictSame(events, [['thread_blocked', 'n5']]);
 });

@@ -21,12 +21,12 @@ t.test('a thread that answers late is reported once, and once more when it goes 
   watch.begin();
   watch.answered();
   pass();
-  t.same(events.splice(0), ['ping', 'ping']);
+  t.strictSame(events.splice(0), ['ping', 'ping']);
   for (let at = 0; at < 5; at++) pass();
-  t.same(events.splice(0), ['thread_blocked']);
+  t.strictSame(events.splice(0), ['thread_blocked']);
   watch.answered();
   pass();
-  t.same(events.splice(0), ['thread_resumed', 'ping']);
+  t.strictSame(events.splice(0), ['thread_resumed', 'ping']);
   watch.end();
   t.equal(next, null);
 });
@@ -43,7 +43,7 @@ t.test('a start that lasts is reported every minute, until it ends', async (t) =
   watch.beginStart();
   timers.pop()?.();
   timers.pop()?.();
-  t.match(details, [/starting for 1 min/, /starting for 2 min/]);
+  t.matchStrict(details, [/starting for 1 min/, /starting for 2 min/]);
   watch.end();
-  t.same(timers, []);
+  t.strictSame(timers, []);
 });

@@ -60,7 +60,7 @@ t.test('ACL SETUSER creates the first user, if that is an administrator', async 
   const { endpoints } = await cluster.leader();
   const redis = await RawClient.open(Number(endpoints.redis?.split(':').at(-1)));
   const setUser = ['ACL', 'SETUSER', 'ann', 'on', `>${PASSWORD}`, '~*'];
-  t.match(await redis.ask(...setUser, '+@read'), /^-ERR The first user needs the role admin/);
+  t.matchStrict(await redis.ask(...setUser, '+@read'), /^-ERR The first user needs the role admin/);
   t.equal(await redis.ask(...setUser, '+@all'), '+OK\r\n');
   t.equal(await redis.ask('AUTH', 'ann', PASSWORD), '+OK\r\n');
   redis.close();
@@ -73,16 +73,16 @@ t.test('the first user closes the cluster, and a change holds on every replica',
   const [first, second, third] = nodesOf(cluster);
   t.equal((await ask(second, 'PUT /kv/k', {}, { value: '1' })).status, 201, 'without users everybody may write');
   const weak = { name: 'ann', password: PASSWORD, role: 'write' };
-  t.has(await ask(first, 'POST /admin/users', {}, weak), {
+  t.hasStrict(await ask(first, 'POST /admin/users', {}, weak), {
     status: 409,
     json: { code: 'last_admin' },
   });
   const created = await ask(first, 'POST /admin/users', {}, { name: 'ann', password: PASSWORD });
-  t.has(created, {
+  t.hasStrict(created, {
     status: 201,
     json: { user: 'ann', grants: [{ role: 'admin' }], first: true },
   });
-  t.has(await ask(third, 'GET /kv/k'), {
+  t.hasStrict(await ask(third, 'GET /kv/k'), {
     status: 401,
     json: { code: 'unauthenticated' },
   });
@@ -96,7 +96,7 @@ t.test('the first user closes the cluster, and a change holds on every replica',
     prefix: 'bob-',
   };
   t.equal((await ask(second, 'POST /admin/users', ann, bob)).status, 201);
-  t.has(await ask(second, 'POST /admin/users', ann, bob), {
+  t.hasStrict(await ask(second, 'POST /admin/users', ann, bob), {
     status: 409,
     json: { code: 'user_exists' },
   });
@@ -104,9 +104,9 @@ t.test('the first user closes the cluster, and a change holds on every replica',
   t.teardown(() => redis.close());
   t.equal(await redis.ask('AUTH', 'bob', PASSWORD), '+OK\r\n');
   t.equal(await redis.ask('SET', 'bob-1', 'x'), '+OK\r\n');
-  t.match(await redis.ask('SET', 'ann-1', 'x'), /^-NOPERM/);
+  t.matchStrict(await redis.ask('SET', 'ann-1', 'x'), /^-NOPERM/);
   const grant = { role: 'write', prefix: 'ann-' };
-  t.has(await ask(first, 'POST /admin/users/bob/grants', ann, grant), {
+  t.hasStrict(await ask(first, 'POST /admin/users/bob/grants', ann, grant), {
     json: { grants: [bob, grant].map(({ prefix }) => ({ prefix })) },
   });
   t.equal(await redis.ask('SET', 'ann-1', 'x'), '+OK\r\n');
@@ -117,7 +117,7 @@ t.test('the first user closes the cluster, and a change holds on every replica',
   });
   const bearer = { authorization: `Bearer ${String(minted.json['token'])}` };
   t.equal((await ask(second, 'GET /kv/bob-1', bearer)).status, 200);
-  t.match(
+  t.matchStrict(
     await ask(second, 'PUT /admin/users/bob/password', bearer, {
       password: 'another one',
     }),
@@ -131,13 +131,13 @@ t.test('the first user closes the cluster, and a change holds on every replica',
     ).status,
     200,
   );
-  t.has(await ask(second, 'DELETE /admin/users/ann', ann), {
+  t.hasStrict(await ask(second, 'DELETE /admin/users/ann', ann), {
     status: 409,
     json: { code: 'last_admin' },
   });
-  t.has(await ask(second, 'DELETE /admin/users/ann/grants?role=admin', ann), { json: { code: 'last_admin' } });
+  t.hasStrict(await ask(second, 'DELETE /admin/users/ann/grants?role=admin', ann), { json: { code: 'last_admin' } });
   t.equal((await ask(second, 'DELETE /admin/users/bob', ann)).status, 200);
-  t.match(await redis.ask('GET', 'bob-1'), /^-NOAUTH/);
+  t.matchStrict(await redis.ask('GET', 'bob-1'), /^-NOAUTH/);
   t.equal((await ask(second, 'GET /kv/bob-1', bearer)).status, 401, 'his tokens are gone as well');
   await cluster.close();
 
@@ -145,7 +145,7 @@ t.test('the first user closes the cluster, and a change holds on every replica',
   const [node] = nodesOf(again);
   t.equal((await ask(node, 'GET /kv/k')).status, 401, 'after a restart from the first moment on');
   await again.leader();
-  t.match(await redisUsers(node, t), /^\+OK\r\n\*2\r\n\$3\r\nann\r\n/);
+  t.matchStrict(await redisUsers(node, t), /^\+OK\r\n\*2\r\n\$3\r\nann\r\n/);
 });
 
 async function redisUsers(node: ReplicaNode, t: Test): Promise<string> {
@@ -176,9 +176,9 @@ t.test('what was answered holds at every replica, whichever was asked', async (t
       user: 'ann',
     });
     const bearer = { authorization: `Bearer ${String(json['token'])}` };
-    t.same(await statuses('GET /status', bearer), [200, 200, 200], `round ${round}: a new token`);
+    t.strictSame(await statuses('GET /status', bearer), [200, 200, 200], `round ${round}: a new token`);
     await ask(two, `DELETE /admin/tokens/${String(json['id'])}`, ann);
-    t.same(await statuses('GET /status', bearer), [401, 401, 401], `round ${round}: a revoked token`);
+    t.strictSame(await statuses('GET /status', bearer), [401, 401, 401], `round ${round}: a revoked token`);
   }
   for (const engine of ['raft', 'semisync', 'causal', 'lww', 'raft', 'lww']) {
     for (const [at, node] of nodes.entries()) {
@@ -197,16 +197,20 @@ t.test('what was answered holds at every replica, whichever was asked', async (t
       });
       t.ok(written.every((status) => status === 200 || status === 201), `${name}, written to: ${written.join()}`); // prettier-ignore
       t.equal((await ask(node, `DELETE /admin/keyspaces/${name}`, ann)).status, 200);
-      t.same(await statuses(`GET /keyspaces/${name}/kv/k`, ann), [404, 404, 404], `${name}, dropped`);
+      t.strictSame(await statuses(`GET /keyspaces/${name}/kv/k`, ann), [404, 404, 404], `${name}, dropped`);
     }
   }
   for (const [at, client] of redis.entries()) {
     t.equal(await client.ask('ACL', 'SETUSER', 'bob', 'on', `>${PASSWORD}`, '~*', '+@read'), '+OK\r\n');
-    t.same(await statuses('GET /kv/k', basic('bob')), [404, 404, 404], `n${at + 1}: a new user`);
+    t.strictSame(await statuses('GET /kv/k', basic('bob')), [404, 404, 404], `n${at + 1}: a new user`);
     t.equal(await client.ask('ACL', 'SETUSER', 'bob', '>another one'), '+OK\r\n');
-    t.same(await statuses('GET /kv/k', basic('bob')), [401, 401, 401], `n${at + 1}: another password`);
+    t.strictSame(await statuses('GET /kv/k', basic('bob')), [401, 401, 401], `n${at + 1}: another password`);
     t.equal(await client.ask('ACL', 'DELUSER', 'bob'), ':1\r\n');
-    t.same(await statuses('GET /kv/k', basic('bob', 'another one')), [401, 401, 401], `n${at + 1}: a deleted user`);
+    t.strictSame(
+      await statuses('GET /kv/k', basic('bob', 'another one')),
+      [401, 401, 401],
+      `n${at + 1}: a deleted user`,
+    );
   }
   await nodes[2].close();
   await cluster.leader();
@@ -240,7 +244,7 @@ t.test('the first user of the topology, and a lost password', async (t) => {
   t.equal((await ask(node, 'GET /status', basic('boss'))).status, 401, 'the topology is not looked at any more');
   await requestAdminReset(join(dataDir, 'n1'), 'boss', 'found again');
   await until(async () => (await ask(node, 'GET /status', basic('boss', 'found again'))).status === 200);
-  t.has(lines.filter((line) => JSON.stringify(line).includes('resetAdmin')), [['audit', { target: 'boss', result: 'ok' }]]); // prettier-ignore
+  t.hasStrict(lines.filter((line) => JSON.stringify(line).includes('resetAdmin')), [['audit', { target: 'boss', result: 'ok' }]]); // prettier-ignore
   t.notMatch(JSON.stringify(lines), /found again|forgotten|correct horse/);
 });
 
@@ -283,7 +287,7 @@ t.test('a replica that was down does not go by the users of before', async (t) =
     const after = await mint();
     cluster = await start('n3');
     const asked = [before, after].map(({ bearer }) => ask(nodesOf(cluster)[0], 'GET /status', bearer));
-    t.match(await Promise.all(asked), [{ status: 401 }, { status: 200 }], 'its first answers');
+    t.matchStrict(await Promise.all(asked), [{ status: 401 }, { status: 200 }], 'its first answers');
     before = after;
   }
   const system = nodesOf(cluster)[0].replica.system?.member;
@@ -326,7 +330,7 @@ t.test('a new replica answers no client before it knows the users', async (t) =>
     }
   })();
   const member = { id: 'n2', promote: true, timeout_ms: 60_000 };
-  t.match(await ask(node, 'POST /admin/members', basic('ann'), member), {
+  t.matchStrict(await ask(node, 'POST /admin/members', basic('ann'), member), {
     status: 201,
   });
   isAdded.abort();
@@ -352,7 +356,7 @@ t.test('where no keyspace votes the topology has the only user', async (t) => {
     name: 'bob',
     password: PASSWORD,
   });
-  t.match(refused.json, {
+  t.matchStrict(refused.json, {
     code: exactly('unsupported_operation'),
     detail: /auth\.password/,
   });

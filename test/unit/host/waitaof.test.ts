@@ -9,6 +9,6 @@ t.test('WAITAOF reports a durable copy only if the replica fsyncs', async (t) =>
   ] as const) {
     const cluster = await start(t, { default: { engine: 'raft' } }, 1, { storage: { fsync } });
     const talk = await talkTo(t, cluster, 'n1', 'SET k v');
-    t.same(await talk('WAITAOF 1 0 0', 'WAITAOF 0 0 0'), [awaited, counted]);
+    t.strictSame(await talk('WAITAOF 1 0 0', 'WAITAOF 0 0 0'), [awaited, counted]);
   }
 });

@@ -29,10 +29,10 @@ t.test('a warning is logged when it begins and when it ends, and is a metric mea
   });
   look();
   look();
-  t.has(warnings.all, [{ name: 'memory_nearly_full' }]);
-  t.match(await metrics.text(), /kvorum_warning\{name="memory_nearly_full",replica="n1"\} 1/);
+  t.hasStrict(warnings.all, [{ name: 'memory_nearly_full' }]);
+  t.matchStrict(await metrics.text(), /kvorum_warning\{name="memory_nearly_full",replica="n1"\} 1/);
   heap.share = 0.3;
   look();
-  t.same(warnings.all, []);
-  t.same(events, ['memory_nearly_full', 'warning_ended']);
+  t.strictSame(warnings.all, []);
+  t.strictSame(events, ['memory_nearly_full', 'warning_ended']);
 });

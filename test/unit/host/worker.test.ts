@@ -97,13 +97,13 @@ t.test('a replica that fails while a checkpoint is written ends, with open conne
     removed = true;
     renameSync(logDir, `${logDir}.gone`); // The next file of the log cannot be made.
   });
-  t.has(await failed, { code: 'storage_failed', fatal: false });
+  t.hasStrict(await failed, { code: 'storage_failed', fatal: false });
   t.equal(await ended, 1);
 });
 
 t.test('one that is drained then ends as well', async (t) => {
   const { ended, ping, redisPort, stop } = await start(t);
-  t.has(await ping(), { type: 'pong' });
+  t.hasStrict(await ping(), { type: 'pong' });
   writeMuch(redisPort, (answers) => {
     if (answers >= 500) stop();
   });
@@ -113,7 +113,7 @@ t.test('one that is drained then ends as well', async (t) => {
 t.test('a thread under a heavy load reports that it is busy', async (t) => {
   const { busy, ended, redisPort, stop } = await start(t);
   writeMuch(redisPort, () => undefined);
-  t.same(await busy(), { type: 'busy' });
+  t.strictSame(await busy(), { type: 'busy' });
   stop();
   t.equal(await ended, 0);
 });

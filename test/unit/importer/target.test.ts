@@ -129,7 +129,7 @@ t.test('writes of others, FLUSHDB and a partition that has gone back are noticed
     await checkpoint.save({ databases: databases.progress });
     if (command === null) target.data.store = new FakeStore();
     for (const commands of command === null ? earlier : [[command]]) target.data.apply(...commands);
-    t.match(
+    t.matchStrict(
       await (await target.start()).databases.foreignChange(),
       command === null ? /lost writes/ : /another client/,
     );

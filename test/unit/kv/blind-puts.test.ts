@@ -28,7 +28,7 @@ t.test('keys of blind puts are looked up when they are asked for', async (t) => 
   const { blind, eager } = twins();
   t.notOk(blind.isSettled);
   t.ok(blind.reader.has('new'));
-  for (const key of ['a', 'new', 'b']) t.same({ ...blind.reader.get(key) }, { ...eager.reader.get(key) }, key);
+  for (const key of ['a', 'new', 'b']) t.strictSame({ ...blind.reader.get(key) }, { ...eager.reader.get(key) }, key);
   t.equal(textOf(blind.reader.get('a')), '4');
   t.ok(blind.isSettled);
   t.equal(blind.reader.size, 3);
@@ -58,7 +58,7 @@ t.test('they are looked up in steps, and the size is estimated in between', asyn
   t.ok(blind.isSettled);
   blind.applyBatch(batchOf({ operations: [put('c', '')] }), null);
   t.ok(blind.isSettled, 'from then on keys are looked up at once');
-  t.same(twins().blind.freeze().meta, eager.freeze().meta, 'a checkpoint has all');
+  t.strictSame(twins().blind.freeze().meta, eager.freeze().meta, 'a checkpoint has all');
 });
 
 t.test('the size is estimated also if their lookup meets damage', async (t) => {
@@ -100,7 +100,7 @@ t.test('whatever comes between them, checkpoints and their failures included, th
         const command = { operations: [{ op: 'delete', key } as const] };
         for (const machine of machines) machine.applyBatch(batchOf(command), null);
       } else if (kind === 14) for (const machine of machines) machine.applyBatch(batchOf(flush), null);
-      else if (kind === 15) t.same(machines[0]?.reader.get(key)?.version, machines[1]?.reader.get(key)?.version);
+      else if (kind === 15) t.strictSame(machines[0]?.reader.get(key)?.version, machines[1]?.reader.get(key)?.version);
       else if (kind === 16) t.equal(machines[0]?.reader.size, machines[1]?.reader.size, `seed ${seed}, step ${step}`);
       else if (kind === 17 && frozen.length === 0 && machines[0]?.isSettled)
         frozen.push(machines.map((machine) => machine.freeze()));

@@ -72,7 +72,7 @@ t.test('a budget reports progress, and stays exceeded once it is', async (t) => 
   let reports = 0;
   const budget = new Budget({ ...UNLIMITED, work: 10 * PROGRESS_WORK }, () => reports++);
   for (let at = 0; at < 100; at++) budget.charge(PROGRESS_WORK / 10);
-  t.same([reports, budget.remaining, budget.exceeded], [9, 0, null]);
+  t.strictSame([reports, budget.remaining, budget.exceeded], [9, 0, null]);
   t.throws(() => budget.charge(1), BudgetExceeded);
   const small = new Budget({ ...UNLIMITED, loggedBytes: 10 });
   t.throws(() => small.chargeLogged(11), BudgetExceeded);
@@ -99,7 +99,7 @@ t.test('work that differs between replicas counts only in a request that runs on
   let reports = 0;
   const budget = new Budget({ ...UNLIMITED, work: 10 }, () => reports++);
   budget.chargeLocal(PROGRESS_WORK);
-  t.same([reports, budget.spent], [1, 0]);
+  t.strictSame([reports, budget.spent], [1, 0]);
   t.throws(() => new Budget({ ...DEFAULT_LIMITS, work: 10 }).chargeLocal(11), BudgetExceeded);
 });
 
@@ -108,7 +108,7 @@ t.test('a transaction past its work is refused as a whole, before the work is do
   const [digest, work] = [machine.digest(), machine.work];
   const found = replies(machine, [call('set', 'a', '1'), call('del', 'b'), HUGE_BITOP, call('set', 'c', '1')]);
   t.equal(found.length, 4);
-  t.match(budgetRefusal(found), TOO_MUCH_WORK);
+  t.matchStrict(budgetRefusal(found), TOO_MUCH_WORK);
   t.equal(machine.digest(), digest);
   t.ok(machine.work - work < 4 * PROGRESS_WORK);
   t.equal(budgetRefusal(replies(machine, [call('set', 'a', 'x'), call('incr', 'a')])), null);
@@ -120,13 +120,13 @@ t.test('a replica without a waiting client counts the same work', async (t) => {
   const list = edits.flatMap((edit) => [edit, call('mget', 'day', 'a', 'b')]);
   replies(leader, list);
   follower.applyBatch(batchOf(multi(list)), null);
-  t.same([follower.work, follower.digest()], [leader.work, leader.digest()]);
+  t.strictSame([follower.work, follower.digest()], [leader.work, leader.digest()]);
 });
 
 t.test('staged bytes are bounded at level 1, but not at level 0 or for effects', async (t) => {
   const list = times(130, (at) => call('setrange', `k${at}`, String(MIB - 1), 'x'));
   const machine = fresh();
-  t.match(budgetRefusal(replies(machine, list)), /more than 128 MiB of keys and values/);
+  t.matchStrict(budgetRefusal(replies(machine, list)), /more than 128 MiB of keys and values/);
   t.equal(machine.reader.size, 0);
   for (const more of [{ level: 0 }, { isEffects: true }]) {
     const unlimited = fresh();
@@ -141,7 +141,7 @@ t.test('the largest transactions of ordinary commands fit', async (t) => {
   const count = LIMITS.batchOperations;
   const machine = withBitmap();
   const value = 'v'.repeat(1600);
-  t.same(
+  t.strictSame(
     replies(
       machine,
       times(count, (at) => call('set', `k${at}`, value)),
@@ -171,7 +171,7 @@ t.test('the largest transactions of ordinary commands fit', async (t) => {
   );
   t.equal(textOf(machine.reader.get('log')), 'x'.repeat(100 * count));
   replies(machine, [call('mset', 'a', 'a'.repeat(4095), 'b', 'a'.repeat(4095))]);
-  t.same(replies(machine, [call('lcs', 'a', 'b', 'len')]), [4095]);
+  t.strictSame(replies(machine, [call('lcs', 'a', 'b', 'len')]), [4095]);
 });
 
 t.test('edits in place reach no earlier reply, copy or revision', async (t) => {
@@ -189,20 +189,20 @@ t.test('edits in place reach no earlier reply, copy or revision', async (t) => {
   ];
   const found = replies(machine, steps.flat());
   const seen = [found[1], (found[3] as readonly Reply[])[0], found[5]];
-  t.same(
+  t.strictSame(
     seen.map((reply) => (reply as Uint8Array)[0]),
     [...bytes('123')],
   );
   const rest = large.slice(1);
   const values = [before, machine.reader.get('copy'), machine.reader.get('k')];
-  t.same(values.map(textOf), [large, `4${rest}`, `5${rest}bc\0d`]);
+  t.strictSame(values.map(textOf), [large, `4${rest}`, `5${rest}bc\0d`]);
 });
 
 t.test('an aborted script leaves the edits before it as they were', async (t) => {
   const machine = fresh();
   const endless = call('eval', "redis.call('setrange', 'k', 0, 'script') while true do end", '0');
   const found = replies(machine, [call('setrange', 'k', '5000', 'x'), endless], { level: 0 });
-  t.match(found, [5001, { error: /^ERR/ }]);
+  t.matchStrict(found, [5001, { error: /^ERR/ }]);
   t.equal(textOf(machine.reader.get('k')), `${'\0'.repeat(5000)}x`);
 });
 
@@ -212,26 +212,26 @@ t.test('a script of 100,000 calls with computed names fits', async (t) => {
       "for i = 1, 100000 do redis.call('SET', string.format('bull:%s:%d', 'mail', i), i, 'PX', 60000) end return 1",
     ),
   );
-  t.same([found, tx.changes.size, tx.done.length], [[1], 100_000, 100_000]);
+  t.strictSame([found, tx.changes.size, tx.done.length], [[1], 100_000, 100_000]);
 });
 
 t.test('the scripts of a transaction share one budget, which pcall cannot catch', async (t) => {
   const sum = script('pcall(function() local n = 0 for i = 1, 4e6 do n = n + i end end) return 1');
-  t.same(stage(sum).replies, [1]);
+  t.strictSame(stage(sum).replies, [1]);
   const publishing = script("redis.call('SET', 'a', 1) redis.call('PUBLISH', 'c', 'm')");
   const { replies: found, tx } = stage(publishing, ...times(100, () => sum));
-  t.match(budgetRefusal(found), TOO_MUCH_WORK);
-  t.same([tx.changes.size, tx.done, tx.published], [0, [], []]);
+  t.matchStrict(budgetRefusal(found), TOO_MUCH_WORK);
+  t.strictSame([tx.changes.size, tx.done, tx.published], [0, [], []]);
 });
 
 t.test('the effects of a script fit one log command, and omit calls that changed nothing', async (t) => {
   const writing = (command: string, count: number): CallRequest =>
     script(`local v = string.rep('x', 1048576) for i = 1, ${count} do redis.pcall('${command}', 'k', v) end return 1`);
   const { replies: found, tx } = stage(writing('SET', 29));
-  t.same(found, [1]);
+  t.strictSame(found, [1]);
   t.ok(batchOf(multi(tx.done, { isEffects: true })).length < LIMITS.commandBytes);
   for (const command of ['SET', 'PUBLISH']) {
-    t.match(budgetRefusal(stage(writing(command, 31)).replies), /more than the 31 MiB of one log entry/, command);
+    t.matchStrict(budgetRefusal(stage(writing(command, 31)).replies), /more than the 31 MiB of one log entry/, command);
   }
   t.equal(stage(writing('SETNX', 31)).tx.done.length, 1);
 });
@@ -241,7 +241,7 @@ t.test('reads outside the log have the same budget, and report progress', async 
   let reports = 0;
   machine.onProgress = () => reports++;
   const counting = script("for i = 1, 10000 do redis.pcall('BITCOUNT', 'day') end return 1", 'eval_ro');
-  t.match(readScript(machine.reader, counting, SIZES), { error: TOO_MUCH_WORK });
+  t.matchStrict(readScript(machine.reader, counting, SIZES), { error: TOO_MUCH_WORK });
   t.ok(reports > 100, `${reports} reports`);
   replies(machine, [call('set', 'a', 'a'.repeat(1000))]);
   reports = 0;
@@ -254,7 +254,7 @@ t.test('a script pays for the deleted keys that its scans skip', async (t) => {
     script(`for i = 1, 5000 do redis.call('SET', 'k' .. i, 1) redis.call('DEL', 'k' .. i) end
       for i = 1, 1000 do redis.call('KEYS', 'k*') end`),
   );
-  t.match(budgetRefusal(found), TOO_MUCH_WORK);
+  t.matchStrict(budgetRefusal(found), TOO_MUCH_WORK);
   t.equal(tx.changes.size, 0);
 });
 
@@ -285,7 +285,7 @@ t.test('encoding and decoding the effects of a long script report progress', asy
   const reader = new BatchReader(writer.take());
   reader.next();
   reader.decode(() => reports.decoding++);
-  t.same(reports, { encoding: 7, decoding: 7 });
+  t.strictSame(reports, { encoding: 7, decoding: 7 });
 });
 
 t.test('a command of unbounded work fills a batch, and ordinary ones hardly do', async (t) => {

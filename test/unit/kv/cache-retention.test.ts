@@ -23,7 +23,7 @@ t.test('the cache budget retains only the cached data of a state that is gone', 
   const parts = abandonedState(budget);
   await setImmediate(); // A WeakRef keeps its target until the current job has ended.
   retainedMemory();
-  t.same(
+  t.strictSame(
     parts.map((part) => part.deref() === undefined),
     [true, true],
   );

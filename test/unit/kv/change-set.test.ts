@@ -56,12 +56,12 @@ t.test('a leader does not project an inherited change set, and so waits until it
 });
 
 t.test('tools show the keys that each command has written', async (t) => {
-  t.same(textOf(SAMPLE), [
+  t.strictSame(textOf(SAMPLE), [
     'feature level 3, wrote "k"="v" until 2027-01-15T08:00:01.000Z, wrote "list"=list of 2',
     'feature level 3',
     'feature level 3, deleted "k", wrote "list"=list of 1, wrote "raw"="\\u001b"',
   ]);
-  t.same(commandsOf(SAMPLE, false)?.map(commandDocument)[0]?.['changes'], [
+  t.strictSame(commandsOf(SAMPLE, false)?.map(commandDocument)[0]?.['changes'], [
     { key: 'k', type: 'string', value: 'v', expires_at_ms: START_MS + 1000 },
     { key: 'list', type: 'list', length: 2 },
   ]);

@@ -212,7 +212,7 @@ t.test('deleting, renaming and expiring a collection visit none of its records',
   const { visited } = group.base;
   group.transact((tx) => tx.rename('k', 'other'));
   group.transact((tx) => tx.setExpiry('other', tx.nowMs + 1000));
-  t.same(text(readCollection(group.state, 'other')?.get('only') ?? null), LARGE);
+  t.strictSame(text(readCollection(group.state, 'other')?.get('only') ?? null), LARGE);
   group.transact((tx) => tx.delete('other'));
   t.equal(group.base.visited, visited);
   t.equal(group.storedElements(), 0);
@@ -221,7 +221,7 @@ t.test('deleting, renaming and expiring a collection visit none of its records',
 t.test('a collection that never reached the checkpoint leaves no range tombstone', async (t) => {
   const group = withLarge();
   group.transact((tx) => tx.delete('k'));
-  t.same(group.state.freeze().dropped, []);
+  t.strictSame(group.state.freeze().dropped, []);
 });
 
 t.test('events: new, the command, and del for a collection that it has emptied', async (t) => {
@@ -233,7 +233,7 @@ t.test('events: new, the command, and del for a collection that it has emptied',
       tx.store(collection, event);
       return (tx.events ?? []).map(([{ name, type }]) => `${type} ${name}`);
     });
-  t.same(eventsOf(1, 'zadd'), ['n new', 'z zadd']);
-  t.same(eventsOf(0, 'zrem'), ['z zrem', 'g del']);
-  t.same(eventsOf(0, 'zinterstore'), []);
+  t.strictSame(eventsOf(1, 'zadd'), ['n new', 'z zadd']);
+  t.strictSame(eventsOf(0, 'zrem'), ['z zrem', 'g del']);
+  t.strictSame(eventsOf(0, 'zinterstore'), []);
 });

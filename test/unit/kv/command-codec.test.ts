@@ -201,12 +201,12 @@ t.test('a builder hands its bytes over and begins anew', async (t) => {
   const first = builder.take();
   t.equal(first.length, bytesBefore);
   t.equal(first.buffer.byteLength, first.length, 'a payload pins no more memory than its own');
-  t.same([builder.count, builder.bytes, builder.takeable], [0, 0, false]);
+  t.strictSame([builder.count, builder.bytes, builder.takeable], [0, 0, false]);
   const copy = Uint8Array.from(first);
   builder.addPut(ref('b'), ref('x'.repeat(3_000_000)));
   builder.addCommand({ operations: [put('c', '3')] });
   t.equal(builder.count, 2);
-  t.same(first, copy, 'what was handed out does not change');
+  t.strictSame(first, copy, 'what was handed out does not change');
   const second = builder.take();
   t.equal(decoded(second).length, 2);
   t.equal(decoded(first).length, 1);

@@ -89,11 +89,11 @@ t.test('a compressed batch has the same commands, time and effect', (t) => {
     t.notOk(isCompressed(batch));
     t.equal(timeOf(packed), timeOf(batch));
     t.equal(appliedBytes({ kind: 'commands', payload: packed }), plain.length);
-    t.same(Buffer.from(uncompressBatch(packed)), Buffer.from(batch));
-    t.same(decodeBatch(packed), decodeBatch(batch));
+    t.strictSame(Buffer.from(uncompressBatch(packed)), Buffer.from(batch));
+    t.strictSame(decodeBatch(packed), decodeBatch(batch));
     t.ok(validateBatch(packed));
     const [one, other] = [fresh(), fresh()];
-    t.same(applyAll(one, packed), applyAll(other, batch));
+    t.strictSame(applyAll(one, packed), applyAll(other, batch));
     t.equal(one.digest(), other.digest(), 'a digest does not depend on the form');
     t.equal(textOf(one.reader.get('a')), json(1));
     t.ok(isSameBatch(packed, plain) && isSameBatch(plain, packed) && isSameBatch(packed, withTime(packed, 5)));

@@ -73,9 +73,12 @@ t.test('an exception that the input causes ends the command and undoes it', asyn
     const inScript = script('redis.call("set", "x", 1) redis.call("publish", "c", "m") pcall(redis.pcall, "faulty")');
     const result = run(machine, transaction(call('faulty'), inScript));
     const undone = { error: /^ERR A bug in Kvorum ended the command. Its changes are undone/ };
-    t.match(result, { revision: 1, replies: [undone, undone] });
-    t.same([result.published, machine.digest(), history.last, machine.nextExpiryMs], [undefined, digest, 1, null]);
-    t.match(replies(machine, call('set', 'a', '1'), call('faulty'), call('dbsize')), [OK, undone, 2]);
+    t.matchStrict(result, { revision: 1, replies: [undone, undone] });
+    t.strictSame(
+      [result.published, machine.digest(), history.last, machine.nextExpiryMs],
+      [undefined, digest, 1, null],
+    );
+    t.matchStrict(replies(machine, call('set', 'a', '1'), call('faulty'), call('dbsize')), [OK, undone, 2]);
   }
 });
 
@@ -125,9 +128,9 @@ t.test('a failed operation changes neither keys nor the session table', async (t
   const sink = failures();
   machine.applyBatch(batchOf(command), sink);
   restore();
-  t.has(sink.errors, [{ code: 'internal' }]);
+  t.hasStrict(sink.errors, [{ code: 'internal' }]);
   t.equal(machine.digest(), digest);
-  t.match(run(machine, command), { duplicate: false, revision: 1 });
+  t.matchStrict(run(machine, command), { duplicate: false, revision: 1 });
 });
 
 t.test('a leaderless group skips a command that it cannot apply', async (t) => {
@@ -138,8 +141,8 @@ t.test('a leaderless group skips a command that it cannot apply', async (t) => {
   const sink = failures();
   const origin = 'n1~1' as OriginId;
   machine.apply({ origin, seq: 1, boot: 1, counter: 1, commands: 3, wallMs: 1, dependencies: [], payload }, sink);
-  t.has(sink.errors, [{ code: 'unsupported_operation' }, { code: 'unsupported_operation' }]);
-  t.same([machine.reader.size, textOf(machine.reader.get('b'))], [1, '1']);
+  t.hasStrict(sink.errors, [{ code: 'unsupported_operation' }, { code: 'unsupported_operation' }]);
+  t.strictSame([machine.reader.size, textOf(machine.reader.get('b'))], [1, '1']);
 });
 
 t.test('a command that replicas could not decode or send does not get into a batch', async (t) => {
@@ -196,8 +199,8 @@ t.test('scripts at the limits of memory, length and depth get an answer, and lea
   ] as const) {
     const machine = withBig();
     const [reply, fingerprint] = replies(machine, script(`redis.call("set", "a", 1) ${source}`), FINGERPRINT);
-    t.match([reply, machine.reader.has('a')], [expected, written], source.slice(-60));
-    t.same(fingerprint, bytes(RELEASED_FINGERPRINT));
+    t.matchStrict([reply, machine.reader.has('a')], [expected, written], source.slice(-60));
+    t.strictSame(fingerprint, bytes(RELEASED_FINGERPRINT));
   }
 });
 
@@ -213,8 +216,8 @@ t.test('the replies of a transaction are bounded, and its writes are the same', 
   );
   t.equal(found.filter((reply) => reply instanceof Uint8Array).length, 63);
   const refused = { error: /^ERR Reply too large/ };
-  t.match([found[0], ...found.slice(-3)], [refused, refused, { error: /^ERR The command has run/ }, OK]);
-  t.same([machine.reader.has('big'), machine.reader.has('a')], [false, true]);
+  t.matchStrict([found[0], ...found.slice(-3)], [refused, refused, { error: /^ERR The command has run/ }, OK]);
+  t.strictSame([machine.reader.has('big'), machine.reader.has('a')], [false, true]);
 });
 
 t.test('the keyspace events of a script are kept only while they are few', async (t) => {
@@ -228,7 +231,7 @@ t.test('the keyspace events of a script are kept only while they are few', async
   replies(machine, deleting(1));
   const cause = history.causeOf(history.last);
   const events = cause !== null && 'events' in cause ? cause.events.map(([{ name }]) => name) : [];
-  t.same([events.length, ...new Set(events)], [3504, 'new', 'set', 'del', 'incrby']);
+  t.strictSame([events.length, ...new Set(events)], [3504, 'new', 'set', 'del', 'incrby']);
   replies(machine, deleting(120));
-  t.same([history.causeOf(history.last), textOf(machine.reader.get('a'))], [null, '2']);
+  t.strictSame([history.causeOf(history.last), textOf(machine.reader.get('a'))], [null, '2']);
 });

@@ -29,7 +29,7 @@ t.test('an expiry that is renewed between two checkpoints leaves one mark', asyn
   const machine = KvStateMachine.open(new MapBase(), null);
   for (let timeMs = 1; timeMs <= 100; timeMs++) machine.applyBatch(batchAt(timeMs, [expiring('a', 1000)]), null);
   t.equal(machine.changes, 1);
-  t.same(
+  t.strictSame(
     Array.from(machine.freeze().changes(), ([record]) => record),
     ['da', `e${markKey(1100, 'a')}`],
   );
@@ -163,7 +163,7 @@ t.test('removing expired keys reads their marks once, and none of their values',
   const { base, machine } = withStoredKeys(3000);
   const reads = t.capture(base, 'get');
   for (let entry = 0; entry < 10; entry++) machine.applyBatch(batchAt(1001, []), null);
-  t.same([machine.reader.size, machine.reader.expiredKeys, reads().length], [0, 3000, 0]);
+  t.strictSame([machine.reader.size, machine.reader.expiredKeys, reads().length], [0, 3000, 0]);
   t.ok(base.visited < 3100, `${base.visited} marks were read`);
 });
 
@@ -184,10 +184,10 @@ t.test('a put with a time to live has the same bytes, results and history on the
     const [result] = applyAll(hot, payload);
     // A second operation keeps the command off the hot path.
     applyAll(general, batchAt(timeMs, [{ operations: [...expiring('k', ttlMs).operations, { op: 'get', key: 'k' }] }]));
-    t.same(result, { created: general.reader.get('k')?.version === 1, revision: general.reader.revision });
+    t.strictSame(result, { created: general.reader.get('k')?.version === 1, revision: general.reader.revision });
     t.equal(hot.digest(), general.digest());
     const [item, wanted] = [hotHistory, generalHistory].map((history) => history.at(history.last)[0]?.item);
-    t.same([item?.expiresAtMs, item?.version], [wanted?.expiresAtMs, wanted?.version]);
+    t.strictSame([item?.expiresAtMs, item?.version], [wanted?.expiresAtMs, wanted?.version]);
   }
-  t.has(hotHistory.causeOf(hotHistory.first), { operations: [{ op: 'put', key: 'k', expiresAtMs: 1005 }] });
+  t.hasStrict(hotHistory.causeOf(hotHistory.first), { operations: [{ op: 'put', key: 'k', expiresAtMs: 1005 }] });
 });

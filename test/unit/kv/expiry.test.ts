@@ -47,7 +47,7 @@ t.test('a keyspace in which nothing expires has no time, and checkpoints of the 
   twin.applyBatch(batchOf({ operations: [put('a', '1')] }), null);
   t.equal(machine.timeMs, 0);
   t.equal(machine.reader.nowMs, null);
-  t.same(machine.freeze().meta, twin.freeze().meta);
+  t.strictSame(machine.freeze().meta, twin.freeze().meta);
   t.equal(machine.digest(), twin.digest());
   const timed = fresh();
   apply(timed, 1000, putFor('a', 5));
@@ -71,7 +71,7 @@ t.test('a put replaces the expiry, and what reads and writes keeps it', async (t
   apply(machine, 1001, { op: 'put', key: 'n', value: bytes('7'), keepsExpiry: true });
   apply(machine, 1002, { op: 'increment', key: 'n', delta: 1n });
   apply(machine, 1003, { op: 'append', key: 'n', value: bytes('0'), maxBytes: 9 });
-  t.match(machine.reader.get('n'), { expiresAtMs: 1050, version: 4 });
+  t.matchStrict(machine.reader.get('n'), { expiresAtMs: 1050, version: 4 });
   t.equal(textOf(machine.reader.get('n')), '80');
   apply(machine, 1004, put('n', 'plain'));
   t.equal(machine.reader.get('n')?.expiresAtMs, undefined);
@@ -86,10 +86,10 @@ t.test('a value whose time is over leaves no key, and conditions see none', asyn
   apply(machine, 1000, putFor('b', 10));
   const ifAbsent: Operation = { op: 'put', key: 'b', value: bytes('new'), condition: { kind: 'absent' } };
   const [before] = applyAll(machine, withTime(batchOf({ operations: [ifAbsent] }), 1009));
-  t.has(before, { operations: [{ status: 'unmet', previous: { expiresAtMs: 1010 } }] });
+  t.hasStrict(before, { operations: [{ status: 'unmet', previous: { expiresAtMs: 1010 } }] });
   const [after] = applyAll(machine, withTime(batchOf({ operations: [ifAbsent] }), 1010));
-  t.has(after, { operations: [{ status: 'created' }] });
-  t.match(machine.reader.get('b'), { version: 1, createRevision: 4 });
+  t.hasStrict(after, { operations: [{ status: 'created' }] });
+  t.matchStrict(machine.reader.get('b'), { version: 1, createRevision: 4 });
 });
 
 t.test(
@@ -103,12 +103,12 @@ t.test(
     for (const each of [machine, twin]) each.applyBatch(timeBatch(2000), null);
     t.equal(machine.reader.size, 1 + COUNT - 300, 'they are counted until they are removed, as Redis counts them');
     t.equal(machine.nextExpiryMs, null);
-    t.same(
+    t.strictSame(
       machine.reader.scan({ start: '', end: null, limit: 10, maxBytes: 1000 }).items.map(([key]) => key),
       ['stays'],
     );
     const bounded = machine.reader.scan({ start: '', end: null, limit: 10, maxBytes: 1000, expiredMax: 9 });
-    t.same(bounded.items, []);
+    t.strictSame(bounded.items, []);
     t.type(bounded.next, 'string', 'a page may end before the first key that is to be seen');
     t.equal(machine.digest(), twin.digest());
     const held = reopened(machine);
@@ -120,7 +120,7 @@ t.test(
     t.equal(machine.reader.expiredKeys, COUNT);
     const base = new MapBase();
     t.equal(reopened(machine, base).digest(), machine.digest());
-    t.same(
+    t.strictSame(
       [...base.records].filter(([, value]) => value.length > 0).map(([key]) => key),
       ['dstays'],
     );
@@ -135,7 +135,7 @@ t.test('a closed group stays as it is', async (t) => {
   machine.applyBatch(withTime(batchOf(closing), 1001), null);
   machine.applyBatch(timeBatch(2000), null);
   apply(machine, 2001, { op: 'delete', key: 'a' }, putFor('b', 5));
-  t.same(
+  t.strictSame(
     ['a', 'b'].filter((key) => machine.reader.has(key)),
     ['a'],
   );

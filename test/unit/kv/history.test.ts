@@ -26,7 +26,7 @@ t.test('each change of a command has its revision, and a command without effect 
   machine.applyBatch(batchOf({ operations: [put('b', 'x'), { op: 'delete', key: 'a' }] }), null);
   machine.applyBatch(batchOf({ operations: [{ op: 'delete', key: 'a' }] }), null);
   machine.applyBatch(batchOf({ operations: [{ op: 'increment', key: 'n', delta: 7n }] }), null);
-  t.same(read(history), [
+  t.strictSame(read(history), [
     [1, 'a', '1', 1, 1],
     [2, 'a', '2', 1, 2],
     [3, 'b', 'x', 3, 1],
@@ -43,13 +43,13 @@ t.test('keys whose time is over', (t) => {
   const expiring = { ...put('a', '1'), ttlMs: 50 };
   machine.applyBatch(withTime(batchOf({ operations: [expiring] }, { operations: [put('b', '1')] }), 1000), null);
   machine.applyBatch(withTime(batchOf({ operations: [{ op: 'delete', key: 'b' }] }), 1050), null);
-  t.same(read(history), [
+  t.strictSame(read(history), [
     [1, 'a', '1', 1, 1],
     [2, 'b', '1', 2, 1],
     [3, 'b', null],
     [4, 'a', null],
   ]);
-  t.same(
+  t.strictSame(
     [3, 4].map((revision) => history.at(revision as Revision)[0]?.hasExpired),
     [undefined, true],
   );
@@ -60,9 +60,9 @@ t.test('what happened before it was asked for is not held', (t) => {
   const machine = fresh();
   machine.applyBatch(batchOf({ operations: [put('a', '1')] }), null);
   const history = machine.keepHistory();
-  t.same([history.first, history.last], [2, 1]);
+  t.strictSame([history.first, history.last], [2, 1]);
   machine.applyBatch(batchOf({ operations: [put('a', '2')] }), null);
-  t.same(read(history), [[2, 'a', '2', 1, 2]]);
+  t.strictSame(read(history), [[2, 'a', '2', 1, 2]]);
   t.end();
 });
 
@@ -107,7 +107,7 @@ t.test('the last changes lead from one state to the next, however much was forgo
           const [, , value = null, created, version] = seen.get(key) ?? [];
           const now =
             item === undefined ? [null, undefined, undefined] : [textOf(item), item.createRevision, item.version];
-          t.same([value, created, version], now);
+          t.strictSame([value, created, version], now);
         }
       }
       history.trim(0, 0);
@@ -124,7 +124,7 @@ t.test('the payload of a lone put counts its objects too', (t) => {
   const payload = () => batchOf({ operations: [put('a', 'x')] });
   for (let count = 0; count < 1000; count++) machine.applyBatch(payload(), null);
   history.trim(Infinity, 100 * (128 + payload().length));
-  t.same([history.first, history.last], [901, 1000]);
+  t.strictSame([history.first, history.last], [901, 1000]);
   t.end();
 });
 
@@ -178,14 +178,14 @@ t.test('a revision is kept whole or not at all, with its cause', async (t) => {
   history.trim(Infinity, history.bytes - 1);
   const revisions = [2, 3, 4] as Revision[];
   t.equal(history.first, 2);
-  t.same(
+  t.strictSame(
     revisions.map((revision) => history.at(revision).length),
     [0, 200, 1],
   );
-  t.same(
+  t.strictSame(
     revisions.map((revision) => history.causeOf(revision)),
     [null, cause, null],
   );
   history.trim(1, Infinity);
-  t.same([history.first, history.bytes], [4, 128 + 1]);
+  t.strictSame([history.first, history.bytes], [4, 128 + 1]);
 });

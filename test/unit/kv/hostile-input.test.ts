@@ -72,7 +72,7 @@ t.test('every command takes any arguments: alone, as a read and from a script', 
     if (pair.first.digest() !== pair.second.digest()) pair.problems.push(`the states differ after ${spec.name}`);
     pair.apply(call('flushdb'));
   }
-  t.same(pair.problems, []);
+  t.strictSame(pair.problems, []);
 });
 
 t.test('every library function of scripts takes any arguments', async (t) => {
@@ -82,7 +82,7 @@ t.test('every library function of scripts takes any arguments', async (t) => {
   const names = libraryFunctions().filter((name) => pair.apply(script(`return ${name} ~= nil`))[0] === 1);
   const samples =
     'redis.sha1hex cjson.encode cmsgpack.pack struct.unpack bit.bor string.rep table.sort math.random unpack';
-  t.same(
+  t.strictSame(
     samples.split(' ').filter((name) => !names.includes(name)),
     [],
   );
@@ -95,6 +95,6 @@ t.test('every library function of scripts takes any arguments', async (t) => {
       pair.check([readScript(pair.second.reader, reading, LIMITS)], [reading]);
     }
   }
-  t.same(pair.problems, []);
+  t.strictSame(pair.problems, []);
   t.equal(pair.first.digest(), pair.second.digest());
 });

@@ -22,18 +22,18 @@ t.test('increment', async (t) => {
     const { status, integer } = one(machine, { op: 'increment', key: 'n', delta });
     return [status, integer, textOf(machine.reader.get('n'))];
   };
-  t.same(add(0n), ['created', 0n, '0'], 'an absent key counts as 0');
-  t.same(add(-5n), ['replaced', -5n, '-5']);
-  t.same(add(5n), ['replaced', 0n, '0'], 'there is no -0');
-  t.same(add(MAX), ['replaced', MAX, `${MAX}`]);
-  t.same(add(1n), ['integer_overflow', null, `${MAX}`]);
-  t.same(add(MIN), ['replaced', -1n, '-1']);
-  t.same(add(MIN), ['integer_overflow', null, '-1']);
-  t.same(add(MIN + 1n), ['replaced', MIN, `${MIN}`]);
-  t.same(add(-1n), ['integer_overflow', null, `${MIN}`]);
+  t.strictSame(add(0n), ['created', 0n, '0'], 'an absent key counts as 0');
+  t.strictSame(add(-5n), ['replaced', -5n, '-5']);
+  t.strictSame(add(5n), ['replaced', 0n, '0'], 'there is no -0');
+  t.strictSame(add(MAX), ['replaced', MAX, `${MAX}`]);
+  t.strictSame(add(1n), ['integer_overflow', null, `${MAX}`]);
+  t.strictSame(add(MIN), ['replaced', -1n, '-1']);
+  t.strictSame(add(MIN), ['integer_overflow', null, '-1']);
+  t.strictSame(add(MIN + 1n), ['replaced', MIN, `${MIN}`]);
+  t.strictSame(add(-1n), ['integer_overflow', null, `${MIN}`]);
   for (const text of ['', '01', ' 1', '9223372036854775808', 'x']) {
     one(machine, put('n', text));
-    t.same(add(1n), ['not_an_integer', null, text]);
+    t.strictSame(add(1n), ['not_an_integer', null, text]);
   }
 });
 
@@ -43,10 +43,10 @@ t.test('append', async (t) => {
     const { status, integer } = one(machine, { op: 'append', key: 'k', value: bytes(value), maxBytes });
     return [status, integer, textOf(machine.reader.get('k'))];
   };
-  t.same(append('toolong', 6), ['value_would_be_too_large', null, null]);
-  t.same(append('', 0), ['created', 0, ''], 'an absent key counts as empty');
-  t.same(append('ab', 4), ['replaced', 2, 'ab']);
-  t.same(append('cd', 4), ['replaced', 4, 'abcd']);
-  t.same(append('e', 4), ['value_would_be_too_large', null, 'abcd']);
-  t.same(append('', 4), ['replaced', 4, 'abcd']);
+  t.strictSame(append('toolong', 6), ['value_would_be_too_large', null, null]);
+  t.strictSame(append('', 0), ['created', 0, ''], 'an absent key counts as empty');
+  t.strictSame(append('ab', 4), ['replaced', 2, 'ab']);
+  t.strictSame(append('cd', 4), ['replaced', 4, 'abcd']);
+  t.strictSame(append('e', 4), ['value_would_be_too_large', null, 'abcd']);
+  t.strictSame(append('', 4), ['replaced', 4, 'abcd']);
 });

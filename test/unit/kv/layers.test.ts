@@ -132,10 +132,10 @@ t.test('a dropped range costs no record, and a cursor passes it with one seek', 
   layers.drop(nameOf(1), nameOf(1999));
   layers.set(nameOf(1000), 3);
   const wanted = [0, 1000, 1999].map((at) => [nameOf(at), at === 1000 ? 3 : 1]);
-  t.same(read(layers.cursor('', null)), wanted);
-  t.same(read(layers.cursor('', null, true)), wanted.toReversed());
+  t.strictSame(read(layers.cursor('', null)), wanted);
+  t.strictSame(read(layers.cursor('', null, true)), wanted.toReversed());
   const frozen = layers.freeze();
-  t.same(frozen.dropped, [[`d${nameOf(1)}`, `d${nameOf(1999)}`]]);
+  t.strictSame(frozen.dropped, [[`d${nameOf(1)}`, `d${nameOf(1999)}`]]);
   t.equal([...frozen.changes()].length, 1);
   t.ok(base.visited <= 8, `${base.visited} records were read`);
 });
@@ -146,9 +146,9 @@ t.test('deleting all keys reads no record of the checkpoint', async (t) => {
   for (let at = 0; at < 100; at++) layers.set(nameOf(at), 1);
   checkpoint(layers, base);
   layers.drop('', null);
-  t.same(read(layers.cursor('', null)), []);
+  t.strictSame(read(layers.cursor('', null)), []);
   checkpoint(layers, base);
-  t.same([base.records.size, base.visited], [0, 0]);
+  t.strictSame([base.records.size, base.visited], [0, 0]);
 });
 
 for (const reverse of [false, true]) {

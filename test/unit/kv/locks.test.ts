@@ -40,7 +40,7 @@ function evictable(kv: KvStateMachine): number | undefined {
 t.test('a marked item is kept under any name, also after a checkpoint, until a plain write', async (t) => {
   const kv = after([RAISE, expiring('a', 'me', { isLock: true })]);
   const copy = reopened(kv);
-  t.same([evictable(kv), evictable(copy)], [0, 0]);
+  t.strictSame([evictable(kv), evictable(copy)], [0, 0]);
   t.not(copy.digest(), after([RAISE, expiring('a', 'me')]).digest());
   t.equal(evictable(after([expiring('a', 'me')], copy)), 1);
 });
@@ -61,7 +61,7 @@ t.test('an upgrade exposes no lease that was written without a mark', async (t) 
   t.equal(kv.reader.get('block:{a}:translations')?.isLock, undefined, 'older members hold the same item');
   t.equal(evictable(kv), 1);
   after([RAISE, expiring('selection:{b}:translations', 'v'), RAISE], kv);
-  t.same([evictable(kv), evictable(reopened(kv))], [2, 2]);
+  t.strictSame([evictable(kv), evictable(reopened(kv))], [2, 2]);
 });
 
 t.test('only the renewal of a lease passes a full keyspace', async (t) => {

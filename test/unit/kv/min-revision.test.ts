@@ -22,20 +22,20 @@ for (const replays of [false, true]) {
     const history = machine.keepHistory();
     if (replays) machine.defer();
     machine.applyBatch(batchOf(put('a'), put('b'), raise(HIGH), put('a'), put('c'), raise(7 as Revision)), null);
-    t.same([machine.reader.revision, machine.reader.size], [HIGH + 2, 3]);
-    t.match(machine.reader.get('a'), { createRevision: 1, modRevision: HIGH + 1, version: 2 });
+    t.strictSame([machine.reader.revision, machine.reader.size], [HIGH + 2, 3]);
+    t.matchStrict(machine.reader.get('a'), { createRevision: 1, modRevision: HIGH + 1, version: 2 });
     t.equal(machine.reader.get('b')?.modRevision, 2);
-    t.same([history.first, history.last], [HIGH + 1, HIGH + 2], 'the history begins behind the gap');
-    t.has(history.at(history.first), [{ key: 'a', item: { createRevision: 1, version: 2 } }]);
-    t.has(history.at(history.last), [{ key: 'c', item: { createRevision: HIGH + 2 } }]);
+    t.strictSame([history.first, history.last], [HIGH + 1, HIGH + 2], 'the history begins behind the gap');
+    t.hasStrict(history.at(history.first), [{ key: 'a', item: { createRevision: 1, version: 2 } }]);
+    t.hasStrict(history.at(history.last), [{ key: 'c', item: { createRevision: HIGH + 2 } }]);
     t.equal(KvStateMachine.open(EMPTY, machine.freeze().meta).reader.revision, HIGH + 2);
   });
 }
 
 t.test('a minimal revision stands alone in its command, which earlier versions therefore refuse', async (t) => {
   const batch = batchOf(raise(5 as Revision));
-  t.same([...batch], [0x0a, 2, 0x50, 5]);
-  t.same(decodeBatch(batch), { ok: true, commands: [raise(5 as Revision)] });
+  t.strictSame([...batch], [0x0a, 2, 0x50, 5]);
+  t.strictSame(decodeBatch(batch), { ok: true, commands: [raise(5 as Revision)] });
   const [, length = 0, ...fields] = batchOf(put('a'));
   t.notOk(validateBatch(Uint8Array.of(0x0a, length + 2, ...fields, 0x50, 5)));
 });

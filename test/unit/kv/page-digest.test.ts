@@ -54,8 +54,8 @@ t.test('pages are bounded, also within one collection, and independent of checkp
   const pages = pagesOf(inMemory);
   t.ok(pages.length >= 4);
   t.ok(pages.every(({ costBytes }) => costBytes < 1.1 * PAGE_BYTES));
-  t.same(pagesOf(flushed), pages);
-  t.same(pagesOf(reopened), pages);
+  t.strictSame(pagesOf(flushed), pages);
+  t.strictSame(pagesOf(reopened), pages);
   t.equal(base.openRanges, 0);
 });
 
@@ -71,7 +71,7 @@ t.test('a changed bit changes its page: in a memtable, the read cache or an elem
   const inMemtable = changedBy(() => flip(machine.reader, 'k999'));
   const reopened = KvStateMachine.open(base, checkpoint(machine, base));
   const inCache = changedBy(() => flip(machine.reader, 'k7'));
-  t.same([inMemtable, inCache], [1, 1]);
+  t.strictSame([inMemtable, inCache], [1, 1]);
   const before = pagesOf(reopened).at(-1)?.digest;
   const [, record] =
     reopened.reader.elementsOf?.('hash')?.scan({ start: '', end: null, reverse: true, limit: 1 })[0] ?? [];
@@ -88,13 +88,13 @@ t.test('there is no page before blind puts are settled, or a large memtable is s
   for (const machine of [replaying, other]) machine.applyBatch(batchOf({ operations: [put('hash', 'text')] }), null);
   t.equal(replaying.digestPage(''), null);
   replaying.settle(1);
-  t.same(pagesOf(replaying), pagesOf(other));
+  t.strictSame(pagesOf(replaying), pagesOf(other));
 
   const [large, scanned] = [fresh(), fresh()];
   for (const machine of [large, scanned]) machine.applyBatch(puts(20_000), null);
   scanned.reader.scan({ start: '', end: null, limit: 1, maxBytes: 1 });
-  t.same([large.digestPage(''), large.digestPage('')], [null, null]);
-  t.same(pagesOf(large), pagesOf(scanned));
+  t.strictSame([large.digestPage(''), large.digestPage('')], [null, null]);
+  t.strictSame(pagesOf(large), pagesOf(scanned));
 });
 
 t.test('a leaderless page lists the identity and contents of each value, siblings included', async (t) => {
@@ -103,10 +103,10 @@ t.test('a leaderless page lists the identity and contents of each value, sibling
     dotted.batch({ from, seq: 1, counter: 1, operations: [dotted.put('k', from), dotted.del('gone')] });
   for (const from of ['a', 'b']) one.apply(write(from), null);
   for (const from of ['b', 'a']) other.apply(write(from), null);
-  t.same(pagesOf(one), pagesOf(other));
+  t.strictSame(pagesOf(one), pagesOf(other));
   flip(other.reader, 'k');
   const [ours, theirs] = [one, other].map((kv) => kv.digestPage('')?.versions);
-  t.same(
+  t.strictSame(
     ours?.map((hash, at) => hash === theirs?.[at]),
     [true, false, true, true],
   );

@@ -99,8 +99,8 @@ t.test('a private record is no key and takes no revision, but counts in both dig
 t.test('a request that begins with a check is all or nothing', async (t) => {
   const group = new Group();
   group.run('private.set import:a 1', 'hset h f v');
-  t.match(group.run('private.check import:a 2', 'incr n'), /^UNMET .* null$/);
-  t.match(group.run('private.check import:a 1', 'incr n', 'private.del import:a', 'incr h'), /WRONGTYPE/);
+  t.matchStrict(group.run('private.check import:a 2', 'incr n'), /^UNMET .* null$/);
+  t.matchStrict(group.run('private.check import:a 1', 'incr n', 'private.del import:a', 'incr h'), /WRONGTYPE/);
   t.equal(group.run('get n', 'private.get import:a'), 'null 1');
 });
 
@@ -184,7 +184,7 @@ t.test('import mode keeps true expiries, and applies them only at its end', asyn
 t.test('import mode revives no expired key, and deletes a live one only on request', async (t) => {
   const group = new Group();
   group.run('set old 1 px 5');
-  t.match(group.run('import.begin {0} 0'), /^NOTEMPTY/);
+  t.matchStrict(group.run('import.begin {0} 0'), /^NOTEMPTY/);
   group.nowMs += 10;
   t.strictSame([group.run('import.begin {0} 0'), group.read('dbsize')], ['OK', '0']);
 });

@@ -13,5 +13,5 @@ t.test('a recent string has the bytes of its range, whatever shares its slot', a
     if (recentString(bytes, start, end) !== bytes.toString('latin1', start, end)) wrong.push(`${start}..${end}`);
     bytes[prng.between(0, bytes.length - 1)] = [0, 0x61, 0xff][prng.between(0, 2)] as number;
   }
-  t.same(wrong, []);
+  t.strictSame(wrong, []);
 });

@@ -32,7 +32,7 @@ t.test('after an entry, neither the memtables nor the history pin a slab', async
 t.test('one entry gets a bounded number of slabs', async (t) => {
   renewSlabs();
   const records = Array.from({ length: 5000 }, () => allocateRecord(4096));
-  t.same([isWhole(records[0]), isWhole(records.at(-1))], [false, true]);
+  t.strictSame([isWhole(records[0]), isWhole(records.at(-1))], [false, true]);
   renewSlabs();
   t.notOk(isWhole(allocateRecord(4096)));
 });
@@ -41,5 +41,5 @@ t.test('an invalid length does not make later records overlap earlier ones', asy
   renewSlabs();
   allocateRecord(4).fill(1);
   t.throws(() => allocateRecord(-4), RangeError);
-  t.same([...allocateRecord(4)], [0, 0, 0, 0]);
+  t.strictSame([...allocateRecord(4)], [0, 0, 0, 0]);
 });

@@ -29,13 +29,17 @@ t.test('the same sequence number is executed once', async (t) => {
   const increment: Operation = { op: 'increment', key: 'n', delta: 1n };
   const first = run(machine, as('c', 1, increment));
   const again = run(machine, as('c', 1, increment));
-  t.same(again, { ...first, duplicate: true });
+  t.strictSame(again, { ...first, duplicate: true });
   t.equal(textOf(machine.reader.get('n')), '1');
   t.equal(machine.reader.revision, 1);
-  t.same(outcome(run(machine, as('c', 7, increment))), ['executed', 'replaced'], 'gaps are allowed');
+  t.strictSame(outcome(run(machine, as('c', 7, increment))), ['executed', 'replaced'], 'gaps are allowed');
   t.equal(outcome(run(machine, as('c', 6, increment))), 'stale_seq');
   t.equal(outcome(run(machine, as('c', 1, increment))), 'stale_seq');
-  t.same(outcome(run(machine, as('d', 5, increment))), ['executed', 'replaced'], 'each client has its own numbers');
+  t.strictSame(
+    outcome(run(machine, as('d', 5, increment))),
+    ['executed', 'replaced'],
+    'each client has its own numbers',
+  );
   t.equal(textOf(machine.reader.get('n')), '3');
 });
 
@@ -56,7 +60,7 @@ t.test('another request under the same number is a conflict', async (t) => {
   const before = machine.digest();
   for (const operations of others) {
     const result = run(machine, as('c', 1, ...operations));
-    t.same(result, { revision: 1, operations: [], error: 'session_conflict', duplicate: false });
+    t.strictSame(result, { revision: 1, operations: [], error: 'session_conflict', duplicate: false });
   }
   t.equal(machine.digest(), before);
 });
@@ -65,7 +69,7 @@ t.test('a retry may come with another limit in force', async (t) => {
   const machine = fresh();
   run(machine, as('c', 1, { op: 'append', key: 'k', value: bytes('v'), maxBytes: 9 }));
   const again = run(machine, as('c', 1, { op: 'append', key: 'k', value: bytes('v'), maxBytes: 8 }));
-  t.same(outcome(again), ['duplicate', 'created']);
+  t.strictSame(outcome(again), ['duplicate', 'created']);
 });
 
 t.test('kept results are whole: failures, previous values, integers', async (t) => {
@@ -90,10 +94,10 @@ t.test('kept results are whole: failures, previous values, integers', async (t) 
       }));
     run(machine, { operations: [put('k', `overwritten ${at}`)] });
     const again = run(machine, as('c', at + 1, ...operations));
-    t.same(plain(again), plain(first));
+    t.strictSame(plain(again), plain(first));
     t.equal(again.revision, first.revision, 'also the revision of then');
     machine = reopened(machine, base);
-    t.same(plain(run(machine, as('c', at + 1, ...operations))), plain(first), 'after a restart as well');
+    t.strictSame(plain(run(machine, as('c', at + 1, ...operations))), plain(first), 'after a restart as well');
   }
 });
 
@@ -111,15 +115,15 @@ t.test('the least recently used session is evicted, and not executed again', asy
   const base = new MapBase();
   let machine = KvStateMachine.open(base, null, BOUNDS);
   for (const client of ['a', 'b', 'c']) run(machine, as(client, 1));
-  t.same(outcome(run(machine, as('a', 1))), ['duplicate', 'created'], 'an answered duplicate is a use');
+  t.strictSame(outcome(run(machine, as('a', 1))), ['duplicate', 'created'], 'an answered duplicate is a use');
   machine = reopened(machine, base);
   run(machine, as('d', 1));
   t.equal(outcome(run(machine, as('b', 1))), 'session_evicted', 'a late retry of b');
   t.equal(outcome(run(machine, as('b', 2))), 'session_evicted', 'b gets an error: its session was evicted');
-  t.same(outcome(run(machine, as('a', 1))), ['duplicate', 'created']);
+  t.strictSame(outcome(run(machine, as('a', 1))), ['duplicate', 'created']);
   machine = reopened(machine, base);
   t.equal(outcome(run(machine, as('b', 2))), 'session_evicted');
-  t.same(outcome(run(machine, as('e', 9))), ['executed', 'created'], 'a new client begins where it likes');
+  t.strictSame(outcome(run(machine, as('e', 9))), ['executed', 'created'], 'a new client begins where it likes');
   t.equal(outcome(run(machine, as('c', 1))), 'session_evicted');
 });
 
@@ -130,8 +134,8 @@ t.test('once an evicted session was forgotten, a client that does not begin with
   machine = reopened(machine, base);
   t.equal(outcome(run(machine, as('a', 2))), 'session_evicted', 'a was forgotten');
   t.equal(outcome(run(machine, as('new', 2))), 'session_evicted');
-  t.same(outcome(run(machine, as('new', 1))), ['executed', 'created']);
-  t.same(outcome(run(machine, as('new', 2))), ['executed', 'replaced']);
+  t.strictSame(outcome(run(machine, as('new', 1))), ['executed', 'created']);
+  t.strictSame(outcome(run(machine, as('new', 2))), ['executed', 'replaced']);
 });
 
 t.test('large results count: sessions are bounded in bytes', async (t) => {
@@ -139,13 +143,17 @@ t.test('large results count: sessions are bounded in bytes', async (t) => {
   const take: Operation = { op: 'put', key: 'k', value: bytes('v'.repeat(3000)), returnPrevious: true };
   run(machine, as('a', 1, take));
   run(machine, as('b', 1, take));
-  t.same(outcome(run(machine, as('a', 1, take))), ['duplicate', 'created']);
+  t.strictSame(outcome(run(machine, as('a', 1, take))), ['duplicate', 'created']);
   run(machine, as('c', 1, take));
   t.equal(outcome(run(machine, as('b', 1, take))), 'session_evicted');
   const huge: Operation = { op: 'put', key: 'k', value: bytes('v'.repeat(9000)), returnPrevious: true };
   run(machine, as('d', 1, huge));
   run(machine, as('d', 2, huge));
-  t.same(outcome(run(machine, as('d', 2, huge))), ['duplicate', 'replaced'], 'the last one is kept, however large');
+  t.strictSame(
+    outcome(run(machine, as('d', 2, huge))),
+    ['duplicate', 'replaced'],
+    'the last one is kept, however large',
+  );
 });
 
 t.test('an abandoned checkpoint forgets nothing', async (t) => {
@@ -157,9 +165,9 @@ t.test('an abandoned checkpoint forgets nothing', async (t) => {
   run(machine, as('b', 1));
   machine.abandonFreeze();
   const again = reopened(machine, base);
-  t.same(outcome(run(again, as('a', 2))), ['duplicate', 'replaced']);
+  t.strictSame(outcome(run(again, as('a', 2))), ['duplicate', 'replaced']);
   t.equal(outcome(run(again, as('a', 1))), 'stale_seq');
-  t.same(outcome(run(again, as('b', 1))), ['duplicate', 'created']);
+  t.strictSame(outcome(run(again, as('b', 1))), ['duplicate', 'created']);
 });
 
 t.test('only what changed since the last checkpoint is written', async (t) => {
@@ -169,5 +177,5 @@ t.test('only what changed since the last checkpoint is written', async (t) => {
   reopened(machine, base);
   run(machine, as('b', 1));
   const changed = [...machine.freeze().changes()].map(([key]) => key);
-  t.same(changed, ['dk-b', 'sb']);
+  t.strictSame(changed, ['dk-b', 'sb']);
 });

@@ -50,10 +50,10 @@ t.test('an abandoned freeze keeps the reasons for the next checkpoint', async (t
   t.ok(valueBytes >= 10 * KIB);
   state.freeze();
   state.abandonFreeze();
-  t.same([state.valueBytes, state.hasDeletes, state.elements.hasDeletes], [valueBytes, true, true]);
+  t.strictSame([state.valueBytes, state.hasDeletes, state.elements.hasDeletes], [valueBytes, true, true]);
   state.freeze();
   state.thaw();
-  t.same([state.valueBytes, state.hasDeletes], [0, false]);
+  t.strictSame([state.valueBytes, state.hasDeletes], [0, false]);
 });
 
 t.test('a step of a digest reads few bytes, also where large elements follow small ones', async (t) => {

@@ -13,13 +13,17 @@ t.test('revisions and versions are those of etcd', async (t) => {
   one(machine, put('b', '1'));
   one(machine, put('a', '2'));
   const { reader } = machine;
-  t.match(reader.get('a'), { createRevision: 1, modRevision: 3, version: 2 });
-  t.match(reader.get('b'), { createRevision: 2, modRevision: 2, version: 1 });
-  t.has(one(machine, { op: 'delete', key: 'a' }), { status: 'deleted', revision: 4 });
-  t.has(one(machine, { op: 'delete', key: 'a' }), { status: 'absent', revision: 0 });
+  t.matchStrict(reader.get('a'), { createRevision: 1, modRevision: 3, version: 2 });
+  t.matchStrict(reader.get('b'), { createRevision: 2, modRevision: 2, version: 1 });
+  t.hasStrict(one(machine, { op: 'delete', key: 'a' }), { status: 'deleted', revision: 4 });
+  t.hasStrict(one(machine, { op: 'delete', key: 'a' }), { status: 'absent', revision: 0 });
   t.equal(reader.revision, 4, 'what changes nothing takes no revision');
   one(machine, put('a', '3'));
-  t.match(reader.get('a'), { createRevision: 5, modRevision: 5, version: 1 }, 'a key that comes back is a new one');
+  t.matchStrict(
+    reader.get('a'),
+    { createRevision: 5, modRevision: 5, version: 1 },
+    'a key that comes back is a new one',
+  );
   t.equal(reader.size, 2);
 });
 
@@ -35,7 +39,7 @@ t.test('all operations of a batch share one revision, and later ones see earlier
       { op: 'delete', key: 'missing' },
     ],
   });
-  t.same(
+  t.strictSame(
     result.operations.map(({ status }) => status),
     ['created', 'replaced', 'replaced', 'deleted', 'created', 'absent'],
   );
@@ -43,7 +47,7 @@ t.test('all operations of a batch share one revision, and later ones see earlier
   t.equal(result.operations[2]?.integer, 2);
   t.equal(textOf(result.operations[3]?.previous), '50');
   t.equal(result.revision, 1);
-  t.match(machine.reader.get('n'), { createRevision: 1, modRevision: 1, version: 1 });
+  t.matchStrict(machine.reader.get('n'), { createRevision: 1, modRevision: 1, version: 1 });
   t.equal(machine.reader.size, 1);
 });
 
@@ -60,7 +64,7 @@ t.test('one failed operation undoes the whole batch (rule X4)', async (t) => {
     const result = run(machine, {
       operations: [put('new', '1'), { op: 'delete', key: 'gone' }, operation, put('later', '')],
     });
-    t.same(
+    t.strictSame(
       result.operations.map((each) => each.status),
       ['skipped', 'skipped', status, 'skipped'],
     );
@@ -95,7 +99,7 @@ t.test('returnPrevious gives the item before', async (t) => {
   const machine = fresh();
   t.equal(one(machine, { op: 'put', key: 'k', value: bytes('1'), returnPrevious: true }).previous, null);
   const replaced = one(machine, { op: 'put', key: 'k', value: bytes('2'), returnPrevious: true });
-  t.match(replaced.previous, { createRevision: 1, modRevision: 1, version: 1 });
+  t.matchStrict(replaced.previous, { createRevision: 1, modRevision: 1, version: 1 });
   t.equal(textOf(replaced.previous), '1');
   t.equal(one(machine, put('k', '3')).previous, null, 'only when asked for');
   t.equal(textOf(one(machine, { op: 'delete', key: 'k', returnPrevious: true }).previous), '3');
@@ -144,7 +148,7 @@ t.test('a plain put is reported without an object, however it was submitted', as
   // Another encoder may order fields differently: value before key.
   const reordered = Uint8Array.from([0x0a, 8, 0x0a, 6, 0x1a, 1, 0x33, 0x12, 1, 0x61]);
   const results = applyAll(machine, Uint8Array.from([...builder.take(), ...reordered]));
-  t.same(results, [
+  t.strictSame(results, [
     { created: true, revision: 1 },
     { created: false, revision: 2 },
     { created: false, revision: 3 },
@@ -166,7 +170,7 @@ t.test('a checkpoint holds what was applied before it, whatever is applied while
   for (let next = changes.next(); next.done !== true; next = changes.next()) base.write([next.value]);
   machine.thaw();
   t.equal(KvStateMachine.open(base, frozen.meta).digest(), wanted);
-  t.same(
+  t.strictSame(
     machine.reader.scan({ start: '', end: null, limit: 10, maxBytes: 100 }).items.map(([key, i]) => [key, textOf(i)]),
     [
       ['a', '2'],
@@ -210,7 +214,7 @@ t.test('a scan follows byte order through many keys in every layer', async (t) =
     for (const [key, item] of page.items) found.push(`${key}=${textOf(item)}`);
     start = page.next;
   }
-  t.same(
+  t.strictSame(
     found,
     [...wanted].sort(([left], [right]) => (left < right ? -1 : 1)).map((pair) => pair.join('=')),
   );
@@ -218,7 +222,7 @@ t.test('a scan follows byte order through many keys in every layer', async (t) =
   const prefix = machine.reader.scan({ start: 'k1', end: 'k2', limit: 10_000, maxBytes: 1_000_000 });
   t.equal(prefix.next, null);
   t.equal(prefix.items.length, [...wanted.keys()].filter((key) => key.startsWith('k1')).length);
-  t.same(machine.reader.scan({ start: 'b', end: 'a', limit: 1, maxBytes: 1 }), { items: [], next: null });
+  t.strictSame(machine.reader.scan({ start: 'b', end: 'a', limit: 1, maxBytes: 1 }), { items: [], next: null });
 });
 
 t.test('what is damaged is refused', async (t) => {

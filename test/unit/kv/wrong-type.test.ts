@@ -31,18 +31,21 @@ t.test('an operation on the value of a collection fails its command, and shows n
     const result = store.apply({ operations: [{ op: 'put', key: 'other', value }, operation] });
     for (const { operations } of [result, decodeResult(encodeResult(result))]) {
       const { previous } = operations[1] ?? {};
-      t.same([operations[1]?.status, previous?.type, previous && previous.end - previous.start], [status, 'list', 0]);
+      t.strictSame(
+        [operations[1]?.status, previous?.type, previous && previous.end - previous.start],
+        [status, 'list', 0],
+      );
     }
   }
   t.equal(store.apply({ operations: [], guards: [{ key, condition: header }] }).held, false);
-  t.same([store.size, store.get(key)?.type], [1, 'list']);
+  t.strictSame([store.size, store.get(key)?.type], [1, 'list']);
 });
 
 t.test('a put or delete without a look at the value applies to any type', async (t) => {
   const condition = { kind: 'present' } as const;
   const [replaced, deleted] = [storeWithList(), storeWithList()];
   replaced.apply({ operations: [{ op: 'put', key, value, condition }] });
-  t.same([replaced.has(key), replaced.get(key)?.type], [true, undefined]);
+  t.strictSame([replaced.has(key), replaced.get(key)?.type], [true, undefined]);
   deleted.apply({ operations: [{ op: 'delete', key, condition }] });
   t.notOk(deleted.has(key));
 });

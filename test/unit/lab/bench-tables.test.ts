@@ -37,8 +37,8 @@ t.test('a workload of several programs agrees only if every pair does', async (t
     { program: 'b', rates: { write: around(850), read: around(1100) } },
     { program: 'c', rates: { write: around(1150), read: null } },
   ]);
-  t.same(differing, ['write']);
-  t.has(rows, [
+  t.strictSame(differing, ['write']);
+  t.hasStrict(rows, [
     { workload: 'write', agree: '**no**' },
     { workload: 'read', a: '1,000 ± 10 %', c: '', agree: 'yes' },
   ]);
@@ -56,7 +56,7 @@ t.test("the README's table quotes rows that the page measures, with their marks"
       marks: id === 'script' ? 'disturbed 1/5' : '',
     };
   });
-  t.same(
+  t.strictSame(
     headlineOf(rows).map((row) => Object.values(row).slice(1).join()),
     ['set-800', 'set-expiry', 'set-50', 'set-1', 'get-800', 'hset', 'zadd', 'script (disturbed)', 'jobs-100'],
   );
@@ -97,9 +97,9 @@ t.test('the pages have the figures of one commit, and other benchmarks go only i
   const commitsOf = (text: string): string[] => [...new Set(text.match(/(?<=commit `)\w+/g))];
   t.equal(commitsOf(pages).length, 1);
   const { contents, report } = figuresAt('aaaaaaaa', [...commandsOf(pages), ...otherCommandsOf(pages)]);
-  t.same(commitsOf(fillBlocks(pages, contents)), ['aaaaaaaa']);
+  t.strictSame(commitsOf(fillBlocks(pages, contents)), ['aaaaaaaa']);
   t.equal(fillBlocks(pages, contents), fillBlocks(pages, figuresAt('aaaaaaaa', commandsOf(pages)).contents));
-  t.match(report, /failover\.js 20` at commit `aaaaaaaa`\.\n\n\| work/);
+  t.matchStrict(report, /failover\.js 20` at commit `aaaaaaaa`\.\n\n\| work/);
 });
 
 t.test(
@@ -107,14 +107,14 @@ t.test(
   async (t) => {
     const { contents, picture } = figuresAt('aaaaaaaa', commandsOf(pageOf('bench/README.md')));
     const readme = fillBlocks(pageOf('README.md'), contents);
-    t.match(readme, /^\| `HSET` .* \| 41,300 ± 5 % \| {2}\|$/m);
-    t.match(readme, /^\| p99 latency .* \| 7\.50 ms \| 7\.50 ms \(disturbed\) \|$/m);
-    t.match(
+    t.matchStrict(readme, /^\| `HSET` .* \| 41,300 ± 5 % \| {2}\|$/m);
+    t.matchStrict(readme, /^\| p99 latency .* \| 7\.50 ms \| 7\.50 ms \(disturbed\) \|$/m);
+    t.matchStrict(
       readme,
       /resident memory .* \| 217 MiB \| 13 MiB \(disturbed\) \|\n\nMeasured at commit `aaaaaaaa` on 2026-01-02/,
     );
     const labels = new Set(picture.match(/(?<=>)[^<]+/g));
-    t.same(
+    t.strictSame(
       ['Commit aaaaaaaa; a machine', '41,300', '1.25', '217', 'disturbed'].filter((label) => !labels.has(label)),
       [],
     );

@@ -38,22 +38,22 @@ t.test('a script publishes only to the channels of its user', async (t) => {
   for (const command of ['publish', 'spublish']) {
     const source = `redis.call("${command}", "mine:a", 1) return redis.pcall("${command}", "__keyspace@1__:a", "del")`;
     const { replies, tx } = stage(source, { caller });
-    t.match(replies, [{ error: /No permissions to access a channel/ }]);
-    t.same(
+    t.matchStrict(replies, [{ error: /No permissions to access a channel/ }]);
+    t.strictSame(
       tx.published.map(({ channel }) => channel),
       ['mine:a'],
     );
   }
-  t.match(evaluate('return redis.call("publish", "a", 1)', { name: 'eval_ro' }), { error: /read-only/ });
-  t.match(evaluate('#!lua flags=no-writes\nreturn redis.call("publish", "a", 1)'), { error: /read-only/ });
+  t.matchStrict(evaluate('return redis.call("publish", "a", 1)', { name: 'eval_ro' }), { error: /read-only/ });
+  t.matchStrict(evaluate('#!lua flags=no-writes\nreturn redis.call("publish", "a", 1)'), { error: /read-only/ });
 });
 
 t.test('a script runs the commands of admins only for an admin', async (t) => {
   const source = 'redis.call("pfadd", "a", 1) return redis.pcall("pfdebug", "encoding", "a")';
-  t.same(evaluate(source, { caller: callerOf([{ role: 'admin' }]) }), { status: 'sparse' });
+  t.strictSame(evaluate(source, { caller: callerOf([{ role: 'admin' }]) }), { status: 'sparse' });
   const denied = { error: /no permissions to run the 'pf/ };
-  t.match(evaluate(source, { caller: callerOf([{ role: 'write' }]) }), denied);
-  t.match(
+  t.matchStrict(evaluate(source, { caller: callerOf([{ role: 'write' }]) }), denied);
+  t.matchStrict(
     evaluate('return redis.pcall("pfselftest")', { name: 'eval_ro', caller: callerOf([{ role: 'read' }]) }),
     denied,
   );
@@ -66,9 +66,9 @@ t.test('a script estimates the memory of a key', async (t) => {
   const large = usage('for n = 1, 1000 do redis.call("hset", "h", n, string.rep("v", 100)) end', 'usage', 'h');
   t.ok(Number(large) > 100_000 && Number(large) < 200_000, 'a large collection is sampled');
   t.equal(usage('', 'usage', 'absent'), null);
-  t.match(usage('', 'usage', 'key', 'samples'), { error: /syntax error/ });
-  t.match(usage('', 'usage'), { error: /Wrong number of args/ });
-  t.match(usage('', 'stats'), { error: /not allowed from script/ });
+  t.matchStrict(usage('', 'usage', 'key', 'samples'), { error: /syntax error/ });
+  t.matchStrict(usage('', 'usage'), { error: /Wrong number of args/ });
+  t.matchStrict(usage('', 'stats'), { error: /not allowed from script/ });
 });
 
 t.test('redis.acl_check_cmd agrees with the check of plain requests', async (t) => {
@@ -87,20 +87,20 @@ t.test('redis.acl_check_cmd agrees with the check of plain requests', async (t) 
       }
     }
   }
-  t.same(differences, []);
+  t.strictSame(differences, []);
 });
 
 t.test('a caller survives forwarding', async (t) => {
   for (const caller of USERS.flatMap((grants) => [callerOf(grants), callerOf(grants, 3)])) {
-    t.same(decodeScriptCaller(encodeScriptCaller(caller)), caller);
+    t.strictSame(decodeScriptCaller(encodeScriptCaller(caller)), caller);
   }
   for (const text of ['x', '{}', '["0"]', '[0,[],[]]', '[0,[1],[],[]]']) t.equal(decodeScriptCaller(text), null, text);
 });
 
 t.test('a script may select its own keyspace only', async (t) => {
   const caller = callerOf([{ role: 'admin' }], 2);
-  t.same(evaluate('return redis.call("select", 2)', { caller }), { status: 'OK' });
-  t.match(evaluate('return redis.call("select", 0)', { caller }), { error: /^ERR A script is for one keyspace/ });
+  t.strictSame(evaluate('return redis.call("select", 2)', { caller }), { status: 'OK' });
+  t.matchStrict(evaluate('return redis.call("select", 0)', { caller }), { error: /^ERR A script is for one keyspace/ });
 });
 
 t.test('an unknown command is named, as harmless text', async (t) => {

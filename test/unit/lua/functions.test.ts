@@ -33,8 +33,11 @@ function call(library: Library, argument = ''): unknown {
 t.test('a library is compiled once, and keeps its upvalues until a call meets a limit', async (t) => {
   const library = await libraryOf('kept[#kept + 1] = 1 loadstring(args[1])() return #kept');
   const { compilations } = functionRuntime();
-  t.same([call(library), call(library, 'collectgarbage()'), call(library, 'pcall(rawset, _G, "x", 1)')], [1, 2, 3]);
-  t.match(call(library, 'error("x")'), { error: /x script: on / });
+  t.strictSame(
+    [call(library), call(library, 'collectgarbage()'), call(library, 'pcall(rawset, _G, "x", 1)')],
+    [1, 2, 3],
+  );
+  t.matchStrict(call(library, 'error("x")'), { error: /x script: on / });
   run('rawset(_G, "x", 1)');
   t.equal(call(library), 5, 'scripts have a Lua state of their own');
   t.equal(functionRuntime().compilations, compilations);
@@ -49,7 +52,7 @@ t.test('upvalues that keep growing are dropped, and cost no call its memory', as
 });
 
 t.test('scripts have `server` from feature level 3', async (t) => {
-  t.match(run('return server', { lacksAlias: true }), { error: /nonexistent global variable 'server'/ });
+  t.matchStrict(run('return server', { lacksAlias: true }), { error: /nonexistent global variable 'server'/ });
   t.equal(run('return server == redis and server.SERVER_NAME'), 'kvorum');
 });
 
@@ -76,7 +79,7 @@ t.test("the leader runs the newer of its own code and the proposer's", async (t)
 t.test('a damaged payload with a valid checksum gives libraries or an error', async (t) => {
   const sources = [Buffer.from('#!lua name=a\n'.repeat(9)), Buffer.from('12')];
   const payload = encodeLibraries(sources, UNMETERED);
-  t.same(plain(decodeLibraries(payload, UNMETERED)), sources.map(String));
+  t.strictSame(plain(decodeLibraries(payload, UNMETERED)), sources.map(String));
   const prng = createPrng(1);
   const errors = new Set<string>();
   for (let round = 0; round < 3000; round++) {
@@ -85,5 +88,5 @@ t.test('a damaged payload with a valid checksum gives libraries or an error', as
     const decoded = decodeLibraries(Buffer.concat([body, crc64(body)]), UNMETERED);
     if ('error' in decoded) errors.add(decoded.error.slice(4, 13));
   }
-  t.same([...errors].toSorted(), ['A cluster', 'Failed lo', 'Pre-GA fu', 'given typ']);
+  t.strictSame([...errors].toSorted(), ['A cluster', 'Failed lo', 'Pre-GA fu', 'given typ']);
 });

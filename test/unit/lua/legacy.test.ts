@@ -14,7 +14,7 @@ t.test('each script begins in the same state, whatever ran before it', async (t)
   const addresses =
     'local s = "" for k in pairs({[{}]=1,[{}]=2,[{}]=3}) do s = s .. tostring(k) end return s .. math.random()';
   const first = run(addresses);
-  t.match(first, /^table: 0x/);
+  t.matchStrict(first, /^table: 0x/);
   for (const other of [
     'local t = {} for i = 1, 1e5 do t[i] = {i} end return #t',
     'return string.rep("x", 2e6):len()',
@@ -55,20 +55,23 @@ t.test('whatever takes time is bounded, in the interpreter and outside of it', a
 });
 
 t.test('too much memory is an error of the script', async (t) => {
-  t.match(run('local s = "x" for i = 1, 30 do s = s .. s end'), { error: /not enough memory/ });
+  t.matchStrict(run('local s = "x" for i = 1, 30 do s = s .. s end'), { error: /not enough memory/ });
   t.equal(run('local s = "x" for i = 1, 23 do s = s .. s end return #s'), 2 ** 23);
 });
 
 t.test('an error of a command ends the script, unless it is caught', async (t) => {
   const fails = (): Reply => ({ error: 'ERR no' });
-  t.match(run('return redis.call("x")', fails), { error: /^ERR no script: [\da-f]{40}, on @user_script:1\.$/ });
+  t.matchStrict(run('return redis.call("x")', fails), { error: /^ERR no script: [\da-f]{40}, on @user_script:1\.$/ });
   t.equal(run('local ok, e = pcall(redis.call, "x") return tostring(ok) .. e.err', fails), 'falseERR no');
   t.equal(run('return redis.pcall("x").err', fails), 'ERR no');
 });
 
 t.test('compiled code is refused', async (t) => {
-  t.match(run('\u001bLua'), { error: /precompiled/ });
-  t.match(run('return select(2, loadstring(string.dump(function() return 1 end)))'), /compiled code/);
-  t.match(run('return select(2, load(coroutine.wrap(function() coroutine.yield("\\27Lua") end)))'), /compiled code/);
+  t.matchStrict(run('\u001bLua'), { error: /precompiled/ });
+  t.matchStrict(run('return select(2, loadstring(string.dump(function() return 1 end)))'), /compiled code/);
+  t.matchStrict(
+    run('return select(2, load(coroutine.wrap(function() coroutine.yield("\\27Lua") end)))'),
+    /compiled code/,
+  );
   t.equal(run('local parts = {"return ", "7"} return load(function() return table.remove(parts, 1) end)()'), 7);
 });

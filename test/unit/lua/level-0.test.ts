@@ -116,6 +116,6 @@ t.test('the step limit strikes at the same iteration as in the release', async (
   for (const [source, iterations] of SPARE_ITERATIONS) {
     const isEnded = (count: number): boolean =>
       replay(`for i = 1, ARGV[1] do end ${source}`, String(count)).includes('more steps than a script may');
-    t.same([isEnded(iterations), isEnded(iterations + 1)], [false, true], source);
+    t.strictSame([isEnded(iterations), isEnded(iterations + 1)], [false, true], source);
   }
 });

@@ -55,13 +55,13 @@ t.test('a script is compiled once, and its source is not read again', async (t) 
     },
   };
   t.equal(String.fromCharCode(...(scriptRuntime().run(withoutSource, [], [], server) as Uint8Array)), 'kept');
-  t.match(scriptRuntime().check(scriptOf('x x'), new Budget()), /^ERR Error compiling script/);
+  t.matchStrict(scriptRuntime().check(scriptOf('x x'), new Budget()), /^ERR Error compiling script/);
 });
 
 t.test('the least recently used scripts make room', async (t) => {
   const large = (id: number): string => `return ${id} --${'x'.repeat(COMPILED_BYTES_MAX / 4)}`;
   for (const id of [1, 2, 3, 1, 4]) t.equal(run(large(id)), id);
-  t.same(
+  t.strictSame(
     [1, 3, 4, 2].map((id) => compilationsOf(() => t.equal(run(large(id)), id))),
     [0, 0, 0, 1],
   );
@@ -105,7 +105,7 @@ t.test('no script changes what the next one sees', async (t) => {
     } catch (error) {
       if (!(error instanceof BudgetExceeded || error instanceof ScriptAborted)) throw error;
     }
-    t.same(run(WORLD), world, source);
+    t.strictSame(run(WORLD), world, source);
   }
   run('collectgarbage("stop") collectgarbage("setpause", 900)');
   t.equal(run('return collectgarbage("setpause", 200)'), 200);
@@ -118,7 +118,7 @@ t.test('random numbers repeat only after math.randomseed, and only in that scrip
   const draws = Array.from({ length: 100 }, () => run('math.randomseed(5)') ?? run(draw));
   t.equal(new Set([seeded, ...draws]).size, 101);
   const history = (): unknown => [5, 5, 6].map((nowMs) => run(draw, { nowMs }));
-  t.same(history(), history(), 'the same history gives the same numbers');
+  t.strictSame(history(), history(), 'the same history gives the same numbers');
 });
 
 t.test('every script has its memory, whatever the ones before it left', async (t) => {
@@ -211,15 +211,15 @@ t.test('recursion ends with an error of the script', async (t) => {
     ['cjson.encode_max_depth(1e9) local t = {} t[1] = t cjson.encode(t)', /excessive nesting/],
     ['cjson.decode_max_depth(1e9) cjson.decode(("["):rep(1e5))', /too many nested/],
   ] as const) {
-    t.match(run(source), { error }, source);
+    t.matchStrict(run(source), { error }, source);
   }
   t.throws(() => run('return pcall(string.find, "", ("a?"):rep(1001))'), /more than 1000 quantifiers/);
 });
 
 t.test('bytecode is refused', async (t) => {
-  t.match(run('\u001bLua'), { error: /precompiled/ });
-  t.match(run('return select(2, loadstring(string.dump(function() end)))'), /compiled code/);
-  t.match(run('return select(2, load(function() return string.dump(function() end) end))'), /compiled code/);
+  t.matchStrict(run('\u001bLua'), { error: /precompiled/ });
+  t.matchStrict(run('return select(2, loadstring(string.dump(function() end)))'), /compiled code/);
+  t.matchStrict(run('return select(2, load(function() return string.dump(function() end) end))'), /compiled code/);
   t.equal(run('local parts = {"return ", "7"} return load(function() return table.remove(parts, 1) end)()'), 7);
 });
 
@@ -243,8 +243,8 @@ t.test('no argument of a library function breaks the runtime', async (t) => {
       if (!(error instanceof BudgetExceeded)) failures.push(`${source}: ${String(error)}`);
     }
   }
-  t.same(failures, []);
-  t.same(run(WORLD), world);
+  t.strictSame(failures, []);
+  t.strictSame(run(WORLD), world);
 });
 
 t.test('redis.log writes to the log, at a bounded rate', async (t) => {
@@ -253,7 +253,7 @@ t.test('redis.log writes to the log, at a bounded rate', async (t) => {
   scriptLog.logger = logger;
   run('redis.log(redis.LOG_WARNING, "gr\\195\\188n\\27", 7) redis.log(redis.LOG_DEBUG, "x")');
   scriptLog.logger = silentLogger;
-  t.same(lines.splice(0), [{ event: 'script_log', message: 'grün  7' }]);
+  t.strictSame(lines.splice(0), [{ event: 'script_log', message: 'grün  7' }]);
 
   let nowMs = 0;
   const log = new ScriptLog({ monotonicMs: () => nowMs });

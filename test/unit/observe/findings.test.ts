@@ -38,7 +38,7 @@ function examined(id: string, changed: Partial<Status> | string = {}): Examined 
 }
 
 t.test('a healthy cluster has no findings', async (t) => {
-  t.same(findingsOf([examined('n1'), examined('n2'), examined('n3')]), []);
+  t.strictSame(findingsOf([examined('n1'), examined('n2'), examined('n3')]), []);
 });
 
 t.test('a membership change is reported once, with what it waits for and may lose', async (t) => {
@@ -48,7 +48,7 @@ t.test('a membership change is reported once, with what it waits for and may los
     { ...common, id: 'n3', state: 'leaving', blocked: false, may_lose: ['likes'] },
   ] as const;
   const findings = findingsOf(['n1', 'n2'].map((id) => examined(id, { downtimes: [], member_changes: changes })));
-  t.same(
+  t.strictSame(
     findings.map(({ detail, finding }) => `${finding}: ${detail}`),
     [
       'member_change_blocked: n4 is blocked from joining: it waits for n4 to run',
@@ -69,7 +69,7 @@ t.test('a refused address and a membership change precede their symptoms', async
     may_lose: [],
   } as const;
   const status = { warnings: names.map((name) => ({ name, detail: name })), downtimes: [], member_changes: [change] };
-  t.same(
+  t.strictSame(
     findingsOf([examined('n1', status), examined('n2', status)]).map(({ finding }) => finding),
     ['address_not_followed', 'partitions_unavailable', 'member_change_blocked', 'slow_requests', 'slow_requests'],
   );
@@ -100,7 +100,7 @@ t.test('each replica is asked for its checks and warnings', async (t) => {
     examined('n2', 'connect ECONNREFUSED'),
     { ...examined('n3', ''), node: null },
   ]);
-  t.match(found, [
+  t.matchStrict(found, [
     { replica: exactly('n1'), finding: exactly('not_ready: disk'), detail: exactly('full') },
     { replica: exactly('n1'), finding: exactly('slow_disk'), detail: exactly('slow') },
     { replica: exactly('n2'), finding: exactly('no_answer'), detail: /^connect ECONNREFUSED\. Does it run/ },
@@ -116,7 +116,7 @@ t.test('replicas are compared', async (t) => {
     examined('n2', { time_ms: 1_004_050, keyspaces: two }),
     examined('n3', { replicas: moved, time_ms: 1_000_900, keyspaces: two }),
   ]);
-  t.match(found, [
+  t.matchStrict(found, [
     { replica: exactly('cluster'), finding: exactly('versions_differ'), detail: /^n1: 0\.1\.0; n2, n3: 0\.2\.0\./ },
     { replica: exactly('n2'), finding: exactly('clock_differs'), detail: /^its clock is 3\.1 s ahead of the others/ },
     { replica: exactly('n2'), finding: exactly('addresses_differ'), detail: /n2:7101 for n1, n2; old:7101 for n3/ },
@@ -156,19 +156,23 @@ t.test('a lost region is one finding, without what the others say about its repl
       ({ finding, replica }) => `${replica} ${finding}`,
     );
   };
-  t.same(found(false), ['cluster region_down', 'n1 slow_disk']);
-  t.same(found(true), ['n2 no_answer', 'n3 no_answer'], 'a replica that only this machine cannot reach is not down');
+  t.strictSame(found(false), ['cluster region_down', 'n1 slow_disk']);
+  t.strictSame(
+    found(true),
+    ['n2 no_answer', 'n3 no_answer'],
+    'a replica that only this machine cannot reach is not down',
+  );
 });
 
 t.test('a split is named once, with the replicas that it waits for', async (t) => {
   const splits = [{ keyspace: 'carts', holds_writes: false, waits_for: ['n3'], may_cancel: true }];
   const changed = { splits, links: [{ ...LINK, peer: 'n3' }] };
   const found = findingsOf([examined('n1', changed), examined('n2', changed), examined('n3', 'refused')]);
-  t.same(
+  t.strictSame(
     found.map(({ finding }) => finding),
     ['no_answer', 'split_under_way'],
   );
-  t.match(
+  t.matchStrict(
     found[1]?.detail,
     /carts waits for n3 \(down\), and lets writes go on\. kvorum keyspace split carts --cancel/,
   );
@@ -179,8 +183,8 @@ t.test('a keyspace without its write quorum is named by its leader only', async 
     keyspaces: [{ keyspace: 'feed', engine: 'semisync', leader }],
     without_write_quorum: [{ keyspace: 'feed', detail: 'the way out' }],
   });
-  t.same(findingsOf([examined('n2', short('n1'))]), []);
-  t.same(findingsOf([examined('n1', short('n1')), examined('n2', short('n1'))]), [
+  t.strictSame(findingsOf([examined('n2', short('n1'))]), []);
+  t.strictSame(findingsOf([examined('n1', short('n1')), examined('n2', short('n1'))]), [
     { replica: 'cluster', finding: 'no_write_quorum', detail: 'keyspace feed refuses writes: the way out' },
   ]);
 });
@@ -188,6 +192,6 @@ t.test('a keyspace without its write quorum is named by its leader only', async 
 t.test('a bound that only some replicas have is reported', async (t) => {
   const keyspaces = [{ keyspace: 'default', engine: 'raft', eviction: 'allkeys-lru', max_bytes: 9 }] as const;
   const caches = ['n1', 'n2'].map((id) => examined(id, { keyspaces }));
-  t.same(findingsOf([...caches, examined('n3', { keyspaces: [] })]), []);
-  t.match(findingsOf([...caches, examined('n3')]), [{ detail: /"maxBytes":9} at n1, n2; {} at n3/ }]);
+  t.strictSame(findingsOf([...caches, examined('n3', { keyspaces: [] })]), []);
+  t.matchStrict(findingsOf([...caches, examined('n3')]), [{ detail: /"maxBytes":9} at n1, n2; {} at n3/ }]);
 });

@@ -21,7 +21,7 @@ t.test('only transitions of a link are events', async (t) => {
     clock.nowMs += 10_000;
     logger.info(event, { peer: 'n2' });
   }
-  t.same(messages(), ['regained the link to n2', 'lost the link to n2', 'started']);
+  t.strictSame(messages(), ['regained the link to n2', 'lost the link to n2', 'started']);
 });
 
 t.test('audit lines and other events stay out, and reach the log', async (t) => {
@@ -31,7 +31,7 @@ t.test('audit lines and other events stay out, and reach the log', async (t) => 
   const logger = journal.tee({ ...silentLogger, warn: (event) => void logged.push(event) });
   logger.warn('audit', { user: 'ann' });
   logger.info('role_changed', { group: 'default/0', role: 'follower', term: 2 });
-  t.same([messages(), logged, journal.tag], [['started'], ['audit'], tag]);
+  t.strictSame([messages(), logged, journal.tag], [['started'], ['audit'], tag]);
 });
 
 t.test('no event shows a missing field or an internal name', async (t) => {
@@ -43,7 +43,7 @@ t.test('no event shows a missing field or an internal name', async (t) => {
     }
     const texts = journal.events.map(({ detail, message }) => `${message}: ${detail ?? ''}`);
     t.ok(texts.length >= JOURNAL_EVENTS.length);
-    t.same(
+    t.strictSame(
       texts.filter((each) => /undefine|null|NaN|~/.test(each)),
       [],
     );
@@ -53,7 +53,7 @@ t.test('no event shows a missing field or an internal name', async (t) => {
 t.test('a burst is one event, and the journal is bounded', async (t) => {
   const { clock, journal, logger } = open('n1');
   for (let at = 0; at < 500; at++) logger.info('role_changed', { group: `orders/${at}`, role: 'leader', term: 2 });
-  t.has(journal.events, [{ message: 'became leader of orders', count: 500 }, { message: 'started' }]);
+  t.hasStrict(journal.events, [{ message: 'became leader of orders', count: 500 }, { message: 'started' }]);
   for (let at = 0; at < 500; at++) {
     clock.nowMs += 10_000;
     logger.warn('slow_disk', { detail: 'slow' });
@@ -68,7 +68,7 @@ t.test('the journals of replicas merge, but not the elections of different leade
     logger.info('role_changed', { group: 'default/0', role: 'leader', term: at });
     return journal.events;
   });
-  t.same(
+  t.strictSame(
     mergeEvents(events).map(({ message, replicas }) => `${replicas.join()} ${message}`),
     ['n2 became leader of default', 'n1 became leader of default', 'n1,n2 started'],
   );

@@ -17,7 +17,7 @@ t.test('one JSON object per line', async (t) => {
   const { logger, lines } = capture();
   logger.info('became_leader', { term: 3 });
   logger.error('disk_failed');
-  t.match(lines, [
+  t.matchStrict(lines, [
     {
       level: exactly('info'),
       replica: exactly('n1'),
@@ -34,13 +34,13 @@ t.test('levels', async (t) => {
   logger.debug('a');
   logger.info('b');
   logger.warn('c');
-  t.same(
+  t.strictSame(
     lines.map(({ event }) => event),
     ['c'],
   );
   const silent = capture({ level: 'silent' });
   silent.logger.error('a');
-  t.same(silent.lines, []);
+  t.strictSame(silent.lines, []);
 });
 
 t.test('secrets and values are not written, and nothing breaks a line', async (t) => {
@@ -70,7 +70,7 @@ t.test('lines of a worker that crashes at once are on stderr', async (t) => {
     .split('\n')
     .map((line) => JSON.parse(line) as Record<string, unknown>);
   t.equal(lines.length, 100);
-  t.has(lines.at(-1), { event: 'line', at: 99, replica: 'w' });
+  t.hasStrict(lines.at(-1), { event: 'line', at: 99, replica: 'w' });
   t.equal(stdout, '', 'stdout is for results');
 });
 

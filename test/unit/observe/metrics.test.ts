@@ -16,12 +16,12 @@ t.test('docs/metrics.md lists exactly the catalogue', async (t) => {
 t.test('names follow the rules', async (t) => {
   const units = /_(seconds|bytes|ratio|total|info)$/;
   for (const [name, { type, labels, help }] of catalogue) {
-    t.match(name, /^kvorum_[a-z]+(_[a-z]+)*$/);
+    t.matchStrict(name, /^kvorum_[a-z]+(_[a-z]+)*$/);
     t.equal(type === 'counter', name.endsWith('_total'), `${name}: counters end in _total`);
-    if (type === 'histogram') t.match(name, units, `${name} names its unit`);
+    if (type === 'histogram') t.matchStrict(name, units, `${name} names its unit`);
     t.notMatch(name, /_(ms|milliseconds|micros|kb|percent)(_|$)/, `${name}: base units`);
     for (const label of labels) {
-      t.match(label, /^[a-z]+$/);
+      t.matchStrict(label, /^[a-z]+$/);
       t.notOk(['replica', 'le', 'key', 'client', 'address'].includes(label), `${name}: label ${label}`);
     }
     t.notMatch(help, /[.\n|]$/, `${name}: help is one phrase`);
@@ -61,7 +61,7 @@ t.test('requests and refusals are counted', async (t) => {
     t.equal(bucket('0.005'), 2);
     t.equal(bucket('10'), 2);
     t.equal(bucket('+Inf'), 3);
-    t.match(values.get([...values.keys()].find((key) => key.startsWith(`${duration}_count`)) ?? ''), 3);
+    t.matchStrict(values.get([...values.keys()].find((key) => key.startsWith(`${duration}_count`)) ?? ''), 3);
   }
 });
 
@@ -85,11 +85,11 @@ t.test('values are read at each scrape, and nothing else is shown', async (t) =>
   t.equal(second.get('kvorum_keys{keyspace="default",replica="n1"}'), 2);
   t.notOk(second.has('kvorum_peer_reconnects_total{peer="n2",replica="n1"}'), 'gone with its source');
   const json = (await metrics.json()) as { name: string; values: { value: number; labels: object }[] }[];
-  t.same(
+  t.strictSame(
     json.map(({ name }) => name),
     catalogue.map(([name]) => name),
   );
-  t.has(json.find(({ name }) => name === 'kvorum_keys')?.values, [{ value: 2, labels: { replica: 'n1' } }]);
+  t.hasStrict(json.find(({ name }) => name === 'kvorum_keys')?.values, [{ value: 2, labels: { replica: 'n1' } }]);
 });
 
 t.test('the thread is watched', async (t) => {
@@ -118,5 +118,5 @@ t.test('requests that are meant to take long are not slow ones', async (t) => {
   const metrics = createMetrics({ replica: 'n1' });
   t.teardown(() => metrics.close());
   for (const operation of ['put', 'watch', 'admin']) metrics.observeRequest('http', operation, 'ok', 2000);
-  t.same([...metrics.slowRequests()], [['http put', 1]]);
+  t.strictSame([...metrics.slowRequests()], [['http put', 1]]);
 });

@@ -22,7 +22,7 @@ t.test('alerts and dashboard use metrics that there are, with labels that they h
 });
 
 t.test('tiles use instant queries: the last value of a range shows a dead replica as ready', async (t) => {
-  t.same(new Set(tiles.map(({ instant }) => instant)), new Set([true]));
+  t.strictSame(new Set(tiles.map(({ instant }) => instant)), new Set([true]));
 });
 
 t.test('each of these metrics is in /metrics of a running cluster', async (t) => {

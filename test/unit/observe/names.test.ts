@@ -6,7 +6,7 @@ const KEPT = ['kvorum_lamport_counter', 'kvorum_stable_counter'];
 
 t.test('metrics are named as `promtool check metrics` asks for', (t) => {
   for (const [name, { help, type }] of Object.entries<MetricSpec>(METRICS)) {
-    t.match(name, /^[a-z][a-z0-9]*(_[a-z0-9]+)*$/);
+    t.matchStrict(name, /^[a-z][a-z0-9]*(_[a-z0-9]+)*$/);
     t.not(help, '', `${name} has a help text`);
     t.equal(name.endsWith('_total'), type === 'counter', `${name}: _total belongs to counters`);
     if (type !== 'histogram') t.notMatch(name, /_(count|sum|bucket)$/);

@@ -18,17 +18,17 @@ function setUp(by?: readonly string[]): { logger: Logger; lines: unknown[]; time
 t.test('repeats are counted instead of written', async (t) => {
   const { logger, lines, time } = setUp();
   for (let at = 0; at < 215; at++) logger.warn('bad_frame', { at });
-  t.same(lines, [{ level: 'warn', event: 'bad_frame', at: 0 }]);
+  t.strictSame(lines, [{ level: 'warn', event: 'bad_frame', at: 0 }]);
   logger.warn('other');
   time.nowMs = 60_000;
   logger.warn('bad_frame', { at: 999 });
-  t.same(lines.slice(1), [
+  t.strictSame(lines.slice(1), [
     { level: 'warn', event: 'other' },
     { level: 'warn', event: 'bad_frame', at: 999, suppressed: 214 },
   ]);
   time.nowMs = 200_000;
   logger.warn('bad_frame');
-  t.same(lines.at(-1), { level: 'warn', event: 'bad_frame' }, 'nothing was dropped since');
+  t.strictSame(lines.at(-1), { level: 'warn', event: 'bad_frame' }, 'nothing was dropped since');
 });
 
 t.test('chosen fields distinguish events', async (t) => {

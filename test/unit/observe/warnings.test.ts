@@ -21,15 +21,15 @@ function names(vitals: Partial<Vitals>): readonly string[] {
 }
 
 t.test('what is wrong at once', async (t) => {
-  t.same(names({}), []);
-  t.same(names({ slowDisk: 'the disk takes 900 ms for a sync' }), ['slow_disk']);
-  t.same(names({ disk: { dir: 'd', freeBytes: 3 * GIB, totalBytes: 100 * GIB } }), ['disk_nearly_full']);
-  t.same(names({ disk: { dir: 'd', freeBytes: 3 * GIB, totalBytes: 10 * GIB } }), [], 'a small disk with room');
-  t.same(names({ disk: null, heapShare: null }), []);
-  t.same(names({ heapShare: 0.75 }), ['memory_nearly_full']);
-  t.same(names({ blockedMs: 1900 }), ['event_loop_blocked']);
-  t.same(names({ restarts: 2 }), ['replica_restarted']);
-  t.same(names({ restarts: 2, uptimeMs: 2 * 3_600_000 }), [], 'long ago');
+  t.strictSame(names({}), []);
+  t.strictSame(names({ slowDisk: 'the disk takes 900 ms for a sync' }), ['slow_disk']);
+  t.strictSame(names({ disk: { dir: 'd', freeBytes: 3 * GIB, totalBytes: 100 * GIB } }), ['disk_nearly_full']);
+  t.strictSame(names({ disk: { dir: 'd', freeBytes: 3 * GIB, totalBytes: 10 * GIB } }), [], 'a small disk with room');
+  t.strictSame(names({ disk: null, heapShare: null }), []);
+  t.strictSame(names({ heapShare: 0.75 }), ['memory_nearly_full']);
+  t.strictSame(names({ blockedMs: 1900 }), ['event_loop_blocked']);
+  t.strictSame(names({ restarts: 2 }), ['replica_restarted']);
+  t.strictSame(names({ restarts: 2, uptimeMs: 2 * 3_600_000 }), [], 'long ago');
 });
 
 t.test('slow requests are counted over a minute, and the slowest operation is named', async (t) => {
@@ -45,21 +45,21 @@ t.test('slow requests are counted over a minute, and the slowest operation is na
         ]),
       })
       .map(({ detail }) => detail);
-  t.same(at(0, 5), [], 'what was slow before the first look is not of the last minute');
-  t.match(at(5000, 8, 1), [/^4 requests of the last minute took more than 1000 ms, 3 of them http put$/]);
-  t.match(at(50_000, 8, 1), [/^4 requests/]);
-  t.same(at(70_000, 8, 1), []);
+  t.strictSame(at(0, 5), [], 'what was slow before the first look is not of the last minute');
+  t.matchStrict(at(5000, 8, 1), [/^4 requests of the last minute took more than 1000 ms, 3 of them http put$/]);
+  t.matchStrict(at(50_000, 8, 1), [/^4 requests/]);
+  t.strictSame(at(70_000, 8, 1), []);
 });
 
 t.test('a link that is down for a while is named with the reason', async (t) => {
   const judge = new WarningJudge();
   const links = [{ peer: 'n2', address: 'b:7101', connected: false, lastError: 'ECONNREFUSED' }];
-  t.same(judge.judge({ ...HEALTHY, links }), []);
-  t.has(judge.judge({ ...HEALTHY, links, nowMs: 20_000 }), [
+  t.strictSame(judge.judge({ ...HEALTHY, links }), []);
+  t.hasStrict(judge.judge({ ...HEALTHY, links, nowMs: 20_000 }), [
     { name: 'peer_unreachable', detail: 'no link with n2 at b:7101 for 20 s: ECONNREFUSED' },
   ]);
-  t.same(judge.judge({ ...HEALTHY, nowMs: 25_000 }), []);
-  t.same(judge.judge({ ...HEALTHY, links, nowMs: 30_000 }), [], 'a new loss begins anew');
+  t.strictSame(judge.judge({ ...HEALTHY, nowMs: 25_000 }), []);
+  t.strictSame(judge.judge({ ...HEALTHY, links, nowMs: 30_000 }), [], 'a new loss begins anew');
 });
 
 t.test('a follower that does not go on is stuck; one that is only behind is not', async (t) => {
@@ -70,16 +70,16 @@ t.test('a follower that does not go on is stuck; one that is only behind is not'
       nowMs,
       followers: ['default/0', 'default/1'].map((group) => ({ group, peer: 'n2', has, last: 100 })),
     });
-  t.same(at(0, 5), []);
-  t.same(at(20_000, 6), []);
-  t.same(at(40_000, 6), []);
-  t.match(at(60_000, 6), [
+  t.strictSame(at(0, 5), []);
+  t.strictSame(at(20_000, 6), []);
+  t.strictSame(at(40_000, 6), []);
+  t.matchStrict(at(60_000, 6), [
     {
       name: exactly('member_stuck'),
       detail: /^n2 has been at entry 6 of 100 of default\/0, and of 1 further groups for 40 s/,
     },
   ]);
-  t.same(at(65_000, 100), []);
+  t.strictSame(at(65_000, 100), []);
 });
 
 t.test('a certificate file that several ports have is refused in one warning', async (t) => {
@@ -88,7 +88,7 @@ t.test('a certificate file that several ports have is refused in one warning', a
     return { port, file: 'n1.crt', leftMs, refused: port === 'peer' ? 'it is empty' : 'it has expired' };
   });
   const warnings = new WarningJudge().judge({ ...HEALTHY, certificates });
-  t.match(warnings, [
+  t.matchStrict(warnings, [
     { name: exactly('certificate_refused'), detail: /of the http, redis ports is not used.*: it has expired$/ },
     { name: exactly('certificate_refused'), detail: /of the peer port is not used.*: it is empty$/ },
   ]);
@@ -100,7 +100,7 @@ t.test('a follower without a link is unreachable, not stuck', async (t) => {
   const links = [{ peer: 'n2', address: 'b:7101', connected: false, lastError: null }];
   const vitals = { ...HEALTHY, links, followers: [{ group: 'default/0', peer: 'n2', has: 0, last: 397 }] };
   judge.judge(vitals);
-  t.same(
+  t.strictSame(
     judge.judge({ ...vitals, nowMs: 60_000 }).map(({ name, peer }) => [name, peer]),
     [['peer_unreachable', 'n2']],
   );

@@ -68,14 +68,18 @@ t.test('a fresh cluster waits for all of its first replicas, and names those tha
   const { cluster, caller } = await started(t, [N1, N2]);
   const [n1, n2] = [cluster.node('n1'), cluster.node('n2')];
   await until('both have met', () => check(n1, 'formation').detail === 'waiting for n3' || undefined);
-  t.match(check(n2, 'formation'), { ok: false });
+  t.matchStrict(check(n2, 'formation'), { ok: false });
   t.equal(leaders(cluster), 0);
-  t.same(await caller.put(n1.keyspace, 'k', 'v'), { ok: false, code: 'no_leader' }, 'a majority is not enough');
-  t.match(n1.replica.admission.notBootstrapped?.message, /not formed yet: waiting for n3/);
-  t.same(await caller.read(n1.keyspace, 'k', 'stale'), { ok: false, code: 'no_leader' }, 'nor is a read of nothing');
+  t.strictSame(await caller.put(n1.keyspace, 'k', 'v'), { ok: false, code: 'no_leader' }, 'a majority is not enough');
+  t.matchStrict(n1.replica.admission.notBootstrapped?.message, /not formed yet: waiting for n3/);
+  t.strictSame(
+    await caller.read(n1.keyspace, 'k', 'stale'),
+    { ok: false, code: 'no_leader' },
+    'nor is a read of nothing',
+  );
   await cluster.startReplica(N3);
   const leader = await cluster.leader();
-  t.match(await caller.put(leader.keyspace, 'k', 'v'), { ok: true });
+  t.matchStrict(await caller.put(leader.keyspace, 'k', 'v'), { ok: true });
   t.ok(cluster.running.every((node) => check(node, 'formation').ok && check(node, 'admission').ok));
   const { members } = leader.member.raft.membership.membership;
   t.strictSame(
@@ -107,7 +111,7 @@ t.test('formed replicas start without the others', async (t) => {
   await cluster.leader();
   for (const id of [N1, N2, N3]) await cluster.stopReplica(id);
   for (const id of [N1, N2]) await cluster.startReplica(id);
-  t.match(await caller.put((await cluster.leader()).keyspace, 'k', 'v'), { ok: true });
+  t.matchStrict(await caller.put((await cluster.leader()).keyspace, 'k', 'v'), { ok: true });
 });
 
 t.test('a wiped disk is refused and cannot vote; no acknowledged write is lost (rule M4)', async (t) => {
@@ -115,7 +119,7 @@ t.test('a wiped disk is refused and cannot vote; no acknowledged write is lost (
   await cluster.leader();
   await cluster.stopReplica(N3);
   const leader = await cluster.leader();
-  t.match(await caller.put(leader.keyspace, 'precious', 'yes'), { ok: true }, 'on n1 and n2 alone');
+  t.matchStrict(await caller.put(leader.keyspace, 'precious', 'yes'), { ok: true }, 'on n1 and n2 alone');
 
   await cluster.stopReplica(N1);
   wipe(dir, N1);
@@ -127,9 +131,12 @@ t.test('a wiped disk is refused and cannot vote; no acknowledged write is lost (
   t.equal(n3.member.raft.role, 'pre-candidate', 'it has tried again and again');
   t.equal(leaders(cluster), 0, 'the wiped disk has no vote');
   t.notOk(n1.replica.admission.open);
-  t.match(check(n1, 'admission'), { ok: false, detail: /n3 knows replica n1 with another data directory.*wiped/ });
-  t.match(check(n1, 'formation'), { ok: false, detail: /waiting for/ });
-  t.match(await caller.put(n3.keyspace, 'k', 'v'), { ok: false });
+  t.matchStrict(check(n1, 'admission'), {
+    ok: false,
+    detail: /n3 knows replica n1 with another data directory.*wiped/,
+  });
+  t.matchStrict(check(n1, 'formation'), { ok: false, detail: /waiting for/ });
+  t.matchStrict(await caller.put(n3.keyspace, 'k', 'v'), { ok: false });
   t.equal(n1.failure, null, 'it keeps its process, so that its status can be read');
   t.equal(n1.member.raft.term, 0);
 
@@ -148,7 +155,7 @@ t.test('the hole that the bootstrap closes: one replica that never ran and one t
   wipe(dir, N3);
   for (const id of [N1, N2]) age(dir, id);
   for (const id of [N1, N2]) await cluster.startReplica(id);
-  t.match(await caller.put((await cluster.leader()).keyspace, 'precious', 'yes'), { ok: true });
+  t.matchStrict(await caller.put((await cluster.leader()).keyspace, 'precious', 'yes'), { ok: true });
   for (const id of [N1, N2]) await cluster.stopReplica(id);
   wipe(dir, N1);
 
@@ -172,13 +179,13 @@ t.test('the hole that the bootstrap closes: one replica that never ran and one t
 
 t.test('data directories of an older version work, whatever their names become', async (t) => {
   const { cluster, caller, dir } = await started(t);
-  t.match(await caller.put((await cluster.leader()).keyspace, 'k', 'v'), { ok: true });
+  t.matchStrict(await caller.put((await cluster.leader()).keyspace, 'k', 'v'), { ok: true });
   for (const id of [N1, N2, N3]) await cluster.stopReplica(id);
   for (const id of [N1, N2, N3]) age(dir, id);
   for (const id of [N1, N2]) await cluster.startReplica(id);
   const leader = await cluster.leader();
-  t.has(await caller.read(leader.keyspace, 'k', 'linearizable'), { ok: true, value: 'v' });
-  t.match(leader.storage, { folder: /^[0-9a-f]{32}$/, formation: { formed: true, prepared: { length: 3 } } });
+  t.hasStrict(await caller.read(leader.keyspace, 'k', 'linearizable'), { ok: true, value: 'v' });
+  t.matchStrict(leader.storage, { folder: /^[0-9a-f]{32}$/, formation: { formed: true, prepared: { length: 3 } } });
   const { folder } = leader.storage;
   await cluster.stopReplica(leader.id);
   t.equal((await cluster.startReplica(leader.id)).storage.folder, folder, 'the name stays');
@@ -196,7 +203,7 @@ t.test('a removed replica is refused, also when it missed its removal (rule M5)'
   await elections(cluster);
   t.not(node.member.raft.role, 'leader');
   t.equal(leader.member.raft.role, 'leader', 'and disturbs no other member');
-  t.match(await caller.put(leader.keyspace, 'k', 'v'), { ok: true });
+  t.matchStrict(await caller.put(leader.keyspace, 'k', 'v'), { ok: true });
   t.equal(node.failure, null);
   await t.rejects(
     leader.keyspace.changeMembership({

@@ -51,11 +51,11 @@ t.test('raft: a stalled leader holds local and forwarded writes in order, and se
   const writes = [caller.put(leader.keyspace, 'a', '1'), caller.put(follower.keyspace, 'b', '1')];
   await pass(cluster, 300);
   writes.push(caller.put(follower.keyspace, 'b', '2'));
-  t.match(await caller.read(leader.keyspace, 'a'), { ok: true, value: null });
-  t.same([leader.member.revision, leader.member.stats.writeStalls], [FILLING, 1]);
+  t.matchStrict(await caller.read(leader.keyspace, 'a'), { ok: true, value: null });
+  t.strictSame([leader.member.revision, leader.member.stats.writeStalls], [FILLING, 1]);
   release();
-  t.same((await Promise.all(writes)).map(codeOf), ['ok', 'ok', 'ok']);
-  t.has(await caller.read(leader.keyspace, 'b'), { value: '2' });
+  t.strictSame((await Promise.all(writes)).map(codeOf), ['ok', 'ok', 'ok']);
+  t.hasStrict(await caller.read(leader.keyspace, 'b'), { value: '2' });
 });
 
 t.test('raft: a stalled follower takes no entries, keeps its leader, votes, and catches up', async (t) => {
@@ -68,7 +68,7 @@ t.test('raft: a stalled follower takes no entries, keeps its leader, votes, and 
   const { term } = slow.member.raft;
   await fill(leader.keyspace, 2);
   await pass(cluster, 300);
-  t.same([slow.member.revision, slow.member.raft.term, slow.member.raft.leader], [FILLING, term, leader.id]);
+  t.strictSame([slow.member.revision, slow.member.raft.term, slow.member.raft.leader], [FILLING, term, leader.id]);
   await cluster.stopReplica(leader.id);
   const next = await cluster.leader();
   release();
@@ -114,7 +114,7 @@ for (const engine of ['lww', 'causal'] as const) {
     release();
     t.equal(codeOf(await write), 'ok');
     await cluster.converged();
-    t.same([slow.member.reader.size, other.member.reader.size], [3, 3]);
+    t.strictSame([slow.member.reader.size, other.member.reader.size], [3, 3]);
   });
 }
 
@@ -145,13 +145,13 @@ for (const obstacle of ['a slow checkpoint', 'a task that excludes checkpoints']
     await until('the commit', () => small.member.raft.commitIndex === leader.member.raft.lastIndex || undefined);
     await pass(cluster, 25_000);
     t.equal(small.member.reader.size, 4);
-    t.match(small.member.stallTrouble, /^writes to default\/0 have waited for 20 s for /);
+    t.matchStrict(small.member.stallTrouble, /^writes to default\/0 have waited for 20 s for /);
 
     await cluster.stopReplica(leader.id);
     const next = await cluster.leader();
     release();
     await cluster.converged();
-    t.has(await caller.read(small.keyspace, 'copy11'), { ok: true, value: VALUE });
+    t.hasStrict(await caller.read(small.keyspace, 'copy11'), { ok: true, value: VALUE });
     t.equal(small.member.digest(), next.member.digest());
     await until('the end of the stall', () => small.member.stallTrouble === null || undefined);
   });

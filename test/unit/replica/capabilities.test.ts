@@ -25,7 +25,7 @@ function documented(): ReadonlyMap<string, readonly string[]> {
 t.test('docs/guarantees.md shows how each engine reads at each level', async (t) => {
   const rows = documented();
   const names = [...LEVELS, 'eventual', 'strong', 'bounded:<ms>'];
-  t.same([...rows.keys()].sort(), names.sort());
+  t.strictSame([...rows.keys()].sort(), names.sort());
   for (const [level, [, raft, semisync, leaderless]] of rows) {
     const readBy = (engine: 'raft' | 'semisync' | 'lww'): string | undefined => {
       if (level === 'bounded:<ms>') return 'bounded'; // Every engine has it, with a number.

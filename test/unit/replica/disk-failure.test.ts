@@ -39,18 +39,22 @@ for (const fault of ['EIO', 'short write', 'ENOSPC'] as const satisfies readonly
     // A write that finds no room is tried again; a sync that does is a failure (rule F1).
     const stops = fault === 'EIO' || n1.failure !== null;
     t.equal(n1.failure?.code, stops ? 'storage_failed' : undefined);
-    t.same(
+    t.strictSame(
       [...codes].filter((code) => !stops || !['storage_failed', 'outcome_unknown'].includes(code)),
       [],
     );
-    t.match(await caller.put(n1.keyspace, 'late', '1'), { ok: !stops }, 'nothing is acknowledged after a failure');
+    t.matchStrict(
+      await caller.put(n1.keyspace, 'late', '1'),
+      { ok: !stops },
+      'nothing is acknowledged after a failure',
+    );
     const closing = cluster.stopReplica(n1.id);
     const next = await cluster.leader();
     await closing;
-    t.match(await caller.put(next.keyspace, 'after', '1'), { ok: true }, 'the others go on');
+    t.matchStrict(await caller.put(next.keyspace, 'after', '1'), { ok: true }, 'the others go on');
     for (const at of acknowledged) t.equal(valueOf(next.member.reader, `k${at}`), String(at));
     t.ok(acknowledged.length > 0);
-    t.same(caller.answeredTwice, []);
+    t.strictSame(caller.answeredTwice, []);
     t.equal(caller.waiting, 0);
   });
 }
@@ -74,7 +78,7 @@ t.test('a checkpoint that waits for a failed log does not keep the replica from 
   isBroken = () => only.member.raft.lastIndex > lastIndex;
   const last = caller.put(only.keyspace, 'k', 'last');
   const checkpoint = only.member.checkpointNow();
-  t.has(await last, { ok: false, code: 'storage_failed' });
+  t.hasStrict(await last, { ok: false, code: 'storage_failed' });
   await checkpoint;
   await cluster.stopReplica(only.id);
 });
@@ -94,14 +98,14 @@ t.test('a wedged disk makes the leader step down; writes wait for the next one',
   t.teardown(() => cluster.close());
   const leader = await cluster.leader();
   const caller = new Caller();
-  t.match(await caller.put(leader.keyspace, 'k', '1'), { ok: true });
+  t.matchStrict(await caller.put(leader.keyspace, 'k', '1'), { ok: true });
   const release = disks.get(leader.id)?.holdSyncs();
   // A majority of the others commits it: the leader's own disk is not needed (rule R2).
-  t.match(await caller.put(leader.keyspace, 'k', '2'), { ok: true });
+  t.matchStrict(await caller.put(leader.keyspace, 'k', '2'), { ok: true });
   const next = await until('another leader', () =>
     cluster.running.find((node) => node !== leader && node.member.raft.role === 'leader'),
   );
-  t.match(await caller.put(next.keyspace, 'k', '3'), { ok: true });
+  t.matchStrict(await caller.put(next.keyspace, 'k', '3'), { ok: true });
   release?.();
   await cluster.converged();
   t.equal(new Set(cluster.running.map(({ member }) => member.digest())).size, 1);

@@ -45,9 +45,9 @@ function world(cpuMs?: () => number) {
 t.test('heavy reads are spread over iterations, in order', async (t) => {
   const { ask, ran, turn } = world();
   for (const kind of 'abcde') ask(kind, 15);
-  t.same(ran, ['a@0', 'b@15']);
+  t.strictSame(ran, ['a@0', 'b@15']);
   turn();
-  t.same(ran.slice(2), ['c@30', 'd@45']);
+  t.strictSame(ran.slice(2), ['c@30', 'd@45']);
 });
 
 t.test('after a slow request, other kinds go first, and kinds that were slow take turns', async (t) => {
@@ -57,13 +57,13 @@ t.test('after a slow request, other kinds go first, and kinds that were slow tak
   ask(EXECUTED, 4000);
   ask(EXECUTED, 4000);
   drain();
-  t.same(ran, ['a@0', 'fast@4250', 'executed@4250', 'a@9000', 'executed@13750', 'a@18500']);
+  t.strictSame(ran, ['a@0', 'fast@4250', 'executed@4250', 'a@9000', 'executed@13750', 'a@18500']);
 });
 
 t.test('one read that has waited passes a spent share', async (t) => {
   const { ask, share } = world();
   ask('local', 100);
-  t.same([share.admits('round'), share.admits('round', true), share.admits('round', true)], [false, true, false]);
+  t.strictSame([share.admits('round'), share.admits('round', true), share.admits('round', true)], [false, true, false]);
 });
 
 t.test('a request that has only waited for a processor causes no pause', async (t) => {
@@ -71,13 +71,13 @@ t.test('a request that has only waited for a processor causes no pause', async (
   const { ask, share } = world(() => (cpuMs += 5));
   ask(EXECUTED, 60);
   ask(EXECUTED, 400);
-  t.same([share.admits(EXECUTED), share.slowMs], [true, 0]);
+  t.strictSame([share.admits(EXECUTED), share.slowMs], [true, 0]);
 });
 
 t.test('nothing is scheduled on a clock that stands still', async (t) => {
   const { ask, ran, scheduled } = world();
   for (let count = 0; count < 100; count++) ask('a', 0);
-  t.same([ran.length, scheduled()], [100, 0]);
+  t.strictSame([ran.length, scheduled()], [100, 0]);
 });
 
 t.test('a turn grows with the backlog, by bounded processor time', async (t) => {
@@ -89,8 +89,11 @@ t.test('a turn grows with the backlog, by bounded processor time', async (t) => 
     while (!isTurnOver(++count * slowdown));
     return count;
   };
-  t.same([commandsOf(0, 1), commandsOf(5000, 1)], [10, 90]);
-  t.same([commandsOf(0, 20), commandsOf(400, 20), commandsOf(5000, 20), commandsOf(60_000, 100)], [1, 40, 50, 10]);
+  t.strictSame([commandsOf(0, 1), commandsOf(5000, 1)], [10, 90]);
+  t.strictSame(
+    [commandsOf(0, 20), commandsOf(400, 20), commandsOf(5000, 20), commandsOf(60_000, 100)],
+    [1, 40, 50, 10],
+  );
 });
 
 t.test('kinds get equal time, however many requests each has queued', async (t) => {
@@ -108,7 +111,7 @@ t.test('the requests of one kind resume in their order, and each once', async (t
   ask('a', 4000);
   for (const resume of [...callbacks, ...callbacks]) share.wait('a', resume);
   drain();
-  t.same(resumed, [0, 1, 2]);
+  t.strictSame(resumed, [0, 1, 2]);
 });
 
 t.test("readers' transactions enter one at a time, and wait without a timer", async (t) => {
@@ -118,11 +121,11 @@ t.test("readers' transactions enter one at a time, and wait without a timer", as
   for (const name of 'abc') enter(name);
   ask('read', 30);
   turn();
-  t.same([entered, scheduled()], [['a'], 0]);
+  t.strictSame([entered, scheduled()], [['a'], 0]);
   share.leaveAsReader();
-  t.same(entered, ['a', 'b']);
+  t.strictSame(entered, ['a', 'b']);
   share.leaveAsReader();
-  t.same(entered, ['a', 'b', 'c']);
+  t.strictSame(entered, ['a', 'b', 'c']);
 });
 
 const UNLIMITED = 10_000;
@@ -139,7 +142,7 @@ t.test('the window holds 100 ms of commands, and at least five', async (t) => {
     share.onExecuted(elapsedMs, 0);
     return sizeOf(share, 0);
   });
-  t.same(sizes, [UNLIMITED, 800, 10, 5]);
+  t.strictSame(sizes, [UNLIMITED, 800, 10, 5]);
 });
 
 t.test('the window reopens when commands become fast', async (t) => {

@@ -75,7 +75,7 @@ t.test('what no member of a semisync group says is dropped and counted, and noth
   await until('the last one', () => (replica.stats.messagesForeign === messagesForeign + 300 ? true : undefined));
   t.equal(replica.failure, null);
   t.equal(member.core?.term, term);
-  t.match(await put(keyspace, 'a', '1'), { ok: true });
+  t.matchStrict(await put(keyspace, 'a', '1'), { ok: true });
 });
 
 t.test('what no member of a raft group says is dropped and counted, and nothing else happens', async (t) => {

@@ -48,7 +48,7 @@ t.test('small writes to a large value keep few versions of it, and watchers see 
   const pipeline = replay([batchOf(...COMMANDS)]);
   for (const { heldBytesMax, seen } of [entries, pipeline]) {
     t.ok(heldBytesMax < 20 * MIB, `${heldBytesMax} bytes`);
-    t.same(
+    t.strictSame(
       seen,
       Array.from({ length: WRITES }, (_, at) => at + 1),
     );

@@ -95,7 +95,7 @@ t.test('keyspaces that hardly write do not keep the log of one that does (rules 
     const { reader } = again.replica.member(group);
     for (const key of ['a', 'b', 'c', 'd', 'e']) t.equal(valueOf(reader, key), key, `${group} ${key}`);
   }
-  t.match(valueOf(again.replica.member(BUSY).reader, 'k63'), /^39 v/);
+  t.matchStrict(valueOf(again.replica.member(BUSY).reader, 'k63'), /^39 v/);
   t.equal(again.replica.member(BUSY).reader.size, 64);
   await again.replica.close();
 });
@@ -150,7 +150,7 @@ t.test(
     await until('that it was cut', () => (storage.log.bytes <= boundBytes ? true : undefined));
     t.equal(seen.size, partitions);
     t.ok(most <= 4, `${most} at a time`);
-    for (const group of groups) t.match(valueOf(replica.member(group).reader, 'k'), /^47 v/);
+    for (const group of groups) t.matchStrict(valueOf(replica.member(group).reader, 'k'), /^47 v/);
     await replica.close();
   },
 );

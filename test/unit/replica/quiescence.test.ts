@@ -20,8 +20,8 @@ t.test('idle groups of a partitioned keyspace are quiescent, take writes at once
   const { term } = leader.member.raft;
   const caller = new Caller();
   for (const { id, keyspace } of cluster.running) {
-    t.match(await caller.put(keyspace, id, 'v'), { ok: true }, `put through ${id}`);
-    t.has(await caller.read(keyspace, id), { value: 'v' });
+    t.matchStrict(await caller.put(keyspace, id, 'v'), { ok: true }, `put through ${id}`);
+    t.hasStrict(await caller.read(keyspace, id), { value: 'v' });
     await quiescent(cluster);
   }
   t.equal(leader.member.raft.term, term, 'no election was needed');
@@ -36,7 +36,7 @@ t.test('quiescent groups elect others in place of a lost leader', async (t) => {
   const others = cluster.running.filter((node) => node.id !== id);
   const next = await cluster.leader(others);
   t.not(next.id, id);
-  t.match(await new Caller().put(next.keyspace, 'k', 'v'), { ok: true });
+  t.matchStrict(await new Caller().put(next.keyspace, 'k', 'v'), { ok: true });
   cluster.isolate(id, false);
   await quiescent(cluster);
 });
@@ -55,12 +55,12 @@ t.test('idle replicas wake each other for a write, and replace a leader that was
   const allIdle = (): Promise<true> => until('all are idle', () => idle.size === cluster.running.length || undefined);
   await allIdle();
   woken.clear();
-  t.match(await new Caller().put((await cluster.leader()).keyspace, 'k', 'v'), { ok: true });
+  t.matchStrict(await new Caller().put((await cluster.leader()).keyspace, 'k', 'v'), { ok: true });
   await until('all were woken', () => woken.size === cluster.running.length || undefined);
   await allIdle();
   const { id } = await cluster.leader();
   cluster.isolate(id);
   const next = await cluster.leader(cluster.running.filter((node) => node.id !== id));
   t.not(next.id, id);
-  t.has(await new Caller().read(next.keyspace, 'k'), { value: 'v' });
+  t.hasStrict(await new Caller().read(next.keyspace, 'k'), { value: 'v' });
 });

@@ -54,14 +54,14 @@ t.test('every flipped bit of IDENTITY is damage', async (t) => {
   for (let offset = 0; offset < good.content(IDENTITY).length; offset++) {
     for (let bit = 0; bit < 8; bit++) outcomes.add(await outcomeOf((fs) => flip(fs, IDENTITY, offset, 1 << bit)));
   }
-  t.same(outcomes, new Set(['damage']));
+  t.strictSame(outcomes, new Set(['damage']));
 });
 
 t.test('an IDENTITY without a checksum opens, and gets one', async (t) => {
   const fs = good.clone();
   editIdentity(fs, {});
   await (await openStorage(optionsOn(fs))).close();
-  t.same(fs.content(IDENTITY), good.content(IDENTITY));
+  t.strictSame(fs.content(IDENTITY), good.content(IDENTITY));
 });
 
 t.test('a missing IDENTITY, WAL or segment is damage', async (t) => {
@@ -85,7 +85,7 @@ t.test('a flipped byte of a cleanly stopped WAL is damage, except in the final s
     const outcomes = new Set<string>();
     for (let offset = markAt - 1; offset >= 0; offset -= 7)
       outcomes.add(await outcomeOf((fs) => flip(fs, path, offset)));
-    t.same(outcomes, new Set(['damage']), path);
+    t.strictSame(outcomes, new Set(['damage']), path);
     if (path === segments.at(-1)) t.equal(await outcomeOf((fs) => flip(fs, path, markAt + 9)), WHOLE);
   }
 });
@@ -129,7 +129,7 @@ t.test('a read reports a damaged table once, after it has thrown', async (t) => 
       flip(fs, TABLE, offset);
       for (const _ of [1, 2]) t.throws(() => read(store), { code: exactly('checkpoint_corrupt') }, name);
       t.equal(reports.length, 0);
-      t.match(await nextDamage(storage), {
+      t.matchStrict(await nextDamage(storage), {
         group: exactly(GROUP),
         foundBy: exactly('read'),
         error: { message: containing(TABLE) },
@@ -149,7 +149,7 @@ t.test('damage belongs to the store that has it, not to one that copies from it'
   const copy = storage.checkpoint(OTHER).write(markAt(LAST), storage.checkpoint(GROUP).range('', null));
   await t.rejects(copy, { code: exactly('checkpoint_corrupt') });
   await storage.close();
-  t.same(groups, [GROUP]);
+  t.strictSame(groups, [GROUP]);
 });
 
 t.test('a flush reports a missing checkpoint directory, and setting it aside ends the report', async (t) => {
@@ -158,7 +158,7 @@ t.test('a flush reports a missing checkpoint directory, and setting it aside end
   const store = storage.checkpoint(GROUP);
   fs.removeDirSync(FILES);
   await t.rejects(store.write(markAt(LAST), pairs('new')), { code: exactly('checkpoint_corrupt') });
-  t.has(await nextDamage(storage), { group: GROUP });
+  t.hasStrict(await nextDamage(storage), { group: GROUP });
   await storage.closeCheckpoint(GROUP);
   storage.setAside(GROUP);
   storage.onDamaged(() => t.fail('the group is new'));

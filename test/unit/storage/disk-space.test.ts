@@ -47,13 +47,16 @@ t.test('writes stop before the disk is full, and go on by themselves when there 
   t.equal(look(65 * MIB), 1000, 'once a second');
   t.equal(space.refusal, null);
   t.equal(look(63 * MIB), 50, 'sooner when it could be full by then');
-  t.match(space.refusal, { code: exactly('disk_full'), message: /data\/n1 has 63\.0 MiB left.* below 64\.0 MiB/ });
+  t.matchStrict(space.refusal, {
+    code: exactly('disk_full'),
+    message: /data\/n1 has 63\.0 MiB left.* below 64\.0 MiB/,
+  });
   look(66 * MIB);
-  t.match(space.refusal, { message: /66\.0 MiB left/ });
-  t.has(space.refusal, { code: 'disk_full' }, 'a little room would be used up at once');
+  t.matchStrict(space.refusal, { message: /66\.0 MiB left/ });
+  t.hasStrict(space.refusal, { code: 'disk_full' }, 'a little room would be used up at once');
   look(90 * MIB);
   t.equal(space.refusal, null);
-  t.same(refusals, ['disk_full', null]);
+  t.strictSame(refusals, ['disk_full', null]);
   space.close();
   t.equal(timers.length, 0);
 });
@@ -66,11 +69,11 @@ t.test('other writes stop before deletes do, by the headroom that compaction nee
       return space.refusal === null ? 'all' : acceptsDeletes(space.refusal) ? 'deletes' : 'none';
     });
   };
-  t.same(accepted(100_000, 50_000, 1089, 1087, 33, 31), ['all', 'deletes', 'deletes', 'none']);
-  t.same(accepted(100_000, 50_000, 31, 39, 41, 1103, 1105), ['none', 'none', 'deletes', 'deletes', 'all']);
-  t.same(accepted(100_000, 10, 75, 73), ['all', 'deletes'], 'no more than the data');
-  t.same(accepted(160, 100, 31, 29), ['all', 'deletes'], 'no more than an eighth of the disk');
-  t.same(accepted(64, 40, 21, 19), ['all', 'deletes'], 'but room to rewrite a large value');
+  t.strictSame(accepted(100_000, 50_000, 1089, 1087, 33, 31), ['all', 'deletes', 'deletes', 'none']);
+  t.strictSame(accepted(100_000, 50_000, 31, 39, 41, 1103, 1105), ['none', 'none', 'deletes', 'deletes', 'all']);
+  t.strictSame(accepted(100_000, 10, 75, 73), ['all', 'deletes'], 'no more than the data');
+  t.strictSame(accepted(160, 100, 31, 29), ['all', 'deletes'], 'no more than an eighth of the disk');
+  t.strictSame(accepted(64, 40, 21, 19), ['all', 'deletes'], 'but room to rewrite a large value');
 });
 
 t.test('what the memtables will write counts as used, and only once while it is being written', async (t) => {
@@ -85,21 +88,24 @@ t.test('what the memtables will write counts as used, and only once while it is 
   end(-60 * MIB);
   t.equal(space.room.writeBytes, 12.5 * MIB);
   space.addUnflushed(50 * MIB);
-  t.match(space.refusal, { extra: { accepts_deletes: true } }, 'a delete may be what makes the memtable fit');
+  t.matchStrict(space.refusal, { extra: { accepts_deletes: true } }, 'a delete may be what makes the memtable fit');
 });
 
 t.test('a disk without inodes is full, however many bytes are free', (t) => {
   const { disk, look, space, refusals } = stage(1000 * MIB);
   disk.freeFiles = 63;
   look(1000 * MIB);
-  t.match(space.refusal, { code: exactly('disk_full'), message: /data\/n1 has 63 inodes left.* below 64 \(df -i/ });
+  t.matchStrict(space.refusal, {
+    code: exactly('disk_full'),
+    message: /data\/n1 has 63 inodes left.* below 64 \(df -i/,
+  });
   disk.freeFiles = 70;
   look(1000 * MIB);
-  t.has(space.refusal, { code: 'disk_full' });
+  t.hasStrict(space.refusal, { code: 'disk_full' });
   disk.freeFiles = 5000;
   look(1000 * MIB);
   t.equal(space.refusal, null);
-  t.same(refusals, ['disk_full', null]);
+  t.strictSame(refusals, ['disk_full', null]);
   t.end();
 });
 
@@ -121,11 +127,11 @@ t.test('nothing is written to a data directory that was removed', async (t) => {
   t.equal(space.refusal, null);
   renameSync(join(dir, 'n1'), join(dir, 'away'));
   for (let look = 0; look < 2; look++) timers.shift()?.();
-  t.match(space.refusal, { code: exactly('data_dir_gone'), message: /n1 was removed while the replica runs/ });
+  t.matchStrict(space.refusal, { code: exactly('data_dir_gone'), message: /n1 was removed while the replica runs/ });
   renameSync(join(dir, 'away'), join(dir, 'n1'));
   timers.shift()?.();
   t.equal(space.refusal, null, 'it was moved back');
-  t.same(refusals, ['data_dir_gone', null]);
+  t.strictSame(refusals, ['data_dir_gone', null]);
 });
 
 t.test('the reserve is small enough for a disk of 64 MiB', async (t) => {
@@ -133,7 +139,7 @@ t.test('the reserve is small enough for a disk of 64 MiB', async (t) => {
   look(6 * MIB);
   t.equal(space.refusal, null);
   look(3 * MIB);
-  t.has(space.refusal, { code: 'disk_full' });
+  t.hasStrict(space.refusal, { code: 'disk_full' });
 });
 
 t.test('a full disk at the start is noticed at once', async (t) => {
@@ -145,7 +151,7 @@ t.test('a full disk at the start is noticed at once', async (t) => {
     measure: () => ({ freeBytes: 0, totalBytes: 1000 * MIB }),
     onChanged: (refusal) => refusals.push(refusal?.code),
   });
-  t.same(refusals, ['disk_full']);
+  t.strictSame(refusals, ['disk_full']);
   space.close();
 });
 
@@ -172,7 +178,11 @@ t.test('writes stop while the file RESERVE is not whole', async (t) => {
   Object.assign(reserve, { missingBytes: 2 * MIB });
   disk.freeBytes = 65 * MIB;
   look();
-  t.match(space.refusal, { code: exactly('disk_full'), message: /has 63\.0 MiB left/ }, 'what it lacks is not free');
+  t.matchStrict(
+    space.refusal,
+    { code: exactly('disk_full'), message: /has 63\.0 MiB left/ },
+    'what it lacks is not free',
+  );
   t.equal(reserve.made, 1);
   disk.freeBytes = 100 * MIB;
   look();
@@ -180,7 +190,7 @@ t.test('writes stop while the file RESERVE is not whole', async (t) => {
   t.equal(reserve.made, 2);
   reserve.refused = true; // A quota: the file system says that there is room.
   look();
-  t.match(space.refusal, { code: exactly('disk_full'), message: /has no room for the file RESERVE left/ });
+  t.matchStrict(space.refusal, { code: exactly('disk_full'), message: /has no room for the file RESERVE left/ });
   t.equal(reserve.made, 3, 'it is tried again');
   reserve.refused = false;
   look();

@@ -36,7 +36,7 @@ t.test('the data directory is private, names its replica, and is checked at the 
   await (await openStorage(wanted)).close();
   t.equal(statSync(wanted.dir).mode & 0o777, 0o700);
   const identity = identityOf(wanted);
-  t.has(identity, { formatVersion: 3, cluster: 'demo', replica: 'n1' });
+  t.hasStrict(identity, { formatVersion: 3, cluster: 'demo', replica: 'n1' });
   const other = { ...wanted, identity: { cluster: 'prod', replica: replicaId('n2') } };
   await t.rejects(openStorage(other), {
     code: exactly('data_dir_mismatch'),
@@ -76,7 +76,7 @@ t.test('a data directory has a name that is never used again (rule M4)', async (
   const wanted = options(t);
   const first = await openStorage(wanted);
   const { folder } = first;
-  t.match(folder, /^[0-9a-f]{32}$/);
+  t.matchStrict(folder, /^[0-9a-f]{32}$/);
   t.equal(first.formation, null);
   await first.close();
   const again = await openStorage(wanted);
@@ -96,7 +96,7 @@ t.test('a bootstrap record is durable when it was written, and never undone', as
     { id: replicaId('n2'), folder: null },
   ];
   storage.recordBootstrap({ prepared, formed: false, joining: false });
-  t.has(identityOf(wanted), { folder: storage.folder, formation: { prepared, formed: false } });
+  t.hasStrict(identityOf(wanted), { folder: storage.folder, formation: { prepared, formed: false } });
   storage.recordBootstrap({ prepared, formed: true, joining: false });
   const other = { prepared: prepared.slice(1), formed: true, joining: false };
   t.throws(() => storage.recordBootstrap(other), { name: exactly('InvariantViolation') });
@@ -183,7 +183,7 @@ t.test(
         }
       }
     }
-    t.same(seen, new Set([true, false]), 'both happen');
+    t.strictSame(seen, new Set([true, false]), 'both happen');
   },
 );
 
@@ -196,9 +196,9 @@ t.test(
       const { folder: _folder, formation: _formation, ...old } = identityOf(wanted);
       writeFileSync(join(wanted.dir, 'IDENTITY'), JSON.stringify(old));
       const storage = await openStorage(wanted);
-      t.match(storage.folder, /^[0-9a-f]{32}$/);
+      t.matchStrict(storage.folder, /^[0-9a-f]{32}$/);
       t.strictSame(storage.formation, used ? { prepared: [], formed: true, joining: false } : null);
-      t.has(identityOf(wanted), { ...old, folder: storage.folder }, 'durable at once');
+      t.hasStrict(identityOf(wanted), { ...old, folder: storage.folder }, 'durable at once');
       await storage.close();
     }
   },
@@ -257,7 +257,7 @@ t.test('a checkpoint ahead of the log is recorded in it, so that later entries l
   await new Promise<void>((resolve) => after.log.append([{ kind: 'entry', group: GROUP, entry }], true, resolve));
   await after.close();
   const again = await openStorage(wanted);
-  t.match(again.log.recovered.get(GROUP), { baseIndex: 50, baseTerm: 4, entries: [{ index: 51 }] });
+  t.matchStrict(again.log.recovered.get(GROUP), { baseIndex: 50, baseTerm: 4, entries: [{ index: 51 }] });
   await again.close();
 });
 
@@ -277,7 +277,7 @@ t.test('also when the checkpoint was opened for itself before, as half of a grou
   t.equal(after.checkpoint(GROUP), half);
   await after.close();
   const again = await openStorage(wanted);
-  t.match(again.log.recovered.get(GROUP), { baseIndex: 1, baseTerm: 1, entries: [{ index: 2 }] });
+  t.matchStrict(again.log.recovered.get(GROUP), { baseIndex: 1, baseTerm: 1, entries: [{ index: 2 }] });
   await again.close();
 });
 
@@ -304,10 +304,10 @@ t.test(
       return openStorage(wanted);
     };
     const replaced = await open(true);
-    t.match(replaced.log.recovered.get(GROUP), { baseIndex: 2, baseTerm: 130, entries: [{ index: 3 }] });
+    t.matchStrict(replaced.log.recovered.get(GROUP), { baseIndex: 2, baseTerm: 130, entries: [{ index: 3 }] });
     await replaced.close();
     const lacking = await open(false);
-    t.match(
+    t.matchStrict(
       lacking.log.recovered.get(GROUP),
       { baseIndex: 5, entries: [{ index: 6 }] },
       'it lacks a checkpoint: left as it is',
@@ -322,7 +322,7 @@ t.test('groups have directories of their own; other files are left alone', async
   const mark = { index: logIndex(1), term: term(1), membership: formedBy('n1'), meta: Buffer.alloc(0) };
   for (const partition of [0, 12]) await storage.checkpoint(groupId('default', partition)).write(mark, []);
   await storage.close();
-  t.same(readdirSync(join(wanted.dir, 'checkpoint')), ['default%2F0', 'default%2F12']);
+  t.strictSame(readdirSync(join(wanted.dir, 'checkpoint')), ['default%2F0', 'default%2F12']);
   writeFileSync(join(wanted.dir, 'log', 'notes.txt'), 'mine');
   await (await openStorage(wanted)).close();
   t.equal(readFileSync(join(wanted.dir, 'log', 'notes.txt'), 'utf8'), 'mine');
@@ -363,12 +363,12 @@ t.test('the incarnation is in IDENTITY only where there are writes; older files 
   t.notOk('writing' in identityOf(wanted));
   const storage = await openStorage(wanted);
   const { incarnation } = storage.beginWriting();
-  t.same(identityOf(wanted)['writing'], { incarnation, boot: 1, whole: true }, 'durable at once');
+  t.strictSame(identityOf(wanted)['writing'], { incarnation, boot: 1, whole: true }, 'durable at once');
   storage.recordBootstrap({ prepared: [], formed: false, joining: true });
   await storage.close();
   const again = await openStorage(wanted);
-  t.same(again.formation, { prepared: [], formed: false, joining: true }, 'neither forgets the other');
-  t.same(again.beginWriting(), { incarnation, boot: 2, fresh: false });
+  t.strictSame(again.formation, { prepared: [], formed: false, joining: true }, 'neither forgets the other');
+  t.strictSame(again.beginWriting(), { incarnation, boot: 2, fresh: false });
   await again.close();
   for (const writing of [
     7,

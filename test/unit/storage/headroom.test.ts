@@ -43,7 +43,7 @@ t.test('merges leave the headroom to those that free space, so deletes get a sto
     t.ok(fs.freeBytes > before - 4 * KIB, 'no merge has stalled halfway');
   }
   t.ok(deleted < written, `there is room after deleting ${deleted} of ${written} parts`);
-  t.same([stateOf(store) === stateAfter(...history), failures], [true, []]);
+  t.strictSame([stateOf(store) === stateAfter(...history), failures], [true, []]);
 });
 
 t.test('a store with too many runs to merge at once merges the newest first', async (t) => {
@@ -59,7 +59,7 @@ t.test('a store with too many runs to merge at once merges the newest first', as
   await store.write(markAt(history.length), history.at(-1) ?? []);
   await store.compacted();
   t.ok(store.bytes < 0.75 * before, `${store.bytes} of ${before} bytes are left`);
-  t.same([stateOf(store) === stateAfter(...history), failures], [true, []]);
+  t.strictSame([stateOf(store) === stateAfter(...history), failures], [true, []]);
 });
 
 t.test('within the headroom a keyspace accepts the commands that only delete', async (t) => {
@@ -93,7 +93,7 @@ t.test('within the headroom a keyspace accepts the commands that only delete', a
   const deleting = [{ operations: [remove] }, calling({ name: 'del', args: [key] }, { name: 'flushdb', args: [] })];
   const removals = ['hdel', 'spop', 'brpop', 'ltrim', 'zpopmin', 'zremrangebyscore', 'xtrim', 'xack'];
   deleting.push(...removals.map((name) => calling({ name, args: [key] })));
-  t.same(await codesOf(deleting), ['ok']);
+  t.strictSame(await codesOf(deleting), ['ok']);
   const others = [
     { operations: [remove, put] },
     { operations: [remove], guards: [{ key: 'k', condition: { kind: 'present' } as const }], otherwise: [put] },
@@ -101,7 +101,7 @@ t.test('within the headroom a keyspace accepts the commands that only delete', a
     calling({ name: 'rpoplpush', args: [key, key] }),
     calling(script('return 1')),
   ];
-  t.same(await codesOf(others), ['disk_full']);
+  t.strictSame(await codesOf(others), ['disk_full']);
   acceptsDeletes = false;
-  t.same(await codesOf(deleting), ['disk_full']);
+  t.strictSame(await codesOf(deleting), ['disk_full']);
 });

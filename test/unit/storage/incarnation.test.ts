@@ -32,7 +32,7 @@ t.test('a process that did not end in order writes under another name when its l
     t.equal(fresh, !fsync);
     await second.close();
     const third = await openStorage({ ...wanted, fs: killed });
-    t.same(third.beginWriting(), { incarnation, boot: 3, fresh: false }, 'after an orderly end the name stays');
+    t.strictSame(third.beginWriting(), { incarnation, boot: 3, fresh: false }, 'after an orderly end the name stays');
     // Killed without fsync, and started with it: what was lost before stays lost.
     const turned = await openStorage({ ...wanted, fs: killed.release(), fsync: true });
     t.equal(turned.beginWriting().fresh, !fsync);
@@ -58,7 +58,7 @@ t.test('a log that failed without fsync is not called whole at the end', async (
   await storage.close();
   broken = false;
   const again = await openStorage({ ...wanted, fs: fs.release() });
-  t.match(again.beginWriting(), { boot: 2, fresh: true });
+  t.matchStrict(again.beginWriting(), { boot: 2, fresh: true });
   t.not(again.beginWriting().incarnation, incarnation);
   await again.close();
 });
@@ -108,5 +108,5 @@ t.test('a boot is recorded whole or not at all: no boot is used twice, whenever 
       }
     }
   }
-  t.same([...seen].toSorted(), ['begun: boot 1, fresh', 'begun: boot 2, known', 'renewed: boot 2, known']);
+  t.strictSame([...seen].toSorted(), ['begun: boot 1, fresh', 'begun: boot 2, known', 'renewed: boot 2, known']);
 });

@@ -48,14 +48,14 @@ t.test('what is saved is listed and read back; entries and their order stay (rul
     new LostWritesDirectory(nodeFileSystem, join(testDirectory(t), 'lost-writes')),
     new LostWritesMemory(),
   ]) {
-    t.same(store.list(GROUP), []);
+    t.strictSame(store.list(GROUP), []);
     const some = entries(5, 3);
     const file = store.save(head(some), some);
-    t.has(store.list(GROUP), [{ file, head: head(some), damage: null }]);
-    t.same(store.list(OTHER), []);
+    t.hasStrict(store.list(GROUP), [{ file, head: head(some), damage: null }]);
+    t.strictSame(store.list(OTHER), []);
     const read = store.read(GROUP, file, MIB);
-    t.has(read, { head: head(some), damage: null });
-    t.same(
+    t.hasStrict(read, { head: head(some), damage: null });
+    t.strictSame(
       read?.entries.map(({ index, kind, payload }) => [index, kind, [...payload]]),
       [
         [5, 'noop', [0, 0, 0]],
@@ -79,7 +79,7 @@ t.test(
     t.equal(store.save(head(some, { lastEpoch: 65 }), some), 'epoch-130-5-6-3.log');
     t.equal(store.save(head(some, { epoch: 200 }), some), 'epoch-200-5-6.log');
     const listed = store.list(GROUP).map((row) => row.file);
-    t.same(listed, ['epoch-200-5-6.log', 'epoch-130-5-6-3.log', 'epoch-130-5-6.log'], 'the newest epochs first');
+    t.strictSame(listed, ['epoch-200-5-6.log', 'epoch-130-5-6-3.log', 'epoch-130-5-6.log'], 'the newest epochs first');
   },
 );
 
@@ -91,16 +91,16 @@ t.test('a damaged file is reported, with what can be read of it; nothing throws'
   const whole = readFileSync(path);
   truncateSync(path, whole.length - 1);
   const torn = store.read(GROUP, 'epoch-130-5-7.log', MIB);
-  t.match(torn, { entries: { length: 2 }, damage: /damaged at byte/ });
+  t.matchStrict(torn, { entries: { length: 2 }, damage: /damaged at byte/ });
   const flipped = Buffer.from(whole);
   flipped.writeUInt8(flipped.readUInt8(30) ^ 1, 30);
   writeFileSync(path, flipped);
-  t.match(store.list(GROUP), [
+  t.matchStrict(store.list(GROUP), [
     { head: { epoch: 130, fromIndex: 5, toIndex: 7, entries: 0 }, damage: /header is damaged/ },
   ]);
-  t.match(store.read(GROUP, 'epoch-130-5-7.log', MIB), { entries: EMPTY, damage: /header is damaged/ });
+  t.matchStrict(store.read(GROUP, 'epoch-130-5-7.log', MIB), { entries: EMPTY, damage: /header is damaged/ });
   writeFileSync(path, '');
-  t.match(store.list(GROUP), [{ damage: /not a lost-writes file/ }]);
+  t.matchStrict(store.list(GROUP), [{ damage: /not a lost-writes file/ }]);
   appendFileSync(join(dir, 'notes.txt'), 'not ours');
   t.equal(store.list(GROUP).length, 1);
   t.equal(store.read(GROUP, 'notes.txt', MIB), null);
@@ -120,7 +120,9 @@ t.test('it survives the loss of power once it was reported, and a failed write i
   const some = entries(5, 3);
   const file = new LostWritesDirectory(fs, '/data/n1/lost-writes').save(head(some), some);
   const after = fs.crash({ survives: () => false });
-  t.match(new LostWritesDirectory(after, '/data/n1/lost-writes').read(GROUP, file, MIB), { entries: { length: 3 } });
+  t.matchStrict(new LostWritesDirectory(after, '/data/n1/lost-writes').read(GROUP, file, MIB), {
+    entries: { length: 3 },
+  });
   const full = new SimulatedFileSystem({
     hooks: { fault: () => 'ENOSPC', later: () => undefined, onDurable: () => undefined },
   });

@@ -30,8 +30,8 @@ t.test('what the machine refuses has a code of its own, and the cure in its text
     const named = withMachineCause(new KvorumError('storage_failed', inner.message, { cause: inner }));
     t.equal(named.code, code);
     t.ok(isMachineCode(named.code));
-    t.match(named.message, containing('/data/n1'));
-    t.match(named.message, cure);
+    t.matchStrict(named.message, containing('/data/n1'));
+    t.matchStrict(named.message, cure);
   }
 });
 
@@ -48,8 +48,8 @@ t.test('everything else stays what it is', async (t) => {
 t.test("LMDB's numbers get their names; its own errors stay", async (t) => {
   const dir = testDirectory(t);
   const lmdb = (code: number) => Object.assign(new Error('said by LMDB'), { code });
-  t.match(systemError(join(dir, 'gen-1.mdb'), lmdb(28)), { code: exactly('ENOSPC'), message: /said by LMDB/ });
-  t.has(systemError(dir, lmdb(5)), { code: 'EIO' }, 'there is room: the disk is to blame');
+  t.matchStrict(systemError(join(dir, 'gen-1.mdb'), lmdb(28)), { code: exactly('ENOSPC'), message: /said by LMDB/ });
+  t.hasStrict(systemError(dir, lmdb(5)), { code: 'EIO' }, 'there is room: the disk is to blame');
   const own = lmdb(-30_796);
   t.equal(systemError(dir, own), own);
 });
@@ -63,6 +63,6 @@ t.test('a full disk after the rename of a checkpoint has its cure, but is not wa
   const store = new LmdbCheckpoint(fs, testDirectory(t));
   const mark = { index: logIndex(1), term: term(1), membership: formedBy('n1'), meta: Buffer.alloc(0) };
   const error = (await store.write(mark, []).catch((failure: unknown) => failure)) as KvorumError;
-  t.same([isDiskFull(error), withMachineCause(error).code], [false, 'disk_full']);
+  t.strictSame([isDiskFull(error), withMachineCause(error).code], [false, 'disk_full']);
   await store.close();
 });

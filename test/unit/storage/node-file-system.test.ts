@@ -17,11 +17,11 @@ t.test('every directory that gets a new entry is synced: a name is in its parent
     fsyncSync(fd);
   };
   nodeFileSystem.makeDirSync(join(root, 'deep', 'a', 'b'));
-  t.same(synced, [root, join(root, 'deep'), join(root, 'deep', 'a')], 'parents first');
+  t.strictSame(synced, [root, join(root, 'deep'), join(root, 'deep', 'a')], 'parents first');
   t.equal(fs.statSync(join(root, 'deep', 'a')).mode & 0o777, 0o700);
   synced.length = 0;
   nodeFileSystem.makeDirSync(join(root, 'deep', 'a', 'b'));
-  t.same(synced, [], 'nothing is new');
+  t.strictSame(synced, [], 'nothing is new');
 });
 
 t.test('what stands in the way is named by its own error', async (t) => {
@@ -62,6 +62,6 @@ t.test('a file that is freed later loses its name at once, and is closed in the 
   } finally {
     fs.close = close;
   }
-  t.same(closed, [`${path} (deleted)`]);
+  t.strictSame(closed, [`${path} (deleted)`]);
   t.throws(() => nodeFileSystem.unlinkSync(path, true), { code: exactly('ENOENT') });
 });

@@ -62,7 +62,7 @@ t.test('a start on a full disk takes the room that it needs from the reserve', a
   after.capacityBytes = 0;
   after.capacityBytes = -after.freeBytes;
   const second = await openStorage({ ...wanted, fs: after });
-  t.match(second.log.report.tornTail, { savedAs: /torn-1/ });
+  t.matchStrict(second.log.report.tornTail, { savedAs: /torn-1/ });
   t.equal(second.log.recovered.get(GROUP)?.entries.length, 1);
   t.equal(second.beginWriting().boot, 1);
   t.ok((second.reserve?.missingBytes ?? 0) > 0);

@@ -90,10 +90,10 @@ function watchLogs({ scrubber, storage: { log } }: Scrubbed): void {
 async function expectWhole(t: Test, fs: SimulatedFileSystem): Promise<void> {
   const { passes, scrubber, storage } = await scrubbed(t, {}, fs);
   const log = storage.log.recovered.get(GROUP);
-  t.same([log?.hardState?.vote, (log?.baseIndex ?? 0) + (log?.entries.length ?? 0)], ['n2', LAST]);
+  t.strictSame([log?.hardState?.vote, (log?.baseIndex ?? 0) + (log?.entries.length ?? 0)], ['n2', LAST]);
   t.equal([...storage.checkpoint(GROUP).range('', null)].length, 40);
   await passes(1);
-  t.same(scrubber.stats.damaged, NO_DAMAGE);
+  t.strictSame(scrubber.stats.damaged, NO_DAMAGE);
   await storage.close();
 }
 
@@ -125,7 +125,7 @@ t.test('appends, rollovers, flushes, merges and log compaction are not damage', 
   }
   await storage.forget(OTHER);
   await passes(1);
-  t.same(scrubber.stats.damaged, NO_DAMAGE);
+  t.strictSame(scrubber.stats.damaged, NO_DAMAGE);
   await storage.close();
 });
 
@@ -139,12 +139,12 @@ t.test('records and blocks larger than one read are verified', async (t) => {
   });
   await storage.checkpoint(GROUP).write(markAt(LAST + 1), [['large', payload]]);
   await passes(1);
-  t.same(scrubber.stats.damaged, NO_DAMAGE);
+  t.strictSame(scrubber.stats.damaged, NO_DAMAGE);
   const large = [...segmentsOf(fs), ...pathsIn(fs, FILES)].filter((path) => fs.content(path).length > payload.length);
   t.equal(large.length, 2);
   for (const file of large) {
     flip(fs, file, 290_000);
-    t.has(await logged('damage_found'), { file });
+    t.hasStrict(await logged('damage_found'), { file });
   }
   await storage.close();
 });
@@ -156,9 +156,9 @@ t.test('a damaged or missing table is reported once, although it is open and its
       t.equal([...storage.checkpoint(GROUP).range('', null)].length, 40);
       damage(fs);
       const error = { code: exactly('checkpoint_corrupt'), message: containing(path) };
-      t.match(await nextDamage(storage), { group: exactly(GROUP), foundBy: exactly('scrubber'), error });
+      t.matchStrict(await nextDamage(storage), { group: exactly(GROUP), foundBy: exactly('scrubber'), error });
       await passes(2);
-      t.same(scrubber.stats.damaged, { ...NO_DAMAGE, table: 1 });
+      t.strictSame(scrubber.stats.damaged, { ...NO_DAMAGE, table: 1 });
       await storage.close();
     }
   }
@@ -168,7 +168,7 @@ t.test('a missing file is found within seconds, however slow the passes are', as
   for (const file of [IDENTITY, MANIFEST, ...SEGMENTS, TABLES.at(-1) ?? '']) {
     const { clock, fs, logged, storage } = await scrubbed(t, { scrubRateBytes: 1 });
     fs.replace(file, null);
-    t.has(await logged('damage_found'), { file });
+    t.hasStrict(await logged('damage_found'), { file });
     t.ok(clock.monotonicMs() < 3000);
     await storage.close();
   }
@@ -181,7 +181,7 @@ t.test('IDENTITY and a manifest are rewritten, and the damaged file is kept', as
       storage.onDamaged(() => t.fail('no peer is needed'));
       damage(fs);
       const damagedBytes = fs.existsSync(file) ? fs.content(file).length : 0;
-      t.has(await logged('damage_repaired'), { file });
+      t.hasStrict(await logged('damage_repaired'), { file });
       t.equal(storage.setAsideBytes, damagedBytes);
       await expectWhole(t, fs.crash({ survives: () => false }));
       await storage.close();
@@ -196,7 +196,7 @@ t.test('the manifest that a crash has left before the first checkpoint is rewrit
   const { fs, passes, storage } = await scrubbed(t, {}, crashed);
   flip(fs, MANIFEST, 5);
   await passes(2);
-  t.same(fs.content(MANIFEST), empty);
+  t.strictSame(fs.content(MANIFEST), empty);
   await storage.close();
 });
 
@@ -207,7 +207,7 @@ t.test('of the files that were repaired from memory, the newest 8 are kept', asy
     flip(fs, IDENTITY, count);
     await logged('damage_repaired');
   }
-  t.match(fs.listSync(AREA), { length: 9, 0: /-all$/ });
+  t.matchStrict(fs.listSync(AREA), { length: 9, 0: /-all$/ });
   await storage.close();
 });
 
@@ -245,7 +245,7 @@ t.test('a crash at any step of that repair leaves the WAL damaged or whole', asy
       }
     }
   }
-  t.same(seen, new Set(['crashed damaged', 'crashed whole', 'ended whole']));
+  t.strictSame(seen, new Set(['crashed damaged', 'crashed whole', 'ended whole']));
 });
 
 t.test('a data directory that is renamed or replaced as a whole is left alone', async (t) => {
@@ -255,11 +255,11 @@ t.test('a data directory that is renamed or replaced as a whole is left alone', 
   t.notOk(fs.existsSync(DIR));
   fs.replace(IDENTITY, (await filledDisk()).content(IDENTITY));
   await passes(1);
-  t.same(fs.listSync(DIR), ['IDENTITY']);
+  t.strictSame(fs.listSync(DIR), ['IDENTITY']);
   fs.replace(IDENTITY, null);
   fs.renameSync(`${DIR}-away`, DIR);
   await passes(1);
-  t.same(scrubber.stats.damaged, NO_DAMAGE);
+  t.strictSame(scrubber.stats.damaged, NO_DAMAGE);
   await storage.close();
 });
 
@@ -287,14 +287,14 @@ t.test('a rollover or log compaction that meets a deleted directory before the s
     rmSync(join(dir, 'log'), { recursive: true });
     for (let index = ENTRIES + 1; index <= 2 * ENTRIES; index++)
       storage.log.append([entryAt(GROUP, index)], true, () => {});
-    t.match(await once(events, 'log_segment_begun'), [{ file: /segment-/ }]);
-    t.has(await once(events, 'damage_found'), [{ detail: 'the file is missing' }]);
+    t.matchStrict(await once(events, 'log_segment_begun'), [{ file: /segment-/ }]);
+    t.hasStrict(await once(events, 'damage_found'), [{ detail: 'the file is missing' }]);
   });
   await t.test('log compaction', async (t) => {
     const { dir, events, storage } = await onDisk(t);
     rmSync(join(dir, 'log'), { recursive: true });
     storage.log.cut(GROUP, logIndex(ENTRIES), term(1));
-    t.match(await once(events, 'log_segment_removed'), [{ file: /segment-/ }]);
+    t.matchStrict(await once(events, 'log_segment_removed'), [{ file: /segment-/ }]);
   });
   await t.test('a data directory that is gone as a whole is not created again', async (t) => {
     const { dir, events, storage } = await onDisk(t);

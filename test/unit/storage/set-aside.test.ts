@@ -58,8 +58,8 @@ t.test('a group that is set aside is new under the same id, at once and after a 
   storage.setAside(GROUP);
   t.equal(stateOf(storage), EMPTY);
   const [entry = ''] = pathsIn(fs, AREA);
-  t.match(entry, /\/\d{8}T\d{6}\.\d{3}Z-default%2F0$/);
-  t.same(
+  t.matchStrict(entry, /\/\d{8}T\d{6}\.\d{3}Z-default%2F0$/);
+  t.strictSame(
     pathsIn(fs, entry).map((path) => fs.content(path)),
     before,
   );
@@ -69,7 +69,7 @@ t.test('a group that is set aside is new under the same id, at once and after a 
   await storage.close();
   const again = await openStorage(optionsOn(fs));
   t.equal(stateOf(again), 'new checkpoint, vote -, entries 1 and 0');
-  t.has(again.log.recovered.get(OTHER), { hardState: { vote: 'n2' }, entries: { length: LAST } });
+  t.hasStrict(again.log.recovered.get(OTHER), { hardState: { vote: 'n2' }, entries: { length: LAST } });
   await again.close();
 });
 
@@ -124,7 +124,7 @@ t.test('a crash at any step leaves the group as it was, damaged or empty', async
       }
     }
   }
-  t.same(seen, new Set([OLD, 'checkpoint_corrupt', EMPTY]));
+  t.strictSame(seen, new Set([OLD, 'checkpoint_corrupt', EMPTY]));
 });
 
 t.test('a directory that is set aside opens as a new one, and other files stay', async (t) => {
@@ -137,16 +137,16 @@ t.test('a directory that is set aside opens as a new one, and other files stay',
   mkdirSync(join(dir, 'lost-writes'), { recursive: true });
   for (const name of ['CLOCK', 'RESERVE', 'notes.txt']) writeFileSync(join(dir, name), name);
   const entry = setAsideDirectory({ dir, reason: 'a flipped byte' });
-  t.match(entry, /set-aside.[\dT.]+Z-all$/);
-  t.same(readdirSync(entry), ['CLOCK', 'IDENTITY', 'REASON', 'checkpoint', 'log']);
-  t.match(readFileSync(join(entry, 'REASON'), 'utf8'), containing('a flipped byte'));
-  t.same(
+  t.matchStrict(entry, /set-aside.[\dT.]+Z-all$/);
+  t.strictSame(readdirSync(entry), ['CLOCK', 'IDENTITY', 'REASON', 'checkpoint', 'log']);
+  t.matchStrict(readFileSync(join(entry, 'REASON'), 'utf8'), containing('a flipped byte'));
+  t.strictSame(
     readdirSync(dir).filter((name) => !name.startsWith('LOCK')),
     ['RESERVE', 'lost-writes', 'notes.txt', 'set-aside'],
   );
   const again = await openStorage(options);
   t.not(again.folder, storage.folder);
-  t.same(again.groups(), []);
+  t.strictSame(again.groups(), []);
   t.ok(again.setAsideBytes > 8000);
   await again.close();
   const inspected = await openStorage({ ...options, dir: entry });
@@ -163,7 +163,7 @@ t.test('a crash at any step leaves the old directory or a new one', async (t) =>
     try {
       setAsideDirectory({ dir: DIR, fs, reason: 'test' });
     } catch (error) {
-      t.has(error, { code: 'storage_failed' });
+      t.hasStrict(error, { code: 'storage_failed' });
     }
     hasCrashed = fs.crashed;
     for (const restarted of restartsOf(fs)) {
@@ -172,12 +172,12 @@ t.test('a crash at any step leaves the old directory or a new one', async (t) =>
       seen.add(stateOf(after));
       t.equal(stateOf(after), isOld && hasCrashed ? OLD : EMPTY);
       const kept = pathsIn(restarted, AREA).map((entry) => restarted.listSync(entry));
-      t.same(kept, isOld ? [] : [['IDENTITY', 'REASON', 'checkpoint', 'log']]);
+      t.strictSame(kept, isOld ? [] : [['IDENTITY', 'REASON', 'checkpoint', 'log']]);
       await after.close();
     }
     if (!hasCrashed) break;
   }
-  t.same(seen, new Set([OLD, EMPTY]));
+  t.strictSame(seen, new Set([OLD, EMPTY]));
 });
 
 t.test('pruning keeps 8 entries within a tenth of the disk, and the newest while there is room', async (t) => {

@@ -66,10 +66,10 @@ t.test('a reload refuses what peers would refuse, on every port with these files
   ] as const) {
     install(name);
     await t.rejects(certificates.reload(), { code: exactly('certificate_invalid') });
-    t.match(certificates.infos, [{ refused: why }, { refused: why }], name);
+    t.matchStrict(certificates.infos, [{ refused: why }, { refused: why }], name);
   }
   install('renewed');
-  t.match(await certificates.reload(), [{ refused: null }, { refused: null, problem: null }]);
+  t.matchStrict(await certificates.reload(), [{ refused: null }, { refused: null, problem: null }]);
 });
 
 t.test('a start is refused only where no link could come up', async (t) => {
@@ -79,7 +79,7 @@ t.test('a start is refused only where no link could come up', async (t) => {
   install('foreign');
   await t.rejects(open({ ...N1, sharesFiles: true }), { message: /does not lead to a root/ });
   const credentials = await open();
-  t.match(credentials.info.problem, /does not lead to a root/, 'peers on other hosts may trust it');
+  t.matchStrict(credentials.info.problem, /does not lead to a root/, 'peers on other hosts may trust it');
   install('foreign-renewed');
   t.equal(await credentials.reload(Date.now()), 'taken', 'and it can be renewed');
 });
@@ -90,7 +90,7 @@ t.test('a refusal ends with its reason', async (t) => {
   renameSync(files.key, path('away'));
   t.equal(await credentials.reload(Date.now()), 'refused');
   renameSync(path('away'), files.key);
-  t.same([await credentials.reload(Date.now()), credentials.info.refused], ['same', null]);
+  t.strictSame([await credentials.reload(Date.now()), credentials.info.refused], ['same', null]);
   install('renewed');
   t.equal(await credentials.reload(Date.now() - DAY_MS), 'refused', 'not valid yet');
   t.equal(await credentials.reload(Date.now()), 'taken');

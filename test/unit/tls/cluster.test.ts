@@ -29,14 +29,14 @@ t.test('a cluster serves over TLS alone, and its replicas speak it with each oth
   await client.put('x', '1');
   t.equal((await client.get('x'))?.value, '1');
   const status = await client.status();
-  t.same(
+  t.strictSame(
     status.links.map(({ connected, encrypted }) => [connected, encrypted]),
     [
       [true, true],
       [true, true],
     ],
   );
-  t.match(status.replicas[0]?.http, /^https:/);
+  t.matchStrict(status.replicas[0]?.http, /^https:/);
   const [host = '', port = ''] = (cluster.nodes[0]?.endpoints.redis ?? '').split(':');
   const { cert, key } = authority.issue('app', { purpose: 'client', hosts: [] });
   const redis = connectTls({ host, port: Number(port), ca: authority.pem, cert, key });

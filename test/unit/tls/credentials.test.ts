@@ -28,7 +28,7 @@ t.test('new files are taken when they are good, and the old ones kept when not',
   const next = authority.issue('n1', { until: new Date(Date.now() + 5 * 24 * 3_600_000) });
   writeFileSync(files.cert, next.cert);
   t.equal(await reload(), 'refused', 'the key is still the old one');
-  t.match(credentials.info.refused, /n1.key is not the private key of .*n1.crt/);
+  t.matchStrict(credentials.info.refused, /n1.key is not the private key of .*n1.crt/);
   t.equal(await reload(), 'same', 'reported once');
   t.equal(credentials.context, first);
   writeFileSync(files.key, next.key);
@@ -42,15 +42,15 @@ t.test('new files are taken when they are good, and the old ones kept when not',
   writeFileSync(files.cert, old.cert);
   writeFileSync(files.key, old.key);
   t.equal(await reload(), 'refused');
-  t.match(credentials.info.refused, /has expired on/);
+  t.matchStrict(credentials.info.refused, /has expired on/);
   writeFileSync(files.cert, 'nonsense');
   t.equal(await reload(), 'refused');
-  t.match(credentials.info.refused, /holds no certificate in PEM form/);
+  t.matchStrict(credentials.info.refused, /holds no certificate in PEM form/);
   const stranger = new TestAuthority(join(authority.folder, 'other')).issue('n1');
   writeFileSync(files.cert, stranger.cert);
   writeFileSync(files.key, stranger.key);
   t.equal(await reload(), 'refused');
-  t.match(credentials.info.refused, /was not issued by an authority in .*ca.crt/);
+  t.matchStrict(credentials.info.refused, /was not issued by an authority in .*ca.crt/);
   t.equal(credentials.context, kept);
 });
 
@@ -75,7 +75,7 @@ t.test('reloading by hand reports each port that keeps its old certificate', asy
   const options = { logger: silentLogger, clock: systemClock, scheduler: systemScheduler };
   const certificates = await Certificates.open(config, options);
   t.teardown(() => certificates.close());
-  t.same(
+  t.strictSame(
     (await certificates.reload()).map(({ port }) => port),
     ['http', 'peer'],
   );
@@ -84,7 +84,7 @@ t.test('reloading by hand reports each port that keeps its old certificate', asy
   writeFileSync(http.key, next.key);
   writeFileSync(peer.cert, '');
   await t.rejects(certificates.reload(), { code: exactly('certificate_invalid'), message: /is kept: peer: .*n1.crt/ });
-  t.same(
+  t.strictSame(
     certificates.infos.map(({ refused }) => refused === null),
     [true, false],
   );

@@ -21,15 +21,15 @@ t.test('a replica is known by its id in the certificate, or else by its host', a
   t.equal(problem('kvorum', { hosts: ['db1.example.com'] }), null, 'its host');
   t.equal(problem('kvorum', { hosts: ['*.example.com'] }), null, 'a wildcard for its host');
   t.equal(problem('kvorum', { hosts: ['10.0.0.1'] }, 'n1', '10.0.0.1'), null, 'its address');
-  t.match(
+  t.matchStrict(
     problem('n2', { hosts: ['db1.example.com'] }),
     /is that of replica n2, not of n1/,
     'another id on the same host',
   );
-  t.match(problem('n2', {}, 'n1', null), /replica n2/);
-  t.match(problem('kvorum', { hosts: ['db2.example.com'] }), /names neither replica n1 nor its host db1/);
-  t.match(problem('kvorum', { hosts: ['db2.example.com'] }, 'n1', null), /names neither replica n1$/);
-  t.match(
+  t.matchStrict(problem('n2', {}, 'n1', null), /replica n2/);
+  t.matchStrict(problem('kvorum', { hosts: ['db2.example.com'] }), /names neither replica n1 nor its host db1/);
+  t.matchStrict(problem('kvorum', { hosts: ['db2.example.com'] }, 'n1', null), /names neither replica n1$/);
+  t.matchStrict(
     problem('n1', { purpose: 'client', hosts: [] }),
     /for clients, not for replicas/,
     'a client that calls itself n1',

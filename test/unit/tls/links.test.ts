@@ -37,8 +37,8 @@ t.test('replicas refuse the certificate of another one, and say so', async (t) =
   b.transport.setPeers([at(a.port, N1)]);
   const closed = (one: Node): number => one.transport.status()[0]?.closedBy['wrong_certificate'] ?? 0;
   await eventually('both have noticed', () => closed(a) > 0 && closed(b) > 0);
-  t.match(a.transport.status()[0]?.lastError, /the certificate is that of replica n3, not of n2/);
-  t.match(b.transport.status()[0]?.lastError, /n1 refuses n2: the certificate is that of replica n3/);
+  t.matchStrict(a.transport.status()[0]?.lastError, /the certificate is that of replica n3, not of n2/);
+  t.matchStrict(b.transport.status()[0]?.lastError, /n1 refuses n2: the certificate is that of replica n3/);
   t.notOk(a.transport.isUp(N2) || b.transport.isUp(N1));
 });
 
@@ -93,5 +93,5 @@ t.test('the keep-alives of a blocked replica arrive for many groups, and end wit
     'the repetition has ended',
     () => counts.push(b.recorder.frames.length) > 10 && counts.at(-10) === counts.at(-1),
   );
-  t.same(b.recorder.links, ['up n1']);
+  t.strictSame(b.recorder.links, ['up n1']);
 });

@@ -86,7 +86,7 @@ t.test('each port treats each client as docs/security.md says', async (t) => {
   };
 
   const rows = rowsOf('### Certificate checks by port');
-  t.same(new Set(rows.map(({ client }) => client)), new Set(Object.keys(clients)), 'a row for each of them');
+  t.strictSame(new Set(rows.map(({ client }) => client)), new Set(Object.keys(clients)), 'a row for each of them');
   for (const row of rows) {
     const { client = '', HTTP, Redis, peer: link } = row;
     const given = clients[client] ?? null;

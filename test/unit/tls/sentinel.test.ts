@@ -18,8 +18,8 @@ t.test('ioredis finds the master over TLS with the options of docs/queues.md', a
   const client = new Redis({ sentinels, name: 'mymaster', sentinelTLS: tls, enableTLSForSentinelMode: true, tls });
   try {
     await client.rpush('jobs', 'paint');
-    t.same(await client.blpop('jobs', 0), ['jobs', 'paint']);
-    t.match(client.stream, { encrypted: true });
+    t.strictSame(await client.blpop('jobs', 0), ['jobs', 'paint']);
+    t.matchStrict(client.stream, { encrypted: true });
   } finally {
     client.disconnect();
   }

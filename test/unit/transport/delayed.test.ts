@@ -167,7 +167,7 @@ t.test('rule Q7: a stream stays in order, whatever is drawn', async (t) => {
     if (round % 10 === 0) await pass(1);
   }
   await pass(100);
-  t.same(
+  t.strictSame(
     arrivals.map(({ what }) => what),
     Array.from({ length: 300 }, (_, round) => round),
   );
@@ -176,10 +176,10 @@ t.test('rule Q7: a stream stays in order, whatever is drawn', async (t) => {
 
 t.test('the same seed draws the same delays, for each pair its own', async (t) => {
   const first = await samples(30);
-  t.same(await samples(30), first);
-  t.notSame(await samples(30, { seed: 2 }), first);
-  t.notSame(await samples(30, {}, N3), first, 'another sender');
-  t.notSame(await samples(30, { self: 'n9' as ReplicaId }), first, 'another receiver');
+  t.strictSame(await samples(30), first);
+  t.strictNotSame(await samples(30, { seed: 2 }), first);
+  t.strictNotSame(await samples(30, {}, N3), first, 'another sender');
+  t.strictNotSame(await samples(30, { self: 'n9' as ReplicaId }), first, 'another receiver');
   const { arrivals, pass, wire } = await setup();
   wire.peers.onMessages(N3, [ping(N3, 7)]);
   wire.peers.onMessages(N2, [ping(N2, 0)]);
@@ -203,9 +203,9 @@ t.test('frames stay whole; formations and messages share one order', async (t) =
   wire.peers.onMessages(N2, [ping(N2, 1), ping(N2, 2)]);
   wire.peers.onBootstrap(bootstrap(N2, true));
   wire.peers.onMessages(N2, [ping(N2, 3)]);
-  t.same(arrivals, []);
+  t.strictSame(arrivals, []);
   await pass(60);
-  t.same(
+  t.strictSame(
     arrivals.map(({ what }) => what),
     ['bootstrap', 1, 2, 'bootstrap', 3],
   );
@@ -222,10 +222,10 @@ t.test(
     await pass(10);
     wire.peers.onPeerDown(N2, 'closed_by_peer');
     wire.peers.onPeerUp(N2);
-    t.same(recorder.links, ['down n2', 'up n2'], 'reported at once');
+    t.strictSame(recorder.links, ['down n2', 'up n2'], 'reported at once');
     wire.peers.onMessages(N2, [ping(N2, 3)]);
     await pass(100);
-    t.same(arrivals, [
+    t.strictSame(arrivals, [
       { atMs: 40, from: N3, what: 2 },
       { atMs: 50, from: N2, what: 3 },
     ]);
@@ -235,16 +235,16 @@ t.test(
 t.test('beyond its bound the oldest is handed on early, in order, and counted', async (t) => {
   const { arrivals, delayed, pass, wire } = await setup({ rangeMs: [40, 40], waitingBytesMax: 4 * 300 });
   for (let round = 0; round < 10; round++) wire.peers.onMessages(N2, [ping(N2, round)]);
-  t.same(
+  t.strictSame(
     arrivals.map(({ what }) => what),
     [0, 1, 2, 3, 4, 5],
   );
-  t.same(
+  t.strictSame(
     delayed.status().map(({ closedBy }) => closedBy),
     [{ closed: 1, delay_full: 6 }, { closed: 1 }],
   );
   await pass(50);
-  t.same(
+  t.strictSame(
     arrivals.map(({ what }) => what),
     [0, 1, 2, 3, 4, 5, 6, 7, 8, 9],
   );
@@ -278,7 +278,7 @@ t.test('everything else is as it was', async (t) => {
   recorder.verdict = (peer, folder) => (peer === 'n2' && folder === 'B' ? 'foreign_folder' : null);
   t.equal(wire.peers.admits('n2', 'B'), 'foreign_folder', 'handshakes are not delayed');
   wire.peers.onRefused(N3, 'removed_replica', 'gone');
-  t.has(recorder.refusals, [{ by: 'n3', code: 'removed_replica', text: 'gone' }]);
+  t.hasStrict(recorder.refusals, [{ by: 'n3', code: 'removed_replica', text: 'gone' }]);
   t.equal(delayed.folderOf(N2), 'A');
   t.equal(delayed.queuedBytes(N2), 7);
   t.throws(() => createDelayedTransport(wire, { self: N1, rangeMs: [9, 5], seed: 1 }), {
@@ -292,7 +292,7 @@ t.test('how long a message waits may depend on its sender', async (t) => {
   wire.peers.onMessages(N3, [ping(N3, 1)]);
   wire.peers.onMessages(N2, [ping(N2, 2)]);
   await pass(50);
-  t.match(arrivals, [
+  t.matchStrict(arrivals, [
     { atMs: 0, what: 2 },
     { atMs: 20, what: 1 },
   ]);

@@ -31,15 +31,19 @@ t.test('hidden characters and invalid bytes become visible', async (t) => {
   t.equal(escape(utf8('é 😀 <b>')), 'é 😀 <b>');
   t.equal(escape(utf8('a\\b\n\u202e\u200b')), 'a\\\\b\\x0a\\xe2\\x80\\xae\\xe2\\x80\\x8b');
   t.equal(escape(Uint8Array.of(0xc3, 0x28, 0xff, 0xe2, 0x82)), '\\xc3(\\xff\\xe2\\x82');
-  t.same(unescape('C:\\dir\\x4'), utf8('C:\\dir\\x4'), 'a backslash without an escape sequence stands for itself');
+  t.strictSame(
+    unescape('C:\\dir\\x4'),
+    utf8('C:\\dir\\x4'),
+    'a backslash without an escape sequence stands for itself',
+  );
   t.equal(preview(utf8(`a${'é'.repeat(200)}`)), `a${'é'.repeat(79)}…`);
 });
 
 t.test('invalid hex is refused', async (t) => {
-  t.same([parse('0', 'hex'), parse('0g', 'hex'), parse('00 Ff\n', 'hex')], [null, null, Uint8Array.of(0, 255)]);
+  t.strictSame([parse('0', 'hex'), parse('0g', 'hex'), parse('00 Ff\n', 'hex')], [null, null, Uint8Array.of(0, 255)]);
 });
 
 t.test('bytes reach the API unchanged', async (t) => {
   t.equal(percentEncode(utf8('a/+.%é')), 'a%2f%2b%2e%25%c3%a9');
-  t.same(fromJson(null, toBase64(Uint8Array.of(0, 128, 255))), Uint8Array.of(0, 128, 255));
+  t.strictSame(fromJson(null, toBase64(Uint8Array.of(0, 128, 255))), Uint8Array.of(0, 128, 255));
 });

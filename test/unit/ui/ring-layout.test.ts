@@ -30,7 +30,7 @@ t.test('cards stay within the diagram and apart, or there is no ring', async (t)
       }
     }
   }
-  t.same(wrong, []);
+  t.strictSame(wrong, []);
 });
 
 t.test('common clusters get a ring, and large ones do not', async (t) => {

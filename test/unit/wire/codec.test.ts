@@ -184,7 +184,7 @@ t.test('the encoder refuses what the protocol forbids', async (t) => {
 });
 
 t.test('pings and pongs', async (t) => {
-  t.match(decodeFrame(encodePing(7).subarray(12), ROUTE), { ping: 7, pong: null, envelopes: EMPTY });
+  t.matchStrict(decodeFrame(encodePing(7).subarray(12), ROUTE), { ping: 7, pong: null, envelopes: EMPTY });
   const large = Number.MAX_SAFE_INTEGER;
-  t.match(decodeFrame(encodePong(large).subarray(12), ROUTE), { ping: null, pong: large, envelopes: EMPTY });
+  t.matchStrict(decodeFrame(encodePong(large).subarray(12), ROUTE), { ping: null, pong: large, envelopes: EMPTY });
 });

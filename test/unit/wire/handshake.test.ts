@@ -93,8 +93,8 @@ t.test(
       reason: exactly('out_of_range'),
     });
     const refused = judgeHello(hello, own, () => 'other_history');
-    t.match(refused, { code: exactly('other_history'), text: /n2 goes on without n1 since `kvorum recover`/ });
-    t.match(decodeAnswer(encodeAnswer(refused, nonce).subarray(12), nonce), {
+    t.matchStrict(refused, { code: exactly('other_history'), text: /n2 goes on without n1 since `kvorum recover`/ });
+    t.matchStrict(decodeAnswer(encodeAnswer(refused, nonce).subarray(12), nonce), {
       code: exactly('wrong_cluster'),
       text: /kvorum recover/,
     });
@@ -116,15 +116,15 @@ t.test('which peers a replica admits', async (t) => {
   ];
   for (const [code, change] of cases) {
     const answer = judgeHello({ ...hello, ...change }, own, admits);
-    t.has(answer, { outcome: 'refused', code, from: 'n2', cluster: 'demo', versions: own.versions });
-    t.match(answer, { text: /n2/ }, 'the text names this replica');
+    t.hasStrict(answer, { outcome: 'refused', code, from: 'n2', cluster: 'demo', versions: own.versions });
+    t.matchStrict(answer, { text: /n2/ }, 'the text names this replica');
   }
-  t.has(
+  t.hasStrict(
     judgeHello(hello, own, admits),
     { outcome: 'accepted', version: 3, folder: 'ours' },
     'the highest common version',
   );
-  t.match(judgeHello({ ...hello, versions: { min: 1, max: 2 } }, own, admits), { version: 2 });
+  t.matchStrict(judgeHello({ ...hello, versions: { min: 1, max: 2 } }, own, admits), { version: 2 });
 });
 
 t.test('the dialler checks who has answered', async (t) => {
@@ -139,11 +139,11 @@ t.test('the dialler checks who has answered', async (t) => {
   const n1 = 'n1' as ReplicaId;
   const judge = (change: object, dialled = n1) => judgeAcceptance({ ...accepted, ...change }, own, dialled, admits);
   t.equal(judge({}), null);
-  t.match(judge({}, 'n4' as ReplicaId), { code: exactly('wrong_recipient'), text: /n1/ });
-  t.match(judge({ cluster: 'x' }), { code: exactly('wrong_cluster'), text: /x/ });
-  t.has(judge({ version: 1 }), { code: 'wrong_version' });
-  t.match(judge({ folder: 'another' }), { code: exactly('foreign_folder'), text: /n2.*n1.*wiped/ });
-  t.match(judge({ from: 'n6' }, 'n6' as ReplicaId), { code: exactly('removed_replica'), text: /n2.*n6/ });
+  t.matchStrict(judge({}, 'n4' as ReplicaId), { code: exactly('wrong_recipient'), text: /n1/ });
+  t.matchStrict(judge({ cluster: 'x' }), { code: exactly('wrong_cluster'), text: /x/ });
+  t.hasStrict(judge({ version: 1 }), { code: 'wrong_version' });
+  t.matchStrict(judge({ folder: 'another' }), { code: exactly('foreign_folder'), text: /n2.*n1.*wiped/ });
+  t.matchStrict(judge({ from: 'n6' }, 'n6' as ReplicaId), { code: exactly('removed_replica'), text: /n2.*n6/ });
 });
 
 t.test('bad first frames', async (t) => {
@@ -213,22 +213,22 @@ t.test('a replica refuses a peer whose topology partitions a keyspace in another
     const sent = decodeHello(encodeHello(helloOf(sender, 'n2', nonce)).subarray(12));
     return judgeHello(sent, { ...own, keyspaces: ours }, admits);
   };
-  t.has(answerTo(ours), { outcome: 'accepted' });
-  t.has(answerTo([]), { outcome: 'accepted' }, 'an older version');
-  t.has(
+  t.hasStrict(answerTo(ours), { outcome: 'accepted' });
+  t.hasStrict(answerTo([]), { outcome: 'accepted' }, 'an older version');
+  t.hasStrict(
     answerTo([{ name: 'other', partitions: 2 }]),
     { outcome: 'accepted' },
     'keyspaces are added one replica at a time',
   );
-  t.has(answerTo([{ name: 'feed', partitions: 2 }]), {
+  t.hasStrict(answerTo([{ name: 'feed', partitions: 2 }]), {
     code: 'wrong_cluster',
     text: 'keyspace feed has `partitions: 1` and no `hashSeed` in the topology of n2, but `partitions: 2` and no `hashSeed` in that of n1',
   });
-  t.has(answerTo([{ name: 'default', partitions: 4 }]), { code: 'wrong_cluster' });
-  t.has(answerTo([{ name: 'default', partitions: 4, hashSeed: 8 }]), { code: 'wrong_cluster' });
-  t.has(answerTo([{ name: 'carts', partitions: 1, engine: 'lww' }]), { outcome: 'accepted' });
-  t.has(answerTo([{ name: 'carts', partitions: 1 }]), { outcome: 'accepted' }, 'a release that states no engine');
-  t.has(answerTo([{ name: 'carts', partitions: 1, engine: 'raft' }]), {
+  t.hasStrict(answerTo([{ name: 'default', partitions: 4 }]), { code: 'wrong_cluster' });
+  t.hasStrict(answerTo([{ name: 'default', partitions: 4, hashSeed: 8 }]), { code: 'wrong_cluster' });
+  t.hasStrict(answerTo([{ name: 'carts', partitions: 1, engine: 'lww' }]), { outcome: 'accepted' });
+  t.hasStrict(answerTo([{ name: 'carts', partitions: 1 }]), { outcome: 'accepted' }, 'a release that states no engine');
+  t.hasStrict(answerTo([{ name: 'carts', partitions: 1, engine: 'raft' }]), {
     code: 'wrong_cluster',
     text: 'keyspace carts has the engine causal in the topology of n2, but raft in that of n1',
   });
@@ -237,6 +237,6 @@ t.test('a replica refuses a peer whose topology partitions a keyspace in another
     partitions: 4096,
     hashSeed: 2 ** 53 - 1,
   }));
-  t.has(answerTo(most), { outcome: 'accepted' });
+  t.hasStrict(answerTo(most), { outcome: 'accepted' });
   t.ok(encodeHello(helloOf({ ...own, keyspaces: most }, 'n1', nonce)).length < HANDSHAKE_BODY_BYTES_MAX / 2);
 });

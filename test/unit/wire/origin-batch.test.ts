@@ -46,8 +46,8 @@ t.test('a batch of an origin is what log.proto says it is, byte by byte', async 
 t.test('a number that is 0 is written, too', async (t) => {
   const fields = { origin: originId('n1~1'), seq: 1, boot: 0, counter: 1, commands: 1, dependencies: [], wallMs: 0 };
   const { encoded } = encodeBatch(fields, new Uint8Array([1]));
-  t.match(OriginBatch.decode(encoded), { boot: 0, wallMs: 0, commands: 1 });
-  t.has(decodeBatch(encoded), {
+  t.matchStrict(OriginBatch.decode(encoded), { boot: 0, wallMs: 0, commands: 1 });
+  t.hasStrict(decodeBatch(encoded), {
     boot: 0,
     wallMs: 0,
     seq: 1,

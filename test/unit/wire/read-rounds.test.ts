@@ -32,7 +32,7 @@ function refusalOf(fields: Fields<'peer.Envelope'>): string | null {
 t.test('a read round is bounded, and each of its positions names a group', async (t) => {
   const groups = Array.from({ length: LIMITS.readRoundGroups + 1 }, () => ({ group: 'a/0' }));
   const indexes = groups.map(() => 1);
-  t.match(decoded({ readRoundRequest: { groups: groups.slice(1) } }), { message: { groups: { length: 1024 } } });
+  t.matchStrict(decoded({ readRoundRequest: { groups: groups.slice(1) } }), { message: { groups: { length: 1024 } } });
   t.equal(refusalOf({ readRoundRequest: { groups } }), 'too_many_elements');
   t.equal(refusalOf({ readRoundResponse: { indexes } }), 'too_many_elements');
   t.equal(refusalOf({ readRoundRequest: { groups: [{ term: 1 }] } }), 'protocol_violation');
@@ -50,7 +50,7 @@ t.test('group ids that share a slot of the cache, or are not ASCII, stay distinc
   const groups = ['Aa/0', 'BB/0', 'Aa/0', 'Aa/0', 'é/0', 'Ã©/0', 'é/0'] as GroupId[];
   const body = Buffer.concat(encodeFrames(groups.map((group) => heartbeat(1, group))).buffers);
   const { envelopes } = decodeFrame(body.subarray(FRAME_HEADER_BYTES), ROUTE);
-  t.same(
+  t.strictSame(
     envelopes.map(({ group }) => group),
     groups,
   );

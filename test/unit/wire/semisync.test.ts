@@ -150,7 +150,7 @@ t.test('messages that raft and semisync share: what raft sends are the bytes of 
   t.equal(encode(chunk).toString('hex'), bytes);
   t.equal(encode({ ...chunk, replaces: false, forcedTerm: 0 as Term } as EngineMessage).toString('hex'), bytes);
   const [decoded] = decodeFrame(Buffer.from(bytes, 'hex'), ROUTE).envelopes;
-  t.has(decoded?.message, { type: 'snapshotChunk', last: true, replaces: false, forcedTerm: 0 });
+  t.hasStrict(decoded?.message, { type: 'snapshotChunk', last: true, replaces: false, forcedTerm: 0 });
 });
 
 const OWN = [
@@ -179,7 +179,7 @@ t.test('a peer of an older version is sent nothing that it does not know', async
   t.equal(isSupportedIn(3, { group, message: withKind('commands') }), true);
   for (const relayed of [{ leader: 'n1' }, { relayTo: ['n1'] }]) {
     const message = { ...withKind('commands'), ...relayed } as EngineMessage;
-    t.same(
+    t.strictSame(
       [3, 6].map((version) => isSupportedIn(version, { group, message })),
       [false, true],
     );
@@ -196,16 +196,16 @@ t.test('a peer of an older version is sent nothing that it does not know', async
 t.test('an engine gets only messages of its own protocol', async (t) => {
   const enginesOf = (message: EngineMessage): string[] =>
     (['raft', 'semisync', 'lww', 'causal'] as const).filter((engine) => isMessageOf(protocolOf(engine), message));
-  for (const type of OWN) t.same(enginesOf(semisync({ type })), ['semisync'], type);
-  for (const type of SHARED) t.same(enginesOf(semisync({ type })), ['raft', 'semisync'], type);
-  t.same(enginesOf(heartbeat(1).message), ['raft']);
-  t.same(enginesOf(deltaOf([]).message), ['lww', 'causal']);
-  t.same(enginesOf(withKind('commands')), ['raft', 'semisync']);
-  t.same(
+  for (const type of OWN) t.strictSame(enginesOf(semisync({ type })), ['semisync'], type);
+  for (const type of SHARED) t.strictSame(enginesOf(semisync({ type })), ['raft', 'semisync'], type);
+  t.strictSame(enginesOf(heartbeat(1).message), ['raft']);
+  t.strictSame(enginesOf(deltaOf([]).message), ['lww', 'causal']);
+  t.strictSame(enginesOf(withKind('commands')), ['raft', 'semisync']);
+  t.strictSame(
     enginesOf({ ...withKind('commands'), leader: 'n1' } as EngineMessage),
     ['raft', 'semisync'],
     'both have relays',
   );
-  t.same(enginesOf(withKind('quorum')), ['semisync'], 'raft has no write quorum');
-  t.same(enginesOf(withKind('membership')), ['raft'], 'the members of the other are fixed');
+  t.strictSame(enginesOf(withKind('quorum')), ['semisync'], 'raft has no write quorum');
+  t.strictSame(enginesOf(withKind('membership')), ['raft'], 'the members of the other are fixed');
 });

@@ -57,7 +57,7 @@ t.test('who may do what', async (t) => {
     ['GET', '/admin/conflicts', undefined, ADMIN],
     ['GET', '/admin/users', undefined, ADMIN],
   ] as const) {
-    t.same(await codes(method, url, body), expected, `${method} ${url}`);
+    t.strictSame(await codes(method, url, body), expected, `${method} ${url}`);
   }
 });
 
@@ -73,7 +73,7 @@ t.test('every path says what it needs, and refuses strangers', async (t) => {
       if (open.includes(path)) t.not(status, 401, path);
       else t.equal(status, 401, `${method} ${path}`);
       const refusals = ['401', '403', '429'].filter((refusal) => refusal in responses);
-      t.same(
+      t.strictSame(
         [refusals.length, security.length],
         open.includes(path) ? [0, 0] : [3, 3],
         `${method} ${path} describes it`,
@@ -87,8 +87,8 @@ t.test('how a client says who it is', async (t) => {
   t.equal((await ask({ authorization: `Bearer ${token}` })).status, 200);
   t.equal((await ask(basic('reader', token))).status, 200, 'a token in the place of the password');
   const nobody = await ask({});
-  t.has(nobody.json, { code: 'unauthenticated', retry: 'never', status: 401 });
-  t.match(nobody.headers['www-authenticate'], /Basic realm="kvorum"/);
+  t.hasStrict(nobody.json, { code: 'unauthenticated', retry: 'never', status: 401 });
+  t.matchStrict(nobody.headers['www-authenticate'], /Basic realm="kvorum"/);
   for (const authorization of [
     'Bearer x',
     'Basic x',
@@ -97,9 +97,13 @@ t.test('how a client says who it is', async (t) => {
     'Kvorum-Replica 1.x',
     basic('reader', 'wrong').authorization,
   ]) {
-    t.has((await ask({ authorization })).json, { code: 'wrong_password', status: 401 }, authorization);
+    t.hasStrict((await ask({ authorization })).json, { code: 'wrong_password', status: 401 }, authorization);
   }
-  t.match((await app.ask('GET', '/livez', { headers: basic('reader', 'wrong') })).status, 200, 'nobody is asked there');
+  t.matchStrict(
+    (await app.ask('GET', '/livez', { headers: basic('reader', 'wrong') })).status,
+    200,
+    'nobody is asked there',
+  );
 });
 
 t.test('the log names who did what, and no secret', async (t) => {
@@ -108,7 +112,7 @@ t.test('the log names who did what, and no secret', async (t) => {
   await app.ask('POST', '/admin/users', { body, headers: basic('root') });
   await app.ask('POST', '/admin/read-policy', { body: { policy: 'stale' }, headers: basic('reader') });
   await app.ask('POST', '/admin/read-policy', { body: { policy: 'stale' }, headers: basic('root') });
-  t.has(lines, [
+  t.hasStrict(lines, [
     [
       'audit',
       { action: 'createUser', user: 'root', details: { name: 'new', role: 'admin' }, result: 'unsupported_operation' },
@@ -124,7 +128,7 @@ t.test('the steps of an import are one line a minute, without their values', asy
   lines.length = 0;
   for (const value of ['secret1', 'secret2'])
     await app.ask('POST', '/admin/import', { body: { commands: [['NOSUCH', 'k', value]] }, headers: basic('root') });
-  t.has(lines, [['audit', { action: 'importCommands', user: 'root' }]]);
+  t.hasStrict(lines, [['audit', { action: 'importCommands', user: 'root' }]]);
   t.strictSame([lines.length, JSON.stringify(lines).includes('secret')], [1, false]);
 });
 
@@ -133,7 +137,7 @@ t.test('a restore is thousands of requests, and one line a minute', async (t) =>
   const restore = (keyspace: string) =>
     app.ask('POST', `/admin/restore?keyspace=${keyspace}`, { body: {}, headers: basic('root') });
   for (const keyspace of ['default', 'default', 'other', 'default']) await restore(keyspace);
-  t.has(lines, [
+  t.hasStrict(lines, [
     ['audit', { action: 'restore', user: 'root', details: { keyspace: 'default' } }],
     ['audit', { action: 'restore', user: 'root', details: { keyspace: 'other' } }],
   ]);
@@ -152,5 +156,5 @@ t.test('a watch ends with the right to it', async (t) => {
   const stream = await fetch(`${url}/watch?prefix=part-`, { headers: basic('part') });
   t.equal(stream.status, 200);
   known.follow({ users: USERS.filter(({ name }) => name !== 'part'), tokens: [], secret: null });
-  t.match(await stream.text(), /event: end\n[^]*"code":"forbidden"/);
+  t.matchStrict(await stream.text(), /event: end\n[^]*"code":"forbidden"/);
 });

@@ -34,7 +34,7 @@ t.test('the body for an unknown path or method is not awaited', async (t) => {
     ['POST /livez', 405],
   ] as const) {
     const socket = open(server, `${line} ${HOST}Content-Length: 16000000\r\n\r\n`);
-    t.match(String(await once(socket, 'data')), containing(`HTTP/1.1 ${status} `));
+    t.matchStrict(String(await once(socket, 'data')), containing(`HTTP/1.1 ${status} `));
     socket.destroy();
   }
 });
@@ -45,12 +45,16 @@ t.test('bodies that arrive together share a budget, which is given back', async 
   const stalled = open(server, `PUT /kv/b ${HOST}Content-Length: ${120 * KIB}\r\n\r\n${'x'.repeat(120 * KIB - 1)}`);
   let answer = '';
   while (!answer.includes(' 503 ')) answer = await put(server, large);
-  t.match(answer, /retry-after[^]*Bodies and unread answers of this client/);
-  t.match(await put(server, gzipSync(large), 'Content-Encoding: gzip\r\n'), / 503 /, 'gzip counts as what it becomes');
-  t.match(await put(server, Buffer.alloc(100)), /^HTTP\/1\.1 20/, 'small bodies pass');
+  t.matchStrict(answer, /retry-after[^]*Bodies and unread answers of this client/);
+  t.matchStrict(
+    await put(server, gzipSync(large), 'Content-Encoding: gzip\r\n'),
+    / 503 /,
+    'gzip counts as what it becomes',
+  );
+  t.matchStrict(await put(server, Buffer.alloc(100)), /^HTTP\/1\.1 20/, 'small bodies pass');
   stalled.destroy();
   while (answer.includes(' 503 ')) answer = await put(server, large);
-  for (let again = 0; again < 10; again++) t.match(await put(server, large), /^HTTP\/1\.1 20/);
+  for (let again = 0; again < 10; again++) t.matchStrict(await put(server, large), /^HTTP\/1\.1 20/);
 });
 
 t.test('answers that a client has not read count, and so do pipelined requests', async (t) => {
@@ -64,12 +68,12 @@ t.test('answers that a client has not read count, and so do pipelined requests',
   while (keyspace.held.length < 10) await nextTurn();
   keyspace.release();
   const answers = await pipelined;
-  t.same([answers.match(/HTTP\/1\.1 \d+/g)?.length, answers.includes('HTTP/1.1 503')], [10, true]);
+  t.strictSame([answers.match(/HTTP\/1\.1 \d+/g)?.length, answers.includes('HTTP/1.1 503')], [10, true]);
   keyspace.held = [];
   t.equal(await exchangeBytes(server, [get.repeat(100)]), '', 'too many that wait close their connection');
   keyspace.release();
   await nextTurn();
-  t.match(await exchangeBytes(server, [get + last]), /^HTTP\/1\.1 200 [^]*HTTP\/1\.1 200 /, 'all is given back');
+  t.matchStrict(await exchangeBytes(server, [get + last]), /^HTTP\/1\.1 200 [^]*HTTP\/1\.1 200 /, 'all is given back');
 });
 
 t.test('a client without a login cannot pipeline without end', async (t) => {
@@ -97,10 +101,10 @@ t.test('wide JSON is refused before it is parsed', async (t) => {
   const app = await createHttpApp();
   t.teardown(() => app.close());
   const names = Object.fromEntries(Array.from({ length: 1001 }, (_, at) => [`member${at}`, 1]));
-  t.has((await app.ask('PUT', '/kv/a', { body: { value: '1', ...names } })).json, { code: 'request_too_large' });
+  t.hasStrict((await app.ask('PUT', '/kv/a', { body: { value: '1', ...names } })).json, { code: 'request_too_large' });
   await app.ask('PUT', '/kv/a', { body: Buffer.alloc(60 * KIB) });
   const { json } = await app.ask('POST', '/kv/mget', { body: { keys: [...'a'.repeat(7).split(''), 'absent'] } });
-  t.has(
+  t.hasStrict(
     json['entries'],
     { length: 8, 6: { value: '\0'.repeat(60 * KIB) }, 7: { found: false } },
     'a long answer is whole',

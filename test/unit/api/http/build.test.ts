@@ -10,9 +10,9 @@ t.teardown(() => app.close());
 
 t.test('unknown paths and methods', async (t) => {
   for (const path of ['/', '/nothing', '/kv/a/b', '/keyspaces', '/kv/a/cas/x', '/KV/a', '//kv/a']) {
-    t.has((await ask('GET', path)).json, { status: 404, code: 'route_not_found' }, path);
+    t.hasStrict((await ask('GET', path)).json, { status: 404, code: 'route_not_found' }, path);
   }
-  t.match((await ask('PUT', '/kv/a/b')).json, { detail: /%2F/ }, 'how to write a slash');
+  t.matchStrict((await ask('PUT', '/kv/a/b')).json, { detail: /%2F/ }, 'how to write a slash');
   for (const [method, path, allow] of [
     ['POST', '/kv/a', 'DELETE, GET, HEAD, PUT'],
     ['PATCH', '/keyspaces/x/kv/a', 'DELETE, GET, HEAD, PUT'],
@@ -22,10 +22,10 @@ t.test('unknown paths and methods', async (t) => {
     ['OPTIONS', '/admin/transfer-leader', 'POST'],
   ] as const) {
     const answer = await ask(method, path);
-    t.has(answer.json, { status: 405, code: 'method_not_allowed' }, path);
+    t.hasStrict(answer.json, { status: 405, code: 'method_not_allowed' }, path);
     t.equal(answer.headers['allow'], allow);
   }
-  t.has((await ask('GET', '/kv/mput')).json, { code: 'key_not_found' }, 'mput is a key like any other');
+  t.hasStrict((await ask('GET', '/kv/mput')).json, { code: 'key_not_found' }, 'mput is a key like any other');
 });
 
 t.test('a request id is echoed when it is harmless', async (t) => {
@@ -33,7 +33,7 @@ t.test('a request id is echoed when it is harmless', async (t) => {
   for (const bad of ['a b', 'x'.repeat(65), '<script>', 'a\tb', '']) {
     const given = await ask('GET', '/health', { headers: { 'x-request-id': bad } });
     t.not(given.headers['x-request-id'], bad);
-    t.match(given.headers['x-request-id'], /^[0-9a-f]{8}-[0-9a-z]+$/);
+    t.matchStrict(given.headers['x-request-id'], /^[0-9a-f]{8}-[0-9a-z]+$/);
   }
 });
 
@@ -41,10 +41,10 @@ t.test('bodies are bounded', async (t) => {
   const small = await createHttpApp({ bodyBytesMax: 20_000 });
   t.teardown(() => small.close());
   const body = { keys: ['x'.repeat(30_000)] };
-  t.has((await small.ask('POST', '/kv/mget', { body })).json, { status: 413, code: 'request_too_large' });
+  t.hasStrict((await small.ask('POST', '/kv/mget', { body })).json, { status: 413, code: 'request_too_large' });
   const admin = await ask('POST', '/admin/read-policy', { body: { policy: 'x'.repeat(17_000) } });
-  t.has(admin.json, { status: 413, code: 'request_too_large' });
-  t.match((await ask('PUT', '/kv/a', { body: 'x', headers: { 'content-type': ';;' } })).json, { status: 415 });
+  t.hasStrict(admin.json, { status: 413, code: 'request_too_large' });
+  t.matchStrict((await ask('PUT', '/kv/a', { body: 'x', headers: { 'content-type': ';;' } })).json, { status: 415 });
 });
 
 t.test('a part of a value, or a coded one, is refused by every route that writes', async (t) => {
@@ -64,10 +64,10 @@ t.test('a part of a value, or a coded one, is refused by every route that writes
     ['POST', '/admin/quorum', { write_quorum: 2 }],
   ] as const) {
     const part = await ask(method, path, { body, headers: { 'content-range': 'bytes 5-9/10' } });
-    t.match(part.json, { status: 400, detail: /Content-Range/ }, `${method} ${path}`);
+    t.matchStrict(part.json, { status: 400, detail: /Content-Range/ }, `${method} ${path}`);
     for (const coding of ['deflate', 'gzip, br', 'aws-chunked']) {
       const coded = await ask(method, path, { body, headers: { 'content-encoding': coding } });
-      t.match(coded.json, { status: 415, detail: /Content-Encoding/ }, `${method} ${path} ${coding}`);
+      t.matchStrict(coded.json, { status: 415, detail: /Content-Encoding/ }, `${method} ${path} ${coding}`);
       t.equal(coded.headers['accept-encoding'], 'gzip');
     }
   }
@@ -81,7 +81,11 @@ t.test('refusals are counted by code', async (t) => {
   await ask('GET', '/none');
   await ask('GET', '/kv/a?consistency=x');
   await ask('PUT', '/kv/a', { body: '{', headers: { 'content-type': 'application/json' } });
-  t.same(Object.fromEntries(router.refused), { route_not_found: 1, unsupported_consistency: 1, malformed_json: 1 });
+  t.strictSame(Object.fromEntries(router.refused), {
+    route_not_found: 1,
+    unsupported_consistency: 1,
+    malformed_json: 1,
+  });
 });
 
 t.test('draining answers close their connection', async (t) => {
@@ -174,9 +178,9 @@ t.test('the OpenAPI document describes bodies as they are sent', async (t) => {
   const paths = json['paths'] as Readonly<Record<string, Readonly<Record<string, Operation>>>>;
   const { get, put } = paths['/kv/{key}'] ?? {};
   const types = ['application/json', 'application/octet-stream', 'text/plain'];
-  t.same(Object.keys(put?.requestBody?.content ?? {}), types);
-  t.has(put?.requestBody?.content['text/plain'], { schema: { type: 'string' } });
-  t.same(Object.keys(get?.responses['200']?.content ?? {}), types);
+  t.strictSame(Object.keys(put?.requestBody?.content ?? {}), types);
+  t.hasStrict(put?.requestBody?.content['text/plain'], { schema: { type: 'string' } });
+  t.strictSame(Object.keys(get?.responses['200']?.content ?? {}), types);
   t.notOk('content' in (get?.responses['304'] ?? {}), 'a 304 has no body');
   t.notMatch(text, /x-optional-body/);
 
@@ -197,7 +201,7 @@ t.test('the OpenAPI document describes bodies as they are sent', async (t) => {
 
 t.test('unknown paths lead to the description of the API', async (t) => {
   const root = await ask('GET', '/');
-  t.match(root, { status: 404, json: { detail: /\/openapi\.json/ }, headers: { link: /<\/openapi\.json>/ } });
+  t.matchStrict(root, { status: 404, json: { detail: /\/openapi\.json/ }, headers: { link: /<\/openapi\.json>/ } });
 });
 
 t.test('every code of a problem is in the catalogue', async (t) => {

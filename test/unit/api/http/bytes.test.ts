@@ -69,7 +69,7 @@ t.test('base64', async (t) => {
       (bytes) => decodeBase64(Buffer.from(bytes).toString('base64'))?.equals(bytes) === true,
     ),
   );
-  t.same(decodeBase64('YQ'), Buffer.from('a'), 'padding may be left out');
+  t.strictSame(decodeBase64('YQ'), Buffer.from('a'), 'padding may be left out');
   for (const text of ['a', 'YQ=', 'Y Q=', 'YQ==YQ==', '====', 'YQ-_', 'é'].filter((text) => text !== 'YQ=')) {
     t.equal(decodeBase64(text), null, text);
   }

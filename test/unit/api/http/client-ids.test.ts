@@ -39,9 +39,9 @@ t.test('a retry of a write from before the upgrade is applied once', async (t) =
     session: { clientId: scopedClientId(user, 'café', () => 'unused'), seq },
   });
   run(machine, of(null, 5, 'x'));
-  t.match(run(machine, machine.asRetry(of('ann', 5, 'x'))), { duplicate: true, revision: 1 });
-  t.match(run(machine, machine.asRetry(of('bob', 5, 'y'))), { duplicate: false, error: null, revision: 2 });
-  t.match(run(machine, machine.asRetry(of('bob', 9, 'y'))), { duplicate: false, error: null, revision: 3 });
-  t.match(run(machine, machine.asRetry(of('ann', 6, 'x'))), { duplicate: false, error: null, revision: 4 });
-  t.match(run(machine, machine.asRetry(of('ann', 6, 'x'))), { duplicate: true, revision: 4 });
+  t.matchStrict(run(machine, machine.asRetry(of('ann', 5, 'x'))), { duplicate: true, revision: 1 });
+  t.matchStrict(run(machine, machine.asRetry(of('bob', 5, 'y'))), { duplicate: false, error: null, revision: 2 });
+  t.matchStrict(run(machine, machine.asRetry(of('bob', 9, 'y'))), { duplicate: false, error: null, revision: 3 });
+  t.matchStrict(run(machine, machine.asRetry(of('ann', 6, 'x'))), { duplicate: false, error: null, revision: 4 });
+  t.matchStrict(run(machine, machine.asRetry(of('ann', 6, 'x'))), { duplicate: true, revision: 4 });
 });

@@ -14,20 +14,23 @@ t.test('a compressed body is stored as it was before', async (t) => {
   const value = 'city: Oslo, '.repeat(1000);
   const { status } = await ask('PUT', '/kv/a', { body: gzipSync(value), headers: gzip });
   t.equal(status, 201);
-  t.has((await ask('GET', '/kv/a')).json, { value });
+  t.hasStrict((await ask('GET', '/kv/a')).json, { value });
   const body = gzipSync(JSON.stringify({ entries: [{ key: 'b', value: '2' }] }));
   const headers = { ...gzip, 'content-type': 'application/json' };
   t.equal((await ask('POST', '/kv/mput', { body, headers })).status, 200);
-  t.has((await ask('GET', '/kv/b')).json, { value: '2' });
+  t.hasStrict((await ask('GET', '/kv/b')).json, { value: '2' });
 });
 
 t.test('a body that is not what gzip writes, or becomes too long, is refused', async (t) => {
-  t.match((await ask('PUT', '/kv/a', { body: 'x', headers: gzip })).json, { status: 400, detail: /gzip/ });
+  t.matchStrict((await ask('PUT', '/kv/a', { body: 'x', headers: gzip })).json, { status: 400, detail: /gzip/ });
   const cut = gzipSync('x'.repeat(1000)).subarray(0, -9);
-  t.match((await ask('PUT', '/kv/a', { body: cut, headers: gzip })).json, { status: 400, detail: /gzip/ });
+  t.matchStrict((await ask('PUT', '/kv/a', { body: cut, headers: gzip })).json, { status: 400, detail: /gzip/ });
   const bomb = gzipSync(Buffer.alloc(30_000_000));
   t.ok(bomb.length < 50_000);
-  t.match((await ask('PUT', '/kv/a', { body: bomb, headers: gzip })).json, { status: 413, detail: /50000 bytes/ });
+  t.matchStrict((await ask('PUT', '/kv/a', { body: bomb, headers: gzip })).json, {
+    status: 413,
+    detail: /50000 bytes/,
+  });
 });
 
 t.test('long answers are compressed for clients that take that', async (t) => {
@@ -42,7 +45,7 @@ t.test('long answers are compressed for clients that take that', async (t) => {
     });
     request.on('error', reject);
   });
-  t.has(headers, { 'content-encoding': 'gzip', vary: 'accept-encoding', 'content-length': String(body.length) });
+  t.hasStrict(headers, { 'content-encoding': 'gzip', vary: 'accept-encoding', 'content-length': String(body.length) });
   t.ok(body.length < plain.bytes.length / 3);
   t.equal(gunzipSync(body).toString(), plain.text);
   const head = await ask('HEAD', '/openapi.json', { headers: { 'accept-encoding': 'gzip' } });

@@ -174,7 +174,7 @@ t.test('any request gets a well-formed answer', async (t) => {
     count += batch.length;
     if (heapAtStart === 0 && count > REQUESTS / 3) heapAtStart = retainedMemory().heapUsed;
   }
-  t.same(failures, [], `seed ${SEED}`);
+  t.strictSame(failures, [], `seed ${SEED}`);
   t.comment(`${count} requests, ${JSON.stringify(Object.fromEntries(statuses))}`);
   const grown = retainedMemory().heapUsed - heapAtStart;
   t.ok(grown < 128 * 1024 * 1024, `the heap has grown by ${Math.round(grown / 1024 / 1024)} MiB`);

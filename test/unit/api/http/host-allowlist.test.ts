@@ -22,7 +22,8 @@ t.test('a loopback cluster without users answers only to its own names', async (
     'proxy.example:443',
     'a.inner.example',
   ];
-  for (const host of [...own, 'kvorum', '', null]) t.match(await get(server, host), /^HTTP\/1\.1 200 /, String(host));
+  for (const host of [...own, 'kvorum', '', null])
+    t.matchStrict(await get(server, host), /^HTTP\/1\.1 200 /, String(host));
   for (const host of [
     'other.example',
     '127.0.0.1.other.example',
@@ -30,9 +31,9 @@ t.test('a loopback cluster without users answers only to its own names', async (
     'xinner.example',
     'localhost@x',
   ]) {
-    t.match(await get(server, host), /^HTTP\/1\.1 403 [^]*api\.allowedHosts[^]*forbidden_host/, host);
+    t.matchStrict(await get(server, host), /^HTTP\/1\.1 403 [^]*api\.allowedHosts[^]*forbidden_host/, host);
   }
-  t.match(await get(server, 'localhost', 'http://other.example/kv'), /^HTTP\/1\.1 403 /, 'in the target');
+  t.matchStrict(await get(server, 'localhost', 'http://other.example/kv'), /^HTTP\/1\.1 403 /, 'in the target');
   access.follow({ users: USERS, tokens: [], secret: null });
-  t.match(await get(server, 'other.example'), /^HTTP\/1\.1 401 /, 'with users the login decides');
+  t.matchStrict(await get(server, 'other.example'), /^HTTP\/1\.1 401 /, 'with users the login decides');
 });

@@ -32,10 +32,10 @@ t.test('errors name line and column', async (t) => {
   ] as const) {
     t.equal(refusal(text), `malformed_json: ${found}`, text);
   }
-  t.match(refusal(''), /malformed_json: The body is empty/);
-  t.match(refusal(Buffer.from([0x22, 0xff, 0x22])), /not valid UTF-8/);
-  t.match(refusal('[1]'), /bad_request/);
-  t.match(refusal('null'), /bad_request/);
+  t.matchStrict(refusal(''), /malformed_json: The body is empty/);
+  t.matchStrict(refusal(Buffer.from([0x22, 0xff, 0x22])), /not valid UTF-8/);
+  t.matchStrict(refusal('[1]'), /bad_request/);
+  t.matchStrict(refusal('null'), /bad_request/);
 });
 
 t.test('the position is found wherever JSON.parse fails, and only there', async () => {
@@ -92,17 +92,17 @@ t.test('whatever JSON.parse accepts has no error', async () => {
 
 t.test('deep nesting is refused before it is parsed', async (t) => {
   const bomb = `{"a":${'['.repeat(8_000_000)}`;
-  const tookMs = busyMs(() => t.match(refusal(bomb), /nested deeper than 32/));
+  const tookMs = busyMs(() => t.matchStrict(refusal(bomb), /nested deeper than 32/));
   t.ok(tookMs < 1000, `${tookMs} ms`);
   t.equal(refusal(`{"a":"${'['.repeat(1000)}","b":"\\"${'{'.repeat(1000)}"}`), 'none', 'brackets in strings are text');
   t.equal(refusal(`{"a":${'[[],'.repeat(20)}1${']'.repeat(20)}}`), 'none', 'wide is not deep');
-  t.match(findJsonError('['.repeat(100_000)).found, containing('the end'));
+  t.matchStrict(findJsonError('['.repeat(100_000)).found, containing('the end'));
 });
 
 t.test('half a surrogate pair has no UTF-8 form', async (t) => {
-  t.match(refusal('{"value":"\\ud800"}'), /surrogate/);
-  t.match(refusal('{"\\udc00":1}'), /surrogate/);
-  t.match(refusal('{"a":[{"b":"\\ud800x"}]}'), /surrogate/);
+  t.matchStrict(refusal('{"value":"\\ud800"}'), /surrogate/);
+  t.matchStrict(refusal('{"\\udc00":1}'), /surrogate/);
+  t.matchStrict(refusal('{"a":[{"b":"\\ud800x"}]}'), /surrogate/);
   t.equal(refusal('{"value":"\\ud83d\\ude00"}'), 'none');
 });
 

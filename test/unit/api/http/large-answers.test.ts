@@ -29,15 +29,18 @@ t.test('the answer of a transaction is bounded', async (t) => {
     { if: [{ key: 'big', exists: false }], then: [], else: [WRITE, ...gets(17)] },
     { then: [WRITE, { op: 'put', key: 'new', value: BIG }, ...gets(17, 'new')] },
   ]) {
-    t.match(await txn(body), { status: 413, json: { code: exactly('request_too_large'), detail: /16777216 bytes/ } });
+    t.matchStrict(await txn(body), {
+      status: 413,
+      json: { code: exactly('request_too_large'), detail: /16777216 bytes/ },
+    });
   }
   t.equal(store.has('written'), false, 'a refused one has no effect');
-  t.match(await txn({ then: [], else: [WRITE] }), { status: 400 });
+  t.matchStrict(await txn({ then: [], else: [WRITE] }), { status: 400 });
 
   const { json } = await txn({ then: [...gets(16), ...gets(100, 'absent')] });
   t.equal((json['results'] as { value?: string }[]).filter(({ value }) => value === BIG).length, 16);
   const many = await app.ask('POST', '/kv/mget', { body: { keys: ['big', 'absent', 'big'] } });
-  t.same(
+  t.strictSame(
     (many.json['entries'] as { value?: string }[]).map(({ value }) => value === BIG),
     [true, false, true],
   );
@@ -47,7 +50,7 @@ t.test('the answer of a transaction is bounded', async (t) => {
     store.put('grows', Buffer.from(BIG));
     waiter.onResult(token, store.apply(command));
   };
-  t.match(await txn({ then: [WRITE, ...gets(17, 'grows')] }), {
+  t.matchStrict(await txn({ then: [WRITE, ...gets(17, 'grows')] }), {
     json: { code: exactly('outcome_unknown'), detail: /has taken effect/, succeeded: true },
   });
 });

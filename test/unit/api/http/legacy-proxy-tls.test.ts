@@ -24,9 +24,9 @@ t.test('with mutual TLS, a follower reaches both a current and an older leader',
   await until('both are ready', () => cluster.nodes.every(isReady) || undefined);
   const follower = assertDefined(cluster.nodes[1], 'n2 runs');
   const client = cluster.client(follower);
-  t.has(await client.put('k', 'over the peer link'), { result: 'created' });
+  t.hasStrict(await client.put('k', 'over the peer link'), { result: 'created' });
   const api = assertDefined(follower.router.peerApi, 'n2 has peers');
   api.isSupportedBy = () => false;
   api.ask = () => t.fail('an older replica does not know the request');
-  t.has(await client.put('k', 'over HTTPS'), { result: 'replaced' });
+  t.hasStrict(await client.put('k', 'over HTTPS'), { result: 'replaced' });
 });

@@ -31,7 +31,7 @@ t.test('an address of IPv6', async (t) => {
   }
   const asked = { method: 'GET', url: '/', headers: {}, body: null, timeoutMs: 5000 };
   const outcome = await new Promise<Outcome>((resolve) => sendOverHttp(base, asked, resolve));
-  t.match(outcome, { status: 200 });
+  t.matchStrict(outcome, { status: 200 });
   t.equal(`http://${String('body' in outcome ? outcome.body : '')}`, base, 'Host has the brackets');
 });
 
@@ -50,14 +50,14 @@ t.test('kept connections', async (t) => {
     const asked = { method, url: '/', headers: {}, body: Buffer.from('x'), timeoutMs: 5000, repeatable };
     return new Promise((resolve) => sendOverHttp(base, asked, resolve, agent));
   };
-  t.match(await ask('PUT', false), { status: 200 });
-  t.match(await ask('PUT', true), { status: 200 }, 'what may be repeated is, on a connection of its own');
-  t.same(served.splice(0), ['PUT new', 'PUT kept', 'PUT new']);
-  t.match(await ask('PUT', false), { status: 200 });
-  t.match(await ask('PUT', false), { sent: true }, 'what may not is left to the client');
-  t.match(await ask('PUT', false), { status: 200 });
+  t.matchStrict(await ask('PUT', false), { status: 200 });
+  t.matchStrict(await ask('PUT', true), { status: 200 }, 'what may be repeated is, on a connection of its own');
+  t.strictSame(served.splice(0), ['PUT new', 'PUT kept', 'PUT new']);
+  t.matchStrict(await ask('PUT', false), { status: 200 });
+  t.matchStrict(await ask('PUT', false), { sent: true }, 'what may not is left to the client');
+  t.matchStrict(await ask('PUT', false), { status: 200 });
   const [kept] = Object.values(agent.freeSockets).flat();
   t.ok(kept, 'a connection is kept');
   if (kept !== undefined) await once(kept, 'close');
-  t.match(await ask('PUT', false), { status: 200 }, 'and given up before the other replica does so');
+  t.matchStrict(await ask('PUT', false), { status: 200 }, 'and given up before the other replica does so');
 });

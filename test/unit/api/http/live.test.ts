@@ -36,26 +36,33 @@ t.test('only a browser gets the page at /', async (t) => {
   const app = await createHttpApp({ access: accessWith({ users: USERS }) });
   t.teardown(() => app.close());
   const page = await app.ask('GET', '/?from=bookmark', { headers: BROWSER });
-  t.match(page, {
+  t.matchStrict(page, {
     status: 200,
     text: /<title>Kvorum/,
     headers: { 'content-type': exactly('text/html; charset=utf-8') },
   });
-  t.match(page.headers['content-security-policy'], /^default-src 'none'; script-src 'self';.*frame-ancestors 'none'/);
+  t.matchStrict(
+    page.headers['content-security-policy'],
+    /^default-src 'none'; script-src 'self';.*frame-ancestors 'none'/,
+  );
   t.notMatch(page.headers['content-security-policy'], /unsafe/);
   const java = 'text/html, image/gif, image/jpeg, *; q=.2, */*; q=.2';
   for (const accept of ['*/*', 'application/json, text/html', 'text/html;q=0', java]) {
     const { headers, json } = await app.ask('GET', '/', { headers: { accept } });
-    t.same([json['code'], headers['content-security-policy']], ['route_not_found', undefined], accept);
+    t.strictSame([json['code'], headers['content-security-policy']], ['route_not_found', undefined], accept);
   }
-  t.match(await app.ask('POST', '/', { headers: BROWSER }), { status: 404 });
+  t.matchStrict(await app.ask('POST', '/', { headers: BROWSER }), { status: 404 });
   for (const path of ['/ui/', '/ui/index.html', '/ui/%2e%2e/main.js'])
-    t.match(await app.ask('GET', path), { status: 404 });
+    t.matchStrict(await app.ask('GET', path), { status: 404 });
   const script = await app.ask('GET', '/ui/main.js', { headers: { 'accept-encoding': 'gzip' } });
   t.ok(gunzipSync(script.bytes).equals((await app.ask('GET', '/ui/main.js')).bytes), 'the script is compressed once');
-  t.match((await app.ask('GET', '/ui/licenses.txt')).text, /preact [^]*uplot /);
+  t.matchStrict((await app.ask('GET', '/ui/licenses.txt')).text, /preact [^]*uplot /);
   const refused = await app.ask('GET', '/admin/live', { headers: { 'x-requested-with': 'kvorum-ui' } });
-  t.same([refused.status, refused.headers['www-authenticate']], [401, 'Bearer'], 'no login dialog covers the page');
+  t.strictSame(
+    [refused.status, refused.headers['www-authenticate']],
+    [401, 'Bearer'],
+    'no login dialog covers the page',
+  );
 });
 
 t.test('api.ui turns off the page and its stream, but not the samples for other replicas', async (t) => {
@@ -64,7 +71,7 @@ t.test('api.ui turns off the page and its stream, but not the samples for other 
   const answers = ['/', '/ui/main.js', '/admin/live', '/admin/sample'].map((url) =>
     app.inject({ url, headers: BROWSER }),
   );
-  t.same(
+  t.strictSame(
     (await Promise.all(answers)).map(({ statusCode }) => statusCode),
     [404, 404, 404, 200],
   );
@@ -89,7 +96,7 @@ t.test('the stream is as documented, follows the grants, and ends with its token
     }
     return null;
   };
-  t.same(await next('session'), { replica: 'n1', user: 'reader', grants: [{ role: 'read' }], has_users: true });
+  t.strictSame(await next('session'), { replica: 'n1', user: 'reader', grants: [{ role: 'read' }], has_users: true });
   const view = await next('cluster');
   const { paths } = (await app.ask('GET', '/openapi.json')).json as {
     paths: Record<string, { get: { responses: Record<200, { content: Record<string, { itemSchema: object }> }> } }>;
@@ -98,9 +105,9 @@ t.test('the stream is as documented, follows the grants, and ends with its token
   const ajv = new Ajv2020({ strict: false });
   t.ok(ajv.validate(schema.itemSchema, view), ajv.errorsText());
   access.follow({ ...known, users: USERS.map((user) => ({ ...user, grants: [{ role: 'write' }] })) });
-  t.has(await next('session'), { grants: [{ role: 'write' }] });
+  t.hasStrict(await next('session'), { grants: [{ role: 'write' }] });
   access.follow({ ...known, tokens: [] });
-  t.has(await next('end'), { code: 'unauthenticated' });
+  t.hasStrict(await next('end'), { code: 'unauthenticated' });
   t.equal(await next('cluster'), null);
 });
 
@@ -109,7 +116,7 @@ t.test('a replica that does not know the users shows nobody the cluster', async 
   access.wait(() => new KvorumError('no_leader'));
   const app = await createHttpApp({ access });
   t.teardown(() => app.close());
-  t.match(await app.ask('GET', '/admin/live'), { status: 503 });
+  t.matchStrict(await app.ask('GET', '/admin/live'), { status: 503 });
 });
 
 t.test('a client that does not read has one view buffered, and is then disconnected', async (t) => {
@@ -136,19 +143,19 @@ t.test('viewers share the rounds, an event hurries them, and without viewers not
   let samples = 0;
   const requests = (): [] => (samples++, []);
   const monitor = new ClusterMonitor(router, { journal, requests }, silentLogger, { ...systemScheduler, after });
-  t.same([samples, timers.size], [0, 0]);
+  t.strictSame([samples, timers.size], [0, 0]);
   const views: Buffer[] = [];
   const leave = [1, 2].map(() => monitor.add({ onView: (view) => views.push(view), onEnd: () => t.fail('ended') }));
   await nextTurn();
-  t.same([samples, views.length, views[0] === views[1]], [1, 2, true]);
+  t.strictSame([samples, views.length, views[0] === views[1]], [1, 2, true]);
   await elapse();
   journal.tee(silentLogger).warn('slow_disk');
   await nextTurn();
-  t.match([samples, String(views.at(-1))], [2, /reported slow_disk/]);
+  t.matchStrict([samples, String(views.at(-1))], [2, /reported slow_disk/]);
   for (const each of leave) each();
   await elapse();
   await elapse();
-  t.same([samples, timers.size, journal.onEvent], [2, 0, null]);
+  t.strictSame([samples, timers.size, journal.onEvent], [2, 0, null]);
 });
 
 const router = new FakeRouter();
@@ -182,11 +189,11 @@ t.test('an older replica is asked for its status until it restarts', async (t) =
   } = { ...own, id: 'n2' };
   const refresh = await samplerAt(t, (url) => (asked.push(url), url === '/status' ? status : undefined));
   await refresh();
-  t.has(await refresh(), { sample: { id: 'n2', ready: true }, rates: null });
+  t.hasStrict(await refresh(), { sample: { id: 'n2', ready: true }, rates: null });
   status.uptime_ms = 1;
   await refresh();
   await refresh();
-  t.same(
+  t.strictSame(
     asked.map((url) => url === '/status'),
     [false, true, true, true, false, true],
   );
@@ -197,7 +204,7 @@ t.test('the answer of another server is no sample, and the events of the replica
   const refresh = await samplerAt(t, () => answers.shift());
   await refresh();
   while (answers.length > 0)
-    t.match(await refresh(), { sample: /another server/, events: [{ message: exactly('started') }] });
+    t.matchStrict(await refresh(), { sample: /another server/, events: [{ message: exactly('started') }] });
 });
 
 interface Answering {
@@ -254,13 +261,16 @@ t.test('the view tells dead replicas from broken links, and believes the right l
   t.equal(summary(viewOf(follows('n1'), follows('n1'), follows('n1'))), 'ready, ready, ready, healthy n1');
   const dead = viewOf(follows('n2', ['n2']), null, follows('n2', ['n2']));
   t.equal(summary(dead), 'ready, down, ready, unavailable null', 'followers still name a dead leader');
-  t.has(dead.findings, [{ replica: 'n2', finding: 'no_answer' }]);
+  t.hasStrict(dead.findings, [{ replica: 'n2', finding: 'no_answer' }]);
   t.equal(
     summary(viewOf(follows('n1', ['n2', 'n3']), follows('n2', ['n1'], 2), follows('n2', [], 2))),
     'ready-n2-n3, ready-n1, ready-n1, degraded n2',
     'a deposed leader still names itself',
   );
-  t.match(summary(viewOf(follows('n1', ['n2', 'n3']), null, null)), containing('ready, down, down, unavailable n1'));
+  t.matchStrict(
+    summary(viewOf(follows('n1', ['n2', 'n3']), null, null)),
+    containing('ready, down, down, unavailable n1'),
+  );
   t.equal(summary(viewOf(follows('n2', ['n2']), null, follows('n2'))), 'ready-n2, unreachable-n1, ready, degraded n2');
   t.equal(
     summary(viewOf(follows('n2'), {}, null)),
@@ -268,7 +278,11 @@ t.test('the view tells dead replicas from broken links, and believes the right l
     'an older leader; no HTTP API',
   );
   const split = { member: { leader: 'n2', term: 9, partitions: 2 } };
-  t.match(summary(viewOf(follows('n1'), split, follows('n1'))), /healthy n1$/, 'a child of a split is another group');
+  t.matchStrict(
+    summary(viewOf(follows('n1'), split, follows('n1'))),
+    /healthy n1$/,
+    'a child of a split is another group',
+  );
 });
 
 t.test('a group is healthy only while all its copies are sound', async (t) => {
@@ -277,10 +291,10 @@ t.test('a group is healthy only while all its copies are sound', async (t) => {
     const [second = sound, third = sound] = states.map((state): Answering => ({ member: { leader: 'n1', state } }));
     return viewOf(sound, second, third).keyspaces[0]?.groups[0];
   };
-  t.has(groupWith(), { health: 'healthy' });
-  t.has(groupWith('rebuilding'), { health: 'degraded', unsound: { n2: 'rebuilding' } });
-  t.has(groupWith('damaged', 'damaged'), { health: 'degraded' });
-  t.has(groupWith('rebuilding', 'rebuilding'), { health: 'unavailable' });
+  t.hasStrict(groupWith(), { health: 'healthy' });
+  t.hasStrict(groupWith('rebuilding'), { health: 'degraded', unsound: { n2: 'rebuilding' } });
+  t.hasStrict(groupWith('damaged', 'damaged'), { health: 'degraded' });
+  t.hasStrict(groupWith('rebuilding', 'rebuilding'), { health: 'unavailable' });
 });
 
 t.test('traffic counts the requests for keys', async (t) => {
@@ -298,6 +312,6 @@ t.test('traffic counts the requests for keys', async (t) => {
   t.equal(sample.events, undefined, 'known events are not sent again');
   const observation = { sample, askedMs: 0, answeredMs: 0, rates: ratesBetween(before, sample), events: [] };
   const { traffic } = assembleView(router, [[assertDefined(router.replicas[0], 'n1'), observation]]);
-  t.same(traffic, { reads_per_s: 50, writes_per_s: 48, failed_per_s: 2, p50_ms: 1.51, p99_ms: 150 });
+  t.strictSame(traffic, { reads_per_s: 50, writes_per_s: 48, failed_per_s: 2, p50_ms: 1.51, p99_ms: 150 });
   t.equal(ratesBetween(sample, before), null, 'a restart gives no rate');
 });

@@ -42,7 +42,7 @@ t.test('an incomplete frame ends its connection after the request timeout', asyn
   const trickle = setInterval(() => socket.write('x'), 10);
   t.teardown(() => clearInterval(trickle));
   await new Promise((resolve) => socket.once('close', resolve));
-  t.match(await responsesTo(server, encodeFrames([GET]), true), { length: 2 });
+  t.matchStrict(await responsesTo(server, encodeFrames([GET]), true), { length: 2 });
 });
 
 t.test('the incomplete frames of one client stay within its half of the buffer budget', async (t) => {
@@ -50,7 +50,7 @@ t.test('the incomplete frames of one client stay within its half of the buffer b
   const put = encodeFrames([{ id: 1, head: 'PUT\n/kv/a', body: Buffer.alloc(MULTIPLEX_LIMITS.bodyBytes) }]);
   // Three frames exceed half of the budget, but not the whole, at which a connection is destroyed.
   const ends = [1, 2, 3].map(() => responsesTo(server, put.subarray(0, -1)));
-  t.match(await Promise.race(ends), [{ id: GOAWAY_ID, head: /^0$/ }]);
+  t.matchStrict(await Promise.race(ends), [{ id: GOAWAY_ID, head: /^0$/ }]);
   t.equal((await fetch(`${url}/kv/a`)).status, 404);
 });
 

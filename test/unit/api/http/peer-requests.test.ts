@@ -69,15 +69,18 @@ t.test('a follower forwards over the peer link, as the user and without the cred
   };
   const value = 'x'.repeat(100_000);
   const put = await ask(n2, 'PUT', '/kv/%2e%2e', { value });
-  t.match(put, { status: 201, headers: { 'x-kvorum-forwarded-to': exactly('n1'), 'x-kvorum-revision': /^\d+$/ } });
+  t.matchStrict(put, {
+    status: 201,
+    headers: { 'x-kvorum-forwarded-to': exactly('n1'), 'x-kvorum-revision': /^\d+$/ },
+  });
   const got = await ask(n2, 'GET', '/kv/%2e%2e?consistency=strong');
-  t.same([got.json['key'], got.json['value'] === value], ['..', true]);
+  t.strictSame([got.json['key'], got.json['value'] === value], ['..', true]);
   const head = await ask(n2, 'HEAD', '/kv/%2e%2e?consistency=strong');
-  t.same([head.status, head.headers['content-length']], [200, got.headers['content-length']]);
-  t.has(await ask(n2, 'GET', '/kv/absent?consistency=strong'), { status: 404, json: { code: 'key_not_found' } });
-  t.same(received[0]?.client, { user: 'root', token: null, address: '127.0.0.1' });
+  t.strictSame([head.status, head.headers['content-length']], [200, got.headers['content-length']]);
+  t.hasStrict(await ask(n2, 'GET', '/kv/absent?consistency=strong'), { status: 404, json: { code: 'key_not_found' } });
+  t.strictSame(received[0]?.client, { user: 'root', token: null, address: '127.0.0.1' });
   t.notMatch(JSON.stringify(received.map(({ headers }) => headers)), /authorization/);
-  t.same(proxied, []);
+  t.strictSame(proxied, []);
 });
 
 t.test('the receiver checks the rights of the client itself', async (t) => {
@@ -89,35 +92,41 @@ t.test('the receiver checks the rights of the client itself', async (t) => {
   };
   const created = await ask(n1, 'POST', '/admin/users', { name: 'reader', password: PASSWORD, role: 'read' });
   t.ok((created.status ?? 500) < 300);
-  t.match(await put('reader', null), { status: 403 });
-  t.match(await put(null, null), { status: 401 });
-  t.match(await put('stranger', null), { status: 401 });
-  t.match(await put('root', 'revoked'), { status: 401 });
+  t.matchStrict(await put('reader', null), { status: 403 });
+  t.matchStrict(await put(null, null), { status: 401 });
+  t.matchStrict(await put('stranger', null), { status: 401 });
+  t.matchStrict(await put('root', 'revoked'), { status: 401 });
 });
 
 t.test('administrative calls travel over the peer link, and are audited', async (t) => {
-  t.match(await ask(n1, 'GET', '/admin/replica-status'), { status: 200, json: { in_sync: true } });
-  t.has(await ask(n1, 'POST', '/admin/transfer-leader', { target: 'n2' }), { status: 200, json: { leader: 'n2' } });
-  t.has(audit.slice(-2), [
+  t.matchStrict(await ask(n1, 'GET', '/admin/replica-status'), { status: 200, json: { in_sync: true } });
+  t.hasStrict(await ask(n1, 'POST', '/admin/transfer-leader', { target: 'n2' }), {
+    status: 200,
+    json: { leader: 'n2' },
+  });
+  t.hasStrict(audit.slice(-2), [
     { user: '~replica', from: '127.0.0.1', path: '/admin/promote', result: 'ok' },
     { user: 'root', path: '/admin/transfer-leader', result: 'ok' },
   ]);
-  t.same(proxied, []);
+  t.strictSame(proxied, []);
 });
 
 t.test('an older replica is asked at its HTTP port', async (t) => {
   const api = assertDefined(n1.router.peerApi, 'n1 has peers');
   api.isSupportedBy = () => false;
   t.teardown(() => void Reflect.deleteProperty(api, 'isSupportedBy'));
-  t.match(await ask(n1, 'PUT', '/kvs/old', { value: 'v' }), { status: 201 });
-  t.same(proxied.splice(0), ['/kvs/old']);
+  t.matchStrict(await ask(n1, 'PUT', '/kvs/old', { value: 'v' }), { status: 201 });
+  t.strictSame(proxied.splice(0), ['/kvs/old']);
 });
 
 t.test('/kvs is forwarded, and refused while its replica is down', async (t) => {
   const put = await ask(n1, 'PUT', '/kvs/k', { value: 'v' });
-  t.has(put, { status: 201, headers: { 'x-kvorum-forwarded-to': 'n3' } });
+  t.hasStrict(put, { status: 201, headers: { 'x-kvorum-forwarded-to': 'n3' } });
   await n3.close();
   await until('the link is down', () => n1.router.links().find(({ connected }) => !connected));
-  t.match(await ask(n1, 'PUT', '/kvs/k', { value: 'v' }), { status: 503, json: { error: /^Cannot forward request/ } });
-  t.same(proxied, []);
+  t.matchStrict(await ask(n1, 'PUT', '/kvs/k', { value: 'v' }), {
+    status: 503,
+    json: { error: /^Cannot forward request/ },
+  });
+  t.strictSame(proxied, []);
 });

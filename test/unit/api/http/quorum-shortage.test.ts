@@ -19,5 +19,5 @@ function shortage(committed: readonly string[], connected: boolean) {
 t.test('a group that is adding its first follower does not lack one', async (t) => {
   t.equal(shortage(['n1'], true), null);
   t.equal(shortage(['n1', 'n2'], true), null);
-  t.same(shortage(['n1', 'n2'], false), { reachable: 0, writeQuorum: 1 });
+  t.strictSame(shortage(['n1', 'n2'], false), { reachable: 0, writeQuorum: 1 });
 });

@@ -13,9 +13,9 @@ t.test('no header is left out, however many there are', async (t) => {
   const many = Array.from({ length: 900 }, (_, at) => `X-H${at}: 1\r\n`).join('');
   const put = (more: string): Promise<string> =>
     exchangeBytes(server, [`PUT /kv/a HTTP/1.1\r\n${many}${more}${CLOSE}Content-Length: 1\r\n\r\nx`]);
-  t.match(await put('If-Match: "99999999"\r\n'), /^HTTP\/1\.1 412 /);
-  t.match(await put('X-Kvorum-Client-Id: c\r\n'), /^HTTP\/1\.1 400 [^]*client_id and seq/);
-  t.match(await put(''), /^HTTP\/1\.1 201 /);
+  t.matchStrict(await put('If-Match: "99999999"\r\n'), /^HTTP\/1\.1 412 /);
+  t.matchStrict(await put('X-Kvorum-Client-Id: c\r\n'), /^HTTP\/1\.1 400 [^]*client_id and seq/);
+  t.matchStrict(await put(''), /^HTTP\/1\.1 201 /);
 });
 
 t.test('offers to upgrade are ignored, and the connection is kept', async (t) => {
@@ -29,23 +29,30 @@ t.test('offers to upgrade are ignored, and the connection is kept', async (t) =>
     const [response] = (await once(sent, 'response')) as [IncomingMessage];
     return `${response.statusCode} ${await text(response)} ${sent.reusedSocket}`;
   };
-  t.match(await offer('PUT', 'h2c', 'one'), /^201 .* false$/, 'as java.net.http.HttpClient');
-  t.match(await offer('GET', 'h2c'), /^200 .*"value":"one".* true$/);
-  t.match(await offer('GET', 'TLS/1.2'), /^200 .* true$/, 'as Apache HttpClient');
-  t.match(await offer('GET', 'websocket'), /^200 .* true$/);
+  t.matchStrict(await offer('PUT', 'h2c', 'one'), /^201 .* false$/, 'as java.net.http.HttpClient');
+  t.matchStrict(await offer('GET', 'h2c'), /^200 .*"value":"one".* true$/);
+  t.matchStrict(await offer('GET', 'TLS/1.2'), /^200 .* true$/, 'as Apache HttpClient');
+  t.matchStrict(await offer('GET', 'websocket'), /^200 .* true$/);
 });
 
 t.test('targets in absolute form and OPTIONS *', async (t) => {
   const { server } = await startHttpServer(t);
   const ask = (line: string, more = ''): Promise<string> =>
     exchangeBytes(server, [`${line} HTTP/1.1\r\n${more}${CLOSE}\r\n`]);
-  t.match(await ask('PUT http://localhost:8101/kv/%2f?seq=1&client_id=c', 'Content-Length: 0\r\n'), /^HTTP\/1\.1 201 /);
-  t.match(await ask('GET http://localhost:8101/kv/%2f'), /^HTTP\/1\.1 200 [^]*"key":"\/"/);
-  t.match(await ask('GET http://localhost:8101?x'), /^HTTP\/1\.1 404 /);
-  t.match(await ask('OPTIONS *'), /^HTTP\/1\.1 204 [^]*allow: DELETE, GET, HEAD, OPTIONS, POST, PUT/i);
+  t.matchStrict(
+    await ask('PUT http://localhost:8101/kv/%2f?seq=1&client_id=c', 'Content-Length: 0\r\n'),
+    /^HTTP\/1\.1 201 /,
+  );
+  t.matchStrict(await ask('GET http://localhost:8101/kv/%2f'), /^HTTP\/1\.1 200 [^]*"key":"\/"/);
+  t.matchStrict(await ask('GET http://localhost:8101?x'), /^HTTP\/1\.1 404 /);
+  t.matchStrict(await ask('OPTIONS *'), /^HTTP\/1\.1 204 [^]*allow: DELETE, GET, HEAD, OPTIONS, POST, PUT/i);
   const own = 'Origin: http://localhost:8101\r\nContent-Length: 0\r\n';
-  t.match(await ask('PUT http://localhost:8101/kv/a', own), /^HTTP\/1\.1 201 /, 'its host is the one that counts');
-  t.match(await ask('PUT http://127.0.0.1/kv/a', own), /^HTTP\/1\.1 403 /);
+  t.matchStrict(
+    await ask('PUT http://localhost:8101/kv/a', own),
+    /^HTTP\/1\.1 201 /,
+    'its host is the one that counts',
+  );
+  t.matchStrict(await ask('PUT http://127.0.0.1/kv/a', own), /^HTTP\/1\.1 403 /);
 });
 
 t.test('a client that closes its half after the request is answered', async (t) => {
@@ -56,8 +63,12 @@ t.test('a client that closes its half after the request is answered', async (t) 
   while (router.defaultKeyspace.held.length === 0) await pause(1);
   await pause(20); // So that the end arrives before the answer leaves.
   router.defaultKeyspace.release();
-  t.match(await answer, /^HTTP\/1\.1 201 /);
-  t.match(await exchangeBytes(server, [put.slice(0, -1)], { halfClose: true }), /^HTTP\/1\.1 400 /, 'half a request');
+  t.matchStrict(await answer, /^HTTP\/1\.1 201 /);
+  t.matchStrict(
+    await exchangeBytes(server, [put.slice(0, -1)], { halfClose: true }),
+    /^HTTP\/1\.1 400 /,
+    'half a request',
+  );
 });
 
 t.test('a client that is still sending reads why it is refused', async (t) => {
@@ -65,18 +76,18 @@ t.test('a client that is still sending reads why it is refused', async (t) => {
   const piece = Buffer.alloc(1024 * 1024, 'x');
   const head = 'PUT /kv/a HTTP/1.1\r\nHost: localhost\r\n';
   const declared = [`${head}Content-Length: ${64 * piece.length}\r\n\r\n`, ...Array<Buffer>(64).fill(piece)];
-  t.match(await exchangeBytes(server, declared), /^HTTP\/1\.1 413 [^]*request_too_large/);
+  t.matchStrict(await exchangeBytes(server, declared), /^HTTP\/1\.1 413 [^]*request_too_large/);
   const chunk = [`${piece.length.toString(16)}\r\n`, piece, '\r\n'];
   const chunks = [
     `${head}Transfer-Encoding: chunked\r\n\r\n`,
     ...Array.from({ length: 64 }, () => chunk).flat(),
     '0\r\n\r\n',
   ] as string[];
-  t.match(await exchangeBytes(server, chunks), /^HTTP\/1\.1 413 [^]*request_too_large/, 'chunked');
+  t.matchStrict(await exchangeBytes(server, chunks), /^HTTP\/1\.1 413 [^]*request_too_large/, 'chunked');
   const foreign = declared.with(0, `Origin: http://b\r\nContent-Length: ${64 * piece.length}\r\n\r\n`);
-  t.match(await exchangeBytes(server, [head, ...foreign]), /^HTTP\/1\.1 403 [^]*forbidden_origin/);
+  t.matchStrict(await exchangeBytes(server, [head, ...foreign]), /^HTTP\/1\.1 403 [^]*forbidden_origin/);
   const long = ['GET /kv/a HTTP/1.1\r\nX: ', ...Array<Buffer>(64).fill(piece), '\r\n\r\n'];
-  t.match(await exchangeBytes(server, long), /^HTTP\/1\.1 431 /);
+  t.matchStrict(await exchangeBytes(server, long), /^HTTP\/1\.1 431 /);
 });
 
 t.test('nothing behind a refused request takes effect', async (t) => {
@@ -86,7 +97,7 @@ t.test('nothing behind a refused request takes effect', async (t) => {
     timeoutCheckMs: 20,
   });
   const put = 'PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nx';
-  t.match(await exchangeBytes(server, [`GET * HTTP/1.1\r\nHost: localhost\r\n\r\n${put}`]), /^HTTP\/1\.1 400 /);
+  t.matchStrict(await exchangeBytes(server, [`GET * HTTP/1.1\r\nHost: localhost\r\n\r\n${put}`]), /^HTTP\/1\.1 400 /);
   t.equal(router.defaultKeyspace.reader.size, 0);
 });
 
@@ -94,19 +105,19 @@ t.test('pages of the same site behind a proxy that writes a Host of its own', as
   const { server } = await startHttpServer(t);
   const put = (more: string): Promise<string> =>
     exchangeBytes(server, [`PUT /kv/a HTTP/1.1\r\n${more}${CLOSE}Content-Length: 1\r\n\r\nx`]);
-  t.match(await put('Origin: https://shop.example\r\nSec-Fetch-Site: same-origin\r\n'), /^HTTP\/1\.1 201 /);
+  t.matchStrict(await put('Origin: https://shop.example\r\nSec-Fetch-Site: same-origin\r\n'), /^HTTP\/1\.1 201 /);
   for (const site of ['same-site', 'cross-site']) {
-    t.match(await put(`Origin: https://shop.example\r\nSec-Fetch-Site: ${site}\r\n`), /^HTTP\/1\.1 403 /, site);
-    t.match(await put(`Sec-Fetch-Site: ${site}\r\n`), /^HTTP\/1\.1 403 /, `${site} without Origin`);
+    t.matchStrict(await put(`Origin: https://shop.example\r\nSec-Fetch-Site: ${site}\r\n`), /^HTTP\/1\.1 403 /, site);
+    t.matchStrict(await put(`Sec-Fetch-Site: ${site}\r\n`), /^HTTP\/1\.1 403 /, `${site} without Origin`);
   }
-  t.match(await put('Sec-Fetch-Site: none\r\n'), /^HTTP\/1\.1 200 /, 'typed by the user');
+  t.matchStrict(await put('Sec-Fetch-Site: none\r\n'), /^HTTP\/1\.1 200 /, 'typed by the user');
 });
 
 t.test('transfer codings', async (t) => {
   const { server, router } = await startHttpServer(t);
   const put = (coding: string): Promise<string> =>
     exchangeBytes(server, [`PUT /kv/a HTTP/1.1\r\n${CLOSE}Transfer-Encoding: ${coding}\r\n\r\n1\r\nx\r\n0\r\n\r\n`]);
-  t.match(await put('gzip, chunked'), /^HTTP\/1\.1 501 [^]*unsupported_transfer_coding/);
+  t.matchStrict(await put('gzip, chunked'), /^HTTP\/1\.1 501 [^]*unsupported_transfer_coding/);
   t.equal(router.defaultKeyspace.reader.size, 0);
-  t.match(await put('Chunked'), /^HTTP\/1\.1 201 /);
+  t.matchStrict(await put('Chunked'), /^HTTP\/1\.1 201 /);
 });

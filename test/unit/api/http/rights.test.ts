@@ -27,11 +27,11 @@ t.test('rights are checked again when the body has arrived', async (t) => {
     const [response] = (await once(sent, 'response')) as [IncomingMessage];
     return `${response.statusCode} ${await text(response)}`;
   };
-  t.match(await slowly('POST', '/admin/read-policy', USERS), /^200 /);
-  t.match(await slowly('POST', '/admin/read-policy', USERS.slice(1)), /^401 /, 'deleted');
-  t.match(await slowly('POST', '/admin/read-policy', [userWith('root', { role: 'read' })]), /^403 /, 'demoted');
+  t.matchStrict(await slowly('POST', '/admin/read-policy', USERS), /^200 /);
+  t.matchStrict(await slowly('POST', '/admin/read-policy', USERS.slice(1)), /^401 /, 'deleted');
+  t.matchStrict(await slowly('POST', '/admin/read-policy', [userWith('root', { role: 'read' })]), /^403 /, 'demoted');
   const disabled = { ...userWith('root', { role: 'admin' }), disabled: true } as const;
-  t.match(await slowly('PUT', '/admin/users/root/password', [disabled]), /^401 /, 'turned off');
+  t.matchStrict(await slowly('PUT', '/admin/users/root/password', [disabled]), /^401 /, 'turned off');
 });
 
 t.test('a read that has waited is refused if its right went meanwhile', async (t) => {
@@ -45,7 +45,7 @@ t.test('a read that has waited is refused if its right went meanwhile', async (t
   while (keyspace.held.length === 0) await nextTurn();
   access.follow({ ...ALL, tokens: [] });
   keyspace.release();
-  t.has((await answer).json, { code: 'forbidden' });
+  t.hasStrict((await answer).json, { code: 'forbidden' });
 });
 
 t.test('requests without a login count against their address', async (t) => {
@@ -53,7 +53,7 @@ t.test('requests without a login count against their address', async (t) => {
   const app = await createHttpApp({ access: accessWith(ALL), quota });
   t.teardown(() => app.close());
   const answers = await Promise.all(Array.from({ length: 30 }, () => app.ask('GET', '/kv/a')));
-  t.same([answers[0]?.status, answers.some(({ status }) => status === 429)], [401, true]);
+  t.strictSame([answers[0]?.status, answers.some(({ status }) => status === 429)], [401, true]);
   t.equal((await app.ask('GET', '/status', { headers: basic('root') })).status, 200, 'users of that address get in');
 });
 

@@ -74,7 +74,7 @@ t.test('requests over a socket', async (t) => {
   const { server } = await start(t);
   t.ok(server.address.port > 0);
   t.equal((await ask(server, 'PUT', '/kv/%ff%2f', '{"value":"1"}')).status, 201);
-  t.has(JSON.parse((await ask(server, 'GET', '/kv/%FF%2F')).text), { key: null, key_base64: '/y8=', value: '1' });
+  t.hasStrict(JSON.parse((await ask(server, 'GET', '/kv/%FF%2F')).text), { key: null, key_base64: '/y8=', value: '1' });
 });
 
 t.test('a GET may have a body at /kvs', async (t) => {
@@ -82,7 +82,11 @@ t.test('a GET may have a body at /kvs', async (t) => {
   const metadata = 'GET /kvs/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 24\r\n\r\n{"causal-metadata":null}';
   const head = 'GET /health HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n';
   const text = await talk(server, metadata + head);
-  t.match(text, /^HTTP\/1\.1 404 [^]*Key does not exist[^]*HTTP\/1\.1 200 OK[^]*OK$/, 'and the next request is read');
+  t.matchStrict(
+    text,
+    /^HTTP\/1\.1 404 [^]*Key does not exist[^]*HTTP\/1\.1 200 OK[^]*OK$/,
+    'and the next request is read',
+  );
 });
 
 t.test('the Content-Type of a GET without a body means nothing', async (t) => {
@@ -91,7 +95,7 @@ t.test('the Content-Type of a GET without a body means nothing', async (t) => {
     const head = `Host: localhost\r\nContent-Type: ${type}\r\n`;
     const requests = `GET /kv/a HTTP/1.1\r\n${head}\r\nGET /health HTTP/1.1\r\n${head}Connection: close\r\n\r\n`;
     const text = await talk(server, requests);
-    t.match(text, /^HTTP\/1\.1 404 [^]*HTTP\/1\.1 200 OK[^]*OK$/, JSON.stringify(type));
+    t.matchStrict(text, /^HTTP\/1\.1 404 [^]*HTTP\/1\.1 200 OK[^]*OK$/, JSON.stringify(type));
   }
 });
 
@@ -119,13 +123,13 @@ t.test('what the parser lets through is refused', async (t) => {
   ] as const) {
     const before = router.refused.get('bad_request') ?? 0;
     const text = await talk(server, bytes);
-    t.match(text, /^HTTP\/1\.1 400 /, name);
-    t.match(text, PROBLEM, name);
-    t.match(text, /connection: close/i, name);
+    t.matchStrict(text, /^HTTP\/1\.1 400 /, name);
+    t.matchStrict(text, PROBLEM, name);
+    t.matchStrict(text, /connection: close/i, name);
     t.equal(router.refused.get('bad_request'), before + 1, `${name} is counted`);
   }
-  t.match(await talk(server, 'CONNECT a:1 HTTP/1.1\r\nHost: localhost\r\n\r\n'), /^HTTP\/1\.1 405 /);
-  t.match(
+  t.matchStrict(await talk(server, 'CONNECT a:1 HTTP/1.1\r\nHost: localhost\r\n\r\n'), /^HTTP\/1\.1 405 /);
+  t.matchStrict(
     await talk(server, 'TRACE /kv/a HTTP/1.1\r\nHost: localhost\r\n\r\n', (text) => text.includes('}')),
     /^HTTP\/1\.1 405 /,
   );
@@ -146,13 +150,13 @@ t.test('what the parser refuses is answered as a problem', async (t) => {
     ['bad chunk size', 'PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n'],
   ] as const) {
     const text = await talk(server, bytes);
-    t.match(text, /^HTTP\/1\.1 400 /, name);
-    t.match(text, PROBLEM, name);
+    t.matchStrict(text, /^HTTP\/1\.1 400 /, name);
+    t.matchStrict(text, PROBLEM, name);
   }
-  t.match(await talk(server, 'GET /health HTTP/1.1\r\n\r\n'), /^HTTP\/1\.1 400 /, 'no Host');
+  t.matchStrict(await talk(server, 'GET /health HTTP/1.1\r\n\r\n'), /^HTTP\/1\.1 400 /, 'no Host');
   const large = await talk(server, `GET /health HTTP/1.1\r\nHost: localhost\r\nX: ${'x'.repeat(20_000)}\r\n\r\n`);
-  t.match(large, /^HTTP\/1\.1 431 /);
-  t.match(large, /"code":"headers_too_large"/);
+  t.matchStrict(large, /^HTTP\/1\.1 431 /);
+  t.matchStrict(large, /"code":"headers_too_large"/);
 });
 
 t.test('garbage behind a request in progress is not its answer', async (t) => {
@@ -172,36 +176,36 @@ t.test('a web page of another site changes nothing', async (t) => {
       server,
       `PUT /kv/a HTTP/1.1\r\nHost: localhost:1\r\nConnection: close\r\nOrigin: ${origin}\r\nContent-Length: 1\r\n\r\nx`,
     );
-  t.match(await put('http://evil.example'), /^HTTP\/1\.1 403 [^]*forbidden_origin/);
-  t.match(await put('null'), /^HTTP\/1\.1 403 /);
-  t.match(await put('http://localhost:1'), /^HTTP\/1\.1 201 /, 'its own pages may');
+  t.matchStrict(await put('http://evil.example'), /^HTTP\/1\.1 403 [^]*forbidden_origin/);
+  t.matchStrict(await put('null'), /^HTTP\/1\.1 403 /);
+  t.matchStrict(await put('http://localhost:1'), /^HTTP\/1\.1 201 /, 'its own pages may');
 });
 
 t.test('a large body is refused while it arrives', async (t) => {
   const { server } = await start(t, { bodyBytesMax: 100_000 });
   const head = 'POST /kv/mput HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n';
   const declared = await talk(server, `${head}Content-Length: 200000\r\n\r\n`, (text) => text.includes('}'));
-  t.match(declared, /^HTTP\/1\.1 413 /, 'before a byte of the body was sent');
+  t.matchStrict(declared, /^HTTP\/1\.1 413 /, 'before a byte of the body was sent');
   const chunk = `8000\r\n${'x'.repeat(0x8000)}\r\n`;
   const streamed = await talk(server, `${head}Transfer-Encoding: chunked\r\n\r\n${chunk.repeat(4)}`);
-  t.match(streamed, /^HTTP\/1\.1 413 [^]*request_too_large/, 'before the body has ended');
+  t.matchStrict(streamed, /^HTTP\/1\.1 413 [^]*request_too_large/, 'before the body has ended');
   const expecting = `${head}Content-Length: 200000\r\nExpect: 100-continue\r\n\r\n`;
-  t.match(await talk(server, expecting), /^HTTP\/1\.1 413 /, 'instead of 100 Continue');
+  t.matchStrict(await talk(server, expecting), /^HTTP\/1\.1 413 /, 'instead of 100 Continue');
   const fine = `${head}Content-Length: 2\r\nExpect: 100-continue\r\n\r\n`;
-  t.match(await talk(server, fine, (text) => text.includes('\r\n\r\n')), /^HTTP\/1\.1 100 /);
+  t.matchStrict(await talk(server, fine, (text) => text.includes('\r\n\r\n')), /^HTTP\/1\.1 100 /);
 });
 
 t.test('slow requests are ended', async (t) => {
   const { server } = await start(t, { headersTimeoutMs: 100, requestTimeoutMs: 200, timeoutCheckMs: 20 });
-  t.match(await talk(server, 'GET /health HTTP/1.1\r\nHos'), /^HTTP\/1\.1 408 [^]*request_timeout/, 'headers');
+  t.matchStrict(await talk(server, 'GET /health HTTP/1.1\r\nHos'), /^HTTP\/1\.1 408 [^]*request_timeout/, 'headers');
   const body = 'PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 10\r\n\r\nabc';
-  t.match(await talk(server, body), /^HTTP\/1\.1 408 [^]*request_timeout/, 'body');
+  t.matchStrict(await talk(server, body), /^HTTP\/1\.1 408 [^]*request_timeout/, 'body');
 });
 
 t.test('idle connections are closed', async (t) => {
   const { server } = await start(t, { keepAliveTimeoutMs: 50, timeoutCheckMs: 20 });
   const text = await talk(server, 'GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n');
-  t.match(text, /^HTTP\/1\.1 200 /);
+  t.matchStrict(text, /^HTTP\/1\.1 200 /);
 });
 
 t.test('connections are bounded', async (t) => {
@@ -215,7 +219,7 @@ t.test('pipelined requests are answered in order', async (t) => {
   const { server } = await start(t);
   const get = (path: string, more = ''): string => `GET ${path} HTTP/1.1\r\nHost: localhost\r\n${more}\r\n`;
   const text = await talk(server, get('/kv/a') + get('/health') + get('/none', 'Connection: close\r\n'));
-  t.same(
+  t.strictSame(
     [...text.matchAll(/HTTP\/1\.1 (\d+)/g)].map(([, status]) => status),
     ['404', '200', '404'],
   );
@@ -276,5 +280,5 @@ t.test('an address in use is named', async (t) => {
     (failure: unknown) => failure,
   );
   t.ok(isKvorumError(error));
-  t.match(error, { code: exactly('address_in_use'), message: new RegExp(`${host}:${port}`) });
+  t.matchStrict(error, { code: exactly('address_in_use'), message: new RegExp(`${host}:${port}`) });
 });

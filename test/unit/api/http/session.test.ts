@@ -18,16 +18,16 @@ t.test('a session that has become too large drops the least used keyspaces, and 
   let scope = new SessionScope(tokens, null);
   scope.observe('a', origins('a', 30));
   scope.observe('b', origins('b', 20));
-  t.same(scope.dropped, []);
+  t.strictSame(scope.dropped, []);
   scope = new SessionScope(tokens, scope.header());
   scope.observe('a', origins('a', 1));
   scope = new SessionScope(tokens, scope.header());
   scope.observe('c', origins('c', 30));
-  t.same(scope.dropped, ['b'], 'a was used later than b');
-  t.same([...tokens.decode(scope.header()).keys()], ['a', 'c']);
+  t.strictSame(scope.dropped, ['b'], 'a was used later than b');
+  t.strictSame([...tokens.decode(scope.header()).keys()], ['a', 'c']);
   scope = new SessionScope(tokens, scope.header());
   scope.observe('a', { revision: revision(3) });
-  t.same(scope.dropped, [], 'it is reported once');
+  t.strictSame(scope.dropped, [], 'it is reported once');
   t.end();
 });
 
@@ -38,12 +38,12 @@ t.test(
     before.observe('a', origins('a', 2));
     const scope = new SessionScope(tokens, before.header());
     scope.observe('b', origins('b', TOKEN_ENTRIES_MAX + 1));
-    t.same([...tokens.decode(scope.header()).keys()], ['a']);
-    t.same(scope.dropped, ['b']);
+    t.strictSame([...tokens.decode(scope.header()).keys()], ['a']);
+    t.strictSame(scope.dropped, ['b']);
     const fresh = new SessionScope(tokens, null);
     fresh.observe('b', origins('b', TOKEN_ENTRIES_MAX + 1));
     t.equal(tokens.decode(fresh.header()).size, 0);
-    t.same(fresh.dropped, ['b']);
+    t.strictSame(fresh.dropped, ['b']);
     t.end();
   },
 );

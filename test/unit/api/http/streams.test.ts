@@ -26,6 +26,6 @@ t.test('a stream counts against the byte rate, and is held back beyond it', asyn
   const asked = get({ host: '127.0.0.1', port: (server.address() as AddressInfo).port, agent: false });
   const [response] = (await once(asked, 'response')) as [IncomingMessage];
   t.equal((await text(response)).length, 1_000_001, 'nothing is lost');
-  t.same(corked, [0, 1]);
+  t.strictSame(corked, [0, 1]);
   t.ok(quota.request('ann', performance.now()) > 0, 'further requests wait');
 });

@@ -32,22 +32,25 @@ t.test('transactions over HTTP and with the client', async (t) => {
 
   const take = { if: [{ key: 'lock', exists: false }], then: [{ op: 'put', key: 'lock', value: 'me' }], else: [{ op: 'get', key: 'lock' }] }; // prettier-ignore
   const first = await post(take);
-  t.has(first, { status: 200, body: { succeeded: true, results: [{ key: 'lock', result: 'created' }] } });
-  t.has(await post(take), { status: 200, body: { succeeded: false, results: [{ result: 'found', value: 'me' }] } });
+  t.hasStrict(first, { status: 200, body: { succeeded: true, results: [{ key: 'lock', result: 'created' }] } });
+  t.hasStrict(await post(take), {
+    status: 200,
+    body: { succeeded: false, results: [{ result: 'found', value: 'me' }] },
+  });
 
   const { revision } = (await client.get('lock')) ?? { revision: 0 };
   const done = await client.txn({
     if: [{ key: 'lock', revision }, { key: 'lock', value: 'me' }, { key: 'none', revision: 0 }],
     then: [{ op: 'put', key: 'a', value: { n: 1 } }, { op: 'get', key: 'a' }, { op: 'delete', key: 'lock' }, { op: 'get', key: 'lock' }],
   }); // prettier-ignore
-  t.same(done.results.map(({ result }) => result), ['created', 'found', 'deleted', 'absent']); // prettier-ignore
-  t.same(done.results[1]?.item?.json(), { n: 1 });
+  t.strictSame(done.results.map(({ result }) => result), ['created', 'found', 'deleted', 'absent']); // prettier-ignore
+  t.strictSame(done.results[1]?.item?.json(), { n: 1 });
   t.equal(done.revision, revision + 1, 'one revision for all');
-  t.match(await client.txn({ if: [{ key: 'lock', exists: true }], then: [{ op: 'delete', key: 'a' }] }), { succeeded: false, results: EMPTY }); // prettier-ignore
+  t.matchStrict(await client.txn({ if: [{ key: 'lock', exists: true }], then: [{ op: 'delete', key: 'a' }] }), { succeeded: false, results: EMPTY }); // prettier-ignore
 
   const session = { clientId: 'c', seq: 1 };
   const put = { then: [{ op: 'put', key: 'b', value: '1' }], if: [{ key: 'b', exists: false }] } as const;
-  t.same(await client.txn(put, { session }), await client.txn(put, { session }), 'a repeated one is done once');
+  t.strictSame(await client.txn(put, { session }), await client.txn(put, { session }), 'a repeated one is done once');
 
   for (const [body, problem] of [
     [{}, /"then" is missing/],
@@ -57,12 +60,12 @@ t.test('transactions over HTTP and with the client', async (t) => {
     [{ if: [{ key: 'a', exists: 1 }], then: [{ op: 'get', key: 'a' }] }, /./],
     [{ then: 'x' }, /./],
   ] as const) {
-    t.match(await post(body), { status: 400, body: { detail: problem } }, JSON.stringify(body));
+    t.matchStrict(await post(body), { status: 400, body: { detail: problem } }, JSON.stringify(body));
   }
-  t.has(await post(take, '/keyspaces/likes/txn'), { status: 409, body: { code: 'unsupported_by_engine' } });
+  t.hasStrict(await post(take, '/keyspaces/likes/txn'), { status: 409, body: { code: 'unsupported_by_engine' } });
   const apart = {
     then: ['a', 'b', 'c'].map((key) => ({ op: 'put', key, value: '1' })),
     if: [{ key: 'a', exists: false }],
   };
-  t.has(await post(apart, '/keyspaces/split/txn'), { status: 409, body: { code: 'crosses_partitions' } });
+  t.hasStrict(await post(apart, '/keyspaces/split/txn'), { status: 409, body: { code: 'crosses_partitions' } });
 });

@@ -56,7 +56,7 @@ t.test('commands need a user with the role', async (t) => {
     'RESET\r\nAUTH root "correct horse"\r\nACL WHOAMI\r\nHELLO 3 AUTH writer "correct horse"\r\nACL WHOAMI\r\n',
   );
   const [, , root, , writer] = await client.replies(5);
-  t.same([root, writer], ['$4\r\nroot\r\n', '$6\r\nwriter\r\n']);
+  t.strictSame([root, writer], ['$4\r\nroot\r\n', '$6\r\nwriter\r\n']);
   access.follow({ users: USERS.filter(({ name }) => name !== 'writer'), tokens: [], secret: null });
   await expect([['GET x', NOAUTH]]);
 });
@@ -135,19 +135,19 @@ t.test('rules become roles, or are refused', async (t) => {
     const change = applyRules('al', before, rules.split(' '));
     return typeof change === 'string' ? change : change.user.grants;
   };
-  t.same(grantsOf('on >password1 ~* &* +@all'), [{ role: 'admin' }]);
-  t.same(grantsOf('on ~a* ~b-* +@read'), [{ role: 'read', prefix: 'a' }, { role: 'read', prefix: 'b-' }]); // prettier-ignore
-  t.same(grantsOf('allkeys +@all -@admin'), [{ role: 'write' }]);
-  t.same(grantsOf('on >password1'), []);
+  t.strictSame(grantsOf('on >password1 ~* &* +@all'), [{ role: 'admin' }]);
+  t.strictSame(grantsOf('on ~a* ~b-* +@read'), [{ role: 'read', prefix: 'a' }, { role: 'read', prefix: 'b-' }]); // prettier-ignore
+  t.strictSame(grantsOf('allkeys +@all -@admin'), [{ role: 'write' }]);
+  t.strictSame(grantsOf('on >password1'), []);
   const writer = userWith('al', { role: 'write', prefix: 'a' });
-  t.same(grantsOf('~b* -@write', writer), [{ role: 'read', prefix: 'a' }, { role: 'read', prefix: 'b' }]); // prettier-ignore
-  t.same(grantsOf('>password2', writer), writer.grants);
+  t.strictSame(grantsOf('~b* -@write', writer), [{ role: 'read', prefix: 'a' }, { role: 'read', prefix: 'b' }]); // prettier-ignore
+  t.strictSame(grantsOf('>password2', writer), writer.grants);
   for (const rule of ['+get', '-@dangerous', '%R~x*', '~a?b*', 'nopass', '<password1', '#00', 'nope', '~*']) {
-    t.match(grantsOf(rule), /^ERR Error in ACL SETUSER/, rule);
+    t.matchStrict(grantsOf(rule), /^ERR Error in ACL SETUSER/, rule);
   }
-  t.match(grantsOf('~a* +@all'), /about all keys/);
+  t.matchStrict(grantsOf('~a* +@all'), /about all keys/);
   t.notMatch(grantsOf('<password1'), /password1/);
-  t.match(grantsOf('~a*', userWith('al', { role: 'read', keyspace: 'x' })), /differ by keyspace/);
+  t.matchStrict(grantsOf('~a*', userWith('al', { role: 'read', keyspace: 'x' })), /differ by keyspace/);
   t.equal(
     describeUser(userWith('al', { role: 'write', prefix: 'a' }, { role: 'read' }), 'default'),
     'user al on ~a* resetchannels -@all +@read +@write +@connection (~* resetchannels -@all +@read +@connection)',

@@ -44,12 +44,12 @@ async function untilUnsent(observer: RawClient, client: RawClient, bytes: number
 
 t.test('keys and values beyond the limits of the keyspace are refused, the connection goes on', async (t) => {
   const { client, router } = await start(t, {}, { limits: { keyBytes: 4, valueBytes: 8 } });
-  t.match(await client.ask('SET', 'toolong', 'v'), /^-ERR The key has 7 bytes, the limit is 4/);
-  t.match(await client.ask('SET', 'k', 'v'.repeat(9)), /^-ERR The value has 9 bytes, the limit is 8/);
-  t.match(await client.ask('SET', '', 'v'), /^-ERR The key is empty/);
-  t.match(await client.ask('MSET', 'k', 'v', 'toolong', 'v'), /^-ERR The key has 7 bytes/);
+  t.matchStrict(await client.ask('SET', 'toolong', 'v'), /^-ERR The key has 7 bytes, the limit is 4/);
+  t.matchStrict(await client.ask('SET', 'k', 'v'.repeat(9)), /^-ERR The value has 9 bytes, the limit is 8/);
+  t.matchStrict(await client.ask('SET', '', 'v'), /^-ERR The key is empty/);
+  t.matchStrict(await client.ask('MSET', 'k', 'v', 'toolong', 'v'), /^-ERR The key has 7 bytes/);
   t.equal(await client.ask('SET', 'k', '12345678'), '+OK\r\n');
-  t.match(await client.ask('APPEND', 'k', '9'), /^-ERR string exceeds maximum allowed size/);
+  t.matchStrict(await client.ask('APPEND', 'k', '9'), /^-ERR string exceeds maximum allowed size/);
   t.equal(await client.ask('GET', 'toolong'), '$-1\r\n');
   t.equal(await client.ask('DEL', 'toolong', 'k', 'k', ''), ':1\r\n');
   t.equal(await client.ask('DEL', 'toolong'), ':0\r\n');
@@ -125,14 +125,14 @@ t.test('a client whose replies pass the hard limit is closed', async (t) => {
   await exceeded;
   client.socket.resume();
   await client.untilClosed();
-  t.same(warnings, ['client_output_buffer_exceeded']);
+  t.strictSame(warnings, ['client_output_buffer_exceeded']);
 });
 
 t.test('input that waits behind a blocked command is bounded', async (t) => {
   const { client, warnings } = await start(t, { queryBytes: 100_000 });
   client.send(Buffer.concat([encodeRequest('BLPOP', 'list', '0'), encodeRequest('SET', 'k', 'x'.repeat(200_000))]));
   await client.untilClosed();
-  t.same(warnings, ['client_query_buffer_exceeded']);
+  t.strictSame(warnings, ['client_query_buffer_exceeded']);
 });
 
 t.test('HTTP is warned of once and closed without an answer', async (t) => {
@@ -142,7 +142,7 @@ t.test('HTTP is warned of once and closed without an answer', async (t) => {
     client.send(text);
     t.equal(await client.untilClosed(), '');
   }
-  t.same(warnings, ['cross_protocol_request']);
+  t.strictSame(warnings, ['cross_protocol_request']);
 });
 
 t.test('errors of the cluster carry the prefix that clients branch on', async (t) => {
@@ -158,9 +158,9 @@ t.test('errors of the cluster carry the prefix that clients branch on', async (t
   for (const [code, line, outcome] of cases) {
     router.observed.clear();
     router.defaultKeyspace.fault = () => new KvorumError(code);
-    t.match(await client.ask('SET', 'k', 'v'), line, code);
-    t.match(await client.ask('INCR', 'k'), line, code);
-    t.match(await client.ask('GET', 'k'), line, code);
+    t.matchStrict(await client.ask('SET', 'k', 'v'), line, code);
+    t.matchStrict(await client.ask('INCR', 'k'), line, code);
+    t.matchStrict(await client.ask('GET', 'k'), line, code);
     router.defaultKeyspace.fault = null;
     t.equal(await client.ask('PING'), '+PONG\r\n', 'the connection stays open');
     t.equal(router.observed.get(`set ${outcome}`), 1);

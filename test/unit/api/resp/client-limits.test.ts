@@ -52,7 +52,7 @@ t.test('before a login a request has at most 10 arguments of 16 KiB', async (t) 
   t.equal(await many.untilClosed(), '-ERR Protocol error: unauthenticated multibulk length\r\n');
   const eager = await open();
   eager.send(Buffer.concat([encodeRequest('AUTH', 'root', PASSWORD), encodeRequest('SET', 'k', 'v'.repeat(100_000))]));
-  t.same(await eager.replies(2), ['+OK\r\n', '+OK\r\n'], 'a request behind a login has the limits of its user');
+  t.strictSame(await eager.replies(2), ['+OK\r\n', '+OK\r\n'], 'a request behind a login has the limits of its user');
 });
 
 t.test('buffers have a limit for all connections together, and one of their own before a login', async (t) => {
@@ -61,9 +61,9 @@ t.test('buffers have a limit for all connections together, and one of their own 
   const request = encodeRequest('SET', 'k', 'v'.repeat(20_000));
   user.send(request.subarray(0, -10));
   stranger.send(`*2\r\n$4\r\nAUTH\r\n$16000\r\n${'x'.repeat(15_000)}`);
-  t.match(await stranger.untilClosed(), /^-BUSY The buffers of all connections take up more than 10000 bytes/);
+  t.matchStrict(await stranger.untilClosed(), /^-BUSY The buffers of all connections take up more than 10000 bytes/);
   const greedy = await open('writer');
-  t.match(await greedy.ask('SET', 'k', 'v'.repeat(2_000_000)), /^-BUSY .* more than 100000 bytes/);
+  t.matchStrict(await greedy.ask('SET', 'k', 'v'.repeat(2_000_000)), /^-BUSY .* more than 100000 bytes/);
   t.equal(await greedy.ask('PING'), '+PONG\r\n');
   user.send(request.subarray(-10));
   t.equal(await user.reply(), '+OK\r\n');
@@ -73,7 +73,7 @@ t.test('unanswered commands have a limit for all connections together', async (t
   const { open, router } = await start(t, { commandHeapBytes: 30_000 });
   const [small, large] = [await open('root'), await open('root')];
   for (const _ of [1, 2, 3])
-    t.match(await large.ask('EXISTS', ...names(200, 'k')), /^:0/, 'answered ones do not count');
+    t.matchStrict(await large.ask('EXISTS', ...names(200, 'k')), /^:0/, 'answered ones do not count');
   router.defaultKeyspace.held = true;
   small.send(encodeRequest('EXISTS', ...names(120, 'k')));
   large.send(encodeRequest('EXISTS', ...names(200, 'k')));
@@ -91,7 +91,7 @@ t.test('names of clients are short', async (t) => {
     ['CLIENT', 'SETINFO', 'lib-ver'],
     ['HELLO', '2', 'SETNAME'],
   ]) {
-    t.match(await client.ask(...words, name), /^-ERR .* cannot be longer than 512 bytes/);
+    t.matchStrict(await client.ask(...words, name), /^-ERR .* cannot be longer than 512 bytes/);
     t.notMatch(await client.ask(...words, name.slice(1)), /^-/);
   }
 });
@@ -99,12 +99,12 @@ t.test('names of clients are short', async (t) => {
 t.test('a connection, a user and a replica each have their share', async (t) => {
   const shares = new Shares(100);
   const own = names(3, '').map(() => shares.open('ann'));
-  t.has(own[0]?.exceededBy(26), { of: 'connection', limit: 25 });
+  t.hasStrict(own[0]?.exceededBy(26), { of: 'connection', limit: 25 });
   for (const share of own) share.take(25);
-  t.has(shares.open('ann').exceededBy(1), { of: 'user', limit: 75 });
+  t.hasStrict(shares.open('ann').exceededBy(1), { of: 'user', limit: 75 });
   shares.open('bob').take(20);
   t.equal(shares.open('eve').exceededBy(5), null);
-  t.has(shares.open('eve').exceededBy(6), { of: 'replica', limit: 100 });
+  t.hasStrict(shares.open('eve').exceededBy(6), { of: 'replica', limit: 100 });
   own[0]?.release();
   t.equal(shares.open('ann').exceededBy(25), null);
 });
@@ -112,18 +112,18 @@ t.test('a connection, a user and a replica each have their share', async (t) => 
 t.test('one user cannot take all subscriptions, and gets back what a closed connection had', async (t) => {
   const { open, pubsub } = await start(t, { subscriptionBytes: 4 * 7000 });
   const first = await open('writer');
-  t.match(await first.ask('SUBSCRIBE', ...names(11, 'a')), /^-ERR The subscriptions of this connection would/);
+  t.matchStrict(await first.ask('SUBSCRIBE', ...names(11, 'a')), /^-ERR The subscriptions of this connection would/);
   t.equal(pubsub.count, 0, 'all names or none');
   for (const [at, client] of [first, await open('writer'), await open('writer')].entries()) {
     client.send(encodeRequest('SUBSCRIBE', ...names(10, `${at}:`)));
     await client.replies(10);
   }
   const fourth = await open('writer');
-  t.match(await fourth.ask('SSUBSCRIBE', 'x'), /^-ERR The subscriptions of this user or address would/);
-  t.match(await (await open('root')).ask('SUBSCRIBE', 'x'), /:1\r\n$/);
+  t.matchStrict(await fourth.ask('SSUBSCRIBE', 'x'), /^-ERR The subscriptions of this user or address would/);
+  t.matchStrict(await (await open('root')).ask('SUBSCRIBE', 'x'), /:1\r\n$/);
   first.close();
   await until(() => pubsub.count === 21);
-  t.match(await fourth.ask('SSUBSCRIBE', 'x'), /:1\r\n$/);
+  t.matchStrict(await fourth.ask('SSUBSCRIBE', 'x'), /:1\r\n$/);
 });
 
 t.test('patterns are limited in length, in weight, and in the steps of one command', async (t) => {
@@ -137,7 +137,7 @@ t.test('patterns are limited in length, in weight, and in the steps of one comma
     'CONFIG GET',
     'COMMAND LIST FILTERBY PATTERN',
   ]) {
-    t.match(
+    t.matchStrict(
       await client.ask(...command.split(' '), '?'.repeat(4097)),
       /^-ERR A pattern has at most 4096 bytes/,
       command,
@@ -145,15 +145,19 @@ t.test('patterns are limited in length, in weight, and in the steps of one comma
   }
   const costly = `*${'a'.repeat(4000)}b`;
   await subscriber.ask('PSUBSCRIBE', costly);
-  t.match(await subscriber.ask('PSUBSCRIBE', ...names(3, '*')), /^-ERR The patterns of this connection would/);
-  t.match(await subscriber.ask('PSUBSCRIBE', 'plain*'), /:2\r\n$/, 'a prefix weighs little');
+  t.matchStrict(await subscriber.ask('PSUBSCRIBE', ...names(3, '*')), /^-ERR The patterns of this connection would/);
+  t.matchStrict(await subscriber.ask('PSUBSCRIBE', 'plain*'), /:2\r\n$/, 'a prefix weighs little');
   const long = 'c'.repeat(200_000);
   await subscriber.ask('SUBSCRIBE', long);
-  t.match(await client.ask('PUBLISH', long, 'x'), /^-ERR Matching would take more/);
-  t.match(await client.ask('PUBSUB', 'CHANNELS', costly), /^-ERR Matching would take more/);
+  t.matchStrict(await client.ask('PUBLISH', long, 'x'), /^-ERR Matching would take more/);
+  t.matchStrict(await client.ask('PUBSUB', 'CHANNELS', costly), /^-ERR Matching would take more/);
   await client.ask('MULTI');
   for (const _ of [1, 2]) await client.ask('PUBLISH', long.slice(100_000), 'x');
-  t.match(await client.ask('EXEC'), /^\*2\r\n:0\r\n-ERR Matching would take more/, 'a transaction is one command');
+  t.matchStrict(
+    await client.ask('EXEC'),
+    /^\*2\r\n:0\r\n-ERR Matching would take more/,
+    'a transaction is one command',
+  );
 });
 
 t.test('KEYS and SCAN match a costly pattern against few keys at a time', async (t) => {
@@ -171,13 +175,13 @@ t.test('queued commands and watched keys count against the heap until their tran
   for (const _ of [1, 2]) {
     await client.ask('MULTI');
     for (let count = 0; count < 100; count++) await client.ask('GET', 'k');
-    t.match(await client.ask('GET', 'k'), /^-ERR The transactions of this connection would/);
-    t.match(await client.ask('EXEC'), /^-EXECABORT .* The transactions of this connection would/);
+    t.matchStrict(await client.ask('GET', 'k'), /^-ERR The transactions of this connection would/);
+    t.matchStrict(await client.ask('EXEC'), /^-EXECABORT .* The transactions of this connection would/);
   }
   t.equal(await client.ask('WATCH', 'k'.repeat(100_000), ...names(10, 'a')), '+OK\r\n');
-  t.match(await client.ask('WATCH', ...names(10, 'b')), /^-ERR The watched keys of this connection would/);
+  t.matchStrict(await client.ask('WATCH', ...names(10, 'b')), /^-ERR The watched keys of this connection would/);
   await client.ask('MULTI');
-  t.match(await client.ask('EXEC'), /^-EXECABORT .* a WATCH before it has failed/);
+  t.matchStrict(await client.ask('EXEC'), /^-EXECABORT .* a WATCH before it has failed/);
   t.equal(await client.ask('WATCH', ...names(10, 'b')), '+OK\r\n');
 });
 
@@ -212,11 +216,11 @@ t.test(
     t.equal(subscriber.socket.bytesRead, before);
     waiting[0]?.();
     const first = await subscriber.reply();
-    t.match(first, /subscribe\r\n\$1\r\nc/);
+    t.matchStrict(first, /subscribe\r\n\$1\r\nc/);
     await publisher.ask('PING');
     t.equal(subscriber.socket.bytesRead, before + first.length, 'the second has an announcement of its own');
     waiting[1]?.();
-    t.match(await subscriber.replies(2), [/subscribe\r\n\$6\r\nsecond/, /early/]);
+    t.matchStrict(await subscriber.replies(2), [/subscribe\r\n\$6\r\nsecond/, /early/]);
   },
 );
 
@@ -235,10 +239,10 @@ t.test('only a few KEYS collect a large reply at the same time, and a small one 
   const costly = '*'.repeat(2000);
   let isAnswered = false;
   const all = large.ask('KEYS', costly).finally(() => (isAnswered = true));
-  for (const _ of [1, 2, 3]) t.match(await small.ask('KEYS', `${costly}599`), /^\*1\r\n/);
+  for (const _ of [1, 2, 3]) t.matchStrict(await small.ask('KEYS', `${costly}599`), /^\*1\r\n/);
   t.equal(isAnswered, false);
   others.emit('done');
-  t.match(await all, /^\*600\r\n/);
+  t.matchStrict(await all, /^\*600\r\n/);
 });
 
 t.test('a transaction has few commands about the server', async (t) => {
@@ -250,8 +254,8 @@ t.test('a transaction has few commands about the server', async (t) => {
     return [last, await client.ask('EXEC')];
   };
   const refused = [/^-ERR A transaction has at most 64 commands about the server/, /^-EXECABORT/];
-  t.match(await run(64, 'CLIENT', 'LIST'), [exactly('+QUEUED\r\n'), /^\*64\r\n/]);
-  t.match(await run(65, 'INFO'), refused);
-  t.match(await run(3, 'CONFIG', 'GET', ...names(1000, '*')), refused);
-  t.match(await run(65, 'PUBLISH', 'a', 'x'), [exactly('+QUEUED\r\n'), /^\*65\r\n/]);
+  t.matchStrict(await run(64, 'CLIENT', 'LIST'), [exactly('+QUEUED\r\n'), /^\*64\r\n/]);
+  t.matchStrict(await run(65, 'INFO'), refused);
+  t.matchStrict(await run(3, 'CONFIG', 'GET', ...names(1000, '*')), refused);
+  t.matchStrict(await run(65, 'PUBLISH', 'a', 'x'), [exactly('+QUEUED\r\n'), /^\*65\r\n/]);
 });

@@ -21,18 +21,18 @@ for (const protocol of [2, 3] as const) {
     t.equal(await redis.get('none'), null);
     t.equal(await redis.set('k', 'w', 'NX'), null);
     t.equal(await redis.set('k', 'w', 'GET'), 'v');
-    t.same(await redis.mget('k', 'none'), ['w', null]);
+    t.strictSame(await redis.mget('k', 'none'), ['w', null]);
     t.equal(await redis.incrby('n', 41), 41);
     t.equal(await redis.incr('n'), 42);
     t.equal(await redis.exists('k', 'k', 'none'), 2);
     t.equal(await redis.client('GETNAME'), 'tests');
-    t.match(await redis.info('server'), /redis_version:7\.4\.0\r\nkvorum_version:/);
+    t.matchStrict(await redis.info('server'), /redis_version:7\.4\.0\r\nkvorum_version:/);
     const bytes = Buffer.from([0, 255, 13, 10]);
     await redis.set(bytes, bytes);
-    t.same(await redis.getBuffer(bytes), bytes);
+    t.strictSame(await redis.getBuffer(bytes), bytes);
     await t.rejects(redis.incr('k'), { message: exactly('ERR value is not an integer or out of range') });
     const results = await redis.pipeline().set('p', '1').get('p').incr('p').get('p').del('p').get('p').exec();
-    t.same(
+    t.strictSame(
       results?.map(([, value]) => value),
       ['OK', '1', 2, '2', 1, null],
     );
@@ -46,7 +46,7 @@ for (const protocol of [2, 3] as const) {
 t.test('ten thousand commands at once come back in order', async (t) => {
   const redis = await start(t, 2);
   const replies = await Promise.all(Array.from({ length: 10_000 }, () => redis.incr('n')));
-  t.same(
+  t.strictSame(
     replies,
     replies.map((_, at) => at + 1),
   );

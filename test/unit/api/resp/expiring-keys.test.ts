@@ -34,6 +34,6 @@ t.test('keys of a large keyspace are counted between other work', async (t) => {
   t.equal(expiring.of(likes), null, 'not known yet');
   t.equal(expiring.of(likes), null, 'and counted once');
   await done;
-  t.same(expiring.of(likes), { keys: 4000, leftMs: 4000 * 60_000, hashes: 0 });
+  t.strictSame(expiring.of(likes), { keys: 4000, leftMs: 4000 * 60_000, hashes: 0 });
   t.equal(slices, 3, 'a recent count is returned again');
 });

@@ -87,7 +87,7 @@ t.test('random and mutated requests', async (t) => {
   }
   const after = await RawClient.open(server.address.port);
   t.equal(await after.ask('PING'), '+PONG\r\n', 'the server still answers');
-  t.match(await after.ask('CLIENT', 'LIST'), /^\$\d+\r\n[^\n]*\n\r\n$/, 'no connection is left over');
+  t.matchStrict(await after.ask('CLIENT', 'LIST'), /^\$\d+\r\n[^\n]*\n\r\n$/, 'no connection is left over');
   const processed = Number(/total_commands_processed:(\d+)/.exec(await after.ask('INFO', 'stats'))?.[1]);
   t.ok(processed > REQUESTS * 0.75, `${processed} commands were run`);
   after.close();

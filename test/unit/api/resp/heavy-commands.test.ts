@@ -45,7 +45,7 @@ function times<T>(count: number, each: T): T[] {
 t.test('a pipeline of heavy reads takes a turn for each, and keeps heartbeats going', async (t) => {
   const { counts, pipeline } = await start(t);
   await pipeline(['SET', 'a', 'a'.repeat(2500)]);
-  t.same(await pipeline(...times(4, ['LCS', 'a', 'a', 'LEN'])), times(4, ':2500\r\n'));
+  t.strictSame(await pipeline(...times(4, ['LCS', 'a', 'a', 'LEN'])), times(4, ':2500\r\n'));
   t.equal(counts.inTurnMax, 1);
   t.ok(counts.keepAlives > 100);
 });
@@ -53,7 +53,7 @@ t.test('a pipeline of heavy reads takes a turn for each, and keeps heartbeats go
 t.test('at most 16 heavy writes or transactions of a connection are pending', async (t) => {
   const { counts, pipeline } = await start(t);
   const bitop = ['BITOP', 'OR', 'all', 'a', 'b'];
-  t.same(await pipeline(...times(100, bitop)), times(100, ':0\r\n'));
+  t.strictSame(await pipeline(...times(100, bitop)), times(100, ':0\r\n'));
   t.equal((await pipeline(...times(100, [['MULTI'], bitop, ['EXEC']]).flat())).at(-1), '*1\r\n:0\r\n');
   t.ok(counts.inTurnMax <= 16, `${counts.inTurnMax} in one turn`);
 });
@@ -75,7 +75,7 @@ t.test('the execution window holds back scripts and transactions, but no light w
     const { counts, pipeline } = await start(t, share);
     await pipeline(...times(100, unit).flat());
     t.equal(counts.inTurnMax <= 10, isHeld, `${unit[0][0]}: ${counts.inTurnMax} in one turn`);
-    t.same(await pipeline(['GET', 'n']), ['$3\r\n100\r\n']);
+    t.strictSame(await pipeline(['GET', 'n']), ['$3\r\n100\r\n']);
   }
 });
 
@@ -84,8 +84,11 @@ t.test('EXEC past the budget answers one error and runs nothing', async (t) => {
   const bitop = ['BITOP', 'OR', 'all', ...times(20_000, 'day')];
   await pipeline(['SETBIT', 'day', '8388607', '1']);
   const replies = await pipeline(['MULTI'], ['SET', 'a', '1'], ['CLIENT', 'SETNAME', 'x'], bitop, ['EXEC']);
-  t.match(replies.at(-1), /^-EXECABORT Transaction discarded because of: Request too large: .* Nothing was changed/);
-  t.match(await pipeline(['EXISTS', 'a', 'all'], ['CLIENT', 'GETNAME'], bitop), [
+  t.matchStrict(
+    replies.at(-1),
+    /^-EXECABORT Transaction discarded because of: Request too large: .* Nothing was changed/,
+  );
+  t.matchStrict(await pipeline(['EXISTS', 'a', 'all'], ['CLIENT', 'GETNAME'], bitop), [
     exactly(':0\r\n'),
     exactly('$-1\r\n'),
     /^-ERR Request too large/,
@@ -103,5 +106,5 @@ t.test('the window of heavy reads grows with fast reads and closes after a slow 
     window.onRead('unbounded', elapsedMs);
     return size();
   });
-  t.same(sizes, [2, 4, 8, 16, 16, 1]);
+  t.strictSame(sizes, [2, 4, 8, 16, 16, 1]);
 });

@@ -77,7 +77,7 @@ t.test('a request above a limit is discarded, however its bytes are split', asyn
     const isRight = found.length === 4 && requests.every(([, refusal], at) => refusal.test(found[at] ?? ''));
     if (!isRight || query.length > 0) wrong.push(`chunks of ${chunkBytes}: ${found.join(' | ')}`);
   }
-  t.same(wrong, []);
+  t.strictSame(wrong, []);
 });
 
 t.test('arguments of 20 and 100 MB are refused in their place in the pipeline', async (t) => {
@@ -87,7 +87,7 @@ t.test('arguments of 20 and 100 MB are refused in their place in the pipeline', 
     client.send(encodeRequest('SET', 'k', Buffer.alloc(bytes)));
     client.send(encodeRequest('GET', 'k'));
     const refusal = new RegExp(`^-ERR .* has ${bytes} bytes, the limit is \\d+.*limits\\.valueBytes`);
-    t.match(await client.replies(3), [exactly('+OK\r\n'), refusal, exactly('$1\r\nv\r\n')]);
+    t.matchStrict(await client.replies(3), [exactly('+OK\r\n'), refusal, exactly('$1\r\nv\r\n')]);
   }
 });
 
@@ -97,7 +97,7 @@ t.test('data commands take more arguments than server commands', async (t) => {
   t.equal(await answer(client, wide(['EXISTS'], 42_000)), ':21000\r\n');
   t.equal(await answer(client, wide(['DEL'], 42_000)), ':21000\r\n');
   t.equal(await answer(client, wide(['EVAL', 'return ARGV[#ARGV]', '0'], 50_000)), '$6\r\nk49999\r\n');
-  t.match(await answer(client, wide(['SUBSCRIBE'], 50_000)), /^-ERR Request too large: .* 40001 for SUBSCRIBE/);
+  t.matchStrict(await answer(client, wide(['SUBSCRIBE'], 50_000)), /^-ERR Request too large: .* 40001 for SUBSCRIBE/);
 });
 
 t.test('a transaction has more than 10,000 commands, and heartbeats go on while it is prepared', async (t) => {
@@ -105,17 +105,20 @@ t.test('a transaction has more than 10,000 commands, and heartbeats go on while 
   const { client } = await start(t, {}, {}, { keepAlive: () => void reports++ });
   client.send(Buffer.concat([encodeRequest('MULTI'), ...Array.from({ length: 20_000 }, () => wide(['INCR'], 1))]));
   await client.replies(20_001);
-  t.match(await client.ask('EXEC'), /^\*20000\r\n:1\r\n[^]*:20000\r\n$/);
+  t.matchStrict(await client.ask('EXEC'), /^\*20000\r\n:1\r\n[^]*:20000\r\n$/);
   t.ok(reports >= 20, `${reports} reports`);
 });
 
 t.test('below feature level 3, writes keep the limits that older replicas rely on', async (t) => {
   const { client } = await start(t, {}, { featureLevel: 2 });
-  t.match(await answer(client, wide(['DEL'], 50_000)), /^-ERR .* the limit is 40001 until every replica runs/);
+  t.matchStrict(await answer(client, wide(['DEL'], 50_000)), /^-ERR .* the limit is 40001 until every replica runs/);
   t.equal(await answer(client, wide(['EXISTS'], 50_000)), ':0\r\n');
   client.send(Buffer.concat([encodeRequest('MULTI'), ...Array.from({ length: 10_002 }, () => wide(['INCR'], 1))]));
   await client.replies(10_003);
-  t.match(await client.ask('EXEC'), /^-EXECABORT .* at most 10000 commands until every replica runs this version/);
+  t.matchStrict(
+    await client.ask('EXEC'),
+    /^-EXECABORT .* at most 10000 commands until every replica runs this version/,
+  );
 });
 
 t.test('a limit that is met while queueing aborts EXEC, whose error names it', async (t) => {
@@ -128,20 +131,23 @@ t.test('a limit that is met while queueing aborts EXEC, whose error names it', a
   };
   const long = encodeRequest('HSET', 'h', 'f', 'v'.repeat(17));
   t.equal(await exec(long), `${DISCARDED}: The value has 17 bytes, the limit is 16 (limits.valueBytes)\r\n`);
-  t.match(await exec(encodeRequest('SET', 'k'.repeat(9), 'v')), /^-EXECABORT .*limits\.keyBytes/);
-  t.match(await exec(encodeRequest('SET', 'k', 'v'.repeat(1001))), /^-EXECABORT .* an argument has 1001 bytes/);
-  t.match(await exec(wide(['DEL'], 60), wide(['DEL'], 60)), /^-EXECABORT .* and 100 arguments/);
+  t.matchStrict(await exec(encodeRequest('SET', 'k'.repeat(9), 'v')), /^-EXECABORT .*limits\.keyBytes/);
+  t.matchStrict(await exec(encodeRequest('SET', 'k', 'v'.repeat(1001))), /^-EXECABORT .* an argument has 1001 bytes/);
+  t.matchStrict(await exec(wide(['DEL'], 60), wide(['DEL'], 60)), /^-EXECABORT .* and 100 arguments/);
   t.equal(await exec(long, encodeRequest('NOSUCH')), `${DISCARDED} previous errors.\r\n`, 'as in Redis');
   t.equal(await exec(encodeRequest('GET', 'k'.repeat(9))), '*2\r\n:1\r\n$-1\r\n', 'nothing before has taken effect');
 });
 
 t.test('commands with many arguments wait for heap, and one that can never fit is refused', async (t) => {
   const { client, open, router } = await start(t, { argumentHeapBytes: MIB });
-  t.match(await answer(client, wide(['EXISTS'], 7000)), /^-ERR Request too large: .* 1 MiB of heap.*max-old-space/);
+  t.matchStrict(
+    await answer(client, wide(['EXISTS'], 7000)),
+    /^-ERR Request too large: .* 1 MiB of heap.*max-old-space/,
+  );
   await client.ask('MULTI');
   t.equal(await answer(client, wide(['DEL'], 4000)), '+QUEUED\r\n');
-  t.match(await answer(client, wide(['DEL'], 4000)), /^-ERR Request too large: .* 1 MiB of heap/);
-  t.match(await client.ask('EXEC'), /^-EXECABORT .* 1 MiB of heap/);
+  t.matchStrict(await answer(client, wide(['DEL'], 4000)), /^-ERR Request too large: .* 1 MiB of heap/);
+  t.matchStrict(await client.ask('EXEC'), /^-EXECABORT .* 1 MiB of heap/);
 
   const [gone, leaving, last] = [await open(), await open(), await open()];
   router.defaultKeyspace.held = true;
@@ -167,6 +173,6 @@ t.test('when the buffers are full, an upload is refused and the largest complete
   await untilBuffered(client, request.length - 1);
   await second.ask('MULTI');
   for (let count = 0; count < 200; count++) await second.ask('SET', 'queued', 'v'.repeat(10_000));
-  t.match(await second.ask('EXEC'), /^-EXECABORT .* BUSY The buffers of all connections/);
+  t.matchStrict(await second.ask('EXEC'), /^-EXECABORT .* BUSY The buffers of all connections/);
   t.equal(await answer(first, request.subarray(-1)), '+OK\r\n');
 });

@@ -24,8 +24,8 @@ async function checkOffers(
   };
   for (const [line, isOffered, reply] of table) {
     const words = line.split(' ');
-    t.match(await client.ask(...words), reply, line.slice(0, 40));
-    t.same(offered.splice(0), isOffered ? [words[0]?.toLowerCase()] : [], line.slice(0, 40));
+    t.matchStrict(await client.ask(...words), reply, line.slice(0, 40));
+    t.strictSame(offered.splice(0), isOffered ? [words[0]?.toLowerCase()] : [], line.slice(0, 40));
   }
 }
 

@@ -80,17 +80,17 @@ t.test('what a script or a transaction does has its events', async (t) => {
     },
   });
   feed.apply(list(['eval', script, '1', 'a']));
-  t.same(
+  t.strictSame(
     take(),
     ['new a', 'set a', 'incrby a'].map((text) => `__keyevent@1__:${text}`),
   );
   feed.apply(list(['set', 'a', '5'], ['append', 'a', 'x'], ['incr', 'a'], ['del', 'a']));
-  t.same(
+  t.strictSame(
     take(),
     ['set a', 'append a', 'del a'].map((text) => `__keyevent@1__:${text}`),
   );
   feed.apply(list(['set', 'a', '5']), list(['del', 'a'], ['set', 'a', '6', 'ex', '100']));
-  t.same(
+  t.strictSame(
     take(),
     ['new a', 'set a', 'del a', 'new a', 'set a', 'expire a'].map((text) => `__keyevent@1__:${text}`),
   );
@@ -101,7 +101,7 @@ t.test('commands publish the events of redis-server', async (t) => {
   t.teardown(() => notifications.stop());
   for (const [line, ...events] of OF_CALLS) {
     feed.apply(call(line));
-    t.same(
+    t.strictSame(
       take()
         .map((text) => text.replace('__keyevent@1__:', ''))
         .sort(),
@@ -117,15 +117,15 @@ t.test('writes of every protocol publish events, in the classes that are wanted'
     feed.apply({ operations });
     return take();
   };
-  t.same(apply({ op: 'put', key: 'k\xff', value }), ['__keyspace@1__:k\xff set']);
-  t.same(apply({ op: 'increment', key: 'n', delta: 1n }, { op: 'append', key: 'a', value, maxBytes: 10 }), [
+  t.strictSame(apply({ op: 'put', key: 'k\xff', value }), ['__keyspace@1__:k\xff set']);
+  t.strictSame(apply({ op: 'increment', key: 'n', delta: 1n }, { op: 'append', key: 'a', value, maxBytes: 10 }), [
     '__keyspace@1__:n incrby',
     '__keyspace@1__:a append',
   ]);
-  t.same(apply({ op: 'delete', key: 'a' }), [], 'another class');
+  t.strictSame(apply({ op: 'delete', key: 'a' }), [], 'another class');
   notifications.stop();
   t.equal(feed.listeners, 0);
-  t.same(apply({ op: 'put', key: 'k', value }), []);
+  t.strictSame(apply({ op: 'put', key: 'k', value }), []);
   const nothing = follow('A');
   t.equal(nothing.feed.listeners, 0, 'neither K nor E');
 });

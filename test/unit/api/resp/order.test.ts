@@ -30,7 +30,7 @@ function testOrder(name: string, ordersReads: boolean): void {
       expected.push('+OK\r\n', `$${`v${at}`.length}\r\nv${at}\r\n`, '+PONG\r\n');
     }
     client.send(Buffer.concat(requests));
-    t.same(await client.replies(expected.length), expected);
+    t.strictSame(await client.replies(expected.length), expected);
   });
 
   t.test(`any interleaving in one pipeline is as if run one by one: ${name}`, async (t) => {
@@ -70,7 +70,7 @@ function testOrder(name: string, ordersReads: boolean): void {
         });
         client.send(Buffer.concat(requests.map((words) => encodeRequest(...words))));
         const replies = await client.replies(requests.length);
-        t.same(replies.slice(clean.length), expected.slice(clean.length));
+        t.strictSame(replies.slice(clean.length), expected.slice(clean.length));
       }),
       { numRuns: 100 },
     );
@@ -93,10 +93,10 @@ t.test('a stream cut at every byte gets the same replies', async (t) => {
   const whole = await client.replies(7);
   for (let at = 1; at < stream.length; at++) {
     await client.sendSplit([stream.subarray(0, at), stream.subarray(at)]);
-    t.same(await client.replies(7), whole, `cut at ${at}`);
+    t.strictSame(await client.replies(7), whole, `cut at ${at}`);
   }
   await client.sendSplit(Array.from(stream, (_byte, at) => stream.subarray(at, at + 1)));
-  t.same(await client.replies(7), whole, 'byte by byte');
+  t.strictSame(await client.replies(7), whole, 'byte by byte');
 });
 
 t.test('replies keep the order of requests that other keyspaces answer sooner', async (t) => {
@@ -114,14 +114,14 @@ t.test('replies keep the order of requests that other keyspaces answer sooner', 
   while (!router.keyspace('other')?.status().keys) await new Promise((resolve) => setImmediate(resolve));
   router.defaultKeyspace.held = false;
   router.turn();
-  t.same(await client.replies(5), ['+OK\r\n', '+OK\r\n', '+OK\r\n', '+PONG\r\n', ':3\r\n']);
+  t.strictSame(await client.replies(5), ['+OK\r\n', '+OK\r\n', '+OK\r\n', '+PONG\r\n', ':3\r\n']);
 });
 
 t.test('a connection that has used up its budget goes on in the next turn', async (t) => {
   const { client } = await start(t, { commandsPerTurn: 3, outstandingCommands: 5 });
   const requests = Array.from({ length: 100 }, (_, at) => encodeRequest('SET', `k${at}`, 'v'));
   client.send(Buffer.concat([...requests, encodeRequest('DBSIZE')]));
-  t.same((await client.replies(101)).at(-1), ':100\r\n');
+  t.strictSame((await client.replies(101)).at(-1), ':100\r\n');
 });
 
 t.test('HELLO and RESET do not change the dialect of earlier replies', async (t) => {
@@ -136,8 +136,8 @@ t.test('HELLO and RESET do not change the dialect of earlier replies', async (t)
     ]),
   );
   const [before, hello, within, reset, after] = await client.replies(5);
-  t.match(hello, /^%7/);
-  t.same([before, within, reset, after], ['$-1\r\n', '_\r\n', '+RESET\r\n', '$-1\r\n']);
+  t.matchStrict(hello, /^%7/);
+  t.strictSame([before, within, reset, after], ['$-1\r\n', '_\r\n', '+RESET\r\n', '$-1\r\n']);
 });
 
 t.test('a read behind a slow WATCH sees no older state than the WATCH guards', async (t) => {
@@ -159,5 +159,5 @@ t.test('a read behind a slow WATCH sees no older state than the WATCH guards', a
     await other.replies(1);
   }
   read(...watch);
-  t.same(await client.replies(2), ['+OK\r\n', '$1\r\n2\r\n']);
+  t.strictSame(await client.replies(2), ['+OK\r\n', '$1\r\n2\r\n']);
 });

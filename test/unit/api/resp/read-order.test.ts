@@ -58,35 +58,35 @@ function pipeline(...commands: readonly object[]) {
 t.test('a local answer waits for the earlier reads, and is served from the state of that time', async (t) => {
   const { answer, local, log, order } = pipeline(GET, GET);
   answer(1);
-  t.same([log, order.holdsWrites], [[], true]);
+  t.strictSame([log, order.holdsWrites], [[], true]);
   local.revision = 2;
   answer(0);
-  t.same([log, order.holdsWrites], [['0 sees 2', '1 sees 2'], false]);
+  t.strictSame([log, order.holdsWrites], [['0 sees 2', '1 sees 2'], false]);
 });
 
 t.test('the answers that one holder gives in order are served at once', async (t) => {
   const { fetch, log } = pipeline(GET, GET);
   fetch(0, 'n2', 4);
   fetch(1, 'n2', 5);
-  t.same(log, ['0 sees 4', '1 sees 5']);
+  t.strictSame(log, ['0 sees 4', '1 sees 5']);
 });
 
 t.test('the reads that have overtaken a retried one are repeated together', async (t) => {
   const { fetch, log, order } = pipeline(GET, GET, GET);
   fetch(1, 'n2', 4);
   fetch(0, 'n2', 9);
-  t.same([log.splice(0), order.holdsCommands], [['0 sees 9'], true]);
+  t.strictSame([log.splice(0), order.holdsCommands], [['0 sees 9'], true]);
   fetch(2, 'n3', 5);
   fetch(1, 'n2', 10);
   fetch(2, 'n2', 11);
-  t.same([log, order.holdsCommands], [['1 repeated', '2 repeated', '1 sees 10', '2 sees 11'], false]);
+  t.strictSame([log, order.holdsCommands], [['1 repeated', '2 repeated', '1 sees 10', '2 sees 11'], false]);
 });
 
 t.test('a concurrent answer of another holder is not trusted: Lamport counters do not order states', async (t) => {
   const { fetch, log } = pipeline(GET, GET);
   fetch(0, 'n2', 4);
   fetch(1, 'n3', 5);
-  t.same(log, ['0 sees 4', '1 repeated']);
+  t.strictSame(log, ['0 sees 4', '1 repeated']);
 });
 
 t.test('an answer from before a switch of the route is repeated', async (t) => {
@@ -94,12 +94,12 @@ t.test('an answer from before a switch of the route is repeated', async (t) => {
   arrived.fetch(1, 'n2', 1);
   arrived.partition.generation++;
   arrived.answer(0);
-  t.same(arrived.log, ['0 sees 1', '1 repeated']);
+  t.strictSame(arrived.log, ['0 sees 1', '1 repeated']);
   const left = pipeline(GET, GET);
   left.answer(1);
   left.connection.keyspace.reader = null;
   left.fetch(0, 'n2', 7);
-  t.same(left.log, ['0 sees 7', '1 repeated']);
+  t.strictSame(left.log, ['0 sees 7', '1 repeated']);
 });
 
 t.test('a postponed read holds back the reads behind it', async (t) => {
@@ -107,17 +107,17 @@ t.test('a postponed read holds back the reads behind it', async (t) => {
   time.isLeft = false;
   answer(0);
   answer(1);
-  t.same([log, order.holdsCommands], [[], true]);
+  t.strictSame([log, order.holdsCommands], [[], true]);
   time.isLeft = true;
   time.resume();
-  t.same(log, ['0 sees 1', '1 sees 1']);
+  t.strictSame(log, ['0 sees 1', '1 sees 1']);
 });
 
 t.test('a read is never postponed behind a later write', async (t) => {
   const { answer, log, time } = pipeline(HEAVY, WRITE);
   time.isLeft = false;
   answer(0);
-  t.same(log, ['0 sees 1']);
+  t.strictSame(log, ['0 sees 1']);
 });
 
 t.test('a detached read holds new writes back, and never waits behind one that has started', async (t) => {
@@ -125,7 +125,7 @@ t.test('a detached read holds new writes back, and never waits behind one that h
   order.onDetached(1);
   t.ok(order.holdsWrites);
   answer(1);
-  t.same([log, order.holdsWrites], [['1 sees 1'], false]);
+  t.strictSame([log, order.holdsWrites], [['1 sees 1'], false]);
 });
 
 t.test(
@@ -136,6 +136,6 @@ t.test(
     order.onFailedAtCopy(2, new UnderRepair(), null);
     settle(1, 'done');
     order.serveWaiting();
-    t.same(log, ['1 done', '0 unconfirmed', '2 repeated']);
+    t.strictSame(log, ['1 done', '0 unconfirmed', '2 repeated']);
   },
 );

@@ -5,9 +5,9 @@ import { RawClient } from '../../../fixtures/resp-wire.js';
 t.test('CLIENT REPLY: only the commands that get a reply in Redis get one', async (t) => {
   const { client } = await openRespSession(t);
   client.send('SET q 1\r\nCLIENT REPLY OFF\r\nSET q 2\r\nGET q\r\nNOSUCH\r\nCLIENT REPLY ON\r\nGET q\r\n');
-  t.same(await client.replies(3), ['+OK\r\n', '+OK\r\n', '$1\r\n2\r\n']);
+  t.strictSame(await client.replies(3), ['+OK\r\n', '+OK\r\n', '$1\r\n2\r\n']);
   client.send('CLIENT REPLY SKIP\r\nSET q 3\r\nGET q\r\nCLIENT REPLY SKIP\r\nPING\r\nPING\r\n');
-  t.same(await client.replies(2), ['$1\r\n3\r\n', '+PONG\r\n']);
+  t.strictSame(await client.replies(2), ['$1\r\n3\r\n', '+PONG\r\n']);
   client.send('CLIENT REPLY OFF\r\nRESET\r\nPING\r\nCLIENT REPLY OFF\r\nSET q 4\r\nQUIT\r\n');
   t.equal(await client.untilClosed(), '+RESET\r\n+PONG\r\n');
 });
@@ -23,7 +23,7 @@ t.test('silent commands that wait for a keyspace are silent when it answers', as
   other.close();
   router.defaultKeyspace.held = false;
   router.turn();
-  t.same(await client.replies(3), ['+OK\r\n', '+OK\r\n', '+OK\r\n']);
+  t.strictSame(await client.replies(3), ['+OK\r\n', '+OK\r\n', '+OK\r\n']);
   t.equal(await client.ask('GET', 'd'), '$1\r\n4\r\n');
   t.equal(await client.ask('DBSIZE'), ':4\r\n');
   t.equal(router.observed.get('set ok'), 4, 'silent commands are counted');

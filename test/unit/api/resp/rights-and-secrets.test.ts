@@ -43,7 +43,7 @@ t.test('EXEC checks the rights of every queued command again', async (t) => {
       [command, '+QUEUED\r\n'],
     ]);
     grant({ role: 'write', prefix: 'own-' });
-    t.match(await client.ask('EXEC'), /^-EXECABORT Transaction discarded because of: NOPERM /, command);
+    t.matchStrict(await client.ask('EXEC'), /^-EXECABORT Transaction discarded because of: NOPERM /, command);
   }
   t.equal(await root.ask('DBSIZE'), ':0\r\n');
 });
@@ -63,7 +63,7 @@ t.test('a command that waits does not use a right that is taken away meanwhile',
     grant({ role: 'write', prefix: 'own-' });
     keyspace.held = false;
     router.turn();
-    t.match(await client.reply(), reply, words[0]);
+    t.matchStrict(await client.reply(), reply, words[0]);
     t.equal(await client.ask('GET', 'own-1'), '$-1\r\n');
   }
 });
@@ -86,7 +86,7 @@ t.test('a limited user learns nothing about the channels and keyspaces of others
     { role: 'read', prefix: 'own-' },
   );
   await root.ask('SET', 'x', '1');
-  t.match(await root.ask('INFO', 'keyspace'), /db0:keys=1/);
+  t.matchStrict(await root.ask('INFO', 'keyspace'), /db0:keys=1/);
   await root.ask('SUBSCRIBE', '__keyspace@0__:x');
   await root.ask('SUBSCRIBE', 'own-1');
   await expect([
@@ -97,7 +97,7 @@ t.test('a limited user learns nothing about the channels and keyspaces of others
   t.notMatch(await client.ask('INFO'), /db0:/);
   const other = await start(t, { role: 'read', keyspace: 'other' });
   const info = await other.client.ask('INFO', 'consensus');
-  t.match(info, /keyspace_other:/);
+  t.matchStrict(info, /keyspace_other:/);
   t.notMatch(info, /keyspace_default:/);
 });
 
@@ -137,18 +137,18 @@ t.test('no password is shown, however the request is written', async (t) => {
   for (let line = ''; !line.includes('"end"'); shown += line) line = await monitor.reply();
   t.notMatch(shown, /hunter2/);
   t.notOk(shown.includes(secret));
-  t.match(shown, /"HELLO" "2" "SETNAME" "auth" "AUTH" "\(redacted\)" "\(redacted\)"/);
-  t.match(shown, /hz\r\n\$2\r\n10\r\n\$10\r\nmasterauth\r\n\$10\r\n\(redacted\)/);
+  t.matchStrict(shown, /"HELLO" "2" "SETNAME" "auth" "AUTH" "\(redacted\)" "\(redacted\)"/);
+  t.matchStrict(shown, /hz\r\n\$2\r\n10\r\n\$10\r\nmasterauth\r\n\$10\r\n\(redacted\)/);
 });
 
 t.test('SLOWLOG shows the head of a request of which only that was kept', async (t) => {
   const request = encodeRequest('SET', 'k', 'v'.repeat(5000), 'NX');
-  t.same(slowWords(request.subarray(0, 1024), 0), [
+  t.strictSame(slowWords(request.subarray(0, 1024), 0), [
     'SET',
     'k',
     `${'v'.repeat(128)}... (4872 more bytes)`,
     '... (1 more arguments)',
   ]);
   const many = slowWords(encodeRequest('DEL', ...Array.from({ length: 99 }, () => 'k')), 0);
-  t.same([many.length, many.at(-1)], [32, '... (69 more arguments)']);
+  t.strictSame([many.length, many.at(-1)], [32, '... (69 more arguments)']);
 });

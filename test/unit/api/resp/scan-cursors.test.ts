@@ -15,10 +15,10 @@ t.test('a cursor of another replica, or of before a restart, is refused', async 
       cursor = cursorOf(await client.ask('SCAN', cursor, 'COUNT', '5'));
   }
   const cursor = cursorOf(await one.client.ask('SCAN', '0', 'COUNT', '5'));
-  t.match(cursor, /^[1-9]\d*$/);
+  t.matchStrict(cursor, /^[1-9]\d*$/);
   t.ok(Number.isSafeInteger(Number(cursor)), 'a number for clients that know doubles only');
-  t.match(await other.client.ask('SCAN', cursor), /^-ERR invalid cursor: .*another replica.*before a restart/);
-  t.match(await one.client.ask('SCAN', cursor, 'COUNT', '100'), /^\*2\r\n\$1\r\n0\r\n\*45\r\n/);
+  t.matchStrict(await other.client.ask('SCAN', cursor), /^-ERR invalid cursor: .*another replica.*before a restart/);
+  t.matchStrict(await one.client.ask('SCAN', cursor, 'COUNT', '100'), /^\*2\r\n\$1\r\n0\r\n\*45\r\n/);
 });
 
 t.test('a scan that waits goes on after any number of steps of others', (t) => {
@@ -49,6 +49,6 @@ t.test('the memory of waiting scans is bounded: the oldest is refused as too old
   const all = Array.from({ length: 100 }, (_, at) => cursors.add('default', `key${at}`, 0));
   const found = all.filter((cursor) => cursors.find(cursor, 'default') !== undefined);
   t.ok(found.length > 20 && found.length < 50, `${found.length} of 100 are kept`);
-  t.same(found, all.slice(-found.length), 'the newest ones');
+  t.strictSame(found, all.slice(-found.length), 'the newest ones');
   t.end();
 });

@@ -53,7 +53,7 @@ t.test('an invalidation follows the reply that it concerns', async (t) => {
   const large = 'x'.repeat(600);
   const writer = await open(`SET large ${large}`, 'SET k 0');
   const own = await open(ON);
-  t.match(await own('GET k', 'SET k 1', 'GET k', 'INCR k'), /^0, \+OK, !k, 1, (!k, :2|:2, !k)$/, 'in a pipeline');
+  t.matchStrict(await own('GET k', 'SET k 1', 'GET k', 'INCR k'), /^0, \+OK, !k, 1, (!k, :2|:2, !k)$/, 'in a pipeline');
   const reads = [['GET k'], ["EVAL_RO return(redis.call('GET','k')) 0"], ['MULTI', 'GET k', 'EXEC']];
   for (const mode of [ON, `${ON} BCAST`]) {
     for (const read of reads) {
@@ -66,7 +66,7 @@ t.test('an invalidation follows the reply that it concerns', async (t) => {
         await writer(write);
         t.notMatch(await slow(), /old/, 'the reply waits for the socket');
         slow.socket.drain();
-        t.match(await slow(), /old, !k$|new$|_$/, `${mode}, ${read.join(' ')}, ${write}`);
+        t.matchStrict(await slow(), /old, !k$|new$|_$/, `${mode}, ${read.join(' ')}, ${write}`);
         slow.socket.destroy();
       }
     }
@@ -75,7 +75,7 @@ t.test('an invalidation follows the reply that it concerns', async (t) => {
   await blocked('XREAD BLOCK 0 STREAMS s $');
   await writer('XADD s 1 f first');
   await writer('XADD s 2 f second');
-  t.match(await blocked(), /^%1 s .* first, !s$/, 'of a blocked read');
+  t.matchStrict(await blocked(), /^%1 s .* first, !s$/, 'of a blocked read');
 });
 
 const KEYSPACES = [
@@ -111,7 +111,7 @@ for (const keyspace of KEYSPACES) {
       for (const write of writes) {
         await client('GET k');
         writer.socket.send('SET k 3');
-        t.match(await client(...write.split('; ')), /!k/, write);
+        t.matchStrict(await client(...write.split('; ')), /!k/, write);
       }
     }
   });
@@ -127,7 +127,7 @@ t.test('under NOLOOP, a key that is read after its own write stays tracked', asy
     for (const request of [calls, ['MULTI', ...calls, 'EXEC'], [`EVAL ${lua(...calls)}`]]) {
       const replies = await client(...request);
       await writer('SET k 2');
-      t.match(replies + (await client()), /!k/, request.join('; '));
+      t.matchStrict(replies + (await client()), /!k/, request.join('; '));
     }
   }
 });
@@ -165,7 +165,10 @@ t.test('in a full table, the client with the most keys loses its oldest', async 
   t.ok((await small(`EXISTS ${long}`)) === `:0, !${long}`, 'a very long name is not kept');
   const script = "for\ti=1,1100\tdo\tredis.call('EXISTS',string.rep('k',1000)..i)end";
   t.equal(await small(`EVAL_RO ${script} 0`), '_, !all', 'nor are the keys of a script that reads too many');
-  t.match(await large('CLIENT TRACKING OFF', `${ON} BCAST PREFIX a PREFIX b PREFIX c`), /^\+OK, -.*tracked prefixes/);
+  t.matchStrict(
+    await large('CLIENT TRACKING OFF', `${ON} BCAST PREFIX a PREFIX b PREFIX c`),
+    /^\+OK, -.*tracked prefixes/,
+  );
 });
 
 t.test('a gap names the tracked keys, since node-redis 5 keeps the replies that accompany a null', async (t) => {
@@ -185,10 +188,10 @@ t.test('prefixes are bounded, and must not overlap', async (t) => {
   const client = await (await start(t)).open();
   const track = (...prefixes: readonly string[]): Promise<string> =>
     client(`${ON} BCAST PREFIX ${prefixes.join(' PREFIX ')}`);
-  t.match(await track('x', 'ac', 'ab', 'a'), /^-ERR Prefix 'ac' overlaps with another provided prefix 'a'[^,]*$/);
-  t.match(await track('x'.repeat(1025)), /^-ERR A client tracks at most/);
+  t.matchStrict(await track('x', 'ac', 'ab', 'a'), /^-ERR Prefix 'ac' overlaps with another provided prefix 'a'[^,]*$/);
+  t.matchStrict(await track('x'.repeat(1025)), /^-ERR A client tracks at most/);
   t.equal(await track(...names('x'.repeat(1000), 1024).map((name) => `${name}:`)), '+OK');
-  t.match(await track('y'), /^-ERR A client tracks at most/);
+  t.matchStrict(await track('y'), /^-ERR A client tracks at most/);
 });
 
 t.test('unread invalidations close a connection, and a large reply does not', async (t) => {
@@ -263,7 +266,7 @@ t.test('a user learns only of keys that it may read', async (t) => {
   grant('app:');
   const [root, other] = [await open(ROOT), await open(ROOT, 'SELECT 1')];
   const [app, all, blocked] = [await open(APP, ON, 'GET app:k'), await open(APP, `${ON} BCAST`), await open(APP, ON)];
-  t.match(await app('GET secret'), /^-NOPERM/);
+  t.matchStrict(await app('GET secret'), /^-NOPERM/);
   await blocked('XREAD BLOCK 500 STREAMS app:k $');
   await root('SET secret v');
   await other('SET app:k v');
@@ -274,10 +277,10 @@ t.test('a user learns only of keys that it may read', async (t) => {
   t.strictSame([await app(), await all()], ['!app:k', '!app:k']);
 
   t.notMatch(await app('INFO stats'), /tracking_total/);
-  t.match(await (await open(READER))('INFO stats'), /tracking_total_prefixes:1/);
+  t.matchStrict(await (await open(READER))('INFO stats'), /tracking_total_prefixes:1/);
 
   const target = await open(APP);
-  t.match(await app(`${ON} REDIRECT ${root.id}`), /^-ERR The client ID you want redirect to does not exist/);
+  t.matchStrict(await app(`${ON} REDIRECT ${root.id}`), /^-ERR The client ID you want redirect to does not exist/);
   await open(APP, `${ON} REDIRECT ${target.id}`, 'GET app:r');
   await open(ROOT, `${ON} REDIRECT ${target.id}`, 'GET secret');
   await root('SET app:r v', 'SET secret v');
@@ -285,7 +288,7 @@ t.test('a user learns only of keys that it may read', async (t) => {
 
   const changing = await open(ROOT, ON, 'GET secret');
   t.equal(await changing(ROOT), '+OK');
-  t.match(await changing(APP), /!all/, 'AUTH as another user empties the cache');
+  t.matchStrict(await changing(APP), /!all/, 'AUTH as another user empties the cache');
   await Promise.all([app('GET app:k'), all()]);
   grant('app:');
   t.equal(await app(), '');

@@ -15,12 +15,12 @@ t.test('docs/errors.md lists exactly the catalogue', async (t) => {
 t.test('every entry can be shown to a user', async (t) => {
   const entries: [string, ErrorSpec][] = Object.entries(ERRORS);
   for (const [code, spec] of entries) {
-    t.match(code, /^[a-z][a-z_]*$/);
+    t.matchStrict(code, /^[a-z][a-z_]*$/);
     t.ok(spec.http >= 400 && spec.http <= 599, code);
-    t.match(spec.resp, /^[A-Z]+$/, code);
+    t.matchStrict(spec.resp, /^[A-Z]+$/, code);
     t.ok(spec.exit >= 1 && spec.exit <= 9, code);
     t.notMatch(spec.title, /\.$/, `${code}: the title is not a sentence`);
-    t.match(spec.help, /\.$/, `${code}: the help is`);
+    t.matchStrict(spec.help, /\.$/, `${code}: the help is`);
   }
 });
 
@@ -34,11 +34,11 @@ t.test('an outcome that is unknown is never called a refusal', async (t) => {
 t.test('errors', async (t) => {
   t.equal(new KvorumError('busy').message, ERRORS.busy.title, 'without a detail the title stands alone');
   t.equal(new KvorumError('busy', 'why').message, 'why');
-  t.same(new KvorumError('busy', 'why', { extra: { a: 1 } }).extra, { a: 1 });
+  t.strictSame(new KvorumError('busy', 'why', { extra: { a: 1 } }).extra, { a: 1 });
   const busy = new KvorumError('busy');
   t.equal(toKvorumError(busy), busy);
   const cause = new Error('boom');
-  t.has(toKvorumError(cause), { code: 'internal', message: 'boom', cause });
+  t.hasStrict(toKvorumError(cause), { code: 'internal', message: 'boom', cause });
   t.equal(toKvorumError('text').message, 'text');
   t.notOk(isKvorumError(cause));
 });

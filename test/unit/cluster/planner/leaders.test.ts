@@ -34,7 +34,7 @@ t.test('leaders are in the preferred region, where a partition has a copy there'
     ['us', 1],
   ]);
   const { assignment } = plan({ partitions: 60, factor, candidates, current: null });
-  t.same(counts(preferredLeaders({ assignment, candidates, region: 'us' })), [20, 20, 20]);
+  t.strictSame(counts(preferredLeaders({ assignment, candidates, region: 'us' })), [20, 20, 20]);
   const only = assignment.map((ids, partition) => (partition < 30 ? ids : ids.filter((each) => each.startsWith('eu'))));
   const leaders = preferredLeaders({ assignment: only, candidates, region: 'us' });
   t.equal(leaders.filter((leader) => leader?.startsWith('us')).length, 30);
@@ -48,13 +48,13 @@ t.test('leaders change only where the loads require it', (t) => {
   const candidates = replicas(4);
   const { assignment } = plan({ partitions: 120, factor: 3, candidates, current: before.assignment });
   const leaders = preferredLeaders({ assignment, candidates, current });
-  t.same(counts(leaders), [30, 30, 30, 30]);
+  t.strictSame(counts(leaders), [30, 30, 30, 30]);
   const changed = leaders.filter((leader, partition) => leader !== current[partition]);
-  t.same(new Set(changed), new Set(['n4']), 'only the new replica takes over');
+  t.strictSame(new Set(changed), new Set(['n4']), 'only the new replica takes over');
   t.end();
 });
 
 t.test('a partition that no candidate holds has no leader', (t) => {
-  t.same(preferredLeaders({ assignment: [[id('gone')], []], candidates: replicas(2) }), [null, null]);
+  t.strictSame(preferredLeaders({ assignment: [[id('gone')], []], candidates: replicas(2) }), [null, null]);
   t.end();
 });

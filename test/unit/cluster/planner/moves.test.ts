@@ -7,7 +7,7 @@ const candidates = placed({ eu: { a: 2, b: 2 }, us: { a: 2 } });
 t.test('a copy goes to the same rack, else to the same region, else anywhere', (t) => {
   const before = [['eu-a1', 'eu-b1', 'us-a1'].map(id), ['eu-a1', 'gone'].map(id)];
   const after = [['us-a2', 'eu-b2', 'eu-a2'].map(id), ['eu-b1', 'us-a1'].map(id)];
-  t.same(movesBetween(before, after, candidates), [
+  t.strictSame(movesBetween(before, after, candidates), [
     { partition: 0, from: 'eu-a1', to: 'eu-a2' },
     { partition: 0, from: 'eu-b1', to: 'eu-b2' },
     { partition: 0, from: 'us-a1', to: 'us-a2' },
@@ -18,7 +18,7 @@ t.test('a copy goes to the same rack, else to the same region, else anywhere', (
 });
 
 t.test('an additional copy does not take the place of a move within a region', (t) => {
-  t.same(movesBetween([[id('us-a1')]], [['eu-a1', 'us-a2'].map(id)], candidates), [
+  t.strictSame(movesBetween([[id('us-a1')]], [['eu-a1', 'us-a2'].map(id)], candidates), [
     { partition: 0, from: 'us-a1', to: 'us-a2' },
     { partition: 0, from: null, to: 'eu-a1' },
   ]);

@@ -27,12 +27,12 @@ t.test('a number per region: exactly so many copies there, equal loads within it
   for (const strategy of STRATEGIES) {
     const { assignment, load } = plan({ partitions: 100, factor, candidates, current: null, strategy });
     for (const ids of assignment) {
-      t.same(ids.map((each) => each.slice(0, 2)).toSorted(), ['eu', 'eu', 'eu', 'us', 'us']);
+      t.strictSame(ids.map((each) => each.slice(0, 2)).toSorted(), ['eu', 'eu', 'eu', 'us', 'us']);
       t.equal(new Set(ids).size, 5);
     }
     t.equal(load.get(id('ap-a1')), 0, 'a region that is not named gets nothing');
     if (strategy !== 'balanced') continue;
-    t.same(new Set([...load].filter(([each]) => each.startsWith('us')).map(([, count]) => count)), new Set([50]));
+    t.strictSame(new Set([...load].filter(([each]) => each.startsWith('us')).map(([, count]) => count)), new Set([50]));
   }
   t.end();
 });
@@ -65,7 +65,7 @@ t.test('racks that are too few share copies evenly, and that is reported', (t) =
   const candidates = placed({ eu: { a: 3, b: 3 } });
   const made = plan({ partitions: 64, factor: 4, candidates, current: null });
   t.equal(together(made, candidates, rackOf), 2);
-  t.same(made.violations, [{ rule: 'racks', region: null, partitions: 64 }]);
+  t.strictSame(made.violations, [{ rule: 'racks', region: null, partitions: 64 }]);
   t.end();
 });
 
@@ -77,14 +77,14 @@ t.test('too few replicas in a region: all of them, and the missing copies are re
     ['us', 2],
   ]);
   const made = plan({ partitions: 8, factor, candidates, current: null });
-  t.same(made.violations, [
+  t.strictSame(made.violations, [
     { rule: 'copies', region: 'ap', required: 1, placed: 0 },
     { rule: 'copies', region: 'eu', required: 3, placed: 2 },
     { rule: 'racks', region: 'us', partitions: 8 },
   ]);
-  t.same(loads(made), [8, 8, 8, 8]);
+  t.strictSame(loads(made), [8, 8, 8, 8]);
   const none = plan({ partitions: 1, factor: 3, candidates: [], current: null });
-  t.same([none.assignment, none.violations], [[[]], [{ rule: 'copies', region: null, required: 3, placed: 0 }]]);
+  t.strictSame([none.assignment, none.violations], [[[]], [{ rule: 'copies', region: null, required: 3, placed: 0 }]]);
   t.end();
 });
 
@@ -93,7 +93,7 @@ t.test('racks go before balance: the replicas of a small rack hold more', (t) =>
   const candidates = placed({ eu: { a: 3, b: 3, c: 3, d: 4 } });
   const made = plan({ partitions: 512, factor: 4, candidates, current: null });
   t.equal(together(made, candidates, rackOf), 1);
-  t.same(made.violations, [{ rule: 'balance', region: null, least: 128, most: 171 }]);
+  t.strictSame(made.violations, [{ rule: 'balance', region: null, least: 128, most: 171 }]);
   t.end();
 });
 
@@ -118,6 +118,6 @@ t.test('three racks grow from one replica each: no partition changes all its rep
 
 t.test('replicas without racks are apart', (t) => {
   const candidates = replicas(4);
-  t.same(plan({ partitions: 16, factor: 3, candidates, current: null }).violations, []);
+  t.strictSame(plan({ partitions: 16, factor: 3, candidates, current: null }).violations, []);
   t.end();
 });

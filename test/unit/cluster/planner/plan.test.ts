@@ -21,7 +21,7 @@ t.test('one replica more or less: the fewest moves, and equal loads before and a
     t.equal(leastMoves(before.assignment, replicas(to), 3), moves);
     t.ok(spread(loads(before)) <= 1 && spread(loads(after)) <= 1);
     t.equal(withoutHolder(before.assignment, after.assignment), 0);
-    t.same([before.violations, after.violations], [[], []]);
+    t.strictSame([before.violations, after.violations], [[], []]);
   }
   t.end();
 });
@@ -95,14 +95,14 @@ t.test('a replica that is no candidate any more gives away its partitions, and n
 t.test('a balanced assignment stays as it is; present holders come first in a new one', (t) => {
   const request = { partitions: 128, factor: 3, candidates: replicas(5) };
   const before = plan({ ...request, current: null });
-  t.same(before.moves, [], 'in a new keyspace there is nothing to move');
+  t.strictSame(before.moves, [], 'in a new keyspace there is nothing to move');
   const again = plan({ ...request, current: before.assignment });
-  t.same([again.assignment, again.moves], [before.assignment, []]);
+  t.strictSame([again.assignment, again.moves], [before.assignment, []]);
 
   const after = plan({ ...request, candidates: replicas(9), current: before.assignment });
   for (const [partition, ids] of after.assignment.entries()) {
     const isPresent = ids.map((each) => before.assignment[partition]?.includes(each));
-    t.same(
+    t.strictSame(
       isPresent,
       isPresent.toSorted((one, other) => Number(other) - Number(one)),
     );

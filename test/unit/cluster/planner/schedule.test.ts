@@ -19,24 +19,24 @@ function begins(...request: Parameters<typeof schedule>): number[] {
 
 t.test('each replica sends one and receives one at a time', (t) => {
   const moves = [move(0, 'a', 'b'), move(1, 'a', 'c'), move(2, 'c', 'b'), move(3, 'b', 'a'), move(4, null, 'c')];
-  t.same(begins(moves, []), [0, 3, 4]);
-  t.same(begins(moves, [move(9, 'a', 'c')]), [2, 3]);
-  t.same(begins(moves, [], { sending: 2, receiving: 2 }), [0, 1, 2, 3, 4]);
+  t.strictSame(begins(moves, []), [0, 3, 4]);
+  t.strictSame(begins(moves, [move(9, 'a', 'c')]), [2, 3]);
+  t.strictSame(begins(moves, [], { sending: 2, receiving: 2 }), [0, 1, 2, 3, 4]);
   t.end();
 });
 
 t.test('a partition has one move at a time, also to remove a copy', (t) => {
   const moves = [move(0, 'a', 'b'), move(0, 'c', 'd'), move(1, 'a', null), move(2, 'a', null)];
-  t.same(begins(moves, []), [0, 1, 2]);
-  t.same(begins(moves, [move(0, 'e', 'f'), move(1, null, 'g')]), [2]);
+  t.strictSame(begins(moves, []), [0, 1, 2]);
+  t.strictSame(begins(moves, [move(0, 'e', 'f'), move(1, null, 'g')]), [2]);
   t.end();
 });
 
 t.test('the replicas with the most work go first', (t) => {
   const moves = [move(0, 'a', 'b'), move(1, 'c', 'b'), move(2, 'c', 'd')];
-  t.same(schedule(moves, []), [moves[0], moves[2]], 'equals in the order of the plan');
+  t.strictSame(schedule(moves, []), [moves[0], moves[2]], 'equals in the order of the plan');
   const more = [...moves, move(3, 'c', 'e')];
-  t.same(schedule(more, []), [more[1]], 'c has three to send');
+  t.strictSame(schedule(more, []), [more[1]], 'c has three to send');
   t.end();
 });
 
@@ -68,7 +68,7 @@ t.test('a whole plan is carried out in about the estimated time', (t) => {
 
 t.test('the estimate: the busiest replica, or the partition with the most to move, decides', (t) => {
   const sizes = [100, 300, 500];
-  t.same(estimate([move(0, 'a', 'b'), move(1, 'a', 'c'), move(2, 'a', null)], sizes, 50), {
+  t.strictSame(estimate([move(0, 'a', 'b'), move(1, 'a', 'c'), move(2, 'a', null)], sizes, 50), {
     bytes: [100, 300, 0],
     totalBytes: 400,
     seconds: 8,

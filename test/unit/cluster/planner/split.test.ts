@@ -10,7 +10,7 @@ t.test('a key stays on its replicas when its partition is split', (t) => {
   const halves = split(assignment);
   t.equal(halves.length, 32);
   for (let at = 0; at < 500; at++) {
-    t.same(halves[partitionOf(`key:${at}`, 32)], assignment[partitionOf(`key:${at}`, 16)]);
+    t.strictSame(halves[partitionOf(`key:${at}`, 32)], assignment[partitionOf(`key:${at}`, 16)]);
   }
   t.end();
 });
@@ -43,6 +43,6 @@ t.test('a split and a new replica in one plan: the new one gets its share, no mo
     current: split(before.assignment),
   });
   t.equal(moves.length, 128);
-  t.same([...new Set(load.values())], [64]);
+  t.strictSame([...new Set(load.values())], [64]);
   t.end();
 });

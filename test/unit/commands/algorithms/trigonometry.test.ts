@@ -21,8 +21,8 @@ t.test('the functions are within the last bit of those of V8', async (t) => {
 });
 
 t.test('the ends of the ranges are exact', async (t) => {
-  t.same([sin(0), cos(0), asin(0), atan2(0, 0), atan2(0, 1)], [0, 1, 0, 0, 0]);
-  t.same(
+  t.strictSame([sin(0), cos(0), asin(0), atan2(0, 0), atan2(0, 1)], [0, 1, 0, 0, 0]);
+  t.strictSame(
     [asin(1), asin(1 + Number.EPSILON), atan2(1, 0), atan2(0, -1)],
     [Math.PI / 2, Math.PI / 2, Math.PI / 2, Math.PI],
   );

@@ -54,7 +54,7 @@ t.test('the first batch of a start states everything, the next ones only what is
   net.run(5);
   net.write('a', 'k=6');
   net.settle();
-  t.same(
+  t.strictSame(
     net.checker.issued.get(a)?.map(({ batch }) => batch.dependencies.map((dot) => `${dot.origin[0]}${dot.seq}`)),
     [['b1'], [], ['c1'], ['b1', 'c1']],
   );

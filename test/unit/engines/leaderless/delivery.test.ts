@@ -34,11 +34,11 @@ t.test('rule D1: an effect waits for its cause, whatever the order of arrival', 
   const cause = make(A, 1, 1);
   const effect = make(B, 1, 2, { dependencies: [{ origin: A, seq: 1 }] });
   const after = make(B, 2, 3);
-  t.same(names(feed(net, 'b', 'c', [after])), []);
-  t.same(names(feed(net, 'b', 'c', [effect])), []);
-  t.same(net.engine('c').status().buffered, [{ origin: B, seq: 2 }]);
-  t.same(names(feed(net, 'a', 'c', [cause])), ['a1', 'b1', 'b2']);
-  t.same(net.engine('c').status().buffered, []);
+  t.strictSame(names(feed(net, 'b', 'c', [after])), []);
+  t.strictSame(names(feed(net, 'b', 'c', [effect])), []);
+  t.strictSame(net.engine('c').status().buffered, [{ origin: B, seq: 2 }]);
+  t.strictSame(names(feed(net, 'a', 'c', [cause])), ['a1', 'b1', 'b2']);
+  t.strictSame(net.engine('c').status().buffered, []);
   t.end();
 });
 
@@ -65,7 +65,7 @@ t.test("rule D1: a peer's durable batch counts as undelivered until it is draine
   engine.step({ type: 'message', message: { type: 'gossipDelta', ...route, batches: [make(A, 1, 1)], more: false } });
   engine.step({ type: 'persisted', batch: engine.drain().persist!.batch });
   t.equal(engine.hasUndelivered, true, 'a command executed now would depend on a write that it has not seen');
-  t.same(names(engine.drain().deliver), ['a1']);
+  t.strictSame(names(engine.drain().deliver), ['a1']);
   t.equal(engine.hasUndelivered, false);
   t.end();
 });
@@ -79,7 +79,7 @@ t.test('rule D2: one origin that is held up fills its own buffer only', (t) => {
     return make(B, at + 1, 100 + at, { dependencies: [{ origin: A, seq: at + 1 }] });
   });
   feed(net, 'b', 'c', blocked);
-  t.same(net.engine('c').status().buffered, [{ origin: B, seq: 8 }]);
+  t.strictSame(net.engine('c').status().buffered, [{ origin: B, seq: 8 }]);
   t.equal(net.engine('c').status().counters.overflows, 32, 'the last ones were dropped');
   const needed = Array.from({ length: 40 }, (_, at) => make(A, at + 1, at + 1));
   t.equal(feed(net, 'a', 'c', needed).length, 48, 'what they wait for still gets in');
@@ -99,8 +99,8 @@ t.test('rule G2: hostile counters are refused, and later normal writes still hav
     const net = new Network(['a', 'b', 'c'], 4, { engine });
     net.run(5);
     const hostile = make(A, 1, Number.MAX_SAFE_INTEGER - 1);
-    t.same(feed(net, 'a', 'b', [hostile]), []);
-    t.same(feed(net, 'a', 'b', [make(A, 1, LIMITS.clockCeiling)]), [], 'a jump that is too large');
+    t.strictSame(feed(net, 'a', 'b', [hostile]), []);
+    t.strictSame(feed(net, 'a', 'b', [make(A, 1, LIMITS.clockCeiling)]), [], 'a jump that is too large');
     t.ok(net.engine('b').status().counters.rejectedCounters >= 2);
     t.equal(net.engine('b').counter, 0);
     const digest = net.log.find(({ type, from }) => type === 'gossipDigest' && from === 'a');
@@ -126,14 +126,14 @@ t.test('bytes that are no batch are counted, and change nothing', (t) => {
   net.run(5);
   const good = make(A, 1, 1);
   const lie = { ...good, seq: 2 };
-  t.same(feed(net, 'a', 'b', [{ ...good, encoded: new Uint8Array(9) }, lie]), []);
+  t.strictSame(feed(net, 'a', 'b', [{ ...good, encoded: new Uint8Array(9) }, lie]), []);
   t.equal(net.engine('b').status().counters.rejectedBatches, 2);
-  t.same(names(feed(net, 'a', 'b', [good, good])), ['a1']);
+  t.strictSame(names(feed(net, 'a', 'b', [good, good])), ['a1']);
   t.equal(net.engine('b').status().counters.duplicates, 1);
-  t.same(feed(net, 'a', 'b', [make(A, 2, 1)]), [], 'a counter that does not rise');
-  t.same(feed(net, 'a', 'b', [make(A, 2, 2, { boot: 0 })]), [], 'a boot that falls');
+  t.strictSame(feed(net, 'a', 'b', [make(A, 2, 1)]), [], 'a counter that does not rise');
+  t.strictSame(feed(net, 'a', 'b', [make(A, 2, 2, { boot: 0 })]), [], 'a boot that falls');
   t.equal(net.engine('b').status().counters.rejectedBatches, 4);
-  t.same(names(feed(net, 'a', 'b', [make(A, 2, 2)])), ['a2'], 'a refused position can still be filled');
+  t.strictSame(names(feed(net, 'a', 'b', [make(A, 2, 2)])), ['a2'], 'a refused position can still be filled');
   t.end();
 });
 

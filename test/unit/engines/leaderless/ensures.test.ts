@@ -27,7 +27,7 @@ t.test('rule D4: a session waits for what it has seen, which is fetched at once'
   net.heal();
   net.settle();
   t.equal(result(net, 'c', request), 'covered');
-  t.same(net.member('c').waitOutcomes.get(request)?.missing, []);
+  t.strictSame(net.member('c').waitOutcomes.get(request)?.missing, []);
   t.equal(result(net, 'c', net.awaitDots('c', seen)), 'covered', 'at once, when it is here');
   t.end();
 });
@@ -54,7 +54,7 @@ t.test('rule D4: only writes that no member can ever send are lost', (t) => {
   t.equal(result(net, 'b', beyond), undefined, 'not before its origin was asked');
   net.settle();
   t.equal(result(net, 'b', beyond), 'lost', 'it has never written that');
-  t.same(net.member('b').waitOutcomes.get(beyond)?.missing, [{ origin: A, seq: 2 }]);
+  t.strictSame(net.member('b').waitOutcomes.get(beyond)?.missing, [{ origin: A, seq: 2 }]);
   t.equal(result(net, 'a', net.awaitDots('a', [{ origin: A, seq: 9 }])), 'lost', 'nor have we, who would know');
   const foreign = net.awaitDots('b', [{ origin: 'z~1' as OriginId, seq: 1 }]);
   net.settle();

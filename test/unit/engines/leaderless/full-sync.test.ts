@@ -75,7 +75,7 @@ t.test('rule G5: a failed attempt is repeated, later and later', (t) => {
     net.finishSync('c', false);
     waits.push(ticksToSync(net));
   }
-  t.same(
+  t.strictSame(
     waits.map((ticks) => Math.round(ticks / 10)),
     [2, 4, 8, 16],
     'gossip intervals',
@@ -157,7 +157,7 @@ t.test('rule G5: deliveries go on during a full sync, until it is installed', (t
   net.step('c', { type: 'fullSyncInstalling' });
   net.write('b', 'installing=1');
   settleWithoutSync(net);
-  t.same([machine.live.has('joining'), machine.live.has('installing')], [true, false]);
+  t.strictSame([machine.live.has('joining'), machine.live.has('installing')], [true, false]);
   net.settle();
   t.ok(net.converged);
   t.end();
@@ -191,14 +191,14 @@ t.test('rule G1: a received full sync that is not durable yet is reported as pen
     )!;
   };
   const { sync } = net.member('c');
-  t.same(lastDigest().pending, []);
+  t.strictSame(lastDigest().pending, []);
   t.ok(lastDigest().root);
   net.step('c', { type: 'fullSyncReceived', from: sync!.from, vector: sync!.state.vector });
-  t.same(lastDigest().pending, [A], 'only this origin has more');
+  t.strictSame(lastDigest().pending, [A], 'only this origin has more');
   t.equal(lastDigest().vector.find(({ origin }) => origin === A)?.seq, net.engine('c').vector.get(A));
   t.equal(lastDigest().root, null, 'the state need not be that of the vector');
   net.settle();
-  t.same(lastDigest().pending, []);
+  t.strictSame(lastDigest().pending, []);
   t.ok(lastDigest().root);
   t.ok(net.converged);
   t.end();

@@ -32,7 +32,7 @@ t.test('rule G4: writes reach all members at once, and tombstones are collected 
   net.run(100);
   t.equal(net.member('a').machine.tombstones, 0);
   t.equal(net.engine('a').stable, 2);
-  t.same(net.engine('a').status().stableBlockedBy, []);
+  t.strictSame(net.engine('a').status().stableBlockedBy, []);
   t.end();
 });
 
@@ -104,7 +104,7 @@ t.test('rule G4: deltas keep to their budget, oldest first, and origins take tur
     t.equal(seq, (next.get(origin) ?? 0) + 1, 'no gap, nothing twice');
     next.set(origin, seq);
   }
-  t.same([...new Set(sent[0]?.batches.map(({ origin }) => origin))].sort(), [A, B], 'breadth first');
+  t.strictSame([...new Set(sent[0]?.batches.map(({ origin }) => origin))].sort(), [A, B], 'breadth first');
   t.end();
 });
 
@@ -177,25 +177,25 @@ t.test('an acknowledgement leaves after the fsync, never before', (t) => {
   net.persist('b');
   t.ok(net.wire.some(({ type }) => type === 'gossipAck'));
   t.equal(net.member('b').machine.live.get('k'), '1');
-  t.same(net.engine('a').coverage([{ origin: A, seq: 1 }]), ['a']);
+  t.strictSame(net.engine('a').coverage([{ origin: A, seq: 1 }]), ['a']);
   net.settle();
-  t.same(net.engine('a').coverage([{ origin: A, seq: 1 }]), ['a', 'b']);
+  t.strictSame(net.engine('a').coverage([{ origin: A, seq: 1 }]), ['a', 'b']);
   t.end();
 });
 
 t.test('rule G8: silence makes a member suspect, its return makes it alive; it stays a member', (t) => {
   const net = new Network(['a', 'b', 'c'], 8, { engine: 'lww' });
   net.run(300);
-  t.same(net.engine('a').aliveMembers(), ['a', 'b', 'c']);
+  t.strictSame(net.engine('a').aliveMembers(), ['a', 'b', 'c']);
   net.lost = ({ from }) => from === 'c';
   net.run(300);
-  t.same(net.engine('a').aliveMembers(), ['a', 'b']);
-  t.same(net.engine('a').members, ['a', 'b', 'c']);
+  t.strictSame(net.engine('a').aliveMembers(), ['a', 'b']);
+  t.strictSame(net.engine('a').members, ['a', 'b', 'c']);
   net.heal();
   net.run(60);
-  t.same(net.engine('a').aliveMembers(), ['a', 'b', 'c']);
+  t.strictSame(net.engine('a').aliveMembers(), ['a', 'b', 'c']);
   net.step('a', { type: 'peerDown', peer: 'c' as ReplicaId });
-  t.same(net.engine('a').aliveMembers(), ['a', 'b'], 'a closed link needs no suspicion');
+  t.strictSame(net.engine('a').aliveMembers(), ['a', 'b'], 'a closed link needs no suspicion');
   t.end();
 });
 

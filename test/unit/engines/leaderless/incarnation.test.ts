@@ -27,10 +27,10 @@ t.test('rule G1: a rollback of the data directory is detected before a write', (
   net.connect('a');
   net.settle();
   t.equal(net.member('a').renewals.length, 1);
-  t.match(net.member('a').renewals[0], /others have 8 batches of a~0000000000000001, we 5/);
+  t.matchStrict(net.member('a').renewals[0], /others have 8 batches of a~0000000000000001, we 5/);
   t.not(net.engine('a').origin, A);
   const dot = net.member('a').written.get(parked)?.dot;
-  t.same(dot, { origin: net.engine('a').origin, seq: 1 }, 'no position stands for two writes');
+  t.strictSame(dot, { origin: net.engine('a').origin, seq: 1 }, 'no position stands for two writes');
   net.converge(50);
   t.equal(net.engine('a').vector.get(A), 8, 'the forgotten writes are fetched back');
   for (const { machine } of net.members.values()) {
@@ -96,7 +96,7 @@ t.test('rule G1: the report of a member with batches of our origin in memory onl
   t.notOk(net.engine('a').writable);
   net.run(15);
   t.equal(net.member('a').renewals.length, 1);
-  t.same(net.member('a').written.get(parked)?.dot, { origin: net.engine('a').origin, seq: 1 });
+  t.strictSame(net.member('a').written.get(parked)?.dot, { origin: net.engine('a').origin, seq: 1 });
   t.not(net.engine('a').origin, A);
   net.converge(50);
   t.equal(net.member('a').machine.live.get('k'), 'new');

@@ -69,7 +69,7 @@ t.test('a batch is read as it was written, and nothing else is a batch', (t) => 
     fc.property(anyBatch, fc.nat(), fc.integer({ min: 1, max: 255 }), ({ header, payload }, at, flip) => {
       const { encoded, ...written } = encodeBatch(header, payload);
       const { encoded: same, ...read } = decodeBatch(encoded) ?? { encoded: null };
-      t.same(read, { ...written });
+      t.strictSame(read, { ...written });
       t.equal(same, encoded, 'not copied');
       for (let end = 0; end < encoded.length; end++) {
         if (decodeBatch(encoded.subarray(0, end)) !== null) throw new Error(`${end} of ${encoded.length} bytes`);
@@ -109,11 +109,11 @@ t.test('rule G3: an origin log has no gaps, and boots and counters never fall al
   t.throws(() => log.cut(1), /durable/);
   for (let seq = 1; seq <= 4; seq++) t.ok(log.markDurable(seq));
   log.cut(3);
-  t.same([log.base, log.first, log.durable, log.accepted, log.count, log.bootOf(3)], [3, 4, 4, 5, 2, 2]);
+  t.strictSame([log.base, log.first, log.durable, log.accepted, log.count, log.bootOf(3)], [3, 4, 4, 5, 2, 2]);
   log.overtake(5);
   t.notOk(log.markDurable(5), 'a full sync had it already');
   log.reset(9, 7);
-  t.same([log.base, log.durable, log.accepted, log.boot, log.bytes], [9, 9, 9, 7, 0]);
+  t.strictSame([log.base, log.durable, log.accepted, log.boot, log.bytes], [9, 9, 9, 7, 0]);
   t.end();
 });
 
@@ -140,7 +140,7 @@ t.test('rule D2: a full buffer drops what comes last, and always takes what come
   t.equal(large.count, 1, 'one batch always passes, however large');
   t.equal(large.add(batch(2)), 1);
   large.remove(1);
-  t.same([large.count, large.bytes, large.received], [0, 0, 1]);
+  t.strictSame([large.count, large.bytes, large.received], [0, 0, 1]);
   t.end();
 });
 
@@ -161,7 +161,7 @@ t.test('rule G8: phi is 8 after 18.4 mean intervals', (t) => {
     detector.pause(9000);
     t.equal(detector.phi(9000), 0);
     detector.onMessage(9500);
-    t.same([detector.mean, detector.samples], [mean, samples], 'the interval across it is no sample');
+    t.strictSame([detector.mean, detector.samples], [mean, samples], 'the interval across it is no sample');
     t.end();
   });
   t.equal(detector.samples, 1000, 'the window');

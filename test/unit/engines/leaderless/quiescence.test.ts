@@ -38,10 +38,10 @@ for (const engine of ['lww', 'causal'] as const) {
     net.run(SETTLE_TICKS);
     net.step('a', { type: 'idleTicks', ticks: 1_000_000 });
     t.equal(net.log.length, sent);
-    t.match(viewOf(net, 'a', B), { alive: true, phi: 0, lastHeardMs: 0, lag: 0 });
+    t.matchStrict(viewOf(net, 'a', B), { alive: true, phi: 0, lastHeardMs: 0, lag: 0 });
     net.write('a', 'k=2');
     net.settle();
-    t.same(valuesOf(net, 'k'), ['2', '2', '2'], 'the next write is pushed without a tick');
+    t.strictSame(valuesOf(net, 'k'), ['2', '2', '2'], 'the next write is pushed without a tick');
     t.end();
   });
 }
@@ -51,11 +51,11 @@ t.test('a write whose pushes and digests are all lost keeps its origin gossiping
   net.isolate('a');
   net.write('a', 'k=2');
   net.run(SETTLE_TICKS);
-  t.same(quiescent(net), ['b', 'c']);
+  t.strictSame(quiescent(net), ['b', 'c']);
   net.heal();
   net.run(3 * SETTLE_TICKS);
-  t.same(valuesOf(net, 'k'), ['2', '2', '2']);
-  t.same(quiescent(net), ['a', 'b', 'c']);
+  t.strictSame(valuesOf(net, 'k'), ['2', '2', '2']);
+  t.strictSame(quiescent(net), ['a', 'b', 'c']);
   t.end();
 });
 
@@ -79,7 +79,7 @@ t.test('tombstones are collected before the group quiesces, whichever digest is 
     net.write('b', 'k');
     net.run(SETTLE_TICKS);
     const tombstones = [...net.members.values()].map(({ machine }) => machine.tombstones);
-    t.same([tombstones, quiescent(net).length], [[0, 0, 0], 3], `digest ${lost}`);
+    t.strictSame([tombstones, quiescent(net).length], [[0, 0, 0], 3], `digest ${lost}`);
   }
   t.end();
 });
@@ -97,8 +97,8 @@ t.test('a wiped and a rolled back member catch up from a quiescent group (rule G
   net.crash('c');
   net.wipe('c');
   net.run(SETTLE_TICKS);
-  t.same(valuesOf(net, 'k'), ['2', '2', '2']);
-  t.same(quiescent(net), ['a', 'b', 'c']);
+  t.strictSame(valuesOf(net, 'k'), ['2', '2', '2']);
+  t.strictSame(quiescent(net), ['a', 'b', 'c']);
   t.equal(net.engine('b').retired.length, 2, 'both abandoned origins are retired first');
   t.end();
 });
@@ -109,15 +109,15 @@ t.test('a group quiesces without a disconnected member, whose silence keeps coun
   for (const id of ['a', 'b']) net.step(id, { type: 'peerDown', peer: C });
   net.write('a', 'k');
   net.run(SETTLE_TICKS);
-  t.same(quiescent(net), ['a', 'b', 'c']);
+  t.strictSame(quiescent(net), ['a', 'b', 'c']);
   net.step('a', { type: 'idleTicks', ticks: 800 });
-  t.match(viewOf(net, 'a', C), { alive: false, lag: 1, lastHeardMs: 10_000 });
+  t.matchStrict(viewOf(net, 'a', C), { alive: false, lag: 1, lastHeardMs: 10_000 });
   t.equal(net.member('a').machine.tombstones, 1);
   net.heal();
   net.step('a', { type: 'peerUp', peer: C });
   net.step('b', { type: 'peerUp', peer: C });
   net.run(SETTLE_TICKS);
-  t.same(valuesOf(net, 'k'), [undefined, undefined, undefined]);
+  t.strictSame(valuesOf(net, 'k'), [undefined, undefined, undefined]);
   t.equal(net.member('a').machine.tombstones, 0);
   t.end();
 });
@@ -127,11 +127,11 @@ t.test('a silent link wakes the member, and suspicion counts from the start of t
   net.isolate('c');
   net.step('a', { type: 'silent', peer: C, ticks: 150 });
   net.run(40);
-  t.match(viewOf(net, 'a', C), { alive: false, lastHeardMs: 1900 });
+  t.matchStrict(viewOf(net, 'a', C), { alive: false, lastHeardMs: 1900 });
   t.notOk(net.engine('a').quiescent);
   net.heal();
   net.run(3 * SETTLE_TICKS);
-  t.match(viewOf(net, 'a', C), { alive: true });
+  t.matchStrict(viewOf(net, 'a', C), { alive: true });
   t.ok(net.engine('a').quiescent);
   t.end();
 });
@@ -143,10 +143,10 @@ t.test('members whose range hashes differ keep gossiping until they are repaired
   machine.items.set('rot', { value: '?', origin, seq: 1, ts: { counter: stable + 1, origin } });
   net.step('a', { type: 'askAll' });
   net.run(SETTLE_TICKS);
-  t.same(quiescent(net), []);
+  t.strictSame(quiescent(net), []);
   t.ok(net.member('a').mismatches > 0);
   machine.items.delete('rot');
   net.run(SETTLE_TICKS);
-  t.same(quiescent(net), ['a', 'b', 'c']);
+  t.strictSame(quiescent(net), ['a', 'b', 'c']);
   t.end();
 });

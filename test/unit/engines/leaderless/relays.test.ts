@@ -28,13 +28,13 @@ t.test('a batch crosses the distance to each region once, and all have it withou
   net.write('a1', 'k=1');
   net.settle();
   t.ok(net.converged, 'without a tick');
-  t.same(ways(net.log), ['a1 a2', 'a1 b1', 'a1 c1', 'b1 b2', 'c1 c2']);
+  t.strictSame(ways(net.log), ['a1 a2', 'a1 b1', 'a1 c1', 'b1 b2', 'c1 c2']);
   t.notOk(net.log.some(({ type }) => type === 'gossipDigest'));
   t.equal(net.engine('a1').coverage([{ origin: net.engine('a1').origin, seq: 1 }]).length, 6, 'for levels');
   net.log.length = 0;
   net.write('a2', 'k=2');
   net.settle();
-  t.same(distant(net.log), ['a2 b2', 'a2 c2'], 'another origin has other relays');
+  t.strictSame(distant(net.log), ['a2 b2', 'a2 c2'], 'another origin has other relays');
   t.end();
 });
 
@@ -50,10 +50,10 @@ t.test('it is acknowledged for a member when that has it on its disk, whoever pa
   );
   net.persist('b1');
   net.deliverAll();
-  t.same(net.engine('a1').coverage([dot]), ['a1', 'b1']);
+  t.strictSame(net.engine('a1').coverage([dot]), ['a1', 'b1']);
   net.persist('b2');
   net.deliverAll();
-  t.same(net.engine('a1').coverage([dot]), ['a1', 'b1', 'b2']);
+  t.strictSame(net.engine('a1').coverage([dot]), ['a1', 'b1', 'b2']);
   t.end();
 });
 
@@ -112,7 +112,7 @@ t.test('members of an older version relay nothing, and get everything directly',
   net.write('a1', 'k=1');
   net.settle();
   t.ok(net.converged);
-  t.same(distant(net.log), ['a1 b1', 'a1 b2', 'a1 c1', 'a1 c2']);
+  t.strictSame(distant(net.log), ['a1 b1', 'a1 b2', 'a1 c1', 'a1 c2']);
   t.end();
 });
 
@@ -137,8 +137,12 @@ t.test('senders prefer different relays', (t) => {
   const members = ['b3', 'a1', 'a2', 'a3', 'b1', 'b2'] as ReplicaId[];
   const first = (sender: string): string | undefined =>
     members.find((id) => id.startsWith('b') && preferredTo(regions, members, sender as ReplicaId, id).length === 0);
-  t.same(['a1', 'a2', 'a3'].map(first), ['b1', 'b2', 'b3']);
-  t.same(preferredTo(regions, members, 'a2' as ReplicaId, 'b1' as ReplicaId), ['b2', 'b3']);
-  t.same(preferredTo(regions, members, 'a2' as ReplicaId, 'a1' as ReplicaId), [], 'in its own region it needs none');
+  t.strictSame(['a1', 'a2', 'a3'].map(first), ['b1', 'b2', 'b3']);
+  t.strictSame(preferredTo(regions, members, 'a2' as ReplicaId, 'b1' as ReplicaId), ['b2', 'b3']);
+  t.strictSame(
+    preferredTo(regions, members, 'a2' as ReplicaId, 'a1' as ReplicaId),
+    [],
+    'in its own region it needs none',
+  );
   t.end();
 });

@@ -47,12 +47,12 @@ t.test('rule G6: a member that is down holds back collection, and is named', (t)
   net.write('a', 'k');
   net.run(300);
   t.equal(net.member('a').machine.tombstones, 1);
-  t.same(net.engine('a').status().stableBlockedBy, ['c']);
+  t.strictSame(net.engine('a').status().stableBlockedBy, ['c']);
   t.test('removing it lets things go on', (t) => {
     for (const id of ['a', 'b']) net.step(id, { type: 'members', members: ['a', 'b'] as ReplicaId[] });
     net.run(100);
     t.equal(net.member('a').machine.tombstones, 0);
-    t.same(net.engine('a').status().stableBlockedBy, []);
+    t.strictSame(net.engine('a').status().stableBlockedBy, []);
     t.ok(net.engine('a').isRetired(incarnationOf('c', 3)), 'its origin is retired: all have the same of it');
     t.end();
   });
@@ -148,7 +148,7 @@ t.test('a member that is alone does not wait', (t) => {
   const net = new Network(['a'], 7, { engine: 'causal' });
   const id = net.write('a', 'k=1');
   net.settle();
-  t.same(net.member('a').written.get(id)?.dot, { origin: A, seq: 1 });
+  t.strictSame(net.member('a').written.get(id)?.dot, { origin: A, seq: 1 });
   net.write('a', 'k');
   net.run(50);
   t.equal(net.member('a').machine.tombstones, 0);
@@ -238,7 +238,7 @@ t.test('watermarks of a previous run for writes that it lost hold nothing back',
   net.write('b', 'k');
   net.run(100);
   t.equal(net.member('b').machine.tombstones, 0);
-  t.same(net.engine('b').status().stableBlockedBy, []);
+  t.strictSame(net.engine('b').status().stableBlockedBy, []);
   t.end();
 });
 
@@ -269,8 +269,8 @@ t.test('what became stable during a collection is collected next, also when noth
     }
     return collects;
   };
-  t.same(write(1), [1]);
-  t.same(write(2), [], 'one at a time');
+  t.strictSame(write(1), [1]);
+  t.strictSame(write(2), [], 'one at a time');
   engine.step({ type: 'collected', counter: 1 });
   t.ok(engine.hasEffects);
   t.equal(engine.drain().collect, 2);

@@ -19,9 +19,9 @@ t.test('timeouts grow with short terms after the third, and get back while a ter
     backoff.noteTerm(10 * at);
     return backoff.factor(10 * at);
   });
-  t.same(factors, [1, 1, 1, 2, 4, 8, 8, 8]);
+  t.strictSame(factors, [1, 1, 1, 2, 4, 8, 8, 8]);
   const at = (ticks: number): number => backoff.factor(70 + 300 * ticks);
-  t.same([7.9, 8, 11.9, 12, 13.9, 14].map(at), [8, 4, 4, 2, 2, 1]);
+  t.strictSame([7.9, 8, 11.9, 12, 13.9, 14].map(at), [8, 4, 4, 2, 2, 1]);
   backoff.noteTerm(70 + 300 * 17);
   t.equal(at(17), 1, 'a leader that fails after that is replaced at once');
   t.end();

@@ -44,7 +44,7 @@ t.test('a clock that others pushed up, or that is used up, is not hidden', (t) =
   const net = new Network(['a'], 12, { engine: 'lww', limits: { clockCeiling: 3, clockJump: 100 } });
   const ids = [1, 2, 3, 4].map((at) => net.write('a', `k=${at}`));
   net.settle();
-  t.same(
+  t.strictSame(
     ids.map((id) => net.member('a').written.get(id)?.refused),
     [null, null, null, 'clock_exhausted'],
   );

@@ -17,11 +17,11 @@ for (const leaving of [null, 'c', 'a']) {
       const { commitIndex, lastIndex, term } = solo.raft;
       t.ok(commitIndex < lastIndex);
       step({ type: 'continueAlone' });
-      t.same(solo.raft.entryAt(lastIndex).payload, Uint8Array.of(7));
+      t.strictSame(solo.raft.entryAt(lastIndex).payload, Uint8Array.of(7));
       t.equal(solo.raft.commitIndex, solo.raft.lastIndex);
       t.ok(solo.raft.term > term);
-      t.match(inForce(solo), { voters: /^a$/, outgoing: /^$/ });
-      t.same(solo.raft.membership.membership.removed, [], 'the others may return');
+      t.matchStrict(inForce(solo), { voters: /^a$/, outgoing: /^$/ });
+      t.strictSame(solo.raft.membership.membership.removed, [], 'the others may return');
       step({ type: 'stand' });
       t.not(solo.raft.role, 'leader', 'nothing is acknowledged before the entries are durable');
       solo.persist();

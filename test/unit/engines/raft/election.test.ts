@@ -34,7 +34,7 @@ t.test('rule E1: a pre-vote changes nothing durable on either side', (t) => {
   solo.receive('c', 2, 'voteRequest', { preVote: true, ...FRESH });
   t.equal(solo.last?.persist ?? null, null);
   t.equal(solo.raft.term, 1);
-  t.match(solo.persist()[0], { granted: true, preVote: true, term: 2 }, 'E2: the term that was asked for');
+  t.matchStrict(solo.persist()[0], { granted: true, preVote: true, term: 2 }, 'E2: the term that was asked for');
   solo.tick(25);
   t.equal(solo.raft.role, 'pre-candidate');
   t.equal(solo.raft.term, 1);
@@ -45,7 +45,7 @@ t.test('rule E1: a pre-vote changes nothing durable on either side', (t) => {
 t.test('rule E2: a rejected pre-vote carries the own term', (t) => {
   const solo = new Solo({ terms: [3] });
   solo.receive('c', 4, 'voteRequest', { preVote: true, lastIndex: 0, lastTerm: 0, transfer: false });
-  t.match(solo.persist()[0], { granted: false, preVote: true, term: 3 });
+  t.matchStrict(solo.persist()[0], { granted: false, preVote: true, term: 3 });
   t.end();
 });
 
@@ -60,11 +60,11 @@ t.test('rule E2: a pre-candidate learns a newer term from a rejection', (t) => {
 t.test('rule E3: a leader of an older term gets the current one; an older candidate as well', (t) => {
   const solo = new Solo({ terms: [1], term: 5 });
   solo.append('b', 3, [1, 1], [3]);
-  t.has(solo.persist()[0], { type: 'appendResponse', rejected: true, term: 5 });
+  t.hasStrict(solo.persist()[0], { type: 'appendResponse', rejected: true, term: 5 });
   solo.receive('b', 3, 'heartbeat', { commit: 0, readRound: 1 });
-  t.has(solo.persist()[0], { type: 'appendResponse', rejected: true, term: 5 });
+  t.hasStrict(solo.persist()[0], { type: 'appendResponse', rejected: true, term: 5 });
   solo.receive('c', 4, 'voteRequest', { preVote: true, ...FRESH });
-  t.has(solo.persist()[0], { type: 'voteResponse', granted: false, term: 5 });
+  t.hasStrict(solo.persist()[0], { type: 'voteResponse', granted: false, term: 5 });
   t.end();
 });
 
@@ -96,7 +96,7 @@ t.test('rule E4: a member with an active leader leaves vote requests unanswered,
   t.strictSame(solo.persist(), []);
   solo.tick(1);
   solo.receive('c', 7, 'voteRequest', { preVote: false, ...FRESH });
-  t.match(solo.persist()[0], { granted: true, term: 7 }, 'after an election timeout it votes');
+  t.matchStrict(solo.persist()[0], { granted: true, term: 7 }, 'after an election timeout it votes');
   t.end();
 });
 
@@ -112,7 +112,7 @@ t.test('a follower that loses the link to the leader votes at once, and soon sta
   solo.raft.step({ type: 'unreachable', peer: 'c' as never });
   t.strictSame(solo.receive('c', 2, 'voteRequest', request).persist(), [], 'another link says nothing of the leader');
   solo.raft.step({ type: 'unreachable', peer: 'b' as never });
-  t.match(solo.receive('c', 2, 'voteRequest', request).persist()[0], { granted: true });
+  t.matchStrict(solo.receive('c', 2, 'voteRequest', request).persist()[0], { granted: true });
   solo.receive('b', 1, 'heartbeat', { commit: 0, readRound: 2 }).persist();
   t.strictSame(solo.receive('c', 2, 'voteRequest', request).persist(), [], 'the leader is there after all');
   solo.raft.step({ type: 'unreachable', peer: 'b' as never });
@@ -127,7 +127,7 @@ t.test('rule E4: a vote that the leader asked for ignores stickiness', (t) => {
   const solo = new Solo({ terms: [1] });
   solo.receive('b', 1, 'heartbeat', { commit: 0, readRound: 1 });
   solo.receive('c', 2, 'voteRequest', { preVote: false, lastIndex: 1, lastTerm: 1, transfer: true });
-  t.match(solo.persist()[0], { granted: true, term: 2 });
+  t.matchStrict(solo.persist()[0], { granted: true, term: 2 });
   t.end();
 });
 
@@ -148,10 +148,10 @@ t.test('rule E4: a returning member does not depose a healthy leader', (t) => {
 t.test('R1, R3: a vote is durable before it is sent, and one per term', (t) => {
   const solo = new Solo({ terms: [1] });
   solo.receive('b', 2, 'voteRequest', { preVote: false, ...FRESH });
-  t.has(solo.last?.persist, { hardState: { term: 2, vote: 'b' }, mustSync: true });
+  t.hasStrict(solo.last?.persist, { hardState: { term: 2, vote: 'b' }, mustSync: true });
   t.equal(solo.sent('voteResponse').length, 0);
   solo.receive('c', 2, 'voteRequest', { preVote: false, ...FRESH });
-  t.match(
+  t.matchStrict(
     solo.persist().map((message) => message.type === 'voteResponse' && message.granted),
     [true, false],
   );
@@ -161,18 +161,18 @@ t.test('R1, R3: a vote is durable before it is sent, and one per term', (t) => {
 t.test('rule R3: a vote in a term that is known already is written as well', (t) => {
   const solo = new Solo({ terms: [1], term: 2 });
   solo.receive('b', 2, 'voteRequest', { preVote: false, ...FRESH });
-  t.has(solo.last?.persist, { hardState: { term: 2, vote: 'b' }, mustSync: true });
+  t.hasStrict(solo.last?.persist, { hardState: { term: 2, vote: 'b' }, mustSync: true });
   t.strictSame(solo.now, []);
-  t.match(solo.persist()[0], { granted: true });
+  t.matchStrict(solo.persist()[0], { granted: true });
   t.end();
 });
 
 t.test('rule R3: a vote survives a crash', (t) => {
   const solo = new Solo({ terms: [1], term: 2, vote: 'b' });
   solo.receive('c', 2, 'voteRequest', { preVote: false, ...FRESH });
-  t.match(solo.persist()[0], { granted: false });
+  t.matchStrict(solo.persist()[0], { granted: false });
   solo.receive('b', 2, 'voteRequest', { preVote: false, ...FRESH });
-  t.match(solo.persist()[0], { granted: true }, 'the same candidate may ask again');
+  t.matchStrict(solo.persist()[0], { granted: true }, 'the same candidate may ask again');
   t.end();
 });
 
@@ -201,7 +201,7 @@ t.test('votes go to logs that are at least as up to date', (t) => {
   for (const [lastIndex, lastTerm, granted] of cases) {
     const solo = new Solo({ terms: [1, 2, 2] });
     solo.receive('b', 5, 'voteRequest', { preVote: false, lastIndex, lastTerm, transfer: false });
-    t.match(solo.persist()[0], { granted }, `(${lastIndex}, ${lastTerm})`);
+    t.matchStrict(solo.persist()[0], { granted }, `(${lastIndex}, ${lastTerm})`);
   }
   t.end();
 });
@@ -244,7 +244,7 @@ t.test('rule E9: with lease reads, a restarted member withholds its vote for an 
   t.strictSame(solo.persist(), []);
   solo.tick(10);
   solo.receive('b', 2, 'voteRequest', { preVote: false, ...FRESH });
-  t.match(solo.persist()[0], { granted: true });
+  t.matchStrict(solo.persist()[0], { granted: true });
   t.end();
 });
 
@@ -303,7 +303,7 @@ t.test('transfer: the target takes over without waiting for a timeout', (t) => {
   const refused = network.propose('a');
   network.settle();
   t.equal(network.leader?.id, 'c');
-  t.has(
+  t.hasStrict(
     network.member('a').proposals.find(({ id }) => id === refused),
     { refused: 'transferring' },
   );
@@ -332,7 +332,7 @@ t.test('transfer: gives up after an election timeout', (t) => {
   t.equal(network.leader?.id, 'a');
   const id = network.propose('a');
   network.settle();
-  t.match(
+  t.matchStrict(
     network.member('a').proposals.find((outcome) => outcome.id === id),
     { refused: null },
   );

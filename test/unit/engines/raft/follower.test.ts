@@ -7,7 +7,7 @@ t.test('rule R1: an acknowledgement waits for the disk', (t) => {
   solo.append('b', 1, [0, 0], [1, 1], 1);
   t.equal(solo.sent('appendResponse').length, 0);
   const [response] = solo.persist();
-  t.has(response, { type: 'appendResponse', rejected: false, index: 2, term: 1 });
+  t.hasStrict(response, { type: 'appendResponse', rejected: false, index: 2, term: 1 });
   t.end();
 });
 
@@ -33,7 +33,11 @@ t.test('rule R1: what is overwritten before it reached the disk is not acknowled
   append('b', 1);
   append('c', 2);
   solo.drain();
-  t.has(solo.persist(), [{ to: 'c', term: 2, rejected: false, index: 2 }], 'b gets no acknowledgement of its entry');
+  t.hasStrict(
+    solo.persist(),
+    [{ to: 'c', term: 2, rejected: false, index: 2 }],
+    'b gets no acknowledgement of its entry',
+  );
   t.end();
 });
 
@@ -41,7 +45,7 @@ t.test('rule R1: a rejection waits too, for it shows a term', (t) => {
   const solo = new Solo({ terms: [1] });
   solo.append('b', 5, [7, 4], [5]);
   t.equal(solo.sent('appendResponse').length, 0);
-  t.match(solo.persist()[0], { rejected: true, term: 5 });
+  t.matchStrict(solo.persist()[0], { rejected: true, term: 5 });
   t.end();
 });
 
@@ -63,7 +67,7 @@ t.test('rule A1: a delayed append does not delete what came after it', (t) => {
   t.equal(solo.raft.lastIndex, 3);
   solo.append('b', 1, [1, 1], [1]);
   t.equal(solo.raft.lastIndex, 3);
-  t.match(
+  t.matchStrict(
     solo.persist().map((message) => message.type === 'appendResponse' && message.index),
     [3, 1, 2],
     'each acknowledges what its request covered',
@@ -87,9 +91,9 @@ t.test('rule A1: a conflict removes the entry and everything after it', (t) => {
 t.test('rule A2: a rejection names the last position where the logs may agree', (t) => {
   const solo = new Solo({ terms: [1, 1, 1, 2, 2] });
   solo.append('b', 6, [9, 5], []);
-  t.match(solo.persist()[0], { rejected: true, index: 9, hintIndex: 5, hintTerm: 2 });
+  t.matchStrict(solo.persist()[0], { rejected: true, index: 9, hintIndex: 5, hintTerm: 2 });
   solo.append('b', 6, [5, 1], []);
-  t.match(solo.persist()[0], { rejected: true, index: 5, hintIndex: 3, hintTerm: 1 });
+  t.matchStrict(solo.persist()[0], { rejected: true, index: 5, hintIndex: 3, hintTerm: 1 });
   t.end();
 });
 
@@ -108,7 +112,7 @@ t.test('rule A7: entries with a gap, or out of order, never enter the log', (t) 
 t.test('an append before the commit index is answered with the commit index', (t) => {
   const solo = new Solo({ terms: [1, 1, 1], commit: 3 });
   solo.append('b', 2, [0, 0], [1], 0);
-  t.match(solo.persist()[0], { rejected: false, index: 3 });
+  t.matchStrict(solo.persist()[0], { rejected: false, index: 3 });
   t.equal(solo.raft.lastIndex, 3);
   t.end();
 });

@@ -33,7 +33,7 @@ t.test('proposals leave in order while the term becomes durable', (t) => {
   solo.raft.step({ type: 'propose', id: 8, payload: Uint8Array.of(2) });
   solo.drain();
   solo.persist();
-  t.same(
+  t.strictSame(
     solo.sent('forwardProposal').map(({ payload }) => payload[0]),
     [1, 2],
   );

@@ -23,8 +23,8 @@ t.test('an append that contradicts what is committed here proves that it was los
   for (const [name, [prev, terms]] of Object.entries(cases)) {
     const solo = holder();
     solo.append('b', 2, prev, terms);
-    t.has(solo.raft.lostHistory, { holder: 'a', leader: 'b', acknowledgedBy: EMPTY }, name);
-    t.has(
+    t.hasStrict(solo.raft.lostHistory, { holder: 'a', leader: 'b', acknowledgedBy: EMPTY }, name);
+    t.hasStrict(
       solo.persist(),
       [{ type: 'appendResponse', rejected: true, diverged: true, term: 2 }],
       'the leader is notified',
@@ -38,7 +38,7 @@ t.test('a snapshot that contradicts what is committed here proves it as well', (
   const solo = holder();
   const piece = { streamId: 1, sequence: 0, last: true, data: new Uint8Array(1) };
   solo.receive('b', 3, 'snapshotChunk', { index: 2, indexTerm: 2, ...piece });
-  t.has(solo.raft.lostHistory, { index: 2, holder: 'a', leader: 'b' });
+  t.hasStrict(solo.raft.lostHistory, { index: 2, holder: 'a', leader: 'b' });
   t.strictSame(solo.last?.snapshotChunks, []);
   t.end();
 });
@@ -47,7 +47,7 @@ t.test('it is proof also where the committed entry was cut away: no earlier one 
   const solo = holder();
   solo.raft.step({ type: 'checkpointed', index: 3 as LogIndex, cutIndex: 3 as LogIndex });
   solo.append('b', 2, [0, 0], [1, 2]);
-  t.has(solo.raft.lostHistory, { index: 2, holder: 'a' });
+  t.hasStrict(solo.raft.lostHistory, { index: 2, holder: 'a' });
   t.end();
 });
 
@@ -62,7 +62,7 @@ t.test('who has the proof answers nothing more, and does not vote', (t) => {
   t.strictSame(solo.now, [], 'no endless exchange of messages');
   solo.receive('c', 3, 'voteRequest', { preVote: false, lastIndex: 9, lastTerm: 2, transfer: true });
   solo.persist();
-  t.match(solo.sent('voteResponse'), [{ granted: false }]);
+  t.matchStrict(solo.sent('voteResponse'), [{ granted: false }]);
   solo.tick(50);
   t.equal(solo.raft.role, 'follower', 'nor does it stand');
   t.end();
@@ -82,7 +82,7 @@ t.test('a former leader names who acknowledged the entry', (t) => {
   t.equal(solo.raft.commitIndex, 1);
   const term = solo.raft.term + 1;
   solo.append('c', term, [0, 0], [term]);
-  t.has(solo.raft.lostHistory, { index: 1, holder: 'a', leader: 'c', acknowledgedBy: ['b'] });
+  t.hasStrict(solo.raft.lostHistory, { index: 1, holder: 'a', leader: 'c', acknowledgedBy: ['b'] });
   t.end();
 });
 
@@ -90,7 +90,7 @@ t.test('no member votes for a log that ends before what is committed', (t) => {
   const solo = holder();
   solo.receive('b', 5, 'voteRequest', { preVote: false, lastIndex: 2, lastTerm: 4, transfer: false });
   solo.persist();
-  t.match(solo.sent('voteResponse'), [{ granted: false, term: 5 }]);
+  t.matchStrict(solo.sent('voteResponse'), [{ granted: false, term: 5 }]);
   t.end();
 });
 
@@ -107,11 +107,11 @@ t.test('a member that led reminds others of what they acknowledged', (t) => {
   solo.raft.step({ type: 'reachable', peer: 'b' as never });
   solo.drain();
   solo.persist();
-  t.has(solo.sent('voteResponse'), [{ to: 'b', term: 0, granted: false, preVote: true, acknowledged: 1 }]);
+  t.hasStrict(solo.sent('voteResponse'), [{ to: 'b', term: 0, granted: false, preVote: true, acknowledged: 1 }]);
   solo.tick(20).now = [];
   solo.receive('b', solo.raft.term + 1, 'voteRequest', { preVote: true, lastIndex: 0, lastTerm: 0, transfer: false });
   solo.persist();
-  t.has(solo.sent('voteResponse'), [{ to: 'b', granted: false, acknowledged: 1 }]);
+  t.hasStrict(solo.sent('voteResponse'), [{ to: 'b', granted: false, acknowledged: 1 }]);
   t.end();
 });
 
@@ -136,7 +136,7 @@ t.test('rule C4: who is reminded of more than its log holds was rolled back: it 
   t.equal(solo.raft.logLost, true);
   solo.receive('c', 2, 'voteRequest', { preVote: false, lastIndex: 9, lastTerm: 1, transfer: false });
   solo.persist();
-  t.match(solo.sent('voteResponse'), [{ granted: false }]);
+  t.matchStrict(solo.sent('voteResponse'), [{ granted: false }]);
 
   const leader = new Solo().lead('b');
   leader.receive('c', 0, 'voteResponse', { ...reminder, acknowledged: 3 as LogIndex });
@@ -154,9 +154,9 @@ t.test('a leader does not count an acknowledgement of another entry than its own
   solo.sent('appendRequest');
   const accepted = { rejected: false, index: 2, hintIndex: 2 };
   solo.receive('b', term, 'appendResponse', { ...accepted, hintTerm: 1 });
-  t.has(solo.raft.lostHistory, { index: 2, holder: 'b', leader: 'a' });
+  t.hasStrict(solo.raft.lostHistory, { index: 2, holder: 'b', leader: 'a' });
   t.equal(solo.raft.status().progress.find(({ peer }) => peer === 'b')?.matchIndex, 0);
-  t.has(solo.sent('appendRequest'), [{ to: 'b', prevIndex: 2, prevTerm: 2 }], 'b is shown what is here');
+  t.hasStrict(solo.sent('appendRequest'), [{ to: 'b', prevIndex: 2, prevTerm: 2 }], 'b is shown what is here');
 
   // One that cannot compare goes on from what it has, and rejects it.
   for (let round = 0; round < 10; round++) {
@@ -177,7 +177,7 @@ t.test('a leader shows what it had, before a snapshot replaces what a follower h
     solo.receive('b', term, 'appendResponse', { rejected: true, index, hintIndex, hintTerm });
 
   reject(4, 3, 1); // Its third entry is of term 1, ours was of term 2.
-  t.has(solo.sent('appendRequest'), [{ to: 'b', prevIndex: 3, prevTerm: 2, entries: EMPTY }]);
+  t.hasStrict(solo.sent('appendRequest'), [{ to: 'b', prevIndex: 3, prevTerm: 2, entries: EMPTY }]);
   t.strictSame(solo.last?.sendSnapshots, []);
   reject(3, 2, 2); // It was not committed there. Before it our logs agree.
   t.strictSame(solo.last?.sendSnapshots, [{ to: 'b', term }]);
@@ -190,7 +190,7 @@ t.test('a killed member remembers what was committed: it is written in a quiet m
   solo.persist();
   solo.receive('b', 1, 'heartbeat', { commit: 2, readRound: 1 });
   solo.tick(3);
-  t.match(solo.last?.persist, { hardState: { commit: 2, term: 1 }, entries: EMPTY, mustSync: false });
+  t.matchStrict(solo.last?.persist, { hardState: { commit: 2, term: 1 }, entries: EMPTY, mustSync: false });
   const { batch } = solo;
   solo.persist();
   solo.tick(5);
@@ -198,7 +198,7 @@ t.test('a killed member remembers what was committed: it is written in a quiet m
 
   const restarted = new Solo({ terms: [1, 1], commit: 2 });
   restarted.appendEntries('c', 2, [1, 1], entriesOf([2], 1));
-  t.has(restarted.raft.lostHistory, { index: 2, holder: 'a' });
+  t.hasStrict(restarted.raft.lostHistory, { index: 2, holder: 'a' });
   t.end();
 });
 
@@ -206,7 +206,7 @@ t.test('a leader accepts the report of a follower that knows another entry to be
   const solo = new Solo({ terms: [1, 2] }).lead('c');
   const answer = { rejected: true, index: 2, hintIndex: 2, hintTerm: 1, diverged: true };
   solo.receive('b', solo.raft.term, 'appendResponse', answer);
-  t.has(solo.raft.lostHistory, { index: 2, holder: 'b', leader: 'a' });
+  t.hasStrict(solo.raft.lostHistory, { index: 2, holder: 'b', leader: 'a' });
   t.end();
 });
 
@@ -218,7 +218,7 @@ t.test(
     solo.raft.step({ type: 'checkpointed', index: 5 as LogIndex, cutIndex: 5 as LogIndex });
     solo.sent('appendRequest');
     solo.receive('b', solo.raft.term, 'appendResponse', { rejected: false, index: 3, hintIndex: 3, hintTerm: 1 });
-    t.has(solo.sent('appendRequest'), [{ to: 'b', prevIndex: 3, prevTerm: 2, entries: EMPTY }]);
+    t.hasStrict(solo.sent('appendRequest'), [{ to: 'b', prevIndex: 3, prevTerm: 2, entries: EMPTY }]);
     t.strictSame(solo.last?.sendSnapshots, []);
     t.end();
   },

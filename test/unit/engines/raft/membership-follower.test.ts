@@ -20,10 +20,10 @@ function changing(): Solo {
 
 t.test('rule M2: a membership is in force on a follower when it is in its log, long before it is committed', (t) => {
   const solo = changing();
-  t.has(solo.memberships, [{ index: 2, membership: { outgoing: ['a', 'b', 'c'] } }, { index: 3 }]);
+  t.hasStrict(solo.memberships, [{ index: 2, membership: { outgoing: ['a', 'b', 'c'] } }, { index: 3 }]);
   t.equal(solo.raft.membership.index, 3);
   t.equal(solo.raft.committedMembership.index, 0);
-  t.match(solo.last?.persist, {
+  t.matchStrict(solo.last?.persist, {
     memberships: { committed: { index: 0 }, latest: { index: 3 } },
     entries: [{ index: 3 }],
   });
@@ -39,8 +39,11 @@ t.test('rule M2: a truncated membership is taken back, on disk in the same unit 
     solo.persist();
     solo.append('c', 2, [conflict - 1, 1], [2]);
     t.equal(solo.raft.membership.index, left);
-    t.match(solo.memberships.at(-1), { index: left }, 'the driver is notified');
-    t.match(solo.last?.persist, { memberships: { latest: { index: left } }, entries: [{ index: conflict, term: 2 }] });
+    t.matchStrict(solo.memberships.at(-1), { index: left }, 'the driver is notified');
+    t.matchStrict(solo.last?.persist, {
+      memberships: { latest: { index: left } },
+      entries: [{ index: conflict, term: 2 }],
+    });
   }
   t.end();
 });
@@ -53,7 +56,7 @@ t.test(
     const joint = membershipEntry(2, 2, membershipOf('bc', { outgoing: 'abc' }));
     solo.appendEntries('c', 2, [1, 1], [joint]);
     t.equal(solo.memberships.length, before + 1);
-    t.has(solo.memberships.slice(before), [{ index: 2, membership: { voters: ['b', 'c'] } }]);
+    t.hasStrict(solo.memberships.slice(before), [{ index: 2, membership: { voters: ['b', 'c'] } }]);
     t.end();
   },
 );
@@ -62,7 +65,7 @@ t.test('rule M2: what the commit index covers is committed, and that is recorded
   const solo = changing();
   solo.receive('b', 1, 'heartbeat', { commit: 2, readRound: 1 });
   t.equal(solo.raft.committedMembership.index, 2);
-  t.match(solo.last?.persist, { memberships: { committed: { index: 2 }, latest: { index: 3 } } });
+  t.matchStrict(solo.last?.persist, { memberships: { committed: { index: 2 }, latest: { index: 3 } } });
   t.strictSame(solo.last?.persist?.entries, []);
   t.end();
 });
@@ -126,12 +129,12 @@ t.test(
     const solo = new Solo({ voters: ['a', 'b', 'c'] });
     solo.appendEntries('b', 1, [0, 0], [membershipEntry(1, 1, membershipOf('bc', { outgoing: 'abc' }))]);
     solo.persist();
-    t.match(solo.raft.status(), { voter: true });
+    t.matchStrict(solo.raft.status(), { voter: true });
     solo.tick(25);
     t.equal(solo.raft.role, 'pre-candidate');
     solo.appendEntries('b', 1, [1, 1], [membershipEntry(2, 1, membershipOf('bc', { removed: 'a' }))]);
     solo.persist();
-    t.match(solo.raft.status(), { voter: false });
+    t.matchStrict(solo.raft.status(), { voter: false });
     solo.tick(25);
     t.equal(solo.raft.role, 'pre-candidate', 'no other member may hold the final membership');
     solo.receive('b', 2, 'voteResponse', { preVote: true, granted: true });
@@ -140,7 +143,7 @@ t.test(
     solo.persist();
     solo.tick(100);
     t.equal(solo.raft.role, 'follower');
-    t.match(solo.raft.status(), { voter: false, leader: null });
+    t.matchStrict(solo.raft.status(), { voter: false, leader: null });
     t.end();
   },
 );
@@ -150,7 +153,7 @@ t.test('a learner follows, does not stand for election, and ignores timeoutNow',
   solo.appendEntries('b', 1, [0, 0], [membershipEntry(1, 1, membershipOf('bc', { learners: 'a' }))], 1);
   t.equal(solo.raft.leader, 'b');
   t.equal(solo.raft.commitIndex, 1);
-  t.match(solo.raft.status(), { voter: false });
+  t.matchStrict(solo.raft.status(), { voter: false });
   solo.persist();
   solo.receive('b', 1, 'timeoutNow', {});
   t.equal(solo.raft.role, 'follower');
@@ -168,12 +171,12 @@ t.test('rule E5: campaign_learner_must_vote: a learner that was promoted without
   solo.tick(25);
   solo.receive('c', 2, 'voteRequest', { preVote: true, ...FRESH });
   solo.receive('c', 2, 'voteRequest', { preVote: false, ...FRESH });
-  t.has(solo.persist(), [
+  t.hasStrict(solo.persist(), [
     { type: 'voteResponse', preVote: true, granted: true },
     { type: 'voteResponse', preVote: false, granted: true },
   ]);
   solo.receive('b', 2, 'voteRequest', { preVote: false, ...FRESH });
-  t.has(solo.persist(), [{ type: 'voteResponse', granted: false }], 'once per term, as all others');
+  t.hasStrict(solo.persist(), [{ type: 'voteResponse', granted: false }], 'once per term, as all others');
   t.end();
 });
 
@@ -184,7 +187,7 @@ t.test('a replica that has got no membership is passive: it follows and votes wh
   t.strictSame(solo.now, []);
   t.equal(solo.change(add('a')), 'no_leader');
   solo.receive('c', 1, 'voteRequest', { preVote: false, ...FRESH });
-  t.has(solo.persist(), [{ type: 'voteResponse', granted: true }], 'E5');
+  t.hasStrict(solo.persist(), [{ type: 'voteResponse', granted: true }], 'E5');
   solo.append('c', 1, [0, 0], [1, 1], 1);
   t.equal(solo.raft.leader, 'c');
   t.equal(solo.raft.commitIndex, 1);
@@ -220,9 +223,9 @@ t.test('a change is forwarded to the leader, and its answer is the outcome', (t)
   solo.receive('b', 1, 'heartbeat', { commit: 0, readRound: 1 });
   solo.membershipOutcomes = [];
   for (const id of [2, 3, 4, 5]) solo.change(remove('c'), id);
-  t.has(solo.membershipOutcomes, [{ id: 5, refused: 'busy' }], 'forwards are bounded');
+  t.hasStrict(solo.membershipOutcomes, [{ id: 5, refused: 'busy' }], 'forwards are bounded');
   const forwards = solo.sent('forwardProposal');
-  t.has(forwards, [{ kind: 'membership', to: 'b' }, {}, {}]);
+  t.hasStrict(forwards, [{ kind: 'membership', to: 'b' }, {}, {}]);
   t.strictSame(membershipCodec.decodeChange(forwards[0]?.payload ?? new Uint8Array()), remove('c'));
   const [first, second] = forwards.map(({ id }) => id);
   const answers = [
@@ -242,7 +245,7 @@ t.test('who does not lead refuses a forwarded change', (t) => {
   const solo = new Solo({ terms: [1] });
   const payload = membershipCodec.encodeChange({ op: 'remove', replica: 'c' as ReplicaId });
   solo.receive('c', 1, 'forwardProposal', { id: 1, kind: 'membership', payload });
-  t.has(solo.sent('forwardProposalResponse'), [{ id: 1, refused: 'not_leader' }]);
+  t.hasStrict(solo.sent('forwardProposalResponse'), [{ id: 1, refused: 'not_leader' }]);
   t.end();
 });
 
@@ -262,14 +265,14 @@ t.test('rule M9: a snapshot brings the membership of its index; what follows in 
   const agreeing = installed(changing(), 2, 1);
   t.equal(agreeing.raft.membership.index, 3);
   t.equal(agreeing.raft.committedMembership.index, 2);
-  t.match(agreeing.last?.persist?.memberships, { committed: { index: 2 }, latest: { index: 3 } });
+  t.matchStrict(agreeing.last?.persist?.memberships, { committed: { index: 2 }, latest: { index: 3 } });
   const other = installed(changing().receive('b', 2, 'heartbeat', { commit: 0, readRound: 1 }), 2, 2);
   t.equal(other.raft.lastIndex, 2);
   t.equal(other.raft.membership.index, 2, 'S5: the final one of another history is gone');
-  t.match(other.last?.persist?.memberships, { committed: { index: 2 }, latest: { index: 2 } });
+  t.matchStrict(other.last?.persist?.memberships, { committed: { index: 2 }, latest: { index: 2 } });
   const fresh = installed(new Solo({ ...NO_MEMBERS, term: 2 }), 4, 2);
-  t.match(fresh.raft.status(), { voter: true });
-  t.match(fresh.memberships, [{ index: 2 }]);
+  t.matchStrict(fresh.raft.status(), { voter: true });
+  t.matchStrict(fresh.memberships, [{ index: 2 }]);
   t.end();
 });
 
@@ -280,6 +283,6 @@ t.test('rule M9: a snapshot that does not know what the group was formed with do
   solo.raft.step({ type: 'snapshotInstalled', from: 'b' as ReplicaId, index, indexTerm, membership });
   solo.drain();
   t.equal(solo.raft.commitIndex, 4);
-  t.match(solo.raft.status(), { voter: true });
+  t.matchStrict(solo.raft.status(), { voter: true });
   t.end();
 });

@@ -118,7 +118,7 @@ t.test('rule M2: a change that only the old leader knew of is undone, and may be
   network.isolate('a');
   const asked = network.change('a', remove('c'));
   network.settle();
-  t.match(
+  t.matchStrict(
     network.member('a').membershipOutcomes.find(({ id }) => id === asked),
     { accepted: { index: 2, term: 1 } },
     'begun, and nothing more was said',

@@ -5,10 +5,10 @@ import { add, infoOf, membershipEntry, membershipOf, promote, remove, Solo } fro
 t.test('rule M1: no change while two sets decide', (t) => {
   const solo = leading();
   solo.change(remove('c'));
-  t.has(inForce(solo), { voters: 'ab', outgoing: 'abc' });
+  t.hasStrict(inForce(solo), { voters: 'ab', outgoing: 'abc' });
   t.equal(solo.change(add('d')), 'change_pending');
   commit(solo, 'b');
-  t.has(inForce(solo), { voters: 'ab', outgoing: '' }, 'the final one is appended without being asked for');
+  t.hasStrict(inForce(solo), { voters: 'ab', outgoing: '' }, 'the final one is appended without being asked for');
   t.equal(solo.change(add('d')), 'change_pending', 'and is a change of its own until it is committed');
   commit(solo, 'b');
   t.equal(solo.change(add('d')), null);
@@ -18,10 +18,10 @@ t.test('rule M1: no change while two sets decide', (t) => {
 t.test('promote: two sets decide, then the new one; the folder is recorded (rule M4)', (t) => {
   const solo = withLearner();
   t.equal(solo.change(promote('d', 'folder-of-d')), null);
-  t.has(inForce(solo), { voters: 'abcd', outgoing: 'abc', learners: '' });
-  t.has(solo.raft.membership.membership.members, [{}, {}, {}, { ...infoOf('d'), folder: 'folder-of-d' }]);
+  t.hasStrict(inForce(solo), { voters: 'abcd', outgoing: 'abc', learners: '' });
+  t.hasStrict(solo.raft.membership.membership.members, [{}, {}, {}, { ...infoOf('d'), folder: 'folder-of-d' }]);
   commit(solo, 'b', 'd');
-  t.has(inForce(solo), { voters: 'abcd', outgoing: '' });
+  t.hasStrict(inForce(solo), { voters: 'abcd', outgoing: '' });
   t.equal(solo.raft.membership.membership.members.length, 4);
   t.end();
 });
@@ -57,16 +57,16 @@ t.test('rule M7: a leader that is removed does not count itself, and leads until
   solo.ack('b', 2);
   t.equal(solo.raft.commitIndex, 1, 'ab is a majority of abc, b alone is none of bc');
   solo.ack('c', 2);
-  t.has(inForce(solo), { voters: 'bc', outgoing: '', removed: 'a' });
+  t.hasStrict(inForce(solo), { voters: 'bc', outgoing: '', removed: 'a' });
   solo.persist();
   solo.ack('b', 3);
   t.equal(solo.raft.commitIndex, 2, 'a and b have it, but a is none of bc');
   t.equal(solo.raft.role, 'leader');
   solo.ack('c', 3);
   t.equal(solo.raft.commitIndex, 3);
-  t.match(solo.sent('timeoutNow'), [{ term: 1 }], 'it hands over');
+  t.matchStrict(solo.sent('timeoutNow'), [{ term: 1 }], 'it hands over');
   t.equal(solo.raft.role, 'follower');
-  t.match(solo.raft.status(), { voter: false });
+  t.matchStrict(solo.raft.status(), { voter: false });
   solo.tick(100);
   t.equal(solo.raft.role, 'follower', 'and never stands again');
   solo.receive('b', 1, 'timeoutNow', {});
@@ -90,7 +90,7 @@ t.test('rule M7: it waits until a voter has everything, and gives up after an el
       solo.ack('c', 4);
       t.strictSame(solo.sent('timeoutNow'), [], 'the one that it chose is asked');
       solo.ack('b', 4);
-      t.has(solo.sent('timeoutNow'), [{ to: 'b' }]);
+      t.hasStrict(solo.sent('timeoutNow'), [{ to: 'b' }]);
     } else pass(solo, 20, 'b', 'c');
     t.equal(solo.raft.role, 'follower');
   }
@@ -107,12 +107,12 @@ t.test('rule M1: a new leader finishes the change that it finds, once its own te
     solo.lead('b');
     t.equal(solo.raft.role, 'leader');
     solo.tick(3);
-    t.has(inForce(solo), { outgoing: 'abc' }, 'nothing yet');
+    t.hasStrict(inForce(solo), { outgoing: 'abc' }, 'nothing yet');
     t.equal(solo.raft.lastIndex, 3);
     solo.persist();
     solo.ack('b', 3);
     t.equal(solo.raft.commitIndex, 3);
-    t.has(inForce(solo), { voters: 'ab', outgoing: '', removed: 'c' });
+    t.hasStrict(inForce(solo), { voters: 'ab', outgoing: '', removed: 'c' });
     t.equal(solo.raft.lastIndex, 4);
   }
   t.end();
@@ -133,7 +133,7 @@ t.test('L4, C5: while two sets decide, reads and leases take majorities of both'
   t.strictSame(solo.reads, []);
   solo.receive('c', 1, 'heartbeatResponse', { readRound, promiseMs: 100 });
   t.equal(solo.raft.leaseValid(), true);
-  t.match(solo.reads, [{ id: 1, refused: null }]);
+  t.matchStrict(solo.reads, [{ id: 1, refused: null }]);
   t.end();
 });
 

@@ -10,16 +10,16 @@ t.test(
   (t) => {
     const solo = leading();
     t.equal(solo.change(add('d'), 5), null);
-    t.match(solo.membershipOutcomes, [{ id: 5, accepted: { index: 2, term: 1 }, refused: null }]);
-    t.has(inForce(solo), { voters: 'abc', learners: 'd' });
-    t.has(solo.memberships, [{ index: 2, membership: { learners: ['d'] } }]);
+    t.matchStrict(solo.membershipOutcomes, [{ id: 5, accepted: { index: 2, term: 1 }, refused: null }]);
+    t.hasStrict(inForce(solo), { voters: 'abc', learners: 'd' });
+    t.hasStrict(solo.memberships, [{ index: 2, membership: { learners: ['d'] } }]);
     t.equal(solo.raft.committedMembership.index, 0);
     const { persist } = solo.last ?? {};
-    t.has(persist?.entries, [{ index: 2, kind: 'membership' }]);
-    t.match(persist?.memberships, { committed: { index: 0 }, latest: { index: 2 } });
+    t.hasStrict(persist?.entries, [{ index: 2, kind: 'membership' }]);
+    t.matchStrict(persist?.memberships, { committed: { index: 0 }, latest: { index: 2 } });
     commit(solo, 'b');
     t.equal(solo.raft.committedMembership.index, 2);
-    t.match(
+    t.matchStrict(
       solo.last?.persist?.memberships,
       { committed: { index: 2 }, latest: { index: 2 } },
       'the commit is recorded',
@@ -54,9 +54,9 @@ t.test('no change during a transfer of leadership, and a joint membership waits 
   t.equal(solo.change(add('d')), 'transferring');
   commit(solo, 'b');
   t.equal(solo.raft.committedMembership.index, 2);
-  t.has(inForce(solo), { outgoing: 'abc' }, 'the target of the transfer would lack the next entry');
+  t.hasStrict(inForce(solo), { outgoing: 'abc' }, 'the target of the transfer would lack the next entry');
   pass(solo, 20, 'b');
-  t.match(inForce(solo), { outgoing: '' }, 'the transfer failed');
+  t.matchStrict(inForce(solo), { outgoing: '' }, 'the transfer failed');
   t.end();
 });
 
@@ -65,7 +65,7 @@ t.test('add: members and removed ids are refused (rule M3)', (t) => {
   t.equal(solo.change(add('d')), 'already_member');
   t.equal(solo.change(add('b')), 'already_member');
   t.equal(solo.change(remove('d')), null, 'a learner goes in one step');
-  t.has(inForce(solo), { voters: 'abc', outgoing: '', learners: '', removed: 'd' });
+  t.hasStrict(inForce(solo), { voters: 'abc', outgoing: '', learners: '', removed: 'd' });
   commit(solo, 'b');
   t.equal(solo.change(add('d')), 'id_removed');
   t.equal(solo.change(remove('d')), 'id_removed');
@@ -120,7 +120,7 @@ t.test(
   (t) => {
     const solo = leading();
     solo.change(remove('c'));
-    t.has(inForce(solo), { voters: 'ab', outgoing: 'abc', removed: '' });
+    t.hasStrict(inForce(solo), { voters: 'ab', outgoing: 'abc', removed: '' });
     t.equal(solo.raft.membership.membership.members.length, 3, 'it is a member until the end');
     solo.appendEntries(
       'b',
@@ -128,7 +128,7 @@ t.test(
       [1, 1],
       [{ index: 2 as LogIndex, term: 2 as never, kind: 'noop', payload: new Uint8Array(0) }],
     );
-    t.has(inForce(solo), { voters: 'abc', outgoing: '', removed: '' });
+    t.hasStrict(inForce(solo), { voters: 'abc', outgoing: '', removed: '' });
     t.end();
   },
 );
@@ -164,7 +164,7 @@ t.test('the final membership is not held up by a backlog of proposals', (t) => {
   solo.raft.step({ type: 'propose', id: 1, payload: new Uint8Array(500) });
   solo.drain();
   solo.ack('b', 2);
-  t.has(inForce(solo), { voters: 'ab', outgoing: '' });
+  t.hasStrict(inForce(solo), { voters: 'ab', outgoing: '' });
   t.end();
 });
 
@@ -190,8 +190,8 @@ t.test('learners: get everything and count nowhere', (t) => {
 
 t.test('status: learners have progress', (t) => {
   const solo = withLearner();
-  t.match(solo.raft.status(), { voter: true, membership: { index: 2 } });
-  t.has(
+  t.matchStrict(solo.raft.status(), { voter: true, membership: { index: 2 } });
+  t.hasStrict(
     solo.raft.status().progress.find(({ peer }) => peer === 'd'),
     { state: 'replicate', matchIndex: 2 },
   );
@@ -210,7 +210,7 @@ t.test('transfer: never to a learner, and never to a voter on its way out', (t) 
   solo.drain();
   t.strictSame(solo.sent('timeoutNow'), [], 'the learner is the most advanced');
   solo.ack('b', 3);
-  t.has(solo.sent('timeoutNow'), [{ to: 'b' }]);
+  t.hasStrict(solo.sent('timeoutNow'), [{ to: 'b' }]);
   const other = leading();
   other.change(remove('c'));
   other.raft.step({ type: 'transfer', target: 'c' as ReplicaId });
@@ -228,10 +228,10 @@ t.test('a forwarded change is begun once, and refused in words (rule M1)', (t) =
     solo.receive('b', term, 'forwardProposal', { id: 9, kind: 'membership', payload });
   const answers = solo.sent('forwardProposalResponse');
   t.equal(answers.length, 1, 'a copy is neither begun nor refused');
-  t.match(answers, [{ id: 9, refused: null, index: 2, entryTerm: 1 }]);
+  t.matchStrict(answers, [{ id: 9, refused: null, index: 2, entryTerm: 1 }]);
   t.equal(solo.raft.lastIndex, 2);
   solo.receive('b', term, 'forwardProposal', { id: 10, kind: 'membership', payload });
-  t.has(solo.sent('forwardProposalResponse'), [{ id: 10, refused: 'change_pending', index: 0 }]);
+  t.hasStrict(solo.sent('forwardProposalResponse'), [{ id: 10, refused: 'change_pending', index: 0 }]);
   t.end();
 });
 

@@ -19,20 +19,20 @@ t.test('the leader says where a proposal was appended', (t) => {
 t.test('beyond uncommittedBytes proposals are refused until something commits', (t) => {
   const solo = new Solo().lead('b');
   propose(solo, 1, 500);
-  t.match(solo.proposals.at(-1), { id: 1, refused: null }, 'a single large batch passes');
+  t.matchStrict(solo.proposals.at(-1), { id: 1, refused: null }, 'a single large batch passes');
   propose(solo, 2);
-  t.has(solo.proposals.at(-1), { id: 2, accepted: null, refused: 'busy' });
+  t.hasStrict(solo.proposals.at(-1), { id: 2, accepted: null, refused: 'busy' });
   solo.persist();
   solo.ack('b', 2);
   propose(solo, 3);
-  t.match(solo.proposals.at(-1), { id: 3, refused: null });
+  t.matchStrict(solo.proposals.at(-1), { id: 3, refused: null });
   t.end();
 });
 
 t.test('without a leader a proposal is refused', (t) => {
   const solo = new Solo();
   propose(solo, 1);
-  t.has(solo.proposals, [{ id: 1, refused: 'no_leader' }]);
+  t.hasStrict(solo.proposals, [{ id: 1, refused: 'no_leader' }]);
   t.end();
 });
 
@@ -51,7 +51,7 @@ t.test('forwarded proposals are bounded, and dropped when they stay unanswered',
   const solo = new Solo({ terms: [1] });
   solo.receive('b', 1, 'heartbeat', { commit: 0, readRound: 1 });
   for (const id of [1, 2, 3, 4]) propose(solo, id);
-  t.has(solo.proposals, [{ id: 4, refused: 'busy' }]);
+  t.hasStrict(solo.proposals, [{ id: 4, refused: 'busy' }]);
   for (let at = 0; at < 161; at++) {
     solo.tick();
     solo.receive('b', 1, 'heartbeat', { commit: 0, readRound: 1 });
@@ -83,7 +83,7 @@ t.test('a copy of an appended proposal is not refused later: refused means that 
   solo.receive('b', term, 'forwardProposal', { id: 77, kind: 'commands', payload: new Uint8Array(1) });
   t.strictSame(solo.sent('forwardProposalResponse'), []);
   solo.receive('b', term, 'forwardProposal', { id: 78, kind: 'commands', payload: new Uint8Array(1) });
-  t.has(solo.sent('forwardProposalResponse'), [{ id: 78, refused: 'not_leader' }]);
+  t.hasStrict(solo.sent('forwardProposalResponse'), [{ id: 78, refused: 'not_leader' }]);
   t.end();
 });
 

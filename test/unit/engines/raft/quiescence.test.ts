@@ -125,7 +125,7 @@ t.test('rule L4: a quiescent leader has no lease, nor when it is woken, until a 
   const next = round(solo);
   t.equal(next.offers, false, 'which wakes the followers');
   answer(solo, 'b', next.number, false);
-  t.match(solo.reads, [{ id: 1, refused: null }]);
+  t.matchStrict(solo.reads, [{ id: 1, refused: null }]);
   t.equal(solo.raft.leaseValid(), true);
   t.end();
 });
@@ -160,7 +160,7 @@ for (const [what, event] of Object.entries(LEADER_WAKES)) {
     solo.drain();
     t.equal(solo.raft.quiescent, false);
     solo.tick();
-    t.match(round(solo), { offers: false });
+    t.matchStrict(round(solo), { offers: false });
     t.end();
   });
 }
@@ -172,7 +172,7 @@ t.test('a leader is woken by a follower that asks for a heartbeat, not by late a
   answer(solo, 'b', 0, false);
   t.equal(solo.raft.quiescent, false);
   solo.tick();
-  t.match(round(solo), { offers: false });
+  t.matchStrict(round(solo), { offers: false });
   t.end();
 });
 
@@ -217,7 +217,7 @@ for (const [what, event] of Object.entries(FOLLOWER_WAKES)) {
     solo.raft.step(event);
     solo.drain();
     t.equal(solo.raft.quiescent, false);
-    t.has(solo.sent('heartbeatResponse'), [{ to: 'b', readRound: 0 }]);
+    t.hasStrict(solo.sent('heartbeatResponse'), [{ to: 'b', readRound: 0 }]);
     solo.tick(9);
     t.equal(solo.raft.role, 'follower', 'not before an election timeout');
     solo.tick(12);
@@ -240,7 +240,7 @@ t.test('a vote request of another member wakes a follower, which asks its leader
   const solo = quiescentFollower();
   solo.receive('c', 2, 'voteRequest', { preVote: true, lastIndex: 1, lastTerm: 1, transfer: false });
   t.strictSame(solo.sent('voteResponse'), [], 'rule E4');
-  t.has(solo.sent('heartbeatResponse'), [{ to: 'b', readRound: 0 }]);
+  t.hasStrict(solo.sent('heartbeatResponse'), [{ to: 'b', readRound: 0 }]);
   t.end();
 });
 

@@ -30,7 +30,7 @@ t.test('rule L1: no read index before an entry of the own term is committed', (t
 t.test('rule L1: the queue of reads is bounded', (t) => {
   const solo = new Solo({ limits: { pendingReads: 2 } }).lead('b');
   for (const id of [1, 2, 3]) read(solo, id);
-  t.has(solo.reads, [{ id: 3, refused: 'busy' }]);
+  t.hasStrict(solo.reads, [{ id: 3, refused: 'busy' }]);
   t.end();
 });
 
@@ -66,7 +66,7 @@ t.test('what every read must see is waited for, committed or not', (t) => {
   solo.raft.step({ type: 'holdReads' });
   read(solo, 1);
   ackRound(solo, 'c', solo.sent('heartbeat')[0]?.readRound ?? -1);
-  t.match(solo.reads, [{ id: 1, index: 2, refused: null }]);
+  t.matchStrict(solo.reads, [{ id: 1, index: 2, refused: null }]);
   t.end();
 });
 
@@ -105,7 +105,7 @@ t.test('rule L3: a partitioned old leader does not answer', (t) => {
   network.tick('a', 10);
   t.strictSame(network.member('a').reads, []);
   network.tick('a', 60);
-  t.has(network.member('a').reads, [{ refused: 'no_leader' }]);
+  t.hasStrict(network.member('a').reads, [{ refused: 'no_leader' }]);
   t.end();
 });
 
@@ -140,7 +140,7 @@ t.test('a follower whose requests are answered late waits longer, until an answe
       solo.receive('b', 1, 'heartbeat', { commit: 1, readRound: 1 });
       solo.tick(1);
     }
-    t.has(solo.reads.at(-1), { id, index: 1 });
+    t.hasStrict(solo.reads.at(-1), { id, index: 1 });
     return dueAt.size;
   };
   t.strictSame([requestsFor(1, 12), requestsFor(2, 12), requestsFor(3, 1), requestsFor(4, 12)], [3, 1, 1, 3]);
@@ -163,7 +163,7 @@ t.test('rule L7: after silence or a leader change a follower asks again, with a 
   solo.receive('c', 2, 'readIndexResponse', { id: second, ok: true, index: 0 });
   t.strictSame(solo.reads, [], 'L2: answers to attempts that were given up match nothing');
   solo.receive('c', 2, 'readIndexResponse', { id: third?.id ?? 0, ok: true, index: 1 });
-  t.match(solo.reads, [{ id: 1, index: 1 }]);
+  t.matchStrict(solo.reads, [{ id: 1, index: 1 }]);
   t.end();
 });
 
@@ -173,9 +173,9 @@ t.test('rule L7: without a leader for an election timeout reads are refused', (t
   solo.tick(19);
   t.strictSame(solo.reads, []);
   solo.tick(1);
-  t.has(solo.reads, [{ id: 1, refused: 'no_leader' }]);
+  t.hasStrict(solo.reads, [{ id: 1, refused: 'no_leader' }]);
   read(solo, 2);
-  t.has(solo.reads[1], { id: 2, refused: 'no_leader' }, 'at once, once that is known');
+  t.hasStrict(solo.reads[1], { id: 2, refused: 'no_leader' }, 'at once, once that is known');
   t.end();
 });
 
@@ -186,7 +186,7 @@ t.test('a follower read is served as soon as its index is committed there, not w
   network.settle();
   network.read('b');
   network.settle();
-  t.match(network.member('b').reads, [{ index: 2 }]);
+  t.matchStrict(network.member('b').reads, [{ index: 2 }]);
   t.equal(network.raft('b').commitIndex, 2);
   t.end();
 });
@@ -199,7 +199,7 @@ t.test('a leader that steps down hands its reads to the next leader', (t) => {
   network.elect('b');
   network.heal();
   network.run(5);
-  t.match(network.member('a').reads, [{ index: 2, refused: null }]);
+  t.matchStrict(network.member('a').reads, [{ index: 2, refused: null }]);
   t.end();
 });
 
@@ -215,7 +215,7 @@ t.test('rule L4: the lease runs from the tick in which the round was sent', (t) 
   ackRound(solo, 'b', round);
   t.equal(solo.raft.leaseValid(), true);
   read(solo, 1, true);
-  t.match(solo.reads, [{ id: 1, index: 1, lease: true }]);
+  t.matchStrict(solo.reads, [{ id: 1, index: 1, lease: true }]);
   read(solo, 2, false);
   t.equal(solo.reads.length, 1, 'who asks for more gets a round');
   solo.tick(7);

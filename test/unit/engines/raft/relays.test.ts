@@ -31,8 +31,8 @@ t.test('entries go to one follower of another region, which passes them on; the 
   const last = net.raft('a1').lastIndex;
   net.propose('a1');
   net.settle();
-  t.same(ways(net.log), ['a1 b1', 'a1 a2', 'b1 b2', 'b1 b3']);
-  t.same(
+  t.strictSame(ways(net.log), ['a1 b1', 'a1 a2', 'b1 b2', 'b1 b3']);
+  t.strictSame(
     lastIndexes(net),
     IDS.map(() => last + 1),
   );
@@ -44,7 +44,7 @@ t.test('entries go to one follower of another region, which passes them on; the 
     net.log.some((message) => message.type === 'appendResponse' && message.rejected),
     'nothing overtakes them',
   );
-  t.same([...new Set(ways(net.log).filter((way) => way.startsWith('a1')))].sort(), ['a1 a2', 'a1 b1']);
+  t.strictSame([...new Set(ways(net.log).filter((way) => way.startsWith('a1')))].sort(), ['a1 a2', 'a1 b1']);
   t.end();
 });
 
@@ -60,7 +60,7 @@ t.test('a relay that fails costs a rejection; then everything is sent directly',
   net.log.length = 0;
   net.propose('a1');
   net.settle();
-  t.same(ways(net.log).sort(), ['a1 a2', 'a1 b1', 'a1 b2', 'a1 b3']);
+  t.strictSame(ways(net.log).sort(), ['a1 a2', 'a1 b1', 'a1 b2', 'a1 b3']);
   t.end();
 });
 
@@ -71,7 +71,7 @@ t.test('a silent follower is no relay, and one of an older version takes no part
   net.log.length = 0;
   net.propose('a1');
   net.run(1);
-  t.same(
+  t.strictSame(
     ways(net.log)
       .filter((way) => /b[23]$/.test(way))
       .sort(),
@@ -103,7 +103,7 @@ t.test('only the leader that a follower knows speaks through others, and only th
   ];
   for (const change of refused) {
     net.deliver({ ...request, ...change });
-    t.same([net.raft('b1').lastIndex, net.raft('b1').term], [lastIndex, term], JSON.stringify(change));
+    t.strictSame([net.raft('b1').lastIndex, net.raft('b1').term], [lastIndex, term], JSON.stringify(change));
   }
   t.notOk(
     net.log.some(({ from, type }) => from === 'b1' && type === 'appendResponse'),
@@ -121,7 +121,7 @@ t.test('a relay passes on what comes from its leader, and to members only', (t) 
   const position = { term, prevIndex: lastIndex, prevTerm: term, commit: lastIndex, entries: [] };
   net.deliver({ type: 'appendRequest', from: 'a1' as ReplicaId, to: 'b1' as ReplicaId, ...position, relayTo });
   const passed = net.log.filter((message): message is AppendRequest => message.type === 'appendRequest');
-  t.same(
+  t.strictSame(
     passed.map(({ from, leader, relayTo, to }) => ({ from, leader, relayTo, to })),
     [{ from: 'b1', leader: 'a1', relayTo: undefined, to: 'b3' }],
   );

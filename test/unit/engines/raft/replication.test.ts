@@ -70,7 +70,7 @@ t.test('rule A4: the window holds appends back in messages, and an acknowledgeme
   t.equal(toB(solo).length, 2);
   solo.ack('b', 3);
   t.equal(toB(solo).length, 1, 'entries 4 and 5 in one');
-  t.match(progressOf(solo, 'b'), { inflightMessages: 1, matchIndex: 3, nextIndex: 6 });
+  t.matchStrict(progressOf(solo, 'b'), { inflightMessages: 1, matchIndex: 3, nextIndex: 6 });
   t.end();
 });
 
@@ -91,9 +91,9 @@ t.test('rule A4: with a full window an empty append still goes out on a heartbea
   propose(solo, 1);
   solo.sent('appendRequest');
   solo.receive('b', solo.raft.term, 'heartbeatResponse', { readRound: 0 });
-  t.match(toB(solo), [{ entries: { length: 0 }, prevIndex: 2 }]);
+  t.matchStrict(toB(solo), [{ entries: { length: 0 }, prevIndex: 2 }]);
   solo.receive('b', solo.raft.term, 'appendResponse', { rejected: true, index: 2, hintIndex: 1, hintTerm: 1 });
-  t.match(toB(solo), [{ entries: { length: 2 }, prevIndex: 1 }], 'what was lost is sent again');
+  t.matchStrict(toB(solo), [{ entries: { length: 2 }, prevIndex: 1 }], 'what was lost is sent again');
   t.end();
 });
 
@@ -104,7 +104,7 @@ t.test('rule A3: stale rejections change nothing, and next stays above match', (
   solo.ack('b', 4);
   solo.sent('appendRequest');
   solo.receive('b', solo.raft.term, 'appendResponse', { rejected: true, index: 2, hintIndex: 0, hintTerm: 0 });
-  t.has(progressOf(solo, 'b'), { state: 'replicate', matchIndex: 4, nextIndex: 5 });
+  t.hasStrict(progressOf(solo, 'b'), { state: 'replicate', matchIndex: 4, nextIndex: 5 });
   t.end();
 });
 
@@ -115,7 +115,7 @@ t.test('rule A5: a lost link means that what was in flight is sent again', (t) =
   solo.sent('appendRequest');
   solo.raft.step({ type: 'unreachable', peer: 'b' as never });
   solo.drain();
-  t.match(toB(solo), [{ prevIndex: 1, entries: { length: 2 } }]);
+  t.matchStrict(toB(solo), [{ prevIndex: 1, entries: { length: 2 } }]);
   propose(solo, 1);
   t.equal(toB(solo).length, 0, 'one probe at a time');
   t.end();
@@ -126,10 +126,10 @@ t.test('rule M6: nothing counts that a learner acknowledged before it lost its d
   const members = votersOnly(['a' as never, 'b' as never, 'c' as never]).members;
   const solo = new Solo({ options: { membership: { ...learner, members } } }).lead('b');
   solo.ack('b', 1).ack('c', 1);
-  t.match(progressOf(solo, 'c'), { matchIndex: 1 });
+  t.matchStrict(progressOf(solo, 'c'), { matchIndex: 1 });
   for (const peer of ['b', 'c']) solo.raft.step({ type: 'unreachable', peer: peer as never, directoryReplaced: true });
-  t.has(progressOf(solo, 'c'), { state: 'probe', matchIndex: 0 });
-  t.match(progressOf(solo, 'b'), { matchIndex: 1 }, 'a voter that lost its data directory is refused for good');
+  t.hasStrict(progressOf(solo, 'c'), { state: 'probe', matchIndex: 0 });
+  t.matchStrict(progressOf(solo, 'b'), { matchIndex: 1 }, 'a voter that lost its data directory is refused for good');
   t.end();
 });
 
@@ -143,7 +143,7 @@ t.test('without disks, a follower that comes back empty is served from the start
   solo.sent('appendRequest');
   solo.raft.step({ type: 'unreachable', peer: 'b' as never });
   propose(solo, 1);
-  t.has(progressOf(solo, 'b'), { state: 'probe', matchIndex: 0 });
+  t.hasStrict(progressOf(solo, 'b'), { state: 'probe', matchIndex: 0 });
   const [probe] = toB(solo);
   solo.receive('b', solo.raft.term, 'appendResponse', {
     rejected: true,
@@ -151,7 +151,7 @@ t.test('without disks, a follower that comes back empty is served from the start
     hintIndex: 0,
     hintTerm: 0,
   });
-  t.match(toB(solo), [{ prevIndex: 0, entries: { length: 4 } }]);
+  t.matchStrict(toB(solo), [{ prevIndex: 0, entries: { length: 4 } }]);
   t.end();
 });
 
@@ -159,7 +159,7 @@ t.test('an acknowledgement beyond the own log is not counted', (t) => {
   const solo = new Solo().lead('b');
   solo.ack('b', 99);
   t.equal(solo.raft.commitIndex, 0);
-  t.match(progressOf(solo, 'b'), { matchIndex: 0 });
+  t.matchStrict(progressOf(solo, 'b'), { matchIndex: 0 });
   t.end();
 });
 

@@ -16,11 +16,11 @@ function withReturned(): Solo {
   solo.change(remove('c'));
   commit(solo, 'b', 'c');
   commit(solo, 'b', 'c');
-  t.has(inForce(solo), { voters: 'ab', outgoing: '', removed: '' });
+  t.hasStrict(inForce(solo), { voters: 'ab', outgoing: '', removed: '' });
   solo.raft.step({ type: 'propose', id: 1, payload: new Uint8Array(1) });
   commit(solo, 'b');
   t.equal(solo.change(add('c')), null);
-  t.has(inForce(solo), { voters: 'ab', learners: 'c' });
+  t.hasStrict(inForce(solo), { voters: 'ab', learners: 'c' });
   return commit(solo, 'b');
 }
 
@@ -29,7 +29,7 @@ t.test('rule M3: where members return, ids are not used up', (t) => {
   t.equal(solo.raft.lastIndex, 5);
   t.equal(solo.change(remove('c')), null);
   commit(solo, 'b');
-  t.has(inForce(solo), { voters: 'ab', learners: '', removed: '' });
+  t.hasStrict(inForce(solo), { voters: 'ab', learners: '', removed: '' });
   t.equal(solo.change(remove('c')), 'unknown_member');
   t.equal(solo.change(add('c')), null);
   t.end();
@@ -39,15 +39,15 @@ t.test('a leader does not rely on what a learner acknowledged in an earlier stay
   const solo = withReturned();
   solo.sent('appendRequest');
   solo.ack('c', 4);
-  t.has(solo.sent('appendRequest'), [{ to: 'c', prevIndex: 4 }], 'it is sent what follows');
+  t.hasStrict(solo.sent('appendRequest'), [{ to: 'c', prevIndex: 4 }], 'it is sent what follows');
   t.equal(solo.change(promote('c')), 'not_caught_up');
   solo.sent('heartbeat');
   pass(solo, 2, 'b');
-  t.match(solo.sent('heartbeat').find(({ to }) => to === 'c')?.commit, 0);
+  t.matchStrict(solo.sent('heartbeat').find(({ to }) => to === 'c')?.commit, 0);
 
   solo.sent('appendRequest');
   solo.receive('c', 1, 'appendResponse', { rejected: true, index: 4, hintIndex: 0, hintTerm: 0 });
-  t.has(solo.sent('appendRequest'), [{ to: 'c', prevIndex: 0 }], 'it rejects that, and gets everything');
+  t.hasStrict(solo.sent('appendRequest'), [{ to: 'c', prevIndex: 0 }], 'it rejects that, and gets everything');
   solo.ack('c', 5);
   t.equal(solo.change(promote('c')), null);
   t.end();
@@ -64,17 +64,17 @@ t.test('a former leader holds nobody to what was acknowledged in an earlier stay
   for (const peer of ['b', 'c'] as ReplicaId[]) solo.raft.step({ type: 'reachable', peer });
   solo.drain();
   solo.persist();
-  t.has(solo.sent('voteResponse'), [{ to: 'b', acknowledged: 3 }]);
+  t.hasStrict(solo.sent('voteResponse'), [{ to: 'b', acknowledged: 3 }]);
   t.end();
 });
 
 t.test('a returned member is in the term of its floor, on its disk too, before it says anything', (t) => {
   const solo = new Solo({ voters: [], options });
   t.equal(solo.raft.term, 3);
-  t.match(solo.last?.persist, { hardState: { term: 3, vote: null }, mustSync: true });
+  t.matchStrict(solo.last?.persist, { hardState: { term: 3, vote: null }, mustSync: true });
   solo.append('b', 2, [0, 0], [1]);
   t.strictSame(solo.now, []);
-  t.match(solo.persist(), [{ rejected: true, term: 3 }], 'it follows no leader of before');
+  t.matchStrict(solo.persist(), [{ rejected: true, term: 3 }], 'it follows no leader of before');
   t.equal(solo.raft.lastIndex, 0);
   t.equal(new Solo({ terms: [1, 4], options }).raft.term, 4);
   t.end();
@@ -91,7 +91,7 @@ t.test('it votes for nobody who lacks the floor', (t) => {
     const solo = new Solo({ voters: [], options });
     solo.receive('b', 5, 'voteRequest', { preVote: false, lastIndex, lastTerm, transfer: false });
     solo.persist();
-    t.match(solo.sent('voteResponse'), [{ granted }], `${lastIndex}@${lastTerm}`);
+    t.matchStrict(solo.sent('voteResponse'), [{ granted }], `${lastIndex}@${lastTerm}`);
   }
   t.end();
 });

@@ -69,6 +69,6 @@ t.test('without their floor they would elect leaders that lack committed entries
   for (let seed = 1; seed < 2000 && found?.message.startsWith('violated') !== true; seed++) {
     found = failureOf(new Run(seed, 'without floor'), seed);
   }
-  t.match(found?.message, /^violated: (leader completeness|election safety)/);
+  t.matchStrict(found?.message, /^violated: (leader completeness|election safety)/);
   t.end();
 });

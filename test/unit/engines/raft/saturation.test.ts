@@ -31,7 +31,7 @@ t.test('a forwarded entry goes to its proposer alone, who does not acknowledge t
   const network = saturated();
   network.propose('c');
   network.settle();
-  t.same(sent(network), [
+  t.strictSame(sent(network), [
     'ca forwardProposal',
     'ac forwardProposalResponse',
     'ac appendRequest',
@@ -46,7 +46,7 @@ t.test('a commit notice that does not match the log is rejected', async (t) => {
   network.propose('c');
   network.settle();
   const notice = network.log.findLast(({ type }) => type === 'appendRequest');
-  t.match(notice, { isNotice: true });
+  t.matchStrict(notice, { isNotice: true });
   if (notice !== undefined) network.deliver({ ...notice, to: network.member('b').id });
   network.settle();
   t.ok(network.log.some((message) => message.type === 'appendResponse' && message.rejected));
@@ -90,6 +90,6 @@ t.test('all followers are served while a client waits for all, and once saturati
     network.run(1);
     network.step('a', event);
     network.propose('a');
-    t.same(sent(network), ['ab appendRequest', 'ac appendRequest']);
+    t.strictSame(sent(network), ['ab appendRequest', 'ac appendRequest']);
   }
 });

@@ -26,7 +26,7 @@ t.test('a follower whose entries were cut away catches up by a snapshot', (t) =>
   network.run(6);
   t.equal(network.raft('c').commitIndex, 7);
   t.equal(network.raft('c').firstIndex, 8);
-  t.has(
+  t.hasStrict(
     network
       .raft('a')
       .status()
@@ -43,7 +43,7 @@ t.test('rule S1: the acknowledgement alone ends the snapshot', (t) => {
   const network = lagging(42);
   network.lost = ({ type }) => type === 'snapshotChunkResponse';
   network.run(6);
-  t.has(
+  t.hasStrict(
     network
       .raft('a')
       .status()
@@ -116,7 +116,7 @@ t.test('rule S5: a snapshot that contradicts the log replaces all of it', (t) =>
   t.equal(solo.raft.lastIndex, 3);
   t.equal(solo.raft.termOf(3 as LogIndex), 2);
   t.equal(solo.raft.commitIndex, 3);
-  t.has(solo.persist(), [{ type: 'appendResponse', rejected: false, index: 3 }]);
+  t.hasStrict(solo.persist(), [{ type: 'appendResponse', rejected: false, index: 3 }]);
   t.end();
 });
 
@@ -195,7 +195,7 @@ t.test('rule S11: pieces of an older term are refused, pieces of what is already
   const solo = new Solo({ terms: [2, 2, 2], term: 3, commit: 3 });
   chunk(solo, 9, 0, true);
   t.equal(solo.last?.snapshotChunks.length ?? 0, 0);
-  t.has(solo.persist(), [{ type: 'appendResponse', rejected: true, term: 3 }]);
+  t.hasStrict(solo.persist(), [{ type: 'appendResponse', rejected: true, term: 3 }]);
   solo.receive('b', 3, 'snapshotChunk', {
     streamId: 2,
     index: 2,
@@ -204,7 +204,7 @@ t.test('rule S11: pieces of an older term are refused, pieces of what is already
     last: true,
     data: new Uint8Array(1),
   });
-  t.has(solo.persist(), [{ type: 'appendResponse', rejected: false, index: 3 }]);
+  t.hasStrict(solo.persist(), [{ type: 'appendResponse', rejected: false, index: 3 }]);
   t.end();
 });
 

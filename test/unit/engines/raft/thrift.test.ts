@@ -23,12 +23,12 @@ t.test('a follower outside of the quorum gets the entries of a tick in one appen
   const before = network.raft('a').commitIndex;
   for (let count = 0; count < 3; count++) {
     network.propose('a');
-    t.same(receivers(network), ['b']);
+    t.strictSame(receivers(network), ['b']);
     network.settle();
   }
   t.equal(network.raft('a').commitIndex, before + 3);
   network.tick('a');
-  t.has(network.wire, [{ type: 'appendRequest', to: 'c', entries: { length: 3 } }]);
+  t.hasStrict(network.wire, [{ type: 'appendRequest', to: 'c', entries: { length: 3 } }]);
   t.end();
 });
 
@@ -37,7 +37,7 @@ t.test('the first entry and the first round of a tick go to all', (t) => {
   network.tick('a');
   network.propose('a');
   network.read('a');
-  t.same(receivers(network), ['b', 'c', 'b', 'c']);
+  t.strictSame(receivers(network), ['b', 'c', 'b', 'c']);
   t.end();
 });
 
@@ -45,7 +45,7 @@ t.test('without the option everything goes to all', (t) => {
   const network = busy(false);
   network.propose('a');
   network.read('a');
-  t.same(receivers(network), ['b', 'c', 'b', 'c']);
+  t.strictSame(receivers(network), ['b', 'c', 'b', 'c']);
   t.end();
 });
 
@@ -99,12 +99,12 @@ t.test('after sendToAll all are served at once, for a heartbeat interval', (t) =
     network.propose('a');
     return receivers(network);
   };
-  t.same(twoWrites(), ['b']);
+  t.strictSame(twoWrites(), ['b']);
   network.step('a', { type: 'sendToAll' });
-  t.same(receivers(network), ['b', 'c']);
-  t.same(twoWrites(), ['b', 'c']);
+  t.strictSame(receivers(network), ['b', 'c']);
+  t.strictSame(twoWrites(), ['b', 'c']);
   network.run(5);
-  t.same(twoWrites(), ['b']);
+  t.strictSame(twoWrites(), ['b']);
   t.end();
 });
 

@@ -34,7 +34,7 @@ t.test('rule Q2: a follower goes on where its log meets the leader’s, one prob
     deliver(message);
   };
   network.run(6);
-  t.same(network.member('a').state, network.member('b').state);
+  t.strictSame(network.member('a').state, network.member('b').state);
   t.ok(rejected <= 2, `${rejected} rejections`);
 });
 
@@ -58,7 +58,7 @@ t.test('rule Q2: a full sync where the log was cut; in it a follower counts for 
   t.equal(network.engine('a').status().available, 1);
   network.heal();
   network.run(60);
-  t.same(network.member('c').state, network.member('a').state);
+  t.strictSame(network.member('c').state, network.member('a').state);
   t.ok(network.engine('c').firstIndex > 6);
   t.equal(network.engine('a').status().available, 2);
 });
@@ -78,7 +78,7 @@ t.test(
     network.wire = [];
     const nothing = { rejected: true, index: 6, hintIndex: 0, hintTerm: 0, diverged: false } as const;
     network.deliver({ type: 'appendResponse', from: 'b', to: 'c', term: 130, ...nothing } as never);
-    t.has(network.wire, [{ type: 'appendRequest', to: 'b', prevIndex: 0 }]);
+    t.hasStrict(network.wire, [{ type: 'appendRequest', to: 'b', prevIndex: 0 }]);
     network.settle();
     t.equal(network.engine('c').commitIndex, 7);
     t.equal(network.engine('b').lastIndex, 7, 'no full sync was needed');
@@ -134,7 +134,7 @@ t.test('rule C2: a follower takes over a commit index only as far as its log is 
   t.equal(network.engine('a').commitIndex, 1, 'nor by what comes before them');
   network.wire = [];
   network.run(5);
-  t.same(network.member('a').state, network.member('b').state);
+  t.strictSame(network.member('a').state, network.member('b').state);
 });
 
 t.test('rule C4: a member whose disk lost what it acknowledged sends nothing any more', async (t) => {
@@ -152,7 +152,11 @@ t.test('rule C4: a member whose disk lost what it acknowledged sends nothing any
   network.crash('a');
   network.promote('c');
   network.run(35);
-  t.has(network.member('c').promotions, [{ refused: 'not_enough_promises', promised: ['c'] }], 'it does not count');
+  t.hasStrict(
+    network.member('c').promotions,
+    [{ refused: 'not_enough_promises', promised: ['c'] }],
+    'it does not count',
+  );
 });
 
 t.test('Appendix F 9: a leader that comes back empty does not use its ballot again', async (t) => {

@@ -28,7 +28,7 @@ t.test('a leader that sends but receives nothing steps down, and another member 
   network.heal();
   network.run(5);
   t.equal(network.leader?.id, id, 'it does not disturb the new leader');
-  t.same(network.member('a').state, network.member(id).state);
+  t.strictSame(network.member('a').state, network.member(id).state);
 });
 
 t.test('with manual promotion, an isolated leader does not step down', async (t) => {
@@ -47,7 +47,7 @@ t.test('as many followers as confirm its ballot are enough to go on, whatever th
   network.crash('d');
   network.run(PATIENCE_TICKS);
   t.equal(network.leader?.id, 'a', 'P is 4: two of the others exclude all others');
-  t.has(network.propose('a')?.refused, { reason: 'not_enough_replicas' });
+  t.hasStrict(network.propose('a')?.refused, { reason: 'not_enough_replicas' });
   network.crash('c');
   network.run(PATIENCE_TICKS);
   t.equal(network.leader, undefined);

@@ -29,27 +29,31 @@ t.test(
   async (t) => {
     const network = stuck('abc');
     const refused = { reason: 'not_enough_replicas', available: 1, required: 2 } as const;
-    t.has(network.propose('a')?.refused, refused);
-    t.has(network.setQuorum('a', 1)?.refused, refused, 'the change itself takes what cannot be had (rule Q3)');
+    t.hasStrict(network.propose('a')?.refused, refused);
+    t.hasStrict(network.setQuorum('a', 1)?.refused, refused, 'the change itself takes what cannot be had (rule Q3)');
     t.equal(network.engine('a').commitIndex, 2);
     network.promote('a', true, 1);
     network.run(3);
-    t.has(outcome(network, 'a'), {
+    t.hasStrict(outcome(network, 'a'), {
       refused: null,
       accepted: { term: 128, index: 4 },
       promised: ['a', 'b'],
       required: 2,
       lossPossible: false,
     });
-    t.same(network.engine('a').quorumAt(4 as LogIndex), { index: 4, writeQuorum: 1, forcedTerm: 0 }, 'nothing is lost');
+    t.strictSame(
+      network.engine('a').quorumAt(4 as LogIndex),
+      { index: 4, writeQuorum: 1, forcedTerm: 0 },
+      'nothing is lost',
+    );
     t.equal(network.engine('a').commitIndex, 4, 'what was open is taken along: its own two followers are never found');
     t.ok(network.propose('a')?.accepted);
     network.run(3);
     t.equal(network.engine('a').commitIndex, 5);
     network.restart('c');
     network.run(5);
-    t.same(network.member('c').state, network.member('a').state, 'who comes back after all catches up');
-    t.same([...network.member('c').disk.lostWrites], []);
+    t.strictSame(network.member('c').state, network.member('a').state, 'who comes back after all catches up');
+    t.strictSame([...network.member('c').disk.lostWrites], []);
     t.notOk(network.checker.forced);
   },
 );
@@ -60,10 +64,10 @@ t.test('the leader stops before it stands again: reads and writes that are under
   network.read('a');
   network.promote('a', true, 1);
   t.equal(network.engine('a').role, 'pre-candidate');
-  t.has(network.member('a').reads.at(-1), { refused: 'not_leader' });
-  t.has(network.propose('a')?.refused, { reason: 'not_leader' });
+  t.hasStrict(network.member('a').reads.at(-1), { refused: 'not_leader' });
+  t.hasStrict(network.propose('a')?.refused, { reason: 'not_leader' });
   network.run(40);
-  t.has(outcome(network, 'a'), { refused: null, promised: ['a'], required: 2, lossPossible: true });
+  t.hasStrict(outcome(network, 'a'), { refused: null, promised: ['a'], required: 2, lossPossible: true });
   t.equal(network.engine('a').commitIndex, 2, 'alone it acknowledges nothing');
 });
 
@@ -71,10 +75,10 @@ t.test('a promotion sets the write quorum by force only, and only to what the gr
   const network = group('abc');
   for (const [force, writeQuorum] of [[false, 1] as const, [true, 3] as const, [true, 0] as const]) {
     network.promote('b', force, writeQuorum);
-    t.has(outcome(network, 'b'), { refused: 'invalid', accepted: null }, `force ${force}, ${writeQuorum}`);
+    t.hasStrict(outcome(network, 'b'), { refused: 'invalid', accepted: null }, `force ${force}, ${writeQuorum}`);
   }
   network.promote('a', true);
-  t.has(outcome(network, 'a'), { refused: 'already_leader' }, 'without a write quorum there is nothing to do');
+  t.hasStrict(outcome(network, 'a'), { refused: 'already_leader' }, 'without a write quorum there is nothing to do');
   t.equal(network.engine('a').term, 64);
 });
 
@@ -85,8 +89,8 @@ t.test(
     network.promote('a', true, 1);
     network.lost = ({ to, type }) => type === 'appendRequest' && to !== 'b';
     network.run(5);
-    t.match(outcome(network, 'a'), { refused: null, lossPossible: false });
-    t.same(network.engine('a').acksOf(2 as LogIndex), { acks: 1, required: 2 });
+    t.matchStrict(outcome(network, 'a'), { refused: null, lossPossible: false });
+    t.strictSame(network.engine('a').acksOf(2 as LogIndex), { acks: 1, required: 2 });
     t.equal(network.engine('a').commitIndex, 1);
     network.lost = ({ to, type }) => type === 'appendRequest' && (to === 'd' || to === 'e');
     network.run(5);
@@ -97,7 +101,7 @@ t.test(
     t.equal(network.engine('a').commitIndex, 3, 'from now on one follower is enough');
     network.promote('d');
     network.run(40);
-    t.has(
+    t.hasStrict(
       outcome(network, 'd'),
       { refused: 'not_enough_promises', required: 4 },
       'c sends it to the others: W is 1 (rule Q3)',
@@ -105,7 +109,7 @@ t.test(
     network.heal();
     network.promote('d');
     network.run(5);
-    t.match(outcome(network, 'd'), { refused: null, lossPossible: false });
+    t.matchStrict(outcome(network, 'd'), { refused: null, lossPossible: false });
   },
 );
 
@@ -114,11 +118,11 @@ t.test('a write quorum that is raised so takes as many followers for the first e
   network.promote('a', true, 3);
   network.lost = ({ to, type }) => type === 'appendRequest' && (to === 'd' || to === 'e');
   network.run(5);
-  t.same(network.engine('a').acksOf(2 as LogIndex), { acks: 2, required: 3 });
+  t.strictSame(network.engine('a').acksOf(2 as LogIndex), { acks: 2, required: 3 });
   network.heal();
   network.run(5);
   t.equal(network.engine('a').commitIndex, 2);
-  t.match(network.engine('a').status(), { writeQuorum: 3, promises: 3 });
+  t.matchStrict(network.engine('a').status(), { writeQuorum: 3, promises: 3 });
 });
 
 t.test('the next leader takes along what was open as well: the new write quorum is in its log', async (t) => {
@@ -131,11 +135,11 @@ t.test('the next leader takes along what was open as well: the new write quorum 
   network.heal();
   network.promote('b', true);
   network.run(40);
-  t.has(outcome(network, 'b'), { refused: null, promised: ['b', 'c', 'd'], required: 4, lossPossible: true });
+  t.hasStrict(outcome(network, 'b'), { refused: null, promised: ['b', 'c', 'd'], required: 4, lossPossible: true });
   t.equal(network.engine('b').commitIndex, 5, 'b, c and d have all of it; the write needed four followers');
   network.restart('a');
   network.run(5);
-  t.same(network.member('a').state, network.member('b').state);
+  t.strictSame(network.member('a').state, network.member('b').state);
 });
 
 t.test('with too few promises the epoch says both: what may be missing, and the write quorum', async (t) => {
@@ -145,8 +149,8 @@ t.test('with too few promises the epoch says both: what may be missing, and the 
   network.run(2);
   network.promote('c', true, 1);
   network.run(40);
-  t.has(outcome(network, 'c'), { refused: null, promised: ['c', 'd'], required: 3, lossPossible: true });
-  t.same(network.engine('c').quorumAt(2 as LogIndex), { index: 2, writeQuorum: 1, forcedTerm: 130 });
+  t.hasStrict(outcome(network, 'c'), { refused: null, promised: ['c', 'd'], required: 3, lossPossible: true });
+  t.strictSame(network.engine('c').quorumAt(2 as LogIndex), { index: 2, writeQuorum: 1, forcedTerm: 130 });
   t.equal(network.engine('c').commitIndex, 2);
   network.checkpoint('c');
   for (const id of 'cd') {
@@ -162,15 +166,18 @@ t.test('how an epoch began is read back, and nothing else is read at all', async
     for (const writeQuorum of [null, 0, 1, 5]) {
       const opening = { lossPossible, writeQuorum };
       const payload = encodeEpochHeader(opening);
-      t.same(decodeEpochHeader(payload, 5), opening);
-      t.same(epochHeaderOf({ kind: 'noop', payload }), opening);
+      t.strictSame(decodeEpochHeader(payload, 5), opening);
+      t.strictSame(epochHeaderOf({ kind: 'noop', payload }), opening);
     }
   }
   t.equal(encodeEpochHeader({ lossPossible: false, writeQuorum: null }).length, 0, 'most epochs begin with nothing');
   for (const bytes of [[0], [2], [2, 1], [0, 6], [1, 1, 1]]) {
     t.equal(decodeEpochHeader(Uint8Array.from(bytes), 5), null, bytes.join());
   }
-  t.same(epochHeaderOf({ kind: 'commands', payload: Uint8Array.of(1, 1) }), { lossPossible: false, writeQuorum: null });
+  t.strictSame(epochHeaderOf({ kind: 'commands', payload: Uint8Array.of(1, 1) }), {
+    lossPossible: false,
+    writeQuorum: null,
+  });
 });
 
 t.test('rule A7: a first entry that no leader writes never gets into the log', async (t) => {

@@ -29,11 +29,11 @@ function lossy(cut = false): Network {
 
 t.test('rule Q4: force takes the members that answer in time, and says that this may lose writes', async (t) => {
   const network = lossy();
-  t.has(network.member('c').promotions, [
+  t.hasStrict(network.member('c').promotions, [
     { refused: null, accepted: { term: 130, index: 2 }, promised: ['c', 'd'], required: 3, lossPossible: true },
   ]);
   t.equal(network.engine('c').commitIndex, 2, 'd is enough for W = 1');
-  t.same([...network.checker.lost], ['2@64', '3@64', '4@64']);
+  t.strictSame([...network.checker.lost], ['2@64', '3@64', '4@64']);
 });
 
 t.test(
@@ -48,22 +48,28 @@ t.test(
     t.equal(network.engine('a').commitIndex, 3);
     network.promote('c', true);
     network.run(35);
-    t.has(network.member('c').promotions, [{ refused: null, promised: ['c', 'd'], required: 5, lossPossible: true }]);
-    t.same(network.engine('c').acksOf(2 as never), { acks: 1, required: 2 }, 'W = 1 is not enough for the first entry');
+    t.hasStrict(network.member('c').promotions, [
+      { refused: null, promised: ['c', 'd'], required: 5, lossPossible: true },
+    ]);
+    t.strictSame(
+      network.engine('c').acksOf(2 as never),
+      { acks: 1, required: 2 },
+      'W = 1 is not enough for the first entry',
+    );
     t.ok(network.propose('c')?.accepted);
     network.run(3);
     t.equal(network.engine('c').commitIndex, 1);
     // To them W is 3 and P is 4: they need neither c nor d, and lose nothing that anybody acknowledged.
     network.promote('b');
     network.run(5);
-    t.match(network.member('b').promotions, [{ refused: null, required: 4, lossPossible: false }]);
+    t.matchStrict(network.member('b').promotions, [{ refused: null, required: 4, lossPossible: false }]);
     network.promote('e'); // With a ballot above the forced one.
     network.run(5);
     network.heal();
     network.run(10);
     t.equal(network.leader?.id, 'e');
-    t.same(network.member('c').state, network.member('e').state);
-    t.same(network.member('c').state.slice(0, 3), ['1@64', '2@64', '3@64']);
+    t.strictSame(network.member('c').state, network.member('e').state);
+    t.strictSame(network.member('c').state.slice(0, 3), ['1@64', '2@64', '3@64']);
   },
 );
 
@@ -72,7 +78,7 @@ t.test('rule Q4: force with promises enough loses nothing, and says so', async (
   network.crash('a');
   network.promote('c', true);
   network.run(3);
-  t.has(network.member('c').promotions, [{ refused: null, promised: ['b', 'c', 'd'], lossPossible: false }]);
+  t.hasStrict(network.member('c').promotions, [{ refused: null, promised: ['b', 'c', 'd'], lossPossible: false }]);
 });
 
 t.test(
@@ -82,11 +88,11 @@ t.test(
     network.heal();
     network.run(10);
     for (const id of 'ab') {
-      t.same([...network.member(id).disk.lostWrites], ['2@64', '3@64', '4@64'], id);
-      t.same(network.member(id).state, network.member('c').state, 'and replaced by a full sync');
+      t.strictSame([...network.member(id).disk.lostWrites], ['2@64', '3@64', '4@64'], id);
+      t.strictSame(network.member(id).state, network.member('c').state, 'and replaced by a full sync');
       t.equal(network.engine(id).status().diverged, false);
     }
-    t.same([...network.member('d').disk.lostWrites], []);
+    t.strictSame([...network.member('d').disk.lostWrites], []);
   },
 );
 
@@ -100,8 +106,8 @@ t.test('rule Q5: the tail that was never acknowledged is truncated, and reported
   network.run(5);
   network.heal();
   network.run(5);
-  t.same([...network.member('a').disk.lostWrites], ['2@64', '3@64']);
-  t.same(network.member('a').state, ['1@64', '2@129']);
+  t.strictSame([...network.member('a').disk.lostWrites], ['2@64', '3@64']);
+  t.strictSame(network.member('a').state, ['1@64', '2@129']);
   t.equal(network.checker.lost.size, 0, 'nothing that was acknowledged');
 });
 
@@ -114,7 +120,7 @@ t.test('rule Q5: what is in a checkpoint only is kept as a state', async (t) => 
       ['2@64', '3@64', '4@64'].every((key) => network.member(id).disk.lostWrites.has(key)),
       id,
     );
-    t.same(network.member(id).state, network.member('c').state);
+    t.strictSame(network.member(id).state, network.member('c').state);
   }
 });
 
@@ -124,16 +130,16 @@ t.test('who is rebuilt after force does not count towards P until it has what th
   network.lost = ({ type }) => type === 'snapshotChunk';
   network.run(4);
   t.equal(network.engine('a').status().diverged, true);
-  t.same(network.member('a').disk.hardState, { term: 130, vote: null, commit: 4 });
+  t.strictSame(network.member('a').disk.hardState, { term: 130, vote: null, commit: 4 });
   network.crash('a');
   network.restart('a');
   t.equal(network.engine('a').status().diverged, true, 'not even after a restart');
   network.promote('a');
-  t.has(network.member('a').promotions, [{ refused: 'diverged' }]);
+  t.hasStrict(network.member('a').promotions, [{ refused: 'diverged' }]);
   network.crash('c');
   network.promote('d');
   network.run(35);
-  t.has(network.member('d').promotions, [{ refused: 'not_enough_promises', promised: ['d'] }]);
+  t.hasStrict(network.member('d').promotions, [{ refused: 'not_enough_promises', promised: ['d'] }]);
   network.heal();
   network.restart('c');
   network.run(50);
@@ -141,9 +147,9 @@ t.test('who is rebuilt after force does not count towards P until it has what th
   network.promote('c', true);
   network.run(50);
   t.equal(network.leader?.id, 'c');
-  t.match(network.member('c').promotions.at(-1), { lossPossible: true });
+  t.matchStrict(network.member('c').promotions.at(-1), { lossPossible: true });
   t.equal(network.engine('a').status().diverged, false);
-  t.same(network.member('a').disk.hardState?.vote, 'c');
+  t.strictSame(network.member('a').disk.hardState?.vote, 'c');
 });
 
 t.test('by force even one that is being rebuilt leads: it may be all that is left', async (t) => {
@@ -154,11 +160,11 @@ t.test('by force even one that is being rebuilt leads: it may be all that is lef
   network.crash('c');
   network.crash('d');
   network.promote('b');
-  t.has(network.member('b').promotions, [{ refused: 'diverged' }]);
+  t.hasStrict(network.member('b').promotions, [{ refused: 'diverged' }]);
   network.promote('b', true);
   network.run(40);
-  t.has(network.member('b').promotions.at(-1), { refused: null, promised: ['b'], lossPossible: true });
-  t.same(network.member('b').state.slice(0, 4), ['1@64', '2@64', '3@64', '4@64'], 'with its own history');
+  t.hasStrict(network.member('b').promotions.at(-1), { refused: null, promised: ['b'], lossPossible: true });
+  t.strictSame(network.member('b').state.slice(0, 4), ['1@64', '2@64', '3@64', '4@64'], 'with its own history');
   network.heal();
   for (const id of 'cd') network.restart(id);
   network.run(60);
@@ -181,8 +187,8 @@ t.test('rule Q5: a member sends no promise that reaches its disk only with the b
     const { afterPersist, persist } = engine.drain();
     return { vote: persist?.hardState?.vote, sent: afterPersist.map(({ type }) => type) };
   };
-  t.same(inOneTurn(request), { vote: 'c', sent: ['promiseResponse'] });
-  t.same(inOneTurn(request, append), { vote: null, sent: ['appendResponse'] });
+  t.strictSame(inOneTurn(request), { vote: 'c', sent: ['promiseResponse'] });
+  t.strictSame(inOneTurn(request, append), { vote: null, sent: ['appendResponse'] });
 });
 
 t.test('a member that joins after a forced promotion reports no lost writes', async (t) => {
@@ -203,5 +209,5 @@ t.test('a member that joins after a forced promotion reports no lost writes', as
     network.run(3);
   }
   t.ok(network.engine('e').isMember);
-  t.same(discarded, []);
+  t.strictSame(discarded, []);
 });

@@ -23,8 +23,8 @@ function promotedAfterDamage(lags: boolean, force = false): Network {
 
 t.test('rule M10: the floors of damaged members count beside a log that reaches them', async (t) => {
   const network = promotedAfterDamage(false);
-  t.match(network.member('c').promotions, [{ refused: null, lossPossible: false }]);
-  for (const id of 'ab') t.same(network.member(id).state, network.member('c').state);
+  t.matchStrict(network.member('c').promotions, [{ refused: null, lossPossible: false }]);
+  for (const id of 'ab') t.strictSame(network.member(id).state, network.member('c').state);
   t.equal(network.checker.lost.size, 0);
 });
 
@@ -32,11 +32,11 @@ t.test(
   'rule M10: a log that ends before the floors is promoted only by force, and then refills their members',
   async (t) => {
     t.doesNotThrow(() => promotedAfterDamage(true), 'no acknowledged write is lost');
-    t.has(promotedAfterDamage(true).member('c').promotions, [{ refused: 'not_enough_promises' }]);
+    t.hasStrict(promotedAfterDamage(true).member('c').promotions, [{ refused: 'not_enough_promises' }]);
     const network = promotedAfterDamage(true, true);
-    t.match(network.member('c').promotions, [{ refused: null, lossPossible: true }]);
+    t.matchStrict(network.member('c').promotions, [{ refused: null, lossPossible: true }]);
     for (const id of 'ab') {
-      t.same(network.member(id).state, network.member('c').state);
+      t.strictSame(network.member(id).state, network.member('c').state);
       t.equal(network.engine(id).isIntact, true);
     }
   },

@@ -43,14 +43,14 @@ t.test('a replica with nothing joins, has everything, and can lead', async (t) =
   network.run(30);
   t.equal(network.engine('d').term, 0, 'nobody asked for it');
   change(t, network, add('d'));
-  t.same(committed(network, 'd'), { slots: ids('abcd'), formed: 3, left: [], changing: [] });
+  t.strictSame(committed(network, 'd'), { slots: ids('abcd'), formed: 3, left: [], changing: [] });
   t.equal(network.engine('a').status().followers.length, 3);
   t.equal(network.member('d').state.length, network.member('a').state.length);
   network.promote('d');
   network.run(5);
   t.equal(network.leader?.id, 'd');
   t.equal(network.engine('d').term % 64, 3, 'with ballots of its own slot');
-  t.same(
+  t.strictSame(
     network
       .engine('b')
       .epochs()
@@ -71,7 +71,7 @@ t.test('while a new member catches up nothing changes for the others', async (t)
 t.test('a member that comes back with nothing is another one', async (t) => {
   const network = group('abcd');
   change(t, network, remove('d'));
-  t.same(idsOf(committed(network, 'a') as Members), ids('abc'));
+  t.strictSame(idsOf(committed(network, 'a') as Members), ids('abc'));
   t.equal(network.engine('d').role, 'follower', 'it knows that it has left');
   network.promote('d');
   network.run(3);
@@ -79,7 +79,7 @@ t.test('a member that comes back with nothing is another one', async (t) => {
   network.forget('d');
   network.join('d');
   change(t, network, add('d'));
-  t.same(committed(network, 'd'), { slots: ids('abcdd'), formed: 4, left: [3], changing: [] });
+  t.strictSame(committed(network, 'd'), { slots: ids('abcdd'), formed: 4, left: [3], changing: [] });
   network.promote('d');
   network.run(5);
   t.equal(network.engine('d').term % 64, 4);
@@ -105,26 +105,31 @@ t.test('a change is refused where it would do harm', async (t) => {
 t.test('a change is done once the group has committed that it is committed', async (t) => {
   const network = group('abc');
   network.changeMembers('a', remove('c'));
-  t.same(network.engine('a').members().latest.members, { slots: ids('abc'), formed: 3, left: [2], changing: [2] });
+  t.strictSame(network.engine('a').members().latest.members, {
+    slots: ids('abc'),
+    formed: 3,
+    left: [2],
+    changing: [2],
+  });
   network.run(3);
   const done = network.engine('b').members();
-  t.same(done.committed, done.latest);
-  t.same(done.committed.members?.changing, []);
+  t.strictSame(done.committed, done.latest);
+  t.strictSame(done.committed.members?.changing, []);
   network.crash('a');
   network.restart('a');
-  t.same(network.engine('a').members().latest, done.latest, 'the log says so');
+  t.strictSame(network.engine('a').members().latest, done.latest, 'the log says so');
   network.run(10);
   network.checkpoint('a');
   network.crash('a');
   network.restart('a');
-  t.same(network.engine('a').members().latest, done.latest, 'and the checkpoint');
+  t.strictSame(network.engine('a').members().latest, done.latest, 'and the checkpoint');
 });
 
 t.test('members are written as text, and read with suspicion', async (t) => {
   const before = changed(formedWith(ids('abc')), remove('b')) as Members;
   const members = changed({ ...before, changing: [] }, add('b')) as Members;
   t.equal(Buffer.from(writeMembers(members)).toString(), '3 1 3 a b c b');
-  t.same(readMembers(writeMembers(members)), members);
+  t.strictSame(readMembers(writeMembers(members)), members);
   for (const wrong of ['', '3', '0   a', '2   a', '1 1  a', '1  1 a', '1 0  a', '1 0,0  a b', '1   a a', '1 x  a b']) {
     t.equal(readMembers(Buffer.from(wrong)), null, wrong);
   }

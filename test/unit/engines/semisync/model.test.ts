@@ -120,7 +120,7 @@ t.test('negative controls: the model finds every rule that is left out', async (
       const { error } = violation(seed, { mayForce: false, focus: 'promotions', ...options });
       if (error !== null) found = { seed, error };
     }
-    t.match(String(found?.error), /violated: |no progress|does not settle/, `${name}: seed ${found?.seed}`);
+    t.matchStrict(String(found?.error), /violated: |no progress|does not settle/, `${name}: seed ${found?.seed}`);
   }
 });
 

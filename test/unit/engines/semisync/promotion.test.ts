@@ -30,7 +30,7 @@ t.test(
     network.promote('c');
     network.settle();
     t.equal(network.leader?.id, 'c');
-    t.match(outcome(network, 'c'), {
+    t.matchStrict(outcome(network, 'c'), {
       refused: null,
       accepted: { term: 130, index: 4 },
       required: 3,
@@ -39,7 +39,7 @@ t.test(
     network.run(3);
     t.equal(network.engine('a').leader, 'c');
     t.equal(network.engine('c').commitIndex, 4);
-    t.same(
+    t.strictSame(
       network
         .engine('c')
         .epochs()
@@ -59,7 +59,7 @@ t.test('rule Q4: without P promises no leader is disturbed', async (t) => {
   network.run(2);
   network.promote('c');
   network.run(40);
-  t.has(outcome(network, 'c'), { refused: 'not_enough_promises', promised: ['c', 'd'], required: 3 });
+  t.hasStrict(outcome(network, 'c'), { refused: 'not_enough_promises', promised: ['c', 'd'], required: 3 });
   t.equal(network.engine('c').term, 64, 'no ballot was taken');
   network.heal();
   network.run(4);
@@ -92,7 +92,7 @@ t.test('rule Q2: what the owner of the greatest log has cut is fetched as a snap
   network.heal();
   network.promote('c');
   network.run(40);
-  t.match(outcome(network, 'c'), { refused: null });
+  t.matchStrict(outcome(network, 'c'), { refused: null });
   t.equal(network.engine('c').commitIndex, 8);
   t.ok(network.engine('c').firstIndex > 6, 'from a snapshot');
 });
@@ -154,7 +154,7 @@ t.test('manual: a leader resumes whose last epoch reached only the disks of its 
   network.wire = [];
   network.restart('a');
   const lastTerm = (id: string): number | null => network.engine(id).termOf(network.engine(id).lastIndex);
-  t.same(['a', 'b', 'c'].map(lastTerm), [64, 128, 128]);
+  t.strictSame(['a', 'b', 'c'].map(lastTerm), [64, 128, 128]);
   network.run(100);
   t.equal(network.leader?.id, 'a');
 });
@@ -170,7 +170,7 @@ t.test('rule Q4: a promise is on disk before it is sent, and holds after a crash
   t.equal(network.engine('c').term, 129);
   t.equal(network.wire.length, 0, 'c says nothing yet');
   network.persist('c');
-  t.has(network.wire, [{ type: 'promiseResponse', ask: false, granted: true, term: 129 }]);
+  t.hasStrict(network.wire, [{ type: 'promiseResponse', ask: false, granted: true, term: 129 }]);
   network.crash('c');
   network.restart('c');
   t.equal(network.engine('c').term, 129);
@@ -179,7 +179,7 @@ t.test('rule Q4: a promise is on disk before it is sent, and holds after a crash
   network.propose('a');
   network.deliverAll(({ to }) => to === 'c');
   network.persist('c');
-  t.has(
+  t.hasStrict(
     network.wire.filter(({ from }) => from === 'c').map(({ type }) => type),
     ['fenced'],
     'the old leader is refused',
@@ -224,7 +224,7 @@ t.test('rule Q4: a leader steps down before it answers anything that is under wa
   if (ack !== undefined) network.deliver(ack);
   t.equal(network.engine('a').role, 'follower');
   t.equal(network.engine('a').commitIndex, (accepted?.index ?? 0) - 1, 'its outcome is unknown to a');
-  t.same(
+  t.strictSame(
     network.member('a').reads.map(({ refused }) => refused),
     ['not_leader'],
   );
@@ -252,7 +252,7 @@ t.test('rule Q4: nothing of an older epoch is committed but by an entry of its o
     network.persist(append.to);
   }
   network.deliverAll();
-  t.same(network.engine('b').acksOf(2 as never), { acks: 2, required: 2 });
+  t.strictSame(network.engine('b').acksOf(2 as never), { acks: 2, required: 2 });
   t.equal(network.engine('b').commitIndex, 1);
   network.run(2);
   t.equal(network.engine('b').commitIndex, 3);
@@ -261,13 +261,13 @@ t.test('rule Q4: nothing of an older epoch is committed but by an entry of its o
 t.test('a promotion that cannot begin says why', async (t) => {
   const network = group('abc');
   network.promote('a');
-  t.has(outcome(network, 'a'), { refused: 'already_leader' });
+  t.hasStrict(outcome(network, 'a'), { refused: 'already_leader' });
   network.isolate('b');
   network.promote('b');
   network.promote('b');
-  t.has(outcome(network, 'b'), { refused: 'busy' });
+  t.hasStrict(outcome(network, 'b'), { refused: 'busy' });
   network.run(31);
-  t.has(outcome(network, 'b'), { refused: 'not_enough_promises', promised: ['b'], required: 2 });
+  t.hasStrict(outcome(network, 'b'), { refused: 'not_enough_promises', promised: ['b'], required: 2 });
 });
 
 t.test('the first epoch is left to the member that the topology names, for a while', (t) => {

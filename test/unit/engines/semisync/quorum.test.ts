@@ -13,10 +13,10 @@ const ids = (letters: string): Parameters<typeof sortedMembers>[0] => letters.sp
 t.test('rule Q4: promises for F and W, with the majority', async (t) => {
   const table = (followers: number): number[] =>
     Array.from({ length: followers }, (_, at) => QUORUM_RULES.promises(followers, at + 1));
-  t.same(table(1), [2]);
-  t.same(table(2), [2, 2]);
-  t.same(table(3), [3, 3, 3]);
-  t.same(table(5), [5, 4, 4, 4, 4]);
+  t.strictSame(table(1), [2]);
+  t.strictSame(table(2), [2, 2]);
+  t.strictSame(table(3), [3, 3, 3]);
+  t.strictSame(table(5), [5, 4, 4, 4, 4]);
   t.equal(QUORUM_RULES.promises(5, 0), 6, 'asynchronous writes may be with the leader only: all members are needed');
 });
 
@@ -67,7 +67,7 @@ t.test('rule Q3: the smallest of what may be in force, not the newest', async (t
 
 t.test('rule Q4: a ballot belongs to one member, and is above all that were promised', async (t) => {
   const members = sortedMembers(ids('cab'));
-  t.same(members, ['a', 'b', 'c']);
+  t.strictSame(members, ['a', 'b', 'c']);
   t.equal(nextBallot(0 as Term, 2), 66);
   t.equal(nextBallot(66 as Term, 0), 128);
   t.equal(nextBallot(128 as Term, 0), 192, 'never the same twice');
@@ -91,7 +91,7 @@ t.test('rule Q3: a write quorum is in force behind its entry, and goes with it',
   });
   history.append(entry(5, 1));
   history.append(entry(8, 4));
-  t.same(
+  t.strictSame(
     indexes(0, 4, 5, 7, 8).map((index) => history.after(index).writeQuorum),
     [3, 3, 1, 1, 4],
   );
@@ -102,7 +102,11 @@ t.test('rule Q3: a write quorum is in force behind its entry, and goes with it',
   t.equal(history.after(6 as LogIndex).writeQuorum, 1);
   t.throws(() => history.after(5 as LogIndex), /is not before the checkpoint/);
   history.append({ ...entry(9, 1), kind: 'noop', payload: Uint8Array.of(1), term: 129 as Term });
-  t.same(history.latest, { index: 9, writeQuorum: 1, forcedTerm: 129 }, 'an epoch that began by force is remembered');
+  t.strictSame(
+    history.latest,
+    { index: 9, writeQuorum: 1, forcedTerm: 129 },
+    'an epoch that began by force is remembered',
+  );
   history.install(20 as LogIndex, { index: 15 as LogIndex, writeQuorum: 2, forcedTerm: 129 as Term }, false);
   t.equal(history.latest.writeQuorum, 2);
   t.throws(() => history.append(entry(21, 9)), /holds a valid write quorum/);
@@ -118,9 +122,9 @@ t.test('a group of one waits for no follower, also when its log is of a larger o
   const of = { term: 64 as Term } as const;
   history.append({ ...of, index: 1 as LogIndex, kind: 'noop', payload: new Uint8Array(0) });
   history.append({ ...of, index: 2 as LogIndex, kind: 'quorum', payload: quorumPayload(2) });
-  t.same(history.latest, { index: 2, writeQuorum: 0, forcedTerm: 0 });
+  t.strictSame(history.latest, { index: 2, writeQuorum: 0, forcedTerm: 0 });
   history.append({ term: 128 as Term, index: 3 as LogIndex, kind: 'noop', payload: Uint8Array.of(1, 2) });
-  t.same(history.latest, { index: 3, writeQuorum: 0, forcedTerm: 128 });
+  t.strictSame(history.latest, { index: 3, writeQuorum: 0, forcedTerm: 128 });
 });
 
 t.test('rule Q3: a promise names the smallest write quorum that may be in force, not only the newest', async (t) => {
@@ -134,7 +138,7 @@ t.test('rule Q3: a promise names the smallest write quorum that may be in force,
       payload: quorumPayload(writeQuorum),
     });
   }
-  t.same(history.smallestAfter(0 as LogIndex).map(({ writeQuorum }) => writeQuorum), [1, 3]); // prettier-ignore
+  t.strictSame(history.smallestAfter(0 as LogIndex).map(({ writeQuorum }) => writeQuorum), [1, 3]); // prettier-ignore
 });
 
 t.test('rule Q3: what a promise leaves out of a long history, a later change of it undercuts', async (t) => {

@@ -11,18 +11,18 @@ function group(ids: string, options: NetworkOptions = {}): Network {
 t.test('rule Q4: a strong read waits until the ballot is confirmed', async (t) => {
   const network = group('abcdef', { writeQuorum: 2 });
   network.read('a');
-  t.same(network.member('a').reads, []);
+  t.strictSame(network.member('a').reads, []);
   network.deliverAll(({ type }) => type === 'epochHeartbeat');
   const answers = network.wire.filter(({ type }) => type === 'epochHeartbeatResponse');
   const [first, second] = answers;
   t.equal(answers.length, 5, 'they wait for no disk');
   if (first === undefined || second === undefined) return;
   network.deliver(first);
-  t.same(network.member('a').reads, [], 'P is four of six: two followers must confirm');
+  t.strictSame(network.member('a').reads, [], 'P is four of six: two followers must confirm');
   network.deliver(first);
-  t.same(network.member('a').reads, [], 'a copy is not a second one');
+  t.strictSame(network.member('a').reads, [], 'a copy is not a second one');
   network.deliver(second);
-  t.match(network.member('a').reads, [{ index: 1, refused: null }]);
+  t.matchStrict(network.member('a').reads, [{ index: 1, refused: null }]);
 });
 
 t.test('rule L1: none before the no-op of the epoch is committed', async (t) => {
@@ -35,20 +35,20 @@ t.test('rule L1: none before the no-op of the epoch is committed', async (t) => 
   }
   t.equal(network.engine('b').role, 'leader');
   network.read('b');
-  t.same(network.member('b').reads, []);
+  t.strictSame(network.member('b').reads, []);
   network.settle();
-  t.match(network.member('b').reads, [{ index: 2, refused: null }]);
+  t.matchStrict(network.member('b').reads, [{ index: 2, refused: null }]);
 });
 
 t.test('reads without a confirmation are refused; followers confirm none', async (t) => {
   const network = group('abc', { limits: { pendingReads: 2 } });
   network.read('b');
-  t.has(network.member('b').reads, [{ index: null, refused: 'not_leader' }]);
+  t.hasStrict(network.member('b').reads, [{ index: null, refused: 'not_leader' }]);
   network.isolate('a');
   for (let at = 0; at < 3; at++) network.read('a');
-  t.has(network.member('a').reads, [{ refused: 'busy' }]);
+  t.hasStrict(network.member('a').reads, [{ refused: 'busy' }]);
   network.run(85);
-  t.same(
+  t.strictSame(
     network.member('a').reads.map(({ refused }) => refused),
     ['busy', 'unconfirmed', 'unconfirmed'],
   );

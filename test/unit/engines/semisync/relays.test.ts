@@ -34,12 +34,12 @@ t.test(
     const before = net.member('a1').state.length;
     net.propose('a1');
     net.settle();
-    t.same(ways(log), ['a1 b1', 'a1 a2', 'b1 b2', 'b1 b3']);
+    t.strictSame(ways(log), ['a1 b1', 'a1 a2', 'b1 b2', 'b1 b3']);
     t.equal(net.member('a1').state.length, before + 1, 'committed with all four');
     for (let at = 0; at < 20; at++) net.propose('a1');
     net.run(10);
     t.notOk(log.some(isRejection), 'nothing overtakes them');
-    t.same([...new Set(ways(log).filter((way) => way.startsWith('a1')))].sort(), ['a1 a2', 'a1 b1']);
+    t.strictSame([...new Set(ways(log).filter((way) => way.startsWith('a1')))].sort(), ['a1 a2', 'a1 b1']);
   },
 );
 
@@ -56,7 +56,12 @@ t.test('when a relay fails, the others get everything directly, and no write is 
     net.persist('b3');
     net.deliverAll();
   }
-  t.has(net.engine('a1').status().followers, [{}, {}, { peer: 'b2', state: 'probe' }, { peer: 'b3', state: 'probe' }]);
+  t.hasStrict(net.engine('a1').status().followers, [
+    {},
+    {},
+    { peer: 'b2', state: 'probe' },
+    { peer: 'b3', state: 'probe' },
+  ]);
   t.equal(net.engine('a1').status().available, 4);
   net.propose('a1');
   net.settle();
@@ -64,14 +69,14 @@ t.test('when a relay fails, the others get everything directly, and no write is 
   log.length = 0;
   net.propose('a1');
   net.settle();
-  t.same(ways(log).sort(), ['a1 a2', 'a1 b1', 'a1 b2', 'a1 b3']);
+  t.strictSame(ways(log).sort(), ['a1 a2', 'a1 b1', 'a1 b2', 'a1 b3']);
 });
 
 t.test('a follower of an older version is sent everything directly', async (t) => {
   const { log, net } = led(1, ['b1']);
   net.propose('a1');
   net.settle();
-  t.same(ways(log).sort(), ['a1 a2', 'a1 b1', 'a1 b2', 'b2 b3']);
+  t.strictSame(ways(log).sort(), ['a1 a2', 'a1 b1', 'a1 b2', 'b2 b3']);
 });
 
 t.test(
@@ -89,7 +94,7 @@ t.test(
       ReplicaId,
     ];
     net.deliver({ ...position, from: a1, to: b1, entries: [], relayTo: [x1, a1, b1, b3] });
-    t.same(
+    t.strictSame(
       net.wire.filter(({ type }) => type === 'appendRequest'),
       [{ ...position, from: b1, to: b3, entries: [], leader: a1 }],
     );
@@ -106,7 +111,7 @@ t.test(
     ];
     for (const change of refused) {
       net.deliver({ ...request, ...change });
-      t.same([net.engine('b1').lastIndex, net.engine('b1').term], [lastIndex, term], JSON.stringify(change));
+      t.strictSame([net.engine('b1').lastIndex, net.engine('b1').term], [lastIndex, term], JSON.stringify(change));
     }
     net.deliver(request);
     t.equal(net.engine('b1').lastIndex, (lastIndex + 1) as LogIndex);

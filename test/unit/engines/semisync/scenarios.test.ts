@@ -104,5 +104,5 @@ t.test('Appendix F 10: a leader that is cut off with its clients loses nothing t
   network.run(10);
   t.equal(network.checker.acknowledged, 6);
   t.equal(network.checker.lost.size, 0);
-  t.same([...network.member('a').disk.lostWrites], ['7@64'], 'the open one is in the file');
+  t.strictSame([...network.member('a').disk.lostWrites], ['7@64'], 'the open one is in the file');
 });

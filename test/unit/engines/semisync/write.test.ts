@@ -17,8 +17,8 @@ t.test('rule Q1: the member that the topology names leads the first epoch', asyn
   const network = group('abc');
   t.equal(network.leader?.id, 'a');
   t.equal(network.engine('a').term, 64);
-  t.same(network.engine('b').leader, 'a');
-  t.same(network.engine('a').epochs(), [{ term: 64, leader: 'a', startIndex: 1 }]);
+  t.strictSame(network.engine('b').leader, 'a');
+  t.strictSame(network.engine('a').epochs(), [{ term: 64, leader: 'a', startIndex: 1 }]);
 });
 
 t.test('rule Q1: committed with W durable followers, the leader not among them', async (t) => {
@@ -30,7 +30,7 @@ t.test('rule Q1: committed with W durable followers, the leader not among them',
   t.equal(network.engine('a').commitIndex, index - 1, 'its own disk does not count');
   network.persist('b');
   acksTo(network, 'b');
-  t.same(network.engine('a').acksOf(index), { acks: 1, required: 2 });
+  t.strictSame(network.engine('a').acksOf(index), { acks: 1, required: 2 });
   t.equal(network.engine('a').commitIndex, index - 1);
   network.persist('c');
   acksTo(network, 'c');
@@ -61,8 +61,8 @@ t.test('rule Q1: a write is refused before it is appended where too few follower
   network.crash('c');
   network.run(11);
   const before = network.engine('a').lastIndex;
-  t.same(network.propose('a')?.refused, { reason: 'not_enough_replicas', available: 1, required: 2 });
-  t.same(
+  t.strictSame(network.propose('a')?.refused, { reason: 'not_enough_replicas', available: 1, required: 2 });
+  t.strictSame(
     network.setQuorum('a', 1)?.refused?.reason,
     'not_enough_replicas',
     'nor is the quorum lowered by less than it',
@@ -71,8 +71,8 @@ t.test('rule Q1: a write is refused before it is appended where too few follower
   network.restart('c');
   network.run(4);
   t.ok(network.propose('a')?.accepted, 'as soon as it follows again');
-  t.same(network.propose('b')?.refused, undefined, 'b is dead');
-  t.same(network.propose('d')?.refused, { reason: 'not_leader' });
+  t.strictSame(network.propose('b')?.refused, undefined, 'b is dead');
+  t.strictSame(network.propose('d')?.refused, { reason: 'not_leader' });
 });
 
 t.test('rule Q6: a follower whose disk is stalled is not available, though it answers heartbeats', async (t) => {
@@ -83,8 +83,8 @@ t.test('rule Q6: a follower whose disk is stalled is not available, though it an
     network.persist('a');
     network.deliverAll();
   }
-  t.same(network.engine('a').status().followers[0]?.state, 'lagging');
-  t.same(network.propose('a')?.refused?.reason, 'not_enough_replicas');
+  t.strictSame(network.engine('a').status().followers[0]?.state, 'lagging');
+  t.strictSame(network.propose('a')?.refused?.reason, 'not_enough_replicas');
   network.persist('b');
   network.run(2);
   t.equal(network.engine('a').status().followers[0]?.state, 'online');
@@ -96,7 +96,7 @@ t.test('rule Q1: a deadline changes nothing: never silently asynchronous', async
   const accepted = network.propose('a')?.accepted;
   network.run(50);
   t.equal(network.engine('a').commitIndex, (accepted?.index ?? 0) - 1);
-  t.same(network.engine('a').acksOf(accepted?.index ?? (0 as LogIndex)), { acks: 0, required: 1 });
+  t.strictSame(network.engine('a').acksOf(accepted?.index ?? (0 as LogIndex)), { acks: 0, required: 1 });
   network.heal();
   network.run(4);
   t.equal(network.engine('a').commitIndex, accepted?.index, 'it may commit later');
@@ -104,7 +104,7 @@ t.test('rule Q1: a deadline changes nothing: never silently asynchronous', async
 
 t.test('rule Q1: write quorum 0 only where it is allowed, and then the leader’s disk is enough', async (t) => {
   t.throws(() => group('abc', { writeQuorum: 0 }), /a valid number of followers/);
-  t.same(group('abc').setQuorum('a', 0)?.refused, { reason: 'invalid' });
+  t.strictSame(group('abc').setQuorum('a', 0)?.refused, { reason: 'invalid' });
   const network = group('abc', { allowAsync: true, writeQuorum: 0 });
   network.isolate('a');
   t.ok(network.propose('a')?.accepted);
@@ -115,9 +115,9 @@ t.test('rule Q1: write quorum 0 only where it is allowed, and then the leader’
 
 t.test('rule Q3: a change is committed with the quorum before it; later entries take the new one', async (t) => {
   const network = group('abcd', { writeQuorum: 3 });
-  t.same(network.setQuorum('a', 4)?.refused, { reason: 'invalid' });
-  t.same(network.setQuorum('a', 1.5)?.refused, { reason: 'invalid' });
-  t.same(network.setQuorum('b', 1)?.refused, { reason: 'not_leader' });
+  t.strictSame(network.setQuorum('a', 4)?.refused, { reason: 'invalid' });
+  t.strictSame(network.setQuorum('a', 1.5)?.refused, { reason: 'invalid' });
+  t.strictSame(network.setQuorum('b', 1)?.refused, { reason: 'not_leader' });
   const change = network.setQuorum('a', 1);
   t.equal(change?.before, 3);
   network.propose('a');
@@ -143,12 +143,12 @@ t.test('rule Q3: a change is committed with the quorum before it; later entries 
 t.test('a leader takes no more than limits.uncommittedBytes, nor more than 16 open changes', async (t) => {
   const network = group('ab', { limits: { uncommittedBytes: 100 } });
   t.ok(network.propose('a', 500)?.accepted, 'one alone always passes');
-  t.same(network.propose('a', 1)?.refused, { reason: 'busy' });
+  t.strictSame(network.propose('a', 1)?.refused, { reason: 'busy' });
   network.settle();
   t.ok(network.propose('a', 90)?.accepted);
   network.settle();
   for (let at = 0; at < 16; at++) t.ok(network.setQuorum('a', 1)?.accepted);
-  t.same(network.setQuorum('a', 1)?.refused, { reason: 'busy' });
+  t.strictSame(network.setQuorum('a', 1)?.refused, { reason: 'busy' });
 });
 
 t.test('a group of one commits with its own disk', async (t) => {

@@ -232,7 +232,7 @@ t.test('a tree shrinks with its content', (t) => {
   for (let index = 4095; index >= 0; index--) if (index % 16 !== 0) tree.remove(index, 1);
   t.ok(store.records.size < full / 5, 'underfull nodes have merged');
   tree.remove(1, tree.length - 1);
-  t.same([...store.records.keys()], ['q'], 'a small tree is one record');
+  t.strictSame([...store.records.keys()], ['q'], 'a small tree is one record');
   t.end();
 });
 
@@ -241,7 +241,7 @@ t.test('removing a range reads none of the leaves within it', (t) => {
   new CountedTree(store, 'q').insert(0, numbered(2000, 1000));
   const { reads } = store.measure(() => new CountedTree(store, 'q').remove(1, 1998));
   t.ok(reads < 30);
-  t.same([...new CountedTree(store, 'q').entries()].map(textOf).map(Number), [0, 1999]);
+  t.strictSame([...new CountedTree(store, 'q').entries()].map(textOf).map(Number), [0, 1999]);
   t.end();
 });
 
@@ -257,7 +257,7 @@ t.test('a large element is not copied when its neighbours change', (t) => {
   });
   t.ok(writtenBytes < 1000);
   t.equal(Buffer.compare(tree.at(1), large), 0);
-  t.same(
+  t.strictSame(
     [0, 2, 3].map((index) => textOf(tree.at(index))),
     ['b', 'c', ''],
   );

@@ -32,7 +32,7 @@ t.test('values read back as they were stored, in blocks or not, also after a mer
       ? found !== value
       : Buffer.compare(found, value) !== 0;
   };
-  t.same([...model].filter(differs), []);
+  t.strictSame([...model].filter(differs), []);
 });
 
 for (const [perEntry, bytesMax] of [
@@ -69,9 +69,9 @@ t.test('tiny values that an entry overwrites share a block, whose dead versions 
   write(100, 1);
   const first = store.get('key0');
   t.equal(write(100, 2), 100 * 40);
-  t.same([first?.[0], store.get('key0')?.[0]], [1, 2], 'a value that was read does not change');
+  t.strictSame([first?.[0], store.get('key0')?.[0]], [1, 2], 'a value that was read does not change');
   t.equal(store.get('key0')?.buffer, store.get('key99')?.buffer);
   t.equal(store.get('key0')?.buffer.byteLength, 1 + 100 * 40, 'the block is no slab');
-  t.same([write(2, 3), write(2, 4)], [2 * 40, 0], 'a few hot values leave nothing behind');
+  t.strictSame([write(2, 3), write(2, 4)], [2 * 40, 0], 'a few hot values leave nothing behind');
   t.equal(store.get('key0')?.buffer.byteLength, 40);
 });

@@ -134,14 +134,14 @@ t.test('a scan returns each lasting field once, while others come and go and alt
       return page.cursor;
     });
   } while (cursor !== 0);
-  t.same(seen.filter((field) => !field.startsWith('passing')).sort(), lasting.sort());
+  t.strictSame(seen.filter((field) => !field.startsWith('passing')).sort(), lasting.sort());
   t.equal(largestPage, 2, 'the colliding fields share a page');
 });
 
 t.test('pages of large values are bounded in bytes', async (t) => {
   const state = hashOf(names(12), 'v'.repeat(2 * 1024 * 1024));
   const lengths = withHash(state, (hash) => Array.from(hash.pages(), ({ length }) => length));
-  t.same(lengths, [4, 4, 4]);
+  t.strictSame(lengths, [4, 4, 4]);
 });
 
 /** Asserts that Pearson's statistic is within five standard deviations of that of a uniform draw. */
@@ -209,6 +209,6 @@ t.test('a small set of integers is in numeric order', async (t) => {
   const ordered = ['-9223372036854775808', '-5', '0', '9', '10', '9007199254740992', '9007199254740993'];
   withSet(new CollectionState(), (set) => {
     set.add(ordered.toReversed().map(bytes));
-    t.same(set.all().map(text), ordered);
+    t.strictSame(set.all().map(text), ordered);
   });
 });

@@ -22,5 +22,5 @@ t.test('a list that is renamed into a child during a split brings all of its rec
   const part = { keyOf: keysOfRecords(base), belongs: (key: string) => key === 'to' };
   const copied = new Map(updateOfPart(base, new MapBase(), new Set([ownerRecord]), part).changes);
   t.ok(nodes.length > 10);
-  t.same([...copied.keys()], [ownerRecord, ...nodes]);
+  t.strictSame([...copied.keys()], [ownerRecord, ...nodes]);
 });

@@ -142,9 +142,9 @@ t.test('negative zero sorts as zero, and keeps its sign where Redis keeps it', a
   add([long, -0], ['a', 0], ['d', 0]);
   t.equal(add(['a', -0], [long, 0]), 0, 'the other zero is no change');
   const signs = change(state, (set) => [...set.entries()].map(({ score }) => Object.is(score, -0)));
-  t.same(signs, [false, false, true, false]);
+  t.strictSame(signs, [false, false, true, false]);
   const counts = change(state, (set) => [0, -0].flatMap((zero) => [false, true].map((or) => set.countBelow(zero, or))));
-  t.same(counts, [0, 4, 0, 4]);
+  t.strictSame(counts, [0, 4, 0, 4]);
 });
 
 t.test('the work of ranks and pops is logarithmic, and that of removing all members constant', async (t) => {

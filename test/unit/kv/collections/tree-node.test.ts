@@ -10,7 +10,7 @@ for (const [name, width, write, read] of [
       const [found, expected] = [Buffer.alloc(8, 0xaa), Buffer.alloc(8, 0xaa)];
       write(found, 1, value);
       expected.writeUIntBE(value, 1, width);
-      t.same([found.toString('hex'), read(expected, 1)], [expected.toString('hex'), value]);
+      t.strictSame([found.toString('hex'), read(expected, 1)], [expected.toString('hex'), value]);
     }
   });
 }

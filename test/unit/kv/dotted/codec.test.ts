@@ -138,7 +138,7 @@ t.test('a scrub finds the leaves that differ, and repairs what is behind (rule G
   t.equal(left.mergeItems(right.itemsOfLeaves(differing)), 0, 'the left one has the newer');
   t.equal(right.mergeItems(left.itemsOfLeaves(differing)), 3);
   t.equal(valueOf(right, 'k7'), 'newer');
-  t.same(left.root(), right.root());
+  t.strictSame(left.root(), right.root());
   t.equal(left.digest(), right.digest());
 });
 
@@ -152,20 +152,20 @@ t.test('a scrub brings nothing back that was deleted and collected (rule G7)', a
   t.equal(left.mergeItems(right.itemsOfLeaves(all)), 0);
   right.apply(deleted, null);
   t.equal(left.mergeItems(right.itemsOfLeaves(all)), 0, 'nor the tombstone');
-  t.same(contents(left), {});
+  t.strictSame(contents(left), {});
 });
 
 t.test('members that collect at different times have equal range hashes (rule G7)', async (t) => {
   const [left, right] = [fresh(), fresh()];
   const a = new Writer('a', left);
   right.apply(a.write(put('k', 'v', { expiresAtMs: 100 }), put('l', 'w'), del('m')), null);
-  t.same(left.root(), right.root());
+  t.strictSame(left.root(), right.root());
   left.collect(3, 50, 10);
   t.not(left.root().hash, right.root().hash, 'not comparable: collectedTo differs');
   right.collect(3, 150, 10);
   t.equal(left.reader.size, 2);
   t.equal(right.reader.size, 1, 'the value has expired by the clock of the second');
-  t.same(left.root(), right.root());
-  t.same(left.leaves(), right.leaves());
+  t.strictSame(left.root(), right.root());
+  t.strictSame(left.leaves(), right.leaves());
   t.equal(left.digest(), right.digest());
 });

@@ -128,5 +128,5 @@ t.test('what origins have seen survives a checkpoint', async (t) => {
   kv.apply(batch({ from: 'b', seq: 2, counter: 3, operations: [put('k', '3')] }), null);
   t.equal(kv.overwritten(1).total, 0, 'the first batch of b names what it replaces now');
   kv.retire(origin('b'));
-  t.same([...DottedKv.open(new MapBase(), kv.freeze().meta, LWW).retired], [origin('b')]);
+  t.strictSame([...DottedKv.open(new MapBase(), kv.freeze().meta, LWW).retired], [origin('b')]);
 });

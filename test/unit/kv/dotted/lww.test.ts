@@ -34,7 +34,7 @@ t.test('the greater timestamp wins, whatever came first; ties by origin (rule G2
     const kv = fresh();
     for (const each of order) kv.apply(each, null);
     t.equal(valueOf(kv, 'k'), 'tied', 'c is after a');
-    t.same([...kv.vector.values()], [1, 1, 1], 'a loser advances the vector too');
+    t.strictSame([...kv.vector.values()], [1, 1, 1], 'a loser advances the vector too');
   }
 });
 
@@ -48,13 +48,13 @@ t.test('results have the state before, the counter of the command and the dot', 
   });
   const dot = { origin: origin('a'), seq: 1 };
   const results = applyAll(kv, first);
-  t.same(results[0], { created: true, revision: 5, dot });
-  t.same(results[1], { created: false, revision: 6, dot });
-  t.has(results[2], { revision: 7, dot, operations: [{ status: 'deleted', revision: 7 }] });
-  t.has(results[3], { revision: 8, dot, operations: [{ status: 'absent', revision: 8 }] });
+  t.strictSame(results[0], { created: true, revision: 5, dot });
+  t.strictSame(results[1], { created: false, revision: 6, dot });
+  t.hasStrict(results[2], { revision: 7, dot, operations: [{ status: 'deleted', revision: 7 }] });
+  t.hasStrict(results[3], { revision: 8, dot, operations: [{ status: 'absent', revision: 8 }] });
   t.equal(kv.counter, 8);
   t.equal(kv.reader.revision, 8 as Revision);
-  t.same(kv.tombstones.count, 2);
+  t.strictSame(kv.tombstones.count, 2);
 });
 
 t.test('a batch with a hole before it is a bug', async (t) => {
@@ -82,8 +82,8 @@ t.test('what has expired is absent for readers, and keeps its dot (rule G6)', as
   kv.reader.nowMs = 1000;
   t.equal(valueOf(kv, 'k'), null);
   t.notOk(kv.reader.has('k'));
-  t.same(contents(kv), { l: 'w' });
-  t.same(kv.reader.version('k'), { dots: [{ origin: origin('a'), seq: 1 }], counter: 1 });
+  t.strictSame(contents(kv), { l: 'w' });
+  t.strictSame(kv.reader.version('k'), { dots: [{ origin: origin('a'), seq: 1 }], counter: 1 });
   t.equal(kv.reader.version('never'), null);
 });
 
@@ -104,7 +104,7 @@ t.test('collecting takes what is stable and over, and no more (rule G6)', async 
   t.ok(kv.collect(4, 500, 100));
   t.equal(kv.reader.version('late'), null);
   t.ok(kv.collect(9, 500, 100));
-  t.same(kv.tombstones, { count: 0, bytes: 0 });
+  t.strictSame(kv.tombstones, { count: 0, bytes: 0 });
   t.equal(kv.reader.size, 0);
 });
 
@@ -117,15 +117,15 @@ t.test('what had expired by a certain time may be kept, and does not count as a 
   kv.reader.nowMs = 60;
   t.equal(kv.reader.size, 2, 'before it is stable');
   t.ok(kv.collect(2, 90, 100, 60), 'while it becomes stable');
-  t.same(versions(), [true, false, true]);
+  t.strictSame(versions(), [true, false, true]);
   t.ok(kv.collect(3, 90, 100, 60), 'and later');
-  t.same(versions(), [true, false, true]);
+  t.strictSame(versions(), [true, false, true]);
   kv.reader.nowMs = 90;
   t.equal(kv.reader.size, 1);
   kv.reader.nowMs = 40;
-  t.same(contents(kv), { old: '1', lasting: '3' }, 'it is there when the clock is right again');
+  t.strictSame(contents(kv), { old: '1', lasting: '3' }, 'it is there when the clock is right again');
   t.ok(kv.collect(3, 90, 100));
-  t.same(versions(), [false, false, true]);
+  t.strictSame(versions(), [false, false, true]);
   t.equal(kv.reader.size, 1);
 });
 
@@ -173,7 +173,7 @@ t.test('a write that meets a damaged block is skipped on request, and its key st
   kv.skips = () => true;
   const created: boolean[] = [];
   kv.apply(writes, { onPut: (_at, isNew) => created.push(isNew), onResult: () => t.fail('a put') });
-  t.same(created, [false, false]);
+  t.strictSame(created, [false, false]);
   t.equal(valueOf(kv, 'intact'), 'new');
   const rewrites = [{ op: 'delete', key: 'lost' } as const, put('lost', 'again')];
   const sink = { onPut: (_at: number, isNew: boolean) => created.push(isNew), onResult: () => undefined };
@@ -211,7 +211,11 @@ t.test('an overwritten concurrent value is remembered, one that was seen is not 
   for (const each of [seen, winner]) left.apply(each, null);
   for (const kv of [left, right]) {
     const last = kv.overwritten(1).entries[0];
-    t.has(last, { key: 'k', winner: { origin: origin('b') }, loser: { origin: origin('a'), seq: 2, counter: 2 } });
+    t.hasStrict(last, {
+      key: 'k',
+      winner: { origin: origin('b') },
+      loser: { origin: origin('a'), seq: 2, counter: 2 },
+    });
     t.equal(last?.valueBytes, 3000);
     t.equal(last?.value?.length, 1024, 'enough to recognise it');
   }
@@ -226,13 +230,13 @@ t.test('the log of overwritten values is a ring, and can be none', async (t) => 
     const made = batch({ from, seq: Math.ceil(seq / 2), counter: seq, operations: [put('k', String(seq))] });
     for (const each of [kv, none]) each.apply(made, null);
   }
-  t.same(
+  t.strictSame(
     kv.overwritten(9).entries.map(({ loser }) => loser.counter),
     [4, 3],
   );
   t.equal(kv.overwritten(1).entries.length, 1);
   t.equal(none.overwritten(9).total, 4);
-  t.same(none.overwritten(9).entries, []);
+  t.strictSame(none.overwritten(9).entries, []);
 });
 
 t.test('a full sync brings the difference, deletes included (rule G5)', async (t) => {
@@ -244,12 +248,12 @@ t.test('a full sync brings the difference, deletes included (rule G5)', async (t
   const source = sentBy(left.openItems(right.vector), 16);
   a.write(put('after', 'the pin'), put('both', 'changed'));
   joinAll(right, source.pieces, source);
-  t.same(contents(right), { both: '1', new: '3', mine: '4' });
+  t.strictSame(contents(right), { both: '1', new: '3', mine: '4' });
   t.equal(right.vector.get(origin('a')), 2);
   fullSync(right, left);
   fullSync(left, right);
   t.equal(left.digest(), right.digest());
-  t.same(left.root(), right.root());
+  t.strictSame(left.root(), right.root());
 });
 
 t.test('a stream that ends late brings nothing back: the dot filter (rule G5)', async (t) => {
@@ -264,9 +268,9 @@ t.test('a stream that ends late brings nothing back: the dot filter (rule G5)', 
   const naive = new Map(
     pieces.flatMap((piece) => decodePiece(piece).items).filter(([key]) => right.reader.version(key) === null),
   );
-  t.same([...naive.keys()], ['k'], 'absent here, so who merges by timestamps alone takes it');
+  t.strictSame([...naive.keys()], ['k'], 'absent here, so who merges by timestamps alone takes it');
   joinAll(right, pieces, source);
-  t.same(contents(right), {});
+  t.strictSame(contents(right), {});
   t.equal(left.digest(), right.digest());
 });
 
@@ -277,13 +281,13 @@ t.test('who missed what was collected takes the whole state: nothing comes back 
   a.write(del('k'));
   left.collect(left.counter, 0, 100);
   fullSync(left, right);
-  t.same(
+  t.strictSame(
     contents(right),
     { k: 'v', l: 'w' },
     'the difference alone does not show the delete: such a data directory was not in the group',
   );
   fullSync(left, right, true);
-  t.same(contents(right), { l: 'w' });
+  t.strictSame(contents(right), { l: 'w' });
   t.equal(left.digest(), right.digest());
 });
 

@@ -103,7 +103,7 @@ t.test('order of dvvset.erl: A < B, A < B2, B and B2 concurrent', async (t) => {
   b.apply(left, null);
   for (const kv of [a, b]) t.equal(dvvSet(kv), '{[{a,2,[B]},{b,1,[B2]}],[]}', 'A is gone, the others stay');
   t.equal(a.digest(), b.digest());
-  t.same(a.root(), b.root());
+  t.strictSame(a.root(), b.root());
 });
 
 t.test('interleaved writers do not explode: two siblings, not 99 (riak_test sibling_explosion)', async (t) => {
@@ -130,27 +130,27 @@ t.test('a delete takes what it has seen; concurrent puts survive (rule G6)', asy
   a.apply(concurrent, null);
   b.apply(deleted, null);
   for (const kv of [a, b]) {
-    t.same(contents(kv), { k: 'v2' });
+    t.strictSame(contents(kv), { k: 'v2' });
     t.equal(kv.reader.version(KEY)?.dots.length, 2, 'the delete is known too, until it is stable');
     kv.collect(kv.counter, 0, 10);
     t.equal(kv.reader.version(KEY)?.dots.length, 1);
   }
   t.equal(a.digest(), b.digest());
   const blind = at.write(del(KEY));
-  t.same(contents(a), {}, 'without a context a delete is of all that its replica has');
+  t.strictSame(contents(a), {}, 'without a context a delete is of all that its replica has');
   const later = bt.write(put(KEY, 'v3', { context: join(b) }));
   b.apply(blind, null);
   a.apply(later, null);
-  for (const kv of [a, b]) t.same(contents(kv), { k: 'v3' }, 'what it did not have survives');
+  for (const kv of [a, b]) t.strictSame(contents(kv), { k: 'v3' }, 'what it did not have survives');
 });
 
 t.test('results of writes to siblings', async (t) => {
   const kv = create();
   const spec = { from: 'a', seq: 1, counter: 1, operations: [put(KEY, 'v1'), put(KEY, 'v2'), del(KEY)] };
   const results = applyAll(kv, batch(spec));
-  t.has(results, [{ created: true }, { created: false }, { operations: [{ status: 'deleted' }] }]);
+  t.hasStrict(results, [{ created: true }, { created: false }, { operations: [{ status: 'deleted' }] }]);
   const rest = { from: 'a', seq: 2, counter: 4, operations: [del(KEY, join(kv)), put(KEY, 'v3')] };
-  t.has(applyAll(kv, batch(rest)), [{ operations: [{ status: 'absent' }] }, { created: true }]);
+  t.hasStrict(applyAll(kv, batch(rest)), [{ operations: [{ status: 'absent' }] }, { created: true }]);
   t.equal(kv.reader.size, 1);
   t.equal(kv.overwritten(1).total, 0, 'nothing is lost silently');
 });
@@ -160,7 +160,7 @@ t.test('writes of one batch are concurrent, and share a dot', async (t) => {
   const a = new Writer('a', kv);
   a.write(put(KEY, 'x'), put(KEY, 'y'));
   const item = kv.reader.get(KEY);
-  t.same(
+  t.strictSame(
     item?.siblings?.map((one) => textOf(one)),
     ['y', 'x'],
   );
@@ -188,7 +188,7 @@ t.test('a context that is ahead of what is here is remembered, also by a checkpo
   kv.thaw();
   kv = DottedKv.open(base, frozen.meta, SIBLINGS);
   kv.apply(batch({ from: 'b', seq: 1, counter: 1, operations: [put(KEY, 'old'), put('l', 'x')] }), null);
-  t.same(contents(kv), { k: 'new', l: 'x' });
+  t.strictSame(contents(kv), { k: 'new', l: 'x' });
   const other = fresh(SIBLINGS);
   other.apply(batch({ from: 'b', seq: 1, counter: 1, operations: [put(KEY, 'old'), put('l', 'x')] }), null);
   other.apply(batch({ from: 'a', seq: 1, counter: 9, operations: [ahead] }), null);
@@ -204,5 +204,5 @@ t.test('binary values keep their bytes beside each other', async (t) => {
   a.write(put(KEY, '\u0000\u00ff'));
   a.write(put(KEY, ''));
   const found = kv.reader.get(KEY)?.siblings?.map(({ source, start, end }) => latin1Slice(source, start, end));
-  t.same(found, ['', '\u0000\u00ff']);
+  t.strictSame(found, ['', '\u0000\u00ff']);
 });

@@ -18,7 +18,7 @@ t.test('the sample of a cache retains no long key', async (t) => {
   const victims = fresh().trackUsage('allkeys-lru')?.victims;
   const before = heapBytes();
   for (let at = 0; at < 400; at++) victims?.add(Buffer.alloc(60_000, `${at}:`).toString('latin1'), {} as Item);
-  t.same([heapBytes() - before < 4e6, victims?.evictable], [true, 400]);
+  t.strictSame([heapBytes() - before < 4e6, victims?.evictable], [true, 400]);
 });
 
 t.test('the sizes of collections equal those in a Map, through growth and deletion', async (t) => {
@@ -29,9 +29,9 @@ t.test('the sizes of collections equal those in a Map, through growth and deleti
     sizes.set(id, bytes);
     model.set(id, bytes);
   }
-  t.same(
+  t.strictSame(
     [...model].filter(([id, bytes]) => sizes.get(id) !== bytes),
     [],
   );
-  t.same([sizes.get(0), sizes.get(20_000)], [0, 0]);
+  t.strictSame([sizes.get(0), sizes.get(20_000)], [0, 0]);
 });

@@ -71,7 +71,7 @@ t.test('the count equals a full scan, whatever is written during the census, and
     }
     if (kv.digest() !== untracked.digest()) wrong.push(`seed ${seed}: the digests differ`);
   }
-  t.same(wrong.slice(0, 3), []);
+  t.strictSame(wrong.slice(0, 3), []);
   t.ok(compared > 2000);
 });
 

@@ -8,7 +8,7 @@ t.test('a key is idle since its last use, or since the start', async (t) => {
     const uses = UseSketch.ofRecency(time);
     uses.use(useHashOf(key));
     time.seconds = 8;
-    t.same([uses.idleSeconds(useHashOf(key)), uses.idleSeconds(useHashOf('other'))], [3, 8]);
+    t.strictSame([uses.idleSeconds(useHashOf(key)), uses.idleSeconds(useHashOf('other'))], [3, 8]);
     uses.use(useHashOfBytes(latin1ToBytes(`..${key}..`), 2, 2 + key.length));
     t.equal(uses.idleSeconds(useHashOf(key)), 0, 'given as bytes, it is the same key');
   }
@@ -24,7 +24,7 @@ t.test('after days of use and a growth, an idle time is at most 1 % too low', as
   }
   uses.reserve(100_000);
   const shares = moments.map((at) => uses.idleSeconds(useHashOf(String(at))) / (time.seconds - at));
-  t.same(
+  t.strictSame(
     shares.filter((share) => share > 1 || share < 0.99),
     [],
   );

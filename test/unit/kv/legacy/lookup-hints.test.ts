@@ -15,7 +15,7 @@ t.test('a batch with hints is the same batch to its proposer, and no leader take
   for (const entry of [HINTED, withTime(HINTED, 5)]) {
     t.ok(sameCommands(entry, BATCH));
     t.notOk(sameCommands(entry, batchOf(set('b'), set('new'))));
-    t.same(decodeBatch(entry), decodeBatch(BATCH));
+    t.strictSame(decodeBatch(entry), decodeBatch(BATCH));
     t.notOk(validateBatch(entry));
   }
   const isValidCompressed = (start: Uint8Array): boolean =>

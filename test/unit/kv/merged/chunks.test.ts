@@ -33,27 +33,31 @@ for (const level of [MERGE_LEVEL, FORMAT_LEVEL])
       group.heal();
       t.equal(load(b, LAST, SECOND, LAST), `loaded ${level === MERGE_LEVEL ? 'staged' : 'loaded'} loaded`);
       group.heal();
-      t.same([c.read('smembers k'), c.read('ttl k'), c.reader.size], ['x y z', '-1', 1]);
+      t.strictSame([c.read('smembers k'), c.read('ttl k'), c.reader.size], ['x y z', '-1', 1]);
     },
   );
 
 t.test('an abandoned load leaves no part of its collection', async (t) => {
   for (const level of [MERGE_LEVEL, FORMAT_LEVEL]) {
     const [a] = new Group(level).members;
-    t.same([load(a, FIRST, abandoning('set')), a.reader.size], ['staged expired', 0]);
+    t.strictSame([load(a, FIRST, abandoning('set')), a.reader.size], ['staged expired', 0]);
   }
 });
 
 t.test('a load has no key of its own, and continues after a restart and a full sync', async (t) => {
   const [a, b] = new Group().members;
-  t.same([load(a, FIRST), a.reader.size], ['staged', 1]);
+  t.strictSame([load(a, FIRST), a.reader.size], ['staged', 1]);
   a.run('sadd k w');
   a.flush();
   a.restart();
   t.equal(load(a, SECOND), 'staged');
   b.syncFrom(a);
-  t.same([b.reader.size, load(b, LAST)], [1, 'loaded']);
-  t.same([load(b, FIRST, abandoning('set')), b.read('scard k')], ['loaded loaded', '4'], 'late chunks change nothing');
+  t.strictSame([b.reader.size, load(b, LAST)], [1, 'loaded']);
+  t.strictSame(
+    [load(b, FIRST, abandoning('set')), b.read('scard k')],
+    ['loaded loaded', '4'],
+    'late chunks change nothing',
+  );
 });
 
 t.test('a load that two members have begun continues behind the further one', async (t) => {
@@ -62,14 +66,14 @@ t.test('a load that two members have begun continues behind the further one', as
   load(a, FIRST);
   load(b, FIRST, SECOND);
   group.heal();
-  t.same([load(c, LAST), c.read('scard k')], ['loaded', '3']);
+  t.strictSame([load(c, LAST), c.read('scard k')], ['loaded', '3']);
 });
 
 t.test('a load is lost if its key was replaced, and leaves the new value', async (t) => {
   const [a] = new Group().members;
   load(a, FIRST);
   a.run('del k', 'sadd k new');
-  t.same([load(a, SECOND, abandoning('set')), a.read('smembers k')], ['lost expired', 'new']);
+  t.strictSame([load(a, SECOND, abandoning('set')), a.read('smembers k')], ['lost expired', 'new']);
   t.equal(a.reader.stored('k')?.generations.length, 1, 'the mark goes with its generation');
 });
 
@@ -77,5 +81,5 @@ t.test('a load continues across the rise of the feature level', async (t) => {
   const [a] = new Group(MERGE_LEVEL).members;
   load(a, FIRST);
   a.level = FORMAT_LEVEL;
-  t.same([load(a, SECOND, LAST), a.read('scard k'), a.reader.size], ['staged loaded', '3', 1]);
+  t.strictSame([load(a, SECOND, LAST), a.read('scard k'), a.reader.size], ['staged loaded', '3', 1]);
 });

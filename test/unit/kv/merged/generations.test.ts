@@ -41,13 +41,13 @@ t.test('a key that is created each second while a member is away keeps a small r
   b.syncFrom(a);
   c.syncFrom(b);
   group.heal();
-  t.same(
+  t.strictSame(
     group.members.map((each) => each.read('hget k f')),
     ['101', '101', '101'],
   );
   b.aheadMs = -50_000;
   t.equal(b.read('hget k f'), '151', 'a clock that is set back shows archived generations');
-  t.same(pagesOf(b), pagesOf(a));
+  t.strictSame(pagesOf(b), pagesOf(a));
   t.equal(new Set(group.members.map(({ kv }) => kv.digest())).size, 1);
   a.run('del k');
   for (let barrier = 0; barrier < 4; barrier++) group.settle();
@@ -121,7 +121,7 @@ t.test('an expiry is announced once, by the next write or by the settler', async
   a.run('sadd again m', 'sadd emptied m; srem emptied m');
   group.settle();
   group.settle();
-  t.same(seen, ['again: expired,new,sadd', 'emptied: expired,new,sadd,srem,del', 'idle: expired']);
+  t.strictSame(seen, ['again: expired,new,sadd', 'emptied: expired,new,sadd,srem,del', 'idle: expired']);
 });
 
 for (const end of ['del k', 'expireat k 1']) {

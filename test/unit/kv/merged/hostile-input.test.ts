@@ -67,7 +67,7 @@ t.test('the difference of two doubles leads from one to the other exactly', asyn
   const parsed = (value: number) => amountOf(Buffer.from(String(value))) ?? Number.NaN;
   const pairs = Array.from({ length: ROUNDS }, () => [draw(), draw()] as const);
   const reached = (from: number, to: number) => valueOfAmount(add(parsed(from), subtract(parsed(to), parsed(from))));
-  t.same(
+  t.strictSame(
     pairs.filter(([from, to]) => Number(String(Buffer.from(reached(from, to)))) !== to),
     [],
   );

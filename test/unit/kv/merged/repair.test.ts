@@ -46,7 +46,7 @@ t.test('sound copies never differ, whichever writes each has', async (t) => {
       return compare(group).differing.length > 0;
     });
   });
-  t.same(alarms, []);
+  t.strictSame(alarms, []);
 });
 
 t.test('the comparison finds a wrong string, field or member, in bounded pages', async (t) => {
@@ -58,7 +58,7 @@ t.test('the comparison finds a wrong string, field or member, in bounded pages',
   c.run('hset hash written meanwhile');
   for (const member of group.members) member.restart();
   const { costs, differing } = compare(group);
-  t.same([differing, costs.length > 10, Math.max(...costs) < 1.1 * PAGE_BYTES], [[], true, true]);
+  t.strictSame([differing, costs.length > 10, Math.max(...costs) < 1.1 * PAGE_BYTES], [[], true, true]);
   const sound = new Map(c.records);
   for (const text of ['value-7.', 'value-1999.', 'member.', 'text.']) {
     for (const [key, record] of sound)
@@ -67,7 +67,7 @@ t.test('the comparison finds a wrong string, field or member, in bounded pages',
         Buffer.from(Buffer.from(record).toString('latin1').replaceAll(text, text.replace('.', '!')), 'latin1'),
       );
     c.open();
-    t.same(compare(group).differing, ['c'], text);
+    t.strictSame(compare(group).differing, ['c'], text);
   }
 });
 
@@ -84,7 +84,7 @@ t.test('a scrub repairs the keys of a write that one member has missed, and only
   t.throws(() => b.kv.mergeItems(a.kv.itemsOfLeaves(ALL_LEAVES).subarray(0, -1)), /another member/);
   t.equal(b.kv.mergeItems(a.kv.itemsOfLeaves(ALL_LEAVES)), 4);
   b.restart();
-  t.same([b.kv.digest(), b.kv.root(), b.read('get count')], [a.kv.digest(), a.kv.root(), '2']);
+  t.strictSame([b.kv.digest(), b.kv.root(), b.read('get count')], [a.kv.digest(), a.kv.root(), '2']);
 });
 
 /** The visible values of the keys. Sums of fractions are rounded, as they were made in other steps. */
@@ -115,7 +115,7 @@ t.test('the writes of a returned disk change the keys as their batches would hav
       ? []
       : `${seed}: ${shownAt(survivor)} | ${shownAt(witness)}`.replaceAll(/l{9,}/g, 'L');
   });
-  t.same(wrong, []);
+  t.strictSame(wrong, []);
 });
 
 t.test('a returned write that changes the type of a key restores an unchanged expiry', async (t) => {
@@ -128,5 +128,5 @@ t.test('a returned write that changes the type of a key restores an unchanged ex
   const late = assertDefined(lateKeysOf(group.batches.slice(-1))[0], 'written');
   const list = compensatingCommands(survivor.kv.merged, survivor.reader, late);
   survivor.run({ operations: [], calls: { list, keyBytes: 9, valueBytes: 99, level: FORMAT_LEVEL } });
-  t.same([survivor.read('get k'), survivor.read('pexpiretime k')], ['v', String(atMs)]);
+  t.strictSame([survivor.read('get k'), survivor.read('pexpiretime k')], ['v', String(atMs)]);
 });

@@ -24,13 +24,13 @@ t.test('each child of a split has the keys, elements, cuts, counts and range has
     for (const [record, value] of recordsOfPart(a.base, own)) child.records.set(record, value as Uint8Array);
     child.open(metas[part]);
     t.ok(child.restart() < bytes / 2 + 10);
-    t.same([child.reader.size, child.kv.tombstones.count], [2, 2]);
+    t.strictSame([child.reader.size, child.kv.tombstones.count], [2, 2]);
     t.equal(child.run(`sadd ${part}s ${LONG}`, `hincrby ${part}h f 1`, `hstrlen ${part}h long`), '1, 6, 5000');
     child.run(`del ${part}h ${part}s`);
     group.nowMs += 100;
     group.settle();
     group.settle();
-    t.same(
+    t.strictSame(
       [child.kv.root().hash, child.kv.tombstones, child.restart() <= 10],
       ['0'.repeat(16), { count: 0, bytes: 0 }, true],
     );

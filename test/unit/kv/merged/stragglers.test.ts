@@ -64,7 +64,7 @@ function faultsOf(seed: number): string[] {
 t.test(
   'the last plain write replaces the adopted value, in any order of batches, full syncs and restarts',
   async (t) => {
-    t.same(Array.from({ length: effort(150, 2000) }, (_, seed) => faultsOf(FIRST_SEED + seed)).flat(), []);
+    t.strictSame(Array.from({ length: effort(150, 2000) }, (_, seed) => faultsOf(FIRST_SEED + seed)).flat(), []);
   },
 );
 

@@ -55,7 +55,7 @@ t.test('an item that has expired only by a wrong clock keeps its value and its d
   b.aheadMs = 5000;
   t.equal(b.run('incr k'), '1');
   group.heal();
-  t.same([a.read('get k'), a.read('dbsize')], ['101', '1']);
+  t.strictSame([a.read('get k'), a.read('dbsize')], ['101', '1']);
   group.nowMs += 1000;
   t.equal(a.read('get k'), '1');
 });

@@ -51,7 +51,7 @@ for (const [before, atA, atB, read, expected] of TIMELINES) {
         b.syncFrom(a);
       }
       group.heal();
-      t.same([...new Set(group.members.map((member) => member.read(read)))], [expected], way);
+      t.strictSame([...new Set(group.members.map((member) => member.read(read)))], [expected], way);
     }
   });
 }
@@ -66,7 +66,7 @@ t.test('the hidden type is logged, and does not return once a write has seen it'
     const entries = kv
       .overwritten(9)
       .entries.map(({ loser, value }) => [loser.origin, String(Buffer.from(value ?? []))]);
-    t.same(entries, [[b.origin, 'a set of 2 elements, hidden by a hash']]);
+    t.strictSame(entries, [[b.origin, 'a set of 2 elements, hidden by a hash']]);
   }
   t.equal(b.run('hdel k f', 'exists k'), '1, 0');
   t.equal(b.read('exists k'), '0');
@@ -79,9 +79,9 @@ t.test('an expired counter starts anew, and a concurrent renewal brings an expir
   group.heal();
   a.run('expire session 60');
   group.nowMs += 1000;
-  t.same([a.run('incr hits'), b.run('incr hits'), b.read('get session')], ['1', '1', 'null']);
+  t.strictSame([a.run('incr hits'), b.run('incr hits'), b.read('get session')], ['1', '1', 'null']);
   group.heal();
-  t.same([b.read('get hits'), b.read('ttl hits'), b.read('get session')], ['2', '-1', 'v']);
+  t.strictSame([b.read('get hits'), b.read('ttl hits'), b.read('get session')], ['2', '-1', 'v']);
 });
 
 /** As TIMELINES, but at feature level 4, and `b` writes two seconds after `a`. The last column has the replies to the read and to TTL. */
@@ -122,7 +122,7 @@ t.test('a deadline holds after a clear whose clock was ahead', async (t) => {
   group.heal();
   group.nowMs -= 5000;
   b.run('expire k 1');
-  t.same([b.read('get k'), b.read('ttl k')], ['1', '1']);
+  t.strictSame([b.read('get k'), b.read('ttl k')], ['1', '1']);
 });
 
 t.test('one member of a large set logs and writes about one member', async (t) => {
@@ -152,12 +152,12 @@ t.test('a counter grows neither with its increments nor with its retired origins
     b.syncFrom(a);
     return a.restart();
   });
-  t.same([b.read('get k'), b.read('hget h f')], ['240', '220']);
+  t.strictSame([b.read('get k'), b.read('hget h f')], ['240', '220']);
   t.ok(Math.max(...sizes) < (sizes[1] ?? 0) + 20, sizes.join());
   a.run('incr k');
   b.run('del k');
   group.heal();
-  t.same([a.read('get k'), b.read('get k')], ['1', '1']);
+  t.strictSame([a.read('get k'), b.read('get k')], ['1', '1']);
 });
 
 t.test('an expired collection of many counters is cleared in pages, and stays hidden meanwhile', async (t) => {
@@ -166,7 +166,7 @@ t.test('an expired collection of many counters is cleared in pages, and stays hi
   b.run(...Array.from({ length: 2500 }, (_, at) => `hincrby k f${at} 1`), 'expire k 1');
   group.nowMs += 1000;
   group.settle();
-  t.same([a.read('exists k'), a.kv.merged.counts.size], ['0', 1]);
+  t.strictSame([a.read('exists k'), a.kv.merged.counts.size], ['0', 1]);
   group.settle();
   group.settle();
   t.ok(b.restart() < 10);
@@ -188,8 +188,8 @@ t.test('a rename is refused if the effects for its elements would not fit the he
   const [a] = group.members;
   a.run(`sadd k ${Array.from({ length: 1000 }, (_, at) => `m${at}`).join(' ')}`);
   group.limits = { ...group.limits, heapBytes: 1000 * 400 };
-  t.match(a.run('rename k j'), /Request too large: .* of heap/);
-  t.same([a.read('scard k'), a.read('exists j')], ['1000', '0']);
+  t.matchStrict(a.run('rename k j'), /Request too large: .* of heap/);
+  t.strictSame([a.read('scard k'), a.read('exists j')], ['1000', '0']);
 });
 
 t.test('a deleted collection that 0.5 has kept for a full sync is released', async (t) => {

@@ -57,16 +57,16 @@ t.test('operations that the model does not have, and times that run backwards, a
 });
 
 t.test('an empty history, and one in which nothing is known, are linearizable', async (t) => {
-  t.has(checkLinearizable([], kv), { verdict: 'ok', operations: 0, keys: 0 });
+  t.hasStrict(checkLinearizable([], kv), { verdict: 'ok', operations: 0, keys: 0 });
   const silent = [op([0], { kind: 'get' }), op([0, 1], { kind: 'put', value: 'a', outcome: 'failed' })];
-  t.has(checkLinearizable(silent, kv), { verdict: 'ok', operations: 0, keys: 0 });
-  t.has(checkLinearizable([op([0], { kind: 'put', value: 'a' })], kv), { verdict: 'ok', operations: 1 });
+  t.hasStrict(checkLinearizable(silent, kv), { verdict: 'ok', operations: 0, keys: 0 });
+  t.hasStrict(checkLinearizable([op([0], { kind: 'put', value: 'a' })], kv), { verdict: 'ok', operations: 1 });
 });
 
 t.test('a search that runs out of budget is undecided, which is no pass (rule H1)', async (t) => {
   const { steps, undecided, verdict } = checkLinearizable(undecidable('slow'), kv, { budget: 50_000 });
   t.equal(verdict, 'unknown');
-  t.same(undecided, ['slow']);
+  t.strictSame(undecided, ['slow']);
   t.ok(steps >= 50_000 && steps < 60_000, `${steps} steps`);
 });
 

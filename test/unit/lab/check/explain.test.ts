@@ -42,9 +42,9 @@ t.test('a violation is shown with what it takes to see it, and no more', async (
     602,
     'what was not called by then, and the read that had no answer yet, are not part of it',
   );
-  t.has(explanation.culprit, { client: 'r', value: 'n299', line: 77 });
-  t.same(explanation.possible, ['new']);
-  t.same(
+  t.hasStrict(explanation.culprit, { client: 'r', value: 'n299', line: 77 });
+  t.strictSame(explanation.possible, ['new']);
+  t.strictSame(
     explanation.witnesses.map(({ operation, place }) => [operation.value, place]),
     [
       ['n299', 1],
@@ -52,7 +52,7 @@ t.test('a violation is shown with what it takes to see it, and no more', async (
       ['n299', null],
     ],
   );
-  t.same(explanation.concurrent, [], 'reads that had not returned say nothing');
+  t.strictSame(explanation.concurrent, [], 'reads that had not returned say nothing');
 });
 
 t.test('what is left out never makes a good history look bad', async (t) => {
@@ -81,7 +81,7 @@ t.test('what is left out never makes a good history look bad', async (t) => {
           kv,
         ),
     );
-    if (left.length !== items.length) t.same(left, items, `round ${round}`);
+    if (left.length !== items.length) t.strictSame(left, items, `round ${round}`);
   }
   t.ok(rounds > 2000, `${rounds} good histories`);
 });
@@ -101,7 +101,7 @@ t.test('what is shown is not linearizable itself, and without the culprit it is'
     if (isLinearizable(operations, kv)) t.fail(`round ${round}: what is shown is linearizable`);
     if (culprit.outcome !== 'mismatch' && !isLinearizable(others, kv)) t.fail(`round ${round}: more than one culprit`);
     const places = explanation.witnesses.flatMap(({ place }) => place ?? []).sort((a, b) => a - b);
-    t.same(
+    t.strictSame(
       places,
       places.map((_, at) => at + 1),
       `round ${round}`,
@@ -124,8 +124,8 @@ t.test('every bad history has a text', async (t) => {
   for (const { name, operations, verdict } of fixtures()) {
     if (verdict === 'ok') continue;
     const text = describeViolation(explain(operations));
-    t.match(text, /^key "x" is not linearizable \(model kv\)\n/, name);
-    t.match(text, /\|X /, 'the culprit is in the timeline');
+    t.matchStrict(text, /^key "x" is not linearizable \(model kv\)\n/, name);
+    t.matchStrict(text, /\|X /, 'the culprit is in the timeline');
     for (const line of text.split('\n')) t.ok(line.length <= 120, line);
   }
 });
@@ -139,18 +139,18 @@ t.test('the timeline has a lane for each client and shows which operations have 
       op([50, 60], { kind: 'get', client: 'c', value: '1', line: 4 }),
     ]),
   );
-  t.match(
+  t.matchStrict(
     text,
     containing(
       'line 4, client c, 50 to 60: get "1" cannot be linearized.\nThe history is linearizable until this operation returns.',
     ),
   );
-  t.match(text, containing('It could have read "2".'));
+  t.matchStrict(text, containing('It could have read "2".'));
   const lanes = text.split('\n').filter((line) => /^ {2}[abc] /.test(line));
   t.equal(lanes.length, 3);
-  t.match(lanes[0], /^ {2}a {2}\|1 put "1"\|$/);
-  t.match(lanes[1], /^ {2}b {2} +\|2 put "2" -*>$/);
-  t.match(lanes[2], /^ {2}c {2} +\|3 get "2"\| +\|X get "1"\|$/);
+  t.matchStrict(lanes[0], /^ {2}a {2}\|1 put "1"\|$/);
+  t.matchStrict(lanes[1], /^ {2}b {2} +\|2 put "2" -*>$/);
+  t.matchStrict(lanes[2], /^ {2}c {2} +\|3 get "2"\| +\|X get "1"\|$/);
 });
 
 t.test('hostile keys, values and clients do not reach the terminal as they are', async (t) => {
@@ -160,7 +160,7 @@ t.test('hostile keys, values and clients do not reach the terminal as they are',
   );
   // oxlint-disable-next-line no-control-regex -- control characters are what is looked for
   t.notMatch(text, /[\u0000-\u0009\u000b-\u001f\u007f-\u009f\u202e]/);
-  t.match(text, containing('\\u001b[31m'));
+  t.matchStrict(text, containing('\\u001b[31m'));
   for (const line of text.split('\n')) t.ok(line.length <= 200, line);
 });
 
@@ -170,6 +170,6 @@ t.test('a wide timeline goes on below', async (t) => {
   );
   const all = operations.map(({ value }) => value).join('');
   const text = describeViolation(explain([...operations, op([500, 501], { kind: 'get', value: `${all}token 3;` })]));
-  t.match(text, containing('... later:'));
-  t.match(text, /^All 21 operations of the key are shown/m);
+  t.matchStrict(text, containing('... later:'));
+  t.matchStrict(text, /^All 21 operations of the key are shown/m);
 });

@@ -16,7 +16,7 @@ function read(changes: Readonly<Record<string, unknown>>): unknown {
 }
 
 t.test('what a line means', async (t) => {
-  t.same(read({}), {
+  t.strictSame(read({}), {
     client: 1,
     kind: 'put',
     key: 'k',
@@ -26,16 +26,16 @@ t.test('what a line means', async (t) => {
     outcome: 'ok',
     line: 1,
   });
-  t.has(read({ ok: null }), { outcome: 'unknown', return: 2 });
-  t.has(read({ return: null }), { outcome: 'unknown', return: null });
-  t.has(read({ ok: false }), { outcome: 'failed' });
-  t.has(read({ op: 'cas', expected: 'e' }), { expected: 'e', outcome: 'ok' });
-  t.has(read({ op: 'cas', expected: null, ok: false }), { expected: null, outcome: 'mismatch' });
-  t.has(read({ op: 'cas', expected: 'e', ok: false, refused: true }), { outcome: 'failed' });
-  t.has(read({ op: 'get', value: null }), { value: null, outcome: 'ok' });
-  t.has(read({ op: 'get', value: undefined, ok: null }), { value: null, outcome: 'unknown' });
-  t.match(read({ op: 'delete', value: undefined, existed: true }), { existed: true, value: null });
-  t.has(read({ client: 'c1', node: 'n2', extra: [1] }), { client: 'c1' });
+  t.hasStrict(read({ ok: null }), { outcome: 'unknown', return: 2 });
+  t.hasStrict(read({ return: null }), { outcome: 'unknown', return: null });
+  t.hasStrict(read({ ok: false }), { outcome: 'failed' });
+  t.hasStrict(read({ op: 'cas', expected: 'e' }), { expected: 'e', outcome: 'ok' });
+  t.hasStrict(read({ op: 'cas', expected: null, ok: false }), { expected: null, outcome: 'mismatch' });
+  t.hasStrict(read({ op: 'cas', expected: 'e', ok: false, refused: true }), { outcome: 'failed' });
+  t.hasStrict(read({ op: 'get', value: null }), { value: null, outcome: 'ok' });
+  t.hasStrict(read({ op: 'get', value: undefined, ok: null }), { value: null, outcome: 'unknown' });
+  t.matchStrict(read({ op: 'delete', value: undefined, existed: true }), { existed: true, value: null });
+  t.hasStrict(read({ client: 'c1', node: 'n2', extra: [1] }), { client: 'c1' });
 });
 
 t.test('what cannot be read names the line, what was read and what is allowed', async (t) => {
@@ -97,7 +97,7 @@ t.test('what is written is read back', async (t) => {
     const history = randomHistory(prng, createModel('kv'), options);
     const text = history.map((operation) => `${formatOperation(operation)}\n`).join('');
     const again = parseHistory(text).map(({ line: _line, ...operation }) => operation);
-    t.same(again.map(formatOperation), history.map(formatOperation));
+    t.strictSame(again.map(formatOperation), history.map(formatOperation));
   }
 });
 
@@ -116,8 +116,8 @@ t.test('sessions and versions are read for the models that use them, and passed 
   const parse = (change: object = {}, readsVersions = true): Operation | undefined =>
     parseHistory(JSON.stringify({ ...record, ...change }), 'history', readsVersions)[0];
   const operation = parse();
-  t.has(operation, { session: 2, version: [7, 'n1'] });
-  t.same(JSON.parse(formatOperation(operation as Operation)), record);
+  t.hasStrict(operation, { session: 2, version: [7, 'n1'] });
+  t.strictSame(JSON.parse(formatOperation(operation as Operation)), record);
   t.notMatch(parse({ version: 'mine', session: {} }, false), { version: 'mine' });
   t.equal(parse({ version: null, session: null })?.version, undefined);
   t.equal(parse({ ok: null, version: 'of a read without an answer' })?.version, undefined);
@@ -145,17 +145,17 @@ t.test('numbers that a double would round keep their order', async (t) => {
     return all.map((time) => places.indexOf(time));
   };
   const long = history(['9007199254740993', '9007199254740994'], ['9007199254740992', '9007199254740993']);
-  t.same(order(long), [1, 2, 0, 1]);
+  t.strictSame(order(long), [1, 2, 0, 1]);
   t.equal(parseHistory(long).map(formatOperation).join('\n'), long, 'and are written as they were');
-  t.same(
+  t.strictSame(
     order(history(['1766102400.1234567891', '1766102400.1234567892'], ['1766102400', '1766102401'])),
     [1, 2, 0, 3],
   );
-  t.same(
+  t.strictSame(
     order(history(['5', '1.7661024001234567891e18'], ['1766102400123456790', '1766102400123456791'])),
     [0, 1, 2, 3],
   );
-  t.same(order(history(['0', '1e-999999999'], ['9007199254740992', '9007199254740993'])), [0, 0, 1, 2]);
+  t.strictSame(order(history(['0', '1e-999999999'], ['9007199254740992', '9007199254740993'])), [0, 0, 1, 2]);
   t.throws(() => parseHistory(history(['1', '2'], ['9007199254740993', '9007199254740992']), 'h'), {
     message: /^h:2: "return" 9007199254740992 lies before "call" 9007199254740993$/,
   });

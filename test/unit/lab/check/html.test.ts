@@ -59,8 +59,8 @@ t.test('every bad history has a page that is well-formed and needs no network', 
     t.equal(tags.filter((tag) => tag === 'svg').length, 1, name);
     t.notOk(tags.some((tag) => ['script', 'link', 'img', 'iframe', 'a', 'use', 'image'].includes(tag)));
     t.notOk(attributes.some((attribute) => /^on|^href$|^src$|^style$/.test(attribute)));
-    t.same(html.match(/https?:[^"' ]*/g), ['http://www.w3.org/2000/svg'], 'a name, not an address');
-    t.match(html, /class="culprit"/);
+    t.strictSame(html.match(/https?:[^"' ]*/g), ['http://www.w3.org/2000/svg'], 'a name, not an address');
+    t.matchStrict(html, /class="culprit"/);
   }
 });
 
@@ -76,10 +76,10 @@ t.test('one bar for each operation, with its numbers, its title and its lane', a
   for (const label of ['1 put &quot;1&quot;', '2 put &quot;2&quot;', '3 get &quot;2&quot;', 'X get &quot;1&quot;']) {
     t.ok(texts.includes(label), label);
   }
-  t.match(html, /<g class="open"><title>client b, 20 to never: put/);
-  t.match(html, /<g class="culprit"><title>line 4, client c, 50 to 60: get &quot;1&quot;<\/title>/);
+  t.matchStrict(html, /<g class="open"><title>client b, 20 to never: put/);
+  t.matchStrict(html, /<g class="culprit"><title>line 4, client c, 50 to 60: get &quot;1&quot;<\/title>/);
   const bars = [...html.matchAll(/<rect x="(\d+)" y="(\d+)" width="(\d+)"/g)].map(([, ...all]) => all.map(Number));
-  t.same(
+  t.strictSame(
     bars.map(([, y]) => y),
     [7, 47, 87, 87],
   );
@@ -99,5 +99,5 @@ t.test('hostile keys, values and clients are shown, not obeyed', async (t) => {
   t.equal(tags.filter((tag) => tag === 'svg').length, 1);
   // oxlint-disable-next-line no-control-regex -- control characters are what is looked for
   t.notMatch(html, /[\u0000-\u0009\u000b-\u001f\u202e\ud800]/);
-  t.match(html, containing('&lt;script&gt;'));
+  t.matchStrict(html, containing('&lt;script&gt;'));
 });

@@ -33,7 +33,7 @@ t.test('a history as editors, PowerShell and spreadsheets save it', async (t) =>
   for (const [form, bytes] of Object.entries(forms)) {
     const file = join(dir, 'history.ndjson');
     writeFileSync(file, bytes);
-    t.same(await readHistory(file, 'h', KINDS, false), expected, form);
+    t.strictSame(await readHistory(file, 'h', KINDS, false), expected, form);
   }
   t.not(quoted, HISTORY);
   const packed = join(dir, 'history.ndjson.gz');
@@ -57,7 +57,7 @@ t.test('no model takes neighbours of nanoseconds since 1970 for concurrent', asy
   t.equal(checkCausal(parseHistory(stale, 'h', true)).verdict, 'violation', 'causal');
   const [newer, older] = ['[9007199254740993,"n1"]', '[9007199254740992,"n1"]'];
   const versions = [line('1', 'put', '2', 0n, newer), line('1', 'get', '1', 90n, older)].join('\n');
-  t.has(checkVersions(parseHistory(versions, 'h', true)), {
+  t.hasStrict(checkVersions(parseHistory(versions, 'h', true)), {
     verdict: 'violation',
     violation: { sentences: [`[1] wrote version ${newer}.`, `Later in the same session [2] read version ${older}.`] },
   });

@@ -17,7 +17,7 @@ t.test('threads come to the same verdict', async (t) => {
   let decided = 0;
   const good = await checkInParallel(partitions, kv, { onDecided: (count) => (decided += count) });
   const inline = checkLinearizable(history, kv);
-  t.has(good, { verdict: 'ok', operations: inline.operations, keys: 24, violation: null, undecided: EMPTY });
+  t.hasStrict(good, { verdict: 'ok', operations: inline.operations, keys: 24, violation: null, undecided: EMPTY });
   t.equal(decided, inline.operations);
   const wrong = op([1e6, 1e6 + 1], { kind: 'get', key: 'k7', value: 'stale' });
   const bad = await checkInParallel(partitionByKey([...history, wrong], kv), kv);
@@ -32,7 +32,7 @@ t.test('what a first round does not decide goes on, and ends undecided when the 
     const partitions = partitionByKey([...easy, ...keys.flatMap((key) => undecidable(key, 'start'))], kv);
     const { operations, undecided, verdict } = await checkInParallel(partitions, kv, { budget: 100_000 });
     t.equal(verdict, 'unknown');
-    t.same([...undecided].sort(), [...keys].sort());
+    t.strictSame([...undecided].sort(), [...keys].sort());
     t.equal(operations, 1 + keys.length * 41);
   }
 });

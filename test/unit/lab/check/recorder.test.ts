@@ -22,7 +22,7 @@ t.test('what is recorded can be checked, and written for kvorum check', async (t
   const times = recorder.operations().flatMap(({ call, return: end }) => (end === null ? [call] : [call, end]));
   t.equal(new Set(times).size, times.length, 'no two events happen at the same time');
   const again = parseHistory(recorder.toNdjson()).map(({ line: _line, ...operation }) => operation);
-  t.same(again, recorder.operations());
+  t.strictSame(again, recorder.operations());
 });
 
 t.test('the order of calls and returns is what counts, not the order of completion', async (t) => {
@@ -50,5 +50,5 @@ t.test('sessions and versions are kept for the checks that need them (rule D5)',
   recorder.complete(recorder.invoke('c', { kind: 'put', key: 'x', value: '1', session: 2 }), 'ok', {
     version: [7, 'n1'],
   });
-  t.has(JSON.parse(recorder.toNdjson()), { client: 'c', session: 2, op: 'put', version: [7, 'n1'] });
+  t.hasStrict(JSON.parse(recorder.toNdjson()), { client: 'c', session: 2, op: 'put', version: [7, 'n1'] });
 });

@@ -18,5 +18,5 @@ t.test('a new session takes no token from the one before it, not even from a lat
   await late;
   await client.get(history, 'n1', 'k');
   await client.get(history, 'n1', 'k');
-  t.same(sent, [null, 'token 1', null, 'token 3']);
+  t.strictSame(sent, [null, 'token 1', null, 'token 3']);
 });

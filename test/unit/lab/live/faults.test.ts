@@ -31,7 +31,7 @@ t.test('a fault is saved with the names of its replicas, and parses again', asyn
   ] as const) {
     const fault = parseFault(typed, TARGETS);
     t.equal(formatFault(fault), saved);
-    t.same(parseFault(saved, { ...TARGETS, leader: null }), fault);
+    t.strictSame(parseFault(saved, { ...TARGETS, leader: null }), fault);
   }
 });
 

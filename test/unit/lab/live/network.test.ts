@@ -92,7 +92,7 @@ t.test('a delay applies to each direction, and only to its own peer', async (t) 
     '160 ended',
     '210 received d',
   ];
-  t.same(wire.log, expected);
+  t.strictSame(wire.log, expected);
 });
 
 t.test('a partition holds dials, bytes and resets until it heals', async (t) => {
@@ -106,7 +106,13 @@ t.test('a partition holds dials, bytes and resets until it heals', async (t) => 
   wire.pass(1000);
   wire.set({});
   wire.pass(0);
-  t.same(wire.log, ['1000 dialled', '2000 sent a', '2000 received b', '2000 destroyed', '2000 closed ECONNRESET']);
+  t.strictSame(wire.log, [
+    '1000 dialled',
+    '2000 sent a',
+    '2000 received b',
+    '2000 destroyed',
+    '2000 closed ECONNRESET',
+  ]);
 });
 
 t.test('a stream that is given up in a partition delivers nothing later, and exerts backpressure before', async (t) => {
@@ -120,7 +126,7 @@ t.test('a stream that is given up in a partition delivers nothing later, and exe
   wire.far?.onClosed(null);
   wire.set({});
   wire.pass(1000);
-  t.same(wire.log, ['0 dialled', '0 destroyed', '0 closed cleanly']);
+  t.strictSame(wire.log, ['0 dialled', '0 destroyed', '0 closed cleanly']);
 });
 
 t.test('lost packets are retransmitted, so the stream is late but whole', async (t) => {
@@ -133,7 +139,7 @@ t.test('lost packets are retransmitted, so the stream is late but whole', async 
   }
   wire.pass(1_000_000);
   const arrivals = wire.log.slice(1).map((line) => line.split(' '));
-  t.same(
+  t.strictSame(
     arrivals.map(([, , text]) => text),
     sent,
   );
@@ -145,5 +151,5 @@ t.test('lost packets are retransmitted, so the stream is late but whole', async 
   wire.pass(60_000);
   t.equal(wire.log.length, 201);
   wire.set({});
-  t.match(wire.log.at(-1), / sent stuck$/, 'healing ends the backoff');
+  t.matchStrict(wire.log.at(-1), / sent stuck$/, 'healing ends the backoff');
 });

@@ -106,7 +106,7 @@ t.test('a stale read is proved by the operations that show it, and is still caus
   await bench.put('a');
   await bench.get('b');
   t.equal(bench.verdicts, 'violated holds pending');
-  t.same(bench.proof('stale read'), ['a put 3', 'a put 5', 'b get 3!']);
+  t.strictSame(bench.proof('stale read'), ['a put 3', 'a put 5', 'b get 3!']);
   t.equal(bench.rounds.document().proofs[0]?.sentences[0], '[3] read "3", although [2] had already written "5".');
   bench.rounds.clear();
   t.equal(bench.verdicts, 'pending pending pending');
@@ -121,7 +121,7 @@ t.test('an effect without its cause violates causality', async (t) => {
   await bench.get('b', 1);
   await bench.get('b', 0);
   t.equal(bench.verdicts, 'violated violated pending');
-  t.same(bench.proof('causality violation'), ['a put 1', 'a put 2', 'b get 2', 'b get null!']);
+  t.strictSame(bench.proof('causality violation'), ['a put 1', 'a put 2', 'b get 2', 'b get null!']);
 });
 
 t.test('a lost update is found by the final read, although no client read the key', async (t) => {
@@ -132,14 +132,14 @@ t.test('a lost update is found by the final read, although no client read the ke
   await bench.finishRound();
   await bench.audit(2 * CONVERGENCE_MS);
   t.equal(bench.verdicts, 'holds holds diverged', 'divergence during a fault is no violation');
-  t.same(bench.proof('divergence'), ['a get 1', 'b get 2!']);
+  t.strictSame(bench.proof('divergence'), ['a get 1', 'b get 2!']);
   bench.isPartitioned = false;
   bench.stores.b.set('round-1/x', '1');
   await bench.audit();
   t.equal(bench.verdicts, 'violated holds holds');
-  t.same(bench.proof('lost update'), ['a put 1', 'b put 2', 'a get 1!']);
-  t.same(bench.proof('divergence'), []);
-  t.same([bench.rounds.size, bench.stores.a.size], [1, 0], 'the round and its keys are gone');
+  t.strictSame(bench.proof('lost update'), ['a put 1', 'b put 2', 'a get 1!']);
+  t.strictSame(bench.proof('divergence'), []);
+  t.strictSame([bench.rounds.size, bench.stores.a.size], [1, 0], 'the round and its keys are gone');
 });
 
 t.test('replicas that stay different without a fault violate convergence', async (t) => {
@@ -151,7 +151,7 @@ t.test('replicas that stay different without a fault violate convergence', async
   t.equal(bench.verdicts, 'holds holds diverged');
   await bench.audit(CONVERGENCE_MS);
   t.equal(bench.verdicts, 'holds holds violated');
-  t.same(bench.proof('divergence'), ['a get 1', 'b get null!']);
+  t.strictSame(bench.proof('divergence'), ['a get 1', 'b get null!']);
 });
 
 t.test('a round that blocked clients keep short is compared in time', async (t) => {
@@ -176,7 +176,7 @@ t.test('a refused write must not take effect', async (t) => {
   bench.withheld.pop()?.();
   await bench.get('b');
   t.equal(bench.verdicts, 'violated violated pending');
-  t.same(bench.proof('unwritten value'), ['b get 1!']);
+  t.strictSame(bench.proof('unwritten value'), ['b get 1!']);
 });
 
 t.test('writes of unknown outcome raise no alarm on a single copy, whenever they take effect', async (t) => {
@@ -197,7 +197,7 @@ t.test('writes of unknown outcome raise no alarm on a single copy, whenever they
 t.test('a write in flight may be read', async (t) => {
   const bench = new Bench();
   const answered = bench.put('a');
-  t.same(bench.rounds.document().operations, 0);
+  t.strictSame(bench.rounds.document().operations, 0);
   await Promise.all([bench.get('b'), answered]);
   t.equal(bench.verdicts, 'holds holds pending');
 });
@@ -208,10 +208,10 @@ t.test('memory stays bounded while a replica is down, and the verdict admits wha
   for (let count = 0; count < FINISHED_ROUNDS_MAX + 4; count++) await bench.finishRound();
   await bench.audit();
   t.equal(bench.rounds.size, FINISHED_ROUNDS_MAX + 1);
-  t.match(bench.rounds.document().verdicts.converged, { status: exactly('pending'), detail: /b cannot be read/ });
+  t.matchStrict(bench.rounds.document().verdicts.converged, { status: exactly('pending'), detail: /b cannot be read/ });
   bench.states.b = 'running';
   while (bench.rounds.size > 1) await bench.audit();
-  t.match(bench.rounds.document().verdicts.converged, {
+  t.matchStrict(bench.rounds.document().verdicts.converged, {
     status: exactly('holds'),
     detail: /120 rounds; 3 rounds could not be/,
   });

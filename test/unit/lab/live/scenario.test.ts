@@ -39,7 +39,7 @@ t.test('the shipped scenarios are valid, and follow the names of another topolog
     for (const { name } of available) checkScenario(await scenarios.named(name), cluster);
   }
   const scenarios = new ShippedScenarios(shipped('lab/scenarios'), THREE.replicas);
-  t.match((await scenarios.named('leader-dies')).steps[1], {
+  t.matchStrict((await scenarios.named('leader-dies')).steps[1], {
     expect: /^a is killed/,
     actions: [{ do: exactly('kill a') }],
   });
@@ -85,9 +85,9 @@ t.test('a run fails at the first expectation that is not met', async (t) => {
     ];
     const run = new ScenarioRun(1, { title: 'x', steps }, stageOf(applied), 0);
     await run.ended;
-    t.has(run.document(), { state: 'failed', steps: [{ state: 'failed' }, { state: 'waiting' }] });
-    t.match(run.document().steps[0]?.observations.at(-1), { as_expected: false, text });
-    t.same(applied, ['repair']);
+    t.hasStrict(run.document(), { state: 'failed', steps: [{ state: 'failed' }, { state: 'waiting' }] });
+    t.matchStrict(run.document().steps[0]?.observations.at(-1), { as_expected: false, text });
+    t.strictSame(applied, ['repair']);
   }
 });
 
@@ -97,7 +97,7 @@ t.test('a count repeats a refused increment, but not one that may have been appl
   const steps = [{ expect: 'x', actions: [{ count: 'k', in: 'merge', at: 'a', times: 2 } as const] }];
   const run = new ScenarioRun(1, { title: 'x', steps }, { ...stageOf([]), send }, 0);
   await run.ended;
-  t.same([run.document().state, errors], ['failed', [null]]);
+  t.strictSame([run.document().state, errors], ['failed', [null]]);
 });
 
 t.test('a saved timeline restores the leaders, keeps the intervals, and can be stopped', async (t) => {
@@ -105,7 +105,7 @@ t.test('a saved timeline restores the leaders, keeps the intervals, and can be s
   timeline.addFault('kill a', 50_000, THREE);
   timeline.addFault('restart a', 3_650_000, clusterOf({ c: 'y' }));
   const saved = timeline.save();
-  t.same(saved, {
+  t.strictSame(saved, {
     setup: ['quorum 2', 'lead a raft', 'lead b semisync'],
     faults: [
       { at_ms: 1000, fault: 'kill a' },
@@ -122,5 +122,5 @@ t.test('a saved timeline restores the leaders, keeps the intervals, and can be s
   const run = new ScenarioRun(1, await replayOf({ ...saved, faults }), { ...stage, apply }, 0);
   await run.ended;
   t.equal(run.document().state, 'stopped');
-  t.same(applied, ['repair', ...saved.setup, 'kill a']);
+  t.strictSame(applied, ['repair', ...saved.setup, 'kill a']);
 });

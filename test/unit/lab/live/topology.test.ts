@@ -25,13 +25,18 @@ t.test("nothing of the lab's topology reaches the real cluster", async (t) => {
     keyspaces: { default: { engine: 'lww' } },
   });
   const topology = await labTopology(given, '/tmp/own', new PortAllocator(port));
-  t.has(topology, { dataDir: '/tmp/own', cluster: 'lab', local: ['h0', 'h1', 'h2'], replicas: [{ region: 'eu' }] });
+  t.hasStrict(topology, {
+    dataDir: '/tmp/own',
+    cluster: 'lab',
+    local: ['h0', 'h1', 'h2'],
+    replicas: [{ region: 'eu' }],
+  });
   t.notMatch(JSON.stringify(topology), /real|\.test|\*/);
   t.ok(topology.api.ui, "the lab's page needs /admin/live");
   const addresses = topology.replicas.flatMap(({ http, peer, redis }) => [http, peer, redis]);
   t.equal(new Set(addresses.map((address) => address?.listen.port)).size, 9);
-  t.same([...new Set(addresses.map((address) => address?.listen.host))], ['127.0.0.1']);
-  t.same(
+  t.strictSame([...new Set(addresses.map((address) => address?.listen.host))], ['127.0.0.1']);
+  t.strictSame(
     topology.keyspaces.map(({ engine, name }) => `${name} ${engine}`),
     [
       'default lww',

@@ -50,21 +50,21 @@ t.test('followers with different delays: as many draws say', async (t) => {
 t.test('the deviation is stated less the overhead; within 5 % and the overhead is said', async (t) => {
   const expected = { meanMs: 20, medianMs: 18, deviationMs: 8 };
   const overhead = { ...figures(2), p50Ms: 1.5 };
-  t.match(deviationOf({ ...figures(22.5), p50Ms: 19.5 + 0.9 }, expected, overhead), {
+  t.matchStrict(deviationOf({ ...figures(22.5), p50Ms: 19.5 + 0.9 }, expected, overhead), {
     differenceMs: 2.5,
     overheadMs: 2,
     percent: 2.5,
     p50Percent: 5,
     within5PercentAndOverhead: true,
   });
-  t.match(deviationOf(figures(23.1), expected, overhead), { within5PercentAndOverhead: false });
-  t.match(
+  t.matchStrict(deviationOf(figures(23.1), expected, overhead), { within5PercentAndOverhead: false });
+  t.matchStrict(
     deviationOf(figures(18.9), expected, overhead),
     { percent: -15.5, within5PercentAndOverhead: false },
     'too fast',
   );
-  t.match(deviationOf(figures(20.9), expected, null), { overheadMs: null, within5PercentAndOverhead: true });
-  t.match(deviationOf({ ...figures(20), count: 400 }, expected, null), { standardErrorPercent: 2 });
+  t.matchStrict(deviationOf(figures(20.9), expected, null), { overheadMs: null, within5PercentAndOverhead: true });
+  t.matchStrict(deviationOf({ ...figures(20), count: 400 }, expected, null), { standardErrorPercent: 2 });
   t.equal(deviationOf(figures(null), expected, overhead), null, 'nothing was measured');
 });
 

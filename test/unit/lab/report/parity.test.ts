@@ -4,8 +4,12 @@ import { mismatchedKeys, parityOf } from '../../../../src/lab/report/parity.js';
 const leader = { id: 'leader', write_quorum: 1, data: { a: 1, b: 'x', c: { d: [1] } } };
 
 t.test('values are compared key by key, whatever the leader says of it', async (t) => {
-  t.same(mismatchedKeys({ a: 1, b: 2, c: 3 }, { a: 1, b: 4, d: 5 }), ['b', 'c', 'd'], 'changed, missing, too many');
-  t.same(mismatchedKeys({ toString: 1 }, {}), ['toString'], 'a key may be called anything');
+  t.strictSame(
+    mismatchedKeys({ a: 1, b: 2, c: 3 }, { a: 1, b: 4, d: 5 }),
+    ['b', 'c', 'd'],
+    'changed, missing, too many',
+  );
+  t.strictSame(mismatchedKeys({ toString: 1 }, {}), ['toString'], 'a key may be called anything');
   const { followers, inSync, keys } = parityOf({
     leader,
     followers: {
@@ -17,7 +21,7 @@ t.test('values are compared key by key, whatever the leader says of it', async (
   });
   t.equal(inSync, false);
   t.equal(keys, 3);
-  t.has(followers, [
+  t.hasStrict(followers, [
     { id: 'follower1', inSync: true, comparedBy: 'values', mismatches: 0 },
     { id: 'follower2', inSync: false, mismatchedKeys: ['b'], mismatches: 1 },
     { id: 'follower3', inSync: false, mismatches: 0 },
@@ -35,7 +39,7 @@ t.test('large keyspaces are compared by hash; a follower that cannot be asked is
     },
   });
   t.equal(inSync, false);
-  t.has(followers, [
+  t.hasStrict(followers, [
     { id: 'f1', inSync: true, comparedBy: 'hash' },
     { id: 'f2', inSync: false, error: 'cannot be reached' },
     { id: 'f3', inSync: false },

@@ -79,7 +79,7 @@ for (const [name, svg] of Object.entries(pictures)) {
       const inside = label.x >= 0 && label.x + label.width <= PICTURE.width;
       t.ok(inside && label.y >= 0 && label.y + label.height <= PICTURE.height, `${label.content} is within`);
       const hidden = labels.slice(at + 1).filter((other) => overlap(label, other));
-      t.same(
+      t.strictSame(
         hidden.map(({ content }) => content),
         [],
         `${label.content} stands alone`,
@@ -91,7 +91,7 @@ for (const [name, svg] of Object.entries(pictures)) {
   t.test(`${name}: a PNG of its size, with letters`, async (t) => {
     const png = renderPng(svg);
     t.equal(png.subarray(0, 8).toString('hex'), PNG_SIGNATURE);
-    t.same([png.readUInt32BE(16), png.readUInt32BE(20)], [PICTURE.width, PICTURE.height]);
+    t.strictSame([png.readUInt32BE(16), png.readUInt32BE(20)], [PICTURE.width, PICTURE.height]);
     t.ok(png.length < 150 * 1024, `${png.length} bytes`);
     const without = renderPng(svg.replaceAll(/<text .*?<\/text>/g, ''));
     t.ok(png.length > without.length * 1.5, 'text is drawn, on a machine without fonts as well');
@@ -103,40 +103,40 @@ t.test('pictures are SVG where the packages for PNG are not installed, and say s
   const lines: string[] = [];
   const summary = { schemaVersion: 1, quorum: quorumReport(), engines: enginesReport() } as const;
   drawPictures(folder, summary, (line) => lines.push(line), null);
-  t.same(readdirSync(folder).sort(), ['engines.svg', 'quorum_vs_latency.svg']);
+  t.strictSame(readdirSync(folder).sort(), ['engines.svg', 'quorum_vs_latency.svg']);
   t.equal(readFileSync(`${folder}/engines.svg`, 'utf8'), pictures.engines);
-  t.match(lines, [/wrote .*quorum_vs_latency\.svg/, /wrote .*engines\.svg/, /PNG .*npm install .*resvg/]);
+  t.matchStrict(lines, [/wrote .*quorum_vs_latency\.svg/, /wrote .*engines\.svg/, /PNG .*npm install .*resvg/]);
 });
 
 t.test('figures have units, and the caption says where they come from', async (t) => {
-  t.match(pictures.quorums, containing('write latency (ms)'));
-  t.match(pictures.quorums, containing('uniform from 5 to 50 ms'));
-  t.match(pictures.quorums, containing('the expected line applies only to these'));
-  t.match(pictures.quorums, containing('0123456-dirty'));
-  t.match(pictures['unknown delays'], containing('Follower delays: not known'));
+  t.matchStrict(pictures.quorums, containing('write latency (ms)'));
+  t.matchStrict(pictures.quorums, containing('uniform from 5 to 50 ms'));
+  t.matchStrict(pictures.quorums, containing('the expected line applies only to these'));
+  t.matchStrict(pictures.quorums, containing('0123456-dirty'));
+  t.matchStrict(pictures['unknown delays'], containing('Follower delays: not known'));
   t.notMatch(pictures['unknown delays'], 'expected sequential mean');
-  t.match(pictures.engines, containing('writes per second'));
-  t.match(pictures.engines, containing('latency (ms)'));
-  t.match(pictures.engines, containing('W = 1 of its followers'));
+  t.matchStrict(pictures.engines, containing('writes per second'));
+  t.matchStrict(pictures.engines, containing('latency (ms)'));
+  t.matchStrict(pictures.engines, containing('W = 1 of its followers'));
   t.notMatch(pictures.engines, 'not valid');
-  t.match(pictures['engines, not valid'], containing('not valid'));
+  t.matchStrict(pictures['engines, not valid'], containing('not valid'));
 });
 
 t.test('a machine that was busy with other work is said to have been', async (t) => {
   t.notMatch(pictures.quorums, 'BUSY');
-  t.match(quorumPicture(quorumReport({ loadBefore: 40 })), containing('BUSY'));
+  t.matchStrict(quorumPicture(quorumReport({ loadBefore: 40 })), containing('BUSY'));
 });
 
 t.test('every figure can be read, and how far the sequential means are from the formula', async (t) => {
   const words = (svg: string): string => svg.replaceAll(/<[^>]*>/g, ' ').replaceAll(/\s+/g, ' ');
   const picture = words(pictures.quorums);
-  t.match(picture, containing('expected mean, no overhead 12.5 20.0 27.5 35.0 42.5'));
-  t.match(picture, containing('sequential writes: mean 14.5 22.0 29.5 37.0 44.5 p50 '));
-  t.match(picture, containing('mean without delays 1.9 1.9 1.9 1.9 1.9'));
-  t.match(picture, containing('mean minus expected 2.0 2.0'));
-  t.match(picture, containing('sampling error, 95 % ± 0.9 ± 1.4'));
-  t.match(picture, containing('100 concurrent writes: mean 16.3 26.0 35.8 45.5 55.3 p50 '));
-  t.match(
+  t.matchStrict(picture, containing('expected mean, no overhead 12.5 20.0 27.5 35.0 42.5'));
+  t.matchStrict(picture, containing('sequential writes: mean 14.5 22.0 29.5 37.0 44.5 p50 '));
+  t.matchStrict(picture, containing('mean without delays 1.9 1.9 1.9 1.9 1.9'));
+  t.matchStrict(picture, containing('mean minus expected 2.0 2.0'));
+  t.matchStrict(picture, containing('sampling error, 95 % ± 0.9 ± 1.4'));
+  t.matchStrict(picture, containing('100 concurrent writes: mean 16.3 26.0 35.8 45.5 55.3 p50 '));
+  t.matchStrict(
     picture,
     containing('Net of overhead (the mean without delays), their mean is within 5 % of the expected value at every W.'),
   );
@@ -145,7 +145,7 @@ t.test('every figure can be read, and how far the sequential means are from the 
   if (deviation === null) return;
   const far = quorumRow(2, { deviation: { ...deviation, within5PercentAndOverhead: false } });
   const other = words(quorumPicture(quorumReport({ quorums: [quorumRow(1), far] })));
-  t.match(other, containing('at W = 1; NOT within 5 % of the expected value at W = 2.'));
+  t.matchStrict(other, containing('at W = 1; NOT within 5 % of the expected value at W = 2.'));
   t.notMatch(words(pictures['unknown delays']), 'sampling error', 'where nothing is expected');
 });
 
@@ -164,7 +164,7 @@ t.test('invalid figures get a banner and no verdict, and a high curve does not f
 
 t.test('the title says whether a chart shows invalid figures', async (t) => {
   const marked = Object.entries(pictures).filter(([, svg]) => labelsOf(svg)[0]?.content.endsWith('(NOT VALID)'));
-  t.same(
+  t.strictSame(
     marked.map(([name]) => name),
     ['a busy machine', 'engines, not valid', 'replicas, not valid'],
   );
@@ -183,6 +183,6 @@ t.test('what went wrong is in the picture', async (t) => {
   ];
   const svg = quorumPicture(quorumReport({ quorums: rows }));
   const words = svg.replaceAll(/<[^>]*>/g, ' ').replaceAll(/\s+/g, ' ');
-  t.match(words, /3 writes failed or have an unknown outcome/);
-  t.match(words, /followers DIFFERED after W = 2/);
+  t.matchStrict(words, /3 writes failed or have an unknown outcome/);
+  t.matchStrict(words, /followers DIFFERED after W = 2/);
 });

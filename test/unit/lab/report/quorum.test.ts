@@ -41,9 +41,9 @@ async function sweep(t: Test, fake: FakeLeader, changes: Partial<QuorumRequest> 
 t.test('the document’s workload: each write quorum in turn, at once and one by one', async (t) => {
   const fake = await fakeLeader(t);
   const report = await sweep(t, fake);
-  t.same(fake.quorums, [1, 2, 3, 2], '1 to F, then what was found');
-  t.same(report.restored, { writeQuorum: 2, done: true });
-  t.has(report.cluster, { leader: 'leader', followers: 3, keyspace: 'default', spawned: false });
+  t.strictSame(fake.quorums, [1, 2, 3, 2], '1 to F, then what was found');
+  t.strictSame(report.restored, { writeQuorum: 2, done: true });
+  t.hasStrict(report.cluster, { leader: 'leader', followers: 3, keyspace: 'default', spawned: false });
   t.equal(report.quorums.length, 3);
   for (const { concurrent, expectedMs, parity, sequential, writeQuorum } of report.quorums) {
     t.equal(concurrent.count, 40, 'two rounds; the one before them is not counted');
@@ -52,10 +52,10 @@ t.test('the document’s workload: each write quorum in turn, at once and one by
     t.ok((sequential.meanMs ?? 0) >= writeQuorum * 10 - 1.5, `W=${writeQuorum}: ${sequential.meanMs}`);
     t.ok((concurrent.meanMs ?? 0) >= writeQuorum * 10 - 1.5, `W=${writeQuorum}: ${concurrent.meanMs}`);
     t.ok(concurrent.operationsPerSecond > sequential.operationsPerSecond);
-    t.match(parity, { inSync: true, keys: 20 });
+    t.matchStrict(parity, { inSync: true, keys: 20 });
   }
   t.equal(fake.together, 20, 'all at once');
-  t.has(report.machine, { node: process.version });
+  t.hasStrict(report.machine, { node: process.version });
 });
 
 t.test('sequential writes are never together; they are measured where nothing is delayed as well', async (t) => {
@@ -66,11 +66,11 @@ t.test('sequential writes are never together; they are measured where nothing is
   t.teardown(() => quorums.close());
   const found = await quorums.sequentialAt(3);
   t.equal(plain.together, 1);
-  t.match(found, { count: 3, invalid: EMPTY });
+  t.matchStrict(found, { count: 3, invalid: EMPTY });
   const measured = await QuorumSweep.open(request(fake, { writeQuorums: [1, 2] }));
   t.teardown(() => measured.close());
   const report = await measured.run({ spawned: true, topology: null }, (each) => quorums.sequentialAt(each));
-  t.same(plain.quorums, [3, 1, 2]);
+  t.strictSame(plain.quorums, [3, 1, 2]);
   for (const { deviation, undelayed } of report.quorums) t.equal(deviation?.overheadMs, undelayed?.meanMs);
 });
 
@@ -80,14 +80,14 @@ t.test('writes that have to wait for the one before are no measurement of one wr
   const quorums = await QuorumSweep.open(request(fake, { settings }));
   t.teardown(() => quorums.close());
   const { invalid } = await quorums.sequentialAt(3);
-  t.match(invalid, [/started late/]);
+  t.matchStrict(invalid, [/started late/]);
 });
 
 t.test('failures are counted by code, and have no latency', async (t) => {
   const fake = await fakeLeader(t);
   fake.status = 503;
   const [row] = (await sweep(t, fake, { writeQuorums: [1] })).quorums;
-  t.match(row?.concurrent, { count: 0, failed: 40, meanMs: null, errors: { not_enough_replicas: 40 } });
+  t.matchStrict(row?.concurrent, { count: 0, failed: 40, meanMs: null, errors: { not_enough_replicas: 40 } });
   t.equal(row?.deviation, null);
 });
 
@@ -98,7 +98,7 @@ t.test('keys that differ are named', async (t) => {
   const [row] = (await sweep(t, fake, { writeQuorums: [1], parityWaitMs: 300 })).quorums;
   t.equal(row?.parity.inSync, false);
   const found = row?.parity.followers.find(({ id }) => id === 'follower2');
-  t.match(found, { inSync: false, mismatches: 21 });
+  t.matchStrict(found, { inSync: false, mismatches: 21 });
   t.ok(found?.mismatchedKeys.includes('other'));
 });
 
@@ -106,7 +106,7 @@ t.test('the write quorum is restored when the sweep fails', async (t) => {
   const fake = await fakeLeader(t);
   fake.refused = 3;
   await t.rejects(sweep(t, fake), { message: /POST \/admin\/quorum was answered 503 not_enough_replicas/ });
-  t.same(fake.quorums, [1, 2, 2]);
+  t.strictSame(fake.quorums, [1, 2, 2]);
 });
 
 t.test('an interrupted sweep puts it back as well', async (t) => {
@@ -119,7 +119,7 @@ t.test('an interrupted sweep puts it back as well', async (t) => {
   };
   await t.rejects(sweep(t, fake, { signal: abort.signal, say: interrupt }), /interrupted/);
   t.equal(said.length, 1, 'after the first line');
-  t.same(fake.quorums, [1, 2]);
+  t.strictSame(fake.quorums, [1, 2]);
 });
 
 t.test('what cannot be measured is refused before anything is written', async (t) => {

@@ -12,13 +12,13 @@ function run(operationsPerSecond: number, isDisturbed = false, invalid: string[]
 
 t.test('a load is described by its median run among the valid and undisturbed ones', async (t) => {
   const runs = [run(1, true), run(2, true), run(3, false, ['busy']), run(70), run(90), run(80)];
-  t.has(repeated(runs, WARM), {
+  t.hasStrict(repeated(runs, WARM), {
     figures: { operationsPerSecond: 80 },
     cost: { serverUs: 80 },
     spread: { low: 1, high: 90, samples: 6 },
     warmUp: WARM,
   });
-  t.match(repeated(runs.slice(0, 3), WARM).cost, { serverUs: 2, disturbance: { isDisturbed: true } });
+  t.matchStrict(repeated(runs.slice(0, 3), WARM).cost, { serverUs: 2, disturbance: { isDisturbed: true } });
 });
 
 t.test('a chart of disturbed or cold figures has a banner', async (t) => {
@@ -27,7 +27,7 @@ t.test('a chart of disturbed or cold figures has a banner', async (t) => {
     const rows = report.rows.map((row) => ({ ...row, ...repeated([run(1000, isDisturbed)], { ...WARM, isWarm }) }));
     return enginesPicture({ ...report, rows });
   };
-  t.match(drawn(true, true), /DISTURBED: /);
-  t.match(drawn(false, false), /COLD: /);
+  t.matchStrict(drawn(true, true), /DISTURBED: /);
+  t.matchStrict(drawn(false, false), /COLD: /);
   t.notMatch(drawn(false, true), /DISTURBED|COLD/);
 });

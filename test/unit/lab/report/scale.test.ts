@@ -13,7 +13,7 @@ t.test('ticks stand at round numbers, and the last one is not below the highest 
     [1, [0, 0.2, 0.4, 0.6, 0.8, 1]],
     [0, [0, 0.2, 0.4, 0.6, 0.8, 1]],
   ] as const) {
-    t.same(linearScale(max, 6, 0, 1).ticks, ticks, String(max));
+    t.strictSame(linearScale(max, 6, 0, 1).ticks, ticks, String(max));
   }
   for (let max = 0.001; max < 1e7; max *= 1.37) {
     const { ticks } = linearScale(max, 9, 0, 1);
@@ -34,15 +34,19 @@ t.test('ticks show the digits that their steps need, and thousands', async (t) =
     const { format, ticks } = linearScale(max, 6, 0, 1);
     return ticks.map((tick) => format(tick));
   };
-  t.same(shown(11), ['0.0', '2.5', '5.0', '7.5', '10.0', '12.5']);
-  t.same(shown(0.9), ['0.0', '0.2', '0.4', '0.6', '0.8', '1.0']);
-  t.same(shown(3000), ['0', '1,000', '2,000', '3,000']);
+  t.strictSame(shown(11), ['0.0', '2.5', '5.0', '7.5', '10.0', '12.5']);
+  t.strictSame(shown(0.9), ['0.0', '0.2', '0.4', '0.6', '0.8', '1.0']);
+  t.strictSame(shown(3000), ['0', '1,000', '2,000', '3,000']);
   t.equal(roundStep(0.009, 6), 0.002);
   t.equal(groupThousands('1234567.25'), '1,234,567.25');
-  t.same([0.444, 6.716, 23.77, 999.4, 136_277.4].map(threeDigits), ['0.44', '6.72', '23.8', '999', '136,277']);
+  t.strictSame([0.444, 6.716, 23.77, 999.4, 136_277.4].map(threeDigits), ['0.44', '6.72', '23.8', '999', '136,277']);
 });
 
 t.test('captions are broken between words', async (t) => {
-  t.same(wrap('one two three', 12, 60), ['one two', 'three']);
-  t.same(wrap('incomprehensibilities of it', 12, 60), ['incomprehensibilities', 'of it'], 'a long word stands alone');
+  t.strictSame(wrap('one two three', 12, 60), ['one two', 'three']);
+  t.strictSame(
+    wrap('incomprehensibilities of it', 12, 60),
+    ['incomprehensibilities', 'of it'],
+    'a long word stands alone',
+  );
 });

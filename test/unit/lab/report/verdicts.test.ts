@@ -16,10 +16,10 @@ function row(meanMs: number, overheadMs: number, invalid: readonly string[] = []
 
 t.test('only a valid mean near the formula is within 5 %', async (t) => {
   const rows = [row(22.5, 2), row(24, 2), row(18, 2), row(43, 40), row(22, 2, ['busy'])];
-  t.same(rows.map(withinFivePercent), ['yes', 'no', 'no', 'unclear', null]);
+  t.strictSame(rows.map(withinFivePercent), ['yes', 'no', 'no', 'unclear', null]);
   const table = formatReport({ schemaVersion: 1, quorum: quorumReport({ quorums: rows }), engines: null });
-  t.match(table, /-85\.0 +unclear /);
-  t.match(table, / 0\.0 +- .* NO /);
+  t.matchStrict(table, /-85\.0 +unclear /);
+  t.matchStrict(table, / 0\.0 +- .* NO /);
 });
 
 t.test('a report fails when a part that it has measured is invalid', async (t) => {
@@ -37,5 +37,5 @@ t.test('invalid figures of the replication part fail the run that measured them'
   const summary = { schemaVersion: 1, quorum: null, engines: null, replication: replicationReport(['busy']) } as const;
   t.throws(() => failWhenInvalid(summary, ['replication']), { code: exactly('check_failed') });
   t.doesNotThrow(() => failWhenInvalid(summary, ['quorum']));
-  t.match(formatReport(summary), /^raft +7 +256 +27298 +31\.50 +300\.00 +1686 +0 +NO( +-){4}$/m);
+  t.matchStrict(formatReport(summary), /^raft +7 +256 +27298 +31\.50 +300\.00 +1686 +0 +NO( +-){4}$/m);
 });

@@ -85,10 +85,10 @@ t.test('an open loop is due at the rate, to the operation, whatever the server d
   const server = { time: new VirtualTime(), answerAtMs: (sentMs: number) => sentMs + 1 };
   const { counts, lanes } = await generate(server, { rate: 100, clients: 3, durationMs: 1000 });
   const times = lanes.flatMap(({ sent }) => sent.map(({ sentMs }) => Math.round(sentMs))).sort((a, b) => a - b);
-  t.same(times.slice(0, 4), [0, 10, 20, 30]);
+  t.strictSame(times.slice(0, 4), [0, 10, 20, 30]);
   t.ok(times.length >= 100 && times.length <= 101);
   t.equal(percentilesOf(counts.lateness)?.maxUs, 0, 'sent when due');
-  t.same(new Set(lanes.map(({ sent }) => sent.length >= 33)), new Set([true]), 'in turns');
+  t.strictSame(new Set(lanes.map(({ sent }) => sent.length >= 33)), new Set([true]), 'in turns');
 });
 
 t.test('what waits is bounded: older operations are dropped and counted', async (t) => {
@@ -96,7 +96,7 @@ t.test('what waits is bounded: older operations are dropped and counted', async 
   const { counts, result } = await generate(server, { rate: 1000, durationMs: 20_000, timeoutMs: 500 });
   t.equal(result.waitingAtEnd, 10_000, 'ten seconds of the rate');
   t.ok(result.dropped >= 19_990, 'nothing of it was ever sent');
-  t.has(counts.errors, [{ code: 'no_answer', operation: 'read', unknown: false, count: 1 }]);
+  t.hasStrict(counts.errors, [{ code: 'no_answer', operation: 'read', unknown: false, count: 1 }]);
 });
 
 t.test('a rate that is too high is seen by what waits at the end', async (t) => {
@@ -169,7 +169,7 @@ t.test(
     const server = { time: new VirtualTime(), answerAtMs: (sentMs: number) => (sentMs < 900 ? sentMs + 1 : Infinity) };
     const source = { ...READS, kind: Kind.UPDATE };
     const { counts } = await generate(server, { clients: 5, pipeline: 2, durationMs: 1000, source });
-    t.has(counts.errors, [{ code: 'no_answer', operation: 'update', unknown: true, count: 10 }]);
+    t.hasStrict(counts.errors, [{ code: 'no_answer', operation: 'update', unknown: true, count: 10 }]);
   },
 );
 
@@ -181,7 +181,7 @@ t.test('a client that is refused waits longer and longer; refusals are no latenc
     failureAt: (sentMs) => (sentMs >= 1000 && sentMs < 3000 ? failure : null),
   };
   const { counts, latencies } = await generate(server, { durationMs: 4000 });
-  t.has(counts.errors, [{ code: 'BUSY', operation: 'read', unknown: false, example: 'BUSY too much' }]);
+  t.hasStrict(counts.errors, [{ code: 'BUSY', operation: 'read', unknown: false, example: 'BUSY too much' }]);
   const refused = counts.errors[0]?.count ?? 0;
   t.ok(refused > 20 && refused < 40, `${refused} times in two seconds: at most every 100 ms`);
   t.ok((latencies?.count ?? 0) > 1850, 'and goes on at once when it is served again');
@@ -192,9 +192,9 @@ t.test('a read-modify-write is one operation, from its read to the end of its wr
   const server = { time: new VirtualTime(), answerAtMs: (sentMs: number) => sentMs + 3 };
   const source = { ...READS, kind: Kind.RMW_READ, key: 7 };
   const { counts, lanes, latencies } = await generate(server, { durationMs: 600, source });
-  t.same(Object.keys(counts.latencies), ['rmw']);
+  t.strictSame(Object.keys(counts.latencies), ['rmw']);
   isAbout(t, latencies?.p50Us, 6000);
-  t.same(
+  t.strictSame(
     lanes[0]?.sent.slice(0, 4).map(({ key, kind }) => [kind, key]),
     [Kind.RMW_READ, Kind.RMW_WRITE, Kind.RMW_READ, Kind.RMW_WRITE].map((kind) => [kind, 7]),
   );
@@ -206,7 +206,7 @@ t.test('a load writes every key once and ends', async (t) => {
   const { lanes, latencies } = await generate(server, { clients: 3, pipeline: 4, durationMs: Infinity, source });
   const keys = lanes.flatMap(({ sent }) => sent.map(({ key }) => key)).sort((a, b) => a - b);
   t.equal(latencies?.count, 333);
-  t.same([keys[0], keys.at(-1), new Set(keys).size], [334, 666, 333], 'of the second of three threads');
+  t.strictSame([keys[0], keys.at(-1), new Set(keys).size], [334, 666, 333], 'of the second of three threads');
 });
 
 t.test('no server: cannot_connect; some are: the run goes on with them', async (t) => {

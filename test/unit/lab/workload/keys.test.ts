@@ -106,7 +106,7 @@ t.test('latest: the newest key is drawn most, also when keys are added', async (
 t.test('sequential: one after the other, from its own place, round and round', async (t) => {
   const choose = createKeyChooser('sequential', 5, 3);
   const prng = createPrng(1);
-  t.same(
+  t.strictSame(
     Array.from({ length: 7 }, () => choose(prng, 5)),
     [3, 4, 0, 1, 2, 3, 4],
   );

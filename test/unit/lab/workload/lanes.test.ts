@@ -47,17 +47,17 @@ t.test('RESP: requests, byte for byte', async (t) => {
   }
   t.equal(protocol.greeting, null);
   const other = new RespProtocol({ keyspace: 'orders', waitReplicas: 1 }, values);
-  t.same(other.greeting, encodeRequest('SELECT', 'orders'));
-  t.same(other.confirmation, encodeRequest('WAIT', '1', '0'));
+  t.strictSame(other.greeting, encodeRequest('SELECT', 'orders'));
+  t.strictSame(other.confirmation, encodeRequest('WAIT', '1', '0'));
 });
 
 t.test('values have the lengths that were asked for, all of them', async (t) => {
   const values = new Values({ min: 3, max: 5 }, createPrng(2));
   const lengths = new Set(Array.from({ length: 200 }, () => values.drawLength()));
-  t.same(lengths, new Set([3, 4, 5]));
+  t.strictSame(lengths, new Set([3, 4, 5]));
   const target = Buffer.alloc(10, '?');
   t.equal(values.write(target, 2, 5), 7);
-  t.match(target.toString(), /^\?\?[\w-]{5}\?\?\?$/);
+  t.matchStrict(target.toString(), /^\?\?[\w-]{5}\?\?\?$/);
   const number = Buffer.alloc(8);
   for (const value of [0, 7, 10, 999, 1_048_576]) {
     t.equal(number.toString('latin1', 0, writeNumber(number, 0, value)), String(value));
@@ -78,14 +78,15 @@ t.test('RESP: replies in pieces of any size', async (t) => {
     [null, true],
   ];
   const bytes = Buffer.from(replies);
-  for (let size = 1; size <= bytes.length; size++) t.same(readIn(new RespReader(), bytes, size), wanted, `${size}`);
+  for (let size = 1; size <= bytes.length; size++)
+    t.strictSame(readIn(new RespReader(), bytes, size), wanted, `${size}`);
 });
 
 t.test('RESP: only -UNKNOWN leaves the outcome open; messages are kept', async (t) => {
   const found: (Failure | null)[] = [];
   const bytes = Buffer.from('-UNKNOWN no answer\r\n-ERR The value is too long\r\n');
   new RespReader().push(bytes, bytes.length, (failure) => found.push(failure));
-  t.same(found, [
+  t.strictSame(found, [
     { code: 'UNKNOWN', message: 'UNKNOWN no answer', unknown: true },
     { code: 'ERR', message: 'ERR The value is too long', unknown: false },
   ]);
@@ -123,11 +124,11 @@ t.test('RESP: what is no reply', async (t) => {
 t.test('HTTP: requests', async (t) => {
   const values = new Values({ min: 4, max: 4 }, createPrng(1));
   const protocol = new HttpProtocol(null, values, createPrng(2));
-  t.match(
+  t.matchStrict(
     written(protocol, Kind.READ, 7),
     /^GET \/kv\/key:000000000007 HTTP\/1\.1\r\nHost: \S+\r\nAccept: \S+\r\n\r\n$/,
   );
-  t.match(
+  t.matchStrict(
     written(protocol, Kind.INSERT, 7),
     /^PUT \/kv\/key:000000000007 HTTP\/1\.1\r\n(?:[\w-]+: \S+\r\n)*Content-Length: 4\r\n\r\n[\w-]{4}$/,
   );
@@ -136,7 +137,7 @@ t.test('HTTP: requests', async (t) => {
     t.ok(Number(limit) >= 1 && Number(limit) <= 100, `${limit}`);
   }
   const other = new HttpProtocol('a/b', values, createPrng(2));
-  t.match(written(other, Kind.READ, 7), /^GET \/keyspaces\/a%2Fb\/kv\/key:/);
+  t.matchStrict(written(other, Kind.READ, 7), /^GET \/keyspaces\/a%2Fb\/kv\/key:/);
 });
 
 function response(status: number, body: string, headers = ''): string {
@@ -166,7 +167,7 @@ t.test('HTTP: answers in pieces of any size', async (t) => {
   ];
   const bytes = Buffer.from(text);
   for (const size of [1, 2, 3, 5, 17, 64, 100, 1000, bytes.length]) {
-    t.same(readIn(new HttpReader(), bytes, size), wanted, `${size}`);
+    t.strictSame(readIn(new HttpReader(), bytes, size), wanted, `${size}`);
   }
 });
 
@@ -208,7 +209,7 @@ t.test('a ring of requests gives them back in order, round and round', async (t)
     ring.answer(null, true, (_kind, which) => done.push(which));
   }
   ring.clear((_kind, which) => done.push(which));
-  t.same(
+  t.strictSame(
     done,
     Array.from({ length: key }, (_, at) => at),
   );
@@ -231,16 +232,16 @@ t.test('with confirmations a request is done when the one behind it is answered'
   t.equal(ring.free, 0);
   ring.answer(null, true, onDone);
   ring.answer(refusal('A'), false, onDone);
-  t.same(done, []);
+  t.strictSame(done, []);
   ring.answer(null, true, onDone);
-  t.same(done, [
+  t.strictSame(done, [
     [1, null],
     [2, 'A'],
   ]);
   t.equal(ring.free, 2);
   ring.answer(null, true, onDone);
   ring.answer(refusal('B'), false, onDone);
-  t.same(done.slice(2), [[3, 'B']], 'a confirmation that fails fails what it stands for');
+  t.strictSame(done.slice(2), [[3, 'B']], 'a confirmation that fails fails what it stands for');
   t.equal(ring.free, 3);
   ring.push(Kind.UPDATE, 4, 0);
   ring.confirm();
@@ -248,16 +249,22 @@ t.test('with confirmations a request is done when the one behind it is answered'
   ring.answer(null, true, onDone);
   const left: number[] = [];
   ring.clear((_kind, key) => left.push(key));
-  t.same(left, [4]);
+  t.strictSame(left, [4]);
 });
 
 t.test('connections say who they are where the cluster has users', async (t) => {
   const credentials = { user: 'ann', password: 'secret' };
   const values = new Values({ min: 1, max: 1 }, createPrng(1));
   const resp = new RespProtocol({ keyspace: 'orders', waitReplicas: 0, credentials }, values);
-  t.same(resp.greeting, Buffer.concat([encodeRequest('AUTH', 'ann', 'secret'), encodeRequest('SELECT', 'orders')]));
+  t.strictSame(
+    resp.greeting,
+    Buffer.concat([encodeRequest('AUTH', 'ann', 'secret'), encodeRequest('SELECT', 'orders')]),
+  );
   t.equal(resp.greetingAnswers, 2);
   const http = new HttpProtocol(null, values, createPrng(2), { token: 'kvt_x' });
   const target = Buffer.alloc(http.requestBytesMax);
-  t.match(target.toString('latin1', 0, http.write(target, 0, Kind.READ, 1)), /\r\nAuthorization: Bearer kvt_x\r\n/);
+  t.matchStrict(
+    target.toString('latin1', 0, http.write(target, 0, Kind.READ, 1)),
+    /\r\nAuthorization: Bearer kvt_x\r\n/,
+  );
 });

@@ -19,7 +19,7 @@ t.test('merging histograms is the same as recording into one', async (t) => {
     if (part !== undefined) recordMs(part, milliseconds);
   }
   const merged = mergeLatencies([...parts, createLatencies()]);
-  t.same(percentilesOf(merged), percentilesOf(whole));
+  t.strictSame(percentilesOf(merged), percentilesOf(whole));
   t.equal(merged.count, 30_000);
   t.not(merged, parts[0], 'the parts stay as they are');
   t.equal(parts[0]?.count, 10_000);
@@ -58,20 +58,20 @@ t.test('the percentile distribution in the format of HdrHistogram', async (t) =>
   const lines = formatHgrm(latencies).split('\n');
   t.equal(lines[0], '       Value     Percentile TotalCount 1/(1-Percentile)');
   const rows = lines.filter((line) => /^ *\d/.test(line)).map((line) => line.trim().split(/ +/));
-  t.same(rows[0], ['1.000', '0.000000000000', '1', '1.00']);
-  t.same(rows.at(-1)?.slice(1), ['1.000000000000', '1000', 'inf']);
+  t.strictSame(rows[0], ['1.000', '0.000000000000', '1', '1.00']);
+  t.strictSame(rows.at(-1)?.slice(1), ['1.000000000000', '1000', 'inf']);
   const shares = rows.map(([, share]) => Number(share));
-  t.same(
+  t.strictSame(
     shares,
     shares.toSorted((a, b) => a - b),
   );
-  t.match(shares, [0, 0.1, 0.2, 0.3, 0.4, 0.5, 0.55]);
+  t.matchStrict(shares, [0, 0.1, 0.2, 0.3, 0.4, 0.5, 0.55]);
   const median = rows.find(([, share]) => share === '0.500000000000');
   t.ok(Math.abs(Number(median?.[0]) - 500) < 1, 'microseconds');
   t.equal(median?.[2], '500');
-  t.match(
+  t.matchStrict(
     lines.slice(-4).join('\n'),
     /^#\[Mean {4}= +500\.\d+, .*\n#\[Max {5}= +\d+\.\d+, Total count {4}= +1000\]\n#\[B/,
   );
-  t.match(formatHgrm(createLatencies()), /Total count {4}= +0\]/);
+  t.matchStrict(formatHgrm(createLatencies()), /Total count {4}= +0\]/);
 });

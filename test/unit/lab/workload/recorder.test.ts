@@ -20,7 +20,7 @@ t.test('errors are counted separately by code, operation and outcome; a read is 
   recorder.done(Kind.RMW_READ, 1, 2, failure('BUSY'), false);
   recorder.done(Kind.RMW_WRITE, 1, 2, failure('connection_lost', true), false);
   recorder.notConnected(failure('cannot_connect'));
-  t.same(
+  t.strictSame(
     recorder.counts().errors.map(({ code, count, operation, unknown }) => [code, operation, unknown, count]),
     [
       ['UNKNOWN', 'update', true, 3],
@@ -65,10 +65,10 @@ t.test('seconds are those since the last one', async (t) => {
   const recorder = new Recorder();
   recorder.begin(1000);
   recorder.done(Kind.READ, 1000, 1500, null, true);
-  t.match(recorder.takeSecond(2000), { lengthMs: 1000, operations: 1, errors: 0 });
+  t.matchStrict(recorder.takeSecond(2000), { lengthMs: 1000, operations: 1, errors: 0 });
   recorder.done(Kind.READ, 1600, 2100, failure('BUSY'), true);
   const second = recorder.takeSecond(2500);
-  t.match(second, { lengthMs: 500, operations: 0, errors: 1 });
+  t.matchStrict(second, { lengthMs: 500, operations: 0, errors: 1 });
   t.equal(second.latencies.count, 0);
 });
 
@@ -96,7 +96,7 @@ t.test('threads are added up', async (t) => {
     errors: [error, { ...error, code: 'UNKNOWN', unknown: true, count: 7 }],
   };
   const merged = mergeThreads(settings({ threads: 2 }), [thread, other]);
-  t.match(merged, {
+  t.matchStrict(merged, {
     elapsedMs: 1000,
     operations: 9,
     operationsPerSecond: 3 + 6,
@@ -106,7 +106,7 @@ t.test('threads are added up', async (t) => {
     waitingMax: 4,
     invalid: EMPTY,
   });
-  t.same(
+  t.strictSame(
     merged.errors.map(({ code, count }) => [code, count]),
     [
       ['UNKNOWN', 7],
@@ -117,7 +117,7 @@ t.test('threads are added up', async (t) => {
   t.equal(merged.byKind.get('read')?.count, 6);
   t.equal(merged.byKind.get('update')?.count, 3);
   t.notOk(merged.byKind.has('scan'));
-  t.same(mergeErrors([]), []);
+  t.strictSame(mergeErrors([]), []);
 });
 
 t.test('a second is reported when all threads have reported it', async (t) => {
@@ -133,9 +133,9 @@ t.test('a second is reported when all threads have reported it', async (t) => {
   });
   merger.add(0, report(1));
   merger.add(0, report(2));
-  t.same(reported, []);
+  t.strictSame(reported, []);
   merger.add(1, report(10, 1010));
-  t.same(reported, [[1, 11, 1010]]);
+  t.strictSame(reported, [[1, 11, 1010]]);
   merger.end();
-  t.same(reported.slice(1), [[2, 2, 1000]]);
+  t.strictSame(reported.slice(1), [[2, 2, 1000]]);
 });

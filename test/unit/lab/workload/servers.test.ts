@@ -37,7 +37,7 @@ t.test('only a replica that holds the keyspace without a checkpoint awaits a flu
   const line = (keyspace: string, result: string, count: number): string =>
     `kvorum_checkpoints_total{keyspace="${keyspace}",result="${result}",replica="n1"} ${count}\n`;
   const page = line('a', 'ok', 10) + line('a', 'failed', 0) + line('ab', 'ok', 0);
-  t.same(
+  t.strictSame(
     ['a', 'ab', 'c'].map((keyspace) => awaitsFlush(page, keyspace)),
     [false, true, false],
   );

@@ -109,7 +109,7 @@ t.test('requests go out in one write and their answers come back in order', asyn
   await server.until(() => server.received.split('key:').length === 4);
   server.sockets[0]?.write('$1\r\nx\r\n+OK\r\n$-1\r\n');
   await events.until(() => events.done_.length === 3);
-  t.same(events.done_, [
+  t.strictSame(events.done_, [
     [1, null, false, true],
     [2, null, false, true],
     [3, null, false, false],
@@ -128,8 +128,8 @@ t.test('values larger than any buffer arrive whole', async (t) => {
   const requests = server.received.split('*3\r\n').slice(1);
   t.equal(requests.length, 4);
   for (const [at, request] of requests.entries()) {
-    t.match(request.slice(0, 60), containing(`key:00000000000${at + 1}\r\n$${valueBytes}\r\n`));
-    t.match(request.slice(-20), /^[\w-]{18}\r\n$/);
+    t.matchStrict(request.slice(0, 60), containing(`key:00000000000${at + 1}\r\n$${valueBytes}\r\n`));
+    t.matchStrict(request.slice(-20), /^[\w-]{18}\r\n$/);
   }
 });
 
@@ -141,7 +141,7 @@ t.test('a keyspace is selected first; a server that refuses it is no connection'
   t.equal(lane.free, 0);
   server.sockets[0]?.write("-ERR There is no such keyspace: 'orders'\r\n");
   await events.until(() => events.downs.length === 1);
-  t.match(events.downs, [{ code: exactly('cannot_connect'), message: /no such keyspace/ }]);
+  t.matchStrict(events.downs, [{ code: exactly('cannot_connect'), message: /no such keyspace/ }]);
   await server.until(() => server.sockets.length === 2);
   server.sockets[1]?.write('+OK\r\n');
   await events.until(() => events.rooms > 0);
@@ -159,13 +159,13 @@ t.test('a server that dies: what was in flight is unknown, and the connection is
   await events.until(() => events.done_.length === 1);
   server.sockets[0]?.destroy();
   await events.until(() => events.done_.length === 2);
-  t.same(events.done_, [
+  t.strictSame(events.done_, [
     [1, null, false, true],
     [2, 'connection_lost', true, false],
   ]);
   await events.until(() => lane.free === 4);
   t.equal(server.sockets.length, 2);
-  t.same(events.downs, [], 'a lost connection is reported by what was lost with it');
+  t.strictSame(events.downs, [], 'a lost connection is reported by what was lost with it');
 });
 
 t.test('when one replica cannot be reached the next one is tried', async (t) => {
@@ -175,7 +175,9 @@ t.test('when one replica cannot be reached the next one is tried', async (t) => 
   const server = await Listener.open(t);
   const { lane, events } = openLane(t, [port, server.port]);
   await events.until(() => lane.free === 4);
-  t.match(events.downs, [{ code: exactly('cannot_connect'), message: new RegExp(`127.0.0.1:${port} .*ECONNREFUSED`) }]);
+  t.matchStrict(events.downs, [
+    { code: exactly('cannot_connect'), message: new RegExp(`127.0.0.1:${port} .*ECONNREFUSED`) },
+  ]);
   t.equal(server.sockets.length, 1);
 });
 
@@ -186,9 +188,9 @@ t.test('no answer within the timeout costs the connection', async (t) => {
   lane.submit(Kind.READ, 1, 0);
   lane.flush();
   lane.tick(systemClock.monotonicMs() + 400);
-  t.same(events.done_, []);
+  t.strictSame(events.done_, []);
   lane.tick(systemClock.monotonicMs() + 600);
-  t.same(events.done_, [[1, 'no_answer', true, false]]);
+  t.strictSame(events.done_, [[1, 'no_answer', true, false]]);
   t.equal(lane.free, 0);
   await events.until(() => lane.free === 4);
 });
@@ -202,7 +204,7 @@ t.test('bytes that are no answer, and answers without a request, cost the connec
   await server.until(() => server.received.includes('key:'));
   server.sockets[0]?.write('HTTP/1.1 400 Bad Request\r\n\r\n');
   await events.until(() => events.done_.length === 1);
-  t.has(events.done_, [[1, 'bad_answer', true]]);
+  t.hasStrict(events.done_, [[1, 'bad_answer', true]]);
   await server.until(() => server.sockets.length === 2);
   await events.until(() => lane.free === 4);
   server.sockets[1]?.write('+OK\r\n');
@@ -218,6 +220,6 @@ t.test('a lane that is closed reports what was in flight, once, and nothing more
   lane.flush();
   lane.close('no_answer');
   lane.close('no_answer');
-  t.same(events.done_, [[1, 'no_answer', true, false]]);
+  t.strictSame(events.done_, [[1, 'no_answer', true, false]]);
   t.equal(lane.free, 0);
 });

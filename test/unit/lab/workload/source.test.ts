@@ -33,18 +33,18 @@ t.test('the mixes of YCSB', async (t) => {
   for (const [name, { mix }] of Object.entries(YCSB_MIXES)) {
     const { shares } = drawn(mix);
     const expected = wanted[name as MixName];
-    t.same(Object.keys(shares).sort(), Object.keys(expected).sort(), name);
+    t.strictSame(Object.keys(shares).sort(), Object.keys(expected).sort(), name);
     for (const [kind, share] of Object.entries(expected)) {
       t.ok(Math.abs((shares[kind] ?? 0) - share) < 0.01, `${name}: ${kind} ${shares[kind]}`);
     }
   }
   t.equal(YCSB_MIXES.d.distribution, 'latest');
-  t.same(drawn(mixOfReads(0)).shares['update']?.toFixed(6), '1.000000');
+  t.strictSame(drawn(mixOfReads(0)).shares['update']?.toFixed(6), '1.000000');
 });
 
 t.test('the same seed gives the same operations; another one others', async (t) => {
   const { mix } = YCSB_MIXES.a;
-  t.same(drawn(mix, 7, 500), drawn(mix, 7, 500));
+  t.strictSame(drawn(mix, 7, 500), drawn(mix, 7, 500));
   t.not(drawn(mix, 8, 500).keys.join(), drawn(mix, 7, 500).keys.join());
 });
 
@@ -58,7 +58,7 @@ t.test('inserts take new keys, which are read from then on, by all threads', asy
     if (KIND_NAMES[source.kind] === 'insert') inserted.push(source.key);
     else t.ok(source.key < other.keys);
   }
-  t.same(
+  t.strictSame(
     inserted,
     inserted.map((_, at) => 10 + at),
   );
@@ -79,7 +79,7 @@ t.test('a load gives every key to one thread', async (t) => {
         found.push(source.key);
       }
     }
-    t.same(
+    t.strictSame(
       found,
       Array.from({ length: keys }, (_, key) => key),
     );
@@ -105,9 +105,13 @@ t.test('a connection to a leader gets keys of the partitions that it leads', asy
       if (!led.includes(partitionOf(name, 8))) wrong.push(name);
     }
   }
-  t.same(wrong, []);
+  t.strictSame(wrong, []);
   t.equal(met.size, 100, 'no key is left out');
-  t.same(routes.of({ host: 'h', port: 1, name: 'n' }), {}, 'where nothing is known of partitions, every key belongs');
+  t.strictSame(
+    routes.of({ host: 'h', port: 1, name: 'n' }),
+    {},
+    'where nothing is known of partitions, every key belongs',
+  );
   source.draw(routes.of(endpoint([])));
   t.ok(source.key >= 0, 'where no key fits, any is taken');
 });

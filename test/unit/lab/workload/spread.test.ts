@@ -4,16 +4,16 @@ import { agree, percentOf, spreadOf } from '../../../../src/lab/workload/spread.
 const of = (...values: number[]) => spreadOf(values)!;
 
 t.test('a spread is the median and the range of the finite values', async (t) => {
-  t.same(of(100, 9, 20), { median: 20, low: 9, high: 100, samples: 3 });
+  t.strictSame(of(100, 9, 20), { median: 20, low: 9, high: 100, samples: 3 });
   t.equal(of(1, 2, 4, 8).median, 3);
-  t.same(spreadOf([null, Number.NaN, Infinity, 5]), { median: 5, low: 5, high: 5, samples: 1 });
+  t.strictSame(spreadOf([null, Number.NaN, Infinity, 5]), { median: 5, low: 5, high: 5, samples: 1 });
   t.equal(spreadOf([null]), null);
 });
 
 t.test('from ten samples on, a tenth at each end is left out', async (t) => {
   const middle = Array.from({ length: 7 }, () => 100);
-  t.match(of(1, ...middle, 900), { low: 1, high: 900 });
-  t.match(of(1, ...middle, 110, 900), { low: 100, high: 110 });
+  t.matchStrict(of(1, ...middle, 900), { low: 1, high: 900 });
+  t.matchStrict(of(1, ...middle, 110, 900), { low: 100, high: 110 });
 });
 
 t.test('the percentage is half of the range, rounded up, and one sample has none', async (t) => {

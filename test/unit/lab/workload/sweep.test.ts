@@ -28,10 +28,10 @@ const target: Target = {
 };
 
 t.test('values: lists, ranges, engines', async (t) => {
-  t.same(parseSweep('clients=1,10,50'), { name: 'clients', values: [1, 10, 50] });
-  t.same(parseSweep('write-quorum=1..5'), { name: 'write-quorum', values: [1, 2, 3, 4, 5] });
-  t.same(parseSweep('value-bytes=0,100..102'), { name: 'value-bytes', values: [0, 100, 101, 102] });
-  t.same(parseSweep('engine=raft, lww'), { name: 'engine', values: ['raft', 'lww'] });
+  t.strictSame(parseSweep('clients=1,10,50'), { name: 'clients', values: [1, 10, 50] });
+  t.strictSame(parseSweep('write-quorum=1..5'), { name: 'write-quorum', values: [1, 2, 3, 4, 5] });
+  t.strictSame(parseSweep('value-bytes=0,100..102'), { name: 'value-bytes', values: [0, 100, 101, 102] });
+  t.strictSame(parseSweep('engine=raft, lww'), { name: 'engine', values: ['raft', 'lww'] });
   for (const [text, message] of [
     ['clients', /write name=values/],
     ['speed=1', /one of write-quorum, clients/],
@@ -48,20 +48,20 @@ t.test('values: lists, ranges, engines', async (t) => {
 
 t.test('several sweeps: every combination', async (t) => {
   const steps = stepsOf([parseSweep('clients=1,2'), parseSweep('pipeline=1,16')]);
-  t.same(steps, [
+  t.strictSame(steps, [
     { clients: 1, pipeline: 1 },
     { clients: 1, pipeline: 16 },
     { clients: 2, pipeline: 1 },
     { clients: 2, pipeline: 16 },
   ]);
-  t.same(stepsOf([]), [{}], 'none: one run');
+  t.strictSame(stepsOf([]), [{}], 'none: one run');
   t.throws(() => stepsOf([parseSweep('clients=1'), parseSweep('clients=2')]), /given twice/);
   t.throws(() => stepsOf([parseSweep('clients=1..100'), parseSweep('pipeline=1..100')]), /10000 combinations/);
 });
 
 t.test('a step changes the settings; engines choose a keyspace that has them', async (t) => {
   const step = { clients: 7, pipeline: 3, 'value-bytes': 9, rate: 5, engine: 'causal' } as const;
-  t.has(settingsOf(step, settings(), target), {
+  t.hasStrict(settingsOf(step, settings(), target), {
     clients: 7,
     pipeline: 3,
     valueBytes: { min: 9, max: 9 },
@@ -108,7 +108,7 @@ t.test('a write quorum is set at the leader', async (t) => {
     answer(response, 200, { members: [], keyspaces });
   });
   await setWriteQuorum({ ...target, nodes: [other] }, 'orders', 2);
-  t.same(asked, [['POST', '/admin/quorum', '{"write_quorum":2,"keyspace":"orders"}']]);
+  t.strictSame(asked, [['POST', '/admin/quorum', '{"write_quorum":2,"keyspace":"orders"}']]);
 });
 
 t.test('a target without write quorums says so, and keeps its own errors otherwise', async (t) => {
@@ -153,5 +153,5 @@ t.test('without a name the write quorum of the default keyspace is meant', async
     answer(response, 200, { members: [], keyspaces: [] });
   });
   await setWriteQuorum({ ...target, nodes: [node] }, null, 2);
-  t.same(JSON.parse(asked), { write_quorum: 2, keyspace: 'default' });
+  t.strictSame(JSON.parse(asked), { write_quorum: 2, keyspace: 'default' });
 });

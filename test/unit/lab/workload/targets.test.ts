@@ -39,7 +39,7 @@ function resolve(nodes: readonly string[], changes: Partial<TargetRequest> = {})
 
 t.test('a replica is asked for its Redis address; HTTP goes where it was asked', async (t) => {
   const node = await replica(t);
-  t.has(await resolve([node]), {
+  t.hasStrict(await resolve([node]), {
     endpoints: [{ host: '127.0.0.1', port: 6101, name: 'n1' }],
     nodes: [`http://${node}`],
     keyspaces: [{ name: 'default', engine: 'raft', leader: 'n2' }, { name: 'orders' }, { name: 'likes' }],
@@ -55,8 +55,8 @@ t.test('the leader is found also when it is not among those that are asked', asy
   const node = await replica(t);
   const found = async (protocol: 'resp' | 'http'): Promise<unknown> =>
     (await resolve([node], { protocol, leaderOnly: true })).endpoints;
-  t.same(await found('resp'), [{ host: '::1', port: 6102, name: 'n2' }]);
-  t.same(await found('http'), [{ host: '127.0.0.1', port: 8102, name: 'n2' }]);
+  t.strictSame(await found('resp'), [{ host: '::1', port: 6102, name: 'n2' }]);
+  t.strictSame(await found('http'), [{ host: '127.0.0.1', port: 8102, name: 'n2' }]);
   const wanted = { leaderOnly: true, keyspace: 'orders' };
   await t.rejects(resolve([node], wanted), { code: exactly('no_leader'), message: /Keyspace orders has no leader/ });
   await t.rejects(resolve([node], { ...wanted, keyspace: 'likes' }), {
@@ -68,7 +68,7 @@ t.test('the leader is found also when it is not among those that are asked', asy
 t.test('where there are several partitions, each leader gets requests for those that it leads', async (t) => {
   const node = await replica(t);
   const { endpoints } = await resolve([node], { leaderOnly: true, keyspace: 'users' });
-  t.same(endpoints, [
+  t.strictSame(endpoints, [
     { host: '127.0.0.1', port: 6101, name: 'n1', leads: { partitions: [0, 3], of: 4 } },
     { host: '::1', port: 6102, name: 'n2', leads: { partitions: [1, 2], of: 4 } },
   ]);
@@ -92,9 +92,9 @@ t.test('what the target does not have', async (t) => {
 
 t.test('anything that speaks the Redis protocol', async (t) => {
   const target = await resolve(['redis://localhost', 'redis://[::1]:7000']);
-  t.same(target.endpoints, [
+  t.strictSame(target.endpoints, [
     { host: 'localhost', port: 6379, name: 'localhost:6379' },
     { host: '::1', port: 7000, name: '[::1]:7000' },
   ]);
-  t.match(target, { keyspaces: EMPTY, nodes: EMPTY, cluster: null, version: null });
+  t.matchStrict(target, { keyspaces: EMPTY, nodes: EMPTY, cluster: null, version: null });
 });

@@ -17,33 +17,33 @@ function load(...rates: number[]): WarmUpPlan {
 }
 
 t.test('a warm-up ends by count, and keeps its first second apart', async (t) => {
-  t.same(await warmUp(load(4000, 50_000)), {
+  t.strictSame(await warmUp(load(4000, 50_000)), {
     operations: 104_000,
     seconds: 3,
     isWarm: true,
     first: { operationsPerSecond: 4000, serverUs: 250 },
   });
-  t.match(await warmUp(load(5000)), { seconds: 20, isWarm: true });
-  t.match(await warmUp({ ...load(5000), operations: 10_000 }), { seconds: 2, isWarm: true });
+  t.matchStrict(await warmUp(load(5000)), { seconds: 20, isWarm: true });
+  t.matchStrict(await warmUp({ ...load(5000), operations: 10_000 }), { seconds: 2, isWarm: true });
 });
 
 t.test('writes go on until the first flush, and a flush does not replace the count', async (t) => {
   const plan = load(100_000);
-  t.match(await warmUp({ ...plan, hasFlushed: async () => plan.nowMs!() >= 4000 }), { seconds: 4, isWarm: true });
-  t.match(await warmUp({ ...load(10_000), hasFlushed: async () => true }), { seconds: 10, isWarm: true });
-  t.match(await warmUp({ ...load(100_000), hasFlushed: async () => false }), { seconds: 30, isWarm: false });
+  t.matchStrict(await warmUp({ ...plan, hasFlushed: async () => plan.nowMs!() >= 4000 }), { seconds: 4, isWarm: true });
+  t.matchStrict(await warmUp({ ...load(10_000), hasFlushed: async () => true }), { seconds: 10, isWarm: true });
+  t.matchStrict(await warmUp({ ...load(100_000), hasFlushed: async () => false }), { seconds: 30, isWarm: false });
 });
 
 t.test('the time limit or an abort leaves the servers cold', async (t) => {
-  t.match(await warmUp(load(100)), { operations: 3000, seconds: 30, isWarm: false });
-  t.match(await warmUp({ ...load(100), limitSeconds: 0.3 }), { seconds: 0.3, isWarm: false });
-  t.match(await warmUp({ ...load(100), signal: AbortSignal.abort() }), { seconds: 1, isWarm: false });
-  t.same([0.5, 10, 3600].map(warmUpLimitSeconds), [1.5, 30, 60]);
+  t.matchStrict(await warmUp(load(100)), { operations: 3000, seconds: 30, isWarm: false });
+  t.matchStrict(await warmUp({ ...load(100), limitSeconds: 0.3 }), { seconds: 0.3, isWarm: false });
+  t.matchStrict(await warmUp({ ...load(100), signal: AbortSignal.abort() }), { seconds: 1, isWarm: false });
+  t.strictSame([0.5, 10, 3600].map(warmUpLimitSeconds), [1.5, 30, 60]);
 });
 
 t.test('a later warm-up continues a cold one, and is skipped after a warm one', async (t) => {
   const cold = await warmUp(load(3000));
   const warm = await warmUp({ ...load(10_000), earlier: cold });
-  t.same(warm, { operations: 100_000, seconds: 31, isWarm: true, first: cold.first });
+  t.strictSame(warm, { operations: 100_000, seconds: 31, isWarm: true, first: cold.first });
   t.equal(await warmUp({ ...load(1), earlier: warm }), warm);
 });

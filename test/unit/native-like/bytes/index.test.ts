@@ -46,8 +46,8 @@ t.test('latin1Write equals its reference and touches nothing else', (t) => {
     fc.property(byteString, fc.nat({ max: 10 }), (text, at) => {
       const [fast, reference] = [new Uint8Array(140).fill(7), new Uint8Array(140).fill(7)];
       t.equal(latin1Write(fast, at, text), latin1WriteReference(reference, at, text));
-      t.same(fast, reference);
-      t.same(latin1ToBytes(text), latin1ToBytesReference(text));
+      t.strictSame(fast, reference);
+      t.strictSame(latin1ToBytes(text), latin1ToBytesReference(text));
       t.equal(latin1Slice(fast, at, at + text.length), text);
     }),
   );
@@ -82,7 +82,7 @@ t.test('varints are written and read as the reference does', (t) => {
       const [fast, reference] = [new Uint8Array(16), new Uint8Array(16)];
       const end = writeVarint(fast, at, n);
       t.equal(end, writeVarintReference(reference, at, n));
-      t.same(fast, reference);
+      t.strictSame(fast, reference);
       t.equal(varintSize(n), end - at);
       t.equal(varintSizeReference(n), end - at);
       const cursor = { at };
@@ -119,7 +119,7 @@ t.test('any bytes are read, or refused, as the reference does', (t) => {
   fc.assert(
     fc.property(fc.array(byte, { maxLength: 12 }), fc.nat({ max: 3 }), (numbers, at) => {
       const bytes = Uint8Array.from(numbers);
-      t.same(attempt(readVarint, bytes, at), attempt(readVarintReference, bytes, at));
+      t.strictSame(attempt(readVarint, bytes, at), attempt(readVarintReference, bytes, at));
     }),
     { numRuns: 1000 },
   );

@@ -55,7 +55,7 @@ t.test('equals the reference on frames, cut frames, damaged frames and noise', (
       const end = Math.max(0, bytes.length - cut);
       const status = scanFrame(bytes, 0, end, max, fast);
       t.equal(status, scanFrameReference(bytes, 0, end, max, reference));
-      if (status === FRAME) t.same(fast, reference);
+      if (status === FRAME) t.strictSame(fast, reference);
       if (status === INCOMPLETE) t.equal(fast.next, reference.next);
     }),
     { numRuns: 500 },

@@ -77,7 +77,7 @@ t.test('finds what the reference finds, however the stream is cut', (t) => {
   const chunks = fc.array(fc.integer({ min: 1, max: 30 }), { maxLength: 30 });
   fc.assert(
     fc.property(someStream, someLimits, chunks, (stream, limits, chunks) => {
-      t.same(scanAll(stream, limits, chunks), scanAllReference(stream, limits), JSON.stringify(stream));
+      t.strictSame(scanAll(stream, limits, chunks), scanAllReference(stream, limits), JSON.stringify(stream));
     }),
     { numRuns: 3000 },
   );
@@ -88,7 +88,7 @@ t.test('byte by byte is no different', (t) => {
   fc.assert(
     fc.property(someStream, someLimits, (stream, limits) => {
       const ones = Array.from(stream, () => 1);
-      t.same(scanAll(stream, limits, ones), scanAllReference(stream, limits), JSON.stringify(stream));
+      t.strictSame(scanAll(stream, limits, ones), scanAllReference(stream, limits), JSON.stringify(stream));
     }),
     { numRuns: 1000 },
   );
@@ -107,7 +107,7 @@ t.test('requests that are well formed come back whole', (t) => {
     fc.property(fc.array(words, { maxLength: 5 }), (requests) => {
       const stream = requests.map((words) => arrayOf(words)).join('');
       const expected = requests.map((words) => ({ status: RespStatus.REQUEST, arguments: words, unexpectedByte: 0 }));
-      t.same(scanAll(stream, RESP_LIMITS, []), expected);
+      t.strictSame(scanAll(stream, RESP_LIMITS, []), expected);
     }),
   );
   t.end();

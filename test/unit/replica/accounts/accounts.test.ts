@@ -40,11 +40,15 @@ function defined(options: BoundOptions, created = 0): Definition {
 }
 
 t.test('the fullest partitions make room, and only beyond the bound', async (t) => {
-  t.same(kept({ bytes: 990 }, { bytes: 10 }, {}), [990, 10, 0]);
-  t.same(kept({ bytes: 990 }, { bytes: 500 }, { bytes: 100 }), [450, 450, 100]);
-  t.same(kept({ bytes: 900, isExhausted: true }, { bytes: 200 }), [900, 100], 'for keys that cannot be evicted');
-  t.same(kept({ bytes: 700, largeBytes: 400 }, { bytes: 400 }, { bytes: 400 }), [600, 200, 200], 'for a large key');
-  t.same(kept({ bytes: 5000, largeBytes: 5000 }, { bytes: 400 }), [750, 250], 'large keys leave room for others');
+  t.strictSame(kept({ bytes: 990 }, { bytes: 10 }, {}), [990, 10, 0]);
+  t.strictSame(kept({ bytes: 990 }, { bytes: 500 }, { bytes: 100 }), [450, 450, 100]);
+  t.strictSame(kept({ bytes: 900, isExhausted: true }, { bytes: 200 }), [900, 100], 'for keys that cannot be evicted');
+  t.strictSame(
+    kept({ bytes: 700, largeBytes: 400 }, { bytes: 400 }, { bytes: 400 }),
+    [600, 200, 200],
+    'for a large key',
+  );
+  t.strictSame(kept({ bytes: 5000, largeBytes: 5000 }, { bytes: 400 }), [750, 250], 'large keys leave room for others');
 });
 
 t.test('the limits free exactly the excess', async (t) => {
@@ -67,7 +71,7 @@ t.test('a division of many partitions is reused briefly, and never frees more th
   const first = ledger.divide(1000);
   count(1, 0);
   count(0, 1003);
-  t.same([ledger.divide(1000) === first, ledger.limitOf(0, 1000)], [true, 1000]);
+  t.strictSame([ledger.divide(1000) === first, ledger.limitOf(0, 1000)], [true, 1000]);
   time.seconds++;
   t.equal(ledger.divide(1000).levelBytes, 1000);
 });
@@ -107,9 +111,9 @@ t.test('only the answers to a round that began after a request confirm its sizes
   confirm();
   confirm();
   for (const round of [0, 1, 1]) report(round, 900);
-  t.same(limits, [500]);
+  t.strictSame(limits, [500]);
   report(2, 0);
-  t.same(limits, [500, 950]);
+  t.strictSame(limits, [500, 950]);
 });
 
 t.test('a silent partition counts as empty, and delays one round', async (t) => {
@@ -118,11 +122,11 @@ t.test('a silent partition counts as empty, and delays one round', async (t) => 
   accounts.nowMs += accounts.roundTimeoutMs;
   for (const confirmations of accounts.confirming) confirmations.tick();
   confirm();
-  t.same(limits, [950, 950]);
+  t.strictSame(limits, [950, 950]);
   report(2, 900);
   confirm();
   report(3, 900);
-  t.same(limits, [950, 950, 500], 'until it answers again');
+  t.strictSame(limits, [950, 950, 500], 'until it answers again');
 });
 
 t.test('neither a deposed leader nor a dropped keyspace confirms a size', async (t) => {
@@ -134,7 +138,7 @@ t.test('neither a deposed leader nor a dropped keyspace confirms a size', async 
     const query = { keyspace: 'pages', created, partitions: 2, round: 1, wanted: [0, 1, 9] };
     account.onQuery(query, ({ sizes }) => void answers.push(sizes[0]?.bytes));
   }
-  t.same(answers, [1]);
+  t.strictSame(answers, [1]);
 });
 
 t.test('a CONFIG SET that is not stored yet spares keys at its replica, and evicts none', async (t) => {
@@ -147,9 +151,9 @@ t.test('a CONFIG SET that is not stored yet spares keys at its replica, and evic
     accounts.followLocal(new Map(valuesOf(bytes, policy)));
     return accounts.of('pages').bound;
   };
-  t.has(boundAfter(1000, 'noeviction'), { policy: 'noeviction' });
-  t.same(boundAfter(9000, 'volatile-lru'), { maxBytes: 9000, policy: 'volatile-lru' });
-  t.same(boundAfter(5, 'allkeys-lfu'), { maxBytes: 1000, policy: 'allkeys-lru' });
+  t.hasStrict(boundAfter(1000, 'noeviction'), { policy: 'noeviction' });
+  t.strictSame(boundAfter(9000, 'volatile-lru'), { maxBytes: 9000, policy: 'volatile-lru' });
+  t.strictSame(boundAfter(5, 'allkeys-lfu'), { maxBytes: 1000, policy: 'allkeys-lru' });
 });
 
 t.test('a partition that a replica of 0.5 may lead keeps its even share', async (t) => {
@@ -162,7 +166,7 @@ t.test('the children of a split are not counted beside their parents', async (t)
   const account = accountsOf([PAGES]).of('pages');
   account.open(0, 2, HOLDER).count({ ...EMPTY, bytes: 900 });
   account.open(1, 4, HOLDER).count({ ...EMPTY, partition: 1, bytes: 450 });
-  t.has(account.status, { storedBytes: 900, isCounted: false });
+  t.hasStrict(account.status, { storedBytes: 900, isCounted: false });
 });
 
 t.test('an altered option holds until the topology changes that option', async (t) => {
@@ -171,12 +175,12 @@ t.test('an altered option holds until the topology changes that option', async (
     revision: revision(1),
     options: withChange(defined(CACHE), undefined, { eviction: 'noeviction' }, N1),
   };
-  t.same(optionsInForce(defined({ ...CACHE, maxBytes: 5 }), altered), { maxBytes: 5, eviction: 'noeviction' });
+  t.strictSame(optionsInForce(defined({ ...CACHE, maxBytes: 5 }), altered), { maxBytes: 5, eviction: 'noeviction' });
   const edited = defined({ ...CACHE, eviction: 'volatile-ttl' });
-  t.same(optionsInForce(edited, altered), edited.options);
-  t.same(withChange(edited, altered, {}, N1), [], 'its origin deletes it');
-  t.same(withChange(edited, altered, {}, replicaId('n2')), altered.options, 'another file may be outdated');
-  t.same(optionsInForce(defined(CACHE, 7), altered), CACHE, 'a later keyspace of that name is not altered');
+  t.strictSame(optionsInForce(edited, altered), edited.options);
+  t.strictSame(withChange(edited, altered, {}, N1), [], 'its origin deletes it');
+  t.strictSame(withChange(edited, altered, {}, replicaId('n2')), altered.options, 'another file may be outdated');
+  t.strictSame(optionsInForce(defined(CACHE, 7), altered), CACHE, 'a later keyspace of that name is not altered');
 });
 
 t.test("a topology that differs from the origin's does not evict keys that the alteration keeps", async (t) => {
@@ -184,7 +188,7 @@ t.test("a topology that differs from the origin's does not evict keys that the a
     const options = withChange(defined({}), undefined, change, N1);
     return optionsInForce(defined(CACHE), { created: 0, revision: revision(1), options }, [N1]);
   };
-  t.same(inForce({ eviction: 'noeviction' }), { ...CACHE, eviction: 'noeviction' });
-  t.same(inForce({ maxBytes: 9000 }), { ...CACHE, maxBytes: 9000 });
-  t.same(inForce({ maxBytes: 5 }), CACHE);
+  t.strictSame(inForce({ eviction: 'noeviction' }), { ...CACHE, eviction: 'noeviction' });
+  t.strictSame(inForce({ maxBytes: 9000 }), { ...CACHE, maxBytes: 9000 });
+  t.strictSame(inForce({ maxBytes: 5 }), CACHE);
 });

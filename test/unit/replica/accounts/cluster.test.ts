@@ -28,15 +28,15 @@ for (const placement of [{}, { replicationFactor: 1 }]) {
   t.test(`the partitions of ${JSON.stringify(placement)} share one bound`, async (t) => {
     const cluster = await GrowingCluster.found(t, { pages: { ...CACHE, partitions: 8, ...placement } });
     await fill(cluster, 'pages', '{one}', 95);
-    t.same(keysIn(cluster, 'pages'), [95], 'one partition may fill it');
+    t.strictSame(keysIn(cluster, 'pages'), [95], 'one partition may fill it');
     await cluster.sleep(5000);
     await fill(cluster, 'pages', '{two}', 30);
-    t.same(keysIn(cluster, 'pages'), [99], 'an idle partition makes room');
+    t.strictSame(keysIn(cluster, 'pages'), [99], 'an idle partition makes room');
     await cluster.at('n2').system.setBound('pages', { eviction: 'noeviction', maxBytes: 90 * KEY_BYTES });
     await cluster.sleep(1500);
-    t.same([await fill(cluster, 'pages', 'any', 40), keysIn(cluster, 'pages')], [['keyspace_full'], [99]]);
+    t.strictSame([await fill(cluster, 'pages', 'any', 40), keysIn(cluster, 'pages')], [['keyspace_full'], [99]]);
     await cluster.at('n3').system.setBound('pages', { maxBytes: 0 });
-    t.same(await fill(cluster, 'pages', 'any', 40), ['ok']);
+    t.strictSame(await fill(cluster, 'pages', 'any', 40), ['ok']);
   });
 }
 
@@ -45,12 +45,12 @@ t.test('a database gets a bound of its own, written or not, and no other one cha
   const { keyspaces, replica, system } = cluster.at('n2');
   await system.setBound('default', { ...CACHE, boundScripts: true });
   await system.databases.create(1);
-  t.same(replica.accounts.of('default.1').options, { boundScripts: true });
+  t.strictSame(replica.accounts.of('default.1').options, { boundScripts: true });
   await fill(cluster, 'default.1', 'job', 150);
   await system.setBound('default.1', { maxBytes: CACHE.maxBytes });
   await system.setBound('default.2', CACHE);
   for (const name of ['default', 'default.2']) await fill(cluster, name, 'page', 150);
-  t.same(
+  t.strictSame(
     ['default', 'default.1', 'default.2'].flatMap((name) => keysIn(cluster, name)),
     [99, 150, 99],
   );
@@ -68,10 +68,10 @@ t.test('concurrent changes both hold, and end with their keyspace', async (t) =>
     system.setBound('pages', CACHE),
     cluster.at('n2').system.setBound('pages', { boundScripts: true }),
   ]);
-  t.same(replica.accounts.of('pages').options, { ...CACHE, boundScripts: true });
+  t.strictSame(replica.accounts.of('pages').options, { ...CACHE, boundScripts: true });
   await system.drop('pages');
   await system.create('pages', {});
-  t.same([replica.accounts.of('pages').options, replica.system?.member.reader.has('bound/pages')], [{}, false]);
+  t.strictSame([replica.accounts.of('pages').options, replica.system?.member.reader.has('bound/pages')], [{}, false]);
 });
 
 t.test('beside a replica of 0.5, only the changes that it follows are taken', async (t) => {
@@ -80,7 +80,7 @@ t.test('beside a replica of 0.5, only the changes that it follows are taken', as
   await cluster.until(() => cluster.at('n1').replica.level.current === RELEASE_0_5.level);
   await system.create('pages', CACHE);
   await system.setMaxBytes('pages', 500);
-  t.same(
+  t.strictSame(
     cluster.at('n1').records.map(({ config }) => config.maxBytes),
     [500],
   );
@@ -97,5 +97,5 @@ t.test('a forwarded read is a use at the holder, unless it is marked', async (t)
   };
   await cluster.put(holder, 'pages', 'k');
   await cluster.sleep(6000);
-  t.same([await isIdleAfter({ keys: ['k'], noTouch: true }), await isIdleAfter({ keys: ['k'] })], [true, false]);
+  t.strictSame([await isIdleAfter({ keys: ['k'], noTouch: true }), await isIdleAfter({ keys: ['k'] })], [true, false]);
 });

@@ -124,7 +124,7 @@ for (const replicationFactor of [1, 3]) {
         outcomes.add(await cluster.put(second, 'pages', key));
         await cluster.sleep(40);
       }
-      t.same([...outcomes], ['ok']);
+      t.strictSame([...outcomes], ['ok']);
       t.ok(storedAt(cluster, second) <= 1.05 * CACHE.maxBytes);
     },
   );

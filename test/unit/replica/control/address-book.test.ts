@@ -44,33 +44,33 @@ function open(port: number, addresses: readonly AddressEntry[] = []) {
 
 t.test('a proxy is the only way to a peer until that peer moves', async (t) => {
   const { hear } = open(90);
-  t.same(hear([at(20)]), [90]);
-  t.same(hear([at(21, 20)]), [90, 21]);
-  t.same(open(90).hear([at(21, 20)]), [90], 'a move before the first contact');
+  t.strictSame(hear([at(20)]), [90]);
+  t.strictSame(hear([at(21, 20)]), [90, 21]);
+  t.strictSame(open(90).hear([at(21, 20)]), [90], 'a move before the first contact');
 });
 
 t.test('an address that the peer has left is outdated until the file is edited', async (t) => {
   const { hear, storage } = open(20);
-  t.same(hear([at(21, 20)]), [21]);
-  t.same(open(20, storage.addresses).hear(), [21]);
+  t.strictSame(hear([at(21, 20)]), [21]);
+  t.strictSame(open(20, storage.addresses).hear(), [21]);
   const edited = open(30, storage.addresses);
-  t.same(edited.hear(), [30]);
-  t.same(open(20, edited.storage.addresses).hear(), [20], 'and edited back');
+  t.strictSame(edited.hear(), [30]);
+  t.strictSame(open(20, edited.storage.addresses).hear(), [20], 'and edited back');
 });
 
 t.test('a replica speaks for itself, and others only with a higher version while it is disconnected', async (t) => {
   const { hear } = open(20);
-  t.same(hear([at(21, 20)], N3), [21]);
-  t.same(hear([at(20)], N3), [21]);
-  t.same(hear([at(22, 20, 21)], N3, true), [21]);
-  t.same(hear([at(23)]), [23], 'after the loss of its disk');
+  t.strictSame(hear([at(21, 20)], N3), [21]);
+  t.strictSame(hear([at(20)], N3), [21]);
+  t.strictSame(hear([at(22, 20, 21)], N3, true), [21]);
+  t.strictSame(hear([at(23)]), [23], 'after the loss of its disk');
 });
 
 t.test('invalid statements and those of unknown replicas change nothing, and are bounded', async (t) => {
   const { hear, storage } = open(20);
   const unknown = Array.from({ length: 2 * STATEMENTS_MAX }, (_, n) => ({ ...at(40), id: replicaId(`x${n}`) }));
-  t.same(hear([...unknown, at(70_000, 20), at(22, 20, 70_000)]), [20]);
-  t.same(hear([at(21, 20)]), [21]);
+  t.strictSame(hear([...unknown, at(70_000, 20), at(22, 20, 70_000)]), [20]);
+  t.strictSame(hear([at(21, 20)]), [21]);
   t.equal(storage.addresses.length, STATEMENTS_MAX);
 });
 
@@ -80,7 +80,7 @@ t.test('a contact needs a valid id and address, and lasts until it is dropped', 
   book.addContact(replicaId('n4'), `[fe80::1%${'e'.repeat(300)}]:1`);
   book.addContact(N3, 'db3:1');
   hear();
-  t.same(open(20, storage.addresses).book.contacts, [N3]);
+  t.strictSame(open(20, storage.addresses).book.contacts, [N3]);
   book.dropContacts();
-  t.same(book.contacts, []);
+  t.strictSame(book.contacts, []);
 });

@@ -198,16 +198,16 @@ t.test('a refusal that only one of two can be right about, and one of an earlier
   const bench = new GateBench(FORMED);
   const admitted = () => bench.gate.checks().find(({ name }) => name === 'admission');
   bench.gate.onRefused(N1, 'wrong_cluster', 'replica n1 belongs to cluster other');
-  t.match(admitted(), { ok: true, detail: /cluster other/ }, 'n2 understands this replica: n1 is the odd one');
+  t.matchStrict(admitted(), { ok: true, detail: /cluster other/ }, 'n2 understands this replica: n1 is the odd one');
   bench.up.clear();
-  t.match(admitted(), { ok: false, detail: /cluster other/ });
+  t.matchStrict(admitted(), { ok: false, detail: /cluster other/ });
   t.equal(bench.gate.admits('n1', 'n1-2'), 'foreign_folder');
-  t.match(admitted(), { ok: false });
+  t.matchStrict(admitted(), { ok: false });
   t.equal(bench.gate.admits('n1', 'n1-1'), null, 'its next process speaks with this replica');
-  t.has(admitted(), { ok: true, detail: 'no peer refuses this replica' });
+  t.hasStrict(admitted(), { ok: true, detail: 'no peer refuses this replica' });
   bench.gate.onRefused(N1, 'foreign_folder', 'wiped');
   t.equal(bench.gate.admits('n1', 'n1-1'), null);
-  t.has(admitted(), { ok: false, detail: 'wiped' }, 'that it knows this replica better stays true');
+  t.hasStrict(admitted(), { ok: false, detail: 'wiped' }, 'that it knows this replica better stays true');
 });
 
 t.test('a replica that joins is to be added, unless a member refuses it', async (t) => {
@@ -215,7 +215,7 @@ t.test('a replica that joins is to be added, unless a member refuses it', async 
   const others = membership({ voters: [N1, N2] });
   bench.latest = bench.committed = { ...others, members: others.members.filter(({ id }) => id !== N3) };
   const failed = () => bench.gate.checks().filter(({ ok }) => !ok);
-  t.match(failed(), [{ name: exactly('formation'), detail: /kvorum member add n3/ }]);
+  t.matchStrict(failed(), [{ name: exactly('formation'), detail: /kvorum member add n3/ }]);
   bench.gate.onRefused(N1, 'foreign_folder', 'wiped');
   t.strictSame(failed(), [{ name: 'admission', ok: false, detail: 'wiped' }], 'it is a member whose disk was wiped');
 });
@@ -307,7 +307,7 @@ t.test('where no keyspace votes, any replica serves alone, and a wiped disk is l
   t.ok(bench.gate.open, 'nothing is to be agreed');
   t.equal(bench.gate.notBootstrapped, null);
   t.equal(bench.formed, 0);
-  t.match(bench.gate.checks(), [
+  t.matchStrict(bench.gate.checks(), [
     { name: exactly('formation'), ok: true, detail: /no keyspace votes/ },
     { name: exactly('admission'), ok: true },
     { name: exactly('addresses'), ok: true },

@@ -67,8 +67,8 @@ t.test('three replicas form in two phases, and not before all have said so', asy
 t.test('nothing is said before it is durable', async (t) => {
   const [a, b, c] = [formation(N1), formation(N2), formation(N3)];
   exchange(a, b, c);
-  t.has(a.next(), { prepared: LIST });
-  t.match(a.report(N2), { prepared: false }, 'the disk has not confirmed it');
+  t.hasStrict(a.next(), { prepared: LIST });
+  t.matchStrict(a.report(N2), { prepared: false }, 'the disk has not confirmed it');
 });
 
 t.test('no cluster is formed before the joining replicas of the topology are asked', async (t) => {
@@ -88,7 +88,7 @@ t.test('no cluster is formed before the joining replicas of the topology are ask
   wiped.onAbsent(N3, true);
   wiped.onMessage({ ...fresh.report(N1), members: LIST.map((info) => ({ ...info, peer: null })) });
   t.equal(settle(wiped), 0, 'a joining replica is in a cluster with it');
-  t.match(wiped.blocker, /n2 is in a cluster with n1/);
+  t.matchStrict(wiped.blocker, /n2 is in a cluster with n1/);
 
   const stranger = founder();
   stranger.onMessage({ ...fresh.report(N1), members: [{ id: N2, folder: 'n2-1', peer: null }] });
@@ -127,7 +127,7 @@ t.test(
       t.equal(settle(old), 0);
       t.notOk(old.accepts(N3, 'n3-2'), 'a wiped disk cannot say that it is formed, whatever its topology says');
       wiped.onMessage(old.report(N3));
-      t.match(wiped.blocker, /n1 has formed the cluster with .*n3.* wiped/);
+      t.matchStrict(wiped.blocker, /n1 has formed the cluster with .*n3.* wiped/);
     }
   },
 );
@@ -143,7 +143,7 @@ t.test('data directories that a member has refused never bootstrap a cluster (ru
   for (const each of wiped) settle(each);
   exchange(...wiped);
   for (const each of wiped) t.notOk(each.done);
-  t.match(first?.blocker, /n2 knows replica n1 with another data directory.*member replace/);
+  t.matchStrict(first?.blocker, /n2 knows replica n1 with another data directory.*member replace/);
   t.equal(first?.blocker?.split('under a new id').length, 2, 'says once what to do');
   const refused = text;
   const again = formation(N1, { folder: 'n1-2', record: { ...record([], false), refused } });
@@ -157,7 +157,7 @@ t.test('a wiped disk is reported by the formed replicas (rule M4)', async (t) =>
   const [b, c] = [formation(N2, { record: record(LIST, true) }), formation(N3, { record: record(LIST, true) })];
   exchange(wiped, b, c);
   t.equal(settle(wiped), 0);
-  t.match(
+  t.matchStrict(
     wiped.blocker,
     /n2 has formed the cluster with another data directory of n1: its disk was wiped.*member replace/,
   );
@@ -177,7 +177,7 @@ t.test(
     settle(formed); // As an upgraded folder, which admits everybody.
     exchange(wiped, fresh, formed);
     t.equal(settle(wiped) + settle(fresh), 0);
-    t.match(wiped.blocker, /another data directory of n1/);
+    t.matchStrict(wiped.blocker, /another data directory of n1/);
   },
 );
 
@@ -186,11 +186,11 @@ t.test('a disk that is wiped during the bootstrap stops it, and both sides say s
   const wiped = formation(N1, { folder: 'n1-2' });
   const third = formation(N3);
   t.notOk(prepared.checkDirectory(N1, 'n1-2'));
-  t.match(prepared.blocker, /n1 came with another data directory.*first start of the cluster/);
+  t.matchStrict(prepared.blocker, /n1 came with another data directory.*first start of the cluster/);
   exchange(wiped, prepared, third);
   t.equal(settle(wiped) + settle(prepared) + settle(third), 0, 'a prepared list is never changed');
-  t.match(wiped.blocker, /n2 has prepared to form the cluster with another data directory of n1/);
-  t.match(third.blocker, /n2 has prepared to form the cluster with another data directory of n1/);
+  t.matchStrict(wiped.blocker, /n2 has prepared to form the cluster with another data directory of n1/);
+  t.matchStrict(third.blocker, /n2 has prepared to form the cluster with another data directory of n1/);
   t.ok(prepared.checkDirectory(N1, 'n1-1'), 'the old disk is back');
 });
 
@@ -211,8 +211,8 @@ t.test('topologies that differ do not form, and say how (rule F5)', async (t) =>
   const [a, b] = [formation(N1), formation(N2, { first: [N1, N2] })];
   exchange(a, b, formation(N3));
   t.equal(settle(a) + settle(b), 0);
-  t.match(a.blocker, /topologies differ: n2 is to form the cluster of n1, n2, n1 of n1, n2, n3/);
-  t.match(b.blocker, /topologies differ/);
+  t.matchStrict(a.blocker, /topologies differ: n2 is to form the cluster of n1, n2, n1 of n1, n2, n3/);
+  t.matchStrict(b.blocker, /topologies differ/);
 });
 
 t.test('a replica that a cluster was formed without joins it, whatever its topology says', async (t) => {
@@ -233,14 +233,14 @@ t.test('a replica that a cluster was formed without joins it, whatever its topol
   const bound = formation(N4, { first: [...FIRST, N4], record: record([...LIST, { id: N4, folder: 'n4-1' }], false) });
   bound.onMessage(formation(N2, { record: record(LIST, true) }).report(N4));
   t.equal(settle(bound), 0, 'others may have formed with what it prepared');
-  t.match(bound.blocker, /n4 is not among them.*empty data directory.*member add/);
+  t.matchStrict(bound.blocker, /n4 is not among them.*empty data directory.*member add/);
 });
 
 t.test('an older copy of a data directory does not take part', async (t) => {
   const copy = formation(N1);
   for (const other of [N2, N3]) copy.onMessage(formation(other, { record: record(LIST, true) }).report(N1));
   t.equal(settle(copy), 0, 'though the list names its folder');
-  t.match(copy.blocker, /n2 has formed the cluster with this data directory of n1.*rolled back to an older copy/);
+  t.matchStrict(copy.blocker, /n2 has formed the cluster with this data directory of n1.*rolled back to an older copy/);
 });
 
 /** A data directory's whole history, and the replica that runs on it. */

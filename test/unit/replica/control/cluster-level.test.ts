@@ -51,17 +51,17 @@ class World {
 
 t.test('the level follows the oldest member, and each rise is recorded', async (t) => {
   const world = new World().connect(N2, 4).connect(N3, 0);
-  t.same([world.check(), world.level.waitsFor], [0, [N3]]);
+  t.strictSame([world.check(), world.level.waitsFor], [0, [N3]]);
   t.equal(world.connect(N3, 2).check(), 2);
-  t.same([world.connect(N3, 4).check(), world.level.waitsFor], [3, []]);
-  t.same(world.recorded, [2, 3]);
+  t.strictSame([world.connect(N3, 4).check(), world.level.waitsFor], [3, []]);
+  t.strictSame(world.recorded, [2, 3]);
 });
 
 t.test('a member that is down blocks the rise, whatever it supported before', async (t) => {
   const world = new World().connect(N2, 3).connect(N3, 3);
   world.up.delete(N3);
   world.role = 'leader';
-  t.same([world.check(), world.level.waitsFor], [0, [N3]]);
+  t.strictSame([world.check(), world.level.waitsFor], [0, [N3]]);
   world.members = [N1, N2];
   t.equal(world.check(), 3, 'until it is removed');
 });
@@ -105,12 +105,15 @@ t.test("replicas do not connect if one lacks the other's level", async (t) => {
   const world = new World({ featureLevel: 2 });
   const { level } = world;
   t.equal(level.conflictWith(N2, { current: 0, supported: 2 }), null);
-  t.match(
+  t.matchStrict(
     level.conflictWith(N3, { current: 4, supported: 4 }),
     /n3 is at feature level 4.* n1 supports levels up to 3/,
   );
-  t.match(level.conflictWith(N4, { current: 1, supported: 1 }), /n1 is at feature level 2.* start n4 with the version/);
-  t.match(level.refusalOf(N4), /supports levels up to 1/);
+  t.matchStrict(
+    level.conflictWith(N4, { current: 1, supported: 1 }),
+    /n1 is at feature level 2.* start n4 with the version/,
+  );
+  t.matchStrict(level.refusalOf(N4), /supports levels up to 1/);
   level.conflictWith(N4, { current: 1, supported: 2 });
   t.equal(level.refusalOf(N4), null, 'an upgrade ends the refusal');
   world.nowMs += 60_000;
@@ -122,12 +125,12 @@ t.test('the level is settled by a rise, by a peer that rules one out, or by the 
   const waits = [raised, blocked, alone].flatMap(({ level }) => level.settling ?? []);
   raised.connect(N2, 3).connect(N3, 3);
   alone.level.tick(4999);
-  t.same([waits.length, raised.level.settling === null, alone.level.settling === null], [3, false, false]);
+  t.strictSame([waits.length, raised.level.settling === null, alone.level.settling === null], [3, false, false]);
   raised.check();
   blocked.connect(N2, 0);
   alone.level.tick(5000);
   await Promise.all(waits);
-  t.same(
+  t.strictSame(
     [raised, blocked, alone, new World({ featureLevel: 3 })].map(({ level }) => level.settling),
     [null, null, null, null],
   );

@@ -115,11 +115,11 @@ t.test('the damage of a group ends when the replica gives the group up, with or 
       return copies.all.map(({ group }) => group);
     };
     for (const group of [parent, child]) copies.report(group, new KvorumError('checkpoint_corrupt'));
-    t.same(damagedAfterCheck(), [parent, child]);
+    t.strictSame(damagedAfterCheck(), [parent, child]);
     prepared.clear();
-    t.same(damagedAfterCheck(), [parent], 'the split was cancelled');
+    t.strictSame(damagedAfterCheck(), [parent], 'the split was cancelled');
     members.clear();
-    t.same(damagedAfterCheck(), [], 'the keyspace was dropped');
+    t.strictSame(damagedAfterCheck(), [], 'the keyspace was dropped');
   }
 });
 

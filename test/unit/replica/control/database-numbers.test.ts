@@ -18,14 +18,19 @@ function numbers(keyspaces: object, claims: Claims): Record<string, number> {
 }
 
 t.test('before the claims, keyspaces are numbered by position unless they state a number', async (t) => {
-  t.same(numbers({ a: {}, default: {}, b: {} }, claimsOf(false, { 64: 'made' })), { default: 0, a: 1, b: 2, made: 64 });
-  t.same(numbers({ default: {}, a: {}, b: {}, c: { database: 1 } }, claimsOf(false)), {
+  t.strictSame(numbers({ a: {}, default: {}, b: {} }, claimsOf(false, { 64: 'made' })), {
+    default: 0,
+    a: 1,
+    b: 2,
+    made: 64,
+  });
+  t.strictSame(numbers({ default: {}, a: {}, b: {}, c: { database: 1 } }, claimsOf(false)), {
     default: 0,
     a: 16,
     b: 2,
     c: 1,
   });
-  t.same(numbers({ default: {}, made: {} }, claimsOf(false, { 64: 'made' })), { default: 0, made: 1 });
+  t.strictSame(numbers({ default: {}, made: {} }, claimsOf(false, { 64: 'made' })), { default: 0, made: 1 });
 });
 
 t.test(
@@ -33,15 +38,15 @@ t.test(
   async (t) => {
     const claims = claimsOf(true, { 1: 'a', 2: 'gone', 3: 'default.3' });
     const later = { default: {}, b: {}, c: { database: 3 }, d: { database: 4 }, a: { database: 5 } };
-    t.same(numbers(later, claims), { default: 0, a: 1, gone: 2, 'default.3': 3, d: 4, b: 16, c: 17 });
-    t.has(claimsFor(numbersOf(topologyOf(later).keyspaces, [], claims), claims), [
+    t.strictSame(numbers(later, claims), { default: 0, a: 1, gone: 2, 'default.3': 3, d: 4, b: 16, c: 17 });
+    t.hasStrict(claimsFor(numbersOf(topologyOf(later).keyspaces, [], claims), claims), [
       { key: 'database/4', condition: { kind: 'absent' } },
       { key: 'database/16', condition: { kind: 'absent' } },
       { key: 'database/17', condition: { kind: 'absent' } },
     ]);
-    t.match(numbers({ default: {}, a: {}, appended: {} }, claimsOf(true, { 1: 'a' })), { a: 1, appended: 2 });
-    t.match(numbers({ default: {}, inserted: {}, a: {} }, claimsOf(true, { 1: 'a' })), { a: 1, inserted: 16 });
-    t.same(claimsFor(numbersOf(topologyOf({ default: {}, a: {} }).keyspaces, [], claims), claims), []);
+    t.matchStrict(numbers({ default: {}, a: {}, appended: {} }, claimsOf(true, { 1: 'a' })), { a: 1, appended: 2 });
+    t.matchStrict(numbers({ default: {}, inserted: {}, a: {} }, claimsOf(true, { 1: 'a' })), { a: 1, inserted: 16 });
+    t.strictSame(claimsFor(numbersOf(topologyOf({ default: {}, a: {} }).keyspaces, [], claims), claims), []);
   },
 );
 
@@ -60,7 +65,7 @@ t.test('the banner shows the engine of each number, and a stated number that was
     { database: 2, keyspace: 'likes', engine: 'lww' },
     ...[3, 4, 5, 7].map(like),
   ];
-  t.same(databaseLines(topologyOf({ default: {}, likes: { engine: 'lww', database: 9 } }), databases), [
+  t.strictSame(databaseLines(topologyOf({ default: {}, likes: { engine: 'lww', database: 9 } }), databases), [
     'databases  0 default (raft), 1 like default (raft), 2 likes (lww), 3-5 like default (raft), 7 like default (raft)',
     'warning: keyspace likes is database 2, not 9: numbers that are given out never change',
     '',

@@ -30,9 +30,12 @@ void t.test('an emptied founder waits for its cluster, and founds another only i
   await cluster.wipe('n1');
   await cluster.start('n1');
   await cluster.sleep(2000);
-  t.match(cluster.at('n1').admission.notBootstrapped?.message, /was in cluster c with n2, n3, and waits for them/);
+  t.matchStrict(
+    cluster.at('n1').admission.notBootstrapped?.message,
+    /was in cluster c with n2, n3, and waits for them/,
+  );
   const creation = cluster.keyspaces('n1').system?.create('early', {}).catch(String);
-  t.match(await Promise.race([creation, cluster.sleep(100)]), /has no members yet/, 'it records no keyspace');
+  t.matchStrict(await Promise.race([creation, cluster.sleep(100)]), /has no members yet/, 'it records no keyspace');
   for (const id of ['n2', 'n3']) await cluster.start(id);
   await cluster.holds('n1', 'default');
 
@@ -48,18 +51,18 @@ void t.test('an emptied founder waits for its cluster, and founds another only i
 void t.test('the note exists only while a bootstrap would miss a member', async (t) => {
   const dir = testDirectory(t);
   for (const options of [{ joining: false }, { local: PAIR }]) keeperOf(topologyIn(dir, options)).follow(PAIR, true, 0);
-  t.same(readdirSync(dir), ['kvorum.yaml'], 'founders and local replicas need none');
+  t.strictSame(readdirSync(dir), ['kvorum.yaml'], 'founders and local replicas need none');
   const keeper = keeperOf(topologyIn(dir));
   const noted = (options = {}): unknown => new NoteFile(topologyIn(dir, options), N1).members;
   keeper.follow(PAIR, true, 0);
   keeper.follow([N1], false, 0);
-  t.same(noted(), ['n2'], 'a replayed membership takes nothing back');
-  t.same([noted({ port: 5 }), noted({ dataDir: 'other' })], [['n2'], ['n2']], 'another address, or another disk');
+  t.strictSame(noted(), ['n2'], 'a replayed membership takes nothing back');
+  t.strictSame([noted({ port: 5 }), noted({ dataDir: 'other' })], [['n2'], ['n2']], 'another address, or another disk');
   t.equal(noted({ port: 5, dataDir: 'other' }), null, 'a copy for another cluster');
   writeFileSync(join(dir, 'c.n1.founded'), '{');
-  t.same(noted(), [], 'a damaged note still counts');
+  t.strictSame(noted(), [], 'a damaged note still counts');
   keeper.follow([N1], true, 0);
-  t.same(readdirSync(dir), ['kvorum.yaml']);
+  t.strictSame(readdirSync(dir), ['kvorum.yaml']);
 });
 
 void t.test('a founder that cannot write its note names the remedy, and tries again', async (t) => {
@@ -68,7 +71,7 @@ void t.test('a founder that cannot write its note names the remedy, and tries ag
   const obstacle = join(dir, 'c.n1.founded.tmp');
   mkdirSync(obstacle);
   keeper.follow(PAIR, true, 0);
-  t.match(keeper.risk, /^n1 cannot write .*c\.n1\.founded .* without n2\. Start it with --join/);
+  t.matchStrict(keeper.risk, /^n1 cannot write .*c\.n1\.founded .* without n2\. Start it with --join/);
   rmdirSync(obstacle);
   keeper.follow(PAIR, true, 60_000);
   t.equal(keeper.risk, null);

@@ -33,14 +33,14 @@ t.test('the oldest scripts are evicted beyond the bounds of count and bytes', as
   const small = ['1', '2', '3', '4', '5'].map(scriptOf);
   for (const script of small) await scripts.load(script);
   await scripts.evict();
-  t.same(
+  t.strictSame(
     small.map(({ sha }) => scripts.has(sha)),
     [false, false, true, true, true],
   );
   const large = scriptOf('x'.repeat(99));
   await scripts.load(large);
   await scripts.evict();
-  t.same(
+  t.strictSame(
     [...small, large].map(({ sha }) => scripts.has(sha)),
     [false, false, false, false, true, true],
   );
@@ -52,10 +52,10 @@ t.test('a flush voids all scripts at once, and eviction deletes only those that 
   const [gone, again] = [scriptOf('1'), scriptOf('2')];
   for (const script of [gone, again]) await scripts.load(script);
   await scripts.flush();
-  t.same([scripts.fetch(gone.sha), scripts.has(again.sha)], [false, false]);
+  t.strictSame([scripts.fetch(gone.sha), scripts.has(again.sha)], [false, false]);
   await Promise.all([scripts.load(again), scripts.evict()]);
   await scripts.evict();
-  t.same([leader.member.reader.has(`script/${gone.sha}`), scripts.has(again.sha)], [false, true]);
+  t.strictSame([leader.member.reader.has(`script/${gone.sha}`), scripts.has(again.sha)], [false, true]);
 });
 
 t.test('a replica that has missed a load finds the script after it has caught up', async (t) => {
@@ -73,7 +73,7 @@ t.test('a replica that has missed a load finds the script after it has caught up
 
 t.test('nothing is written at feature level 0', async (t) => {
   const scripts = scriptsAt(await (await start(t)).leader(), 0);
-  t.same([scripts.isEnabled, scripts.load(scriptOf('1')), scripts.catchUp()], [false, null, null]);
+  t.strictSame([scripts.isEnabled, scripts.load(scriptOf('1')), scripts.catchUp()], [false, null, null]);
 });
 
 t.test('the cache keeps a script in use while others pass through it', async (t) => {

@@ -43,5 +43,5 @@ t.test('both sides of a handshake learn the heap of the other', async (t) => {
   const acceptor = await node(t, N1, { peers: [at(1, N2)] }, heapsOf(128));
   await node(t, N2, { peers: [at(acceptor.port, N1)] }, heapsOf(4096));
   await eventually('the handshake', () => learned.size === 2);
-  t.same([...learned], ['n2 4096', 'n1 128']);
+  t.strictSame([...learned], ['n2 4096', 'n1 128']);
 });

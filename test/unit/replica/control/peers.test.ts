@@ -93,7 +93,11 @@ t.test('members that came later are known by id, and dialled where they were add
   ]);
   t.strictSame(ids(peersToDial(N4, known)), [N1, N2], 'never oneself');
   const moved = membership({ members: [info(N2, '127.0.0.1:99', 'n2-1')] });
-  t.has(peersToDial(N1, { ...formed, memberships: [moved] })[0], { id: N2, port: 2 }, 'the topology knows better');
+  t.hasStrict(
+    peersToDial(N1, { ...formed, memberships: [moved] })[0],
+    { id: N2, port: 2 },
+    'the topology knows better',
+  );
 });
 
 function introduce(
@@ -121,8 +125,8 @@ t.test('an id that nothing is known of is let in as a member introduces it, and 
   };
   t.equal(checkAdmission('n4', 'n4-1', twice), null);
   t.equal(checkAdmission('n4', 'other', twice), 'foreign_folder', 'one of them knows the folder');
-  t.has(peersToDial(N3, twice)[2], { id: N4, host: 'b', port: 2 }, 'the address comes from the newest message');
-  t.same(peersToDial(N3, { ...formed, introductions: [introduce(N1, [N4, null, 'nonsense'])] }).length, 2);
+  t.hasStrict(peersToDial(N3, twice)[2], { id: N4, host: 'b', port: 2 }, 'the address comes from the newest message');
+  t.strictSame(peersToDial(N3, { ...formed, introductions: [introduce(N1, [N4, null, 'nonsense'])] }).length, 2);
 });
 
 t.test('no introduction counts against what is known: a folder, an address, a removal (rules M4, M5)', async (t) => {
@@ -189,7 +193,7 @@ t.test('a replica introduces the members of all its groups, where it would dial 
   ]);
   const many = Array.from({ length: 70 }, (_, at) => replicaId(`m${at}`));
   const introduced = membersToIntroduce([{ ...votersOnly([N1]), learners: many }, votersOnly([N1, N2])], topology);
-  t.same(introduced.length, 64, 'as many as one message holds');
+  t.strictSame(introduced.length, 64, 'as many as one message holds');
   t.strictSame(ids(introduced.slice(0, 2)), [N1, N2], 'voters first');
   t.strictSame(membersToIntroduce([], topology), []);
 });

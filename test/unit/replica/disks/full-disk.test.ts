@@ -42,7 +42,7 @@ async function fill(t: Test, cluster: SmallDiskCluster, at: string, write: (n: n
     if (!(outcome instanceof KvorumError)) [count, refusals] = [count + 1, 0];
     else if (++refusals === 1) await cluster.pass(2500);
     else {
-      t.same([outcome.code, acceptsDeletes(outcome)], ['disk_full', true], outcome.message);
+      t.strictSame([outcome.code, acceptsDeletes(outcome)], ['disk_full', true], outcome.message);
       return count;
     }
   }
@@ -66,9 +66,12 @@ async function errorsOf(
 async function checkEmptied(t: Test, cluster: SmallDiskCluster, smallIds: readonly string[]): Promise<void> {
   await cluster.until('all replicas take writes', () => cluster.all.every(({ space }) => space.refusal === null));
   await cluster.until('the space is back', () => smallIds.every((id) => cluster.usedMib(id) < EMPTY_MIB));
-  t.same(await errorsOf(cluster, 'n1', 1, () => put('again')), []);
+  t.strictSame(await errorsOf(cluster, 'n1', 1, () => put('again')), []);
   await cluster.until('all have the write', () => cluster.all.every(({ keyspace }) => keyspace.reader.has('again')));
-  t.same([cluster.all.map(({ keyspace }) => keyspace.reader.size), cluster.failures], [cluster.all.map(() => 1), []]);
+  t.strictSame(
+    [cluster.all.map(({ keyspace }) => keyspace.reader.size), cluster.failures],
+    [cluster.all.map(() => 1), []],
+  );
 }
 
 for (const engine of ENGINES) {
@@ -77,7 +80,7 @@ for (const engine of ENGINES) {
     const count = await fill(t, cluster, 'n1', (n) => put(`k${n}`));
     t.ok(count * VALUE.length > 3.5 * MIB, `the WAL leaves the disk to the data: ${count} values`);
     await cluster.restartAll();
-    t.same(await errorsOf(cluster, 'n1', count, (n) => remove(`k${n}`)), []);
+    t.strictSame(await errorsOf(cluster, 'n1', count, (n) => remove(`k${n}`)), []);
     await checkEmptied(t, cluster, ['n1', 'n2', 'n3']);
   });
 }
@@ -86,17 +89,17 @@ t.test('a merging keyspace on full disks refuses additions, and takes removals',
   const cluster = await SmallDiskCluster.start('lww', [DISK_MIB, DISK_MIB, DISK_MIB], { conflicts: 'merge' });
   t.teardown(() => cluster.close());
   const count = await fill(t, cluster, 'n1', (n) => calls(call('hset', `h${n % 2}`, `f${n}`, VALUE)));
-  t.same(await errorsOf(cluster, 'n1', 1, () => calls(call('copy', 'h0', 'copy'))), ['disk_full']);
+  t.strictSame(await errorsOf(cluster, 'n1', 1, () => calls(call('copy', 'h0', 'copy'))), ['disk_full']);
   await cluster.restartAll();
-  t.same(await errorsOf(cluster, 'n1', count, (n) => calls(call('hdel', 'h0', `f${n}`))), []);
-  t.same(await errorsOf(cluster, 'n1', 1, () => calls(call('del', 'h1'))), []);
+  t.strictSame(await errorsOf(cluster, 'n1', count, (n) => calls(call('hdel', 'h0', `f${n}`))), []);
+  t.strictSame(await errorsOf(cluster, 'n1', 1, () => calls(call('del', 'h1'))), []);
   await checkEmptied(t, cluster, ['n1', 'n2', 'n3']);
 });
 
 t.test('a sorted set, whose flush writes twice its log, is popped from a full disk through a follower', async (t) => {
   const cluster = await start(t, 'raft', DISK_MIB, DISK_MIB, DISK_MIB);
   const count = await fill(t, cluster, 'n2', (n) => calls(call('zadd', 'z', String(n), `${n}${VALUE}`)));
-  t.same(await errorsOf(cluster, 'n2', count, () => calls(call('zpopmin', 'z'))), []);
+  t.strictSame(await errorsOf(cluster, 'n2', count, () => calls(call('zpopmin', 'z'))), []);
   await checkEmptied(t, cluster, ['n1', 'n2', 'n3']);
 });
 
@@ -111,11 +114,11 @@ for (const engine of ['raft', 'lww'] as const) {
   t.test(`${engine}: a replica with a smaller disk falls behind, and returns once the data are deleted`, async (t) => {
     const cluster = await start(t, engine, 1000, 1000, DISK_MIB);
     const count = (DISK_MIB * MIB) / VALUE.length;
-    t.same(await errorsOf(cluster, 'n1', count, (n) => put(`k${n}`)), []);
+    t.strictSame(await errorsOf(cluster, 'n1', count, (n) => put(`k${n}`)), []);
     await cluster.pass(2500);
     t.ok(cluster.at('n3').keyspace.reader.size < count);
     t.ok(cluster.diskOf('n3').freeBytes > 4 * MIB, 'it keeps its reserve');
-    t.same(await errorsOf(cluster, 'n1', count, (n) => remove(`k${n}`)), []);
+    t.strictSame(await errorsOf(cluster, 'n1', count, (n) => remove(`k${n}`)), []);
     await checkEmptied(t, cluster, ['n3']);
   });
 }
@@ -127,14 +130,17 @@ t.test(
     const { keyspace } = cluster.at('n1');
     const large = 'v'.repeat(4 * MIB);
     const outcomes = await Promise.all(['a', 'b', 'c', 'd', 'e', 'f'].map((key) => submit(keyspace, put(key, large))));
-    t.same(
+    t.strictSame(
       outcomes.map((outcome) => outcome instanceof KvorumError),
       [false, false, true, true, true, true],
     );
     await cluster.pass(2500);
     const copies = Array.from({ length: 5 }, (_, n) => call('copy', 'a', `copy${n}`));
     const refusal = await submit(keyspace, calls(...copies));
-    t.match(refusal, { code: exactly('disk_full'), message: /left for writes, and this request needs 20\.0 MiB/ });
+    t.matchStrict(refusal, {
+      code: exactly('disk_full'),
+      message: /left for writes, and this request needs 20\.0 MiB/,
+    });
     t.equal(await run(keyspace, call('setrange', 'wide', String(8 * MIB - 1), 'x')), 'disk_full');
     t.equal(await run(keyspace, call('dbsize')), '2');
     t.equal(await run(keyspace, call('del', 'a', 'b')), '2');
@@ -151,7 +157,7 @@ t.test(
       let handovers = 0;
       space.onHandOver(() => handovers++);
       await fill(t, cluster, 'n1', (n) => put(`k${n}`, 'v'.repeat(2 * MIB)));
-      t.same([space.refusal, handovers], [null, Number(otherMib > DISK_MIB)]);
+      t.strictSame([space.refusal, handovers], [null, Number(otherMib > DISK_MIB)]);
     }
   },
 );
@@ -212,7 +218,10 @@ t.test('a full disk accepts whatever only removes, and the recovery of stalled j
     operations: [{ op: 'get', key: 'g' }, ...remove('g').operations],
   });
   t.notOk(taken instanceof KvorumError);
-  t.same([await ask(script(RECOVER)), await ask(script(RECOVER)), await ask(call('rpop', 'wait'))], ['0', '1', 'job']);
+  t.strictSame(
+    [await ask(script(RECOVER)), await ask(script(RECOVER)), await ask(call('rpop', 'wait'))],
+    ['0', '1', 'job'],
+  );
   const { keyspace: store } = cluster.at('n2');
   const scripts = { store, member: store, awaitPropagation: () => Promise.resolve() };
   await t.resolves(new LoadedScripts(scripts as never).flush());
@@ -229,10 +238,10 @@ t.test('a quiet leaderless keyspace returns the space of deleted and expired key
   const expiring = (n: number): Command => ({
     operations: [{ op: 'put', key: `e${n}`, value: Buffer.from(VALUE), expiresAtMs }],
   });
-  t.same(await errorsOf(cluster, 'n1', 32, (n) => (n < 16 ? put(`k${n}`) : expiring(n))), []);
+  t.strictSame(await errorsOf(cluster, 'n1', 32, (n) => (n < 16 ? put(`k${n}`) : expiring(n))), []);
   await member?.checkpointNow();
   const walMib = cluster.usedMib('n1') - 4;
-  t.same(await errorsOf(cluster, 'n1', 16, (n) => remove(`k${n}`)), []);
+  t.strictSame(await errorsOf(cluster, 'n1', 16, (n) => remove(`k${n}`)), []);
   await cluster.until('deleted keys are dropped', () => cluster.usedMib('n1') < walMib + 2.5);
   await cluster.until('expired keys are dropped', () => cluster.usedMib('n1') < walMib + 0.5);
   t.equal(keyspace.reader.size, 0);

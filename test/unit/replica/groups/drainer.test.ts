@@ -26,29 +26,29 @@ function pair(leads = true) {
 t.test('a promotion waits until the paused leader has answered its writes', async (t) => {
   const { after, drain, state } = pair();
   drain();
-  t.same(after(10), { drains: 0, isPaused: true });
+  t.strictSame(after(10), { drains: 0, isPaused: true });
   state.isIdle = true;
-  t.same(after(10), { drains: 1, isPaused: true });
+  t.strictSame(after(10), { drains: 1, isPaused: true });
 });
 
 t.test('the wait and the pause end, and failing promotions do not keep a leader paused', async (t) => {
   const { after, drain } = pair();
   drain();
-  t.same(after(1000), { drains: 1, isPaused: true });
-  t.same(after(500), { drains: 1, isPaused: false });
+  t.strictSame(after(1000), { drains: 1, isPaused: true });
+  t.strictSame(after(500), { drains: 1, isPaused: false });
   drain();
-  t.same(after(15_000), { drains: 2, isPaused: false });
+  t.strictSame(after(15_000), { drains: 2, isPaused: false });
   drain();
-  t.same(after(0), { drains: 2, isPaused: true });
+  t.strictSame(after(0), { drains: 2, isPaused: true });
 });
 
 t.test('the source of a move answers only once it gets no further request', async (t) => {
   const { after, asked, drain, state } = pair(false);
   state.isIdle = true;
   drain();
-  t.same(after(10), { drains: 0, isPaused: false });
+  t.strictSame(after(10), { drains: 0, isPaused: false });
   asked.isUnrouted = true;
-  t.same(after(10), { drains: 1, isPaused: false });
+  t.strictSame(after(10), { drains: 1, isPaused: false });
 });
 
 t.test('an older or disconnected peer is not waited for', async (t) => {

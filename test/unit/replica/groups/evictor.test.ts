@@ -108,7 +108,7 @@ t.test('LRU keeps the keys that were read last, and LFU those that were read mos
     return [leader.read(often), leader.read(last)];
   };
   const [often = 0, last] = hitsOf('allkeys-lru');
-  t.same([often < 150, last], [true, 500]);
+  t.strictSame([often < 150, last], [true, 500]);
   t.equal(hitsOf('allkeys-lfu')[0], 500);
   t.ok(hitsOf('allkeys-random').every((hits) => hits > 200 && hits < 400));
 });
@@ -119,7 +119,7 @@ t.test('volatile-ttl finds the keys that expire first behind many that never do'
   leader.write(kept);
   leader.write(late, 9000);
   leader.write(soon, 1000);
-  t.same([leader.read(kept), leader.read(late), leader.read(soon) <= 900], [30_000, 100, true]);
+  t.strictSame([leader.read(kept), leader.read(late), leader.read(soon) <= 900], [30_000, 100, true]);
 });
 
 t.test('a victim is found behind many keys that share its long prefix', async (t) => {
@@ -141,14 +141,14 @@ t.test('a cache without an evictable key refuses writes, and holds none', async 
     const leader = new Leader(policy, 10);
     leader.write(keys(prefix, 20).map((key) => `${key}{a}`));
     const { evictor, kv } = leader;
-    t.same(
+    t.strictSame(
       [kv.reader.size, leader.account.refusal?.code, evictor.holdsWrites, evictor.isIdle],
       [20, 'keyspace_full', false, true],
     );
     leader.bound = null;
     t.equal(leader.account.refusal, null);
     evictor.run(true);
-    t.same([kv.usage, evictor.isActive], [null, false]);
+    t.strictSame([kv.usage, evictor.isActive], [null, false]);
   }
 });
 
@@ -166,7 +166,7 @@ t.test(
       leader.append([putOf('k', 1000)]);
       leader.append(between);
       for (let entry = 0; entry < 3; entry++) leader.applyNext();
-      t.same([leader.read(['k']), leader.kv.reader.evictedKeys], [hits, 1 - hits]);
+      t.strictSame([leader.read(['k']), leader.kv.reader.evictedKeys], [hits, 1 - hits]);
     }
   },
 );
@@ -178,7 +178,7 @@ t.test('a victim stays if it is created again with the same version before its e
   leader.applyNext();
   leader.bound = null;
   for (let entry = 0; entry < 2; entry++) leader.applyNext();
-  t.same([leader.lastIndex, leader.read(['k'])], [3, 1]);
+  t.strictSame([leader.lastIndex, leader.read(['k'])], [3, 1]);
 });
 
 t.test('a round permits one eviction, of keys that were written before it', async (t) => {
@@ -189,15 +189,15 @@ t.test('a round permits one eviction, of keys that were written before it', asyn
     leader.accounts.confirmBounds = (then) => void rounds.push(then);
     const [before, after] = [keys('b', 20), keys('a', 20)];
     for (const names of [before, after]) leader.write(names, 9000);
-    t.same([leader.kv.reader.size, leader.evictor.holdsWrites], [40, true]);
+    t.strictSame([leader.kv.reader.size, leader.evictor.holdsWrites], [40, true]);
     rounds[0]?.(true);
     leader.run(false);
     leader.applyNext();
-    t.same([leader.read(before), leader.read(after), rounds.length], [0, 20, 2]);
+    t.strictSame([leader.read(before), leader.read(after), rounds.length], [0, 20, 2]);
     leader.write(keys('c', 50), 9000);
     rounds[1]?.(false);
     leader.run(false);
-    t.same(
+    t.strictSame(
       [leader.lastIndex - leader.index, leader.evictor.holdsWrites],
       [0, false],
       'a failed round frees the writes',
@@ -213,7 +213,7 @@ t.test('writes wait while they outrun eviction, of which one entry is in flight'
   t.equal(leader.evictor.holdsWrites, true, 'unapplied entries count');
   leader.applyNext();
   leader.run(true);
-  t.same([leader.evictor.holdsWrites, leader.lastIndex - leader.index], [true, 1]);
+  t.strictSame([leader.evictor.holdsWrites, leader.lastIndex - leader.index], [true, 1]);
   leader.applyNext();
   t.equal(leader.evictor.holdsWrites, false);
 });
@@ -243,7 +243,7 @@ t.test('the target of import --follow evicts only after its end', async (t) => {
     const [leader, names] = [new Leader('allkeys-lru', 100), keys('a', 300)];
     leader.commit(begin);
     leader.write(names);
-    t.same([leader.read(names), leader.evictor.holdsWrites, leader.account.refusal], [300, false, null]);
+    t.strictSame([leader.read(names), leader.evictor.holdsWrites, leader.account.refusal], [300, false, null]);
     leader.commit(end);
     t.ok(leader.read(names) <= 100);
   }

@@ -13,7 +13,10 @@ t.test('a slow disk is reported once in the log, with what to set', (t) => {
   t.equal(disk.trouble, null, 'one slow sync is none');
   for (let at = 0; at < 5; at++) disk.observe(300);
   for (let nowMs = 0; nowMs < 60_000; nowMs += 10) disk.check(nowMs);
-  t.match(disk.trouble, /takes 300 ms .* timing\.electionTimeoutMs to \[1500, 3000\] and timing\.diskStallMs to 6000/);
+  t.matchStrict(
+    disk.trouble,
+    /takes 300 ms .* timing\.electionTimeoutMs to \[1500, 3000\] and timing\.diskStallMs to 6000/,
+  );
   t.strictSame(lines, [['slow_disk', { detail: disk.trouble }]]);
   t.end();
 });
@@ -25,7 +28,7 @@ t.test('how long a sync takes is reported when it has ended', (t) => {
   t.equal(disk.trouble, null);
   stalledMs = 0;
   disk.observe(1000);
-  t.match(disk.trouble, /takes 1000 ms .* \[5000, 10000\]/);
+  t.matchStrict(disk.trouble, /takes 1000 ms .* \[5000, 10000\]/);
   t.end();
 });
 

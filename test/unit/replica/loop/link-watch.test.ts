@@ -46,7 +46,7 @@ t.test('only heartbeats that are really sent replace pings', async (t) => {
     for (let interval = 0; interval < 10; interval++, link.sentFrames += frames) pass(5);
     return link.pings;
   };
-  t.same([pingsWith([B], 1), pingsWith([B], 0), pingsWith([], 1)], [1, 10, 10]);
+  t.strictSame([pingsWith([B], 1), pingsWith([B], 0), pingsWith([], 1)], [1, 10, 10]);
 });
 
 t.test('rule E12: members learn of a silent peer before one of them may stand for election', (t) => {

@@ -18,14 +18,22 @@ t.test('every replica takes writes and linearizable reads', async (t) => {
   await cluster.leader();
   const caller = new Caller();
   for (const [at, node] of cluster.running.entries()) {
-    t.match(await caller.put(node.keyspace, `k${at}`, `v${at}`), { ok: true, created: true }, `put through ${node.id}`);
+    t.matchStrict(
+      await caller.put(node.keyspace, `k${at}`, `v${at}`),
+      { ok: true, created: true },
+      `put through ${node.id}`,
+    );
     for (const { id, keyspace } of cluster.running) {
-      t.same(await caller.read(keyspace, `k${at}`), { ok: true, value: `v${at}` }, `${id} reads what ${node.id} wrote`);
+      t.strictSame(
+        await caller.read(keyspace, `k${at}`),
+        { ok: true, value: `v${at}` },
+        `${id} reads what ${node.id} wrote`,
+      );
     }
   }
   await cluster.converged();
   t.equal(digests(cluster).size, 1);
-  t.same(caller.answeredTwice, []);
+  t.strictSame(caller.answeredTwice, []);
 });
 
 t.test('writes of one caller take effect in the order in which they were made', async (t) => {
@@ -44,7 +52,7 @@ t.test('writes of one caller take effect in the order in which they were made', 
   const outcomes = (await Promise.all(writes)) as { ok: boolean; code?: string }[];
   const read = await caller.read(follower.keyspace, 'log');
   const seen = read.ok ? (read.value ?? '').split(',').slice(0, -1).map(Number) : [];
-  t.same(
+  t.strictSame(
     seen,
     [...seen].sort((a, b) => a - b),
     'in order, also across a hand-over',
@@ -85,7 +93,7 @@ t.test('a hand-over under load fails no request of the other replicas', async (t
   }
   load.on = false;
   await Promise.all(clients);
-  t.same(failed, [], `${done} pairs of requests`);
+  t.strictSame(failed, [], `${done} pairs of requests`);
 });
 
 t.test('an isolated leader confirms nothing, and what waits there is answered truly', async (t) => {
@@ -93,21 +101,25 @@ t.test('an isolated leader confirms nothing, and what waits there is answered tr
   t.teardown(() => cluster.close());
   const old = await cluster.leader();
   const caller = new Caller();
-  t.match(await caller.put(old.keyspace, 'x', 'before'), { ok: true });
+  t.matchStrict(await caller.put(old.keyspace, 'x', 'before'), { ok: true });
   cluster.isolate(old.id);
   const lost = caller.put(old.keyspace, 'x', 'lost');
   const blindRead = caller.read(old.keyspace, 'x');
   const others = cluster.running.filter((node) => node !== old);
   const next = await cluster.leader(others);
-  t.match(await caller.put(next.keyspace, 'x', 'after'), { ok: true });
-  t.match(await blindRead, { ok: false }, 'no majority, no linearizable read');
-  t.same(await caller.read(next.keyspace, 'x'), { ok: true, value: 'after' });
+  t.matchStrict(await caller.put(next.keyspace, 'x', 'after'), { ok: true });
+  t.matchStrict(await blindRead, { ok: false }, 'no majority, no linearizable read');
+  t.strictSame(await caller.read(next.keyspace, 'x'), { ok: true, value: 'after' });
   cluster.isolate(old.id, false);
   await cluster.converged();
   const outcome = await lost;
   const value = outcome.ok ? 'lost' : 'after';
-  t.same(await caller.read(old.keyspace, 'x'), { ok: true, value }, 'only the new leader can acknowledge the write');
-  t.same(caller.answeredTwice, []);
+  t.strictSame(
+    await caller.read(old.keyspace, 'x'),
+    { ok: true, value },
+    'only the new leader can acknowledge the write',
+  );
+  t.strictSame(caller.answeredTwice, []);
 });
 
 t.test('a write that a deposed leader appended is repeated once it is certainly lost', async (t) => {
@@ -128,9 +140,9 @@ t.test('a write that a deposed leader appended is repeated once it is certainly 
   await cluster.leader(cluster.running.filter((node) => node !== old));
   cluster.isolate(old.id, false);
   const outcomes = await Promise.all(lost);
-  for (const outcome of outcomes) t.match(outcome, { ok: true }, 'long before the deadline');
-  t.same(await caller.read(old.keyspace, 'x'), { ok: true, value: 'lost 4' }, 'in their order');
-  t.same(caller.answeredTwice, []);
+  for (const outcome of outcomes) t.matchStrict(outcome, { ok: true }, 'long before the deadline');
+  t.strictSame(await caller.read(old.keyspace, 'x'), { ok: true, value: 'lost 4' }, 'in their order');
+  t.strictSame(caller.answeredTwice, []);
 });
 
 t.test('a forward that a leader took with it is proposed again, long before the deadline', async (t) => {
@@ -143,7 +155,7 @@ t.test('a forward that a leader took with it is proposed again, long before the 
   const write = caller.put(follower.keyspace, 'x', '1');
   await until('it is on its way', () => follower.member.writes.pendingBatches > 0 || undefined);
   await cluster.stopReplica(leader.id);
-  t.match(await write, { ok: true });
+  t.matchStrict(await write, { ok: true });
 });
 
 t.test('a forward to the leader of a term that is over is refused: it was not appended', async (t) => {
@@ -171,7 +183,7 @@ t.test('a forward to the leader of a term that is over is refused: it was not ap
     id: 77,
     payload: payload.take(),
   });
-  t.has(await answer, { id: 77, refused: 'not_leader', term: term - 1 });
+  t.hasStrict(await answer, { id: 77, refused: 'not_leader', term: term - 1 });
 });
 
 t.test('a replica that stops answers every waiter once', async (t) => {
@@ -187,16 +199,20 @@ t.test('a replica that stops answers every waiter once', async (t) => {
   await until('it is appended', () => raft.lastIndex > before || undefined);
   const untaken = caller.put(leader.keyspace, 'y', '1');
   await cluster.stopReplica(leader.id);
-  t.has(await taken, { ok: false, code: 'outcome_unknown' }, 'appended here: the outcome is not known');
-  t.has(await untaken, { ok: false, code: 'draining' }, 'never given to the engine: it did not happen');
-  t.match(await read, { ok: false });
-  t.match(await caller.put(leader.keyspace, 'z', '1'), { ok: false }, 'what comes later is refused, not forgotten');
-  t.match(await caller.read(leader.keyspace, 'z'), { ok: false });
+  t.hasStrict(await taken, { ok: false, code: 'outcome_unknown' }, 'appended here: the outcome is not known');
+  t.hasStrict(await untaken, { ok: false, code: 'draining' }, 'never given to the engine: it did not happen');
+  t.matchStrict(await read, { ok: false });
+  t.matchStrict(
+    await caller.put(leader.keyspace, 'z', '1'),
+    { ok: false },
+    'what comes later is refused, not forgotten',
+  );
+  t.matchStrict(await caller.read(leader.keyspace, 'z'), { ok: false });
   let flushed = false;
   leader.replica.atTurnEnd(() => (flushed = true));
   await until('the reply', () => (flushed ? true : undefined));
   t.equal(caller.waiting, 0);
-  t.same(caller.answeredTwice, []);
+  t.strictSame(caller.answeredTwice, []);
 });
 
 t.test('a replica on its own has no member to hand leadership to', async (t) => {

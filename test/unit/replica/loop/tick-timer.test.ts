@@ -78,7 +78,7 @@ t.test('a pause of the process beyond the deadline is noticed by the next turn',
     'slept 4',
   );
   timer.wakeIn(1);
-  t.same([timer.counter.late, timer.counter.uncounted], [true, 22]);
+  t.strictSame([timer.counter.late, timer.counter.uncounted], [true, 22]);
   t.equal(at(280), '', 'the sockets are read first');
   t.equal(at(280, state.next.shift()), 'due 23 of 27');
 });

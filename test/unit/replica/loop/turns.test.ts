@@ -159,5 +159,5 @@ t.test('a member that is stopped during an fsync acknowledges nothing', async (t
   run();
   Object.assign(members.get(groupId('stopped', 0)) ?? {}, { closed: true });
   syncs.shift()?.();
-  t.same(run(), ['send running/0']);
+  t.strictSame(run(), ['send running/0']);
 });

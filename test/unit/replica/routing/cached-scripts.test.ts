@@ -55,7 +55,7 @@ t.test('a replica finds a script that only a peer has cached', async (t) => {
 
 t.test('a peer that has not applied the last flush is ignored', async (t) => {
   const { sha } = scriptCache.add(Buffer.from('return 2'));
-  t.same(await cachedAtPeers(forwarder, [PEER], [sha], member.revision + 1), []);
+  t.strictSame(await cachedAtPeers(forwarder, [PEER], [sha], member.revision + 1), []);
 });
 
 t.test('a silent peer does not hide the answer of another', async (t) => {

@@ -22,6 +22,6 @@ for (const [change, expected] of [
     gathered.onReadable(0, early.reader);
     Object.assign(early, change);
     gathered.onReadable(1, late.reader);
-    t.same(outcomes, [expected]);
+    t.strictSame(outcomes, [expected]);
   });
 }

@@ -14,6 +14,6 @@ t.test('a held command keeps its own bytes, and not the pipeline around them', a
     ...operations.flatMap((each) => ('value' in each ? [each.value] : [])),
     ...(calls?.list[0]?.args ?? []),
   ];
-  t.same([kept.length, ...new Set(kept.map((each) => each.join()))], [301, '7,7']);
-  t.same([kept[0]?.buffer.byteLength, kept[1]?.buffer.byteLength], [2, 2]);
+  t.strictSame([kept.length, ...new Set(kept.map((each) => each.join()))], [301, '7,7']);
+  t.strictSame([kept[0]?.buffer.byteLength, kept[1]?.buffer.byteLength], [2, 2]);
 });

@@ -7,13 +7,13 @@ t.test('listeners are called once per turn for their keys, and all after a gap i
   const called: string[] = [];
   const stops = ['a', 'b', 'c'].map((key) => listenToKey(feed, key, () => void called.push(key)));
   feed.put('b', 'other', 'a', 'b');
-  t.same(called.splice(0), ['b', 'a']);
+  t.strictSame(called.splice(0), ['b', 'a']);
   feed.skip();
-  t.same(called.splice(0), ['a', 'b', 'c'], 'a command with too many changes');
+  t.strictSame(called.splice(0), ['a', 'b', 'c'], 'a command with too many changes');
   feed.replace();
-  t.same(called.splice(0), ['a', 'b', 'c'], 'a snapshot');
+  t.strictSame(called.splice(0), ['a', 'b', 'c'], 'a snapshot');
   feed.put('c');
-  t.same(called, ['c']);
+  t.strictSame(called, ['c']);
   for (const stop of stops) stop();
   t.equal(feed.listeners, 0);
 });

@@ -61,7 +61,7 @@ t.test('it holds when every connected replica has confirmed it', async (t) => {
   first?.end(CONFIRMED);
   t.equal(await replicas.result(), null, 'one is missing');
   second?.end(CONFIRMED);
-  t.same(await replicas.result(), []);
+  t.strictSame(await replicas.result(), []);
 });
 
 t.test('a replica is asked again when the message or the answer was lost', async (t) => {
@@ -72,12 +72,12 @@ t.test('a replica is asked again when the message or the answer was lost', async
     'late',
     { kind: 'error', error: new KvorumError('busy') },
   ] as AttemptOutcome[]) {
-    t.same(replicas.answer(ending), [N2, N3]);
+    t.strictSame(replicas.answer(ending), [N2, N3]);
     t.equal(await replicas.result(), null);
     replicas.pass(100);
   }
-  t.same(replicas.answer(CONFIRMED), [N2, N3]);
-  t.same(await replicas.result(), []);
+  t.strictSame(replicas.answer(CONFIRMED), [N2, N3]);
+  t.strictSame(await replicas.result(), []);
 });
 
 t.test('a replica that is down, or loses its link, holds nothing up', async (t) => {
@@ -85,15 +85,15 @@ t.test('a replica that is down, or loses its link, holds nothing up', async (t) 
   replicas.connected.delete(N2);
   replicas.answer('lost');
   replicas.pass(100);
-  t.same(replicas.answer(CONFIRMED), [N3]);
-  t.same(await replicas.result(), []);
+  t.strictSame(replicas.answer(CONFIRMED), [N3]);
+  t.strictSame(await replicas.result(), []);
 });
 
 t.test('neither does one without a leader, or that stops', async (t) => {
   for (const code of ['no_leader', 'draining', 'not_member'] as const) {
     const replicas = new Replicas();
     replicas.answer({ kind: 'error', error: new KvorumError(code) });
-    t.same(await replicas.result(), [], code);
+    t.strictSame(await replicas.result(), [], code);
   }
 });
 
@@ -103,5 +103,5 @@ t.test('one that is connected and does not confirm is named in the end', async (
   replicas.pass(6999);
   t.equal(await replicas.result(), null);
   replicas.pass(1);
-  t.same(await replicas.result(), [N2]);
+  t.strictSame(await replicas.result(), [N2]);
 });

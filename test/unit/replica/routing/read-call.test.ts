@@ -99,8 +99,8 @@ t.test('the holder of the partition runs a call, and refuses one that writes', a
   link.call('strlen', '{a}1');
   link.call('del', '{a}1');
   link.settle(3);
-  t.same(link.replies, ['two', 4, { error: "ERR 'del' is not a read-only command" }]);
-  t.same(link.sentCalls, [true, true, true], 'one request for each');
+  t.strictSame(link.replies, ['two', 4, { error: "ERR 'del' is not a read-only command" }]);
+  t.strictSame(link.sentCalls, [true, true, true], 'one request for each');
 });
 
 t.test('an older holder is sent no call, and is asked for each key that a script misses', async (t) => {
@@ -109,10 +109,10 @@ t.test('an older holder is sent no call, and is asked for each key that a script
   link.put('{a}2', 'two');
   link.call('eval_ro', FOLLOW, '1', '{a}1');
   link.settle(1);
-  t.same(link.sentCalls, [false, false]);
+  t.strictSame(link.sentCalls, [false, false]);
   link.call('eval_ro', "return redis.call('GET', '{a}absent')", '1', '{a}1');
   link.settle(2);
-  t.same(link.replies, ['two', null]);
+  t.strictSame(link.replies, ['two', null]);
 });
 
 t.test('a script whose keys an older holder cannot supply fails instead of answering wrongly', async (t) => {
@@ -122,7 +122,7 @@ t.test('a script whose keys an older holder cannot supply fails instead of answe
   link.call('eval_ro', chase, '1', '{a}1');
   link.call('eval_ro', "return redis.call('KEYS', '*')", '1', '{a}1');
   link.settle(2);
-  t.match(link.replies, [{ error: /non local keys/ }, { error: /non local keys/ }]);
+  t.matchStrict(link.replies, [{ error: /non local keys/ }, { error: /non local keys/ }]);
 });
 
 t.test('slow calls are spread over the turns of the holder', async (t) => {
@@ -133,7 +133,7 @@ t.test('slow calls are spread over the turns of the holder', async (t) => {
     link.turn();
     t.equal(link.replies.length, turns);
   }
-  t.same(link.replies, ['one', 'one', 'one']);
+  t.strictSame(link.replies, ['one', 'one', 'one']);
 });
 
 t.test('four replicas give the same replies to scripts, whichever partitions they hold', async (t) => {

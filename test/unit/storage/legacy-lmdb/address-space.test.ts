@@ -51,8 +51,8 @@ t.test('too few addresses are refused with the cause', async (t) => {
   checkAddressSpace('gen-1.mdb', 1024 * MIB, 2048 * MIB);
   const refused = new Promise(() => checkAddressSpace('gen-1.mdb', 1024 * MIB, 1100 * MIB));
   const error = await refused.catch((reason: unknown) => reason);
-  t.match(error, { code: exactly('storage_failed'), message: /needs 1024 MiB of address space.*1100 MiB left/ });
-  t.match(withMachineCause(error as KvorumError), { code: exactly('out_of_memory'), message: /ulimit -v/ });
+  t.matchStrict(error, { code: exactly('storage_failed'), message: /needs 1024 MiB of address space.*1100 MiB left/ });
+  t.matchStrict(withMachineCause(error as KvorumError), { code: exactly('out_of_memory'), message: /ulimit -v/ });
 });
 
 const OPEN = `
@@ -73,5 +73,5 @@ t.test('twelve files open in 2^39 addresses; where there are far fewer, the refu
     return signal ?? stdout.trim();
   };
   t.equal(within(2 ** 29), '12 files');
-  t.match(within(8 * 2 ** 20), /^storage_failed .*gen-\d+\.mdb needs 1024 MiB of address space/);
+  t.matchStrict(within(8 * 2 ** 20), /^storage_failed .*gen-\d+\.mdb needs 1024 MiB of address space/);
 });

@@ -28,7 +28,7 @@ t.test('the highest generation counts; what a crash left over is removed, other 
   for (const name of ['gen-2.1.tmp', 'gen-2.1.tmp-lock', 'gen-0.mdb', 'notes']) writeFileSync(join(dir, name), 'x');
   const again = new LmdbCheckpoint(nodeFileSystem, dir);
   t.equal(again.mark?.index, 3);
-  t.same(readdirSync(dir), ['gen-1.mdb', 'gen-1.mdb-lock', 'notes']);
+  t.strictSame(readdirSync(dir), ['gen-1.mdb', 'gen-1.mdb-lock', 'notes']);
   await again.close();
 });
 
@@ -55,7 +55,7 @@ t.test('long values are compressed where that pays, and are read whether or not 
   for (const each of [plain, store]) {
     const expected = [...documents(2).slice(0, 100), ...documents(1).slice(100), random];
     const found = [...each.range('', null)].map(([key, value]) => [key, Buffer.from(value).toString('latin1')]);
-    t.same(
+    t.strictSame(
       found,
       expected.map(([key, value]) => [key, Buffer.from(value ?? []).toString('latin1')]),
     );
@@ -113,8 +113,8 @@ t.test('a disk that takes no more: the write is refused, the old checkpoint is w
   const script = `ulimit -f 4096; exec "$0" --input-type=module -e "$1" "$2"`;
   const child = spawnSync('bash', ['-c', script, process.execPath, FULL_DISK, dir], { encoding: 'utf8' });
   const outcome = JSON.parse(child.stdout) as { code: string; mark: number; keys: number };
-  t.match(outcome.code, /^storage_failed .*gen-1\.mdb: /);
-  t.match(outcome, { mark: 1, keys: 1 });
+  t.matchStrict(outcome.code, /^storage_failed .*gen-1\.mdb: /);
+  t.matchStrict(outcome, { mark: 1, keys: 1 });
   const after = new LmdbCheckpoint(nodeFileSystem, dir);
   t.equal(after.mark?.index, 1);
   t.equal(Buffer.from(after.get('a') ?? []).toString(), 'old');

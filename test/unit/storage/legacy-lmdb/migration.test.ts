@@ -113,10 +113,10 @@ t.test('a branch of an LMDB store is promoted without a migration', async (t) =>
     t.equal(spool.shift()?.length, 2000);
     await branch.promote();
     await branch.close();
-    t.same([stateOf(store), store.mark?.index], [stateAfter(pairs, changes), 3]);
+    t.strictSame([stateOf(store), store.mark?.index], [stateAfter(pairs, changes), 3]);
   }
   await storage.close();
-  t.same(upgrade.formats(LARGE, LATE), ['lmdb', 'lmdb']);
+  t.strictSame(upgrade.formats(LARGE, LATE), ['lmdb', 'lmdb']);
 });
 
 t.test('a new data directory has runs from the start', async (t) => {
@@ -124,7 +124,7 @@ t.test('a new data directory has runs from the start', async (t) => {
   const storage = await openStorage(optionsAt(dir));
   await storage.checkpoint(SMALL).write(markAt(1), SMALL_PAIRS);
   await storage.close();
-  t.same([readIdentity(fs, dir)?.formatVersion, storage.featureLevel, formatOf(dir, SMALL)], [3, 0, 'runs']);
+  t.strictSame([readIdentity(fs, dir)?.formatVersion, storage.featureLevel, formatOf(dir, SMALL)], [3, 0, 'runs']);
 });
 
 t.test('below feature level 1 a directory of 0.2 gets only LMDB files, also for new groups', async (t) => {
@@ -135,7 +135,7 @@ t.test('below feature level 1 a directory of 0.2 gets only LMDB files, also for 
   await install(storage.checkpoint(LATE), storage.checkpoint(SMALL).openSnapshot());
   t.equal(stateOf(storage.checkpoint(LATE)), stateAfter(SMALL_PAIRS));
   await storage.close();
-  t.same([upgrade.identityFormat, upgrade.formats(LARGE, SMALL, LATE)], [1, ['lmdb', 'lmdb', 'lmdb']]);
+  t.strictSame([upgrade.identityFormat, upgrade.formats(LARGE, SMALL, LATE)], [1, ['lmdb', 'lmdb', 'lmdb']]);
 });
 
 t.test('at feature level 1 the groups migrate without a restart, one at a time, busy or idle', async (t) => {
@@ -147,7 +147,7 @@ t.test('at feature level 1 the groups migrate without a restart, one at a time, 
   storage.recordFeatureLevel(1);
   t.equal(upgrade.identityFormat, 3);
   await late.write(markAt(1), SMALL_PAIRS);
-  t.same(upgrade.formats(LATE), ['runs'], 'an empty group does not wait for its turn');
+  t.strictSame(upgrade.formats(LATE), ['runs'], 'an empty group does not wait for its turn');
   const history = [LARGE_PAIRS];
   for (let round = 0; upgrade.migrated.length < 2; round++) {
     const from = (round * 37) % 1000;
@@ -155,12 +155,12 @@ t.test('at feature level 1 the groups migrate without a restart, one at a time, 
     await large.write(markAt(2 + round), history.at(-1) ?? []);
     if (stateOf(large) !== stateAfter(...history)) t.fail(`the state after round ${round}`);
   }
-  t.same([upgrade.migrated, whenFirstEnded], [[SMALL, LARGE], ['lmdb']], 'the smallest goes first');
+  t.strictSame([upgrade.migrated, whenFirstEnded], [[SMALL, LARGE], ['lmdb']], 'the smallest goes first');
   await storage.close();
-  t.same(upgrade.formats(LARGE, SMALL), ['runs', 'runs']);
+  t.strictSame(upgrade.formats(LARGE, SMALL), ['runs', 'runs']);
   const again = await openStorage(upgrade.options);
   t.equal(stateOf(again.checkpoint(LARGE)), stateAfter(...history));
-  t.same([stateOf(again.checkpoint(SMALL)), again.checkpoint(SMALL).mark?.index], [stateAfter(SMALL_PAIRS), 1]);
+  t.strictSame([stateOf(again.checkpoint(SMALL)), again.checkpoint(SMALL).mark?.index], [stateAfter(SMALL_PAIRS), 1]);
   await again.close();
 });
 
@@ -171,10 +171,10 @@ t.test('a write and an install that LMDB has begun are part of the copy', async 
   const work = [large.write(markAt(2), deletes(5, 1000)), install(late, storage.checkpoint(SMALL).openSnapshot())];
   storage.recordFeatureLevel(1);
   await Promise.all([...work, upgrade.untilMigrated(3)]);
-  t.same([stateOf(large), large.mark?.index], [stateAfter(LARGE_PAIRS, deletes(5, 1000)), 2]);
+  t.strictSame([stateOf(large), large.mark?.index], [stateAfter(LARGE_PAIRS, deletes(5, 1000)), 2]);
   t.equal(stateOf(late), stateAfter(SMALL_PAIRS));
   await storage.close();
-  t.same(upgrade.formats(LARGE, LATE), ['runs', 'runs']);
+  t.strictSame(upgrade.formats(LARGE, LATE), ['runs', 'runs']);
 });
 
 t.test('a scan and a snapshot that began on LMDB outlast the migration', async (t) => {
@@ -189,7 +189,7 @@ t.test('a scan and a snapshot that began on LMDB outlast the migration', async (
   const receiver = new MemoryCheckpoint();
   await install(receiver, source);
   t.equal(stateOf(receiver), stateAfter(LARGE_PAIRS));
-  t.same(upgrade.formats(LARGE), ['lmdb and runs'], 'the scan still holds the file');
+  t.strictSame(upgrade.formats(LARGE), ['lmdb and runs'], 'the scan still holds the file');
   t.equal(textOf(scan), stateAfter(LARGE_PAIRS.slice(990)));
   await until('the removal of the file', () => upgrade.formats(LARGE)[0] === 'runs' || undefined);
   await storage.close();
@@ -200,15 +200,15 @@ t.test('a stopped directory is read as it is; the next start migrates the groups
   await upgrade.interrupt(deletes(1, 500));
   const expected = [stateAfter(LARGE_PAIRS, deletes(1, 500)), stateAfter(SMALL_PAIRS)];
   const stopped = await StoppedDirectory.open(upgrade.options.dir);
-  t.same([stateOf(stopped.storeOf(LARGE)), stateOf(stopped.storeOf(SMALL))], expected);
+  t.strictSame([stateOf(stopped.storeOf(LARGE)), stateOf(stopped.storeOf(SMALL))], expected);
   await stopped.close();
-  t.same(upgrade.formats(LARGE, SMALL), ['lmdb and runs', 'lmdb']);
+  t.strictSame(upgrade.formats(LARGE, SMALL), ['lmdb and runs', 'lmdb']);
   const again = await openStorage(upgrade.options);
   const stores = [LARGE, SMALL].map((group) => again.checkpoint(group));
   await upgrade.untilMigrated(2);
-  t.same(stores.map(stateOf), expected);
+  t.strictSame(stores.map(stateOf), expected);
   await again.close();
-  t.same(upgrade.formats(LARGE, SMALL), ['runs', 'runs']);
+  t.strictSame(upgrade.formats(LARGE, SMALL), ['runs', 'runs']);
 });
 
 t.test('a stopped directory of a later format is refused', async (t) => {
@@ -227,7 +227,7 @@ t.test('groups that are dropped before or during their migration leave no file a
   await Promise.all([storage.forget(SMALL), storage.forget(LARGE)]);
   while (!upgrade.migrated.includes(LATE)) await once(upgrade, 'checkpoint_migrated');
   await storage.close();
-  t.same(fs.listSync(join(upgrade.options.dir, 'checkpoint')), [encodeURIComponent(LATE)]);
+  t.strictSame(fs.listSync(join(upgrade.options.dir, 'checkpoint')), [encodeURIComponent(LATE)]);
 });
 
 t.test('the empty file that 0.1 created for a group without a checkpoint is removed', async (t) => {
@@ -241,7 +241,7 @@ t.test('the empty file that 0.1 created for a group without a checkpoint is remo
   storage.recordFeatureLevel(1);
   await storage.checkpoint(LATE).write(markAt(1), SMALL_PAIRS);
   await storage.close();
-  t.same(upgrade.formats(LATE), ['runs']);
+  t.strictSame(upgrade.formats(LATE), ['runs']);
 });
 
 t.test('an LMDB file that vanishes during its migration is reported', async (t) => {
@@ -273,7 +273,7 @@ t.test('a group stays on LMDB, and takes writes, until the disk has room for its
   const [large, small] = [LARGE, SMALL].map((group) => directory.open(group)) as [CheckpointStore, CheckpointStore];
   await once(upgrade, 'checkpoint_migration_postponed');
   await large.write(markAt(2), deletes(0, 10));
-  t.same([upgrade.migrated, upgrade.formats(LARGE)], [[SMALL], ['lmdb']]);
+  t.strictSame([upgrade.migrated, upgrade.formats(LARGE)], [[SMALL], ['lmdb']]);
   roomBytes = 1_000_000;
   retry();
   await upgrade.untilMigrated(2);
@@ -288,7 +288,7 @@ t.test('a cluster of leaderless keyspaces reaches feature level 1 once all its r
   const levels = (): number[] => cluster.running.map(({ storage }) => storage.featureLevel);
   const [first = '', ...others] = cluster.ids;
   await cluster.startReplica(first);
-  t.same(levels(), [0]);
+  t.strictSame(levels(), [0]);
   for (const id of others) await cluster.startReplica(id);
   await until('the rise', () => !levels().includes(0) || undefined);
 });

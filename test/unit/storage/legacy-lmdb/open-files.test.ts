@@ -156,10 +156,10 @@ t.test('checkpoints that are empty or small hold no file open', { skip }, async 
   testDirectory(t);
   const before = descriptors(t);
   const empty = new LmdbCheckpoint(nodeFileSystem, join(t.testdirName, 'empty'));
-  t.same([...empty.range('', null)], []);
+  t.strictSame([...empty.range('', null)], []);
   t.equal(nodeFileSystem.existsSync(join(t.testdirName, 'empty')), false, 'nor have they one');
   const stores = await written(t, 20, 10);
-  for (const [at, store] of stores.entries()) t.same(store.get('k7'), Buffer.alloc(1000, at));
+  for (const [at, store] of stores.entries()) t.strictSame(store.get('k7'), Buffer.alloc(1000, at));
   t.equal(descriptors(t), before);
   for (const store of [empty, ...stores]) await store.close();
 });
@@ -174,7 +174,7 @@ t.test('a large one is closed and opened again without a reader noticing', { ski
   const snapshot = second.openSnapshot();
   t.equal((walk.next().value as [string])[0], 'k0');
   snapshot.next(1000);
-  for (const [at, store] of stores.entries()) t.same(store.get('k7'), Buffer.alloc(1000, at));
+  for (const [at, store] of stores.entries()) t.strictSame(store.get('k7'), Buffer.alloc(1000, at));
   t.equal(first.tryClose(), false, 'a range needs it');
   t.equal(second.tryClose(), false, 'a snapshot needs it');
   let count = 1;
@@ -184,7 +184,7 @@ t.test('a large one is closed and opened again without a reader noticing', { ski
   while (snapshot.next(100_000) !== null);
   snapshot.close();
   t.equal(second.tryClose(), true);
-  t.same(first.get('k299'), Buffer.alloc(1000, 0));
+  t.strictSame(first.get('k299'), Buffer.alloc(1000, 0));
   await first.write({ ...MARK, index: logIndex(2) }, [['k299', null]]);
   t.equal(first.has('k299'), false);
   for (const store of stores) await store.close();

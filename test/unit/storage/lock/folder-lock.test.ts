@@ -66,7 +66,7 @@ for (const container of canUnshare ? [false, true] : [false]) {
     const first = await hold(path, without);
     t.equal(first.said, 'held');
     const second = await hold(path, without);
-    t.match(
+    t.matchStrict(
       second.said,
       container
         ? /^data_dir_locked .*held by process 1 of another container/
@@ -74,9 +74,9 @@ for (const container of canUnshare ? [false, true] : [false]) {
     );
     // One of them has flock(1), the other has not: an update from one image to another.
     const third = await hold(path, { container });
-    t.match(third.said, /^data_dir_locked/);
+    t.matchStrict(third.said, /^data_dir_locked/);
     for (const refused of [second, third]) await kill(refused);
-    t.match(
+    t.matchStrict(
       (await hold(path, without).then(killed)).said,
       /^data_dir_locked/,
       'those who were refused took nothing away',
@@ -111,7 +111,7 @@ t.test('a version that wrote its process id and kept the file open holds it', as
   const ended = new Promise((resolve) => older.once('exit', resolve));
   await new Promise((resolve) => older.stdout.once('data', resolve));
   const refused = await hold(path, { searchPath: '/nowhere' }).then(killed);
-  t.match(refused.said, new RegExp(`held by process ${older.pid}`));
+  t.matchStrict(refused.said, new RegExp(`held by process ${older.pid}`));
   older.kill('SIGKILL');
   await ended;
   t.equal((await hold(path, { searchPath: '/nowhere' }).then(killed)).said, 'held');
@@ -124,7 +124,7 @@ t.test('when locking fails that is reported, and no process is named', async (t)
   writeFileSync(join(programs, 'flock'), '#!/bin/sh\necho "flock: 3: No locks available" >&2\nexit 71\n');
   chmodSync(join(programs, 'flock'), 0o755);
   const { said } = await hold(join(dir, 'LOCK'), { searchPath: `${programs}:/bin:/usr/bin` }).then(killed);
-  t.match(said, /^storage_failed .*cannot be locked.*status 71: flock: 3: No locks available/);
+  t.matchStrict(said, /^storage_failed .*cannot be locked.*status 71: flock: 3: No locks available/);
   t.notMatch(said, /held by/);
 });
 
@@ -150,7 +150,11 @@ t.test('another thread is refused, and a thread that ended gives it back', async
   const worker = new Worker(script, { eval: true, workerData: path });
   await new Promise((resolve) => worker.once('message', resolve));
   t.throws(() => nodeFileSystem.lockSync(path), { code: exactly('data_dir_locked'), message: /held by this process/ });
-  t.match((await hold(path, { searchPath: '/nowhere' }).then(killed)).said, /^data_dir_locked/, 'it is still held');
+  t.matchStrict(
+    (await hold(path, { searchPath: '/nowhere' }).then(killed)).said,
+    /^data_dir_locked/,
+    'it is still held',
+  );
   await worker.terminate();
   nodeFileSystem.lockSync(path).release();
 });

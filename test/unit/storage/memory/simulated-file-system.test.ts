@@ -32,9 +32,9 @@ t.test('renames and removals are lost until the directory is synced', async (t) 
   t.equal(fs.content('/d/b').toString(), 'a');
   t.equal(fs.crash(never).content('/d/b').toString(), 'b');
   fs.syncDirSync('/d');
-  t.same(fs.crash(never).listSync('/d'), ['b']);
+  t.strictSame(fs.crash(never).listSync('/d'), ['b']);
   fs.unlinkSync('/d/b');
-  t.same(fs.crash(never).listSync('/d'), ['b']);
+  t.strictSame(fs.crash(never).listSync('/d'), ['b']);
 });
 
 t.test('unsynced writes survive by sector, in any selection', async (t) => {

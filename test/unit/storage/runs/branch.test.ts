@@ -19,7 +19,7 @@ t.test('a store and its branch change independently, and either survives whole, 
     for (let count = 0; count < seed; count++) await write(store, ofStore, ofBranch);
     const branch = store.openBranch();
     for (let count = 0; count <= seed % 7; count++) await Promise.all([write(branch, ofBranch), write(store, ofStore)]);
-    t.same([contentOf(store), contentOf(branch)], [ofStore.list().join('\n'), ofBranch.list().join('\n')]);
+    t.strictSame([contentOf(store), contentOf(branch)], [ofStore.list().join('\n'), ofBranch.list().join('\n')]);
     const survivor = seed % 3 === 2 ? ofStore : ofBranch;
     if (survivor === ofBranch) await branch.promote();
     await branch.close();
@@ -27,7 +27,7 @@ t.test('a store and its branch change independently, and either survives whole, 
     await store.close();
     const files = fs.listSync(DIR);
     t.equal(contentOf(openStore(fs, { jobs: 'none' }).store), survivor.list().join('\n'));
-    t.same([fs.listSync(DIR), failures], [files, []]);
+    t.strictSame([fs.listSync(DIR), failures], [files, []]);
   }
 });
 
@@ -38,7 +38,7 @@ t.test('a startup discards an open branch and spool', async (t) => {
   store.openSpool().push(Buffer.alloc(1000));
   t.equal(fs.listSync(DIR).length, 3);
   const reopened = openStore(fs).store;
-  t.same([reopened.mark, contentOf(reopened), fs.listSync(DIR)], [null, '', ['MANIFEST']]);
+  t.strictSame([reopened.mark, contentOf(reopened), fs.listSync(DIR)], [null, '', ['MANIFEST']]);
 });
 
 t.test('a spool keeps its order across files, frees them as it is read, and notices damage', async (t) => {
@@ -52,7 +52,7 @@ t.test('a spool keeps its order across files, frees them as it is read, and noti
   }
   t.ok(fs.listSync(DIR).length > 10);
   for (let record; (record = spool.shift()) !== null;) taken.push(record.length);
-  t.same([taken, fs.listSync(DIR)], [lengths, []]);
+  t.strictSame([taken, fs.listSync(DIR)], [lengths, []]);
   spool.push(new Uint8Array(200));
   fs.openSync(`${DIR}/${fs.listSync(DIR).join()}`, 'write').writevSync([Uint8Array.of(1)], 50);
   t.throws(() => spool.shift(), { code: exactly('checkpoint_corrupt') });

@@ -141,7 +141,7 @@ t.test('a merge that meets damage reports it, and does not copy it under a new c
   const fs = damaged(path, (bytes) => flipped(bytes, 10));
   const { failures, store } = openStore(fs, { tuning: { ...TINY_TUNING, fanIn: 2, runBytesMin: 1e6 } });
   await store.compacted();
-  t.has(failures, [{ code: 'checkpoint_corrupt' }]);
+  t.hasStrict(failures, [{ code: 'checkpoint_corrupt' }]);
   t.ok(fs.existsSync(path));
 });
 
@@ -218,7 +218,7 @@ t.test('a receiver verifies the tables of a snapshot, and keeps nothing of a bad
     pieces.toSpliced(at, 0, piece),
   ]);
   for (const variant of variants) await assert.rejects(receive(variant), isCorrupt);
-  t.same([fs.listSync(DIR), store.mark], [[], null]);
+  t.strictSame([fs.listSync(DIR), store.mark], [[], null]);
   await receive([...pieces]);
   t.equal(contentOf(store), expected[0]);
 });

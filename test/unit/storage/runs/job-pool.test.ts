@@ -37,11 +37,11 @@ for (const [how, code, message, errorCode] of FAILURES) {
       [JOB, JOB].map((job) => pool.run(job).catch((error: KvorumError) => withMachineCause(error))),
     );
     if (how === 'hangs while it starts') expire();
-    t.match(await outcomes, [
+    t.matchStrict(await outcomes, [
       { code: exactly(errorCode), message },
       { code: exactly(errorCode), message },
     ]);
     overrides.execArgv = [];
-    t.same(await pool.run(JOB), { runs: [] });
+    t.strictSame(await pool.run(JOB), { runs: [] });
   });
 }

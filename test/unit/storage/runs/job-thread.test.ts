@@ -35,7 +35,7 @@ t.test('the job thread flushes and merges, reports damage, and stops when the st
   let store = new RunStore(host, dir);
   for (const [at, fill] of ['a', 'b'].entries()) await store.write(markAt(at + 1), changesOf(fill));
   await store.compacted();
-  t.same([host.stats.runs, text(store.get(keyAt(7)))?.[0], createdHere], [1, 'b', []]);
+  t.strictSame([host.stats.runs, text(store.get(keyAt(7)))?.[0], createdHere], [1, 'b', []]);
 
   await store.write(markAt(3), changesOf('c'));
   while (!readdirSync(dir).includes('5.run') && host.stats.runs > 1)
@@ -45,7 +45,7 @@ t.test('the job thread flushes and merges, reports damage, and stops when the st
   store = new RunStore(host, dir);
   t.equal(files, host.stats.tables + 1, 'a cancelled merge leaves no file');
   await store.compacted();
-  t.same([text(store.get(keyAt(7)))?.[0], failures], ['c', []]);
+  t.strictSame([text(store.get(keyAt(7)))?.[0], failures], ['c', []]);
 
   const path = join(dir, readdirSync(dir).find((name) => name.endsWith('.run')) as string);
   writeFileSync(path, readFileSync(path).fill(0, 0, 2_000_000));

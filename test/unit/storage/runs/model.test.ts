@@ -177,7 +177,7 @@ t.test('a store whose removal crashes is whole or absent', async (t) => {
     try {
       RunStore.remove(fs, DIR);
       isCut = false;
-      t.same(fs.listSync(DIR), []);
+      t.strictSame(fs.listSync(DIR), []);
     } catch {
       const chance = createPrng(failAt);
       const again = openStore(fs.crash({ survives: () => chance.between(0, 1) === 0 })).store;

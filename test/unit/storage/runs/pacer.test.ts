@@ -19,7 +19,7 @@ t.test('work rests only during the window, which a second flush does not extend'
     t.equal(await rest(undefined, DAY_MS), false, 'the work of another store');
     const resting = rest(pacer.flag, DAY_MS);
     end();
-    t.same([await resting, timers.size], [true, 0]);
+    t.strictSame([await resting, timers.size], [true, 0]);
   }
 });
 

@@ -35,16 +35,16 @@ function readsOf(fs: CountingDisk, action: () => unknown): number {
 t.test('a small store is one file, holds no descriptor, and never merges', async (t) => {
   const fs = new CountingDisk();
   const { host, scheduler, store } = openStore(fs, { tuning: {} });
-  t.same(fs.listSync(DIR), [], 'an empty store has no file');
+  t.strictSame(fs.listSync(DIR), [], 'an empty store has no file');
   for (let index = 1; index <= 20; index++)
     await store.write(markAt(index), [...changesIn(index, index + 50), [keyAt(index - 1), null]]);
   t.equal(
     readsOf(fs, () => contentOf(store)),
     0,
   );
-  t.same(fs.listSync(DIR), ['MANIFEST']);
-  t.match(host.stats, { runs: 1, mergeSteps: 0, garbageBytes: 0 });
-  t.same([fs.openFiles, scheduler.timers.size], [0, 0]);
+  t.strictSame(fs.listSync(DIR), ['MANIFEST']);
+  t.matchStrict(host.stats, { runs: 1, mergeSteps: 0, garbageBytes: 0 });
+  t.strictSame([fs.openFiles, scheduler.timers.size], [0, 0]);
   await store.close();
   const { operations } = fs;
   t.equal([...openStore(fs).store.range('', null)].length, 50);
@@ -62,7 +62,7 @@ t.test('a startup reads no table, a missing key no block, and a present key one'
   await first.close();
   fs.reads = 0;
   const { host, store } = openStore(fs, { tuning: SCALED });
-  t.same([fs.reads, host.stats.memoryBytes, host.stats.runs], [1, 0, 4]);
+  t.strictSame([fs.reads, host.stats.memoryBytes, host.stats.runs], [1, 0, 4]);
   contentOf(store);
   const keys = changesIn(0, 2000).map(([key]) => key);
   const missed = readsOf(fs, () => keys.filter((_, at) => at % 8 >= 4).map((key) => store.get(key)));
@@ -109,7 +109,7 @@ t.test('small partitions merge one after the other, and so need little spare roo
   fs.capacityBytes = 1.25 * stores.reduce((sum, { bytes }) => sum + bytes, 0);
   endTurn();
   for (const store of stores) await store.compacted();
-  t.match(host.stats, { runs: stores.length, mergesFailed: 0 });
+  t.matchStrict(host.stats, { runs: stores.length, mergesFailed: 0 });
 });
 
 t.test('ascending keys are not rewritten, although each flush also changes a distant key', async (t) => {
@@ -160,11 +160,11 @@ t.test('dropping a range reads and writes no record, and neither does its merge'
   const { flushedBytes } = host.stats;
   fs.readBytes = 0;
   await store.write(markAt(2), [], [['', null]]);
-  t.same([contentOf(store), store.has(keyAt(1))], ['', false]);
+  t.strictSame([contentOf(store), store.has(keyAt(1))], ['', false]);
   await store.compacted();
   t.ok(host.stats.flushedBytes - flushedBytes < 200);
   t.ok(fs.readBytes < 0.1 * flushedBytes, `${fs.readBytes} bytes read`);
-  t.same(fs.listSync(DIR), ['MANIFEST']);
+  t.strictSame(fs.listSync(DIR), ['MANIFEST']);
 });
 
 t.test('a seek does not walk over deleted keys', async (t) => {
@@ -180,7 +180,7 @@ t.test('a seek does not walk over deleted keys', async (t) => {
   }
   for (const isReverse of [false, true]) {
     const keys = (): string[] => Array.from(store.range('', null, isReverse), ([key]) => key);
-    t.same(keys(), [keyAt(5000)]);
+    t.strictSame(keys(), [keyAt(5000)]);
     fs.readBytes = 0;
     keys();
     t.ok(fs.readBytes < 5000, `${fs.readBytes} bytes read`);
@@ -197,7 +197,7 @@ t.test('writes wait while merges are behind, so that the number of runs is bound
     for (; written < 20; written++) await store.write(markAt(written + 1), changesIn(0, 3));
   })();
   await new Promise((resolve) => setImmediate(resolve));
-  t.same([written, host.stats.stalls], [TINY_TUNING.runsMax + 1, 1]);
+  t.strictSame([written, host.stats.stalls], [TINY_TUNING.runsMax + 1, 1]);
   endTurn();
   await writing;
   t.equal(store.mark?.index, 20);
@@ -214,7 +214,7 @@ t.test('a store closes without waiting for its turn to merge, and an interrupted
   store.interrupt();
   await t.rejects(writing, { code: exactly('storage_failed') });
   await store.close();
-  t.same([fs.listSync(DIR), fs.openFiles, failures], [names, 0, []]);
+  t.strictSame([fs.listSync(DIR), fs.openFiles, failures], [names, 0, []]);
 });
 
 t.test('a full disk fails writes and merges without a trace, and merges resume by themselves', async (t) => {
@@ -231,11 +231,11 @@ t.test('a full disk fails writes and merges without a trace, and merges resume b
   t.ok(isDiskFull(await store.write(markAt(3), changesIn(0, 500)).catch((error: unknown) => error)));
   await store.compacted();
   t.ok(errors.length > 0 && errors.every(isDiskFull));
-  t.same([fs.listSync(DIR), contentOf(store), failures], [names, content, []]);
+  t.strictSame([fs.listSync(DIR), contentOf(store), failures], [names, content, []]);
   fs.capacityBytes = Number.POSITIVE_INFINITY;
   scheduler.fire();
   await store.compacted();
-  t.same([host.stats.runs, contentOf(store)], [1, content]);
+  t.strictSame([host.stats.runs, contentOf(store)], [1, content]);
 });
 
 t.test('on a full disk a stalled merge gives way to one that frees space', async (t) => {
@@ -247,10 +247,10 @@ t.test('on a full disk a stalled merge gives way to one that frees space', async
       changesIn(0, 600).filter((_, at) => at % 6 === run),
     );
   await store.compacted();
-  t.match(host.stats, { runs: 6, mergesFailed: 1, mergedBytes: 0 });
+  t.matchStrict(host.stats, { runs: 6, mergesFailed: 1, mergedBytes: 0 });
   await store.write(markAt(7), [], [['', null]]);
   await store.compacted();
-  t.same(fs.listSync(DIR), ['MANIFEST']);
+  t.strictSame(fs.listSync(DIR), ['MANIFEST']);
 });
 
 t.test('on a full disk even a few deletes make room', async (t) => {
@@ -274,12 +274,12 @@ t.test('descriptors: few after one pass, the working set while it is read, few a
   await store.write(markAt(1), changesIn(0, 900));
   t.ok(host.stats.tables > 90);
   contentOf(store);
-  t.same([fs.openFiles, scheduler.timers.size], [32, 0]);
+  t.strictSame([fs.openFiles, scheduler.timers.size], [32, 0]);
   for (let pass = 0; pass < 3; pass++) contentOf(store);
   t.equal(fs.openFiles, 60);
   scheduler.fire();
   scheduler.fire();
-  t.same([fs.openFiles, scheduler.timers.size], [32, 0]);
+  t.strictSame([fs.openFiles, scheduler.timers.size], [32, 0]);
 });
 
 t.test('a deleted table stays readable while it is open, and is damage otherwise', async (t) => {
@@ -322,7 +322,7 @@ t.test('migration: an idle store replaces its bottom layer, but not while a curs
   await store.close();
   t.ok(RunStore.exists(fs, DIR));
   const again = openStore(fs).store;
-  t.same([again.mark?.index, text(again.get(keyAt(99)))], [1, text(VALUE)]);
+  t.strictSame([again.mark?.index, text(again.get(keyAt(99)))], [1, text(VALUE)]);
 });
 
 t.test('migration: a bottom layer that is missing or damaged is reported', async (t) => {
@@ -340,8 +340,8 @@ t.test('migration: a bottom layer that is missing or damaged is reported', async
     },
   );
   await store.compacted();
-  t.match(failures, [{ message: /lacks records/ }]);
-  t.same([bottom.isRemoved, fs.listSync(DIR)], [false, ['MANIFEST']]);
+  t.matchStrict(failures, [{ message: /lacks records/ }]);
+  t.strictSame([bottom.isRemoved, fs.listSync(DIR)], [false, ['MANIFEST']]);
   await store.close();
   t.throws(() => openStore(fs), { code: exactly('checkpoint_corrupt') });
 });

@@ -21,8 +21,8 @@ t.test('what only the page cache has after a failed fsync is written again at th
   // The process ends, the machine does not: the pages are there, and the kernel never writes them again by itself.
   const after = fs.release();
   const log = openOn(after);
-  t.same(indexes(log), [1, 2, 3], 'the next process reads them');
+  t.strictSame(indexes(log), [1, 2, 3], 'the next process reads them');
   await append(log, [entryRecord(4)]);
   const lost = openOn(after.crash({ survives: () => false }));
-  t.same(indexes(lost), [1, 2, 3, 4], 'and they outlive the power');
+  t.strictSame(indexes(lost), [1, 2, 3, 4], 'and they outlive the power');
 });

@@ -23,15 +23,15 @@ t.test('a log gets another format version with the first compressed batch, and k
   const log = openOn(fs);
   await append(log, [entryRecord(1)]);
   await append(log, [entryRecord(2, 'x'.repeat(5000))]);
-  t.same(formats(fs), [1], 'versions before it can read the log');
+  t.strictSame(formats(fs), [1], 'versions before it can read the log');
   await append(log, [entryRecord(3, compressedBatch())]);
   await append(log, [entryRecord(4)]);
-  t.same(formats(fs), [1, 2]);
+  t.strictSame(formats(fs), [1, 2]);
   const after = openOn(fs.crash({ survives: () => false }));
-  t.same(indexes(after), [1, 2, 3, 4]);
+  t.strictSame(indexes(after), [1, 2, 3, 4]);
   await append(after, [entryRecord(5, compressedBatch()), entryRecord(6)]);
   await after.close();
-  t.same(indexes(openOn(fs.crash({ survives: () => false }))).slice(0, 4), [1, 2, 3, 4]);
+  t.strictSame(indexes(openOn(fs.crash({ survives: () => false }))).slice(0, 4), [1, 2, 3, 4]);
 });
 
 t.test('a compressed batch waits where there is no room for a segment of its format', async (t) => {
@@ -56,10 +56,10 @@ t.test('a compressed batch waits where there is no room for a segment of its for
     await new Promise((resolve) => setImmediate(resolve));
     if (tried.length === 1) tried[0]?.();
   }
-  t.same([done, formats(fs)], [false, [1]]);
+  t.strictSame([done, formats(fs)], [false, [1]]);
   inodes = true;
   tried.at(-1)?.();
   await appended;
-  t.same(formats(fs), [1, 2]);
+  t.strictSame(formats(fs), [1, 2]);
   await log.close();
 });

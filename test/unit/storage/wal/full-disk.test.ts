@@ -40,13 +40,13 @@ t.test('on a full disk the log takes what fits into its zeros, and the rest wait
   t.equal(log.stalledMs(), 0, 'the disk works');
   for (const disk of [fs.clone(), fs.crash(never)]) {
     const found = openOn(disk);
-    t.same(indexes(found), [1, 2]);
+    t.strictSame(indexes(found), [1, 2]);
     t.equal(found.report.tornTail, null, 'a start has nothing to copy');
   }
   fs.capacityBytes += 10_000;
   passTime();
   await Promise.all([large, small]);
-  t.same(indexes(openOn(fs.crash(never))), [1, 2, 3, 4]);
+  t.strictSame(indexes(openOn(fs.crash(never))), [1, 2, 3, 4]);
   await log.close();
 });
 
@@ -60,7 +60,7 @@ t.test('a write that finds no room asks for some first', async (t) => {
   });
   await append(log, [entryRecord(2, filler(4500, 2))]);
   t.equal(given, 2);
-  t.same(indexes(openOn(fs.crash(never))), [1, 2]);
+  t.strictSame(indexes(openOn(fs.crash(never))), [1, 2]);
   await log.close();
 });
 
@@ -82,7 +82,7 @@ t.test('a segment is written on when there is no room for the next one', async (
   await append(log, [entryRecord(5)]);
   t.equal(segments(fs).length, 2);
   await log.close();
-  t.same(indexes(openOn(fs.crash(never))), [1, 2, 3, 4, 5]);
+  t.strictSame(indexes(openOn(fs.crash(never))), [1, 2, 3, 4, 5]);
 });
 
 t.test('a log that waits for room is closed without what was never durable', async (t) => {
@@ -90,9 +90,9 @@ t.test('a log that waits for room is closed without what was never durable', asy
   const { fs, log } = await stage({ onFailed: (error) => failures.push(error) });
   void append(log, [entryRecord(2, filler(5000, 2))]).then(() => t.fail('it is not durable'));
   await log.close();
-  t.match(log.failed, { code: exactly('storage_failed'), message: /ENOSPC/ });
+  t.matchStrict(log.failed, { code: exactly('storage_failed'), message: /ENOSPC/ });
   const after = openOn(fs.release());
-  t.same(indexes(after), [1]);
+  t.strictSame(indexes(after), [1]);
   t.equal(after.report.tornTail, null);
 });
 
@@ -101,5 +101,5 @@ t.test('a sync that fails for lack of room is not repeated (rule F1)', async (t)
   const failed = new Promise((resolve) => {
     void append(openOn(fs, { onFailed: resolve }), [entryRecord(1)]);
   });
-  t.match(await failed, { code: exactly('storage_failed'), message: /ENOSPC: sync/ });
+  t.matchStrict(await failed, { code: exactly('storage_failed'), message: /ENOSPC: sync/ });
 });

@@ -50,26 +50,26 @@ for (const cutIndex of [15, 20]) {
     const fs = new SimulatedFileSystem();
     const log = await oldHistory(fs, cutIndex);
     await append(log, [RESTART]);
-    t.same(found(fs), { base: 10, terms: '' }, 'nothing of before counts');
+    t.strictSame(found(fs), { base: 10, terms: '' }, 'nothing of before counts');
     const expected: string[] = [];
     for (let index = 11; index <= 19; index++) {
       await append(log, [large(index, 130)]);
       await cleanedUp(log);
       expected.push(`${index}@130`);
-      t.same(found(fs), { base: 10, terms: expected.join(' ') }, 'whatever segments are gone by now');
+      t.strictSame(found(fs), { base: 10, terms: expected.join(' ') }, 'whatever segments are gone by now');
     }
     await log.close();
     const again = openOn(fs);
-    t.same(indexes(again), [11, 12, 13, 14, 15, 16, 17, 18, 19]);
+    t.strictSame(indexes(again), [11, 12, 13, 14, 15, 16, 17, 18, 19]);
     await append(again, [large(20, 130)]);
     again.cut(GROUP, logIndex(18), term(130));
     await cleanedUp(again);
-    t.same(found(fs), { base: 18, terms: '19@130 20@130' });
+    t.strictSame(found(fs), { base: 18, terms: '19@130 20@130' });
     const before = segments(fs).length;
     again.cut(GROUP, logIndex(20), term(130));
     await cleanedUp(again);
     t.ok(segments(fs).length < before, 'the old history is gone once the new one is as long');
-    t.same(found(fs), { base: 20, terms: '' });
+    t.strictSame(found(fs), { base: 20, terms: '' });
   });
 }
 
@@ -89,7 +89,7 @@ t.test('a cut of the old history that becomes durable after it removes nothing o
     await append(log, [large(index, 130)]);
     await cleanedUp(log);
     expected.push(`${index}@130`);
-    t.same(found(fs), { base: 2, terms: expected.join(' ') });
+    t.strictSame(found(fs), { base: 2, terms: expected.join(' ') });
   }
 });
 
@@ -100,12 +100,12 @@ t.test(
     const log = openOn(fs);
     for (let index = 1; index <= 5; index++) await append(log, [entryRecord(index)]);
     await append(log, [{ ...RESTART, index: logIndex(3), term: term(1) }, entryRecord(1, '', OTHER)]);
-    t.same(found(fs), { base: 3, terms: '' });
+    t.strictSame(found(fs), { base: 3, terms: '' });
     await log.close();
     const again = openOn(fs);
-    t.same(indexes(again), []);
-    t.same(indexes(again, OTHER), [1], 'other groups are not concerned');
+    t.strictSame(indexes(again), []);
+    t.strictSame(indexes(again, OTHER), [1], 'other groups are not concerned');
     await append(again, [entryRecord(4)]);
-    t.same(found(fs), { base: 3, terms: '4@1' });
+    t.strictSame(found(fs), { base: 3, terms: '4@1' });
   },
 );

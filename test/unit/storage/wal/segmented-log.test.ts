@@ -27,11 +27,11 @@ t.test('what was acknowledged is there after a crash', async (t) => {
   await append(log, [entryRecord(3, filler(20_000, 3))]);
   await append(log, [hardState(1, null, OTHER), entryRecord(1, '', OTHER)]);
   const after = openOn(fs.crash({ survives: () => false }));
-  t.same(indexes(after), [1, 2, 3]);
-  t.same(indexes(after, OTHER), [1]);
+  t.strictSame(indexes(after), [1, 2, 3]);
+  t.strictSame(indexes(after, OTHER), [1]);
   const recovered = after.recovered.get(GROUP);
-  t.same(recovered?.hardState, { term: 3, vote: 'n2', commit: 0 });
-  t.same(recovered?.memberships?.latest.membership.voters, ['n1', 'n2', 'n3']);
+  t.strictSame(recovered?.hardState, { term: 3, vote: 'n2', commit: 0 });
+  t.strictSame(recovered?.memberships?.latest.membership.voters, ['n1', 'n2', 'n3']);
   t.equal(after.recovered.get(OTHER)?.hardState?.vote, null);
   t.ok(Buffer.from(recovered?.entries[2]?.payload ?? []).equals(filler(20_000, 3)));
   t.equal(after.report.tornTail, null);
@@ -44,7 +44,7 @@ t.test('an entry at or below the last index replaces it and all after it', async
   await append(log, [{ kind: 'entry', group: GROUP, entry: entry(2, 'new', 2) }]);
   await log.close();
   const after = openOn(fs);
-  t.same(
+  t.strictSame(
     after.recovered.get(GROUP)?.entries.map((each) => [each.index, each.term]),
     [
       [1, 1],
@@ -63,16 +63,16 @@ t.test('what leader-follower groups write: write quorums, epochs by force, hard 
   await append(log, [fixedHardState(66, null, OTHER)]);
   const found = (log: Log): unknown => {
     const recovered = log.recovered.get(GROUP);
-    t.same(recovered?.hardState, { term: 130, vote: 'n2', commit: 0 });
+    t.strictSame(recovered?.hardState, { term: 130, vote: 'n2', commit: 0 });
     t.equal(recovered?.memberships, null);
-    t.same(log.recovered.get(OTHER)?.hardState, { term: 66, vote: null, commit: 0 }, 'rebuilding is remembered');
+    t.strictSame(log.recovered.get(OTHER)?.hardState, { term: 66, vote: null, commit: 0 }, 'rebuilding is remembered');
     return recovered?.entries.map(({ index, kind, payload, term }) => [index, term, kind, ...payload]);
   };
   const entries = [
     [1, 130, 'noop', 1],
     [2, 130, 'quorum', 3],
   ];
-  t.same(found(openOn(fs.crash({ survives: () => false }))), entries);
+  t.strictSame(found(openOn(fs.crash({ survives: () => false }))), entries);
   // Enough for other segments, of which the first may go: heads repeat what was only in it.
   for (let index = 1; index <= 6; index++) await append(log, [entryRecord(index, filler(4000, index), OTHER)]);
   log.cut(OTHER, logIndex(5), term(1));
@@ -81,7 +81,7 @@ t.test('what leader-follower groups write: write quorums, epochs by force, hard 
   const [first] = segments(fs);
   t.ok(segments(fs).length > 1);
   await log.close();
-  t.same(found(openOn(fs)), [
+  t.strictSame(found(openOn(fs)), [
     [2, 130, 'quorum', 3],
     [3, 130, 'noop', 1],
   ]);
@@ -91,7 +91,7 @@ t.test('what leader-follower groups write: write quorums, epochs by force, hard 
   await append(cut, [entryRecord(8, '', OTHER)]);
   t.notOk(segments(fs).includes(first ?? ''), 'the segment of the hard states is gone');
   await cut.close();
-  t.same(found(openOn(fs)), []);
+  t.strictSame(found(openOn(fs)), []);
 });
 
 t.test('a gap is refused before it reaches the disk', async (t) => {
@@ -116,10 +116,10 @@ t.test('appends gather while a sync runs, and are done in order after one more s
       }),
   );
   t.equal(fs.operations - before, 1, 'only the first is written');
-  t.same(done, []);
+  t.strictSame(done, []);
   release();
   await Promise.all(all);
-  t.same(done, [1, 2, 3, 4]);
+  t.strictSame(done, [1, 2, 3, 4]);
   t.equal(fs.operations - before, 4, 'two writes, two syncs');
 });
 
@@ -130,9 +130,9 @@ t.test('without sync, done reports the write; the next sync covers it; an empty 
   const before = fs.operations;
   await append(log, [entryRecord(2)], false);
   t.equal(fs.operations - before, 1);
-  t.same(indexes(openOn(fs.clone())), [1, 2], 'kill -9 loses nothing');
+  t.strictSame(indexes(openOn(fs.clone())), [1, 2], 'kill -9 loses nothing');
   await append(log, [], true);
-  t.same(indexes(openOn(fs.crash({ survives: () => false }))), [1, 2]);
+  t.strictSame(indexes(openOn(fs.crash({ survives: () => false }))), [1, 2]);
 });
 
 t.test('done is never called synchronously', async (t) => {
@@ -184,11 +184,11 @@ t.test('the first failure poisons the log: no done, one onFailed, nothing more r
       log.append([entryRecord(4)], true, () => done.push(4));
       log.cut(GROUP, logIndex(1), term(1));
       await new Promise((resolve) => setImmediate(resolve));
-      t.same(done, []);
+      t.strictSame(done, []);
       t.equal(failures.length, 1);
       t.equal(log.failed, failures[0]);
       t.ok(isKvorumError(failures[0]) && failures[0].code === 'storage_failed');
-      if (fault === 'ENOSPC') t.match(failures[0]?.message, /disk is full/);
+      if (fault === 'ENOSPC') t.matchStrict(failures[0]?.message, /disk is full/);
       t.equal(fs.operations, operations, 'never retried');
       await log.close();
     }
@@ -212,13 +212,13 @@ t.test('segments are begun, repeat the state of all groups, and are removed once
   const after = openOn(fs);
   t.equal(after.recovered.get(GROUP)?.baseIndex, 30);
   t.equal(after.recovered.get(GROUP)?.baseTerm, 1);
-  t.same(indexes(after), [31, 32, 33, 34, 35, 36, 37, 38, 39, 40]);
+  t.strictSame(indexes(after), [31, 32, 33, 34, 35, 36, 37, 38, 39, 40]);
   t.equal(after.recovered.get(GROUP)?.hardState?.term, 7);
-  t.same(after.recovered.get(OTHER)?.hardState, { term: 9, vote: 'n3', commit: 0 });
+  t.strictSame(after.recovered.get(OTHER)?.hardState, { term: 9, vote: 'n3', commit: 0 });
   t.equal(after.recovered.get(OTHER)?.baseIndex, 1);
   await append(after, [entryRecord(41), entryRecord(2, 'again', OTHER)]);
   await after.close();
-  t.same(indexes(openOn(fs), OTHER), [2]);
+  t.strictSame(indexes(openOn(fs), OTHER), [2]);
 });
 
 t.test('rule W4: segments stay until the cut that allows to remove them is on disk', async (t) => {
@@ -256,11 +256,11 @@ t.test(
     await log.close();
     t.ok(segments(fs).length < before);
     const after = openOn(fs);
-    t.match(after.recovered.get(OTHER), { baseIndex: 70, baseTerm: 2, entries: EMPTY });
-    t.same(indexes(after), [31, 32, 33, 34, 35, 36, 37, 38, 39, 40]);
+    t.matchStrict(after.recovered.get(OTHER), { baseIndex: 70, baseTerm: 2, entries: EMPTY });
+    t.strictSame(indexes(after), [31, 32, 33, 34, 35, 36, 37, 38, 39, 40]);
     await append(after, [entryRecord(71, 'next', OTHER)]);
     await after.close();
-    t.same(indexes(openOn(fs), OTHER), [71]);
+    t.strictSame(indexes(openOn(fs), OTHER), [71]);
   },
 );
 
@@ -269,16 +269,16 @@ t.test('a checkpoint record voids a log that is behind it or contradicts it', as
   const log = openOn(fs);
   await append(log, [entryRecord(1), entryRecord(2), entryRecord(3)]);
   await append(log, [{ kind: 'checkpoint', group: GROUP, index: logIndex(2), term: term(1) }]);
-  t.same(indexes(openOn(fs.clone())), [1, 2, 3], 'agrees: nothing is dropped');
+  t.strictSame(indexes(openOn(fs.clone())), [1, 2, 3], 'agrees: nothing is dropped');
   await append(log, [{ kind: 'checkpoint', group: GROUP, index: logIndex(2), term: term(5) }]);
   const conflicting = openOn(fs.clone());
-  t.same(indexes(conflicting), []);
-  t.same(conflicting.recovered.get(GROUP)?.baseIndex, 2);
-  t.same(conflicting.recovered.get(GROUP)?.baseTerm, 5);
+  t.strictSame(indexes(conflicting), []);
+  t.strictSame(conflicting.recovered.get(GROUP)?.baseIndex, 2);
+  t.strictSame(conflicting.recovered.get(GROUP)?.baseTerm, 5);
   await append(log, [{ kind: 'checkpoint', group: GROUP, index: logIndex(900), term: term(6) }]);
   await append(log, [entryRecord(901)]);
   const ahead = openOn(fs.clone());
-  t.same(indexes(ahead), [901]);
+  t.strictSame(indexes(ahead), [901]);
   t.equal(ahead.recovered.get(GROUP)?.baseIndex, 900);
 });
 

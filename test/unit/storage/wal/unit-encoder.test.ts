@@ -77,10 +77,10 @@ t.test('what is encoded by hand is valid protobuf, with right checksums, whateve
           offset += RECORD_HEADER_BYTES + header.length;
           const crc = crc32(body, crc32(bytes.subarray(offset - header.length - 32, offset - header.length - 8), salt));
           if (crc !== header.payloadCrc || crc !== crcs[at]) return false;
-          t.same(plain(decodeUnit(body).records), plain(records));
+          t.strictSame(plain(decodeUnit(body).records), plain(records));
           // Encoding the decoded message again with protobufjs alone gives the same message.
           const again = Unit.encode(Unit.decode(body)).finish();
-          t.same(plain(decodeUnit(Buffer.from(again)).records), plain(records));
+          t.strictSame(plain(decodeUnit(Buffer.from(again)).records), plain(records));
           return true;
         });
       },
@@ -97,7 +97,7 @@ t.test('large payloads are not copied', async (t) => {
   t.ok(encoder.parts().includes(large));
   encoder.reset();
   t.equal(encoder.bytes, 0);
-  t.same(encoder.parts(), []);
+  t.strictSame(encoder.parts(), []);
 });
 
 t.test('a record never claims to be durable before it is written', async (t) => {

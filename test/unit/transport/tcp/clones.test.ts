@@ -22,6 +22,6 @@ t.test('a second process takes over from a dead original, but not from one that 
   holder = 2;
   refusalOf(3);
   endOriginalAfter(15);
-  t.match(refusalOf(3), /^this process has run beside replica n2/);
+  t.matchStrict(refusalOf(3), /^this process has run beside replica n2/);
   t.equal(refusalOf(4), null);
 });

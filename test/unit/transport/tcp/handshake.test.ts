@@ -26,13 +26,13 @@ t.test('who is refused, and how both sides know', async (t) => {
     t.notOk(b.transport.isUp(target as ReplicaId));
     t.strictSame(b.recorder.links, [], 'not counted as a peer');
     const closed = b.log.find(({ event }) => event === 'peer_connection_closed');
-    t.match(
+    t.matchStrict(
       closed?.fields,
       { peer: exactly(target), reason: exactly(code), detail: /n1/, self: exactly(self) },
       `${code}: the dialler logs both ids`,
     );
     const said = a.log.find(({ event }) => event === 'peer_refused');
-    t.match(
+    t.matchStrict(
       said?.fields,
       { reason: exactly(code), from: exactly(self), to: exactly(target), detail: /n1/ },
       'and so does the acceptor',
@@ -62,9 +62,13 @@ t.test('a replica whose id or disk is not welcome waits as long, and comes at on
     a.recorder.verdict = () => code;
     const b = await node(t, N2, { peers: [at(a.port, N1)], folder: 'B', timings });
     await b.recorder.until(() => b.recorder.refusals.length === 1);
-    t.match(b.recorder.refusals[0], { by: exactly('n1'), code: exactly(code), text: /replica n1 .*replica n2/ });
-    t.has(b.log.find(({ event }) => event === 'peer_connection_closed')?.fields, { peer: 'n1', reason: code });
-    t.has(a.log.findLast(({ event }) => event === 'peer_refused')?.fields, { reason: code, from: 'n2', to: 'n1' });
+    t.matchStrict(b.recorder.refusals[0], { by: exactly('n1'), code: exactly(code), text: /replica n1 .*replica n2/ });
+    t.hasStrict(b.log.find(({ event }) => event === 'peer_connection_closed')?.fields, { peer: 'n1', reason: code });
+    t.hasStrict(a.log.findLast(({ event }) => event === 'peer_refused')?.fields, {
+      reason: code,
+      from: 'n2',
+      to: 'n1',
+    });
     a.recorder.verdict = () => null;
     a.transport.setPeers([at(b.port, N2)]);
     await b.recorder.until(() => b.transport.isUp(N1));
@@ -103,11 +107,11 @@ t.test('a peer of an older version gets only messages that it knows, and keeps i
   t.equal(a.transport.send(N1, [request, heartbeat(N2, N1, 1), request]), true);
   a.transport.send(N1, [heartbeat(N2, N1, 2)]);
   await old.recorder.until(() => old.recorder.frames.length === 2);
-  t.same(
+  t.strictSame(
     old.recorder.frames.map(({ envelopes }) => envelopes.map(({ message }) => message.type)),
     [['heartbeat'], ['heartbeat']],
   );
-  t.match(a.transport.status()[0], { closedBy: { too_new: 2 }, connected: true });
+  t.matchStrict(a.transport.status()[0], { closedBy: { too_new: 2 }, connected: true });
   const b = await node(t, 'n3' as ReplicaId, { peers: [at(1, N2)] });
   a.transport.setPeers([at(b.port, 'n3' as ReplicaId)]);
   await a.recorder.until(() => a.transport.isUp('n3' as ReplicaId));
@@ -143,11 +147,11 @@ t.test('a peer of release 0.1 gets the batches of a compressing one as they were
   await old.recorder.until(() => old.recorder.frames.length === 1);
   const [appended, forwarded, gossip] = old.recorder.frames[0]?.envelopes.map(({ message }) => message) ?? [];
   t.ok(appended?.type === 'appendRequest' && batch.equals(appended.entries[0]?.payload ?? new Uint8Array()));
-  t.has(appended, { entries: [{ kind: 'commands' }, { kind: 'membership', payload: { 0: 0x1a, length: 1 } }] });
+  t.hasStrict(appended, { entries: [{ kind: 'commands' }, { kind: 'membership', payload: { 0: 0x1a, length: 1 } }] });
   t.ok(forwarded?.type === 'forwardProposal' && batch.equals(forwarded.payload));
   const plain = Buffer.from(encodeBatch(header, batch).encoded);
   t.ok(gossip?.type === 'gossipDelta' && plain.equals(gossip.batches[0]?.encoded ?? new Uint8Array()));
-  t.match(a.transport.status()[0], { closedBy: {}, connected: true });
+  t.matchStrict(a.transport.status()[0], { closedBy: {}, connected: true });
 });
 
 t.test('no answer to the Hello', async (t) => {
@@ -164,7 +168,11 @@ t.test('a second connection of one replica', async (t) => {
   t.equal(first.answer.outcome, 'accepted');
 
   const older = await RawPeer.greet(t, a.port, { incarnation: 9 });
-  t.match(older.answer, { outcome: exactly('refused'), code: exactly('duplicate_replica'), text: /newer incarnation/ });
+  t.matchStrict(older.answer, {
+    outcome: exactly('refused'),
+    code: exactly('duplicate_replica'),
+    text: /newer incarnation/,
+  });
   await older.peer.closed;
   t.equal(a.transport.status()[0]?.closedBy['duplicate_replica'], 1, 'two processes with one id: counted');
   t.notOk(first.peer.isClosed, 'the newer incarnation keeps its connection');
@@ -199,5 +207,5 @@ t.test('what a replaced connection still had in flight does not arrive after the
   next.peer.socket.write(Buffer.concat(encodeFrames([heartbeat(N2, N1, 2)]).buffers));
   await a.recorder.until(() => a.recorder.frames.length > 0);
   await old.peer.closed;
-  t.match(a.recorder.envelopes, [{ message: { readRound: 2 } }]);
+  t.matchStrict(a.recorder.envelopes, [{ message: { readRound: 2 } }]);
 });

@@ -42,7 +42,7 @@ t.test('bytes of another protocol close the connection at once, with a reason', 
     ({ event, fields }) => event === 'peer_inbound_closed' && fields['reason'] === 'bad_magic',
   );
   t.equal(lines.length, 1, 'one line a minute for one reason, not six');
-  t.match(lines[0], { level: exactly('warn'), fields: { peer: exactly('unknown'), remote: /^127\.0\.0\.1:/ } });
+  t.matchStrict(lines[0], { level: exactly('warn'), fields: { peer: exactly('unknown'), remote: /^127\.0\.0\.1:/ } });
   const { answer } = await RawPeer.greet(t, a.port);
   t.equal(answer.outcome, 'accepted', 'a peer is still let in');
 });
@@ -91,7 +91,7 @@ t.test('bytes of a peer that break the rules close its connection, and deliver n
     await peer.closed;
     t.equal(a.recorder.frames.length, before + 1, `${what}: what came before is delivered, nothing after`);
     t.equal(a.transport.status()[0]?.closedBy[reason], 1, `counted as ${reason}`);
-    t.match(a.transport.status()[0]?.lastError, /./);
+    t.matchStrict(a.transport.status()[0]?.lastError, /./);
   }
   const { peer } = await RawPeer.greet(t, a.port);
   peer.socket.end(good.subarray(0, good.length - 3));

@@ -16,7 +16,7 @@ t.test('a peer that does not run is dialled until it does', async (t) => {
   const port = await freePort();
   const a = await node(t, N1, { peers: [at(port, N2)] });
   await eventually('several attempts', () => (a.transport.status()[0]?.closedBy['unreachable'] ?? 0) >= 3);
-  t.match(a.transport.status()[0], { connected: false, lastError: /ECONNREFUSED/, reconnects: 0 });
+  t.matchStrict(a.transport.status()[0], { connected: false, lastError: /ECONNREFUSED/, reconnects: 0 });
   await node(t, N2, { peers: [at(a.port, N1)], listen: { host: '127.0.0.1', port } });
   await a.recorder.until(() => a.transport.isUp(N2));
 });
@@ -52,9 +52,9 @@ t.test('a lost connection is reported, counted and made again', async (t) => {
   await a.recorder.until(() => a.recorder.links.length === 3);
   t.strictSame(a.recorder.links, ['up n2', 'down n2', 'up n2']);
   t.strictSame(a.recorder.downReasons, ['connection_lost']);
-  t.match(a.transport.status()[0], { reconnects: 1, closedBy: { connection_lost: 1 } });
+  t.matchStrict(a.transport.status()[0], { reconnects: 1, closedBy: { connection_lost: 1 } });
   t.equal(listener.hellos.length, 2);
-  t.notSame(listener.hellos[0]?.nonce, listener.hellos[1]?.nonce, 'each Hello has its own nonce');
+  t.strictNotSame(listener.hellos[0]?.nonce, listener.hellos[1]?.nonce, 'each Hello has its own nonce');
 });
 
 t.test('peers can move, leave and join', async (t) => {
@@ -72,7 +72,7 @@ t.test('peers can move, leave and join', async (t) => {
   t.strictSame(a.transport.status(), []);
   t.notOk(a.transport.isUp(N2));
   t.notOk(a.transport.send(N2, [heartbeat(N1, N2, 1)]));
-  t.has((await RawPeer.greet(t, a.port)).answer, { outcome: 'refused', code: 'unknown_replica' });
+  t.hasStrict((await RawPeer.greet(t, a.port)).answer, { outcome: 'refused', code: 'unknown_replica' });
 });
 
 t.test('a taken address is an error that says so', async (t) => {

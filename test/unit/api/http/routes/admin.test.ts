@@ -14,8 +14,8 @@ t.teardown(() => app.close());
 t.test('health', async (t) => {
   const text = await ask('GET', '/health');
   t.equal(text.text, 'OK');
-  t.match(text.headers['content-type'], /text\/plain/);
-  for (const path of ['/health/', '/healthz']) t.has((await ask('GET', path)).json, { status: 'ok', id: 'n1' });
+  t.matchStrict(text.headers['content-type'], /text\/plain/);
+  for (const path of ['/health/', '/healthz']) t.hasStrict((await ask('GET', path)).json, { status: 'ok', id: 'n1' });
   t.equal((await ask('GET', '/livez')).text, 'ok');
   t.equal((await ask('GET', '/readyz?verbose')).text, '[+]disk ok\n[+]leader ok\nreadyz check passed\n');
 });
@@ -25,14 +25,14 @@ t.test('liveness does not depend on a leader, readiness may', async (t) => {
   t.teardown(() => router.failedReadiness.clear());
   t.equal((await ask('GET', '/livez')).status, 200);
   t.equal((await ask('GET', '/health')).status, 200);
-  t.has((await ask('GET', '/healthz')).json, { status: 'ok', ready: false });
+  t.hasStrict((await ask('GET', '/healthz')).json, { status: 'ok', ready: false });
   const ready = await ask('GET', '/readyz');
   t.equal(ready.status, 503);
-  t.match(ready.text, /^\[-\]leader failed: no leader is known$/m);
-  t.match(ready.text, /readyz check failed/);
-  t.has(await ask('GET', '/readyz?exclude=leader'), { status: 200, text: 'ok' });
-  t.match(await ask('GET', '/readyz?exclude=disk'), { status: 503 });
-  t.has(await ask('GET', '/readyz?exclude=disk,laeder'), {
+  t.matchStrict(ready.text, /^\[-\]leader failed: no leader is known$/m);
+  t.matchStrict(ready.text, /readyz check failed/);
+  t.hasStrict(await ask('GET', '/readyz?exclude=leader'), { status: 200, text: 'ok' });
+  t.matchStrict(await ask('GET', '/readyz?exclude=disk'), { status: 503 });
+  t.hasStrict(await ask('GET', '/readyz?exclude=disk,laeder'), {
     status: 400,
     json: { detail: 'There is no check "laeder" to exclude' },
   });
@@ -47,7 +47,7 @@ t.test('a failed disk is reported everywhere', async (t) => {
 });
 
 t.test('status shows the replica, its members and the topology', async (t) => {
-  t.has((await ask('GET', '/status')).json, {
+  t.hasStrict((await ask('GET', '/status')).json, {
     id: 'n1',
     cluster: 'test',
     region: 'eu',
@@ -63,8 +63,8 @@ t.test('status shows the replica, its members and the topology', async (t) => {
 
 t.test('metrics', async (t) => {
   const text = await ask('GET', '/metrics');
-  t.match(text.headers['content-type'], /text\/plain; version=0\.0\.4/);
-  t.match(text.text, /kvorum_up 1/);
+  t.matchStrict(text.headers['content-type'], /text\/plain; version=0\.0\.4/);
+  t.matchStrict(text.text, /kvorum_up 1/);
   t.equal((await ask('GET', '/admin/metrics')).status, 200);
 });
 
@@ -72,25 +72,25 @@ t.test('an unexpected failure is logged, and not shown', async (t) => {
   router.metricsFailure = new Error('secret path /home/x');
   t.teardown(() => (router.metricsFailure = null));
   const answer = await ask('GET', '/metrics', { headers: { 'x-request-id': 'mine-1' } });
-  t.has(answer.json, { status: 500, code: 'internal', instance: 'mine-1' });
+  t.hasStrict(answer.json, { status: 500, code: 'internal', instance: 'mine-1' });
   t.notMatch(answer.text, /secret/);
-  t.match(errors, [
+  t.matchStrict(errors, [
     { event: exactly('request_failed'), request: exactly('mine-1'), operation: exactly('metrics'), detail: /secret/ },
   ]);
 });
 
 t.test('the read policy changes at run time', async (t) => {
-  t.has((await ask('GET', '/admin/read-policy')).json, { keyspace: 'default', policy: 'readindex' });
+  t.hasStrict((await ask('GET', '/admin/read-policy')).json, { keyspace: 'default', policy: 'readindex' });
   const stale = await ask('POST', '/admin/read-policy', { body: { policy: 'stale' } });
-  t.has(stale.json, { keyspace: 'default', policy: 'stale', consistency: 'stale' });
+  t.hasStrict(stale.json, { keyspace: 'default', policy: 'stale', consistency: 'stale' });
   router.defaultKeyspace.reads.length = 0;
   await ask('GET', '/kv/a');
-  t.same(router.defaultKeyspace.reads, ['stale']);
+  t.strictSame(router.defaultKeyspace.reads, ['stale']);
   t.equal(router.other.defaultConsistency, 'linearizable', 'only the default keyspace');
   await ask('POST', '/admin/read-policy', { body: { policy: 'lease', keyspace: 'other' } });
   t.equal(router.other.defaultConsistency, 'lease');
   const back = await ask('POST', '/admin/read-policy', { body: { policy: 'readindex' } });
-  t.has(back.json, { policy: 'readindex', consistency: 'linearizable' });
+  t.hasStrict(back.json, { policy: 'readindex', consistency: 'linearizable' });
   t.equal((await ask('POST', '/admin/read-policy', { body: { policy: 'quorums' } })).status, 400);
   t.equal((await ask('POST', '/admin/read-policy', { body: {} })).status, 400);
   t.equal((await ask('POST', '/admin/read-policy', { body: { policy: 'stale', keyspace: 'x' } })).status, 404);
@@ -102,16 +102,16 @@ t.test('leadership is handed over by the leader only', async (t) => {
     keyspace.leaderId = router.self;
     keyspace.failWith = null;
   });
-  t.match((await ask('POST', '/admin/transfer-leader', { body: { target: 'n9' } })).json, {
+  t.matchStrict((await ask('POST', '/admin/transfer-leader', { body: { target: 'n9' } })).json, {
     code: exactly('unknown_replica'),
     detail: /"n9"/,
   });
-  t.same((await ask('POST', '/admin/transfer-leader')).json, { keyspace: 'default', leader: 'n2' });
+  t.strictSame((await ask('POST', '/admin/transfer-leader')).json, { keyspace: 'default', leader: 'n2' });
   const follower = await ask('POST', '/admin/transfer-leader', { body: { target: 'n3' } });
-  t.has(follower.json, { code: 'not_leader', leader: 'n2', leader_http: 'http://127.0.0.1:8102' });
+  t.hasStrict(follower.json, { code: 'not_leader', leader: 'n2', leader_http: 'http://127.0.0.1:8102' });
   keyspace.leaderId = null;
-  t.has((await ask('POST', '/admin/transfer-leader')).json, { code: 'no_leader' });
+  t.hasStrict((await ask('POST', '/admin/transfer-leader')).json, { code: 'no_leader' });
   keyspace.leaderId = 'n1' as ReplicaId;
   keyspace.failWith = 'transfer_failed';
-  t.has((await ask('POST', '/admin/transfer-leader')).json, { status: 503, code: 'transfer_failed' });
+  t.hasStrict((await ask('POST', '/admin/transfer-leader')).json, { status: 503, code: 'transfer_failed' });
 });

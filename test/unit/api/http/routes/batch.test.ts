@@ -13,7 +13,7 @@ t.test('mput is one atomic change with one revision', async (t) => {
     { key_base64: '/w==', value: '3' },
   ];
   const answer = await ask('POST', '/kv/mput', { body: { entries } });
-  t.same(answer.json, {
+  t.strictSame(answer.json, {
     result: 'ok',
     revision: 1,
     results: [
@@ -77,7 +77,7 @@ t.test('a wrong entry refuses the whole batch', async (t) => {
 
 t.test('mget answers per key, in the order asked', async (t) => {
   const answer = await ask('POST', '/kv/mget', { body: { keys: ['b', 'none', { key_base64: '/w==' }, 'b'] } });
-  t.has(answer.json, {
+  t.hasStrict(answer.json, {
     revision: 2,
     entries: [
       { key: 'b', found: true, value: null, value_base64: '/w==', version: 2 },
@@ -94,12 +94,12 @@ t.test('mget answers per key, in the order asked', async (t) => {
 t.test('mget does not gather more than a request may hold', async (t) => {
   await ask('PUT', '/kv/large', { body: 'v'.repeat(1024 * 1024), headers: { 'content-type': 'text/plain' } });
   const answer = await ask('POST', '/kv/mget', { body: { keys: Array.from({ length: 17 }, () => 'large') } });
-  t.has(answer.json, { status: 413, code: 'request_too_large' });
+  t.hasStrict(answer.json, { status: 413, code: 'request_too_large' });
 });
 
 t.test('mdelete reports which keys existed', async (t) => {
   const answer = await ask('POST', '/kv/mdelete', { body: { keys: ['a', 'none', 'b'] } });
-  t.has(answer.json, {
+  t.hasStrict(answer.json, {
     deleted: 2,
     results: [
       { key: 'a', result: 'deleted' },
@@ -116,7 +116,7 @@ t.test('batches take JSON only', async (t) => {
     const headers: Record<string, string> = type === '' ? {} : { 'content-type': type };
     const answer = await ask('POST', '/kv/mput', { body: Buffer.from(body), headers });
     t.equal(answer.status, 415, type);
-    t.match(answer.json, { code: exactly('unsupported_media_type'), detail: /application\/json/ });
+    t.matchStrict(answer.json, { code: exactly('unsupported_media_type'), detail: /application\/json/ });
   }
   const charset = { 'content-type': 'Application/JSON; charset=utf-8' };
   t.equal((await ask('POST', '/kv/mput', { body: Buffer.from(body), headers: charset })).status, 200);

@@ -30,35 +30,37 @@ t.test('no route shows the header of a collection as a value', async (t) => {
   await call(app, 'HSET', 'h', 'a', 1, 'b', 2);
   const item = { key: 'h', type: 'hash', length: 2, revision: 1, create_revision: 1, version: 1 };
   for (const path of ['/kv', '/range?reverse=true', '/kv?keys_only=true']) {
-    t.same((await app.ask('GET', path)).json['items'], [item], path);
+    t.strictSame((await app.ask('GET', path)).json['items'], [item], path);
   }
-  t.same((await app.ask('POST', '/kv/mget', { body: { keys: ['h'] } })).json['entries'], [{ ...item, found: true }]);
+  t.strictSame((await app.ask('POST', '/kv/mget', { body: { keys: ['h'] } })).json['entries'], [
+    { ...item, found: true },
+  ]);
 
   const refused = { status: 409, json: { code: 'wrong_type', value_type: 'hash' } };
   for (const accept of ['application/json', 'application/octet-stream', 'text/plain']) {
     const answer = await app.ask('GET', '/kv/h', { headers: { accept } });
-    t.has(answer, { ...refused, json: { ...refused.json, length: 2, revision: 1 } }, accept);
+    t.hasStrict(answer, { ...refused, json: { ...refused.json, length: 2, revision: 1 } }, accept);
   }
-  t.has(await app.ask('HEAD', '/kv/h'), { status: 409, headers: { 'x-kvorum-type': 'hash' } });
-  t.has(await app.ask('POST', '/kv/h/incr'), refused);
-  t.has(await app.ask('POST', '/kv/h/incr?ttl_ms=1000&client_id=c&seq=1'), refused);
-  t.has(await app.ask('POST', '/kv/h/cas', { body: { expected: '', value: 'v' } }), refused);
-  t.has(await app.ask('POST', '/kv/h/cas', { body: { expected: null, value: 'v' } }), refused);
-  t.has(await app.ask('POST', '/kv', { body: { key: 'h', value: 'v' } }), { json: { code: 'key_exists' } });
+  t.hasStrict(await app.ask('HEAD', '/kv/h'), { status: 409, headers: { 'x-kvorum-type': 'hash' } });
+  t.hasStrict(await app.ask('POST', '/kv/h/incr'), refused);
+  t.hasStrict(await app.ask('POST', '/kv/h/incr?ttl_ms=1000&client_id=c&seq=1'), refused);
+  t.hasStrict(await app.ask('POST', '/kv/h/cas', { body: { expected: '', value: 'v' } }), refused);
+  t.hasStrict(await app.ask('POST', '/kv/h/cas', { body: { expected: null, value: 'v' } }), refused);
+  t.hasStrict(await app.ask('POST', '/kv', { body: { key: 'h', value: 'v' } }), { json: { code: 'key_exists' } });
   const then = [
     { op: 'put', key: 'other', value: 'v' },
     { op: 'get', key: 'h' },
   ];
-  t.has(await app.ask('POST', '/txn', { body: { then } }), refused);
+  t.hasStrict(await app.ask('POST', '/txn', { body: { then } }), refused);
   t.equal((await app.ask('GET', '/kv/other')).status, 404, 'the transaction has changed nothing');
 
   t.equal((await app.ask('POST', '/kv/h/expire?ttl_ms=600000')).status, 200);
-  t.match((await app.ask('GET', '/kv/h/elements')).json, { length: 2, expires_at_ms: Number });
+  t.matchStrict((await app.ask('GET', '/kv/h/elements')).json, { length: 2, expires_at_ms: Number });
   t.equal((await app.ask('PUT', '/kv/h', { body: 'text', headers: { 'if-match': '"2"' } })).status, 200);
-  t.has((await app.ask('GET', '/kv/h/elements')).json, { code: 'wrong_type', value_type: 'string' });
+  t.hasStrict((await app.ask('GET', '/kv/h/elements')).json, { code: 'wrong_type', value_type: 'string' });
   await call(app, 'SADD', 's', 'a');
   t.equal((await app.ask('DELETE', '/kv/s')).status, 200);
-  t.has((await app.ask('GET', '/kv/s/elements')).json, { code: 'key_not_found' });
+  t.hasStrict((await app.ask('GET', '/kv/s/elements')).json, { code: 'key_not_found' });
 });
 
 t.test('the elements of each type, with any bytes', async (t) => {
@@ -73,19 +75,19 @@ t.test('the elements of each type, with any bytes', async (t) => {
   for (const [command, elements] of cases) {
     await call(app, ...command);
     const { json } = await app.ask('GET', `/kv/${command[1]}/elements`);
-    t.same([json['type'], json['elements'], json['next_cursor']], [command[1], elements, null]);
+    t.strictSame([json['type'], json['elements'], json['next_cursor']], [command[1], elements, null]);
     for (const cursor of ['x', 'other.1', `${command[1]}.x`, `${command[1]}.-1`]) {
-      t.has((await app.ask('GET', `/kv/${command[1]}/elements?cursor=${cursor}`)).json, { code: 'bad_request' });
+      t.hasStrict((await app.ask('GET', `/kv/${command[1]}/elements?cursor=${cursor}`)).json, { code: 'bad_request' });
     }
     const beyond = await app.ask('GET', `/kv/${command[1]}/elements?cursor=${command[1]}.99999999999`);
-    t.match(beyond.json, { complete: true });
+    t.matchStrict(beyond.json, { complete: true });
   }
 });
 
 t.test('a page is bounded in bytes', async (t) => {
   const app = await open(t);
   for (let count = 0; count < 6; count++) await call(app, 'RPUSH', 'l', 'v'.repeat(1024 * 1024));
-  t.has((await app.ask('GET', '/kv/l/elements')).json, { elements: { length: 4 }, next_cursor: 'list.4' });
+  t.hasStrict((await app.ask('GET', '/kv/l/elements')).json, { elements: { length: 4 }, next_cursor: 'list.4' });
 });
 
 t.test('replies and errors of commands', async (t) => {
@@ -100,7 +102,7 @@ t.test('replies and errors of commands', async (t) => {
     ['ZRANGE', 'z', 0, -1, 'WITHSCORES'],
     ['LPOP', 'none', 2],
   ];
-  t.same((await app.ask('POST', '/commands', { body: { commands } })).json, {
+  t.strictSame((await app.ask('POST', '/commands', { body: { commands } })).json, {
     replies: [
       'OK',
       { integer: '9007199254740993' },
@@ -116,8 +118,12 @@ t.test('replies and errors of commands', async (t) => {
     ],
     revision: 1,
   });
-  t.same(await call(app, 'HLEN', 'h'), { reply: 1, revision: 1 });
-  t.same((await call(app, 'SORT_RO', 'z', 'BY', 'weight:*'))['reply'], ['a', 'b'], 'one partition holds any pattern');
+  t.strictSame(await call(app, 'HLEN', 'h'), { reply: 1, revision: 1 });
+  t.strictSame(
+    (await call(app, 'SORT_RO', 'z', 'BY', 'weight:*'))['reply'],
+    ['a', 'b'],
+    'one partition holds any pattern',
+  );
   const refusals = [
     ['wrong_type', 'LLEN', 'h'],
     ['wrong_type', 'SADD', 'h', 'a'],
@@ -137,7 +143,7 @@ t.test('replies and errors of commands', async (t) => {
   for (const body of [...bodies, { command, read_only: true }, { command, client_id: 'c', seq: 1 }]) {
     t.equal((await app.ask('POST', '/commands', { body })).json['code'], 'bad_request', JSON.stringify(body));
   }
-  t.match(await call(app, 'EXISTS', 'h'), { reply: 1, revision: 1 }, 'no refused request had an effect');
+  t.matchStrict(await call(app, 'EXISTS', 'h'), { reply: 1, revision: 1 }, 'no refused request had an effect');
 });
 
 t.test('each command needs the role for its own keys', async (t) => {

@@ -50,7 +50,10 @@ t.test('a DELETE takes the same conditions', async (t) => {
   const { revision } = (await put()).json;
   t.equal((await remove({ 'if-match': '"99999", W/"1"' })).status, 412);
   const weak = await remove({ 'if-match': `W/"${String(revision)}"` });
-  t.match(weak.json, { status: 412, detail: /^The key is at revision \d+\. If-Match never holds for a weak ETag/ });
+  t.matchStrict(weak.json, {
+    status: 412,
+    detail: /^The key is at revision \d+\. If-Match never holds for a weak ETag/,
+  });
   t.equal((await remove({ 'if-none-match': '*' })).status, 412);
   t.equal((await remove({ 'if-none-match': `"${String(revision)}"` })).status, 412);
   t.equal((await remove({ 'if-match': `"0", "${String(revision)}"` })).status, 200);
@@ -61,11 +64,11 @@ t.test('with a client and its sequence number a condition is one command', async
   const { revision } = (await put()).json;
   const session = { 'x-kvorum-client-id': 'c', 'x-kvorum-seq': '1' };
   for (const condition of [{ 'if-match': '"1", "2"' }, { 'if-none-match': '"99999"' }]) {
-    t.match((await put({ ...session, ...condition })).json, { status: 400, detail: /one ETag/ });
+    t.matchStrict((await put({ ...session, ...condition })).json, { status: 400, detail: /one ETag/ });
   }
   const one = { ...session, 'if-match': `"${String(revision)}", "abc"` };
   t.equal((await put(one)).status, 200);
-  t.has(await put(one), { status: 200, headers: { 'x-kvorum-duplicate': 'true' } }, 'and can be repeated');
+  t.hasStrict(await put(one), { status: 200, headers: { 'x-kvorum-duplicate': 'true' } }, 'and can be repeated');
 });
 
 t.test('a key that changes between the look at it and the write', async (t) => {
@@ -87,7 +90,7 @@ t.test('a key that changes between the look at it and the write', async (t) => {
   defaultKeyspace.release();
   t.equal((await other).status, 200);
   t.equal((await conditional).status, 200, 'which is no reason to refuse it');
-  t.has((await app.ask('GET', '/kv/a')).json, { value: 'x', version: 3 });
+  t.hasStrict((await app.ask('GET', '/kv/a')).json, { value: 'x', version: 3 });
 });
 
 t.test('each form of a value has an ETag of its own', async (t) => {
@@ -97,7 +100,7 @@ t.test('each form of a value has an ETag of its own', async (t) => {
     const tags: string[] = [];
     for (const accept of types) {
       const got = await app.ask('GET', path, { headers: { accept } });
-      t.has(got, { status: 200, headers: { vary: 'accept' } });
+      t.hasStrict(got, { status: 200, headers: { vary: 'accept' } });
       tags.push(String(got.headers['etag']));
     }
     t.equal(new Set(tags).size, 3, tags.join(' '));
@@ -124,7 +127,7 @@ t.test('a value that appears beside another changes the ETag', async (t) => {
   const dots = [ORIGINS.n2, ORIGINS.n1].map((origin, at) => ({ ...value, dot: { origin, seq: 4 + at } }));
   carts.siblings.set('a', dots);
   const beside = await tag();
-  t.match(beside, /^"9@n2~b:[\w-]{16}"$/);
+  t.matchStrict(beside, /^"9@n2~b:[\w-]{16}"$/);
   carts.siblings.set('a', [...dots, { ...value, dot: { origin: ORIGINS.n2, seq: 1 } }]);
   t.not(await tag(), beside);
 });
@@ -140,7 +143,7 @@ t.test('routes that compare nothing refuse conditions', async (t) => {
   ] as readonly (readonly [Method, string, unknown])[]) {
     for (const name of ['if-match', 'if-none-match']) {
       const answer = await app.ask(method, path, { body, headers: { [name]: '*' } });
-      t.match(answer.json, { status: 400, detail: new RegExp(name) }, `${method} ${path}`);
+      t.matchStrict(answer.json, { status: 400, detail: new RegExp(name) }, `${method} ${path}`);
     }
   }
   t.equal(app.router.defaultKeyspace.reader.size, 0);

@@ -27,11 +27,11 @@ t.test('what a write cannot do is refused wherever it is asked for', async (t) =
         const inBody = await app.ask(method, url, { body: { ...body, [name]: value } });
         const inQuery = await app.ask(method, `${url}?${name}=${value}`, { body });
         t.equal(inBody.status, 400, `${method} ${url} ${name}`);
-        t.has(inQuery.json, { status: 400, code: inBody.json['code'] }, 'in the query');
+        t.hasStrict(inQuery.json, { status: 400, code: inBody.json['code'] }, 'in the query');
       }
       for (const level of ['most', 'bounded', 'nonsense']) {
         const answer = await app.ask(method, `${url}?consistency=${level}`, { body });
-        t.has(answer.json, { code: 'unsupported_consistency' }, `${method} ${url} ${level}`);
+        t.hasStrict(answer.json, { code: 'unsupported_consistency' }, `${method} ${url} ${level}`);
       }
     }
     t.equal((await app.ask('PUT', `/keyspaces/${keyspace}/kv/b?consistency=strong`, { body: 'x' })).status, 201);
@@ -43,7 +43,7 @@ t.test('what a write cannot do is refused wherever it is asked for', async (t) =
 t.test('an unknown name is refused where it asks for something that would not happen', async (t) => {
   const refused = async (method: Method, url: string, body: unknown, detail: RegExp): Promise<void> => {
     const answer = await app.ask(method, url, { body });
-    t.match(answer.json, { status: 400, detail }, `${method} ${url} ${JSON.stringify(body)}`);
+    t.matchStrict(answer.json, { status: 400, detail }, `${method} ${url} ${JSON.stringify(body)}`);
   };
   await refused('PUT', '/keyspaces/likes/kv/a?ttl=500', 'x', /no parameter "ttl" here: did you mean ttl_ms\?/);
   await refused(
@@ -77,7 +77,7 @@ t.test('ttl_ms', async (t) => {
     t.equal((await app.ask('PUT', `${at}?ttl_ms=${ttl}`, { body: 'x' })).status, 400, JSON.stringify(ttl));
   }
   const both = await app.ask('PUT', `${at}?ttl_ms=5`, { body: { value: 'x', ttl_ms: 6 } });
-  t.match(both.json, { status: 400, detail: /body and the query/ });
+  t.matchStrict(both.json, { status: 400, detail: /body and the query/ });
   t.equal((await app.ask('PUT', '/kvs/a?ttl_ms=60000', { body: { value: 'x' } })).status, 201);
   t.type((await app.ask('GET', '/keyspaces/carts/kv/a')).json['expires_at_ms'], 'number', 'in the causal API, too');
 });
@@ -85,16 +85,16 @@ t.test('ttl_ms', async (t) => {
 t.test('fields of administration', async (t) => {
   const { feed } = app.router;
   const policy = await app.ask('POST', '/admin/read-policy?keyspace=feed&policy=strong', { body: {} });
-  t.has(policy.json, { keyspace: 'feed', consistency: 'strong' });
+  t.hasStrict(policy.json, { keyspace: 'feed', consistency: 'strong' });
   t.equal(app.router.defaultKeyspace.defaultConsistency, 'linearizable', 'the other keyspaces are as they were');
   const transferred = await app.ask('POST', '/admin/transfer-leader?keyspace=other&target=n2');
-  t.has(transferred.json, { keyspace: 'other', leader: 'n2' });
+  t.hasStrict(transferred.json, { keyspace: 'other', leader: 'n2' });
   t.equal(app.router.defaultKeyspace.leaderId, 'n1');
   const other = await app.ask('POST', '/admin/transfer-leader?keyspace=other', { body: { keyspace: 'default' } });
   t.equal(other.status, 400, 'the body and the query name another one');
-  t.match((await app.ask('POST', '/admin/quorum?write_quorum=2', { body: {} })).json, { write_quorum: 2 });
+  t.matchStrict((await app.ask('POST', '/admin/quorum?write_quorum=2', { body: {} })).json, { write_quorum: 2 });
   t.equal((await app.ask('POST', '/admin/promote?force=perhaps')).status, 400);
-  t.has((await app.ask('POST', '/admin/promote?force=true')).json, { keyspace: 'feed' });
+  t.hasStrict((await app.ask('POST', '/admin/promote?force=true')).json, { keyspace: 'feed' });
   t.equal(feed.name, 'feed');
   t.equal((await app.ask('POST', '/admin/scrub?keyspace=default')).status, 400);
 });
@@ -105,8 +105,8 @@ t.test('what a route reads is in the OpenAPI document', async (t) => {
   const paths = json['paths'] as Record<string, Record<string, { readonly parameters?: Named }>>;
   const namesOf = (method: string, path: string): readonly string[] =>
     (paths[path]?.[method]?.parameters ?? []).map(({ name }) => name);
-  t.same(namesOf('get', '/readyz'), ['verbose', 'exclude', 'keyspace']);
-  t.match(await app.ask('GET', '/readyz?verbos'), { status: 200 }, 'a misspelt name does not end a process');
+  t.strictSame(namesOf('get', '/readyz'), ['verbose', 'exclude', 'keyspace']);
+  t.matchStrict(await app.ask('GET', '/readyz?verbos'), { status: 200 }, 'a misspelt name does not end a process');
   const put = ['forward', 'consistency', 'client_id', 'seq', 'ttl_ms', 'context'];
   t.ok(put.every((name) => namesOf('put', '/kv/{key}').includes(name)));
   for (const name of ['ttl_ms', 'client_id', 'seq']) t.ok(namesOf('put', '/kvs/{key}').includes(name), name);

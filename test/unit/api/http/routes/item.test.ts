@@ -9,10 +9,10 @@ t.teardown(() => app.close());
 t.test('the requests of the Raft KV document work as written', async (t) => {
   const put = await ask('PUT', '/kv/mykey', { body: { client_id: 'cli1', seq: 1, value: 'myvalue' } });
   t.equal(put.status, 201);
-  t.has(put.json, { result: 'created', key: 'mykey', revision: 1 });
+  t.hasStrict(put.json, { result: 'created', key: 'mykey', revision: 1 });
   const got = await ask('GET', '/kv/mykey');
   t.equal(got.status, 200);
-  t.same(got.json, { key: 'mykey', value: 'myvalue', revision: 1, create_revision: 1, version: 1 });
+  t.strictSame(got.json, { key: 'mykey', value: 'myvalue', revision: 1, create_revision: 1, version: 1 });
   const body = {
     client_id: 'cli1',
     seq: 2,
@@ -57,8 +57,8 @@ t.test('keys are bytes', async (t) => {
   ] as const) {
     const put = await ask('PUT', `/kv/${path}`, { body: { value: path } });
     t.equal(put.status, 201, path);
-    t.has(put.json, shown);
-    t.has((await ask('GET', `/kv/${path}`)).json, { ...shown, value: path });
+    t.hasStrict(put.json, shown);
+    t.hasStrict((await ask('GET', `/kv/${path}`)).json, { ...shown, value: path });
     t.equal((await ask('DELETE', `/kv/${path}`)).status, 200);
   }
   t.equal((await ask('PUT', '/kv/caf%C3%A9', { body: { value: '1' } })).status, 201);
@@ -73,7 +73,7 @@ t.test('malformed keys are refused', async (t) => {
   }
   const long = await ask('PUT', `/kv/${'k'.repeat(1025)}`, { body: { value: '' } });
   t.equal(long.json['code'], 'key_too_large');
-  t.match(long.json['detail'], /1024/);
+  t.matchStrict(long.json['detail'], /1024/);
   t.equal((await ask('PUT', `/kv/${'%41'.repeat(1024)}`, { body: { value: '' } })).status, 201, 'counted decoded');
   t.equal((await ask('POST', '/kv/', { body: { key: '', value: 'x' } })).json['code'], 'empty_key');
 });
@@ -81,16 +81,16 @@ t.test('malformed keys are refused', async (t) => {
 t.test('values are bytes, as JSON, base64 or raw', async (t) => {
   const bytes = Buffer.from([0xff, 0x00, 0xfe]);
   await ask('PUT', '/kv/raw', { body: bytes, headers: { 'content-type': 'application/octet-stream' } });
-  t.has((await ask('GET', '/kv/raw')).json, { value: null, value_base64: bytes.toString('base64') });
+  t.hasStrict((await ask('GET', '/kv/raw')).json, { value: null, value_base64: bytes.toString('base64') });
   const raw = await ask('GET', '/kv/raw', { headers: { accept: 'application/octet-stream' } });
   t.equal(raw.headers['content-type'], 'application/octet-stream');
-  t.same(raw.bytes, bytes);
+  t.strictSame(raw.bytes, bytes);
   const text = await ask('GET', '/kv/raw', { headers: { accept: 'text/plain' } });
   t.equal(text.status, 406);
   t.equal(text.json['code'], 'not_acceptable');
 
   await ask('PUT', '/kv/base64', { body: { value_base64: '/wD+' } });
-  t.same((await ask('GET', '/kv/base64', { headers: { accept: 'application/octet-stream' } })).bytes, bytes);
+  t.strictSame((await ask('GET', '/kv/base64', { headers: { accept: 'application/octet-stream' } })).bytes, bytes);
   const unicode = 'naïve \u0000 "quoted" \u{1f600} \u2028';
   await ask('PUT', '/kv/text', { body: { value: unicode } });
   t.equal((await ask('GET', '/kv/text')).json['value'], unicode);
@@ -115,7 +115,7 @@ t.test('what is not a value is refused with a reason', async (t) => {
   ] as const) {
     const answer = await ask('PUT', '/kv/bad', { body: { value } });
     t.equal(answer.status, 400);
-    t.match(answer.json, { code: exactly('bad_request'), detail: reason });
+    t.matchStrict(answer.json, { code: exactly('bad_request'), detail: reason });
   }
   t.equal((await ask('PUT', '/kv/bad', { body: {} })).json['code'], 'missing_value');
   t.equal((await ask('PUT', '/kv/bad')).json['code'], 'missing_value', 'no body at all');
@@ -134,7 +134,7 @@ t.test('what is not a value is refused with a reason', async (t) => {
   t.equal(large.status, 413);
   t.equal(large.json['code'], 'value_too_large');
   const ttl = await ask('PUT', '/kv/bad', { body: { value: 'x', ttl_ms: 'soon' } });
-  t.match(ttl.json, { status: 400, code: exactly('bad_request'), detail: /ttl_ms/ });
+  t.matchStrict(ttl.json, { status: 400, code: exactly('bad_request'), detail: /ttl_ms/ });
   t.equal((await ask('GET', '/kv/bad')).status, 404, 'nothing was written');
 });
 
@@ -172,13 +172,13 @@ t.test('compare and set by ETag', async (t) => {
   const created = await ask('PUT', '/kv/etag', { body: { value: '1' }, headers: none });
   t.equal(created.status, 201);
   const exists = await ask('PUT', '/kv/etag', { body: { value: '2' }, headers: none });
-  t.has(exists.json, { status: 412, code: 'precondition_failed', etag: `"${String(created.json['revision'])}"` });
+  t.hasStrict(exists.json, { status: 412, code: 'precondition_failed', etag: `"${String(created.json['revision'])}"` });
   const matching = { 'if-match': String(exists.json['etag']) };
   const second = await ask('PUT', '/kv/etag', { body: { value: '2' }, headers: matching });
   t.equal(second.status, 200);
   t.equal((await ask('PUT', '/kv/etag', { body: { value: '3' }, headers: matching })).status, 412);
   t.equal((await ask('DELETE', '/kv/etag', { headers: matching })).status, 412);
-  t.match((await ask('PUT', '/kv/absent', { body: { value: '3' }, headers: { 'if-match': '*' } })).json, {
+  t.matchStrict((await ask('PUT', '/kv/absent', { body: { value: '3' }, headers: { 'if-match': '*' } })).json, {
     status: 412,
     etag: null,
   });
@@ -190,12 +190,12 @@ t.test('compare and set by ETag', async (t) => {
 
 t.test('compare and set by value', async (t) => {
   const post = (body: unknown): ReturnType<typeof ask> => ask('POST', '/kv/cas/cas', { body });
-  t.has((await post({ expected: 'x', value: 'y' })).json, { status: 409, code: 'cas_mismatch', current: null });
+  t.hasStrict((await post({ expected: 'x', value: 'y' })).json, { status: 409, code: 'cas_mismatch', current: null });
   t.equal((await post({ expected: null, value: 'one' })).status, 201, 'null: must be absent');
-  t.has((await post({ expected: null, value: 'two' })).json, { code: 'cas_mismatch', current: 'one' });
+  t.hasStrict((await post({ expected: null, value: 'two' })).json, { code: 'cas_mismatch', current: 'one' });
   t.equal((await post({ expected: 'one', value: 'two' })).status, 200);
   t.equal((await post({ expected: 'two', value_base64: '/w==' })).status, 200);
-  t.has((await post({ expected: 'two', value: '3' })).json, { current: null, current_base64: '/w==' });
+  t.hasStrict((await post({ expected: 'two', value: '3' })).json, { current: null, current_base64: '/w==' });
   t.equal((await post({ expected_base64: '/w==', value: '3' })).status, 200);
   t.equal((await post({ value: '4' })).json['code'], 'bad_request', 'expected is not optional');
   t.equal((await post({ expected: '3' })).json['code'], 'missing_value');
@@ -203,15 +203,18 @@ t.test('compare and set by value', async (t) => {
 
 t.test('create fails on an existing key', async (t) => {
   t.equal((await ask('POST', '/kv/', { body: { key: 'made', value: '1' } })).status, 201);
-  t.has((await ask('POST', '/kv', { body: { key: 'made', value: '2' } })).json, { status: 409, code: 'key_exists' });
+  t.hasStrict((await ask('POST', '/kv', { body: { key: 'made', value: '2' } })).json, {
+    status: 409,
+    code: 'key_exists',
+  });
   t.equal((await ask('POST', '/kv/', { body: { key_base64: '/w==', value: '1' } })).json['key_base64'], '/w==');
   t.equal((await ask('POST', '/kv/', { body: { value: '1' } })).status, 400);
 });
 
 t.test('delete', async (t) => {
   await ask('PUT', '/kv/gone', { body: { value: '1' } });
-  t.has((await ask('DELETE', '/kv/gone')).json, { result: 'deleted', key: 'gone' });
-  t.has((await ask('DELETE', '/kv/gone')).json, { status: 404, code: 'key_not_found', error: 'key_not_found' });
+  t.hasStrict((await ask('DELETE', '/kv/gone')).json, { result: 'deleted', key: 'gone' });
+  t.hasStrict((await ask('DELETE', '/kv/gone')).json, { status: 404, code: 'key_not_found', error: 'key_not_found' });
 });
 
 t.test('a repeated write of a session is applied once and answered the same', async (t) => {
@@ -222,7 +225,7 @@ t.test('a repeated write of a session is applied once and answered the same', as
   t.equal(again.text, first.text);
   t.equal(first.headers['x-kvorum-duplicate'], undefined);
   t.equal(again.headers['x-kvorum-duplicate'], 'true');
-  t.has((await ask('PUT', '/kv/once', { body: { client_id: 'c', seq: 7, value: 'other' } })).json, {
+  t.hasStrict((await ask('PUT', '/kv/once', { body: { client_id: 'c', seq: 7, value: 'other' } })).json, {
     status: 409,
     code: 'session_conflict',
   });
@@ -268,9 +271,9 @@ t.test('the client or the keyspace decides where reads are served', async (t) =>
   await ask('GET', '/kv/a?consistency=stale');
   await ask('GET', '/kv/a?consistency=lease');
   await ask('GET', '/kv/a');
-  t.same(router.defaultKeyspace.reads, ['stale', 'lease', 'linearizable']);
+  t.strictSame(router.defaultKeyspace.reads, ['stale', 'lease', 'linearizable']);
   const unknown = await ask('GET', '/kv/a?consistency=eventually');
-  t.match(unknown.json, {
+  t.matchStrict(unknown.json, {
     status: 400,
     code: exactly('unsupported_consistency'),
     detail: /offers linearizable, lease, stale, bounded:<ms>$/,
@@ -298,10 +301,10 @@ t.test('a follower forwards, or points at the leader when asked to', async (t) =
   t.equal((await ask('GET', '/kv/fwd', { headers: { 'x-kvorum-forward': 'false' } })).status, 307);
   t.equal((await ask('GET', '/kv/fwd?forward=false&consistency=stale')).status, 200, 'any replica serves stale reads');
   keyspace.leaderId = router.replicas[2]?.id ?? null;
-  t.has((await ask('DELETE', '/kv/fwd?forward=false')).json, { status: 503, code: 'not_leader', leader: 'n3' });
+  t.hasStrict((await ask('DELETE', '/kv/fwd?forward=false')).json, { status: 503, code: 'not_leader', leader: 'n3' });
   keyspace.leaderId = null;
   const none = await ask('PUT', '/kv/fwd?forward=false', { body: { value: '1' } });
-  t.has(none.json, { status: 503, code: 'no_leader', retry: 'after' });
+  t.hasStrict(none.json, { status: 503, code: 'no_leader', retry: 'after' });
   t.equal(none.headers['retry-after'], '1');
   keyspace.leaderId = router.self;
   t.equal((await ask('PUT', '/kv/fwd?forward=false', { body: { value: '1' } })).status, 200);
@@ -323,10 +326,10 @@ t.test('what the replica refuses keeps its meaning', async (t) => {
     const answer = await ask('PUT', '/kv/x', { body: { value: '1' } });
     t.equal(answer.status, status, code);
     t.equal(answer.headers['content-type'], 'application/problem+json; charset=utf-8');
-    t.has(answer.json, { type: `urn:kvorum:error:${code}`, status, code, retry, error: code });
+    t.hasStrict(answer.json, { type: `urn:kvorum:error:${code}`, status, code, retry, error: code });
     t.equal(answer.json['instance'], answer.headers['x-request-id']);
     t.equal(answer.headers['retry-after'], after);
-    t.same(router.observed, [`http put ${code === 'outcome_unknown' ? 'unknown' : 'rejected'}`]);
+    t.strictSame(router.observed, [`http put ${code === 'outcome_unknown' ? 'unknown' : 'rejected'}`]);
   }
 });
 

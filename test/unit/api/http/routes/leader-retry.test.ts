@@ -35,9 +35,9 @@ t.test(
     const { first, follower, third } = await changing(t, 'n3');
     await first.close();
     const written = await follower.ask('PUT', `${KV}/a`, { body: { value: '1' } });
-    t.has(written, { status: 201, headers: { 'x-kvorum-forwarded-to': 'n3' } });
+    t.hasStrict(written, { status: 201, headers: { 'x-kvorum-forwarded-to': 'n3' } });
     t.equal(third.router.feed.reader.size, 1);
-    t.has(await follower.ask('GET', `${KV}/a`), { status: 200, json: { value: '1' } });
+    t.hasStrict(await follower.ask('GET', `${KV}/a`), { status: 200, json: { value: '1' } });
   },
 );
 
@@ -46,12 +46,12 @@ t.test(
   async (t) => {
     const gone = await changing(t, 'n2');
     await gone.first.close();
-    t.match(await gone.follower.ask('PUT', `${KV}/a`, { body: { value: '1' } }), { status: 201 });
+    t.matchStrict(await gone.follower.ask('PUT', `${KV}/a`, { body: { value: '1' } }), { status: 201 });
     t.equal(gone.follower.router.feed.reader.size, 1, 'it is written here');
     for (const code of ['not_leader', 'draining'] as const) {
       const { first, follower, third } = await changing(t, 'n3');
       first.router.feed.failWith = code;
-      t.match(await follower.ask('PUT', `${KV}/a`, { body: { value: '1' } }), { status: 201 }, code);
+      t.matchStrict(await follower.ask('PUT', `${KV}/a`, { body: { value: '1' } }), { status: 201 }, code);
       t.equal(third.router.feed.reader.size, 1);
     }
   },
@@ -60,7 +60,7 @@ t.test(
 t.test('with forward=false it is answered at once, with the leader that is known', async (t) => {
   const { first, follower } = await changing(t, 'n3');
   await first.close();
-  t.match(await follower.ask('PUT', `${KV}/a?forward=false`, { body: { value: '1' } }), { status: 307 });
+  t.matchStrict(await follower.ask('PUT', `${KV}/a?forward=false`, { body: { value: '1' } }), { status: 307 });
 });
 
 t.test('a write that was sent is never sent again, a read is (rule F6)', async (t) => {
@@ -73,7 +73,7 @@ t.test('a write that was sent is never sent again, a read is (rule F6)', async (
   await once(dying, 'listening');
   t.teardown(() => dying.close());
   setHttp(follower.router.replicas, 0, `http://127.0.0.1:${(dying.address() as AddressInfo).port}`);
-  t.has((await follower.ask('PUT', `${KV}/a`, { body: { value: '1' } })).json, { code: 'outcome_unknown' });
+  t.hasStrict((await follower.ask('PUT', `${KV}/a`, { body: { value: '1' } })).json, { code: 'outcome_unknown' });
   t.equal(asked, 1);
   t.equal(third.router.feed.reader.size, 0, 'no other replica was asked');
   t.equal((await follower.ask('GET', `${KV}/a`)).status, 404, 'n3 has no such key');
@@ -86,7 +86,7 @@ t.test('a write that is refused before the next leader is known waits for that l
     follower.router.feed.leaderId = null;
     follower.router.feed.failWith = 'not_leader';
     const answer = await follower.ask('PUT', `${KV}/a`, { body: { value: '1' } });
-    t.has(answer, next === null ? { status: 503, json: { code: 'not_leader' } } : { status: 201 });
+    t.hasStrict(answer, next === null ? { status: 503, json: { code: 'not_leader' } } : { status: 201 });
     t.equal(third.router.feed.reader.size, next === null ? 0 : 1);
   }
 });

@@ -16,30 +16,34 @@ function sessionOf(answer: Answer): ReturnType<typeof testSessions.decode> {
 
 t.test('an item is returned with its Lamport timestamp, which is its ETag', async (t) => {
   const created = await app.ask('PUT', `${AT}/x`, { body: { value: '1' } });
-  t.has(created, { status: 201, json: { result: 'created', key: 'x', revision: 1, version: '1@n1~a' } });
+  t.hasStrict(created, { status: 201, json: { result: 'created', key: 'x', revision: 1, version: '1@n1~a' } });
   const found = await app.ask('GET', `${AT}/x`);
-  t.has(found, { status: 200, json: { key: 'x', value: '1', revision: 1, version: '1@n1~a' } });
+  t.hasStrict(found, { status: 200, json: { key: 'x', value: '1', revision: 1, version: '1@n1~a' } });
   t.notOk('create_revision' in found.json, 'concurrent writes have no first one');
   const same = await app.ask('GET', `${AT}/x`, { headers: { 'if-none-match': '"1@n1~a"' } });
   t.equal(same.status, 304);
-  t.has((await app.ask('DELETE', `${AT}/x`)).json, { result: 'deleted', revision: 2, version: '2@n1~a' });
+  t.hasStrict((await app.ask('DELETE', `${AT}/x`)).json, { result: 'deleted', revision: 2, version: '2@n1~a' });
   t.equal((await app.ask('GET', `${AT}/x`)).status, 404);
 });
 
 t.test('every answer of a keyspace carries the session (rule D3)', async (t) => {
   const written = await app.ask('PUT', `${AT}/x`, { body: { value: '1' } });
-  t.same(sessionOf(written).get('carts'), { dots: [{ origin: ORIGINS.n1, seq: 1 }], counter: 1 });
+  t.strictSame(sessionOf(written).get('carts'), { dots: [{ origin: ORIGINS.n1, seq: 1 }], counter: 1 });
   app.router.carts.deliver(ORIGINS.n2, 4, 9, 'y', 'theirs');
   const token = String(written.headers['x-kvorum-session']);
   const read = await app.ask('GET', `${AT}/y`, { headers: { 'x-kvorum-session': token } });
   const both = { dots: [{ origin: ORIGINS.n1, seq: 1 }, { origin: ORIGINS.n2, seq: 4 }], counter: 9 }; // prettier-ignore
-  t.same(sessionOf(read).get('carts'), both, 'what was read is added to what was sent');
-  t.has(app.router.carts.asked.at(-1)?.options, { seen: { counter: 1 }, keys: ['y'] }, 'and the keyspace got it');
+  t.strictSame(sessionOf(read).get('carts'), both, 'what was read is added to what was sent');
+  t.hasStrict(app.router.carts.asked.at(-1)?.options, { seen: { counter: 1 }, keys: ['y'] }, 'and the keyspace got it');
   const absent = await app.ask('GET', `${AT}/none`, { headers: { 'x-kvorum-session': token } });
   t.equal(absent.headers['x-kvorum-session'], token, '404 by absence leaves it unchanged');
-  t.same([...sessionOf(await app.ask('GET', `${AT}/none`))], [], 'a session that has seen nothing is a token, too');
+  t.strictSame(
+    [...sessionOf(await app.ask('GET', `${AT}/none`))],
+    [],
+    'a session that has seen nothing is a token, too',
+  );
   const bad = await app.ask('PUT', `${AT}/x`, { body: {}, headers: { 'x-kvorum-session': token } });
-  t.has(bad, { status: 400, headers: { 'x-kvorum-session': token } }, 'an error gives it back');
+  t.hasStrict(bad, { status: 400, headers: { 'x-kvorum-session': token } }, 'an error gives it back');
 });
 
 t.test('a client that gets 404 by a tombstone has seen the delete', async (t) => {
@@ -47,20 +51,20 @@ t.test('a client that gets 404 by a tombstone has seen the delete', async (t) =>
   const seen = { dots: [{ origin: ORIGINS.n2, seq: 7 }], counter: 9 };
   const read = await app.ask('GET', `${AT}/x`);
   t.equal(read.status, 404);
-  t.same(sessionOf(read).get('carts'), seen);
+  t.strictSame(sessionOf(read).get('carts'), seen);
   const removed = await app.ask('DELETE', `${AT}/x`);
   t.equal(removed.status, 404);
-  t.same(sessionOf(removed).get('carts'), seen);
+  t.strictSame(sessionOf(removed).get('carts'), seen);
 });
 
 t.test('sessions of keyspaces with a leader count revisions', async (t) => {
   const written = await app.ask('PUT', '/kv/x', { body: { value: '1' } });
-  t.same(sessionOf(written).get('default'), { revision: 1 });
+  t.strictSame(sessionOf(written).get('default'), { revision: 1 });
   const token = String(written.headers['x-kvorum-session']);
   const mixed = await app.ask('PUT', `${AT}/y`, { body: { value: '2' }, headers: { 'x-kvorum-session': token } });
-  t.same([...sessionOf(mixed).keys()], ['default', 'carts'], 'one token for all keyspaces');
+  t.strictSame([...sessionOf(mixed).keys()], ['default', 'carts'], 'one token for all keyspaces');
   const scanned = await app.ask('GET', '/kv', { headers: { 'x-kvorum-session': token } });
-  t.same(sessionOf(scanned).get('default'), { revision: 1 });
+  t.strictSame(sessionOf(scanned).get('default'), { revision: 1 });
 });
 
 t.test('tokens of answers at the same time are sent together', async (t) => {
@@ -70,14 +74,14 @@ t.test('tokens of answers at the same time are sent together', async (t) => {
   const two = tokenOf('carts', { origin: ORIGINS.n1, seq: 2 }, { origin: ORIGINS.n2, seq: 3 });
   const answer = await app.ask('GET', `${AT}/none`, { headers: { 'x-kvorum-session': `${one}, ${two}` } });
   const both = { dots: [{ origin: ORIGINS.n1, seq: 5 }, { origin: ORIGINS.n2, seq: 3 }] }; // prettier-ignore
-  t.same(sessionOf(answer).get('carts'), both);
+  t.strictSame(sessionOf(answer).get('carts'), both);
   const many = Array.from({ length: 65 }, () => one).join(',');
   t.equal((await app.ask('GET', `${AT}/none`, { headers: { 'x-kvorum-session': many } })).status, 400);
 });
 
 t.test('a token that is not ours is refused', async (t) => {
   const refused = await app.ask('GET', `${AT}/x`, { headers: { 'x-kvorum-session': 'forged' } });
-  t.has(refused, { status: 400, json: { code: 'session_token_invalid' } });
+  t.hasStrict(refused, { status: 400, json: { code: 'session_token_invalid' } });
 });
 
 t.test('a replica behind the session reports what it lacks (rule D4)', async (t) => {
@@ -87,10 +91,10 @@ t.test('a replica behind the session reports what it lacks (rule D4)', async (t)
     await app.ask('GET', `${AT}/x`, { headers }),
     await app.ask('PUT', `${AT}/x`, { headers, body: { value: '1' } }),
   ]) {
-    t.has(answer, { status: 503, headers: { 'retry-after': '1', 'x-kvorum-session': token } });
-    t.has(answer.json, { code: 'dependencies_not_satisfied', missing: [{ replica: 'n2', have: 0, need: 3 }] });
+    t.hasStrict(answer, { status: 503, headers: { 'retry-after': '1', 'x-kvorum-session': token } });
+    t.hasStrict(answer.json, { code: 'dependencies_not_satisfied', missing: [{ replica: 'n2', have: 0, need: 3 }] });
   }
-  t.match(app.router.carts.asked, [{ options: { waitMs: 500 } }, { options: { waitMs: 500 } }], 'Prefer: wait');
+  t.matchStrict(app.router.carts.asked, [{ options: { waitMs: 500 } }, { options: { waitMs: 500 } }], 'Prefer: wait');
   for (const [prefer, waitMs] of [
     ['wait=soon', undefined],
     ['wait=forever, wait=1', undefined],
@@ -102,15 +106,15 @@ t.test('a replica behind the session reports what it lacks (rule D4)', async (t)
     t.equal(app.router.carts.asked.at(-1)?.options?.waitMs, waitMs, prefer);
   }
   app.router.carts.failWith = 'causal_history_lost';
-  t.has(await app.ask('GET', `${AT}/x`), { status: 410, json: { code: 'causal_history_lost', retry: 'never' } });
+  t.hasStrict(await app.ask('GET', `${AT}/x`), { status: 410, json: { code: 'causal_history_lost', retry: 'never' } });
 });
 
 t.test('levels of reads and writes', async (t) => {
   const { carts } = app.router;
   await app.ask('PUT', `${AT}/x?consistency=quorum`, { body: { value: '1' } });
-  t.has(carts.asked.at(-1), { options: { level: 'quorum' } });
+  t.hasStrict(carts.asked.at(-1), { options: { level: 'quorum' } });
   await app.ask('DELETE', `${AT}/x?consistency=eventual`);
-  t.has(carts.asked.at(-1), { options: { level: 'one' } });
+  t.hasStrict(carts.asked.at(-1), { options: { level: 'one' } });
   await app.ask('PUT', `${AT}/x`, { body: { value: '1' } });
   t.strictSame(carts.asked.at(-1)?.options, { reportsCreation: true }, 'the level is left to the keyspace');
   for (const [asked, level] of [
@@ -130,10 +134,10 @@ t.test('no level is called strong: R + W > N is not linearizable', async (t) => 
   for (const name of ['strong', 'linearizable']) {
     const { json, status } = await app.ask('GET', `${AT}/x?consistency=${name}`);
     t.equal(status, 400);
-    t.has(json, { code: 'unsupported_consistency', ordered_keyspaces: ['default', 'other'] });
-    t.match(json['detail'], /causal of keyspace carts offers session.*These keyspaces can: default, other/);
+    t.hasStrict(json, { code: 'unsupported_consistency', ordered_keyspaces: ['default', 'other'] });
+    t.matchStrict(json['detail'], /causal of keyspace carts offers session.*These keyspaces can: default, other/);
   }
-  t.match((await app.ask('GET', '/kv/x?consistency=strong')).status, 404, 'a raft keyspace is');
+  t.matchStrict((await app.ask('GET', '/kv/x?consistency=strong')).status, 404, 'a raft keyspace is');
   t.equal((await app.ask('PUT', `${AT}/x?consistency=most`, { body: { value: '1' } })).status, 400);
 });
 
@@ -159,19 +163,24 @@ t.test('siblings are shown with a context that collapses them', async (t) => {
   };
   carts.siblings.set('x', [value('new', 'n2', 4), value('old', 'n1', 2), value('older', 'n1', 1)]);
   const { json } = await app.ask('GET', `${AT}/x`);
-  t.has(json, { value: 'new', siblings: [{ value: 'new' }, { value: 'old', origin: 'n1~a' }, { value: 'older' }] });
+  t.hasStrict(json, {
+    value: 'new',
+    siblings: [{ value: 'new' }, { value: 'old', origin: 'n1~a' }, { value: 'older' }],
+  });
   const context = String(json['context']);
   const bytes = await app.ask('GET', `${AT}/x`, { headers: { accept: 'application/octet-stream' } });
-  t.has(bytes, { text: 'new', headers: { 'x-kvorum-siblings': '3', 'x-kvorum-context': context } });
+  t.hasStrict(bytes, { text: 'new', headers: { 'x-kvorum-siblings': '3', 'x-kvorum-context': context } });
 
   const seen = [{ origin: ORIGINS.n2, seq: 4 }, { origin: ORIGINS.n1, seq: 2 }]; // prettier-ignore
   await app.ask('PUT', `${AT}/x`, { body: { value: 'merged', context } });
-  t.has(carts.asked.at(-1)?.options, { context: seen }, 'of each origin the last: it covers those before');
+  t.hasStrict(carts.asked.at(-1)?.options, { context: seen }, 'of each origin the last: it covers those before');
   await app.ask('DELETE', `${AT}/x`, { headers: { 'x-kvorum-context': context } });
-  t.has(carts.asked.at(-1)?.options, { context: seen });
-  t.match((await app.ask('PUT', `${AT}/x`, { body: { value: 'v', context: 'x' } })).status, 400, 'a forged one');
+  t.hasStrict(carts.asked.at(-1)?.options, { context: seen });
+  t.matchStrict((await app.ask('PUT', `${AT}/x`, { body: { value: 'v', context: 'x' } })).status, 400, 'a forged one');
   carts.conflicts = 'lww';
-  t.match((await app.ask('PUT', `${AT}/x`, { body: { value: 'v', context } })).json, { detail: /keeps no siblings/ });
+  t.matchStrict((await app.ask('PUT', `${AT}/x`, { body: { value: 'v', context } })).json, {
+    detail: /keeps no siblings/,
+  });
 });
 
 t.test('what needs one order of writes is refused with the reason (rule G9)', async (t) => {
@@ -185,7 +194,7 @@ t.test('what needs one order of writes is refused with the reason (rule G9)', as
   ] as const;
   for (const [method, url, body, headers] of requests) {
     const { json, status } = await app.ask(method, url, { headers, ...(body === undefined ? {} : { body }) });
-    t.match(
+    t.matchStrict(
       { json, status },
       { status: 409, json: { code: exactly('unsupported_by_engine'), detail: /two members/i } },
       url,
@@ -196,9 +205,9 @@ t.test('what needs one order of writes is refused with the reason (rule G9)', as
 
 t.test('a key is created that is not known to exist', async (t) => {
   const created = await app.ask('POST', AT, { body: { key: 'made', value: '1', ttl_ms: 60_000 } });
-  t.has({ ...created.json, status: created.status }, { status: 201, result: 'created', key: 'made' });
-  t.has((await app.ask('POST', AT, { body: { key: 'made', value: '2' } })).json, { code: 'key_exists' });
-  t.has((await app.ask('GET', `${AT}/made`)).json, { value: '1' });
+  t.hasStrict({ ...created.json, status: created.status }, { status: 201, result: 'created', key: 'made' });
+  t.hasStrict((await app.ask('POST', AT, { body: { key: 'made', value: '2' } })).json, { code: 'key_exists' });
+  t.hasStrict((await app.ask('GET', `${AT}/made`)).json, { value: '1' });
   await app.ask('DELETE', `${AT}/made`);
 });
 
@@ -207,24 +216,24 @@ t.test('many keys are read at once, and listed', async (t) => {
   carts.deliver(ORIGINS.n2, 1, 3, 'a', '1');
   carts.deliver(ORIGINS.n3, 2, 5, 'b', '2');
   const many = await app.ask('POST', `${AT}/mget`, { body: { keys: ['a', 'b', 'none'] } });
-  t.has(many.json, { entries: [{ value: '1', version: '3@n2~b' }, { value: '2' }, { found: false }] });
-  t.match(sessionOf(many).get('carts'), { dots: [{ seq: 1 }, { seq: 2 }], counter: 5 });
+  t.hasStrict(many.json, { entries: [{ value: '1', version: '3@n2~b' }, { value: '2' }, { found: false }] });
+  t.matchStrict(sessionOf(many).get('carts'), { dots: [{ seq: 1 }, { seq: 2 }], counter: 5 });
   const page = await app.ask('GET', `${AT}?limit=1`);
-  t.has(page.json, { items: [{ key: 'a', version: '3@n2~b' }] });
-  t.has(sessionOf(page).get('carts'), { dots: [{ origin: ORIGINS.n2 }] });
+  t.hasStrict(page.json, { items: [{ key: 'a', version: '3@n2~b' }] });
+  t.hasStrict(sessionOf(page).get('carts'), { dots: [{ origin: ORIGINS.n2 }] });
   t.notMatch(carts.asked.at(-1)?.options, { keys: Array }, 'a scan names no keys');
 });
 
 t.test('there is no leader to be led to', async (t) => {
   t.equal((await app.ask('PUT', `${AT}/x?forward=false`, { body: { value: '1' } })).status, 201);
   const transfer = await app.ask('POST', '/admin/transfer-leader', { body: { keyspace: 'carts' } });
-  t.has(transfer, { status: 400, json: { code: 'unsupported_operation' } });
+  t.hasStrict(transfer, { status: 400, json: { code: 'unsupported_operation' } });
 });
 
 t.test('/status has id, clock, keys and peers, their positions, and the members that block progress', async (t) => {
   app.router.carts.deliver(ORIGINS.n2, 4, 9, 'x', 'v');
   const { keyspaces } = (await app.ask('GET', '/status')).json as unknown as { keyspaces: readonly object[] };
-  t.has(keyspaces[2], {
+  t.hasStrict(keyspaces[2], {
     keyspace: 'carts',
     engine: 'causal',
     role: 'member',
@@ -246,13 +255,13 @@ t.test('/status has id, clock, keys and peers, their positions, and the members 
 
 t.test('members of leaderless keyspaces are listed beside those of others', async (t) => {
   const { json } = await app.ask('GET', '/admin/members');
-  t.has(json, {
+  t.hasStrict(json, {
     members: [{ id: 'n1', role: 'leader' }, { id: 'n2', role: 'voter' }, { id: 'n3' }],
     keyspaces: [{ keyspace: 'default' }, { keyspace: 'other' }],
     leaderless: [{ keyspace: 'carts', engine: 'causal', members: ['n1', 'n2', 'n3'] }, { keyspace: 'likes' }],
   });
   const [, second] = json['members'] as { keyspaces: object[] }[];
-  t.has(second?.keyspaces[2], { keyspace: 'carts', role: 'member', lag: 2, active: true });
+  t.hasStrict(second?.keyspaces[2], { keyspace: 'carts', role: 'member', lag: 2, active: true });
 });
 
 t.test('overwritten concurrent values can be looked at', async (t) => {
@@ -265,7 +274,7 @@ t.test('overwritten concurrent values can be looked at', async (t) => {
   );
   const { json } = await app.ask('GET', '/admin/conflicts?keyspace=likes');
   const [likes] = json['keyspaces'] as object[];
-  t.has(likes, {
+  t.hasStrict(likes, {
     keyspace: 'likes',
     policy: 'lww',
     total: 2,
@@ -274,7 +283,7 @@ t.test('overwritten concurrent values can be looked at', async (t) => {
       { key: null, key_base64: '/w==', lost: 'delete', value: null },
     ],
   });
-  t.has((await app.ask('GET', '/admin/conflicts?limit=1')).json, { keyspaces: [{ keyspace: 'carts' }, { conflicts: [{}] }] }); // prettier-ignore
+  t.hasStrict((await app.ask('GET', '/admin/conflicts?limit=1')).json, { keyspaces: [{ keyspace: 'carts' }, { conflicts: [{}] }] }); // prettier-ignore
   t.equal((await app.ask('GET', '/admin/conflicts?keyspace=default')).status, 400, 'a leader allows none');
   t.equal((await app.ask('GET', '/admin/conflicts?keyspace=none')).status, 404);
   t.equal((await app.ask('GET', '/admin/conflicts?limit=0')).status, 400);
@@ -283,12 +292,12 @@ t.test('overwritten concurrent values can be looked at', async (t) => {
 t.test('members can be made to exchange and to compare what they have', async (t) => {
   const { carts, likes } = app.router;
   const view = await app.ask('GET', '/admin/sync');
-  t.has(view.json, { id: 'n1', keyspaces: [{ keyspace: 'carts', synced: false, behind: [{ batches: 3 }] }, {}] });
+  t.hasStrict(view.json, { id: 'n1', keyspaces: [{ keyspace: 'carts', synced: false, behind: [{ batches: 3 }] }, {}] });
   t.equal((await app.ask('POST', '/admin/sync')).status, 202);
   t.equal((await app.ask('POST', '/admin/sync', { body: { keyspace: 'likes' } })).status, 202);
-  t.same([carts.gossips, likes.gossips], [1, 2]);
+  t.strictSame([carts.gossips, likes.gossips], [1, 2]);
   likes.differing = [app.router.replicas[2]!.id];
-  t.has((await app.ask('POST', '/admin/scrub')).json, {
+  t.hasStrict((await app.ask('POST', '/admin/scrub')).json, {
     keyspaces: [
       { keyspace: 'carts', equal: true },
       { equal: false, differing: ['n3'] },
@@ -307,7 +316,7 @@ t.test('a session that is too large for a token does not hide the answer to a wr
   };
   (app.router as { sessions: typeof sessions }).sessions = sessions;
   const answer = await app.ask('PUT', `${AT}/x`, { body: { value: '1' }, headers: { 'x-kvorum-session': token } });
-  t.has(answer, { status: 201, headers: { 'x-kvorum-session': token } }, 'what was sent still holds');
-  t.has(answer.headers, { 'x-kvorum-session-dropped': 'carts' });
+  t.hasStrict(answer, { status: 201, headers: { 'x-kvorum-session': token } }, 'what was sent still holds');
+  t.hasStrict(answer.headers, { 'x-kvorum-session-dropped': 'carts' });
   t.equal((await app.ask('PUT', `${AT}/x`, { body: { value: '1' } })).status, 200);
 });

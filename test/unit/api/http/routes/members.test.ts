@@ -24,7 +24,7 @@ t.test('members are listed by replica and by keyspace', async (t) => {
   router.other.membership = { ...voters('n1', 'n2'), learners: ['n5' as ReplicaId], removed: ['n3' as ReplicaId] };
   const { json, status } = await ask('GET', '/admin/members');
   t.equal(status, 200);
-  t.has(json, {
+  t.hasStrict(json, {
     id: 'n1',
     cluster: 'test',
     members: [
@@ -43,7 +43,7 @@ t.test('members are listed by replica and by keyspace', async (t) => {
 t.test('a replica is added to every keyspace as a learner', async (t) => {
   const { json, status } = await ask('POST', '/admin/members', { body: N4 });
   t.equal(status, 201);
-  t.has(json, {
+  t.hasStrict(json, {
     id: 'n4',
     results: [
       { keyspace: 'default', ok: true, done: ['added'] },
@@ -51,10 +51,11 @@ t.test('a replica is added to every keyspace as a learner', async (t) => {
     ],
     members: [{ id: 'n1' }, { id: 'n2' }, { id: 'n3' }, { id: 'n4', role: 'learner' }],
   });
-  for (const { changes } of keyspaces) t.has(changes, [{ request: { op: 'add', member: { ...N4, folder: null } } }]);
+  for (const { changes } of keyspaces)
+    t.hasStrict(changes, [{ request: { op: 'add', member: { ...N4, folder: null } } }]);
   const again = await ask('POST', '/admin/members', { body: N4 });
   t.equal(again.status, 200, 'the request may be repeated');
-  t.match(again.json, {
+  t.matchStrict(again.json, {
     results: [
       { ok: true, done: EMPTY },
       { ok: true, done: EMPTY },
@@ -66,17 +67,19 @@ t.test('one keyspace alone, promoted when it has caught up', async (t) => {
   const body = { ...N4, keyspace: 'other', promote: true };
   const { json, status } = await ask('POST', '/admin/members', { body });
   t.equal(status, 201);
-  t.has(json, { results: [{ keyspace: 'other', done: ['added', 'promoted'] }] });
+  t.hasStrict(json, { results: [{ keyspace: 'other', done: ['added', 'promoted'] }] });
   t.equal(router.defaultKeyspace.changes.length, 0);
-  t.has(router.other.changes[1], { request: { op: 'promote', replica: 'n4', untilCaughtUp: true } });
+  t.hasStrict(router.other.changes[1], { request: { op: 'promote', replica: 'n4', untilCaughtUp: true } });
   t.ok((router.other.changes[1]?.timeoutMs ?? 0) > 30_000, 'with more time than other changes');
 });
 
 t.test('fields that the topology has of a replica may be left out', async (t) => {
   router.defaultKeyspace.membership = voters('n1', 'n2');
   t.equal((await ask('POST', '/admin/members', { body: { id: 'n3', keyspace: 'default' } })).status, 201);
-  t.has(router.defaultKeyspace.changes[0]?.request, { member: { id: 'n3', peer: '127.0.0.1:7103', region: 'eu' } });
-  t.match((await ask('POST', '/admin/members', { body: { id: 'n9' } })).json, {
+  t.hasStrict(router.defaultKeyspace.changes[0]?.request, {
+    member: { id: 'n3', peer: '127.0.0.1:7103', region: 'eu' },
+  });
+  t.matchStrict((await ask('POST', '/admin/members', { body: { id: 'n9' } })).json, {
     status: 400,
     code: exactly('bad_request'),
     detail: /"peer" is missing/,
@@ -86,24 +89,27 @@ t.test('fields that the topology has of a replica may be left out', async (t) =>
 t.test('promotion and removal', async (t) => {
   await ask('POST', '/admin/members', { body: N4 });
   const promoted = await ask('POST', '/admin/members/n4/promote');
-  t.has(promoted, { status: 200, json: { results: [{ done: ['promoted'] }, { done: ['promoted'] }] } });
-  t.has(router.other.changes.at(-1)?.request, { op: 'promote', replica: 'n4', untilCaughtUp: false });
+  t.hasStrict(promoted, { status: 200, json: { results: [{ done: ['promoted'] }, { done: ['promoted'] }] } });
+  t.hasStrict(router.other.changes.at(-1)?.request, { op: 'promote', replica: 'n4', untilCaughtUp: false });
   const waiting = await ask('POST', '/admin/members/n4/promote', { body: { wait: true, keyspace: 'other' } });
-  t.has(waiting.json, { results: [{ keyspace: 'other', ok: true, done: EMPTY }] });
-  t.match(router.other.changes.at(-1)?.request, { untilCaughtUp: true });
+  t.hasStrict(waiting.json, { results: [{ keyspace: 'other', ok: true, done: EMPTY }] });
+  t.matchStrict(router.other.changes.at(-1)?.request, { untilCaughtUp: true });
   const removed = await ask('DELETE', '/admin/members/n4?timeout_ms=700');
-  t.has(removed.json, { results: [{ done: ['removed'] }, { done: ['removed'] }], keyspaces: [{ removed: ['n4'] }] });
+  t.hasStrict(removed.json, {
+    results: [{ done: ['removed'] }, { done: ['removed'] }],
+    keyspaces: [{ removed: ['n4'] }],
+  });
   t.ok((router.defaultKeyspace.changes.at(-1)?.timeoutMs ?? 1000) <= 700);
   const one = await ask('DELETE', '/admin/members/n3?keyspace=other');
-  t.has(one.json, { results: [{ keyspace: 'other', done: ['removed'] }] });
+  t.hasStrict(one.json, { results: [{ keyspace: 'other', done: ['removed'] }] });
 });
 
 t.test('a change of one keyspace is one of that alone, wherever it is named', async (t) => {
   const only = { results: [{ keyspace: 'other' }] };
-  t.has((await ask('POST', '/admin/members?keyspace=other', { body: N4 })).json, only);
-  t.has((await ask('POST', '/admin/members/n4/promote?keyspace=other&wait=true')).json, only);
-  t.match(router.other.changes.at(-1)?.request, { untilCaughtUp: true });
-  t.has((await ask('DELETE', '/admin/members/n4', { body: { keyspace: 'other' } })).json, only);
+  t.hasStrict((await ask('POST', '/admin/members?keyspace=other', { body: N4 })).json, only);
+  t.hasStrict((await ask('POST', '/admin/members/n4/promote?keyspace=other&wait=true')).json, only);
+  t.matchStrict(router.other.changes.at(-1)?.request, { untilCaughtUp: true });
+  t.hasStrict((await ask('DELETE', '/admin/members/n4', { body: { keyspace: 'other' } })).json, only);
   t.equal(router.defaultKeyspace.changes.length, 0);
 });
 
@@ -112,7 +118,7 @@ t.test('a refusal in one keyspace shows what was done in the others, and may be 
   const { headers, json, status } = await ask('POST', '/admin/members', { body: N4 });
   t.equal(status, 503);
   t.equal(headers['retry-after'], '1');
-  t.has(json, {
+  t.hasStrict(json, {
     code: 'change_pending',
     retry: 'after',
     detail: 'Keyspace default: default says no',
@@ -123,14 +129,16 @@ t.test('a refusal in one keyspace shows what was done in the others, and may be 
     ],
   });
   router.defaultKeyspace.failWith = null;
-  t.has((await ask('POST', '/admin/members', { body: N4 })).json, { results: [{ done: ['added'] }, { done: EMPTY }] });
+  t.hasStrict((await ask('POST', '/admin/members', { body: N4 })).json, {
+    results: [{ done: ['added'] }, { done: EMPTY }],
+  });
 });
 
 t.test('an unknown outcome is reported before any refusal', async (t) => {
   router.defaultKeyspace.failWith = 'would_lose_quorum';
   router.other.failWith = 'outcome_unknown';
   const { json } = await ask('DELETE', '/admin/members/n2');
-  t.has(json, {
+  t.hasStrict(json, {
     status: 504,
     code: 'outcome_unknown',
     keyspace: 'other',
@@ -154,13 +162,13 @@ t.test('every refusal has its status', async (t) => {
   for (const [code, status] of Object.entries(statuses)) {
     router.defaultKeyspace.failWith = code as keyof typeof statuses;
     const body = { keyspace: 'default' };
-    t.has((await ask('POST', '/admin/members/n4/promote', { body })).json, { code, status }, code);
+    t.hasStrict((await ask('POST', '/admin/members/n4/promote', { body })).json, { code, status }, code);
   }
 });
 
 t.test('what makes no sense is refused before anything is changed', async (t) => {
   const refused = async (body: unknown, detail: RegExp, code = 'bad_request'): Promise<void> => {
-    t.match(
+    t.matchStrict(
       (await ask('POST', '/admin/members', { body })).json,
       { code: exactly(code), detail },
       JSON.stringify(body),
@@ -176,15 +184,15 @@ t.test('what makes no sense is refused before anything is changed', async (t) =>
   await refused({ ...N4, promote: 'yes' }, /"promote" must be true or false/);
   await refused({ ...N4, timeout_ms: 0 }, /timeout_ms must be an integer from 1/);
   await refused({ ...N4, keyspace: 'nope' }, /no keyspace "nope"/, 'unknown_keyspace');
-  t.has((await ask('POST', '/admin/members', { body: 'id=n4' })).json, { code: 'unsupported_media_type' });
-  t.has((await ask('DELETE', '/admin/members/%ff')).json, { code: 'bad_request' });
-  t.has((await ask('PUT', '/admin/members/n4')).json, { status: 405, allow: ['DELETE'] });
+  t.hasStrict((await ask('POST', '/admin/members', { body: 'id=n4' })).json, { code: 'unsupported_media_type' });
+  t.hasStrict((await ask('DELETE', '/admin/members/%ff')).json, { code: 'bad_request' });
+  t.hasStrict((await ask('PUT', '/admin/members/n4')).json, { status: 405, allow: ['DELETE'] });
   for (const { changes } of keyspaces) t.equal(changes.length, 0);
 });
 
 t.test('status shows what the replica is, and the membership', async (t) => {
   router.other.membership = { ...voters('n2', 'n3'), learners: ['n1' as ReplicaId] };
-  t.has((await ask('GET', '/status')).json, {
+  t.hasStrict((await ask('GET', '/status')).json, {
     keyspaces: [
       { member: 'leader', membership: { voters: ['n1', 'n2', 'n3'], learners: EMPTY, joint: false } },
       { member: 'learner', membership: { voters: ['n2', 'n3'], learners: ['n1'] } },

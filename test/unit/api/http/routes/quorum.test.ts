@@ -9,11 +9,11 @@ import { exactly } from '../../../../fixtures/patterns.js';
 t.test('rule Q3: the write quorum is changed at the leader', async (t) => {
   const { follower, leader, url } = await createFeedPair(t);
   const set = (app: HttpApp, body: unknown): ReturnType<HttpApp['ask']> => app.ask('POST', '/admin/quorum', { body });
-  t.has(await set(leader, { write_quorum: 2 }), {
+  t.hasStrict(await set(leader, { write_quorum: 2 }), {
     status: 200,
     json: { keyspace: 'feed', old: 1, new: 2, write_quorum: 2, effective_offset: 7, failover_tolerance: 2 },
   });
-  t.has((await leader.ask('GET', '/admin/quorum')).json, {
+  t.hasStrict((await leader.ask('GET', '/admin/quorum')).json, {
     keyspace: 'feed',
     write_quorum: 2,
     follower_count: 2,
@@ -24,25 +24,29 @@ t.test('rule Q3: the write quorum is changed at the leader', async (t) => {
   });
   const forbidden = await set(follower, { write_quorum: 2 });
   const { code, ...rest } = { code: 'not_leader', status: 403, error: 'not_leader', leader: 'n1', leader_http: url };
-  t.match(forbidden, {
+  t.matchStrict(forbidden, {
     status: 403,
     json: { code: exactly(code), ...rest, detail: /The leader is n1: ask it at http/ },
   });
-  t.has((await follower.ask('GET', '/admin/quorum')).json, { write_quorum: 1, available: null, leader: 'n1' });
+  t.hasStrict((await follower.ask('GET', '/admin/quorum')).json, { write_quorum: 1, available: null, leader: 'n1' });
   for (const wrong of [-1, 3, 1.5, '2', null, true, undefined]) {
     const answer = await set(leader, { write_quorum: wrong });
-    t.match(answer, { status: 400, json: { code: exactly('bad_request'), detail: /1 to 2$/ } }, JSON.stringify(wrong));
+    t.matchStrict(
+      answer,
+      { status: 400, json: { code: exactly('bad_request'), detail: /1 to 2$/ } },
+      JSON.stringify(wrong),
+    );
   }
-  t.has((await set(leader, { write_quorum: 1, keyspace: 'default' })).json, { code: 'unsupported_operation' });
-  t.has((await set(leader, { write_quorum: 1, keyspace: 'x' })).json, { code: 'unknown_keyspace' });
+  t.hasStrict((await set(leader, { write_quorum: 1, keyspace: 'default' })).json, { code: 'unsupported_operation' });
+  t.hasStrict((await set(leader, { write_quorum: 1, keyspace: 'x' })).json, { code: 'unknown_keyspace' });
   const { semisync } = leader.router.feed;
   for (const refused of ['not_enough_replicas', 'outcome_unknown', 'bad_request'] as const satisfies ErrorCode[]) {
     semisync.failWith = refused;
-    t.has((await set(leader, { write_quorum: 1 })).json, { code: refused });
+    t.hasStrict((await set(leader, { write_quorum: 1 })).json, { code: refused });
   }
   semisync.failWith = 'not_leader';
   leader.router.feed.leaderId = null;
-  t.has(await set(leader, { write_quorum: 1 }), { status: 503, json: { code: 'no_leader' } });
+  t.hasStrict(await set(leader, { write_quorum: 1 }), { status: 503, json: { code: 'no_leader' } });
 });
 
 t.test('a replica that came later knows nothing of it', async (t) => {
@@ -52,10 +56,10 @@ t.test('a replica that came later knows nothing of it', async (t) => {
   app.router.feed.leaderId = null;
   const { json } = await app.ask('GET', '/status');
   const feed = (json['keyspaces'] as Record<string, unknown>[]).find(({ keyspace }) => keyspace === 'feed');
-  t.match(feed, { member: null, write_quorum: null, promises: null, failover_tolerance: null });
-  t.has((await app.ask('GET', '/admin/quorum')).json, { code: 'not_member' });
+  t.matchStrict(feed, { member: null, write_quorum: null, promises: null, failover_tolerance: null });
+  t.hasStrict((await app.ask('GET', '/admin/quorum')).json, { code: 'not_member' });
   const change = await app.ask('POST', '/admin/quorum', { body: { write_quorum: 1 } });
-  t.has(change, { status: 503, json: { code: 'no_leader' } }, 'nothing is wrong with the number');
+  t.hasStrict(change, { status: 503, json: { code: 'no_leader' } }, 'nothing is wrong with the number');
 });
 
 t.test('without such a keyspace there is nothing to administer', async (t) => {
@@ -64,7 +68,7 @@ t.test('without such a keyspace there is nothing to administer', async (t) => {
   const { ask } = app;
   for (const path of ['/admin/quorum', '/admin/replica-status', '/dump', '/admin/failovers']) {
     const { json } = await ask('GET', path);
-    t.match(
+    t.matchStrict(
       json,
       { status: 400, code: exactly('unsupported_operation'), detail: /^No keyspace of this cluster has a write/ },
       path,
@@ -74,53 +78,55 @@ t.test('without such a keyspace there is nothing to administer', async (t) => {
 
 t.test('rule Q4: promotion is asked of who is to lead', async (t) => {
   const { follower, leader } = await createFeedPair(t);
-  t.has(await follower.ask('POST', '/admin/promote'), {
+  t.hasStrict(await follower.ask('POST', '/admin/promote'), {
     status: 200,
     json: { keyspace: 'feed', leader: 'n2', epoch: EPOCH_2, promised: ['n2'], required: 2, loss_possible: false },
   });
-  t.match((await follower.ask('POST', '/admin/promote', { body: { force: true } })).json, { loss_possible: true });
-  t.has((await follower.ask('POST', '/admin/promote', { body: { force: 1 } })).json, { code: 'bad_request' });
+  t.matchStrict((await follower.ask('POST', '/admin/promote', { body: { force: true } })).json, {
+    loss_possible: true,
+  });
+  t.hasStrict((await follower.ask('POST', '/admin/promote', { body: { force: 1 } })).json, { code: 'bad_request' });
   const { asked } = follower.router.feed.semisync;
   for (const writeQuorum of [-1, 3, 1.5, '1', null]) {
     const body = { force: true, write_quorum: writeQuorum };
     const answer = await follower.ask('POST', '/admin/promote', { body });
-    t.match(
+    t.matchStrict(
       answer,
       { status: 400, json: { code: exactly('bad_request'), detail: /write_quorum/ } },
       String(writeQuorum),
     );
   }
   const gently = await follower.ask('POST', '/admin/promote', { body: { write_quorum: 1 } });
-  t.match(gently, { status: 400, json: { code: exactly('bad_request'), detail: /takes "force": true/ } });
-  t.same(asked.at(-1), { force: true }, 'nothing of that has reached the keyspace');
+  t.matchStrict(gently, { status: 400, json: { code: exactly('bad_request'), detail: /takes "force": true/ } });
+  t.strictSame(asked.at(-1), { force: true }, 'nothing of that has reached the keyspace');
   const chosen = await follower.ask('POST', '/admin/promote', { body: { force: true, write_quorum: 2 } });
-  t.has(chosen, { status: 200, json: { leader: 'n2', write_quorum: 2 } });
-  t.same(asked.at(-1), { force: true, writeQuorum: 2 });
+  t.hasStrict(chosen, { status: 200, json: { leader: 'n2', write_quorum: 2 } });
+  t.strictSame(asked.at(-1), { force: true, writeQuorum: 2 });
   follower.router.failedReadiness.add('draining');
-  t.has(await follower.ask('POST', '/admin/promote'), { status: 503, json: { code: 'draining' } });
+  t.hasStrict(await follower.ask('POST', '/admin/promote'), { status: 503, json: { code: 'draining' } });
   follower.router.failedReadiness.clear();
   follower.router.feed.semisync.failWith = 'not_enough_promises';
-  t.has(await follower.ask('POST', '/admin/promote'), { status: 503, json: { code: 'not_enough_promises' } });
+  t.hasStrict(await follower.ask('POST', '/admin/promote'), { status: 503, json: { code: 'not_enough_promises' } });
   const transfer = (app: HttpApp, target?: string): ReturnType<HttpApp['ask']> =>
     app.ask('POST', '/admin/transfer-leader', { body: { keyspace: 'feed', ...(target && { target }) } });
-  t.has(
+  t.hasStrict(
     await transfer(leader, 'n2'),
     { status: 503, json: { code: 'not_enough_promises' } },
     'the answer of the target',
   );
   follower.router.feed.semisync.failWith = null;
-  t.has((await transfer(leader, 'n2')).json, { leader: 'n2', keyspace: 'feed' });
-  t.has((await transfer(leader)).json, { leader: 'n2' }, 'the follower that has most');
-  t.has((await transfer(follower, 'n2')).json, { leader: 'n2' }, 'itself');
-  t.match((await transfer(leader, 'n3')).json, {
+  t.hasStrict((await transfer(leader, 'n2')).json, { leader: 'n2', keyspace: 'feed' });
+  t.hasStrict((await transfer(leader)).json, { leader: 'n2' }, 'the follower that has most');
+  t.hasStrict((await transfer(follower, 'n2')).json, { leader: 'n2' }, 'itself');
+  t.matchStrict((await transfer(leader, 'n3')).json, {
     code: exactly('cannot_connect'),
     detail: /cannot be asked over HTTP/,
   });
-  t.has((await transfer(leader, 'n9')).json, { code: 'unknown_replica' });
+  t.hasStrict((await transfer(leader, 'n9')).json, { code: 'unknown_replica' });
   leader.router.feed.followers = [];
-  t.has((await transfer(leader)).json, { code: 'transfer_failed' });
+  t.hasStrict((await transfer(leader)).json, { code: 'transfer_failed' });
   leader.router.feed.leaderId = 'n2' as ReplicaId;
-  t.has((await transfer(leader)).json, { code: 'not_leader', leader: 'n2' });
+  t.hasStrict((await transfer(leader)).json, { code: 'not_leader', leader: 'n2' });
 });
 
 t.test('rule Q5: failovers and lost writes are listed', async (t) => {
@@ -145,7 +151,7 @@ t.test('rule Q5: failovers and lost writes are listed', async (t) => {
     { ...second, forced: true, discarded },
     { ...first, discarded: null },
   ];
-  t.has((await ask('GET', '/admin/failovers')).json, {
+  t.hasStrict((await ask('GET', '/admin/failovers')).json, {
     id: 'n1',
     keyspace: 'feed',
     acknowledged_lost: 1,
@@ -180,7 +186,7 @@ t.test('rule Q5: failovers and lost writes are listed', async (t) => {
   ] as const;
   const command = { operations, session: { clientId: 'c', seq: 9 } };
   semisync.lost = { ...discarded, commands: [{ index: 3 as LogIndex, epoch: EPOCH_1, command }] };
-  t.has((await ask('GET', '/admin/failovers?file=epoch-64-3-4.log')).json, {
+  t.hasStrict((await ask('GET', '/admin/failovers?file=epoch-64-3-4.log')).json, {
     acknowledged: 1,
     maybe_acknowledged: 2,
     commands: [
@@ -199,5 +205,5 @@ t.test('rule Q5: failovers and lost writes are listed', async (t) => {
     ],
   });
   const missing = await ask('GET', '/admin/failovers?file=..%2F..%2Fx');
-  t.has(missing, { status: 404, json: { code: 'lost_writes_not_found' } });
+  t.hasStrict(missing, { status: 404, json: { code: 'lost_writes_not_found' } });
 });

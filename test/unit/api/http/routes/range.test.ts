@@ -47,9 +47,9 @@ t.test('a range delete that fails midway never claims to have had no effect', as
     }
     return (await answer).json;
   };
-  t.has(await failingAt(2, 'no_leader'), { code: 'no_leader' });
-  t.match(await failingAt(4, 'no_leader'), { deleted: 1000, complete: false, next_cursor: String });
-  t.has(await failingAt(4, 'outcome_unknown'), { code: 'outcome_unknown', deleted: 1000 });
+  t.hasStrict(await failingAt(2, 'no_leader'), { code: 'no_leader' });
+  t.matchStrict(await failingAt(4, 'no_leader'), { deleted: 1000, complete: false, next_cursor: String });
+  t.hasStrict(await failingAt(4, 'outcome_unknown'), { code: 'outcome_unknown', deleted: 1000 });
 });
 
 t.test('a forward page from an older replica is not taken for a reverse one', async (t) => {

@@ -13,38 +13,38 @@ t.test('/replicate/ writes at each_quorum: with a leader one batch, without one 
     { key: 'b', value: '2' },
   ];
   const batch = await app.ask('POST', '/replicate/', { body: { entries } });
-  t.has(batch, { status: 200, json: { result: 'ok', keyspace: 'default', entries: 2 } });
-  t.has(defaultKeyspace.options.at(-1), { level: 'each_quorum' });
-  t.has((await app.ask('GET', '/kv/b')).json, { value: '2' });
+  t.hasStrict(batch, { status: 200, json: { result: 'ok', keyspace: 'default', entries: 2 } });
+  t.hasStrict(defaultKeyspace.options.at(-1), { level: 'each_quorum' });
+  t.hasStrict((await app.ask('GET', '/kv/b')).json, { value: '2' });
   const each = await app.ask('POST', '/replicate', { body: { keyspace: 'likes', entries } });
-  t.has(each, { status: 200, json: { keyspace: 'likes', entries: 2 } });
-  t.has(likes.asked.slice(-2), [{ options: { level: 'each_quorum' } }, { options: { level: 'each_quorum' } }]);
+  t.hasStrict(each, { status: 200, json: { keyspace: 'likes', entries: 2 } });
+  t.hasStrict(likes.asked.slice(-2), [{ options: { level: 'each_quorum' } }, { options: { level: 'each_quorum' } }]);
   likes.failWith = 'not_enough_replicas';
   const refused = await app.ask('POST', '/replicate/', { body: { keyspace: 'likes', entries } });
-  t.has(refused, { status: 503, json: { code: 'not_enough_replicas' } });
+  t.hasStrict(refused, { status: 503, json: { code: 'not_enough_replicas' } });
   t.equal((await app.ask('POST', '/replicate/', { body: { entries: [] } })).status, 400);
 });
 
 t.test('/replicate/sync answers when this replica has what the others had', async (t) => {
   const { defaultKeyspace, likes } = app.router;
-  t.has(await app.ask('POST', '/replicate/sync'), {
+  t.hasStrict(await app.ask('POST', '/replicate/sync'), {
     status: 200,
     json: { id: 'n1', keyspace: 'default', equal: true },
   });
   t.equal(defaultKeyspace.reads.at(-1), 'bounded');
-  t.match(defaultKeyspace.options.at(-1), { maxStalenessMs: 0, here: true });
+  t.matchStrict(defaultKeyspace.options.at(-1), { maxStalenessMs: 0, here: true });
   likes.differing = app.router.replicas.slice(1, 2).map(({ id }) => id);
   const differing = await app.ask('POST', '/replicate/sync', { body: { keyspace: 'likes' } });
-  t.has(differing, { status: 200, json: { from: ['n2', 'n3'], equal: false, differing: ['n2'] } });
+  t.hasStrict(differing, { status: 200, json: { from: ['n2', 'n3'], equal: false, differing: ['n2'] } });
   likes.failWith = 'too_stale';
-  t.has(await app.ask('POST', '/replicate/sync?keyspace=likes'), { status: 503, json: { code: 'too_stale' } });
+  t.hasStrict(await app.ask('POST', '/replicate/sync?keyspace=likes'), { status: 503, json: { code: 'too_stale' } });
   t.equal((await app.ask('POST', '/replicate/sync?region=moon')).status, 400);
 });
 
 t.test('/admin/regions shows regions and what can be asked for now', async (t) => {
   const { json, status } = await app.ask('GET', '/admin/regions');
   t.equal(status, 200);
-  t.has(json['regions'], [
+  t.hasStrict(json['regions'], [
     {
       region: 'eu',
       replicas: [
@@ -56,7 +56,7 @@ t.test('/admin/regions shows regions and what can be asked for now', async (t) =
   ]);
   const here = ['eventual', 'session', 'one', 'local_one'];
   const keyspaces = json['keyspaces'] as readonly { keyspace: string; reads: string[]; writes: string[] }[];
-  t.has(
+  t.hasStrict(
     keyspaces.find(({ keyspace }) => keyspace === 'default'),
     { reads: here, writes: EMPTY },
     'no other member answers',

@@ -30,26 +30,26 @@ await ask('POST', '/kv/mput', {
 });
 
 t.test('in byte order, within bounds', async (t) => {
-  t.same(await keys(''), [...names, null]);
-  t.same(await keys('/?limit=10'), [...names, null], 'with a final slash as well');
-  t.same(await keys('?prefix=a%2f'), ['a/1', 'a/2']);
-  t.same(await keys('?prefix=a/'), ['a/1', 'a/2']);
-  t.same(await keys('?start=a/2&end=c'), ['a/2', 'b']);
-  t.same(await keys('?prefix=a&start=a/2'), ['a/2']);
-  t.same(await keys('?prefix=a&end=a/2'), ['a', 'a/1']);
-  t.same(await keys('?start=z&end=a'), []);
-  t.same(await keys('?prefix=%C3%A9'), ['é']);
-  t.same(await keys('?prefix=%ff'), [null]);
+  t.strictSame(await keys(''), [...names, null]);
+  t.strictSame(await keys('/?limit=10'), [...names, null], 'with a final slash as well');
+  t.strictSame(await keys('?prefix=a%2f'), ['a/1', 'a/2']);
+  t.strictSame(await keys('?prefix=a/'), ['a/1', 'a/2']);
+  t.strictSame(await keys('?start=a/2&end=c'), ['a/2', 'b']);
+  t.strictSame(await keys('?prefix=a&start=a/2'), ['a/2']);
+  t.strictSame(await keys('?prefix=a&end=a/2'), ['a', 'a/1']);
+  t.strictSame(await keys('?start=z&end=a'), []);
+  t.strictSame(await keys('?prefix=%C3%A9'), ['é']);
+  t.strictSame(await keys('?prefix=%ff'), [null]);
 });
 
 t.test('the empty key is no listing', async (t) => {
   for (const path of ['/kv/', '/kv/?consistency=stale', '/keyspaces/likes/kv/']) {
     for (const method of ['GET', 'PUT', 'DELETE'] as const) {
       const answer = await ask(method, path, method === 'PUT' ? { body: { value: '1' } } : {});
-      t.has(answer.json, { status: 400, code: 'empty_key' }, `${method} ${path}`);
+      t.hasStrict(answer.json, { status: 400, code: 'empty_key' }, `${method} ${path}`);
     }
   }
-  t.has((await ask('POST', '/kv//cas', { body: { expected: null, value: '1' } })).json, { code: 'empty_key' });
+  t.hasStrict((await ask('POST', '/kv//cas', { body: { expected: null, value: '1' } })).json, { code: 'empty_key' });
 });
 
 t.test('a plus in a query is a blank, as in forms; in a path it is a plus', async (t) => {
@@ -58,14 +58,14 @@ t.test('a plus in a query is a blank, as in forms; in a path it is a plus', asyn
   for (const path of ['a+b', 'a%20b']) await other.ask('PUT', `/kv/${path}`, { body: { value: path } });
   const found = async (query: string): Promise<unknown> =>
     (await other.ask('GET', `/kv?prefix=${query}`)).json['items'];
-  t.has(await found('a%2Bb'), [{ key: 'a+b' }]);
-  t.has(await found('a+b'), [{ key: 'a b' }]);
+  t.hasStrict(await found('a%2Bb'), [{ key: 'a+b' }]);
+  t.hasStrict(await found('a+b'), [{ key: 'a b' }]);
 });
 
 t.test('a page reports whether it is complete, and its limit', async (t) => {
-  t.match(await page('?limit=2'), { complete: false, limit: 2 });
-  t.match(await page('?limit=1000000000000'), { complete: true, limit: 10_000 });
-  t.match((await ask('GET', '/kv?limit=0')).json, { status: 400, detail: /1 to 10000/ });
+  t.matchStrict(await page('?limit=2'), { complete: false, limit: 2 });
+  t.matchStrict(await page('?limit=1000000000000'), { complete: true, limit: 10_000 });
+  t.matchStrict((await ask('GET', '/kv?limit=0')).json, { status: 400, detail: /1 to 10000/ });
 });
 
 t.test('pages join without gaps or repeats', async (t) => {
@@ -78,7 +78,7 @@ t.test('pages join without gaps or repeats', async (t) => {
     if (next_cursor === null) break;
     query = `?limit=2&prefix=a&cursor=${next_cursor}`;
   }
-  t.same(seen, ['a', 'a/1', 'a/2']);
+  t.strictSame(seen, ['a', 'a/1', 'a/2']);
 });
 
 t.test('a page reports changes since the first page', async (t) => {
@@ -107,7 +107,11 @@ t.test('wrong parameters are refused', async (t) => {
   ]) {
     t.equal((await ask('GET', `/kv?${query}`)).status, 400, query);
   }
-  t.same(await keys('?limit=999999999&unknown=1'), [...names, null], 'a limit above the highest means the highest');
+  t.strictSame(
+    await keys('?limit=999999999&unknown=1'),
+    [...names, null],
+    'a limit above the highest means the highest',
+  );
 });
 
 t.test('afterPrefix is the first key beyond all keys with the prefix', async () => {

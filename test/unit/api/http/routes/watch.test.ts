@@ -62,8 +62,8 @@ t.test('events of a prefix, which go on behind the last id', async (t) => {
   const feed = feedOf(router);
   feed.put('b');
   const events = await open(`${url}/watch?prefix=a`);
-  t.has(events.response.headers, { 'content-type': 'text/event-stream', 'x-kvorum-served-by': 'n1' });
-  t.same(await events.next(), { retry: '500', event: 'progress', id: '1', data: '{"revision":1}' });
+  t.hasStrict(events.response.headers, { 'content-type': 'text/event-stream', 'x-kvorum-served-by': 'n1' });
+  t.strictSame(await events.next(), { retry: '500', event: 'progress', id: '1', data: '{"revision":1}' });
   feed.apply({
     operations: [
       { op: 'put', key: 'a', value: Buffer.from('1') },
@@ -74,24 +74,24 @@ t.test('events of a prefix, which go on behind the last id', async (t) => {
   feed.apply({ operations: [{ op: 'delete', key: 'a' }] });
   const put = await events.next();
   t.equal(put?.['id'], '2');
-  t.same(JSON.parse(put?.['data'] ?? ''), {
+  t.strictSame(JSON.parse(put?.['data'] ?? ''), {
     revision: 2,
     changes: [
       { type: 'put', key: 'a', value: '1', revision: 2, create_revision: 2, version: 1 },
       { type: 'put', key: 'ab', value: null, value_base64: '/w==', revision: 2, create_revision: 2, version: 1 },
     ],
   });
-  t.same(await events.next(), { id: '3', data: '{"revision":3,"changes":[{"type":"delete","key":"a"}]}' });
+  t.strictSame(await events.next(), { id: '3', data: '{"revision":3,"changes":[{"type":"delete","key":"a"}]}' });
 
   const again = await open(`${url}/keyspaces/default/watch?prefix=a&from=1`, { 'last-event-id': '2' });
-  t.has(await again.next(), { event: 'progress', id: '2' });
-  t.has(await again.next(), { id: '3' });
+  t.hasStrict(await again.next(), { event: 'progress', id: '2' });
+  t.hasStrict(await again.next(), { id: '3' });
   again.response.destroy();
 
   const drained = server.drain();
   const end = await events.next();
-  t.has(end, { event: 'end' });
-  t.has(JSON.parse(end?.['data'] ?? ''), { code: 'draining', retry: 'elsewhere' });
+  t.hasStrict(end, { event: 'end' });
+  t.hasStrict(JSON.parse(end?.['data'] ?? ''), { code: 'draining', retry: 'elsewhere' });
   t.equal(await events.next(), null);
   await drained;
   t.equal(feed.listeners, 0);
@@ -127,17 +127,17 @@ t.test('a keyspace with partitions', async (t) => {
   second.put('{b}1');
 
   const all = await open(`${url}/keyspaces/here/watch?prefix=&from=1`);
-  t.has(await all.next(), { id: '0,0' });
+  t.hasStrict(await all.next(), { id: '0,0' });
   const ids = [await all.next(), await all.next(), await all.next()].map((event) => event?.['id']);
-  t.same(ids, ['1,0', '2,0', '2,1']);
+  t.strictSame(ids, ['1,0', '2,0', '2,1']);
   all.response.destroy();
   const rest = await open(`${url}/keyspaces/here/watch?prefix=`, { 'last-event-id': '1,1' });
-  t.has(await rest.next(), { id: '1,1' });
-  t.has(await rest.next(), { id: '2,1' });
+  t.hasStrict(await rest.next(), { id: '1,1' });
+  t.hasStrict(await rest.next(), { id: '2,1' });
   rest.response.destroy();
   const one = await open(`${url}/keyspaces/placed/watch?prefix=&partition=1&from=1`);
   t.equal((await one.next())?.['id'], '0000', 'three zeros stand for four partitions');
-  t.match(await one.next(), { id: exactly('0001'), data: /\{b\}1/ });
+  t.matchStrict(await one.next(), { id: exactly('0001'), data: /\{b\}1/ });
   one.response.destroy();
 
   const other = await open(`${url}/keyspaces/placed/watch?prefix=&partition=2`);
@@ -171,8 +171,8 @@ t.test('refusals', async (t) => {
     t.ok(String(answer.json['detail']).includes(detail), `${path}: ${String(answer.json['detail'])}`);
   }
   for (const id of ['x', '1,2', '1-', '-1', '1,x', '99999999999999999']) {
-    t.match(await ask('GET', '/watch?prefix=', { headers: { 'last-event-id': id } }), { status: 400 }, id);
+    t.matchStrict(await ask('GET', '/watch?prefix=', { headers: { 'last-event-id': id } }), { status: 400 }, id);
   }
   router.defaultKeyspace.failWith = 'no_leader';
-  t.has(await ask('GET', '/watch?prefix='), { status: 503, json: { code: 'no_leader' } });
+  t.hasStrict(await ask('GET', '/watch?prefix='), { status: 503, json: { code: 'no_leader' } });
 });

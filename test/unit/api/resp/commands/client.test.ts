@@ -42,15 +42,15 @@ t.test('CLIENT LIST shows which command came last, and what the connection does'
   t.teardown(() => other.close());
   const listed = async (): Promise<string> => (await client.ask('CLIENT', 'LIST', 'ID', '2')).split('\n')[1] ?? '';
   await other.ask('PING');
-  t.match(await listed(), / flags=N .* cmd=ping /);
+  t.matchStrict(await listed(), / flags=N .* cmd=ping /);
   await other.ask('CONFIG', 'GET', 'save');
-  t.match(await listed(), / cmd=config\|get /);
+  t.matchStrict(await listed(), / cmd=config\|get /);
   await other.ask('NOSUCH');
-  t.match(await listed(), / cmd=NULL /);
+  t.matchStrict(await listed(), / cmd=NULL /);
   await other.ask('READONLY');
   await other.ask('CLIENT', 'NO-EVICT', 'ON');
-  t.match(await listed(), / flags=re .* cmd=client\|no-evict /);
-  t.match(await listed(), / fd=[1-9]\d* /);
+  t.matchStrict(await listed(), / flags=re .* cmd=client\|no-evict /);
+  t.matchStrict(await listed(), / fd=[1-9]\d* /);
 });
 
 t.test('CLIENT KILL ends connections', async (t) => {
@@ -86,14 +86,14 @@ t.test('CLIENT PAUSE lets commands wait, all or those that write, until CLIENT U
     while (!(await client.ask('INFO', 'clients')).includes(`blocked_clients:${count}\r\n`));
   };
   await client.ask('CLIENT', 'PAUSE', '100000', 'WRITE');
-  t.same(await other.ask('GET', 'a'), '$-1\r\n');
+  t.strictSame(await other.ask('GET', 'a'), '$-1\r\n');
   other.send('SET a b\r\nGET a\r\n');
   await blocked(1);
-  t.match(await client.ask('CLIENT', 'LIST', 'ID', '2'), / flags=b /);
+  t.matchStrict(await client.ask('CLIENT', 'LIST', 'ID', '2'), / flags=b /);
   t.equal(await client.ask('GET', 'a'), '$-1\r\n');
   t.equal(await client.ask('CLIENT', 'UNBLOCK', '2'), ':0\r\n', 'only the end of the pause lets it go on');
   await client.ask('CLIENT', 'UNPAUSE');
-  t.same(await other.replies(2), ['+OK\r\n', '$1\r\nb\r\n']);
+  t.strictSame(await other.replies(2), ['+OK\r\n', '$1\r\nb\r\n']);
   // A transaction waits as a whole, if it writes.
   await expect([
     ['MULTI', '+OK\r\n'],
@@ -102,14 +102,14 @@ t.test('CLIENT PAUSE lets commands wait, all or those that write, until CLIENT U
   await other.ask('MULTI');
   await other.ask('SET', 'a', 'c');
   await client.ask('CLIENT', 'PAUSE', '100000', 'WRITE');
-  t.same(await client.ask('EXEC'), '*2\r\n$1\r\nb\r\n+OK\r\n');
+  t.strictSame(await client.ask('EXEC'), '*2\r\n$1\r\nb\r\n+OK\r\n');
   other.send('EXEC\r\n');
   await blocked(1);
   await client.ask('CLIENT', 'UNPAUSE');
   t.equal(await other.reply(), '*1\r\n+OK\r\n');
   // All commands wait until the time is over, also that which would end it.
   t.equal(await client.ask('CLIENT', 'PAUSE', '20'), '+OK\r\n');
-  t.same(await Promise.all([client.ask('CLIENT', 'UNPAUSE'), other.ask('PING')]), ['+OK\r\n', '+PONG\r\n']);
+  t.strictSame(await Promise.all([client.ask('CLIENT', 'UNPAUSE'), other.ask('PING')]), ['+OK\r\n', '+PONG\r\n']);
   // A killed client no longer counts as blocked.
   await client.ask('CLIENT', 'PAUSE', '100000', 'WRITE');
   other.send('SET a b\r\n');
@@ -128,7 +128,7 @@ t.test('CLIENT UNBLOCK ends a WAIT', async (t) => {
   ] as const) {
     other.send('WAIT 9 0\r\nPING\r\n');
     while ((await client.ask('CLIENT', 'UNBLOCK', '2', how)) !== ':1\r\n');
-    t.match(await other.replies(2), [how === 'ERROR' ? exactly(reply) : /^:\d\r\n$/, exactly('+PONG\r\n')]);
+    t.matchStrict(await other.replies(2), [how === 'ERROR' ? exactly(reply) : /^:\d\r\n$/, exactly('+PONG\r\n')]);
     t.equal(await client.ask('CLIENT', 'UNBLOCK', '2', how), ':0\r\n');
   }
 });

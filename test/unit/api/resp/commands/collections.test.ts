@@ -18,7 +18,7 @@ t.test('a leaderless keyspace refuses every command of collections, and names a 
   const { client } = await openRespSession(t, { keyspaces: ['default'], leaderless: true });
   await client.ask('SELECT', 'likes');
   const refusal = /^-ERR unsupported_by_engine [A-Z]+ .* The keyspace can: default\.\r\n$/;
-  for (const words of EVERY_CALL) t.match(await client.ask(...words), refusal, words.join(' '));
+  for (const words of EVERY_CALL) t.matchStrict(await client.ask(...words), refusal, words.join(' '));
 });
 
 t.test('below feature level 3 no field gets an expiry', async (t) => {
@@ -36,7 +36,7 @@ t.test('below feature level 3 no field gets an expiry', async (t) => {
 t.test('below feature level 2 the commands are refused alone, in MULTI and in scripts', async (t) => {
   const { client, expect } = await openRespSession(t, { featureLevel: 1 });
   const refusal = /^-ERR [A-Z]+ needs feature level 2, and the cluster is at level 1: /;
-  for (const words of EVERY_CALL) t.match(await client.ask(...words), refusal, words.join(' '));
+  for (const words of EVERY_CALL) t.matchStrict(await client.ask(...words), refusal, words.join(' '));
   await expect([
     [`EVAL ${CALL} 0 LPUSH k x`, refusal],
     ['MULTI', OK],
@@ -126,7 +126,7 @@ t.test('MEMORY USAGE grows with the elements of a large collection', async (t) =
 });
 
 t.test('a pause of writes holds XGROUP, whose subcommands write, and not XINFO', async (t) => {
-  t.same(
+  t.strictSame(
     ['xgroup', 'xinfo'].map((name) => writes(callNamed(name))),
     [true, false],
   );

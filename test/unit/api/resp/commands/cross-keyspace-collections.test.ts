@@ -38,7 +38,7 @@ t.test('MOVE and COPY carry collections of all types with their expiry', async (
   const { client, expect } = await openRespSession(t);
   await runAll(client, sampleCollections(1100));
   const wanted = await contentOf(client);
-  for (const key of Object.keys(wanted)) t.same(await leavesOf(client, 'MOVE', key, '1'), ['1']);
+  for (const key of Object.keys(wanted)) t.strictSame(await leavesOf(client, 'MOVE', key, '1'), ['1']);
   await expect([
     ['DBSIZE', ':0\r\n'],
     ['SET list:large taken', OK],
@@ -47,10 +47,11 @@ t.test('MOVE and COPY carry collections of all types with their expiry', async (
     ['MOVE list:large 0', ':0\r\n'],
     ['COPY hash:small hash:small DB 0', ':0\r\n'],
   ]);
-  t.same(differences(await contentOf(client), wanted), []);
-  for (const key of Object.keys(wanted)) t.same(await leavesOf(client, 'COPY', key, key, 'DB', '0', 'REPLACE'), ['1']);
+  t.strictSame(differences(await contentOf(client), wanted), []);
+  for (const key of Object.keys(wanted))
+    t.strictSame(await leavesOf(client, 'COPY', key, key, 'DB', '0', 'REPLACE'), ['1']);
   await expect([['SELECT 0', OK]]);
-  t.same(differences(await contentOf(client), wanted), []);
+  t.strictSame(differences(await contentOf(client), wanted), []);
 });
 
 t.test('a collection that changes between two chunks is copied anew', async (t) => {

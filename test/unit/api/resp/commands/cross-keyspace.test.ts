@@ -64,9 +64,9 @@ t.test('MOVE keeps the expiry, and does not lose a change that is made meanwhile
 t.test('FLUSHALL that fails after its first keyspace does not say that nothing happened', async (t) => {
   const { client, router } = await openRespSession(t);
   (router.keyspace('other') as FakeKeyspace).fault = () => new KvorumError('no_leader');
-  t.match(await client.ask('FLUSHALL'), /^-UNKNOWN FLUSHALL has emptied 1 of 2 keyspaces/);
+  t.matchStrict(await client.ask('FLUSHALL'), /^-UNKNOWN FLUSHALL has emptied 1 of 2 keyspaces/);
   router.defaultKeyspace.fault = () => new KvorumError('no_leader');
-  t.match(await client.ask('FLUSHALL'), /^-CLUSTERDOWN/);
+  t.matchStrict(await client.ask('FLUSHALL'), /^-CLUSTERDOWN/);
 });
 
 t.test('FLUSHALL empties all keyspaces that the client can select, or none', async (t) => {
@@ -102,8 +102,8 @@ t.test('a keyspace that a user may not write stays as it is', async (t) => {
   const { client } = await openRespSession(t, { access: accessWith({ users: USERS }) });
   t.equal(await client.ask('AUTH', 'part', PASSWORD), OK);
   t.equal(await client.ask('SET', 'part-a', '1'), OK);
-  t.match(await client.ask('MOVE', 'part-a', '1'), /^-NOPERM/);
-  t.match(await client.ask('COPY', 'part-a', 'part-b', 'DB', '1'), /^-NOPERM/);
-  t.match(await client.ask('FLUSHALL'), /^-NOPERM/);
+  t.matchStrict(await client.ask('MOVE', 'part-a', '1'), /^-NOPERM/);
+  t.matchStrict(await client.ask('COPY', 'part-a', 'part-b', 'DB', '1'), /^-NOPERM/);
+  t.matchStrict(await client.ask('FLUSHALL'), /^-NOPERM/);
   t.equal(await client.ask('GET', 'part-a'), '$1\r\n1\r\n');
 });

@@ -86,10 +86,10 @@ t.test('SLOWLOG has what took longer than its threshold', async (t) => {
   router.turn();
   await client.replies(3);
   const log = await client.ask('SLOWLOG', 'GET', '4');
-  t.match(log, /\*3\r\n\$3\r\nSET\r\n\$1\r\na\r\n\$1\r\nb\r\n\$\d+\r\n127.0.0.1:\d+\r\n\$2\r\nme\r\n/);
-  t.match(log, /\$1\r\nk\r\n\$147\r\nv{128}\.\.\. \(72 more bytes\)\r\n/);
-  t.match(log, /\*32\r\n\$4\r\nMGET\r\n(\$1\r\nk\r\n){30}\$\d+\r\n\.\.\. \(9 more arguments\)/);
-  t.match(log, /\*3\r\n\$4\r\nAUTH\r\n\$10\r\n\(redacted\)\r\n\$10\r\n\(redacted\)/);
+  t.matchStrict(log, /\*3\r\n\$3\r\nSET\r\n\$1\r\na\r\n\$1\r\nb\r\n\$\d+\r\n127.0.0.1:\d+\r\n\$2\r\nme\r\n/);
+  t.matchStrict(log, /\$1\r\nk\r\n\$147\r\nv{128}\.\.\. \(72 more bytes\)\r\n/);
+  t.matchStrict(log, /\*32\r\n\$4\r\nMGET\r\n(\$1\r\nk\r\n){30}\$\d+\r\n\.\.\. \(9 more arguments\)/);
+  t.matchStrict(log, /\*3\r\n\$4\r\nAUTH\r\n\$10\r\n\(redacted\)\r\n\$10\r\n\(redacted\)/);
   await client.ask('CONFIG', 'SET', 'slowlog-max-len', '2');
   await expect([
     ['PING', '+PONG\r\n'],
@@ -107,9 +107,9 @@ t.test('LATENCY has what took longer than its threshold, and DEBUG SLEEP stops n
   ]);
   client.send('DEBUG SLEEP 0.05\r\nPING\r\n');
   const other = await RawClient.open(server.address.port);
-  t.match(await other.ask('CLIENT', 'LIST'), / flags=b /);
+  t.matchStrict(await other.ask('CLIENT', 'LIST'), / flags=b /);
   other.close();
-  t.same(await client.replies(2), ['+OK\r\n', '+PONG\r\n']);
+  t.strictSame(await client.replies(2), ['+OK\r\n', '+PONG\r\n']);
   await expect([
     ['LATENCY LATEST', /^\*1\r\n\*4\r\n\$7\r\ncommand\r\n:\d+\r\n:\d+\r\n:\d+\r\n/],
     ['LATENCY HISTORY command', /^\*1\r\n\*2\r\n:\d+\r\n:\d+\r\n/],
@@ -159,16 +159,16 @@ t.test('MONITOR shows what all clients send, without passwords', async (t) => {
   const { client, server } = await openRespSession(t);
   const monitor = await RawClient.open(server.address.port);
   t.equal(await monitor.ask('MONITOR'), '+OK\r\n');
-  t.match(await client.ask('CLIENT', 'LIST'), / flags=O .* cmd=monitor /);
+  t.matchStrict(await client.ask('CLIENT', 'LIST'), / flags=O .* cmd=monitor /);
   await client.ask('SELECT', '1');
   await client.ask('set', 'a"\n\x01\xff', '\\');
   await client.ask('NOSUCH');
   await client.ask('CONFIG', 'GET', 'save');
   await client.ask('HELLO', '2', 'AUTH', 'default', 'secret');
   const lines = await monitor.replies(3);
-  t.match(lines[0], /^\+\d{10}\.\d{6} \[1 127\.0\.0\.1:\d+\] "SELECT" "1"\r\n$/);
-  t.match(lines[1], containing(String.raw`"set" "a\"\n\x01\xff" "\\"`));
-  t.match(lines[2], containing('"HELLO" "2" "AUTH" "(redacted)" "(redacted)"'));
+  t.matchStrict(lines[0], /^\+\d{10}\.\d{6} \[1 127\.0\.0\.1:\d+\] "SELECT" "1"\r\n$/);
+  t.matchStrict(lines[1], containing(String.raw`"set" "a\"\n\x01\xff" "\\"`));
+  t.matchStrict(lines[2], containing('"HELLO" "2" "AUTH" "(redacted)" "(redacted)"'));
   t.equal(await monitor.ask('RESET'), '+RESET\r\n');
   await client.ask('PING');
   t.equal(await monitor.ask('PING'), '+PONG\r\n');

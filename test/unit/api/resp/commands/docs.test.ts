@@ -10,7 +10,7 @@ t.test('the table of commands in docs/redis-commands.md is current', async (t) =
   t.equal(page, generateCommandDocs(page), 'run `node scripts/docs.mjs` after a build');
   const rows = page.split('\n').filter((line) => line.startsWith('| '));
   const missing = COMMANDS.all.filter(({ name }) => !rows.some((row) => row.includes(`\`${name.toUpperCase()}\``)));
-  t.same(
+  t.strictSame(
     missing.map(({ name }) => name),
     [],
   );

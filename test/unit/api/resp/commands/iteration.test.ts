@@ -81,7 +81,7 @@ t.test('KEYS of a large keyspace lets others write meanwhile', async (t) => {
   let written = 0;
   for (; !keys.isKnown; written++) await other.ask('SET', `a${written}`, 'v');
   t.ok(written > 1, `${written} writes`);
-  t.same(
+  t.strictSame(
     bulks(await all).filter((key) => key.startsWith('k')),
     names,
   );
@@ -114,11 +114,11 @@ t.test("SCAN visits only the keys with its pattern's prefix, escapes included", 
   for (const key of ['a', 'a!', 'a*1', 'a*2', 'a\\', 'ab', 'b1', 'b2', 'c']) await client.ask('SET', key, 'v');
   const page = async (cursor: string, pattern: string) =>
     bulks(await client.ask('SCAN', cursor, 'MATCH', pattern, 'COUNT', '2'));
-  t.same(await page('0', 'b*'), ['0', 'b1', 'b2']);
-  t.same(await page('0', 'a\\**'), ['0', 'a*1', 'a*2']);
-  t.same(await page('0', '\\a\\\\*'), ['0', 'a\\']);
-  t.same(bulks(await client.ask('KEYS', 'a\\')), ['a\\'], 'a trailing backslash is literal');
+  t.strictSame(await page('0', 'b*'), ['0', 'b1', 'b2']);
+  t.strictSame(await page('0', 'a\\**'), ['0', 'a*1', 'a*2']);
+  t.strictSame(await page('0', '\\a\\\\*'), ['0', 'a\\']);
+  t.strictSame(bulks(await client.ask('KEYS', 'a\\')), ['a\\'], 'a trailing backslash is literal');
   const [cursor = ''] = await page('0', '*');
-  t.same(await page(cursor, 'b?'), ['0', 'b1', 'b2'], 'a cursor before the prefix');
-  t.same(await page(cursor, 'a!*'), ['0'], 'a cursor behind the prefix');
+  t.strictSame(await page(cursor, 'b?'), ['0', 'b1', 'b2'], 'a cursor before the prefix');
+  t.strictSame(await page(cursor, 'a!*'), ['0'], 'a cursor behind the prefix');
 });

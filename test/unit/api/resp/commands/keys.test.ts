@@ -29,7 +29,7 @@ t.test('DEL of many keys is one command', async (t) => {
     submit(command, waiter, token);
   };
   await expect([['DEL a b none', ':2\r\n']]);
-  t.same(commands, [3]);
+  t.strictSame(commands, [3]);
 });
 
 t.test('DBSIZE waits after a start until the keys are counted, and others do not', async (t) => {
@@ -46,5 +46,5 @@ t.test('DBSIZE waits after a start until the keys are counted, and others do not
   answered.push(await other.ask('GET', 'a'));
   counting.is = false;
   await size;
-  t.same(answered, ['$1\r\n1\r\n', ':1\r\n']);
+  t.strictSame(answered, ['$1\r\n1\r\n', ':1\r\n']);
 });

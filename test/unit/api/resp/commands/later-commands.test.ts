@@ -166,9 +166,9 @@ t.test('XREAD with + waits for the first entry of an empty stream', async (t) =>
   reader.send(encodeRequest('XREAD', 'BLOCK', '0', 'STREAMS', 's', '+'));
   while (!(await client.ask('INFO', 'clients')).includes('blocked_clients:1'));
   await client.ask('XADD', 's', '1-1', 'f', 'v');
-  t.match(await reader.reply(), /\r\n1-1\r\n/);
+  t.matchStrict(await reader.reply(), /\r\n1-1\r\n/);
   await client.ask('XADD', 's', '2-1', 'f', 'v');
-  t.match(
+  t.matchStrict(
     await reader.ask('XREAD', 'BLOCK', '0', 'STREAMS', 's', '+'),
     /^\*1\r\n\*2\r\n\$1\r\ns\r\n\*1\r\n\*2\r\n\$3\r\n2-1/,
   );
@@ -178,7 +178,7 @@ t.test('XREAD with + returns the last entry that exists, as in Redis, where Valk
   const { client } = await openRespSession(t);
   for (const id of ['1-1', '2-1']) await client.ask('XADD', 's', id, 'f', 'v');
   await client.ask('XDEL', 's', '2-1');
-  t.match(await client.ask('XREAD', 'STREAMS', 's', '+'), /\r\n1-1\r\n/);
+  t.matchStrict(await client.ask('XREAD', 'STREAMS', 's', '+'), /\r\n1-1\r\n/);
 });
 
 t.test('WAITAOF waits for the fsync of this replica', async (t) => {

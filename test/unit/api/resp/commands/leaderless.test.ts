@@ -79,9 +79,13 @@ t.test('what needs one order of all writes is refused with the reason (rule G9)'
     'MSET a 1 b 2', 'MSETNX a 1 b 2', 'SET k 1 KEEPTTL', 'WATCH k', 'RENAME k l', 'SETRANGE k 0 x', 'EXPIRE k 10',
   ]; // prettier-ignore
   for (const command of commands) {
-    t.match(await client.ask(...command.split(' ')), /^-ERR unsupported_by_engine .*two members.*\r\n$/i, command);
+    t.matchStrict(
+      await client.ask(...command.split(' ')),
+      /^-ERR unsupported_by_engine .*two members.*\r\n$/i,
+      command,
+    );
   }
-  t.match(await client.ask('incr', 'k'), /^-ERR unsupported_by_engine/);
+  t.matchStrict(await client.ask('incr', 'k'), /^-ERR unsupported_by_engine/);
   t.equal(await client.ask('DBSIZE'), ':0\r\n', 'nothing was written');
   t.ok((router.refused.get('unsupported_by_engine') ?? 0) >= commands.length);
   await expect([
@@ -121,7 +125,7 @@ t.test('levels above one need keys; commands without keys report the state of th
     ['GETRANGE c 0 1', '$0\r\n\r\n'],
     ['DBSIZE', ':0\r\n'],
   ]);
-  t.same(router.likes.asked, [
+  t.strictSame(router.likes.asked, [
     { what: 'read quorum', options: { keys: ['a', 'b'] } },
     { what: 'read quorum', options: { keys: ['c'] } },
     { what: 'read one', options: undefined },
@@ -142,13 +146,13 @@ t.test('INFO and HELLO: every member is a master', async (t) => {
   router.likes.deliver(ORIGINS.n2, 4, 9, 'k', 'v');
   await client.ask('SELECT', 'likes');
   const info = await client.ask('INFO');
-  t.match(
+  t.matchStrict(
     info,
     /role:master\r\nconnected_slaves:1\r\nslave0:ip=127\.0\.0\.1,port=6102,state=online,offset=7,lag=0,behind=2,id=n2\r\nmaster_repl/,
   );
-  t.match(info, /keyspace_likes:engine=lww,role=member,state=behind,clock=9,stable=1,behind=3\r\n/);
-  t.match(info, /keyspace_default:engine=raft,role=leader/);
-  t.match(await client.ask('HELLO', '2'), /role\r\n\$6\r\nmaster/);
+  t.matchStrict(info, /keyspace_likes:engine=lww,role=member,state=behind,clock=9,stable=1,behind=3\r\n/);
+  t.matchStrict(info, /keyspace_default:engine=raft,role=leader/);
+  t.matchStrict(await client.ask('HELLO', '2'), /role\r\n\$6\r\nmaster/);
   t.equal(router.likes.status().revision, revision(9));
 });
 
@@ -165,5 +169,5 @@ t.test('where siblings are kept, SET replaces all that are there: Redis knows no
   router.likes.conflicts = 'siblings';
   await expect(sets);
   t.ok(router.likes.asked.length >= 2);
-  for (const { options } of router.likes.asked) t.match(options, { replacesAll: true });
+  for (const { options } of router.likes.asked) t.matchStrict(options, { replacesAll: true });
 });

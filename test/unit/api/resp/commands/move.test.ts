@@ -165,7 +165,7 @@ atBothLevels('a move that is interrupted at any write leaves the key in one data
         const name = `write ${at} is ${fault}${isCrash ? ', and no later one arrives' : ''}`;
         t.strictSame([bench.from.store.size, bench.to.store.size], isMoved ? [0, 1] : [1, 0], name);
         t.equal(jobsIn(isMoved ? bench.to : bench.from).length, JOBS.length, name);
-        t.match(reply, isMoved ? /^(:1|-UNKNOWN)/ : /^-(CLUSTERDOWN|UNKNOWN)/, name);
+        t.matchStrict(reply, isMoved ? /^(:1|-UNKNOWN)/ : /^-(CLUSTERDOWN|UNKNOWN)/, name);
       }
     }
   }
@@ -181,7 +181,7 @@ atBothLevels('a move that stalls at any write answers truly, however far a sweep
         await bench.settle();
         const name = `${swept} writes of a sweep before write ${at}`;
         checkEnd(t, bench, reply, name);
-        t.match(reply, isRecreated ? /^(:0|-UNKNOWN)/ : /^(:1|-UNKNOWN)/, name);
+        t.matchStrict(reply, isRecreated ? /^(:0|-UNKNOWN)/ : /^(:1|-UNKNOWN)/, name);
       }
     }
   }
@@ -319,7 +319,7 @@ t.test('a grant on a prefix does not cover the exact form of a move of 0.5', asy
   const { client } = await openRespSession(t, { access: accessWith({ users }) });
   await client.ask('AUTH', 'part', PASSWORD);
   t.equal(await client.ask('SET', 'kvorum:move:record:1', '1'), '+OK\r\n');
-  t.match(await client.ask('SET', 'kvorum:move:record:1{secret}', '1'), /^-NOPERM/);
+  t.matchStrict(await client.ask('SET', 'kvorum:move:record:1{secret}', '1'), /^-NOPERM/);
 });
 
 t.test('no step of a move shows a key other than the moved one', async (t) => {

@@ -11,7 +11,7 @@ t.test('a subscriber gets what is published, and sends nothing else', async (t) 
   const { client, expect, server } = await openRespSession(t);
   const subscriber = await RawClient.open(server.address.port);
   subscriber.send('SUBSCRIBE a b\r\nPSUBSCRIBE a*\r\nSSUBSCRIBE a\r\n');
-  t.same(await subscriber.replies(4), [
+  t.strictSame(await subscriber.replies(4), [
     reply('subscribe', 'a', 1),
     reply('subscribe', 'b', 2),
     reply('psubscribe', 'a*', 3),
@@ -30,12 +30,12 @@ t.test('a subscriber gets what is published, and sends nothing else', async (t) 
     ['CLIENT LIST TYPE pubsub', / flags=P db=0 sub=2 psub=1 ssub=1 /],
     ['CLIENT LIST TYPE normal', /^(?!.* sub=2)/],
   ]);
-  t.same(await subscriber.replies(3), [
+  t.strictSame(await subscriber.replies(3), [
     '*3\r\n$7\r\nmessage\r\n$1\r\na\r\n$5\r\nhello\r\n',
     '*4\r\n$8\r\npmessage\r\n$2\r\na*\r\n$1\r\na\r\n$5\r\nhello\r\n',
     '*3\r\n$8\r\nsmessage\r\n$1\r\na\r\n$5\r\nshard\r\n',
   ]);
-  t.match(await subscriber.ask('CLIENT', 'ID'), /^-ERR Can't execute 'client\|id': only \(P\|S\)SUBSCRIBE/);
+  t.matchStrict(await subscriber.ask('CLIENT', 'ID'), /^-ERR Can't execute 'client\|id': only \(P\|S\)SUBSCRIBE/);
   t.equal(await subscriber.ask('PING'), '*2\r\n$4\r\npong\r\n$0\r\n\r\n');
   t.equal(await subscriber.ask('RESET'), '+RESET\r\n');
   t.equal(await client.ask('PUBLISH', 'a', 'x'), ':0\r\n');
@@ -48,7 +48,7 @@ t.test('RESP3 sends messages between replies', async (t) => {
   await client.ask('HELLO', '3');
   t.equal(await client.ask('SUBSCRIBE', 'a'), reply('subscribe', 'a', 1, '>'));
   client.send('SET k v\r\nPUBLISH a k\r\nGET k\r\n');
-  t.same(await client.replies(4), [
+  t.strictSame(await client.replies(4), [
     '+OK\r\n',
     ':1\r\n',
     '>3\r\n$7\r\nmessage\r\n$1\r\na\r\n$1\r\nk\r\n',

@@ -12,17 +12,20 @@ t.test('a script runs as one command of the log; one that does too much changes 
   t.equal(await client.ask('MGET', 'a', 'b'), '*2\r\n$2\r\n-5\r\n$1\r\n5\r\n');
   const endless =
     'redis.call("SET", KEYS[1], "lost") redis.call("FLUSHDB") redis.call("SET", "c", "lost") while true do end';
-  t.match(await client.ask('EVAL', endless, '1', 'a'), /^-ERR Request too large: .* Nothing was changed/);
+  t.matchStrict(await client.ask('EVAL', endless, '1', 'a'), /^-ERR Request too large: .* Nothing was changed/);
   client.send('MULTI\r\n');
   t.equal(await client.reply(), '+OK\r\n');
   for (const words of [['SET', 'a', '1'], ['EVAL', endless, '1', 'a'], ['INCR', 'a']]) await client.ask(...words); // prettier-ignore
-  t.match(await client.ask('EXEC'), /^-EXECABORT Transaction discarded because of: Request too large/);
+  t.matchStrict(await client.ask('EXEC'), /^-EXECABORT Transaction discarded because of: Request too large/);
   await client.ask('MULTI');
   await client.ask('EVAL', "return redis.error_reply('ERR Request too large: for my queue')", '0');
-  t.match(await client.ask('EXEC'), /^\*1\r\n-ERR Request too large/, "a script's own error discards nothing");
+  t.matchStrict(await client.ask('EXEC'), /^\*1\r\n-ERR Request too large/, "a script's own error discards nothing");
   t.equal(await client.ask('MGET', 'a', 'b', 'c'), '*3\r\n$2\r\n-5\r\n$1\r\n5\r\n$-1\r\n');
   await client.ask('SELECT', 'likes');
-  t.match(await client.ask('EVAL', 'return 1', '0'), /^-ERR unsupported_by_engine .*These keyspaces can: default/);
+  t.matchStrict(
+    await client.ask('EVAL', 'return 1', '0'),
+    /^-ERR unsupported_by_engine .*These keyspaces can: default/,
+  );
 });
 
 t.test('commands that ioredis defines, before and after the scripts are forgotten', async (t) => {
@@ -34,7 +37,7 @@ t.test('commands that ioredis defines, before and after the scripts are forgotte
     lua: 'local n = redis.call("INCR", KEYS[1]) if n > tonumber(ARGV[1]) then return 0 end return n',
   });
   const limited = redis as unknown as { limit(key: string, most: number): Promise<number> };
-  t.same([await limited.limit('k', 2), await limited.limit('k', 2), await limited.limit('k', 2)], [1, 2, 0]);
+  t.strictSame([await limited.limit('k', 2), await limited.limit('k', 2), await limited.limit('k', 2)], [1, 2, 0]);
   await redis.script('FLUSH');
   t.equal(await limited.limit('other', 2), 1);
 });
@@ -45,18 +48,18 @@ t.test('a script publishes when it has run, and nothing when it is undone', asyn
   t.teardown(() => subscriber.close());
   await subscriber.ask('SUBSCRIBE', 'news');
   const publish = `redis.call('publish', 'news', ARGV[1])`;
-  t.match(await client.ask('EVAL', `${publish} while true do end`, '0', 'lost'), /^-ERR Request too large/);
+  t.matchStrict(await client.ask('EVAL', `${publish} while true do end`, '0', 'lost'), /^-ERR Request too large/);
   t.equal(await client.ask('EVAL', `return ${publish}`, '0', 'one'), ':0\r\n');
   await expect([['MULTI', '+OK\r\n']]);
   await client.ask('EVAL', publish, '0', 'two');
   await expect([['EXEC', '*1\r\n$-1\r\n']]);
-  t.match(
+  t.matchStrict(
     await client.ask('EVAL_RO', publish, '0', 'no'),
     /^-ERR Write commands are not allowed from read-only scripts/,
   );
-  t.match(await client.ask('EVAL', `redis.call('publish', 'news')`, '0'), /^-ERR Wrong number of args/);
+  t.matchStrict(await client.ask('EVAL', `redis.call('publish', 'news')`, '0'), /^-ERR Wrong number of args/);
   const message = (text: string): string => `*3\r\n$7\r\nmessage\r\n$4\r\nnews\r\n$3\r\n${text}\r\n`;
-  t.same(await subscriber.replies(2), ['one', 'two'].map(message));
+  t.strictSame(await subscriber.replies(2), ['one', 'two'].map(message));
 });
 
 t.test('SCRIPT FLUSH removes the scripts only for a user who may write every keyspace', async (t) => {

@@ -29,7 +29,7 @@ t.test('a follower of a write quorum takes no writes, and names the leader', asy
     ['SELECT 0', '+OK\r\n'],
     ['SET k v', '+OK\r\n'],
   ]);
-  t.same(router.feed.consistencies, ['follower']);
+  t.strictSame(router.feed.consistencies, ['follower']);
   t.equal(router.refused.get('not_leader'), 9);
 });
 
@@ -41,10 +41,10 @@ t.test('READONLY is for followers: the leader serves as ever', async (t) => {
     ['SET k v', '+OK\r\n'],
     ['GET k', '$1\r\nv\r\n'],
   ]);
-  t.match(await client.ask('CLIENT', 'INFO'), / flags=r /);
-  t.same(router.feed.consistencies, ['leader']);
+  t.matchStrict(await client.ask('CLIENT', 'INFO'), / flags=r /);
+  t.strictSame(router.feed.consistencies, ['leader']);
   await expect([['RESET', '+RESET\r\n']]);
-  t.match(await client.ask('CLIENT', 'INFO'), / flags=N /);
+  t.matchStrict(await client.ask('CLIENT', 'INFO'), / flags=N /);
   router.feed.defaultConsistency = 'follower';
   router.feed.leading = false;
   await expect([
@@ -70,7 +70,7 @@ t.test('rule Q1: WAIT counts the followers that have it on their disks', async (
     return status();
   };
   client.send(encodeRequest('WAIT', '2', '0'));
-  t.match(await client.reply(), /^-UNBLOCKED force unblock from blocking operation, instance state changed/);
+  t.matchStrict(await client.reply(), /^-UNBLOCKED force unblock from blocking operation, instance state changed/);
   await expect([['WAIT 1 10', /^-ERR WAIT cannot be used with replica instances/]]);
 });
 
@@ -81,12 +81,12 @@ t.test('INFO and ROLE show leader and followers', async (t) => {
     ['SET k v', '+OK\r\n'],
     ['ROLE', '*3\r\n$6\r\nmaster\r\n:1\r\n*1\r\n*3\r\n$9\r\n127.0.0.1\r\n$4\r\n6102\r\n$1\r\n0\r\n'],
   ]);
-  t.match(
+  t.matchStrict(
     await client.ask('INFO', 'replication'),
     /role:master\r\nconnected_slaves:1\r\nslave0:ip=127\.0\.0\.1,port=6102,state=online,offset=0,lag=0,id=n2\r\nmaster_repl_offset:1/,
   );
   router.feed.leading = false;
-  t.match(
+  t.matchStrict(
     await client.ask('INFO', 'replication'),
     /role:slave\r\nmaster_host:127\.0\.0\.1\r\nmaster_port:6102\r\nmaster_link_status:up\r\nslave_read_only:1\r\nslave_repl_offset:1/,
   );
@@ -103,8 +103,8 @@ t.test('IPv6 addresses have no brackets: clients connect to them as they are', a
   const replicas = router.replicas.map((replica) => ({ ...replica, redis: '[::1]:6102' }));
   Object.assign(router, { replicas });
   await client.ask('SELECT', 'feed');
-  t.match(await client.ask('INFO', 'replication'), /\nslave0:ip=::1,port=6102,/);
+  t.matchStrict(await client.ask('INFO', 'replication'), /\nslave0:ip=::1,port=6102,/);
   router.feed.leading = false;
-  t.match(await client.ask('INFO', 'replication'), /\nmaster_host:::1\r\nmaster_port:6102\r\n/);
+  t.matchStrict(await client.ask('INFO', 'replication'), /\nmaster_host:::1\r\nmaster_port:6102\r\n/);
   await expect([['ROLE', /\$5\r\nslave\r\n\$3\r\n::1\r\n:6102\r\n/]]);
 });

@@ -47,9 +47,12 @@ t.test('each keyspace is a master name, and mymaster is the default keyspace', a
   t.equal(await masterOf(client, 'likes'), N1, 'a leaderless keyspace is served by the replica that was asked');
   t.equal(await masterOf(client, 'unknown'), NIL);
   const masters = words(await client.ask('SENTINEL', 'MASTERS'));
-  t.same(masters.match(/(?<=name )\w+/g), ['mymaster', 'default', 'other', 'likes']);
-  t.match(words(await client.ask('SENTINEL', 'REPLICAS', 'default')), /^name 127.0.0.1:6101 .* master-port 6102 /);
-  t.match(await client.ask('SENTINEL', 'FAILOVER', 'default'), /^-ERR SENTINEL FAILOVER is not offered: `kvorum/);
+  t.strictSame(masters.match(/(?<=name )\w+/g), ['mymaster', 'default', 'other', 'likes']);
+  t.matchStrict(
+    words(await client.ask('SENTINEL', 'REPLICAS', 'default')),
+    /^name 127.0.0.1:6101 .* master-port 6102 /,
+  );
+  t.matchStrict(await client.ask('SENTINEL', 'FAILOVER', 'default'), /^-ERR SENTINEL FAILOVER is not offered: `kvorum/);
 });
 
 t.test('a keyspace named mymaster takes precedence over the default keyspace', async (t) => {
@@ -67,20 +70,20 @@ t.test('a request during an election waits for the new leader, and subscribers s
   const events = async (): Promise<string[]> => (await subscriber.replies(2)).map(words);
   link.connected = false;
   const answer = masterOf(client);
-  t.same(await events(), [
+  t.strictSame(await events(), [
     'pmessage [-+]sdown +sdown master mymaster 127.0.0.1 6102',
     'pmessage [-+]sdown +sdown master default 127.0.0.1 6102',
   ]);
   router.defaultKeyspace.leading = true;
   t.equal(await answer, N1, 'the dead leader is not named');
   await client.ask('SUBSCRIBE', '+switch-master');
-  t.same(await events(), [
+  t.strictSame(await events(), [
     'message +switch-master mymaster 127.0.0.1 6102 127.0.0.1 6101',
     'message +switch-master default 127.0.0.1 6102 127.0.0.1 6101',
   ]);
-  t.match(await client.ask('PING'), /pong/, 'a client that has found the new master is not told to switch');
+  t.matchStrict(await client.ask('PING'), /pong/, 'a client that has found the new master is not told to switch');
   link.connected = true;
-  t.has(await events(), [
+  t.hasStrict(await events(), [
     'pmessage [-+]sdown -sdown slave 127.0.0.1:6102 127.0.0.1 6102 @ mymaster 127.0.0.1 6101',
     'pmessage [-+]sdown -sdown slave 127.0.0.1:6102 127.0.0.1 6102 @ default 127.0.0.1 6101',
   ]);
@@ -95,10 +98,10 @@ t.test('a replica that is cut off names no master, and disconnects the clients o
   link.connected = false;
   t.equal(await data.untilClosed(), '');
   t.equal(await masterOf(client), NIL);
-  t.match(await client.ask('SENTINEL', 'MASTER', 'mymaster'), /^-MASTERDOWN /);
-  t.match(await client.ask('SENTINEL', 'CKQUORUM', 'mymaster'), /^-NOQUORUM 1 usable /);
-  t.match(words(await client.ask('SENTINEL', 'MASTERS')), / flags s_down,master,disconnected /);
-  t.match(words(await client.ask('SENTINEL', 'SENTINELS', 'mymaster')), / flags s_down,sentinel,disconnected /);
+  t.matchStrict(await client.ask('SENTINEL', 'MASTER', 'mymaster'), /^-MASTERDOWN /);
+  t.matchStrict(await client.ask('SENTINEL', 'CKQUORUM', 'mymaster'), /^-NOQUORUM 1 usable /);
+  t.matchStrict(words(await client.ask('SENTINEL', 'MASTERS')), / flags s_down,master,disconnected /);
+  t.matchStrict(words(await client.ask('SENTINEL', 'SENTINELS', 'mymaster')), / flags s_down,sentinel,disconnected /);
   t.equal(await ofOther.ask('PING'), '+PONG\r\n');
   const later = await open();
   await masterOf(client);
@@ -125,9 +128,9 @@ t.test('no client, script or peer publishes the events of a sentinel', async (t)
   t.teardown(() => server.close());
   const [client, subscriber] = [await RawClient.open(server.address.port), await RawClient.open(server.address.port)];
   await subscriber.ask('PSUBSCRIBE', '*');
-  t.match(await client.ask('PUBLISH', '+switch-master', 'x'), /^-ERR The channel is reserved/);
+  t.matchStrict(await client.ask('PUBLISH', '+switch-master', 'x'), /^-ERR The channel is reserved/);
   const script = "redis.call('SET', 'k', 'v') redis.pcall('PUBLISH', '+sdown', 'x')";
-  t.match(await client.ask('EVAL', script, '0'), /^-ERR The channel is reserved/);
+  t.matchStrict(await client.ask('EVAL', script, '0'), /^-ERR The channel is reserved/);
   t.equal(await client.ask('EXISTS', 'k'), ':0\r\n');
   const forged = { kind: 'channel', channel: '+switch-master', payload: Buffer.from('x') } as const;
   pubsub.publish(forged);
@@ -147,14 +150,14 @@ t.test('a cluster in which no client uses Sentinel has no subscription of its ow
 t.test('every user may discover masters and subscribe to events, but only after a login', async (t) => {
   const { open } = await start(t, LONG_MS, { access: accessWith({ users: USERS }) });
   const client = await open();
-  t.match(await masterOf(client), /^-NOAUTH /);
-  t.match(await client.ask('SUBSCRIBE', '+switch-master'), /^-NOAUTH /);
+  t.matchStrict(await masterOf(client), /^-NOAUTH /);
+  t.matchStrict(await client.ask('SUBSCRIBE', '+switch-master'), /^-NOAUTH /);
   await client.ask('AUTH', 'part', PASSWORD);
   t.equal(await masterOf(client), N1);
-  t.match(await client.ask('PUBLISH', '+switch-master', 'x'), /^-NOPERM /);
-  t.match(await client.ask('PSUBSCRIBE', '+*'), /^-NOPERM /);
+  t.matchStrict(await client.ask('PUBLISH', '+switch-master', 'x'), /^-NOPERM /);
+  t.matchStrict(await client.ask('PSUBSCRIBE', '+*'), /^-NOPERM /);
   client.send(encodeRequest('PSUBSCRIBE', 'switch-master', '[-+]sdown', '+slave'));
-  t.same((await client.replies(3)).map(words), [
+  t.strictSame((await client.replies(3)).map(words), [
     'psubscribe switch-master',
     'psubscribe [-+]sdown',
     'psubscribe +slave',
@@ -166,18 +169,18 @@ t.test('openSentinel answers discovery without a login, and nothing else', async
   const client = await (await start(t, LONG_MS, { access })).open();
   t.equal(await masterOf(client), N1);
   for (const query of ['masters', 'master mymaster', 'slaves mymaster', 'sentinels mymaster'])
-    t.match(await client.ask('SENTINEL', ...query.split(' ')), /^\*\d/, query);
+    t.matchStrict(await client.ask('SENTINEL', ...query.split(' ')), /^\*\d/, query);
   for (const line of ['PING', 'CLIENT SETINFO LIB-NAME redis-py', 'CLIENT SETNAME web'])
-    t.match(await client.ask(...line.split(' ')), /^\+/, line);
-  t.match(await client.ask('CLIENT', 'MAINT_NOTIFICATIONS', 'ON'), /^-ERR unknown subcommand/);
+    t.matchStrict(await client.ask(...line.split(' ')), /^\+/, line);
+  t.matchStrict(await client.ask('CLIENT', 'MAINT_NOTIFICATIONS', 'ON'), /^-ERR unknown subcommand/);
   const refused = `GET k; SET k v; CLIENT INFO; CLIENT kIlL ID 1; INFO; ROLE; MULTI; CLIENT LIST; PUBSUB CHANNELS; SENTINEL failover mymaster;
     PUBLISH +sdown x; SUBSCRIBE +sdown news; SUBSCRIBE __sentinel__:hello; PSUBSCRIBE *; SSUBSCRIBE +sdown`;
-  for (const line of refused.split(/;\s+/)) t.match(await client.ask(...line.split(' ')), /^-NOAUTH /, line);
+  for (const line of refused.split(/;\s+/)) t.matchStrict(await client.ask(...line.split(' ')), /^-NOAUTH /, line);
   t.equal(words(await client.ask('SUBSCRIBE', '+switch-master')), 'subscribe +switch-master');
   access.follow({ users: USERS.slice(0, 1), tokens: [], secret: null });
   t.equal(words(await client.ask('PING', 'x')), 'pong x', 'a change of users keeps the subscription');
   t.equal(words(await client.ask('UNSUBSCRIBE')), 'unsubscribe +switch-master');
-  t.match(await client.ask('HELLO', '3', 'AUTH', 'nobody', 'wrong'), /^-WRONGPASS /);
-  t.match(await client.ask('HELLO', '3'), /^%\d/, 'the handshake of ioredis and node-redis');
-  for (const line of refused.split(/;\s+/)) t.match(await client.ask(...line.split(' ')), /^-NOAUTH /, line);
+  t.matchStrict(await client.ask('HELLO', '3', 'AUTH', 'nobody', 'wrong'), /^-WRONGPASS /);
+  t.matchStrict(await client.ask('HELLO', '3'), /^%\d/, 'the handshake of ioredis and node-redis');
+  for (const line of refused.split(/;\s+/)) t.matchStrict(await client.ask(...line.split(' ')), /^-NOAUTH /, line);
 });

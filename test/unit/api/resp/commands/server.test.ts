@@ -64,8 +64,11 @@ t.test('INFO has the fields that clients and people use', async (t) => {
     t.ok(info.includes(`${line}\r\n`), line);
   }
   client.send('SET k v EX 100\r\nINFO keyspace\r\n');
-  t.match((await client.replies(2))[1], /^db0:keys=1,expires=1,avg_ttl=\d+\r$/m);
-  t.match(info, /# Consensus\r\ncluster:test\r\nreplica:n1\r\n[^#]*keyspace_default:engine=raft,role=leader,term=1,/);
+  t.matchStrict((await client.replies(2))[1], /^db0:keys=1,expires=1,avg_ttl=\d+\r$/m);
+  t.matchStrict(
+    info,
+    /# Consensus\r\ncluster:test\r\nreplica:n1\r\n[^#]*keyspace_default:engine=raft,role=leader,term=1,/,
+  );
   for (const section of ['Server', 'Clients', 'Memory', 'Persistence', 'Stats', 'Replication', 'Keyspace']) {
     t.ok(info.includes(`# ${section}\r\n`), section);
   }
@@ -74,10 +77,10 @@ t.test('INFO has the fields that clients and people use', async (t) => {
 t.test('INFO counts the keys that have expired since CONFIG RESETSTAT', async (t) => {
   const { client, router } = await openRespSession(t);
   router.defaultKeyspace.expiredKeys = 3;
-  t.match(await client.ask('INFO', 'stats'), /\nexpired_keys:3\r\n/);
+  t.matchStrict(await client.ask('INFO', 'stats'), /\nexpired_keys:3\r\n/);
   await client.ask('CONFIG', 'RESETSTAT');
   router.defaultKeyspace.expiredKeys = 5;
-  t.match(await client.ask('INFO', 'stats'), /\nexpired_keys:2\r\n/);
+  t.matchStrict(await client.ask('INFO', 'stats'), /\nexpired_keys:2\r\n/);
 });
 
 t.test('INFO counts what was asked for, and how often lately', async (t) => {
@@ -96,18 +99,18 @@ t.test('INFO counts what was asked for, and how often lately', async (t) => {
   router.likes.read = (_consistency, waiter, token) => waiter.onReadable(token, router.likes.reader);
   await client.ask('SELECT', 'likes');
   await client.ask('SET', 'lasting', 'v');
-  t.match(await client.ask('INFO', 'keyspace'), /\ndb2:keys=1,expires=0,avg_ttl=0\r\n/);
+  t.matchStrict(await client.ask('INFO', 'keyspace'), /\ndb2:keys=1,expires=0,avg_ttl=0\r\n/);
   stopWallClock(t);
   await client.ask('SET', 'short', 'v', 'EX', '100');
-  t.match(await client.ask('INFO', 'keyspace'), /\ndb2:keys=2,expires=1,avg_ttl=100000\r\n/);
+  t.matchStrict(await client.ask('INFO', 'keyspace'), /\ndb2:keys=2,expires=1,avg_ttl=100000\r\n/);
   t.equal(router.likes.status().keys, 2);
 });
 
 t.test('every replica of a raft keyspace takes writes, and is a master to clients', async (t) => {
   const { client, expect, router } = await openRespSession(t);
   router.defaultKeyspace.leading = false;
-  t.match(await client.ask('INFO', 'replication'), /\nrole:master\r\nconnected_slaves:0\r\n/);
-  t.match(await client.ask('HELLO', '2'), /role\r\n\$6\r\nmaster\r\n/);
+  t.matchStrict(await client.ask('INFO', 'replication'), /\nrole:master\r\nconnected_slaves:0\r\n/);
+  t.matchStrict(await client.ask('HELLO', '2'), /role\r\n\$6\r\nmaster\r\n/);
   await expect([
     ['ROLE', '*3\r\n$6\r\nmaster\r\n:0\r\n*0\r\n'],
     ['SET k v', '+OK\r\n'],

@@ -35,7 +35,7 @@ t.test('commands are queued, and run together by EXEC', async (t) => {
     ]);
   }
   t.equal(router.defaultKeyspace.store.revision, 1, 'one command of the log');
-  t.match(await client.ask('COMMAND', 'INFO', 'exec'), /^\*1\r\n\*10\r\n\$4\r\nexec\r\n:1\r\n/);
+  t.matchStrict(await client.ask('COMMAND', 'INFO', 'exec'), /^\*1\r\n\*10\r\n\$4\r\nexec\r\n:1\r\n/);
 });
 
 t.test('WATCH notices changes, also of a key that was absent', async (t) => {
@@ -106,7 +106,7 @@ t.test('WATCH, what follows it and EXEC in one piece', async (t) => {
   client.send(
     'SET x 1\r\nWATCH x\r\nSET x 2\r\nMULTI\r\nINCR x\r\nEXEC\r\nWATCH x\r\nMULTI\r\nINCR x\r\nEXEC\r\nGET x\r\n',
   );
-  t.same(await client.replies(11), [
+  t.strictSame(await client.replies(11), [
     OK, OK, OK, OK, QUEUED, '*-1\r\n', OK, OK, QUEUED, '*1\r\n:3\r\n', '$1\r\n3\r\n',
   ]); // prettier-ignore
 });
@@ -159,12 +159,12 @@ t.test('nothing runs between a refused MULTI and EXEC or DISCARD, where a keyspa
       ['EXEC', ABORTED],
       ['DISCARD', OK],
     ] as const) {
-      t.match(await client.ask('MULTI'), /^-ERR .*Nothing is run until EXEC or DISCARD/);
+      t.matchStrict(await client.ask('MULTI'), /^-ERR .*Nothing is run until EXEC or DISCARD/);
       for (const command of [
         'SET x 1', 'SET x 1 GET', 'DEL x', 'MSET x 1', 'DECR x', 'GET x', 'PING', 'SELECT 1', 'CLIENT SETNAME other', 'HELLO 3',
         'WATCH x', 'NOSUCH', 'SET', 'CLIENT REPLY OFF', 'READONLY', 'WAIT 0 0', 'INFO',
       ]) {
-        t.match(await client.ask(...command.split(' ')), NOT_RUN, command);
+        t.matchStrict(await client.ask(...command.split(' ')), NOT_RUN, command);
       } // prettier-ignore
       await expect([
         ['MULTI', '-ERR MULTI calls can not be nested\r\n'],
@@ -205,7 +205,7 @@ t.test('transactions of ioredis', async (t) => {
   const redis = new Redis({ ...server.address });
   t.teardown(() => redis.disconnect());
   await redis.set('stock', '10');
-  t.same(await redis.multi().decr('stock').set('sold', '1').get('stock').exec(), [
+  t.strictSame(await redis.multi().decr('stock').set('sold', '1').get('stock').exec(), [
     [null, 9],
     [null, 'OK'],
     [null, '9'],

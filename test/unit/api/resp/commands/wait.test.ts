@@ -15,7 +15,7 @@ t.test('WAIT counts who holds what was written before it', async (t) => {
   client.send(Buffer.concat([encodeRequest('WAIT', '1', '0'), encodeRequest('SET', 'l', 'w')]));
   const both = client.replies(2);
   setImmediate(() => (router.likes.lag = 0));
-  t.same(await both, [':1\r\n', '+OK\r\n'], 'it waits until one has it, and what was sent behind it waits, too');
+  t.strictSame(await both, [':1\r\n', '+OK\r\n'], 'it waits until one has it, and what was sent behind it waits, too');
   await expect([
     ['WAIT x 0', '-ERR value is not an integer or out of range\r\n'],
     ['WAIT 1 x', '-ERR timeout is not an integer or out of range\r\n'],

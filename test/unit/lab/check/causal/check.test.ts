@@ -43,11 +43,11 @@ t.test('an absent key without a version is the initial state, or any delete that
 t.test('what nothing explains is reported with every explanation that fails', async (t) => {
   const { violation } = checkCausal(history('p0: d x 1, w x 2 | p1: w x 3, d x 4, w x 5 | p2: r x 2, r x 5, r x 0'));
   t.equal(violation?.pattern, 'WriteCORead');
-  t.match(
+  t.matchStrict(
     violation?.sentences.join('\n'),
     /^\[7\] did not read the initial state[^]*\[3\] had been overwritten[^]*\[1\] had/,
   );
-  t.match(violation?.sentences.at(-1), /^No write can be the source of \[7\]/);
+  t.matchStrict(violation?.sentences.at(-1), /^No write can be the source of \[7\]/);
 });
 
 t.test('an unknown write counts when it was read, and its own session need not see it (rule H2)', async (t) => {
@@ -146,21 +146,21 @@ t.test('--init and --absent-empty mean what they mean elsewhere', async (t) => {
 
 t.test('cm is not checked for long histories, and that is no pass', async (t) => {
   const long = history(`p0: ${Array.from({ length: CM_OPERATIONS_MAX + 1 }, (_, at) => `w x ${at + 1}`).join(', ')}`);
-  t.match(checkCausal(long, { level: 'cm' }), {
+  t.matchStrict(checkCausal(long, { level: 'cm' }), {
     verdict: exactly('unknown'),
     violation: null,
     undecided: /^cm .* 2000 operations/,
   });
-  t.has(checkCausal(long.slice(1), { level: 'cm' }), { verdict: 'ok', undecided: null });
+  t.hasStrict(checkCausal(long.slice(1), { level: 'cm' }), { verdict: 'ok', undecided: null });
   const bad = [
     ...long,
     ...history('q: r x 2, r x 1').map((each) => ({ ...each, call: each.call + 9999, return: 99999 })),
   ];
-  t.has(checkCausal(bad, { level: 'cm' }), { verdict: 'violation', violation: { pattern: 'WriteCORead' } });
+  t.hasStrict(checkCausal(bad, { level: 'cm' }), { verdict: 'violation', violation: { pattern: 'WriteCORead' } });
 });
 
 t.test('the empty history, and operations that have no place in one', async (t) => {
-  t.has(checkCausal([]), { verdict: 'ok', operations: 0, sessions: 0, keys: 0 });
+  t.hasStrict(checkCausal([]), { verdict: 'ok', operations: 0, sessions: 0, keys: 0 });
   const [put] = history('p0: w x 1') as [Operation];
   t.throws(() => checkCausal([{ ...put, kind: 'cas', line: 3 }]), {
     code: exactly('history_invalid'),
@@ -173,7 +173,7 @@ t.test('a cycle is shown with as few operations as it takes (a)', async (t) => {
   const text = `p0: ${noise('a')}, w x 1, ${noise('b')}, r x 2 | p1: ${noise('c')}, w x 2, ${noise('d')}, r x 1`;
   const { violation } = checkCausal(history(text));
   t.equal(violation?.operations.length, 4);
-  t.has(violation?.sentences, [
+  t.hasStrict(violation?.sentences, [
     '[2] read [3] although [1] happened before it: [1], later in its session [2].',
     'So [1] comes before [3].',
     '[4] read [1] although [3] happened before it: [3], later in its session [4].',
@@ -181,9 +181,9 @@ t.test('a cycle is shown with as few operations as it takes (a)', async (t) => {
     'No total order of the writes satisfies all of these constraints.',
   ]);
   const report = describeEvidence(violation as NonNullable<typeof violation>);
-  t.match(report, /^CyclicCF: reads require contradictory write orders/);
-  t.match(report, /^ {2}\[1\] client p0, 40 to 41: put "x" "1"$/m);
-  t.match(report, /^ {2}p0 {2}\|1 put "x" "1"\| \|2 get "x" "2"\|$/m);
+  t.matchStrict(report, /^CyclicCF: reads require contradictory write orders/);
+  t.matchStrict(report, /^ {2}\[1\] client p0, 40 to 41: put "x" "1"$/m);
+  t.matchStrict(report, /^ {2}p0 {2}\|1 put "x" "1"\| \|2 get "x" "2"\|$/m);
 });
 
 t.test('a long way is shown without its detours', async (t) => {

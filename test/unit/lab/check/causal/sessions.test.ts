@@ -33,45 +33,53 @@ function broken(...operations: readonly SessionOperation[]): string[] {
 }
 
 t.test('read your writes: the replica that answers has applied them (Terry 1994)', async (t) => {
-  t.same(broken(op('put', 'a1', {}), op('get', 'a1', { a: 1 })), []);
-  t.same(broken(op('put', 'a1', {}), op('get', null, { b: 4 })), ['read-your-writes a1']);
-  t.same(broken(op('put', 'a1', {}), op('get', null, {}, { session: 't' })), [], 'of another session');
-  t.same(broken(op('put', 'a1', {}), op('get', null, { a: 1 })), ['read-your-writes a1'], 'applied, and not found');
+  t.strictSame(broken(op('put', 'a1', {}), op('get', 'a1', { a: 1 })), []);
+  t.strictSame(broken(op('put', 'a1', {}), op('get', null, { b: 4 })), ['read-your-writes a1']);
+  t.strictSame(broken(op('put', 'a1', {}), op('get', null, {}, { session: 't' })), [], 'of another session');
+  t.strictSame(
+    broken(op('put', 'a1', {}), op('get', null, { a: 1 })),
+    ['read-your-writes a1'],
+    'applied, and not found',
+  );
 });
 
 t.test('monotonic reads: the replica has applied what the session has seen', async (t) => {
   const write = op('put', 'a1', {}, { session: 'w' });
-  t.same(broken(write, op('get', 'a1', { a: 1 }), op('get', 'a1', { a: 2 }, { key: 'y' })), []);
-  t.same(broken(write, op('get', 'a1', { a: 1 }), op('get', null, { b: 1 }, { key: 'y' })), ['monotonic-reads a1']);
+  t.strictSame(broken(write, op('get', 'a1', { a: 1 }), op('get', 'a1', { a: 2 }, { key: 'y' })), []);
+  t.strictSame(broken(write, op('get', 'a1', { a: 1 }), op('get', null, { b: 1 }, { key: 'y' })), [
+    'monotonic-reads a1',
+  ]);
 });
 
 t.test('writes follow reads, and monotonic writes: dependencies name them', async (t) => {
   const write = op('put', 'a1', {}, { session: 'w' });
-  t.same(broken(write, op('get', 'a1', { a: 1 }), op('put', 'b1', { a: 1 })), []);
-  t.same(broken(write, op('get', 'a1', { a: 1 }), op('put', 'b1', {})), ['writes-follow-reads a1']);
-  t.same(broken(op('put', 'a1', {}), op('put', 'b1', { a: 1 })), []);
-  t.same(broken(op('put', 'a1', {}), op('delete', 'b1', {})), ['monotonic-writes a1']);
+  t.strictSame(broken(write, op('get', 'a1', { a: 1 }), op('put', 'b1', { a: 1 })), []);
+  t.strictSame(broken(write, op('get', 'a1', { a: 1 }), op('put', 'b1', {})), ['writes-follow-reads a1']);
+  t.strictSame(broken(op('put', 'a1', {}), op('put', 'b1', { a: 1 })), []);
+  t.strictSame(broken(op('put', 'a1', {}), op('delete', 'b1', {})), ['monotonic-writes a1']);
 });
 
 t.test('a replica that has everything must not answer with what was overwritten', async (t) => {
   const old = op('put', 'a1', {}, { session: 'w' });
-  t.same(broken(old, op('put', 'b1', { a: 1 }), op('get', 'a1', { a: 1, b: 1 })), ['read-your-writes b1']);
+  t.strictSame(broken(old, op('put', 'b1', { a: 1 }), op('get', 'a1', { a: 1, b: 1 })), ['read-your-writes b1']);
   const other = op('put', 'b1', { a: 1 }, { session: 'v' });
-  t.same(broken(old, other, op('get', 'b1', { a: 1, b: 1 }), op('get', 'a1', { a: 1, b: 1 })), ['monotonic-reads b1']);
-  t.same(broken(old, op('put', 'b1', {}), op('get', 'a1', { a: 1, b: 1 })), [], 'a concurrent write may win');
+  t.strictSame(broken(old, other, op('get', 'b1', { a: 1, b: 1 }), op('get', 'a1', { a: 1, b: 1 })), [
+    'monotonic-reads b1',
+  ]);
+  t.strictSame(broken(old, op('put', 'b1', {}), op('get', 'a1', { a: 1, b: 1 })), [], 'a concurrent write may win');
 });
 
 t.test('an absent key needs a delete that was applied, also one that was never answered', async (t) => {
   const checker = new SessionChecker();
   checker.add(op('put', 'a1', {}));
   checker.accept({ kind: 'delete', key: 'x', dot: { replica: 'b', seq: 1 }, vector: new Map() });
-  t.same(checker.add(op('get', null, { a: 1, b: 1 })), []);
-  t.match(checker.add(op('get', null, { a: 1 })), [
+  t.strictSame(checker.add(op('get', null, { a: 1, b: 1 })), []);
+  t.matchStrict(checker.add(op('get', null, { a: 1 })), [
     { guarantee: exactly('read-your-writes'), message: /the key was absent/ },
   ]);
   checker.end('s');
-  t.same(checker.add(op('get', null, {})), [], 'the session is forgotten');
-  t.has(checker.result(), {
+  t.strictSame(checker.add(op('get', null, {})), [], 'the session is forgotten');
+  t.hasStrict(checker.result(), {
     verdict: 'violation',
     operations: 4,
     sessions: 2,
@@ -91,12 +99,14 @@ t.test('what is lost with its disks is forgotten: its number may name another wr
     checker.forget({ key, dot: { replica: 'a', seq } });
   }
   checker.add(op('delete', 'a1', {}));
-  t.same(checker.add(op('get', null, { a: 1 })), [], 'the delete counts, and not what had its number');
+  t.strictSame(checker.add(op('get', null, { a: 1 })), [], 'the delete counts, and not what had its number');
   checker.add(op('put', 'a2', { a: 1 }));
-  t.has(checker.add(op('get', null, { a: 1 })), [{ guarantee: 'read-your-writes', missing: { replica: 'a', seq: 2 } }]);
+  t.hasStrict(checker.add(op('get', null, { a: 1 })), [
+    { guarantee: 'read-your-writes', missing: { replica: 'a', seq: 2 } },
+  ]);
   checker.add(op('put', 'b1', {}, { session: 't' }));
   checker.forget({ key: 'x', dot: { replica: 'a', seq: 1 } });
-  t.match(
+  t.matchStrict(
     checker.add(op('get', null, { a: 2, b: 1 }, { session: 't' })),
     [{ message: /the key was absent/ }],
     'no delete is left',
@@ -105,8 +115,8 @@ t.test('what is lost with its disks is forgotten: its number may name another wr
 
 t.test('a store that promises less is asked for less (rule D5: lww)', async (t) => {
   const operations = [op('put', 'a1', {}), op('put', 'b1', {}), op('get', 'b1', { b: 1 })];
-  t.match(checkSessions(operations).counts, { 'monotonic-writes': 1, 'read-your-writes': 1 });
-  t.has(checkSessions(operations, ['monotonic-reads']), { verdict: 'ok', violations: EMPTY });
+  t.matchStrict(checkSessions(operations).counts, { 'monotonic-writes': 1, 'read-your-writes': 1 });
+  t.hasStrict(checkSessions(operations, ['monotonic-reads']), { verdict: 'ok', violations: EMPTY });
 });
 
 let now = 0;
@@ -140,7 +150,10 @@ t.test('versions: a session reads nothing older than what it wrote or read (rule
   t.equal(pattern({ ...put(3), outcome: 'unknown', return: null }, get(2)), null, 'it was not promised to happen');
   const { operations, violation } = checkVersions([put(3), put(7), get(2)]);
   t.equal(operations, 3);
-  t.has(violation?.sentences, ['[1] wrote version [7,"n1"].', 'Later in the same session [2] read version [2,"n1"].']);
+  t.hasStrict(violation?.sentences, [
+    '[1] wrote version [7,"n1"].',
+    'Later in the same session [2] read version [2,"n1"].',
+  ]);
 });
 
 t.test('versions: absent keys, and reads that do not say what they read', async (t) => {
@@ -161,5 +174,5 @@ t.test('versions: absent keys, and reads that do not say what they read', async 
   );
   const other = versioned('put', 'b', [2, 'm'], { client: 'd' });
   t.equal(pattern(put, other, versioned('get', 'b')), 'ReadYourWrites', 'the version is that of the write');
-  t.has(checkVersions([put, versioned('get', 'c')]), { verdict: 'ok', unversioned: 1 });
+  t.hasStrict(checkVersions([put, versioned('get', 'c')]), { verdict: 'ok', unversioned: 1 });
 });

@@ -97,7 +97,7 @@ t.test('one wrong operation in a good history is found, and shown with few opera
     const { history } = simulateStore(createPrng(seed), { operations: 500, clients: 5, deletes: 0 });
     const refused = (pattern: string, length: number, ...changes: readonly Partial<Operation>[]): void => {
       const { verdict, violation } = checkCausal(corrupted(history, changes));
-      t.has({ verdict, violation }, { verdict: 'violation', violation: { pattern } }, `${pattern}, seed ${seed}`);
+      t.hasStrict({ verdict, violation }, { verdict: 'violation', violation: { pattern } }, `${pattern}, seed ${seed}`);
       t.ok((violation?.operations.length ?? 99) <= length, `${pattern} is shown with ${length} operations`);
     };
     const put = (value: string, rest: Partial<Operation> = {}): Partial<Operation> => ({

@@ -54,9 +54,13 @@ t.test('counters: sums are answered once, in order of time, without unexplained 
     'the unknown one was carried out',
   );
   t.equal(checkCounter([answered(1, 1), answered(null, 2, null), answered(2, 5)], 2), null, 'the unknown one was not');
-  t.match(checkCounter([answered(1, 1), answered(1, 3)], null), /both answered 1/, 'lost update');
-  t.match(checkCounter([answered(2, 1), answered(1, 5)], null), /before/, 'against the order of time');
-  t.match(checkCounter([answered(1, 1), answered(3, 5)], 3), /the counter is 3/, 'carried out twice');
-  t.match(checkCounter([answered(1, 1), answered(2, 3)], 3), /the counter is 3/, 'more at the end than was asked for');
-  t.match(checkCounter([answered(1, 1), answered(2, 3)], 1), /ends at 1/, 'acknowledged and lost');
+  t.matchStrict(checkCounter([answered(1, 1), answered(1, 3)], null), /both answered 1/, 'lost update');
+  t.matchStrict(checkCounter([answered(2, 1), answered(1, 5)], null), /before/, 'against the order of time');
+  t.matchStrict(checkCounter([answered(1, 1), answered(3, 5)], 3), /the counter is 3/, 'carried out twice');
+  t.matchStrict(
+    checkCounter([answered(1, 1), answered(2, 3)], 3),
+    /the counter is 3/,
+    'more at the end than was asked for',
+  );
+  t.matchStrict(checkCounter([answered(1, 1), answered(2, 3)], 1), /ends at 1/, 'acknowledged and lost');
 });

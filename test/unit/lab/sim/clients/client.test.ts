@@ -24,9 +24,9 @@ t.test('an answer ends the operation; replicas learn of it before the client', a
   const observer = { onAcknowledged: (_process: unknown, at: number) => acknowledged.push(at) };
   const cluster = new FakeCluster(3, ({ write }) => write?.onResult(0, done(7)), [observer]);
   await play(cluster);
-  t.same(acknowledged, [7]);
-  t.has(cluster.history.operations, [{ client: '0.0', kind: 'append', key: 'k0', value: '0.1;', outcome: 'ok' }]);
-  t.match(cluster.context.stats, { ok: 1, retries: 0 });
+  t.strictSame(acknowledged, [7]);
+  t.hasStrict(cluster.history.operations, [{ client: '0.0', kind: 'append', key: 'k0', value: '0.1;', outcome: 'ok' }]);
+  t.matchStrict(cluster.context.stats, { ok: 1, retries: 0 });
 });
 
 t.test('after a timeout the same request is sent again, with the same id and number (rule F6)', async (t) => {
@@ -36,18 +36,18 @@ t.test('after a timeout the same request is sent again, with the same id and num
   await play(cluster);
   t.equal(cluster.received.length, 3);
   t.equal(new Set(cluster.received.map(({ command }) => JSON.stringify(command))).size, 1);
-  t.same(cluster.received[0]?.command?.session, { clientId: 'c0', seq: 1 });
-  t.has(cluster.history.operations, [{ outcome: 'ok' }]);
+  t.strictSame(cluster.received[0]?.command?.session, { clientId: 'c0', seq: 1 });
+  t.hasStrict(cluster.history.operations, [{ outcome: 'ok' }]);
 });
 
 t.test('an abandoned operation is unknown, and the client goes on under a new id (rule H2)', async (t) => {
   const cluster = new FakeCluster(3, () => undefined);
   await play(cluster, { ...APPENDER, retry: 0, operations: 2 });
-  t.has(cluster.history.operations, [
+  t.hasStrict(cluster.history.operations, [
     { client: '0.0', outcome: 'unknown', return: null },
     { client: '0.1', outcome: 'unknown', return: null },
   ]);
-  t.same(
+  t.strictSame(
     cluster.received.map(({ command }) => command?.session),
     [
       { clientId: 'c0', seq: 1 },
@@ -61,14 +61,14 @@ t.test('without a session nothing is sent again that may have happened', async (
   await play(cluster, { ...APPENDER, session: false });
   t.equal(cluster.received.length, 1);
   t.equal(cluster.received[0]?.command?.session, undefined);
-  t.has(cluster.history.operations, [{ outcome: 'unknown' }]);
+  t.hasStrict(cluster.history.operations, [{ outcome: 'unknown' }]);
 });
 
 t.test('a certain refusal is sent again some times, and then has failed', async (t) => {
   const cluster = new FakeCluster(3, ({ write }) => write?.onError(0, new KvorumError('no_leader')));
   await play(cluster, { ...APPENDER, session: false });
   t.ok(cluster.received.length > 1);
-  t.has(cluster.history.operations, [{ outcome: 'failed' }]);
+  t.hasStrict(cluster.history.operations, [{ outcome: 'failed' }]);
 });
 
 t.test('a refusal after a lost attempt leaves the outcome unknown', async (t) => {
@@ -76,14 +76,14 @@ t.test('a refusal after a lost attempt leaves the outcome unknown', async (t) =>
     if (number > 1) write?.onError(0, new KvorumError('busy'));
   });
   await play(cluster);
-  t.has(cluster.history.operations, [{ outcome: 'unknown' }]);
+  t.hasStrict(cluster.history.operations, [{ outcome: 'unknown' }]);
 });
 
 t.test('a replica that is down refuses; one that crashes breaks connections, or says nothing', async (t) => {
   const cluster = new FakeCluster(1, () => undefined);
   for (const process of cluster.processes) cluster.down.add(process.id);
   await play(cluster);
-  t.has(cluster.history.operations, [{ outcome: 'failed' }]);
+  t.hasStrict(cluster.history.operations, [{ outcome: 'failed' }]);
 
   const crashing = new FakeCluster(1, () => {
     crashing.time.after(1, () => {
@@ -91,7 +91,7 @@ t.test('a replica that is down refuses; one that crashes breaks connections, or 
     });
   });
   await play(crashing);
-  t.has(crashing.history.operations, [{ outcome: 'unknown' }]);
+  t.hasStrict(crashing.history.operations, [{ outcome: 'unknown' }]);
 });
 
 t.test('a hedged request goes to two replicas; one answer is enough, one refusal is not', async (t) => {
@@ -102,12 +102,12 @@ t.test('a hedged request goes to two replicas; one answer is enough, one refusal
   });
   await play(cluster, plan);
   t.equal(new Set(cluster.received.map(({ replica }) => replica)).size, 2);
-  t.has(cluster.history.operations, [{ outcome: 'ok' }]);
+  t.hasStrict(cluster.history.operations, [{ outcome: 'ok' }]);
   const silent = new FakeCluster(3, ({ write }, number) => {
     if (number % 2 === 1) write?.onError(0, new KvorumError('no_leader'));
   });
   await play(silent, { ...plan, retry: 0 });
-  t.has(silent.history.operations, [{ outcome: 'unknown' }], 'the other one may have done it');
+  t.hasStrict(silent.history.operations, [{ outcome: 'unknown' }], 'the other one may have done it');
 });
 
 t.test('two clients with one id: the one that is refused never did anything', async (t) => {
@@ -121,7 +121,7 @@ t.test('two clients with one id: the one that is refused never did anything', as
     if (number === 2) write?.onResult(0, conflict);
   });
   await play(cluster, APPENDER, true);
-  t.has(cluster.history.operations, [{ outcome: 'failed' }]);
+  t.hasStrict(cluster.history.operations, [{ outcome: 'failed' }]);
 });
 
 t.test('compare-and-set reports a mismatch, and expects what was read', async (t) => {
@@ -154,7 +154,7 @@ t.test('reads are checked against what was acknowledged before they were invoked
   );
   await play(cluster);
   await play(cluster, { ...APPENDER, mix: { ...APPENDER.mix, append: 0, get: 1 } });
-  t.same(floors, [9]);
+  t.strictSame(floors, [9]);
 });
 
 t.test('stale reads may be old, but never go back, and a revision names one value', async (t) => {
@@ -166,14 +166,14 @@ t.test('stale reads may be old, but never go back, and a revision names one valu
   await t.rejects(play(differing, { ...stale, reads }), Violation);
   const good = new FakeCluster(1, ({ read }, number) => read?.onReadable(0, readerOf({ k0: `${number}` }, number)));
   await play(good, { ...stale, reads });
-  t.same(good.history.operations, [], 'they are no part of the history');
+  t.strictSame(good.history.operations, [], 'they are no part of the history');
 });
 
 t.test('the history as a whole: linearizability, and counters', async (t) => {
   const cluster = new FakeCluster(1, ({ write }) => write?.onResult(0, done()));
   await play(cluster);
   const { history } = cluster;
-  t.match(history.check(new Map(), 1000), { undecided: 0 });
+  t.matchStrict(history.check(new Map(), 1000), { undecided: 0 });
   history.operations.push({
     client: 'last',
     kind: 'get',

@@ -20,7 +20,7 @@ t.test('delta debugging leaves what is needed, and nothing else', async (t) => {
   const items = Array.from({ length: 50 }, (_, at) => at);
   for (const needed of [[], [0], [49], [3, 4], [0, 20, 49], [7, 8, 9, 31]]) {
     const found = await ddmin(items, async (part) => needed.every((each) => part.includes(each)));
-    t.same(found, needed);
+    t.strictSame(found, needed);
   }
 });
 
@@ -33,12 +33,12 @@ t.test('a failure that needs one action, two replicas and one client is reduced 
     each.clients.some(({ operations }) => operations >= 3);
   const { plan: small, runs } = await shrink(plan, fails, UNBOUNDED);
   t.ok(await fails(small), 'it still fails');
-  t.same(small.nemeses, [needed]);
+  t.strictSame(small.nemeses, [needed]);
   t.equal(small.replicas, 2);
   t.equal(small.clients.length, 1);
   t.ok((small.clients[0]?.operations ?? 0) < 6);
   t.ok(small.safetyMs <= plan.safetyMs);
-  t.same(small.network, HEALED_LINKS, 'faults that are not needed are gone');
+  t.strictSame(small.network, HEALED_LINKS, 'faults that are not needed are gone');
   t.ok(small.faults.length < plan.faults.length);
   t.ok(runs < 500, `${runs} runs`);
 });
@@ -46,7 +46,7 @@ t.test('a failure that needs one action, two replicas and one client is reduced 
 t.test('a failure that needs everything stays as it is', async (t) => {
   const plan = bigPlan();
   const { plan: same } = await shrink(plan, async (each) => JSON.stringify(each) === JSON.stringify(plan), UNBOUNDED);
-  t.same(same, plan);
+  t.strictSame(same, plan);
 });
 
 t.test('it ends when its runs or its time are used up', async (t) => {

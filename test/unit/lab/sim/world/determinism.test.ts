@@ -85,7 +85,7 @@ t.test('two runs of a seed agree in every event (rule T1)', async (t) => {
   const hashes = new Set<number | undefined>();
   for (let seed = 1; seed <= effort(6, 20); seed++) {
     const outcome = await outcomeOf(seed);
-    t.same(await outcomeOf(seed), outcome, `seed ${seed}`);
+    t.strictSame(await outcomeOf(seed), outcome, `seed ${seed}`);
     hashes.add(outcome[1]);
   }
   t.equal(hashes.size, effort(6, 20), 'and two seeds do not');
@@ -103,5 +103,5 @@ t.test('nothing in a world asks the machine that it runs on (rule T1)', async (t
     t.intercept(globalThis, name, { value: refuse(name) });
   }
   const outcome = await outcomeOf(7);
-  t.same(outcome, expected);
+  t.strictSame(outcome, expected);
 });

@@ -37,7 +37,7 @@ t.test('a failing disk stops the replica, and loses nothing (rules F1, F2)', asy
     first.start();
     await until(world, () => first.member?.appliedIndex === next.member?.appliedIndex || null);
     t.equal(await put(world, next, 'b', '3'), null);
-    t.match(await get(world, first, 'a'), /^[12]$/);
+    t.matchStrict(await get(world, first, 'a'), /^[12]$/);
   }
 });
 
@@ -115,7 +115,7 @@ t.test('a flipped bit at rest is refused or was never relied on (rule F2)', asyn
     await world.time.run(world.time.nowMs + 300);
     if (victim.state === 'refused') {
       refused++;
-      t.match(victim.failure?.code, /log_corrupt|data_dir/);
+      t.matchStrict(victim.failure?.code, /log_corrupt|data_dir/);
     }
     t.equal(await get(world, await leader(world), 'a'), '19');
   }
@@ -130,7 +130,7 @@ t.test('a replica whose disk was wiped is not let in again (rule M4)', async (t)
   const victim = [...world.processes.values()].find((process) => process !== first) ?? first;
   victim.crash('unsynced');
   victim.wipe();
-  t.same(wiped, [victim]);
+  t.strictSame(wiped, [victim]);
   victim.start();
   await world.time.run(world.time.nowMs + 2000);
   t.not(victim.member?.membershipStatus, 'voter');
@@ -158,7 +158,7 @@ t.test('a replica that lags behind the log gets a snapshot in many pieces (rule 
   for (let count = 0; count < 120; count++) await put(world, first, `k${count % 40}`, 'v'.repeat(100 + count));
   victim.start();
   await until(world, () => victim.member?.appliedIndex === first.member?.appliedIndex || null);
-  t.same(new Set(installed), new Set([victim]));
+  t.strictSame(new Set(installed), new Set([victim]));
   t.equal(await get(world, victim, 'k39'), 'v'.repeat(219));
 });
 

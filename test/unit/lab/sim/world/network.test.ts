@@ -124,7 +124,7 @@ t.test('a reordering network keeps the order of the writes that a follower forwa
     await until(world, () => world.time.nowMs >= nextMs || null);
   }
   await until(world, () => Object.keys(revisions).length === 50 || null);
-  t.same(
+  t.strictSame(
     revisions,
     revisions.toSorted((one, other) => one - other),
   );

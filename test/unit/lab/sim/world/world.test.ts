@@ -15,7 +15,7 @@ t.test('what was acknowledged outlives a power loss of all (rule F4)', async (t)
     const first = await leader(world);
     for (let count = 0; count < 50; count++) t.equal(await put(world, first, `k${count % 5}`, `${count}`), null);
     for (const process of world.processes.values()) process.crash(loss);
-    t.same(
+    t.strictSame(
       [...world.processes.values()].map(({ state }) => state),
       ['down', 'down', 'down'],
     );

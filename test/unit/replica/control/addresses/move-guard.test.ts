@@ -34,13 +34,13 @@ t.test('a leader objects until its followers have the entries that the mover has
   await cluster.sleep(4000);
   let nowMs = 0;
   const { guard, obstacle } = guardAt(cluster, 'n1', () => nowMs);
-  t.match(obstacle(), /^n2 has caught up with no other leader of feed/);
-  t.same(guard.refused, []);
+  t.matchStrict(obstacle(), /^n2 has caught up with no other leader of feed/);
+  t.strictSame(guard.refused, []);
   nowMs += 5000;
   obstacle();
-  t.same(guard.refused, [['n3', 'db6:7101']], 'a lasting refusal is reported');
+  t.strictSame(guard.refused, [['n3', 'db6:7101']], 'a lasting refusal is reported');
   nowMs += 5000;
-  t.same(guard.refused, [], 'until the mover stops dialling');
+  t.strictSame(guard.refused, [], 'until the mover stops dialling');
   heal();
   await cluster.until(() => obstacle() === null);
 });
@@ -52,5 +52,5 @@ t.test('a holder whose log is still empty objects', async (t) => {
   t.equal(await cluster.put('n1', 'feed', 'k'), 'ok');
   cluster.isolate('n3');
   await cluster.sleep(4000);
-  t.match(guardAt(cluster, 'n2').obstacle(), /^n2 has caught up with no other leader of feed/);
+  t.matchStrict(guardAt(cluster, 'n2').obstacle(), /^n2 has caught up with no other leader of feed/);
 });

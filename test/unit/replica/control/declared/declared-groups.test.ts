@@ -10,7 +10,7 @@ void t.test('keyspaces that one topology adds begin on all voters, and outlast t
   const cluster = await GrownCluster.grow(t, first);
   await cluster.start('n1', { ...first, ...ALL });
   for (const name of Object.keys(ORDERED)) t.equal(await cluster.put(THREE, name), 'n1,n2,n3', name);
-  t.same(
+  t.strictSame(
     cluster.at('n1').cluster.voting.map(({ group }) => group),
     ['~system/0'],
     'the first raft keyspace does not decide the members',
@@ -31,7 +31,7 @@ void t.test(
     const writes = Object.keys(ORDERED).map((name) => cluster.put(['n1'], name));
     await cluster.sleep(4000);
     await cluster.start('n2', ORDERED);
-    t.same(await Promise.all(writes), ['n1,n2', 'n1,n2']);
+    t.strictSame(await Promise.all(writes), ['n1,n2', 'n1,n2']);
     cluster.level = DECLARATIONS_LEVEL;
     for (const id of ['n1', 'n2']) await cluster.start(id);
     await cluster.start('n3', ORDERED);

@@ -18,7 +18,7 @@ void t.test('a host joins with a topology that lacks keyspaces, and has another'
   await cluster.until(() => [...Object.keys(ALL), 'extra'].every((name) => cluster.voters('n2', name) === 'n2,n3,n4'));
   t.equal(await cluster.put(['n3'], 'extra'), 'n2,n3,n4');
   const [own, other] = ['n4', 'n2'].map((id) => cluster.keyspaces(id).table.databases.map((each) => each?.name));
-  t.same([own, own?.filter(Boolean).length], [other, 5], 'the database numbers agree');
+  t.strictSame([own, own?.filter(Boolean).length], [other, 5], 'the database numbers agree');
 });
 
 void t.test('a keyspace closes once it has left all topologies, and returns with its data', async (t) => {

@@ -17,7 +17,10 @@ function has(cluster: GrowingCluster, id: string, key: string): boolean {
 
 t.test('an addition that precedes the start reaches a keyspace created meanwhile, and brings a share', async (t) => {
   const cluster = await GrowingCluster.found(t, { ...FEED, ...PLACED });
-  t.match(await cluster.change('n1', add('n4'), 1000), /^not_caught_up: .*goes on by itself. It waits for n4 to run/);
+  t.matchStrict(
+    await cluster.change('n1', add('n4'), 1000),
+    /^not_caught_up: .*goes on by itself. It waits for n4 to run/,
+  );
   await cluster.at('n2').system.create('later', {});
   await cluster.start('n4');
   const { members, system } = cluster.at('n2');
@@ -34,7 +37,7 @@ t.test('a detached addition counts in no group before the start, and its withdra
   const cluster = await GrowingCluster.found(t);
   await cluster.change('n1', add('n4'), null);
   await cluster.sleep(1000);
-  t.has(cluster.at('n2').members.changes, [{ id: 'n4', state: 'joining', isBlocked: true }]);
+  t.hasStrict(cluster.at('n2').members.changes, [{ id: 'n4', state: 'joining', isBlocked: true }]);
   t.strictSame(cluster.at('n2').replica.cluster.ids, ['n1', 'n2', 'n3']);
   await cluster.at('n2').members.cancel(replicaId('n4'));
   await cluster.start('n4');
@@ -69,8 +72,8 @@ t.test('a replica that is cut off during its removal is awaited, also by a repea
   cluster.isolate('n3');
   t.equal(await cluster.put('n3', 'likes', 'lone'), 'ok');
   await cluster.sleep(8000);
-  t.match(cluster.at('n1').members.changes[0]?.waitsFor, /^n3 to return.*To discard them/);
-  t.match(await cluster.change('n1', remove('n3'), 5000), /^change_pending: .*absence of 30 s/);
+  t.matchStrict(cluster.at('n1').members.changes[0]?.waitsFor, /^n3 to return.*To discard them/);
+  t.matchStrict(await cluster.change('n1', remove('n3'), 5000), /^change_pending: .*absence of 30 s/);
   cluster.isolate('n3', false);
   await cluster.settle('n1');
   t.strictSame([cluster.voters('n1'), has(cluster, 'n1', 'lone')], [['n1,n2'], true]);
@@ -111,14 +114,14 @@ for (const [keyspaces, most] of [
 
 t.test('a withdrawn removal gives the replica its partitions back, and two removals run in turn', async (t) => {
   const cluster = await GrowingCluster.found(t, { ...LIKES, ...PLACED });
-  t.match(await cluster.change('n1', remove('n3')), /^unsupported_operation: Each partition of orders needs 3/);
+  t.matchStrict(await cluster.change('n1', remove('n3')), /^unsupported_operation: Each partition of orders needs 3/);
   for (const id of ['n4', 'n5']) await cluster.start(id);
   t.strictSame(await Promise.all(['n4', 'n5'].map((id) => cluster.change('n1', add(id)))), ['ok', 'ok']);
   await cluster.settle('n1');
   const removal = cluster.change('n1', remove('n5'));
   await cluster.until(() => cluster.at('n1').records.some(({ target }) => target !== undefined));
   for (const id of ['n2', 'n3']) await cluster.at(id).members.cancel(replicaId('n5'));
-  t.match(await removal, /withdrawn/);
+  t.matchStrict(await removal, /withdrawn/);
   await cluster.settle('n1');
   t.strictSame([cluster.holders('n1'), await cluster.put('n5', 'likes', 'k')], ['n1,n2,n3,n4,n5', 'ok']);
   t.strictSame(await Promise.all(['n4', 'n5'].map((id) => cluster.change('n1', remove(id)))), ['ok', 'ok']);
@@ -128,13 +131,13 @@ t.test('a withdrawn removal gives the replica its partitions back, and two remov
 
 t.test('a removal that a quorum cannot spare changes no group', async (t) => {
   const cluster = await GrowingCluster.found(t, { feed: { ...FEED.feed, writeQuorum: 2 } });
-  t.match(await cluster.change('n1', remove('n3')), /^would_lose_quorum: .*kvorum quorum 1 --keyspace feed/);
-  t.match(await cluster.change('n1', remove('n9')), /^unknown_member/);
+  t.matchStrict(await cluster.change('n1', remove('n3')), /^would_lose_quorum: .*kvorum quorum 1 --keyspace feed/);
+  t.matchStrict(await cluster.change('n1', remove('n9')), /^unknown_member/);
   cluster.isolate('n3');
   await cluster.sleep(4000);
-  t.match(await cluster.change('n1', remove('n2')), /^would_lose_quorum: .*no response from n3/);
+  t.matchStrict(await cluster.change('n1', remove('n2')), /^would_lose_quorum: .*no response from n3/);
   t.strictSame(cluster.at('n1').members.changes, []);
-  t.match(await cluster.change('n1', remove('n3')), /^change_pending: .*--force --write-quorum 1/);
+  t.matchStrict(await cluster.change('n1', remove('n3')), /^change_pending: .*--force --write-quorum 1/);
   await cluster.sleep(4000);
   t.strictSame(cluster.voters('n1'), ['n1,n2,n3']);
 });

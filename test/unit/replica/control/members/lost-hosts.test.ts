@@ -50,7 +50,11 @@ t.test('a request outwaits a failover that takes longer than one read', async (t
   cluster.isolate('n3');
   t.equal(await removal, 'ok');
   cluster.isolate('n1');
-  t.match(await cluster.change('n2', add('n4')), /^(no_leader|read_timeout)/, 'a lost majority is still reported');
+  t.matchStrict(
+    await cluster.change('n2', add('n4')),
+    /^(no_leader|read_timeout)/,
+    'a lost majority is still reported',
+  );
 });
 
 t.test('a detached request outwaits a failover too', async (t) => {
@@ -78,7 +82,7 @@ t.test('a leaver returns to promise in a semisync group that it has missed, whos
   await cluster.change('n2', remove('n5'), null);
   await cluster.until(isFinal);
   await cluster.sleep(5000);
-  t.has(cluster.at('n2').members.changes, [{ waitsFor: 'a leader in keyspace feed' }]);
+  t.hasStrict(cluster.at('n2').members.changes, [{ waitsFor: 'a leader in keyspace feed' }]);
   cluster.isolate('n5', false);
   cluster.isolate('n1');
   await cluster.settle('n2');

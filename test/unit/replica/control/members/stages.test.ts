@@ -41,14 +41,14 @@ t.test('the source of a leaderless move is awaited although it has reported its 
     moves,
   } as unknown as PlacedRecord;
   t.strictSame(next([leaving('handedOver')], '3'), leaving('removed'));
-  t.match(next([leaving('handedOver')], '3', { records: [record] }), /^n3 to return/);
+  t.matchStrict(next([leaving('handedOver')], '3', { records: [record] }), /^n3 to return/);
 });
 
 t.test('an unreachable replica leaves before its successor votes', async (t) => {
   const member = { id: replicaId('n4'), folder: null, peer: null, http: null, redis: null, region: null };
   const successor: Intent = { id: member.id, state: 'joining', stage: 'caughtUp', member, votes: true };
   const replaced = leaving('waiting', { replacedBy: member.id, givesUpAfterMs: 3000 });
-  t.match(next([successor, replaced], '3'), /^the removal of n3/);
+  t.matchStrict(next([successor, replaced], '3'), /^the removal of n3/);
   t.strictSame(next([successor, replaced], ''), { ...successor, stage: 'voter' });
 });
 

@@ -10,7 +10,7 @@ t.test('a leaver of 0.5 loses no leaderless write, and leaves only when it is gi
   Object.assign(cluster.at('n3').reconciler, { follow: () => false, check() {} });
   await cluster.change('n1', remove('n3'), null);
   await cluster.sleep(5000);
-  t.match(cluster.at('n1').members.changes, [{ waitsFor: /^the upgrade of n3.* keyspace likes/ }]);
+  t.matchStrict(cluster.at('n1').members.changes, [{ waitsFor: /^the upgrade of n3.* keyspace likes/ }]);
 
   const { transport } = cluster.at('n3').replica;
   const send = transport.send.bind(transport);
@@ -35,10 +35,10 @@ t.test('a leaver that cannot record the fence is held only by leaderless keyspac
     const ordered = { ...situation(members('123'), [group('default')]), leaderless: [], [cause]: () => true };
     const mixed = { ...ordered, leaderless: ['likes'] };
     const intent = { id: replicaId('n3'), state: 'leaving' } as const;
-    t.has(verdictOn(mixed, { ...intent, stage: 'draining' }), { isBlocked: true }, cause);
+    t.hasStrict(verdictOn(mixed, { ...intent, stage: 'draining' }), { isBlocked: true }, cause);
     for (const stage of ['fenced', 'handedOver'] as const) {
-      t.has(verdictOn(mixed, { ...intent, stage }), { next: { stage: 'draining' } }, `${cause}, ${stage}`);
-      t.has(verdictOn(ordered, { ...intent, stage }), { next: { stage: 'removed' } }, `${cause}, ${stage}`);
+      t.hasStrict(verdictOn(mixed, { ...intent, stage }), { next: { stage: 'draining' } }, `${cause}, ${stage}`);
+      t.hasStrict(verdictOn(ordered, { ...intent, stage }), { next: { stage: 'removed' } }, `${cause}, ${stage}`);
     }
   }
 });

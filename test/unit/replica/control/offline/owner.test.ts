@@ -21,6 +21,6 @@ void t.test(
     writeFileSync(outside, '');
     symlinkSync(outside, join(dir, 'IDENTITY.link'));
     await (await StoppedDirectory.open(dir)).close();
-    t.same([statSync(join(dir, 'IDENTITY')).uid, statSync(outside).uid], [OWNER, 0]);
+    t.strictSame([statSync(join(dir, 'IDENTITY')).uid, statSync(outside).uid], [OWNER, 0]);
   },
 );

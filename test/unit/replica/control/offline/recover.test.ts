@@ -23,12 +23,16 @@ function lastOf(t: Test, from: Membership): Membership | undefined {
 t.test('the survivor becomes the only voter by ordinary steps, whatever was in force', async (t) => {
   const five = votersOnly([N1, N2, N3, N4, N5]);
   const alone = { voters: [N1], outgoing: EMPTY, learners: EMPTY, members: [{ id: N1, folder: 'new' }] };
-  t.has(lastOf(t, five), { ...alone, removed: [N2, N3, N4, N5] });
-  t.has(lastOf(t, votersOnly([N1])), alone, 'once more: only the data directory has another name');
-  t.has(lastOf(t, { ...five, voters: [N1, N2, N3], learners: [N4, N5] }), alone);
-  t.has(lastOf(t, { ...five, voters: [N2, N3, N4, N5], learners: [N1] }), alone, 'a learner has the data as well');
+  t.hasStrict(lastOf(t, five), { ...alone, removed: [N2, N3, N4, N5] });
+  t.hasStrict(lastOf(t, votersOnly([N1])), alone, 'once more: only the data directory has another name');
+  t.hasStrict(lastOf(t, { ...five, voters: [N1, N2, N3], learners: [N4, N5] }), alone);
+  t.hasStrict(
+    lastOf(t, { ...five, voters: [N2, N3, N4, N5], learners: [N1] }),
+    alone,
+    'a learner has the data as well',
+  );
   const adding = { ...five, voters: [N1, N2, N3, N4, N5], outgoing: [N1, N2, N3, N4] };
-  t.has(lastOf(t, adding), alone, 'in the middle of a change');
+  t.hasStrict(lastOf(t, adding), alone, 'in the middle of a change');
   const leaving = { ...five, voters: [N2, N3, N4, N5], outgoing: [N1, N2, N3, N4, N5] };
   t.throws(() => stepsTo(N1, leaving, 'new'), { code: exactly('not_member') }, 'its removal was under way');
 });
@@ -52,13 +56,13 @@ function plansWith(membership: Membership): readonly GroupPlan[] {
 t.test('the loss names the current members, and earlier ones stay removed', async (t) => {
   const groups = plansWith({ ...votersOnly([N1, N2, N4]), voters: [N1, N2], learners: [N4], removed: [N3] });
   const loss = describeLoss({ dir: 'data/n1', replica: N1, cluster: 'c', writtenAt: '-', groups, missing: [] });
-  t.match(loss, /is only on n2, n4\.\n.*\nn2, n4 cannot come back/);
+  t.matchStrict(loss, /is only on n2, n4\.\n.*\nn2, n4 cannot come back/);
   t.strictSame(groups[0]?.others, [N2, N4, N3]);
 });
 
 t.test('a partition without a checkpoint begins with its own holders, not with all replicas', async (t) => {
   const [plan] = plansWith(votersOnly([N1, N2]));
-  t.same([plan?.voters, plan?.others, plan?.formedWith?.voters], [[N1, N2], [N2], [N1, N2]]);
+  t.strictSame([plan?.voters, plan?.others, plan?.formedWith?.voters], [[N1, N2], [N2], [N1, N2]]);
 });
 
 t.test('the most complete log is the one that raft would vote for', async (t) => {

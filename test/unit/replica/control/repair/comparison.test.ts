@@ -83,12 +83,12 @@ t.test('only the second comparison of a page makes the minority damaged', async 
   while (members[2].hashed === 0) tick();
   members[2].digest = 7;
   run(40);
-  t.same(damaged(), [false, false, false]);
+  t.strictSame(damaged(), [false, false, false]);
   members[0].digest = 8;
   run(20);
-  t.same(damaged(), [true, false, false]);
+  t.strictSame(damaged(), [true, false, false]);
   t.equal(members[0].damage, 'Its data differs from that of n2, n3 at log index 5');
-  t.same(
+  t.strictSame(
     members.map(({ withholdsState }) => withholdsState),
     [true, false, false],
   );
@@ -116,15 +116,15 @@ t.test('a tie is a warning, which ends with a clean pass', async (t) => {
   members[2].isUp = false;
   members[1].digest = 8;
   run(40);
-  t.same(ties(), ['n2', 'n1', '']);
-  t.same(
+  t.strictSame(ties(), ['n2', 'n1', '']);
+  t.strictSame(
     members.map(({ stats }) => stats.integrityMismatches),
     [2, 2, 0],
   );
   members[1].digest = 7;
   run(40);
-  t.same(ties(), ['', '', '']);
-  t.same(damaged(), [false, false, false]);
+  t.strictSame(ties(), ['', '', '']);
+  t.strictSame(damaged(), [false, false, false]);
 });
 
 t.test('a member that returns decides a tie, unless a snapshot has filled it', async (t) => {
@@ -136,7 +136,7 @@ t.test('a member that returns decides a tie, unless a snapshot has filled it', a
     members[2].isUp = true;
     members[2].stats.snapshotsReceived = snapshotsReceived;
     run(40);
-    t.same(damaged(), [false, snapshotsReceived === 0, false]);
-    t.same(ties(), snapshotsReceived === 0 ? ['', '', ''] : ['n2', 'n1', '']);
+    t.strictSame(damaged(), [false, snapshotsReceived === 0, false]);
+    t.strictSame(ties(), snapshotsReceived === 0 ? ['', '', ''] : ['n2', 'n1', '']);
   }
 });

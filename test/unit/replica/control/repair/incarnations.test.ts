@@ -24,11 +24,11 @@ function replacedTimes(count: number, prefix = 'f'): Replacements {
 t.test('only directories that were replaced count as retired', async (t) => {
   const { table } = replacedTimes(2);
   t.equal(currentFolder(table, 'n1'), 'f2');
-  t.same(
+  t.strictSame(
     ['f0', 'f1', 'f2', 'other', null].map((folder) => isRetired(table, 'n1', folder)),
     [true, true, false, false, false],
   );
-  t.same([currentFolder(table, 'n2'), isRetired(table, 'n2', 'f0')], [null, false]);
+  t.strictSame([currentFolder(table, 'n2'), isRetired(table, 'n2', 'f0')], [null, false]);
 });
 
 t.test('a table is adopted only if it continues the known one', async (t) => {
@@ -42,11 +42,11 @@ t.test('a table is adopted only if it continues the known one', async (t) => {
 
 t.test('one replica is replaced at a time, and one that keeps coming back empty is held', async (t) => {
   const once = replacedTimes(1);
-  t.match(obstacleTo(once, n2, [n1, n2], 2000), /n1 is still being rebuilt/);
+  t.matchStrict(obstacleTo(once, n2, [n1, n2], 2000), /n1 is still being rebuilt/);
   t.equal(obstacleTo(once, n2, [n2], 2000), null, 'a removed replica blocks no other');
   t.equal(obstacleTo(once, n1, [n1, n2], 2000), null, 'the disk may be lost again during the rebuild');
   const often = { ...replacedTimes(3), rebuilding: null };
-  t.match(obstacleTo(often, n1, [n1, n2], 4000), /is held until 1970-01-01T01:00:01/);
+  t.matchStrict(obstacleTo(often, n1, [n1, n2], 4000), /is held until 1970-01-01T01:00:01/);
   t.equal(obstacleTo(often, n2, [n1, n2], 4000), null);
   t.equal(obstacleTo(often, n1, [n1, n2], HELD_MS + 1000), null);
 });

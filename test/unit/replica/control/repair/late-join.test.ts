@@ -30,7 +30,11 @@ for (const restarts of [false, true]) {
 
     const { member, replica } = await cluster.startReplica('n3');
     replica.level.onAccepted(digest.from, { current: REPAIR_LEVEL, supported: REPAIR_LEVEL });
-    t.same([replica.repair.isOn, replica.repair.isRebuilding(LIKES)], [false, false], 'no tick has raised the level');
+    t.strictSame(
+      [replica.repair.isOn, replica.repair.isRebuilding(LIKES)],
+      [false, false],
+      'no tick has raised the level',
+    );
     member.onMessage(digest);
     t.equal(replica.repair.isRebuilding(LIKES), true, 'the group is being rebuilt');
   });

@@ -47,11 +47,11 @@ t.test('a working semisync group needs only a leader and its write quorum', asyn
 });
 
 t.test('the obstacle names the data at risk and the holders to start', async (t) => {
-  t.match(
+  t.matchStrict(
     onlyCopiesObstacle(N1, onlyCopies(3, 1)),
     /only copy of acknowledged writes to partition 1 of k\..* start n3 with/,
   );
-  t.match(onlyCopiesObstacle(N1, onlyCopies(3, 0)), /only copy of partition 1 of k\..* start n2 or n3 with/);
+  t.matchStrict(onlyCopiesObstacle(N1, onlyCopies(3, 0)), /only copy of partition 1 of k\..* start n2 or n3 with/);
   t.equal(onlyCopiesObstacle(N1, onlyCopies(3, 2)), null);
 });
 

@@ -47,10 +47,10 @@ t.test('files are deleted only on a recent word for a verified copy of every gro
   answer(other, { isVerified: true });
   answer(member, { isVerified: true });
   pass(5000);
-  t.same(disk.pruned, []);
+  t.strictSame(disk.pruned, []);
   for (const each of [member, other]) answer(each, { isVerified: true });
   pass();
-  t.same(disk.pruned, [10 * MIB]);
+  t.strictSame(disk.pruned, [10 * MIB]);
 });
 
 t.test('no snapshot is taken again until there is more room, or the copy has shrunk', async (t) => {
@@ -58,10 +58,10 @@ t.test('no snapshot is taken again until there is more room, or the copy has shr
   answer(member, {});
   disk.freeBytes += MIB;
   pass(30_000);
-  t.same([member.transferRoom.isHeld, room.lackingBytes(member)], [true, 10 * MIB]);
+  t.strictSame([member.transferRoom.isHeld, room.lackingBytes(member)], [true, 10 * MIB]);
   disk.freeBytes += 9 * MIB;
   pass();
-  t.same([member.transferRoom.isHeld, room.lackingBytes(member)], [false, 0]);
+  t.strictSame([member.transferRoom.isHeld, room.lackingBytes(member)], [false, 0]);
   fail();
   pass(100_000);
   t.ok(member.transferRoom.isHeld, 'the same room does not count twice, and the pause has doubled');
@@ -87,7 +87,7 @@ t.test('a snapshot that has failed at its very start is tried again within secon
   pass();
   t.equal(other.transferRoom.isHeld, true);
   pass(1000);
-  t.same([other.transferRoom.isHeld, member.transferRoom.isHeld], [false, true]);
+  t.strictSame([other.transferRoom.isHeld, member.transferRoom.isHeld], [false, true]);
 });
 
 t.test('failures at the very start do not multiply the pause after a late one', async (t) => {

@@ -204,7 +204,7 @@ t.test('a claim waits for an obstacle, which the claimant is told', async (t) =>
   t.strictSame(held.sent, [{ to: N2, asks: true, refusal: 'an obstacle' }]);
   const second = new Bench({ isRebuildStuck: () => true });
   second.commit({ rebuilding: N3 });
-  t.match(second.meet().replacer.waiting[0]?.reason, /^n3 is still being rebuilt.*keyspace recover --plan/);
+  t.matchStrict(second.meet().replacer.waiting[0]?.reason, /^n3 is still being rebuilt.*keyspace recover --plan/);
   for (const bench of [held, second, new Bench().meet(false)]) {
     await bench.confirm();
     t.strictSame(bench.record.table, NO_TABLE);
@@ -214,7 +214,7 @@ t.test('a claim waits for an obstacle, which the claimant is told', async (t) =>
 t.test('a grant continues the adopted table if the record is older', async (t) => {
   const bench = new Bench().hear(tableOf(N3, 'new', 'old', 5)).meet();
   await bench.confirm();
-  t.has(bench.record.table, { epoch: 6, replicas: [{ id: N3 }, { id: N2 }] });
+  t.hasStrict(bench.record.table, { epoch: 6, replicas: [{ id: N3 }, { id: N2 }] });
 });
 
 t.test('a replacement reports the end of its rebuild', async (t) => {

@@ -32,7 +32,7 @@ t.test('returned writes that were refused overwrite nothing that a client has wr
   survivor.run('set other 1', 'set other 2', 'set k new');
   isBusy = false;
   returned.advance(member, system, 'run');
-  t.same(
+  t.strictSame(
     [survivor.read('get k'), survivor.read('get n'), returned.isDone, returned.shortfall],
     ['new', '1', true, null],
   );

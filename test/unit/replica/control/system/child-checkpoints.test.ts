@@ -71,13 +71,13 @@ for (const isKnown of [true, false]) {
         const own = [second, 'k-new', ...others].filter((key) => partitionOf(key, 2) === part);
         t.ok(own.length > 0);
         const expected = [...own.map((key) => PREFIX.data + key), SESSION].sort();
-        t.same(
+        t.strictSame(
           [...half.range('', null)].map(([key]) => key),
           expected,
         );
-        for (const key of expected) t.same(half.get(key), group.store.get(key), key);
-        t.has(half.mark, { index: 1, membership: { membership: MEMBERSHIP } });
-        t.match(decodeMeta(half.mark?.meta ?? new Uint8Array()), { size: own.length, closed: 0, revision: 9 });
+        for (const key of expected) t.strictSame(half.get(key), group.store.get(key), key);
+        t.hasStrict(half.mark, { index: 1, membership: { membership: MEMBERSHIP } });
+        t.matchStrict(decodeMeta(half.mark?.meta ?? new Uint8Array()), { size: own.length, closed: 0, revision: 9 });
       }
     },
   );

@@ -75,23 +75,23 @@ t.test('a replica is dead after the stated time, which begins anew with each lea
   await world.pass(DEAD_AFTER_MS);
   world.leader = 'n2';
   await world.pass(DEAD_AFTER_MS);
-  t.same(world.dead, []);
+  t.strictSame(world.dead, []);
   await world.pass(1000);
-  t.same(world.dead, ['n5']);
+  t.strictSame(world.dead, ['n5']);
   t.notOk(world.record.target?.[0]?.includes(replicaId('n5')) ?? true);
   world.leader = 'n3';
   await world.pass(1000);
-  t.same(world.dead, ['n5'], 'a new leader keeps the verdict');
+  t.strictSame(world.dead, ['n5'], 'a new leader keeps the verdict');
   world.running.push('n5');
   await world.pass(1000);
-  t.same([world.dead, world.record.target], [[], undefined]);
+  t.strictSame([world.dead, world.record.target], [[], undefined]);
 });
 
 t.test('a pause of the leader does not count', async (t) => {
   const world = new World();
   await world.pass(6000);
   await world.pass(ENOUGH_MS, ENOUGH_MS);
-  t.same(world.dead, []);
+  t.strictSame(world.dead, []);
 });
 
 t.test('one link, a voter that sends no reports, or a missing majority keeps a replica alive', async (t) => {
@@ -102,7 +102,7 @@ t.test('one link, a voter that sends no reports, or a missing majority keeps a r
   minority.running = ['n1', 'n2'];
   for (const world of [linked, older, minority]) {
     await world.pass(2 * ENOUGH_MS);
-    t.same(world.dead, []);
+    t.strictSame(world.dead, []);
   }
 });
 
@@ -113,9 +113,9 @@ t.test('the time counts only after an announced downtime, which also ends when t
     each.apply(downtimeAnnounced(replicaId('n5'), 60_000));
   }
   await world.pass(60_000 + DEAD_AFTER_MS - 1000);
-  t.same([world.dead, world.downtimes], [[], 0]);
+  t.strictSame([world.dead, world.downtimes], [[], 0]);
   await world.pass(2000);
-  t.same(world.dead, ['n5']);
+  t.strictSame(world.dead, ['n5']);
 
   await back.pass(ENOUGH_MS);
   back.hasLink = () => true;
@@ -127,5 +127,5 @@ t.test('a split that waits for a dead replica is cancelled', async (t) => {
   const world = new World();
   world.record = { ...world.record, splitting: { isHeld: false } };
   await world.pass(ENOUGH_MS);
-  t.same([world.cancelled[0], world.record.target], ['n5 is dead', undefined]);
+  t.strictSame([world.cancelled[0], world.record.target], ['n5 is dead', undefined]);
 });

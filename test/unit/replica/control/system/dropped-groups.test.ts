@@ -30,28 +30,28 @@ t.test('a group that a start finds on the disk while its member is being closed 
   dropped.delete(GROUP, new Promise((resolve) => (close = resolve)));
   dropped.delete(GROUP);
   await settle();
-  t.same(deleted, [], 'its member may still use the files');
+  t.strictSame(deleted, [], 'its member may still use the files');
   close();
   await settle();
-  t.same(deleted, [GROUP]);
+  t.strictSame(deleted, [GROUP]);
 });
 
 t.test('a group is kept until the replica remembers that it was dropped', async (t) => {
   const { checkpoint, deleted, dropped } = setUp(6);
   dropped.delete(GROUP);
   await settle();
-  t.same(deleted, []);
+  t.strictSame(deleted, []);
   dropped.check(1000);
   await settle();
-  t.same(deleted, [], 'the disk is still full');
+  t.strictSame(deleted, [], 'the disk is still full');
   checkpoint(7);
   dropped.check(1001);
   await settle();
-  t.same(deleted, [], 'not with every tick');
+  t.strictSame(deleted, [], 'not with every tick');
   dropped.check(11_000);
   await settle();
-  t.same(deleted, [GROUP]);
+  t.strictSame(deleted, [GROUP]);
   dropped.check(21_000);
   await settle();
-  t.same(deleted, [GROUP], 'once');
+  t.strictSame(deleted, [GROUP], 'once');
 });

@@ -26,15 +26,15 @@ function verdicts(steps: string, { alive = MEMBERS, origin = OTHER, pendingWrite
 }
 
 t.test('the source leaves an idle group as soon as all members have its data', async (t) => {
-  t.same(verdicts('1/0 1/1'), [false, true]);
-  t.same(verdicts('1/1', { pendingWrites: 1 }), [false]);
+  t.strictSame(verdicts('1/0 1/1'), [false, true]);
+  t.strictSame(verdicts('1/1', { pendingWrites: 1 }), [false]);
 });
 
 t.test('the source leaves although the digests always trail the writes of another member', async (t) => {
-  t.same(verdicts('2/0 5/1 6/4 7/5'), [false, false, false, true]);
+  t.strictSame(verdicts('2/0 5/1 6/4 7/5'), [false, false, false, true]);
 });
 
 t.test('the source hands over all its own writes, and all those of a member that is down', async (t) => {
   for (const options of [{ origin: OWN }, { alive: [SOURCE, DESTINATION] }])
-    t.same(verdicts('2/1 3/2 4/3 4/4', options), [false, false, false, true]);
+    t.strictSame(verdicts('2/1 3/2 4/3 4/4', options), [false, false, false, true]);
 });

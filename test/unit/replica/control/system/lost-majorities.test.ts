@@ -14,7 +14,7 @@ for (const engine of ['lww', 'causal']) {
   t.test(`${engine}: a partition is reported once most of its copies are lost`, async (t) => {
     t.equal(diagnosed(engine, {}, {}, 'empty'), null, 'two of three copies rebuild the third');
     t.equal(diagnosed(engine, {}, 'down', 'down'), null, 'holders that are down have lost nothing');
-    t.has(diagnosed(engine, {}, 'empty', 'empty'), { lost: ['n2', 'n3'], survivors: ['n1'] });
-    t.has(diagnosed(engine, {}, 'down', 'empty'), { down: ['n2'], lost: ['n3'], survivors: ['n1'] });
+    t.hasStrict(diagnosed(engine, {}, 'empty', 'empty'), { lost: ['n2', 'n3'], survivors: ['n1'] });
+    t.hasStrict(diagnosed(engine, {}, 'down', 'empty'), { down: ['n2'], lost: ['n3'], survivors: ['n1'] });
   });
 }

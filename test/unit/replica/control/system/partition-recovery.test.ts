@@ -61,12 +61,12 @@ t.test('a damaged system group leaves the last diagnosis in use', async (t) => {
     isUp: (id: string) => id === SELF,
   } as never);
   const diagnosis = recovery.unavailable(records);
-  t.same(
+  t.strictSame(
     diagnosis.map(({ lost }) => lost),
     [['n2']],
   );
   failure = new KvorumError('checkpoint_corrupt', 'A block has a wrong checksum');
-  t.same(recovery.unavailable(records), diagnosis);
+  t.strictSame(recovery.unavailable(records), diagnosis);
   t.throws(() => recovery.diagnose(records), failure, 'a recovery is not planned from it');
   failure = new Error('no damage');
   t.throws(() => recovery.unavailable(records), failure);

@@ -19,18 +19,18 @@ const votersAt = (record: KeyspaceRecord, self: ReplicaId): readonly ReplicaId[]
 for (const engine of ['raft', 'semisync'] as const) {
   t.test(`${engine}: members that restart while one leaves know whom the group was created with`, (t) => {
     const leaving = begun(recordOf(engine), [{ partition: 0, from: B, to: null }]);
-    t.same(leaving.assignment, [[A, C]], 'it holds the partition no more');
-    for (const self of [A, B, C]) t.same(votersAt(leaving, self), [A, B, C], self);
-    t.same(votersAt(left(leaving, 1, FLOOR), A), [], 'the log says it from then on');
+    t.strictSame(leaving.assignment, [[A, C]], 'it holds the partition no more');
+    for (const self of [A, B, C]) t.strictSame(votersAt(leaving, self), [A, B, C], self);
+    t.strictSame(votersAt(left(leaving, 1, FLOOR), A), [], 'the log says it from then on');
     t.end();
   });
 
   t.test(`${engine}: one that comes learns the members from the others`, (t) => {
     const coming = begun(recordOf(engine), [{ partition: 0, from: B, to: D }]);
-    for (const self of [A, B, C]) t.same(votersAt(coming, self), [A, B, C], self);
-    t.same(votersAt(coming, D), []);
+    for (const self of [A, B, C]) t.strictSame(votersAt(coming, self), [A, B, C], self);
+    t.strictSame(votersAt(coming, D), []);
     const there = arrived(coming, 1, FLOOR);
-    for (const self of [A, B, C, D]) t.same(votersAt(there, self), [], `the log says it: ${self}`);
+    for (const self of [A, B, C, D]) t.strictSame(votersAt(there, self), [], `the log says it: ${self}`);
     t.end();
   });
 }

@@ -39,8 +39,11 @@ function planned(record: PlacedRecord, liveness: Liveness): { target: string | u
 }
 
 t.test('only the copies of dead replicas move, to the least loaded replicas', async (t) => {
-  t.same(planned(recordOf('raft', ['abc', 'bcd', 'bcd']), cluster('a')), { target: 'ebc bcd bcd', reasons: '' });
-  t.same(planned(recordOf('raft', ['abc']), cluster('a', undefined, { drained: ids('de') })).reasons, 'no_replica');
+  t.strictSame(planned(recordOf('raft', ['abc', 'bcd', 'bcd']), cluster('a')), { target: 'ebc bcd bcd', reasons: '' });
+  t.strictSame(
+    planned(recordOf('raft', ['abc']), cluster('a', undefined, { drained: ids('de') })).reasons,
+    'no_replica',
+  );
   t.equal(planRepair(recordOf('raft', ['bcd']), cluster('a')).next, null);
 });
 
@@ -54,7 +57,7 @@ t.test('a partition keeps its regions and racks', async (t) => {
 });
 
 t.test('a partition without a quorum stays', async (t) => {
-  t.same(planned(recordOf('raft', ['abc', 'acd']), cluster('ab')), {
+  t.strictSame(planned(recordOf('raft', ['abc', 'acd']), cluster('ab')), {
     target: 'abc ecd',
     reasons: 'no_quorum,no_quorum',
   });
@@ -62,7 +65,7 @@ t.test('a partition without a quorum stays', async (t) => {
   t.equal(planned(recordOf('lww', ['ab']), cluster('a')).reasons, '', 'b has every write of a quorum');
   t.equal(planned(recordOf('lww', ['abc']), cluster('ab')).reasons, 'no_quorum,no_quorum');
   const semisync = recordOf('semisync', ['abc', 'abc']);
-  t.same(planned(semisync, cluster('a', ['', '', '', ''], { led: new Set(['1/1']) })), {
+  t.strictSame(planned(semisync, cluster('a', ['', '', '', ''], { led: new Set(['1/1']) })), {
     target: 'abc dbc',
     reasons: 'no_quorum',
   });
@@ -77,7 +80,7 @@ t.test('moves that have not begun are withdrawn when the replica returns', async
   const four = ['', '', '', ''];
   const next = assertDefined(planRepair(recordOf('raft', ['abc', 'abc']), cluster('a', four)).next, 'a plan');
   t.equal(planRepair(next, cluster('a', four)).next, null, 'the plan is stable');
-  t.match(planRepair(next, cluster('', four)).next, { target: undefined, repairs: undefined });
+  t.matchStrict(planRepair(next, cluster('', four)).next, { target: undefined, repairs: undefined });
   const running = { ...next, ...begun(next, [{ partition: 0, from: A, to: D }]) };
   t.equal(planned(running, cluster('', four)).target, 'dbc abc');
   t.equal(planned(running, cluster('ad')).target, 'ebc ebc', 'a dead destination is replaced');
@@ -88,7 +91,7 @@ t.test('a source that has replaced another dead replica is not planned twice', a
   const first = assertDefined(planRepair(recordOf('raft', ['abc']), cluster('a', four)).next, 'a plan');
   const running = { ...first, ...begun(first, [{ partition: 0, from: A, to: D }]) };
   const second = assertDefined(planRepair(running, cluster('b', four)).next, 'a plan');
-  t.same(second.target, [ids('dac')]);
+  t.strictSame(second.target, [ids('dac')]);
   t.equal(planned(second, cluster('d', four)).target, 'abc');
   t.equal(planned({ ...recordOf('raft', ['ac']), target: [ids('aac')] }, cluster('d', four)).target, 'bac');
 });
@@ -103,21 +106,21 @@ t.test('a move that has lost its quorum does not hold up the others', async (t) 
     isUp: () => true,
     candidates: () => [],
   } as unknown as RebalancerOptions).check([running]);
-  t.has(moves, [{ partition: 0 }, { partition: 1, from: A, to: D }]);
+  t.hasStrict(moves, [{ partition: 0 }, { partition: 1, from: A, to: D }]);
 });
 
 t.test('a stranded copy stays a member that is not heard, until its move is resumed', async (t) => {
   const record = recordOf('lww', ['abc']);
   const running = begun(record, [{ partition: 0, from: A, to: D }]);
   const moved = { ...record, ...arrived(stranded(running, running.moves ?? []), 1) };
-  t.same([moved.assignment, moved.moves, participantsOf(moved, 0)], [[ids('bcd')], [], ids('bcda')]);
+  t.strictSame([moved.assignment, moved.moves, participantsOf(moved, 0)], [[ids('bcd')], [], ids('bcda')]);
   const group = groupBetween(moved, 0, B);
   const names = new GroupNames();
   names.follow([moved], B);
-  t.same([names.sentTo(A, group), names.receivedFrom(A, group)], [null, null]);
+  t.strictSame([names.sentTo(A, group), names.receivedFrom(A, group)], [null, null]);
 
   const back = { ...record, ...resumed(moved, moved.stranded ?? []) };
   names.follow([back], B);
-  t.same([names.sentTo(A, group), names.receivedFrom(A, group)], [group, group]);
-  t.same(participantsOf(left(back, 2), 0), ids('bcd'));
+  t.strictSame([names.sentTo(A, group), names.receivedFrom(A, group)], [group, group]);
+  t.strictSame(participantsOf(left(back, 2), 0), ids('bcd'));
 });

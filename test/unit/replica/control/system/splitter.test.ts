@@ -62,7 +62,7 @@ t.test('a hold is rolled back 3 s after its last step when a replica that it nee
   const later = recordOf('lww', true, { keys: ['a report'] });
   t.equal(at(2000, later), '');
   t.equal(at(4999, later), '');
-  t.match(at(5000, later), /^n3 could not be reached/);
+  t.matchStrict(at(5000, later), /^n3 could not be reached/);
 });
 
 t.test('it is rolled back after a minute when all are connected', async (t) => {
@@ -70,7 +70,7 @@ t.test('it is rolled back after a minute when all are connected', async (t) => {
   const record = recordOf('semisync', true, { prepared: { 0: VOTERS.slice(0, 2) } });
   at(0, record);
   t.equal(at(59_999, record), '');
-  t.match(at(60_000, record), /^n3 made no progress/);
+  t.matchStrict(at(60_000, record), /^n3 made no progress/);
 });
 
 t.test('a raft split has the time to end without a replica whose link has just been closed', async (t) => {
@@ -80,7 +80,7 @@ t.test('a raft split has the time to end without a replica whose link has just b
   at(5000, record);
   down.add('n3');
   t.equal(at(5010, record), '');
-  t.match(at(8000, record), /^n3 could not be reached/);
+  t.matchStrict(at(8000, record), /^n3 could not be reached/);
 });
 
 t.test('forwarded leaderless writes are taken until all replicas hold theirs, and not after a restart', async (t) => {
@@ -121,10 +121,10 @@ for (const engine of ['raft', 'lww']) {
       isLost: (child: GroupId) => lost.has(child),
       onPrepared: (children: readonly GroupId[]) => children.forEach((child) => lost.delete(child)),
     } as unknown as SplitterOptions);
-    t.same(splitter.unbacked(record), [parent], 'it is not whole before');
+    t.strictSame(splitter.unbacked(record), [parent], 'it is not whole before');
     splitter.check([record], 0);
     await reported;
-    t.same(splitter.unbacked(record), []);
+    t.strictSame(splitter.unbacked(record), []);
   });
 }
 
@@ -142,9 +142,9 @@ t.test('a replica whose parent is being rebuilt keeps the split in its copy phas
     for (const _ of [1, 2]) await setImmediate(splitter.check([recordOf('raft', false)], 0));
     return reported;
   };
-  t.same(await checkTwice(), []);
+  t.strictSame(await checkTwice(), []);
   isWhole = true;
-  t.same(await checkTwice(), ['copied']);
+  t.strictSame(await checkTwice(), ['copied']);
 });
 
 t.test('children that do not open are deleted, and copied anew', async (t) => {
@@ -177,5 +177,5 @@ t.test('children that do not open are deleted, and copied anew', async (t) => {
     clock: { monotonicMs: () => 0 },
   } as unknown as SplitterOptions);
   for (let checks = 0; checks < 4; checks++) await setImmediate(splitter.check([record], 0));
-  t.same([damaged.size, reported], [0, ['copied']]);
+  t.strictSame([damaged.size, reported], [0, ['copied']]);
 });

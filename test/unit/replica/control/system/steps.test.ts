@@ -14,7 +14,7 @@ t.test('a step runs once at a time, and a lasting failure is logged once', async
     await setImmediate();
     t.equal(steps.keys.size, 0);
   }
-  t.match(logged, [
+  t.matchStrict(logged, [
     [exactly('split_step_failed'), { step: exactly('7/copy'), code: exactly('storage_failed'), detail: /EIO/ }],
   ]);
   t.equal(logged.length, 1);

@@ -61,6 +61,6 @@ t.test('a start deletes only what the newest records do not list', async (t) => 
   system.caughtUp = true;
   group.tick();
   await new Promise((resolve) => setImmediate(resolve));
-  t.same([...members.keys()], [GROUP]);
-  t.same(forgotten, [DROPPED]);
+  t.strictSame([...members.keys()], [GROUP]);
+  t.strictSame(forgotten, [DROPPED]);
 });

@@ -79,9 +79,9 @@ t.test('tombstones that fill no memtable are flushed after a while, unless the s
       return store.mark !== null;
     };
     apply(A, 1);
-    t.same([await isFlushedAt(0), await isFlushedAt(60_000)], [false, false]);
+    t.strictSame([await isFlushedAt(0), await isFlushedAt(60_000)], [false, false]);
     kv.hasDeletes = true;
-    t.same([await isFlushedAt(61_000), await isFlushedAt(66_000)], [false, stateBytes > 0]);
+    t.strictSame([await isFlushedAt(61_000), await isFlushedAt(66_000)], [false, stateBytes > 0]);
   }
 });
 
@@ -105,11 +105,11 @@ t.test(
       }
       return seconds;
     };
-    t.same(await secondsOfFlushes(128 * KIB), [65, 130]);
-    t.same(await secondsOfFlushes(128 * KIB, 0, replicaId('n2')), [75, 150], 'another replica');
-    t.same(await secondsOfFlushes(32 * KIB), [128], '4 MiB');
-    t.same(await secondsOfFlushes(128 * KIB, KIB ** 3), [128], '1/64 of the state');
-    t.same(await secondsOfFlushes(1024 * KIB), [48, 96, 144], 'a faster log gets no additional flush');
+    t.strictSame(await secondsOfFlushes(128 * KIB), [65, 130]);
+    t.strictSame(await secondsOfFlushes(128 * KIB, 0, replicaId('n2')), [75, 150], 'another replica');
+    t.strictSame(await secondsOfFlushes(32 * KIB), [128], '4 MiB');
+    t.strictSame(await secondsOfFlushes(128 * KIB, KIB ** 3), [128], '1/64 of the state');
+    t.strictSame(await secondsOfFlushes(1024 * KIB), [48, 96, 144], 'a faster log gets no additional flush');
   },
 );
 
@@ -173,7 +173,7 @@ t.test('groups write their checkpoints one after the other; more at a time where
     for (const { checkpointer } of stages) checkpointer.start();
     stages[6]?.checkpointer.cancel();
     await Promise.all(stages.map(({ checkpointer }) => checkpointer.idle()));
-    t.same(events, ['0', '1', '2', '3', '4', '5', '7'], 'in order, without the one that ended');
+    t.strictSame(events, ['0', '1', '2', '3', '4', '5', '7'], 'in order, without the one that ended');
     t.equal(most, slots);
     t.equal(checkpoints.enter(), null, 'nothing is left in the queue');
   }
@@ -204,7 +204,7 @@ t.test('what follows a state that is being sent is kept for its receiver, but no
   apply(A, 4);
   pin(A, 4);
   apply(A, 12);
-  t.same(await checkpoint(), new Map([[A, 4]]), 'nothing after it, although 8 would be enough');
+  t.strictSame(await checkpoint(), new Map([[A, 4]]), 'nothing after it, although 8 would be enough');
   apply(A, 40);
   t.ok(((await checkpoint()).get(A) ?? 0) > 4, 'a receiver that takes too long begins again');
 });
@@ -212,15 +212,15 @@ t.test('what follows a state that is being sent is kept for its receiver, but no
 t.test('with one log it is kept for as long as it is sent (rule S2)', async (t) => {
   const { apply, checkpoint, pin, pins } = stage(1024 * KIB, 256 * KIB, { pinnedBytesMax: Number.POSITIVE_INFINITY });
   apply(A, 4);
-  t.same(await checkpoint(), new Map(), 'everything is within what is retained');
+  t.strictSame(await checkpoint(), new Map(), 'everything is within what is retained');
   apply(A, 4);
-  t.same(await checkpoint(), new Map([[A, 4]]), 'a megabyte stays');
+  t.strictSame(await checkpoint(), new Map([[A, 4]]), 'a megabyte stays');
   pin(A, 5);
   apply(A, 4);
-  t.same(await checkpoint(), new Map([[A, 5]]), 'entry 6 is needed by a stream');
+  t.strictSame(await checkpoint(), new Map([[A, 5]]), 'entry 6 is needed by a stream');
   pins.at = null;
   apply(A, 4);
-  t.same(await checkpoint(), new Map([[A, 12]]));
+  t.strictSame(await checkpoint(), new Map([[A, 12]]));
 });
 
 const MIB = 1024 * KIB;
@@ -258,7 +258,7 @@ t.test('a task that excludes checkpoints leaves room for eight memtables', async
   checkpointer.tryLock();
   apply(A, 79);
   checkpointer.startIfDue();
-  t.same([checkpointer.isStalled, memtables.isExhausted(false)], [false, false]);
+  t.strictSame([checkpointer.isStalled, memtables.isExhausted(false)], [false, false]);
   apply(A, 1);
   t.ok(checkpointer.isStalled);
 });
@@ -271,13 +271,13 @@ t.test("the replica's budget flushes the largest memtables, and stalls all but s
     made.checkpointer.startIfDue();
     return made;
   });
-  t.same(
+  t.strictSame(
     stages.map(({ checkpointer }) => checkpointer.mayStart),
     [true, true, false, true],
   );
   stages[2]?.apply(A, 13);
   stages[2]?.checkpointer.startIfDue();
-  t.same(
+  t.strictSame(
     stages.map(({ checkpointer }) => checkpointer.isStalled),
     [false, true, true, true],
   );
@@ -319,16 +319,16 @@ t.test('a small heap flushes, stalls and waits by the heap that the changes take
       return checkpointer.mayStart ? 'runs' : 'flushes';
     });
   };
-  t.same(statesAt(10), ['runs', 'runs', 'runs']);
-  t.same(statesAt(11), ['flushes', 'runs', 'runs']);
-  t.same(statesAt(20), ['stalled', 'runs', 'runs']);
-  t.same(statesAt(30), ['waits', 'waits', 'runs']);
+  t.strictSame(statesAt(10), ['runs', 'runs', 'runs']);
+  t.strictSame(statesAt(11), ['flushes', 'runs', 'runs']);
+  t.strictSame(statesAt(20), ['stalled', 'runs', 'runs']);
+  t.strictSame(statesAt(30), ['waits', 'waits', 'runs']);
   await heavy.checkpointer.idle();
 
   heavy.checkpointer.tryLock();
   heavy.apply(A, 1);
-  t.same(statesAt(20), ['stalled', 'runs', 'runs']);
-  t.same(statesAt(30), ['waits', 'runs', 'runs'], 'no flush would release the memory of a held group');
+  t.strictSame(statesAt(20), ['stalled', 'runs', 'runs']);
+  t.strictSame(statesAt(30), ['waits', 'runs', 'runs'], 'no flush would release the memory of a held group');
 });
 
 t.test('a frozen memtable of any size counts as one, and its values count in the budget', async (t) => {
@@ -362,5 +362,5 @@ t.test('a checkpoint that is cancelled while it waits for its turn compacts no l
   await Promise.resolve();
   second.checkpointer.cancel();
   await reclaimed;
-  t.same([second.member.store.mark, cut.calls.length], [null, 0]);
+  t.strictSame([second.member.store.mark, cut.calls.length], [null, 0]);
 });

@@ -31,7 +31,7 @@ t.test('states are sent no faster than the rate limit, and wholly', async (t) =>
     nowMs += 10;
     streams.resume();
   }
-  t.same(sent, [0, 1, 2, 3, 4, 5, 6, 7]);
+  t.strictSame(sent, [0, 1, 2, 3, 4, 5, 6, 7]);
   t.ok(nowMs >= 1400 && nowMs <= 2000, `four chunks a second: ${nowMs} ms for eight, of which two may go at once`);
 });
 

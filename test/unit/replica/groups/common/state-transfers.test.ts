@@ -68,7 +68,7 @@ t.test('a task that needs the checkpoint of all that is applied is given no olde
   await t.rejects(look(), { code: exactly('disk_full') });
   t.equal(store.mark?.index, 1);
   await look();
-  t.same(seen, [
+  t.strictSame(seen, [
     [1, null],
     [2, ['d2']],
   ]);
@@ -104,6 +104,6 @@ t.test('the records of a dropped range count as written', async (t) => {
   const { state, store, transfers } = stage();
   await transfers.withCheckpoint(store, () => Promise.resolve());
   Object.assign(state, { applied: 2, dropped: [['d', 'e']] });
-  await transfers.withCheckpoint(store, async (_store, written) => void t.same(written, new Set(['d1', 'd2'])));
-  t.same([store.has('d1'), store.has('d2')], [false, true]);
+  await transfers.withCheckpoint(store, async (_store, written) => void t.strictSame(written, new Set(['d1', 'd2'])));
+  t.strictSame([store.has('d1'), store.has('d2')], [false, true]);
 });

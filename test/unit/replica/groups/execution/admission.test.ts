@@ -42,13 +42,13 @@ async function started(t: Test): Promise<{ cluster: LocalCluster; leader: LocalR
 for (const at of ['leader', 'follower'] as const) {
   t.test(`at the ${at}, a transaction that would not fit the heap never enters the log`, async (t) => {
     const { cluster, [at]: node } = await started(t);
-    t.match(await run(node.keyspace, ...copies(20)), OVER_HEAP);
+    t.matchStrict(await run(node.keyspace, ...copies(20)), OVER_HEAP);
     t.equal(
       await run(node.keyspace, call('dbsize'), ...copies(2), call('incr', 'set')),
       '1 1 1 WRONGTYPE Operation against a key holding the wrong kind of value',
     );
     await cluster.converged();
-    t.same(loggedNames(node), ['sadd', 'copy', 'copy'], 'reads and failed calls are not logged either');
+    t.strictSame(loggedNames(node), ['sadd', 'copy', 'copy'], 'reads and failed calls are not logged either');
     t.equal(new Set(cluster.running.map(({ member }) => member.digest())).size, 1);
   });
 }
@@ -60,7 +60,7 @@ t.test('a command whose arguments would not fit the heap is refused, and the pip
     run(follower.keyspace, call('incr', 'n'), { name: 'del', args: names(300_000).map(latin1ToBytes) }),
     run(follower.keyspace, call('incr', 'n')),
   ]);
-  t.match(replies, [/^1$/, OVER_HEAP, /^2$/]);
+  t.matchStrict(replies, [/^1$/, OVER_HEAP, /^2$/]);
 });
 
 t.test('heavy commands of one batch become separate entries', async (t) => {
@@ -80,7 +80,7 @@ t.test('the reply of a script counts against the heap before it is built', async
   const { leader } = await started(t);
   const source =
     "redis.call('set', 'a', 1) local row, rows = {'x'}, {} for i = 1, 100000 do rows[i] = row end return rows";
-  t.match(await run(leader.keyspace, script(source)), OVER_HEAP);
+  t.matchStrict(await run(leader.keyspace, script(source)), OVER_HEAP);
   t.equal(await run(leader.keyspace, call('exists', 'a')), '0');
 });
 
@@ -95,7 +95,7 @@ t.test(
     member.apply = () => undefined;
     t.teardown(cluster.scheduler.every((2 * cluster.topology.timing.requestTimeoutMs) / 3, apply));
     const replies = await Promise.all([...heavy, call('incr', 'n')].map((each) => run(follower.keyspace, each)));
-    t.same([...new Set(replies)], ['4000001', 'busy', '1']);
+    t.strictSame([...new Set(replies)], ['4000001', 'busy', '1']);
     t.equal(follower.member.reader.size, 1 + replies.filter((reply) => reply !== 'busy').length);
   },
 );

@@ -28,17 +28,17 @@ t.test('write commands are logged where records would be much longer, or cannot 
   leader.execute([multi(['set', 'bits', 'x'.repeat(1000)]), multi(['zadd', 'z', ...members])]);
   const logged = (...commands: Command[]): boolean[] => changeSetsIn(leader.execute(commands));
   const count = multi(['incr', 'n']);
-  t.same(logged(count, multi(['setbit', 'bits', '0', '1']), count), [true, false, true]);
-  t.same(logged(multi(['zadd', 'z', '250.5', 'new'])), [false], 'it rewrites a tree node');
+  t.strictSame(logged(count, multi(['setbit', 'bits', '0', '1']), count), [true, false, true]);
+  t.strictSame(logged(multi(['zadd', 'z', '250.5', 'new'])), [false], 'it rewrites a tree node');
   const additions = Array.from({ length: 100 }, (_, at) => multi(['zadd', 'z', '250.5', `new-${at}`]));
   t.strictSame(new Set(logged(...additions)), new Set([true]), 'they share their nodes');
-  t.same(
+  t.strictSame(
     logged(multi(['mset', ...members, ...members.map((each) => `${each}+`), ...members.map((each) => `${each}-`)])),
     [false],
   );
-  t.same(logged(multi(['flushdb'], ['incr', 'n']), count), [false, true]);
+  t.strictSame(logged(multi(['flushdb'], ['incr', 'n']), count), [false, true]);
   const older = { operations: [], calls: { ...calls(script("redis.call('INCR', 'n')")).calls!, level: 2 } };
-  t.same(logged(older), [false], 'feature level 2');
+  t.strictSame(logged(older), [false], 'feature level 2');
 });
 
 t.test('a read between two commands sees the first and not the second', async (t) => {
@@ -50,7 +50,7 @@ t.test('a read between two commands sees the first and not the second', async (t
     seen.push(Buffer.from(source.subarray(start, end)).toString());
   };
   kv.applyBatch(new Leader().execute([count, count, count, count, count], START_MS, [1, 3]), { onPut() {}, onResult });
-  t.same(seen, ['1', '3', '3', '5', '5']);
+  t.strictSame(seen, ['1', '3', '3', '5', '5']);
 });
 
 t.test('a short value in the history pins neither the records nor the replies of its entry', async (t) => {

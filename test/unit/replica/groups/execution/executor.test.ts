@@ -61,12 +61,12 @@ for (const at of ['leader', 'follower'] as const) {
       "redis.call('SET', 'k', 'written') redis.call('PUBLISH', 'news', 'hello') return {1, 'two'} -- secret";
     const { published, replies } = (await submit(node.keyspace, calls(script(source)))) as CommandResult;
     t.equal(textOf(replies ?? null), '1 two');
-    t.same(
+    t.strictSame(
       published?.map(({ channel, kind, payload }) => [kind, channel, textOf(payload)]),
       [['channel', 'news', 'hello']],
     );
     await expectEqualStates(t, cluster);
-    t.match(logOf(node), containing('written'));
+    t.matchStrict(logOf(node), containing('written'));
     t.notMatch(logOf(node), 'secret');
   });
 
@@ -86,7 +86,7 @@ for (const at of ['leader', 'follower'] as const) {
       run(keyspace, HEAVY),
       run(keyspace, HEAVY),
     );
-    t.same(await Promise.all(answers), ['0', '1', '1', '10', '11', '12', '21 22', '22', '23', '24']);
+    t.strictSame(await Promise.all(answers), ['0', '1', '1', '10', '11', '12', '21 22', '22', '23', '24']);
     await expectEqualStates(t, cluster);
   });
 
@@ -101,7 +101,7 @@ for (const at of ['leader', 'follower'] as const) {
     const texts = (results as CommandResult[]).map(({ held, replies }) =>
       held === false ? 'aborted' : textOf(replies ?? null),
     );
-    t.same(texts, ['1', 'aborted', '2', 'aborted']);
+    t.strictSame(texts, ['1', 'aborted', '2', 'aborted']);
   });
 
   t.test(`at the ${at}, a reply larger than one entry arrives whole`, async (t) => {
@@ -126,10 +126,10 @@ t.test('a script sees entries that are appended and not committed, and nobody se
   await until('the effects are appended', () => (raft.lastIndex > lastIndex + 1 ? true : undefined));
   t.equal(raft.commitIndex, lastIndex);
   t.equal(valueOf(leader.member.reader, 'n'), '0');
-  t.same(answers, []);
+  t.strictSame(answers, []);
   for (const { id } of others) cluster.network.pause(id, false);
   await Promise.all([put, counted]);
-  t.same(answers, ['42']);
+  t.strictSame(answers, ['42']);
 });
 
 t.test('a deposed leader discards its effects, and the script runs again on the state of the new leader', async (t) => {
@@ -140,7 +140,7 @@ t.test('a deposed leader discards its effects, and the script runs again on the 
   const next = await cluster.leader(cluster.running.filter((node) => node !== leader));
   await run(next.keyspace, call('set', 'n', '100'));
   cluster.isolate(leader.id, false);
-  t.same(await Promise.all([counted, read]), ['101', '101']);
+  t.strictSame(await Promise.all([counted, read]), ['101', '101']);
   await expectEqualStates(t, cluster);
 });
 
@@ -150,7 +150,7 @@ t.test('a pipeline that a failover interrupts goes on, and each script takes eff
   await counted[1];
   await cluster.stopReplica(leader.id);
   t.ok(Number(valueOf(follower.member.reader, 'n')) < 10);
-  t.same(await Promise.all(counted), countTo(10));
+  t.strictSame(await Promise.all(counted), countTo(10));
   await expectEqualStates(t, cluster);
 });
 
@@ -159,7 +159,7 @@ t.test('a pipeline goes on through a transfer of the leadership', async (t) => {
   const counted = countTo(10).map(() => run(leader.keyspace, HEAVY));
   await counted[1];
   await leader.keyspace.transferLeader(follower.id);
-  t.same(await Promise.all(counted), countTo(10));
+  t.strictSame(await Promise.all(counted), countTo(10));
   await expectEqualStates(t, cluster);
 });
 
@@ -172,7 +172,7 @@ t.test('the writes of another replica do not wait for the end of a long pipeline
   });
   await counted[0];
   t.ok(Number(await run(follower.keyspace, script("return redis.call('GET', 'n')"))) < 7);
-  t.same(await Promise.all(counted), countTo(12));
+  t.strictSame(await Promise.all(counted), countTo(12));
 });
 
 t.test('a script of 100,000 write calls is replicated', async (t) => {
@@ -187,7 +187,7 @@ t.test('a semisync leader runs scripts, and answers none that it could not commi
   t.teardown(() => cluster.close());
   const leader = await cluster.led();
   const { keyspace } = leader;
-  t.same(await Promise.all([run(keyspace, COUNT), run(keyspace, HEAVY), run(keyspace, COUNT)]), countTo(3));
+  t.strictSame(await Promise.all([run(keyspace, COUNT), run(keyspace, HEAVY), run(keyspace, COUNT)]), countTo(3));
   await cluster.converged();
   t.equal(new Set(cluster.running.map(({ member }) => member.digest())).size, 1);
   for (const { id } of cluster.running) if (id !== leader.id) cluster.network.pause(id, true);
@@ -207,8 +207,8 @@ t.test('a pipeline that takes longer than the request timeout succeeds while it 
   const apply = member.apply.bind(member);
   member.apply = () => undefined;
   t.teardown(cluster.scheduler.every(requestTimeoutMs / 3, apply));
-  t.same(await Promise.all(counted), countTo(12));
-  t.match(await put, { ok: true });
+  t.strictSame(await Promise.all(counted), countTo(12));
+  t.matchStrict(await put, { ok: true });
   t.ok(cluster.clock.monotonicMs() - startMs > requestTimeoutMs);
   t.equal(valueOf(follower.member.reader, 'n'), 'last');
 });
@@ -221,7 +221,7 @@ t.test('requests that wait behind an entry which is not applied are refused, and
   await submit(follower.keyspace, setOnce('10', 1));
   const [forwarded, own] = await Promise.all([run(follower.keyspace, COUNT), run(leader.keyspace, COUNT)]);
   t.equal(own, 'busy');
-  t.match(forwarded, /^(busy|outcome_unknown)$/);
+  t.matchStrict(forwarded, /^(busy|outcome_unknown)$/);
   member.apply = apply;
   apply();
   t.equal(await run(follower.keyspace, COUNT), '11');
@@ -245,11 +245,11 @@ for (const at of ['leader', 'follower'] as const) {
       readInOrder(node),
       run(node.keyspace, COUNT),
     ];
-    t.same(await Promise.all(answers), ['1', '2', '2', '3']);
+    t.strictSame(await Promise.all(answers), ['1', '2', '2', '3']);
     await expectEqualStates(t, cluster);
     t.notMatch(logOf(node), /incr(?!by)/, 'the log has the event incrby, and no command');
     nodes.leader.member.withholdsState = true;
     t.equal(await run(node.keyspace, COUNT), '4');
-    t.match(logOf(node), /incr(?!by)/);
+    t.matchStrict(logOf(node), /incr(?!by)/);
   });
 }

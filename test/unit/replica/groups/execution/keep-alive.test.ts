@@ -80,7 +80,14 @@ t.test(
       nameFor: (_peer, group) => group,
     });
     for (; nowMs <= 60; nowMs += 5) keepAlive();
-    t.same(sent, ['25 n2 1', '25 n3 ping', '50 n2 1', '50 n2 blocked for 25', '50 n3 ping', '50 n3 blocked for 25']);
+    t.strictSame(sent, [
+      '25 n2 1',
+      '25 n3 ping',
+      '50 n2 1',
+      '50 n2 blocked for 25',
+      '50 n3 ping',
+      '50 n3 blocked for 25',
+    ]);
   },
 );
 
@@ -113,7 +120,7 @@ t.test('a large value is announced to the reachable peers, until it has left the
   t.strictSame(notices, []);
   keepAlive.onLargeData();
   for (; nowMs < 5000; nowMs += 100) keepAlive.tick(nowMs);
-  t.same(notices, ['n2@0', 'n2@500', 'n2@1000', 'n2@1500']);
+  t.strictSame(notices, ['n2@0', 'n2@500', 'n2@1000', 'n2@1500']);
   t.strictSame(new Set(repeats.splice(0)), new Set([2000]));
 
   keepAlive.onCatchUp();

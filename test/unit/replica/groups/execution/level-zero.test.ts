@@ -15,7 +15,7 @@ t.test('at feature level 0 the log carries the source, and every replica runs it
   const logged = { operations: [], calls: { ...current, level: 0 } };
   await Promise.all(Array.from({ length: 8 }, () => submit(member.writes, logged)));
   const entry = Buffer.from(member.raft.entryAt(member.appliedIndex).payload).toString('latin1');
-  t.match(entry, containing('math.random'));
+  t.matchStrict(entry, containing('math.random'));
   t.notMatch(entry, draw.script?.sha);
 
   void submit(member.writes, logged);

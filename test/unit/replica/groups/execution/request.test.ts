@@ -26,7 +26,7 @@ t.test('a request carries each source once, also for the commands that remain af
   t.ok(payload.length < 2 * SOURCE.length);
   const request = decodeRequest(payload);
   t.equal(request?.ticket, 2 ** 50);
-  t.same(
+  t.strictSame(
     request?.commands.map(({ command }) =>
       textOf(('calls' in command ? command.calls : undefined)?.list[0]?.args ?? null),
     ),
@@ -45,12 +45,12 @@ t.test('a long receipt precedes its commands in chunks, and replaces the chunks 
   const answers = [null, { replies: [new Uint8Array(5 * 1024 * 1024).fill(7), 1], published: [] }];
   const commands = batchOf(calls(call('incr', 'a')), calls(call('incr', 'b')));
   const payloads = withReceipt({ ticket: 9, answers }, commands, new ByteWriter());
-  t.same(payloads.map(countCommands), [0, 2]);
+  t.strictSame(payloads.map(countCommands), [0, 2]);
   const assembler = new ReceiptAssembler();
   const receipts = [...payloads.slice(0, 1), ...payloads]
     .flatMap((payload) => readChunk(payload) ?? [])
     .map((chunk) => assembler.add(chunk));
-  t.same(
+  t.strictSame(
     receipts.map((receipt) => receipt?.ticket),
     [undefined, undefined, 9],
   );

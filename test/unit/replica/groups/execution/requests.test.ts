@@ -26,7 +26,7 @@ t.test('TIME in a read-only script is the current time although no key has ever 
 t.test('a transaction carries a script that it repeats only once', async (t) => {
   const large = script(`return redis.call('INCR', 'n') -- ${'x'.repeat(40_000)}`);
   const replies = await run(follower.keyspace, ...Array.from({ length: 1000 }, () => large));
-  t.match(replies, /^1 2 3 .* 1000$/);
+  t.matchStrict(replies, /^1 2 3 .* 1000$/);
 });
 
 t.test('large values that short commands make lead to a checkpoint, and overwriting them does not', async (t) => {
@@ -47,7 +47,7 @@ t.test('decoding and publishing the messages of a script report progress, so tha
   const chunk = assertDefined(readChunk(assertDefined(entry, 'an entry')), 'a receipt');
   const reports = { decoding: 0, publishing: 0 };
   const published = new ReceiptAssembler().add(chunk, () => reports.decoding++)?.answers[0]?.published ?? [];
-  t.same([published.length, published[0]], [10_000, message]);
+  t.strictSame([published.length, published[0]], [10_000, message]);
   const pubsub = new PubSub();
   pubsub.onProgress = () => reports.publishing++;
   for (const each of published) pubsub.publish(each);

@@ -57,7 +57,7 @@ t.test('a feed records only while a watch runs or can resume', async (t) => {
   first.end();
   stage.write('1', '2');
   stage.watch(position).end();
-  t.same(stage.heard, ['1', '2']);
+  t.strictSame(stage.heard, ['1', '2']);
   const { last } = stage.feed;
   stage.write('60000', '60000');
   t.equal(stage.observer, null);
@@ -71,7 +71,7 @@ t.test('a listener hears nothing before the member merges, and everything from t
   stage.write('1');
   stage.merges = true;
   stage.write('2');
-  t.same(stage.heard, ['2']);
+  t.strictSame(stage.heard, ['2']);
 });
 
 t.test('a running watch gets a turn that exceeds the history', async (t) => {
@@ -79,7 +79,7 @@ t.test('a running watch gets a turn that exceeds the history', async (t) => {
   stage.watch();
   const keys = ['90000', '300000', '90001', '1'];
   stage.write(...keys);
-  t.same(stage.heard, keys);
+  t.strictSame(stage.heard, keys);
 });
 
 t.test('a change that cannot be recorded ends the watch', async (t) => {
@@ -87,7 +87,7 @@ t.test('a change that cannot be recorded ends the watch', async (t) => {
     const stage = new Stage();
     stage.watch();
     stage.write(key, '1');
-    t.same(stage.heard, ['compacted'], key);
+    t.strictSame(stage.heard, ['compacted'], key);
   }
 });
 
@@ -101,6 +101,6 @@ t.test(
     stage.observer?.onItem('tombstone', 'absent');
     stage.observer?.onItem('deleted', 'present');
     stage.write();
-    t.same(stage.heard, ['1', 'session!', 'deleted']);
+    t.strictSame(stage.heard, ['1', 'session!', 'deleted']);
   },
 );

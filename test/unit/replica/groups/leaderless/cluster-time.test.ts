@@ -83,16 +83,16 @@ t.test('one clock of three changes no time to live, whatever it does', (t) => {
     clocks.run(10_000);
     clocks.wrong.set('n3', wrongMs);
     clocks.run(500);
-    t.same(clocks.errors, [0, 0, 0], `at once, ${wrongMs}`);
+    t.strictSame(clocks.errors, [0, 0, 0], `at once, ${wrongMs}`);
     clocks.run(HOUR_MS);
-    t.same(clocks.errors, [0, 0, 0], `for an hour, ${wrongMs}`);
+    t.strictSame(clocks.errors, [0, 0, 0], `for an hour, ${wrongMs}`);
     t.equal(clocks.of('n3').expiryMs(600_000), clocks.nowMs + 600_000, 'what it writes expires when it is to');
     clocks.restart('n3');
     clocks.run(2000);
-    t.same(clocks.errors, [0, 0, 0], `after its restart, ${wrongMs}`);
+    t.strictSame(clocks.errors, [0, 0, 0], `after its restart, ${wrongMs}`);
     clocks.wrong.delete('n3');
     clocks.run(10_000);
-    t.same(clocks.errors, [0, 0, 0], `right again, ${wrongMs}`);
+    t.strictSame(clocks.errors, [0, 0, 0], `right again, ${wrongMs}`);
   }
   t.end();
 });
@@ -101,9 +101,9 @@ t.test('a replica that starts with a clock some seconds ahead does not pause its
   const clocks = new Clocks(3);
   clocks.wrong.set('n3', 4500);
   clocks.restart('n3');
-  t.same(clocks.errors, [0, 0, 4500], 'it knows only its own clock');
+  t.strictSame(clocks.errors, [0, 0, 4500], 'it knows only its own clock');
   clocks.run(100);
-  t.same(clocks.errors, [0, 0, 0]);
+  t.strictSame(clocks.errors, [0, 0, 0]);
   t.end();
 });
 
@@ -113,7 +113,7 @@ t.test('a replica that is cut off keeps the time that all agreed on', (t) => {
   clocks.silent.add('n3');
   clocks.wrong.set('n3', HOUR_MS);
   clocks.run(HOUR_MS);
-  t.same(clocks.errors, [0, 0, 0]);
+  t.strictSame(clocks.errors, [0, 0, 0]);
   t.end();
 });
 
@@ -123,17 +123,17 @@ t.test('of two clocks that agreed, the one that jumps is not followed', (t) => {
     clocks.run(10_000);
     clocks.wrong.set('n2', wrongMs);
     clocks.run(MINUTE_MS);
-    t.same(clocks.errors, [0, 0]);
+    t.strictSame(clocks.errors, [0, 0]);
     t.equal(clocks.of('n2').expiryMs(1000), clocks.nowMs + 1000);
     clocks.restart('n2');
     clocks.run(2000);
-    t.same(clocks.errors, [0, 0], 'nor after its restart');
+    t.strictSame(clocks.errors, [0, 0], 'nor after its restart');
     t.equal(clocks.of('n2').expiryMs(1000), clocks.nowMs + 1000);
     clocks.wrong.set('n1', wrongMs);
     clocks.run(FOLLOW_MS - 5000);
-    t.same(clocks.errors, [0, 0], 'both are not followed at once');
+    t.strictSame(clocks.errors, [0, 0], 'both are not followed at once');
     clocks.run(10_000);
-    t.same(clocks.errors, [wrongMs, wrongMs], 'but after a while');
+    t.strictSame(clocks.errors, [wrongMs, wrongMs], 'but after a while');
   }
   t.end();
 });
@@ -142,7 +142,7 @@ t.test('of two clocks that never agreed, values live too long rather than too sh
   const clocks = new Clocks(2);
   clocks.wrong.set('n2', -20 * MINUTE_MS);
   clocks.run(10_000);
-  t.same(clocks.errors, [-20 * MINUTE_MS, -20 * MINUTE_MS], 'hidden by the earlier one');
+  t.strictSame(clocks.errors, [-20 * MINUTE_MS, -20 * MINUTE_MS], 'hidden by the earlier one');
   for (const id of clocks.ids) t.equal(clocks.of(id).expiryMs(1000), clocks.nowMs + 1000, 'given by the later one');
   t.end();
 });
@@ -152,19 +152,19 @@ t.test('nothing is deleted by a time that came from nowhere', (t) => {
   const startMs = clocks.nowMs;
   const time = clocks.of('n1');
   clocks.run(DELETE_AFTER_MS - 1000);
-  t.same(
+  t.strictSame(
     time.deletable(),
     { fromMs: startMs, toMs: clocks.nowMs },
     'what had expired before the start stays for a while',
   );
   clocks.run(2000);
-  t.same(time.deletable(), { fromMs: 0, toMs: clocks.nowMs });
+  t.strictSame(time.deletable(), { fromMs: 0, toMs: clocks.nowMs });
   clocks.wrong.set('n1', HOUR_MS);
   clocks.run(FOLLOW_MS - 1000);
   t.equal(time.nowMs(), clocks.nowMs, 'a jump changes nothing at first');
   clocks.run(DELETE_AFTER_MS / 2);
   t.equal(time.nowMs(), clocks.nowMs + HOUR_MS, 'then a clock alone is followed by reads');
-  t.same(time.deletable(), { fromMs: 0, toMs: clocks.nowMs }, 'and deletes nothing');
+  t.strictSame(time.deletable(), { fromMs: 0, toMs: clocks.nowMs }, 'and deletes nothing');
   clocks.wrong.delete('n1');
   clocks.run(FOLLOW_MS + 1000);
   t.equal(time.nowMs(), clocks.nowMs, 'what it hid is there again');
@@ -174,8 +174,8 @@ t.test('nothing is deleted by a time that came from nowhere', (t) => {
   clocks.restart('n1');
   clocks.run(1000);
   const wrongStartMs = clocks.nowMs + HOUR_MS - 1000;
-  t.same(time.deletable().fromMs, 0);
-  t.same(
+  t.strictSame(time.deletable().fromMs, 0);
+  t.strictSame(
     clocks.of('n1').deletable().fromMs,
     wrongStartMs,
     'started with a wrong clock, it deletes nothing that was there',
@@ -188,7 +188,7 @@ t.test('a machine that was suspended takes the time from the others', (t) => {
   clocks.run(10_000);
   clocks.suspend('n3', HOUR_MS);
   clocks.run(4000);
-  t.same(clocks.errors, [0, 0, 0]);
+  t.strictSame(clocks.errors, [0, 0, 0]);
   t.end();
 });
 
@@ -210,8 +210,8 @@ t.test('a clock that differs is reported once by every replica, and once when it
   clocks.wrong.set('n2', HOUR_MS);
   clocks.run(MINUTE_MS);
   const expected = clocks.ids.map((id) => `${id} clock_differs {"peer":"n2","aheadMs":${HOUR_MS}}`);
-  t.same(clocks.logged.splice(0).sort(), expected);
-  t.same(
+  t.strictSame(clocks.logged.splice(0).sort(), expected);
+  t.strictSame(
     [...clocks.of('n1').ahead()],
     [
       ['n1', 0],
@@ -221,7 +221,7 @@ t.test('a clock that differs is reported once by every replica, and once when it
   );
   clocks.wrong.delete('n2');
   clocks.run(MINUTE_MS);
-  t.same(
+  t.strictSame(
     clocks.logged.sort(),
     clocks.ids.map((id) => `${id} clock_agrees {"peer":"n2","aheadMs":0}`),
   );

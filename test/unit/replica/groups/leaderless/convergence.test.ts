@@ -36,8 +36,8 @@ for (const engine of ['lww', 'causal'] as const) {
       await cluster.stopReplica('n1');
       const n3 = await cluster.startReplica('n3');
       await cluster.converged();
-      t.has(await read(n3.keyspace, 'a'), { value: '1' });
-      t.has(await read(n3.keyspace, 'b'), { value: '2' });
+      t.hasStrict(await read(n3.keyspace, 'a'), { value: '1' });
+      t.hasStrict(await read(n3.keyspace, 'b'), { value: '2' });
       await until('n3 is ready', () => (n3.member.caughtUp ? true : undefined));
     });
   }
@@ -49,9 +49,9 @@ t.test('what is deleted at one replica is deleted everywhere, and forgotten when
   const [n1, n2] = cluster.running;
   await put(assertDefined(n1, 'n1').keyspace, 'k', 'v');
   await cluster.converged();
-  t.has((await del(assertDefined(n2, 'n2').keyspace, 'k')).result?.operations, [{ status: 'deleted' }]);
+  t.hasStrict((await del(assertDefined(n2, 'n2').keyspace, 'k')).result?.operations, [{ status: 'deleted' }]);
   await cluster.converged();
-  for (const { keyspace } of cluster.running) t.match(await read(keyspace, 'k'), { ok: true, value: null });
+  for (const { keyspace } of cluster.running) t.matchStrict(await read(keyspace, 'k'), { ok: true, value: null });
   await until('tombstones go', () =>
     cluster.running.every(({ member }) => member.kv.tombstones.count === 0) ? true : undefined,
   );
@@ -70,7 +70,7 @@ t.test('a down member keeps deletes from being forgotten, and is named', async (
   t.equal(n1.member.kv.tombstones.count, 1);
   await cluster.startReplica('n3');
   await cluster.converged();
-  t.match(await read(cluster.node('n3').keyspace, 'k'), { value: null });
+  t.matchStrict(await read(cluster.node('n3').keyspace, 'k'), { value: null });
   await until('the tombstone goes', () => (n1.member.kv.tombstones.count === 0 ? true : undefined));
 });
 
@@ -79,7 +79,7 @@ t.test('deleting what is not there writes nothing (decided by what is here)', as
   t.teardown(() => cluster.close());
   const n1 = cluster.node('n1');
   const outcome = await del(n1.keyspace, 'never');
-  t.has(outcome.result?.operations, [{ status: 'absent' }]);
+  t.hasStrict(outcome.result?.operations, [{ status: 'absent' }]);
   t.equal(outcome.dot, null);
   t.equal(n1.member.kv.vector.size, 0);
 });
@@ -99,10 +99,10 @@ t.test('a member stops after its gossip with one of two others: they hold the sa
   await until('that n1 collects', () => (collected()[0] === 1 ? true : undefined));
   await cluster.stopReplica('n3');
   await cluster.converged();
-  t.same(collected(), [1, 0], 'n2 does not know that n3 has the watermark of n1');
+  t.strictSame(collected(), [1, 0], 'n2 does not know that n3 has the watermark of n1');
 
   cluster.network.heal(n2.id, n3.id);
   await cluster.startReplica('n3');
   await cluster.converged();
-  t.same(collected(), [1, 1]);
+  t.strictSame(collected(), [1, 1]);
 });

@@ -15,12 +15,12 @@ function greedy(window: DeliveryWindow) {
 t.test('groups take turns in one window, and a closed or stalled group holds none of it', async (t) => {
   const window = new DeliveryWindow({ min: 100, max: 100 });
   const [a, b] = [greedy(window), greedy(window)];
-  t.same([a.admitted, b.admitted], [100, 0]);
+  t.strictSame([a.admitted, b.admitted], [100, 0]);
   for (const append of [1, 2]) {
     a.intake.onAppended(append);
     a.intake.onPersisted(append);
   }
-  t.same([a.admitted, b.admitted], [200, 100]);
+  t.strictSame([a.admitted, b.admitted], [200, 100]);
   a.isStalled = b.isStalled = true;
   b.intake.close();
   t.equal(a.admitted, 200);
@@ -35,5 +35,5 @@ t.test('the window doubles while batches are cheap, and shrinks at once when the
     for (const ms of samplesMs) window.onApplied(1000, ms);
     return greedy(window).admitted;
   };
-  t.same([sizeAfter(0), sizeAfter(1, 1, 1), sizeAfter(1, 1, 1, 100), sizeAfter(1, 9000)], [200, 500, 200, 100]);
+  t.strictSame([sizeAfter(0), sizeAfter(1, 1, 1), sizeAfter(1, 1, 1, 100), sizeAfter(1, 9000)], [200, 500, 200, 100]);
 });

@@ -46,7 +46,7 @@ for (const engine of ['lww', 'causal'] as const) {
     for (const { keyspace } of cluster.running) {
       for (const key of acknowledged) t.equal((await read(keyspace, key)).value, key);
     }
-    t.match(await put(cluster.node('n1').keyspace, 'after', '1'), { ok: true });
+    t.matchStrict(await put(cluster.node('n1').keyspace, 'after', '1'), { ok: true });
   });
 }
 
@@ -101,9 +101,9 @@ t.test('a replica that was away for longer than logs reach gets a full sync (rul
   await until('that it is durable there', () => (n3.member.stats.fullSyncsReceived >= 1 ? true : undefined));
   const sent = (): number => (n1?.member.stats.fullSyncsSent ?? 0) + (n2?.member.stats.fullSyncsSent ?? 0);
   await until('that the sender knows', () => (sent() >= 1 ? true : undefined));
-  t.match(await read(n3.keyspace, 'gone'), { value: null });
-  t.has(await read(n3.keyspace, 'mine'), { value: '3' });
-  t.match(await put(n3.keyspace, 'next', 'w', { level: 'all' }), { ok: true });
+  t.matchStrict(await read(n3.keyspace, 'gone'), { value: null });
+  t.hasStrict(await read(n3.keyspace, 'mine'), { value: '3' });
+  t.matchStrict(await put(n3.keyspace, 'next', 'w', { level: 'all' }), { ok: true });
   await until('it is ready', () => (n3.member.caughtUp ? true : undefined));
   await put(n1?.keyspace as never, 'later', 'x', { level: 'all' });
   await cluster.stopReplica('n3');
@@ -127,8 +127,8 @@ t.test('a wiped replica comes back as another origin, and fetches its own writes
   t.equal(replicaOf(n3.member.core.origin), 'n3');
   t.not(n3.member.core.origin, before);
   await cluster.converged();
-  t.has(await read(n3.keyspace, 'mine'), { value: '3' });
-  t.match(await put(n3.keyspace, 'mine', '4'), { ok: true });
+  t.hasStrict(await read(n3.keyspace, 'mine'), { value: '3' });
+  t.matchStrict(await put(n3.keyspace, 'mine', '4'), { ok: true });
   await cluster.converged();
   for (const { keyspace } of cluster.running) t.equal((await read(keyspace, 'mine')).value, '4', 'the later one wins');
 });
@@ -154,7 +154,7 @@ t.test(
     const n3 = await cluster.startReplica('n3');
     await cluster.met();
     t.not(n3.member.core.origin, before, 'positions that others have are not used again');
-    t.match(await put(n3.keyspace, 'after', '2'), { ok: true });
+    t.matchStrict(await put(n3.keyspace, 'after', '2'), { ok: true });
     await cluster.converged();
     for (const { keyspace } of cluster.running) {
       t.equal((await read(keyspace, 'old')).value, '1');
@@ -175,8 +175,8 @@ t.test('one replica alone starts and serves without the others', async (t) => {
   await put(cluster.node('n1').keyspace, 'k', 'v');
   for (const id of cluster.ids) await cluster.stopReplica(id);
   const n1 = await cluster.startReplica('n1');
-  t.has(await read(n1.keyspace, 'k'), { value: 'v' });
-  t.match(await put(n1.keyspace, 'k', 'w'), { ok: true }, 'after the grace of a start');
+  t.hasStrict(await read(n1.keyspace, 'k'), { value: 'v' });
+  t.matchStrict(await put(n1.keyspace, 'k', 'w'), { ok: true }, 'after the grace of a start');
 });
 
 t.test('with an empty data directory no key is said to be absent before others have answered', async (t) => {
@@ -188,10 +188,10 @@ t.test('with an empty data directory no key is said to be absent before others h
   for (const id of cluster.ids) await cluster.stopReplica(id);
   rmSync(join(dir, 'n3'), { recursive: true });
   const n3 = await cluster.startReplica('n3');
-  t.has(await read(n3.keyspace, 'k'), { ok: false, code: 'starting' });
+  t.hasStrict(await read(n3.keyspace, 'k'), { ok: false, code: 'starting' });
   await cluster.startReplica('n1');
   await cluster.met();
-  t.has(await read(n3.keyspace, 'k'), { value: 'v' });
+  t.hasStrict(await read(n3.keyspace, 'k'), { value: 'v' });
 });
 
 t.test('a replica that keeps nothing is filled again by the others, and brings nothing deleted back', async (t) => {
@@ -206,11 +206,11 @@ t.test('a replica that keeps nothing is filled again by the others, and brings n
     await put(n1.keyspace, 'round', `${round}`);
     const n3 = await cluster.startReplica('n3');
     await cluster.met();
-    t.match(await put(n3.keyspace, `from n3 ${round}`, 'x', { level: 'all' }), { ok: true });
+    t.matchStrict(await put(n3.keyspace, `from n3 ${round}`, 'x', { level: 'all' }), { ok: true });
     await cluster.converged();
-    t.has(await read(n3.keyspace, 'mine'), { value: '3' });
-    t.match(await read(n3.keyspace, 'gone'), { value: null });
-    t.has(await read(n3.keyspace, 'round'), { value: `${round}` });
+    t.hasStrict(await read(n3.keyspace, 'mine'), { value: '3' });
+    t.matchStrict(await read(n3.keyspace, 'gone'), { value: null });
+    t.hasStrict(await read(n3.keyspace, 'round'), { value: `${round}` });
     await put(n1.keyspace, 'gone', `${round}`, { level: 'all' });
   }
   await until('origins of previous incarnations are folded', () => {

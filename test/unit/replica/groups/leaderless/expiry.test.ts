@@ -42,9 +42,9 @@ for (const engine of ['lww', 'causal'] as const) {
         const everywhere = async (keys: readonly string[]): Promise<void> => {
           await cluster.converged();
           for (const node of cluster.running) {
-            for (const key of keys) t.same(await shown(node, key), ['v', 'v', 'v'], `${key} at ${node.id}`);
+            for (const key of keys) t.strictSame(await shown(node, key), ['v', 'v', 'v'], `${key} at ${node.id}`);
             const page = node.member.reader.scan({ start: '', end: null, limit: 10, maxBytes: 1000 });
-            t.same(
+            t.strictSame(
               page.items.map(([key]) => key),
               keys,
               `a scan at ${node.id}`,

@@ -32,7 +32,7 @@ for (const conflicts of ['lww', 'siblings', 'merge']) {
   t.test(`${conflicts}: a delete sees a quorum write, and nothing overtakes it`, async (t) => {
     const { deliver, keyspace, member } = await lagging(t, conflicts);
     const writes = [del(keyspace, 'k'), del(keyspace, 'other'), put(keyspace, 'other', 'last')];
-    t.same([member.writes.pendingWrites, member.writes.pendingBatches], [1, 1], 'moves and splits wait');
+    t.strictSame([member.writes.pendingWrites, member.writes.pendingBatches], [1, 1], 'moves and splits wait');
     t.notOk(keyspace.readInOrder('one', { onReadable() {}, onError() {} }, 0));
     await deliver();
     const [deleted] = await Promise.all(writes);
@@ -49,14 +49,14 @@ t.test('a call fetches more keys than one probe holds', async (t) => {
   );
   const deleted = submit(keyspace, { operations: [], calls: { ...keyspace.limits, list: [{ name: 'del', args }] } });
   await deliver();
-  t.same((await deleted).result?.replies, [1]);
+  t.strictSame((await deleted).result?.replies, [1]);
 });
 
 t.test('a failed fetch refuses a quorum write, but not one at level one', async (t) => {
   const { cluster, keyspace } = await lagging(t, 'merge');
   const writes = [del(keyspace, 'k'), put(keyspace, 'k', '6', { level: 'one' })];
   cluster.isolate('n3');
-  t.same(
+  t.strictSame(
     (await Promise.all(writes)).map(({ code }) => code),
     ['read_timeout', null],
   );

@@ -74,12 +74,16 @@ t.test('a read with a bound sees what was acknowledged before, or is refused', a
   await put(n2.keyspace, 'k', 'new');
   cluster.isolate('n2', false);
   await until('all are back', () => (n1.member.canMeet('all') ? true : undefined));
-  t.has(await read(n1.keyspace, 'k', 'bounded', { maxStalenessMs: 0 }), { ok: true, value: 'new' });
-  t.has(await read(n1.keyspace, 'k', 'bounded', { maxStalenessMs: 60_000 }), { ok: true, value: 'new' });
+  t.hasStrict(await read(n1.keyspace, 'k', 'bounded', { maxStalenessMs: 0 }), { ok: true, value: 'new' });
+  t.hasStrict(await read(n1.keyspace, 'k', 'bounded', { maxStalenessMs: 60_000 }), { ok: true, value: 'new' });
   cluster.isolate('n2');
   await until('n1 misses n2', () => (n1.member.canMeet('all') ? undefined : true));
   const refused = await read(n1.keyspace, 'k', 'bounded', { maxStalenessMs: 0 });
   t.equal(refused.code, 'too_stale');
   t.type(refused.error?.extra?.['staleness_ms'], 'number');
-  t.match(await read(n1.keyspace, 'k', 'bounded', { maxStalenessMs: 600_000 }), { ok: true }, 'while that is known');
+  t.matchStrict(
+    await read(n1.keyspace, 'k', 'bounded', { maxStalenessMs: 600_000 }),
+    { ok: true },
+    'while that is known',
+  );
 });

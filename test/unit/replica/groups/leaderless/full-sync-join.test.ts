@@ -55,17 +55,17 @@ t.test('a majority that joins a full sync serves quorums, shows nothing of it, a
   await until('both joins', () => holds.every(({ flushes }) => flushes >= 2) || undefined);
   cluster.isolate('n3');
 
-  t.has(await put(n1.keyspace, 'during', '1', { level: 'quorum' }), { ok: true });
-  t.has(await del(n2.keyspace, 'old', { level: 'quorum' }), { ok: true });
-  t.has(await read(n2.keyspace, 'during', 'quorum'), { value: '1' });
+  t.hasStrict(await put(n1.keyspace, 'during', '1', { level: 'quorum' }), { ok: true });
+  t.hasStrict(await del(n2.keyspace, 'old', { level: 'quorum' }), { ok: true });
+  t.hasStrict(await read(n2.keyspace, 'during', 'quorum'), { value: '1' });
   await n1.member.checkpointNow();
-  for (const { member } of [n1, n2]) t.same([member.reader.size, member.isServing], [1, true]);
+  for (const { member } of [n1, n2]) t.strictSame([member.reader.size, member.isServing], [1, true]);
 
   release();
   for (const node of [n1, n2]) {
     const { member } = node;
     await until('the end', () => node.failure ?? (member.stats.fullSyncsReceived === 1 || undefined));
-    t.same([member.reader.size, member.reader.has('during'), member.reader.has('old')], [KEYS + 1, true, false]);
+    t.strictSame([member.reader.size, member.reader.has('during'), member.reader.has('old')], [KEYS + 1, true, false]);
   }
 });
 
@@ -95,7 +95,7 @@ t.test('a write that becomes durable during the promotion is kept', async (t) =>
   cluster.isolate('n2', false);
   await written;
   await until('the end', () => n2.failure ?? (n2.member.stats.fullSyncsReceived === 1 || undefined));
-  t.same([n2.member.reader.size, n2.member.reader.has('late')], [KEYS + 1, true]);
+  t.strictSame([n2.member.reader.size, n2.member.reader.has('late')], [KEYS + 1, true]);
 });
 
 t.test('a restarted member fetches only what it has missed', async (t) => {

@@ -85,15 +85,15 @@ t.test('a request that is lost is repeated, and a repeated one is the same strea
   );
   passMs(1000);
   const [again] = sent;
-  t.has(again, { type: 'fullSyncRequest' });
+  t.hasStrict(again, { type: 'fullSyncRequest' });
   if (again?.type === 'fullSyncRequest') {
     sender.onRequest(again);
     sender.onRequest(again);
   }
   deliver();
   t.equal(state.opened, 1);
-  t.same(received, ALL, 'each piece once');
-  t.same(order, ['received', 'install'], 'more is held than is durable, before anything of it is seen');
+  t.strictSame(received, ALL, 'each piece once');
+  t.strictSame(order, ['received', 'install'], 'more is held than is durable, before anything of it is seen');
   await receiver.close();
   deliver();
   t.equal(sender.streams, 0);
@@ -144,7 +144,7 @@ for (const [name, lost] of [
       passMs(1000);
       deliver();
     }
-    t.same(received, ALL, 'each piece once');
+    t.strictSame(received, ALL, 'each piece once');
     await receiver.close();
     deliver();
     t.equal(sender.streams, 0);

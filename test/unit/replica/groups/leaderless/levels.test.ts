@@ -11,33 +11,37 @@ t.test('the members that a level asks (rule Q1)', async (t) => {
   const ids = ['a1', 'a2', 'a3', 'b1', 'b2', 'c1'].map(replicaId);
   const scope = { self: replicaId('a1'), members: ids, regionOf: (id: string) => id.charAt(0) };
   const counts = (level: Level): number[] => requirementOf(level, scope).map(({ count }) => count);
-  t.same(counts('one'), []);
-  t.same(counts('session'), []);
-  t.same(counts('quorum'), [4]);
-  t.same(counts('all'), [6]);
-  t.same(counts('local_quorum'), [2]);
-  t.same(counts('each_quorum'), [2, 2, 1]);
+  t.strictSame(counts('one'), []);
+  t.strictSame(counts('session'), []);
+  t.strictSame(counts('quorum'), [4]);
+  t.strictSame(counts('all'), [6]);
+  t.strictSame(counts('local_quorum'), [2]);
+  t.strictSame(counts('each_quorum'), [2, 2, 1]);
   const each = requirementOf('each_quorum', scope);
   const has =
     (...there: string[]) =>
     (id: string) =>
       there.includes(id);
   t.notOk(isMet(each, has('a1', 'a2', 'a3', 'b1', 'b2')), 'more of one region do not make up for another one');
-  t.same(countOf(each, has('a1', 'a2', 'a3', 'b1', 'b2')), { have: 4, required: 5 });
+  t.strictSame(countOf(each, has('a1', 'a2', 'a3', 'b1', 'b2')), { have: 4, required: 5 });
   t.ok(isMet(each, has('a2', 'a3', 'b1', 'b2', 'c1')));
   const nowhere = { ...scope, regionOf: () => null };
-  t.same(requirementOf('local_quorum', nowhere), requirementOf('quorum', nowhere), 'without regions there is one');
+  t.strictSame(
+    requirementOf('local_quorum', nowhere),
+    requirementOf('quorum', nowhere),
+    'without regions there is one',
+  );
 });
 
 t.test('a write at a level is durable at so many members when it is answered', async (t) => {
   const cluster = await LeaderlessCluster.start();
   t.teardown(() => cluster.close());
   const n1 = cluster.node('n1');
-  t.match(await put(n1.keyspace, 'k', 'all', { level: 'all' }), { ok: true });
+  t.matchStrict(await put(n1.keyspace, 'k', 'all', { level: 'all' }), { ok: true });
   for (const { member } of cluster.running) t.equal(member.reader.has('k'), true, 'there is no member to wait for');
-  t.match(await del(n1.keyspace, 'k', { level: 'all' }), { ok: true });
+  t.matchStrict(await del(n1.keyspace, 'k', { level: 'all' }), { ok: true });
   for (const { member } of cluster.running) t.equal(member.reader.has('k'), false);
-  t.match(await put(n1.keyspace, 'k', 'q', { level: 'quorum' }), { ok: true });
+  t.matchStrict(await put(n1.keyspace, 'k', 'q', { level: 'quorum' }), { ok: true });
   t.ok(cluster.running.filter(({ member }) => member.reader.has('k')).length >= 2);
 });
 
@@ -56,13 +60,13 @@ t.test('a write that too few confirm is answered as unknown with its count, and 
   cluster.network.pause(replicaId('n3'), true);
   const outcome = await put(n1.keyspace, 'k', 'v', { level: 'quorum' });
   t.equal(outcome.code, 'outcome_unknown');
-  t.match(outcome.error?.message, /^1 of 2 replicas/);
-  t.same(outcome.error?.extra, { acks: 1, required: 2, acks_by_region: { '': 1 } });
-  t.has(await read(n1.keyspace, 'k'), { value: 'v' });
+  t.matchStrict(outcome.error?.message, /^1 of 2 replicas/);
+  t.strictSame(outcome.error?.extra, { acks: 1, required: 2, acks_by_region: { '': 1 } });
+  t.hasStrict(await read(n1.keyspace, 'k'), { value: 'v' });
   cluster.network.pause(replicaId('n2'), false);
   cluster.network.pause(replicaId('n3'), false);
   await cluster.converged();
-  t.has(await read(cluster.node('n3').keyspace, 'k'), { value: 'v' });
+  t.hasStrict(await read(cluster.node('n3').keyspace, 'k'), { value: 'v' });
 });
 
 t.test('with too few alive nothing is written: the refusal comes at once (fail fast)', async (t) => {
@@ -74,10 +78,10 @@ t.test('with too few alive nothing is written: the refusal comes at once (fail f
   const before = n1.member.kv.counter;
   const outcome = await put(n1.keyspace, 'k', 'v', { level: 'quorum' });
   t.equal(outcome.code, 'not_enough_replicas');
-  t.same(outcome.error?.extra, { alive: 1, required: 2 });
+  t.strictSame(outcome.error?.extra, { alive: 1, required: 2 });
   t.equal((await read(n1.keyspace, 'k', 'quorum')).code, 'not_enough_replicas');
   t.equal(n1.member.kv.counter, before, 'nothing was written');
-  t.match(await put(n1.keyspace, 'k', 'v'), { ok: true }, 'level one goes on, alone');
+  t.matchStrict(await put(n1.keyspace, 'k', 'v'), { ok: true }, 'level one goes on, alone');
 });
 
 t.test('a read at level all finds what was written on the other side of a cut', async (t) => {
@@ -88,7 +92,7 @@ t.test('a read at level all finds what was written on the other side of a cut', 
   await put(n2?.keyspace as never, 'k', 'new');
   cluster.isolate('n2', false);
   await until('n2 is back', () => (n1?.member.canMeet('all') === true ? true : undefined));
-  t.has(await read(n1?.keyspace as never, 'k', 'all'), { ok: true, value: 'new' });
+  t.hasStrict(await read(n1?.keyspace as never, 'k', 'all'), { ok: true, value: 'new' });
   for (const { id, member } of cluster.running) t.equal(member.reader.has('k'), true, `${id} has it before the answer`);
 });
 
@@ -142,7 +146,7 @@ t.test('a delete of several keys is several deletes with one answer', async (t) 
   const { keyspace } = cluster.node('n1');
   await Promise.all([put(keyspace, 'a', '1'), put(keyspace, 'c', '1')]);
   const outcome = await submit(keyspace, { operations: ['a', 'b', 'c'].map((key) => ({ op: 'delete', key })) });
-  t.same(
+  t.strictSame(
     outcome.result?.operations.map(({ status }) => status),
     ['deleted', 'absent', 'deleted'],
   );

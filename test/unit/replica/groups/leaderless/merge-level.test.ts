@@ -11,7 +11,11 @@ t.test('no replica writes or stores a merge batch below the feature level', asyn
   cluster.network.cut(replicaId('n2'), replicaId('n3'));
   const [n1, n2] = [await cluster.startReplica('n1'), await cluster.startReplica('n2')];
   await until('two replicas are ready', () => (n1.member.caughtUp && n2.member.caughtUp) || undefined);
-  t.has(await submit(n1.keyspace, calls(call('incr', 'k'))), { code: 'unsupported_by_engine' }, 'n3 may be older');
+  t.hasStrict(
+    await submit(n1.keyspace, calls(call('incr', 'k'))),
+    { code: 'unsupported_by_engine' },
+    'n3 may be older',
+  );
   await cluster.startReplica('n3');
   await until('n1 has met all members', () => n1.member.merges || undefined);
   t.equal(n2.storage.featureLevel, 0);

@@ -46,7 +46,7 @@ t.test('a full sync that is merged while the disk is busy with a batch that it c
   release();
   await until('its end', () => n2.failure ?? (n2.member.stats.fullSyncsReceived === 1 ? true : undefined));
   t.equal(n2.failure, null, 'the batch is not applied a second time');
-  t.has(await read(n2.keyspace, 'first'), { value: '1' });
+  t.hasStrict(await read(n2.keyspace, 'first'), { value: '1' });
 });
 
 for (const end of ['space returns', 'the replica stops']) {
@@ -63,14 +63,14 @@ for (const end of ['space returns', 'the replica stops']) {
     cluster.isolate('n2', false);
     const { stats } = n2.member;
     await until('two attempts', () => n2.failure ?? (stats.fullSyncsFailed >= 2 || undefined), 120_000);
-    t.same([n2.failure, stats.fullSyncsReceived], [null, 0]);
+    t.strictSame([n2.failure, stats.fullSyncsReceived], [null, 0]);
     t.equal(n2.member.reader.size, 0, 'a failed join shows nothing');
-    t.match(await put(n2.keyspace, 'own', 'x', { level: 'one' }), { ok: true });
+    t.matchStrict(await put(n2.keyspace, 'own', 'x', { level: 'one' }), { ok: true });
     if (end === 'the replica stops') await cluster.stopReplica('n2');
     else {
       write.restore();
       await until('the end of the sync', () => n2.failure ?? (stats.fullSyncsReceived === 1 || undefined), 120_000);
-      t.match(await put(n2.keyspace, 'next', 'x', { level: 'all' }), { ok: true });
+      t.matchStrict(await put(n2.keyspace, 'next', 'x', { level: 'all' }), { ok: true });
     }
   });
 }

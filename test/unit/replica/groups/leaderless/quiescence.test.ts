@@ -51,7 +51,7 @@ t.test('an idle cluster takes no turn and hardly ticks, until it verifies its di
   }
   const [messages, turns] = [sum(cluster, 'messagesSent'), sum(cluster, 'turns')];
   await pass(cluster, 60_000);
-  t.same([sum(cluster, 'messagesSent'), sum(cluster, 'turns')], [messages, turns]);
+  t.strictSame([sum(cluster, 'messagesSent'), sum(cluster, 'turns')], [messages, turns]);
   t.ok(ticks <= 2 * members.length, `${ticks} ticks of ${members.length} members in a minute`);
   await pass(cluster, VERIFY_MS);
   const digestsPerPeer = (sum(cluster, 'messagesSent') - messages) / members.length / 2;
@@ -96,14 +96,14 @@ t.test('a group keeps gossiping while a peer of an older release is connected', 
 t.test('a quiescent group serves every level, scrubs, and collects tombstones', async (t) => {
   const cluster = await start(t);
   const [n1, n2] = [cluster.node('n1'), cluster.node('n2')];
-  t.match(await put(n1.keyspace, 'k', 'v', { level: 'all' }), { ok: true });
+  t.matchStrict(await put(n1.keyspace, 'k', 'v', { level: 'all' }), { ok: true });
   await pass(cluster, 20_000);
-  t.has(await read(n2.keyspace, 'k', 'all'), { value: 'v' });
-  t.same(await n2.member.scrub(), []);
+  t.hasStrict(await read(n2.keyspace, 'k', 'all'), { value: 'v' });
+  t.strictSame(await n2.member.scrub(), []);
   await del(n2.keyspace, 'k');
   await cluster.converged();
   await quiescent(cluster);
-  t.same(
+  t.strictSame(
     cluster.running.map(({ member }) => member.kv.tombstones.count),
     [0, 0, 0],
   );
@@ -114,12 +114,12 @@ t.test('after a bounded-staleness read the group gossips, so later ones are serv
   const { keyspace } = cluster.node('n1');
   await put(cluster.node('n2').keyspace, 'k', 'v');
   await pass(cluster, 20_000);
-  t.has(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 1000 }), { value: 'v' });
+  t.hasStrict(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 1000 }), { value: 'v' });
   await pass(cluster, 5000);
   cluster.isolate('n3');
-  t.has(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 1000 }), { value: 'v' });
+  t.hasStrict(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 1000 }), { value: 'v' });
   await pass(cluster, 2000);
-  t.has(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 1000 }), { code: 'too_stale' });
+  t.hasStrict(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 1000 }), { code: 'too_stale' });
   await quiescent(cluster);
 });
 
@@ -130,9 +130,9 @@ t.test('the first bounded-staleness read of an idle group is served until the ou
   await pass(cluster, 60_000);
   cluster.isolate('n3');
   await pass(cluster, 1000);
-  t.has(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 2000 }), { value: 'v' });
+  t.hasStrict(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 2000 }), { value: 'v' });
   await pass(cluster, 1100);
-  t.has(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 2000 }), { code: 'too_stale' });
+  t.hasStrict(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 2000 }), { code: 'too_stale' });
 });
 
 t.test('a freshness probe confirms nothing while the peer has a write that the quiescent member lacks', async (t) => {
@@ -154,11 +154,11 @@ t.test('an idle cluster suspects peers whose links are open but silent, and trus
   await pass(cluster, 20_000);
   cluster.network.pause(replicaId('n1'), true);
   await pass(cluster, 4000);
-  t.same(member.core.aliveMembers(), ['n1']);
+  t.strictSame(member.core.aliveMembers(), ['n1']);
   t.notOk(member.canMeet('quorum'));
   cluster.network.pause(replicaId('n1'), false);
   await pass(cluster, 4000);
-  t.same(member.core.aliveMembers(), ['n1', 'n2', 'n3']);
+  t.strictSame(member.core.aliveMembers(), ['n1', 'n2', 'n3']);
   t.ok(member.quiescent);
 });
 

@@ -60,19 +60,19 @@ t.test('members that hold the same version: the answer needs no more', async (t)
   const { answer, events, probes, reads, answers, waiter } = stage({ k: [AT_3] });
   reads.read('quorum', ['k'], waiter, 1);
   reads.seal();
-  t.same(
+  t.strictSame(
     probes().map(({ to, keys }) => ({ to, keys })),
     [
       { to: N2, keys: ['k'] },
       { to: N3, keys: ['k'] },
     ],
   );
-  t.same(answers, []);
+  t.strictSame(answers, []);
   answer(N3, [[AT_3]]);
-  t.same(answers, ['read 1']);
-  t.same(events, []);
+  t.strictSame(answers, ['read 1']);
+  t.strictSame(events, []);
   answer(N2, [[AT_5]]);
-  t.same(answers, ['read 1'], 'a late answer changes nothing');
+  t.strictSame(answers, ['read 1'], 'a late answer changes nothing');
 });
 
 t.test('members that differ are brought together before the answer, by the writes themselves (rule G9)', async (t) => {
@@ -81,15 +81,15 @@ t.test('members that differ are brought together before the answer, by the write
   reads.read('quorum', ['l'], waiter, 2);
   reads.seal();
   answer(N2, [[AT_5], [OF_B]]);
-  t.same(answers, []);
-  t.same(
+  t.strictSame(answers, []);
+  t.strictSame(
     events,
     [{ type: 'awaitDots', id: 1, dots: [AT_5], need: [{ members: [N2, N1], count: 2 }] }],
     'the last of the origin',
   );
   t.equal(stats.readRepairs, 1);
   replicationWaits.onOutcome({ id: 1, result: 'covered', missing: [] });
-  t.same(answers, ['read 1', 'read 2']);
+  t.strictSame(answers, ['read 1', 'read 2']);
   t.equal(reads.pending, 0);
 });
 
@@ -98,7 +98,7 @@ t.test('a version that only this member has is brought to those asked (monotonic
   reads.read('quorum', ['k'], waiter, 1);
   reads.seal();
   answer(N2, [[]]);
-  t.has(events, [{ type: 'awaitDots', dots: [AT_3], need: [{ members: [N2, N1], count: 2 }] }]);
+  t.hasStrict(events, [{ type: 'awaitDots', dots: [AT_3], need: [{ members: [N2, N1], count: 2 }] }]);
 });
 
 t.test(
@@ -111,10 +111,10 @@ t.test(
     answer(N2, [[]]);
     own.k = [AT_5];
     replicationWaits.onOutcome({ id: 1, result: 'covered', missing: [] });
-    t.same(answers, [], 'n2 was made to have 3: a later read there would show less than 5');
-    t.has(events.slice(1), [{ type: 'awaitDots', id: 2, dots: [AT_5], need: [{ members: [N2, N1], count: 2 }] }]);
+    t.strictSame(answers, [], 'n2 was made to have 3: a later read there would show less than 5');
+    t.hasStrict(events.slice(1), [{ type: 'awaitDots', id: 2, dots: [AT_5], need: [{ members: [N2, N1], count: 2 }] }]);
     replicationWaits.onOutcome({ id: 2, result: 'covered', missing: [] });
-    t.same(answers, ['read 1']);
+    t.strictSame(answers, ['read 1']);
     t.equal(events.length, 2, 'what all of them have is not asked for again');
     t.equal(stats.readRepairs, 2);
   },
@@ -130,9 +130,9 @@ t.test(
     answer(N2, [[AT_5]]);
     own.k = [AT_5, OF_B];
     replicationWaits.onOutcome({ id: 1, result: 'covered', missing: [] });
-    t.has(events.slice(1), [{ type: 'awaitDots', id: 2, dots: [OF_B] }], 'only what they were not made to have');
+    t.hasStrict(events.slice(1), [{ type: 'awaitDots', id: 2, dots: [OF_B] }], 'only what they were not made to have');
     replicationWaits.expire(1000);
-    t.match(answers, [/^read_timeout 1: /]);
+    t.matchStrict(answers, [/^read_timeout 1: /]);
     t.equal(reads.pending, 0);
   },
 );
@@ -157,7 +157,7 @@ t.test('two reads one after the other, at two members: the second shows no less 
   second.reads.read('quorum', ['k'], second.waiter, 1);
   second.reads.seal();
   second.answer(N2, [at(N2).k]);
-  t.has(second.events, [{ type: 'awaitDots', dots: shown }], 'it has to have what the first one has shown');
+  t.hasStrict(second.events, [{ type: 'awaitDots', dots: shown }], 'it has to have what the first one has shown');
 });
 
 t.test('members that do not answer are asked again, and given up in time', async (t) => {
@@ -170,7 +170,7 @@ t.test('members that do not answer are asked again, and given up in time', async
   t.equal(probes().length, 4);
   clock.now = 1000;
   reads.expire(clock.now);
-  t.same(answers, ['read_timeout 7: 1 of 3 replicas answered (level all)']);
+  t.strictSame(answers, ['read_timeout 7: 1 of 3 replicas answered (level all)']);
   t.equal(reads.pending, 0);
 });
 
@@ -180,9 +180,9 @@ t.test('answers that are none are not taken for one', async (t) => {
   reads.seal();
   answer(N2, []);
   answer(N2, [[], []]);
-  t.same(answers, []);
+  t.strictSame(answers, []);
   answer(replicaId('n9'), [[]]);
-  t.same(answers, [], 'nor of a member that was not asked');
+  t.strictSame(answers, [], 'nor of a member that was not asked');
 });
 
 t.test('many keys are asked for in several questions', async (t) => {
@@ -200,13 +200,13 @@ t.test('a member with a new disk neither answers nor counts: it may lack what it
   const { answer, counting, reads, sent, answers, waiter } = stage({ k: [AT_3] });
   counting.self = false;
   reads.onProbe({ type: 'versionProbe', from: N2, to: N1, id: 1, keys: ['k'] });
-  t.same(sent, []);
+  t.strictSame(sent, []);
   reads.read('quorum', ['k'], waiter, 1);
   reads.seal();
   answer(N2, [[AT_3]]);
-  t.same(answers, [], 'one of the other two is no majority of three');
+  t.strictSame(answers, [], 'one of the other two is no majority of three');
   answer(N3, [[AT_3]]);
-  t.same(answers, ['read 1']);
+  t.strictSame(answers, ['read 1']);
 });
 
 t.test('an answer to a read of before the restart is no answer to another one', async (t) => {
@@ -217,7 +217,7 @@ t.test('an answer to a read of before the restart is no answer to another one', 
   }
   const [old] = before.probes();
   after.reads.onAnswer({ type: 'versionAnswer', from: N2, to: N1, id: old?.id ?? 0, versions: [[AT_3]] });
-  t.same(after.answers, []);
+  t.strictSame(after.answers, []);
   after.answer(N2, [[AT_3]]);
-  t.same(after.answers, ['read 1']);
+  t.strictSame(after.answers, ['read 1']);
 });

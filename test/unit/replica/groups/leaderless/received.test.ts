@@ -34,8 +34,8 @@ t.test('batches that would stop every member when applied never reach a log (rul
   for (const payload of harmful) {
     const refused: number[] = [];
     const rest = withoutInvalidBatches(deltaOf([PUT, payload, PUT]), ({ seq }) => refused.push(seq));
-    t.same(refused, [2]);
-    t.same(
+    t.strictSame(refused, [2]);
+    t.strictSame(
       rest.batches.map(({ seq }) => seq),
       [1, 3],
       'the engine sees a gap, and does not skip it',
@@ -43,7 +43,7 @@ t.test('batches that would stop every member when applied never reach a log (rul
   }
   const many: number[] = [];
   withoutInvalidBatches(deltaOf([PUT], 2), ({ seq }) => many.push(seq));
-  t.same(many, [1], 'nor with another number of commands than its header has: counters would be used twice');
+  t.strictSame(many, [1], 'nor with another number of commands than its header has: counters would be used twice');
 });
 
 t.test(

@@ -25,8 +25,8 @@ t.test('only logs of the group are recovered, and they follow their bases', asyn
   const own = [GROUP, logOf(A, 0, 1)[1]] as const;
   const logs = new Map([logOf(A, 5, 8), logOf(B, 0, 2), other, own]);
   const { origins, repairs } = recoverLogs(GROUP, logs, { vector: new Map([[A, 6]]), boots: new Map([[A, 2]]) });
-  t.same(repairs, []);
-  t.same(
+  t.strictSame(repairs, []);
+  t.strictSame(
     origins.map(({ origin, baseSeq, baseBoot, batches }) => [origin, baseSeq, baseBoot, batches.map(({ seq }) => seq)]),
     [
       [A, 5, 1, [6, 7, 8]],
@@ -49,11 +49,11 @@ t.test(
       ]),
     };
     const { origins, repairs } = recoverLogs(GROUP, new Map([logOf(A, 5, 8)]), applied);
-    t.same(origins, [
+    t.strictSame(origins, [
       { origin: A, baseSeq: 9, baseBoot: 3, batches: [] },
       { origin: B, baseSeq: 4, baseBoot: 1, batches: [] },
     ]);
-    t.same(repairs, [
+    t.strictSame(repairs, [
       { kind: 'checkpoint', group: originLog(GROUP, A), index: 9, term: 3 },
       { kind: 'checkpoint', group: originLog(GROUP, B), index: 4, term: 1 },
     ]);

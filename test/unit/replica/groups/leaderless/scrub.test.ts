@@ -52,7 +52,7 @@ const SAME = { a: '1', b: '2', c: '3' };
 
 t.test('members that hold the same do not differ', async (t) => {
   const { n1, ids } = pair(kvWith(SAME), kvWith(SAME));
-  t.same(await n1.scrub.run([ids[1]]), []);
+  t.strictSame(await n1.scrub.run([ids[1]]), []);
   t.equal(n1.stats.integrityMismatches, 0);
 });
 
@@ -62,7 +62,7 @@ t.test(
     const good = kvWith({ ...SAME, b: 'newer' }, 100);
     const rotten = kvWith({ ...SAME, b: 'older' });
     const { n1, n2, ids } = pair(rotten, good);
-    t.same(await n1.scrub.run([ids[1]]), [ids[1]]);
+    t.strictSame(await n1.scrub.run([ids[1]]), [ids[1]]);
     t.equal(n2.stats.integrityMismatches, 1, 'counted for the operator');
     t.ok(n1.stats.itemsRepaired >= 1);
     t.equal(n2.stats.itemsRepaired, 0);
@@ -78,7 +78,7 @@ t.test('members at other vectors are not compared: that is lag, not damage', asy
   n1.scrub.check(clock.now);
   clock.now = 1000;
   n1.scrub.check(clock.now);
-  t.same(await result, [], 'and the round ends');
+  t.strictSame(await result, [], 'and the round ends');
   t.equal(n2.stats.integrityMismatches, 0);
 });
 
@@ -87,5 +87,5 @@ t.test('a round on demand in a running group', async (t) => {
   t.teardown(() => cluster.close());
   for (const { keyspace, id } of cluster.running) await put(keyspace, id, 'v');
   await cluster.converged();
-  t.same(await cluster.node('n1').keyspace.leaderless.scrub(), []);
+  t.strictSame(await cluster.node('n1').keyspace.leaderless.scrub(), []);
 });

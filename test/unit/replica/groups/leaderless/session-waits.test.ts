@@ -57,7 +57,7 @@ t.test(
     // Merged by a full sync that is not durable yet: the engine does not report it.
     for (const [origin, seq] of HERE) vector.set(origin, seq);
     expire();
-    t.same(answers, ['served']);
+    t.strictSame(answers, ['served']);
     t.equal(sessions.waiting, 0);
     t.equal(stats.dependencyTimeouts, 0);
   },
@@ -67,50 +67,50 @@ t.test('what has come in part is refused, with what is missing (rule D4)', async
   const { expire, stats, answers, vector } = waiting();
   vector.set(A, 3).set(B, 0);
   expire();
-  t.match(answers, [/^dependencies_not_satisfied .*"replica":"n3","have":0,"need":1/]);
+  t.matchStrict(answers, [/^dependencies_not_satisfied .*"replica":"n3","have":0,"need":1/]);
   t.equal(stats.dependencyTimeouts, 1);
   const nothing = waiting();
   nothing.vector.set(A, 2).set(B, 1);
   nothing.expire();
-  t.match(nothing.answers, [/^dependencies_not_satisfied .*"replica":"n2","have":2,"need":3/]);
+  t.matchStrict(nothing.answers, [/^dependencies_not_satisfied .*"replica":"n2","have":2,"need":3/]);
 });
 
 t.test('nothing is lost that is here: 410 only for what is nowhere (rule D4)', async (t) => {
   const here = waiting();
   for (const [origin, seq] of HERE) here.vector.set(origin, seq);
   here.end('lost');
-  t.same(here.answers, ['served']);
+  t.strictSame(here.answers, ['served']);
   const nowhere = waiting();
   nowhere.vector.set(A, 3);
   nowhere.end('lost');
-  t.match(nowhere.answers, [/^causal_history_lost /]);
+  t.matchStrict(nowhere.answers, [/^causal_history_lost /]);
 });
 
 t.test('a replica that stops, or has too many waiting requests, refuses whatever is here', async (t) => {
   const busy = waiting();
   for (const [origin, seq] of HERE) busy.vector.set(origin, seq);
   busy.end('busy');
-  t.match(busy.answers, [/^busy /]);
+  t.matchStrict(busy.answers, [/^busy /]);
   const stopped = waiting();
   for (const [origin, seq] of HERE) stopped.vector.set(origin, seq);
   stopped.replicationWaits.stop();
-  t.match(stopped.answers, [/^draining /]);
+  t.matchStrict(stopped.answers, [/^draining /]);
 });
 
 t.test('what is here at once waits for nothing (rule D4)', async (t) => {
   const { end, sessions, vector } = waiting();
   end('busy');
-  t.same(sessions.awaited({ seen: { dots: [AT_3, OF_B] } }), [AT_3, OF_B]);
-  t.same(sessions.awaited({ context: [AT_3] }), [AT_3], 'a context counts as well');
+  t.strictSame(sessions.awaited({ seen: { dots: [AT_3, OF_B] } }), [AT_3, OF_B]);
+  t.strictSame(sessions.awaited({ context: [AT_3] }), [AT_3], 'a context counts as well');
   for (const [origin, seq] of HERE) vector.set(origin, seq);
-  t.same(sessions.awaited({ seen: { dots: [AT_3] }, context: [OF_B] }), []);
+  t.strictSame(sessions.awaited({ seen: { dots: [AT_3] }, context: [OF_B] }), []);
 });
 
 t.test('a later request of the session does not overtake one whose writes have just arrived', async (t) => {
   const { answers, end, replicationWaits, sessions, vector } = waiting();
   const later = { seen: { dots: [AT_3, OF_B] } };
   vector.set(A, 3);
-  t.same(sessions.awaited({ seen: { dots: [AT_3] } }), [], 'a request that cannot run holds back no other');
+  t.strictSame(sessions.awaited({ seen: { dots: [AT_3] } }), [], 'a request that cannot run holds back no other');
   vector.set(B, 1);
   sessions.wait(
     sessions.awaited(later),
@@ -120,6 +120,6 @@ t.test('a later request of the session does not overtake one whose writes have j
   );
   replicationWaits.onOutcome({ id: 2, result: 'covered', missing: [] });
   end('covered');
-  t.same(answers, ['served', 'later']);
-  t.same(sessions.awaited(later), []);
+  t.strictSame(answers, ['served', 'later']);
+  t.strictSame(sessions.awaited(later), []);
 });

@@ -38,13 +38,13 @@ t.test('what the session has seen is fetched; unmet in time: 503 with what is mi
   const n2 = cluster.node('n2');
   const refused = await read(n2.keyspace, 'k', 'session', { seen });
   t.equal(refused.code, 'dependencies_not_satisfied');
-  t.same(refused.error?.extra, { missing: [{ replica: 'n1', have: 0, need: dot?.seq }] });
+  t.strictSame(refused.error?.extra, { missing: [{ replica: 'n1', have: 0, need: dot?.seq }] });
   t.equal((await put(n2.keyspace, 'k', 'w', { seen })).code, 'dependencies_not_satisfied', 'writes wait as well');
   t.equal(n2.member.kv.vector.size, 0, 'and nothing was written');
   t.equal((await read(n2.keyspace, 'k', 'one')).ok, true, 'without a session it is served');
   cluster.isolate('n2', false);
   await until('n2 is served again', () => (n2.member.reader.has('k') ? true : undefined));
-  t.has(await read(n2.keyspace, 'k', 'session', { seen }), { ok: true, value: 'v' });
+  t.hasStrict(await read(n2.keyspace, 'k', 'session', { seen }), { ok: true, value: 'v' });
 });
 
 t.test('a waiting request is woken by what it waits for', async (t) => {
@@ -57,10 +57,10 @@ t.test('a waiting request is woken by what it waits for', async (t) => {
   const write = put(n2.keyspace, 'k', 'later', { seen });
   await until('both wait', () => (n2.member.sessions.waiting === 2 ? true : undefined));
   cluster.network.pause(replicaId('n2'), false);
-  t.has(await waiting, { value: 'v' });
-  t.match(await write, { ok: true });
+  t.hasStrict(await waiting, { value: 'v' });
+  t.matchStrict(await write, { ok: true });
   await cluster.converged();
-  t.has(await read(cluster.node('n1').keyspace, 'k'), { value: 'later' }, 'above what the session had seen');
+  t.hasStrict(await read(cluster.node('n1').keyspace, 'k'), { value: 'later' }, 'above what the session had seen');
 });
 
 t.test('a write that exists nowhere any more is reported as lost at once (rule D4: 410)', async (t) => {
@@ -97,7 +97,7 @@ t.test('causal order across three replicas with one link cut: no answer before i
     t.ok(Number(asked.value ?? -1) >= Number(answer.value ?? -1), `${asked.value} answered by ${answer.value}`);
   }
   await cluster.converged();
-  t.has(await read(n3?.keyspace as never, 'question'), { value: '49' }, 'n2 passed on what n1 could not send');
+  t.hasStrict(await read(n3?.keyspace as never, 'question'), { value: '49' }, 'n2 passed on what n1 could not send');
   t.ok(orders.length > 0);
 });
 
@@ -111,10 +111,10 @@ t.test('siblings: concurrent values are kept until a client that read them write
   cluster.isolate('n1', false);
   await cluster.converged();
   const both = await read(n1?.keyspace as never, 'cart');
-  t.same([...both.siblings].sort(), ['apple', 'pear']);
+  t.strictSame([...both.siblings].sort(), ['apple', 'pear']);
   await put(n1?.keyspace as never, 'cart', 'apple and pear', { context: both.seen.dots ?? [] });
   await cluster.converged();
-  t.has(await read(n2?.keyspace as never, 'cart'), { value: 'apple and pear', siblings: EMPTY });
+  t.hasStrict(await read(n2?.keyspace as never, 'cart'), { value: 'apple and pear', siblings: EMPTY });
 });
 
 t.test('a context that is ahead of the replica is waited for: nothing is dropped by it later (rule G10)', async (t) => {
@@ -133,13 +133,13 @@ t.test('a context that is ahead of the replica is waited for: nothing is dropped
   const ahead = dot === null ? [] : [dot];
   const refused = await put(n2?.keyspace as never, 'cart', 'plum', { context: ahead });
   t.equal(refused.code, 'dependencies_not_satisfied');
-  t.same(refused.error?.extra, { missing: [{ replica: 'n1', have: 1, need: dot?.seq }] });
+  t.strictSame(refused.error?.extra, { missing: [{ replica: 'n1', have: 1, need: dot?.seq }] });
   t.equal((await del(n2?.keyspace as never, 'cart', { context: ahead })).code, 'dependencies_not_satisfied');
-  t.has(await read(n2?.keyspace as never, 'cart'), { value: 'apple' }, 'and nothing was written');
+  t.hasStrict(await read(n2?.keyspace as never, 'cart'), { value: 'apple' }, 'and nothing was written');
   cluster.isolate('n2', false);
-  t.match(await put(n2?.keyspace as never, 'cart', 'plum', { context: ahead, waitMs: 5000 }), { ok: true });
+  t.matchStrict(await put(n2?.keyspace as never, 'cart', 'plum', { context: ahead, waitMs: 5000 }), { ok: true });
   await cluster.converged();
-  t.has(await read(n1?.keyspace as never, 'cart'), { value: 'plum', siblings: EMPTY });
+  t.hasStrict(await read(n1?.keyspace as never, 'cart'), { value: 'plum', siblings: EMPTY });
 });
 
 t.test('siblings: a client without contexts replaces what is there, its own last writes included', async (t) => {
@@ -148,27 +148,27 @@ t.test('siblings: a client without contexts replaces what is there, its own last
   const [n1, n2] = ['n1', 'n2'].map((id) => cluster.node(id));
   const set = (value: string) => put(n1?.keyspace as never, 'k', value, { replacesAll: true });
   await Promise.all(['1', '2', '3'].map((value) => set(value)));
-  t.has(await read(n1?.keyspace as never, 'k'), { value: '3', siblings: EMPTY }, 'of one turn the last');
+  t.hasStrict(await read(n1?.keyspace as never, 'k'), { value: '3', siblings: EMPTY }, 'of one turn the last');
   const unanswered = [];
   for (const value of ['4', '5', '6']) {
     unanswered.push(set(value));
     await new Promise((resolve) => setImmediate(resolve));
   }
   await Promise.all(unanswered);
-  t.has(await read(n1?.keyspace as never, 'k'), { value: '6', siblings: EMPTY }, 'and of turns that overlap');
+  t.hasStrict(await read(n1?.keyspace as never, 'k'), { value: '6', siblings: EMPTY }, 'and of turns that overlap');
   await cluster.converged();
-  t.has(await read(n2?.keyspace as never, 'k'), { value: '6', siblings: EMPTY });
+  t.hasStrict(await read(n2?.keyspace as never, 'k'), { value: '6', siblings: EMPTY });
   cluster.isolate('n2');
   await put(n2?.keyspace as never, 'k', 'there', { replacesAll: true });
   await set('here');
   cluster.isolate('n2', false);
   await cluster.converged();
   const both = await read(n1?.keyspace as never, 'k');
-  t.same([...both.siblings].sort(), ['here', 'there'], 'but nothing that was written elsewhere meanwhile');
+  t.strictSame([...both.siblings].sort(), ['here', 'there'], 'but nothing that was written elsewhere meanwhile');
   await set('alone');
   await set('again');
   await cluster.converged();
-  t.has(
+  t.hasStrict(
     await read(n2?.keyspace as never, 'k'),
     { value: 'again', siblings: EMPTY },
     'no context is left to drop writes',

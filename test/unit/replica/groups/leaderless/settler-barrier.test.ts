@@ -58,5 +58,5 @@ t.test('a barrier waits until an abandoned origin is retired', async (t) => {
 });
 
 t.test('no barrier begins before the other clocks have reported', async (t) => {
-  t.same([stage(false).written.length, stage().written.length], [0, 1]);
+  t.strictSame([stage(false).written.length, stage().written.length], [0, 1]);
 });

@@ -32,7 +32,7 @@ async function start(t: Test) {
 t.test('queued increments see each other, and add up', async (t) => {
   const { cluster, get, run } = await start(t);
   const replies = await Promise.all(cluster.ids.flatMap((id) => [run(id, 'incr k'), run(id, 'incr k')]));
-  t.same(replies.slice(0, 2), [1n, 2n]);
+  t.strictSame(replies.slice(0, 2), [1n, 2n]);
   await cluster.converged();
   for (const id of cluster.ids) t.equal(await get(id, 'k'), '6');
 });
@@ -46,8 +46,8 @@ t.test('a long pass refuses only its key, and ends without further requests', as
   await pass(3000);
   const { member } = cluster.node('n1');
   const [refused, other] = await Promise.allSettled([run('n1', 'incr n', 'sadd k late'), run('n1', 'incr n')]);
-  t.has(refused, { reason: { code: 'busy' } });
-  t.same(other, { status: 'fulfilled', value: 1n });
+  t.hasStrict(refused, { reason: { code: 'busy' } });
+  t.strictSame(other, { status: 'fulfilled', value: 1n });
   await until('the pass', () => member.kv.merged.isArranged('k', member.reader.nowMs) || undefined);
   t.equal(await run('n1', 'scard k'), 1500);
 });
@@ -89,7 +89,7 @@ t.test('the shares of replaced disks are folded', async (t) => {
   await run('n2', 'incr k');
   await cluster.converged();
   for (const { id, member } of cluster.running)
-    t.same([await get(id, 'k'), member.reader.stored('k')?.generations[0]?.shares.length], ['5', 2]);
+    t.strictSame([await get(id, 'k'), member.reader.stored('k')?.generations[0]?.shares.length], ['5', 2]);
 });
 
 t.test('in lww, a removal waits for the addition that it has seen', async (t) => {

@@ -19,7 +19,7 @@ t.test('at feature level 0, the messages of a script are limited to the channels
     calls({ ...request, script: { sha, caller } }),
   )) as CommandResult;
   t.equal(textOf(replies ?? null), '0', 'the script has run as on every other replica');
-  t.same(
+  t.strictSame(
     published?.map(({ channel }) => channel),
     ['mine:a'],
   );

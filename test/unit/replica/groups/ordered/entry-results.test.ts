@@ -33,7 +33,10 @@ t.test('every kind of result arrives as it was reported', async (t) => {
     ...RESULTS.map((result) => ({ kind: 'result', result })),
     { kind: 'put', created: true, revision: 2 ** 40 },
   ]);
-  t.has(decoded.slice(4), [{ error: { code: 'internal', message: 'the reason' } }, { error: { code: 'not_member' } }]);
+  t.hasStrict(decoded.slice(4), [
+    { error: { code: 'internal', message: 'the reason' } },
+    { error: { code: 'not_member' } },
+  ]);
 });
 
 t.test('results that would not fit a frame are not sent', async (t) => {

@@ -25,17 +25,17 @@ t.test('raft: a key expires at every replica, and does not come back when anothe
   const caller = new Caller();
   const leader = await cluster.leader();
   const follower = await cluster.follower();
-  t.match(await caller.submit(follower.keyspace, putFor('short', 50)), { ok: true });
-  t.match(await caller.submit(leader.keyspace, putFor('long', 3_600_000)), { ok: true });
-  t.has(await caller.read(leader.keyspace, 'long'), { value: 'v' });
+  t.matchStrict(await caller.submit(follower.keyspace, putFor('short', 50)), { ok: true });
+  t.matchStrict(await caller.submit(leader.keyspace, putFor('long', 3_600_000)), { ok: true });
+  t.hasStrict(await caller.read(leader.keyspace, 'long'), { value: 'v' });
   await expired(caller, follower.keyspace, 'short');
-  for (const { keyspace } of cluster.running) t.match(await caller.read(keyspace, 'short'), { value: null });
+  for (const { keyspace } of cluster.running) t.matchStrict(await caller.read(keyspace, 'short'), { value: null });
   await cluster.stopReplica(leader.id);
   const next = await cluster.leader();
-  t.match(await caller.read(next.keyspace, 'short'), { value: null });
-  t.has(await caller.read(next.keyspace, 'long'), { value: 'v' });
+  t.matchStrict(await caller.read(next.keyspace, 'short'), { value: null });
+  t.hasStrict(await caller.read(next.keyspace, 'long'), { value: 'v' });
   const ifAbsent: Operation = { ...putFor('short', 3_600_000), condition: { kind: 'absent' } };
-  t.has(await caller.submit(next.keyspace, ifAbsent), { result: { operations: [{ status: 'created' }] } });
+  t.hasStrict(await caller.submit(next.keyspace, ifAbsent), { result: { operations: [{ status: 'created' }] } });
   await cluster.startReplica(leader.id);
   await cluster.converged();
   t.equal(new Set(cluster.running.map(({ member }) => member.digest())).size, 1);
@@ -55,9 +55,9 @@ t.test('raft: a read after the time of a key never shows it, at no replica', asy
       const key = `k${round}`;
       // So much time at once makes leaders step down.
       while (!(await caller.submit(keyspace, putFor(key, 20_000))).ok);
-      t.has(await caller.read(keyspace, key), { value: 'v' });
+      t.hasStrict(await caller.read(keyspace, key), { value: 'v' });
       passedMs += 20_000;
-      t.match(await caller.read(keyspace, key), { value: null });
+      t.matchStrict(await caller.read(keyspace, key), { value: null });
     }
   }
 });
@@ -80,8 +80,8 @@ t.test('semisync: the leader shows nothing that has expired', async (t) => {
   t.teardown(() => cluster.close());
   const caller = new Caller();
   const { keyspace } = cluster.node('n1');
-  t.match(await caller.submit(keyspace, putFor('short', 50)), { ok: true });
-  t.match(await caller.submit(keyspace, putFor('other', 50)), { ok: true });
+  t.matchStrict(await caller.submit(keyspace, putFor('short', 50)), { ok: true });
+  t.matchStrict(await caller.submit(keyspace, putFor('other', 50)), { ok: true });
   await expired(caller, keyspace, 'short', 'leader');
   await expired(caller, keyspace, 'other', 'strong');
   await expired(caller, cluster.node('n2').keyspace, 'short', 'follower');
@@ -94,7 +94,7 @@ t.test(
     t.teardown(() => cluster.close());
     const caller = new Caller();
     const { keyspace } = await cluster.leader();
-    t.has(await caller.submit(keyspace, putFor('a', 50)), { ok: false, code: 'unsupported_operation' });
-    t.match(await caller.put(keyspace, 'a', '1'), { ok: true });
+    t.hasStrict(await caller.submit(keyspace, putFor('a', 50)), { ok: false, code: 'unsupported_operation' });
+    t.matchStrict(await caller.put(keyspace, 'a', '1'), { ok: true });
   },
 );

@@ -43,12 +43,12 @@ t.test(
   'the level is part of the digest, the checkpoint and the halves of a split, and takes no revision',
   async (t) => {
     const [old, raised] = [machineAfter(), machineAfter(RAISE)];
-    t.same([raised.reader.level, raised.reader.revision], [1, 0]);
+    t.strictSame([raised.reader.level, raised.reader.revision], [1, 0]);
     t.not(raised.digest(), old.digest());
     t.equal(old.freeze().meta[0], 1, 'level 0 keeps the format of the releases');
     const { meta } = raised.freeze();
     t.equal(KvStateMachine.open(EMPTY, meta).reader.level, 1);
-    t.match(
+    t.matchStrict(
       metasOfParts(EMPTY, meta, 2, () => 0)
         .next()
         .value?.map(decodeMeta),
@@ -62,8 +62,8 @@ t.test(
   async (t) => {
     t.equal(leaderOf(machineAfter(), 0).level.stamp(INCREMENT), INCREMENT);
     const stamped = leaderOf(machineAfter(), 1).level.stamp(INCREMENT);
-    t.match(decodeBatch(batchOf(stamped)), { commands: [{ calls: { level: 1 } }] });
-    t.match(machineAfter(stamped, INCREMENT).reader, { level: 1, revision: 2 });
+    t.matchStrict(decodeBatch(batchOf(stamped)), { commands: [{ calls: { level: 1 } }] });
+    t.matchStrict(machineAfter(stamped, INCREMENT).reader, { level: 1, revision: 2 });
   },
 );
 
@@ -71,7 +71,7 @@ t.test('a leader appends one raise in its term, and none to a closed group', asy
   const { appended, level } = leaderOf(machineAfter(), 1);
   level.check();
   level.check();
-  t.same(appended, [batchOf(RAISE)]);
+  t.strictSame(appended, [batchOf(RAISE)]);
   level.forget();
   level.check();
   t.equal(appended.length, 2);
@@ -81,13 +81,13 @@ t.test('a leader appends one raise in its term, and none to a closed group', asy
   };
   const closed = leaderOf(machineAfter(close), 1);
   closed.level.check();
-  t.same(closed.appended, []);
+  t.strictSame(closed.appended, []);
 });
 
 t.test('an applied raise is reported to the replica', async (t) => {
   const { appended, cluster, level } = leaderOf(machineAfter(RAISE), 0);
   level.check();
-  t.same([cluster.current, appended], [1, []]);
+  t.strictSame([cluster.current, appended], [1, []]);
 });
 
 t.test('an entry or a checkpoint of an unknown level is refused with group, levels and remedy', async (t) => {

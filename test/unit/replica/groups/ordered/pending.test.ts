@@ -30,8 +30,8 @@ t.test('a batch is known by its id, then by where it was appended', async (t) =>
   t.equal(table.takeProposed(1), one);
   t.equal(table.takeProposed(1), undefined, 'once');
   table.appended(one, logIndex(5), term(1));
-  t.same(table.takeAppended(logIndex(4)), []);
-  t.same(table.takeAppended(logIndex(5)), [{ batch: one, index: 5, term: 1 }]);
+  t.strictSame(table.takeAppended(logIndex(4)), []);
+  t.strictSame(table.takeAppended(logIndex(5)), [{ batch: one, index: 5, term: 1 }]);
   t.equal(table.size, 0);
 });
 
@@ -42,7 +42,7 @@ t.test('what leaders of several terms appended at one index stays open until one
   table.appended(two, logIndex(5), term(3));
   table.appended(three, logIndex(9), term(3));
   t.equal(table.size, 3);
-  t.same(
+  t.strictSame(
     table.takeAppended(logIndex(5)).map(({ batch: { id }, term }) => [id, term]),
     [
       [1, 2],
@@ -62,11 +62,11 @@ t.test('an entry of a newer term settles what is older, wherever it was', async 
   table.appended(batch(1), logIndex(5), term(2));
   table.appended(batch(2), logIndex(6), term(3));
   table.appended(batch(3), logIndex(6), term(4));
-  t.same(
+  t.strictSame(
     table.takeOlderThan(term(4)).map(({ id }) => id),
     [1, 2],
   );
-  t.same(
+  t.strictSame(
     table.takeAppended(logIndex(6)).map(({ batch: { id } }) => id),
     [3],
   );
@@ -78,23 +78,23 @@ t.test('deadlines: their own, or earlier when nobody will answer', async (t) => 
   table.propose(batch(2), N2, term(2));
   table.propose(batch(3), null, term(2));
   table.appended(batch(4, 500), logIndex(1), term(1));
-  t.same(table.takeExpired(499), []);
+  t.strictSame(table.takeExpired(499), []);
   table.shortenDeadlinesAt(N1, 100);
-  t.same(
+  t.strictSame(
     table.takeExpired(100).map(({ id }) => id),
     [1],
     'what went to the lost peer',
   );
   table.shortenDeadlinesBefore(term(2), 100);
-  t.same(table.takeExpired(100), [], 'the current term may still answer');
+  t.strictSame(table.takeExpired(100), [], 'the current term may still answer');
   table.shortenDeadlinesBefore(term(3), 200);
   table.shortenDeadlinesBefore(term(3), 900);
-  t.same(
+  t.strictSame(
     table.takeExpired(200).map(({ id }) => id),
     [2, 3],
     'a deadline is never put off',
   );
-  t.same(
+  t.strictSame(
     table.takeExpired(500).map(({ id }) => id),
     [4],
   );
@@ -118,11 +118,11 @@ t.test('a snapshot and the end take out what they concern', async (t) => {
   table.appended(batch(2), logIndex(2), term(1));
   table.appended(batch(3), logIndex(3), term(1));
   table.propose(batch(4), N1, term(1));
-  t.same(
+  t.strictSame(
     table.takeUpTo(logIndex(2)).map(({ id }) => id),
     [1, 2],
   );
-  t.same(
+  t.strictSame(
     table.takeAll().map(({ id }) => id),
     [4, 3],
   );

@@ -23,7 +23,7 @@ t.test('slow reads that are confirmed together are spread over turns, in order',
   const reads = tokens.map(read);
   await reads[0];
   await Promise.all([...reads, read(READS + 1)]);
-  t.same(
+  t.strictSame(
     served.map(({ token }) => token),
     [0, ...tokens, READS + 1],
   );

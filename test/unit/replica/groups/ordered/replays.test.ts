@@ -160,7 +160,7 @@ for (const checkpointIndex of [0, 1]) {
     group.commit(increment('intact'), 'intact', increment('lost'), 'intact', put('new', 'v'));
     group.commitForeign(increment('intact'));
     group.commit(increment('intact'), put('lost', 'v'));
-    t.same(group.answers, ['1 8', '2 8']);
+    t.strictSame(group.answers, ['1 8', '2 8']);
     t.equal(group.writes.pendingWrites, 2, 'routing waits for the deferred answers');
 
     const responses = (await group.peer(N2, checkpointIndex)).run();
@@ -168,8 +168,8 @@ for (const checkpointIndex of [0, 1]) {
     t.equal(group.answers.length, 2, 'entries are answered in log order');
     group.receive(responses);
     group.receive((await group.peer(N3, 1)).run());
-    t.same(group.answers.slice(2), ['3 42', '4 repeat at 4', '5 created', '6 10', '7 replaced']);
-    t.same([group.writes.pendingWrites, group.writes.shownRevision], [0, 8]);
+    t.strictSame(group.answers.slice(2), ['3 42', '4 repeat at 4', '5 created', '6 10', '7 replaced']);
+    t.strictSame([group.writes.pendingWrites, group.writes.shownRevision], [0, 8]);
   });
 }
 
@@ -177,10 +177,10 @@ t.test('no write is answered from a state that lacks an entry of another replica
   const group = await Group.create();
   group.commitForeign(increment('lost'));
   group.commitForeign(increment('intact'));
-  t.same(group.requests, [], 'no client waits');
+  t.strictSame(group.requests, [], 'no client waits');
   group.commit(increment('intact'));
   group.receive((await group.peer(N2, 1)).run());
-  t.same(group.answers, ['1 9']);
+  t.strictSame(group.answers, ['1 9']);
 });
 
 t.test('a replay waits until its log holds the entry in the committed term', async (t) => {
@@ -188,12 +188,12 @@ t.test('a replay waits until its log holds the entry in the committed term', asy
   group.commit(increment('lost'));
   const { held, replays, run } = await group.peer(N2, 0);
   held.last = 1;
-  t.same(run(), []);
+  t.strictSame(run(), []);
   Object.assign(held, { last: 2, term: term(2) });
-  t.same(run(), []);
+  t.strictSame(run(), []);
   held.term = TERM;
   group.receive(run());
-  t.same(group.answers, ['1 42']);
+  t.strictSame(group.answers, ['1 42']);
   group.nowMs += 2000;
   run();
   t.ok(replays.isIdle, 'it ends after a pause');
@@ -203,11 +203,11 @@ t.test('the outcome is unknown only if no peer can replay the entry', async (t) 
   const group = await Group.create();
   group.commit(increment('intact'), increment('lost'));
   group.receive((await group.peer(N2, 2)).run());
-  t.same(group.answers, ['1 8'], 'the checkpoint of n2 has passed it');
+  t.strictSame(group.answers, ['1 8'], 'the checkpoint of n2 has passed it');
   const compacted = await group.peer(N3, 1);
   compacted.held.first = 2;
   group.receive(compacted.run());
-  t.same(group.answers, ['1 8', '2 outcome_unknown'], 'and n3 lacks the log');
+  t.strictSame(group.answers, ['1 8', '2 outcome_unknown'], 'and n3 lacks the log');
 });
 
 t.test('a peer whose checkpoint has passed one requested entry still replays the next', async (t) => {
@@ -215,7 +215,7 @@ t.test('a peer whose checkpoint has passed one requested entry still replays the
   group.commit(increment('lost'));
   group.commit(increment('lost'));
   for (const peer of [N2, N3]) group.receive((await group.peer(peer, 2)).run());
-  t.same(group.answers, ['1 outcome_unknown', '2 43']);
+  t.strictSame(group.answers, ['1 outcome_unknown', '2 43']);
 });
 
 t.test('a halted follower receives entries although its memtable is full', async (t) => {
@@ -237,7 +237,7 @@ t.test('without repair, a write that stops the replica has an unknown outcome', 
   leader.storage.checkpoint(leader.member.group).get = () => {
     throw new KvorumError('checkpoint_corrupt');
   };
-  t.has(await new Caller().put(leader.keyspace, 'key', 'value'), { code: 'outcome_unknown' });
+  t.hasStrict(await new Caller().put(leader.keyspace, 'key', 'value'), { code: 'outcome_unknown' });
   t.equal(leader.failure?.code, 'checkpoint_corrupt');
 });
 
@@ -247,13 +247,13 @@ t.test('silent peers and malformed results end in an unknown outcome', async (t)
   const [response] = (await group.peer(N2, 1)).run() as [ReplayResponse];
   group.receive([{ ...response, results: response.results.subarray(0, -1) }]);
   group.writes.expireDeferred(4999);
-  t.same(group.answers, []);
+  t.strictSame(group.answers, []);
   group.writes.expireDeferred(5000);
-  t.same(group.answers, ['1 outcome_unknown']);
+  t.strictSame(group.answers, ['1 outcome_unknown']);
 
   group.commit(increment('intact'));
   group.writes.failAll(new KvorumError('outcome_unknown'), new KvorumError('draining'));
-  t.same(group.answers.slice(1), ['2 outcome_unknown'], 'so does a stop');
+  t.strictSame(group.answers.slice(1), ['2 outcome_unknown'], 'so does a stop');
 });
 
 t.test('a replay gives up before its memtable fills the heap, and releases its share of the budget', async (t) => {
@@ -262,9 +262,9 @@ t.test('a replay gives up before its memtable fills the heap, and releases its s
   group.commit(increment('lost'));
   const memtables = new MemtableBudget(100);
   const { run } = await group.peer(N2, 1, memtables);
-  t.same(run(), []);
+  t.strictSame(run(), []);
   t.ok(memtables.isFull(true));
-  t.same(
+  t.strictSame(
     run().map(({ results }) => results.length),
     [0],
   );

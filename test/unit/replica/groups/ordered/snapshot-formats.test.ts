@@ -67,7 +67,7 @@ t.test('a snapshot is sent as runs only where protocol and store allow it', asyn
     ['another store', new MemoryCheckpoint(), true, [manifest, packedPairs]],
   ] as const;
   for (const [name, to, knowsRuns, kinds] of cases) {
-    t.same(await transfer(from, to, knowsRuns), kinds, name);
+    t.strictSame(await transfer(from, to, knowsRuns), kinds, name);
     t.equal(contentOf(to), contentOf(from));
   }
 });

@@ -85,7 +85,7 @@ t.test('a stream: a window of pieces, then one for each answer, then the end', a
   t.equal(bench.sender.oldestMark?.index, 9, 'the log after it must stay');
   await bench.deliver();
   t.equal(bench.installed, 1);
-  t.same(bench.steps, [{ type: 'snapshotSent', peer: N2, index: 9, ok: true }]);
+  t.strictSame(bench.steps, [{ type: 'snapshotSent', peer: N2, index: 9, ok: true }]);
   t.equal(bench.sender.oldestMark, null);
   t.equal(bench.locked, false);
   t.equal(bench.aborted, 0);
@@ -96,8 +96,8 @@ t.test('a snapshot that outgrows the room on the disk is aborted', async (t) => 
   bench.sender.start(N2, term(1), {});
   bench.roomBytes = 2 * (bench.chunks[0]?.data.length ?? 0);
   await bench.deliver();
-  t.same([bench.installed, bench.locked], [0, false]);
-  t.match(bench.receiver.trouble, /no room for the snapshot/);
+  t.strictSame([bench.installed, bench.locked], [0, false]);
+  t.matchStrict(bench.receiver.trouble, /no room for the snapshot/);
 });
 
 t.test('a disk that is full at the commit of a snapshot aborts the stream and does not stop the replica', async (t) => {
@@ -108,8 +108,8 @@ t.test('a disk that is full at the commit of a snapshot aborts the stream and do
   const bench = new Bench(await filled(9, 30), store);
   bench.sender.start(N2, term(1), {});
   await bench.deliver();
-  t.same([bench.installed, bench.locked, bench.failures], [0, false, []]);
-  t.match(bench.receiver.trouble, /ENOSPC/);
+  t.strictSame([bench.installed, bench.locked, bench.failures], [0, false, []]);
+  t.matchStrict(bench.receiver.trouble, /ENOSPC/);
 });
 
 /** A stream whose first window is acknowledged, and whose second one is in flight. */
@@ -140,8 +140,8 @@ for (const [name, strike] of Object.entries(LINK_FAULTS)) {
     await bench.deliver();
     bench.sender.check(term(1), (bench.nowMs = 100));
     await bench.deliver();
-    t.same([bench.installed, bench.aborted], [1, 0]);
-    t.same(bench.steps, [{ type: 'snapshotSent', peer: N2, index: 9, ok: true }]);
+    t.strictSame([bench.installed, bench.aborted], [1, 0]);
+    t.strictSame(bench.steps, [{ type: 'snapshotSent', peer: N2, index: 9, ok: true }]);
   });
 }
 
@@ -160,7 +160,7 @@ t.test('a lost last chunk is sent again, unless the snapshot replaces a history'
 t.test('a slow link carries few probes, and no chunk twice', async (t) => {
   const bench = await midway();
   for (; bench.nowMs < 5000; bench.nowMs += 50) bench.sender.check(term(1), bench.nowMs);
-  t.same(
+  t.strictSame(
     bench.chunks.slice(4).map(({ data }) => data.length),
     [0, 0, 0, 0, 0, 0],
   );
@@ -180,7 +180,7 @@ t.test('a peer of an older release gets no probe', async (t) => {
 t.test('a stream is not continued by the chunks of a restarted sender', async (t) => {
   const { answers, chunks, receiver } = await midway();
   for (const chunk of chunks) receiver.onChunk({ ...chunk, term: term(2) });
-  t.same(
+  t.strictSame(
     answers.map((answer) => 'ok' in answer && answer.ok),
     [false, false, false, false],
   );
@@ -191,7 +191,7 @@ t.test('a gap before the last chunk ends the stream on both sides', async (t) =>
   bench.sender.start(N2, term(1), {});
   bench.chunks.splice(1, 1);
   await bench.deliver();
-  t.same(bench.steps, [{ type: 'snapshotSent', peer: N2, index: 9, ok: false }]);
+  t.strictSame(bench.steps, [{ type: 'snapshotSent', peer: N2, index: 9, ok: false }]);
   t.ok(bench.aborted > 0);
   t.equal(bench.locked, false);
   bench.sender.start(N2, term(1), {});
@@ -211,7 +211,7 @@ t.test('a stream that stops midway does not hold the lock for ever', async (t) =
   bench.receiver.check(bench.nowMs);
   t.equal(bench.locked, false);
   bench.sender.check(term(1), bench.nowMs);
-  t.same(bench.steps, [{ type: 'snapshotSent', peer: N2, index: 9, ok: false }]);
+  t.strictSame(bench.steps, [{ type: 'snapshotSent', peer: N2, index: 9, ok: false }]);
 });
 
 t.test('a snapshot of less than is applied is refused (rule S5)', async (t) => {
@@ -219,7 +219,7 @@ t.test('a snapshot of less than is applied is refused (rule S5)', async (t) => {
   bench.applied = logIndex(9);
   bench.sender.start(N2, term(1), {});
   await bench.deliver();
-  t.same(bench.steps, [{ type: 'snapshotSent', peer: N2, index: 9, ok: false }]);
+  t.strictSame(bench.steps, [{ type: 'snapshotSent', peer: N2, index: 9, ok: false }]);
   t.equal(bench.installed, 0);
 });
 
@@ -240,7 +240,7 @@ t.test('a last piece that cannot be taken now tells the engine that nothing will
   t.equal(bench.chunks.at(-1)?.last, true, 'all of it fits the window');
   await bench.deliver();
   t.equal(bench.aborted, 1);
-  t.has(bench.steps, [{ type: 'snapshotSent', ok: false }]);
+  t.hasStrict(bench.steps, [{ type: 'snapshotSent', ok: false }]);
 });
 
 t.test('a leader of another term streams no more', async (t) => {
@@ -249,7 +249,7 @@ t.test('a leader of another term streams no more', async (t) => {
   bench.sender.check(term(1), 0);
   t.equal(bench.steps.length, 0);
   bench.sender.check(term(3), 0);
-  t.has(bench.steps, [{ type: 'snapshotSent', ok: false }]);
+  t.hasStrict(bench.steps, [{ type: 'snapshotSent', ok: false }]);
 });
 
 /** Its disk has no room for a snapshot until there is some. */
@@ -295,10 +295,10 @@ t.test('whoever comes back is sent a snapshot at once', async (t) => {
     bench.sender.start(N2, term(1), {});
     await bench.deliver();
   }
-  t.same(bench.chunks, [], 'the next one waits');
+  t.strictSame(bench.chunks, [], 'the next one waits');
   bench.steps.length = 0;
   bench.sender.onUnreachable(N2);
-  t.same(bench.steps, [{ type: 'snapshotSent', peer: N2, index: 0, ok: false }], 'the engine waits for none');
+  t.strictSame(bench.steps, [{ type: 'snapshotSent', peer: N2, index: 0, ok: false }], 'the engine waits for none');
   bench.sender.start(N2, term(1), {});
   t.not(bench.chunks.length, 0);
 });

@@ -108,20 +108,20 @@ t.test('without a key that expires nothing is stamped or appended', async (t) =>
   bench.time.stamp(payload, (stamped) => t.equal(stamped, payload));
   bench.time.tick(bench.monotonicMs);
   t.notOk(bench.time.isBehind());
-  t.same(bench.log, []);
+  t.strictSame(bench.log, []);
 });
 
 t.test('before a read the log learns that a key has expired, once', async (t) => {
   const bench = new Bench();
   bench.hear(0, 0);
   bench.write(short);
-  t.same(bench.apply(), [START_MS]);
+  t.strictSame(bench.apply(), [START_MS]);
   bench.pass(999);
   t.notOk(bench.time.isBehind());
   bench.pass(1);
   t.ok(bench.time.isBehind());
   t.ok(bench.time.isBehind(), 'until it is applied');
-  t.same(bench.apply(), [START_MS + 1000]);
+  t.strictSame(bench.apply(), [START_MS + 1000]);
   t.notOk(bench.time.isBehind());
   t.notOk(bench.kv.reader.has('a'));
 });
@@ -136,9 +136,9 @@ t.test('a follower tells nothing, and leaves the time to the leader', async (t) 
   bench.pass(2000);
   t.notOk(bench.time.isBehind());
   bench.time.tick(bench.monotonicMs);
-  t.same(bench.log, []);
+  t.strictSame(bench.log, []);
   bench.write({ op: 'put', key: 'b', value: bytes('1'), ttlMs: 1 });
-  t.same(bench.apply(), [0]);
+  t.strictSame(bench.apply(), [0]);
   bench.leads = true;
   t.ok(bench.time.isBehind(), 'it leads now');
 });
@@ -162,7 +162,7 @@ t.test('keys that nobody asks for are removed', async (t) => {
   bench.pass(60_000);
   bench.sent.length = 0;
   bench.time.tick(bench.monotonicMs);
-  t.same([bench.log, bench.sent], [[], []], 'then the group is at rest');
+  t.strictSame([bench.log, bench.sent], [[], []], 'then the group is at rest');
 });
 
 t.test('members tell each other what their clocks show, once a second', async (t) => {
@@ -173,11 +173,11 @@ t.test('members tell each other what their clocks show, once a second', async (t
     bench.time.tick(bench.monotonicMs);
     bench.pass(10);
   }
-  t.same(
+  t.strictSame(
     bench.sent.map(({ to }) => to),
     ['n2', 'n3', 'n2', 'n3', 'n2', 'n3'],
   );
-  t.match(bench.sent[0], { wallMs: START_MS, agreedMs: 0 });
+  t.matchStrict(bench.sent[0], { wallMs: START_MS, agreedMs: 0 });
 });
 
 t.test('one wrong clock expires nothing', async (t) => {
@@ -213,7 +213,7 @@ t.test(
     t.equal(bench.time.nowMs(), START_MS + HOUR_MS + 100);
     t.ok(bench.time.isBehind());
     bench.apply();
-    t.same([bench.kv.reader.has('a'), bench.kv.reader.has('b')], [false, true]);
+    t.strictSame([bench.kv.reader.has('a'), bench.kv.reader.has('b')], [false, true]);
     const alone = new Bench(stopped());
     alone.wallMs += HOUR_MS;
     alone.pass(5000);
@@ -261,7 +261,7 @@ t.test('the first command that needs the time waits until most clocks are known'
   t.ok(bench.time.isReady(batchOf({ operations: [{ op: 'put', key: 'a', value: bytes('1') }] })));
   t.notOk(bench.time.isReady(timed()));
   t.notOk(bench.time.isReady(timed()));
-  t.same(
+  t.strictSame(
     bench.sent.map(({ asks, to }) => [to, asks]),
     [
       ['n2', true],
@@ -271,7 +271,7 @@ t.test('the first command that needs the time waits until most clocks are known'
   bench.hear(-HOUR_MS, -HOUR_MS);
   t.ok(bench.time.isReady(timed()));
   bench.write(short);
-  t.same(bench.apply(), [START_MS], 'by the clocks of the others');
+  t.strictSame(bench.apply(), [START_MS], 'by the clocks of the others');
   const alone = new Bench();
   t.notOk(alone.time.isReady(timed()));
   alone.pass(500);
@@ -284,7 +284,7 @@ t.test('the first command that needs the time waits until most clocks are known'
     agreedMs: 0,
     asks: true,
   });
-  t.has(alone.sent.at(-1), { to: 'n2', asks: false }, 'who asks is answered');
+  t.hasStrict(alone.sent.at(-1), { to: 'n2', asks: false }, 'who asks is answered');
 });
 
 t.test('another leader whose clock differs a little goes on from the log', async (t) => {
@@ -344,7 +344,7 @@ t.test(
     bench.takes = true;
     bench.write({ ...short, key: 'b' });
     t.equal(bench.time.isBehind(), true);
-    t.same(bench.apply(), [START_MS + 1000]);
+    t.strictSame(bench.apply(), [START_MS + 1000]);
   },
 );
 
@@ -352,13 +352,13 @@ t.test('clocks are exchanged before any key expires, and again only when there i
   const bench = new Bench();
   const told = () => bench.sent.splice(0).map(({ asks, to }) => `${to}${asks ? '?' : ''}`);
   bench.run(10);
-  t.same(told(), ['n2?', 'n3?']);
+  t.strictSame(told(), ['n2?', 'n3?']);
   bench.hear(0, 0);
   bench.run(60_000);
-  t.same(told(), ['n2', 'n3', 'n2', 'n3'], 'then an idle cluster stays idle');
+  t.strictSame(told(), ['n2', 'n3', 'n2', 'n3'], 'then an idle cluster stays idle');
   bench.agreed.onPeerUp(replicaId('n3'));
   bench.run(60_000);
-  t.same(told(), ['n3', 'n3', 'n3'], 'a peer that has connected again');
+  t.strictSame(told(), ['n3', 'n3', 'n3'], 'a peer that has connected again');
   bench.wallMs -= 1000;
   bench.run(60_000);
   t.equal(told().length, 6, 'the own clock was set');
@@ -368,7 +368,7 @@ t.test('a slow clock that was one of two does not expire a key early when the th
   const bench = new Bench();
   bench.hear(-HOUR_MS);
   bench.write({ ...short, ttlMs: 600_000 });
-  t.same(bench.apply(), [START_MS - HOUR_MS], 'either clock may be the right one');
+  t.strictSame(bench.apply(), [START_MS - HOUR_MS], 'either clock may be the right one');
   bench.pass(1000);
   bench.hear(-HOUR_MS, 0);
   bench.run(540_000);
@@ -385,7 +385,7 @@ t.test('of two clocks that differ after a restart, the log refutes a slow one an
     bench.wallMs += 30_000;
     bench.hear(wrongMs);
     bench.write({ ...short, ttlMs: 10_000 });
-    t.same(bench.apply(), [bench.wallMs], `${wrongMs}`);
+    t.strictSame(bench.apply(), [bench.wallMs], `${wrongMs}`);
     bench.pass(1000);
     bench.hear(wrongMs, 0);
     t.equal(bench.time.nowMs(), bench.wallMs);
@@ -402,7 +402,7 @@ t.test('a member that applied the log late leads at the time of the cluster, and
   bench.apply();
   bench.time.onApplied();
   bench.write({ ...short, key: 'b', ttlMs: 20_000 });
-  t.same(bench.apply(), [bench.wallMs]);
+  t.strictSame(bench.apply(), [bench.wallMs]);
   bench.pass(19_999);
   t.notOk(bench.time.isBehind());
   bench.pass(1);
@@ -442,14 +442,14 @@ t.test(
       bench.hear(0);
       return bench.time.nowMs() - START_MS;
     };
-    t.same([after(5000, true), after(5000, false), after(22_000, false)], [5000, 3000, 22_000]);
+    t.strictSame([after(5000, true), after(5000, false), after(22_000, false)], [5000, 3000, 22_000]);
   },
 );
 
 t.test('a replica saves the times when they change, and not otherwise', async (t) => {
   const bench = new Bench();
   bench.hear(0, 0);
-  t.same(bench.saved, { agreedMs: START_MS, floorMs: START_MS });
+  t.strictSame(bench.saved, { agreedMs: START_MS, floorMs: START_MS });
   bench.saved = null;
   bench.run(10_000);
   t.equal(bench.saved, null);
@@ -503,7 +503,7 @@ t.test('a new leader takes no timestamp before it has applied those of its prede
   t.notOk(bench.time.canStamp(batchOf({ operations: [short] })));
   t.equal(bench.time.isBehind(), null);
   bench.run(1000);
-  t.same(bench.log, []);
+  t.strictSame(bench.log, []);
 });
 
 t.test('reports that grew stale during a pause are not taken for a clock step', async (t) => {
@@ -513,14 +513,14 @@ t.test('reports that grew stale during a pause are not taken for a clock step', 
   bench.hear(-4000, -4000);
   bench.sent.length = 0;
   bench.run(10);
-  t.same(
+  t.strictSame(
     bench.sent.map(({ asks }) => asks),
     [true, true],
     'the replica asks for new ones',
   );
   const report = { wallMs: bench.wallMs, agreedMs: bench.wallMs, floorMs: bench.wallMs, asks: false };
   for (const from of IDS.slice(1)) bench.time.onReport({ type: 'clockReport', from, to: SELF, ...report });
-  t.same([bench.agreed.nowMs(), bench.agreed.floorMs()], [bench.wallMs, bench.wallMs]);
+  t.strictSame([bench.agreed.nowMs(), bench.agreed.floorMs()], [bench.wallMs, bench.wallMs]);
 });
 
 t.test('a rebooted leader holds writes until it knows a clock of a peer, or has waited 5 s', async (t) => {

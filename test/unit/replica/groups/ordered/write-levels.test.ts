@@ -54,38 +54,38 @@ class Bench implements WriteWaiter {
 t.test('a write is answered when the members that its level names have it', async (t) => {
   const bench = new Bench();
   bench.commit('each_quorum', 'a1', 'a1', 'a2', 'b1');
-  t.same(bench.answers, []);
+  t.strictSame(bench.answers, []);
   bench.has.set(replicaId('c1'), logIndex(6));
   bench.has.set(replicaId('b2'), logIndex(7));
   bench.levels.check();
-  t.same(bench.answers, [], 'c1 has only what came before');
+  t.strictSame(bench.answers, [], 'c1 has only what came before');
   bench.has.set(replicaId('c1'), logIndex(7));
   bench.levels.check();
-  t.same(bench.answers, [true]);
-  t.same(Object.fromEntries(bench.acknowledged?.regions ?? []), { a: 2, b: 2, c: 1 });
+  t.strictSame(bench.answers, [true]);
+  t.strictSame(Object.fromEntries(bench.acknowledged?.regions ?? []), { a: 2, b: 2, c: 1 });
   t.equal(bench.acknowledged?.required, 5);
 });
 
 t.test('local is the region of the replica that the client asked', async (t) => {
   const bench = new Bench();
   bench.commit('local_quorum', 'b1', 'a1', 'a2', 'c1');
-  t.same(bench.answers, []);
+  t.strictSame(bench.answers, []);
   for (const id of ['b1', 'b2']) bench.has.set(replicaId(id), logIndex(9));
   bench.levels.check();
-  t.same(bench.answers, [true]);
+  t.strictSame(bench.answers, [true]);
 });
 
 t.test('too few are alive: nothing is written; too few confirm in time: how many did', async (t) => {
   const bench = new Bench();
   bench.alive = MEMBERS.slice(0, 4);
-  t.has(bench.begin('all'), { code: 'not_enough_replicas', extra: { alive: 4, required: 5 } });
+  t.hasStrict(bench.begin('all'), { code: 'not_enough_replicas', extra: { alive: 4, required: 5 } });
   bench.alive = MEMBERS;
   bench.commit('all', 'a1', 'a1', 'a2', 'b1');
   bench.nowMs = 99;
   bench.levels.expire(99);
-  t.same(bench.answers, []);
+  t.strictSame(bench.answers, []);
   bench.levels.expire(100);
-  t.same(bench.answers, [['outcome_unknown', { acks: 3, required: 5, acks_by_region: { a: 2, b: 1 } }]]);
+  t.strictSame(bench.answers, [['outcome_unknown', { acks: 3, required: 5, acks_by_region: { a: 2, b: 1 } }]]);
   for (const id of MEMBERS) bench.has.set(id, logIndex(7));
   bench.levels.check();
   t.equal(bench.answers.length, 1, 'it is answered once');
@@ -98,10 +98,10 @@ t.test(
     bench.leads = false;
     for (const level of ['one', 'session', 'quorum'] as const) {
       bench.commit(level, 'a1');
-      t.same(bench.acknowledged, { required: 3, regions: null }, level);
+      t.strictSame(bench.acknowledged, { required: 3, regions: null }, level);
     }
     for (const level of ['local_one', 'local_quorum', 'each_quorum', 'all'] as const) {
-      t.has(bench.begin(level), { code: 'not_leader', extra: { leader: 'a2' } }, level);
+      t.hasStrict(bench.begin(level), { code: 'not_leader', extra: { leader: 'a2' } }, level);
     }
   },
 );
@@ -111,7 +111,7 @@ t.test('a leader that is replaced meanwhile does not know who has the write', as
   bench.commit('all', 'a1', 'a1', 'a2', 'b1');
   bench.leads = false;
   bench.levels.check();
-  t.has(bench.answers, [['outcome_unknown']]);
+  t.hasStrict(bench.answers, [['outcome_unknown']]);
 });
 
 t.test('what was not written waits for no member', async (t) => {
@@ -119,5 +119,5 @@ t.test('what was not written waits for no member', async (t) => {
   const waiter = bench.begin('all') as WriteWaiter;
   const unmet = { status: 'unmet', previous: null, integer: null, revision: 0 as Revision } as const;
   waiter.onResult(1, { revision: 5 as Revision, operations: [unmet], error: null, duplicate: false });
-  t.same(bench.answers, ['result']);
+  t.strictSame(bench.answers, ['result']);
 });

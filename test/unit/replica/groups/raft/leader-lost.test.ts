@@ -11,7 +11,7 @@ t.test('writes that reach a follower after its leader was lost wait for the next
   const leader = await cluster.leader();
   const follower = await cluster.follower();
   const caller = new Caller();
-  t.match(await caller.put(follower.keyspace, 'k', '0'), { ok: true });
+  t.matchStrict(await caller.put(follower.keyspace, 'k', '0'), { ok: true });
   await cluster.stopReplica(leader.id);
   t.equal(follower.member.raft.leader, leader.id, 'it does not know yet');
   const outcomes = [];
@@ -23,7 +23,7 @@ t.test('writes that reach a follower after its leader was lost wait for the next
     (await Promise.all(outcomes)).filter(({ ok }) => !ok),
     [],
   );
-  t.has(await caller.read(follower.keyspace, 'k19'), { ok: true, value: '19' });
+  t.hasStrict(await caller.read(follower.keyspace, 'k19'), { ok: true, value: '19' });
 });
 
 t.test(
@@ -34,14 +34,18 @@ t.test(
     const leader = await cluster.leader();
     const follower = await cluster.follower();
     const caller = new Caller();
-    t.match(await caller.put(follower.keyspace, 'k', '0'), { ok: true });
+    t.matchStrict(await caller.put(follower.keyspace, 'k', '0'), { ok: true });
     const increment = { op: 'increment', key: 'n', delta: 1n } as const;
     const outcome = caller.submit(follower.keyspace, increment);
     await until('it is on its way', () => follower.member.writes.pendingBatches > 0 || undefined);
     cluster.isolate(leader.id); // The link takes messages with it that it had taken.
-    t.match(await outcome, { ok: true });
+    t.matchStrict(await outcome, { ok: true });
     cluster.isolate(leader.id, false);
     await cluster.converged();
-    t.match(await caller.submit(follower.keyspace, increment), { result: { operations: [{ integer: 2n }] } }, 'once');
+    t.matchStrict(
+      await caller.submit(follower.keyspace, increment),
+      { result: { operations: [{ integer: 2n }] } },
+      'once',
+    );
   },
 );

@@ -63,8 +63,8 @@ function heartbeat(member: RaftMember, quiesce: boolean): ReturnType<typeof turn
 }
 
 t.test('a leader that assumes promises gets one even for an offer of quiescence', async (t) => {
-  t.match(heartbeat(follower(true), true), [{ quiesce: false, promiseMs: 100 }]);
-  t.match(heartbeat(follower(false), true), [{ promiseMs: undefined }]);
+  t.matchStrict(heartbeat(follower(true), true), [{ quiesce: false, promiseMs: 100 }]);
+  t.matchStrict(heartbeat(follower(false), true), [{ promiseMs: undefined }]);
 });
 
 t.test('rule L10: the ticks of a stall before a heartbeat do not count towards its promise', async (t) => {

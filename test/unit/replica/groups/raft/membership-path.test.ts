@@ -120,12 +120,12 @@ async function code(change: ReturnType<Harness['start']>): Promise<string> {
 t.test('done is what is committed, not what was appended (rule M2)', async (t) => {
   const harness = new Harness();
   const change = harness.start(ADD);
-  t.same(harness.lastAsked.change, ADD);
+  t.strictSame(harness.lastAsked.change, ADD);
   harness.accept(11);
   t.equal(await code(change), 'waits');
   harness.commit(11, LEARNING);
-  t.has(await change.settled(), { changed: true, index: 11, membership: { learners: ['n4'] } });
-  t.match(harness.stats, { membershipChangesDone: 1, membershipChangesRefused: 0 });
+  t.hasStrict(await change.settled(), { changed: true, index: 11, membership: { learners: ['n4'] } });
+  t.matchStrict(harness.stats, { membershipChangesDone: 1, membershipChangesRefused: 0 });
 });
 
 t.test('a joint membership is half way', async (t) => {
@@ -206,7 +206,7 @@ t.test('what is done already is done', async (t) => {
   const elsewhere = harness.start({ op: 'add', member: { ...INFO, peer: '10.0.0.9:1' } });
   harness.refuse('already_member');
   harness.pass(0);
-  t.has(await elsewhere.settled(), { code: 'already_member', extra: { member: { peer: '10.0.0.4:1' } } });
+  t.hasStrict(await elsewhere.settled(), { code: 'already_member', extra: { member: { peer: '10.0.0.4:1' } } });
   harness.committed = GONE;
   const remove = harness.start(REMOVE);
   harness.refuse('unknown_member');
@@ -243,7 +243,7 @@ t.test('refusals that pass by themselves are waited for, the others are answered
   }
   const removed = harness.start(ADD);
   harness.refuse('id_removed');
-  t.match(await removed.settled(), { code: exactly('id_removed'), message: /never used again/ });
+  t.matchStrict(await removed.settled(), { code: exactly('id_removed'), message: /never used again/ });
 });
 
 t.test('patience ends', async (t) => {
@@ -263,7 +263,7 @@ t.test('a promotion may wait until the learner has caught up (rule M6)', async (
   harness.progress = [{ ...progress, matchIndex: logIndex(100), recentlyActive: true }];
   const impatient = harness.start(PROMOTE);
   harness.refuse('not_caught_up');
-  t.has(await impatient.settled(), {
+  t.hasStrict(await impatient.settled(), {
     code: 'not_caught_up',
     message: 'n4 has 100 of 500 log entries (lag 400)',
     extra: { match_index: 100, last_index: 500, lag: 400, active: true },
@@ -289,7 +289,7 @@ t.test('at the deadline the answer says what is certain, and what is not', async
   const accepted = harness.start(ADD, 100);
   harness.accept(11);
   harness.pass(101);
-  t.match(await accepted.settled(), { code: exactly('outcome_unknown'), message: /accepted at index 11/ });
+  t.matchStrict(await accepted.settled(), { code: exactly('outcome_unknown'), message: /accepted at index 11/ });
   harness.accept(12);
   t.equal(harness.path.pending, 0, 'a late answer has no request');
   const refused = harness.start(ADD, 100);
@@ -297,7 +297,7 @@ t.test('at the deadline the answer says what is certain, and what is not', async
   harness.pass(101);
   harness.refuse('no_leader');
   t.equal(await code(refused), 'no_leader');
-  t.match(harness.stats, { membershipChangesUnknown: 2, membershipChangesRefused: 1 });
+  t.matchStrict(harness.stats, { membershipChangesUnknown: 2, membershipChangesRefused: 1 });
 });
 
 t.test('a replica that removed itself learns that from others', async (t) => {

@@ -17,8 +17,8 @@ t.test('a removed replica is known until it has left every group', async (t) => 
   const raft = { ...votersOnly([N1]), removed: [N2] };
   const ids = (...others: ReturnType<typeof votersOnly>[]): readonly string[] =>
     knownReplicas(TOPOLOGY, [raft, ...others], () => undefined).map(({ id }) => id);
-  t.same(ids(votersOnly([N1, N2])), ['n1', 'n2']);
-  t.same(ids(votersOnly([N1])), ['n1'], 'groups of other engines list no removed ids');
+  t.strictSame(ids(votersOnly([N1, N2])), ['n1', 'n2']);
+  t.strictSame(ids(votersOnly([N1])), ['n1'], 'groups of other engines list no removed ids');
 });
 
 t.test('an added replica has its addresses, although groups that know only its id come first', async (t) => {
@@ -28,5 +28,5 @@ t.test('an added replica has its addresses, although groups that know only its i
     [votersOnly([N2]), { ...votersOnly([N2]), members: [info] }],
     () => undefined,
   );
-  t.has(known[1], { id: 'n2', http: 'http://b:8101', region: 'eu' });
+  t.hasStrict(known[1], { id: 'n2', http: 'http://b:8101', region: 'eu' });
 });

@@ -56,11 +56,11 @@ t.test('all reads of a turn share one index, and wait until it is applied', asyn
   bench.path.seal();
   t.equal(bench.asked.length, 1);
   bench.answer({ index: logIndex(5) }, 4);
-  t.same(bench.answers, []);
+  t.strictSame(bench.answers, []);
   bench.path.onApplied(logIndex(4));
-  t.same(bench.answers, []);
+  t.strictSame(bench.answers, []);
   bench.path.onApplied(logIndex(5));
-  t.same(bench.answers, ['1 ok', '2 ok']);
+  t.strictSame(bench.answers, ['1 ok', '2 ok']);
   t.equal(bench.path.pendingBatches, 0);
 });
 
@@ -70,11 +70,11 @@ t.test('a lease read is served at once, if the applied state is current under a 
     bench.path.read(bench, 1, lease);
     return bench.answers;
   };
-  t.same(answersWith({}), ['1 ok']);
-  t.same(answersWith({}, false), [], 'a linearizable read trusts no clock');
-  t.same(answersWith({ isCurrent: false }), []);
-  t.same(answersWith({ leaseValid: false }), []);
-  t.same(answersWith({ showsExpired: true }), []);
+  t.strictSame(answersWith({}), ['1 ok']);
+  t.strictSame(answersWith({}, false), [], 'a linearizable read trusts no clock');
+  t.strictSame(answersWith({ isCurrent: false }), []);
+  t.strictSame(answersWith({ leaseValid: false }), []);
+  t.strictSame(answersWith({ showsExpired: true }), []);
 });
 
 t.test('a lease that has run out meanwhile is no lease: the read takes a round', async (t) => {
@@ -83,31 +83,31 @@ t.test('a lease that has run out meanwhile is no lease: the read takes a round',
   t.equal(bench.asked[0]?.lease, true);
   bench.leaseValid = false;
   bench.answer({ index: logIndex(3), lease: true }, 3);
-  t.same(bench.answers, []);
-  t.same(bench.asked[1], { id: 2, lease: false }, 'with a new id (rule L7), and without the lease');
+  t.strictSame(bench.answers, []);
+  t.strictSame(bench.asked[1], { id: 2, lease: false }, 'with a new id (rule L7), and without the lease');
   bench.answer({ index: logIndex(3) }, 3);
-  t.same(bench.answers, ['1 ok']);
+  t.strictSame(bench.answers, ['1 ok']);
 });
 
 t.test('a refused read tries again for a while; an answer to an older attempt is ignored', async (t) => {
   const bench = new Bench();
   bench.read(1);
   bench.answer({ refused: 'no_leader' }, 3);
-  t.same(bench.answers, []);
+  t.strictSame(bench.answers, []);
   bench.path.retry();
   t.equal(bench.asked.length, 2);
   bench.answer({ id: 1, index: logIndex(1) }, 3);
-  t.same(bench.answers, []);
+  t.strictSame(bench.answers, []);
   bench.answer({ refused: 'not_leader' }, 3);
   bench.path.expire(2001);
-  t.same(bench.answers, ['1 no_leader']);
+  t.strictSame(bench.answers, ['1 no_leader']);
 });
 
 t.test('deadlines, busy, and the end', async (t) => {
   const bench = new Bench();
   bench.read(1);
   bench.path.expire(5000);
-  t.same(bench.answers, ['1 read_timeout']);
+  t.strictSame(bench.answers, ['1 read_timeout']);
   bench.answer({ index: logIndex(1) }, 3);
   t.equal(bench.answers.length, 1, 'once');
   bench.read(2);
@@ -117,7 +117,7 @@ t.test('deadlines, busy, and the end', async (t) => {
   bench.answer({ index: logIndex(9) }, 3);
   bench.path.read(bench, 4, false);
   bench.path.failAll(new KvorumError('draining'));
-  t.same(bench.answers.slice(2).sort(), ['3 draining', '4 draining']);
+  t.strictSame(bench.answers.slice(2).sort(), ['3 draining', '4 draining']);
   bench.path.read(bench, 5, false);
   t.equal(bench.answers[4], '5 draining');
   t.equal(bench.path.pendingBatches, 0);
@@ -135,7 +135,7 @@ t.test('a read with a bound is served here while a round that was asked for so r
   bench.answer({ index: logIndex(5) }, 5);
   bench.nowMs = 100;
   bounded(2, 100);
-  t.same(bench.answers, ['1 ok', '2 ok']);
+  t.strictSame(bench.answers, ['1 ok', '2 ok']);
   t.equal(bench.asked.length, 1);
   bench.nowMs = 101;
   bounded(3, 100);
@@ -146,7 +146,7 @@ t.test('a read with a bound is served here while a round that was asked for so r
   t.equal(bench.asked.length, 3, 'what was confirmed is not applied yet');
   bench.path.onApplied(logIndex(9));
   bounded(5, 100);
-  t.same(bench.answers.slice(2), ['3 ok', '5 ok']);
+  t.strictSame(bench.answers.slice(2), ['3 ok', '5 ok']);
   bounded(6, 0);
   t.equal(bench.asked.length, 4);
   bench.answer({ index: logIndex(9), lease: true }, 9);

@@ -25,26 +25,26 @@ function mark(index: number, of: number): CheckpointMark {
 }
 
 t.test('nothing, or a log without a checkpoint', async (t) => {
-  t.match(reconcile(GROUP, undefined, null), { hardState: null, baseIndex: 0, appliedIndex: 0, entries: EMPTY });
-  t.match(reconcile(GROUP, log(0, 0, [1, 1]), null), { baseIndex: 0, appliedIndex: 0, entries: { length: 2 } });
+  t.matchStrict(reconcile(GROUP, undefined, null), { hardState: null, baseIndex: 0, appliedIndex: 0, entries: EMPTY });
+  t.matchStrict(reconcile(GROUP, log(0, 0, [1, 1]), null), { baseIndex: 0, appliedIndex: 0, entries: { length: 2 } });
 });
 
 t.test('a checkpoint within the log keeps the whole log', async (t) => {
   const found = reconcile(GROUP, log(2, 1, [1, 2, 2]), mark(4, 2));
-  t.match(found, { baseIndex: 2, baseTerm: 1, appliedIndex: 4, entries: { length: 3 } });
-  t.has(found.hardState, { term: 9, vote: 'n2', commit: 4 });
+  t.matchStrict(found, { baseIndex: 2, baseTerm: 1, appliedIndex: 4, entries: { length: 3 } });
+  t.hasStrict(found.hardState, { term: 9, vote: 'n2', commit: 4 });
 });
 
 t.test('a checkpoint ahead of the log, or at odds with it, restarts the log (rule S5)', async (t) => {
   for (const recovered of [log(0, 0, [1, 1]), log(0, 0, [1, 1, 1, 1, 1, 1, 1]), undefined]) {
     const found = reconcile(GROUP, recovered, mark(5, 3));
-    t.match(found, { baseIndex: 5, baseTerm: 3, appliedIndex: 5, entries: { length: 0 } });
+    t.matchStrict(found, { baseIndex: 5, baseTerm: 3, appliedIndex: 5, entries: { length: 0 } });
   }
 });
 
 t.test('a checkpoint of a newer term raises ours, without a vote', async (t) => {
-  t.match(reconcile(GROUP, log(0, 0, [1], 1), mark(5, 3)).hardState, { term: 3, vote: null, commit: 5 });
-  t.match(reconcile(GROUP, undefined, mark(5, 3)).hardState, { term: 3, vote: null, commit: 5 });
+  t.matchStrict(reconcile(GROUP, log(0, 0, [1], 1), mark(5, 3)).hardState, { term: 3, vote: null, commit: 5 });
+  t.matchStrict(reconcile(GROUP, undefined, mark(5, 3)).hardState, { term: 3, vote: null, commit: 5 });
 });
 
 t.test('a log that begins after the checkpoint has lost entries', async (t) => {

@@ -29,12 +29,12 @@ t.test('what does not come in time is answered with what is missing, and nothing
   const seen = after(revision(counter));
   const refused = await read(follower.keyspace, 'k', 'stale', { ...seen, waitMs: 50 });
   t.equal(refused.code, 'dependencies_not_satisfied');
-  t.same(refused.error?.extra, { missing: [{ have: follower.member.revision, need: counter }] });
+  t.strictSame(refused.error?.extra, { missing: [{ have: follower.member.revision, need: counter }] });
   t.equal((await put(follower.keyspace, 'k', 'w', { ...seen, waitMs: 50 })).code, 'dependencies_not_satisfied');
   t.equal(follower.member.writes.pendingBatches, 0);
   const waiting = read(follower.keyspace, 'k', 'stale', seen);
   cluster.isolate(follower.id, false);
-  t.has(await waiting, { value: 'v' });
+  t.hasStrict(await waiting, { value: 'v' });
 });
 
 t.test('a session of a history that was lost is refused and does not hang', async (t) => {
@@ -47,7 +47,7 @@ t.test('a session of a history that was lost is refused and does not hang', asyn
     t.equal((await read(keyspace, 'k', consistency, future)).code, 'causal_history_lost', consistency);
   }
   t.equal((await put(keyspace, 'k', 'w', future)).code, 'causal_history_lost');
-  t.has(await read(keyspace, 'k', 'linearizable', after(member.revision)), { value: 'v' });
+  t.hasStrict(await read(keyspace, 'k', 'linearizable', after(member.revision)), { value: 'v' });
   await until('no session waits any more', () => (member.sessions.waiting === 0 ? true : undefined));
 });
 

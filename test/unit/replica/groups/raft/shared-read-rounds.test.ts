@@ -91,14 +91,14 @@ class Replicas {
 
 t.test('one request per peer confirms the reads of all groups, whoever leads them', async (t) => {
   const replicas = new Replicas('abc', 'aabc');
-  t.same(replicas.read('a', 0, 1, 2, 3), [true, true, true, true]);
-  t.same(
+  t.strictSame(replicas.read('a', 0, 1, 2, 3), [true, true, true, true]);
+  t.strictSame(
     replicas.wire.map(({ to }) => to),
     ['b', 'c'],
   );
   replicas.deliver();
-  t.same(replicas.outcomes, ['a0=1', 'a1=2', 'a2=3', 'a3=4']);
-  for (const { wire } of replicas.groups) t.same(wire, []);
+  t.strictSame(replicas.outcomes, ['a0=1', 'a1=2', 'a2=3', 'a3=4']);
+  for (const { wire } of replicas.groups) t.strictSame(wire, []);
 });
 
 t.test('L9: a deposed leader is not confirmed, while its other groups are', async (t) => {
@@ -108,19 +108,19 @@ t.test('L9: a deposed leader is not confirmed, while its other groups are', asyn
   t.equal(replicas.group(0).raft('b').role, 'leader');
   replicas.read('a', 0, 1);
   replicas.deliver();
-  t.same(replicas.outcomes, ['a1=2', 'a0=null']);
+  t.strictSame(replicas.outcomes, ['a1=2', 'a0=null']);
 });
 
 t.test('L9: a leader of five needs two followers, and a follower leaves the round to its engine', async (t) => {
   const replicas = new Replicas('abcde', 'a');
-  t.same(replicas.read('b', 0), [false]);
+  t.strictSame(replicas.read('b', 0), [false]);
   replicas.read('a', 0);
   replicas.deliver('b');
-  t.same(replicas.outcomes, []);
+  t.strictSame(replicas.outcomes, []);
   replicas.deliver('e');
-  t.same(replicas.outcomes, ['a0=1']);
+  t.strictSame(replicas.outcomes, ['a0=1']);
   replicas.deliver();
-  t.same(replicas.outcomes, ['a0=1'], 'later answers change nothing');
+  t.strictSame(replicas.outcomes, ['a0=1'], 'later answers change nothing');
 });
 
 t.test('L9: a leader gives no index to a follower that is no quorum with it, or is in another term', async (t) => {
@@ -133,7 +133,7 @@ t.test('L9: a leader gives no index to a follower that is no quorum with it, or 
     const term = replicas.group(0).raft('a').term + ahead;
     const groups = ['0', '7'].map((group) => ({ group, term, index: 0 }));
     replicas.at('a').onMessage({ type: 'readRoundRequest', from: 'b', to: 'a', id: 1, groups } as never);
-    t.match(replicas.wire, [{ indexes: [index, 0] }]);
+    t.matchStrict(replicas.wire, [{ indexes: [index, 0] }]);
   }
 });
 
@@ -144,9 +144,9 @@ t.test('L1: a new leader has no read index before its first commit', async (t) =
   network.step('a', { type: 'transfer', target: 'b' as ReplicaId });
   network.settle();
   t.equal(network.raft('b').role, 'leader');
-  t.same([...replicas.read('b', 0), ...replicas.read('c', 0)], [false, true]);
+  t.strictSame([...replicas.read('b', 0), ...replicas.read('c', 0)], [false, true]);
   replicas.deliver();
-  t.same(replicas.outcomes, ['c0=null']);
+  t.strictSame(replicas.outcomes, ['c0=null']);
 });
 
 t.test('L2: a response confirms only its own request, also after a restart', async (t) => {
@@ -159,9 +159,9 @@ t.test('L2: a response confirms only its own request, also after a restart', asy
   const [{ id }] = replicas.wire as [ReadRoundMessage];
   replicas.at('b').onMessage(old);
   replicas.at('b').onMessage({ ...old, id, from: 'c' as ReplicaId });
-  t.same(replicas.outcomes, []);
+  t.strictSame(replicas.outcomes, []);
   replicas.at('b').onMessage({ ...old, type: 'readRoundResponse', id, indexes: [1, 1] as LogIndex[] });
-  t.same(replicas.outcomes, ['b0=null'], 'a response of another length is a refusal');
+  t.strictSame(replicas.outcomes, ['b0=null'], 'a response of another length is a refusal');
 });
 
 t.test('a lost link, a dropped request and a timeout hand the read to the engine', async (t) => {
@@ -174,27 +174,27 @@ t.test('a lost link, a dropped request and a timeout hand the read to the engine
     const replicas = new Replicas('abc', 'a');
     replicas.read('b', 0);
     replicas.at('b').expire(TIMEOUT_MS - 1);
-    t.same(replicas.outcomes, []);
+    t.strictSame(replicas.outcomes, []);
     end(replicas.at('b'), replicas.wire[0] as ReadRoundMessage);
     replicas.deliver();
-    t.same(replicas.outcomes, ['b0=null']);
+    t.strictSame(replicas.outcomes, ['b0=null']);
   }
 });
 
 t.test('peers of an older version are not asked, nor does a sole voter ask', async (t) => {
   const replicas = new Replicas('abc', 'ab');
   replicas.older.add('b');
-  t.same(replicas.read('a', 0, 1), [true, false]);
-  t.has(replicas.wire, { length: 1, 0: { to: 'c' } });
+  t.strictSame(replicas.read('a', 0, 1), [true, false]);
+  t.hasStrict(replicas.wire, { length: 1, 0: { to: 'c' } });
   replicas.older.add('c');
-  t.same(replicas.read('a', 0), [false]);
-  t.same(new Replicas('a', 'a').read('a', 0), [false]);
+  t.strictSame(replicas.read('a', 0), [false]);
+  t.strictSame(new Replicas('a', 'a').read('a', 0), [false]);
 });
 
 t.test('a turn with more groups than a request may list sends several', async (t) => {
   const replicas = new Replicas('abc', 'a');
   replicas.read('b', ...Array.from({ length: LIMITS.readRoundGroups + 1 }, () => 0));
-  t.match(replicas.wire, [{ groups: { length: LIMITS.readRoundGroups } }, { groups: { length: 1 } }]);
+  t.matchStrict(replicas.wire, [{ groups: { length: LIMITS.readRoundGroups } }, { groups: { length: 1 } }]);
   replicas.deliver();
   t.equal(replicas.outcomes.length, LIMITS.readRoundGroups + 1);
 });

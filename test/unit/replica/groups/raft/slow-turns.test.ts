@@ -32,7 +32,7 @@ t.test('an election that takes a dozen slow turns is not begun again', async (t)
   grant(member, true);
   for (let turn = 0; turn < 12; turn++) t.strictSame(slowTurn(member), []);
   grant(member, false);
-  t.has(member.raft.status(), { role: 'leader', term: 1 });
+  t.hasStrict(member.raft.status(), { role: 'leader', term: 1 });
 });
 
 t.test('a leader sends one round of heartbeats per slow turn, and waits some turns for the answers', async (t) => {

@@ -52,21 +52,21 @@ for (const kind of ['memory', 'disk'] as const) {
     await write(caller, leader, 0, 20);
     const session = { clientId: 'once', seq: 1 };
     const increment = { op: 'increment', key: 'n', delta: 1n } as const;
-    t.match(await caller.submit(leader.keyspace, increment, session), { ok: true });
+    t.matchStrict(await caller.submit(leader.keyspace, increment, session), { ok: true });
     cluster.isolate(away.id);
     const last = away.member.raft.lastIndex;
     const next = await cutBeyond(caller, leader, last + 1, 20);
     await leader.member.checkpointNow(); // Nothing comes after the snapshot that could wake up the read.
     cluster.isolate(away.id, false);
     const read = caller.read(away.keyspace, `k${next - 1}`);
-    t.has(await read, { ok: true, value: `${next - 1}:${VALUE}` }, 'served without another write');
+    t.hasStrict(await read, { ok: true, value: `${next - 1}:${VALUE}` }, 'served without another write');
     await sameEverywhere(t, cluster);
     t.equal(away.member.stats.snapshotsReceived, 1);
     t.equal(away.member.checkpointIndex > last, true);
     const again = await caller.submit(away.keyspace, increment, session);
-    t.match(again, { ok: true, result: { duplicate: true } }, 'sessions travel with the snapshot');
+    t.matchStrict(again, { ok: true, result: { duplicate: true } }, 'sessions travel with the snapshot');
     t.equal(again.ok && again.result?.operations[0]?.integer, 1n);
-    t.same(caller.answeredTwice, []);
+    t.strictSame(caller.answeredTwice, []);
   });
 }
 
@@ -159,7 +159,7 @@ t.test('a restart from checkpoint and log tail gives the state before', async (t
     t.equal(cluster.node('n1').member.digest(), before[0]);
   }
   const again = await caller.submit(cluster.node('n2').keyspace, increment, session);
-  t.match(again, { ok: true, result: { duplicate: true } }, 'sessions survive the restart');
+  t.matchStrict(again, { ok: true, result: { duplicate: true } }, 'sessions survive the restart');
 });
 
 t.test('a leader whose copy was outvoted sends no snapshot', async (t) => {
@@ -172,7 +172,7 @@ t.test('a leader whose copy was outvoted sends no snapshot', async (t) => {
   leader.member.withholdsState = true;
   cluster.isolate(away.id, false);
   await new Promise<void>((resolve) => void cluster.scheduler.after(5000, resolve)); // Virtual time.
-  t.same([away.member.raft.leader, away.member.stats.transferBytesReceived], [leader.id, 0]);
+  t.strictSame([away.member.raft.leader, away.member.stats.transferBytesReceived], [leader.id, 0]);
   leader.member.withholdsState = false;
   await sameEverywhere(t, cluster);
   t.equal(away.member.stats.snapshotsReceived, 1, 'the follower needed one');

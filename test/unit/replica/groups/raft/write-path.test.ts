@@ -102,9 +102,9 @@ t.test('a write is answered when its entry is applied, not before', async (t) =>
   const bench = new Bench();
   const id = bench.write(7);
   bench.tell(accepted(id, 3));
-  t.same(bench.answers, []);
+  t.strictSame(bench.answers, []);
   bench.path.applyEntry(bench.entry(id ?? 0, 3, 1), bench.kv);
-  t.same(bench.answers, ['7 ok']);
+  t.strictSame(bench.answers, ['7 ok']);
   t.equal(bench.path.pendingBatches, 0);
 });
 
@@ -113,10 +113,10 @@ t.test('figure 8: an entry that a later leader seemed to replace may still be co
   const [first, second] = [bench.write(1), bench.write(2)];
   bench.tell(accepted(first, 3, 2));
   bench.tell(accepted(second, 3, 3));
-  t.same(bench.answers, [], 'nothing is certain yet');
+  t.strictSame(bench.answers, [], 'nothing is certain yet');
   bench.path.applyEntry(bench.entry(first ?? 0, 3, 2), bench.kv);
-  t.same(bench.answers, ['1 ok']);
-  t.same(bench.ids, [1, 2, 2], 'the other one is proposed again');
+  t.strictSame(bench.answers, ['1 ok']);
+  t.strictSame(bench.ids, [1, 2, 2], 'the other one is proposed again');
 });
 
 t.test('Raft paper §8: commands of another leader at the index of a write are not that write', async (t) => {
@@ -124,8 +124,8 @@ t.test('Raft paper §8: commands of another leader at the index of a write are n
   const mine = bench.write(1);
   bench.tell(accepted(mine, 3, 1));
   bench.path.applyEntry(bench.entry(mine ?? 0, 3, 2), bench.kv);
-  t.same(bench.answers, [], 'what was applied there is not what the client asked for');
-  t.same(bench.ids, [1, 1]);
+  t.strictSame(bench.answers, [], 'what was applied there is not what the client asked for');
+  t.strictSame(bench.ids, [1, 1]);
 });
 
 t.test('writes that a failover has lost are repeated once, in order, before newer ones', async (t) => {
@@ -136,13 +136,13 @@ t.test('writes that a failover has lost are repeated once, in order, before newe
   t.equal(bench.write(4), undefined, 'it would overtake writes whose fate is open');
   bench.tell(refused(ids[2]));
   bench.path.retryParked();
-  t.same(bench.ids, [1, 2, 3]);
+  t.strictSame(bench.ids, [1, 2, 3]);
   bench.nowMs = 3000;
   bench.path.applyEntry(noop(5, 2), bench.kv);
-  t.same(bench.ids, [1, 2, 3, 1, 2, 3, 4]);
+  t.strictSame(bench.ids, [1, 2, 3, 1, 2, 3, 4]);
   for (const id of [1, 2, 3, 4]) bench.tell(accepted(id, 5 + id, 2));
   for (const id of [1, 2, 3, 4]) bench.path.applyEntry(bench.entry(id, 5 + id, 2), bench.kv);
-  t.same(bench.answers, ['1 ok', '2 ok', '3 ok', '4 ok']);
+  t.strictSame(bench.answers, ['1 ok', '2 ok', '3 ok', '4 ok']);
   t.equal(bench.path.pendingBatches, 0);
 });
 
@@ -153,14 +153,14 @@ t.test('a forward that may be committed holds up no newer write, and no older on
   bench.term = term(2);
   bench.write(3);
   bench.path.applyEntry(noop(5, 2), bench.kv);
-  t.same(bench.answers, ['1 lost_leadership']);
-  t.same(bench.ids, [1, 2, 3]);
+  t.strictSame(bench.answers, ['1 lost_leadership']);
+  t.strictSame(bench.ids, [1, 2, 3]);
   bench.tell(accepted(3, 6, 2), accepted(second, 12, 1));
   bench.path.retryParked();
-  t.same(bench.ids, [1, 2, 3], 'reported late as lost, it waits for the fate of the newer write');
+  t.strictSame(bench.ids, [1, 2, 3], 'reported late as lost, it waits for the fate of the newer write');
   bench.path.applyEntry(bench.entry(3, 6, 2), bench.kv);
   bench.path.retryParked();
-  t.same(bench.answers, ['1 lost_leadership', '3 ok', '2 lost_leadership']);
+  t.strictSame(bench.answers, ['1 lost_leadership', '3 ok', '2 lost_leadership']);
 });
 
 t.test('without a leader writes wait, and go out in order when there is one', async (t) => {
@@ -169,9 +169,9 @@ t.test('without a leader writes wait, and go out in order when there is one', as
   const second = bench.write(2);
   bench.tell(refused(first), refused(second));
   t.equal(bench.write(3), undefined, 'a later write queues up behind');
-  t.same(bench.answers, []);
+  t.strictSame(bench.answers, []);
   bench.path.retryParked();
-  t.same(
+  t.strictSame(
     bench.proposed.slice(2).map(({ id }) => id),
     [1, 2, 3],
   );
@@ -186,8 +186,8 @@ t.test('a refused write is not tried again once a later one has taken effect, or
     if (fate === 'ok') bench.path.applyEntry(bench.entry(second ?? 0, 5, 1), bench.kv);
     else bench.path.onSnapshotInstalled(logIndex(5), term(1));
     bench.path.retryParked();
-    t.same(bench.answers, [`2 ${fate}`, '1 lost_leadership']);
-    t.same(bench.ids, [1, 2]);
+    t.strictSame(bench.answers, [`2 ${fate}`, '1 lost_leadership']);
+    t.strictSame(bench.ids, [1, 2]);
   }
 });
 
@@ -202,7 +202,7 @@ t.test('deadlines: parked writes did not happen, proposed ones are unknown, each
   bench.path.expire(bench.nowMs);
   bench.tell(accepted(second, 9));
   bench.path.applyEntry(bench.entry(second ?? 0, 9, 1), bench.kv);
-  t.same(bench.answers, ['1 no_leader', '2 outcome_unknown']);
+  t.strictSame(bench.answers, ['1 no_leader', '2 outcome_unknown']);
 });
 
 t.test('what went to a leader that is gone, or deposed, is answered soon', async (t) => {
@@ -212,23 +212,23 @@ t.test('what went to a leader that is gone, or deposed, is answered soon', async
   bench.leader = replicaId('n2');
   bench.write(2);
   bench.path.expire(2000);
-  t.same(bench.answers, ['1 outcome_unknown']);
+  t.strictSame(bench.answers, ['1 outcome_unknown']);
   bench.path.onTerm(term(2));
   bench.path.expire(2000);
-  t.same(bench.answers, ['1 outcome_unknown', '2 outcome_unknown']);
+  t.strictSame(bench.answers, ['1 outcome_unknown', '2 outcome_unknown']);
 });
 
 t.test('busy is busy, and too much that waits for a leader is, too', async (t) => {
   const bench = new Bench();
   bench.tell(refused(bench.write(1), 'busy'));
-  t.same(bench.answers, ['1 busy']);
+  t.strictSame(bench.answers, ['1 busy']);
   const value = { source: new Uint8Array(7 * 1024 * 1024), start: 0, end: 7 * 1024 * 1024 };
   for (const token of [2, 3, 4]) {
     bench.path.put(bytes('k'), value, bench, token);
     bench.path.seal();
   }
   bench.tell(...bench.proposed.slice(1).map(({ id }) => refused(id)));
-  t.same(bench.answers, ['1 busy', '4 busy']);
+  t.strictSame(bench.answers, ['1 busy', '4 busy']);
 });
 
 t.test('a snapshot makes outcomes unknown up to its index only', async (t) => {
@@ -236,16 +236,16 @@ t.test('a snapshot makes outcomes unknown up to its index only', async (t) => {
   const ids = [bench.write(1), bench.write(2)];
   bench.tell(accepted(ids[0], 5), accepted(ids[1], 6));
   bench.path.onSnapshotInstalled(logIndex(5), term(1));
-  t.same(bench.answers, ['1 outcome_unknown']);
+  t.strictSame(bench.answers, ['1 outcome_unknown']);
   bench.path.applyEntry(bench.entry(ids[1] ?? 0, 6, 1), bench.kv);
-  t.same(bench.answers, ['1 outcome_unknown', '2 ok']);
+  t.strictSame(bench.answers, ['1 outcome_unknown', '2 ok']);
 });
 
 t.test('a snapshot of a newer term settles what was appended beyond it', async (t) => {
   const bench = new Bench();
   bench.tell(accepted(bench.write(1), 9, 1));
   bench.path.onSnapshotInstalled(logIndex(5), term(2));
-  t.same(bench.ids, [1, 1]);
+  t.strictSame(bench.ids, [1, 1]);
 });
 
 t.test('the end: unknown for what the engine has, certain for the rest and for what comes later', async (t) => {
@@ -255,7 +255,7 @@ t.test('the end: unknown for what the engine has, certain for the rest and for w
   bench.tell(refused(ids[1]));
   bench.path.put(bytes('k'), bytes('v'), bench, 3);
   bench.path.failAll(new KvorumError('storage_failed'), new KvorumError('draining'));
-  t.same(bench.answers, ['1 storage_failed', '2 draining', '3 draining']);
+  t.strictSame(bench.answers, ['1 storage_failed', '2 draining', '3 draining']);
   bench.write(4);
   t.equal(bench.answers[3], '4 draining');
   t.equal(bench.path.pendingBatches, 0);
@@ -281,9 +281,9 @@ t.test('a read between writes sees those before it and none after it', async (t)
   bench.path.seal();
   const [proposed] = bench.proposed;
   bench.tell(accepted(proposed?.id, 1));
-  t.same(bench.answers, [], 'nothing is committed yet');
+  t.strictSame(bench.answers, [], 'nothing is committed yet');
   bench.path.applyEntry(bench.entry(proposed?.id ?? 0, 1, 1), bench.kv);
-  t.same(bench.answers, ['1 ok', '2 sees 1', '3 ok', '4 ok', '5 sees 1', '6 sees 1']);
+  t.strictSame(bench.answers, ['1 ok', '2 sees 1', '3 ok', '4 ok', '5 sees 1', '6 sees 1']);
   t.equal(bench.stats.readsServed, 3);
   t.equal(bench.path.pendingBatches, 0);
 });
@@ -300,12 +300,12 @@ t.test('a read behind a batch that is on its way stands before the next one, or 
   bench.path.seal();
   bench.tell(accepted(first, 1), accepted(second, 2));
   bench.path.applyEntry(bench.entry(first ?? 0, 1, 1), bench.kv);
-  t.same(bench.answers, ['1 ok']);
+  t.strictSame(bench.answers, ['1 ok']);
   bench.path.applyEntry(bench.entry(second ?? 0, 2, 1), bench.kv);
-  t.same(bench.answers, ['1 ok', '2 sees 1', '3 ok']);
+  t.strictSame(bench.answers, ['1 ok', '2 sees 1', '3 ok']);
   t.ok(bench.path.hasReadsToHandOver);
   bench.path.seal();
-  t.same(bench.answers.slice(3), ['4 read index']);
+  t.strictSame(bench.answers.slice(3), ['4 read index']);
   t.equal(bench.path.pendingBatches, 0);
 });
 
@@ -317,11 +317,11 @@ t.test('reads share the fate of the writes around them, but their outcome is nev
   bench.path.seal();
   bench.tell(accepted(bench.proposed[0]?.id, 1));
   bench.path.expire(5000);
-  t.same(bench.answers, ['1 outcome_unknown', '2 read_timeout']);
+  t.strictSame(bench.answers, ['1 outcome_unknown', '2 read_timeout']);
   bench.path.put(bytes('a'), bytes('v'), bench, 3);
   bench.path.read(reads, 4);
   bench.path.failAll(new KvorumError('outcome_unknown'), new KvorumError('draining'));
-  t.same(bench.answers.slice(2), ['3 draining', '4 draining']);
+  t.strictSame(bench.answers.slice(2), ['3 draining', '4 draining']);
   t.notOk(bench.path.read(reads, 5), 'a member that has stopped takes none');
 });
 
@@ -331,7 +331,7 @@ t.test('a write that is refused after a later one goes out before it again', asy
   bench.tell(refused(second));
   bench.tell(refused(first, 'transferring'));
   bench.path.retryParked();
-  t.same(
+  t.strictSame(
     bench.proposed.slice(2).map(({ id }) => id),
     [1, 2],
   );
@@ -344,11 +344,11 @@ t.test('a follower recognizes its tagged batch without the answer of the leader'
   const [committed, lost] = [bench.entry(first, 3, 1), bench.entry(second, 4, 1)];
   t.notOk(isSameBatch(committed.payload, lost.payload), 'the engine can tell equal commands apart');
   bench.path.applyEntry({ ...committed, payload: withTime(committed.payload, 1000) }, bench.kv);
-  t.same(bench.answers, ['1 ok']);
+  t.strictSame(bench.answers, ['1 ok']);
   bench.term = term(2);
   bench.tell(refused(second));
   bench.path.applyEntry(noop(4, 2), bench.kv);
-  t.same(bench.ids, [first, second, second]);
+  t.strictSame(bench.ids, [first, second, second]);
 });
 
 t.test('a batch has no tag below feature level 2, or at the leader', async (t) => {
@@ -360,7 +360,7 @@ t.test('a batch has no tag below feature level 2, or at the leader', async (t) =
     const bench = Object.assign(new Bench(), { level, leader: replicaId(leader) });
     bench.write(1);
     bench.write(1);
-    t.same(bench.proposed[0]?.payload, bench.proposed[1]?.payload);
+    t.strictSame(bench.proposed[0]?.payload, bench.proposed[1]?.payload);
   }
 });
 
@@ -375,8 +375,8 @@ t.test('a batch that has timed out for some of its waiters is not proposed again
   const id = bench.write(2);
   bench.tell(accepted(id, 3));
   for (const nowMs of [5000, 8000]) bench.path.expire(nowMs);
-  t.same(bench.answers, ['2 outcome_unknown']);
+  t.strictSame(bench.answers, ['2 outcome_unknown']);
   bench.path.applyEntry(noop(3, 2), bench.kv);
-  t.same(bench.answers, ['2 outcome_unknown', '1 lost_leadership']);
-  t.same(bench.ids, [id]);
+  t.strictSame(bench.answers, ['2 outcome_unknown', '1 lost_leadership']);
+  t.strictSame(bench.ids, [id]);
 });

@@ -33,7 +33,7 @@ async function deposed(t: Test) {
   const members = await SemisyncMembers.start({ writeQuorum: 1 });
   const before = put(members.keyspace('n1'), 'a', 'before');
   members.runUntil(() => FOLLOWERS.every((id) => members.member(id).reader.size === 1));
-  t.match(await before, { ok: true });
+  t.matchStrict(await before, { ok: true });
   members.cut.add('n1');
   const recorded = new RecordedAnswers();
   for (const token of [1, 2, 3]) {
@@ -46,8 +46,8 @@ async function deposed(t: Test) {
   members.runUntil(() => members.member('n2').started, FOLLOWERS);
   const after = put(members.keyspace('n2'), 'b', 'after');
   members.runUntil(() => members.member('n3').reader.size === 2, FOLLOWERS);
-  t.match(await after, { ok: true });
-  t.same(recorded.answers, [], 'n1 knows of nothing');
+  t.matchStrict(await after, { ok: true });
+  t.strictSame(recorded.answers, [], 'n1 knows of nothing');
   members.cut.delete('n1');
   return { leader, members, recorded };
 }
@@ -55,15 +55,15 @@ async function deposed(t: Test) {
 /** Whatever is asked of n1 now, and later: nothing of its suffix is seen. */
 async function servesNothingOfIt(t: Test, members: SemisyncMembers): Promise<void> {
   const n1 = members.keyspace('n1');
-  t.has(await get(n1, 'a', 'follower'), { value: 'before' });
-  t.has(await get(n1, 'a', 'leader'), { ok: false, code: 'not_leader', error: { extra: { leader: 'n2' } } });
+  t.hasStrict(await get(n1, 'a', 'follower'), { value: 'before' });
+  t.hasStrict(await get(n1, 'a', 'leader'), { ok: false, code: 'not_leader', error: { extra: { leader: 'n2' } } });
   const strong = get(n1, 'a', 'strong');
   members.turn('n1');
-  t.has(await strong, { ok: false, code: 'not_leader' });
-  t.has(await put(n1, 'a', 'late'), { ok: false, code: 'not_leader' });
+  t.hasStrict(await strong, { ok: false, code: 'not_leader' });
+  t.hasStrict(await put(n1, 'a', 'late'), { ok: false, code: 'not_leader' });
   members.runUntil(() => members.member('n1').reader.size === 2);
-  t.has(await get(n1, 'a', 'follower'), { value: 'before' });
-  t.has(await get(n1, 'b', 'follower'), { value: 'after' });
+  t.hasStrict(await get(n1, 'a', 'follower'), { value: 'before' });
+  t.hasStrict(await get(n1, 'b', 'follower'), { value: 'after' });
   t.equal(members.member('n1').digest(), members.member('n2').digest());
 }
 
@@ -73,8 +73,8 @@ t.test(
     const { leader, members, recorded } = await deposed(t);
     members.deliver('n1');
     members.turn('n1');
-    t.same(recorded.answers, UNKNOWN, 'no time has passed');
-    t.match([...recorded.details], [/stopped leading/]);
+    t.strictSame(recorded.answers, UNKNOWN, 'no time has passed');
+    t.matchStrict([...recorded.details], [/stopped leading/]);
     t.equal(leader.stats.proposalsUnknown, 3);
     t.equal(leader.writes.pendingBatches, 0);
     await servesNothingOfIt(t, members);
@@ -88,10 +88,10 @@ t.test('also where deadlines pass between the message and its drain, and its log
   t.equal(leader.core?.role, 'follower');
   t.ok((leader.core?.lastIndex ?? 0) < appended, 'entries of n2 took their place');
   t.doesNotThrow(() => members.tick('n1', 0, LATE_MS));
-  t.same(recorded.answers, UNKNOWN);
-  t.match([...recorded.details], [/stopped leading/], 'not with acknowledgements of entries that are gone');
+  t.strictSame(recorded.answers, UNKNOWN);
+  t.matchStrict([...recorded.details], [/stopped leading/], 'not with acknowledgements of entries that are gone');
   members.turn('n1');
-  t.same(recorded.answers, UNKNOWN, 'once');
+  t.strictSame(recorded.answers, UNKNOWN, 'once');
   await servesNothingOfIt(t, members);
 });
 
@@ -102,6 +102,6 @@ t.test('while it leads, a deadline reports how many have it (rule Q1)', async (t
   members.keyspace('n1').put(bytes('a'), bytes('1'), recorded, 1);
   members.turn('n1');
   members.tick('n1', 0, LATE_MS);
-  t.same(recorded.answers, ['1 outcome_unknown']);
-  t.match([...recorded.details], [/0 of 1 followers have acknowledged it/]);
+  t.strictSame(recorded.answers, ['1 outcome_unknown']);
+  t.matchStrict([...recorded.details], [/0 of 1 followers have acknowledged it/]);
 });

@@ -46,14 +46,14 @@ t.test('a large state is hashed a step per turn, while writes go on, and as of i
       members.turn(id);
     }
     await new Promise((resolve) => setImmediate(resolve));
-    t.same(digests, [], 'no turn does all of it');
+    t.strictSame(digests, [], 'no turn does all of it');
   }
   t.ok(n1.appliedIndex > at, 'more was applied meanwhile');
   members.runUntil(() => IDS.every((id) => members.member(id).appliedIndex > at + 3));
   for (let turn = 0; turn < 20; turn++) for (const id of IDS) members.turn(id);
   await Promise.all(asked);
-  t.same(digests, [before, before, before]);
-  t.has(await again, { index: at, keys: MANY_KEYS, digest: before }, 'who asks for the same one joins');
+  t.strictSame(digests, [before, before, before]);
+  t.hasStrict(await again, { index: at, keys: MANY_KEYS, digest: before }, 'who asks for the same one joins');
   t.not(n1.digest(), before);
   t.equal(n1.digest(), members.member('n2').digest(), 'what was written meanwhile is not lost with the frozen state');
 });
@@ -66,7 +66,7 @@ t.test('a position that is reached while writes go on is hashed there, by leader
   members.runUntil(() => allHave(members, (at + 4) as LogIndex));
   for (let turn = 0; turn < 20; turn++) for (const id of IDS) members.turn(id);
   const digests = await Promise.all(asked);
-  t.match(digests, [{ index: at }, { index: at }, { index: at }]);
+  t.matchStrict(digests, [{ index: at }, { index: at }, { index: at }]);
   t.equal(new Set(digests.map((digest) => digest?.digest)).size, 1);
 });
 
@@ -83,12 +83,12 @@ t.test('one at a time, and a checkpoint waits for it: another position passes by
   members.runUntil(() => allHave(members, (at + 2) as LogIndex));
   t.equal(await second, null, 'it was passed while the first one was on its way');
   for (let turn = 0; turn < 20; turn++) members.turn('n2');
-  t.match(await first, { index: at });
+  t.matchStrict(await first, { index: at });
   await checkpoint;
   t.ok(n2.checkpointIndex > at, 'the checkpoint was written afterwards');
   const now = semisync.digestAt(null, 0);
   for (let turn = 0; turn < 20; turn++) members.turn('n2');
-  t.has(await now, { index: n2.appliedIndex, digest: n2.digest() });
+  t.hasStrict(await now, { index: n2.appliedIndex, digest: n2.digest() });
 });
 
 t.test('a replica that stops ends what it has begun', async (t) => {

@@ -46,24 +46,24 @@ t.test('force goes on with what answers, says what it may cost, and the others a
   const dir = testDirectory(t);
   const { cluster, promotion } = await forced(dir);
   t.teardown(() => cluster.close());
-  t.has(promotion, { leader: 'n3', promised: ['n3'], required: 2, lossPossible: true });
-  t.match(await put(cluster.node('n3').keyspace, 'a', '1'), { ok: false }, 'nothing is acknowledged by it alone');
+  t.hasStrict(promotion, { leader: 'n3', promised: ['n3'], required: 2, lossPossible: true });
+  t.matchStrict(await put(cluster.node('n3').keyspace, 'a', '1'), { ok: false }, 'nothing is acknowledged by it alone');
   cluster.isolate('n1', false);
   cluster.isolate('n3', false);
   await cluster.led('n3', 2);
-  t.match(await put(cluster.node('n3').keyspace, 'a', '2'), { ok: true });
+  t.matchStrict(await put(cluster.node('n3').keyspace, 'a', '2'), { ok: true });
   await cluster.converged();
   for (const id of ['n1', 'n2']) {
     const { discarded, keyspace, member } = cluster.node(id);
-    t.match(await get(keyspace, 'lost', 'follower'), { value: null });
-    t.has(await get(keyspace, 'kept', 'follower'), { value: '1' });
+    t.matchStrict(await get(keyspace, 'lost', 'follower'), { value: null });
+    t.hasStrict(await get(keyspace, 'kept', 'follower'), { value: '1' });
     t.equal(member.core?.status().diverged, false);
     t.equal(member.stats.snapshotsReceived, 1, 'its state was rolled back by a full sync');
     t.equal(member.stats.discardedAcked, 1);
     t.ok(discarded.some(({ commit, entries }) => (entries[0]?.index ?? Infinity) <= commit));
     const failovers = await keyspace.semisync.failovers();
     const row = failovers.find((failover) => failover.discarded !== null);
-    t.has(row, {
+    t.hasStrict(row, {
       epoch: promotion.epoch,
       leader: 'n3',
       forced: true,
@@ -81,22 +81,22 @@ t.test('a member that was restarted knows what was acknowledged, and reports it 
   cluster.isolate('n1', false, ['n3']);
   cluster.isolate('n3', false);
   await cluster.led('n3', 2);
-  t.match(await put(cluster.node('n3').keyspace, 'a', '1'), { ok: true });
+  t.matchStrict(await put(cluster.node('n3').keyspace, 'a', '1'), { ok: true });
   await cluster.converged();
   for (const id of ['n1', 'n2']) {
-    t.match(await discardedBy(cluster, id), { writes: 1, acknowledged: 1, maybeAcknowledged: 0 });
-    t.match(cluster.node(id).member.stats, { discardedAcked: 1, discardedUnacked: 0, discardedUnsure: 0 });
+    t.matchStrict(await discardedBy(cluster, id), { writes: 1, acknowledged: 1, maybeAcknowledged: 0 });
+    t.matchStrict(cluster.node(id).member.stats, { discardedAcked: 1, discardedUnacked: 0, discardedUnsure: 0 });
   }
   await cluster.restartReplica('n1');
   await cluster.led('n3', 2);
-  t.match(await discardedBy(cluster, 'n1'), { acknowledged: 1, maybeAcknowledged: 0 }, 'also later');
+  t.matchStrict(await discardedBy(cluster, 'n1'), { acknowledged: 1, maybeAcknowledged: 0 }, 'also later');
 });
 
 t.test('writes that a rolled-back data directory has lost are reported by the former leader (rule Q5)', async (t) => {
   const dir = testDirectory(t);
   const cluster = await SemisyncCluster.start({ dir, keyspace: { writeQuorum: 1, promotion: 'manual' } });
   t.teardown(() => cluster.close());
-  t.match(await put(cluster.node('n1').keyspace, 'kept', '1'), { ok: true });
+  t.matchStrict(await put(cluster.node('n1').keyspace, 'kept', '1'), { ok: true });
   await cluster.converged();
   await cluster.stopReplica('n2');
   cpSync(join(dir, 'n2'), join(dir, 'copy'), { recursive: true });
@@ -104,7 +104,7 @@ t.test('writes that a rolled-back data directory has lost are reported by the fo
   await cluster.led('n1', 2);
   cluster.isolate('n3');
   const { member } = cluster.node('n1');
-  t.match(await put(cluster.node('n1').keyspace, 'lost', '1'), { ok: true }, 'n2 has it');
+  t.matchStrict(await put(cluster.node('n1').keyspace, 'lost', '1'), { ok: true }, 'n2 has it');
   await until('that n2 has applied it', () => {
     return cluster.node('n2').member.appliedIndex === member.appliedIndex ? true : undefined;
   });
@@ -114,13 +114,17 @@ t.test('writes that a rolled-back data directory has lost are reported by the fo
   renameSync(join(dir, 'copy'), join(dir, 'n2'));
   await cluster.startReplica('n2');
   cluster.isolate('n3', false, ['n2']);
-  t.match(await cluster.node('n3').keyspace.semisync.promote(false), { lossPossible: false }, 'n2 does not know it');
+  t.matchStrict(
+    await cluster.node('n3').keyspace.semisync.promote(false),
+    { lossPossible: false },
+    'n2 does not know it',
+  );
   await cluster.restartReplica('n1');
   cluster.isolate('n1', false);
   await cluster.led('n3', 2);
-  t.match(await put(cluster.node('n3').keyspace, 'a', '1'), { ok: true });
+  t.matchStrict(await put(cluster.node('n3').keyspace, 'a', '1'), { ok: true });
   await cluster.converged();
-  t.match(await discardedBy(cluster, 'n1'), { writes: 1, acknowledged: 1, maybeAcknowledged: 0 });
+  t.matchStrict(await discardedBy(cluster, 'n1'), { writes: 1, acknowledged: 1, maybeAcknowledged: 0 });
 });
 
 t.test('a member that does not know what was acknowledged does not deny it (rule Q5)', (t) => {
@@ -142,7 +146,7 @@ t.test('a member that does not know what was acknowledged does not deny it (rule
     builder.addCommand({ operations: [{ op: 'delete', key: 'a' }] });
     const entry = { index: 5, term: 64, kind: 'commands', payload: builder.take() };
     failovers.keep({ epoch: 128, entries: [entry], commit, certain: true, beforeLog: false } as never, led as never);
-    t.has(logged, [{ writes: 1, ...counts }], `commit ${commit}, led ${led}`);
+    t.hasStrict(logged, [{ writes: 1, ...counts }], `commit ${commit}, led ${led}`);
   }
   t.end();
 });
@@ -159,11 +163,11 @@ t.test(
     await putAcknowledged(cluster.node('n1').keyspace, 'a', '1');
     await cluster.converged();
     for (const id of ['n2', 'n3']) cluster.network.pause(cluster.node(id).id, true);
-    t.has(await put(cluster.node('n1').keyspace, 'a', '2'), { code: 'outcome_unknown' });
+    t.hasStrict(await put(cluster.node('n1').keyspace, 'a', '2'), { code: 'outcome_unknown' });
     cluster.isolate('n1');
     cluster.isolate('n2');
     for (const id of ['n2', 'n3']) cluster.network.pause(cluster.node(id).id, false);
-    t.match(await cluster.node('n3').keyspace.semisync.promote(true), { lossPossible: true });
+    t.matchStrict(await cluster.node('n3').keyspace.semisync.promote(true), { lossPossible: true });
     // n2 first: until it follows n3, it would acknowledge the write to n1.
     cluster.isolate('n2', false, ['n3']);
     await cluster.led('n3', 1);
@@ -172,7 +176,7 @@ t.test(
     await putAcknowledged(cluster.node('n3').keyspace, 'b', '1');
     await cluster.converged();
     const [newest] = await cluster.node('n1').keyspace.semisync.failovers();
-    t.match(newest?.discarded, { writes: 1, acknowledged: 0, maybeAcknowledged: 0 });
+    t.matchStrict(newest?.discarded, { writes: 1, acknowledged: 0, maybeAcknowledged: 0 });
     t.equal(cluster.node('n1').member.stats.discardedUnacked, 1);
   },
 );
@@ -187,13 +191,13 @@ t.test('earlier sessions get the error that their history is lost, at every memb
   assert(written.ok, 'it was acknowledged');
   const seen = { revision: written.revision, epoch: (promotion.epoch - 64) as typeof promotion.epoch };
   for (const { keyspace } of cluster.running) {
-    t.has(await get(keyspace, 'kept', 'follower', { seen }), { ok: false, code: 'causal_history_lost' });
+    t.hasStrict(await get(keyspace, 'kept', 'follower', { seen }), { ok: false, code: 'causal_history_lost' });
   }
-  t.has(await put(cluster.node('n3').keyspace, 'a', '1', { seen }), { ok: false, code: 'causal_history_lost' });
+  t.hasStrict(await put(cluster.node('n3').keyspace, 'a', '1', { seen }), { ok: false, code: 'causal_history_lost' });
   const now = { revision: written.revision, epoch: promotion.epoch };
-  t.match(await put(cluster.node('n3').keyspace, 'a', '2'), { ok: true });
+  t.matchStrict(await put(cluster.node('n3').keyspace, 'a', '2'), { ok: true });
   await cluster.converged();
-  t.has(await get(cluster.node('n1').keyspace, 'a', 'follower', { seen: now }), { value: '2' });
+  t.hasStrict(await get(cluster.node('n1').keyspace, 'a', 'follower', { seen: now }), { value: '2' });
 });
 
 t.test('a read that waits while its member is rolled back gets the error that its history is lost', async (t) => {
@@ -205,8 +209,8 @@ t.test('a read that waits while its member is rolled back gets the error that it
   const ofOther = get(keyspace, 'lost', 'bounded', { here: true });
   t.equal(member.reads.pendingBatches, 2, 'n2 has what the session has seen, and waits for a leader');
   cluster.isolate('n3', false, ['n2']);
-  t.has(await ofSession, { ok: false, code: 'causal_history_lost' });
-  t.match(await ofOther, { ok: true, value: null });
+  t.hasStrict(await ofSession, { ok: false, code: 'causal_history_lost' });
+  t.matchStrict(await ofOther, { ok: true, value: null });
 });
 
 t.test('a log that was cut goes back behind its base, and stays so after a restart', async (t) => {
@@ -217,14 +221,14 @@ t.test('a log that was cut goes back behind its base, and stays so after a resta
   cluster.isolate('n1', false);
   cluster.isolate('n3', false);
   await cluster.led('n3', 2);
-  t.match(await put(cluster.node('n3').keyspace, 'a', '1'), { ok: true });
+  t.matchStrict(await put(cluster.node('n3').keyspace, 'a', '1'), { ok: true });
   await cluster.converged();
   for (const id of ['n1', 'n2']) await cluster.restartReplica(id);
   await cluster.led('n3', 2);
-  t.match(await put(cluster.node('n3').keyspace, 'a', '2'), { ok: true });
+  t.matchStrict(await put(cluster.node('n3').keyspace, 'a', '2'), { ok: true });
   await cluster.converged();
   for (const { keyspace, member } of cluster.running) {
-    t.match(await get(keyspace, 'lost', 'follower'), { value: null });
+    t.matchStrict(await get(keyspace, 'lost', 'follower'), { value: null });
     t.equal(member.core?.status().diverged, false);
     t.ok(member.forcedTerm > 0, 'what is known of the force survives as well');
   }
@@ -268,21 +272,21 @@ t.test('by force even a member that never had anything leads, and the others go 
   const n3 = cluster.node('n3');
   t.equal(n3.member.core?.lastIndex, 0, 'it has nothing');
   await cluster.led('n2', 1);
-  t.match(await put(cluster.node('n2').keyspace, 'lost', '1'), { ok: true });
+  t.matchStrict(await put(cluster.node('n2').keyspace, 'lost', '1'), { ok: true });
   await until('that n1 has it', () => (cluster.node('n1').member.reader.size === 1 ? true : undefined));
   cluster.isolate('n1');
-  t.match(await n3.keyspace.semisync.promote(true), { lossPossible: true });
+  t.matchStrict(await n3.keyspace.semisync.promote(true), { lossPossible: true });
   cluster.isolate('n1', false);
   cluster.isolate('n3', false);
   await cluster.led('n3', 2);
-  t.match(await put(n3.keyspace, 'new', '1'), { ok: true });
+  t.matchStrict(await put(n3.keyspace, 'new', '1'), { ok: true });
   t.equal(n3.member.stats.quorumChanges, 1, 'the new history is given a write quorum as the first one was');
   await cluster.converged();
   for (const { id, keyspace, member } of cluster.running) {
-    t.match(await get(keyspace, 'lost', 'follower'), { value: null }, id);
+    t.matchStrict(await get(keyspace, 'lost', 'follower'), { value: null }, id);
     t.equal(member.core?.status().diverged, false);
   }
   for (const id of cluster.ids) await cluster.restartReplica(id);
   await cluster.led('n3', 2);
-  t.has(await get(cluster.node('n3').keyspace, 'new', 'strong'), { value: '1' });
+  t.hasStrict(await get(cluster.node('n3').keyspace, 'new', 'strong'), { value: '1' });
 });

@@ -39,7 +39,7 @@ async function deposed(dir: string, fs: FileSystem): Promise<SemisyncCluster> {
   await putAcknowledged(keyspace, 'a', '1');
   await cluster.converged();
   for (const id of ['n2', 'n3']) cluster.network.pause(cluster.node(id).id, true);
-  t.has(await put(keyspace, 'a', 'lost'), { ok: false, code: 'outcome_unknown' });
+  t.hasStrict(await put(keyspace, 'a', 'lost'), { ok: false, code: 'outcome_unknown' });
   cluster.isolate('n1');
   for (const id of ['n2', 'n3']) cluster.network.pause(cluster.node(id).id, false);
   await cluster.node('n2').keyspace.semisync.promote(false);
@@ -55,7 +55,10 @@ t.test('without a file nothing leaves the log: the replica stops, and reports it
   const last = n1.member.core?.lastIndex;
   cluster.isolate('n1', false);
   await until('that n1 stops', () => (n1.failure === null ? undefined : true));
-  t.match(n1.failure, { code: exactly('storage_failed'), message: /lost writes cannot be recorded.*no space left/ });
+  t.matchStrict(n1.failure, {
+    code: exactly('storage_failed'),
+    message: /lost writes cannot be recorded.*no space left/,
+  });
   await cluster.stopReplica('n1');
   cluster.isolate('n1');
   await cluster.startReplica('n1');
@@ -66,7 +69,7 @@ t.test('without a file nothing leaves the log: the replica stops, and reports it
   await cluster.startReplica('n1');
   await cluster.led('n2', 2);
   await cluster.converged();
-  t.match((await cluster.node('n1').keyspace.semisync.failovers())[0]?.discarded, { entries: 1, writes: 1 });
+  t.matchStrict((await cluster.node('n1').keyspace.semisync.failovers())[0]?.discarded, { entries: 1, writes: 1 });
   t.ok(state.order.indexOf('renameSync') < state.order.lastIndexOf('syncDirSync'), 'the name is durable as well');
 });
 
@@ -82,10 +85,14 @@ t.test('a damaged file is reported, and disturbs nothing else', async (t) => {
   const file = before?.discarded?.file ?? '';
   writeFileSync(join(dir, 'n1', 'lost-writes', file), 'rotten');
   const [after] = await semisync.failovers();
-  t.match(after, {
+  t.matchStrict(after, {
     epoch: before?.epoch,
     discarded: { file: exactly(file), entries: 0, damage: /not a lost-writes file/ },
   });
-  t.match(await semisync.lostWrites(file), { commands: EMPTY, truncated: true, damage: /not a lost-writes file/ });
-  t.has(await get(cluster.node('n1').keyspace, 'a', 'follower'), { value: '1' });
+  t.matchStrict(await semisync.lostWrites(file), {
+    commands: EMPTY,
+    truncated: true,
+    damage: /not a lost-writes file/,
+  });
+  t.hasStrict(await get(cluster.node('n1').keyspace, 'a', 'follower'), { value: '1' });
 });

@@ -35,23 +35,27 @@ t.test('a replica joins with everything, leaves, and comes back with nothing', a
   const members = await SemisyncMembers.start({ writeQuorum: 1 });
   const written = put(members.keyspace('n1'), 'a', '1');
   members.runUntil(() => members.member('n2').reader.size === 1);
-  t.match(await written, { ok: true });
+  t.matchStrict(await written, { ok: true });
   for (const stay of [1, 2]) {
     await members.join('n4');
     t.equal(members.member('n4').membershipStatus, 'unknown');
     const added = await change(members, adding('n4'));
-    t.has(added, { changed: true, membership: { voters: ['n1', 'n2', 'n3', 'n4'], outgoing: EMPTY } }, `stay ${stay}`);
+    t.hasStrict(
+      added,
+      { changed: true, membership: { voters: ['n1', 'n2', 'n3', 'n4'], outgoing: EMPTY } },
+      `stay ${stay}`,
+    );
     members.runUntil(() => members.member('n4').reader.size === 1);
     t.equal(members.member('n4').membershipStatus, 'voter');
     t.equal(members.keyspace('n1').semisync.followers, 3);
-    t.match(await change(members, adding('n4')), { changed: false }, 'it is done already');
-    t.match(await change(members, { op: 'promote', replica: 'n4' as ReplicaId, untilCaughtUp: true }), {
+    t.matchStrict(await change(members, adding('n4')), { changed: false }, 'it is done already');
+    t.matchStrict(await change(members, { op: 'promote', replica: 'n4' as ReplicaId, untilCaughtUp: true }), {
       changed: false,
     });
-    t.has(await change(members, removing('n4')), { changed: true, membership: { voters: ['n1', 'n2', 'n3'] } });
+    t.hasStrict(await change(members, removing('n4')), { changed: true, membership: { voters: ['n1', 'n2', 'n3'] } });
     members.remove('n4');
   }
-  t.match(await change(members, removing('n4')), { changed: false });
+  t.matchStrict(await change(members, removing('n4')), { changed: false });
 });
 
 t.test('a change that cannot be made is refused', async (t) => {

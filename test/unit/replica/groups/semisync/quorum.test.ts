@@ -12,12 +12,12 @@ t.test('a change is in force for the next write, and reports what it means (rule
   const { semisync } = keyspace;
   t.equal(semisync.followers, 5);
   const change = await semisync.setWriteQuorum(3);
-  t.match(change, { before: 1, writeQuorum: 3, failoverTolerance: 2 }, '6 members, of which 4 must promise');
+  t.matchStrict(change, { before: 1, writeQuorum: 3, failoverTolerance: 2 }, '6 members, of which 4 must promise');
   t.equal(member.core?.status().writeQuorum, 3);
   t.ok(member.appliedIndex >= change.effectiveIndex, 'it is committed');
-  t.match(await put(keyspace, 'a', '1'), { ok: true });
+  t.matchStrict(await put(keyspace, 'a', '1'), { ok: true });
   const lowered = await semisync.setWriteQuorum(1);
-  t.match(lowered, { before: 3, writeQuorum: 1, failoverTolerance: 1 });
+  t.matchStrict(lowered, { before: 3, writeQuorum: 1, failoverTolerance: 1 });
   t.equal(member.stats.quorumChanges, 3, 'with the one that the topology asked for');
 });
 
@@ -40,10 +40,10 @@ t.test('with allowAsync a write quorum of 0 answers when the leader has it', asy
   t.teardown(() => cluster.close());
   const { keyspace } = cluster.node('n1');
   await put(keyspace, 'a', '1');
-  t.match(await keyspace.semisync.setWriteQuorum(0), { before: 1, writeQuorum: 0 });
+  t.matchStrict(await keyspace.semisync.setWriteQuorum(0), { before: 1, writeQuorum: 0 });
   cluster.isolate('n1');
-  t.match(await put(keyspace, 'a', '2'), { ok: true }, 'no other member receives it');
-  t.has(await get(keyspace, 'a'), { value: '2' });
+  t.matchStrict(await put(keyspace, 'a', '2'), { ok: true }, 'no other member receives it');
+  t.hasStrict(await get(keyspace, 'a'), { value: '2' });
 });
 
 t.test('it survives another leader and restarts, and an edited topology changes nothing', async (t) => {
@@ -57,7 +57,7 @@ t.test('it survives another leader and restarts, and an edited topology changes 
   for (const id of cluster.ids) await cluster.stopReplica(id);
   for (const id of cluster.ids) await cluster.startReplica(id);
   const { keyspace, member: leader } = await cluster.led();
-  t.match(await put(keyspace, 'a', '2'), { ok: true });
+  t.matchStrict(await put(keyspace, 'a', '2'), { ok: true });
   t.equal(leader.core?.status().writeQuorum, 2);
 });
 
@@ -83,7 +83,7 @@ t.test('it is in the checkpoint when the log does not hold it any more', async (
   await cluster.converged();
   for (const { member } of cluster.running) await member.checkpointNow();
   for (const { storage } of cluster.running) {
-    t.match(storage.checkpoint(cluster.node('n1').member.group).mark?.quorum, { writeQuorum: 2, forcedTerm: 0 });
+    t.matchStrict(storage.checkpoint(cluster.node('n1').member.group).mark?.quorum, { writeQuorum: 2, forcedTerm: 0 });
   }
   for (const id of cluster.ids) await cluster.stopReplica(id);
   for (const id of cluster.ids) await cluster.startReplica(id);

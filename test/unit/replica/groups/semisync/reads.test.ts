@@ -12,9 +12,9 @@ t.test('follower: whatever this member has, on every member, however old (rule Q
   await cluster.converged();
   cluster.isolate('n3');
   await until('that n3 is missed', () => (cluster.node('n1').member.core?.status().available === 1 ? true : undefined));
-  t.match(await put(keyspace, 'a', '2'), { ok: true });
-  t.has(await get(cluster.node('n3').keyspace, 'a', 'follower'), { value: '1' });
-  t.has(await get(keyspace, 'a', 'follower'), { value: '2' });
+  t.matchStrict(await put(keyspace, 'a', '2'), { ok: true });
+  t.hasStrict(await get(cluster.node('n3').keyspace, 'a', 'follower'), { value: '1' });
+  t.hasStrict(await get(keyspace, 'a', 'follower'), { value: '2' });
 });
 
 t.test(
@@ -26,17 +26,25 @@ t.test(
     await cluster.converged();
     const { keyspace, member } = cluster.node('n3');
     await until('that n3 knows how old it is', () => (member.stalenessMs() < 500 ? true : undefined));
-    t.has(await get(keyspace, 'a', 'bounded', { maxStalenessMs: 5000 }), { value: '1' });
-    t.has(await get(keyspace, 'a', 'bounded', { maxStalenessMs: 0 }), { value: '1' }, 'after the next heartbeats');
+    t.hasStrict(await get(keyspace, 'a', 'bounded', { maxStalenessMs: 5000 }), { value: '1' });
+    t.hasStrict(
+      await get(keyspace, 'a', 'bounded', { maxStalenessMs: 0 }),
+      { value: '1' },
+      'after the next heartbeats',
+    );
     cluster.isolate('n3');
     await until('that it is old', () => (member.stalenessMs() > 500 ? true : undefined));
     const refused = await get(keyspace, 'a', 'bounded', { maxStalenessMs: 500 });
-    t.has(refused, { code: 'too_stale' });
+    t.hasStrict(refused, { code: 'too_stale' });
     const stalenessMs = refused.ok ? 0 : refused.error.extra?.['staleness_ms'];
     t.ok(stalenessMs === null || Number(stalenessMs) > 500, 'null: not even that is known, after a pause of the loop');
     const leader = cluster.node('n1');
     await until('that the leader knows', () => (leader.member.stalenessMs() < 500 ? true : undefined));
-    t.has(await get(leader.keyspace, 'a', 'bounded', { maxStalenessMs: 1000 }), { value: '1' }, 'a leader as well');
+    t.hasStrict(
+      await get(leader.keyspace, 'a', 'bounded', { maxStalenessMs: 1000 }),
+      { value: '1' },
+      'a leader as well',
+    );
   },
 );
 
@@ -49,11 +57,15 @@ t.test('bounded: a leader that was not confirmed within the bound asks its follo
   t.teardown(() => cluster.close());
   const { keyspace, member } = cluster.node('n1');
   await put(keyspace, 'a', '1');
-  t.has(await get(keyspace, 'a', 'bounded', { maxStalenessMs: 0 }), { value: '1' });
+  t.hasStrict(await get(keyspace, 'a', 'bounded', { maxStalenessMs: 0 }), { value: '1' });
   await until('a confirmation', () => (member.stalenessMs() < 60_000 ? true : undefined));
   cluster.isolate('n1');
-  t.has(await get(keyspace, 'a', 'bounded', { maxStalenessMs: 60_000 }), { value: '1' }, 'young enough all the same');
-  t.has(await get(keyspace, 'a', 'bounded', { maxStalenessMs: 0 }), { ok: false, code: 'unconfirmed' });
+  t.hasStrict(
+    await get(keyspace, 'a', 'bounded', { maxStalenessMs: 60_000 }),
+    { value: '1' },
+    'young enough all the same',
+  );
+  t.hasStrict(await get(keyspace, 'a', 'bounded', { maxStalenessMs: 0 }), { ok: false, code: 'unconfirmed' });
 });
 
 t.test('bounded: nothing is known of a member that was just started', async (t) => {
@@ -66,8 +78,8 @@ t.test('bounded: nothing is known of a member that was just started', async (t) 
   await cluster.restartReplica('n3');
   const { keyspace } = cluster.node('n3');
   const refused = await get(keyspace, 'a', 'bounded', { maxStalenessMs: 3_600_000 });
-  t.has(refused, { code: 'too_stale', error: { extra: { staleness_ms: null } } });
-  t.match(await get(keyspace, 'a', 'follower'), { ok: true });
+  t.hasStrict(refused, { code: 'too_stale', error: { extra: { staleness_ms: null } } });
+  t.matchStrict(await get(keyspace, 'a', 'follower'), { ok: true });
 });
 
 t.test('strong: a leader without a confirmation answers nothing; leader: it does (rule L2)', async (t) => {
@@ -80,8 +92,8 @@ t.test('strong: a leader without a confirmation answers nothing; leader: it does
   const { keyspace } = cluster.node('n1');
   await put(keyspace, 'a', '1');
   cluster.isolate('n1');
-  t.has(await get(keyspace, 'a', 'strong'), { ok: false, code: 'unconfirmed' });
-  t.has(await get(keyspace, 'a', 'leader'), { value: '1' });
+  t.hasStrict(await get(keyspace, 'a', 'strong'), { ok: false, code: 'unconfirmed' });
+  t.hasStrict(await get(keyspace, 'a', 'leader'), { value: '1' });
 });
 
 t.test('leader: not before the entry that opens the epoch is acknowledged', async (t) => {
@@ -97,10 +109,10 @@ t.test('leader: not before the entry that opens the epoch is acknowledged', asyn
   await keyspace.semisync.promote(false);
   t.equal(member.core?.role, 'leader');
   t.equal(member.started, false, 'one follower is not two');
-  t.has(await get(keyspace, 'a', 'leader'), { ok: false, code: 'unconfirmed' });
+  t.hasStrict(await get(keyspace, 'a', 'leader'), { ok: false, code: 'unconfirmed' });
   const patient = get(keyspace, 'a', 'leader');
   await cluster.startReplica('n1');
-  t.has(await patient, { value: '1' }, 'one that waits is served when it is');
+  t.hasStrict(await patient, { value: '1' }, 'one that waits is served when it is');
 });
 
 t.test(
@@ -113,11 +125,11 @@ t.test(
     const { keyspace } = cluster.node('n2');
     await until('that the leader is missed', () => (keyspace.leader() === null ? true : undefined));
     const lost = [get(keyspace, 'a', 'leader'), get(keyspace, 'a', 'strong')];
-    for (const read of lost) t.has(await read, { ok: false, code: 'no_leader' });
+    for (const read of lost) t.hasStrict(await read, { ok: false, code: 'no_leader' });
     const patient = [get(keyspace, 'a', 'leader'), get(keyspace, 'a', 'strong')];
     await keyspace.semisync.promote(false);
-    for (const read of patient) t.has(await read, { value: '1' });
-    t.has(await get(keyspace, 'a', 'linearizable' as never), { code: 'unsupported_consistency' });
+    for (const read of patient) t.hasStrict(await read, { value: '1' });
+    t.hasStrict(await get(keyspace, 'a', 'linearizable' as never), { code: 'unsupported_consistency' });
   },
 );
 
@@ -135,11 +147,11 @@ t.test('a session waits until what it has seen is applied here, and not for ever
   const written = await put(keyspace, 'a', '2');
   const seen = { revision: written.ok ? written.revision : 0, epoch: keyspace.semisync.epoch } as never;
   const follower = cluster.node('n3').keyspace;
-  t.has(await get(follower, 'a', 'follower', { seen }), { ok: false, code: 'dependencies_not_satisfied' });
-  t.has(await get(follower, 'a', 'follower'), { value: '1' }, 'who has seen nothing gets what there is');
+  t.hasStrict(await get(follower, 'a', 'follower', { seen }), { ok: false, code: 'dependencies_not_satisfied' });
+  t.hasStrict(await get(follower, 'a', 'follower'), { value: '1' }, 'who has seen nothing gets what there is');
   const patient = get(follower, 'a', 'follower', { seen });
   cluster.network.pause(cluster.node('n3').id, false);
-  t.has(await patient, { value: '2' });
+  t.hasStrict(await patient, { value: '2' });
 });
 
 t.test('an epoch that is not here yet is another history, whatever its revision says', async (t) => {
@@ -153,7 +165,7 @@ t.test('an epoch that is not here yet is another history, whatever its revision 
   await cluster.converged();
   const { keyspace } = cluster.node('n3');
   const seen = { revision: 1, epoch: keyspace.semisync.epoch + 64 } as never;
-  t.has(await get(keyspace, 'a', 'follower', { seen }), { ok: false, code: 'dependencies_not_satisfied' });
+  t.hasStrict(await get(keyspace, 'a', 'follower', { seen }), { ok: false, code: 'dependencies_not_satisfied' });
 });
 
 t.test('states are compared at the same position of the log', async (t) => {
@@ -167,10 +179,10 @@ t.test('states are compared at the same position of the log', async (t) => {
   for (let write = 0; write < 5; write++) await put(keyspace, 'a', `${write}`);
   const digests = await Promise.all(waiting);
   t.equal(new Set(digests.map((digest) => digest?.digest)).size, 1);
-  t.match(digests, [{ index: at }, { index: at }, { index: at }]);
+  t.matchStrict(digests, [{ index: at }, { index: at }, { index: at }]);
   t.not(digests[0]?.digest, member.digest(), 'more was applied since');
   t.equal(await keyspace.semisync.digestAt(at, 1000), null, 'it is over');
-  t.has(await keyspace.semisync.digestAt(null, 0), { index: member.appliedIndex, digest: member.digest() });
+  t.hasStrict(await keyspace.semisync.digestAt(null, 0), { index: member.appliedIndex, digest: member.digest() });
   const never = (member.appliedIndex + 100) as typeof member.appliedIndex;
   t.equal(await keyspace.semisync.digestAt(never, 50), null, 'it does not come in time');
 });

@@ -22,18 +22,18 @@ t.test('where a follower is gone for good, the leader goes on with a write quoru
   const seen = { revision: before.revision, epoch: member.appliedTerm };
   await cluster.stopReplica('n3');
   await until('that n3 is missed', () => (member.core?.status().available === 1 ? true : undefined));
-  t.has(await put(keyspace, 'a', '2'), { ok: false, code: 'not_enough_replicas' });
+  t.hasStrict(await put(keyspace, 'a', '2'), { ok: false, code: 'not_enough_replicas' });
   await t.rejects(keyspace.semisync.setWriteQuorum(1), { code: exactly('not_enough_replicas') });
   await t.rejects(keyspace.semisync.promote(false, 1), { code: exactly('bad_request'), message: /force/ });
   for (const number of [0, 3, 1.5])
     await t.rejects(keyspace.semisync.promote(true, number), { code: exactly('bad_request') });
   const promotion = await keyspace.semisync.promote(true, 1);
-  t.has(promotion, { leader: 'n1', promised: ['n1', 'n2'], required: 2, lossPossible: false, writeQuorum: 1 });
+  t.hasStrict(promotion, { leader: 'n1', promised: ['n1', 'n2'], required: 2, lossPossible: false, writeQuorum: 1 });
   t.ok(promotion.epoch > seen.epoch, 'it is another epoch');
   await cluster.led('n1', 1);
-  t.match(await put(keyspace, 'a', '3'), { ok: true });
-  t.has(await get(keyspace, 'a', 'leader', { seen }), { value: '3' }, 'no session has lost anything');
-  t.has((await keyspace.semisync.failovers())[0], { epoch: promotion.epoch, before: 'n1', forced: false });
+  t.matchStrict(await put(keyspace, 'a', '3'), { ok: true });
+  t.hasStrict(await get(keyspace, 'a', 'leader', { seen }), { value: '3' }, 'no session has lost anything');
+  t.hasStrict((await keyspace.semisync.failovers())[0], { epoch: promotion.epoch, before: 'n1', forced: false });
   await cluster.startReplica('n3');
   await cluster.led('n1', 2);
   await cluster.converged();
@@ -48,7 +48,7 @@ t.test('what an operator chose by force is not undone by the topology, whatever 
     network.promote('a', true, 1);
     network.run(40);
     const core = network.engine('a');
-    t.match(network.member('a').promotions, [{ refused: null, lossPossible }]);
+    t.matchStrict(network.member('a').promotions, [{ refused: null, lossPossible }]);
     network.heal();
     network.run(3);
     const initialQuorum = new InitialQuorum({

@@ -82,7 +82,7 @@ async function compare(t: Test, { cluster, url }: Started, split: string, whole:
     ];
     if (split === 'default') acts.push(async (on) => (await on.mput(keys.map((each) => [each, `m${at}`]))).results);
     const act = acts[at % acts.length];
-    t.same(await act?.(several), await act?.(one), `step ${at}`);
+    t.strictSame(await act?.(several), await act?.(one), `step ${at}`);
   }
 }
 
@@ -118,9 +118,9 @@ t.test('a replica without partitions', async (t) => {
     t.equal(await ask('MGET a nothing b'), '*3\r\n$16\r\n9007199254740994\r\n$-1\r\n$3\r\nnew\r\n');
     t.equal(await ask('DBSIZE'), ':5\r\n');
     t.equal(await ask('KEYS [a-c]'), '*3\r\n$1\r\na\r\n$1\r\nb\r\n$1\r\nc\r\n');
-    t.match(await ask('RANDOMKEY'), /^\$1\r\n[a-e]\r\n$/);
+    t.matchStrict(await ask('RANDOMKEY'), /^\$1\r\n[a-e]\r\n$/);
     t.equal(await ask('DEL a b nothing'), ':2\r\n');
-    t.match(await ask('SCAN 0 COUNT 100'), /^\*2\r\n\$1\r\n0\r\n\*3\r\n/);
+    t.matchStrict(await ask('SCAN 0 COUNT 100'), /^\*2\r\n\$1\r\n0\r\n\*3\r\n/);
     connection.send('SET p 1\r\nSET p 2\r\nSET p 3\r\nGET p\r\n');
     for (const reply of ['+OK\r\n', '+OK\r\n', '+OK\r\n', '$1\r\n3\r\n']) t.equal(await connection.reply(), reply);
   });
@@ -134,7 +134,7 @@ t.test('a replica without partitions', async (t) => {
     t.teardown(() => connection.socket.destroy());
     connection.send('SELECT 1\r\nKEYS *\r\n');
     t.equal(await connection.reply(), '+OK\r\n');
-    t.match(await connection.reply(), /^-.*use SCAN/);
+    t.matchStrict(await connection.reply(), /^-.*use SCAN/);
     t.equal((await listed(client, 'large')).length, 24);
   });
 
@@ -155,10 +155,10 @@ t.test('a replica without partitions', async (t) => {
       const seen = new Map(
         [...(cluster.nodes[0]?.router.sessions.decode(session) ?? [])].filter(([name]) => !isLabel(name)),
       );
-      t.same(new Set(seen.keys()), new Set(groups));
+      t.strictSame(new Set(seen.keys()), new Set(groups));
       if (keyspace === 'default') for (const each of seen.values()) t.ok((each.epoch ?? 0) > 0, 'with its epoch');
       const read = await ask('GET', `${prefix}/a`, session);
-      t.has(await read.json(), { value: 'a' });
+      t.hasStrict(await read.json(), { value: 'a' });
       const listing = await ask('GET', `${prefix}?limit=10`, '');
       const read1 = cluster.nodes[0]?.router.sessions.decode(listing.headers.get('x-kvorum-session') ?? '');
       t.ok((read1?.size ?? 0) >= groups.length, 'a listing has seen all partitions');
@@ -168,11 +168,11 @@ t.test('a replica without partitions', async (t) => {
   await t.test('reports the members that have a write', async (t) => {
     const path = `${url}/keyspaces/notes/kv/n`;
     const put = await fetch(`${path}?consistency=quorum`, { method: 'PUT', body: 'one' });
-    t.has(await put.json(), { result: 'created', level: 'quorum', required: 2 });
+    t.hasStrict(await put.json(), { result: 'created', level: 'quorum', required: 2 });
     const read = await fetch(path);
-    t.has(await read.json(), { value: 'one' });
+    t.hasStrict(await read.json(), { value: 'one' });
     const leveled = await fetch(`${url}/kv/x?consistency=all`, { method: 'PUT', body: 'one' });
-    t.has(await leveled.json(), { level: 'all', required: 3 }, 'only the leader can tell');
+    t.hasStrict(await leveled.json(), { level: 'all', required: 3 }, 'only the leader can tell');
   });
 
   await t.test('names the members to operators', async (t) => {

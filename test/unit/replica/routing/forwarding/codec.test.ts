@@ -150,7 +150,7 @@ t.test('an answer comes back as it was sent', async (t) => {
   );
   const error = new KvorumError('not_leader', 'The leader is n2', { extra: { leader: 'n2' } });
   const back = decodeAnswer(encodeAnswer({ kind: 'error', error })) as ForwardedAnswer & { kind: 'error' };
-  t.has(back.error, { code: 'not_leader', message: 'The leader is n2', extra: { leader: 'n2' } });
+  t.hasStrict(back.error, { code: 'not_leader', message: 'The leader is n2', extra: { leader: 'n2' } });
 });
 
 const keyPoll = fc.record({ kind: fc.constant('keys' as const), ...keyPosition });
@@ -208,7 +208,7 @@ t.test('too many keys, and keys that are too long, are refused before they are d
   const of = (keys: readonly KeyString[]): Uint8Array =>
     encodeRequest({ kind: 'read', consistency: 'stale', options: { keys } });
   const many = Array.from({ length: LIMITS.batchOperations }, () => 'k');
-  t.has(decodeRequest(of(many)), { kind: 'read' });
+  t.hasStrict(decodeRequest(of(many)), { kind: 'read' });
   t.throws(() => decodeRequest(of([...many, 'k'])), { message: /too many|more than/ });
   t.throws(() => decodeRequest(of(['k'.repeat(LIMITS.keyBytesCeiling + 1)])), { message: /keys of/ });
 });
@@ -262,7 +262,7 @@ t.test('a scan of what was sent gives what the partition has, and never leaves o
       // Where the scan stopped with `next`, keys before it are complete; with null, all are.
       const { next } = remote.scan({ ...wanted, start: start ?? 'z', maxBytes: 1e6 });
       const known = start === null ? all : all.filter((name) => name < (next ?? 'z'));
-      t.same(found, known);
+      t.strictSame(found, known);
     }),
   );
 });
@@ -274,9 +274,9 @@ t.test('what does not fit an answer is cut, or refused', async (t) => {
   t.equal(items.length, 16);
   t.equal(next, 'k016');
   const keys = large.scan({ start: '', end: null, limit: 40, maxBytes: 1e9 }).items.map(([name]) => name);
-  t.has(stateOf(large, { keys }), { code: 'request_too_large' });
+  t.hasStrict(stateOf(large, { keys }), { code: 'request_too_large' });
   t.equal(sent(large, { keys: keys.slice(0, 16) }).get('k015')?.end, 1024 * 1024);
   t.equal(sent(large, { keys: ['absent'] }).get('absent'), undefined);
-  t.match(sent(large, {}), { size: 40, revision: 7, nowMs: null });
-  t.same(sent(large, {}).scan({ start: 'a', end: null, limit: 1, maxBytes: 1 }), { items: [], next: 'a' });
+  t.matchStrict(sent(large, {}), { size: 40, revision: 7, nowMs: null });
+  t.strictSame(sent(large, {}).scan({ start: 'a', end: null, limit: 1, maxBytes: 1 }), { items: [], next: 'a' });
 });

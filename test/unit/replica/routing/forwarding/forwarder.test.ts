@@ -95,12 +95,12 @@ t.test('a request goes to the first member that is connected, and its answer com
   links.up.delete(N1);
   links.write('w');
   links.read('r');
-  t.same(links.take(), ['w>n2', 'r>n2']);
+  t.strictSame(links.take(), ['w>n2', 'r>n2']);
   links.answer(DONE);
-  t.has(links.answers.get('w'), DONE);
+  t.hasStrict(links.answers.get('w'), DONE);
   t.equal(links.forwarder.pending, 1);
   links.answer(refusal('draining'));
-  t.same(links.take(), ['r>n3'], 'a refusal is tried elsewhere');
+  t.strictSame(links.take(), ['r>n3'], 'a refusal is tried elsewhere');
 });
 
 t.test('a partition that has moved is found by what a replica knows that held it', async (t) => {
@@ -108,30 +108,30 @@ t.test('a partition that has moved is found by what a replica knows that held it
   links.up.add('n5' as ReplicaId);
   links.read('r');
   for (const asked of [N1, N2, N3]) {
-    t.same(links.take(), [`r>${asked}`]);
+    t.strictSame(links.take(), [`r>${asked}`]);
     links.answer({ kind: 'error', error: new KvorumError('not_member', 'No', { extra: { members: ['n5'] } }) });
   }
-  t.same(links.take(), ['r>n5']);
+  t.strictSame(links.take(), ['r>n5']);
 });
 
 t.test('writes find the leader, in the order in which they came', async (t) => {
   const links = established();
   links.write('a');
   links.write('b');
-  t.same(links.take(), ['a>n1', 'b>n1']);
+  t.strictSame(links.take(), ['a>n1', 'b>n1']);
   links.answer(refusal('not_leader', N3));
   links.write('c');
-  t.same(links.take(), [], 'b may still be refused');
+  t.strictSame(links.take(), [], 'b may still be refused');
   links.answer(refusal('not_leader', N3));
-  t.same(links.take(), ['a>n3'], 'if n3 refused a and then took b, a could not be retried');
+  t.strictSame(links.take(), ['a>n3'], 'if n3 refused a and then took b, a could not be retried');
   t.equal(links.forwarder.leaderOf(GROUP), N3);
   for (const name of ['a', 'b', 'c']) {
     links.answer(DONE);
-    t.same(links.take(), name === 'a' ? ['b>n3', 'c>n3'] : []);
+    t.strictSame(links.take(), name === 'a' ? ['b>n3', 'c>n3'] : []);
     t.equal(links.codeOf(name), 'put');
   }
   links.write('d');
-  t.same(links.take(), ['d>n3'], 'it is asked first from now on');
+  t.strictSame(links.take(), ['d>n3'], 'it is asked first from now on');
 });
 
 t.test('a write that was refused is not done after a later one', async (t) => {
@@ -143,7 +143,7 @@ t.test('a write that was refused is not done after a later one', async (t) => {
   links.answer(DONE);
   t.equal(links.codeOf('b'), 'put');
   t.equal(links.codeOf('a'), 'no_leader');
-  t.same(links.take(), []);
+  t.strictSame(links.take(), []);
 });
 
 t.test('a write that may have happened is not sent again, a read is', async (t) => {
@@ -154,7 +154,7 @@ t.test('a write that may have happened is not sent again, a read is', async (t) 
   links.up.delete(N1);
   links.forwarder.onPeerDown(N1);
   t.equal(links.codeOf('w'), 'outcome_unknown');
-  t.same(links.take(), ['r>n2']);
+  t.strictSame(links.take(), ['r>n2']);
   links.write('late');
   links.take();
   links.tick(7000);
@@ -168,7 +168,7 @@ t.test('a write that the link did not take goes to another member', async (t) =>
   links.write('w');
   links.take();
   links.forwarder.onDropped(links.next());
-  t.same(links.take(), ['w>n2']);
+  t.strictSame(links.take(), ['w>n2']);
 });
 
 t.test('without a leader all members are asked again, for as long as writes wait for one', async (t) => {
@@ -179,9 +179,9 @@ t.test('without a leader all members are asked again, for as long as writes wait
     links.take();
     links.answer(refusal('no_leader'));
   }
-  t.same(links.take(), []);
+  t.strictSame(links.take(), []);
   links.tick(100);
-  t.same(links.take(), ['w>n1', 'r>n1']);
+  t.strictSame(links.take(), ['w>n1', 'r>n1']);
   for (let asked = 0; asked < 6; asked++) {
     links.answer(refusal('no_leader'));
     links.take();
@@ -199,7 +199,7 @@ t.test('no member can be reached', async (t) => {
   links.tick(1000);
   t.equal(links.answers.size, 0);
   links.tick(1000);
-  t.has(links.answers.get('w'), { error: { code: 'not_member', extra: { members: [N1, N2, N3] } } });
+  t.hasStrict(links.answers.get('w'), { error: { code: 'not_member', extra: { members: [N1, N2, N3] } } });
   t.equal(links.codeOf('r'), 'not_member');
 });
 
@@ -209,7 +209,7 @@ t.test('a replica that stops answers everything', async (t) => {
   links.read('read');
   links.forwarder.stop(new KvorumError('draining'));
   links.write('after');
-  t.same(['sent', 'read', 'after'].map((name) => links.codeOf(name)), ['outcome_unknown', 'read_timeout', 'draining']); // prettier-ignore
+  t.strictSame(['sent', 'read', 'after'].map((name) => links.codeOf(name)), ['outcome_unknown', 'read_timeout', 'draining']); // prettier-ignore
 });
 
 t.test('an answer to what the replica had forwarded before its restart is no answer to another request', async (t) => {
@@ -222,7 +222,7 @@ t.test('an answer to what the replica had forwarded before its restart is no ans
   after.forwarder.onAnswer({ type: 'clientAnswer', from: to, to: from, id, body: encodeAnswer(DONE) });
   t.equal(after.answers.size, 0);
   after.answer(DONE);
-  t.has(after.answers.get('new'), DONE);
+  t.hasStrict(after.answers.get('new'), DONE);
 });
 
 t.test('each answer restarts the timeout of the writes behind it, and of no earlier one', async (t) => {
@@ -257,7 +257,7 @@ t.test('damage ends a read only if all holders report it', async (t) => {
   answerAll();
   t.equal(links.codeOf('cut'), undefined, 'the read waits for the unreachable holder');
   links.tick(60_000);
-  t.match(links.answers.get('cut'), { error: { code: /^not_member$/, message: /wrong checksum/ } });
+  t.matchStrict(links.answers.get('cut'), { error: { code: /^not_member$/, message: /wrong checksum/ } });
 });
 
 for (const hasIt of [true, false]) {
@@ -271,14 +271,14 @@ for (const hasIt of [true, false]) {
       links.take();
       links.answer({ kind: 'put', created: true, revision: 1 as Revision, dot });
       links.answer(refusal('draining'));
-      t.has(
+      t.hasStrict(
         links.sent.map(({ body, to }) => [to, decodeRequest(body)]),
         [[N2, { options: { seen: { dots: [dot] } } }]],
       );
       links.take();
       const error = new KvorumError('dependencies_not_satisfied');
       links.answer(hasIt ? { kind: 'state', state: {} } : { kind: 'error', error });
-      t.same([links.take(), links.codeOf('b')], hasIt ? [['b>n2'], undefined] : [[], error.code]);
+      t.strictSame([links.take(), links.codeOf('b')], hasIt ? [['b>n2'], undefined] : [[], error.code]);
     },
   );
 }
@@ -286,7 +286,7 @@ for (const hasIt of [true, false]) {
 t.test('a slow first write delays the others only briefly', async (t) => {
   const links = new Links();
   for (const name of ['slow', 'b']) links.write(name);
-  t.same(links.take(), ['slow>n1']);
+  t.strictSame(links.take(), ['slow>n1']);
   links.tick(300);
-  t.same(links.take(), ['b>n1']);
+  t.strictSame(links.take(), ['b>n1']);
 });

@@ -69,7 +69,11 @@ t.test('a plain write is a ClientRequestBody with the batch, as older versions r
 t.test('the answer to a put comes back as it was sent', async (t) => {
   const revision = (2 ** 53 - 1) as Revision;
   t.strictSame(decodePlainPutAnswer(encodePlainPutAnswer(true, revision, 0)), { kind: 'put', created: true, revision });
-  t.match(decodePlainPutAnswer(encodePlainPutAnswer(false, revision, 300)), { created: false, revision, epoch: 300 });
+  t.matchStrict(decodePlainPutAnswer(encodePlainPutAnswer(false, revision, 300)), {
+    created: false,
+    revision,
+    epoch: 300,
+  });
 });
 
 t.test('whatever the decoders accept means the same to protobufjs', async (t) => {

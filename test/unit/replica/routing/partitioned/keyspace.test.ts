@@ -55,7 +55,7 @@ t.test('eight partitions answer as one does', async (t) => {
       async (on: KvorumClient) => listed(on, at % 2 === 0 ? 'k' : 'k1'),
     ];
     const act = acts[at % acts.length];
-    t.same(await act?.(several), await act?.(one), `step ${at}`);
+    t.strictSame(await act?.(several), await act?.(one), `step ${at}`);
   }
 });
 
@@ -63,13 +63,13 @@ t.test('what spans partitions says that it is not atomic, and what cannot be spl
   const { client, cluster, redis } = await start();
   t.teardown(() => cluster.close());
   const apart = await client('default').mput([['a', '1'], ['b', '2'], ['c', '3']]); // prettier-ignore
-  t.has(apart, { atomic: false, results: ['created', 'created', 'created'] });
+  t.hasStrict(apart, { atomic: false, results: ['created', 'created', 'created'] });
   const together = await client('default').mput([['{u}a', '1'], ['{u}b', '2']]); // prettier-ignore
   t.equal(together.atomic, undefined);
   const connection = await RawClient.open(redis);
   t.teardown(() => connection.socket.destroy());
   connection.send('MSETNX x 1 y 2 z 3\r\nMSETNX {u}x 1 {u}y 2\r\nINCR n\r\nGET n\r\nDEL a b c nothing\r\nDBSIZE\r\n');
-  t.match(await connection.reply(), /^-CROSSSLOT .*\{tag\}/);
+  t.matchStrict(await connection.reply(), /^-CROSSSLOT .*\{tag\}/);
   for (const reply of [':1\r\n', ':1\r\n', '$1\r\n1\r\n', ':3\r\n', ':5\r\n']) t.equal(await connection.reply(), reply);
 });
 
@@ -86,7 +86,7 @@ t.test('a session has what it saw of each partition', async (t) => {
     }
     const seen = [...(cluster.nodes[0]?.router.sessions.decode(session) ?? [])].filter(([name]) => !isLabel(name));
     // Hash slots of a to d: 15495, 3300, 7365 and 11298.
-    t.same(seen.map(([name]) => name).sort(), [1, 3, 5, 7].map((partition) => `${keyspace}/${partition}`)); // prettier-ignore
+    t.strictSame(seen.map(([name]) => name).sort(), [1, 3, 5, 7].map((partition) => `${keyspace}/${partition}`)); // prettier-ignore
     const read = await fetch(`${url}/keyspaces/${keyspace}/kv/a`, { headers: { 'x-kvorum-session': session } });
     t.equal(read.status, 200);
   }
@@ -103,5 +103,5 @@ t.test('operators name one partition, clients do not', async (t) => {
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify({ keyspace: 'default/3', target: 'n1' }),
   });
-  t.match(await moved.text(), /default\/3/);
+  t.matchStrict(await moved.text(), /default\/3/);
 });

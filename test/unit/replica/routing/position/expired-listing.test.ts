@@ -41,15 +41,15 @@ t.test('a page passes a bounded number of expired keys, and the client goes on o
   const passed = { keys: 0 };
   const reader = expiring(passed, (at) => at === KEYS - 1);
   (router.defaultKeyspace as Keyspace).read = (_consistency, waiter, token) => waiter.onReadable(token, reader);
-  t.match(await (await fetch(`${url}/kv?limit=10`)).json(), { items: { length: 0 }, complete: false });
+  t.matchStrict(await (await fetch(`${url}/kv?limit=10`)).json(), { items: { length: 0 }, complete: false });
   t.equal(passed.keys, LIMITS.scanKeys + 1);
   using client = connect(url);
-  t.has(await client.scan({ limit: 10 }), { items: [{ key: nameOf(KEYS - 1) }], cursor: null });
+  t.hasStrict(await client.scan({ limit: 10 }), { items: [{ key: nameOf(KEYS - 1) }], cursor: null });
 });
 
 t.test('so does the replica that another one asks', async (t) => {
   const passed = { keys: 0 };
-  t.match(
+  t.matchStrict(
     stateOf(
       expiring(passed, () => false),
       { range: RANGE },
@@ -71,5 +71,5 @@ t.test('partitions share the bound, and the pages together have every live key',
     found.push(...items.map(([key]) => Number(key)));
     start = next;
   }
-  t.same(found, Array.from({ length: KEYS }, (_, at) => at).filter(isLive));
+  t.strictSame(found, Array.from({ length: KEYS }, (_, at) => at).filter(isLive));
 });

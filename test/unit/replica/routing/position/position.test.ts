@@ -52,7 +52,7 @@ t.test('a position from before a promotion by force is refused after splits as w
   const { forcedEpochs } = splitDone(splitDone(record));
   const lineage = { ...FOUR, partitions: 8, forcedEpochs };
   t.equal(outcome(position(2, { 1: at(9, 64) }), lineage), 'lost causal_history_lost');
-  t.has(outcome(position(2, { 0: at(3, 64), 1: at(9, 130) }), lineage), { 0: at(3), 7: at(9) });
+  t.hasStrict(outcome(position(2, { 0: at(3, 64), 1: at(9, 130) }), lineage), { 0: at(3), 7: at(9) });
 });
 
 t.test('the entries of a token, also those of older versions, are one position', async (t) => {
@@ -62,7 +62,7 @@ t.test('the entries of a token, also those of older versions, are one position',
   t.strictSame(of({ 'k/1': at(5), 'k/3x4': at(6) }), position(4, { 3: at(6) }, null));
   const joined = { 'k@aa.7.2': {}, 'k/1': at(5, 130), 'k@aa.7.x4': {}, 'k/3x4': at(6, 64) };
   t.strictSame(of(joined), position(4, { 2: at(5), 3: at(6, 64) }));
-  t.match(of({ 'k@aa.7.1': {}, 'k@aa.2.1': {}, k: at(5) }), { history: { created: 2 } });
+  t.matchStrict(of({ 'k@aa.7.1': {}, 'k@aa.2.1': {}, k: at(5) }), { history: { created: 2 } });
   t.equal(of({ 'k@aa.2.1': {}, k: at(0) }), null, 'a client that has seen nothing loses nothing');
 });
 

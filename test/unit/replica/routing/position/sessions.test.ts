@@ -116,8 +116,8 @@ t.test('a token of a later layout waits for the split, or is refused', async (t)
   const token = ahead.written(fresh(), 'a', 9);
   const refused = behind.read('a', behind.optionsOf(token));
   behind.expire();
-  t.has(await refused, { code: 'dependencies_not_satisfied' });
-  t.same(behind.groupOf('a').reads, []);
+  t.hasStrict(await refused, { code: 'dependencies_not_satisfied' });
+  t.strictSame(behind.groupOf('a').reads, []);
   const served = behind.read('a', behind.optionsOf(token));
   behind.split();
   t.equal(await served, null);
@@ -129,22 +129,22 @@ t.test('a token of another history is refused once, and goes on in other keyspac
   const before = fresh();
   before.observe('other', { revision: revision(3) });
   const scope = new SessionScope(tokens, old.written(before, 'a', 9));
-  t.has(await created.read('b', scope.optionsFor(created.keyspace)), {
+  t.hasStrict(await created.read('b', scope.optionsFor(created.keyspace)), {
     code: 'causal_history_lost',
     extra: { new_history: 'aa.5' },
   });
   t.strictSame(Object.fromEntries(tokens.decode(scope.header())), { other: { revision: 3 } });
   const newer = old.read('a', old.optionsOf(created.written(fresh(), 'a', 1)));
   old.expire();
-  t.has(await newer, { code: 'dependencies_not_satisfied' }, 'a replica that has missed the new creation');
+  t.hasStrict(await newer, { code: 'dependencies_not_satisfied' }, 'a replica that has missed the new creation');
 });
 
 t.test('a local read of a session with unlisted writes is bounded by their age', async (t) => {
   const served = new Served(2);
   await served.read('a', { unlistedMs: 70 });
   await served.read('a', { unlistedMs: 70 }, 'linearizable');
-  t.same(served.groupOf('a').reads, ['bounded', 'linearizable']);
-  t.match(served.groupOf('a').options[0], { maxStalenessMs: 70 });
+  t.strictSame(served.groupOf('a').reads, ['bounded', 'linearizable']);
+  t.matchStrict(served.groupOf('a').options[0], { maxStalenessMs: 70 });
 });
 
 /** The session scope that a replica derives from a request's headers. */
@@ -179,7 +179,7 @@ for (const partitions of [2, 64, 2048]) {
         const sent = client.forRequest([key]);
         return sent.tokens.length !== 1 || (scopeOf(sent).seenAt(served.keyspace, key)?.revision ?? 0) < at;
       });
-      t.same(forgotten, [], 'one token for each request');
+      t.strictSame(forgotten, [], 'one token for each request');
       t.ok(handedOn.length <= 8194);
       t.equal(
         served.optionsOf(handedOn)?.unlistedMs,
@@ -200,9 +200,9 @@ for (const partitions of [2, 64, 2048]) {
 t.test('a client reports what a replica has dropped, and hands that on', async (t) => {
   const client = new SessionTokens(null);
   client.received(client.forRequest(undefined), { session: fresh().header(), isSessionDropped: true, servedBy: 'n1' });
-  t.match(new SessionTokens(client.header).forRequest(['a']).headers['prefer'], /session-unlisted=\d+$/);
+  t.matchStrict(new SessionTokens(client.header).forRequest(['a']).headers['prefer'], /session-unlisted=\d+$/);
   client.forget();
-  t.same(client.forRequest(['a']).headers, { prefer: 'session-increment' });
+  t.strictSame(client.forRequest(['a']).headers, { prefer: 'session-increment' });
 });
 
 t.test('a client keeps every token of older replicas until an answer has merged it', async (t) => {
@@ -217,5 +217,5 @@ t.test('a client keeps every token of older replicas until an answer has merged 
     client.received(sent, { session: scopeOf(sent).header(), servedBy: 'n1' });
   }
   const revisions = [...tokens.decode(client.header ?? '').values()].map((seen) => seen.revision ?? 0);
-  t.same([revisions.length, Math.min(...revisions)], [16, 85]);
+  t.strictSame([revisions.length, Math.min(...revisions)], [16, 85]);
 });

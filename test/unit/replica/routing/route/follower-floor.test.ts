@@ -15,7 +15,7 @@ t.test('a forwarded semisync read after a write waits for no heartbeat', async (
         const waiter = { onReadable: () => resolve('ok'), onError: (_token: number, error: Error) => resolve(error) };
         feed?.read(consistency, waiter, 0, { keys: ['k'], isMonotonic: true });
       });
-      t.same(
+      t.strictSame(
         [outcome, cluster.nowMs - startMs < 10],
         ['ok', true],
         `${consistency}, led by ${leader}, in virtual time`,

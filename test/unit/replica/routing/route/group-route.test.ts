@@ -123,8 +123,8 @@ t.test('a partition that arrives takes no write before the forwarded ones are an
   write('1');
   place(true);
   write('2');
-  t.same([route.call('incr', {} as never, {} as never, 0), route.isUnderRepair], [false, false]);
-  t.same(step(), ['1 at n2', '2 at n1']);
+  t.strictSame([route.call('incr', {} as never, {} as never, 0), route.isUnderRepair], [false, false]);
+  t.strictSame(step(), ['1 at n2', '2 at n1']);
   t.ok(route.call('incr', {} as never, {} as never, 0));
 });
 
@@ -133,9 +133,9 @@ t.test('no write is forwarded before a partition that leaves has answered its ow
   member.writes.pendingBatches = 1;
   place(false);
   write('2');
-  t.same(step(), []);
+  t.strictSame(step(), []);
   member.writes.pendingBatches = 0;
-  t.same(step(), ['2 at n2']);
+  t.strictSame(step(), ['2 at n2']);
 });
 
 /** A group whose rebuild has just ended, while its member still lacks a write that was forwarded and acknowledged. */
@@ -153,20 +153,20 @@ function rebuilt() {
 t.test('requests stay forwarded until the rebuilt member has what its clients were shown', async (t) => {
   const { local, read, route, step, switching } = rebuilt();
   read('stale');
-  t.same([step(), route.call('incr', {} as never, {} as never, 0)], [['read at n2'], false]);
+  t.strictSame([step(), route.call('incr', {} as never, {} as never, 0)], [['read at n2'], false]);
   read('stale');
   t.equal(route.remote.pendingReads > 0 && switching.size, 0, 'no request is held meanwhile');
   local.lags = false;
   step();
   read('stale');
-  t.same(step(), ['read at n1']);
+  t.strictSame(step(), ['read at n1']);
 });
 
 t.test('a write that no peer can serve does not keep the member out of service', async (t) => {
   const { peer, read, step } = rebuilt();
   peer.lags = true;
   read('stale');
-  t.same(step(), ['read at n1']);
+  t.strictSame(step(), ['read at n1']);
 });
 
 t.test('a lagging holder serves stale reads, but none of a connection that has seen more', async (t) => {
@@ -176,7 +176,7 @@ t.test('a lagging holder serves stale reads, but none of a connection that has s
   peer.lags = true;
   read('stale');
   read('stale', { isMonotonic: true });
-  t.same(step(), ['read at n2', 'dependencies_not_satisfied']);
+  t.strictSame(step(), ['read at n2', 'dependencies_not_satisfied']);
 });
 
 t.test('semisync requests that began before the leader was known are forwarded to it', async (t) => {
@@ -185,9 +185,9 @@ t.test('semisync requests that began before the leader was known are forwarded t
   write('1');
   write('2');
   read('leader');
-  t.same([step(), route.readInOrder('leader', {} as never, 0)], [[], false]);
+  t.strictSame([step(), route.readInOrder('leader', {} as never, 0)], [[], false]);
   state.leader = PEER;
-  t.same(step(), ['1 at n2', 'read at n2', '2 at n2']);
+  t.strictSame(step(), ['1 at n2', 'read at n2', '2 at n2']);
 });
 
 t.test('another refusal of the semisync member is the answer', async (t) => {
@@ -195,7 +195,7 @@ t.test('another refusal of the semisync member is the answer', async (t) => {
   state.leader = null;
   read('leader');
   [state.leader, local.failure] = [PEER, new KvorumError('busy')];
-  t.same(step(), ['busy']);
+  t.strictSame(step(), ['busy']);
 });
 
 t.test('writes that wait for a lost leader are done here, in order, when this replica succeeds it', async (t) => {
@@ -204,7 +204,7 @@ t.test('writes that wait for a lost leader are done here, in order, when this re
   write('1');
   state.leader = SELF;
   write('2');
-  t.same(step(), ['1 at n1', '2 at n1']);
+  t.strictSame(step(), ['1 at n1', '2 at n1']);
 });
 
 t.test('a leader that has paused for a promotion passes its new writes to the successor', async (t) => {
@@ -212,9 +212,9 @@ t.test('a leader that has paused for a promotion passes its new writes to the su
   state.leader = SELF;
   [member.writes.pendingBatches, member.drainer.isPaused] = [1, true];
   write('1');
-  t.same([step(), route.refusesWrites], [[], true]);
+  t.strictSame([step(), route.refusesWrites], [[], true]);
   [member.writes.pendingBatches, state.leader] = [0, PEER];
-  t.same(step(), ['1 at n2']);
+  t.strictSame(step(), ['1 at n2']);
 });
 
 t.test('the state of a closed member is not handed out', async (t) => {

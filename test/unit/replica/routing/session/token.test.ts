@@ -35,17 +35,17 @@ const SESSION = sessionOf({
 
 t.test('what was encoded is decoded, and a usual token is short (rule D3)', async (t) => {
   const token = tokens.encode(SESSION);
-  t.same(tokens.decode(token), SESSION);
-  t.match(token, /^[A-Za-z0-9_-]+$/, 'a header and a cookie can carry it');
+  t.strictSame(tokens.decode(token), SESSION);
+  t.matchStrict(token, /^[A-Za-z0-9_-]+$/, 'a header and a cookie can carry it');
   t.ok(token.length < 120, `${token.length} characters`);
-  t.same(tokens.decode(tokens.encode(new Map())), new Map(), 'nothing seen is a session as well');
+  t.strictSame(tokens.decode(tokens.encode(new Map())), new Map(), 'nothing seen is a session as well');
 });
 
 t.test('rule D5: an epoch is written beside its revision, and tokens of before are still read', async (t) => {
   const feed = sessionOf({ feed: { revision: revision(5), epoch: term(129) } });
-  t.same(tokens.decode(tokens.encode(feed)), feed);
+  t.strictSame(tokens.decode(tokens.encode(feed)), feed);
   const old = 'AQECBWxpa2VzAoQHAgJuMQAAAAAAAAAAAQwCbjIAAAAAAAAAAAEDCGFjY291bnRzAU0ArELgafvMaIsorRw31TH9eg';
-  t.same(tokens.decode(old), SESSION);
+  t.strictSame(tokens.decode(old), SESSION);
   t.equal(tokens.encode(SESSION), old, 'what has no epoch is written as before: older replicas read it, too');
 });
 
@@ -115,8 +115,8 @@ t.test('keys are rotated: tokens of the old key are taken while it is listed', a
   const fresh = { id: 2, secret: Buffer.alloc(32, 8) };
   const both = createSessionTokens({ cluster: 'c1', keys: [fresh, { id: 1, secret: SECRET }] });
   const one = createSessionTokens({ cluster: 'c1', keys: [fresh] });
-  t.same(both.decode(old), SESSION);
-  t.same(one.decode(both.encode(SESSION)), SESSION, 'the first key signs');
+  t.strictSame(both.decode(old), SESSION);
+  t.strictSame(one.decode(both.encode(SESSION)), SESSION, 'the first key signs');
   t.throws(() => one.decode(old), { code: exactly('session_token_invalid') });
 });
 
@@ -134,7 +134,7 @@ t.test(
       keys: [{ id: 1, secret: SECRET }],
       isFullyReplicated: (keyspace, { seq }) => keyspace === 'likes' && seq <= 10,
     });
-    t.same(pruning.decode(pruning.encode(large)), sessionOf({ likes: { counter: 5, dots: dots.slice(10) } }));
-    t.same(pruning.decode(pruning.encode(SESSION)), SESSION, 'a small one is left as it is');
+    t.strictSame(pruning.decode(pruning.encode(large)), sessionOf({ likes: { counter: 5, dots: dots.slice(10) } }));
+    t.strictSame(pruning.decode(pruning.encode(SESSION)), SESSION, 'a small one is left as it is');
   },
 );

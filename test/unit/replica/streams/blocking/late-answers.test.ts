@@ -72,7 +72,7 @@ t.test('a snapshot wakes the calls whose keys it has changed, and the others go 
   for (const key of ['x', 'y']) await write(leader, `SET ${key} ${'v'.repeat(MIB / 2)}`);
   await leader.replica.raftMembers[0]?.checkpointNow();
   cluster.isolate(follower, false);
-  t.same(await Promise.all(woken.map(({ ended }) => ended)), ['k a', 's 1-0 f v', 's 1-0 f v']);
+  t.strictSame(await Promise.all(woken.map(({ ended }) => ended)), ['k a', 's 1-0 f v', 's 1-0 f v']);
   t.equal(follower.replica.raftMembers[0]?.stats.snapshotsReceived, 1);
   await write(leader, 'RPUSH later b');
   t.equal(await waiting.ended, 'later b');

@@ -32,7 +32,7 @@ for (const engine of ['raft', 'semisync']) {
       t.equal(await begin(far, 'BLPOP a 1').ended, 'a 1');
       reads();
       for (const element of ['2', '3']) t.equal(await begin(far, 'BLPOP a 1').ended, `a ${element}`);
-      t.same(reads(), []);
+      t.strictSame(reads(), []);
       t.equal(await begin(far, 'BLPOP a 0.1').ended, 'nil');
     });
 
@@ -40,7 +40,7 @@ for (const engine of ['raft', 'semisync']) {
       for (const node of cluster.nodes) {
         await write(near, 'RPUSH b 1');
         await write(near, 'RPUSH a 2');
-        t.same([await begin(node, 'BRPOP a b 1').ended, await begin(node, 'BRPOP a b 1').ended], ['a 2', 'b 1']);
+        t.strictSame([await begin(node, 'BRPOP a b 1').ended, await begin(node, 'BRPOP a b 1').ended], ['a 2', 'b 1']);
         const waiter = await block(node, 'BLMPOP 0 2 a b LEFT COUNT 5');
         await Promise.all([write(near, 'RPUSH b 3'), write(near, 'RPUSH a 3')]);
         const [key] = (await waiter.ended).split(' ');
@@ -48,7 +48,7 @@ for (const engine of ['raft', 'semisync']) {
       }
       t.equal(await begin(far, 'BLMOVE a b LEFT LEFT 0').ended, 'error crosses_partitions');
       await write(near, 'SET b text');
-      t.match(await begin(far, 'BLPOP a b 0').ended, /^WRONGTYPE/);
+      t.matchStrict(await begin(far, 'BLPOP a b 0').ended, /^WRONGTYPE/);
       await write(near, 'DEL b');
     });
 
@@ -63,7 +63,7 @@ for (const engine of ['raft', 'semisync']) {
       await write(near, 'XADD {a}s 2 f v');
       for (const waiter of waiters.slice(0, 2)) t.equal(await waiter.ended, '{a}s 2-0 f v');
       await write(near, 'XGROUP DESTROY {a}s g');
-      t.match(await waiters[2]?.ended, /^NOGROUP/);
+      t.matchStrict(await waiters[2]?.ended, /^NOGROUP/);
     });
 
     for (const [name, change] of Object.entries({
@@ -80,7 +80,7 @@ for (const engine of ['raft', 'semisync']) {
         const waiters = await Promise.all(cluster.nodes.map((node) => block(node, 'BLPOP b a 0')));
         await change();
         t.equal(await write(near, 'RPUSH a 1 2 3'), '3');
-        t.same((await Promise.all(waiters.map(({ ended }) => ended))).sort(), ['a 1', 'a 2', 'a 3']);
+        t.strictSame((await Promise.all(waiters.map(({ ended }) => ended))).sort(), ['a 1', 'a 2', 'a 3']);
       });
     }
   });

@@ -30,7 +30,7 @@ for (const [what, idOf] of [
       Array.from({ length: READERS }, (_, at) => block(node, `XREAD BLOCK 0 STREAMS s ${idOf(at)}`)),
     );
     await write(leader, 'XADD s 1 f v');
-    t.same(new Set(await Promise.all(readers.map(({ ended }) => ended))), new Set(['s 1-0 f v']));
+    t.strictSame(new Set(await Promise.all(readers.map(({ ended }) => ended))), new Set(['s 1-0 f v']));
     t.equal(longestTurnMs, 10);
   });
 }

@@ -15,7 +15,7 @@ t.test('waiting', async (t) => {
     const waiters = cluster.nodes.map((node) => begin(node, 'BLPOP none 4.5'));
     await cluster.sleep(4000);
     t.ok(cluster.nodes.every(({ replica }) => replica.raftMembers.every(({ quiescent }) => quiescent)));
-    t.same(await ends(waiters), ['nil', 'nil', 'nil']);
+    t.strictSame(await ends(waiters), ['nil', 'nil', 'nil']);
     t.equal(Math.round((cluster.nowMs - nowMs) / 100), 45);
     t.equal(cluster.entries, entries);
   });
@@ -26,7 +26,7 @@ t.test('waiting', async (t) => {
     for (const round of [0, 2, 4]) {
       const { entries, nowMs } = cluster;
       await write(leader, 'RPUSH fifo a b');
-      t.same(await ends(waiters.slice(round, round + 2)), ['fifo a', 'fifo b']);
+      t.strictSame(await ends(waiters.slice(round, round + 2)), ['fifo a', 'fifo b']);
       t.ok(cluster.nowMs - nowMs < 2 * TIMING.tickMs);
       await cluster.sleep(3 * TIMING.tickMs);
       t.equal(cluster.entries, entries + 2);
@@ -41,7 +41,7 @@ t.test('waiting', async (t) => {
     t.equal(await winner.ended, 'race a');
     await cluster.sleep(500);
     await write(other, 'RPUSH race b');
-    t.same(await ends(losers), ['race b', 'nil']);
+    t.strictSame(await ends(losers), ['race b', 'nil']);
     t.equal(Math.round((cluster.nowMs - nowMs) / 100), 10);
   });
 
@@ -49,11 +49,11 @@ t.test('waiting', async (t) => {
     await write(follower, 'RPUSH busy a b');
     const { stats } = follower.replica.raftMembers[0] ?? {};
     const [entries, reads] = [cluster.entries, stats?.readsServed];
-    t.same(await ends([begin(follower, 'BRPOP none busy 1'), begin(follower, 'BRPOP none busy 1')]), [
+    t.strictSame(await ends([begin(follower, 'BRPOP none busy 1'), begin(follower, 'BRPOP none busy 1')]), [
       'busy b',
       'busy a',
     ]);
-    t.same([cluster.entries, stats?.readsServed], [entries + 1, reads]);
+    t.strictSame([cluster.entries, stats?.readsServed], [entries + 1, reads]);
   });
 
   t.test('a call does not time out on state that lacks an acknowledged push', async (t) => {
@@ -70,7 +70,7 @@ t.test('waiting', async (t) => {
     gone.call?.interrupt({ kind: 'abandoned' });
     await write(leader, 'RPUSH late a b');
     racing.call?.interrupt(TIMED_OUT);
-    t.same(await ends([racing, gone]), ['late a', 'abandoned']);
+    t.strictSame(await ends([racing, gone]), ['late a', 'abandoned']);
     t.equal(await write(leader, 'LPOP late'), 'b');
   });
 
@@ -87,7 +87,7 @@ t.test('waiting', async (t) => {
   t.test('the expiry of a stream ends the calls of its groups', async (t) => {
     await write(leader, 'XGROUP CREATE s g $ MKSTREAM', 'PEXPIRE s 500');
     const waiter = await block(other, 'XREADGROUP GROUP g c BLOCK 0 STREAMS s >');
-    t.match(await waiter.ended, /^NOGROUP/);
+    t.matchStrict(await waiter.ended, /^NOGROUP/);
   });
 
   t.test('a pause holds back pops, but no reads', async (t) => {
@@ -107,7 +107,7 @@ t.test('waiting', async (t) => {
     const waiters = Array.from({ length: 135 }, () => begin(leader, `BRPOPLPUSH k ${'d'.repeat(1_000_000)} 0`));
     t.equal(await waiters.at(-1)?.ended, 'error busy');
     for (const { call } of waiters) call?.interrupt(TIMED_OUT);
-    t.same(cluster.nodes.map(({ calls }) => calls.size), [0, 0, 0]); // prettier-ignore
+    t.strictSame(cluster.nodes.map(({ calls }) => calls.size), [0, 0, 0]); // prettier-ignore
     t.notOk(cluster.nodes.some(({ replica }) => replica.raftMembers[0]?.feed.isUrgent));
   });
 });
@@ -118,7 +118,7 @@ t.test('a pop in flight when the leader stops gets its element, once', async (t)
   const waiters = [await block(follower, 'BLPOP k 0'), await block(other, 'BLPOP k 0')];
   await write(follower, 'RPUSH k a b c');
   await cluster.stop(leader);
-  t.same((await ends(waiters)).sort(), ['k a', 'k b']);
+  t.strictSame((await ends(waiters)).sort(), ['k a', 'k b']);
   t.equal(await write(other, 'LPOP k 5'), 'c');
 });
 
@@ -145,12 +145,15 @@ t.test('calls wait through a time without a leader, but not for ever', async (t)
   await write(leader, 'RPUSH k a b');
   await cluster.sleep(CUT_OFF_MS / 2);
   cluster.isolate(follower, false);
-  t.same(await ends([before, meanwhile]), ['k a', 'k b']);
+  t.strictSame(await ends([before, meanwhile]), ['k a', 'k b']);
 
   const { nowMs } = cluster;
   const blocked = await block(follower, 'BLPOP k 0');
   cluster.isolate(follower);
-  t.same(await ends([blocked, begin(follower, 'BLPOP other 1')]), ['unavailable no_leader', 'unavailable no_leader']);
+  t.strictSame(await ends([blocked, begin(follower, 'BLPOP other 1')]), [
+    'unavailable no_leader',
+    'unavailable no_leader',
+  ]);
   t.ok(cluster.nowMs - nowMs >= CUT_OFF_MS);
 });
 

@@ -59,8 +59,8 @@ t.test('deadlines beyond the bound are reported early, and a step back of the ti
   t.ok(heard.length >= 18 && heard.length < keys.length, 'only the oldest keys are reported');
   nowMs = 5000;
   feed.report();
-  t.same(heard.splice(0), keys);
+  t.strictSame(heard.splice(0), keys);
   nowMs = 3000;
   feed.report();
-  t.same(heard, ['gap'], 'expired values may be back');
+  t.strictSame(heard, ['gap'], 'expired values may be back');
 });

@@ -18,11 +18,11 @@ for (const [conflicts, lasting, expiring, read] of [
     await stage.call(other, ...expiring);
     stage.link('heal', other, [one]);
     await stage.redis.sleep(2 * CALM_MS);
-    t.match(await client.call(read), /expiring/);
+    t.matchStrict(await client.call(read), /expiring/);
     t.notOk(await client.isInvalidatedWithin(CALM_MS), 'the value is kept until its deadline');
     await client.isInvalidatedWithin(TTL_MS - 2 * CALM_MS);
-    t.same(client.pushes, ['!k'], 'the expiry is reported');
-    t.match(await client.call(read), /^(~1 )?lasting$/);
+    t.strictSame(client.pushes, ['!k'], 'the expiry is reported');
+    t.matchStrict(await client.call(read), /^(~1 )?lasting$/);
   });
 
   t.test(`${conflicts}: a full sync reports its keys`, async (t) => {

@@ -41,7 +41,7 @@ t.test('a snapshot empties caches', async (t) => {
   stage.link('heal', follower);
   await stage.until(() => groupAt(follower).reader?.has('k') === true);
   await client.isInvalidatedWithin(100);
-  t.match(client.pushes.join(), /all|other/, 'an unchanged key is invalidated too');
+  t.matchStrict(client.pushes.join(), /all|other/, 'an unchanged key is invalidated too');
 });
 
 t.test('a promotion invalidates the writes that it may have discarded', async (t) => {

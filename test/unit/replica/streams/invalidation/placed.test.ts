@@ -12,7 +12,7 @@ t.test('a replica without a copy empties caches when its holder is silent or cut
   const client = await stage.cache(outsider);
   await stage.call(leader, 'set k new');
   await stage.redis.sleep(CALM_MS);
-  t.same(client.pushes, ['!k']);
+  t.strictSame(client.pushes, ['!k']);
   await client.call('get k');
   stage.redis.network.pause(outsider.router.self, true);
   t.ok(await client.isInvalidatedWithin(STALE_MS.remote), 'a failed poll is a gap');
@@ -71,7 +71,7 @@ t.test('a move and a split empty caches, and later changes are reported by name'
     await read();
     await stage.call(stayer, `set k ${change}`);
     await stage.redis.sleep(CALM_MS);
-    for (const { pushes } of clients) t.same(pushes, ['!k'], `the ${change} is followed`);
+    for (const { pushes } of clients) t.strictSame(pushes, ['!k'], `the ${change} is followed`);
     await read();
   };
   await system?.placement.rebalance({ drain: [leaver.router.self], undrain: [], dryRun: false });

@@ -65,7 +65,7 @@ t.test('replicas that tell each other their changes agree about who gets what', 
           names: [...new Set(names)].sort(),
         };
         if (JSON.stringify(ours) === JSON.stringify(wanted)) continue;
-        t.same(ours, wanted, `seed ${seed}, step ${step}, ${id}`);
+        t.strictSame(ours, wanted, `seed ${seed}, step ${step}, ${id}`);
         return;
       }
     }

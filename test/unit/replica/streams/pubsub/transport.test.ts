@@ -104,11 +104,11 @@ t.test('a message reaches the subscribers at all replicas, in order, and only re
   t.equal(say(third.pubsub, 'c', 'shards', 'shard'), 1);
   t.equal(say(third.pubsub, 'x', 'nobody'), 0);
   await until(() => two.received.length === 101 && one.received.length === 100);
-  t.same(
+  t.strictSame(
     one.received,
     Array.from({ length: 100 }, (_, at) => `channel  c\xff \0${at}`),
   );
-  t.same(
+  t.strictSame(
     two.received.slice(0, 100),
     Array.from({ length: 100 }, (_, at) => `channel c* c\xff \0${at}`),
   );
@@ -134,7 +134,7 @@ t.test('subscriptions of a replica count while it is connected', async (t) => {
   await until(() => second.pubsub.subscriptions.size('channel') === 4999);
   t.equal(say(second.pubsub, 'c1', 'found'), 1);
   await until(() => listener.received.length > 0);
-  t.same(listener.received, ['channel  c1 found']);
+  t.strictSame(listener.received, ['channel  c1 found']);
 });
 
 t.test('a replica that does not keep up misses messages, and learns of subscriptions later', async (t) => {
@@ -170,7 +170,7 @@ t.test('a subscription is confirmed when every connected replica knows it', asyn
   const [first, second, third] = await startNodes(t, network, { scheduler });
   for (const name of ['a', 'b', 'c']) {
     await subscribed(first, name);
-    t.same([say(second.pubsub, name, 'x'), say(third.pubsub, name, 'x')], [1, 1]);
+    t.strictSame([say(second.pubsub, name, 'x'), say(third.pubsub, name, 'x')], [1, 1]);
   }
   network.pause(third.id, true);
   let isConfirmed = false;
@@ -206,7 +206,7 @@ t.test('a peer with more names than fit is sent every message, until they fit ag
   const listener = new Listener();
   const { subscriptions } = second.pubsub;
   for (const name of 'abcde') await subscribed(first, name, listener);
-  t.same([...subscriptions.names('channel')], ['a', 'b', 'c']);
+  t.strictSame([...subscriptions.names('channel')], ['a', 'b', 'c']);
   say(second.pubsub, 'e', 'still arrives');
   await until(() => listener.received.length === 1);
   for (const name of 'abc') first.pubsub.unsubscribe('channel', name, listener);

@@ -58,10 +58,10 @@ t.test('a key, a prefix and everything', (t) => {
       { op: 'put', key: 'c', value: Buffer.of() },
     ],
   });
-  t.same(takers[0].got, ['1+ab', '3-ab']);
-  t.same(takers[1].got, ['1+ab', '3-ab 3+a']);
-  t.same(takers[2].got, ['1+ab', '2+b', '3-ab 3+a 3+c'], 'what one command did comes at once');
-  t.same(
+  t.strictSame(takers[0].got, ['1+ab', '3-ab']);
+  t.strictSame(takers[1].got, ['1+ab', '3-ab 3+a']);
+  t.strictSame(takers[2].got, ['1+ab', '2+b', '3-ab 3+a 3+c'], 'what one command did comes at once');
+  t.strictSame(
     takers.map(({ flushes }) => flushes),
     [2, 2, 2],
     'once in each turn',
@@ -83,7 +83,7 @@ t.test('from an earlier revision on, or not at all when that was forgotten', (t)
   t.equal(watch.position, 2);
   feed.put('a');
   settle();
-  t.same(taker.got, ['3+a', '5+a', '6+a']);
+  t.strictSame(taker.got, ['3+a', '5+a', '6+a']);
   t.equal(watch.position, 6);
   watch.end();
   feed.put('a');
@@ -99,17 +99,17 @@ t.test('one that does not keep up is left where it is, and told when that is for
   const watch = hub.watch({ prefix: '' }, rev(1), slow);
   hub.watch({ prefix: '' }, rev(1), quick);
   for (const key of ['a', 'b', 'c', 'd']) feed.put(key);
-  t.same(slow.got, ['1+a', '2+b']);
+  t.strictSame(slow.got, ['1+a', '2+b']);
   t.equal(quick.got.length, 4);
   t.equal(watch.position, 2);
   slow.takes = 4;
   watch.resume();
   settle();
-  t.same(slow.got, ['1+a', '2+b', '3+c', '4+d']);
+  t.strictSame(slow.got, ['1+a', '2+b', '3+c', '4+d']);
   feed.put('e', 'f');
   feed.keep(1);
   watch.resume();
-  t.has(slow.ended, { code: 'compacted' });
+  t.hasStrict(slow.ended, { code: 'compacted' });
   t.equal(quick.ended, null);
   t.end();
 });
@@ -120,7 +120,7 @@ t.test('when a snapshot takes the place of the state, all watches end', (t) => {
   hub.watch({ prefix: '' }, rev(1), taker);
   feed.put('a');
   feed.replace();
-  t.has(taker.ended, { code: 'compacted' });
+  t.hasStrict(taker.ended, { code: 'compacted' });
   t.equal(feed.listeners, 0);
   t.end();
 });
@@ -131,12 +131,12 @@ t.test('a command that deletes too many keys to tell them ends all watches, too'
   hub.watch({ prefix: '' }, rev(1), taker);
   feed.put('a');
   feed.skip();
-  t.same(taker.got, ['1+a']);
-  t.has(taker.ended, { code: 'compacted', extra: { first_revision: 3, revision: 2 } });
+  t.strictSame(taker.got, ['1+a']);
+  t.hasStrict(taker.ended, { code: 'compacted', extra: { first_revision: 3, revision: 2 } });
   const next = new Taker();
   hub.watch({ prefix: '' }, rev(3), next);
   feed.put('b');
-  t.same(next.got, ['3+b']);
+  t.strictSame(next.got, ['3+b']);
   t.end();
 });
 
@@ -180,7 +180,7 @@ t.test('whoever takes however much, each gets all changes of its keys once and i
           const isWatched = 'key' in filter ? key === filter.key : key.startsWith(filter.prefix);
           return isWatched && at + 1 >= from ? [`${at + 1}+${key}`] : [];
         });
-        t.same(taker.got, wanted);
+        t.strictSame(taker.got, wanted);
         t.equal(watch.position, log.length);
       }
     }),

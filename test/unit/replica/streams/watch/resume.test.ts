@@ -146,8 +146,8 @@ t.test('leading zeros carry the partition count, as far as older releases read t
   for (const partitions of [1, 2, 64, 4096]) {
     for (const mark of ['0', '10', '999', '0-3', '100-12345678']) {
       const id = paddedId(mark, partitions) ?? '';
-      t.match(id, OLD_ID);
-      t.same(parseId(id), { ...parseId(mark), partitions }, id);
+      t.matchStrict(id, OLD_ID);
+      t.strictSame(parseId(id), { ...parseId(mark), partitions }, id);
     }
   }
   t.equal(paddedId('1000', 4096), null);

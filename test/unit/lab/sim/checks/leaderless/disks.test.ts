@@ -9,8 +9,8 @@ t.test('rule R9: nothing is claimed before it is on the disk of who says it', (t
     [digest(A, 'n2', { claims }), ack('n1', 'n2', ...claims), syncEnd('n1', 'n2', ...claims)].map((message) =>
       Stage.broken(() => ready().message(message)),
     );
-  t.same(claimed(dot(A, 1), dot(B, 1)), [null, null, null], 'digests, acknowledgements and full syncs');
-  t.same(claimed(dot(A, 1), dot(B, 2)), ['durable-before-ack', 'durable-before-ack', 'durable-before-ack']);
+  t.strictSame(claimed(dot(A, 1), dot(B, 1)), [null, null, null], 'digests, acknowledgements and full syncs');
+  t.strictSame(claimed(dot(A, 1), dot(B, 2)), ['durable-before-ack', 'durable-before-ack', 'durable-before-ack']);
   t.end();
 });
 

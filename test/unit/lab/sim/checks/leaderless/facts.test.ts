@@ -11,11 +11,11 @@ function lost({ checks }: Stage): number[] {
 
 t.test('what was only on a disk that is gone is lost, once it is known what the next one has', (t) => {
   const stage = new Stage().has('n1', ...all).wipe('n1');
-  t.same(lost(stage), [], 'it is down');
-  t.same(stage.checks.facts.holders(dot(A, 2)), ['n1']);
-  t.same(lost(stage.start('n1')), [], 'its checkpoint may be found');
-  t.same(lost(stage.turn('n1')), [1, 2]);
-  t.same(stage.checks.facts.holders(dot(A, 2)), []);
+  t.strictSame(lost(stage), [], 'it is down');
+  t.strictSame(stage.checks.facts.holders(dot(A, 2)), ['n1']);
+  t.strictSame(lost(stage.start('n1')), [], 'its checkpoint may be found');
+  t.strictSame(lost(stage.turn('n1')), [1, 2]);
+  t.strictSame(stage.checks.facts.holders(dot(A, 2)), []);
   t.equal(stage.checks.stats.lost, 2);
   t.end();
 });
@@ -27,15 +27,15 @@ t.test('what another disk has is not lost', (t) => {
     .wipe('n1')
     .start('n1')
     .turn('n1');
-  t.same(lost(stage), [2]);
-  t.same(stage.checks.facts.holders(dot(A, 1)), ['n2']);
+  t.strictSame(lost(stage), [2]);
+  t.strictSame(stage.checks.facts.holders(dot(A, 1)), ['n2']);
   const relayed = new Stage()
     .has('n1 n3', ...all)
     .crash('n3')
     .wipe('n1')
     .start('n1')
     .turn('n1');
-  t.same(lost(relayed), [], 'also where it is down');
+  t.strictSame(lost(relayed), [], 'also where it is down');
   t.end();
 });
 
@@ -46,13 +46,13 @@ t.test('of two disks that are gone the second one takes it along', (t) => {
     .wipe('n2')
     .start('n1')
     .turn('n1');
-  t.same(lost(stage), [], 'what the second one has is not known yet');
-  t.same(lost(stage.start('n2', first).turn('n2')), [2]);
+  t.strictSame(lost(stage), [], 'what the second one has is not known yet');
+  t.strictSame(lost(stage.start('n2', first).turn('n2')), [2]);
   t.end();
 });
 
 t.test('a disk that was rolled back has lost what came after the copy', (t) => {
-  t.same(
+  t.strictSame(
     lost(
       new Stage()
         .has('n1', ...all)
@@ -68,12 +68,12 @@ t.test('a disk that was rolled back has lost what came after the copy', (t) => {
     .start('n1')
     .found('n1', [dot(A, 2)])
     .turn('n1');
-  t.same(lost(inCheckpoint), [], 'a checkpoint has it as well');
+  t.strictSame(lost(inCheckpoint), [], 'a checkpoint has it as well');
   t.end();
 });
 
 t.test('a crash loses nothing that was on the disk, and all else was nowhere', (t) => {
-  t.same(
+  t.strictSame(
     lost(
       new Stage()
         .has('n1', ...all)
@@ -87,12 +87,12 @@ t.test('a crash loses nothing that was on the disk, and all else was nowhere', (
     .has('n1', ...all)
     .checkpoint('n1', [dot(A, 2)])
     .durable('n1', cutTo('cut', dot(A, 2)));
-  t.same(lost(checkpointed.crash('n1').start('n1').turn('n1')), [], 'what is cut is in the checkpoint');
+  t.strictSame(lost(checkpointed.crash('n1').start('n1').turn('n1')), [], 'what is cut is in the checkpoint');
   t.end();
 });
 
 t.test('a disk that said yes to a sync and lost it is a disk that is gone', (t) => {
-  t.same(
+  t.strictSame(
     lost(
       new Stage()
         .has('n1', ...all)
@@ -114,7 +114,7 @@ t.test('who ever held something is remembered beyond its disk; holders are those
   t.equal(checks.facts.everHeld('n1' as never, dot(A, 2)), true);
   t.equal(checks.facts.everHeld('n1' as never, dot(A, 3)), false);
   t.equal(checks.facts.everHeld('n3' as never, dot(A, 1)), false);
-  t.same(checks.facts.holders(dot(A, 2)), ['n2']);
+  t.strictSame(checks.facts.holders(dot(A, 2)), ['n2']);
   t.equal(checks.facts.damages, 1);
   t.end();
 });

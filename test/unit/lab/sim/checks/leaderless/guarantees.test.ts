@@ -125,9 +125,9 @@ t.test(
 t.test('what was acknowledged is remembered, until it is lost with all disks that had it', (t) => {
   const stage = new Stage().has('n1', A1, batch(A, 2)).has('n2', A1);
   stage.written('n1', { value: 'n1~a:1' }, dot(A, 1)).written('n1', { value: 'n1~a:2' }, dot(A, 2));
-  t.same([...stage.checks.guarantees.acknowledged()], [dot(A, 1), dot(A, 2)]);
+  t.strictSame([...stage.checks.guarantees.acknowledged()], [dot(A, 1), dot(A, 2)]);
   stage.wipe('n1').start('n1').turn('n1');
-  t.same([...stage.checks.guarantees.acknowledged()], [dot(A, 1)]);
+  t.strictSame([...stage.checks.guarantees.acknowledged()], [dot(A, 1)]);
   t.end();
 });
 
@@ -137,12 +137,12 @@ t.test('rule D4: a session is served where everything in it was applied', (t) =>
     Stage.broken(() => stage.read('n1', { key: 'other', seen }, [])),
     Stage.broken(() => stage.written('n1', { key: 'other', seen, value: null }, null)),
   ];
-  t.same(served(new Stage().has('n1 n2', B1)), [null, null]);
-  t.same(served(new Stage().has('n2', B1)), ['session-honoured', 'session-honoured']);
-  t.same(served(new Stage().has('n2', B1).durable('n1', stored(B1))), ['session-honoured', 'session-honoured']);
+  t.strictSame(served(new Stage().has('n1 n2', B1)), [null, null]);
+  t.strictSame(served(new Stage().has('n2', B1)), ['session-honoured', 'session-honoured']);
+  t.strictSame(served(new Stage().has('n2', B1).durable('n1', stored(B1))), ['session-honoured', 'session-honoured']);
   const lost = new Stage().has('n2', B1).wipe('n2').start('n2');
-  t.same(served(lost), ['session-honoured', 'session-honoured'], 'it may still be somewhere');
-  t.same(served(lost.turn('n2')), [null, null], 'what is lost with all disks that had it is not waited for');
+  t.strictSame(served(lost), ['session-honoured', 'session-honoured'], 'it may still be somewhere');
+  t.strictSame(served(lost.turn('n2')), [null, null], 'what is lost with all disks that had it is not waited for');
   t.end();
 });
 

@@ -21,8 +21,8 @@ function lost({ checks }: Stage): number[] {
 
 t.test('what a member has merged and shows is not lost with the disk that it came from', (t) => {
   const well = stage();
-  t.same(lost(well), []);
-  t.same(well.checks.facts.holders(dot(A, 2)), [], 'no disk has it');
+  t.strictSame(lost(well), []);
+  t.strictSame(well.checks.facts.holders(dot(A, 2)), [], 'no disk has it');
   well.read('n2', {}, [[dot(A, 2), 'n1~a:2']]);
   well
     .checkpoint('n2', [dot(A, 2)])
@@ -30,17 +30,17 @@ t.test('what a member has merged and shows is not lost with the disk that it cam
     .start('n2')
     .found('n2', [dot(A, 2)])
     .turn('n2', { vector: new Map([[A, 2]]) });
-  t.same(lost(well), []);
+  t.strictSame(lost(well), []);
   t.end();
 });
 
 t.test('it is lost with the memory that had it, once that process is back without', (t) => {
   const away = stage().crash('n2');
-  t.same(lost(away), [], 'what its disk has is not known yet');
-  t.same(lost(away.start('n2').turn('n2')), [1, 2]);
+  t.strictSame(lost(away), [], 'what its disk has is not known yet');
+  t.strictSame(lost(away.start('n2').turn('n2')), [1, 2]);
   t.equal(away.checks.stats.lost, 2);
   const half = stage().crash('n2').start('n2', all[0]).turn('n2');
-  t.same(lost(half), [2]);
+  t.strictSame(lost(half), [2]);
   t.end();
 });
 
@@ -51,10 +51,10 @@ t.test('what is merged after the disk of its sender was gone is back', (t) => {
     .wipe('n1')
     .start('n1')
     .turn('n1');
-  t.same(lost(late), [1, 2]);
-  t.same(lost(late.turn('n2')), [1, 2], 'no member has it');
+  t.strictSame(lost(late), [1, 2]);
+  t.strictSame(lost(late.turn('n2')), [1, 2], 'no member has it');
   late.turn('n2', { vector: new Map([[A, 2]]) }).read('n2', {}, [[dot(A, 2), 'n1~a:2']]);
-  t.same(lost(late), []);
+  t.strictSame(lost(late), []);
   t.end();
 });
 
@@ -65,7 +65,7 @@ t.test('where positions were taken again meanwhile, they stand for two writes (r
       .turn('n1')
       .has('n1', batch(A, 1, { boot: 2 }))
       .turn('n1');
-    t.same(lost(stage), [2]);
+    t.strictSame(lost(stage), [2]);
     return Stage.broken(() => stage.turn('n2', { vector: new Map([[A, 2]]) }));
   };
   t.equal(

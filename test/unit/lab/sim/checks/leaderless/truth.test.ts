@@ -79,11 +79,11 @@ t.test('rule G10: a write replaces its context, and a delete without one what it
     return truth.siblings('k', all).map(({ value }) => value);
   };
   const header = { counter: 5, dependencies: [dot(A, 1)] };
-  t.same(kept(batch(C, 1, header)), ['n3~c:1', 'n2~b:1', 'n1~a:1'], 'a put without a context replaces nothing');
-  t.same(kept(batch(C, 1, { ...header, commands: [put('k', 'v', { context: [dot(B, 1)] })] })), ['v', 'n1~a:1']);
-  t.same(kept(batch(C, 1, { ...header, commands: [del('k', { context: [dot(B, 1)] })] })), ['n1~a:1']);
-  t.same(kept(batch(C, 1, { ...header, commands: [del('k')] })), ['n2~b:1'], 'it depends on the other one');
-  t.same(
+  t.strictSame(kept(batch(C, 1, header)), ['n3~c:1', 'n2~b:1', 'n1~a:1'], 'a put without a context replaces nothing');
+  t.strictSame(kept(batch(C, 1, { ...header, commands: [put('k', 'v', { context: [dot(B, 1)] })] })), ['v', 'n1~a:1']);
+  t.strictSame(kept(batch(C, 1, { ...header, commands: [del('k', { context: [dot(B, 1)] })] })), ['n1~a:1']);
+  t.strictSame(kept(batch(C, 1, { ...header, commands: [del('k')] })), ['n2~b:1'], 'it depends on the other one');
+  t.strictSame(
     kept(batch(C, 1, { ...header, commands: [put('k', '1'), del('k'), put('k', '3')] })),
     ['3', 'n2~b:1'],
     'its own, before it in the batch',
@@ -95,7 +95,7 @@ t.test(`of more than ${BATCH_SIBLINGS_MAX} siblings that one batch wrote the old
   const commands = Array.from({ length: BATCH_SIBLINGS_MAX + 1 }, (_, at) => put('k', `${at}`));
   const truth = seen(batch(A, 1, { commands: [...commands, put('l', 'of another key')] }));
   const crowded = truth.siblings('k', new Map([[A, 1]])).filter((write) => truth.isCrowdedOut(write));
-  t.same(
+  t.strictSame(
     crowded.map(({ value }) => value),
     ['0'],
   );
@@ -127,7 +127,7 @@ t.test('what takes the position of something that is lost is not lost', (t) => {
 
 t.test('the last batch of each origin up to a counter stands for those before it', (t) => {
   const truth = seen(batch(A, 1), batch(A, 2), batch(A, 3), batch(B, 1, { counter: 3 }));
-  t.same(
+  t.strictSame(
     [...truth.upTo(2)].map((known) => known.dot),
     [dot(A, 2)],
   );

@@ -191,12 +191,12 @@ t.test('only a replica that has restarted widens the bounds of expiry', async (t
     limits.note(5, () => true);
     return [limits.hasSlewed, limits.errorSince(5)];
   };
-  t.same(bounds(), [false, { earlyMs: 0, lateMs: 0 }]);
+  t.strictSame(bounds(), [false, { earlyMs: 0, lateMs: 0 }]);
   limits.onCrashed({ id: replicaId('n2') });
-  t.same(bounds(), [true, { earlyMs: 0, lateMs: 9000 }]);
+  t.strictSame(bounds(), [true, { earlyMs: 0, lateMs: 9000 }]);
   limits.onCrashed({ id: replicaId('n1') });
-  t.same(bounds(), [true, { earlyMs: 9000, lateMs: 9000 }]);
-  t.same(limits.errorSince(6), { earlyMs: 0, lateMs: 0 }, 'and only for the requests of that time');
+  t.strictSame(bounds(), [true, { earlyMs: 9000, lateMs: 9000 }]);
+  t.strictSame(limits.errorSince(6), { earlyMs: 0, lateMs: 0 }, 'and only for the requests of that time');
 });
 
 t.test('a transfer happens as a whole, and once', async (t) => {

@@ -31,5 +31,5 @@ t.test('the checks of a child partition know of a batch that was lost before the
   observer.onTurn?.(process);
   const lost: Dot[] = [];
   checksOf(groupId('likes', 1), parent).leaderless?.whenLost((dot) => lost.push(dot));
-  t.same(lost, [{ origin: A, seq: 1 }], 'the child inherits the loss');
+  t.strictSame(lost, [{ origin: A, seq: 1 }], 'the child inherits the loss');
 });

@@ -32,14 +32,14 @@ t.test('what a replica was writing when it left a group counts as durable, and i
   const raft = new RaftFacts();
   leave(raft, 'raft');
   const isInRaft = (index: number): boolean => raft.isDurable(ID, index as LogIndex, TERM);
-  t.same([1, 2, 3].map(isInRaft), [true, true, false], 'raft');
+  t.strictSame([1, 2, 3].map(isInRaft), [true, true, false], 'raft');
   t.equal(raft.of(ID).image.lastIndex, 0);
 
   const options = { followers: 1, formedWith: 1, nowMs: () => 0, tick: () => 0, isDamaged: () => false };
   const semisync = new SemisyncFacts(options);
   leave(semisync, 'semisync');
   const isInSemisync = (index: number): boolean => semisync.isDurable(ID, { index: index as LogIndex, term: TERM });
-  t.same([1, 2, 3].map(isInSemisync), [true, true, false], 'semisync');
+  t.strictSame([1, 2, 3].map(isInSemisync), [true, true, false], 'semisync');
   t.equal(semisync.of(ID).image.lastIndex, 0);
   t.end();
 });

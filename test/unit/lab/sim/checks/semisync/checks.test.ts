@@ -225,7 +225,7 @@ t.test('rule Q5: every entry that leaves a log is reported, and is in a file', a
   stage.durable('n1', entry(2, 129, 'noop'));
   const { discards } = stage.checks;
   const { id } = stage.process('n1');
-  t.same(discards.expected, [id]);
+  t.strictSame(discards.expected, [id]);
   violates(t, 'discarded-saved', () => discards.checkFiles(id, []));
   discards.checkFiles(id, [{ index: 2 as LogIndex, term: 64 as Term }]);
 });

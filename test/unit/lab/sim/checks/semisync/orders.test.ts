@@ -98,8 +98,8 @@ t.test('rule C2: the commits of one leader lie on one line', async (t) => {
   };
   const first = learn(0, 1, 64);
   const [here, there] = [learn(64, 2, 64), learn(64, 2, 130)];
-  t.same(orders.commit(130 as Term, here), [first, here], 'and what comes before it');
-  t.same(orders.commit(130 as Term, here), []);
+  t.strictSame(orders.commit(130 as Term, here), [first, here], 'and what comes before it');
+  t.strictSame(orders.commit(130 as Term, here), []);
   violates(t, 'one-order', () => orders.commit(130 as Term, there));
 });
 

@@ -28,7 +28,7 @@ t.test('an operator splits the partitions once or twice, with faults in the midd
       drawPlan(seed, { engine, faults: FAULT_CLASSES, splits: true }),
     );
     const counts = plans.map((plan) => checkPlan(plan).nemeses.filter(({ nemesis: name }) => name === 'split').length);
-    t.same(
+    t.strictSame(
       [...new Set(counts)].sort((one, other) => one - other),
       [1, 2],
       engine,

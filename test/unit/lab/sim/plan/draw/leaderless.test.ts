@@ -14,8 +14,8 @@ for (const engine of ['lww', 'causal'] as const) {
 
   t.test(`${engine}: a seed always gives the same plan, which can be written down`, async (t) => {
     for (const [seed, plan] of plans.slice(0, 20).entries()) {
-      t.same(drawPlan(seed, options), plan);
-      t.same(checkPlan(JSON.parse(JSON.stringify(plan))), plan);
+      t.strictSame(drawPlan(seed, options), plan);
+      t.strictSame(checkPlan(JSON.parse(JSON.stringify(plan))), plan);
     }
   });
 
@@ -26,7 +26,7 @@ for (const engine of ['lww', 'causal'] as const) {
       }
     }
     t.pass('all of them');
-    for (let seed = 0; seed < 50; seed++) t.same(drawPlan(seed, { engine, faults: [] }).nemeses, []);
+    for (let seed = 0; seed < 50; seed++) t.strictSame(drawPlan(seed, { engine, faults: [] }).nemeses, []);
   });
 
   t.test(`${engine}: the swarm is varied (rule T6)`, async (t) => {

@@ -37,7 +37,7 @@ t.test('a thousand seeds give valid plans, which survive JSON', async (t) => {
 });
 
 t.test('the same seed gives the same plan, another seed another one', async (t) => {
-  for (const seed of [0, 1, 77, 0xffff_ffff]) t.same(drawPlan(seed), drawPlan(seed));
+  for (const seed of [0, 1, 77, 0xffff_ffff]) t.strictSame(drawPlan(seed), drawPlan(seed));
   t.equal(new Set(plans.map((plan) => JSON.stringify(plan))).size, SEEDS);
 });
 
@@ -92,10 +92,10 @@ t.test('leases are never used where clocks drift: they trust them (rule L4)', as
 
 t.test('--faults restricts what a world may know', async (t) => {
   for (let seed = 0; seed < 50; seed++) {
-    t.same(drawPlan(seed, { faults: [] }).nemeses, []);
+    t.strictSame(drawPlan(seed, { faults: [] }).nemeses, []);
     const { faults, network } = drawPlan(seed, { faults: ['crash', 'power'] });
     t.ok(faults.every((each) => each === 'crash' || each === 'power'));
-    t.match(network, { loss: 0, duplicate: 0, corrupt: 0, reorder: 0, slowTail: 0 });
+    t.matchStrict(network, { loss: 0, duplicate: 0, corrupt: 0, reorder: 0, slowTail: 0 });
     t.equal(drawPlan(seed, { faults: [], replicas: 5 }).replicas, 5);
   }
 });
@@ -117,14 +117,14 @@ t.test('disks that lie come on top: everything else in a plan is as without them
 });
 
 t.test('names of faults are added and taken out', async (t) => {
-  t.same(parseFaults('all'), FAULT_CLASSES);
-  t.same(parseFaults('none'), []);
-  t.same(parseFaults('crash, network'), ['network', 'crash']);
-  t.same(
+  t.strictSame(parseFaults('all'), FAULT_CLASSES);
+  t.strictSame(parseFaults('none'), []);
+  t.strictSame(parseFaults('crash, network'), ['network', 'crash']);
+  t.strictSame(
     parseFaults('all,-rot'),
     FAULT_CLASSES.filter((each) => each !== 'rot'),
   );
-  t.same(
+  t.strictSame(
     parseFaults('-rot,-wipe'),
     FAULT_CLASSES.filter((each) => each !== 'rot' && each !== 'wipe'),
   );
@@ -134,7 +134,7 @@ t.test('names of faults are added and taken out', async (t) => {
 t.test('a plan that was written by hand is checked', async (t) => {
   const [plan] = plans;
   const nemeses = [{ atMs: 1, nemesis: 'pause', seed: 1, options: { target: 'leader', durationMs: 77 } }];
-  t.has(checkPlan({ ...plan, nemeses }), { nemeses }, 'any number where the table has numbers');
+  t.hasStrict(checkPlan({ ...plan, nemeses }), { nemeses }, 'any number where the table has numbers');
   const wrong: readonly (readonly [string, unknown, RegExp])[] = [
     ['not an object', null, /the plan must be object/],
     ['of another version', { ...plan, version: 99 }, /\/version/],
@@ -156,8 +156,8 @@ t.test('a plan that was written by hand is checked', async (t) => {
 t.test('idle times leave everything but clients and one option as it is', async (t) => {
   for (const [seed, plan] of plans.slice(0, 50).entries()) {
     const idle = drawPlan(seed, { faults: FAULT_CLASSES, idle: true });
-    t.same({ ...idle, clients: plan.clients, knobs: plan.knobs }, plan);
-    t.same(idle.knobs, { ...plan.knobs, quiesces: true });
+    t.strictSame({ ...idle, clients: plan.clients, knobs: plan.knobs }, plan);
+    t.strictSame(idle.knobs, { ...plan.knobs, quiesces: true });
     t.ok(idle.clients.length > 0);
   }
 });

@@ -12,8 +12,8 @@ const share = (holds: (plan: Plan) => boolean): number => plans.filter(holds).le
 
 t.test('a seed always gives the same plan, which can be written down', async (t) => {
   for (const [seed, plan] of plans.slice(0, 50).entries()) {
-    t.same(drawPlan(seed, options), plan);
-    t.same(checkPlan(JSON.parse(JSON.stringify(plan))), plan);
+    t.strictSame(drawPlan(seed, options), plan);
+    t.strictSame(checkPlan(JSON.parse(JSON.stringify(plan))), plan);
   }
 });
 
@@ -25,7 +25,7 @@ t.test('what a world does not know does not happen in it', async (t) => {
   }
   t.pass('all of them');
   for (let seed = 0; seed < 50; seed++) {
-    t.same(drawPlan(seed, { engine: 'semisync', faults: [] }).nemeses, []);
+    t.strictSame(drawPlan(seed, { engine: 'semisync', faults: [] }).nemeses, []);
   }
 });
 
