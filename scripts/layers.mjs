@@ -49,6 +49,7 @@ const ROWS = [
         'api/resp/service.',
         'api/resp/types.',
         'client/lock',
+        'host/assembly.',
         'host/full-disk.',
         'host/node-router.',
       ],

@@ -14,16 +14,14 @@ import { createRespServer, type RespServer } from '../api/resp/index.js';
 import { limitReads } from '../commands/read.js';
 import type { KvReader } from '../kv/types.js';
 import { httpUrl } from '../config/address.js';
-import { votes } from '../cluster/placement.js';
 import type { ReplicaConfig, Topology } from '../config/topology.js';
 import { Journal } from '../observe/journal.js';
 import { createMetrics, type Metrics } from '../observe/metrics.js';
 import { adminOf, statusOf } from '../replica/routing/keyspace-admin.js';
 import { BlockedCalls, cutOffMsOf } from '../replica/streams/blocking/blocked-calls.js';
-import { PubSub } from '../replica/streams/pubsub/pubsub.js';
-import { PubSubTransport } from '../replica/streams/pubsub/transport.js';
+import type { PubSub } from '../replica/streams/pubsub/pubsub.js';
 import { leaderWaitMsOf } from '../replica/groups/common/parked.js';
-import { Replica } from '../replica/loop/replica.js';
+import type { Replica } from '../replica/loop/replica.js';
 import { redisSettingsOf } from '../config/redis-options.js';
 import { SYSTEM_GROUP } from '../replica/control/system/records.js';
 import { openRepairing, RestartToRepair } from '../replica/control/repair/directory.js';
@@ -32,18 +30,17 @@ import { openMemoryStorage } from '../storage/index.js';
 import { exchangeAt } from '../storage/pinned-directory.js';
 import type { Storage } from '../storage/storage.js';
 import { Certificates } from '../tls/certificates.js';
-import type { Transport } from '../transport/transport.js';
+import { assembleReplica, type AssemblyOptions } from './assembly.js';
 import { embeddedRouter, type EmbeddedRouter } from './embedded-router.js';
 import type { GroupRole, RecoverySummary, ReplicaEndpoints } from './messages.js';
 import { createLinks, type LinksOptions } from './links.js';
-import { FullDisk } from './full-disk.js';
 import type { Memtables, FullHeap } from './full-heap.js';
 import { oldSpaceBytes } from './heap.js';
 import { ClockFile } from './clock-file.js';
 import { collectReplicaMetrics } from './collect-metrics.js';
 import { checkpointFilesMax, openFilesLimit } from './open-files.js';
 import { AdminReset, userOfTopology } from './first-user.js';
-import { NodeRouter, formatAddress } from './node-router.js';
+import { formatAddress, type NodeRouter } from './node-router.js';
 import { NoteFile } from './note-file.js';
 import type { StandIn } from './stand-in.js';
 import { Warnings } from './warnings.js';
@@ -113,38 +110,41 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   if (storage.log.report.tornTail !== null) logger.warn('torn_tail_cut', { ...storage.log.report.tornTail });
 
   const prng = createPrng(randomBytes(4).readUInt32LE(0));
-  const { reserve } = storage;
   const dir = join(topology.dataDir, config.id);
-  const space = reserve === null ? null : new FullDisk({ self: config.id, dir, storage, reserve, logger });
-  if (space !== null) closers.push(async () => space.close());
-  const pubsub = new PubSub();
   const links = createLinks({ ...options, config, storage, certificates, prng: prng.fork('transport') });
   const clockFile = topology.memory ? undefined : new ClockFile(dir, options.clock ?? systemClock);
   closers.push(async () => clockFile?.close());
-  const replicaParts = { config, storage, transport: space?.reportOver(links) ?? links, space, pubsub, clockFile };
-  const replica = createReplica(options, { ...replicaParts, prng: prng.fork('replica') });
-  closers.push(() => {
-    space?.close(); // The disk monitor must not reclaim from a storage that is closing.
-    return replica.close();
-  });
-  pubsub.onProgress = replica.keepAlive;
   const metrics = createMetrics({ replica: config.id });
   closers.push(async () => metrics.close());
-  const transport = replica.transport as PubSubTransport; // By `wrapLinks`.
+  limitReads({ timeMs: topology.limits.commandTimeMs, heapBytes: oldSpaceBytes(), clock: systemClock });
+  const assembly = assembleReplica({
+    ...serverOptions(options, dir),
+    storage,
+    links,
+    clockMemory: clockFile,
+    prng: prng.fork('replica'),
+    routing: {
+      metrics,
+      certificates,
+      firstUser,
+      heap,
+      warnings: {
+        get all() {
+          return warnings.all;
+        },
+      },
+    },
+  });
+  closers.push(() => assembly.close());
+  const { pubsub, replica, router, space, transport } = assembly;
   const parts = { topology, replica, storage, transport, metrics, logger, space, heap, certificates, restarts };
-  const warnings = new Warnings(parts);
+  const warnings: Warnings = new Warnings(parts);
   closers.push(async () => warnings.close());
-  const router = new NodeRouter({ ...parts, warnings, firstUser });
-  closers.push(async () => router.close());
   heap?.watch(memtablesOf(replica));
-  for (const each of [space, storage.scrubber]) each?.watch(replica.members);
   replica.onTimer = (lagMs): void => {
     metrics.onLag(lagMs);
     heap?.checkIfDue();
   };
-  space?.onHandOver(() => {
-    for (const keyspace of router.groups) void handOver(topology, router, keyspace);
-  });
   collectReplicaMetrics(metrics, {
     ...parts,
     pubsub: transport,
@@ -201,35 +201,17 @@ const HISTORY_SHARE = 0.02;
 /** Heap share that caches may use. */
 const CACHE_SHARE = 0.1;
 
-interface ReplicaParts {
-  readonly config: ReplicaConfig;
-  readonly storage: Storage;
-  readonly transport: Transport;
-  readonly space: FullDisk | null;
-  readonly prng: ReturnType<typeof createPrng>;
-  readonly pubsub: PubSub;
-  readonly clockFile: ClockFile | undefined;
-}
-
-function createReplica(
-  options: NodeOptions,
-  { clockFile, config, prng, pubsub, space, storage, transport }: ReplicaParts,
-): Replica {
-  const { logger, topology } = options;
+/** The options of the assembly that come from the process: its heap, its files and its supervisor. */
+function serverOptions(options: NodeOptions, dir: string): Omit<AssemblyOptions, 'links' | 'prng' | 'storage'> {
+  const { heap, logger, replica: self, topology } = options;
   const heapBytes = getHeapStatistics().heap_size_limit;
   const cacheBytes = Math.min(topology.storage.cacheBytes, Math.floor(heapBytes * CACHE_SHARE));
-  limitReads({ timeMs: topology.limits.commandTimeMs, heapBytes: oldSpaceBytes(), clock: systemClock });
-  return new Replica({
+  return {
     topology: { ...topology, storage: { ...topology.storage, cacheBytes } },
-    self: config.id,
-    storage,
-    transport,
-    wrapLinks: (links) => new PubSubTransport(links, { self: config.id, pubsub }),
-    disks: space?.rooms,
-    clockMemory: clockFile,
-    note: topology.memory ? undefined : new NoteFile(topology, config.id),
-    hasSystemGroup: votes(topology),
-    exchangesAddresses: true,
+    self,
+    disk: topology.memory ? undefined : { dir },
+    handOver: (router, group) => void handOver(topology, router, group),
+    note: topology.memory ? undefined : new NoteFile(topology, self),
     heapBytes: oldSpaceBytes(),
     onBlocked: (blockedMs) => {
       if (blockedMs > 0) options.onLongWork?.();
@@ -237,25 +219,21 @@ function createReplica(
     },
     onReplayProgress: () => {
       options.onLongWork?.();
-      options.heap?.checkReplay();
+      heap?.checkReplay();
     },
     historyBytes: Math.min(topology.storage.retainBytes, heapBytes * HISTORY_SHARE),
-    prng,
     logger,
     ...(options.clock === undefined ? {} : { clock: options.clock }),
-    exchanged: () => exchangeAt(join(options.topology.dataDir, options.replica)),
+    exchanged: () => exchangeAt(dir),
     onFailed: (error) => options.onFailed?.(error),
-    onPublished: (message) => void pubsub.publish(message),
     onChanged: (group, status) => {
       if (status.engine !== 'raft' && status.engine !== 'semisync') return;
       const { role, term, leader } = status;
       logger.info('role_changed', { group, role, term, leader });
       // Leadership of the system group is not reported: it says nothing about where clients write.
-      if (group === SYSTEM_GROUP) return;
-      options.onRole?.({ group, role, term, leader });
-      if (role === 'leader') space?.onLeading();
+      if (group !== SYSTEM_GROUP) options.onRole?.({ group, role, term, leader });
     },
-  });
+  };
 }
 
 function openCertificates(
