@@ -4,17 +4,19 @@ import { fileURLToPath } from 'node:url';
 import { importRefusal, pathRefusal } from './layers.mjs';
 
 /** The assertions of tap that match a string as a substring. */
-const BY_SUBSTRING = new Set([
-  'match',
-  'matchStrict',
-  'matchOnly',
-  'matchOnlyStrict',
-  'resolveMatch',
-  'throws',
-  'rejects',
-]);
+const BY_SUBSTRING = new Set(['matchStrict', 'matchOnlyStrict', 'throws', 'rejects']);
 /** The assertions of tap that compare strings exactly, but ignore surplus elements. */
-const BY_SUBSET = new Set(['has', 'hasStrict']);
+const BY_SUBSET = new Set(['hasStrict']);
+/** The assertions of tap that compare with `==`, and the strict form of each. */
+const STRICT_FORMS = new Map([
+  ['same', 'strictSame'],
+  ['notSame', 'strictNotSame'],
+  ['has', 'hasStrict'],
+  ['notHas', 'notHasStrict'],
+  ['match', 'matchStrict'],
+  ['matchOnly', 'matchOnlyStrict'],
+  ['resolveMatch', 'matchStrict'],
+]);
 
 /** The initializer of the constant that an identifier names, if this file declares it. */
 function initializerOf(identifier, sourceCode) {
@@ -65,12 +67,18 @@ function isBareString({ type, value }) {
   return type === 'TemplateLiteral' || (type === 'Literal' && typeof value === 'string' && value !== '');
 }
 
+function isScalar({ raw, type, value }) {
+  return type === 'Literal' && (raw === 'null' || typeof value === 'number' || typeof value === 'boolean');
+}
+
 const noLoosePattern = {
   meta: {
     messages: {
-      array: 'An empty array matches any array. Use t.same, or EMPTY of test/fixtures/patterns.ts.',
+      array: 'An empty array matches any array. Use t.strictSame, or EMPTY of test/fixtures/patterns.ts.',
       string:
-        'A bare string matches any text that contains it. Use t.equal, t.has, a regular expression, or exactly() or containing() of test/fixtures/patterns.ts.',
+        'A bare string matches any text that contains it. Use t.equal, t.hasStrict, a regular expression, or exactly() or containing() of test/fixtures/patterns.ts.',
+      scalar:
+        'This assertion compares a number, a boolean or null with ==. Pass the error that it returns to t.hasStrict.',
       title: 'A string in this place is the title, so any error passes. Put a pattern before it.',
     },
   },
@@ -81,9 +89,32 @@ const noLoosePattern = {
       if (!BY_SUBSTRING.has(name) && !BY_SUBSET.has(name)) return;
       const parts = partsOf(pattern, context.sourceCode);
       if (parts.some(isEmptyArray)) context.report({ node: pattern, messageId: 'array' });
+      const isOfError = name === 'throws' || name === 'rejects';
+      if (isOfError && parts.some(isScalar)) context.report({ node: pattern, messageId: 'scalar' });
       if (!BY_SUBSTRING.has(name) || !parts.some(isBareString)) return;
-      const isTitle = (name === 'throws' || name === 'rejects') && isBareString(pattern);
+      const isTitle = isOfError && isBareString(pattern);
       context.report({ node: pattern, messageId: isTitle ? 'title' : 'string' });
+    },
+  }),
+};
+
+/** Whether a node is the last thing that a branch of an `if` does before it returns. */
+function endsBranch(call) {
+  const statement = call.parent;
+  const { parent } = statement;
+  if (statement.type === 'ReturnStatement' && parent.type === 'IfStatement') return true;
+  if (parent.type !== 'BlockStatement' || parent.parent.type !== 'IfStatement') return false;
+  return parent.body.slice(parent.body.indexOf(statement)).some(({ type }) => type === 'ReturnStatement');
+}
+
+const noLooseAssertion = {
+  create: (context) => ({
+    'MemberExpression[object.name="t"]'(node) {
+      const name = node.property.name ?? node.property.value;
+      if (STRICT_FORMS.has(name))
+        context.report({ node, message: `t.${name} compares with ==. Use t.${STRICT_FORMS.get(name)}.` });
+      if ((name === 'pass' || name === 'comment') && endsBranch(node.parent))
+        context.report({ node, message: 'A test that cannot run skips: return t.plan(0, reason).' });
     },
   }),
 };
@@ -114,4 +145,7 @@ const layers = {
 };
 
 // oxlint-disable-next-line import/no-default-export -- oxlint loads a plugin from its default export.
-export default { meta: { name: 'kvorum' }, rules: { layers, 'no-loose-pattern': noLoosePattern } };
+export default {
+  meta: { name: 'kvorum' },
+  rules: { layers, 'no-loose-assertion': noLooseAssertion, 'no-loose-pattern': noLoosePattern },
+};

@@ -2,7 +2,7 @@
 // it is cut off. Then `heal` restores its links, `wipe` rebuilds n2, and `return` deletes half of the data while n2 is down
 // and kills n2 once more during its sync. Clients write throughout, and every key and member is verified after each part.
 
-import assert from 'node:assert';
+import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';

@@ -58,7 +58,7 @@ t.test('keys come from files, backups and Redis', async (t) => {
 
   await t.test('Redis', async (t) => {
     const redis = await startRedisServer();
-    if (redis === null) return t.comment('skipped: redis-server is not installed');
+    if (redis === null) return t.plan(0, 'redis-server is not installed');
     t.teardown(() => redis.stop());
     const source = await RawClient.open(redis.port);
     for (const command of ['SET s 1', 'SET e 2 EX 5000', 'RPUSH list x', 'HSET hash f v', 'SADD \u001b[2J\nset x']) {

@@ -50,7 +50,7 @@ async function copy(target: MirrorTarget, ...changes: readonly MirroredKey[]): P
 
 t.test('PostgreSQL', async (t) => {
   const server = await startPostgres();
-  if (server === null) return;
+  if (server === null) return t.plan(0, 'PostgreSQL is not installed');
   t.teardown(() => server.stop());
   const database = new pg.Client(server.url);
   await database.connect();
@@ -157,7 +157,7 @@ function withResolver<Value>(): { readonly promise: Promise<Value>; readonly res
 
 t.test('Redis', async (t) => {
   const server = await startRedisServer();
-  if (server === null) return;
+  if (server === null) return t.plan(0, 'redis-server is not installed');
   t.teardown(() => server.stop());
   const redis = await RawClient.open(server.port);
   t.teardown(() => redis.close());

@@ -49,7 +49,7 @@ t.test('a mirror has each change once, wherever it is cut off', async (t) => {
 
   await t.test('PostgreSQL', async (t) => {
     const server = await startPostgres();
-    if (server === null) return t.comment('skipped: PostgreSQL is not installed');
+    if (server === null) return t.plan(0, 'PostgreSQL is not installed');
     t.teardown(() => server.stop());
     const database = new pg.Client(server.url);
     await database.connect();
@@ -114,7 +114,7 @@ t.test('a mirror has each change once, wherever it is cut off', async (t) => {
 
   await t.test('Redis', async (t) => {
     const redis = await startRedisServer();
-    if (redis === null) return t.comment('skipped: redis-server is not installed');
+    if (redis === null) return t.plan(0, 'redis-server is not installed');
     t.teardown(() => redis.stop());
     const target = await RawClient.open(redis.port);
     t.teardown(() => target.close());

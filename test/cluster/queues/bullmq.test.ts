@@ -1,4 +1,4 @@
-import { deepStrictEqual } from 'node:assert';
+import { deepStrictEqual } from 'node:assert/strict';
 import { pathToFileURL } from 'node:url';
 import { FlowProducer, Queue, QueueEvents, Worker, type Job, type JobsOptions, type RedisOptions } from 'bullmq';
 import t, { type Test } from 'tap';

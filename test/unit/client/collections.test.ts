@@ -3,7 +3,7 @@ import { connect, type Command, type ElementPage, type KvorumClient } from '../.
 import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
-import { exactly } from '../../fixtures/patterns.js';
+import { arrayWith, exactly } from '../../fixtures/patterns.js';
 
 const KEYSPACES = {
   default: { engine: 'raft' },
@@ -123,6 +123,6 @@ t.test('collections in a cluster of three', async (t) => {
   await t.test('a dump lists collections apart from the values', async (t) => {
     const dump = (await (await fetch(`${nodes[0]}/dump?keyspace=feed`)).json()) as Record<string, unknown>;
     t.strictSame(dump['data'], {});
-    t.hasStrict(dump['collections'], { length: 5, 0: { key: 'hash', type: 'hash', length: LENGTH } });
+    t.hasStrict(dump['collections'], arrayWith({ length: 5, 0: { key: 'hash', type: 'hash', length: LENGTH } }));
   });
 });

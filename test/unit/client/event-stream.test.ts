@@ -19,11 +19,14 @@ t.test('what the fields of an event mean', (t) => {
 
 t.test('the same events, however the text is cut', (t) => {
   const aLine = fc.string({ maxLength: 12 }).map((line) => line.replaceAll(/[\r\n]/g, '.'));
-  const anEvent = fc.record({
-    name: fc.constantFrom('message', 'progress', 'end'),
-    id: fc.option(aLine),
-    data: fc.array(aLine, { minLength: 1, maxLength: 3 }).map((lines) => lines.join('\n')),
-  });
+  const anEvent = fc.record(
+    {
+      name: fc.constantFrom('message', 'progress', 'end'),
+      id: fc.option(aLine),
+      data: fc.array(aLine, { minLength: 1, maxLength: 3 }).map((lines) => lines.join('\n')),
+    },
+    { noNullPrototype: true },
+  );
   const aCase = fc.record({
     events: fc.array(anEvent, { maxLength: 6 }),
     eol: fc.constantFrom('\n', '\r\n'),

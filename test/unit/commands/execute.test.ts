@@ -24,7 +24,7 @@ function repliesOf({ replies = [] }: CommandResult): unknown[] {
 t.test('calls see the ones before them, and share one revision', async (t) => {
   const machine = fresh();
   const result = run(machine, calls('set a 1', 'incr a', 'get a', 'get none'));
-  t.strictSame(repliesOf(result), [{ status: 'OK' }, 2, '2', null]);
+  t.strictSame(repliesOf(result), [{ status: 'OK' }, 2n, '2', null]);
   t.equal(result.revision, 1);
   t.matchStrict(machine.reader.get('a'), { createRevision: 1, modRevision: 1, version: 2 });
   t.equal(run(machine, calls('get a')).revision, 1, 'a read takes none');

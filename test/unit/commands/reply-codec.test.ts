@@ -6,6 +6,7 @@ import * as fc from '../../fixtures/fast-check.js';
 
 const bytes = fc.uint8Array({ maxLength: 5 });
 const text = bytes.map((raw) => Buffer.from(raw).toString('latin1'));
+const PLAIN = { noNullPrototype: true };
 const { reply } = fc.letrec<{ reply: Reply }>((tie) => ({
   reply: fc.oneof(
     { depthSize: 'small', withCrossShrink: true },
@@ -13,11 +14,11 @@ const { reply } = fc.letrec<{ reply: Reply }>((tie) => ({
     fc.double({ noNaN: true }),
     fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }),
     bytes,
-    fc.record({ status: text }),
-    fc.record({ error: text }),
+    fc.record({ status: text }, PLAIN),
+    fc.record({ error: text }, PLAIN),
     fc.array(tie('reply'), { maxLength: 3 }),
-    fc.record({ double: fc.double({ noNaN: true }) }),
-    fc.record({ set: fc.array(tie('reply'), { maxLength: 2 }) }),
+    fc.record({ double: fc.double({ noNaN: true }) }, PLAIN),
+    fc.record({ set: fc.array(tie('reply'), { maxLength: 2 }) }, PLAIN),
     fc.constant<Reply>({ nullArray: true }),
     fc
       .array(fc.tuple(tie('reply'), tie('reply')), { maxLength: 2 })

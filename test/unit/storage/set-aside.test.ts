@@ -6,7 +6,7 @@ import { openStorage, setAsideDirectory } from '../../../src/storage/index.js';
 import { SimulatedFileSystem } from '../../../src/storage/memory/simulated-file-system.js';
 import { nodeFileSystem } from '../../../src/storage/node-file-system.js';
 import type { Storage } from '../../../src/storage/storage.js';
-import { containing, exactly } from '../../fixtures/patterns.js';
+import { arrayWith, containing, exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import {
   append,
@@ -69,7 +69,7 @@ t.test('a group that is set aside is new under the same id, at once and after a 
   await storage.close();
   const again = await openStorage(optionsOn(fs));
   t.equal(stateOf(again), 'new checkpoint, vote -, entries 1 and 0');
-  t.hasStrict(again.log.recovered.get(OTHER), { hardState: { vote: 'n2' }, entries: { length: LAST } });
+  t.hasStrict(again.log.recovered.get(OTHER), { hardState: { vote: 'n2' }, entries: arrayWith({ length: LAST }) });
   await again.close();
 });
 

@@ -5,6 +5,7 @@ import { decodeFrame, WireError, type WireErrorReason } from '../../../src/wire/
 import { messageType, type Fields } from '../../../src/wire/protobuf.js';
 import { ROUTE } from './arbitraries.js';
 import { busyMs } from '../../fixtures/work.js';
+import { EMPTY } from '../../fixtures/patterns.js';
 
 const PeerFrame = messageType('peer.PeerFrame');
 const NOOP = 1;
@@ -121,7 +122,7 @@ t.test('numbers that are repeated may come packed or one by one', async (t) => {
     writer.uint32((26 << 3) | 2).bytes(Buffer.from([2 << 3, 7, (2 << 3) | 2, 2, 8, 9, (2 << 3) | 2, 0, 2 << 3, 0]));
   });
   const [envelope] = decodeFrame(Buffer.from(single), ROUTE).envelopes;
-  t.hasStrict(envelope?.message, { type: 'scrubItems', leaves: [7, 8, 9, 0], items: { length: 0 }, respond: false });
+  t.hasStrict(envelope?.message, { type: 'scrubItems', leaves: [7, 8, 9, 0], items: EMPTY, respond: false });
 });
 
 t.test('a packed bomb in an unknown field is passed over', async (t) => {

@@ -8,7 +8,7 @@ import { parseJsonObject } from '../../../../src/api/http/format/json.js';
 import { FakeRouter } from '../../../fixtures/fake-router.js';
 import { createHttpApp } from '../../../fixtures/http-app.js';
 import { exchangeBytes, startHttpServer } from '../../../fixtures/http-socket.js';
-import { containing, exactly } from '../../../fixtures/patterns.js';
+import { arrayWith, containing, exactly } from '../../../fixtures/patterns.js';
 import { accessWith, USERS } from '../../../fixtures/users.js';
 
 const KIB = 1024;
@@ -106,7 +106,7 @@ t.test('wide JSON is refused before it is parsed', async (t) => {
   const { json } = await app.ask('POST', '/kv/mget', { body: { keys: [...'a'.repeat(7).split(''), 'absent'] } });
   t.hasStrict(
     json['entries'],
-    { length: 8, 6: { value: '\0'.repeat(60 * KIB) }, 7: { found: false } },
+    arrayWith({ length: 8, 6: { value: '\0'.repeat(60 * KIB) }, 7: { found: false } }),
     'a long answer is whole',
   );
 });

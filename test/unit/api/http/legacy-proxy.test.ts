@@ -25,10 +25,7 @@ async function startPeer(
 
 t.test('an address of IPv6', async (t) => {
   const base = await startPeer(t, ({ headers }, response) => response.end(headers.host), '::1').catch(() => null);
-  if (base === null) {
-    t.pass('this machine has no IPv6');
-    return;
-  }
+  if (base === null) return t.plan(0, 'this machine has no IPv6');
   const asked = { method: 'GET', url: '/', headers: {}, body: null, timeoutMs: 5000 };
   const outcome = await new Promise<Outcome>((resolve) => sendOverHttp(base, asked, resolve));
   t.matchStrict(outcome, { status: 200 });

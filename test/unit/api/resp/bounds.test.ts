@@ -212,15 +212,12 @@ t.test('a port in use is an error of the catalogue', async (t) => {
 });
 
 t.test('the kernel asks silent clients whether they are there, after 300 s as for Redis', async (t) => {
+  if (process.platform !== 'linux') return t.plan(0, 'only Linux shows the timers of its sockets');
   const { client, server } = await openRespSession(t);
   await client.ask('PING');
   const hex = (port: number): string => port.toString(16).toUpperCase().padStart(4, '0');
   const ours = `0100007F:${hex(server.address.port)} 0100007F:${hex(client.socket.localPort ?? 0)}`;
-  const table = await readFile('/proc/net/tcp', 'latin1').catch(() => null);
-  if (table === null) {
-    t.pass('only Linux shows the timers of its sockets');
-    return;
-  }
+  const table = await readFile('/proc/net/tcp', 'latin1');
   const line = table.split('\n').find((one) => one.includes(ours)) ?? '';
   // State, queues, then which timer runs (02: keepalive) and for how long, in hundredths of a second.
   const [, timer, left = ''] = / 01 [0-9A-F:]{17} ([0-9A-F]{2}):([0-9A-F]{8}) /.exec(line) ?? [];

@@ -5,6 +5,7 @@ import { ERRORS, type ErrorSpec } from '../../../../src/base/errors/catalogue.js
 import { generateErrorDocs } from '../../../../src/base/errors/docs.js';
 import { KvorumError, isKvorumError, toKvorumError } from '../../../../src/base/errors/error.js';
 import { projectRoot } from '../../../fixtures/project-root.js';
+import { exactly } from '../../../fixtures/patterns.js';
 
 const docs = join(projectRoot(), 'docs/errors.md');
 
@@ -38,7 +39,7 @@ t.test('errors', async (t) => {
   const busy = new KvorumError('busy');
   t.equal(toKvorumError(busy), busy);
   const cause = new Error('boom');
-  t.hasStrict(toKvorumError(cause), { code: 'internal', message: 'boom', cause });
+  t.matchStrict(toKvorumError(cause), { code: exactly('internal'), message: exactly('boom'), cause });
   t.equal(toKvorumError('text').message, 'text');
   t.notOk(isKvorumError(cause));
 });

@@ -1,6 +1,7 @@
 import t from 'tap';
 import type { ReplicaId } from '../../../../src/base/brand.js';
 import { Network } from './network.js';
+import { arrayWith } from '../../../fixtures/patterns.js';
 
 /** `a` leads. In this tick `b` and `c` got an entry and a round of heartbeats, and `b` answered both first. */
 function busy(thrifty = true): Network {
@@ -28,7 +29,7 @@ t.test('a follower outside of the quorum gets the entries of a tick in one appen
   }
   t.equal(network.raft('a').commitIndex, before + 3);
   network.tick('a');
-  t.hasStrict(network.wire, [{ type: 'appendRequest', to: 'c', entries: { length: 3 } }]);
+  t.hasStrict(network.wire, [{ type: 'appendRequest', to: 'c', entries: arrayWith({ length: 3 }) }]);
   t.end();
 });
 

@@ -1,4 +1,4 @@
-import { deepStrictEqual, strictEqual } from 'node:assert';
+import { deepStrictEqual, strictEqual } from 'node:assert/strict';
 import t from 'tap';
 import { latin1ToBytes } from '../../../../native-like/bytes/index.js';
 import { createPrng, type Prng } from '../../../../src/base/prng.js';

@@ -1,5 +1,5 @@
 /** Merged states that run commands, and exchange batches and full syncs when a test says so. */
-import assert from 'node:assert';
+import assert from 'node:assert/strict';
 import { originOf, replicaId } from '../../../../src/base/brand.js';
 import { covers } from '../../../../src/base/dot.js';
 import { DEFAULT_LIMITS } from '../../../../src/commands/budget.js';

@@ -1,5 +1,5 @@
 /** Random histories against the simulator's specification, with far more full syncs per second than whole replicas allow, wrong clocks and upgrades. */
-import assert from 'node:assert';
+import assert from 'node:assert/strict';
 import t from 'tap';
 import { createPrng } from '../../../../src/base/prng.js';
 import { FORMAT_LEVEL, MERGE_LEVEL } from '../../../../src/kv/feature-level.js';

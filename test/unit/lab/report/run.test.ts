@@ -3,10 +3,7 @@ import t from 'tap';
 import { isInMemory } from '../../../../src/lab/report/run.js';
 
 t.test('a folder in memory is known: what is measured there has no fsync', async (t) => {
-  if (process.platform !== 'linux' || !existsSync('/dev/shm')) {
-    t.pass('there is none here');
-    return;
-  }
+  if (process.platform !== 'linux' || !existsSync('/dev/shm')) return t.plan(0, 'this machine has no /dev/shm');
   t.equal(isInMemory('/dev/shm'), true);
   t.equal(isInMemory('/proc'), false);
 });

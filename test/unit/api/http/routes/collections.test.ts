@@ -4,6 +4,7 @@ import { SUPPORTED_LEVEL } from '../../../../../src/state-machine/supported-leve
 import { FakeStore } from '../../../../fixtures/fake-store.js';
 import { createHttpApp } from '../../../../fixtures/http-app.js';
 import { accessWith, tokenOf, USERS } from '../../../../fixtures/users.js';
+import { arrayWith } from '../../../../fixtures/patterns.js';
 
 type App = Awaited<ReturnType<typeof createHttpApp>>;
 
@@ -87,7 +88,10 @@ t.test('the elements of each type, with any bytes', async (t) => {
 t.test('a page is bounded in bytes', async (t) => {
   const app = await open(t);
   for (let count = 0; count < 6; count++) await call(app, 'RPUSH', 'l', 'v'.repeat(1024 * 1024));
-  t.hasStrict((await app.ask('GET', '/kv/l/elements')).json, { elements: { length: 4 }, next_cursor: 'list.4' });
+  t.hasStrict((await app.ask('GET', '/kv/l/elements')).json, {
+    elements: arrayWith({ length: 4 }),
+    next_cursor: 'list.4',
+  });
 });
 
 t.test('replies and errors of commands', async (t) => {

@@ -1,4 +1,4 @@
-import { deepStrictEqual, ok } from 'node:assert';
+import { deepStrictEqual, ok } from 'node:assert/strict';
 import { Buffer } from 'node:buffer';
 import t from 'tap';
 import type { Revision } from '../../../../../src/base/brand.js';

@@ -5,6 +5,7 @@ import { LIMITS } from '../../../../../src/base/limits.js';
 import type { CommandResult } from '../../../../../src/kv/types.js';
 import { decodeResults, ResultEncoder } from '../../../../../src/replica/groups/ordered/entry-results.js';
 import * as fc from '../../../../fixtures/fast-check.js';
+import { exactly } from '../../../../fixtures/patterns.js';
 
 const PLAIN: CommandResult = { revision: revision(2 ** 40), operations: [], error: null, duplicate: false };
 const RESULTS: readonly CommandResult[] = [
@@ -33,9 +34,9 @@ t.test('every kind of result arrives as it was reported', async (t) => {
     ...RESULTS.map((result) => ({ kind: 'result', result })),
     { kind: 'put', created: true, revision: 2 ** 40 },
   ]);
-  t.hasStrict(decoded.slice(4), [
-    { error: { code: 'internal', message: 'the reason' } },
-    { error: { code: 'not_member' } },
+  t.matchStrict(decoded.slice(4), [
+    { error: { code: exactly('internal'), message: exactly('the reason') } },
+    { error: { code: exactly('not_member') } },
   ]);
 });
 

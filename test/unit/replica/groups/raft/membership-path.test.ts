@@ -263,9 +263,9 @@ t.test('a promotion may wait until the learner has caught up (rule M6)', async (
   harness.progress = [{ ...progress, matchIndex: logIndex(100), recentlyActive: true }];
   const impatient = harness.start(PROMOTE);
   harness.refuse('not_caught_up');
-  t.hasStrict(await impatient.settled(), {
-    code: 'not_caught_up',
-    message: 'n4 has 100 of 500 log entries (lag 400)',
+  t.matchStrict(await impatient.settled(), {
+    code: exactly('not_caught_up'),
+    message: exactly('n4 has 100 of 500 log entries (lag 400)'),
     extra: { match_index: 100, last_index: 500, lag: 400, active: true },
   });
   const patient = harness.start({ ...PROMOTE, untilCaughtUp: true }, 60_000);

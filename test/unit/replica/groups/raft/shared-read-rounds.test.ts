@@ -5,6 +5,7 @@ import { createPrng } from '../../../../../src/base/prng.js';
 import type { ReadRoundMessage } from '../../../../../src/engines/messages.js';
 import { SharedReadRounds, type SharingMember } from '../../../../../src/replica/groups/raft/shared-read-rounds.js';
 import { Network } from '../../../engines/raft/network.js';
+import { arrayWith } from '../../../../fixtures/patterns.js';
 
 const TIMEOUT_MS = 100;
 
@@ -185,7 +186,7 @@ t.test('peers of an older version are not asked, nor does a sole voter ask', asy
   const replicas = new Replicas('abc', 'ab');
   replicas.older.add('b');
   t.strictSame(replicas.read('a', 0, 1), [true, false]);
-  t.hasStrict(replicas.wire, { length: 1, 0: { to: 'c' } });
+  t.hasStrict(replicas.wire, arrayWith({ length: 1, 0: { to: 'c' } }));
   replicas.older.add('c');
   t.strictSame(replicas.read('a', 0), [false]);
   t.strictSame(new Replicas('a', 'a').read('a', 0), [false]);

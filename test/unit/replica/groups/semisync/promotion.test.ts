@@ -1,5 +1,4 @@
 import t from 'tap';
-import { exactly } from '../../../../fixtures/patterns.js';
 import { until } from '../../../../fixtures/replica/local-cluster.js';
 import { get, put, putAcknowledged } from '../../../../fixtures/replica/semisync-caller.js';
 import { SemisyncCluster } from '../../../../fixtures/replica/semisync-cluster.js';
@@ -29,7 +28,10 @@ t.test('auto, and too few promises: no member leads, because something acknowled
   await cluster.stopReplica('n4'); // First, since it would promise to the candidate that the leader's end brings forth.
   await cluster.stopReplica('n1');
   const { keyspace } = cluster.node('n2');
-  await t.rejects(keyspace.semisync.promote(false), { code: exactly('not_enough_promises'), extra: { required: 3 } });
+  t.hasStrict(await t.rejects(keyspace.semisync.promote(false)), {
+    code: 'not_enough_promises',
+    extra: { required: 3 },
+  });
   await until('that the leader is missed', () => (keyspace.leader() === null ? true : undefined));
   t.hasStrict(await put(keyspace, 'a', '2'), { ok: false, code: 'no_leader' }, 'after it has waited for one');
   await cluster.startReplica('n4');

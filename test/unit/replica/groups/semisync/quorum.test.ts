@@ -108,8 +108,8 @@ t.test('a change that finds no followers is refused; one that loses them has an 
   await until('that it is committed', () => (member.core?.status().promises === 2 ? true : undefined));
   cluster.isolate('n1');
   await until('that no follower is left', () => (member.core?.status().available === 0 ? true : undefined));
-  await t.rejects(keyspace.semisync.setWriteQuorum(1), {
-    code: exactly('not_enough_replicas'),
+  t.hasStrict(await t.rejects(keyspace.semisync.setWriteQuorum(1)), {
+    code: 'not_enough_replicas',
     extra: { required: 2 },
   });
 });

@@ -20,6 +20,7 @@ import {
 import { LEVELS, type ReadOptions } from '../../../../../src/replica/router.js';
 import { WireError } from '../../../../../src/wire/codec.js';
 import * as fc from '../../../../fixtures/fast-check.js';
+import { exactly } from '../../../../fixtures/patterns.js';
 
 const number = fc.oneof(fc.nat(300), fc.maxSafeNat());
 const positive = number.map((value) => Math.max(1, value));
@@ -150,7 +151,11 @@ t.test('an answer comes back as it was sent', async (t) => {
   );
   const error = new KvorumError('not_leader', 'The leader is n2', { extra: { leader: 'n2' } });
   const back = decodeAnswer(encodeAnswer({ kind: 'error', error })) as ForwardedAnswer & { kind: 'error' };
-  t.hasStrict(back.error, { code: 'not_leader', message: 'The leader is n2', extra: { leader: 'n2' } });
+  t.matchStrict(back.error, {
+    code: exactly('not_leader'),
+    message: exactly('The leader is n2'),
+    extra: { leader: exactly('n2') },
+  });
 });
 
 const keyPoll = fc.record({ kind: fc.constant('keys' as const), ...keyPosition });

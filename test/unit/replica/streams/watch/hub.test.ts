@@ -6,7 +6,6 @@ import type { Filter } from '../../../../../src/replica/streams/watch/filter.js'
 import { WatchHub, type Watch, type Watcher } from '../../../../../src/replica/streams/watch/hub.js';
 import { FakeFeed } from '../../../../fixtures/fake-feed.js';
 import * as fc from '../../../../fixtures/fast-check.js';
-import { exactly } from '../../../../fixtures/patterns.js';
 
 /** Takes so many revisions, and then nothing until it is told to. */
 class Taker implements Watcher {
@@ -74,10 +73,13 @@ t.test('from an earlier revision on, or not at all when that was forgotten', (t)
   feed.put('a', 'b', 'a', 'b', 'a');
   feed.keep(3);
   const taker = new Taker();
-  t.throws(() => hub.watch({ key: 'a' }, rev(2), taker), {
-    code: exactly('compacted'),
-    extra: { first_revision: 3, revision: 5 },
-  });
+  t.hasStrict(
+    t.throws(() => hub.watch({ key: 'a' }, rev(2), taker)),
+    {
+      code: 'compacted',
+      extra: { first_revision: 3, revision: 5 },
+    },
+  );
   t.equal(feed.listeners, 0, 'nothing is left behind');
   const watch = hub.watch({ key: 'a' }, rev(3), taker);
   t.equal(watch.position, 2);
