@@ -3,9 +3,9 @@ import type { Test } from 'tap';
 import { assert, assertDefined } from '../../../../../src/base/assert.js';
 import type { Keyspace } from '../../../../../src/replica/router.js';
 import { groupsOf } from '../../../../../src/replica/routing/keyspace-admin.js';
+import type { VirtualNode } from '../../../../fixtures/virtual-cluster.js';
 import {
   startVirtualRedis,
-  type VirtualNode,
   type VirtualOptions,
   type VirtualRedis,
   type VirtualSocket,
