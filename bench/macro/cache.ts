@@ -10,6 +10,7 @@ import { createPrng } from '../../src/base/prng.js';
 import { loadTopology } from '../../src/config/load.js';
 import { freePorts } from '../../src/host/cluster.js';
 import { Launcher } from '../../src/host/launcher.js';
+import { until } from '../../test/fixtures/until.js';
 import { checkUsage, hasFlag, numberArgument } from '../arguments.js';
 import { print, type Row } from './output.js';
 import { directoryBytes } from './processes.js';
@@ -98,9 +99,13 @@ async function measureKvorum(dataDir: string): Promise<Load & { keys: number; st
   await launcher.until(() => [...launcher.replicas.values()].every(({ state }) => state === 'ready'));
   const [observer, clients] = [connect(ports[0]), ports.slice(0, 3).map(connect)];
   try {
-    for (const client of clients) while ((await client.del('none').catch(() => null)) === null) await sleep(POLL_MS);
+    for (const client of clients)
+      await until('a leader', async () => (await client.del('none').catch(() => null)) !== null);
     // The bound takes effect once the new cluster has reached its feature level.
-    while (Number.isNaN(await memoryField(observer, /stored_bytes=(\d+)/))) await sleep(POLL_MS);
+    await until(
+      'the stored bytes in INFO',
+      async () => !Number.isNaN(await memoryField(observer, /stored_bytes=(\d+)/)),
+    );
     const loading = load(clients, ({ writes }) => writes * VALUE_BYTES >= 10 * BOUND);
     const peak = { stored: 0, disk: 0 };
     while ((await Promise.race([loading, sleep(POLL_MS, null)])) === null) {

@@ -3,7 +3,6 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { silentLogger } from '../../src/base/logger.js';
 import { connect } from '../../src/client/client.js';
@@ -11,6 +10,7 @@ import { loadTopology } from '../../src/config/load.js';
 import { freePorts } from '../../src/host/cluster.js';
 import { Launcher } from '../../src/host/launcher.js';
 import type { SupervisedReplica } from '../../src/host/supervisor.js';
+import { until } from '../../test/fixtures/until.js';
 import { checkUsage, hasFlag, numberArgument } from '../arguments.js';
 import { print, type Row } from './output.js';
 import { processorUs } from './processes.js';
@@ -148,7 +148,7 @@ async function measure(way: 'import' | 'import, leader killed' | 'redis-cli --pi
     };
   };
   const killLeader = async (): Promise<void> => {
-    while ((await stored()) < keys / 3) await sleep(POLL_MS);
+    await until('a third of the import', async () => (await stored()) >= keys / 3, { timeoutMs: 3_600_000 });
     await leaderOf(supervised)?.kill();
   };
   const child = way === 'redis-cli --pipe' ? pipe(leader?.endpoints?.redis?.split(':').at(-1) ?? '') : importing();
@@ -157,7 +157,7 @@ async function measure(way: 'import' | 'import, leader killed' | 'redis-cli --pi
     row,
     ...(hasFlag('verify') && way !== 'redis-cli --pipe' ? [await rowOf('--verify', importing('--verify'))] : []),
   ];
-  while ((await stored()) !== keys) await sleep(POLL_MS);
+  await until('all keys', async () => (await stored()) === keys);
   await launcher.stop();
   rmSync(dataDir, { recursive: true, force: true });
   return rows;

@@ -2,11 +2,11 @@ import { execFileSync, spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { freePorts } from '../../src/host/cluster.js';
 import { LoadGenerator } from '../../src/lab/workload/run.js';
 import type { WorkloadSettings } from '../../src/lab/workload/settings.js';
+import { until } from '../../test/fixtures/until.js';
 import { argument, checkUsage } from '../arguments.js';
 import { median, print, type Row } from './output.js';
 import { directoryBytes, processorUs } from './processes.js';
@@ -51,10 +51,14 @@ function writeTopology(repair: object): void {
 async function start(replica: Replica): Promise<void> {
   const child = spawn(process.execPath, [EXECUTABLE, 'start', file, '--replica', replica.id], { stdio: 'ignore' });
   running.set(replica, child);
-  while (!(await isReady(replica))) {
-    if (child.exitCode !== null) throw new Error(`${replica.id} ended with ${child.exitCode}`);
-    await sleep(50);
-  }
+  await until(
+    `the readiness of ${replica.id}`,
+    () => {
+      if (child.exitCode !== null) throw new Error(`${replica.id} ended with ${child.exitCode}`);
+      return isReady(replica);
+    },
+    { timeoutMs: 600_000 },
+  );
 }
 
 async function isReady({ http }: Replica): Promise<boolean> {

@@ -3,12 +3,12 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { connect } from '../../src/client/client.js';
 import { freePorts } from '../../src/host/cluster.js';
 import { LoadGenerator } from '../../src/lab/workload/run.js';
 import type { WorkloadSettings } from '../../src/lab/workload/settings.js';
+import { until } from '../../test/fixtures/until.js';
 import { argument, checkUsage } from '../arguments.js';
 import { addKeys, hasCheckpoint } from './keys-on-disk.js';
 import { print, type Row } from './output.js';
@@ -110,7 +110,7 @@ async function makeFirstCheckpoints(): Promise<void> {
   writeTopology({ checkpointBytes: 65_536 });
   const child = await start();
   await write(0, { operations: FIRST_KEYS, seconds: null });
-  while (!directories.every(hasCheckpoint)) await sleep(100);
+  await until('the checkpoints', () => directories.every(hasCheckpoint), { timeoutMs: 600_000 });
   await end(child, 'SIGTERM');
   writeTopology({});
 }

@@ -1,7 +1,7 @@
 import type { Test } from 'tap';
-import { eventually, PATIENCE_MS } from '../cluster/eventually.js';
 import type { Answer } from '../cluster/status.js';
 import { CALM, TestCluster } from '../cluster/test-cluster.js';
+import { retryUntil } from '../fixtures/until.js';
 
 const SETTINGS = {
   cluster: 'shop',
@@ -26,7 +26,7 @@ export function startPageCluster(t: Test): Promise<TestCluster> {
 
 /** Repeats a request while it is refused without effect. */
 export function unrefused(request: () => Promise<Answer>): Promise<Answer> {
-  return eventually('an answer', PATIENCE_MS, async () => {
+  return retryUntil('an answer', async () => {
     const answer = await request();
     return answer.status === 503 ? undefined : answer;
   });

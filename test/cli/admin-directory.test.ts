@@ -3,8 +3,8 @@ import { appendFileSync, chmodSync, existsSync, readFileSync, rmSync, statSync, 
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { loadTopology } from '../../src/config/load.js';
-import { eventually, PATIENCE_MS } from '../cluster/eventually.js';
 import { testDirectory } from '../fixtures/test-directory.js';
+import { retryUntil } from '../fixtures/until.js';
 import { run, Server, type Outcome } from './program.js';
 
 t.setTimeout(600_000);
@@ -142,11 +142,7 @@ t.test('after a recovery, a former host is added, replaced in place, and moved',
   await kvorum('certs issue n4 --hosts db6,localhost,127.0.0.1 --out n4 --force');
   writeFileSync(fileOf('n4'), readFileSync(fileOf('n4'), 'utf8').replaceAll(`${NETWORK}.3:`, `${NETWORK}.6:`));
   await start('n4').ready();
-  await eventually(
-    'the new address',
-    PATIENCE_MS,
-    async () => /^n4 .*\.6:7101 .* yes$/m.test((await kvorum('member list')).stdout) || undefined,
-  );
+  await retryUntil('the new address', async () => /^n4 .*\.6:7101 .* yes$/m.test((await kvorum('member list')).stdout));
   t.strictSame(peerOf('n4'), { host: `${NETWORK}.6`, port: 7101 }, 'the directory learns it');
   t.hasStrict(await kvorum('get greeting --node db6:8101'), { stdout: 'hello\n' });
 });

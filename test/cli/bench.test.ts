@@ -6,6 +6,7 @@ import t, { type Test } from 'tap';
 import { portsBelowEphemeral } from '../cluster/ports.js';
 import { EMPTY, exactly } from '../fixtures/patterns.js';
 import { testDirectory } from '../fixtures/test-directory.js';
+import { until } from '../fixtures/until.js';
 import { run, Server, writeTopology, type Outcome } from './program.js';
 
 interface BenchDocument {
@@ -228,7 +229,7 @@ t.test('against a cluster', async (t) => {
     const nodes = `${topology.http[0]},${unused}`; // A port alone is one of this machine.
     const before = await revisionAt(topology.http[0]);
     const outcome = run(['bench', '--node', nodes, '--read-ratio', '0', ...QUICK, '--seconds', '2', '-o', 'json']);
-    while ((await revisionAt(topology.http[0])) === before);
+    await until('the first write', async () => (await revisionAt(topology.http[0])) !== before);
     await server.kill();
     const { exit, stderr, stdout } = await outcome;
     t.equal(exit, 0, 'the run goes on, and its figures are those of the store');

@@ -7,17 +7,13 @@ import { json } from 'node:stream/consumers';
 import t, { type Test } from 'tap';
 import { createPrng } from '../../src/base/prng.js';
 import { ENGINES, type Engine, type LabDocument, type SavedTimeline } from '../../src/lab/live/documents.js';
-import { retry } from '../../src/lab/live/retry.js';
 import { FIRST_SEED, IS_LONG } from '../fixtures/effort.js';
 import { RunningLab, threeReplicas } from '../fixtures/lab.js';
 import { testDirectory } from '../fixtures/test-directory.js';
+import { retryUntil } from '../fixtures/until.js';
 import { run, type Outcome } from './program.js';
 
 const PATIENCE_MS = 120_000;
-
-function eventually<Result>(attempt: () => Promise<Result>): Promise<Result> {
-  return retry(attempt, PATIENCE_MS, new AbortController().signal);
-}
 
 function control(lab: RunningLab, ...args: readonly string[]): Promise<Outcome> {
   return run(['lab', ...args], { env: { KVORUM_LAB_PORT: String(lab.port) } });
@@ -116,20 +112,29 @@ t.test('a lab on a real topology, controlled from a second terminal', async (t) 
     await lab.until('engines', (engines) => engines[3]?.verdicts.linearizable.status === 'violated');
     t.matchStrict((await control(lab, 'status')).stdout, /n1 - n2 +cut[^]*lww is not linearizable: [^]*\[2\] /);
 
-    await eventually(async () => {
-      const put = await ask(`${lab.url}/kv/kept`, 'PUT', {}, 'yes');
-      if (!('revision' in put)) throw new Error(JSON.stringify(put));
-    });
+    await retryUntil(
+      'a write',
+      async () => {
+        const put = await ask(`${lab.url}/kv/kept`, 'PUT', {}, 'yes');
+        if (!('revision' in put)) throw new Error(JSON.stringify(put));
+        return true;
+      },
+      { timeoutMs: PATIENCE_MS },
+    );
     await lab.apply('wipe n2');
     t.strictSame(readdirSync(join(lab.temporary, readdirSync(lab.temporary)[0] ?? '')).sort(), ['n1', 'n3']);
     await lab.apply('repair');
     t.hasStrict((await lab.untilHealthy()).replicas[1], { name: 'n2', id: 'n2', http: second, clock_offset_ms: 0 });
     for (const engine of ENGINES) await untilWritable(lab, engine, 'n2');
     t.hasStrict(
-      await eventually(async () => {
-        const read = await ask(`${second}/kv/kept`, 'GET', {});
-        return 'value' in read ? read : Promise.reject(new Error(JSON.stringify(read)));
-      }),
+      await retryUntil(
+        'a read',
+        async () => {
+          const read = await ask(`${second}/kv/kept`, 'GET', {});
+          return 'value' in read ? read : Promise.reject(new Error(JSON.stringify(read)));
+        },
+        { timeoutMs: PATIENCE_MS },
+      ),
       { value: 'yes' },
       'the rebuilt replica has the data',
     );
@@ -184,10 +189,14 @@ if (IS_LONG) {
 
     await lab.apply('pause n3');
     lab.child.kill('SIGKILL');
-    await eventually(async () => {
-      const alive = await Promise.all(replicas.map(({ http }) => accepts(http)));
-      if (alive.includes(true) || readdirSync(lab.temporary).length > 0) throw new Error('something is left');
-    });
+    await retryUntil(
+      'the end of the replicas and their files',
+      async () => {
+        const alive = await Promise.all(replicas.map(({ http }) => accepts(http)));
+        return !alive.includes(true) && readdirSync(lab.temporary).length === 0;
+      },
+      { timeoutMs: PATIENCE_MS },
+    );
   });
 
   t.test(`random faults break no promise, seed ${FIRST_SEED}`, async (t) => {

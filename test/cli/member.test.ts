@@ -2,8 +2,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { portsBelowEphemeral } from '../cluster/ports.js';
-import { PATIENCE_MS, eventually } from '../cluster/eventually.js';
 import { testDirectory } from '../fixtures/test-directory.js';
+import { retryUntil } from '../fixtures/until.js';
 import { CALM, run, Server, type Outcome } from './program.js';
 
 interface Shown {
@@ -64,9 +64,9 @@ t.test('members are added, promoted, listed and removed', async (t) => {
   const three = JSON.parse((await kvorum('member add n3 --promote -o json', n2.http)).stdout) as unknown;
   t.hasStrict(three, { id: 'n3', results: [{ done: ['added', 'promoted'] }, { keyspace: 'other', ok: true }] });
 
-  await eventually('n2 leads', PATIENCE_MS, async () => {
+  await retryUntil('n2 leads', async () => {
     const { exit, stdout } = await kvorum('leader transfer --to n2', n3.http);
-    return exit === 0 && stdout === 'n2 leads (keyspace default)\n' ? true : undefined;
+    return exit === 0 && stdout === 'n2 leads (keyspace default)\n';
   });
   await kvorum('leader transfer --to n2 --keyspace other');
   t.matchStrict(await kvorum('leader show', n3.http), { stdout: new RegExp(`^default +n2 +http://${n2.http}$`, 'm') });
@@ -129,13 +129,13 @@ t.test('a learner is never handed leadership when the only voter drains', async 
     stderr: /n3 has 0 of \d+ log entries.* n3 reports: nothing: no replica answers at 127.0.0.1:1/,
   });
   t.matchStrict(await run(['put', 'x', '1', '--node', `127.0.0.1:${http2}`]), { exit: 0 }, 'a learner forwards');
-  await eventually('a stale read', PATIENCE_MS, async () => {
+  await retryUntil('a stale read', async () => {
     const { stdout } = await run(['get', 'x', '--consistency', 'stale', '--node', `127.0.0.1:${http2}`]);
-    return stdout === '1\n' ? true : undefined;
+    return stdout === '1\n';
   });
   servers[0]?.signal('SIGTERM');
   t.equal(await servers[0]?.ended(), 0);
-  const status = await eventually('the leader is missed', PATIENCE_MS, async () => {
+  const status = await retryUntil('the leader is missed', async () => {
     const outcome = await run(['status', '--node', `127.0.0.1:${http2}`]);
     return outcome.exit === 5 ? outcome : undefined;
   });

@@ -2,8 +2,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { portsBelowEphemeral } from '../cluster/ports.js';
-import { PATIENCE_MS, eventually } from '../cluster/eventually.js';
 import { testDirectory } from '../fixtures/test-directory.js';
+import { retryUntil } from '../fixtures/until.js';
 import { Server } from './program.js';
 
 /** Of this heap, the changes of some hundred thousand keys would fill all. */
@@ -31,10 +31,10 @@ t.test('a replica takes many more keys than its heap has room for', async (t) =>
   for (let batch = 0; batch < BATCHES; batch++) {
     const entries = Array.from({ length: BATCH }, (_, at) => ({ key: `key ${batch} ${at}`, value: '1' }));
     // Refused while a checkpoint is written, if at all.
-    await eventually('the keys are taken', PATIENCE_MS, async () => {
+    await retryUntil('the keys are taken', async () => {
       const { code, status } = await post(`${url}/kv/mput`, { entries });
       t.ok(status === 200 || code === 'memory_full', `${status} ${code}`);
-      return status === 200 ? true : undefined;
+      return status === 200;
     });
   }
   const metrics = await (await fetch(`${url}/metrics`)).text();

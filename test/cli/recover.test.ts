@@ -2,9 +2,9 @@ import { cpSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { portsBelowEphemeral } from '../cluster/ports.js';
-import { PATIENCE_MS, eventually } from '../cluster/eventually.js';
 import { exactly } from '../fixtures/patterns.js';
 import { testDirectory } from '../fixtures/test-directory.js';
+import { retryUntil } from '../fixtures/until.js';
 import { CALM, run, Server, type Outcome } from './program.js';
 
 const IDS = ['n1', 'n2', 'n3', 'n4'];
@@ -57,11 +57,11 @@ t.test('a majority is lost for good: one survivor goes on, and new replicas join
   const all = await start(three);
   t.matchStrict(await run(['put', 'kept', 'yes', '--node', http('n1')]), { exit: 0 });
   t.matchStrict(await ask('n2', 'put', 'liked', '1', '--keyspace', 'likes'), { exit: 0 });
-  await eventually('feed is written', PATIENCE_MS, async () => {
+  await retryUntil('feed is written', async () => {
     const outcomes = await Promise.all(
       ['n1', 'n2', 'n3'].map((id) => ask(id, 'put', 'post', 'x', '--keyspace', 'feed')),
     );
-    return outcomes.some(({ exit }) => exit === 0) ? true : undefined;
+    return outcomes.some(({ exit }) => exit === 0);
   });
   const { position } = (await (await fetch(`http://${http('n1')}/kv`)).json()) as { position: string };
   const [n1, n2, n3] = ['n1', 'n2', 'n3'].map((id) => join(dataDir, id)) as [string, string, string];
@@ -113,9 +113,9 @@ t.test('a majority is lost for good: one survivor goes on, and new replicas join
   t.hasStrict(await ask('n4', 'get', 'kept'), { exit: 0, stdout: 'yes\n' });
 
   await start(three, '--replica', old);
-  await eventually('a member of before is refused with the reason', PATIENCE_MS, async () => {
+  await retryUntil('a member of before is refused with the reason', async () => {
     const text = await (await fetch(`http://${http(old)}/readyz`)).text();
-    return /admission failed: replica n\d goes on without n\d since `kvorum recover`/.test(text) ? true : undefined;
+    return /admission failed: replica n\d goes on without n\d since `kvorum recover`/.test(text);
   });
   t.matchStrict(await ask(old, 'get', 'nothing', '--consistency', 'stale'), {
     exit: 7,

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
-import { until } from '../fixtures/replica/local-cluster.js';
 import { testDirectory } from '../fixtures/test-directory.js';
+import { until } from '../fixtures/until.js';
 import { Server, writeTopology } from './program.js';
 
 /** What ends a `kvorum start`, and what does not. One replica, which waits for the others: it serves nothing, and is there. */
@@ -31,7 +31,7 @@ async function shell(t: Test, folder: string, script: string, npm = false): Prom
   const options = { env: { PATH: process.env['PATH'], ...env }, stdio: 'ignore', cwd: folder } as const;
   const parent = spawn('sh', ['-c', command], options);
   const log = (): string => (existsSync(join(folder, 'log')) ? readFileSync(join(folder, 'log'), 'utf8') : '');
-  await until('the table', () => /stop {2}Ctrl-C/.test(log()) || undefined, 60_000);
+  await until('the table', () => /stop {2}Ctrl-C/.test(log()));
   const pid = Number(
     existsSync(join(folder, 'pid'))
       ? readFileSync(join(folder, 'pid'), 'utf8')
@@ -53,7 +53,7 @@ function runs(pid: number): boolean {
 t.test('it drains when npm, or its shell, is ended while it waits', async (t) => {
   const { log, parent, pid } = await shell(t, testDirectory(t), 'KVORUM > log 2>&1; true', true);
   parent.kill('SIGTERM');
-  await until('its end', () => !runs(pid) || undefined, 60_000);
+  await until('its end', () => !runs(pid));
   t.matchStrict(log(), /^npm has ended: draining/m);
 });
 
@@ -65,9 +65,9 @@ t.test('it drains when npm is killed, and the shell between them is not', async 
   const env = { PATH: process.env['PATH'], npm_lifecycle_event: 'db', npm_lifecycle_script: script };
   const npm = spawn('sh', ['-c', 'sh -c "$npm_lifecycle_script"; true'], { env, stdio: 'ignore' });
   const log = (): string => (existsSync(join(folder, 'log')) ? readFileSync(join(folder, 'log'), 'utf8') : '');
-  await until('the table', () => /stop {2}Ctrl-C/.test(log()) || undefined, 60_000);
+  await until('the table', () => /stop {2}Ctrl-C/.test(log()));
   npm.kill('SIGKILL');
-  t.ok(await until('it drains', () => /^npm has ended: draining/m.test(log()) || undefined, 60_000));
+  t.ok(await until('it drains', () => /^npm has ended: draining/m.test(log())));
 });
 
 t.test('it goes on without the shell that has put it into the background', async (t) => {
@@ -82,19 +82,19 @@ t.test('it goes on without the shell that has put it into the background', async
   // One that its parent waits for notices that the parent has ended: by then the others would have noticed it, too.
   const waited = await shell(t, join(folder, 'waited'), 'KVORUM > log 2>&1; true', true);
   waited.parent.kill('SIGTERM');
-  await until('it drains', () => /^npm has ended: draining/m.test(waited.log()) || undefined, 60_000);
+  await until('it drains', () => /^npm has ended: draining/m.test(waited.log()));
   for (const { log, pid } of detached) {
     t.ok(runs(pid), 'it is still there');
     t.notMatch(log(), /draining/);
     process.kill(pid, 'SIGTERM');
-    await until('its end', () => !runs(pid) || undefined, 60_000);
+    await until('its end', () => !runs(pid));
   }
 });
 
 t.test('SIGHUP of a service manager stops no server, with or without tls', async (t) => {
   const started = await shell(t, testDirectory(t), 'setsid KVORUM > log 2>&1 & echo $! > pid');
   process.kill(started.pid, 'SIGHUP');
-  await until('the reload', () => /^SIGHUP: /m.test(started.log()) || undefined, 60_000);
+  await until('the reload', () => /^SIGHUP: /m.test(started.log()));
   t.matchStrict(started.log(), /^SIGHUP: looking at the certificates/m);
   t.ok(runs(started.pid));
 });
@@ -107,10 +107,10 @@ t.test('a terminal that closes drains the server', async (t) => {
   t.teardown(() => void terminal.kill('SIGKILL'));
   const read = (name: string): string =>
     existsSync(join(folder, name)) ? readFileSync(join(folder, name), 'utf8') : '';
-  await until('its start', () => read('log').includes('http://') || undefined, 60_000);
+  await until('its start', () => read('log').includes('http://'));
   const ended = once(terminal, 'exit');
   process.kill(Number(read('pid')), 'SIGHUP');
-  await until('the drain', () => /^SIGHUP: draining/m.test(read('log')) || undefined, 60_000);
+  await until('the drain', () => /^SIGHUP: draining/m.test(read('log')));
   if (runs(Number(read('pid')))) process.kill(Number(read('pid')), 'SIGHUP'); // A terminal sends it more than once.
   t.strictSame(await ended, [0, null]);
   t.notMatch(read('log'), /stopped at once/);

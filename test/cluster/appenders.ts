@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer';
 import { LIMITS } from '../../src/base/limits.js';
 import type { ReplicaNode } from '../../src/host/node.js';
 import { Caller } from '../fixtures/replica/caller.js';
-import { eventually, PATIENCE_MS } from './eventually.js';
+import { retryUntil } from '../fixtures/until.js';
 
 /** Keeps keys small: an append copies the value. */
 const WORDS_PER_KEY = 500;
@@ -51,7 +51,7 @@ export class Appenders {
   async #append(clientId: string, key: string, word: string, seq: number): Promise<void> {
     const operation = { op: 'append', key, value: Buffer.from(word), maxBytes: LIMITS.valueBytes } as const;
     let attempt = seq;
-    const outcome = await eventually(`the append of ${word} to ${key}`, PATIENCE_MS, async () => {
+    const outcome = await retryUntil(`the append of ${word} to ${key}`, async () => {
       const nodes = this.#nodes();
       const node = nodes[attempt++ % nodes.length];
       const answer = node && (await this.caller.submit(node.router.defaultKeyspace, operation, { clientId, seq }));

@@ -6,8 +6,8 @@ import type { Cluster } from '../../src/host/cluster.js';
 import { run } from '../cli/program.js';
 import { exactly } from '../fixtures/patterns.js';
 import { testDirectory } from '../fixtures/test-directory.js';
+import { PATIENCE_MS, until } from '../fixtures/until.js';
 import { startCalmCluster } from './calm-cluster.js';
-import { PATIENCE_MS } from './eventually.js';
 import { TestCluster } from './test-cluster.js';
 
 function urlOf({ nodes }: Cluster, at = 0): string {
@@ -64,7 +64,7 @@ t.test('a backup under load holds exactly what was there at its revision', async
     ['a', 'b', 'c'].map(async (name) => ({ keyspace, changes: await write(clientOf(keyspace), name, () => isOver) })),
   );
   const progress = connect({ nodes, timeoutMs: PATIENCE_MS });
-  while ((await progress.scan({ limit: 1000 })).revision < 200); // There is something to lose.
+  await until('something to lose', async () => (await progress.scan({ limit: 1000 })).revision >= 200); // There is something to lose.
   const taken = await run(['backup', file, '--node', urlOf(first, 1), '-o', 'json']);
   t.equal(taken.exit, 0, taken.stderr);
   isOver = true;
@@ -142,7 +142,10 @@ t.test('a full backup and two increments under load, after the loss of all hosts
   const reader = clientOf('feed');
   for (const [at, file] of files.entries()) {
     const { revision } = await reader.scan({ limit: 1 });
-    while ((await reader.scan({ limit: 1 })).revision < revision + 100); // Something changes between two backups.
+    await until(
+      'changes between two backups',
+      async () => (await reader.scan({ limit: 1 })).revision >= revision + 100,
+    ); // Something changes between two backups.
     const since = at === 0 ? [] : ['--since', files[at - 1] ?? ''];
     const taken = await run(['backup', file, ...since, '--node', urlOf(first, at), '-o', 'json']);
     t.equal(taken.exit, 0, taken.stderr);

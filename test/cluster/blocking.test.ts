@@ -1,7 +1,7 @@
 import t from 'tap';
 import { effort } from '../fixtures/effort.js';
 import { RawClient } from '../fixtures/resp-wire.js';
-import { eventually, PATIENCE_MS } from './eventually.js';
+import { retryUntil, until } from '../fixtures/until.js';
 import { launch } from './supervised.js';
 
 const JOBS_PER_CLIENT = effort(30, 200);
@@ -11,7 +11,7 @@ t.test('producers and workers at both followers see no error while the leader is
   // The long waits keep a busy machine from failing requests that wait for the election.
   const { cluster, launcher } = await launch(t, { requestTimeoutMs: 30_000 });
   await launcher.waitForLeaders();
-  const leader = await eventually('a leader', PATIENCE_MS, async () =>
+  const leader = await until('a leader', () =>
     [...launcher.replicas.values()].find(({ roles }) =>
       [...roles].some(([group, { role }]) => group === 'default/0' && role === 'leader'),
     ),
@@ -21,11 +21,7 @@ t.test('producers and workers at both followers see no error while the leader is
   const open = async (port: number): Promise<RawClient> => {
     const client = await RawClient.open(port);
     t.teardown(() => client.close());
-    await eventually(
-      'feature level 2',
-      PATIENCE_MS,
-      async () => (await client.ask('LLEN', 'q')).startsWith(':') || undefined,
-    );
+    await retryUntil('feature level 2', async () => (await client.ask('LLEN', 'q')).startsWith(':'));
     return client;
   };
   const produce = async (client: RawClient, name: number): Promise<void> => {

@@ -8,7 +8,7 @@ import { run } from '../cli/program.js';
 import { numbersAt, start } from '../fixtures/database-cluster.js';
 import { exactly } from '../fixtures/patterns.js';
 import { talkTo } from '../fixtures/redis-connections.js';
-import { eventually, PATIENCE_MS } from './eventually.js';
+import { retryUntil } from '../fixtures/until.js';
 
 t.test('a backup restores databases and keyspaces under their numbers', async (t) => {
   const cluster = await start(t, { default: {} }, 1);
@@ -128,9 +128,9 @@ t.test('a write quorum and a forced promotion in the default keyspace include it
   // Promoted alone, the default keyspace keeps its databases busy with promotions that lack promises.
   await cluster.node('n4').router.defaultKeyspace.admin?.semisync?.promote(true);
   const { admin } = cluster.node('n4').router.keyspace('default.2') ?? {};
-  await eventually('an automatic promotion', PATIENCE_MS, async () => {
+  await retryUntil('an automatic promotion', () => {
     const engine = admin?.status().engine;
-    return (engine?.engine === 'semisync' && engine.role === 'pre-candidate') || undefined;
+    return engine?.engine === 'semisync' && engine.role === 'pre-candidate';
   });
   t.hasStrict(await cluster.client('n4').promote({ force: true }), { databases: ['default.2', 'default.9'] });
   t.strictSame(await (await talkTo(t, cluster, 'n4', 'SELECT 2'))('SET k newer'), ['+OK']);
@@ -199,7 +199,7 @@ t.test('a database is leaderless or placed like the default keyspace', async (t)
     ]);
     t.matchStrict(await other('GET k', 'DEL k', 'ROLE'), [exactly('$-1'), exactly(':0'), /^\*3 master/]);
     t.strictSame(await one('SET k v', 'GET k'), ['+OK', 'v']);
-    await eventually('the write arrives', PATIENCE_MS, async () => (await other('GET k'))[0] === 'v' || undefined);
+    await retryUntil('the write arrives', async () => (await other('GET k'))[0] === 'v');
     t.hasStrict(await cluster.client('n2').database(2), {
       engine: options.engine,
       partitions: options.partitions ?? 1,
@@ -216,7 +216,7 @@ t.test(
     await talkTo(t, cluster, 'n1', 'SELECT 4', 'SET k 4', 'CONFIG SET slowlog-max-len 3');
     /** The first reply of GET that is no error. */
     const read = (database: string): Promise<string> =>
-      eventually('a reply', PATIENCE_MS, async () => {
+      retryUntil('a reply', async () => {
         const [reply] = await (await talkTo(t, cluster, 'n3', `SELECT ${database}`))('GET k');
         return reply?.startsWith('-') === true ? undefined : reply;
       });

@@ -2,17 +2,13 @@ import t from 'tap';
 import type { KvorumClient } from '../../src/client/client.js';
 import { findingsOf, type Finding } from '../../src/observe/findings.js';
 import { exactly } from '../fixtures/patterns.js';
-import { eventually, PATIENCE_MS } from './eventually.js';
+import { PATIENCE_MS, retryUntil } from '../fixtures/until.js';
 import { TestCluster } from './test-cluster.js';
 
 const ENGINES = ['raft', 'semisync', 'lww', 'causal'];
 const LEADERLESS = ['lww', 'causal'];
 const KEYS = Array.from({ length: 16 }, (_, at) => `k${at}`);
 const TIMING = { electionTimeoutMs: [500, 1000], gossipMs: 50 };
-
-function until(what: string, isSo: () => boolean | Promise<boolean>): Promise<true> {
-  return eventually(what, 2 * PATIENCE_MS, async () => (await isSo()) || undefined);
-}
 
 /** What `kvorum doctor` finds about one replica. */
 async function findings(cluster: TestCluster, replica: string): Promise<readonly Finding[]> {
@@ -25,8 +21,10 @@ async function findings(cluster: TestCluster, replica: string): Promise<readonly
 }
 
 function finding(cluster: TestCluster, replica: string, name: string, detail = /./): Promise<Finding> {
-  return eventually(name, 2 * PATIENCE_MS, async () =>
-    (await findings(cluster, replica)).find((each) => each.finding === name && detail.test(each.detail)),
+  return retryUntil(
+    name,
+    async () => (await findings(cluster, replica)).find((each) => each.finding === name && detail.test(each.detail)),
+    { timeoutMs: 2 * PATIENCE_MS },
   );
 }
 
@@ -45,7 +43,7 @@ function clientOf(cluster: TestCluster, id: string, keyspace: string): KvorumCli
 async function write(cluster: TestCluster, keyspace: string, value: string): Promise<void> {
   const client = clientOf(cluster, 'n1', keyspace);
   const options = LEADERLESS.includes(keyspace) ? ({ consistency: 'quorum' } as const) : {};
-  for (const key of KEYS) await eventually(`${key} is written`, PATIENCE_MS, () => client.put(key, value, options));
+  for (const key of KEYS) await retryUntil(`${key} is written`, () => client.put(key, value, options));
 }
 
 function placed(engines: readonly string[]): object {
@@ -73,24 +71,32 @@ t.test(
     await Promise.all(others.map((id) => cluster.start(id)));
 
     await finding(cluster, 'n5', 'replica_dead', /no placed partition is left/);
-    await until('the moves end', async () => (await cluster.client('n1').rebalanceProgress()).done);
-    await until('three copies of each', () => others.flatMap((id) => groupsAt(cluster, id)).length === 4 * 4 * 3);
+    await retryUntil('the moves end', async () => (await cluster.client('n1').rebalanceProgress()).done, {
+      timeoutMs: 2 * PATIENCE_MS,
+    });
+    await retryUntil('three copies of each', () => others.flatMap((id) => groupsAt(cluster, id)).length === 4 * 4 * 3, {
+      timeoutMs: 2 * PATIENCE_MS,
+    });
     for (const engine of ENGINES) await write(cluster, engine, 'two');
     for (const [keyspace, key] of alone) {
-      await eventually('a write at all replicas', PATIENCE_MS, () =>
+      await retryUntil('a write at all replicas', () =>
         clientOf(cluster, 'n1', keyspace).put(`{${key}}`, 'x', { consistency: 'all' }),
       );
     }
 
     await cluster.start('n5');
-    await until('n5 deletes its copies', () => groupsAt(cluster, 'n5').length === 0);
+    await retryUntil('n5 deletes its copies', () => groupsAt(cluster, 'n5').length === 0, {
+      timeoutMs: 2 * PATIENCE_MS,
+    });
     for (const [keyspace, key] of alone)
       t.equal((await clientOf(cluster, 'n1', keyspace).get(key, { consistency: 'quorum' }))?.value, 'only here');
     for (const engine of ENGINES) {
-      const items = await eventually('a read', PATIENCE_MS, () => clientOf(cluster, 'n5', engine).mget(KEYS));
+      const items = await retryUntil('a read', () => clientOf(cluster, 'n5', engine).mget(KEYS));
       t.strictSame(new Set(items.map((item) => item?.value)), new Set(['two']), engine);
     }
-    await until('n5 is not dead', async () => (await cluster.client('n1').status()).dead_replicas?.length === 0);
+    await retryUntil('n5 is not dead', async () => (await cluster.client('n1').status()).dead_replicas?.length === 0, {
+      timeoutMs: 2 * PATIENCE_MS,
+    });
   },
 );
 
@@ -109,13 +115,17 @@ t.test('an announced replica keeps its partitions, and removal releases the tomb
     ['no_answer', 'downtime_announced'],
   );
   await cluster.start('n4');
-  await until('the announcement ends', async () => (await admin.status()).downtimes?.length === 0);
+  await retryUntil('the announcement ends', async () => (await admin.status()).downtimes?.length === 0, {
+    timeoutMs: 2 * PATIENCE_MS,
+  });
 
   await finding(cluster, 'n5', 'replica_dead', /no placed partition is left/);
-  for (const key of KEYS) await eventually('a delete', PATIENCE_MS, () => clientOf(cluster, 'n1', 'lww').delete(key));
+  for (const key of KEYS) await retryUntil('a delete', async () => [await clientOf(cluster, 'n1', 'lww').delete(key)]);
   await finding(cluster, 'n5', 'tombstones_held', /has: kvorum member remove n5$/);
   await admin.removeMember('n5');
-  await until('no tombstone is left', () => cluster.running.every(({ id }) => tombstonesAt(cluster, id) === 0));
+  await retryUntil('no tombstone is left', () => cluster.running.every(({ id }) => tombstonesAt(cluster, id) === 0), {
+    timeoutMs: 2 * PATIENCE_MS,
+  });
   t.strictSame((await admin.status()).dead_replicas, []);
 });
 
@@ -124,11 +134,13 @@ t.test('without automatic moves, a drain and a removal release the tombstones', 
   const cluster = await TestCluster.start(t, { replicas: 4, hosts: 'this thread', settings });
   await write(cluster, 'lww', 'one');
   await cluster.kill('n4');
-  for (const key of KEYS) await eventually('a delete', PATIENCE_MS, () => clientOf(cluster, 'n1', 'lww').delete(key));
+  for (const key of KEYS) await retryUntil('a delete', async () => [await clientOf(cluster, 'n1', 'lww').delete(key)]);
   await finding(cluster, 'n4', 'tombstones_held', /has: kvorum member remove n4$/);
-  await eventually('the drain', PATIENCE_MS, () => cluster.client('n1').rebalance({ drain: ['n4'] }));
-  await eventually('the removal', PATIENCE_MS, () => cluster.client('n1').removeMember('n4'));
-  await until('no tombstone is left', () => cluster.running.every(({ id }) => tombstonesAt(cluster, id) === 0));
+  await retryUntil('the drain', () => cluster.client('n1').rebalance({ drain: ['n4'] }));
+  await retryUntil('the removal', () => cluster.client('n1').removeMember('n4'));
+  await retryUntil('no tombstone is left', () => cluster.running.every(({ id }) => tombstonesAt(cluster, id) === 0), {
+    timeoutMs: 2 * PATIENCE_MS,
+  });
 });
 
 t.test('with only leaderless keyspaces, a topology without the member releases the tombstones', async (t) => {
@@ -146,6 +158,8 @@ t.test('with only leaderless keyspaces, a topology without the member releases t
     await cluster.start(id, { settings: { replicas } });
     await cluster.ready([id]);
   }
-  await until('no tombstone is left', () => replicas.every(({ id }) => tombstonesAt(cluster, id) === 0));
+  await retryUntil('no tombstone is left', () => replicas.every(({ id }) => tombstonesAt(cluster, id) === 0), {
+    timeoutMs: 2 * PATIENCE_MS,
+  });
   t.equal(await cluster.client('n2').get('k'), null);
 });

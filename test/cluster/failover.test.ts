@@ -1,7 +1,7 @@
 import t from 'tap';
 import { connect } from '../../src/client/client.js';
 import type { SupervisedReplica } from '../../src/host/supervisor.js';
-import { eventually, PATIENCE_MS } from './eventually.js';
+import { retryUntil, until } from '../fixtures/until.js';
 import { launch } from './supervised.js';
 
 /** The leader's thread is killed under a supervisor: another replica leads, and the thread comes back. */
@@ -13,21 +13,21 @@ t.test('the leader’s thread dies', async (t) => {
   const gapsMs: number[] = [];
   for (let kill = 0; kill < KILLS; kill++) {
     const replicas = [...launcher.replicas.values()];
-    const leader = await eventually('a leader', PATIENCE_MS, async () =>
+    const leader = await until('a leader', () =>
       replicas.find(({ roles }) => [...roles.values()].some(({ role }) => role === 'leader')),
     );
     const other = replicas.find(({ id }) => id !== leader.id);
     const client = connect({ node: other?.endpoints?.http ?? '', timeoutMs: 5000 });
-    await eventually('a write before the kill', PATIENCE_MS, () => client.put('before', String(kill)));
+    await retryUntil('a write before the kill', () => client.put('before', String(kill)));
     await leader.kill();
     const startMs = performance.now();
-    await eventually('a write after the kill', PATIENCE_MS, () => client.put('after', String(kill)));
+    await retryUntil('a write after the kill', () => client.put('after', String(kill)));
     gapsMs.push(Math.round(performance.now() - startMs));
-    const item = await eventually('a read after the kill', PATIENCE_MS, () => client.get('before'));
+    const { item } = await retryUntil('a read after the kill', async () => ({ item: await client.get('before') }));
     t.equal(item?.value, String(kill), 'what was acknowledged before is there');
     await launcher.until(() => leader.state === 'ready');
     t.equal(leader.restarts > 0, true, 'the supervisor has started the thread again');
-    await eventually('everyone follows', PATIENCE_MS, async () => (await launcher.waitForLeaders()) || undefined);
+    await retryUntil('everyone follows', async () => await launcher.waitForLeaders());
   }
   t.comment(`milliseconds to the next acknowledged write: ${gapsMs.join(', ')}`);
 });
@@ -45,7 +45,5 @@ t.test('draining the leader hands leadership over before the thread ends', async
   await leader?.drain();
   t.equal(leader?.state, 'stopped');
   t.equal((await client.put('x', '2')).result, 'replaced', 'the next write needs no retry');
-  await eventually('one of the others leads', PATIENCE_MS, async () =>
-    replicas.find((it) => it !== leader && leads(it)),
-  );
+  await retryUntil('one of the others leads', () => replicas.find((it) => it !== leader && leads(it)));
 });

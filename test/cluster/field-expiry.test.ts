@@ -7,8 +7,8 @@ import { containing } from '../fixtures/patterns.js';
 import type { RawClient } from '../fixtures/resp-wire.js';
 import { leavesOf, runAll, type Words } from '../fixtures/sample-collections.js';
 import { testDirectory } from '../fixtures/test-directory.js';
+import { retryUntil } from '../fixtures/until.js';
 import { redisClientOf, startCalmCluster } from './calm-cluster.js';
-import { eventually, PATIENCE_MS } from './eventually.js';
 import { RepairingCluster } from './repair/repairing-cluster.js';
 import { CALM } from './test-cluster.js';
 
@@ -42,7 +42,7 @@ async function wrongIn(ask: (...words: Words) => Promise<readonly string[]>): Pr
 
 /** Waits until a replica stores only one field of a hash. A local read logs nothing, so the leader must act by itself. */
 function reclaimed(url: string): Promise<true> {
-  return eventually(`the removal of the expired fields of ${url}`, PATIENCE_MS, async () => {
+  return retryUntil(`the removal of the expired fields of ${url}`, async () => {
     const text = await (await fetch(`${url}?consistency=one`)).text();
     if ((JSON.parse(text) as { length?: number }).length !== 1) throw new Error(text);
     return true as const;
@@ -168,11 +168,7 @@ async function survives(t: Test, engine: string): Promise<void> {
   cluster.wipe('n3');
   await cluster.start('n3');
   await cluster.ready();
-  t.strictSame(
-    await eventually('the copy', PATIENCE_MS, () => wrongIn(askAt('n3'))),
-    [],
-    'after a repair from a snapshot',
-  );
+  t.strictSame(await retryUntil('the copy', () => wrongIn(askAt('n3'))), [], 'after a repair from a snapshot');
   t.strictSame(await stored('n3'), [true, true]);
   await askAt('n1')('HPEXPIRE', 'small', '1500', 'FIELDS', '3', ...namesOf(3));
   await stored('n1'); // Takes a checkpoint.

@@ -5,7 +5,7 @@ import t, { type Test } from 'tap';
 import { parseInfo } from '../../src/cli/transfer/redis.js';
 import { run } from '../cli/program.js';
 import { startRedis8, startRedisServer, startReferenceRedis, startValkeyServer } from '../fixtures/redis-server.js';
-import { eventually, PATIENCE_MS } from './eventually.js';
+import { retryUntil } from '../fixtures/until.js';
 import { arrived, AT_ONCE, failure, inSync, moveFrom, say, sourceOf } from './following.js';
 
 const FULL = ['--maxmemory', '16mb', '--maxmemory-policy', 'allkeys-lru', '--latency-tracking', 'no'];
@@ -86,11 +86,7 @@ t.test('a promotion prevents the finish, also while the master lists the replica
 t.test('a promotion before the import prevents every finish, until the master takes a write', async (t) => {
   const { finish, follow, master, replica } = await replicatedSource(t);
   await say(replica, 'REPLICAOF NO ONE; INCR n');
-  await eventually(
-    'the replica leaves',
-    PATIENCE_MS,
-    async () => (await stat(master, 'connected_slaves')) === 0 || undefined,
-  );
+  await retryUntil('the replica leaves', async () => (await stat(master, 'connected_slaves')) === 0);
   for (const attempt of ['first', 'repeated']) {
     const importer = await inSync(follow());
     importer.signal('SIGINT');
@@ -147,11 +143,7 @@ t.test('a full cache loses no key to a dry run, an import, a comparison or a bac
       .sadd(`s${at}`, ids)
       .exec();
   }
-  await eventually(
-    'the query buffer shrinks',
-    PATIENCE_MS,
-    async () => (await stat(redis, 'mem_clients_normal')) < 100_000 || undefined,
-  );
+  await retryUntil('the query buffer shrinks', async () => (await stat(redis, 'mem_clients_normal')) < 100_000);
   await redis.config('SET', 'maxmemory', (await stat(redis, 'used_memory')) + 400_000);
   t.matchStrict(await cli('import', url, '--follow', '--dry-run'), {
     exit: 2,
@@ -216,7 +208,7 @@ t.test('the dry run sizes each type as the cluster does, also where CONFIG is di
   for (const [, , line = ''] of advice) t.hasStrict(await run(line.split(' ')), { exit: 0 });
   t.notMatch((await cli('import', url)).stderr, /warning/);
   for (const [at, [, kilobytes]] of advice.entries()) {
-    await eventually(`database ${at} stores ${kilobytes} kB`, PATIENCE_MS, async () => {
+    await retryUntil(`database ${at} stores ${kilobytes} kB`, async () => {
       const bytes = (await client.keyspaces()).find(({ database }) => database === at)?.bound?.stored_bytes ?? 0;
       if (Math.abs(bytes / 1000 / Number(kilobytes) - 1) > 0.01) throw new Error(`it stores ${bytes} bytes`);
       return true;

@@ -6,8 +6,8 @@ import type { Cluster } from '../../src/host/cluster.js';
 import { run, Server } from '../cli/program.js';
 import type { startValkeyServer } from '../fixtures/redis-server.js';
 import { testDirectory } from '../fixtures/test-directory.js';
+import { retryUntil } from '../fixtures/until.js';
 import { startCalmCluster } from './calm-cluster.js';
-import { eventually, PATIENCE_MS } from './eventually.js';
 
 export const AT_ONCE = ['--repl-diskless-sync-delay', '0'];
 
@@ -91,7 +91,7 @@ export async function failure(importer: Server): Promise<string> {
 }
 
 export async function arrived(client: KvorumClient, key: string): Promise<void> {
-  await eventually(`${key} arrives`, PATIENCE_MS, async () => (await client.get(key)) ?? undefined);
+  await retryUntil(`${key} arrives`, async () => (await client.get(key)) ?? undefined);
 }
 
 export function library(name: string): string {

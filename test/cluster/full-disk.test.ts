@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { SmallDisk } from '../fixtures/small-disk.js';
-import { eventually, PATIENCE_MS } from './eventually.js';
+import { retryUntil } from '../fixtures/until.js';
 import { TestCluster, type Replica } from './test-cluster.js';
 
 const DISK_MIB = 128;
@@ -38,19 +38,19 @@ class Writes {
 
   /** Writes to `replica` until it answers with `code`. */
   async until(code: string, replica: Replica): Promise<void> {
-    await eventually(`a write is answered with ${code}`, PATIENCE_MS, async () => {
+    await retryUntil(`a write is answered with ${code}`, async () => {
       const key = `k${this.#acknowledged.size}`;
       const value = `${key} ${VALUE}`;
       const answer = await put(replica, key, value);
       if (answer === 'ok') this.#acknowledged.set(key, value);
-      return answer === code || undefined;
+      return answer === code;
     });
   }
 
   async checkAt(t: Test, replica: Replica): Promise<void> {
     const wrong: string[] = [];
     for (const [key, value] of this.#acknowledged) {
-      const found = await eventually(`a read of ${key} at ${replica.id}`, PATIENCE_MS, () => get(replica, key));
+      const found = await retryUntil(`a read of ${key} at ${replica.id}`, () => get(replica, key));
       if (found !== value) wrong.push(key);
     }
     t.strictSame(wrong, [], `${this.#acknowledged.size} acknowledged writes are whole at ${replica.id}`);
@@ -104,8 +104,8 @@ t.test('one replica with a full disk beside two that have room', { skip }, async
   for (let round = 0; round < 20; round++) await writes.until('ok', first);
   await writes.checkAt(t, first);
   const reason = /^\[-\]writes failed: The disk of .* has .* left, and writes stop below/m;
-  await eventually('n3 names its disk as the reason why it is not ready', PATIENCE_MS, async () => {
-    return reason.test(await readyz(last)) || undefined;
+  await retryUntil('n3 names its disk as the reason why it is not ready', async () => {
+    return reason.test(await readyz(last));
   });
   t.equal(await readyz(first), 'ok');
   disk.makeRoom();

@@ -4,7 +4,7 @@ import t from 'tap';
 import { connect } from '../../src/client/client.js';
 import { run, type Outcome } from '../cli/program.js';
 import { talkTo } from '../fixtures/redis-connections.js';
-import { eventually, PATIENCE_MS } from './eventually.js';
+import { retryUntil } from '../fixtures/until.js';
 import { TestCluster } from './test-cluster.js';
 
 t.setTimeout(300_000);
@@ -28,9 +28,9 @@ await cluster.client('n1').createKeyspace('capped', options);
 const talk = await talkTo(t, cluster, 'n1', 'SELECT capped');
 
 function untilAllAnswer(reply: RegExp): Promise<true> {
-  return eventually(`all partitions answer ${String(reply)}`, PATIENCE_MS, async () => {
+  return retryUntil(`all partitions answer ${String(reply)}`, async () => {
     const replies = await talk(...keys('k').map((key) => `SET ${key} v`));
-    return replies.every((each) => reply.test(each)) || undefined;
+    return replies.every((each) => reply.test(each));
   });
 }
 

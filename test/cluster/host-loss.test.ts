@@ -6,7 +6,7 @@ import { connect } from '../../src/client/client.js';
 import { resolveTarget } from '../../src/lab/workload/targets.js';
 import { run, Server } from '../cli/program.js';
 import { testDirectory } from '../fixtures/test-directory.js';
-import { eventually, PATIENCE_MS } from './eventually.js';
+import { PATIENCE_MS, retryUntil, until } from '../fixtures/until.js';
 
 const FOLDERS = ['n1', 'n2', 'n3'];
 const WRITERS = 8;
@@ -41,8 +41,10 @@ t.test(
       protocol: 'resp',
       keyspace: null,
     } as const;
-    const { endpoints } = await eventually('a leader for each partition', 2 * PATIENCE_MS, () =>
-      resolveTarget({ ...request, leaderOnly: true }),
+    const { endpoints } = await retryUntil(
+      'a leader for each partition',
+      () => resolveTarget({ ...request, leaderOnly: true }),
+      { timeoutMs: 2 * PATIENCE_MS },
     );
     t.equal(endpoints.flatMap(({ leads }) => leads?.partitions ?? []).length, 8);
     const partitions = (await client.placement('default'))[0]?.partitions ?? [];
@@ -60,13 +62,13 @@ t.test(
     const write = async (): Promise<void> => {
       while (next < end) {
         const key = `k${next++}`;
-        await eventually(`the write of ${key}`, 2 * PATIENCE_MS, () => client.put(key, key));
+        await retryUntil(`the write of ${key}`, () => client.put(key, key), { timeoutMs: 2 * PATIENCE_MS });
         acknowledged.push(key);
       }
     };
     const writing = Promise.all(Array.from({ length: WRITERS }, write));
     t.teardown(() => void (end = 0));
-    await eventually('the first writes', 2 * PATIENCE_MS, async () => acknowledged.length >= WRITES || undefined);
+    await until('the first writes', () => acknowledged.length >= WRITES, { timeoutMs: 2 * PATIENCE_MS });
 
     const lost = folderOf(endpoints[0]?.name);
     await servers[FOLDERS.indexOf(lost)]?.kill();
@@ -74,13 +76,13 @@ t.test(
     end = next + WRITES;
     await writing;
 
-    const items = await eventually('the reads', PATIENCE_MS, () => client.mget(acknowledged));
+    const items = await retryUntil('the reads', () => client.mget(acknowledged));
     t.strictSame(
       items.map((item) => item?.value),
       acknowledged,
       `all ${acknowledged.length} acknowledged writes are there`,
     );
-    await eventually('a change of the cluster metadata', PATIENCE_MS, async () => {
+    await retryUntil('a change of the cluster metadata', async () => {
       const { exit, stderr } = await run(['member', 'downtime', `${lost}-1`], { cwd: root });
       if (exit !== 0) throw new Error(stderr);
       return true;

@@ -2,7 +2,7 @@ import { Redis } from 'ioredis';
 import t, { type Test } from 'tap';
 import { connect } from '../../src/client/client.js';
 import { createPrng } from '../../src/base/prng.js';
-import { eventually, PATIENCE_MS } from './eventually.js';
+import { retryUntil } from '../fixtures/until.js';
 import { TestCluster } from './test-cluster.js';
 import { Writer } from './writers.js';
 import { effort } from '../fixtures/effort.js';
@@ -96,7 +96,7 @@ async function verify(
   round: number,
 ): Promise<void> {
   const client = connect({ node: cluster.replicas[round % 3]?.http ?? '' });
-  const found = await eventually('a read after the restart', PATIENCE_MS, async () => {
+  const found = await retryUntil('a read after the restart', async () => {
     const items = new Map<string, string>();
     let cursor: string | null = null;
     do {

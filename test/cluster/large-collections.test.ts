@@ -3,8 +3,8 @@ import t from 'tap';
 import { run } from '../cli/program.js';
 import type { RawClient } from '../fixtures/resp-wire.js';
 import { filling, leavesOf, runAll, scanned } from '../fixtures/sample-collections.js';
+import { retryUntil } from '../fixtures/until.js';
 import { redisClientOf } from './calm-cluster.js';
-import { eventually } from './eventually.js';
 import { CALM, TestCluster } from './test-cluster.js';
 
 const ELEMENTS = 50_000;
@@ -45,15 +45,17 @@ t.test('a large hash and sorted set survive restart, snapshot, split, backup and
   const cluster = await TestCluster.start(t, { hosts: 'this thread', settings });
   const served = async (id: string, keyspace = 'default'): Promise<RawClient> => {
     const client = await redisClientOf(t, cluster.node(id), keyspace);
-    await eventually('both keys are served', PATIENCE_MS, async () =>
-      (await client.ask('EXISTS', 'hash', 'zset')).startsWith(':') ? true : undefined,
-    );
+    await retryUntil('both keys are served', async () => (await client.ask('EXISTS', 'hash', 'zset')).startsWith(':'), {
+      timeoutMs: PATIENCE_MS,
+    });
     return client;
   };
   const node = cluster.url('n1');
   const admin = cluster.client('n1', { timeoutMs: PATIENCE_MS });
-  await eventually('every replica is at the level of collections', PATIENCE_MS, async () =>
-    cluster.ids.every((id) => (cluster.node(id).router.featureLevel?.current ?? 0) >= 2) ? true : undefined,
+  await retryUntil(
+    'every replica is at the level of collections',
+    () => cluster.ids.every((id) => (cluster.node(id).router.featureLevel?.current ?? 0) >= 2),
+    { timeoutMs: PATIENCE_MS },
   );
 
   await cluster.drain('n3');
@@ -75,8 +77,10 @@ t.test('a large hash and sorted set survive restart, snapshot, split, backup and
   }
   await cluster.start('n3');
   const lagging = await served('n3');
-  await eventually('the lagging replica has both keys', PATIENCE_MS, async () =>
-    (await lagging.ask('EXISTS', 'hash', 'zset')) === ':2\r\n' ? true : undefined,
+  await retryUntil(
+    'the lagging replica has both keys',
+    async () => (await lagging.ask('EXISTS', 'hash', 'zset')) === ':2\r\n',
+    { timeoutMs: PATIENCE_MS },
   );
   t.matchStrict(
     (await cluster.node('n3').router.metricsText()).match(/^kvorum_snapshots_total.*/gm)?.join('\n'),

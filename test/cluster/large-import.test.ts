@@ -8,7 +8,7 @@ import { run } from '../cli/program.js';
 import { containing } from '../fixtures/patterns.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 import { leavesOf } from '../fixtures/sample-collections.js';
-import { eventually } from './eventually.js';
+import { retryUntil } from '../fixtures/until.js';
 import { TestCluster } from './test-cluster.js';
 
 const HEAP_MIB = 64;
@@ -51,10 +51,14 @@ t.test('a file that is larger than the heap is imported through a change of lead
 
   const importing = run(args, { env });
   // The list takes about 300 log entries, and the strings a few dozen.
-  await eventually('the list is being loaded', PATIENCE_MS, async () => {
-    const metrics = await (await fetch(`${cluster.url(leader.id)}/metrics`)).text();
-    return Number(/^kvorum_raft_applied_index\{.*"default.* (\d+)$/m.exec(metrics)?.[1]) > 100 || undefined;
-  });
+  await retryUntil(
+    'the list is being loaded',
+    async () => {
+      const metrics = await (await fetch(`${cluster.url(leader.id)}/metrics`)).text();
+      return Number(/^kvorum_raft_applied_index\{.*"default.* (\d+)$/m.exec(metrics)?.[1]) > 100;
+    },
+    { timeoutMs: PATIENCE_MS },
+  );
   t.equal(await survivor.ask('KEYS', '[kl][vi]*'), '*0\r\n', 'no key shows the staged list');
   await cluster.kill(leader.id);
   t.matchStrict(await importing, { exit: 0, stdout: containing(`${STRINGS + 1} keys imported`) });

@@ -1,6 +1,7 @@
 import t, { type Test } from 'tap';
 import { containing, exactly } from '../fixtures/patterns.js';
 import { encodeRequest, RawClient } from '../fixtures/resp-wire.js';
+import { until } from '../fixtures/until.js';
 import { CALM, TestCluster } from './test-cluster.js';
 
 async function clientOfLeader(t: Test, cluster: TestCluster): Promise<RawClient> {
@@ -30,7 +31,7 @@ t.test('lease reads on the Redis port behave like other reads', async (t) => {
     t.matchStrict(info, containing(line));
 
   await pipeline('SET brief 1 PX 20');
-  while ((await client.ask('GET', 'brief')) === one);
+  await until('the expiry', async () => (await client.ask('GET', 'brief')) !== one);
   t.equal(await client.ask('EXISTS', 'brief'), ':0\r\n');
 
   const waits = [
@@ -39,7 +40,7 @@ t.test('lease reads on the Redis port behave like other reads', async (t) => {
   ] as const;
   for (const [wait, write] of waits) {
     const reply = pipeline(wait, 'GET k');
-    while (!(await other.ask('INFO', 'clients')).includes('blocked_clients:1'));
+    await until('a blocked client', async () => (await other.ask('INFO', 'clients')).includes('blocked_clients:1'));
     await other.ask(...write.split(' '));
     t.matchStrict(await reply, [/element/, exactly(one)], wait);
   }

@@ -7,7 +7,7 @@ import type { KvorumClient } from '../../src/client/client.js';
 import { run } from '../cli/program.js';
 import { exactly } from '../fixtures/patterns.js';
 import { talkTo } from '../fixtures/redis-connections.js';
-import { eventually, PATIENCE_MS } from './eventually.js';
+import { PATIENCE_MS, retryUntil } from '../fixtures/until.js';
 import { TestCluster } from './test-cluster.js';
 
 t.setTimeout(300_000);
@@ -47,8 +47,8 @@ async function listed(client: KvorumClient): Promise<string[]> {
 async function holdsKeys(id: string, keyspace: string): Promise<void> {
   const expected = [1, 2, 3].map((last) => `${LIMITS.keyBytes} ${last} v${last}`).join();
   const client = cluster.client(id, { keyspace });
-  await eventually(`the keys of ${keyspace} at ${id}`, PATIENCE_MS, async () => {
-    return (await listed(client)).join() === expected || undefined;
+  await retryUntil(`the keys of ${keyspace} at ${id}`, async () => {
+    return (await listed(client)).join() === expected;
   });
 }
 
@@ -64,7 +64,7 @@ t.test('a backup has format 5 only while it holds one, and an earlier client is 
     const client = cluster.client('n1', { keyspace, timeoutMs: PATIENCE_MS });
     const [short, long] = ['s'.repeat(LIMITS.shortKeyBytes), 't'.repeat(LIMITS.shortKeyBytes + 1)];
     await client.put(short, 'v');
-    await eventually('feature level 4', PATIENCE_MS, () => client.put(long, 'v'));
+    await retryUntil('feature level 4', () => client.put(long, 'v'));
     t.equal(await magicOfBackup(keyspace), 'KVORUM-BACKUP 5', keyspace);
     await t.rejects(client.openBackup(keyspace, { collections: true, expiringFields: true }), {
       code: exactly('unsupported_operation'),

@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap';
-import { eventually, PATIENCE_MS } from './eventually.js';
+import { PATIENCE_MS, retryUntil } from '../fixtures/until.js';
 import { TestCluster } from './test-cluster.js';
 
 const CREATED = ['one', 'two'];
@@ -13,7 +13,7 @@ async function start(t: Test, replicas: number, engine: string): Promise<TestClu
   });
   for (const name of CREATED) await cluster.client('n1').createKeyspace(name);
   for (const keyspace of engine === 'raft' ? ['default', ...CREATED] : CREATED) {
-    await eventually(`n2 leads ${keyspace}`, PATIENCE_MS, async () => {
+    await retryUntil(`n2 leads ${keyspace}`, async () => {
       const { id } = await cluster.leader(keyspace);
       if (id === 'n2') return true;
       await cluster.ask(id, 'POST', '/admin/transfer-leader', { keyspace, target: 'n2' });
@@ -50,7 +50,7 @@ t.test('a removed replica is disconnected once the last keyspace that lists it i
   await client.removeMember('n1', { keyspace: 'default', timeoutMs: PATIENCE_MS });
   t.ok(await isConnected());
   for (const name of CREATED) await client.dropKeyspace(name);
-  await eventually('the end of the link', PATIENCE_MS, async () => !(await isConnected()) || undefined);
+  await retryUntil('the end of the link', async () => !(await isConnected()));
 });
 
 t.test('a removal that would stop a semisync keyspace is refused before any keyspace changes', async (t) => {
@@ -58,7 +58,7 @@ t.test('a removal that would stop a semisync keyspace is refused before any keys
   const cluster = await TestCluster.start(t, { replicas: 3, hosts: 'this thread', settings: { keyspaces } });
   const client = cluster.client((await cluster.leader('feed')).id);
   const voters = async () => (await client.members()).keyspaces.map((keyspace) => keyspace.voters.length);
-  await eventually('a write', PATIENCE_MS, () => client.setWriteQuorum(2, 'feed'));
+  await retryUntil('a write', () => client.setWriteQuorum(2, 'feed'));
   for (const id of cluster.ids)
     await t.rejects(client.removeMember(id), { code: /^would_lose_quorum$/, message: /quorum 1 --keyspace feed$/ });
   t.strictSame(await voters(), [3, 3]);

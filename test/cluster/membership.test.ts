@@ -6,8 +6,8 @@ import type { MembersChanged } from '../../src/client/members.js';
 import type { ReplicaNode } from '../../src/host/node.js';
 import { exactly } from '../fixtures/patterns.js';
 import { Caller } from '../fixtures/replica/caller.js';
+import { retryUntil, until } from '../fixtures/until.js';
 import { Appenders } from './appenders.js';
-import { PATIENCE_MS, eventually } from './eventually.js';
 import { addressesOf } from './network.js';
 import { TestCluster } from './test-cluster.js';
 
@@ -18,7 +18,7 @@ const WRITERS = 4;
  * which says nothing of members.
  */
 async function changed(what: string, change: () => Promise<MembersChanged>): Promise<MembersChanged['results']> {
-  const { results } = await eventually(what, PATIENCE_MS, change);
+  const { results } = await retryUntil(what, change);
   return results;
 }
 
@@ -48,7 +48,7 @@ function leads(node: ReplicaNode): boolean {
 }
 
 async function leaderOf(cluster: TestCluster): Promise<ReplicaNode> {
-  return eventually('a leader', PATIENCE_MS, async () => nodesOf(cluster).find(leads));
+  return retryUntil('a leader', () => nodesOf(cluster).find(leads));
 }
 
 function votersOf(node: ReplicaNode): string[] {
@@ -57,8 +57,8 @@ function votersOf(node: ReplicaNode): string[] {
 
 /** Resolves when every running replica knows, as committed, that these vote. */
 async function agreed(cluster: TestCluster, ...voters: readonly string[]): Promise<void> {
-  await eventually(`voters ${voters.join(' ')} everywhere`, PATIENCE_MS, async () =>
-    nodesOf(cluster).every((node) => votersOf(node).join() === voters.join()) ? true : undefined,
+  await retryUntil(`voters ${voters.join(' ')} everywhere`, () =>
+    nodesOf(cluster).every((node) => votersOf(node).join() === voters.join()),
   );
 }
 
@@ -66,7 +66,7 @@ async function agreed(cluster: TestCluster, ...voters: readonly string[]): Promi
 async function promised(t: Test, { router }: ReplicaNode, { expected }: Appenders): Promise<void> {
   const caller = new Caller();
   for (const [key, value] of expected) {
-    const read = await eventually(`a read of ${key}`, PATIENCE_MS, async () => {
+    const read = await retryUntil(`a read of ${key}`, async () => {
       const answer = await caller.read(router.defaultKeyspace, key);
       return answer.ok ? answer : undefined;
     });
@@ -81,7 +81,7 @@ t.test('a cluster grows from 1 to 5 and shrinks to 1 while clients write', async
   const writers = new Appenders(WRITERS, () => nodesOf(cluster));
   const progress = async (): Promise<void> => {
     const enough = writers.acknowledged + 200;
-    await eventually('writes go on', PATIENCE_MS, async () => writers.acknowledged >= enough || undefined);
+    await until('writes go on', () => writers.acknowledged >= enough);
   };
   await progress();
 
@@ -95,11 +95,7 @@ t.test('a cluster grows from 1 to 5 and shrinks to 1 while clients write', async
     const client = cluster.client(asked);
     const results = await changed(`${id} joins`, () => client.addMember({ id, peer, http }, { promote: true }));
     t.hasStrict(results, [{ keyspace: 'default', ok: true }], `${id}, asked of ${asked}`);
-    await eventually(
-      `${id} votes`,
-      PATIENCE_MS,
-      async () => votersOf(await leaderOf(cluster)).includes(id) || undefined,
-    );
+    await retryUntil(`${id} votes`, async () => votersOf(await leaderOf(cluster)).includes(id));
     await progress();
   };
   await grow('n2', ['n1'], 'n1');
@@ -124,8 +120,8 @@ t.test('a cluster grows from 1 to 5 and shrinks to 1 while clients write', async
     t.hasStrict(results, [{ keyspace: 'default', ok: true }], `${gone}, asked of ${asked}; ${leader} led`);
     left.splice(left.indexOf(gone), 1);
     const removed = cluster.node(gone);
-    await eventually(`${gone} knows`, PATIENCE_MS, async () =>
-      removed.router.readiness().some(({ detail }) => detail === 'removed from the cluster') ? true : undefined,
+    await retryUntil(`${gone} knows`, () =>
+      removed.router.readiness().some(({ detail }) => detail === 'removed from the cluster'),
     );
     t.hasStrict(await new Caller().read(removed.router.defaultKeyspace, 'w1:0', 'stale'), {
       ok: false,
@@ -174,9 +170,9 @@ t.test('a dead voter is replaced, whichever replica dies meanwhile', async (t) =
   const n4 = { id: 'n4', peer: addressesOf(cluster.replica('n4')).peer };
   const interrupted = cluster.client(asked).addMember(n4, { promote: true });
   interrupted.catch(() => undefined); // It may be done, refused, or not known to be done.
-  await eventually('n4 is a member, at least one that learns', PATIENCE_MS, async () => {
+  await retryUntil('n4 is a member, at least one that learns', () => {
     const { learners, voters } = first.router.defaultKeyspace.memberships().latest.membership;
-    return [...learners, ...voters].some((id) => id === 'n4') || undefined;
+    return [...learners, ...voters].some((id) => id === 'n4');
   });
   await cluster.kill(first.id);
   await interrupted.catch(() => undefined);
@@ -191,9 +187,9 @@ t.test('a dead voter is replaced, whichever replica dies meanwhile', async (t) =
   await cluster.kill('n4');
   const leader = await leaderOf(cluster);
   const follower = leader.id === asked ? other : asked;
-  await eventually('n4 is missed', PATIENCE_MS, async () => {
+  await retryUntil('n4 is missed', () => {
     const engine = raftStatus(leader.router.defaultKeyspace.status().engine);
-    return engine.progress.some(({ peer, recentlyActive }) => peer === 'n4' && !recentlyActive) || undefined;
+    return engine.progress.some(({ peer, recentlyActive }) => peer === 'n4' && !recentlyActive);
   });
   await t.rejects(cluster.client(leader.id).removeMember(follower), {
     code: exactly('would_lose_quorum'),
@@ -219,7 +215,7 @@ t.test('a replica that was away follows a leader that it does not know', async (
   await agreed(cluster, 'n1', 'n2', 'n3');
   await cluster.kill('n3');
   await grow('n4', ['n1', 'n2', 'n3']);
-  await eventually('n4 leads', PATIENCE_MS, async () => {
+  await retryUntil('n4 leads', async () => {
     const leader = await leaderOf(cluster);
     if (leader.id === 'n4') return true;
     await leader.router.defaultKeyspace.transferLeader(replicaId('n4')).catch(() => undefined);
@@ -230,12 +226,8 @@ t.test('a replica that was away follows a leader that it does not know', async (
 
   // Its topology, and its log, are of the time before n4: n1 and n2, which are no leaders, introduce n4.
   const n3 = await start(cluster, 'n3', ['n1', 'n2']);
-  await eventually(
-    'n3 knows its leader',
-    PATIENCE_MS,
-    async () => n3.router.defaultKeyspace.leader()?.id === 'n4' || undefined,
-  );
-  await eventually('n3 is ready', PATIENCE_MS, async () => n3.router.readiness().every(({ ok }) => ok) || undefined);
+  await retryUntil('n3 knows its leader', () => n3.router.defaultKeyspace.leader()?.id === 'n4');
+  await retryUntil('n3 is ready', () => n3.router.readiness().every(({ ok }) => ok));
   await agreed(cluster, 'n1', 'n2', 'n3', 'n4');
   t.ok(leads(cluster.node('n4')), 'no leader had to step down');
   t.equal(raftStatus(leader.status().engine).term, term, 'and there was no election');

@@ -12,7 +12,7 @@ import { startPostgres } from '../fixtures/postgres-server.js';
 import { startRedisCluster } from '../fixtures/redis-cluster.js';
 import { startRedisServer } from '../fixtures/redis-server.js';
 import { RawClient } from '../fixtures/resp-wire.js';
-import { eventually, PATIENCE_MS } from './eventually.js';
+import { PATIENCE_MS, retryUntil } from '../fixtures/until.js';
 
 const CHANGED = { code: exactly('mirror_target_changed') };
 const said: string[] = [];
@@ -37,7 +37,8 @@ function change(key: string, value: string | null = 'v', expiresAtMs: number | n
 
 /** A lock of PostgreSQL outlives its connection for a moment. */
 async function opened(target: MirrorTarget): Promise<string | null> {
-  return await eventually('the target is free', PATIENCE_MS, () => target.open());
+  const { position } = await retryUntil('the target is free', async () => ({ position: await target.open() }));
+  return position;
 }
 
 async function copy(target: MirrorTarget, ...changes: readonly MirroredKey[]): Promise<number> {

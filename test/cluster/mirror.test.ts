@@ -5,12 +5,12 @@ import pg from 'pg';
 import t, { type Test } from 'tap';
 import { feedSource, MirrorFeed } from '../../src/cli/transfer/mirror-feed.js';
 import { connect, type KvorumClient } from '../../src/client/client.js';
+import { retryUntil } from '../fixtures/until.js';
 import { startCalmCluster } from './calm-cluster.js';
 import { run } from '../cli/program.js';
 import { startPostgres } from '../fixtures/postgres-server.js';
 import { startRedisServer } from '../fixtures/redis-server.js';
 import { RawClient } from '../fixtures/resp-wire.js';
-import { eventually, PATIENCE_MS } from './eventually.js';
 
 const KVORUM = fileURLToPath(new URL('../../src/cli/kvorum.cjs', import.meta.url));
 
@@ -56,12 +56,12 @@ t.test('a mirror has each change once, wherever it is cut off', async (t) => {
     t.teardown(() => database.end());
     const args = [...node, '--to', server.url, '--table', 'orders', '--text'];
     const isEqual = (): Promise<true> =>
-      eventually('the table is equal', PATIENCE_MS, async () => {
+      retryUntil('the table is equal', async () => {
         const { rows } = await database.query<{ key: string; value: string; revision: string }>(
           'SELECT key, value, revision FROM orders ORDER BY key COLLATE "C"',
         );
         const table = rows.map(({ key, revision, value }) => `${key}=${value}@${revision}`).join();
-        return table === (await contentOf(client)) || undefined;
+        return table === (await contentOf(client));
       });
 
     let mirror = startMirror(t, args);
@@ -73,9 +73,9 @@ t.test('a mirror has each change once, wherever it is cut off', async (t) => {
     );
     for (let round = 1; round <= 2; round++) {
       const writing = write(client, round * 100, 100);
-      await eventually('some changes arrive', PATIENCE_MS, async () => {
+      await retryUntil('some changes arrive', async () => {
         const { rows } = await database.query('SELECT 1 FROM seen OFFSET $1 LIMIT 1', [round * 10]);
-        return rows.length > 0 || undefined;
+        return rows.length > 0;
       });
       await end(mirror, 'SIGKILL');
       await writing;
@@ -101,7 +101,7 @@ t.test('a mirror has each change once, wherever it is cut off', async (t) => {
     const value = 'x'.repeat(50_000);
     const keys = Array.from({ length: 400 }, (_, at) => `key${at}`).sort();
     for (let at = 0; at < keys.length; at += 50) {
-      await eventually('a batch', PATIENCE_MS, () => halved.mput(keys.slice(at, at + 50).map((key) => [key, value])));
+      await retryUntil('a batch', () => halved.mput(keys.slice(at, at + 50).map((key) => [key, value])));
     }
     const feed = new MirrorFeed(feedSource(halved, 'halved'), null, ending.signal);
     const copied = new Set<string>();
@@ -124,8 +124,8 @@ t.test('a mirror has each change once, wherever it is cut off', async (t) => {
     const mirror = startMirror(t, [...node, ...to, '--prefix', 'kv:']);
     await write(client, 1000, 30);
     await client.put('last', 'one');
-    await eventually('the last change arrives', PATIENCE_MS, async () => {
-      return (await target.ask('GET', 'kv:last')).includes('one') || undefined;
+    await retryUntil('the last change arrives', async () => {
+      return (await target.ask('GET', 'kv:last')).includes('one');
     });
     for (let at = 0; at < 17; at++) {
       const value = (await client.get(`k${at}`))?.value ?? null;
@@ -142,12 +142,11 @@ t.test('a mirror has each change once, wherever it is cut off', async (t) => {
       const placed = connect({ nodes: cluster.nodes.map(({ endpoints }) => endpoints.http ?? ''), keyspace: 'placed' });
       t.teardown(() => placed.close());
       const fill = async (name: string, count: number): Promise<void> => {
-        for (let at = 0; at < count; at++)
-          await eventually('a put', PATIENCE_MS, () => placed.put(`${name}${at}`, 'v'));
+        for (let at = 0; at < count; at++) await retryUntil('a put', () => placed.put(`${name}${at}`, 'v'));
       };
       const holds = (name: string, count: number): Promise<true> =>
-        eventually(`${count} keys ${name}`, PATIENCE_MS, async () => {
-          return (await target.ask('KEYS', `placed:${name}*`)).startsWith(`*${count}\r`) || undefined;
+        retryUntil(`${count} keys ${name}`, async () => {
+          return (await target.ask('KEYS', `placed:${name}*`)).startsWith(`*${count}\r`);
         });
       const args = [...node, ...to, '--prefix', 'placed:', '--keyspace', 'placed'];
       const settings = { partitions: 2, replicationFactor: 1 };

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import t from 'tap';
 import { run } from '../cli/program.js';
-import { PATIENCE_MS } from './eventually.js';
+import { PATIENCE_MS } from '../fixtures/until.js';
 import { TestCluster } from './test-cluster.js';
 
 const JOINING = ['n3', 'n4', 'n5'];

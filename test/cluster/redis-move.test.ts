@@ -21,8 +21,8 @@ import {
   type Words,
 } from '../fixtures/sample-collections.js';
 import { testDirectory } from '../fixtures/test-directory.js';
+import { PATIENCE_MS, retryUntil } from '../fixtures/until.js';
 import { redisClientOf, startCalmCluster } from './calm-cluster.js';
-import { eventually, PATIENCE_MS } from './eventually.js';
 
 const REPLICAS = effort(1, 3);
 const DATABASES = ['0', '3', '15'];
@@ -293,8 +293,8 @@ t.test('from Redis and Valkey to Kvorum, and back', async (t) => {
       await runAll(client, [['SET', 'flushed', '1'], ['FLUSHALL']]);
       await fill(client);
       await runAll(client, [['BGREWRITEAOF']]);
-      await eventually('the rewrite ends', PATIENCE_MS, async () =>
-        (await client.ask('INFO', 'persistence')).includes('aof_rewrite_in_progress:0') ? true : undefined,
+      await retryUntil('the rewrite ends', async () =>
+        (await client.ask('INFO', 'persistence')).includes('aof_rewrite_in_progress:0'),
       );
       await runAll(client, [
         ['SELECT', '0'],

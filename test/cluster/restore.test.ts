@@ -11,8 +11,8 @@ import { CURRENT_CLI } from '../compat/build.js';
 import { Nodes } from '../fixtures/nodes.js';
 import { exactly } from '../fixtures/patterns.js';
 import { testDirectory } from '../fixtures/test-directory.js';
+import { PATIENCE_MS } from '../fixtures/until.js';
 import { startCalmCluster } from './calm-cluster.js';
-import { PATIENCE_MS } from './eventually.js';
 
 t.setTimeout(300_000);
 

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { Test } from 'tap';
 import { parse } from 'yaml';
-import { eventually, PATIENCE_MS } from './eventually.js';
+import { retryUntil } from '../fixtures/until.js';
 import { TestCluster } from './test-cluster.js';
 
 /** configs/semisync.yaml as it is shipped, but for its ports and its folder. */
@@ -19,7 +19,7 @@ export function startSemisync(t: Test, followers: number, keyspace: object): Pro
 
 /** Resolves to the leader once so many followers are available to it. The default is whichever replica leads. */
 export function untilAvailable(cluster: TestCluster, followers: number, leader?: string): Promise<string> {
-  return eventually(`${followers} available followers`, PATIENCE_MS, async () => {
+  return retryUntil(`${followers} available followers`, async () => {
     const id = leader ?? (await cluster.agreedLeader());
     return (await cluster.status(id)).keyspaces[0]?.['available'] === followers ? id : undefined;
   });
@@ -27,7 +27,7 @@ export function untilAvailable(cluster: TestCluster, followers: number, leader?:
 
 /** Resolves to the data of these replicas once it is the same. */
 export function agreed(cluster: TestCluster, ids = cluster.ids): Promise<Readonly<Record<string, string>>> {
-  return eventually('equal data', PATIENCE_MS, async () => {
+  return retryUntil('equal data', async () => {
     const dumps = await Promise.all(ids.map((id) => cluster.ask(id, 'GET', '/dump')));
     const distinct = new Set(dumps.map(({ body }) => JSON.stringify([body['offset'], body['data']])));
     return distinct.size === 1 ? (dumps[0]?.body['data'] as Record<string, string>) : undefined;

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { assertDefined } from '../../src/base/assert.js';
 import type { KvorumClient } from '../../src/client/client.js';
-import { eventually, PATIENCE_MS } from './eventually.js';
+import { retryUntil } from '../fixtures/until.js';
 import { KeyWriter } from './key-writer.js';
 import { addressesOf } from './network.js';
 import { TestCluster } from './test-cluster.js';
@@ -24,7 +24,7 @@ for (const [name, keyspaces] of Object.entries(KEYSPACES)) {
       return views.find(({ keyspace }) => keyspace === 'default')?.voters.toSorted();
     };
     const leader = (asked: string): Promise<string> =>
-      eventually('a leader', PATIENCE_MS, async () => {
+      retryUntil('a leader', async () => {
         const { keyspaces: views } = await client(asked).members();
         return views.find(({ keyspace }) => keyspace === 'default')?.leader ?? undefined;
       });
@@ -44,7 +44,7 @@ for (const [name, keyspaces] of Object.entries(KEYSPACES)) {
     const progress = async (): Promise<void> => {
       const enough = writers.map(({ acknowledged }) => acknowledged.length + 20);
       const all = (): boolean => writers.every(({ acknowledged }, at) => acknowledged.length >= (enough[at] ?? 0));
-      await eventually('writes go on', PATIENCE_MS, async () => all() || undefined);
+      await retryUntil('writes go on', () => all());
     };
     await progress();
 
@@ -76,7 +76,7 @@ for (const [name, keyspaces] of Object.entries(KEYSPACES)) {
       'two are left',
     );
     for (const { acknowledged } of writers) {
-      const values = await eventually('a read of everything', PATIENCE_MS, async () =>
+      const values = await retryUntil('a read of everything', async () =>
         client(await leader(left)).mget(acknowledged, { consistency: 'strong' }),
       );
       t.strictSame(
@@ -98,7 +98,7 @@ for (const [name, keyspaces] of Object.entries(KEYSPACES)) {
     await cluster.start('n3', { settings: { replicas: [...first, { ...added, joining: true }] } });
     await cluster.client('n1').addMember(added, { promote: true });
     const redirect = () =>
-      eventually('n1 follows n3', PATIENCE_MS, async () => {
+      retryUntil('n1 follows n3', async () => {
         await cluster.client('n3').promote();
         const { body } = await cluster.ask('n1', 'POST', '/admin/quorum', { write_quorum: 1 });
         return body['leader'] === 'n3' ? body : undefined;

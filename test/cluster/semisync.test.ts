@@ -1,6 +1,6 @@
 import t from 'tap';
 import { connect } from '../../src/client/client.js';
-import { PATIENCE_MS, eventually } from './eventually.js';
+import { retryUntil, until } from '../fixtures/until.js';
 import { agreed, startSemisync, startShipped, untilAvailable } from './semisync-cluster.js';
 import type { Answer } from './status.js';
 import type { TestCluster } from './test-cluster.js';
@@ -151,21 +151,17 @@ t.test('rule Q4: the leader is killed under load, and nothing acknowledged is lo
       ),
   );
   for (const writer of writers) writer.start();
-  await eventually('some load', PATIENCE_MS, async () => writers.every(({ count }) => count > 20) || undefined);
+  await until('some load', () => writers.every(({ count }) => count > 20));
   await cluster.process(first).kill();
   const killedMs = performance.now();
   const client = connect({ node: cluster.url(followers[0]!), timeoutMs: 8000 });
   t.teardown(() => client.close());
-  await eventually('a write after the kill', PATIENCE_MS, () => client.put('after', 'the kill'));
+  await retryUntil('a write after the kill', () => client.put('after', 'the kill'));
   const gapMs = performance.now() - killedMs;
   const next = await cluster.agreedLeader(followers);
   t.ok(followers.includes(next), `${next} leads`);
   const counts = writers.map(({ count }) => count);
-  await eventually(
-    'every writer goes on',
-    PATIENCE_MS,
-    async () => writers.every((w, at) => w.count > counts[at]!) || undefined,
-  );
+  await until('every writer goes on', () => writers.every((w, at) => w.count > counts[at]!));
   await Promise.all(writers.map((writer) => writer.stop()));
   const acknowledged = new Map(writers.flatMap((writer) => [...writer.acknowledged]));
   const total = writers.reduce((sum, { count }) => sum + count, 0);

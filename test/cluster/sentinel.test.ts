@@ -4,7 +4,7 @@ import t, { type Test } from 'tap';
 import { createPrng } from '../../src/base/prng.js';
 import { effort } from '../fixtures/effort.js';
 import { RawClient } from '../fixtures/resp-wire.js';
-import { eventually, PATIENCE_MS } from './eventually.js';
+import { retryUntil } from '../fixtures/until.js';
 import { isolate } from './faults/partitions.js';
 import { ProxyNetwork } from './network.js';
 import { TestCluster } from './test-cluster.js';
@@ -57,15 +57,15 @@ for (const [name, keyspace] of Object.entries(KEYSPACES).slice(0, effort(1, Infi
     const nodeRedis = createSentinel({ sentinelRootNodes: sentinels, name: 'mymaster' }).on('error', () => undefined);
     await nodeRedis.connect();
     t.teardown(() => nodeRedis.destroy());
-    await eventually('a write', PATIENCE_MS, () => ioredis.set('before', 'kept'));
+    await retryUntil('a write', () => ioredis.set('before', 'kept'));
 
     const master = portOf(await ioredis.info('server'));
     cluster.cutOff(master);
-    await eventually('a write of ioredis', PATIENCE_MS, () => ioredis.set('ioredis', 'moved'));
-    await eventually('a write of node-redis', PATIENCE_MS, () => nodeRedis.set('node-redis', 'moved'));
+    await retryUntil('a write of ioredis', () => ioredis.set('ioredis', 'moved'));
+    await retryUntil('a write of node-redis', () => nodeRedis.set('node-redis', 'moved'));
     t.not(portOf(await ioredis.info('server')), master);
     t.not(portOf(await nodeRedis.info('server')), master);
-    t.equal(await eventually('a read', PATIENCE_MS, () => ioredis.get('before')), 'kept');
+    t.strictSame(await retryUntil('a read', async () => [await ioredis.get('before')]), ['kept']);
     t.equal(await masterAt(master), undefined, 'the replica that is cut off names no master');
   });
 }
@@ -81,5 +81,5 @@ t.test('ioredis with failoverDetector survives the election that it waits for', 
     ioredis.once('failoverSubscribed', resolve).once('end', reject),
   );
   await Promise.all([cluster.stop(master), resubscribed]);
-  t.equal(await eventually('a write', PATIENCE_MS, () => ioredis.set('after', 'moved')), 'OK');
+  t.equal(await retryUntil('a write', () => ioredis.set('after', 'moved')), 'OK');
 });

@@ -8,7 +8,7 @@ import t, { type Test } from 'tap';
 import { TestAuthority } from '../fixtures/certificates.js';
 import { encodeRequest, RawClient } from '../fixtures/resp-wire.js';
 import { testDirectory } from '../fixtures/test-directory.js';
-import { eventually, PATIENCE_MS } from './eventually.js';
+import { retryUntil } from '../fixtures/until.js';
 import { TestCluster } from './test-cluster.js';
 
 t.setTimeout(180_000);
@@ -31,11 +31,11 @@ async function block(t: Test, port: number): Promise<RawClient> {
 
 /** Resolves when the stand-in answers, which unlike the replica sends no date. */
 function takenOver(url: string, options: RequestOptions = {}): Promise<unknown> {
-  return eventually('the stand-in answers', PATIENCE_MS, async () => {
+  return retryUntil('the stand-in answers', async () => {
     const send = url.startsWith('https') ? secureRequest : plainRequest;
     const sent = send(`${url}/livez`, { ...options, agent: false, signal: AbortSignal.timeout(2000) }).end();
     const [response] = (await once(sent, 'response').catch(() => [])) as [IncomingMessage?];
-    return (response?.resume().statusCode === 200 && response.headers.date === undefined) || undefined;
+    return response?.resume().statusCode === 200 && response.headers.date === undefined;
   });
 }
 

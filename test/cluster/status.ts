@@ -1,5 +1,5 @@
 import type * as client from '../../src/client/status.js';
-import { PATIENCE_MS } from './eventually.js';
+import { PATIENCE_MS } from '../fixtures/until.js';
 
 interface Link extends client.LinkStatus {
   readonly reconnects: number;

@@ -10,7 +10,7 @@ import { connect, type ConnectOptions, type KvorumClient } from '../../src/clien
 import { loadTopology } from '../../src/config/load.js';
 import { startNode, type ReplicaNode } from '../../src/host/node.js';
 import { testDirectory } from '../fixtures/test-directory.js';
-import { eventually, PATIENCE_MS } from './eventually.js';
+import { PATIENCE_MS, retryUntil } from '../fixtures/until.js';
 import { HostProcess, type Launch } from './host-process.js';
 import { addressesOf, directNetwork, replicaIds, type FaultNetwork, type Place } from './network.js';
 import { ask, statusOf, type Answer, type Status } from './status.js';
@@ -239,20 +239,24 @@ export class TestCluster {
 
   /** Resolves when these replicas are ready, and name the same leaders. */
   async ready(ids?: readonly string[], timeoutMs = 2 * PATIENCE_MS): Promise<void> {
-    await eventually('readiness', timeoutMs, async () => {
-      const leaders = new Set<string>();
-      for (const id of ids ?? this.ids) {
-        const { status, text } = await this.ask(id, 'GET', '/readyz');
-        if (status !== 200) throw new Error(`${id}: ${text}`);
-        leaders.add((await this.status(id)).keyspaces.map(({ leader }) => leader).join());
-      }
-      return leaders.size === 1 || undefined;
-    });
+    await retryUntil(
+      'readiness',
+      async () => {
+        const leaders = new Set<string>();
+        for (const id of ids ?? this.ids) {
+          const { status, text } = await this.ask(id, 'GET', '/readyz');
+          if (status !== 200) throw new Error(`${id}: ${text}`);
+          leaders.add((await this.status(id)).keyspaces.map(({ leader }) => leader).join());
+        }
+        return leaders.size === 1;
+      },
+      { timeoutMs },
+    );
   }
 
   /** Resolves to the leader of the default keyspace once it is one of these replicas, and all of them name it. */
   agreedLeader(ids: readonly string[] = this.ids): Promise<string> {
-    return eventually('a leader that all name', PATIENCE_MS, async () => {
+    return retryUntil('a leader that all name', async () => {
       const views = await Promise.all(ids.map(async (id) => (await this.status(id)).keyspaces[0]));
       const leading = ids.find((_, at) => views[at]?.role === 'leader');
       return views.every((view) => view?.leader === leading) ? leading : undefined;
@@ -261,7 +265,7 @@ export class TestCluster {
 
   /** Waits until `findLeader` finds one. */
   leader(keyspace?: string, except?: ReadonlySet<string>): Promise<Replica> {
-    return eventually('a leader', PATIENCE_MS, () => this.findLeader(keyspace, except));
+    return retryUntil('a leader', () => this.findLeader(keyspace, except));
   }
 
   /** The member that claims to lead `keyspace` in the highest term, among those that answer. */

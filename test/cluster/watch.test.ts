@@ -1,6 +1,6 @@
 import t from 'tap';
 import { connect, type KvorumClient } from '../../src/client/client.js';
-import { eventually, PATIENCE_MS } from './eventually.js';
+import { PATIENCE_MS, until } from '../fixtures/until.js';
 import { launch } from './supervised.js';
 
 const KILLS = 2;
@@ -43,7 +43,7 @@ t.test('leaders are killed while clients watch and lock', async (t) => {
   const watching = clients.map((client) => follow(client, String(count)));
   for (let value = 1; value <= count; value++) {
     if (value % WRITES_PER_KILL === WRITES_PER_KILL / 2) {
-      const leader = await eventually('a leader', PATIENCE_MS, async () =>
+      const leader = await until('a leader', () =>
         [...launcher.replicas.values()].find(({ roles }) => [...roles.values()].some(({ role }) => role === 'leader')),
       );
       await leader.kill();

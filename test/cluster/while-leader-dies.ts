@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import type { Test } from 'tap';
 import { assertDefined } from '../../src/base/assert.js';
-import { eventually, PATIENCE_MS } from './eventually.js';
+import { until } from '../fixtures/until.js';
 import { launch } from './supervised.js';
 
 /**
@@ -18,7 +18,7 @@ export async function runWhileLeaderDies(
   const { cluster, launcher } = await launch(t);
   await launcher.waitForLeaders();
   // It may be replaced at any time, so there is none for a moment.
-  const leader = await eventually('a leader', PATIENCE_MS, async () =>
+  const leader = await until('a leader', () =>
     [...launcher.replicas.values()].find(({ roles }) => [...roles.values()].some(({ role }) => role === 'leader')),
   );
   const other = assertDefined(

@@ -3,10 +3,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { run } from '../cli/program.js';
-import { eventually, PATIENCE_MS } from '../cluster/eventually.js';
 import { TestCluster } from '../cluster/test-cluster.js';
 import { converged } from '../fixtures/merging-cluster.js';
 import { testDirectory } from '../fixtures/test-directory.js';
+import { PATIENCE_MS, retryUntil } from '../fixtures/until.js';
 import { RELEASES } from './build.js';
 import { unpackArchive } from './pinned/archive.js';
 import {
@@ -55,10 +55,9 @@ async function merges(t: Test, cluster: TestCluster, { merged }: BusyFacts): Pro
 async function evicts(t: Test, cluster: TestCluster, { pages }: BusyFacts): Promise<void> {
   t.strictSame(await keysOf(cluster, 'pages', 'old'), pages, 'the cache has its keys');
   t.strictSame([...new Set(await fillCache(cluster, 'new'))], ['+OK']);
-  await eventually(
+  await retryUntil(
     'the eviction of old keys',
-    PATIENCE_MS,
-    async () => (await keysOf(cluster, 'pages', 'old')).length < pages.length / 2 || undefined,
+    async () => (await keysOf(cluster, 'pages', 'old')).length < pages.length / 2,
   );
 }
 
@@ -77,9 +76,13 @@ async function finishesMoves(t: Test, cluster: TestCluster): Promise<void> {
   const sides = ['left', 'right'] as const;
   const inBoth = async (prefix: string): Promise<string[]> =>
     (await Promise.all(sides.map((side) => keysOf(cluster, side, prefix)))).flat();
-  await eventually('the end of all moves', 2 * PATIENCE_MS, async () => {
-    return ((await inBoth('kvorum:')).length === 0 && (await inBoth('moved')).length >= MOVED_KEYS.length) || undefined;
-  });
+  await retryUntil(
+    'the end of all moves',
+    async () => {
+      return (await inBoth('kvorum:')).length === 0 && (await inBoth('moved')).length >= MOVED_KEYS.length;
+    },
+    { timeoutMs: 2 * PATIENCE_MS },
+  );
   const reads = MOVED_KEYS.map((key) => `LRANGE ${key} 0 -1`).join(';');
   const lists = (await Promise.all(sides.map((side) => send(cluster, side, reads)))).flat();
   t.strictSame(

@@ -1,9 +1,9 @@
 /** A cluster of release c9509517 with a stored `maxmemory` is upgraded replica by replica, and a keyspace becomes a cache. */
 import t from 'tap';
-import { eventually } from '../cluster/eventually.js';
 import { TestCluster } from '../cluster/test-cluster.js';
 import { untilReplies } from '../fixtures/merging-cluster.js';
 import { talkTo } from '../fixtures/redis-connections.js';
+import { retryUntil } from '../fixtures/until.js';
 import { CURRENT_CLI, releasedCli, requireReleased } from './build.js';
 import { PATIENCE_MS, SETTINGS } from './hosts.js';
 
@@ -40,6 +40,6 @@ t.test('while an older replica runs, nothing is evicted and no policy can be set
 t.test('then the cache counts and evicts its old keys, and the stored maxmemory deletes none', async (t) => {
   await upgrade('n3');
   const talk = await talkTo(t, cluster, 'n3', 'SELECT 1');
-  await eventually('the eviction', PATIENCE_MS, async () => (await talk('DBSIZE'))[0] === ':9' || undefined);
+  await retryUntil('the eviction', async () => (await talk('DBSIZE'))[0] === ':9', { timeoutMs: PATIENCE_MS });
   t.strictSame(await talk('SELECT 0', 'DBSIZE', 'CONFIG GET maxmemory'), ['+OK', `:${KEYS}`, '*2 maxmemory 1000']);
 });

@@ -2,9 +2,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { SUPPORTED_LEVEL } from '../../src/state-machine/supported-level.js';
-import { eventually } from '../cluster/eventually.js';
 import { TestCluster } from '../cluster/test-cluster.js';
 import { RawClient } from '../fixtures/resp-wire.js';
+import { retryUntil, until } from '../fixtures/until.js';
 import { CURRENT_CLI, releasedCli, requireReleased } from './build.js';
 import { digestsOf } from './digests.js';
 import { PATIENCE_MS, restart, SETTINGS } from './hosts.js';
@@ -71,11 +71,9 @@ const loads = KEYSPACES.map((keyspace, at) => runLoad(keyspace, acknowledged[at]
 
 async function moreRounds(): Promise<void> {
   const targets = acknowledged.map(({ length }) => length + ROUNDS_PER_STEP);
-  await eventually(
-    'further rounds',
-    PATIENCE_MS,
-    async () => acknowledged.every(({ length }, at) => length >= (targets[at] ?? 0)) || undefined,
-  );
+  await until('further rounds', () => acknowledged.every(({ length }, at) => length >= (targets[at] ?? 0)), {
+    timeoutMs: PATIENCE_MS,
+  });
 }
 
 const LIBRARY = "#!lua name=a\nserver.register_function('f', function() return server.call('INCR', 'calls') end)";
@@ -117,10 +115,14 @@ t.test('the level rises with the last replica, and an upgraded one can go back u
     await checkNoFunctions(t, id);
     await checkNoLaterCommands(t, id);
   }
-  await eventually('the raised groups', PATIENCE_MS, async () => {
-    const { keyspaces } = await cluster.status('n2');
-    return keyspaces.every((keyspace) => keyspace['feature_level'] === SUPPORTED_LEVEL) || undefined;
-  });
+  await retryUntil(
+    'the raised groups',
+    async () => {
+      const { keyspaces } = await cluster.status('n2');
+      return keyspaces.every((keyspace) => keyspace['feature_level'] === SUPPORTED_LEVEL);
+    },
+    { timeoutMs: PATIENCE_MS },
+  );
   await moreRounds();
 });
 
@@ -135,9 +137,13 @@ t.test('fields expire and geo commands run once the level has risen', async (t) 
   t.equal(await ask('n2', 'default', ADD_PLACE), ':1\r\n');
   const search = ['GEOSEARCHSTORE', 'near', 'places', 'FROMLONLAT', '15', '37', 'BYRADIUS', '200', 'km', 'STOREDIST'];
   t.equal(await ask('n3', 'default', search), ':1\r\n');
-  await eventually('the expired field', PATIENCE_MS, async () => {
-    return (await ask('n3', 'default', ['HKEYS', 'session'])) === '*1\r\n$4\r\nuser\r\n' || undefined;
-  });
+  await retryUntil(
+    'the expired field',
+    async () => {
+      return (await ask('n3', 'default', ['HKEYS', 'session'])) === '*1\r\n$4\r\nuser\r\n';
+    },
+    { timeoutMs: PATIENCE_MS },
+  );
 });
 
 t.test('each acknowledged script has run once', async (t) => {

@@ -1,9 +1,9 @@
 /** A cluster of release 01c1362b is upgraded replica by replica while clients use database numbers and CONFIG SET. */
 import t from 'tap';
-import { eventually } from '../cluster/eventually.js';
 import { TestCluster } from '../cluster/test-cluster.js';
 import { exactly } from '../fixtures/patterns.js';
 import { talkTo } from '../fixtures/redis-connections.js';
+import { retryUntil } from '../fixtures/until.js';
 import { CURRENT_CLI, releasedCli, requireReleased } from './build.js';
 import { PATIENCE_MS, restart, SETTINGS } from './hosts.js';
 
@@ -61,7 +61,7 @@ t.test('CONFIG SET holds at its replica, and everywhere after the upgrade', asyn
   const talk = await talkTo(t, cluster, 'n3');
   const isSet = async (): Promise<true | undefined> =>
     (await talk('CONFIG GET slowlog-max-len'))[0]?.endsWith(' 5') || undefined;
-  await eventually('the value is stored', PATIENCE_MS, isSet);
+  await retryUntil('the value is stored', isSet, { timeoutMs: PATIENCE_MS });
 });
 
 t.test('the same connection writes after the upgrade, and the numbers of the release stay', async (t) => {

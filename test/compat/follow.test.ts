@@ -16,11 +16,11 @@ import { withTime } from '../../src/kv/batch-time.js';
 import { ChunkBuilder } from '../../src/kv/collections/chunk.js';
 import { KvStateMachine } from '../../src/state-machine/index.js';
 import { run } from '../cli/program.js';
-import { eventually, PATIENCE_MS } from '../cluster/eventually.js';
 import { TestCluster } from '../cluster/test-cluster.js';
 import { arrived, AT_ONCE, failure, moveFrom, say, sourceOf } from '../cluster/following.js';
 import { startReferenceRedis } from '../fixtures/redis-server.js';
 import { testDirectory } from '../fixtures/test-directory.js';
+import { retryUntil } from '../fixtures/until.js';
 import { batchOf, MapBase } from '../unit/kv/support.js';
 import { CURRENT_CLI, releasedCli, requireReleased } from './build.js';
 
@@ -150,7 +150,7 @@ t.test('beside 0.5, a backup of a half-loaded hash with expiring fields has thei
   const request = { method: 'POST', headers: { 'content-type': 'application/octet-stream' }, body: writer.take() };
   const isStaged = async (): Promise<true | undefined> =>
     (await fetch(`${cluster.url('n1')}/admin/restore?load=7`, request)).ok || undefined;
-  await eventually('the chunk is staged', PATIENCE_MS, isStaged);
+  await retryUntil('the chunk is staged', isStaged);
   await t.rejects(cluster.client('n1').openBackup('default', { collections: true }), /expiring hash fields/);
   const file = join(cluster.folder, 'all.backup');
   t.matchStrict(await run(['backup', file, '--node', cluster.url('n1')]), { exit: 0 });

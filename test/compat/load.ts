@@ -1,5 +1,5 @@
-import { eventually } from '../cluster/eventually.js';
 import type { TestCluster } from '../cluster/test-cluster.js';
+import { retryUntil } from '../fixtures/until.js';
 import { KEYSPACES, PATIENCE_MS } from './hosts.js';
 
 /** A client gives up on one replica and asks the next one. */
@@ -56,10 +56,14 @@ export class Load {
   /** Resolves when every keyspace has acknowledged so many writes. */
   async until(writes: number): Promise<void> {
     this.#wanted = writes;
-    await eventually(`${writes} writes in every keyspace`, PATIENCE_MS, async () => {
-      if (this.least >= writes) return true;
-      throw new Error([...this.acknowledged].map(([keyspace, { size }]) => `${keyspace} ${size}`).join(', '));
-    });
+    await retryUntil(
+      `${writes} writes in every keyspace`,
+      () => {
+        if (this.least >= writes) return true;
+        throw new Error([...this.acknowledged].map(([keyspace, { size }]) => `${keyspace} ${size}`).join(', '));
+      },
+      { timeoutMs: PATIENCE_MS },
+    );
   }
 
   async stop(): Promise<void> {

@@ -4,10 +4,10 @@ import t from 'tap';
 import { loadTopology } from '../../src/config/load.js';
 import { createCluster } from '../../src/host/cluster.js';
 import { isLeaderless } from '../../src/replica/groups/any-member.js';
-import { eventually } from '../cluster/eventually.js';
 import { TestCluster } from '../cluster/test-cluster.js';
 import { untilReplies } from '../fixtures/merging-cluster.js';
 import { talkTo } from '../fixtures/redis-connections.js';
+import { retryUntil } from '../fixtures/until.js';
 import { CURRENT_CLI, releasedCli, requireReleased } from './build.js';
 import { PATIENCE_MS, restart, SETTINGS } from './hosts.js';
 
@@ -91,9 +91,13 @@ t.test('the release refuses the directories, whose digests are equal', async (t)
   const { topology } = loadTopology({ file: cluster.file('n1') });
   await using opened = await createCluster({ topology: { ...topology, local: topology.replicas.map(({ id }) => id) } });
   const members = opened.nodes.flatMap(({ replica }) => [...replica.members.values()].filter(isLeaderless));
-  await eventually('equal digests', PATIENCE_MS, async () => {
-    return new Set(members.map(({ kv }) => `${kv.digest()} ${kv.root().hash}`)).size === 1 || undefined;
-  });
+  await retryUntil(
+    'equal digests',
+    () => {
+      return new Set(members.map(({ kv }) => `${kv.digest()} ${kv.root().hash}`)).size === 1;
+    },
+    { timeoutMs: PATIENCE_MS },
+  );
   t.strictSame(
     members.map(({ kv }) => kv.merged.hasGenerations),
     [true, true, true],

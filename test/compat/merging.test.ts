@@ -1,10 +1,10 @@
 /** A cluster of release c9509517 is upgraded replica by replica, with a topology that switches its keyspaces to `merge`. */
 import t from 'tap';
 import { SUPPORTED_LEVEL } from '../../src/state-machine/supported-level.js';
-import { eventually } from '../cluster/eventually.js';
 import { TestCluster } from '../cluster/test-cluster.js';
 import { untilReplies } from '../fixtures/merging-cluster.js';
 import { talkTo } from '../fixtures/redis-connections.js';
+import { retryUntil } from '../fixtures/until.js';
 import { CURRENT_CLI, releasedCli, requireReleased } from './build.js';
 import { PATIENCE_MS, SETTINGS } from './hosts.js';
 
@@ -50,8 +50,10 @@ t.test('while an older replica runs, the keyspaces keep their former rule', asyn
 t.test('then they merge, with their data', async (t) => {
   await upgrade('n3');
   for (const [at, id] of cluster.ids.entries()) {
-    await eventually('the switch', PATIENCE_MS, async () =>
-      (await cluster.client(id).keyspaces()).find(({ conflicts }) => conflicts === 'merge'),
+    await retryUntil(
+      'the switch',
+      async () => (await cluster.client(id).keyspaces()).find(({ conflicts }) => conflicts === 'merge'),
+      { timeoutMs: PATIENCE_MS },
     );
     for (const database of [0, 1, 5]) {
       await setAt(id, database, 'new');

@@ -1,10 +1,10 @@
 /** With `lua-number-format 17-digits`, scripts find the fields that they named by a number under release c9509517. */
 import t from 'tap';
 import { SUPPORTED_LEVEL } from '../../src/state-machine/supported-level.js';
-import { eventually } from '../cluster/eventually.js';
 import { TestCluster } from '../cluster/test-cluster.js';
 import { untilReplies } from '../fixtures/merging-cluster.js';
 import { talkTo } from '../fixtures/redis-connections.js';
+import { retryUntil } from '../fixtures/until.js';
 import { releasedCli, requireReleased } from './build.js';
 import { PATIENCE_MS, SETTINGS } from './hosts.js';
 import { converse } from './pinned/content.js';
@@ -20,8 +20,10 @@ t.test('a script names the same fields before, during and after a rolling upgrad
   await cluster.startAll({ cli: releasedCli(requireReleased('c9509517')) });
   await untilReplies(await talkTo(t, cluster, 'n1'), { 'ZADD scores 0.7 m': ':0' });
   const write = (id: string): Promise<string> =>
-    eventually(`a script at ${id}`, PATIENCE_MS, async () =>
-      (await converse(cluster, id, [['EVAL', WRITE, '0']])).find((reply) => reply.startsWith('*')),
+    retryUntil(
+      `a script at ${id}`,
+      async () => (await converse(cluster, id, [['EVAL', WRITE, '0']])).find((reply) => reply.startsWith('*')),
+      { timeoutMs: PATIENCE_MS },
     );
   const fields = await write('n1');
   t.matchStrict(fields, /^\*8\r\n.*0\.10000000000000001/s);
@@ -33,11 +35,15 @@ t.test('a script names the same fields before, during and after a rolling upgrad
     await cluster.start(upgraded, { settings });
     for (const id of cluster.ids) t.equal(await write(id), fields, `at ${id}, after the upgrade of ${upgraded}`);
   }
-  await eventually('the new feature level', PATIENCE_MS, async () => {
-    t.equal(await write('n1'), fields);
-    const { body } = await cluster.ask('n1', 'GET', '/status');
-    return (body['keyspaces'] as { feature_level: number }[])[0]?.feature_level === SUPPORTED_LEVEL || undefined;
-  });
+  await retryUntil(
+    'the new feature level',
+    async () => {
+      t.equal(await write('n1'), fields);
+      const { body } = await cluster.ask('n1', 'GET', '/status');
+      return (body['keyspaces'] as { feature_level: number }[])[0]?.feature_level === SUPPORTED_LEVEL;
+    },
+    { timeoutMs: PATIENCE_MS },
+  );
   for (const id of cluster.ids) t.equal(await write(id), fields, `at ${id}, at the new level`);
 
   await talkTo(t, cluster, 'n2', 'CONFIG SET lua-number-format shortest');

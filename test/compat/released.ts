@@ -8,8 +8,8 @@ import { LIMITS } from '../../src/base/limits.js';
 import { OPTIONS } from '../../src/config/options.js';
 import * as kvorum from '../../src/index.js';
 import { METRICS } from '../../src/observe/catalogue.js';
-import { eventually } from '../cluster/eventually.js';
 import { TestCluster } from '../cluster/test-cluster.js';
+import { retryUntil } from '../fixtures/until.js';
 import { digestsOf } from './digests.js';
 import { buildReleased, CURRENT_CLI, RELEASES, type Release, releasedCli } from './build.js';
 import { checkpointFiles, EVERY_ENGINE, KEYSPACES, PATIENCE_MS, restart, SETTINGS } from './hosts.js';
@@ -122,12 +122,16 @@ async function holdsAll(t: Test, cluster: TestCluster, { acknowledged }: Load): 
   for (const keyspace of KEYSPACES) {
     const expected = [...assertDefined(acknowledged.get(keyspace), 'every keyspace was written to')];
     for (const id of cluster.ids) {
-      const missing = await eventually(`${id} has all of ${keyspace}`, PATIENCE_MS, async () => {
-        const found = await everything(cluster.url(id), keyspace);
-        const absent = expected.filter(([key, value]) => found.get(key) !== value);
-        if (absent.length > 0) throw new Error(`${absent.length} missing, ${absent[0]?.[0]} the first`);
-        return absent;
-      });
+      const missing = await retryUntil(
+        `${id} has all of ${keyspace}`,
+        async () => {
+          const found = await everything(cluster.url(id), keyspace);
+          const absent = expected.filter(([key, value]) => found.get(key) !== value);
+          if (absent.length > 0) throw new Error(`${absent.length} missing, ${absent[0]?.[0]} the first`);
+          return absent;
+        },
+        { timeoutMs: PATIENCE_MS },
+      );
       t.equal(missing.length, 0, `${id} has all ${expected.length} writes to ${keyspace}`);
     }
   }
@@ -136,20 +140,26 @@ async function holdsAll(t: Test, cluster: TestCluster, { acknowledged }: Load): 
 /** Waits until the checkpoint of each keyspace at each replica has a file whose name starts with `prefix`. */
 async function untilCheckpoints(cluster: TestCluster, prefix: string): Promise<void> {
   for (const id of cluster.ids) {
-    await eventually(`${id} has a file ${prefix} for each keyspace`, PATIENCE_MS, async () => {
-      const files = checkpointFiles(cluster, id);
-      return KEYSPACES.every((name) => files.some((file) => file.startsWith(`${name}%2F0/${prefix}`))) || undefined;
-    });
+    await retryUntil(
+      `${id} has a file ${prefix} for each keyspace`,
+      () => {
+        const files = checkpointFiles(cluster, id);
+        return KEYSPACES.every((name) => files.some((file) => file.startsWith(`${name}%2F0/${prefix}`)));
+      },
+      { timeoutMs: PATIENCE_MS },
+    );
   }
 }
 
 async function isMigrated(t: Test, cluster: TestCluster): Promise<void> {
   await untilCheckpoints(cluster, 'MANIFEST');
-  await eventually('the removal of all LMDB files', PATIENCE_MS, async () => {
-    return (
-      cluster.ids.every((id) => checkpointFiles(cluster, id).every((file) => !file.includes('/gen-'))) || undefined
-    );
-  });
+  await retryUntil(
+    'the removal of all LMDB files',
+    () => {
+      return cluster.ids.every((id) => checkpointFiles(cluster, id).every((file) => !file.includes('/gen-')));
+    },
+    { timeoutMs: PATIENCE_MS },
+  );
   t.pass('all checkpoints are migrated');
 }
 
@@ -213,10 +223,14 @@ async function createUser(url: string): Promise<{ readonly status: number; reado
 async function sessionsAt(url: string): Promise<ReadonlyMap<string, string>> {
   const tokens = new Map<string, string>();
   for (const keyspace of KEYSPACES) {
-    const token = await eventually(`a write to ${keyspace}`, PATIENCE_MS, async () => {
-      const answer = await fetch(`${url}/keyspaces/${keyspace}/kv/session`, { method: 'PUT', body: 'seen' });
-      return answer.ok ? assertDefined(answer.headers.get('x-kvorum-session'), 'a write has a token') : undefined;
-    });
+    const token = await retryUntil(
+      `a write to ${keyspace}`,
+      async () => {
+        const answer = await fetch(`${url}/keyspaces/${keyspace}/kv/session`, { method: 'PUT', body: 'seen' });
+        return answer.ok ? assertDefined(answer.headers.get('x-kvorum-session'), 'a write has a token') : undefined;
+      },
+      { timeoutMs: PATIENCE_MS },
+    );
     tokens.set(keyspace, token);
   }
   return tokens;
@@ -226,13 +240,17 @@ async function sessionsAt(url: string): Promise<ReadonlyMap<string, string>> {
 async function honoursSessions(t: Test, cluster: TestCluster, tokens: ReadonlyMap<string, string>): Promise<void> {
   for (const id of cluster.ids) {
     for (const [keyspace, token] of tokens) {
-      const status = await eventually(`${id} has the session`, PATIENCE_MS, async () => {
-        const answer = await fetch(`${cluster.url(id)}/keyspaces/${keyspace}/kv/session`, {
-          headers: { 'x-kvorum-session': token },
-        });
-        await answer.arrayBuffer();
-        return answer.status === 503 ? undefined : answer.status;
-      });
+      const status = await retryUntil(
+        `${id} has the session`,
+        async () => {
+          const answer = await fetch(`${cluster.url(id)}/keyspaces/${keyspace}/kv/session`, {
+            headers: { 'x-kvorum-session': token },
+          });
+          await answer.arrayBuffer();
+          return answer.status === 503 ? undefined : answer.status;
+        },
+        { timeoutMs: PATIENCE_MS },
+      );
       t.equal(status, 200, `a session of ${keyspace} at ${id}`);
     }
   }
@@ -293,19 +311,17 @@ TESTS.set('a cluster is upgraded replica by replica while it takes writes', asyn
   await isMigrated(t, cluster);
   await load.stop();
   for (const keyspace of KEYSPACES) {
-    await eventually(
-      `a long key in ${keyspace}`,
-      PATIENCE_MS,
-      async () => (await putLongKey(cluster.url('n1'), keyspace)).ok || undefined,
-    );
+    await retryUntil(`a long key in ${keyspace}`, async () => (await putLongKey(cluster.url('n1'), keyspace)).ok, {
+      timeoutMs: PATIENCE_MS,
+    });
     load.acknowledged.get(keyspace)?.set(LONG_KEY, 'long');
   }
   await holdsAll(t, cluster, load);
   t.matchStrict(await createUser(cluster.url('n1')), { status: 201 });
   for (const id of cluster.ids) {
-    await eventually(`${id} asks for a user`, PATIENCE_MS, async () =>
-      (await fetch(`${cluster.url(id)}/kv/n1-0`)).status === 401 ? true : undefined,
-    );
+    await retryUntil(`${id} asks for a user`, async () => (await fetch(`${cluster.url(id)}/kv/n1-0`)).status === 401, {
+      timeoutMs: PATIENCE_MS,
+    });
   }
   await cluster.stopAll('drain');
   const digests = await digestsOf(cluster);

@@ -1,10 +1,10 @@
 /** A cluster of release 4495295b is upgraded replica by replica while clients run scripts. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import { eventually } from '../cluster/eventually.js';
 import { TestCluster } from '../cluster/test-cluster.js';
 import { exactly } from '../fixtures/patterns.js';
 import { RawClient } from '../fixtures/resp-wire.js';
+import { retryUntil } from '../fixtures/until.js';
 import { CURRENT_CLI, releasedCli, requireReleased } from './build.js';
 import { digestsOf } from './digests.js';
 import { PATIENCE_MS, restart, SETTINGS } from './hosts.js';
@@ -76,11 +76,9 @@ class ScriptLoad {
   async nextTimes(): Promise<readonly string[]> {
     const { sent } = this;
     const next = (): Run[] => this.acknowledged.filter(({ id }) => id >= sent);
-    await eventually(
-      `scripts in ${this.keyspace}`,
-      PATIENCE_MS,
-      async () => next().length >= SCRIPTS_PER_STEP || undefined,
-    );
+    await retryUntil(`scripts in ${this.keyspace}`, () => next().length >= SCRIPTS_PER_STEP, {
+      timeoutMs: PATIENCE_MS,
+    });
     return next().map(({ time }) => time);
   }
 
@@ -96,11 +94,15 @@ async function nextTimes(): Promise<readonly string[]> {
 
 async function allRaised(ids: readonly string[]): Promise<void> {
   for (const id of ids) {
-    await eventually(`the groups of ${id} are raised`, PATIENCE_MS, async () => {
-      const { feature_level: level, keyspaces } = await cluster.status(id);
-      const isRaised = (current: unknown): boolean => current !== 0 && current === level?.supported;
-      return [level?.current, ...keyspaces.map((keyspace) => keyspace['feature_level'])].every(isRaised) || undefined;
-    });
+    await retryUntil(
+      `the groups of ${id} are raised`,
+      async () => {
+        const { feature_level: level, keyspaces } = await cluster.status(id);
+        const isRaised = (current: unknown): boolean => current !== 0 && current === level?.supported;
+        return [level?.current, ...keyspaces.map((keyspace) => keyspace['feature_level'])].every(isRaised);
+      },
+      { timeoutMs: PATIENCE_MS },
+    );
   }
 }
 
@@ -163,15 +165,13 @@ t.test('a replica of the release is not added, but one of this version is', asyn
     });
   const reason = /replica n1 is at feature level \d+, and the Kvorum version of replica n4 supports levels up to 0/;
   await cluster.start('n4', { cli: RELEASED_CLI });
-  await eventually(
-    'n4 reports the refusal',
-    PATIENCE_MS,
-    async () => reason.test(JSON.stringify(await cluster.status('n4'))) || undefined,
-  );
+  await retryUntil('n4 reports the refusal', async () => reason.test(JSON.stringify(await cluster.status('n4'))), {
+    timeoutMs: PATIENCE_MS,
+  });
   t.matchStrict(await (await add()).json(), { code: exactly('unsupported_operation'), detail: reason });
   await cluster.drain('n4');
   await cluster.start('n4');
-  await eventually('n4 is added', PATIENCE_MS, async () => (await add()).ok || undefined);
+  await retryUntil('n4 is added', async () => (await add()).ok, { timeoutMs: PATIENCE_MS });
   await allRaised(['n4']);
 });
 

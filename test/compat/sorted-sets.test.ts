@@ -4,10 +4,10 @@ import t, { type Test } from 'tap';
 import { createPrng } from '../../src/base/prng.js';
 import { ADMISSION_LEVEL } from '../../src/kv/feature-level.js';
 import { SUPPORTED_LEVEL } from '../../src/state-machine/supported-level.js';
-import { eventually } from '../cluster/eventually.js';
 import { TestCluster } from '../cluster/test-cluster.js';
 import { FIRST_SEED } from '../fixtures/effort.js';
 import { encodeRequest, RawClient } from '../fixtures/resp-wire.js';
+import { retryUntil, until } from '../fixtures/until.js';
 import { CURRENT_CLI, releasedCli, requireReleased } from './build.js';
 import { digestsOf } from './digests.js';
 import { PATIENCE_MS, restart } from './hosts.js';
@@ -74,26 +74,38 @@ async function metricsOf(id: string, ...names: readonly string[]): Promise<numbe
 }
 
 async function reachLevel(level: number): Promise<void> {
-  await eventually(`feature level ${level}`, PATIENCE_MS, async () => {
-    return (await cluster.status('n1')).keyspaces[0]?.['feature_level'] === level || undefined;
-  });
+  await retryUntil(
+    `feature level ${level}`,
+    async () => {
+      return (await cluster.status('n1')).keyspaces[0]?.['feature_level'] === level;
+    },
+    { timeoutMs: PATIENCE_MS },
+  );
 }
 
 /** Has a replica that has just restarted lead the keyspace, and compare all its pages with the peers' under load. */
 async function compareAt(t: Test, id: string): Promise<void> {
-  await eventually(`the leadership of ${id}`, PATIENCE_MS, async () => {
-    const leader = await cluster.agreedLeader();
-    if (leader !== id) await cluster.client(leader).transferLeader(id);
-    return leader === id || undefined;
-  });
+  await retryUntil(
+    `the leadership of ${id}`,
+    async () => {
+      const leader = await cluster.agreedLeader();
+      if (leader !== id) await cluster.client(leader).transferLeader(id);
+      return leader === id;
+    },
+    { timeoutMs: PATIENCE_MS },
+  );
   const rounds = acknowledgedRounds + ROUNDS_PER_STEP;
-  await eventually('further rounds', PATIENCE_MS, async () => acknowledgedRounds >= rounds || undefined);
+  await until('further rounds', () => acknowledgedRounds >= rounds, { timeoutMs: PATIENCE_MS });
   const [before = 0] = await metricsOf(id, 'comparison_passes_total');
   // The first pass may have begun before those rounds.
-  const ledGroups = await eventually('a whole pass', PATIENCE_MS, async () => {
-    const [passes = 0, groups] = await metricsOf(id, 'comparison_passes_total', 'raft_is_leader');
-    return passes >= before + 2 ? groups : undefined;
-  });
+  const ledGroups = await retryUntil(
+    'a whole pass',
+    async () => {
+      const [passes = 0, groups] = await metricsOf(id, 'comparison_passes_total', 'raft_is_leader');
+      return passes >= before + 2 ? groups : undefined;
+    },
+    { timeoutMs: PATIENCE_MS },
+  );
   t.strictSame([await cluster.agreedLeader(), ledGroups], [id, 1], 'the passes are not those of the system group');
   for (const each of cluster.ids) {
     t.strictSame(await metricsOf(each, 'repair_groups', 'integrity_mismatch_total'), [0, 0], `${each} raises no alarm`);
@@ -103,11 +115,9 @@ async function compareAt(t: Test, id: string): Promise<void> {
 await cluster.startAll({ cli: RELEASED_CLI });
 await reachLevel(ADMISSION_LEVEL);
 const pairs = Array.from({ length: MEMBERS }, (_, number) => `${score()} ${memberOf(number)}`);
-await eventually(
-  'the members',
-  PATIENCE_MS,
-  async () => (await send('n1', [`ZADD board ${pairs.join(' ')}`])) || undefined,
-);
+await retryUntil('the members', async () => await send('n1', [`ZADD board ${pairs.join(' ')}`]), {
+  timeoutMs: PATIENCE_MS,
+});
 const load = runLoad();
 
 t.test('an upgraded leader agrees with two followers of the release', async (t) => {

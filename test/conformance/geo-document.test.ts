@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import t from 'tap';
 import { Server } from '../cli/program.js';
 import { portsBelowEphemeral } from '../cluster/ports.js';
-import { eventually } from '../cluster/eventually.js';
 import { EMPTY } from '../fixtures/patterns.js';
 import { projectRoot } from '../fixtures/project-root.js';
 import { testDirectory } from '../fixtures/test-directory.js';
+import { retryUntil } from '../fixtures/until.js';
 
 /** The geo document: its endpoints as written there, against the six replicas of configs/geo.yaml, on free ports. */
 const REPLICAS = ['us1', 'us2', 'eu1', 'eu2', 'ap1', 'ap2'] as const;
@@ -45,7 +45,7 @@ t.test('the geo document', async (t) => {
   t.teardown(() => server.kill());
   await server.ready();
   for (const id of REPLICAS) {
-    await eventually(`${id} is ready`, 60_000, () =>
+    await retryUntil(`${id} is ready`, () =>
       ask('GET', id, '/health/').then(({ body }) => body['ready'] === true || undefined),
     );
   }
@@ -107,13 +107,13 @@ t.test('the geo document', async (t) => {
       body: { regions: ['us-east', 'eu-west', 'ap-south'].map((region) => ({ region })) },
     });
     // Also in partitions that the replica does not hold. While one of them elects a leader, it takes no writes.
-    await eventually(`${id} has all levels in all keyspaces`, 60_000, async () => {
+    await retryUntil(`${id} has all levels in all keyspaces`, async () => {
       const { body } = await ask('GET', id, '/admin/regions');
       const keyspaces = body['keyspaces'] as readonly { reads: string[]; writes: string[] }[];
       const isWhole = levels.every((level) =>
         keyspaces.every(({ reads, writes }) => reads.includes(level) && writes.includes(level)),
       );
-      return (keyspaces.length > 0 && isWhole) || undefined;
+      return keyspaces.length > 0 && isWhole;
     });
   }
 });

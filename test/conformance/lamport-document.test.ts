@@ -3,6 +3,7 @@ import t from 'tap';
 import { run, Server, type Outcome } from '../cli/program.js';
 import { requireFreePorts } from '../fixtures/ports.js';
 import { testDirectory } from '../fixtures/test-directory.js';
+import { until } from '../fixtures/until.js';
 
 /**
  * The document of the store with Lamport clocks and last-writer-wins: its scenarios with its client's commands, against its
@@ -35,14 +36,6 @@ function client(node: Id, line: string): Promise<Outcome> {
   return run(['--node', address(node), ...line.split(' ')]);
 }
 
-/** The same request until its answer is as it should be; every attempt is a client of its own. */
-async function eventually(what: string, attempt: () => Promise<boolean>): Promise<void> {
-  const endMs = performance.now() + 60_000;
-  while (!(await attempt())) {
-    if (performance.now() > endMs) throw new Error(`not within a minute: ${what}`);
-  }
-}
-
 async function shown(node: Id, key: string): Promise<Shown> {
   const { exit, stdout } = await client(node, `get ${key} -o json`);
   return exit === 0 ? (JSON.parse(stdout) as Shown) : {};
@@ -62,8 +55,8 @@ t.test('the document of the store with Lamport clocks', async (t) => {
 
   // Basic functionality: PUT to A, GET from B, STATUS from C.
   t.matchStrict(await client('A', 'put x 1'), { exit: 0, stdout: /^created \(version \d+@A~/ });
-  await eventually('x is at B', async () => (await client('B', 'get x')).stdout === '1\n');
-  await eventually('and at C', async () => (await statusOf('C')).keyspaces[0]?.keys === 1);
+  await until('x is at B', async () => (await client('B', 'get x')).stdout === '1\n');
+  await until('and at C', async () => (await statusOf('C')).keyspaces[0]?.keys === 1);
   const { id, keyspaces } = await statusOf('C');
   t.equal(id, 'C');
   t.hasStrict(keyspaces[0], { state: 'ready', keys: 1, peers: [{ id: 'A', alive: true }, { id: 'B' }] });
@@ -79,7 +72,7 @@ t.test('the document of the store with Lamport clocks', async (t) => {
   const stamps = versions.map((version) => version.split('@') as [string, string]);
   const [[one, a], [two, b]] = stamps as [[string, string], [string, string]];
   const winner = Number(one) === Number(two) ? (a > b ? '1' : '2') : Number(one) > Number(two) ? '1' : '2';
-  await eventually('all three have one winner', async () => {
+  await until('all three have one winner', async () => {
     const values = await Promise.all(IDS.map((node) => shown(node, 'z')));
     return values.every(({ value, version }) => value === winner && version === versions[Number(winner) - 1]);
   });
@@ -91,13 +84,13 @@ t.test('the document of the store with Lamport clocks', async (t) => {
   t.matchStrict(await client('B', 'put m 20'), { exit: 0 });
   t.matchStrict(await client('C', 'get k'), { exit: 4 }, 'no replica answers');
   processes.set('C', await start('C').ready());
-  await eventually('C has k and m', async () => {
+  await until('C has k and m', async () => {
     const values = await Promise.all([shown('C', 'k'), shown('C', 'm')]);
     return values[0]?.value === '10' && values[1]?.value === '20';
   });
   t.hasStrict(await client('C', 'get x'), { stdout: '1\n' }, 'and what it had before');
 
   t.matchStrict(await client('C', 'del x'), { exit: 0, stdout: /^deleted/ });
-  await eventually('deletes travel, too', async () => (await client('A', 'get x')).exit === 7);
+  await until('deletes travel, too', async () => (await client('A', 'get x')).exit === 7);
   t.matchStrict(await client('A', 'cas x 1 2'), { exit: 2, stderr: /unsupported_by_engine/ });
 });

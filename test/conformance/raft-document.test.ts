@@ -4,6 +4,7 @@ import { Server } from '../cli/program.js';
 import { containing } from '../fixtures/patterns.js';
 import { requireFreePorts } from '../fixtures/ports.js';
 import { testDirectory } from '../fixtures/test-directory.js';
+import { retryUntil } from '../fixtures/until.js';
 
 /**
  * The document of the Raft key-value store that this API grew from: its requests as written there, against its ports
@@ -36,14 +37,12 @@ function put(url: string, body: string): Promise<Answer> {
 }
 
 /** Asks again until `accept` agrees: an election takes a few hundred milliseconds. */
-async function eventually(request: () => Promise<Answer>, accept: (answer: Answer) => boolean): Promise<Answer> {
-  const endMs = performance.now() + 60_000;
-  for (;;) {
-    const answer = await request().catch(() => null);
-    if (answer !== null && accept(answer)) return answer;
-    if (performance.now() > endMs) throw new Error(`not within a minute: ${answer?.text ?? 'no connection'}`);
-    await new Promise((resolve) => setImmediate(resolve));
-  }
+function askUntil(request: () => Promise<Answer>, accept: (answer: Answer) => boolean): Promise<Answer> {
+  return retryUntil('the expected answer', async () => {
+    const answer = await request();
+    if (!accept(answer)) throw new Error(answer.text);
+    return answer;
+  });
 }
 
 interface KeyspaceStatus {
@@ -64,7 +63,7 @@ t.test('the document of the Raft key-value store', async (t) => {
   const processes = new Map(IDS.map((id) => [id, start(id)]));
   t.teardown(() => Promise.all([...processes.values()].map((server) => server.kill())));
   await Promise.all([...processes.values()].map((server) => server.ready()));
-  await eventually(
+  await askUntil(
     () => ask('http://localhost:8080/healthz'),
     ({ status }) => status === 200,
   );
@@ -125,7 +124,7 @@ t.test('the document of the Raft key-value store', async (t) => {
   // Fault Tolerance: a single node failure, the leader's.
   await processes.get(IDS[at] ?? 'node1')?.kill();
   const survivor = `http://localhost:${follower}`;
-  await eventually(
+  await askUntil(
     () => put(`${survivor}/kv/after`, '{"client_id":"cli1","seq":3,"value":"survived"}'),
     ({ status }) => status === 201,
   );
@@ -135,7 +134,7 @@ t.test('the document of the Raft key-value store', async (t) => {
   const back = start(String(leader));
   processes.set(IDS[at] ?? 'node1', back);
   await back.ready();
-  await eventually(
+  await askUntil(
     () => ask(`http://localhost:${8080 + at}/kv/after?consistency=stale`),
     ({ body }) => body['value'] === 'survived',
   );

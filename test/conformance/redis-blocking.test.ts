@@ -5,9 +5,9 @@ import { assertDefined } from '../../src/base/assert.js';
 import { loadTopology } from '../../src/config/load.js';
 import { createCluster } from '../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../cluster/ports.js';
-import { eventually, PATIENCE_MS } from '../cluster/eventually.js';
 import { startReferenceRedis } from '../fixtures/redis-server.js';
 import { encodeRequest, RawClient } from '../fixtures/resp-wire.js';
+import { until } from '../fixtures/until.js';
 
 /**
  * Each step names a client by a letter. `a: X; Y` sends a pipeline and reads its replies, `a> X; Y` sends it and waits
@@ -178,7 +178,7 @@ class Scene {
     else if (kind === '<') this.seen.push(step, ...(await client.replies(Number(text))));
     else client.send(Buffer.concat(commands.map((line) => encodeRequest(...line.split(' ')))));
     if (kind === ':') this.seen.push(step, ...(await client.replies(commands.length)));
-    if (kind === '>') while (!(await this.#isBlocked(id)));
+    if (kind === '>') await until('a blocked client', () => this.#isBlocked(id));
   }
 
   close(): void {
@@ -205,7 +205,7 @@ t.test('blocked clients are served as by redis-server', async (t) => {
   }));
   const { topology } = loadTopology({ text: JSON.stringify({ cluster: 'c', memory: true, replicas }) });
   await using cluster = await createCluster({ topology });
-  const follower = await eventually('a follower at the highest level', PATIENCE_MS, async () => {
+  const follower = await until('a follower at the highest level', () => {
     const at = cluster.nodes.findIndex(({ replica }) => {
       const { current, supported } = replica.level;
       return (

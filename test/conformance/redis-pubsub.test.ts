@@ -4,6 +4,7 @@ import { createRespServer } from '../../src/api/resp/index.js';
 import { createFakeRouter } from '../fixtures/fake-router-resp.js';
 import { startReferenceRedis, withReportedVersion } from '../fixtures/redis-server.js';
 import { RawClient } from '../fixtures/resp-wire.js';
+import { until } from '../fixtures/until.js';
 
 const CLIENTS = 3;
 const NAMES = ['a', 'ab', 'b', 'a*', '[ab]', '\0\xff', ''];
@@ -99,6 +100,8 @@ async function untilPong(client: RawClient, token: string): Promise<string[]> {
 /** The clients of before are gone. */
 async function quiet(port: number): Promise<void> {
   const client = await RawClient.open(port);
-  while (!/^\$.*\r\nid=[^\n]*\n\r\n$/.test(await client.ask('CLIENT', 'LIST')));
+  await until('the end of the other connections', async () =>
+    /^\$.*\r\nid=[^\n]*\n\r\n$/.test(await client.ask('CLIENT', 'LIST')),
+  );
   client.close();
 }

@@ -8,11 +8,11 @@ import { assertDefined } from '../../src/base/assert.js';
 import { replicaId } from '../../src/base/brand.js';
 import type { PeerLinkStatus } from '../../src/transport/transport.js';
 import { portsBelowEphemeral } from '../cluster/ports.js';
-import { eventually, PATIENCE_MS } from '../cluster/eventually.js';
 import { createFakeRouter } from '../fixtures/fake-router-resp.js';
 import { startRedisServer } from '../fixtures/redis-server.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 import { testDirectory } from '../fixtures/test-directory.js';
+import { retryUntil } from '../fixtures/until.js';
 
 /** Starts a primary, a replica and two sentinels. Returns a client of a sentinel that is connected to all of them. */
 async function startRedisSentinel(t: Test): Promise<RawClient> {
@@ -37,10 +37,10 @@ async function startRedisSentinel(t: Test): Promise<RawClient> {
     const exited = once(child, 'exit');
     t.teardown(() => child.kill('SIGKILL') && exited);
   }
-  const client = await eventually('a sentinel', PATIENCE_MS, () => RawClient.open(ports[0] ?? 0));
+  const client = await retryUntil('a sentinel', () => RawClient.open(ports[0] ?? 0));
   t.teardown(() => client.close());
   for (const subcommand of ['MASTER', 'REPLICAS', 'SENTINELS']) {
-    await eventually(`the links of ${subcommand}`, PATIENCE_MS, async () =>
+    await retryUntil(`the links of ${subcommand}`, async () =>
       (await client.ask('SENTINEL', subcommand, 'mymaster')).includes('disconnected') ? undefined : true,
     );
   }

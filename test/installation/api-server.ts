@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Test } from 'tap';
-import { eventually, PATIENCE_MS } from '../cluster/eventually.js';
 import { portsBelowEphemeral } from '../cluster/ports.js';
 import { Helm, type Manifest } from '../fixtures/helm.js';
+import { PATIENCE_MS, retryUntil } from '../fixtures/until.js';
 import { https } from './pods.js';
 
 export type Api = (method: string, path: string, body?: object) => Promise<Manifest>;
@@ -68,7 +68,7 @@ export async function startApiServer(t: Test, folder: string, controllers?: stri
     if (status >= 300) throw new Error(`${method} ${path}: ${body}`);
     return body.startsWith('{') ? JSON.parse(body) : body;
   };
-  await eventually('the start of the API server', 2 * PATIENCE_MS, () => api('GET', '/readyz'));
+  await retryUntil('the start of the API server', () => api('GET', '/readyz'), { timeoutMs: 2 * PATIENCE_MS });
   const helm = new Helm(folder, {
     clusters: [{ name: 'test', cluster: { server, 'certificate-authority': ca } }],
     users: [{ name: 'test', user: { token } }],

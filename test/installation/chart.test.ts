@@ -4,10 +4,10 @@ import t from 'tap';
 import { parse } from 'yaml';
 import { loadTopology } from '../../src/config/load.js';
 import { VERSION } from '../../src/version.js';
-import { eventually, PATIENCE_MS } from '../cluster/eventually.js';
 import { portsBelowEphemeral } from '../cluster/ports.js';
 import { CHART, find, Helm, needing, secretValue, type Manifest } from '../fixtures/helm.js';
 import { testDirectory } from '../fixtures/test-directory.js';
+import { retryUntil } from '../fixtures/until.js';
 import { https, Pods } from './pods.js';
 
 t.setTimeout(300_000);
@@ -117,16 +117,12 @@ t.test('replicas start from its files, pass its probes, and are backed up and re
           path,
           rejectUnauthorized: false,
         };
-        await eventually(
-          `${probe} of ${pod}`,
-          PATIENCE_MS,
-          async () => (await https(options)).status === 200 || undefined,
-        );
+        await retryUntil(`${probe} of ${pod}`, async () => (await https(options)).status === 200);
       }
     }
   };
   const kvorum = (...args: string[]): Promise<string> =>
-    eventually(args.join(' '), PATIENCE_MS, async () => (await pods.exec('kv-0', spec, ['kvorum', ...args])).stdout);
+    retryUntil(args.join(' '), async () => (await pods.exec('kv-0', spec, ['kvorum', ...args])).stdout);
   const runJob = (name: string): Promise<unknown> =>
     pods.start('job', find(manifests, 'CronJob', name).spec.jobTemplate.spec.template.spec);
 
@@ -147,7 +143,7 @@ t.test('replicas start from its files, pass its probes, and are backed up and re
   mkdirSync(backups, { recursive: true });
   for (const name of ['20010101T020000Z', '20010102T020000Z', 'manual'])
     writeFileSync(join(backups, `${name}.backup`), '');
-  await eventually('a backup', PATIENCE_MS, () => runJob('kv-backup'));
+  await retryUntil('a backup', () => runJob('kv-backup'));
   t.matchStrict(
     readdirSync(backups).sort().join(' '),
     /^20010102T020000Z\.backup \d{8}T\d{6}Z\.backup manual\.backup$/,

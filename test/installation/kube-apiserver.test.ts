@@ -1,8 +1,8 @@
 import { X509Certificate } from 'node:crypto';
 import t from 'tap';
-import { eventually, PATIENCE_MS } from '../cluster/eventually.js';
 import { CHART, needing, type Manifest } from '../fixtures/helm.js';
 import { testDirectory } from '../fixtures/test-directory.js';
+import { retryUntil } from '../fixtures/until.js';
 import { startApiServer, type Api } from './api-server.js';
 
 /** Registers a kind of the Prometheus Operator, without its schema. */
@@ -14,7 +14,7 @@ async function define(api: Api, kind: string): Promise<void> {
     metadata: { name: `${plural}.${group}` },
     spec: { group, scope: 'Namespaced', names: { kind, plural }, versions },
   });
-  await eventually(kind, PATIENCE_MS, () => api('GET', `/apis/${group}/v1/${plural}`));
+  await retryUntil(kind, () => api('GET', `/apis/${group}/v1/${plural}`));
 }
 
 t.setTimeout(400_000);

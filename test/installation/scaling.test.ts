@@ -2,10 +2,10 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import { eventually } from '../cluster/eventually.js';
 import { portsBelowEphemeral } from '../cluster/ports.js';
 import { CHART, find, needing, type Manifest } from '../fixtures/helm.js';
 import { testDirectory } from '../fixtures/test-directory.js';
+import { retryUntil } from '../fixtures/until.js';
 import { startApiServer } from './api-server.js';
 import { Kubelet, SHOP } from './kubelet.js';
 import { Pods } from './pods.js';
@@ -39,23 +39,23 @@ t.test('under real controllers, a release scales, rolls out and recovers', OPTIO
   await upgrade('replicas=3');
   const kubelet = new Kubelet(t, api, pods);
 
-  const until = (what: string, holds: () => boolean): Promise<true> =>
-    eventually(what, STEP_MS, async () => holds() || undefined);
+  const step = (what: string, holds: () => boolean): Promise<boolean> =>
+    retryUntil(what, holds, { timeoutMs: STEP_MS });
   const pod = (name: string): Manifest => find(kubelet.listed, 'Pod', name);
   const exec = (...command: string[]): Promise<string> =>
-    eventually(command.join(' '), STEP_MS, async () =>
-      (await pods.exec('kv-0', pod('kv-0').spec, command)).stdout.trim(),
-    );
+    retryUntil(command.join(' '), async () => (await pods.exec('kv-0', pod('kv-0').spec, command)).stdout.trim(), {
+      timeoutMs: STEP_MS,
+    });
   const hasMembers = async (expected: string): Promise<void> => {
-    await until(`the pods of ${expected}`, () => kubelet.ready.length === expected.split(' ').length);
+    await step(`the pods of ${expected}`, () => kubelet.ready.length === expected.split(' ').length);
     const { keyspaces } = JSON.parse(await exec('kvorum', 'member', 'list', '--wait', '-o', 'json'));
     t.equal(keyspaces[0].voters.toSorted().join(' '), expected);
   };
   const hasData = async (): Promise<void> => {
     for (const name of KEYSPACES) t.equal(await exec('kvorum', 'get', 'k', '--keyspace', name), name);
   };
-  const awaitDeletion = (): Promise<true> =>
-    until('the deletion of two pods', () => !kubelet.listed.some(({ metadata }) => /^kv-[34]$/.test(metadata.name)));
+  const awaitDeletion = (): Promise<boolean> =>
+    step('the deletion of two pods', () => !kubelet.listed.some(({ metadata }) => /^kv-[34]$/.test(metadata.name)));
 
   await hasMembers('kv-0 kv-1 kv-2');
   for (const name of KEYSPACES) await exec('kvorum', 'put', 'k', name, '--keyspace', name);
@@ -81,22 +81,22 @@ t.test('under real controllers, a release scales, rolls out and recovers', OPTIO
   const setBroken = async (...names: string[]): Promise<void> => {
     kubelet.broken.clear();
     for (const name of names) kubelet.broken.add(name);
-    await until(`the failure of [${names.join()}]`, () => names.every((name) => !kubelet.ready.includes(name)));
+    await step(`the failure of [${names.join()}]`, () => names.every((name) => !kubelet.ready.includes(name)));
   };
   const isNew = (name: string): boolean =>
     pod(name).metadata.annotations.version === 'new' && kubelet.ready.includes(name);
   await setBroken('kv-0');
   t.matchStrict(await upgrade('podAnnotations.version=new'), /THE ROLLOUT IS HELD, because kv-0/);
   await setBroken();
-  await until('the return of kv-0', () => kubelet.ready.length === 3);
+  await step('the return of kv-0', () => kubelet.ready.length === 3);
   t.notOk(kubelet.listed.some(({ metadata }) => metadata.deletionTimestamp ?? metadata.annotations?.version));
   await upgrade('podAnnotations.version=new');
-  await until('the stop of kv-2', () => kubelet.stops.length === 1);
+  await step('the stop of kv-2', () => kubelet.stops.length === 1);
   await setBroken('kv-0');
-  await until('the turn of kv-1', () => pod('kv-1').metadata.deletionTimestamp !== undefined);
+  await step('the turn of kv-1', () => pod('kv-1').metadata.deletionTimestamp !== undefined);
   await sleep(UNHELD_STOP_MS);
   await setBroken();
-  await until('the end of the rollout', () => ['kv-0', 'kv-1', 'kv-2'].every(isNew));
+  await step('the end of the rollout', () => ['kv-0', 'kv-1', 'kv-2'].every(isNew));
   t.strictSame(
     kubelet.stops,
     ['kv-2', 'kv-1', 'kv-0'].map((name) => ({ pod: name, unready: [] })),

@@ -5,13 +5,12 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 import { freePorts } from '../../../src/host/cluster.js';
+import { retryUntil } from '../../../test/fixtures/until.js';
 import { EXECUTABLE, kvorumLeader, processesOf, reachable, redisReplicated, spawnRedis } from './systems.js';
 
 const HOST = '127.0.0.1';
-const POLL_MS = 100;
 /** The longest wait for a system to form, or to recover from a partition. */
 const PATIENCE_MS = 120_000;
 
@@ -74,13 +73,6 @@ class Link {
   }
 }
 
-async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
-  for (const end = performance.now() + PATIENCE_MS; performance.now() < end; await sleep(POLL_MS)) {
-    if (await holds().catch(() => false)) return;
-  }
-  throw new Error(`${what} did not happen`);
-}
-
 async function ask(port: number, command: string, ...args: string[]): Promise<string> {
   const client = new Redis({ host: HOST, port, enableReadyCheck: false, retryStrategy: null });
   client.on('error', () => undefined);
@@ -116,7 +108,7 @@ export async function cuttableKvorum(folder: string): Promise<CuttableSystem> {
     return spawn(process.execPath, [EXECUTABLE, 'start', file], { stdio: 'ignore' });
   });
   const isReady = async (at: number): Promise<boolean> => (await fetch(`http://${HOST}:${portsOf(at)[1]}/readyz`)).ok;
-  for (const at of all) await until('readiness', () => isReady(at));
+  for (const at of all) await retryUntil('readiness', () => isReady(at), { timeoutMs: PATIENCE_MS });
   const leader = await kvorumLeader(ports);
   const ofLeader = links.filter(({ from, to }) => from === leader || to === leader);
   return {
@@ -126,7 +118,7 @@ export async function cuttableKvorum(folder: string): Promise<CuttableSystem> {
     },
     heal: async () => {
       for (const { link } of ofLeader) link.heal();
-      await until('the return of the old leader', () => isReady(leader));
+      await retryUntil('the return of the old leader', () => isReady(leader), { timeoutMs: PATIENCE_MS });
     },
     stop: async () => {
       await processesOf(children).stop();
@@ -161,7 +153,9 @@ export async function cuttableRedis(folder: string, setup: SentinelSetup): Promi
   }
   const knowsAll = /"num-slaves","2","num-other-sentinels","2"/;
   for (const port of sentinels) {
-    await until('the discovery of sentinels', async () => knowsAll.test(await ask(port, 'SENTINEL', 'MASTERS')));
+    await retryUntil('the discovery of sentinels', async () => knowsAll.test(await ask(port, 'SENTINEL', 'MASTERS')), {
+      timeoutMs: PATIENCE_MS,
+    });
   }
   return {
     discovery: {
@@ -172,7 +166,9 @@ export async function cuttableRedis(folder: string, setup: SentinelSetup): Promi
     heal: async () => {
       link.heal();
       const follows = /^\["slave",.*"connected"/;
-      await until('the demotion of the old primary', async () => follows.test(await ask(primary, 'ROLE')));
+      await retryUntil('the demotion of the old primary', async () => follows.test(await ask(primary, 'ROLE')), {
+        timeoutMs: PATIENCE_MS,
+      });
     },
     stop: async () => {
       // Redis ignores SIGTERM while it writes the append-only file after a full sync.

@@ -8,6 +8,7 @@ import { createPrng } from '../../../src/base/prng.js';
 import type { LogRecord } from '../../../src/storage/storage.js';
 import { createTcpTransport, type TcpTransport } from '../../../src/transport/tcp/index.js';
 import type { Envelope } from '../../../src/transport/transport.js';
+import { until } from '../../../test/fixtures/until.js';
 import { appendRequest, entriesAfter, FOLLOWERS, GROUP, LEADER, TERM } from './entries.js';
 import type { FollowerData, FollowerOrder, FollowerReport } from './replication-follower.js';
 import { openTemporaryLog, type TemporaryLog } from './temporary-log.js';
@@ -57,8 +58,7 @@ export class ReplicationLeader {
         onMessages: (from, envelopes) => leader.#onAnswers(from, envelopes),
       });
     });
-    while (transport.address === null) await new Promise(setImmediate);
-    const leaderPort = transport.address.port;
+    const { port: leaderPort } = await until('the listener', () => transport.address);
     const peers = await Promise.all(FOLLOWERS.map((self) => leader.#startFollower({ self, leaderPort, fsync })));
     const followersLinked = [...leader.#workers.values()].map((worker) => reported(worker, 'linked'));
     transport.setPeers(peers);

@@ -3,7 +3,7 @@ import type { Test } from 'tap';
 import { assertDefined } from '../../../src/base/assert.js';
 import { createPrng } from '../../../src/base/prng.js';
 import type { KvorumClient } from '../../../src/client/client.js';
-import { eventually, PATIENCE_MS } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { isolate } from '../faults/partitions.js';
 import { ProxyNetwork } from '../network.js';
 import { TestCluster, type ClusterOptions } from '../test-cluster.js';
@@ -91,7 +91,7 @@ export class CachedCluster {
   async #write(ids: readonly string[]): Promise<void> {
     const value = String(++this.#version);
     const { writer } = this.#at(ids[this.#version % ids.length] ?? '');
-    await Promise.all(KEYS.map((key) => eventually(`a write of ${key}`, PATIENCE_MS, () => writer.put(key, value))));
+    await Promise.all(KEYS.map((key) => retryUntil(`a write of ${key}`, () => writer.put(key, value))));
   }
 
   async #untilCurrent(ids: readonly string[]): Promise<void> {
@@ -102,7 +102,7 @@ export class CachedCluster {
 
   /** Waits until the reads of all keys in one pass satisfy `holds`. */
   async #until(what: string, id: string, holds: (read: Read) => boolean): Promise<void> {
-    await eventually(what, PATIENCE_MS, async () => {
+    await retryUntil(what, async () => {
       const reads = await this.#at(id).reader(KEYS);
       if (!reads.every(holds)) throw new Error(JSON.stringify(reads));
       return true;

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { runInThisContext } from 'node:vm';
 import { createClient } from 'redis';
 import t from 'tap';
-import { eventually, PATIENCE_MS } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { CachedCluster } from './cached-cluster.js';
 import { openNodeRedis } from './readers.js';
 
@@ -24,10 +24,10 @@ t.test('node-redis caches at every replica', async (t) => {
     const client = await runExample(cached.cluster.replica('n1').redisPort);
     t.teardown(() => client.destroy());
     const hitOf = (value: string | null): Promise<boolean> =>
-      eventually(`a hit of ${value}`, PATIENCE_MS, async () => {
+      retryUntil(`a hit of ${value}`, async () => {
         const hits = client.clientSideCache?.stats().hitCount;
         const isCurrent = (await client.get('price:17')) === value;
-        return (isCurrent && client.clientSideCache?.stats().hitCount !== hits) || undefined;
+        return isCurrent && client.clientSideCache?.stats().hitCount !== hits;
       });
     await t.resolves(hitOf(null), 'answers from memory');
     await cached.cluster.client('n2').put('price:17', '5');

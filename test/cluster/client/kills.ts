@@ -1,4 +1,5 @@
 import { connect, type KvorumClient, type ReadConsistency } from '../../../src/client/client.js';
+import { retryUntil } from '../../fixtures/until.js';
 import type { TestCluster } from '../test-cluster.js';
 
 /** `own`: the one that serves what any replica can; `leader`: the one that serves the rest. */
@@ -42,7 +43,11 @@ export async function runKills(
     if (engine === 'lww' || engine === 'causal') return victim === 'own' ? 'n1' : 'n2';
     if (victim === 'leader') return await cluster.agreedLeader();
     // The client's own replica is n1, so another one is to lead.
-    while ((await cluster.agreedLeader()) === 'n1') await client.transferLeader('n2').catch(() => undefined);
+    await retryUntil('a leader other than n1', async () => {
+      if ((await cluster.agreedLeader()) !== 'n1') return true;
+      await client.transferLeader('n2');
+      return false;
+    });
     return victim === 'own' ? 'n1' : (await cluster.agreedLeader()) === 'n2' ? 'n3' : 'n2';
   };
   const work = new Work(client, LOCAL_READ[engine], () => positionsOf(cluster));

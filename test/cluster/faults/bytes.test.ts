@@ -1,5 +1,5 @@
 import t from 'tap';
-import { eventually } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { heal } from './fault-cluster.js';
 import { linkCounters, runningCluster } from './fixture.js';
 import { assertLinearizable } from './verify.js';
@@ -24,7 +24,7 @@ t.test('bytes one by one, gathered, delayed, throttled: slower, and the same', a
   for (const [name, faults] of Object.entries(shapes)) {
     for (const link of network.links) link.setBoth(faults);
     const before = workload.count('ok');
-    await eventually(`requests, ${name}`, 30_000, async () => workload.count('ok') > before + 40 || undefined);
+    await retryUntil(`requests, ${name}`, () => workload.count('ok') > before + 40);
     await heal(cluster);
     assertLinearizable(t, await workload.nextEpoch(), name);
   }
@@ -39,16 +39,16 @@ t.test('damaged bytes close the connection, never reach a log, and are counted',
   const flipped = (): number =>
     network.links.reduce((sum, link) => sum + link.counters('forward').flipped + link.counters('backward').flipped, 0);
   for (const link of network.links) link.setBoth({ corruptEveryBytes: 8000 });
-  await eventually('damage', 30_000, async () => flipped() >= 12 || undefined);
-  await eventually('checksums notice it', 30_000, async () => {
+  await retryUntil('damage', () => flipped() >= 12);
+  await retryUntil('checksums notice it', async () => {
     const { closed } = await linkCounters(cluster);
-    return (closed['bad_crc'] ?? 0) + (closed['bad_header'] ?? 0) > 0 || undefined;
+    return (closed['bad_crc'] ?? 0) + (closed['bad_header'] ?? 0) > 0;
   });
   const during = workload.count('ok');
-  await eventually('work goes on', 30_000, async () => workload.count('ok') > during + 100 || undefined);
+  await retryUntil('work goes on', () => workload.count('ok') > during + 100);
   await heal(cluster);
-  await eventually('connections are made again', 30_000, async () => {
-    return (await linkCounters(cluster)).reconnects > 0 || undefined;
+  await retryUntil('connections are made again', async () => {
+    return (await linkCounters(cluster)).reconnects > 0;
   });
   const { closed, reconnects } = await linkCounters(cluster);
   t.comment(`${flipped()} bits flipped; closed by ${JSON.stringify(closed)}; ${reconnects} reconnects`);

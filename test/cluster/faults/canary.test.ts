@@ -1,7 +1,7 @@
 import t from 'tap';
 import type { Operation } from '../../../src/lab/check/index.js';
 import { assertDefined } from '../../../src/base/assert.js';
-import { eventually } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { callerFor, type Caller } from './callers.js';
 import { heal } from './fault-cluster.js';
 import { runningCluster } from './fixture.js';
@@ -17,7 +17,7 @@ const { cluster, network, prng } = await runningCluster(t, 3);
 t.test('a recorded history is good, and bad when one read of it is altered', async (t) => {
   const workload = new Workload({ cluster, prng, clients: 6 });
   workload.start();
-  await eventually('requests', 60_000, async () => workload.count('ok') > 300 || undefined);
+  await retryUntil('requests', () => workload.count('ok') > 300);
   const { operations } = await workload.stop();
   t.equal(check(operations).verdict, 'ok');
   t.equal(check(alteredRead(operations)).verdict, 'violation', 'a read from the past is found');
@@ -53,7 +53,7 @@ t.test('a stale read of a cut-off replica is found to be stale', async (t) => {
   // On a busy machine it may come while a leader is elected: then it is sent again, with another value.
   let sent = 0;
   const put = (what: string): Promise<string> =>
-    eventually(what, 30_000, async () => {
+    retryUntil(what, async () => {
       const value = `${what} ${++sent}`;
       const intent: Intent = { kind: 'put', key, value };
       const end = history.begin(sent, intent);
@@ -62,9 +62,9 @@ t.test('a stale read of a cut-off replica is found to be stale', async (t) => {
       return ending.outcome === 'ok' ? value : undefined;
     });
   const before = await put('before');
-  await eventually('the follower has it', 30_000, async () => {
+  await retryUntil('the follower has it', async () => {
     const { value } = await reader.call(get, null);
-    return value === before || undefined;
+    return value === before;
   });
   isolate(network, follower.id, 'both');
   await put('after');

@@ -1,5 +1,5 @@
 import { assert } from '../../../src/base/assert.js';
-import { eventually, PATIENCE_MS } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import type { ProxyNetwork } from '../network.js';
 import type { MembershipStatus } from '../status.js';
 import type { TestCluster } from '../test-cluster.js';
@@ -39,10 +39,10 @@ export async function agreed(cluster: TestCluster): Promise<void> {
   const expected = [...cluster.ids].sort().join();
   const isExpected = ({ committed, joint, learners, voters }: MembershipStatus): boolean =>
     committed && !joint && learners.length === 0 && [...voters].sort().join() === expected;
-  await eventually(`the membership ${expected}`, PATIENCE_MS, async () => {
+  await retryUntil(`the membership ${expected}`, async () => {
     const statuses = await Promise.all(cluster.ids.map((id) => cluster.status(id)));
     const views = statuses.map(({ keyspaces }) => keyspaces.map(({ membership }) => membership));
-    return views.every((view) => view.length > 0 && view.every(isExpected)) || undefined;
+    return views.every((view) => view.length > 0 && view.every(isExpected));
   });
 }
 
@@ -61,5 +61,5 @@ export async function restock(cluster: TestCluster, network: ProxyNetwork, count
 
 /** Repeats a request that may meet an election, which needs no fault on a busy machine. */
 export async function served<T>(what: string, request: () => Promise<T>): Promise<T> {
-  return (await eventually(what, PATIENCE_MS, async () => ({ answer: await request() }))).answer;
+  return (await retryUntil(what, async () => ({ answer: await request() }))).answer;
 }

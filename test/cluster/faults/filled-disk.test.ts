@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { PATIENCE_MS } from '../../compat/hosts.js';
 import { SmallDisk } from '../../fixtures/small-disk.js';
-import { eventually } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { TestCluster } from '../test-cluster.js';
 
 const VALUE = randomBytes(64 * 1024).toString('hex');
@@ -45,7 +45,7 @@ t.test('deletes get a replica out of a disk that its own data has filled', { ski
     return { ok: answer.ok, text: await answer.text() };
   };
   const accepted = (method: string, key: string): Promise<true> =>
-    eventually(`${method} ${key} is accepted`, PATIENCE_MS, async () => (await request(method, key)).ok || undefined);
+    retryUntil(`${method} ${key} is accepted`, async () => (await request(method, key)).ok, { timeoutMs: PATIENCE_MS });
   const written: number[] = [];
   let answer = await request('PUT', keyAt(0));
   while (answer.ok) answer = await request('PUT', keyAt(written.push(written.length)));

@@ -6,7 +6,7 @@ import { Queue, Worker } from 'bullmq';
 import t from 'tap';
 import { PATIENCE_MS } from '../../compat/hosts.js';
 import { SmallDisk } from '../../fixtures/small-disk.js';
-import { eventually } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { TestCluster } from '../test-cluster.js';
 
 const DISK_MIB = 64;
@@ -45,11 +45,15 @@ for (const removeOnComplete of [true, false]) {
       added.push(job.id ?? '');
       return null;
     };
-    const refusal = await eventually('the disks are full', PATIENCE_MS, async () => {
-      let error = await add();
-      while (error === null) error = await add();
-      return added.length >= JOBS_MIN ? error : undefined;
-    });
+    const refusal = await retryUntil(
+      'the disks are full',
+      async () => {
+        let error = await add();
+        while (error === null) error = await add();
+        return added.length >= JOBS_MIN ? error : undefined;
+      },
+      { timeoutMs: PATIENCE_MS },
+    );
     t.matchStrict(refusal.message, /^MISCONF The disk of .* left.* reads and deletes go on/);
 
     const done: string[] = [];
@@ -66,7 +70,7 @@ for (const removeOnComplete of [true, false]) {
     const counts = { wait: 0, active: 0, failed: 0, completed: removeOnComplete ? 0 : added.length };
     t.strictSame(await queue.getJobCounts('wait', 'active', 'failed', 'completed'), counts);
     if (!removeOnComplete) t.equal((await queue.clean(0, 0, 'completed')).length, added.length);
-    await eventually('a job is accepted again', PATIENCE_MS, async () => (await add()) === null || undefined);
+    await retryUntil('a job is accepted again', async () => (await add()) === null, { timeoutMs: PATIENCE_MS });
     await cluster.ready();
   });
 }

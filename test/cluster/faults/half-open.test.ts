@@ -1,5 +1,5 @@
 import t from 'tap';
-import { eventually } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { linkCounters, runningCluster } from './fixture.js';
 import { assertLinearizable } from './verify.js';
 import { Workload } from './workload.js';
@@ -17,13 +17,13 @@ t.test('half-open connections of the leader are noticed by their silence', async
   await network.heal();
   const next = await cluster.leader('default', new Set([old.id]));
   t.not(next.id, old.id, 'replicas that receive nothing from the leader elect another one');
-  await eventually('the dead connections are made again', 30_000, async () => {
+  await retryUntil('the dead connections are made again', async () => {
     const { links } = await cluster.status(old.id);
-    return links.every(({ connected, reconnects }) => connected && reconnects > 0) || undefined;
+    return links.every(({ connected, reconnects }) => connected && reconnects > 0);
   });
-  await eventually('silence has closed those of each of the others', 30_000, async () => {
+  await retryUntil('silence has closed those of each of the others', async () => {
     const { closed } = await linkCounters(cluster);
-    return (closed['silent'] ?? 0) >= others.length || undefined;
+    return (closed['silent'] ?? 0) >= others.length;
   });
   await cluster.ready();
   assertLinearizable(t, await workload.stop(), 'around half-open connections');

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { KvorumClient } from '../../../src/client/client.js';
-import { eventually } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import type { Replica, TestCluster } from '../test-cluster.js';
 import { Counters } from './counters.js';
 import { agreed, checkLinks, served } from './fault-cluster.js';
@@ -87,7 +87,7 @@ t.test('1 → 3 → 5 → 1 under load, the leader leaving first', async (t) => 
   const marks = new Marks(cluster);
   const served = async (what: string): Promise<void> => {
     const before = workload.count('ok');
-    await eventually('clients are served', 30_000, async () => workload.count('ok') > before + 50 || undefined);
+    await retryUntil('clients are served', () => workload.count('ok') > before + 50);
     await agreed(cluster);
     await marks.set(what);
   };

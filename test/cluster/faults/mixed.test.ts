@@ -1,6 +1,6 @@
 import t from 'tap';
 import { createPrng } from '../../../src/base/prng.js';
-import { eventually } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { NETWORK_FAULTS, PROCESS_FAULTS } from './acts.js';
 import { Counters } from './counters.js';
 import { runningCluster } from './fixture.js';
@@ -35,7 +35,7 @@ t.test('mixed faults, kill -9 among them', { timeout: LASTS_MS + 240_000 }, asyn
     assertLinearizable(t, await workload.nextEpoch(), fault.kinds.join(' + '));
   }
   // However busy the machine is: the faults have ended, and all clients are served again.
-  await eventually('clients are served', 30_000, async () => workload.count('ok') > 100 || undefined);
+  await retryUntil('clients are served', () => workload.count('ok') > 100);
   assertLinearizable(t, await workload.stop(), 'afterwards');
   const increments = await counters.stop();
   t.equal(checkIncrements(increments), null, `${increments.length} increments count once each`);

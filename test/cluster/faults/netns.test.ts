@@ -1,6 +1,6 @@
 import t from 'tap';
 import { createPrng } from '../../../src/base/prng.js';
-import { eventually } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { TestCluster } from '../test-cluster.js';
 import { checkLinks, FAULT_SETTINGS, heal } from './fault-cluster.js';
 import { NamespaceNetwork } from './namespaces.js';
@@ -42,7 +42,7 @@ t.test('packets are lost between hosts', { skip }, async (t) => {
     const next = await cluster.leader('default', new Set([old.id]));
     t.not(next.id, old.id, `${name}: another replica leads`);
     const before = workload.count('ok');
-    await eventually('clients go on', 30_000, async () => workload.count('ok') > before + 60 || undefined);
+    await retryUntil('clients go on', () => workload.count('ok') > before + 60);
     await heal(cluster);
     assertLinearizable(t, await workload.nextEpoch(), name);
   }

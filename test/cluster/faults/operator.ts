@@ -2,7 +2,7 @@ import { assert, assertDefined } from '../../../src/base/assert.js';
 import { isKvorumError } from '../../../src/base/errors/error.js';
 import { KvorumClient } from '../../../src/client/client.js';
 import type { MembersChanged } from '../../../src/client/members.js';
-import { eventually } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { addressesOf } from '../network.js';
 import type { Replica, TestCluster } from '../test-cluster.js';
 import { HttpCaller } from './callers.js';
@@ -12,7 +12,6 @@ const ATTEMPT_MS = 2500;
 /** For one change, with the faults that it begins under. */
 const CHANGE_MS = 40_000;
 const BACKOFF_MS = 50;
-const KNOWS_MS = 30_000;
 /** Longer than a replica takes to refuse: no answer would say nothing. */
 const REFUSAL_MS = 10_000;
 
@@ -123,9 +122,9 @@ export class Operator {
   }
 
   async #says({ id }: Replica, what: string, said: (checks: readonly HealthCheck[]) => boolean): Promise<void> {
-    await eventually(`${id} says ${what}`, KNOWS_MS, async () => {
+    await retryUntil(`${id} says ${what}`, async () => {
       const { body } = await this.#cluster.ask(id, 'GET', '/healthz');
-      return said(body['checks'] as HealthCheck[]) || undefined;
+      return said(body['checks'] as HealthCheck[]);
     });
   }
 

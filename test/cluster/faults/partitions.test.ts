@@ -1,7 +1,7 @@
 import t, { type Test } from 'tap';
 import { KvorumClient } from '../../../src/client/client.js';
 import { exactly } from '../../fixtures/patterns.js';
-import { eventually } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { heal, served } from './fault-cluster.js';
 import { runningCluster, lasting } from './fixture.js';
 import { isolate, partPair, type Side } from './partitions.js';
@@ -25,13 +25,13 @@ t.test('a leader that is cut off, receives nothing, or reaches no replica', asyn
     const old = await cluster.leader();
     isolate(network, old.id, side);
     const next = await cluster.leader('default', new Set([old.id]));
-    await eventually('the old leader steps down', 30_000, async () => {
+    await retryUntil('the old leader steps down', async () => {
       const { keyspaces } = await cluster.status(old.id);
-      return keyspaces.every(({ role }) => role !== 'leader') || undefined;
+      return keyspaces.every(({ role }) => role !== 'leader');
     });
     t.not(next.id, old.id, `isolated ${side}: another replica leads, and the old one knows that it does not`);
     const before = workload.count('ok');
-    await eventually('clients go on', 30_000, async () => workload.count('ok') > before + 100 || undefined);
+    await retryUntil('clients go on', () => workload.count('ok') > before + 100);
     await heal(cluster);
     assertLinearizable(t, await workload.nextEpoch(), `isolated ${side} and healed`);
   }
@@ -41,9 +41,9 @@ t.test('a leader that is cut off, receives nothing, or reaches no replica', asyn
 
 t.test('a cut-off replica promises nothing, and a healed one catches up', async (t) => {
   // A busy machine may elect another leader just then: then the write is refused, and it is done again.
-  await eventually('a write that only a leader has', 50_000, async () => {
+  await retryUntil('a write that only a leader has', async () => {
     const code = await writeAlone(t);
-    return code === 'outcome_unknown' || undefined;
+    return code === 'outcome_unknown';
   });
 });
 
@@ -77,13 +77,13 @@ t.test('a pair without a link between them leaves the leader alone', async (t) =
   workload.start();
   partPair(network, leader.id, other ?? '');
   // A busy machine may cost an election; a replica that stands for one again and again leaves no time without.
-  await eventually('a follower on the other side confirms the leader: no elections', 60_000, async () => {
+  await retryUntil('a follower on the other side confirms the leader: no elections', async () => {
     const before = await terms();
     await lasting(LONG_MS);
-    return (await terms()) === before || undefined;
+    return (await terms()) === before;
   });
   const served = workload.count('ok');
-  await eventually('work goes on', 30_000, async () => workload.count('ok') > served + 50 || undefined);
+  await retryUntil('work goes on', () => workload.count('ok') > served + 50);
   await heal(cluster);
   assertLinearizable(t, await workload.stop(), 'a partial partition');
 });

@@ -2,7 +2,7 @@ import t from 'tap';
 import { isKvorumError } from '../../../src/base/errors/error.js';
 import { KvorumClient } from '../../../src/client/client.js';
 import { exactly } from '../../fixtures/patterns.js';
-import { eventually } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { served } from './fault-cluster.js';
 import { runningCluster } from './fixture.js';
 import { RedisCaller } from './redis-caller.js';
@@ -63,7 +63,7 @@ t.test('all replicas pause at once, and nothing is lost', async (t) => {
   const workload = new Workload({ cluster, prng, clients: 5 });
   workload.start();
   for (let round = 0; round < ROUNDS; round++) {
-    await eventually('requests', 30_000, async () => workload.count('ok') > (round + 1) * 100 || undefined);
+    await retryUntil('requests', () => workload.count('ok') > (round + 1) * 100);
     for (const { process } of cluster.replicas) process.pause();
     await new Promise((resolve) => setTimeout(resolve, 400)); // Longer than any election timeout.
     for (const { process } of cluster.replicas) process.resume();

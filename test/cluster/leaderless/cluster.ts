@@ -1,6 +1,6 @@
 import type { Test } from 'tap';
 import { createPrng } from '../../../src/base/prng.js';
-import { eventually, PATIENCE_MS } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { ProxyNetwork } from '../network.js';
 import { TestCluster } from '../test-cluster.js';
 
@@ -22,18 +22,14 @@ export async function startLeaderless(t: Test, keyspaces: object = KEYSPACES, wa
   return TestCluster.start(t, { hosts: 'this thread', network: await ProxyNetwork.create(3, createPrng(7)), settings });
 }
 
-export async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
-  await eventually(what, PATIENCE_MS, async () => (await holds()) || undefined);
-}
-
 /** Resolves when all running replicas hold `value` under `key`. */
 export function untilEverywhere(
   cluster: TestCluster,
   keyspace: string,
   key: string,
   value: string | null,
-): Promise<void> {
-  return until(`${key} is ${value} everywhere`, async () => {
+): Promise<boolean> {
+  return retryUntil(`${key} is ${value} everywhere`, async () => {
     const path = `/keyspaces/${keyspace}/kv/${key}?consistency=one`;
     const answers = await Promise.all(cluster.running.map(({ id }) => cluster.ask(id, 'GET', path)));
     return answers.every(({ body, status }) => (value === null ? status === 404 : body['value'] === value));

@@ -1,7 +1,8 @@
 import t from 'tap';
 import { EMPTY, exactly } from '../../fixtures/patterns.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { isolate } from '../faults/partitions.js';
-import { SHORT, startLeaderless, until, untilEverywhere } from './cluster.js';
+import { SHORT, startLeaderless, untilEverywhere } from './cluster.js';
 
 const AT = '/keyspaces/likes/kv';
 
@@ -59,7 +60,7 @@ t.test('levels count members, and fail before anything is written', async (t) =>
     );
   }
   await cluster.kill('n3');
-  await until('n1 knows that n3 is gone', async () => {
+  await retryUntil('n1 knows that n3 is gone', async () => {
     const { body } = await cluster.ask('n1', 'GET', '/admin/sync');
     const [{ peers }] = body['keyspaces'] as [{ peers: { id: string; alive: boolean }[] }];
     return peers.some(({ id, alive }) => id === 'n3' && !alive);
@@ -94,7 +95,7 @@ t.test('siblings stay until a client that has seen them decides', async (t) => {
   await cluster.ask('n1', 'PUT', '/kv/cart', { value: 'apples' });
   await cluster.ask('n3', 'PUT', '/kv/cart', { value: 'pears' });
   await cluster.network.heal();
-  await until('both are everywhere', async () => {
+  await retryUntil('both are everywhere', async () => {
     const answers = await Promise.all(cluster.ids.map((id) => cluster.ask(id, 'GET', '/kv/cart')));
     return answers.every(({ body }) => (body['siblings'] as object[] | undefined)?.length === 2);
   });
@@ -116,7 +117,7 @@ t.test('the causal API of all replicas can be served by one', async (t) => {
   await cluster.kill('n1');
   const request = { value: '1', ...body };
   // The first request may find a connection that has just ended: then its outcome is unknown.
-  await until('n3 cannot reach n1', async () => {
+  await retryUntil('n3 cannot reach n1', async () => {
     return (await cluster.ask('n3', 'PUT', '/kvs/x', request)).status === 503;
   });
   const down = await cluster.ask('n3', 'PUT', '/kvs/x', request);

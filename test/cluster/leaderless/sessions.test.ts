@@ -1,7 +1,7 @@
 import t from 'tap';
-import { PATIENCE_MS, eventually } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { isolate } from '../faults/partitions.js';
-import { SHORT, startLeaderless, until, untilEverywhere } from './cluster.js';
+import { SHORT, startLeaderless, untilEverywhere } from './cluster.js';
 
 /** What a session promises while links are down (rule D3). About ten seconds. */
 t.test('a replica that is cut off does not pretend', async (t) => {
@@ -12,7 +12,7 @@ t.test('a replica that is cut off does not pretend', async (t) => {
   t.equal(written.status, 201, 'the others take writes without it');
   const seen = { 'causal-metadata': written.body['causal-metadata'] };
   const query = `?causal-metadata=${encodeURIComponent(JSON.stringify(seen['causal-metadata']))}`;
-  await until('read your writes on another replica', async () => {
+  await retryUntil('read your writes on another replica', async () => {
     const { body, status } = await cluster.ask('n2', 'GET', `/kvs/x${query}`);
     return status === 200 && body['value'] === '1';
   });
@@ -35,7 +35,7 @@ t.test('a replica that is cut off does not pretend', async (t) => {
   t.equal((await cluster.ask('n3', 'PUT', '/kvs/own', { value: '3' })).status, 201, 'and takes writes');
 
   await cluster.network.heal();
-  await until('the same request succeeds', async () => {
+  await retryUntil('the same request succeeds', async () => {
     return (await cluster.ask('n3', 'GET', `/kvs/x${query}`)).status === 200;
   });
   const later = await cluster.ask('n3', 'PUT', '/kvs/x', { value: '2', ...seen });
@@ -50,9 +50,9 @@ t.test('a client carries its session from replica to replica, in every keyspace'
     const clients = cluster.ids.map((id) => cluster.client(id, { keyspace }));
     for (let round = 0; round < 20; round++) {
       const writer = clients[round % 3]!;
-      await eventually('a write', PATIENCE_MS, () => writer.put('k', String(round)));
+      await retryUntil('a write', () => writer.put('k', String(round)));
       const reader = cluster.client(cluster.ids[(round + 1) % 3]!, { keyspace, session: writer.sessionToken ?? '' });
-      const found = await eventually('a read', PATIENCE_MS, () => reader.get('k'));
+      const { found } = await retryUntil('a read', async () => ({ found: await reader.get('k') }));
       t.ok(Number(found?.value) >= round, `${keyspace}: ${found?.value} is not older than ${round}`);
     }
   }
@@ -63,11 +63,11 @@ t.test('no session sees an effect before its cause', async (t) => {
   cluster.network.cut('n1', 'n3');
   cluster.network.cut('n3', 'n1');
   await cluster.ask('n1', 'PUT', '/kvs/question', { value: 'where?', 'causal-metadata': null });
-  await until('n2 has the question', async () => (await cluster.ask('n2', 'GET', '/kvs/question')).status === 200);
+  await retryUntil('n2 has the question', async () => (await cluster.ask('n2', 'GET', '/kvs/question')).status === 200);
   const { body } = await cluster.ask('n2', 'GET', '/kvs/question');
   const answered = { value: 'here', 'causal-metadata': body['causal-metadata'] };
   t.equal((await cluster.ask('n2', 'PUT', '/kvs/answer', answered)).status, 201);
-  await until('n3 has the answer', async () => (await cluster.ask('n3', 'GET', '/kvs/answer')).status === 200);
+  await retryUntil('n3 has the answer', async () => (await cluster.ask('n3', 'GET', '/kvs/answer')).status === 200);
   t.equal((await cluster.ask('n3', 'GET', '/kvs/question')).status, 200, 'n2 has passed on the write of n1 before');
 });
 
@@ -82,13 +82,13 @@ t.test('what only a lost disk had is lost, and the session is refused with that 
   cluster.wipe('n1');
   await Promise.all(cluster.ids.map((id) => cluster.start(id)));
   const body = { 'causal-metadata': written.body['causal-metadata'] };
-  await until('n2 knows that it will never come', async () => {
+  await retryUntil('n2 knows that it will never come', async () => {
     return (await cluster.ask('n2', 'GET', '/kvs/x', undefined, sessionOf(body))).status === 410;
   });
   const lost = await cluster.ask('n2', 'PUT', '/kvs/x', { value: '2', ...body });
   t.hasStrict(lost, { status: 410, body: { code: 'causal_history_lost', ...body } });
   await untilEverywhere(cluster, 'default', 'kept', '1');
-  await until('n1 takes writes again', async () => {
+  await retryUntil('n1 takes writes again', async () => {
     return (await cluster.ask('n1', 'PUT', '/kvs/x', { value: '3' })).status === 201;
   });
   await untilEverywhere(cluster, 'default', 'x', '3');

@@ -8,7 +8,7 @@ import { loadTopology } from '../../../src/config/load.js';
 import { LabCluster } from '../../../src/lab/live/cluster.js';
 import { projectRoot } from '../../fixtures/project-root.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
-import { eventually, PATIENCE_MS } from '../eventually.js';
+import { PATIENCE_MS, retryUntil } from '../../fixtures/until.js';
 import { portsBelowEphemeral } from '../ports.js';
 
 /** Each region has one replica, named after it, and one instance of the shop. */
@@ -43,14 +43,18 @@ async function startCluster(t: Test, keyspace: object): Promise<LabCluster> {
 /** Resolves when every replica is ready, and reaches all others. */
 async function connected(cluster: LabCluster): Promise<void> {
   for (const { http, name: region } of cluster.document().replicas) {
-    await eventually(`readiness of ${region}`, 2 * PATIENCE_MS, async () => {
-      const ready = await fetch(`${http}/readyz`);
-      const checks = await ready.text();
-      if (!ready.ok) throw new Error(checks);
-      const read = await cluster.send(region, { method: 'GET', path: '/kv/absent?consistency=all' });
-      if (read.error?.code !== 'key_not_found') throw new Error(read.error?.message);
-      return true;
-    });
+    await retryUntil(
+      `readiness of ${region}`,
+      async () => {
+        const ready = await fetch(`${http}/readyz`);
+        const checks = await ready.text();
+        if (!ready.ok) throw new Error(checks);
+        const read = await cluster.send(region, { method: 'GET', path: '/kv/absent?consistency=all' });
+        if (read.error?.code !== 'key_not_found') throw new Error(read.error?.message);
+        return true;
+      },
+      { timeoutMs: 2 * PATIENCE_MS },
+    );
   }
 }
 
@@ -131,7 +135,7 @@ class Shop {
     for (const { cart, cookie, name, purchases: requests } of this.#customers) {
       const items = Object.fromEntries([...cart].map(([item, count]) => [item, String(count)]));
       for (const region of REGIONS) {
-        await eventually(`the exact account of ${name} in ${region}`, PATIENCE_MS, async () => {
+        await retryUntil(`the exact account of ${name} in ${region}`, async () => {
           const { text } = await this.ask(region, cookie, 'GET /account');
           deepStrictEqual(JSON.parse(text), { cart: items, requests, leaderboard });
           return true;

@@ -1,13 +1,12 @@
 import type { Histogram } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type KvorumClient } from '../../../src/client/client.js';
+import { PATIENCE_MS, until } from '../../fixtures/until.js';
 import type { TestCluster } from '../test-cluster.js';
 import { CheckingClients, type Load } from './clients.js';
 import { add, COMING, geoCluster, holdersOf, REPLICAS, regionOf, type GeoOptions } from './cluster.js';
 import { fewestMoves, movesBetween } from './fewest-moves.js';
 
-/** Between two looks at moves that are under way. */
-const LOOK_MS = 50;
 const REMOVAL_MS = 600_000;
 
 export interface Phase {
@@ -78,7 +77,9 @@ export async function growAndShrink(options: GeoOptions, load: Load, restSeconds
 }
 
 async function settled(client: KvorumClient): Promise<void> {
-  while (!(await client.rebalanceProgress()).done) await sleep(LOOK_MS);
+  await until('the end of the moves', async () => (await client.rebalanceProgress()).done, {
+    timeoutMs: 10 * PATIENCE_MS,
+  });
 }
 
 /** Resolves when all moves are done. */

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Queue, Worker } from 'bullmq';
 import { AbstractConnector, Redis } from 'ioredis';
 import { connect, type KvorumClient } from '../../../src/client/client.js';
-import { eventually } from '../eventually.js';
+import { retryUntil, until } from '../../fixtures/until.js';
 import { PATIENCE_MS } from './machines.js';
 
 const PAUSE_MS = 700;
@@ -84,32 +84,32 @@ export class Load {
   /** Resolves once `host` has all merging writes that were acknowledged before the call, and to its counter. */
   async replicatedTo(host: string): Promise<number> {
     const [client, keys, { acknowledged }] = [this.#likesAt(host), [...this.keys], this.increments];
-    return await eventually(`all merging writes at ${host}`, PATIENCE_MS, async () => {
-      const found = new Map<string | null, string | null>();
-      for await (const { key, value } of client.entries()) found.set(key, value);
-      const [missing, counter] = [keys.filter((key) => !found.has(key)), Number(found.get(COUNTER))];
-      if (missing.length === 0 && counter >= acknowledged) return counter;
-      throw new Error(`${counter} of ${acknowledged} increments; missing keys: ${missing.join(' ')}`);
-    }).finally(() => client.close());
+    return await retryUntil(
+      `all merging writes at ${host}`,
+      async () => {
+        const found = new Map<string | null, string | null>();
+        for await (const { key, value } of client.entries()) found.set(key, value);
+        const [missing, counter] = [keys.filter((key) => !found.has(key)), Number(found.get(COUNTER))];
+        if (missing.length === 0 && counter >= acknowledged) return counter;
+        throw new Error(`${counter} of ${acknowledged} increments; missing keys: ${missing.join(' ')}`);
+      },
+      { timeoutMs: PATIENCE_MS },
+    ).finally(() => client.close());
   }
 
   async goesOn(): Promise<void> {
     const [jobs, keys] = [this.#processed.size, this.keys.length];
-    await eventually(
-      'further jobs and writes',
-      PATIENCE_MS,
-      async () => (this.#processed.size > jobs && this.keys.length > keys) || undefined,
-    );
+    await until('further jobs and writes', () => this.#processed.size > jobs && this.keys.length > keys, {
+      timeoutMs: PATIENCE_MS,
+    });
   }
 
   /** Stops writing, and resolves to the acknowledged jobs that the drained queue has not completed. */
   async finish(): Promise<readonly string[]> {
     await Promise.all([this.#stopJobs, ...this.#writers.values()].map((stop) => stop()));
-    await eventually(
-      'an empty queue',
-      PATIENCE_MS,
-      async () => (await this.#queue.getJobCountByTypes('waiting', 'active')) === 0 || undefined,
-    );
+    await retryUntil('an empty queue', async () => (await this.#queue.getJobCountByTypes('waiting', 'active')) === 0, {
+      timeoutMs: PATIENCE_MS,
+    });
     const completed = new Set(await this.#queue.getRanges(['completed'], 0, -1));
     return this.jobs.filter((name) => !completed.has(name) || !this.#processed.has(name));
   }

@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { projectRoot } from '../../fixtures/project-root.js';
 import { CURRENT_CLI } from '../../compat/build.js';
-import { eventually } from '../eventually.js';
+import { until } from '../../fixtures/until.js';
 import { commandsOf } from './page.js';
 
 /** What comes at once comes later on a machine with too much to do. */
@@ -138,9 +138,7 @@ export class Machines {
   /** Resolves when the program goes on writing. */
   async writesGoOn(): Promise<void> {
     const from = this.acknowledged.length;
-    await eventually('further writes', PATIENCE_MS, async () =>
-      this.acknowledged.length > from + WRITES ? true : undefined,
-    );
+    await until('further writes', () => this.acknowledged.length > from + WRITES, { timeoutMs: PATIENCE_MS });
   }
 
   /** Ends every process that was started as a service, and removes the folders. */

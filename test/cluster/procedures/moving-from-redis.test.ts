@@ -10,8 +10,8 @@ import t, { type Test } from 'tap';
 import { parseInfo } from '../../../src/cli/transfer/redis.js';
 import { TestAuthority } from '../../fixtures/certificates.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
+import { PATIENCE_MS, retryUntil } from '../../fixtures/until.js';
 import { startCalmCluster } from '../calm-cluster.js';
-import { eventually, PATIENCE_MS } from '../eventually.js';
 import { connectTo } from '../following.js';
 import { portsBelowEphemeral } from '../ports.js';
 
@@ -37,9 +37,9 @@ function shell(t: Test, cwd: string, line: string, env: object = {}) {
     ended,
     interrupt: () => (child.kill('SIGINT'), ended),
     until: (wanted: RegExp) =>
-      eventually(line, 3 * PATIENCE_MS, () =>
-        wanted.test(text) ? Promise.resolve(true) : Promise.reject(new Error(text)),
-      ),
+      retryUntil(line, () => (wanted.test(text) ? Promise.resolve(true) : Promise.reject(new Error(text))), {
+        timeoutMs: 3 * PATIENCE_MS,
+      }),
   };
 }
 
@@ -96,8 +96,8 @@ async function startDeployment(t: Test, folder: string) {
     evicted: async () => (await stat(first, 'evicted_keys')) + (await stat(second, 'evicted_keys')),
     async failOver(): Promise<void> {
       await first.wait(1, 0);
-      await eventually('a failover', PATIENCE_MS, () => sentinel.call('SENTINEL', 'FAILOVER', 'm'));
-      await eventually('a promotion', PATIENCE_MS, async () => (await second.role())[0] === 'master' || undefined);
+      await retryUntil('a failover', () => sentinel.call('SENTINEL', 'FAILOVER', 'm'));
+      await retryUntil('a promotion', async () => (await second.role())[0] === 'master');
       this.master = second;
     },
   };

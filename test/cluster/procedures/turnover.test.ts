@@ -5,7 +5,7 @@ import type { MembersView } from '../../../src/client/members.js';
 import type { Finding } from '../../../src/observe/findings.js';
 import { buildReleased, releasedCli } from '../../compat/build.js';
 import { projectRoot } from '../../fixtures/project-root.js';
-import { eventually } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { Load, type Access } from './load.js';
 import { Machines, PATIENCE_MS } from './machines.js';
 import { commandsOf } from './page.js';
@@ -86,7 +86,9 @@ function observe<T>(
   look: (client: KvorumClient) => Promise<T | undefined>,
 ): Promise<T> {
   const client = connect({ ...access, node: `https://${machines.address(n)}:8101` });
-  return eventually(what, PATIENCE_MS, async () => (await look(client)) ?? (await sleep(POLL_MS, undefined)))
+  return retryUntil(what, async () => (await look(client)) ?? (await sleep(POLL_MS, undefined)), {
+    timeoutMs: PATIENCE_MS,
+  })
     .catch(async (cause: unknown) => {
       throw new Error(`${String(cause)}; changes: ${JSON.stringify((await client.members()).changes)}`);
     })

@@ -1,6 +1,6 @@
 import type { Test } from 'tap';
 import { assertDefined } from '../../../src/base/assert.js';
-import { eventually, PATIENCE_MS } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import type { Replica, TestCluster } from '../test-cluster.js';
 
 /** A producer and workers of one queue library. Jobs are numbered from 0. */
@@ -50,7 +50,7 @@ class Run {
   /** Enqueues new jobs until `count` of them are acknowledged. */
   async enqueue(count: number): Promise<void> {
     for (let left = count; left > 0; left--) {
-      await eventually('an acknowledged job', PATIENCE_MS, async () => {
+      await retryUntil('an acknowledged job', async () => {
         const job = this.#next++;
         return (await this.#application.enqueue(job)) ? this.acknowledged.push(job) : undefined;
       });
@@ -84,14 +84,14 @@ class Run {
   /** Waits until every acknowledged job is accounted for. The wait ends early only if workers make no progress. */
   async drain(): Promise<void> {
     for (let left = this.missing().length; left > 0; left = this.missing().length) {
-      await eventually('a further job', PATIENCE_MS, async () => (this.missing().length < left ? true : undefined));
+      await retryUntil('a further job', () => this.missing().length < left);
     }
   }
 }
 
 async function transferLeadership(cluster: TestCluster, { id }: Replica): Promise<void> {
   const client = cluster.client(id);
-  await eventually(`the leadership of ${id}`, PATIENCE_MS, () => client.transferLeader(id));
+  await retryUntil(`the leadership of ${id}`, () => client.transferLeader(id));
 }
 
 /**

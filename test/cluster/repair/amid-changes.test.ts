@@ -1,14 +1,10 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { eventually, PATIENCE_MS } from '../eventually.js';
+import { PATIENCE_MS, retryUntil } from '../../fixtures/until.js';
 import { CALM, type TestCluster } from '../test-cluster.js';
 import { systemLeader } from './logged.js';
 import { RepairingCluster } from './repairing-cluster.js';
-
-function until(what: string, isSo: () => boolean | Promise<boolean>): Promise<true> {
-  return eventually(what, 2 * PATIENCE_MS, async () => (await isSo()) || undefined);
-}
 
 async function loseDisk(cluster: TestCluster, id: string): Promise<void> {
   await cluster.kill(id);
@@ -17,11 +13,15 @@ async function loseDisk(cluster: TestCluster, id: string): Promise<void> {
 }
 
 function promote(cluster: TestCluster, id: string): Promise<true> {
-  return until(`the promotion of ${id}`, async () => {
-    const { status, text } = await cluster.ask(id, 'POST', '/admin/promote', { force: true });
-    if (status !== 200) throw new Error(text);
-    return true;
-  });
+  return retryUntil(
+    `the promotion of ${id}`,
+    async () => {
+      const { status, text } = await cluster.ask(id, 'POST', '/admin/promote', { force: true });
+      if (status !== 200) throw new Error(text);
+      return true;
+    },
+    { timeoutMs: 2 * PATIENCE_MS },
+  );
 }
 
 t.test('a disk is lost while splits and moves run', async (t) => {
@@ -43,21 +43,30 @@ t.test('a disk is lost while splits and moves run', async (t) => {
   // The stopped process keeps the splits and the moves from ending before its disk is lost.
   cluster.process(first).pause();
   const splits = Object.keys(split).map((name) => admin.splitKeyspace(name).catch(() => undefined));
-  await until('the plan of the moves', async () => (await admin.rebalance({ drain: ['n4'] })).moves > 0);
-  await until(
+  await retryUntil('the plan of the moves', async () => (await admin.rebalance({ drain: ['n4'] })).moves > 0, {
+    timeoutMs: 2 * PATIENCE_MS,
+  });
+  await retryUntil(
     'the splits',
     async () => (await cluster.status('n1')).splits?.some((each) => each.keyspace === 'likes') === true,
+    { timeoutMs: 2 * PATIENCE_MS },
   );
   t.equal((await admin.rebalanceProgress()).done, false);
   await loseDisk(cluster, first);
   await repairing.write(second);
   await Promise.all(splits);
 
-  await until('the end of the moves', async () => (await admin.rebalanceProgress()).done);
-  await until('the end of the splits', async () => {
-    const { keyspaces } = await cluster.status(first);
-    return keyspaces.every(({ keyspace, partitions }) => partitions === (keyspace in split ? 2 : 4));
+  await retryUntil('the end of the moves', async () => (await admin.rebalanceProgress()).done, {
+    timeoutMs: 2 * PATIENCE_MS,
   });
+  await retryUntil(
+    'the end of the splits',
+    async () => {
+      const { keyspaces } = await cluster.status(first);
+      return keyspaces.every(({ keyspace, partitions }) => partitions === (keyspace in split ? 2 : 4));
+    },
+    { timeoutMs: 2 * PATIENCE_MS },
+  );
   await cluster.ready();
   await repairing.write(first);
   // The new incarnation now has to stand in for another member.
@@ -76,14 +85,17 @@ t.test('copies are rebuilt after a forced promotion, from the history that it ch
   const isAt = async (id: string, key: string): Promise<boolean> =>
     (await cluster.ask(id, 'GET', `/kv/${key}?consistency=one`)).status !== 404;
   await repairing.write('n1');
-  await until('the writes at n3', async () => (await repairing.wrongAt('n3')).length === 0 && isAt('n3', 'k7'));
+  await retryUntil('the writes at n3', async () => (await repairing.wrongAt('n3')).length === 0 && isAt('n3', 'k7'), {
+    timeoutMs: 2 * PATIENCE_MS,
+  });
   await cluster.kill('n3');
   // The abandoned history of n1 is longer than the new one will be, and reaches its checkpoint.
   const manifest = join(cluster.dataDir, 'n1', 'checkpoint', 'default%2F0', 'MANIFEST');
   for (let count = 0; count < 40 || !existsSync(manifest); count++)
-    await until(
+    await retryUntil(
       'a write',
       async () => (await cluster.ask('n1', 'PUT', '/kv/lost', { value: '.'.repeat(4000) })).status < 300,
+      { timeoutMs: 2 * PATIENCE_MS },
     );
   await cluster.stopAll('kill');
   await cluster.start('n3');
@@ -93,8 +105,10 @@ t.test('copies are rebuilt after a forced promotion, from the history that it ch
 
   writeFileSync(manifest, readFileSync(manifest).reverse());
   await cluster.startAll();
-  await until('the rebuild of n1', async () =>
-    /^kvorum_repair_rebuilt_total.* 1$/m.test((await cluster.ask('n1', 'GET', '/metrics')).text),
+  await retryUntil(
+    'the rebuild of n1',
+    async () => /^kvorum_repair_rebuilt_total.* 1$/m.test((await cluster.ask('n1', 'GET', '/metrics')).text),
+    { timeoutMs: 2 * PATIENCE_MS },
   );
   t.equal(await isAt('n1', 'lost'), false, 'a damaged copy of the abandoned history follows the new one');
 

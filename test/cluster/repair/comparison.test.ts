@@ -9,7 +9,7 @@ import { coreOf } from '../../../src/replica/control/system/move-driver.js';
 import { isLeaderless } from '../../../src/replica/groups/any-member.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
-import { eventually, PATIENCE_MS } from '../eventually.js';
+import { retryUntil, until } from '../../fixtures/until.js';
 import { portsBelowEphemeral } from '../ports.js';
 
 const KEYSPACES = {
@@ -19,10 +19,6 @@ const KEYSPACES = {
   carts: { engine: 'causal' },
 };
 const NAMES = Object.keys(KEYSPACES);
-
-function until<T>(what: string, attempt: () => T | false | undefined): Promise<T> {
-  return eventually(what, PATIENCE_MS, async () => attempt() || undefined);
-}
 
 async function start(t: Test, count: number, auto: boolean): Promise<Cluster> {
   const addresses = (await portsBelowEphemeral(2 * count)).map((port) => `127.0.0.1:${port}`);
@@ -42,14 +38,14 @@ async function start(t: Test, count: number, auto: boolean): Promise<Cluster> {
   if (auto) await until('feature level 3', () => cluster.nodes.every(({ replica }) => replica.repair.isOn));
   for (const keyspace of NAMES) {
     await put(cluster, keyspace, 'key', 'value');
-    await until('replication', () => cluster.nodes.every((node) => valueAt(node, keyspace) === 'value'));
+    await retryUntil('replication', () => cluster.nodes.every((node) => valueAt(node, keyspace) === 'value'));
   }
   return cluster;
 }
 
 async function put({ nodes }: Cluster, keyspace: string, key: string, value: string): Promise<void> {
   const client = connect({ nodes: nodes.flatMap(({ endpoints }) => endpoints.http ?? []), keyspace });
-  await eventually('a write', PATIENCE_MS, () => client.put(key, value)).finally(() => client.close());
+  await retryUntil('a write', () => client.put(key, value)).finally(() => client.close());
 }
 
 /** The bytes in the replica's memory. */
@@ -84,11 +80,11 @@ t.test(
     let rebuilds = 0;
     for (const leads of [false, true]) {
       for (const keyspace of NAMES)
-        flip(await until('a member', () => nodes.find((node) => coordinates(node, keyspace) === leads)), keyspace);
+        flip(await retryUntil('a member', () => nodes.find((node) => coordinates(node, keyspace) === leads)), keyspace);
       rebuilds += NAMES.length;
-      await eventually('the rebuilds', PATIENCE_MS, async () => {
+      await retryUntil('the rebuilds', async () => {
         for (const keyspace of NAMES) await put(cluster, keyspace, 'busy', String(performance.now()));
-        return statuses().reduce((sum, { rebuilt }) => sum + rebuilt, 0) === rebuilds || undefined;
+        return statuses().reduce((sum, { rebuilt }) => sum + rebuilt, 0) === rebuilds;
       });
       for (const keyspace of NAMES) for (const node of nodes) t.equal(valueAt(node, keyspace), 'value', keyspace);
       for (const status of statuses())
@@ -99,9 +95,9 @@ t.test(
 
 t.test('without repair.auto the minority is only reported, also in an idle cluster', async (t) => {
   await using cluster = await start(t, 3, false);
-  const node = await until('a follower', () => cluster.nodes.find((each) => !coordinates(each, 'default')));
+  const node = await retryUntil('a follower', () => cluster.nodes.find((each) => !coordinates(each, 'default')));
   flip(node, 'default');
-  const damage = await until('the damage', () => node.replica.repair.status().damaged[0]);
+  const damage = await retryUntil('the damage', () => node.replica.repair.status().damaged[0]);
   t.matchStrict(damage, {
     group: exactly('default/0'),
     isRepaired: false,
@@ -114,7 +110,7 @@ t.test('two copies that differ raise an alert, which ends when they agree again'
   const { nodes } = cluster;
   const differ = (count: number) => nodes.every(({ replica }) => replica.repair.status().differing.length === count);
   for (const keyspace of NAMES) flip(nodes[1] as ReplicaNode, keyspace);
-  await until('the differences', () => differ(NAMES.length));
+  await retryUntil('the differences', () => differ(NAMES.length));
   for (const node of nodes) {
     const metrics = await textOf(node, '/metrics');
     t.matchStrict(metrics, /kvorum_warning\{.*copies_differ.*\} 1/);
@@ -123,5 +119,5 @@ t.test('two copies that differ raise an alert, which ends when they agree again'
     t.strictSame(node.replica.repair.status().damaged, []);
   }
   for (const keyspace of NAMES) await put(cluster, keyspace, 'key', 'another');
-  await until('the end of the warnings', () => differ(0));
+  await retryUntil('the end of the warnings', () => differ(0));
 });

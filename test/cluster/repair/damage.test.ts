@@ -1,7 +1,7 @@
 import t, { type Test } from 'tap';
 import { IS_LONG } from '../../fixtures/effort.js';
 import { encodeRequest, RawClient } from '../../fixtures/resp-wire.js';
-import { eventually, PATIENCE_MS } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { coldValue, VICTIM, type Exchange } from './busy-clients.js';
 import { DamagedCluster, type Copy, type Harm, type Keyspaces } from './damaged-cluster.js';
 
@@ -65,7 +65,7 @@ async function repairs(
   for (const id of cluster.ids) {
     const isSound = async (): Promise<true | undefined> =>
       (await damaged.metric(id, 'kvorum_repair_groups')) === 0 || undefined;
-    await eventually(`sound copies at ${id}`, PATIENCE_MS, isSound);
+    await retryUntil(`sound copies at ${id}`, isSound);
     t.notMatch(cluster.process(id).stderr, /replica_failed/);
   }
 }
@@ -157,7 +157,7 @@ t.test('the same data damaged everywhere is reported, and the intact keys are se
   for (const id of cluster.ids) {
     const isReported = async (): Promise<true | undefined> =>
       (await damaged.damagedGroups(id)) === names.length || undefined;
-    await eventually(`the report of ${id}`, PATIENCE_MS, isReported);
+    await retryUntil(`the report of ${id}`, isReported);
   }
   for (const { id, keyspace } of copies) {
     const path = `/keyspaces/${keyspace}/kv`;
@@ -184,10 +184,10 @@ t.test('without repair.auto, other replicas answer the reads that meet the damag
     const redis = await RawClient.open(cluster.replica(copy.id).redisPort);
     t.teardown(() => redis.close());
     await redis.ask('SELECT', String(database));
-    await eventually('a read of the damaged block', PATIENCE_MS, async () => {
+    await retryUntil('a read of the damaged block', async () => {
       const reply = await redis.ask('GET', VICTIM);
       if (!reply.includes(coldValue(VICTIM))) t.fail(reply);
-      return (await damaged.damagedGroups(copy.id)) > before || undefined;
+      return (await damaged.damagedGroups(copy.id)) > before;
     });
     const { body } = await cluster.ask(copy.id, 'GET', `/keyspaces/${copy.keyspace}/kv/${VICTIM}`);
     t.equal(body['value'], coldValue(VICTIM));

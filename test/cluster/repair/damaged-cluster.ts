@@ -1,7 +1,7 @@
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, rmSync, statSync, writeSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Test } from 'tap';
-import { eventually, PATIENCE_MS } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { CALM, type TestCluster } from '../test-cluster.js';
 import { BusyClients, COLD_KEYS, coldValue, VICTIM, type KeyspaceSettings } from './busy-clients.js';
 import { RepairingCluster } from './repairing-cluster.js';
@@ -53,7 +53,7 @@ export class DamagedCluster {
   }
 
   #put(name: string, key: string, value: string): Promise<boolean> {
-    return eventually(`a write to ${name}`, PATIENCE_MS, async () => {
+    return retryUntil(`a write to ${name}`, async () => {
       const { status, text } = await this.cluster.ask('n1', 'PUT', `/keyspaces/${name}/kv/${key}`, { value });
       if (status >= 300) throw new Error(text);
       return true;
@@ -76,7 +76,7 @@ export class DamagedCluster {
   /** Resolves once each of the copies has flushed VICTIM. Further writes make a flush due. */
   async flushed(copies: readonly Copy[]): Promise<void> {
     for (const copy of copies) {
-      await eventually(`a table of ${copy.keyspace} at ${copy.id}`, PATIENCE_MS, async () => {
+      await retryUntil(`a table of ${copy.keyspace} at ${copy.id}`, async () => {
         if (this.#tablesOf(copy).some(isInManifest)) return true;
         await this.#put(copy.keyspace, `padding{${VICTIM}}`, '.'.repeat(30_000));
         return undefined;
@@ -86,7 +86,7 @@ export class DamagedCluster {
 
   async harm(copy: Copy, harm: Harm): Promise<void> {
     // A compaction may remove a table meanwhile.
-    await eventually(`a ${harm}`, PATIENCE_MS, () => {
+    await retryUntil(`a ${harm}`, () => {
       const tables = this.#tablesOf(copy);
       for (const table of tables) {
         if (harm === 'flipped byte') flip(table);
@@ -121,7 +121,7 @@ export class DamagedCluster {
     for (const { id } of copies) expected.set(id, (expected.get(id) ?? (restarts ? 0 : await rebuiltAt(id))) + 1);
     return async () => {
       for (const [id, count] of expected) {
-        await eventually(`${count} rebuilds at ${id}`, PATIENCE_MS, async () => {
+        await retryUntil(`${count} rebuilds at ${id}`, async () => {
           const rebuilt = await rebuiltAt(id);
           if (rebuilt < count)
             throw new Error(`${rebuilt} done, ${await this.metric(id, 'kvorum_repair_groups')} open`);

@@ -3,7 +3,7 @@ import { rmSync, statSync, writeFileSync, writeSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
-import { eventually, PATIENCE_MS } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { TestCluster } from '../test-cluster.js';
 import { logged, systemLeader, type Logged } from './logged.js';
 
@@ -110,7 +110,7 @@ class Subject {
   }
 
   async #put(path: string, value: string): Promise<void> {
-    await eventually(`a write of ${path}`, PATIENCE_MS, async () => {
+    await retryUntil(`a write of ${path}`, async () => {
       const { status, text } = await this.cluster.ask('n1', 'PUT', path, { value });
       if (status >= 300) throw new Error(text);
       return true;
@@ -148,7 +148,7 @@ class Subject {
   }
 
   async #lead(id: string, keyspace: string): Promise<void> {
-    await eventually(`${id} leads ${keyspace}`, PATIENCE_MS, async () => {
+    await retryUntil(`${id} leads ${keyspace}`, async () => {
       if ((await this.cluster.leader(keyspace)).id === id) return true;
       await this.cluster.client(id).transferLeader(id, keyspace);
       return undefined;
@@ -186,7 +186,7 @@ class Subject {
   /** Resolves when all replicas are ready, and this one has no repair left and every value in its own copies. */
   async whole(id: string): Promise<void> {
     await this.cluster.ready();
-    await eventually(`whole copies at ${id}`, PATIENCE_MS, async () => {
+    await retryUntil(`whole copies at ${id}`, async () => {
       const { warnings = [] } = await this.cluster.status(id);
       const open = warnings.filter(({ name }) => name.startsWith('cop')).map(({ detail }) => detail);
       const [lack] = open.length > 0 ? open : await this.wrongAt(id, [...this.#values.keys()], '?consistency=one');
@@ -248,7 +248,7 @@ async function repairs(t: Test, subject: Subject, kind: Kind, harm: Harm, role: 
     const isReplaced = harmFiles(t, subject, id, kind, harm, state);
     if (state === 'stopped') await cluster.start(id);
     await subject.write();
-    await eventually('sound files', PATIENCE_MS, () => Promise.resolve(isReplaced() || undefined));
+    await retryUntil('sound files', () => Promise.resolve(isReplaced() || undefined));
     await subject.whole(id);
   }, state === 'stopped');
   t.strictSame(wrong, [], 'no wrong answer');
@@ -302,9 +302,7 @@ t.test('damage to the files that hold no state needs no repair', async (t) => {
           const id = await subject.victim(role);
           const dir = subject.dirOf(id);
           const made = ['CLOCK', 'RESERVE'].map((name) => join(dir, name));
-          await eventually('CLOCK and RESERVE', PATIENCE_MS, () =>
-            Promise.resolve(made.every(existsSync) || undefined),
-          );
+          await retryUntil('CLOCK and RESERVE', () => Promise.resolve(made.every(existsSync) || undefined));
           if (state === 'stopped') await cluster.kill(id);
           for (const path of expendableFiles(dir)) {
             if (harm === 'deleted file') rmSync(path);

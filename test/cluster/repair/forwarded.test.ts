@@ -4,7 +4,7 @@ import { KvorumError } from '../../../src/base/errors/error.js';
 import { SYSTEM_GROUP } from '../../../src/replica/control/system/records.js';
 import { IS_LONG } from '../../fixtures/effort.js';
 import { encodeRequest, RawClient } from '../../fixtures/resp-wire.js';
-import { eventually, PATIENCE_MS } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { CALM, TestCluster } from '../test-cluster.js';
 
 const ENGINES = {
@@ -17,15 +17,11 @@ const LAYOUTS = [{}, { partitions: 2 }, ...(IS_LONG ? [{ partitions: 2, replicat
 const NAMES = Object.keys(ENGINES);
 const DAMAGE = new KvorumError('checkpoint_corrupt');
 
-function until(what: string, holds: () => boolean): Promise<boolean> {
-  return eventually(what, PATIENCE_MS, () => Promise.resolve(holds() || undefined));
-}
-
 async function start(t: Test, layout: object): Promise<TestCluster> {
   const keyspaces = Object.fromEntries(Object.entries(ENGINES).map(([name, own]) => [name, { ...own, ...layout }]));
   const settings = { keyspaces, timing: CALM, repair: { auto: true } };
   const cluster = await TestCluster.start(t, { hosts: 'this thread', settings });
-  await until('feature level 3', () => cluster.ids.every((id) => cluster.node(id).replica.repair.isOn));
+  await retryUntil('feature level 3', () => cluster.ids.every((id) => cluster.node(id).replica.repair.isOn));
   return cluster;
 }
 
@@ -45,10 +41,10 @@ async function emptyMembers(cluster: TestCluster, id: string): Promise<() => Pro
     if (!repair.isRebuilding(member.group)) onMessage(member, message);
   };
   for (const group of groups) repair.onDamaged(group, DAMAGE);
-  await until('empty members', () => groups.every((group) => repair.isRebuilding(group)));
+  await retryUntil('empty members', () => groups.every((group) => repair.isRebuilding(group)));
   return () => {
     repair.onMessage = onMessage;
-    return until('the rebuild', () => groups.every((group) => repair.serves(group)));
+    return retryUntil('the rebuild', () => groups.every((group) => repair.serves(group)));
   };
 }
 
@@ -146,7 +142,7 @@ t.test('pipelined writes keep their order, and are read back, across both switch
   const { router } = cluster.node('n2');
   const isLocal = (): boolean =>
     router.keyspaces.every(({ partitions }) => partitions?.isHere(0) === true && partitions.isHere(1));
-  await until('the switch back', isLocal);
+  await retryUntil('the switch back', isLocal);
   state.isDone = true;
   await Promise.all(writing);
   t.strictSame(wrong, []);

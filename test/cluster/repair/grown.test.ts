@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { run } from '../../cli/program.js';
-import { eventually, PATIENCE_MS } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { RepairingCluster } from './repairing-cluster.js';
 
 /** A cluster that n1 has formed alone, and that has grown to three. */
@@ -31,7 +31,7 @@ function loseFirstHost({ cluster }: RepairingCluster): void {
 async function stopsAsSecondCluster({ cluster }: RepairingCluster): Promise<void> {
   const process = cluster.process('n1');
   const hasStopped = (): boolean => !process.running && /n1 has formed a cluster by itself/.test(process.stderr);
-  await eventually('the end of the second cluster', PATIENCE_MS, async () => hasStopped() || undefined);
+  await retryUntil('the end of the second cluster', () => hasStopped());
 }
 
 t.test('each replica of a grown cluster in turn loses its disk, and is rebuilt', async (t) => {
@@ -59,7 +59,7 @@ t.test('the returning disk of a replica that has joined repeats no write that th
   renameSync(unmounted, dir);
   await cluster.start('n3');
   const isDone = async (): Promise<true | undefined> => readdirSync(join(dir, 'returned')).length === 0 || undefined;
-  await eventually('the end of the returned writes', PATIENCE_MS, isDone);
+  await retryUntil('the end of the returned writes', isDone);
   await cluster.ready();
   t.equal((await cluster.ask('n1', 'GET', path)).status, 404);
 });

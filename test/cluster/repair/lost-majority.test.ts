@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { run, type Outcome } from '../../cli/program.js';
 import { exactly } from '../../fixtures/patterns.js';
-import { eventually, PATIENCE_MS } from '../eventually.js';
+import { PATIENCE_MS, retryUntil } from '../../fixtures/until.js';
 import type { TestCluster } from '../test-cluster.js';
 import { RepairingCluster } from './repairing-cluster.js';
 
@@ -13,10 +13,6 @@ const KEYSPACES = {
   news: { engine: 'semisync', ...PLACED },
   likes: { engine: 'lww', reads: 'quorum', writes: 'quorum', ...PLACED },
 };
-
-function until(what: string, holds: () => Promise<boolean> | boolean): Promise<true> {
-  return eventually(what, 2 * PATIENCE_MS, async () => (await holds()) || undefined);
-}
 
 function kvorum(cluster: TestCluster, id: string, ...args: string[]): Promise<Outcome> {
   return run([...args, '--node', cluster.url(id)]);
@@ -29,15 +25,19 @@ async function holdersOf(cluster: TestCluster, id: string, keyspace: string): Pr
 
 /** Recovers until no replica fails a check: the partitions are reported one by one. */
 function recoverAll(cluster: TestCluster, ids: readonly string[], lost: readonly string[] = []): Promise<boolean> {
-  return until('the recovery', async () => {
-    const client = cluster.client(ids[0] ?? '');
-    await client.recoverPartitions({ lost });
-    for (const id of ids) {
-      const { not_ready: failed = [] } = await cluster.status(id);
-      if (failed.length > 0) throw new Error(`${id}: ${JSON.stringify(failed)}`);
-    }
-    return (await client.rebalanceProgress()).done;
-  });
+  return retryUntil(
+    'the recovery',
+    async () => {
+      const client = cluster.client(ids[0] ?? '');
+      await client.recoverPartitions({ lost });
+      for (const id of ids) {
+        const { not_ready: failed = [] } = await cluster.status(id);
+        if (failed.length > 0) throw new Error(`${id}: ${JSON.stringify(failed)}`);
+      }
+      return (await client.rebalanceProgress()).done;
+    },
+    { timeoutMs: 2 * PATIENCE_MS },
+  );
 }
 
 /** Starts five replicas, and lets every holder have all writes, so that any survivor must keep them. */
@@ -45,11 +45,15 @@ async function start(t: Test, keyspaces: object): Promise<RepairingCluster> {
   const repairing = await RepairingCluster.start(t, keyspaces, {}, 5, 'this thread');
   await repairing.write('n1');
   const { cluster } = repairing;
-  await until('equal copies', async () => {
-    const samples = await Promise.all(cluster.ids.map((id) => cluster.ask(id, 'GET', '/admin/sample')));
-    const members = samples.flatMap(({ body }) => body['members'] as { keyspace: string; keys: number }[]);
-    return members.reduce((sum, { keys }) => sum + keys, 0) === 3 * 8 * Object.keys(keyspaces).length;
-  });
+  await retryUntil(
+    'equal copies',
+    async () => {
+      const samples = await Promise.all(cluster.ids.map((id) => cluster.ask(id, 'GET', '/admin/sample')));
+      const members = samples.flatMap(({ body }) => body['members'] as { keyspace: string; keys: number }[]);
+      return members.reduce((sum, { keys }) => sum + keys, 0) === 3 * 8 * Object.keys(keyspaces).length;
+    },
+    { timeoutMs: 2 * PATIENCE_MS },
+  );
   return repairing;
 }
 
@@ -109,7 +113,9 @@ for (const engine of ['raft', 'semisync']) {
       for (const id of down) await cluster.kill(id);
       const up = cluster.ids.filter((id) => !down.includes(id));
       const client = cluster.client(survivor);
-      await until('the diagnosis', async () => (await client.recoverPartitions()).length > 0);
+      await retryUntil('the diagnosis', async () => (await client.recoverPartitions()).length > 0, {
+        timeoutMs: 2 * PATIENCE_MS,
+      });
       const refused = await kvorum(cluster, survivor, 'keyspace', 'recover');
       t.matchStrict(
         refused.stderr,
@@ -125,7 +131,11 @@ for (const engine of ['raft', 'semisync']) {
       t.strictSame((await holdersOf(cluster, survivor, 'default'))[0]?.toSorted(), up);
 
       await cluster.startAll();
-      await until('the end of the old group', () => down.every((id) => cluster.node(id).replica.members.size === 1));
+      await retryUntil(
+        'the end of the old group',
+        () => down.every((id) => cluster.node(id).replica.members.size === 1),
+        { timeoutMs: 2 * PATIENCE_MS },
+      );
       for (const id of cluster.ids) t.strictSame(await repairing.wrongAt(id), [], `${id} has every write`);
     },
   );

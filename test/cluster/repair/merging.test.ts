@@ -4,7 +4,7 @@ import t from 'tap';
 import { start } from '../../fixtures/database-cluster.js';
 import { converged, leaderlessAt, untilReplies } from '../../fixtures/merging-cluster.js';
 import { talkTo } from '../../fixtures/redis-connections.js';
-import { eventually, PATIENCE_MS } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { logged } from './logged.js';
 import { RepairingCluster } from './repairing-cluster.js';
 
@@ -48,7 +48,7 @@ for (const [how, writer] of [
       'HGET hash field-7.',
     ];
     t.strictSame(await talk(...pipeline), [':1', ':101', ':2', ':102', '102']);
-    await eventually('the rebuild', PATIENCE_MS, async () =>
+    await retryUntil('the rebuild', () =>
       leaderlessAt(cluster, 'n1').find((each) => each !== damaged && each.caughtUp),
     );
     await converged(cluster);
@@ -72,7 +72,7 @@ t.test('a retired disk gives back its increments once, also if a copy of it retu
     cluster.wipe('n3');
     cpSync(unmounted, dir, { recursive: true });
     await cluster.start('n3');
-    await eventually(event, PATIENCE_MS, async () => logged(cluster, 'n3', event).at(0));
+    await retryUntil(event, () => logged(cluster, 'n3', event).at(0));
     await cluster.ready();
   };
   await at('n1', 'INCRBY likes 100', 'INCRBY reset 100', 'SADD set removed renewed');

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { Server } from '../../cli/program.js';
 import { SmallDisk } from '../../fixtures/small-disk.js';
-import { eventually, PATIENCE_MS } from '../eventually.js';
+import { PATIENCE_MS, retryUntil } from '../../fixtures/until.js';
 import { TestCluster } from '../test-cluster.js';
 
 const MIB = 1024 * 1024;
@@ -28,10 +28,10 @@ async function start(t: Test, engine: string): Promise<{ cluster: TestCluster; d
   await cluster.startAll();
   const client = cluster.client('n1');
   for (let at = 0; at < 4 * DATA_MIB; at++)
-    await eventually('a write', PATIENCE_MS, () => client.put(`k${at}`, randomBytes(MIB / 4)));
-  await eventually('the tables', PATIENCE_MS, async () => {
+    await retryUntil('a write', () => client.put(`k${at}`, randomBytes(MIB / 4)));
+  await retryUntil('the tables', () => {
     const bytes = tablesOf(cluster).reduce((sum, path) => sum + statSync(path).size, 0);
-    return bytes > (DATA_MIB - 4) * MIB || undefined;
+    return bytes > (DATA_MIB - 4) * MIB;
   });
   return { cluster, disk };
 }
@@ -56,10 +56,14 @@ async function metric(cluster: TestCluster, name: string): Promise<number> {
 }
 
 function rebuilt(cluster: TestCluster): Promise<boolean> {
-  return eventually('the rebuild', 2 * PATIENCE_MS, async () => {
-    if ((await metric(cluster, 'kvorum_repair_rebuilt_total')) > 0) return true;
-    throw new Error((await cluster.ask('n3', 'GET', '/readyz')).text);
-  });
+  return retryUntil(
+    'the rebuild',
+    async () => {
+      if ((await metric(cluster, 'kvorum_repair_rebuilt_total')) > 0) return true;
+      throw new Error((await cluster.ask('n3', 'GET', '/readyz')).text);
+    },
+    { timeoutMs: 2 * PATIENCE_MS },
+  );
 }
 
 for (const engine of ['raft', 'semisync', 'lww']) {
@@ -81,7 +85,7 @@ for (const engine of ['raft', 'semisync', 'lww']) {
       for (const name of readdirSync(disk.path)) rmSync(join(disk.path, name), { recursive: true });
       disk.fill(DISK_MIB - DATA_MIB);
       await cluster.start('n3');
-      const text = await eventually('the need', PATIENCE_MS, async () => {
+      const text = await retryUntil('the need', async () => {
         const { text: readyz } = await cluster.ask('n3', 'GET', '/readyz');
         if (!/lacks room: add at least (?!1 )/.test(readyz)) throw new Error(readyz);
         return readyz;

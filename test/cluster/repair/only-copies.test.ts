@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { assertDefined } from '../../../src/base/assert.js';
 import { run } from '../../cli/program.js';
-import { eventually, PATIENCE_MS } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { logged, systemLeader } from './logged.js';
 import { RepairingCluster } from './repairing-cluster.js';
 
@@ -43,23 +43,23 @@ t.test(
     const [view] = await cluster.client(deciding).placement('single');
     const lacked = view?.partitions.find(({ replicas }) => !replicas.includes(deciding));
     const { partition, replicas } = assertDefined(lacked, 'each replica lacks one partition');
-    const id = await eventually('a leader of that partition', PATIENCE_MS, async () => {
+    const id = await retryUntil('a leader of that partition', async () => {
       const [held] = await cluster.client(replicas[0] ?? '').placement('single');
       return held?.partitions[partition]?.leader ?? undefined;
     });
     await cluster.kill(id);
     cluster.wipe(id);
     await cluster.start(id);
-    await eventually('the refusal of the leader', PATIENCE_MS, async () => {
+    await retryUntil('the refusal of the leader', async () => {
       const { text } = await cluster.ask(deciding, 'GET', '/status');
-      return text.includes(`only copy of acknowledged writes to single/${partition}`) || undefined;
+      return text.includes(`only copy of acknowledged writes to single/${partition}`);
     });
     t.strictSame(logged(cluster, deciding, 'replica_replaced'), []);
 
     const successor = replicas.find((each) => each !== id) ?? '';
-    await eventually('a forced promotion', PATIENCE_MS, async () => {
+    await retryUntil('a forced promotion', async () => {
       const body = { keyspace: `single/${partition}`, force: true };
-      return (await cluster.ask(successor, 'POST', '/admin/promote', body)).status === 200 || undefined;
+      return (await cluster.ask(successor, 'POST', '/admin/promote', body)).status === 200;
     });
     await cluster.ready();
   },
@@ -135,7 +135,7 @@ t.test('an unmounted disk is kept beside a damaged and a lagging copy of a parti
   await repairing.write('n1');
   const drained = assertDefined(cluster.ids.find(holds), 'the partition has a holder');
   await cluster.client('n1').rebalance({ drain: [drained] });
-  await eventually('the end of the move', PATIENCE_MS, async () => !holds(drained) || undefined);
+  await retryUntil('the end of the move', () => !holds(drained));
   const [damaged = '', behind = '', id = ''] = cluster.ids.filter(holds);
   const group = [...cluster.node(damaged).replica.members.keys()].find((each) => each.startsWith('kept')) ?? '';
   const [dir, unmounted] = [join(cluster.dataDir, id), join(cluster.folder, 'unmounted')];
@@ -188,8 +188,8 @@ t.test('a retired disk that returns gives back the leaderless writes that only i
   cluster.wipe('n3');
   renameSync(unmounted, dir);
   await cluster.start('n3');
-  await eventually('the returned writes', PATIENCE_MS, async () => {
-    return logged(cluster, 'n3', 'writes_returned').length === names.length || undefined;
+  await retryUntil('the returned writes', () => {
+    return logged(cluster, 'n3', 'writes_returned').length === names.length;
   });
   const read = async (keys: string) => await ask('n1', 'GET', keys, undefined, 'all');
   const valuesOf = async (key: string) =>

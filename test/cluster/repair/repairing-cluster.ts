@@ -1,5 +1,5 @@
 import type { Test } from 'tap';
-import { eventually, PATIENCE_MS } from '../eventually.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { TestCluster, type ClusterOptions } from '../test-cluster.js';
 
 /** A keyspace of each engine, some of them partitioned or placed. */
@@ -48,7 +48,7 @@ export class RepairingCluster {
       Array.from({ length: KEYS }, (_, at) => `/keyspaces/${name}/kv/k${round + at}`),
     );
     for (const path of paths) {
-      await eventually(`a write of ${path}`, PATIENCE_MS, async () => {
+      await retryUntil(`a write of ${path}`, async () => {
         const { status, text } = await this.cluster.ask(id, 'PUT', path, { value: path });
         if (status >= 300) throw new Error(text);
         return true;
@@ -69,7 +69,7 @@ export class RepairingCluster {
 
   /** Resolves to the text of /readyz at replica `id` once it matches. */
   readyzMatches(id: string, pattern: RegExp): Promise<string> {
-    return eventually(`/readyz with ${pattern}`, PATIENCE_MS, async () => {
+    return retryUntil(`/readyz with ${pattern}`, async () => {
       const { text } = await this.cluster.ask(id, 'GET', '/readyz');
       if (!pattern.test(text)) throw new Error(text);
       return text;

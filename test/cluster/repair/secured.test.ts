@@ -9,7 +9,7 @@ import { parse, stringify } from 'yaml';
 import { connect } from '../../../src/client/client.js';
 import { run, Server } from '../../cli/program.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
-import { eventually, PATIENCE_MS } from '../eventually.js';
+import { PATIENCE_MS, retryUntil, until } from '../../fixtures/until.js';
 
 const IDS = ['n1', 'n2', 'n3'];
 const [USER, PASSWORD] = ['ann', 'a password of some length'];
@@ -57,16 +57,20 @@ t.test('with TLS, users and BullMQ, each replica in turn loses its disk, and no 
   const { hosts, root, tls } = await initHosts(t);
   const start = (id: string): Server => new Server([join(root, id, 'kvorum.yaml')]);
   const ready = (host: string | undefined): Promise<boolean> =>
-    eventually(`the readiness of ${host}`, 2 * PATIENCE_MS, () => {
-      return new Promise<boolean>((resolve, reject) => {
-        get(`https://${host}:8101/readyz`, { ...tls, agent: false }, (response) => {
-          text(response).then(
-            (body) => (response.statusCode === 200 ? resolve(true) : reject(new Error(body))),
-            reject,
-          );
-        }).on('error', reject);
-      });
-    });
+    retryUntil(
+      `the readiness of ${host}`,
+      () => {
+        return new Promise<boolean>((resolve, reject) => {
+          get(`https://${host}:8101/readyz`, { ...tls, agent: false }, (response) => {
+            text(response).then(
+              (body) => (response.statusCode === 200 ? resolve(true) : reject(new Error(body))),
+              reject,
+            );
+          }).on('error', reject);
+        });
+      },
+      { timeoutMs: 2 * PATIENCE_MS },
+    );
   const servers = IDS.map(start);
   t.teardown(() => Promise.all(servers.map((server) => server.kill())));
   for (const host of hosts) await ready(host);
@@ -98,7 +102,7 @@ t.test('with TLS, users and BullMQ, each replica in turn loses its disk, and no 
   const writesGoOn = async (): Promise<void> => {
     for (const { acknowledged } of [...writers, jobs]) {
       const wanted = acknowledged.length + WRITES;
-      await eventually('further writes', PATIENCE_MS, async () => acknowledged.length >= wanted || undefined);
+      await until('further writes', () => acknowledged.length >= wanted);
     }
   };
   await writesGoOn();
@@ -117,14 +121,18 @@ t.test('with TLS, users and BullMQ, each replica in turn loses its disk, and no 
     for (const number of acknowledged) if ((await client.get(`k${number}`)) === null) lost.push(number);
     t.strictSame(lost, [], `${keyspace} has its ${acknowledged.length} acknowledged writes`);
   }
-  await eventually('every job', PATIENCE_MS, async () => jobs.acknowledged.every((job) => done.has(job)) || undefined);
+  await until('every job', () => jobs.acknowledged.every((job) => done.has(job)));
   t.pass(`all ${jobs.acknowledged.length} acknowledged jobs were run`);
   const env = { KVORUM_USER: USER, KVORUM_PASSWORD: PASSWORD };
   // Requests that waited for an election count as slow for a minute.
-  const { stdout } = await eventually('a clean bill of health', 3 * PATIENCE_MS, async () => {
-    const outcome = await run(['doctor'], { cwd: root, env });
-    if (outcome.exit !== 0) throw new Error(outcome.stdout + outcome.stderr);
-    return outcome;
-  });
+  const { stdout } = await retryUntil(
+    'a clean bill of health',
+    async () => {
+      const outcome = await run(['doctor'], { cwd: root, env });
+      if (outcome.exit !== 0) throw new Error(outcome.stdout + outcome.stderr);
+      return outcome;
+    },
+    { timeoutMs: 3 * PATIENCE_MS },
+  );
   t.pass(stdout.trim());
 });

@@ -7,10 +7,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 import { assert, assertDefined } from '../../../src/base/assert.js';
 import type * as Kvorum from '../../../src/index.js';
-import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
 import { AT_ONCE, say } from '../../cluster/following.js';
 import { TestCluster } from '../../cluster/test-cluster.js';
 import { startReferenceRedis } from '../../fixtures/redis-server.js';
+import { retryUntil } from '../../fixtures/until.js';
 import { releasedCli } from '../build.js';
 import { copyData } from './archive.js';
 import {
@@ -54,9 +54,9 @@ async function writeMerged(cluster: TestCluster): Promise<void> {
       const refusal = (await send(cluster, keyspace, commands.join(';'), id)).find((reply) => reply.startsWith('-'));
       assert(refusal === undefined, `every request succeeds, unlike ${refusal}`);
     }
-    await eventually('equal replies', PATIENCE_MS, async () => {
+    await retryUntil('equal replies', async () => {
       const replies = await Promise.all(cluster.ids.map((each) => mergedAt(cluster, each)));
-      return new Set(replies.map(String)).size === 1 || undefined;
+      return new Set(replies.map(String)).size === 1;
     });
   }
 }
@@ -75,7 +75,7 @@ async function interruptImport(cluster: TestCluster, cli: string, scratch: strin
     stdio: 'inherit',
   });
   const arrived = (key: string): Promise<boolean> =>
-    eventually(key, PATIENCE_MS, async () => (await keysOf(cluster, 'default', key)).length > 0 || undefined);
+    retryUntil(key, async () => (await keysOf(cluster, 'default', key)).length > 0);
   await arrived('far');
   await say(redis, 'INCRBY streamed 4');
   await arrived('streamed');

@@ -2,8 +2,8 @@ import t from 'tap';
 import { Findings } from '../../../src/cli/transfer/findings.js';
 import { reportUsage } from '../../../src/cli/transfer/redis-usage.js';
 import { redisAddress, RedisConnection } from '../../../src/cli/transfer/redis.js';
-import { PATIENCE_MS } from '../../cluster/eventually.js';
 import { startRedisServer } from '../../fixtures/redis-server.js';
+import { PATIENCE_MS } from '../../fixtures/until.js';
 
 const SETTING = ['--slowlog-max-len', '7'];
 

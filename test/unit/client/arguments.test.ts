@@ -4,6 +4,7 @@ import { connect, type KvorumClient } from '../../../src/client/client.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { answer, fakeReplica, WRITTEN } from '../../fixtures/fake-replica.js';
 import { exactly } from '../../fixtures/patterns.js';
+import { until } from '../../fixtures/until.js';
 
 /** A client without argument types, as plain JavaScript or a cast sees it. */
 type Loose = Record<string, (...args: unknown[]) => Promise<unknown>>;
@@ -208,7 +209,7 @@ t.test('a signal ends a call: on its way, between attempts, and before it begins
   const controller = new AbortController();
   const reason = new Error('enough');
   const put = client.put('k', 'v', { signal: controller.signal });
-  while (replica.seen.length === 0) await new Promise((resolve) => setImmediate(resolve));
+  await until('the request', () => replica.seen.length > 0);
   controller.abort(reason);
   t.equal(await put.catch((error: unknown) => error), reason);
   t.equal(await client.get('k', { signal: controller.signal }).catch((error: unknown) => error), reason);

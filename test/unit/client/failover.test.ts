@@ -16,6 +16,7 @@ import {
   type SeenRequest,
 } from '../../fixtures/fake-replica.js';
 import { exactly } from '../../fixtures/patterns.js';
+import { until } from '../../fixtures/until.js';
 
 /** So many replicas, and a client of all of them. */
 async function cluster(
@@ -68,7 +69,7 @@ t.test('an election is waited for', async (t) => {
   const { client, replicas } = await cluster(t, [refuse(503, 'no_leader'), refuse(503, 'no_leader')]);
   const written = client.put('k', 'v');
   const [first] = replicas;
-  while ((first?.seen.length ?? 0) < 3) await new Promise((resolve) => setImmediate(resolve));
+  await until('three requests', () => (first?.seen.length ?? 0) >= 3);
   for (const replica of replicas) replica.answering = WRITTEN;
   t.equal((await written).revision, 7);
 });
@@ -83,7 +84,7 @@ t.test('when the time is over, the error is the truth', async (t) => {
     refuse(503, 'no_leader')(...request);
     setTimeout(() => (skippedMs += 60_000), 3);
   };
-  const { client, replicas } = await cluster(t, [noLeader, noLeader], { timeoutMs: 30_000 });
+  const { client, replicas } = await cluster(t, [noLeader, noLeader]);
   await t.rejects(client.put('k', 'v'), { code: exactly('no_leader') }, 'nothing has happened');
   const [first] = replicas;
   if (first !== undefined) first.answering = breakOff;

@@ -4,8 +4,8 @@ import { readItems } from '../../../src/backup/items.js';
 import { readPart } from '../../../src/cli/transfer/parts.js';
 import type { Leader, Lock } from '../../../src/client/client.js';
 import { createCluster } from '../../../src/host/cluster.js';
-import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
 import { exactly } from '../../fixtures/patterns.js';
+import { retryUntil, until } from '../../fixtures/until.js';
 
 t.test('locks and elections', async (t) => {
   await using cluster = await createCluster({ replicas: 1 });
@@ -25,7 +25,7 @@ t.test('locks and elections', async (t) => {
         t.equal((await kv.get(lock.key))?.createRevision, lock.token);
       };
       waiting.push(hold());
-      while ((await keys()) < name + 1) await new Promise((resolve) => setImmediate(resolve));
+      await until('a queued contender', async () => (await keys()) >= name + 1);
     }
     t.strictSame(got, []);
     t.ok(await kv.lock('b'), 'another name is another lock');
@@ -43,9 +43,9 @@ t.test('locks and elections', async (t) => {
     };
     const isMarked = (items: Uint8Array, name: string): boolean =>
       [...readItems(items)].some(({ key, values }) => key === name && values[0]?.isLock === true);
-    await eventually('leases are marked', PATIENCE_MS, async () => {
+    await retryUntil('leases are marked', async () => {
       await using probe = await kv.lock('probe');
-      return isMarked(await saved('default'), probe.key) || undefined;
+      return isMarked(await saved('default'), probe.key);
     });
     await using leader = await kv.elect('saved', { value: 'me', ttlMs: 600_000 });
     const items = await saved('default');
@@ -74,7 +74,7 @@ t.test('locks and elections', async (t) => {
     const waiting = kv.lock('c', { signal: controller.signal });
     controller.abort(new Error('enough'));
     await t.rejects(waiting, { message: exactly('enough') });
-    while ((await keys()) > before) await new Promise((resolve) => setImmediate(resolve));
+    await until('the withdrawal', async () => (await keys()) <= before);
     await held.release();
     await (await kv.lock('c')).release();
   });

@@ -1,7 +1,6 @@
 import { once } from 'node:events';
 import { createServer as createHttpServer } from 'node:http';
 import { connect as dial, createServer, type AddressInfo, type Socket } from 'node:net';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { createHttpServer as createApi, type HttpServer } from '../../../src/api/http/index.js';
 import { encodeFrames, FrameReader, MULTIPLEX_PROTOCOL, NO_BODY } from '../../../src/base/multiplex-format.js';
@@ -10,6 +9,7 @@ import { MultiplexingCaller } from '../../../src/client/multiplex.js';
 import { FakeRouter, type FakeRouterOptions } from '../../fixtures/fake-router.js';
 import { exchangeBytes } from '../../fixtures/http-socket.js';
 import { exactly } from '../../fixtures/patterns.js';
+import { until } from '../../fixtures/until.js';
 import { accessWith, tokenOf, USERS } from '../../fixtures/users.js';
 
 interface Setup {
@@ -48,13 +48,9 @@ function many<T>(count: number, call: (at: number) => Promise<T>): Promise<T[]> 
 async function upgrade(client: KvorumClient, { defaultKeyspace }: FakeRouter): Promise<void> {
   defaultKeyspace.held = [];
   const reads = many(8, () => client.get('absent'));
-  await until(() => defaultKeyspace.held?.length === 8);
+  await until('8 held calls', () => defaultKeyspace.held?.length === 8);
   defaultKeyspace.release();
   await reads;
-}
-
-async function until(isSo: () => boolean): Promise<void> {
-  while (!isSo()) await nextTurn();
 }
 
 function codeOf(error: unknown): string {
@@ -86,7 +82,7 @@ t.test('a slow, aborted or late call does not disturb the others', async (t) => 
   const slow: (() => void)[] = (defaultKeyspace.held = []);
   const aborting = new AbortController();
   const [first, aborted] = [client.put('slow', '1'), client.put('aborted', '1', { signal: aborting.signal })];
-  await until(() => slow.length === 2);
+  await until('2 held calls', () => slow.length === 2);
   defaultKeyspace.held = null;
   t.hasStrict(await client.put('quick', '1'), { result: 'created' }, 'answered before the earlier calls');
   aborting.abort(new Error('not needed'));
@@ -98,7 +94,7 @@ t.test('a slow, aborted or late call does not disturb the others', async (t) => 
   const call = { method: 'PUT', path: '/kv/withdrawn', headers: {}, body: Buffer.from('1') } as const;
   defaultKeyspace.held = slow;
   const filling = many(5, () => caller.send({ ...call, path: '/kv/filling' }));
-  await until(() => slow.length === 7);
+  await until('7 held calls', () => slow.length === 7);
   const withdrawn = caller.send({ ...call, signal: withdrawing.signal });
   withdrawing.abort();
   t.hasStrict(await withdrawn.catch((error: unknown) => error), { stage: 'not-sent' });
@@ -119,7 +115,7 @@ t.test('a broken connection leaves outcomes unknown, or has its writes repeated 
     await upgrade(client, router);
     defaultKeyspace.held = [];
     const outcomes = many(20, (at) => client.put(`k${at}`, '1').then(({ result }) => result, codeOf));
-    await until(() => defaultKeyspace.held?.length === 20);
+    await until('20 held calls', () => defaultKeyspace.held?.length === 20);
     for (const socket of sockets) socket.destroy();
     defaultKeyspace.release();
     t.strictSame(new Set(await outcomes), new Set([retryWrites ? 'created' : 'outcome_unknown']));
@@ -136,7 +132,7 @@ t.test('a draining server answers what it has read, and the rest is known not to
   await upgrade(client, router);
   defaultKeyspace.held = [];
   const read = many(10, (at) => client.put(`k${at}`, '1'));
-  await until(() => defaultKeyspace.held?.length === 10);
+  await until('10 held calls', () => defaultKeyspace.held?.length === 10);
   const drained = server.drain();
   await t.rejects(client.put('unread', '1'), { code: /cannot_connect|outcome_unknown/ });
   defaultKeyspace.release();

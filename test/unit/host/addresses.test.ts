@@ -7,7 +7,8 @@ import { SYSTEM_GROUP } from '../../../src/replica/control/system/records.js';
 import type { MemberRequest } from '../../../src/replica/member-control.js';
 import { TestAuthority } from '../../fixtures/certificates.js';
 import { encodeRequest, RawClient } from '../../fixtures/resp-wire.js';
-import { FOUNDERS, sites, until } from './sites.js';
+import { until } from '../../fixtures/until.js';
+import { FOUNDERS, sites } from './sites.js';
 import { handOver } from '../../../src/replica/control/system/leader-preference.js';
 
 t.test('peers follow a moved replica once they have a leader without it, and remember its address', async (t) => {

@@ -7,6 +7,7 @@ import { createCluster } from '../../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { encodeRequest, RawClient } from '../../fixtures/resp-wire.js';
+import { until } from '../../fixtures/until.js';
 
 const PASSWORD = 'correct-horse';
 
@@ -31,9 +32,11 @@ t.test('blocked clients', async (t) => {
   const control = await open();
   const ask = (line: string): Promise<string> => control.ask(...line.split(' '));
   const untilBlocked = async (count: number): Promise<void> => {
-    while (!(await ask('INFO clients')).includes(`blocked_clients:${count}\r`));
+    await until(`${count} blocked clients`, async () =>
+      (await ask('INFO clients')).includes(`blocked_clients:${count}\r`),
+    );
   };
-  while ((await ask('LLEN k')) !== ':0\r\n');
+  await until('a leader', async () => (await ask('LLEN k')) === ':0\r\n');
 
   await t.test('nothing is popped for a client that has left, whatever it has sent behind its command', async (t) => {
     const plain = await open('SET before 1', 'BLPOP k 0', 'SET behind 1');

@@ -3,8 +3,8 @@ import { Queue, Worker } from 'bullmq';
 import { Redis } from 'ioredis';
 import t, { type Test } from 'tap';
 import type { BoundOptions } from '../../../src/base/eviction.js';
-import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
 import { TestCluster } from '../../cluster/test-cluster.js';
+import { retryUntil, until } from '../../fixtures/until.js';
 
 const VALUE = 'v'.repeat(1000);
 const OOM = { message: /OOM .*bound of/ };
@@ -12,15 +12,11 @@ const settings = { timing: { electionTimeoutMs: [1000, 2000] }, storage: { fsync
 const cluster = await TestCluster.start(t, { hosts: 'this thread', replicas: 1, settings });
 const admin = cluster.client('n1');
 
-function until(what: string, holds: () => Promise<boolean>): Promise<true> {
-  return eventually(what, PATIENCE_MS, async () => (await holds()) || undefined);
-}
-
 async function open(t: Test, db: number, bound: BoundOptions): Promise<Redis> {
   await admin.setBound(String(db), bound);
   const redis = new Redis({ host: '127.0.0.1', port: cluster.replica('n1').redisPort, db, maxRetriesPerRequest: null });
   t.teardown(() => redis.disconnect());
-  await until('all keys are counted', async () => !(await redis.info('memory')).includes('counting=1'));
+  await retryUntil('all keys are counted', async () => !(await redis.info('memory')).includes('counting=1'));
   return redis;
 }
 
@@ -99,7 +95,7 @@ t.test('a full BullMQ queue refuses jobs, and its worker drains it', async (t) =
     { connection },
   );
   worker.on('error', ({ message }) => outcomes.push(message)).on('completed', () => outcomes.push('completed'));
-  await until('all jobs have ended', async () => outcomes.length >= 3);
+  await until('all jobs have ended', () => outcomes.length >= 3);
   await Promise.all([worker.close(), queue.close()]);
   t.strictSame(outcomes, ['completed', 'completed', 'completed']);
 });

@@ -1,7 +1,7 @@
 import t from 'tap';
-import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
 import { TestCluster } from '../../cluster/test-cluster.js';
 import { talkTo, type Talk } from '../../fixtures/redis-connections.js';
+import { retryUntil } from '../../fixtures/until.js';
 
 const VALUE = 'v'.repeat(1000);
 const cluster = await TestCluster.start(t, {
@@ -24,11 +24,9 @@ async function fill(talk: Talk, prefix: string, count: number): Promise<string[]
 }
 
 function untilWithin(talk: Talk, database: number, bytes: number): Promise<true> {
-  return eventually(`database ${database} is within its bound`, PATIENCE_MS, async () => {
+  return retryUntil(`database ${database} is within its bound`, async () => {
     const [info = ''] = await talk('INFO memory');
-    return (
-      Number(new RegExp(`cache_db${database}:stored_bytes=(\\d+)\\S*counting=0`).exec(info)?.[1]) <= bytes || undefined
-    );
+    return Number(new RegExp(`cache_db${database}:stored_bytes=(\\d+)\\S*counting=0`).exec(info)?.[1]) <= bytes;
   });
 }
 
@@ -74,11 +72,7 @@ t.test('under noeviction, maxmemory counts stored bytes and not garbage, and del
   const warnings = async (): Promise<string> => JSON.stringify((await cluster.client('n1').status()).warnings);
   for (let round = 0; round < 20; round++) t.strictSame(await fill(talk, 'k', 100), ['+OK']);
   t.strictSame(await talk(`SET large ${VALUE.repeat(600)}`), ['+OK']);
-  await eventually(
-    'a write is refused',
-    PATIENCE_MS,
-    async () => (await talk('SET k0 v'))[0]?.startsWith('-OOM') || undefined,
-  );
+  await retryUntil('a write is refused', async () => (await talk('SET k0 v'))[0]?.startsWith('-OOM'));
   t.hasStrict(
     await cluster.ask('n1', 'PUT', '/keyspaces/default.5/kv/k0', { value: 'v' }),
     { status: 409 },
@@ -87,7 +81,7 @@ t.test('under noeviction, maxmemory counts stored bytes and not garbage, and del
   t.strictSame(await talk('SELECT 0', 'SET own-bound v', 'SELECT 5'), ['+OK', '+OK', '+OK'], 'a cache is exempt');
   t.matchStrict(await warnings(), /keyspace_full[^}]*exceeds maxmemory \(1048576 bytes\)/);
   t.strictSame(await talk('DBSIZE', 'DEL large'), [':101', ':1'], 'the bound of database 0 is not inherited');
-  await eventually('a write is taken', PATIENCE_MS, async () => (await talk('SET k0 v'))[0] === '+OK' || undefined);
+  await retryUntil('a write is taken', async () => (await talk('SET k0 v'))[0] === '+OK');
   t.notMatch(await warnings(), /maxmemory/);
 });
 

@@ -1,6 +1,6 @@
 import t, { type Test } from 'tap';
 import { IDS, Nodes } from '../../fixtures/nodes.js';
-import { until } from '../../fixtures/replica/local-cluster.js';
+import { until } from '../../fixtures/until.js';
 
 const MERGING = { engine: 'lww', conflicts: 'merge' };
 const UNKNOWN_SHA = 'a'.repeat(40);
@@ -59,7 +59,7 @@ async function checkServing(t: Test, count: number): Promise<void> {
 
   await until(
     'the failure detector',
-    () => (isReady('likes') && isReady('everywhere') && !['default', 'strict', 'spread'].some(isReady)) || undefined,
+    () => isReady('likes') && isReady('everywhere') && !['default', 'strict', 'spread'].some(isReady),
   );
   t.equal(await statusOf('?keyspace=likes,everywhere'), 200);
   t.equal(await statusOf(''), 503);
@@ -70,11 +70,8 @@ async function checkServing(t: Test, count: number): Promise<void> {
 t.test('a connected replica is ready for each keyspace', async (t) => {
   await nodes.start(...IDS);
   t.matchStrict(await nodes.pipeline('n3', ['FUNCTION', 'LOAD', LIBRARY], ['SELECT', '1']), [/lib/, /OK/]);
-  await until(
-    'merging',
-    () => nodes.node('n3').router.keyspace('likes')?.leaderless?.conflicts === 'merge' || undefined,
-  );
-  await until('readiness', () => ['default', 'likes', 'strict', 'spread'].every(isReady) || undefined);
+  await until('merging', () => nodes.node('n3').router.keyspace('likes')?.leaderless?.conflicts === 'merge');
+  await until('readiness', () => ['default', 'likes', 'strict', 'spread'].every(isReady));
   // After a restart, a member without any data needs the clock of a peer.
   for (const name of ['everywhere', 'likes'])
     await nodes.pipeline('n3', ['SELECT', name], ...['a', 'b', 'c', 'd', 'e', 'f'].map((key) => ['SET', key, '1']));

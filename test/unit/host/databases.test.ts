@@ -1,11 +1,11 @@
 import { Redis } from 'ioredis';
 import t, { type Test } from 'tap';
 import { KvorumError } from '../../../src/base/errors/error.js';
-import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
 import { numbersAt, start } from '../../fixtures/database-cluster.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { talkTo } from '../../fixtures/redis-connections.js';
 import { encodeRequest } from '../../fixtures/resp-wire.js';
+import { retryUntil } from '../../fixtures/until.js';
 
 t.test('undeclared databases of a raft cluster', async (t) => {
   const cluster = await start(t, { default: {} });
@@ -86,9 +86,9 @@ t.test('undeclared databases of a raft cluster', async (t) => {
     await listener('SUBSCRIBE __keyspace@5__:w');
     const blocked = Promise.all([popper('BLPOP l 0'), reader('XREAD BLOCK 0 STREAMS s $')]);
     const observer = await talkTo(t, cluster, 'n1');
-    await eventually(
+    await retryUntil(
       'both block',
-      PATIENCE_MS,
+
       async () => /blocked_clients:2/.exec((await observer('INFO'))[0] ?? '') ?? undefined,
     );
     t.equal((await writer('MULTI', 'SET w 1', 'RPUSH l x', 'XADD s 1-1 f v', 'EXEC', 'DEL w'))[4], '*3 +OK :1 1-1');
@@ -189,10 +189,10 @@ for (const [engine, partitions] of [
   t.test(`${engine}, ${partitions} partitions: nothing but a new key creates a database`, async (t) => {
     const cluster = await start(t, { default: { engine, partitions } });
     const base = `${cluster.url('n2')}/keyspaces/default.3`;
-    const until = await watchAt(t, `${base}/watch?prefix=`);
+    const seen = await watchAt(t, `${base}/watch?prefix=`);
     const withState = await watchAt(t, `${base}/watch?key=first&state=true`);
     const last = `${base}/watch?prefix=&partition=${partitions - 1}`;
-    const [, id = ''] = /^id: (.+)$/m.exec(await until(/^id: .+\n/m)) ?? [];
+    const [, id = ''] = /^id: (.+)$/m.exec(await seen(/^id: .+\n/m)) ?? [];
     const [, idOfLast = ''] = /^id: (.+)$/m.exec(await (await watchAt(t, last))(/^id: .+\n/m)) ?? [];
     await withState(/event: state/);
     const statusOf = async (method: string, path: string, body?: object): Promise<number> => {
@@ -219,7 +219,7 @@ for (const [engine, partitions] of [
     t.strictSame(await numbersAt(cluster, 'n1'), { default: 0 });
 
     t.strictSame(await talk('SET first 1'), ['+OK']);
-    t.notMatch(await until(/"type":"put","key":"first"/), /event: end/);
+    t.notMatch(await seen(/"type":"put","key":"first"/), /event: end/);
     await withState(/"type":"put","key":"first"/);
     await (
       await watchAt(t, `${base}/watch?prefix=&after=${encodeURIComponent(id)}`)
@@ -346,7 +346,7 @@ t.test('a semisync database is written at the master of the default keyspace, al
   await cluster.client('n2').transferLeader('n3');
   t.strictSame(await (await talkTo(t, cluster, 'n3', 'SELECT 3'))('INCR n'), [':2']);
   const isAtMaster = (): boolean => redis.status === 'ready' && redis.stream.remotePort === sentinels[2]?.port;
-  await eventually('the client follows', PATIENCE_MS, async () => isAtMaster() || undefined);
+  await retryUntil('the client follows', isAtMaster);
   await cluster.kill('n3');
   await cluster.leader('default');
   t.equal(await redis.incr('n'), 3);

@@ -8,9 +8,9 @@ import { connect } from '../../../src/client/index.js';
 import { loadTopology } from '../../../src/config/load.js';
 import { FATAL_CODES } from '../../../src/host/messages.js';
 import { startNode } from '../../../src/host/node.js';
-import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
+import { retryUntil } from '../../fixtures/until.js';
 
 function contentOf(dir: string): readonly (readonly [string, string])[] {
   const names = readdirSync(dir, { recursive: true, encoding: 'utf8' }).sort();
@@ -48,7 +48,7 @@ for (const [what, exchange] of Object.entries(EXCHANGES)) {
     const start = async (more = {}): ReturnType<typeof startNode> => {
       const started = await startNode({ ...options, ...more });
       t.teardown(() => started.close().catch(() => undefined));
-      await eventually('readiness', PATIENCE_MS, async () => (await client.status()).ready || undefined);
+      await retryUntil('readiness', async () => (await client.status()).ready);
       return started;
     };
     const first = await start();

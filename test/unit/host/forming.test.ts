@@ -8,9 +8,9 @@ import type { Topology } from '../../../src/config/topology.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { exactly } from '../../fixtures/patterns.js';
-import { until } from '../../fixtures/replica/local-cluster.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
+import { until } from '../../fixtures/until.js';
 
 /** Forming a cluster, losing a disk and joining, over real sockets, as an operator sees it. */
 
@@ -75,7 +75,7 @@ t.test('bootstrap, and a lost disk, as shown by /readyz and in answers to client
   const three = host.topology(['n1', 'n2', 'n3']);
   const n1 = await host.start(three, 'n1');
   t.matchStrict(await readyz(n1), { status: 503, text: /\[-\]formation failed: waiting for n2, n3\n/ });
-  await until('it refuses requests', () => n1.replica.admission.notBootstrapped ?? undefined);
+  await until('it refuses requests', () => n1.replica.admission.notBootstrapped);
   const early = await fetch(`${n1.endpoints.http}/kv/k`, { method: 'PUT', body: 'v' });
   t.equal(early.status, 503);
   t.matchStrict(await early.json(), { code: exactly('no_leader'), detail: /not formed yet: waiting for n2, n3/ });
@@ -149,10 +149,7 @@ t.test('a replica that joins is let in where it was added, and its disk is known
   await fetch(`${leader.endpoints.http}/kv/k`, { method: 'PUT', body: 'v' });
   const four = host.topology(['n1', 'n2', 'n3', 'n4']); // Without `joining` for n4: n4 finds that out.
   let n4 = await host.start(four, 'n4');
-  await until(
-    'no replica knows it',
-    () => n4.router.links().every(({ closedBy }) => closedBy['unknown_replica']) || undefined,
-  );
+  await until('no replica knows it', () => n4.router.links().every(({ closedBy }) => closedBy['unknown_replica']));
   const [, , , config] = four.replicas;
   const member = {
     id: replicaId('n4'),
@@ -164,25 +161,23 @@ t.test('a replica that joins is let in where it was added, and its disk is known
   };
   const { defaultKeyspace } = leader.router;
   await defaultKeyspace.changeMembership({ op: 'add', member });
-  await until('it has everything', () => n4.router.defaultKeyspace.status().keys === 1 || undefined);
+  await until('it has everything', () => n4.router.defaultKeyspace.status().keys === 1);
   await n4.close();
   rmSync(join(dataDir, 'n4'), { recursive: true });
   n4 = await host.start(four, 'n4');
-  await until('it has everything again: nothing but its log was lost', () =>
-    n4.router.defaultKeyspace.status().keys === 1 ? true : undefined,
+  await until(
+    'it has everything again: nothing but its log was lost',
+    () => n4.router.defaultKeyspace.status().keys === 1,
   );
   await defaultKeyspace.changeMembership({ op: 'promote', replica: member.id, untilCaughtUp: true });
   const folderOf = (id: ReplicaId): string | null | undefined =>
     defaultKeyspace.memberships().committed.membership.members.find((info) => info.id === id)?.folder;
   t.matchStrict(folderOf(member.id), /^[0-9a-f]{32}$/);
-  await until('n4 is ready', () => (n4.router.readiness().every(({ ok }) => ok) ? true : undefined));
+  await until('n4 is ready', () => n4.router.readiness().every(({ ok }) => ok));
 
   await n4.close();
   const again = await host.start(host.topology(['n1', 'n2', 'n3', 'n4']), 'n4');
-  await until(
-    'it is back, without `joining` in its file',
-    () => again.router.readiness().every(({ ok }) => ok) || undefined,
-  );
+  await until('it is back, without `joining` in its file', () => again.router.readiness().every(({ ok }) => ok));
   await again.close();
   rmSync(join(dataDir, 'n4'), { recursive: true });
   const wiped = await host.start(four, 'n4');
@@ -210,10 +205,7 @@ t.test(
     await until('it reports the refusal', () =>
       n3.router.readiness().find(({ detail }) => /n3, which joins with an empty/.test(detail)),
     );
-    await until(
-      'n1 counts on it in vain',
-      () => n1.replica.raftMember(GROUP).raft.role === 'pre-candidate' || undefined,
-    );
+    await until('n1 counts on it in vain', () => n1.replica.raftMember(GROUP).raft.role === 'pre-candidate');
     t.notOk(n1.router.defaultKeyspace.leader(), 'one disk of three');
     const [n2 = fail()] = await start('n2');
     await leading([n1, n2]);

@@ -3,6 +3,7 @@ import { FullHeap } from '../../../src/host/full-heap.js';
 import { heapSizes, threadLimits } from '../../../src/host/heap.js';
 import { CHANGE_BYTES } from '../../../src/kv/overlay.js';
 import { exactly } from '../../fixtures/patterns.js';
+import { until } from '../../fixtures/until.js';
 
 const MIB = 1024 * 1024;
 
@@ -129,10 +130,10 @@ t.test('the heap of this thread is collected, and its size read again', async (t
   heap.onCollected(0.9 * heapBytes);
   heap.check();
   t.hasStrict(heap.refusal, { code: 'memory_full' });
-  while (heap.refusal !== null) {
-    await new Promise((resolve) => setImmediate(resolve));
+  await until('room in the heap', () => {
     heap.check();
-  }
+    return heap.refusal === null;
+  });
 });
 
 t.test('heaps follow from the memory that there is', async (t) => {

@@ -4,8 +4,8 @@ import { LIMITS } from '../../../src/base/limits.js';
 import { connect, type KvorumClient } from '../../../src/client/client.js';
 import { IDS, Nodes } from '../../fixtures/nodes.js';
 import { exactly } from '../../fixtures/patterns.js';
-import { until } from '../../fixtures/replica/local-cluster.js';
 import { RawClient } from '../../fixtures/resp-wire.js';
+import { until } from '../../fixtures/until.js';
 
 const OK = '+OK\r\n';
 const NOT_FOUND = '-ERR Function not found\r\n';
@@ -68,10 +68,7 @@ t.test('concurrent loads at all replicas are all stored, and only one of those t
 
 t.test('calls reach the partitions of other replicas, also when they do not carry their library', async (t) => {
   await ask('n1', 'FUNCTION LOAD', library(1, 'lib', 300_000));
-  await until(
-    'all have it',
-    () => IDS.every((id) => nodes.node(id).router.system?.functions.isEverywhere()) || undefined,
-  );
+  await until('all have it', () => IDS.every((id) => nodes.node(id).router.system?.functions.isEverywhere()));
   await selectAll('placed');
   for (const key of ['{a}', '{b}', '{c}', '{d}']) {
     for (const [at, id] of IDS.entries()) {
@@ -166,7 +163,7 @@ t.test('a replica that was down runs no replaced code, and libraries outlast a c
     const { defaultKeyspace, system } = nodes.node(id).router;
     return [defaultKeyspace, system?.group].every((group) => others.some((other) => other === group?.leader()?.id));
   };
-  await until('new leaders', () => others.every(hasLeaders) || undefined);
+  await until('new leaders', () => others.every(hasLeaders));
   t.equal(await ask(others[0] ?? '', 'FUNCTION LOAD REPLACE', library(8, 'lib', 300_000)), '$3\r\nlib\r\n');
   t.equal(await ask(others[1] ?? '', 'FCALL lib_add 1 restart'), ':8001\r\n');
   await nodes.launch(leader);
@@ -242,11 +239,11 @@ t.test('only a grant for all keyspaces covers libraries, and a call needs the ri
 t.test('without a quorum of the system group, known functions run where a keyspace still takes writes', async (t) => {
   // A replica that stops hands over its leaderships, so the restarts above may have moved this one.
   const feed = nodes.node('n1').router.keyspaces.find(({ name }) => name === 'feed');
-  const leader = await until('a leader of feed', () => feed?.leader() ?? undefined);
+  const leader = await until('a leader of feed', () => feed?.leader());
   if (!leader.isSelf) await feed?.admin?.semisync?.promote(false);
   await ask('n1', 'SELECT feed');
   await nodes.stop('n2', 'n3');
-  await until('n1 has no leader', () => nodes.node('n1').router.system?.group.leader() === null || undefined);
+  await until('n1 has no leader', () => nodes.node('n1').router.system?.group.leader() === null);
   t.equal(await ask('n1', 'FCALL lib_add 1 k'), ':8001\r\n');
   t.matchStrict(await ask('n1', 'FCALL other 0'), /^-CLUSTERDOWN /);
 });

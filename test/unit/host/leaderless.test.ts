@@ -6,10 +6,10 @@ import { silentLogger } from '../../../src/base/logger.js';
 import { loadTopology } from '../../../src/config/load.js';
 import type { Topology } from '../../../src/config/topology.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
-import { until } from '../../fixtures/replica/local-cluster.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
+import { until } from '../../fixtures/until.js';
 
 const IDS = ['n1', 'n2', 'n3'];
 
@@ -36,9 +36,7 @@ function start(topology: Topology, id: string, incarnation = 1): Promise<Replica
 }
 
 async function ready(nodes: readonly ReplicaNode[]): Promise<void> {
-  await until('readiness', () =>
-    nodes.every(({ router }) => router.readiness().every(({ ok }) => ok)) ? true : undefined,
-  );
+  await until('readiness', () => nodes.every(({ router }) => router.readiness().every(({ ok }) => ok)));
 }
 
 async function call(node: ReplicaNode, method: string, path: string, body?: unknown, session?: string) {
@@ -135,13 +133,11 @@ t.test(
     t.ok(all.status < 300, JSON.stringify(all.json));
     const removed = await call(n1, 'DELETE', '/admin/members/n3');
     t.ok(removed.status < 300, JSON.stringify(removed.json));
-    await until('n3 knows', () =>
-      n3.router.readiness().some(({ ok, name }) => name === 'group likes/0' && !ok) ? true : undefined,
-    );
+    await until('n3 knows', () => n3.router.readiness().some(({ ok, name }) => name === 'group likes/0' && !ok));
     const late = await call(n3, 'PUT', '/keyspaces/likes/kv/late', { value: '1' });
     t.hasStrict(late, { status: 503, json: { code: 'not_member' } });
     const members = (): readonly string[] =>
       n4.router.keyspaces[1]?.memberships().latest.membership.voters.map(String).sort() ?? [];
-    await until('n4 knows', () => (members().join() === 'n1,n2,n4' ? true : undefined));
+    await until('n4 knows', () => members().join() === 'n1,n2,n4');
   },
 );

@@ -4,7 +4,7 @@ import { assertDefined } from '../../../src/base/assert.js';
 import { scriptCache } from '../../../src/lua/index.js';
 import { IDS, Nodes } from '../../fixtures/nodes.js';
 import { containing, exactly } from '../../fixtures/patterns.js';
-import { until } from '../../fixtures/replica/local-cluster.js';
+import { until } from '../../fixtures/until.js';
 
 const NO_SCRIPT = /^-NOSCRIPT/;
 
@@ -117,10 +117,7 @@ t.test('a replica that was down learns loads and flushes, which outlast a checkp
   await nodes.stop('n3');
   // The survivors stay ready until they notice the loss of their leader.
   for (const id of ['n1', 'n2'])
-    await until(
-      `${id} does not follow n3`,
-      () => nodes.node(id).router.system?.group.leader()?.id !== 'n3' || undefined,
-    );
+    await until(`${id} does not follow n3`, () => nodes.node(id).router.system?.group.leader()?.id !== 'n3');
   await nodes.start();
   t.equal(await nodes.client('n2').ask('SCRIPT', 'FLUSH'), '+OK\r\n');
   t.matchStrict(
@@ -155,7 +152,7 @@ t.test('a follower of a semisync keyspace loads scripts for its leader', async (
 
 t.test('without a quorum of the system group, a keyspace that still takes writes loads and runs scripts', async (t) => {
   await nodes.stop('n2', 'n3');
-  await until('n1 has no leader', () => nodes.node('n1').router.system?.group.leader() === null || undefined);
+  await until('n1 has no leader', () => nodes.node('n1').router.system?.group.leader() === null);
   t.equal(await askUncached('n1', 'EVALSHA', shaOf('return 400'), '0'), ':400\r\n');
   t.matchStrict(await askUncached('n1', 'EVALSHA', shaOf('return 500'), '0'), NO_SCRIPT);
   t.matchStrict(await askUncached('n1', 'SCRIPT', 'LOAD', 'return 500'), containing(shaOf('return 500')));

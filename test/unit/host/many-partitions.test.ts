@@ -5,8 +5,8 @@ import { loadTopology } from '../../../src/config/load.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
 import { containing, exactly } from '../../fixtures/patterns.js';
 import { Caller } from '../../fixtures/replica/caller.js';
-import { until } from '../../fixtures/replica/local-cluster.js';
 import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
+import { until } from '../../fixtures/until.js';
 
 const PARTITIONS = 64;
 const KEYS = 100;
@@ -29,7 +29,7 @@ async function start(t: Test, engine: string, partitions: number): Promise<Repli
     clock: THREAD_CLOCK,
   });
   t.teardown(() => node.close());
-  await until('it serves', () => node.router.readiness().every(({ ok }) => ok) || undefined);
+  await until('it serves', () => node.router.readiness().every(({ ok }) => ok));
   const caller = new Caller();
   await Promise.all(
     Array.from({ length: KEYS }, (_, at) => caller.put(node.router.defaultKeyspace, `key${at}`, 'value')),

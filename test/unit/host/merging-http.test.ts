@@ -1,11 +1,11 @@
 /** The HTTP API and the TypeScript client in merging keyspaces. */
 import t from 'tap';
 import type { KvorumClient } from '../../../src/client/client.js';
-import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
 import type { Answer } from '../../cluster/status.js';
 import { IS_LONG } from '../../fixtures/effort.js';
 import { isolate, LEADERLESS_ENGINES, MERGING, startMerging } from '../../fixtures/merging-api.js';
 import { exactly } from '../../fixtures/patterns.js';
+import { retryUntil } from '../../fixtures/until.js';
 
 const TO_RAFT = { code: exactly('unsupported_by_engine'), message: /\braft\b/ };
 const HOUR_MS = 3_600_000;
@@ -114,10 +114,8 @@ t.test('three replicas', async (t) => {
       await clientAt('n1', keyspace).command(['SADD', key, 'm', 'n'], ALL);
     }
     isolate(cluster, 'n3');
-    await eventually(
-      'the loss of n3',
-      PATIENCE_MS,
-      async () => (await cluster.status('n1')).links.some(({ connected }) => !connected) || undefined,
+    await retryUntil('the loss of n3', async () =>
+      (await cluster.status('n1')).links.some(({ connected }) => !connected),
     );
     for (const keyspace of [...LEADERLESS_ENGINES, 'placed']) {
       // The second removal changes nothing, but has seen the first.
@@ -144,7 +142,7 @@ t.test('three replicas', async (t) => {
       tags.push((await cluster.ask(id, 'GET', '/keyspaces/lww/kv/likes')).headers.get('etag'));
     }
     await cluster.network.heal();
-    const merged = await eventually('the sum', PATIENCE_MS, async () => {
+    const merged = await retryUntil('the sum', async () => {
       const answer = await cluster.ask('n1', 'GET', '/keyspaces/lww/kv/likes?consistency=all');
       return answer.body['value'] === '2' ? answer : undefined;
     });

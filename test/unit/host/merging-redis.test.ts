@@ -2,11 +2,11 @@
 import t from 'tap';
 import { KvorumError } from '../../../src/base/errors/error.js';
 import type { Keyspace } from '../../../src/replica/router.js';
-import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
 import { TestCluster } from '../../cluster/test-cluster.js';
 import { effort, IS_LONG } from '../../fixtures/effort.js';
 import { isolate, LEADERLESS_ENGINES, MERGING, startMerging } from '../../fixtures/merging-api.js';
 import { talkTo, type Talk } from '../../fixtures/redis-connections.js';
+import { retryUntil } from '../../fixtures/until.js';
 
 const NEED_ORDER =
   `SET k v NX, SET k v NX PX 100, SET k v XX, SET k v GET, SET k v IFEQ w, SETNX k v, MSETNX k v, MSETEX 1 k v NX,
@@ -36,7 +36,7 @@ function keysOf(count: number): string {
 }
 
 function shows(talk: Talk, command: string, reply: string): Promise<true> {
-  return eventually(`${command}: ${reply}`, PATIENCE_MS, async () => (await talk(command))[0] === reply || undefined);
+  return retryUntil(`${command}: ${reply}`, async () => (await talk(command))[0] === reply);
 }
 
 t.test('one replica with only leaderless keyspaces', async (t) => {
@@ -191,7 +191,7 @@ t.test('three replicas', async (t) => {
     const talks = [first, await talkTo(t, cluster, 'n2')];
     isolate(cluster, 'n2');
     const { system } = cluster.node('n2').router;
-    await eventually('no leader', PATIENCE_MS, async () => system?.group.leader() === null || undefined);
+    await retryUntil('no leader', () => system?.group.leader() === null);
     for (const talk of talks) {
       const replies = await talk('FCALL like 1 likes', `EVALSHA ${sha} 1 likes`, 'MULTI', 'INCR likes', 'EXEC');
       t.strictSame(replies, [':1', ':2', '+OK', '+QUEUED', '*1 :3']);

@@ -1,10 +1,10 @@
 import t from 'tap';
 import type { Watch } from '../../../src/client/watch.js';
-import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
 import { start } from '../../fixtures/database-cluster.js';
 import { startTwoRegions } from '../../fixtures/merging-regions.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { talkTo, type Talk } from '../../fixtures/redis-connections.js';
+import { retryUntil } from '../../fixtures/until.js';
 
 const EVENTS = { redis: { notifyKeyspaceEvents: 'KA' } };
 const MERGING = { engine: 'causal', conflicts: 'merge' };
@@ -117,8 +117,8 @@ t.test(
       await talkTo(t, cluster, 'n2')
     )('INCR k1', 'DEL k2');
     t.strictSame([await next(watch), await next(watch)], ['put k1 2', 'delete k2']);
-    await eventually('the collection of tombstones', PATIENCE_MS, async () => {
-      return cluster.node('n2').router.defaultKeyspace.admin?.leaderless?.tombstones.count === 0 || undefined;
+    await retryUntil('the collection of tombstones', () => {
+      return cluster.node('n2').router.defaultKeyspace.admin?.leaderless?.tombstones.count === 0;
     });
     await cluster.client('n2').put('k3', 'last');
     t.equal(await next(watch), 'put k3 last', 'a collected tombstone is no change');

@@ -5,8 +5,8 @@ import { createCluster } from '../../../src/host/cluster.js';
 import type { ReplicaNode } from '../../../src/host/node.js';
 import type { PlacementControl } from '../../../src/replica/system-control.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
-import { eventually } from '../../cluster/eventually.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
+import { retryUntil } from '../../fixtures/until.js';
 
 const REPLICAS = 5;
 const COPIES = 3;
@@ -45,7 +45,7 @@ for (const engine of ['semisync', 'raft']) {
       const client = clientOf(first);
       const write = async (value: string): Promise<void> => {
         for (const key of KEYS) {
-          await eventually(`${key} is written`, PATIENCE_MS, () => client.put(key, `${key} ${value}`));
+          await retryUntil(`${key} is written`, () => client.put(key, `${key} ${value}`), { timeoutMs: PATIENCE_MS });
         }
       };
       const isDone = (): Promise<true | undefined> =>
@@ -53,17 +53,19 @@ for (const engine of ['semisync', 'raft']) {
 
       await write('one');
       await client.rebalance({ drain: [drained.id] });
-      if (when === 'after it') await eventually('the moves are done', PATIENCE_MS, isDone);
+      if (when === 'after it') await retryUntil('the moves are done', isDone, { timeoutMs: PATIENCE_MS });
       else t.equal(placementOf(first).progress.keyspaces.length, 1, 'partitions are moving');
       await lost.close();
       await write('two');
 
       await client.rebalance({ drain: [lost.id] });
-      await eventually('the others have its partitions', PATIENCE_MS, isDone);
+      await retryUntil('the others have its partitions', isDone, { timeoutMs: PATIENCE_MS });
       t.strictSame(others.map(heldBy), [PARTITIONS, PARTITIONS, PARTITIONS]);
       await write('three');
       for (const node of others) {
-        const items = await eventually(`${node.id} answers`, PATIENCE_MS, () => clientOf(node).mget(KEYS));
+        const items = await retryUntil(`${node.id} answers`, () => clientOf(node).mget(KEYS), {
+          timeoutMs: PATIENCE_MS,
+        });
         t.strictSame(
           items.map((item) => item?.value),
           KEYS.map((key) => `${key} three`),

@@ -7,6 +7,7 @@ import type { ReplicaNode } from '../../../src/host/node.js';
 import type { PlacementControl, RebalancePlan, RebalanceRequest } from '../../../src/replica/system-control.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
+import { until } from '../../fixtures/until.js';
 
 const REGIONS = ['us', 'us', 'eu', 'eu'];
 const KEYS = Array.from({ length: 40 }, (_, at) => `k${at}`);
@@ -27,10 +28,6 @@ function clientOf({ endpoints }: ReplicaNode): KvorumClient {
   return connect({ node: endpoints.http ?? '' });
 }
 
-async function until(isSo: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await isSo())) await new Promise((resolve) => setTimeout(resolve, 10));
-}
-
 function placementOf({ nodes }: Cluster, at = 0): PlacementControl {
   const control = nodes[at]?.router.system?.placement;
   if (control === undefined) throw new Error('there is a system group');
@@ -40,7 +37,9 @@ function placementOf({ nodes }: Cluster, at = 0): PlacementControl {
 /** Resolves when all moves are done, everywhere. */
 async function rebalance(cluster: Cluster, request: Partial<RebalanceRequest>): Promise<RebalancePlan> {
   const plan = await placementOf(cluster).rebalance({ ...NOTHING, ...request });
-  await until(() => cluster.nodes.every((_, at) => placementOf(cluster, at).progress.keyspaces.length === 0));
+  await until('the end of the moves', () =>
+    cluster.nodes.every((_, at) => placementOf(cluster, at).progress.keyspaces.length === 0),
+  );
   return plan;
 }
 
@@ -53,10 +52,10 @@ for (const engine of ['raft', 'semisync', 'lww', 'causal']) {
     const topology = await topologyOf(testDirectory(t), { default: { engine, partitions: 8, replicasPerRegion: 1 } });
     const cluster = await createCluster({ topology });
     const [first, , , last] = cluster.nodes as [ReplicaNode, ReplicaNode, ReplicaNode, ReplicaNode];
-    const write = (value: string): Promise<void[]> =>
+    const write = (value: string): Promise<boolean[]> =>
       Promise.all(
         KEYS.map((key) =>
-          until(() =>
+          until('a write', () =>
             clientOf(first)
               .put(key, `${key} ${value}`)
               .then(
@@ -66,8 +65,8 @@ for (const engine of ['raft', 'semisync', 'lww', 'causal']) {
           ),
         ),
       );
-    const read = (value: string): Promise<void> =>
-      until(async () => {
+    const read = (value: string): Promise<boolean> =>
+      until('the values', async () => {
         const items = await clientOf(last)
           .mget(KEYS)
           .catch(() => []);
@@ -94,7 +93,7 @@ for (const engine of ['raft', 'semisync', 'lww', 'causal']) {
 
     const again = await createCluster({ topology });
     t.strictSame(held(again), [4, 4, 4, 4]);
-    await until(async () => (await clientOf(again.nodes[0] as ReplicaNode).get('k1').catch(() => null))?.value === 'k1 three'); // prettier-ignore
+    await until('a read', async () => (await clientOf(again.nodes[0] as ReplicaNode).get('k1').catch(() => null))?.value === 'k1 three'); // prettier-ignore
     await rebalance(again, { drain: drained });
     await again.close();
 

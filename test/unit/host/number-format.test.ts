@@ -1,7 +1,7 @@
 import t from 'tap';
-import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
 import { TestCluster } from '../../cluster/test-cluster.js';
 import { converse } from '../../compat/pinned/content.js';
+import { retryUntil } from '../../fixtures/until.js';
 
 t.setTimeout(120_000);
 
@@ -25,7 +25,7 @@ const cluster = await TestCluster.start(t, { hosts: 'this thread', settings: { k
 
 /** The reply of the first run of the script that succeeds. */
 function firstWrite(id: string, database = 0): Promise<string> {
-  return eventually(`a script at ${id}`, PATIENCE_MS, async () => {
+  return retryUntil(`a script at ${id}`, async () => {
     const [, reply = ''] = await converse(cluster, id, [['SELECT', String(database)], EVAL]);
     if (reply.startsWith('-')) throw new Error(reply);
     return reply;

@@ -1,7 +1,8 @@
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { FOUNDERS, sites, until } from './sites.js';
+import { until } from '../../fixtures/until.js';
+import { FOUNDERS, sites } from './sites.js';
 
 const FIVE = { ...FOUNDERS, n4: 4, n5: 5 };
 const NEW_SITE = 6;

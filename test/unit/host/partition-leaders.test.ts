@@ -5,9 +5,9 @@ import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import type { ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
-import { eventually } from '../../cluster/eventually.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
+import { retryUntil } from '../../fixtures/until.js';
 
 const PATIENCE_MS = 60_000;
 /** `a` and `d` are in partition 1 of two, `b` and `c` in partition 0. */
@@ -40,7 +40,7 @@ function clientOf({ endpoints }: ReplicaNode, keyspace = 'default'): KvorumClien
 }
 
 function patiently<T>(what: string, task: () => Promise<T | undefined>): Promise<T> {
-  return eventually(what, PATIENCE_MS, task);
+  return retryUntil(what, task);
 }
 
 /** Resolves when every replica knows these leaders of the partitions. */

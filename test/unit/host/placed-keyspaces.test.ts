@@ -7,6 +7,7 @@ import { createCluster } from '../../../src/host/cluster.js';
 import type { ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
+import { until } from '../../fixtures/until.js';
 
 const REGIONS = ['us', 'us', 'eu', 'eu', 'ap', 'ap'];
 const KEYS = Array.from({ length: 40 }, (_, at) => `k${at}`);
@@ -27,11 +28,6 @@ function clientOf({ endpoints }: ReplicaNode, keyspace = 'default'): KvorumClien
   return connect({ node: endpoints.http ?? '', keyspace });
 }
 
-/** Waits for what other replicas have agreed upon. */
-async function until(isSo: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await isSo())) await new Promise((resolve) => setTimeout(resolve, 5));
-}
-
 const KEYSPACES = {
   default: { engine: 'lww', partitions: 16, replicasPerRegion: 1 },
   orders: { engine: 'raft', partitions: 8, replicationFactor: 3, leaderRegion: 'eu' },
@@ -44,6 +40,7 @@ t.test('every replica answers for every key, and holds its share', async (t) => 
     for (const [at, key] of KEYS.entries()) {
       const node = cluster.nodes[at % cluster.nodes.length] as ReplicaNode;
       await until(
+        'a write',
         async () =>
           (await clientOf(node, name)
             .put(key, `v${at}`)
@@ -56,7 +53,7 @@ t.test('every replica answers for every key, and holds its share', async (t) => 
           .mget(KEYS)
           .then((items) => items.map((item) => item?.value));
       // What another replica has may be on its way in a leaderless keyspace.
-      await until(async () => (await values()).every((value, at) => value === `v${at}`));
+      await until('the values', async () => (await values()).every((value, at) => value === `v${at}`));
       const { items } = await clientOf(node, name).scan({ limit: 100 });
       t.strictSame(items.map(({ key }) => key), [...KEYS].sort(), `${node.id} lists all keys of ${name}`); // prettier-ignore
     }
@@ -78,7 +75,7 @@ t.test(
       const redis = new Redis(Number(node.endpoints.redis?.split(':')[1]));
       t.teardown(() => redis.disconnect());
       const pairs = KEYS.map((key) => [key, `${key} of ${node.id}`] as const);
-      await until(async () => (await redis.mset(new Map(pairs)).catch(() => null)) === 'OK');
+      await until('a write', async () => (await redis.mset(new Map(pairs)).catch(() => null)) === 'OK');
       t.strictSame(await redis.mget(KEYS), pairs.map(([, value]) => value)); // prettier-ignore
       for (const key of KEYS) t.equal(await redis.set(key, node.id), 'OK');
       for (const key of KEYS) t.equal(await redis.get(key), node.id);
@@ -97,7 +94,7 @@ t.test('leaders gather in the region that is to have them', async (t) => {
       .filter(({ id }) => id.startsWith('eu'))
       .flatMap(({ replica }) => replica.raftMembers)
       .filter(({ raft }) => raft.role === 'leader').length;
-  await until(() => led() === orders.partitions);
+  await until('a leader of each partition', () => led() === orders.partitions);
   t.pass();
 });
 
@@ -108,6 +105,7 @@ t.test('a region is lost: the others serve what they hold, and everything is the
   for (const name of Object.keys(KEYSPACES)) {
     for (const key of KEYS)
       await until(
+        'a write',
         async () =>
           (await clientOf(first, name)
             .put(key, 'before')
@@ -118,6 +116,7 @@ t.test('a region is lost: the others serve what they hold, and everything is the
   for (const name of Object.keys(KEYSPACES)) {
     for (const key of KEYS)
       await until(
+        'a write',
         async () =>
           (await clientOf(second, name)
             .put(key, 'after')
@@ -135,7 +134,7 @@ t.test('a region is lost: the others serve what they hold, and everything is the
   const last = again.nodes.at(-1) as ReplicaNode;
   for (const name of Object.keys(KEYSPACES)) {
     const client = clientOf(last, name);
-    await until(async () => {
+    await until('the new values', async () => {
       const items = await client.mget(KEYS).catch(() => []);
       return items.length > 0 && items.every((item) => item?.value === 'after');
     });
@@ -148,6 +147,7 @@ t.test('clients that know Redis Cluster find the replicas that hold their keys',
   await using cluster = await createCluster({ topology });
   const [first] = cluster.nodes as [ReplicaNode];
   await until(
+    'a write',
     async () =>
       (await clientOf(first)
         .put('ready', '1')

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import t from 'tap';
 import { replicaId } from '../../../src/base/brand.js';
-import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
 import { TestCluster } from '../../cluster/test-cluster.js';
+import { retryUntil } from '../../fixtures/until.js';
 
 t.test(
   'the replicas of a new host share no partition, although the topologies of the others do not list them',
@@ -32,11 +32,7 @@ t.test(
     };
     t.strictSame(await sharedIn(), []);
     const { system } = cluster.node('a1').replica;
-    await eventually(
-      'the racks',
-      PATIENCE_MS,
-      async () => added.every(({ id }) => system?.statedRack(replicaId(id)) === 'd') || undefined,
-    );
+    await retryUntil('the racks', () => added.every(({ id }) => system?.statedRack(replicaId(id)) === 'd'));
     t.strictSame(await sharedIn(), []);
   },
 );

@@ -11,9 +11,10 @@ import type { HealthCheck } from '../../../src/replica/router.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { containing, exactly } from '../../fixtures/patterns.js';
 import { Caller } from '../../fixtures/replica/caller.js';
-import { LocalCluster, until, type LocalReplica } from '../../fixtures/replica/local-cluster.js';
+import { LocalCluster, type LocalReplica } from '../../fixtures/replica/local-cluster.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
+import { until } from '../../fixtures/until.js';
 
 const GROUP = `group ${groupId('default', 0)}`;
 
@@ -48,12 +49,12 @@ t.test('a replica that cannot connect to its leader is not ready, and names the 
   const checkOf = (node: ReplicaNode): HealthCheck | undefined =>
     node.router.readiness().find(({ name }) => name === GROUP);
   const [n1, n2, n3] = [await start('n1'), await start('n2'), await start('n3')];
-  for (const node of [n1, n2, n3]) await until('all are ready', () => checkOf(node)?.ok || undefined);
+  for (const node of [n1, n2, n3]) await until('all are ready', () => checkOf(node)?.ok);
   await n1.close();
-  await until('another one leads', () => n2.router.defaultKeyspace.leader()?.id !== replicaId('n1') || undefined);
+  await until('another one leads', () => n2.router.defaultKeyspace.leader()?.id !== replicaId('n1'));
 
   const misled = await start('n1', topologyOf(2));
-  const leader = await until('it receives from a leader', () => misled.router.defaultKeyspace.leader() ?? undefined);
+  const leader = await until('it receives from a leader', () => misled.router.defaultKeyspace.leader());
   const check = await until('its dials have failed', () => {
     const found = checkOf(misled);
     return found?.detail.includes('ECONNREFUSED') ? found : undefined;
@@ -83,7 +84,7 @@ t.test('a replica whose snapshot cannot be stored is not ready, and gives the re
     groupChecks({ replica, links: () => [], joining: () => false, admissionError: () => null })[0];
   const leader = await cluster.leader();
   const away = await cluster.follower();
-  await until('it is ready', () => check(away)?.ok || undefined);
+  await until('it is ready', () => check(away)?.ok);
   cluster.isolate(away.id);
   const store = away.storage.checkpoint(groupId('default', 0));
   let full = true;
@@ -96,7 +97,7 @@ t.test('a replica whose snapshot cannot be stored is not ready, and gives the re
   for (let at = 0; leader.member.raft.firstIndex <= away.member.raft.lastIndex + 1; at++) {
     await caller.put(leader.keyspace, `k${at}`, 'v'.repeat(16 * 1024));
   }
-  await until('it has no leader', () => away.member.raft.leader === null || undefined);
+  await until('it has no leader', () => away.member.raft.leader === null);
   t.matchStrict(check(away), { ok: false, detail: /^no leader is known/ });
   cluster.isolate(away.id, false);
   const failed = await until('it has tried', () => {
@@ -109,6 +110,6 @@ t.test('a replica whose snapshot cannot be stored is not ready, and gives the re
     /^has applied \d+ of \d+ \(leader n\d\); the snapshot that it needs cannot be stored: no space/,
   );
   full = false;
-  await until('there is room', () => check(away)?.ok || undefined);
-  await until('it has everything', () => away.member.appliedIndex === leader.member.appliedIndex || undefined);
+  await until('there is room', () => check(away)?.ok);
+  await until('it has everything', () => away.member.appliedIndex === leader.member.appliedIndex);
 });

@@ -6,13 +6,10 @@ import { createCluster } from '../../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
+import { retryUntil } from '../../fixtures/until.js';
 
 const KEYS = Array.from({ length: 40 }, (_, at) => `k${at}`).sort();
 const TIMING = { heartbeatMs: 100, electionTimeoutMs: [1000, 2000], diskStallMs: 10_000 };
-
-async function until(isSo: () => Promise<boolean>): Promise<void> {
-  while (!(await isSo().catch(() => false))) await new Promise((resolve) => setTimeout(resolve, 10));
-}
 
 /** Three replicas, with a standalone client at each. */
 async function start(t: Test, keyspaces: object, api: object) {
@@ -36,7 +33,7 @@ async function start(t: Test, keyspaces: object, api: object) {
     for (const client of clients) client.disconnect();
     await cluster[Symbol.asyncDispose]();
   });
-  for (const client of clients) await until(async () => (await client.dbsize()) === 0);
+  for (const client of clients) await retryUntil('readiness', async () => (await client.dbsize()) === 0);
   return { cluster, clients, port: ports[3] as number };
 }
 
@@ -62,7 +59,7 @@ t.test('by default a standalone client sees all keys, and a keyspace of one grou
     t.strictSame(others, [byNodes, byNodes]);
     t.matchStrict(await client.info(), /redis_mode:standalone[^]*role:master[^]*cluster_enabled:0/);
     await client.select(1);
-    await until(async () => (await client.mset(KEYS.flatMap((key) => [key, 'v']))) === 'OK');
+    await retryUntil('a write', async () => (await client.mset(KEYS.flatMap((key) => [key, 'v']))) === 'OK');
     t.strictSame([await client.keys('*'), await client.dbsize()], [KEYS, KEYS.length]);
   }
 });
@@ -71,7 +68,9 @@ t.test('with api.redisCluster the masters list each key once', async (t) => {
   const keyspaces = { default: { engine: 'raft', partitions: 4 }, one: { engine: 'raft' } };
   const { clients, cluster, port } = await start(t, keyspaces, { redisCluster: true });
   const [first, second] = clients as [Redis, Redis];
-  await until(async () => (await Promise.all(clients.map(mastersOf))).flat().every(({ length }) => length === 3));
+  await retryUntil('three masters', async () =>
+    (await Promise.all(clients.map(mastersOf))).flat().every(({ length }) => length === 3),
+  );
   const client = new Cluster([{ host: '127.0.0.1', port }]).on('error', () => undefined);
   t.teardown(() => client.disconnect());
   for (const key of KEYS) await client.set(key, 'v');
@@ -119,7 +118,10 @@ t.test('with api.redisCluster the masters list each key once', async (t) => {
 
   await cluster.nodes[2]?.close();
   for (const each of [first, second]) {
-    await until(async () => (await mastersOf(each))[0]?.length === 2 && (await each.dbsize()) > 0);
+    await retryUntil(
+      'the masters and the keys',
+      async () => (await mastersOf(each))[0]?.length === 2 && (await each.dbsize()) > 0,
+    );
   }
   await listed([first, second]);
   t.matchStrict(JSON.stringify(await first.call('CLUSTER', 'SHARDS')), /"health"[,:]"fail"/);
@@ -147,7 +149,7 @@ t.test('with api.redisStandalone no reply describes a cluster or a slave that an
   for (const [database, name] of Object.keys(keyspaces).entries()) {
     for (const client of clients) await client.select(database);
     const [, port] = (await first.call('SENTINEL', 'GET-PRIMARY-ADDR-BY-NAME', name)) as string[];
-    await until(async () => (await at(port).set('k', 'v')) === 'OK');
+    await retryUntil('a write', async () => (await at(port).set('k', 'v')) === 'OK');
     const slaves = (await first.call('SENTINEL', 'SLAVES', name)) as string[][];
     const bySentinel = slaves.map((fields) => fields[fields.indexOf('port') + 1]);
     const byInfo = [...(await at(port).info('replication')).matchAll(/,port=(\d+)/g)].map((found) => found[1]);

@@ -5,9 +5,8 @@ import { partitionOf } from '../../../src/base/hash-slot.js';
 import type { Keyspace } from '../../../src/replica/router.js';
 import { statusOf } from '../../../src/replica/routing/keyspace-admin.js';
 import { projectRoot } from '../../fixtures/project-root.js';
-import { eventually } from '../../cluster/eventually.js';
 import { ENGINES, startRegions, type Engine, type RegionCluster } from '../../fixtures/region-cluster.js';
-import { until } from '../../fixtures/replica/local-cluster.js';
+import { retryUntil, until } from '../../fixtures/until.js';
 
 /** By level and engine: what docs/guarantees.md says is left without a region. */
 function documented(): ReadonlyMap<string, Readonly<Record<Engine, string>>> {
@@ -57,7 +56,7 @@ t.test('what is left of each engine when one of three regions is lost', async (t
     return engine.members.filter(({ alive, id }) => alive && id === 'a1').length === 0;
   };
   await until('that the others lead, and miss it', () =>
-    survivors.every((id) => cluster.node(id).router.keyspaces.every(isSettled)) ? true : undefined,
+    survivors.every((id) => cluster.node(id).router.keyspaces.every(isSettled)),
   );
   const shown = await available(cluster, 'b1');
   for (const [level, cells] of documented()) {
@@ -101,15 +100,11 @@ t.test('the same, with partitions on one replica of each region, through a repli
           const left = [...(got.status === 200 ? ['reads'] : []), ...(put.status < 300 ? ['writes'] : [])];
           return left.length === 0 ? 'nothing' : left.join(' and ');
         };
-        await eventually(
-          `${engine} ${level}: ${cells[engine]}`,
-          30_000,
-          async () => (await cell()) === cells[engine] || undefined,
-        );
+        await retryUntil(`${engine} ${level}: ${cells[engine]}`, async () => (await cell()) === cells[engine]);
       }
       const keyspace = engine === 'raft' ? 'default' : engine;
       // Leadership is rebalanced after the loss, and a partition between two leaders lists no write level.
-      const listed = await eventually(`leaders of ${keyspace}`, 30_000, async () =>
+      const listed = await retryUntil(`leaders of ${keyspace}`, async () =>
         (await available(cluster, 'b1')).find((each) => each.keyspace === keyspace && each.writes.length > 0),
       );
       t.equal(listed.writes.includes(level), cells[engine].includes('writes'), `writes, ${engine} ${level}`);

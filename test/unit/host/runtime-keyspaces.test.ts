@@ -11,6 +11,7 @@ import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
+import { until } from '../../fixtures/until.js';
 
 const ENGINES = { orders: 'raft', likes: 'lww', carts: 'causal', feed: 'semisync' };
 
@@ -29,11 +30,6 @@ function clientOf({ endpoints }: ReplicaNode, keyspace: string) {
   return connect({ node: endpoints.http ?? '', keyspace });
 }
 
-/** Waits for what other replicas have agreed upon. */
-async function until(isSo: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await isSo())) await new Promise((resolve) => setTimeout(resolve, 5));
-}
-
 t.test('keyspaces of every engine are created, used on all replicas, and are there after a restart', async (t) => {
   const topology = await topologyIn(testDirectory(t));
   const cluster = await createCluster({ topology });
@@ -45,14 +41,16 @@ t.test('keyspaces of every engine are created, used on all replicas, and are the
       engine,
       created: true,
     });
-    await until(() => [second, third].every(({ router }) => router.keyspace(name) !== undefined));
+    await until('the new keyspace', () => [second, third].every(({ router }) => router.keyspace(name) !== undefined));
     await until(
+      'a write',
       async () =>
         (await clientOf(second, name)
           .put('k', engine)
           .catch(() => null)) !== null,
     );
     await until(
+      'a read',
       async () =>
         (
           await clientOf(third, name)
@@ -79,6 +77,7 @@ t.test('keyspaces of every engine are created, used on all replicas, and are the
   );
   for (const [name, engine] of Object.entries(ENGINES)) {
     await until(
+      'a read',
       async () =>
         (
           await clientOf(node, name)
@@ -101,8 +100,9 @@ t.test('a keyspace that is dropped is gone from every disk, also where the repli
   await client.createKeyspace('likes', { engine: 'lww' });
   await clientOf(first, 'orders').put('k', 'old');
   await clientOf(first, 'likes').put('k', 'old');
-  await until(() => third.router.keyspace('likes') !== undefined);
+  await until('the new keyspace', () => third.router.keyspace('likes') !== undefined);
   await until(
+    'a read',
     async () =>
       (await clientOf(third, 'likes')
         .get('k')
@@ -124,7 +124,7 @@ t.test('a keyspace that is dropped is gone from every disk, also where the repli
       ? readdirSync(path).filter((name) => dropped.some((group) => name.startsWith(encodeURIComponent(group))))
       : [];
   };
-  await until(() => kept('n1').length === 0);
+  await until('the removal of the files', () => kept('n1').length === 0);
   t.not(kept('n3').length, 0);
   const node = await startNode({
     topology,
@@ -134,6 +134,9 @@ t.test('a keyspace that is dropped is gone from every disk, also where the repli
     clock: THREAD_CLOCK,
   });
   t.teardown(() => node.close());
-  await until(() => kept('n3').length === 0 && node.router.keyspace('orders')?.engine === 'causal');
+  await until(
+    'the replacement of the keyspace',
+    () => kept('n3').length === 0 && node.router.keyspace('orders')?.engine === 'causal',
+  );
   t.equal(node.router.keyspace('likes'), undefined);
 });

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { writeCheckpoints } from '../../../bench/macro/checkpoints.js';
-import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
 import { Nodes } from '../../fixtures/nodes.js';
+import { retryUntil } from '../../fixtures/until.js';
 
 t.setTimeout(120_000);
 
@@ -22,11 +22,7 @@ for (const keyspace of [
     const client = nodes.client('n1');
     // A merging keyspace takes counters once it has reached its feature level.
     if ('conflicts' in keyspace)
-      await eventually(
-        'a counter',
-        PATIENCE_MS,
-        async () => (await client.ask('INCR', 'n')).startsWith(':') || undefined,
-      );
+      await retryUntil('a counter', async () => (await client.ask('INCR', 'n')).startsWith(':'));
     const writes = ['a', 'b?', 'bb'].flatMap(keysOf).map((key) => ['SET', key, 'v'.repeat(900)]);
     t.strictSame([...new Set(await nodes.pipeline('n1', ...writes))], ['+OK\r\n']);
     for (const group of 'partitions' in keyspace ? ['default/0', 'default/1'] : ['default'])

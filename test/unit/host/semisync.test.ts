@@ -9,10 +9,10 @@ import type { EmbeddedKeyspace } from '../../../src/host/embedded-router.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { exactly } from '../../fixtures/patterns.js';
-import { until } from '../../fixtures/replica/local-cluster.js';
 import { get, put } from '../../fixtures/replica/semisync-caller.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
+import { until } from '../../fixtures/until.js';
 
 const IDS = ['n1', 'n2', 'n3'];
 
@@ -38,9 +38,7 @@ function feed({ router }: ReplicaNode): EmbeddedKeyspace {
 }
 
 async function ready(nodes: readonly ReplicaNode[]): Promise<void> {
-  await until('readiness', () =>
-    nodes.every(({ router }) => router.readiness().every(({ ok }) => ok)) ? true : undefined,
-  );
+  await until('readiness', () => nodes.every(({ router }) => router.readiness().every(({ ok }) => ok)));
 }
 
 t.test(
@@ -56,9 +54,7 @@ t.test(
     await ready(nodes);
     const [n1, n2, n3] = nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
     t.hasStrict(feed(n1).leader(), { id: 'n2', isSelf: false });
-    await until('a follower', () =>
-      (feed(n2).status().engine as { available: number }).available === 2 ? true : undefined,
-    );
+    await until('a follower', () => (feed(n2).status().engine as { available: number }).available === 2);
     t.matchStrict(await put(feed(n2), 'k', '1'), { ok: true });
     const n4 = await start(topology, 'n4');
     t.teardown(() => n4.close());
@@ -82,16 +78,12 @@ t.test(
     });
     await n1.router.defaultKeyspace.changeMembership({ op: 'promote', replica: replicaId('n4'), untilCaughtUp: true });
     const members = (...ids: string[]): Promise<true> =>
-      until(`members ${ids.join(' ')}`, () =>
-        feed(n2).memberships().committed.membership.voters.join() === ids.join() ? true : undefined,
-      );
+      until(`members ${ids.join(' ')}`, () => feed(n2).memberships().committed.membership.voters.join() === ids.join());
     await members('n1', 'n2', 'n3', 'n4');
     t.hasStrict(await get(feed(n4), 'k', 'follower'), { ok: true, value: '1' });
     await n1.router.defaultKeyspace.changeMembership({ op: 'remove', replica: replicaId('n3') });
-    await until('that n3 knows', () => (n3.replica.raftMembers[0]?.membershipStatus === 'removed' ? true : undefined));
-    await until('that it takes nothing', () =>
-      n3.replica.semisyncMembers[0]?.membershipStatus === 'removed' ? true : undefined,
-    );
+    await until('that n3 knows', () => n3.replica.raftMembers[0]?.membershipStatus === 'removed');
+    await until('that it takes nothing', () => n3.replica.semisyncMembers[0]?.membershipStatus === 'removed');
     t.hasStrict(await get(feed(n3), 'k', 'follower'), { ok: false, code: 'not_member' });
     await members('n1', 'n2', 'n4');
     t.matchStrict(await put(feed(n2), 'k', '3'), { ok: true });
@@ -107,17 +99,17 @@ t.test('a removed replica is disconnected also when a leader-follower group is t
   t.teardown(() => Promise.all(nodes.map((node) => node.close())));
   await ready(nodes);
   const [n1, n2, n3] = nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
-  await until('followers', () => (feed(n2).status().engine as { available: number }).available === 2 || undefined);
+  await until('followers', () => (feed(n2).status().engine as { available: number }).available === 2);
   t.matchStrict(await put(feed(n2), 'k', '1'), { ok: true });
   await n1.router.defaultKeyspace.changeMembership({ op: 'remove', replica: replicaId('n3') });
   const hasRemoved = ({ replica }: ReplicaNode): boolean =>
     [...replica.members.values()].every(
       (member) => member.engine !== 'raft' || member.memberships.committed.membership.removed.length === 1,
     );
-  await until('the removal from all raft groups', () => [n1, n2].every(hasRemoved) || undefined);
+  await until('the removal from all raft groups', () => [n1, n2].every(hasRemoved));
   t.matchStrict(await put(feed(n2), 'k', '2'), { ok: true }, 'the write quorum needs n3, so it stays in this group');
   await assertDefined(feed(n2).semisync, 'it has a write quorum').setWriteQuorum(1);
-  await until('the refusal of n3', () => n3.replica.semisyncMembers[0]?.membershipStatus === 'removed' || undefined);
+  await until('the refusal of n3', () => n3.replica.semisyncMembers[0]?.membershipStatus === 'removed');
   t.hasStrict(await get(feed(n3), 'k', 'follower'), { ok: false, code: 'not_member' });
   t.matchStrict(await put(feed(n2), 'k', '3'), { ok: true });
 });
@@ -130,7 +122,7 @@ t.test('a scrape has the write quorum, the followers and the discarded writes; a
   const [n1, n2] = nodes as [ReplicaNode, ReplicaNode];
   await until('followers', () => {
     const { engine } = n1.router.defaultKeyspace.status();
-    return engine.engine === 'semisync' && engine.available === 2 ? true : undefined;
+    return engine.engine === 'semisync' && engine.available === 2;
   });
   t.matchStrict(await put(n1.router.defaultKeyspace, 'k', '1'), { ok: true });
   const metrics = await n1.router.metricsText();

@@ -1,9 +1,9 @@
 import t from 'tap';
 import type { ClusterSettings } from '../../../src/backup/settings.js';
-import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
 import { TestCluster } from '../../cluster/test-cluster.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { talkTo } from '../../fixtures/redis-connections.js';
+import { retryUntil } from '../../fixtures/until.js';
 
 const cluster = await TestCluster.start(t, {
   hosts: 'this thread',
@@ -24,7 +24,7 @@ function valuesOf(name: string): Promise<readonly (string | undefined)[]> {
 function untilAll(name: string, value: string): Promise<true> {
   const isEverywhere = async (): Promise<true | undefined> =>
     (await valuesOf(name)).every((each) => each === value) || undefined;
-  return eventually(`${name} is ${value}`, PATIENCE_MS, isEverywhere);
+  return retryUntil(`${name} is ${value}`, isEverywhere);
 }
 
 t.test('the options of the topology take effect', async (t) => {
@@ -72,11 +72,11 @@ t.test('without a majority a value holds here, and is stored later', async (t) =
   await untilAll('latency-monitor-threshold', '5');
   await talkTo(t, cluster, 'n2', 'CONFIG SET latency-monitor-threshold 6');
   await untilAll('latency-monitor-threshold', '6');
-  await eventually('REWRITE', PATIENCE_MS, async () => (await talk('CONFIG REWRITE'))[0] === '+OK' || undefined);
+  await retryUntil('REWRITE', async () => (await talk('CONFIG REWRITE'))[0] === '+OK');
 });
 
 t.test('of two values that were set without a majority, the later one is stored', async (t) => {
-  const { id } = await eventually('the system group has a leader', PATIENCE_MS, async () =>
+  const { id } = await retryUntil('the system group has a leader', () =>
     cluster.running.find((each) => cluster.node(each.id).replica.system?.member.raft.role === 'leader'),
   );
   const talk = await talkTo(t, cluster, id);
@@ -86,7 +86,7 @@ t.test('of two values that were set without a majority, the later one is stored'
   t.strictSame(await talk('CONFIG SET hz 11'), ['+OK']);
   t.strictSame(await talk('CONFIG SET hz 12'), ['+OK']);
   await cluster.start(other);
-  await eventually('REWRITE', PATIENCE_MS, async () => (await talk('CONFIG REWRITE'))[0] === '+OK' || undefined);
+  await retryUntil('REWRITE', async () => (await talk('CONFIG REWRITE'))[0] === '+OK');
   t.strictSame(await valuesOf('hz'), ['12', '12']);
   await cluster.startAll();
 });

@@ -1,5 +1,4 @@
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import type { Test } from 'tap';
 import { assertDefined } from '../../../src/base/assert.js';
 import { replicaId } from '../../../src/base/brand.js';
@@ -10,18 +9,12 @@ import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { encodeRequest, RawClient } from '../../fixtures/resp-wire.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
+import { until } from '../../fixtures/until.js';
 
 /** A topology file: the site, a number that stands for three ports, at which it lists each replica. */
 type File = Readonly<Record<string, number>>;
 export const FOUNDERS: File = { n1: 1, n2: 2, n3: 3 };
 const SITES = 7;
-
-export async function until(what: string, condition: () => boolean): Promise<void> {
-  for (let polls = 0; !condition(); polls++) {
-    if (polls === 3000) throw new Error(`Timed out: ${what}`);
-    await pause(20);
-  }
-}
 
 /** Starts the founders in this thread. Any replica can be restarted at another site, or on another disk. */
 export async function sites(t: Test, settings: (id: string, dir: string) => object = () => ({}), founders = FOUNDERS) {

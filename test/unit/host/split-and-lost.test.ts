@@ -4,11 +4,10 @@ import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import type { ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
-import { eventually } from '../../cluster/eventually.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
+import { retryUntil } from '../../fixtures/until.js';
 
 const KEYS = Array.from({ length: 100 }, (_, at) => `k${at}`);
-const PATIENCE_MS = 60_000;
 
 function clientOf({ endpoints }: ReplicaNode): KvorumClient {
   return connect({ node: endpoints.http ?? '' });
@@ -34,10 +33,10 @@ for (const isHeld of [false, true]) {
     const [first, , third] = cluster.nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
     const client = clientOf(first);
     const write = (key: string, value: string): Promise<unknown> =>
-      eventually(`${key} is written`, PATIENCE_MS, () => client.put(key, value));
+      retryUntil(`${key} is written`, () => client.put(key, value));
     for (const key of KEYS) await write(key, 'old');
     const split = client.splitKeyspace('default');
-    await eventually('the split has come so far', PATIENCE_MS, () => {
+    await retryUntil('the split has come so far', () => {
       const record = first.replica.system?.records[0];
       return Promise.resolve((record !== undefined && (!isHeld || record.splitting?.isHeld !== false)) || undefined);
     });
@@ -49,9 +48,9 @@ for (const isHeld of [false, true]) {
     await using again = await createCluster({ topology });
     const reader = clientOf(again.nodes[2] as ReplicaNode);
     const expected = KEYS.map((_, at) => (at < 50 ? 'old' : 'new'));
-    await eventually('it has everything', PATIENCE_MS, async () => {
+    await retryUntil('it has everything', async () => {
       const items = await reader.mget(KEYS, { consistency: 'one' });
-      return items.every((item, at) => item?.value === expected[at]) || undefined;
+      return items.every((item, at) => item?.value === expected[at]);
     });
   });
 }

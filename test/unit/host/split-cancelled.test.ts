@@ -5,11 +5,10 @@ import { createCluster } from '../../../src/host/cluster.js';
 import type { ReplicaNode } from '../../../src/host/node.js';
 import type { SplitReport } from '../../../src/replica/control/system/split-reports.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
-import { eventually } from '../../cluster/eventually.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
+import { retryUntil } from '../../fixtures/until.js';
 
-const PATIENCE_MS = 60_000;
 const NAMES = ['raft', 'semisync', 'lww', 'causal'] as const;
 const KEYS = Array.from({ length: 12 }, (_, at) => `k${at}`);
 
@@ -34,13 +33,9 @@ function clientOf(at: number, keyspace = 'default'): KvorumClient {
   return connect({ node: node(at).endpoints.http ?? '', keyspace });
 }
 
-function until(what: string, isSo: () => boolean | Promise<boolean>): Promise<unknown> {
-  return eventually(what, PATIENCE_MS, async () => (await isSo()) || undefined);
-}
-
 async function writeAll(value: string): Promise<void> {
   const write = (name: string, key: string): Promise<unknown> =>
-    eventually(`${name} takes a write`, PATIENCE_MS, () => clientOf(0, name).put(key, value));
+    retryUntil(`${name} takes a write`, () => clientOf(0, name).put(key, value));
   await Promise.all(NAMES.flatMap((name) => KEYS.map((key) => write(name, key))));
 }
 
@@ -65,7 +60,7 @@ async function stalledSplits(holdsWrites: boolean): Promise<{ readonly codes: Pr
         ),
     ),
   );
-  await until('the splits wait for n3', async () => {
+  await retryUntil('the splits wait for n3', async () => {
     const { splits = [] } = await clientOf(0).status();
     return (
       splits.filter((split) => split.holds_writes === holdsWrites && split.waits_for.join() === 'n3').length ===
@@ -77,7 +72,7 @@ async function stalledSplits(holdsWrites: boolean): Promise<{ readonly codes: Pr
 
 const CANCELLED = NAMES.map(() => 'split_cancelled');
 
-await until('all are connected', () =>
+await retryUntil('all are connected', () =>
   cluster.nodes.every(({ router }) => router.links().every(({ connected }) => connected)),
 );
 await writeAll('first');
@@ -110,13 +105,13 @@ t.test('the next split does not use the halves that a replica kept of a cancelle
   await cluster.close();
   cluster = await createCluster({ topology });
   const split = (name: string): Promise<unknown> =>
-    eventually(`${name} is split`, PATIENCE_MS, () => clientOf(0).splitKeyspace(name));
+    retryUntil(`${name} is split`, () => clientOf(0).splitKeyspace(name));
   t.hasStrict(
     await Promise.all(NAMES.map(split)),
     NAMES.map(() => ({ partitions: 2 })),
   );
   for (const name of NAMES) {
-    await until(`n3 has the last writes of ${name}`, async () => {
+    await retryUntil(`n3 has the last writes of ${name}`, async () => {
       const items = await clientOf(2, name).mget(KEYS, { consistency: 'one' });
       return items.every((item) => item?.value === 'last');
     });

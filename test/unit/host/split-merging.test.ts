@@ -1,9 +1,9 @@
 import t from 'tap';
 import { replicaId } from '../../../src/base/brand.js';
-import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
 import { start } from '../../fixtures/database-cluster.js';
 import { converged, leaderlessAt, untilReplies } from '../../fixtures/merging-cluster.js';
 import { talkTo } from '../../fixtures/redis-connections.js';
+import { retryUntil } from '../../fixtures/until.js';
 
 const KEYS = Array.from({ length: 6 }, (_, at) => `k${at}`);
 const INCREMENTS = KEYS.flatMap((key) => [`INCR c${key}`, `HINCRBY h${key} f 1`, `ZINCRBY z${key} 1 m`]);
@@ -43,7 +43,7 @@ for (const engine of ['lww', 'causal']) {
       await cluster
         .node('n1')
         .router.system?.placement.rebalance({ drain: [replicaId(holder)], undrain: [], dryRun: false });
-      await eventually('the moves', PATIENCE_MS, async () => leaderlessAt(cluster, holder).length === 0 || undefined);
+      await retryUntil('the moves', () => leaderlessAt(cluster, holder).length === 0);
     } finally {
       progress.isDone = true;
       await Promise.all(counting);

@@ -6,6 +6,7 @@ import { createCluster } from '../../../src/host/cluster.js';
 import type { ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
+import { until } from '../../fixtures/until.js';
 
 const KEYS = Array.from({ length: 60 }, (_, at) => `k${at}`);
 
@@ -30,10 +31,12 @@ for (const engine of ['raft', 'semisync'])
     });
     const cluster = await createCluster({ topology });
     const [first, second, third] = cluster.nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
-    while (
-      (await clientOf(first)
-        .put('first', '')
-        .catch(() => null)) === null
+    await until(
+      'the first write',
+      async () =>
+        (await clientOf(first)
+          .put('first', '')
+          .catch(() => null)) !== null,
     );
     for (const key of KEYS) await clientOf(first).put(key, `${key} 0`);
     const before = await clientOf(first).get('k1');
@@ -74,13 +77,13 @@ t.test('a keyspace whose partitions are on some of the replicas is split, and mo
   await using cluster = await createCluster({ topology });
   const [first, second] = cluster.nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
   const client = connect({ node: first.endpoints.http ?? '', keyspace: 'wide' });
-  while (!(await client.health()).ready) await new Promise((resolve) => setTimeout(resolve, 10));
+  await until('readiness', async () => (await client.health()).ready);
   for (const key of KEYS) await client.put(key, key);
   t.matchStrict(await clientOf(second).splitKeyspace('wide'), { partitions: 4 });
   const values = async (): Promise<readonly unknown[]> => (await client.mget(KEYS)).map((item) => item?.value);
   t.strictSame(await values(), KEYS);
   t.hasStrict(await client.rebalance({ drain: [first.id] }), { drained: [first.id] });
-  while (!(await client.rebalanceProgress()).done) await new Promise((resolve) => setTimeout(resolve, 10));
+  await until('the end of the moves', async () => (await client.rebalanceProgress()).done);
   t.strictSame(await values(), KEYS);
   const held = [...first.replica.members.keys()].filter((group) => group.startsWith('wide~'));
   t.strictSame(held, []);
@@ -91,7 +94,7 @@ for (const engine of ['lww', 'causal']) {
     const topology = await topologyOf(testDirectory(t), { default: { engine }, votes: { engine: 'raft' } });
     const cluster = await createCluster({ topology });
     const [first, second] = cluster.nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
-    while (!(await clientOf(first).health()).ready) await new Promise((resolve) => setTimeout(resolve, 10));
+    await until('readiness', async () => (await clientOf(first).health()).ready);
     for (const key of KEYS) await clientOf(first).put(key, `${key} 0`);
     for (const key of KEYS.slice(50)) await clientOf(first).delete(key);
     const stop = new AbortController();
@@ -119,7 +122,7 @@ for (const engine of ['lww', 'causal']) {
           const items = await found().catch(() => new Map());
           return items.size === expected.size && [...expected].every(([key, value]) => items.get(key) === value);
         };
-        while (!(await isThere())) await new Promise((resolve) => setTimeout(resolve, 10));
+        await until('the key', () => isThere());
       }
     };
     await check(cluster.nodes);

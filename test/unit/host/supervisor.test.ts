@@ -10,7 +10,7 @@ import { loadTopology } from '../../../src/config/load.js';
 import type { HeapSizes } from '../../../src/host/heap.js';
 import { SupervisedReplica } from '../../../src/host/supervisor.js';
 import { exactly } from '../../fixtures/patterns.js';
-import { until } from '../../fixtures/replica/local-cluster.js';
+import { until } from '../../fixtures/until.js';
 
 /** Time that stops until a test advances it. */
 class ManualTime implements Clock, Scheduler {
@@ -185,7 +185,7 @@ t.test('killing a thread that is busy in LMDB does not abort the process', async
   replica.start();
   for (let kill = 0; kill < 3; kill++) {
     await reach('ready');
-    await until('the thread is busy', () => replica.roles.has('busy/0') || undefined);
+    await until('the thread is busy', () => replica.roles.has('busy/0'));
     await replica.kill();
     t.equal(replica.state, 'backing-off');
     time.advance(60_000);
@@ -236,7 +236,7 @@ t.test('a thread that hangs in the system is reported: only the end of the proce
   await reach('ready');
   const drained = replica.drain();
   const { dataDir } = replica.topology;
-  await until('it hangs', () => existsSync(dataDir) || undefined);
+  await until('it hangs', () => existsSync(dataDir));
   time.advance(15_000);
   time.advance(15_000);
   t.equal(replica.state, 'draining');

@@ -10,6 +10,7 @@ import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { RawClient } from '../../fixtures/resp-wire.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
+import { until } from '../../fixtures/until.js';
 import { basic, PASSWORD } from '../../fixtures/users.js';
 
 async function topologyWith(options: object, replicas = 3): Promise<Topology> {
@@ -44,10 +45,6 @@ async function ask(node: ReplicaNode, line: string, headers: object = {}, body?:
     status: answer.status,
     json: (await answer.json()) as Record<string, unknown>,
   };
-}
-
-async function until(isSo: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await isSo())) await new Promise((resolve) => setTimeout(resolve, 5));
 }
 
 function nodesOf({ nodes }: Cluster): readonly [ReplicaNode, ReplicaNode, ReplicaNode] {
@@ -232,7 +229,7 @@ t.test('the first user of the topology, and a lost password', async (t) => {
   const [node] = nodesOf(cluster);
   t.equal((await ask(node, 'GET /status')).status, 401, 'nobody gets in before the cluster has formed');
   t.equal((await ask(node, 'GET /status', basic('boss'))).status, 200);
-  await until(() => node.router.system?.users.known.users.length === 1);
+  await until('the stored user', () => node.router.system?.users.known.users.length === 1);
   t.equal(
     (
       await ask(node, 'PUT /admin/users/boss/password', basic('boss'), {
@@ -243,7 +240,7 @@ t.test('the first user of the topology, and a lost password', async (t) => {
   );
   t.equal((await ask(node, 'GET /status', basic('boss'))).status, 401, 'the topology is not looked at any more');
   await requestAdminReset(join(dataDir, 'n1'), 'boss', 'found again');
-  await until(async () => (await ask(node, 'GET /status', basic('boss', 'found again'))).status === 200);
+  await until('a login', async () => (await ask(node, 'GET /status', basic('boss', 'found again'))).status === 200);
   t.hasStrict(lines.filter((line) => JSON.stringify(line).includes('resetAdmin')), [['audit', { target: 'boss', result: 'ok' }]]); // prettier-ignore
   t.notMatch(JSON.stringify(lines), /found again|forgotten|correct horse/);
 });
@@ -265,6 +262,7 @@ t.test('a replica that was down does not go by the users of before', async (t) =
   const ann = basic('ann');
   // The first user needs all replicas.
   await until(
+    'the first user',
     async () => (await ask(node, 'POST /admin/users', {}, { name: 'ann', password: PASSWORD })).status === 201,
   );
   const mint = async (): Promise<{
@@ -283,7 +281,10 @@ t.test('a replica that was down does not go by the users of before', async (t) =
   for (let round = 0; round < 3; round++) {
     await cluster.close();
     // It may have been the leader.
-    await until(async () => (await ask(node, `DELETE /admin/tokens/${before.id}`, ann)).status !== 503);
+    await until(
+      'the revocation',
+      async () => (await ask(node, `DELETE /admin/tokens/${before.id}`, ann)).status !== 503,
+    );
     const after = await mint();
     cluster = await start('n3');
     const asked = [before, after].map(({ bearer }) => ask(nodesOf(cluster)[0], 'GET /status', bearer));
@@ -291,7 +292,7 @@ t.test('a replica that was down does not go by the users of before', async (t) =
     before = after;
   }
   const system = nodesOf(cluster)[0].replica.system?.member;
-  await until(() => system?.checkpointIndex === system?.appliedIndex); // Without a leader it knows no more after a restart.
+  await until('a checkpoint', () => system?.checkpointIndex === system?.appliedIndex); // Without a leader it knows no more after a restart.
   await Promise.all([one, two, cluster].map((each) => each.close()));
   await using alone = await start('n3', 1000);
   t.equal((await ask(nodesOf(alone)[0], 'GET /status', before.bearer)).status, 200, 'without a leader it does');

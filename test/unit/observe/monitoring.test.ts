@@ -3,10 +3,10 @@ import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { METRICS } from '../../../src/observe/catalogue.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
-import { eventually } from '../../cluster/eventually.js';
 import { TestAuthority } from '../../fixtures/certificates.js';
 import { alerts, shown, tiles } from '../../fixtures/monitoring.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
+import { retryUntil } from '../../fixtures/until.js';
 
 t.test('alerts and dashboard use metrics that there are, with labels that they have', async (t) => {
   t.ok(shown.length > 10 && alerts.length > 5);
@@ -46,7 +46,7 @@ t.test('each of these metrics is in /metrics of a running cluster', async (t) =>
   await (await fetch(`${urls[0]}/kv/k?consistency=none`)).text(); // It is refused, which is counted as well.
   const names = [...shown, ...alerts].join().match(/kvorum_[a-z_]+/g) ?? [];
   const missing = new Set(names);
-  await eventually('all of them', 60_000, async () => {
+  await retryUntil('all of them', async () => {
     for (const url of urls) {
       const lines = await (await fetch(`${url}/metrics`)).text();
       for (const [, name = ''] of lines.matchAll(/^(\w+)[{ ]/gm)) missing.delete(name);

@@ -7,7 +7,8 @@ import { createTlsNetwork } from '../../../src/transport/tcp/tls-sockets.js';
 import type { StreamNetwork } from '../../../src/transport/tcp/streams.js';
 import { TestAuthority } from '../../fixtures/certificates.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
-import { at, eventually, heartbeat, N1, N2, node, type Node } from '../transport/tcp/harness.js';
+import { until } from '../../fixtures/until.js';
+import { at, heartbeat, N1, N2, node, type Node } from '../transport/tcp/harness.js';
 
 /** Handshakes take longer than in the other tests of links. */
 const timings = { handshakeTimeoutMs: 5000, silenceTimeoutMs: 5000, frameDeadlineMs: 5000 };
@@ -36,7 +37,7 @@ t.test('replicas refuse the certificate of another one, and say so', async (t) =
   a.transport.setPeers([at(b.port, N2), { ...at(1, N2), id: 'n3' as typeof N2 }]);
   b.transport.setPeers([at(a.port, N1)]);
   const closed = (one: Node): number => one.transport.status()[0]?.closedBy['wrong_certificate'] ?? 0;
-  await eventually('both have noticed', () => closed(a) > 0 && closed(b) > 0);
+  await until('both have noticed', () => closed(a) > 0 && closed(b) > 0);
   t.matchStrict(a.transport.status()[0]?.lastError, /the certificate is that of replica n3, not of n2/);
   t.matchStrict(b.transport.status()[0]?.lastError, /n1 refuses n2: the certificate is that of replica n3/);
   t.notOk(a.transport.isUp(N2) || b.transport.isUp(N1));
@@ -50,14 +51,14 @@ t.test('a cluster moves to TLS replica by replica', async (t) => {
   const both = await node(t, N2, { network: await network(authority, 'n2', 'both', logger), timings });
   plain.transport.setPeers([at(both.port, N2)]);
   both.transport.setPeers([at(plain.port, N1)]);
-  await eventually('the first replica has moved', () => plain.transport.isUp(N2) && both.transport.isUp(N1));
+  await until('the first replica has moved', () => plain.transport.isUp(N2) && both.transport.isUp(N1));
   t.ok(events.includes('peer_not_encrypted'), 'its log says that a link is not encrypted');
   t.equal(both.transport.status()[0]?.encrypted, undefined);
   await plain.transport.close();
 
   const moved = await node(t, N1, { network: await network(authority, 'n1'), timings, incarnation: 11 });
   link(moved, both);
-  await eventually('the second one has', () => moved.transport.isUp(N2) && both.transport.isUp(N1));
+  await until('the second one has', () => moved.transport.isUp(N2) && both.transport.isUp(N1));
   t.equal(both.transport.status()[0]?.encrypted, true);
   t.equal(moved.transport.status()[0]?.encrypted, true);
 });
@@ -69,7 +70,7 @@ t.test('a replica that wants TLS never talks without it', async (t) => {
   plain.transport.setPeers([at(strict.port, N2)]);
   strict.transport.setPeers([at(plain.port, N1)]);
   const attempts = (): number => Object.values(strict.transport.status()[0]?.closedBy ?? {}).reduce((a, b) => a + b, 0);
-  await eventually(
+  await until(
     'it has tried several times',
     () => attempts() > 3 && strict.transport.unidentified()['wrong_certificate'] !== undefined,
   );
@@ -83,13 +84,13 @@ t.test('the keep-alives of a blocked replica arrive for many groups, and end wit
   const a = await node(t, N1, { network: await network(authority, 'n1'), timings: rarePings });
   const b = await node(t, N2, { network: await network(authority, 'n2'), timings: rarePings });
   link(a, b);
-  await eventually('both links are up', () => a.transport.isUp(N2) && b.transport.isUp(N1));
+  await until('both links are up', () => a.transport.isUp(N2) && b.transport.isUp(N1));
   const keepAlives = Array.from({ length: 1000 }, () => heartbeat(N1, N2, 0));
   a.transport.reportBlocked?.(N2, { blockedMs: 50, intervalMs: 1, repeatMs: 3_600_000 }, keepAlives);
   await b.recorder.until(() => b.recorder.frames.length > 0 || b.recorder.downReasons.length > 0);
   t.equal(b.recorder.frames[0]?.envelopes.length, keepAlives.length);
   const counts: number[] = [];
-  await eventually(
+  await until(
     'the repetition has ended',
     () => counts.push(b.recorder.frames.length) > 10 && counts.at(-10) === counts.at(-1),
   );

@@ -9,6 +9,7 @@ import { FakeRouter } from '../../../fixtures/fake-router.js';
 import { createHttpApp } from '../../../fixtures/http-app.js';
 import { exchangeBytes, startHttpServer } from '../../../fixtures/http-socket.js';
 import { arrayWith, containing, exactly } from '../../../fixtures/patterns.js';
+import { until } from '../../../fixtures/until.js';
 import { accessWith, USERS } from '../../../fixtures/users.js';
 
 const KIB = 1024;
@@ -65,7 +66,7 @@ t.test('answers that a client has not read count, and so do pipelined requests',
   const last = `GET /kv/a ${HOST}Connection: close\r\n\r\n`;
   keyspace.held = [];
   const pipelined = exchangeBytes(server, [get.repeat(9) + last]);
-  while (keyspace.held.length < 10) await nextTurn();
+  await until('ten held requests', () => (keyspace.held?.length ?? 0) >= 10);
   keyspace.release();
   const answers = await pipelined;
   t.strictSame([answers.match(/HTTP\/1\.1 \d+/g)?.length, answers.includes('HTTP/1.1 503')], [10, true]);

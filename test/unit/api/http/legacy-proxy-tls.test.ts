@@ -5,8 +5,8 @@ import { createCluster } from '../../../../src/host/cluster.js';
 import type { ReplicaNode } from '../../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../../cluster/ports.js';
 import { TestAuthority } from '../../../fixtures/certificates.js';
-import { until } from '../../../fixtures/replica/local-cluster.js';
 import { testDirectory } from '../../../fixtures/test-directory.js';
+import { until } from '../../../fixtures/until.js';
 
 t.test('with mutual TLS, a follower reaches both a current and an older leader', async (t) => {
   const tls = { ...new TestAuthority(testDirectory(t)).files('all', { name: 'kvorum' }), clients: 'required' };
@@ -21,7 +21,7 @@ t.test('with mutual TLS, a follower reaches both a current and an older leader',
   const cluster = await createCluster({ topology: loadTopology({ text }).topology });
   t.teardown(() => cluster.close());
   const isReady = ({ router }: ReplicaNode): boolean => router.readiness().every(({ ok }) => ok);
-  await until('both are ready', () => cluster.nodes.every(isReady) || undefined);
+  await until('both are ready', () => cluster.nodes.every(isReady));
   const follower = assertDefined(cluster.nodes[1], 'n2 runs');
   const client = cluster.client(follower);
   t.hasStrict(await client.put('k', 'over the peer link'), { result: 'created' });

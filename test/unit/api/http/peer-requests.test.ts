@@ -10,7 +10,7 @@ import type { ReplicaNode } from '../../../../src/host/node.js';
 import type { ApiRequest } from '../../../../src/replica/router.js';
 import { portsBelowEphemeral } from '../../../cluster/ports.js';
 import { exactly } from '../../../fixtures/patterns.js';
-import { until } from '../../../fixtures/replica/local-cluster.js';
+import { until } from '../../../fixtures/until.js';
 import { basic, PASSWORD } from '../../../fixtures/users.js';
 
 /** Paths of the requests that one replica has sent to the HTTP port of another. */
@@ -42,10 +42,7 @@ const text = JSON.stringify({
 const cluster = await createCluster({ topology: loadTopology({ text }).topology, logger });
 t.teardown(() => cluster.close());
 const [n1, n2, n3] = cluster.nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
-await until(
-  'all are ready',
-  () => cluster.nodes.every(({ router }) => router.readiness().every(({ ok }) => ok)) || undefined,
-);
+await until('all are ready', () => cluster.nodes.every(({ router }) => router.readiness().every(({ ok }) => ok)));
 
 /** Not fetch, which would normalise the path. */
 async function ask({ endpoints }: ReplicaNode, method: string, path: string, body?: object, login = basic('root')) {

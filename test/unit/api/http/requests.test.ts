@@ -4,6 +4,7 @@ import { text } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
 import t from 'tap';
 import { exchangeBytes, startHttpServer } from '../../../fixtures/http-socket.js';
+import { until } from '../../../fixtures/until.js';
 
 /** A request is read as its head defines it: real sockets, since Node's parser has its own ideas of headers. */
 const CLOSE = 'Host: localhost\r\nConnection: close\r\n';
@@ -60,7 +61,7 @@ t.test('a client that closes its half after the request is answered', async (t) 
   const put = 'PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nx';
   router.defaultKeyspace.held = [];
   const answer = exchangeBytes(server, [put], { halfClose: true });
-  while (router.defaultKeyspace.held.length === 0) await pause(1);
+  await until('a held request', () => (router.defaultKeyspace.held?.length ?? 0) > 0);
   await pause(20); // So that the end arrives before the answer leaves.
   router.defaultKeyspace.release();
   t.matchStrict(await answer, /^HTTP\/1\.1 201 /);

@@ -4,9 +4,9 @@ import { text } from 'node:stream/consumers';
 import t from 'tap';
 import { createLogger } from '../../../../src/observe/logger.js';
 import { createHttpApp } from '../../../fixtures/http-app.js';
+import { until } from '../../../fixtures/until.js';
 import { accessWith, basic, tokenOf, USERS, userWith } from '../../../fixtures/users.js';
 import { Quota } from '../../../../src/access/quota.js';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 
 const root = tokenOf('root');
 const ALL = { users: USERS, tokens: [root.token], secret: null };
@@ -42,7 +42,7 @@ t.test('a read that has waited is refused if its right went meanwhile', async (t
   await app.ask('PUT', '/kv/a', { body: 'hidden', headers: AS_ROOT });
   keyspace.held = [];
   const answer = app.ask('GET', '/kv/a', { headers: AS_ROOT });
-  while (keyspace.held.length === 0) await nextTurn();
+  await until('a held request', () => (keyspace.held?.length ?? 0) > 0);
   access.follow({ ...ALL, tokens: [] });
   keyspace.release();
   t.hasStrict((await answer).json, { code: 'forbidden' });

@@ -6,6 +6,7 @@ import { createHttpServer, type HttpServer, type HttpServerOptions } from '../..
 import { isKvorumError } from '../../../../src/base/errors/error.js';
 import { FakeRouter } from '../../../fixtures/fake-router.js';
 import { exactly } from '../../../fixtures/patterns.js';
+import { until } from '../../../fixtures/until.js';
 
 /** Real sockets: what a client can do to the server itself. */
 async function start(
@@ -230,7 +231,7 @@ t.test('a client that closes its connection does not affect others', async (t) =
   router.defaultKeyspace.held = [];
   const socket = await open(server);
   socket.write('PUT /kv/gone HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nx');
-  while (router.defaultKeyspace.held.length === 0) await new Promise(setImmediate);
+  await until('a held request', () => (router.defaultKeyspace.held?.length ?? 0) > 0);
   socket.destroy();
   await once(socket, 'close');
   router.defaultKeyspace.release();
@@ -248,7 +249,7 @@ t.test('draining finishes what is in progress', async (t) => {
   await ask(server, 'GET', '/health', '', agent); // Leaves an idle connection behind.
   router.defaultKeyspace.held = [];
   const inProgress = ask(server, 'PUT', '/kv/a', '{"value":"1"}');
-  while (router.defaultKeyspace.held.length === 0) await new Promise(setImmediate);
+  await until('a held request', () => (router.defaultKeyspace.held?.length ?? 0) > 0);
   let drained = false;
   const draining = server.drain().then(() => (drained = true));
   await t.rejects(open(server), { code: exactly('ECONNREFUSED') }, 'no new connections');
@@ -264,7 +265,7 @@ t.test('closing ends everything at once', async (t) => {
   const { server, router } = await start(t);
   router.defaultKeyspace.held = [];
   const inProgress = ask(server, 'PUT', '/kv/a', '{"value":"1"}');
-  while (router.defaultKeyspace.held.length === 0) await new Promise(setImmediate);
+  await until('a held request', () => (router.defaultKeyspace.held?.length ?? 0) > 0);
   const rejected = t.rejects(inProgress, { code: exactly('ECONNRESET') });
   await server.close();
   await server.close();

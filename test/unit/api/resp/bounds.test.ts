@@ -10,6 +10,7 @@ import { createFakeRouter, type FakeRouterOptions } from '../../../fixtures/fake
 import { exactly } from '../../../fixtures/patterns.js';
 import { openRespSession } from '../../../fixtures/resp-session.js';
 import { encodeRequest, RawClient } from '../../../fixtures/resp-wire.js';
+import { retryUntil, until } from '../../../fixtures/until.js';
 
 async function start(t: Test, limits: Partial<RespLimits> = {}, options: FakeRouterOptions = {}) {
   const router = createFakeRouter(options);
@@ -35,11 +36,11 @@ async function start(t: Test, limits: Partial<RespLimits> = {}, options: FakeRou
 /** Resolves when the server holds this much that `client` does not take from it; each look is a request of `observer`. */
 async function untilUnsent(observer: RawClient, client: RawClient, bytes: number): Promise<void> {
   const { address, port } = client.socket.address() as AddressInfo;
-  for (;;) {
+  await until(`${bytes} unsent bytes`, async () => {
     const lines = (await observer.ask('CLIENT', 'LIST')).split('\n');
     const line = lines.find((each) => each.includes(` addr=${address}:${port} `));
-    if (Number(/ omem=(\d+)/.exec(line ?? '')?.[1]) >= bytes) return;
-  }
+    return Number(/ omem=(\d+)/.exec(line ?? '')?.[1]) >= bytes;
+  });
 }
 
 t.test('keys and values beyond the limits of the keyspace are refused, the connection goes on', async (t) => {
@@ -92,9 +93,7 @@ t.test('one connection more than allowed gets an error', async (t) => {
   t.equal(await third.untilClosed(), '-ERR max number of clients reached\r\n');
   second.close();
   await once(second.socket, 'close');
-  for (let again = ''; again !== '+PONG\r\n';) {
-    again = await (await open()).ask('PING').catch(() => '');
-  }
+  await retryUntil('room for a connection', async () => (await (await open()).ask('PING')) === '+PONG\r\n');
   t.pass('a free place is given away again');
 });
 
@@ -176,7 +175,7 @@ t.test('drain answers what is in progress, then closes', async (t) => {
   client.send(
     Buffer.concat([encodeRequest('SET', 'k', 'v'), encodeRequest('SELECT', '1'), encodeRequest('SET', 'x', '1')]),
   );
-  while (router.keyspace('other')?.status().keys === 0) await new Promise((resolve) => setImmediate(resolve));
+  await until('the write', () => router.keyspace('other')?.status().keys !== 0);
   const drained = server.drain();
   t.equal(await idle.untilClosed(), '');
   router.defaultKeyspace.held = false;
@@ -192,7 +191,7 @@ t.test('close does not wait for answers', async (t) => {
   client.send(
     Buffer.concat([encodeRequest('SET', 'k', 'v'), encodeRequest('SELECT', '1'), encodeRequest('SET', 'x', '1')]),
   );
-  while (router.keyspace('other')?.status().keys === 0) await new Promise((resolve) => setImmediate(resolve));
+  await until('the write', () => router.keyspace('other')?.status().keys !== 0);
   await server.close();
   router.defaultKeyspace.held = false;
   router.turn();

@@ -9,6 +9,7 @@ import { PubSub } from '../../../../src/replica/streams/pubsub/pubsub.js';
 import { createFakeRouter, type FakeRouter } from '../../../fixtures/fake-router-resp.js';
 import { exactly } from '../../../fixtures/patterns.js';
 import { encodeRequest, RawClient } from '../../../fixtures/resp-wire.js';
+import { until } from '../../../fixtures/until.js';
 import { accessWith, PASSWORD, tokenOf, USERS } from '../../../fixtures/users.js';
 
 const TOKENS = { root: tokenOf('root'), writer: tokenOf('writer') };
@@ -32,10 +33,6 @@ async function start(t: Test, limits: Partial<RespLimits> = {}): Promise<Bench> 
     return client;
   };
   return { router, pubsub, open };
-}
-
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await new Promise((resolve) => setImmediate(resolve));
 }
 
 function names(count: number, prefix: string): string[] {
@@ -122,7 +119,7 @@ t.test('one user cannot take all subscriptions, and gets back what a closed conn
   t.matchStrict(await fourth.ask('SSUBSCRIBE', 'x'), /^-ERR The subscriptions of this user or address would/);
   t.matchStrict(await (await open('root')).ask('SUBSCRIBE', 'x'), /:1\r\n$/);
   first.close();
-  await until(() => pubsub.count === 21);
+  await until('the unsubscription', () => pubsub.count === 21);
   t.matchStrict(await fourth.ask('SSUBSCRIBE', 'x'), /:1\r\n$/);
 });
 
@@ -208,9 +205,9 @@ t.test(
     const [subscriber, publisher] = [await open('root'), await open('root')];
     const before = subscriber.socket.bytesRead;
     subscriber.send(encodeRequest('SUBSCRIBE', 'c'));
-    await until(() => waiting.length === 1);
+    await until('a waiting subscription', () => waiting.length === 1);
     subscriber.send(encodeRequest('SUBSCRIBE', 'second'));
-    await until(() => pubsub.count === 2);
+    await until('two subscriptions', () => pubsub.count === 2);
     t.equal(await publisher.ask('PUBLISH', 'second', 'early'), ':1\r\n');
     await publisher.ask('PING');
     t.equal(subscriber.socket.bytesRead, before);

@@ -1,6 +1,5 @@
 /** Requests and transactions at and above the limits of the port: each gets a reply, and its connection stays open. */
 import { Buffer } from 'node:buffer';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { createRespServer, type RespLimits } from '../../../../src/api/resp/index.js';
 import { QueryBuffer } from '../../../../src/api/resp/query-buffer.js';
@@ -10,6 +9,7 @@ import type { Router } from '../../../../src/replica/router.js';
 import { createFakeRouter, type FakeRouter, type FakeRouterOptions } from '../../../fixtures/fake-router-resp.js';
 import { exactly } from '../../../fixtures/patterns.js';
 import { encodeRequest, RawClient } from '../../../fixtures/resp-wire.js';
+import { until } from '../../../fixtures/until.js';
 
 const MIB = 1024 * 1024;
 const DISCARDED = '-EXECABORT Transaction discarded because of';
@@ -50,7 +50,9 @@ async function answer(client: RawClient, request: Buffer): Promise<string> {
 
 /** Resolves when a connection has `bytes` of unprocessed input. */
 async function untilBuffered(observer: RawClient, bytes: number): Promise<void> {
-  while (!(await observer.ask('CLIENT', 'LIST')).includes(` qbuf=${bytes} `)) await nextTurn();
+  await until(`${bytes} buffered bytes`, async () =>
+    (await observer.ask('CLIENT', 'LIST')).includes(` qbuf=${bytes} `),
+  );
 }
 
 t.test('a request above a limit is discarded, however its bytes are split', async (t) => {
@@ -152,14 +154,16 @@ t.test('commands with many arguments wait for heap, and one that can never fit i
   const [gone, leaving, last] = [await open(), await open(), await open()];
   router.defaultKeyspace.held = true;
   gone.send(wide(['EXISTS'], 4000));
-  while (router.defaultKeyspace.consistencies.length === 0) await nextTurn();
+  await until('the read', () => router.defaultKeyspace.consistencies.length > 0);
   for (const [waiter, count] of [[leaving, 4001] as const, [last, 4002] as const]) {
     waiter.send(wide(['EXISTS'], count));
     await untilBuffered(client, wide(['EXISTS'], count).length);
   }
   t.equal(router.defaultKeyspace.consistencies.length, 1, 'the others have not started');
   for (const { socket } of [gone, leaving]) socket.resetAndDestroy();
-  while (!(await client.ask('INFO', 'clients')).includes('connected_clients:2\r')) await nextTurn();
+  await until('the end of a connection', async () =>
+    (await client.ask('INFO', 'clients')).includes('connected_clients:2\r'),
+  );
   router.defaultKeyspace.held = false;
   router.turn();
   t.equal(await last.reply(), ':0\r\n', 'closed connections keep neither heap nor their place');

@@ -4,10 +4,11 @@ import { LIGHT } from '../../../../src/commands/light.js';
 import type { Keyspace, WriteWaiter } from '../../../../src/replica/router.js';
 import { SUPPORTED_LEVEL } from '../../../../src/state-machine/supported-level.js';
 import type { FakeRouterOptions } from '../../../fixtures/fake-router-resp.js';
-import { LocalCluster, until } from '../../../fixtures/replica/local-cluster.js';
+import { LocalCluster } from '../../../fixtures/replica/local-cluster.js';
 import { textOf } from '../../../fixtures/replica/scripts.js';
 import { MIB, SmallDiskCluster } from '../../../fixtures/replica/small-disk-cluster.js';
 import { openRespSession } from '../../../fixtures/resp-session.js';
+import { until } from '../../../fixtures/until.js';
 
 /** Checks the reply of each command, and whether it was offered to `Keyspace.call`, which declines it. */
 async function checkOffers(
@@ -100,7 +101,7 @@ t.test('a draining replica declines light calls', async (t) => {
   const cluster = await LocalCluster.start({ replicas: 1 });
   t.teardown(() => cluster.close());
   const node = cluster.node('n1');
-  await until('the feature level', () => node.member.groupLevel.current === SUPPORTED_LEVEL || undefined);
+  await until('the feature level', () => node.member.groupLevel.current === SUPPORTED_LEVEL);
   t.equal(await increment(node.keyspace), '1');
   node.draining = true;
   t.equal(await increment(node.keyspace), 'declined');

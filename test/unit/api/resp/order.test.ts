@@ -4,6 +4,7 @@ import { createRespServer, type RespLimits } from '../../../../src/api/resp/inde
 import { createFakeRouter, type FakeKeyspace } from '../../../fixtures/fake-router-resp.js';
 import { encodeRequest, RawClient } from '../../../fixtures/resp-wire.js';
 import * as fc from '../../../fixtures/fast-check.js';
+import { until } from '../../../fixtures/until.js';
 
 async function start(t: Test, limits: Partial<RespLimits> = {}, ordersReads = true) {
   const router = createFakeRouter();
@@ -111,7 +112,7 @@ t.test('replies keep the order of requests that other keyspaces answer sooner', 
       encodeRequest('INCR', 'fast'),
     ]),
   );
-  while (!router.keyspace('other')?.status().keys) await new Promise((resolve) => setImmediate(resolve));
+  await until('the write', () => router.keyspace('other')?.status().keys);
   router.defaultKeyspace.held = false;
   router.turn();
   t.strictSame(await client.replies(5), ['+OK\r\n', '+OK\r\n', '+OK\r\n', '+PONG\r\n', ':3\r\n']);

@@ -3,6 +3,7 @@ import type { Grant } from '../../../../src/access/grants.js';
 import { slowWords } from '../../../../src/api/resp/shown-request.js';
 import { openRespSession, type RespSession } from '../../../fixtures/resp-session.js';
 import { encodeRequest, RawClient } from '../../../fixtures/resp-wire.js';
+import { until } from '../../../fixtures/until.js';
 import { accessWith, tokenOf, userWith } from '../../../fixtures/users.js';
 
 interface Bench extends RespSession {
@@ -27,10 +28,6 @@ async function start(t: Test, ...first: readonly Grant[]): Promise<Bench> {
   await root.ask('AUTH', tokens[0].text);
   await session.client.ask('AUTH', tokens[1].text);
   return { ...session, root, grant };
-}
-
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await new Promise((resolve) => setImmediate(resolve));
 }
 
 t.test('EXEC checks the rights of every queued command again', async (t) => {
@@ -59,7 +56,7 @@ t.test('a command that waits does not use a right that is taken away meanwhile',
     const keyspace = router.defaultKeyspace;
     keyspace.held = true;
     client.send(encodeRequest(...words));
-    await until(() => keyspace.consistencies.length > 0);
+    await until('a held read', () => keyspace.consistencies.length > 0);
     grant({ role: 'write', prefix: 'own-' });
     keyspace.held = false;
     router.turn();
@@ -72,7 +69,7 @@ t.test('a waiting read is not disturbed by a right that is added', async (t) => 
   const { client, grant, router } = await start(t, { role: 'read' });
   router.defaultKeyspace.held = true;
   client.send(encodeRequest('GET', 'x'));
-  await until(() => router.defaultKeyspace.consistencies.length > 0);
+  await until('a held read', () => router.defaultKeyspace.consistencies.length > 0);
   grant({ role: 'read' }, { role: 'write', prefix: 'own-' });
   router.defaultKeyspace.held = false;
   router.turn();

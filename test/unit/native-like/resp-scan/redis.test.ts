@@ -9,10 +9,10 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { protocolErrorText, RESP_LIMITS, RespStatus } from '../../../../native-like/resp-scan/index.js';
 import { scanRequestReference } from '../../../../native-like/resp-scan/reference.js';
+import { until } from '../../../fixtures/until.js';
 import { arrayOf, inlinePieces, someStream } from './streams.js';
 import * as fc from '../../../fixtures/fast-check.js';
 
@@ -32,10 +32,10 @@ async function startRedis(t: Test): Promise<string> {
     await exit;
     await rm(folder, { recursive: true });
   });
-  while (!existsSync(socket)) {
+  await until('the start of redis-server', () => {
     if (server.exitCode !== null) throw new Error(`redis-server ended with ${server.exitCode}`);
-    await sleep(5);
-  }
+    return existsSync(socket);
+  });
   return socket;
 }
 

@@ -4,7 +4,8 @@ import { silentLogger } from '../../../../src/base/logger.js';
 import { MemberHeaps } from '../../../../src/replica/control/member-heaps.js';
 import { openStorage } from '../../../../src/storage/index.js';
 import { testDirectory } from '../../../fixtures/test-directory.js';
-import { at, eventually, N1, N2, node } from '../../transport/tcp/harness.js';
+import { until } from '../../../fixtures/until.js';
+import { at, N1, N2, node } from '../../transport/tcp/harness.js';
 
 const MIB = 1024 * 1024;
 const N3 = replicaId('n3');
@@ -42,6 +43,6 @@ t.test('both sides of a handshake learn the heap of the other', async (t) => {
   });
   const acceptor = await node(t, N1, { peers: [at(1, N2)] }, heapsOf(128));
   await node(t, N2, { peers: [at(acceptor.port, N1)] }, heapsOf(4096));
-  await eventually('the handshake', () => learned.size === 2);
+  await until('the handshake', () => learned.size === 2);
   t.strictSame([...learned], ['n2 4096', 'n1 128']);
 });

@@ -30,8 +30,8 @@ import {
 } from '../../../fixtures/data-directory.js';
 import { exactly } from '../../../fixtures/patterns.js';
 import { LeaderlessCluster } from '../../../fixtures/replica/leaderless-cluster.js';
-import { until } from '../../../fixtures/replica/local-cluster.js';
 import { testDirectory } from '../../../fixtures/test-directory.js';
+import { until } from '../../../fixtures/until.js';
 
 const [LARGE, SMALL, LATE] = [0, 1, 2].map((partition) => groupId('default', partition)) as [GroupId, GroupId, GroupId];
 /** More than an LMDB checkpoint copies into memory, so that its file stays open. */
@@ -191,7 +191,7 @@ t.test('a scan and a snapshot that began on LMDB outlast the migration', async (
   t.equal(stateOf(receiver), stateAfter(LARGE_PAIRS));
   t.strictSame(upgrade.formats(LARGE), ['lmdb and runs'], 'the scan still holds the file');
   t.equal(textOf(scan), stateAfter(LARGE_PAIRS.slice(990)));
-  await until('the removal of the file', () => upgrade.formats(LARGE)[0] === 'runs' || undefined);
+  await until('the removal of the file', () => upgrade.formats(LARGE)[0] === 'runs');
   await storage.close();
 });
 
@@ -290,7 +290,7 @@ t.test('a cluster of leaderless keyspaces reaches feature level 1 once all its r
   await cluster.startReplica(first);
   t.strictSame(levels(), [0]);
   for (const id of others) await cluster.startReplica(id);
-  await until('the rise', () => !levels().includes(0) || undefined);
+  await until('the rise', () => !levels().includes(0));
 });
 
 t.test('a long key is absent from LMDB, and makes its group migrate out of turn', async (t) => {

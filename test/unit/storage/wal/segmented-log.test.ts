@@ -4,6 +4,7 @@ import { isKvorumError } from '../../../../src/base/errors/error.js';
 import { SimulatedFileSystem } from '../../../../src/storage/memory/simulated-file-system.js';
 import type { Log, LogRecord } from '../../../../src/storage/storage.js';
 import { EMPTY, exactly } from '../../../fixtures/patterns.js';
+import { until } from '../../../fixtures/until.js';
 import {
   append,
   DIR,
@@ -297,7 +298,7 @@ t.test('after silence a mark confirms the last batch', async (t) => {
   const log = openOn(fs, { idleMarkMs: 1 });
   await append(log, [entryRecord(1)]);
   const before = fs.operations;
-  while (fs.operations === before) await new Promise((resolve) => setTimeout(resolve, 1));
+  await until('a file operation', () => fs.operations !== before);
   const damaged = fs.clone();
   const [path = ''] = segments(fs);
   const bytes = damaged.content(path);

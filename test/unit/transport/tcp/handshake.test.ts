@@ -7,7 +7,8 @@ import { encodeFrames } from '../../../../src/wire/codec.js';
 import type { HelloAnswer } from '../../../../src/wire/handshake.js';
 import type { Envelope } from '../../../../src/transport/transport.js';
 import { exactly } from '../../../fixtures/patterns.js';
-import { ACCEPTED, at, eventually, FAST, heartbeat, N1, N2, node, rawListener, RawPeer } from './harness.js';
+import { until } from '../../../fixtures/until.js';
+import { ACCEPTED, at, FAST, heartbeat, N1, N2, node, rawListener, RawPeer } from './harness.js';
 
 t.test('who is refused, and how both sides know', async (t) => {
   const cases: [string, object, object][] = [
@@ -22,7 +23,7 @@ t.test('who is refused, and how both sides know', async (t) => {
     const { self, peers } = { self: N2, peers: [{ id: N1, port: 0 }], ...dialler };
     const b = await node(t, self, { ...options, peers: peers.map(({ id }) => at(a.port, id)) });
     const target = (peers[0]?.id ?? N1) as string;
-    await eventually(code, () => (b.transport.status()[0]?.closedBy[code] ?? 0) > 0);
+    await until(code, () => (b.transport.status()[0]?.closedBy[code] ?? 0) > 0);
     t.notOk(b.transport.isUp(target as ReplicaId));
     t.strictSame(b.recorder.links, [], 'not counted as a peer');
     const closed = b.log.find(({ event }) => event === 'peer_connection_closed');
@@ -50,9 +51,9 @@ t.test('after a refusal that only an operator can end, the dialler waits', async
   const passing = await rawListener(t, { ...refused, code: 'duplicate_replica' });
   const n3 = 'n3' as ReplicaId;
   await node(t, N1, { peers: [at(lasting.port, N2), at(passing.port, n3)] });
-  await eventually('the other one is dialled often', () => passing.hellos.length >= 5);
+  await until('the other one is dialled often', () => passing.hellos.length >= 5);
   t.equal(lasting.hellos.length, 1, 'no sooner than refusedRetryMs');
-  await eventually('tried again', () => lasting.hellos.length === 2);
+  await until('tried again', () => lasting.hellos.length === 2);
 });
 
 t.test('a replica whose id or disk is not welcome waits as long, and comes at once when it is called', async (t) => {
@@ -89,7 +90,7 @@ t.test('an answer from another replica is refused', async (t) => {
     const listener = await rawListener(t, answer);
     const a = await node(t, N1, { peers: [at(listener.port, N2)] });
     a.recorder.verdict = (_, folder) => (folder === null ? null : 'foreign_folder');
-    await eventually(reason, () => (a.transport.status()[0]?.closedBy[reason] ?? 0) > 0);
+    await until(reason, () => (a.transport.status()[0]?.closedBy[reason] ?? 0) > 0);
     t.strictSame(a.recorder.links, [], reason);
     await a.transport.close();
   }
@@ -157,8 +158,8 @@ t.test('a peer of release 0.1 gets the batches of a compressing one as they were
 t.test('no answer to the Hello', async (t) => {
   const listener = await rawListener(t, null);
   const a = await node(t, N1, { peers: [at(listener.port, N2)] });
-  await eventually('given up', () => (a.transport.status()[0]?.closedBy['handshake_timeout'] ?? 0) > 0);
-  await eventually('tried again', () => listener.accepted.length > 1);
+  await until('given up', () => (a.transport.status()[0]?.closedBy['handshake_timeout'] ?? 0) > 0);
+  await until('tried again', () => listener.accepted.length > 1);
   t.notOk(a.transport.isUp(N2));
 });
 
@@ -189,9 +190,9 @@ t.test('a second connection of one replica', async (t) => {
   await a.recorder.until(() => a.recorder.frames.length === 1);
 
   restarted.peer.socket.destroy();
-  await eventually('gone', () => a.transport.status()[0]?.closedBy['replaced'] === 2);
+  await until('gone', () => a.transport.status()[0]?.closedBy['replaced'] === 2);
   // A reset where something had not been read yet.
-  await eventually('let in again', () => {
+  await until('let in again', () => {
     const { closed_by_peer = 0, connection_lost = 0 } = a.transport.status()[0]?.closedBy ?? {};
     return closed_by_peer + connection_lost > 0;
   });

@@ -12,6 +12,7 @@ import { decodeAnswer, decodeHello, encodeAnswer, encodeHello } from '../../../.
 import type { Hello, HelloAccepted, HelloAnswer } from '../../../../src/wire/handshake.js';
 import { FRAME_BODY_BYTES_MAX } from '../../../../src/wire/protocol.js';
 import { Recorder } from '../../../contract/recorder.js';
+import { until } from '../../../fixtures/until.js';
 
 export const N1 = 'n1' as ReplicaId;
 export const N2 = 'n2' as ReplicaId;
@@ -73,14 +74,6 @@ export async function node(
   return { transport, recorder, log, port: transport.address?.port ?? 0 };
 }
 
-/** Waits until `condition` holds; fails after half a minute. For states that no event announces. */
-export async function eventually(what: string, condition: () => boolean): Promise<void> {
-  for (let tries = 0; !condition(); tries++) {
-    if (tries > 6000) throw new Error(`never: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  }
-}
-
 export function at(port: number, id: ReplicaId): { id: ReplicaId; host: string; port: number } {
   return { id, host: '127.0.0.1', port };
 }
@@ -123,7 +116,7 @@ export class RawPeer {
 
   /** Rejects when the connection ends without it: a test that is over waits for nothing. */
   async body(index: number): Promise<Buffer> {
-    await eventually(`frame ${index}`, () => this.bodies.length > index || this.isClosed);
+    await until(`frame ${index}`, () => this.bodies.length > index || this.isClosed);
     const body = this.bodies[index];
     if (body === undefined) throw new Error(`the connection ended before frame ${index}`);
     return body;

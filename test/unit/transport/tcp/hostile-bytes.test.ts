@@ -3,7 +3,8 @@ import { writeFrameHeader } from '../../../../native-like/frame-scan/index.js';
 import { encodeFrames, frameOf } from '../../../../src/wire/codec.js';
 import { encodeHello } from '../../../../src/wire/handshake.js';
 import { exactly } from '../../../fixtures/patterns.js';
-import { at, eventually, heartbeat, HELLO, N1, N2, node, RawPeer } from './harness.js';
+import { until } from '../../../fixtures/until.js';
+import { at, heartbeat, HELLO, N1, N2, node, RawPeer } from './harness.js';
 
 const TLS_CLIENT_HELLO = Buffer.from('16030100f8010000f40303deadbeefdeadbeefdeadbeef', 'hex');
 
@@ -63,11 +64,11 @@ t.test('a connection that does not say who it is, is closed', async (t) => {
 t.test('unidentified connections are bounded', async (t) => {
   const a = await node(t, N1, { peers: [at(1, N2)], timings: {} });
   const crowd = await Promise.all(Array.from({ length: 70 }, () => RawPeer.dial(t, a.port)));
-  await eventually(
+  await until(
     'the surplus connections are closed',
     () => (a.transport.unidentified()['too_many_strangers'] ?? 0) === 6,
   );
-  await eventually('they notice', () => crowd.filter(({ isClosed }) => isClosed).length === 6);
+  await until('they notice', () => crowd.filter(({ isClosed }) => isClosed).length === 6);
   t.equal(crowd.filter(({ isClosed }) => isClosed).length, 6);
 });
 
@@ -96,6 +97,6 @@ t.test('bytes of a peer that break the rules close its connection, and deliver n
   const { peer } = await RawPeer.greet(t, a.port);
   peer.socket.end(good.subarray(0, good.length - 3));
   await peer.closed;
-  await eventually('the cut frame is noticed', () => a.transport.status()[0]?.closedBy['truncated'] === 1);
+  await until('the cut frame is noticed', () => a.transport.status()[0]?.closedBy['truncated'] === 1);
   t.equal(a.recorder.frames.length, cases.length, 'half a frame is no frame');
 });

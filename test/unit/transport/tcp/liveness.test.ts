@@ -1,7 +1,8 @@
 import t from 'tap';
 import { LIMITS } from '../../../../src/base/limits.js';
 import { encodeFrames, encodePing } from '../../../../src/wire/codec.js';
-import { ACCEPTED, at, chunk, eventually, FAST, heartbeat, N1, N2, node, rawListener, RawPeer } from './harness.js';
+import { until } from '../../../fixtures/until.js';
+import { ACCEPTED, at, chunk, FAST, heartbeat, N1, N2, node, rawListener, RawPeer } from './harness.js';
 
 function linkOf(
   a: { transport: { status(): readonly { closedBy: Readonly<Record<string, number>> }[] } },
@@ -16,7 +17,7 @@ t.test('an idle link stays up', async (t) => {
   a.transport.setPeers([at(b.port, N2)]);
   await a.recorder.until(() => a.transport.isUp(N2));
   await b.recorder.until(() => b.transport.isUp(N1));
-  await eventually('many silence timeouts have passed', () => (b.transport.status()[0]?.receivedFrames ?? 0) > 30);
+  await until('many silence timeouts have passed', () => (b.transport.status()[0]?.receivedFrames ?? 0) > 30);
   t.strictSame(a.recorder.links, ['up n2']);
   t.strictSame(b.recorder.links, ['up n1']);
   t.equal(b.recorder.frames.length, 0, 'pings are not delivered');

@@ -5,7 +5,8 @@ import { createTcpTransport } from '../../../../src/transport/tcp/index.js';
 import { portsBelowEphemeral } from '../../../cluster/ports.js';
 import { Recorder } from '../../../contract/recorder.js';
 import { exactly } from '../../../fixtures/patterns.js';
-import { ACCEPTED, at, eventually, FAST, heartbeat, N1, N2, node, rawListener, RawPeer } from './harness.js';
+import { until } from '../../../fixtures/until.js';
+import { ACCEPTED, at, FAST, heartbeat, N1, N2, node, rawListener, RawPeer } from './harness.js';
 
 async function freePort(): Promise<number> {
   const [port = 0] = await portsBelowEphemeral(1);
@@ -15,7 +16,7 @@ async function freePort(): Promise<number> {
 t.test('a peer that does not run is dialled until it does', async (t) => {
   const port = await freePort();
   const a = await node(t, N1, { peers: [at(port, N2)] });
-  await eventually('several attempts', () => (a.transport.status()[0]?.closedBy['unreachable'] ?? 0) >= 3);
+  await until('several attempts', () => (a.transport.status()[0]?.closedBy['unreachable'] ?? 0) >= 3);
   t.matchStrict(a.transport.status()[0], { connected: false, lastError: /ECONNREFUSED/, reconnects: 0 });
   await node(t, N2, { peers: [at(a.port, N1)], listen: { host: '127.0.0.1', port } });
   await a.recorder.until(() => a.transport.isUp(N2));
@@ -26,7 +27,7 @@ t.test('the pause between attempts doubles up to its bound', async (t) => {
   const timings = { ...FAST, reconnectMinMs: 10, reconnectMaxMs: 80 };
   const a = await node(t, N1, { peers: [at(port, N2)], timings });
   const startedMs = performance.now();
-  await eventually('eight attempts', () => (a.transport.status()[0]?.closedBy['unreachable'] ?? 0) >= 8);
+  await until('eight attempts', () => (a.transport.status()[0]?.closedBy['unreachable'] ?? 0) >= 8);
   // Seven pauses of at least half of 10, 20, 40, 80, 80, 80, 80.
   t.ok(performance.now() - startedMs > 190);
   const warnings = a.log.filter(({ level, fields }) => level === 'warn' && fields['reason'] === 'unreachable');
@@ -39,7 +40,7 @@ t.test('a peer that reaches us is dialled at once', async (t) => {
     peers: [at(port, N2)],
     timings: { ...FAST, reconnectMinMs: 60_000, reconnectMaxMs: 60_000 },
   });
-  await eventually('the first attempt', () => a.transport.status()[0]?.closedBy['unreachable'] === 1);
+  await until('the first attempt', () => a.transport.status()[0]?.closedBy['unreachable'] === 1);
   await node(t, N2, { peers: [at(a.port, N1)], listen: { host: '127.0.0.1', port } });
   await a.recorder.until(() => a.transport.isUp(N2));
 });

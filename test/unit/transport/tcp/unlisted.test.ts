@@ -10,7 +10,8 @@ import type { AddressExchange } from '../../../../src/transport/transport.js';
 import { Recorder } from '../../../contract/recorder.js';
 import { TestAuthority } from '../../../fixtures/certificates.js';
 import { testDirectory } from '../../../fixtures/test-directory.js';
-import { at, eventually } from './harness.js';
+import { until } from '../../../fixtures/until.js';
+import { at } from './harness.js';
 
 /** Starts a transport that admits n1 and every replica that seeks it, and knows n9 as removed. */
 async function start(id: string, options: Partial<TcpTransportOptions>) {
@@ -62,7 +63,7 @@ t.test('the certificate of a replica that the topology does not list', async (t)
     const member = await start(id, { peers: [at(empty.address?.port ?? 0, n1)] });
     const outcome = (): string | undefined =>
       member.isUp(n1) ? 'accepted' : Object.keys(member.status()[0]?.closedBy ?? {})[0];
-    await eventually('an answer', () => outcome() !== undefined);
+    await until('an answer', () => outcome() !== undefined);
     const result = outcome();
     await member.close();
     await empty.close();

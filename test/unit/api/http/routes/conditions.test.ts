@@ -1,6 +1,7 @@
 import t from 'tap';
 import { ORIGINS } from '../../../../fixtures/fake-leaderless.js';
 import { createHttpApp, type Answer, type HttpApp, type Method } from '../../../../fixtures/http-app.js';
+import { until } from '../../../../fixtures/until.js';
 
 /** Conditional requests after RFC 9110 §13, and what ETags they compare. */
 let app: HttpApp;
@@ -77,14 +78,14 @@ t.test('a key that changes between the look at it and the write', async (t) => {
   defaultKeyspace.held = [];
   const conditional = put({ 'if-none-match': '"99999"' });
   const step = async (): Promise<void> => {
-    while (defaultKeyspace.held?.length === 0) await new Promise(setImmediate);
+    await until('a held request', () => defaultKeyspace.held?.length !== 0);
     const held = defaultKeyspace.held ?? [];
     defaultKeyspace.held = [];
     for (const task of held) task();
   };
   await step(); // It is looked at,
   const other = put({}, '/kv/a', { value: 'other' });
-  while ((defaultKeyspace.held?.length ?? 0) < 2) await new Promise(setImmediate);
+  await until('two held requests', () => (defaultKeyspace.held?.length ?? 0) >= 2);
   defaultKeyspace.held?.reverse(); // and changed before it is written.
   await step();
   defaultKeyspace.release();

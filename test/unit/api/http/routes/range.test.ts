@@ -1,10 +1,10 @@
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import t from 'tap';
 import type { ErrorCode } from '../../../../../src/base/errors/catalogue.js';
 import { PartialReader, stateOf } from '../../../../../src/replica/routing/forwarding/partial-state.js';
 import { decodeAnswer, encodeAnswer } from '../../../../../src/replica/routing/forwarding/answer.js';
 import { createHttpApp } from '../../../../fixtures/http-app.js';
 import { exactly } from '../../../../fixtures/patterns.js';
+import { until } from '../../../../fixtures/until.js';
 import { accessWith, tokenOf, USERS } from '../../../../fixtures/users.js';
 
 t.test('a range must lie within the rights of the user', async (t) => {
@@ -41,7 +41,7 @@ t.test('a range delete that fails midway never claims to have had no effect', as
     const held: (() => void)[] = (keyspace.held = []);
     const answer = app.ask('DELETE', '/range?prefix=k');
     for (let at = 1; at <= step; at++) {
-      while (held.length === 0) await nextTurn();
+      await until('a held request', () => held.length > 0);
       if (at === step) keyspace.failWith = code;
       held.pop()?.();
     }

@@ -5,6 +5,7 @@ import { testSessions } from '../../../../fixtures/fake-leaderless.js';
 import { createHttpApp } from '../../../../fixtures/http-app.js';
 import { createFeedPair } from '../../../../fixtures/http-pair.js';
 import { containing, exactly } from '../../../../fixtures/patterns.js';
+import { until } from '../../../../fixtures/until.js';
 
 const KV = '/keyspaces/feed/kv';
 
@@ -73,7 +74,7 @@ t.test('a leader that is found out to be none hands over what it has not done', 
   });
   feed.held = [];
   const later = follower.ask('PUT', `${KV}/a`, { body: { value: '1' } });
-  while (feed.held.length === 0) await new Promise(setImmediate);
+  await until('a held request', () => (feed.held?.length ?? 0) > 0);
   feed.leaderId = 'n1' as ReplicaId;
   feed.release();
   t.matchStrict(await later, { status: 201 }, 'it was waiting for a leader, and another one came');

@@ -2,6 +2,7 @@ import t from 'tap';
 import { exactly } from '../../../../fixtures/patterns.js';
 import { openRespSession } from '../../../../fixtures/resp-session.js';
 import { RawClient } from '../../../../fixtures/resp-wire.js';
+import { until } from '../../../../fixtures/until.js';
 
 t.test('CLIENT and its subcommands', async (t) => {
   const { expect } = await openRespSession(t);
@@ -83,7 +84,9 @@ t.test('CLIENT PAUSE lets commands wait, all or those that write, until CLIENT U
   const other = await RawClient.open(server.address.port);
   t.teardown(() => other.close());
   const blocked = async (count: number): Promise<void> => {
-    while (!(await client.ask('INFO', 'clients')).includes(`blocked_clients:${count}\r\n`));
+    await until(`${count} blocked clients`, async () =>
+      (await client.ask('INFO', 'clients')).includes(`blocked_clients:${count}\r\n`),
+    );
   };
   await client.ask('CLIENT', 'PAUSE', '100000', 'WRITE');
   t.strictSame(await other.ask('GET', 'a'), '$-1\r\n');
@@ -127,7 +130,7 @@ t.test('CLIENT UNBLOCK ends a WAIT', async (t) => {
     ['ERROR', '-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n'],
   ] as const) {
     other.send('WAIT 9 0\r\nPING\r\n');
-    while ((await client.ask('CLIENT', 'UNBLOCK', '2', how)) !== ':1\r\n');
+    await until('an unblocked client', async () => (await client.ask('CLIENT', 'UNBLOCK', '2', how)) === ':1\r\n');
     t.matchStrict(await other.replies(2), [how === 'ERROR' ? exactly(reply) : /^:\d\r\n$/, exactly('+PONG\r\n')]);
     t.equal(await client.ask('CLIENT', 'UNBLOCK', '2', how), ':0\r\n');
   }

@@ -2,6 +2,7 @@
 import t from 'tap';
 import { openRespSession } from '../../../../fixtures/resp-session.js';
 import { encodeRequest, RawClient } from '../../../../fixtures/resp-wire.js';
+import { until } from '../../../../fixtures/until.js';
 import { accessWith, tokenOf, userWith } from '../../../../fixtures/users.js';
 
 const [OK, NIL] = ['+OK\r\n', '$-1\r\n'];
@@ -164,7 +165,7 @@ t.test('XREAD with + waits for the first entry of an empty stream', async (t) =>
   const reader = await RawClient.open(server.address.port);
   t.teardown(() => reader.close());
   reader.send(encodeRequest('XREAD', 'BLOCK', '0', 'STREAMS', 's', '+'));
-  while (!(await client.ask('INFO', 'clients')).includes('blocked_clients:1'));
+  await until('a blocked client', async () => (await client.ask('INFO', 'clients')).includes('blocked_clients:1'));
   await client.ask('XADD', 's', '1-1', 'f', 'v');
   t.matchStrict(await reader.reply(), /\r\n1-1\r\n/);
   await client.ask('XADD', 's', '2-1', 'f', 'v');

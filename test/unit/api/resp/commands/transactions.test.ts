@@ -3,6 +3,7 @@ import t from 'tap';
 import { FakeFeed } from '../../../../fixtures/fake-feed.js';
 import { openRespSession } from '../../../../fixtures/resp-session.js';
 import { encodeRequest, RawClient } from '../../../../fixtures/resp-wire.js';
+import { until } from '../../../../fixtures/until.js';
 
 const OK = '+OK\r\n';
 const QUEUED = '+QUEUED\r\n';
@@ -98,7 +99,7 @@ t.test('WATCH notices an absent key that was created and deleted again', async (
     ['WATCH a', OK],
   ]);
   client.close();
-  while (feed.listeners > 0) await new Promise((resolve) => setImmediate(resolve));
+  await until('the end of the watch', () => feed.listeners === 0);
 });
 
 t.test('WATCH, what follows it and EXEC in one piece', async (t) => {
