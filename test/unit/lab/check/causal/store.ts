@@ -54,12 +54,12 @@ export interface Recorded {
  */
 export function simulateStore(prng: Prng, options: StoreOptions): Recorded {
   const { clients: count, drops = 0.02, fault = null, keys = 5, operations, replicas: size = 3 } = options;
-  const replicas = Array.from({ length: size }, (_, at) => new Replica(`n${at + 1}`, fault));
+  const replicas = Array.from({ length: size }, (_, at) => new ModelReplica(`n${at + 1}`, fault));
   const clients = Array.from({ length: count }, (_, name): Client => ({ name, session: 0, token: new Map() }));
   const history: Operation[] = [];
   const truth: SessionOperation[] = [];
   for (let now = 0; history.length < operations; now++) {
-    const replica = replicas[prng.between(0, size - 1)] as Replica;
+    const replica = replicas[prng.between(0, size - 1)] as ModelReplica;
     if (prng.float() < 0.5) {
       replica.deliver(prng);
       continue;
@@ -101,7 +101,7 @@ function valueOf(prng: Prng, { deletes = 0.1 }: StoreOptions, now: number): stri
   return prng.float() < deletes ? null : `v${now}`;
 }
 
-class Replica {
+class ModelReplica {
   readonly items = new Map<string, Write>();
   readonly applied = new Map<string, number>();
   readonly inbox: Write[] = [];

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { createPrng } from '../../../../../src/base/prng.js';
 import type { Observer, SimProcess } from '../../../../../src/lab/sim/world/types.js';
-import { get, leader, processOf, put, started, until } from './fixture.js';
+import { get, leader, processOf, put, started, runUntil } from './fixture.js';
 
 t.test('a write that finds no room is tried again: the replica goes on (rule F1)', async (t) => {
   for (const fault of ['ENOSPC', 'short write'] as const) {
@@ -35,7 +35,7 @@ t.test('a failing disk stops the replica, and loses nothing (rules F1, F2)', asy
     const next = await leader(world);
     t.not(next, first);
     first.start();
-    await until(world, () => first.member?.appliedIndex === next.member?.appliedIndex || null);
+    await runUntil(world, () => first.member?.appliedIndex === next.member?.appliedIndex || null);
     t.equal(await put(world, next, 'b', '3'), null);
     t.matchStrict(await get(world, first, 'a'), /^[12]$/);
   }
@@ -83,20 +83,20 @@ t.test('a disk that lied holds what it reported as durable until the power goes 
   disk.loseNextSync(() => lost++);
   t.ok(disk.lies, 'it will');
   t.equal(await put(world, first, 'a', '1'), null);
-  await until(world, () => lost > 0 || null);
+  await runUntil(world, () => lost > 0 || null);
   follower.crash('nothing');
   t.notOk(disk.broken, 'after kill -9 the machine still has it');
   follower.start();
-  await until(world, () => follower.member?.appliedIndex === first.member?.appliedIndex || null);
+  await runUntil(world, () => follower.member?.appliedIndex === first.member?.appliedIndex || null);
   t.notOk(disk.lies, 'recovery has made it durable');
   disk.loseNextSync(() => world.time.after(1, () => follower.crash('unsynced')));
   t.equal(await put(world, await leader(world), 'a', '2'), null);
-  await until(world, () => follower.state === 'down' || null);
+  await runUntil(world, () => follower.state === 'down' || null);
   t.ok(disk.broken);
   const examined: string[] = [];
   follower.examine((refusal) => examined.push(refusal?.code ?? 'in order'));
   t.equal(follower.state, 'examined');
-  await until(world, () => examined[0]);
+  await runUntil(world, () => examined[0]);
   t.equal(follower.state, 'down', 'nothing of it has started');
   follower.wipe();
   t.notOk(disk.broken, 'a new disk');
@@ -157,7 +157,7 @@ t.test('a replica that lags behind the log gets a snapshot in many pieces (rule 
   victim.crash('nothing');
   for (let count = 0; count < 120; count++) await put(world, first, `k${count % 40}`, 'v'.repeat(100 + count));
   victim.start();
-  await until(world, () => victim.member?.appliedIndex === first.member?.appliedIndex || null);
+  await runUntil(world, () => victim.member?.appliedIndex === first.member?.appliedIndex || null);
   t.strictSame(new Set(installed), new Set([victim]));
   t.equal(await get(world, victim, 'k39'), 'v'.repeat(219));
 });
@@ -167,8 +167,8 @@ t.test('an operation under way is known by when it began, to the process that wa
   const first = await leader(world);
   const { disk } = first;
   t.equal(await put(world, first, 'a', '1'), null);
-  const idle = (): Promise<boolean> => until(world, () => disk.busySinceMs === null || null);
-  const busy = (): Promise<number> => until(world, () => disk.busySinceMs);
+  const idle = (): Promise<boolean> => runUntil(world, () => disk.busySinceMs === null || null);
+  const busy = (): Promise<number> => runUntil(world, () => disk.busySinceMs);
   await idle();
   const beganMs = world.time.nowMs;
   first.checkpoint();

@@ -52,8 +52,8 @@ export function processOf(world: World, id: string): SimProcess {
   return assertDefined(world.processes.get(replicaId(id)), `there is a process ${id}`);
 }
 
-/** Runs until `attempt` returns something. */
-export async function until<T>(world: World, attempt: () => T | null | undefined, timeoutMs = 5000): Promise<T> {
+/** Drives the world, and calls `attempt` after each event until it returns something. */
+export async function runUntil<T>(world: World, attempt: () => T | null | undefined, timeoutMs = 5000): Promise<T> {
   const found: { value: T | null | undefined } = { value: null };
   await world.time.run(world.time.nowMs + timeoutMs, () => {
     found.value = attempt();
@@ -68,7 +68,7 @@ export function leader(
   among: readonly SimProcess[] = [...world.processes.values()],
 ): Promise<SimProcess> {
   const majority = Math.floor(world.processes.size / 2) + 1;
-  return until(world, () =>
+  return runUntil(world, () =>
     among.find(({ id, member, state }) => {
       if (member === null || state !== 'running' || member.raft.role !== 'leader') return false;
       const { term } = member.raft;
@@ -93,7 +93,7 @@ export async function put(world: World, process: SimProcess, key: string, value:
     keyspace.put(bytesOf(key), bytesOf(value), { onPut: done, onResult: done, onError }, 0);
   });
   if (!taken) return 'connection_refused';
-  const found = await until<{ readonly code: string | null }>(world, () => answer);
+  const found = await runUntil<{ readonly code: string | null }>(world, () => answer);
   return found.code;
 }
 
@@ -118,7 +118,7 @@ export async function get(world: World, process: SimProcess, key: string): Promi
       0,
     );
   });
-  const found = await until<{ readonly value: string | null }>(world, () => answer);
+  const found = await runUntil<{ readonly value: string | null }>(world, () => answer);
   return found.value;
 }
 

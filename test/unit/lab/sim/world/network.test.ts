@@ -2,7 +2,7 @@ import t from 'tap';
 import { assertDefined } from '../../../../../src/base/assert.js';
 import type { SimProcess, World } from '../../../../../src/lab/sim/world/types.js';
 import { SimulatedWorld } from '../../../../../src/lab/sim/world/world.js';
-import { CALM, get, leader, processOf, put, started, until } from './fixture.js';
+import { CALM, get, leader, processOf, put, started, runUntil } from './fixture.js';
 
 function othersOf(world: World, process: SimProcess): SimProcess[] {
   return [...world.processes.values()].filter((other) => other !== process);
@@ -35,9 +35,9 @@ t.test('a leader that is cut off is replaced, and follows when it is back (rule 
     }
     const next = await leader(world, othersOf(world, old));
     t.equal(await put(world, next, 'a', '2'), null);
-    await until(world, () => old.member?.raft.role !== 'leader' || null);
+    await runUntil(world, () => old.member?.raft.role !== 'leader' || null);
     world.network.healAll();
-    await until(world, () => old.member?.appliedIndex === next.member?.appliedIndex || null);
+    await runUntil(world, () => old.member?.appliedIndex === next.member?.appliedIndex || null);
     t.equal(await get(world, old, 'a'), '2');
   }
 });
@@ -46,14 +46,14 @@ t.test('a half-open link is noticed by silence, on both sides of the pair (rule 
   const world = started(4);
   await leader(world);
   const [one, two] = [processOf(world, 'n1'), processOf(world, 'n2')];
-  await until(world, () => (isUp(world, one, two) && isUp(world, two, one)) || null);
+  await runUntil(world, () => (isUp(world, one, two) && isUp(world, two, one)) || null);
   world.network.cut(one.id, two.id, true);
   t.ok(isUp(world, one, two), 'neither end has noticed');
   t.ok(isUp(world, two, one));
-  await until(world, () => (!isUp(world, one, two) && !isUp(world, two, one)) || null);
+  await runUntil(world, () => (!isUp(world, one, two) && !isUp(world, two, one)) || null);
   t.ok(closedFor(world, 'silent') >= 2);
   world.network.heal(one.id, two.id);
-  await until(world, () => (isUp(world, one, two) && isUp(world, two, one)) || null);
+  await runUntil(world, () => (isUp(world, one, two) && isUp(world, two, one)) || null);
 });
 
 t.test('a paused process is noticed, and its messages wait for it', async (t) => {
@@ -63,10 +63,10 @@ t.test('a paused process is noticed, and its messages wait for it', async (t) =>
   paused.pause();
   t.equal(await put(world, first, 'a', '1'), null);
   const applied = paused.member?.appliedIndex;
-  await until(world, () => !isUp(world, first, paused) || null);
+  await runUntil(world, () => !isUp(world, first, paused) || null);
   t.equal(paused.member?.appliedIndex, applied, 'nothing of it ran');
   paused.resume();
-  await until(world, () => isUp(world, first, paused) || null);
+  await runUntil(world, () => isUp(world, first, paused) || null);
   t.equal(await get(world, paused, 'a'), '1');
 });
 
@@ -121,9 +121,9 @@ t.test('a reordering network keeps the order of the writes that a follower forwa
   for (let token = 0; token < 50; token++) {
     follower.request((keyspace) => keyspace.put(bytes, bytes, waiter, token));
     const nextMs = world.time.nowMs + 1;
-    await until(world, () => world.time.nowMs >= nextMs || null);
+    await runUntil(world, () => world.time.nowMs >= nextMs || null);
   }
-  await until(world, () => Object.keys(revisions).length === 50 || null);
+  await runUntil(world, () => Object.keys(revisions).length === 50 || null);
   t.strictSame(
     revisions,
     revisions.toSorted((one, other) => one - other),
@@ -135,8 +135,8 @@ t.test('a reset link comes back by itself', async (t) => {
   await leader(world);
   const [one, two] = [processOf(world, 'n1'), processOf(world, 'n2')];
   world.network.reset(one.id, two.id);
-  await until(world, () => !isUp(world, one, two) || null);
-  await until(world, () => isUp(world, one, two) || null);
+  await runUntil(world, () => !isUp(world, one, two) || null);
+  await runUntil(world, () => isUp(world, one, two) || null);
   t.ok(isUp(world, two, one), 'the other direction was left alone');
 });
 
@@ -148,7 +148,7 @@ t.test('links come up after Hellos that overtook each other', async (t) => {
     const processes = [...world.processes.values()];
     const missing = (): number =>
       processes.flatMap((from) => processes.filter((to) => from !== to && !isUp(world, from, to))).length;
-    await until(world, () => missing() === 0 || null, 20_000);
+    await runUntil(world, () => missing() === 0 || null, 20_000);
     t.equal(missing(), 0, `seed ${seed}`);
   }
 });

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import t from 'tap';
 import type { Process } from '../../../../../src/lab/sim/world/process.js';
 import type { SimProcess, World } from '../../../../../src/lab/sim/world/types.js';
-import { KNOBS, leader, processOf, put, started, until } from './fixture.js';
+import { KNOBS, leader, processOf, put, started, runUntil } from './fixture.js';
 
 const REPLICAS = 6;
 const REGIONS = 3;
@@ -24,7 +24,7 @@ function distantBytes(world: World): number {
 async function writeAll(world: World, id: string): Promise<number> {
   const before = distantBytes(world);
   for (let at = 0; at < WRITES; at++) await put(world, processOf(world, id), `k${at}`, VALUE);
-  await until(world, () => {
+  await runUntil(world, () => {
     const shown = [...world.processes.values()].map(({ leaderless, member, semisync }) =>
       leaderless === null ? (member ?? semisync)?.appliedIndex : leaderless.kv.counter,
     );
@@ -51,7 +51,7 @@ for (const engine of ['raft', 'semisync', 'lww', 'causal'] as const) {
       else {
         const isReady = ({ leaderless, semisync }: SimProcess): boolean | undefined =>
           leaderless === null ? (semisync?.appliedIndex ?? 0) > 0 : leaderless.core.ready;
-        await until(world, () => [...world.processes.values()].every(isReady) || null);
+        await runUntil(world, () => [...world.processes.values()].every(isReady) || null);
         bytes.push(await writeAll(world, 'n1'));
       }
       world.close();
