@@ -50,7 +50,6 @@ const ROWS = [
         'api/resp/types.',
         'client/lock',
         'host/assembly.',
-        'host/full-disk.',
         'host/node-router.',
       ],
     },

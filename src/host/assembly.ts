@@ -29,7 +29,7 @@ export interface AssemblyOptions extends Omit<ReplicaOptions, Wired>, Partial<Pi
   /** The parts of the router that only a server or the simulator has. */
   readonly routing?: Partial<Omit<NodeRouterOptions, keyof ReplicaOptions | 'replica' | 'space'>>;
   /** Leaves out parts that every server has, for a replica that stands for an older release or replays a saved plan. */
-  readonly without?: { readonly systemGroup?: boolean; readonly addressExchange?: boolean };
+  readonly without?: { readonly systemGroup?: boolean; readonly addressExchange?: boolean; readonly pubsub?: boolean };
   /** Gives up the leadership of a group because the disk is nearly full. Default: a leadership transfer, for Raft only. */
   handOver?(router: NodeRouter, group: Keyspace): void;
   /** Called once the replica has its members, before the router attaches to it. */
@@ -71,7 +71,9 @@ export function assembleReplica(options: AssemblyOptions): Assembly {
     const replica = createReplica(options, space, pubsub);
     pubsub.onProgress = replica.keepAlive;
     options.onReplica?.(replica);
-    const transport = replica.transport as PubSubTransport; // By `wrapLinks`.
+    // Without pub/sub, the wrapper is never started, and so reaches no peer.
+    const links = replica.transport;
+    const transport = links instanceof PubSubTransport ? links : new PubSubTransport(links, { ...options, pubsub });
     const parts = {
       topology,
       storage,
@@ -109,7 +111,8 @@ function createReplica(options: AssemblyOptions, space: FullDisk | null, pubsub:
   return new Replica({
     ...options,
     transport: space?.reportOver(links) ?? links,
-    wrapLinks: (admitted) => new PubSubTransport(admitted, { ...options, pubsub }),
+    wrapLinks: (admitted) =>
+      without.pubsub === true ? admitted : new PubSubTransport(admitted, { ...options, pubsub }),
     disks: space?.rooms,
     hasSystemGroup: votes(topology) && without.systemGroup !== true,
     exchangesAddresses: without.addressExchange !== true,

@@ -35,7 +35,7 @@ class ChangingCluster {
     this.#prng = createPrng(seed).fork('changes');
     this.#world = started(seed, {
       network: LOSSY,
-      knobs: { ...KNOBS, hasSystemGroup: true },
+      knobs: { ...KNOBS, asServer: true },
       semisync: { writeQuorum: 1, promotion: 'auto', allowAsync: false, maxLagMs: 100, sessionWaitMs: 100 },
     });
     this.#write();

@@ -147,10 +147,9 @@ export class ClientWire {
 
 /** Whether the response that the replica gives at this moment comes from its own member of the key's group. */
 export function isServedHere({ served }: SimProcess, keyspace: Keyspace, key: string): boolean {
-  if (served === null) return true; // A replica without a router forwards nothing.
   const { partitions } = keyspace;
   // A member under repair answers its last writes with the results of a peer's replay.
-  return !served.isRelaying() && (partitions?.groups[partitions.of(key)] ?? keyspace).isRemote !== true;
+  return served?.isRelaying() !== true && (partitions?.groups[partitions.of(key)] ?? keyspace).isRemote !== true;
 }
 
 export function keyOf(request: Request): string {

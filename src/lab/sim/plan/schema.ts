@@ -61,6 +61,7 @@ const KNOBS = exact(
     engineLimits: optional(ENGINE_LIMITS, { type: 'integer', minimum: 1 }),
   },
   {
+    asServer: { type: 'boolean' },
     quiesces: { type: 'boolean' },
     thrifty: { type: 'boolean' },
     paced: { type: 'boolean' },

@@ -1,5 +1,8 @@
 import { groupId, parseOriginLog, type GroupId } from '../../../base/brand.js';
 
+/** The group of the keyspace in a world without partitions. */
+export const ONLY_GROUP = groupId('default', 0);
+
 /** Matches the move number in a moved partition's log name (groupBetween in replica/control/system/records.ts). */
 const STAY = /(~\d+(?:x\d+)?)\.(\d+)(?=\/)/;
 

@@ -85,11 +85,14 @@ export interface Knobs {
   readonly checkpointBytes: number;
   readonly retainBytes: number;
   readonly engineLimits: Partial<RaftOptions['limits']>;
-  /** Whether the cluster has a system group. By default only worlds with placed partitions do. */
-  readonly hasSystemGroup?: boolean;
-  /** Whether replicas state their addresses and follow those of their peers, as in production; false by default. */
+  /**
+   * Whether replicas run all that a server runs, as in every drawn plan. Plans of release 0.6 and older lack this knob. They
+   * have the system group, the router, pub/sub and quiescence only with partitions or self-repair, and no address exchange.
+   */
+  readonly asServer?: boolean;
+  /** Adds the address exchange to a plan without `asServer`. */
   readonly exchangesAddresses?: boolean;
-  /** Whether idle groups may become quiescent. By default only in worlds with placed partitions. */
+  /** Adds quiescence to a plan without `asServer`. */
   readonly quiesces?: boolean;
   /** The option `raft.thrifty`; false by default. */
   readonly thrifty?: boolean;

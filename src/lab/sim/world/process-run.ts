@@ -1,4 +1,4 @@
-import { groupId, type GroupId } from '../../../base/brand.js';
+import type { GroupId } from '../../../base/brand.js';
 import type { Dot } from '../../../base/dot.js';
 import type { KvorumError } from '../../../base/errors/error.js';
 import { silentLogger } from '../../../base/logger.js';
@@ -11,13 +11,11 @@ import type { OriginBatch } from '../../../engines/leaderless/types.js';
 import type { Discarded } from '../../../engines/semisync/events.js';
 import type { EngineMessage } from '../../../engines/messages.js';
 import type { Entry } from '../../../engines/raft/messages.js';
+import { assembleReplica, type AssemblyOptions } from '../../../host/assembly.js';
 import type { Command } from '../../../kv/types.js';
 import { openRepairing } from '../../../replica/control/repair/directory.js';
 import type { AnyMember } from '../../../replica/groups/any-member.js';
-import { LeaderlessKeyspace } from '../../../replica/groups/leaderless/keyspace.js';
-import { RaftKeyspace } from '../../../replica/groups/raft/keyspace.js';
-import { SemisyncKeyspace } from '../../../replica/groups/semisync/keyspace.js';
-import { Replica } from '../../../replica/loop/replica.js';
+import type { Replica } from '../../../replica/loop/replica.js';
 import type { Keyspace } from '../../../replica/router.js';
 import type { SystemControl } from '../../../replica/system-control.js';
 import { SYSTEM_GROUP } from '../../../replica/control/system/records.js';
@@ -30,18 +28,17 @@ import type { CheckpointMark, Storage } from '../../../storage/storage.js';
 import { incarnationAt } from '../../../storage/writer-identity.js';
 import { createDelayedTransport } from '../../../transport/delayed.js';
 import type { Transport } from '../../../transport/transport.js';
-import { monitorOf, watchDisk } from './disk/monitor.js';
+import { bareKeyspace } from './bare-keyspace.js';
+import { ONLY_GROUP } from './group-names.js';
 import type { Machine } from './machine.js';
 import { createLinks } from './network/links.js';
 import type { Network } from './network/network.js';
 import { isCheckerReading, type CheckedDisk } from './damaged-reads.js';
 import { ObservedCheckpoint } from './observed-checkpoint.js';
 import type { Knobs, LeaderlessOptions } from './options.js';
-import { placedKeyspaces, replicasOf, withPubSub, type Served } from './served.js';
+import { Relaying, serve, type Served } from './served.js';
 import { TINY_SYNC_TUNING } from '../../../replica/sync-tuning.js';
 
-/** The only group of a world without placed partitions. */
-const GROUP = groupId('default', 0);
 /** The number of zero bytes that the WAL preallocates. */
 const PREALLOCATE_BYTES = 2048;
 const DIRECTORY_ID_WORDS = 4;
@@ -65,7 +62,6 @@ export interface DirectoryOptions extends CheckedDisk {
 export interface ProcessRunOptions extends DirectoryOptions {
   readonly knobs: Knobs;
   readonly leaderless?: LeaderlessOptions;
-  readonly semisync: boolean;
   readonly network: Network;
   /** The release whose peer protocol and highest feature level the replica offers. */
   readonly release: Release;
@@ -89,71 +85,81 @@ export interface ProcessRun {
   readonly transport: Transport;
   readonly member: AnyMember;
   readonly keyspace: Keyspace;
-  /** The control interface of the system group; null unless partitions are placed. */
+  /** The control interface of the system group; null if the replica has none. */
   readonly system: SystemControl | null;
-  /** The replica's keyspaces and clock; null unless partitions are placed. */
-  readonly served: Served | null;
+  readonly served: Served;
 }
 
 /** Opens the data directory, recovers and starts. Rejects as openStorage does. */
 export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> {
-  const { topology, machine, runId, prng, network, self, leaderless } = options;
+  const { dir, knobs, leaderless, machine, measure, prng, release, runId, self, topology } = options;
   const storage = await openDirectory(options);
   options.onOpened(storage);
   if (topology.repair.auto) observeRepair(storage, options);
-  const { folder } = storage;
   const transport = createLinks({
-    self,
-    topology,
-    network,
-    machine,
-    runId,
+    ...options,
     prng: prng.fork('links'),
-    folder,
-    protocol: options.release.protocol,
-    onMessage: (group, message) => options.onMessage(group, message),
-    onReceived: (group, message) => options.onReceived(group, message),
+    folder: storage.folder,
+    protocol: release.protocol,
   });
-  const scheduler = machine.schedulerOf(runId);
-  const space = monitorOf(options, storage);
-  const delayed = withDelay(options, space?.reportOver(transport) ?? transport);
-  const replica = new Replica({
+  const relaying = new Relaying();
+  const assembly = assembleReplica({
     topology: { ...topology, local: [self] },
     self,
     storage,
-    transport: delayed,
-    ...(isRouted(topology) && { wrapLinks: (links: Transport) => withPubSub(options, links) }),
-    disks: space?.rooms,
+    links: withDelay(options, transport),
+    disk: measure && { dir, measure },
+    routing: idMinters(options),
+    ...configurationOf(options),
     prng: prng.fork('replica'),
     logger: silentLogger,
     clock: machine.clock,
     clockMemory: machine.clockMemory,
     note: machine.note,
-    scheduler,
-    engineLimits: options.knobs.engineLimits,
-    quiesces: options.knobs.quiesces === true || isRouted(topology),
+    scheduler: machine.schedulerOf(runId),
+    engineLimits: knobs.engineLimits,
     syncTuning: TINY_SYNC_TUNING,
-    sharedPace: options.knobs.paced === true ? SLOW_PACE : undefined,
-    supportedLevel: options.release.level,
-    heapBytes: options.knobs.heapBytes,
-    exchangesAddresses: options.knobs.exchangesAddresses === true && options.release.protocol >= RELEASE_0_6.protocol,
-    hasSystemGroup: options.knobs.hasSystemGroup === true || hasSystemGroup(topology),
+    sharedPace: knobs.paced === true ? SLOW_PACE : undefined,
+    supportedLevel: release.level,
+    heapBytes: knobs.heapBytes,
     ...(leaderless === undefined ? {} : { leaderlessLimits: leaderless.limits }),
     onFailed: (error) => options.onFailed(error),
-    onChanged: (_, status) => 'role' in status && status.role === 'leader' && space?.onLeading(),
     onApplied: (group, entry) => options.onApplied(group, entry),
     onDiscarded: (group, discarded) => options.onDiscarded(group, discarded),
     onDelivered: (group, batch) => options.onDelivered(group, batch),
     onExecuted: (...event) => options.onExecuted(...event),
+    onReplica: (replica) => {
+      relaying.observe(replica);
+      options.onReplica(replica);
+    },
   });
-  options.onReplica(replica);
-  const keyspaces = isRouted(topology)
-    ? placedKeyspaces(options, replica, storage, replica.transport, space)
-    : { keyspace: keyspaceOf(options, replica, storage), system: null, served: null };
-  if (space !== null) watchDisk(space, replica, () => keyspaces.served?.router.groups ?? []);
-  storage.scrubber?.watch(replica.members);
+  const { replica, router } = assembly;
+  const served = serve(options, assembly, storage, relaying);
+  const keyspace = isBare(options) ? bareKeyspace(options, replica, storage) : router.defaultKeyspace;
   await replica.start();
-  return { replica, transport, member: replica.member(groupShown(topology)), ...keyspaces };
+  const member = replica.member(groupShown(topology));
+  return { replica, transport, member, keyspace, system: router.system ?? null, served };
+}
+
+/** Whether the world is a single group of a plan without the knob `asServer`, which has no more than that group needs. */
+function isBare({ knobs, topology }: ProcessRunOptions): boolean {
+  return knobs.asServer !== true && !isRouted(topology);
+}
+
+/** The parts of a server that the replica runs: all, unless its plan or its release predates them. */
+function configurationOf(options: ProcessRunOptions): Pick<AssemblyOptions, 'quiesces' | 'without'> {
+  const { knobs, release } = options;
+  const bare = isBare(options);
+  const exchangesAddresses = knobs.asServer === true || knobs.exchangesAddresses === true;
+  const addressExchange = !exchangesAddresses || release.protocol < RELEASE_0_6.protocol;
+  return { quiesces: !bare || knobs.quiesces === true, without: { systemGroup: bare, pubsub: bare, addressExchange } };
+}
+
+/** Replaces the router's random ids by ids that follow from the run. */
+function idMinters({ runId, self }: ProcessRunOptions): NonNullable<AssemblyOptions['routing']> {
+  let sessions = 0;
+  const loadIds = createPrng(runId).fork(self);
+  return { mintClientId: () => `${self} ${runId} ${++sessions}`, mintLoadId: () => loadIds.uint32() + 1 };
 }
 
 function observeRepair(storage: Storage, observer: Pick<ProcessRunOptions, 'onRepair' | 'onSetAside'>): void {
@@ -168,18 +174,14 @@ function observeRepair(storage: Storage, observer: Pick<ProcessRunOptions, 'onRe
   };
 }
 
-/** Whether requests may have to be forwarded, so that the replica needs the production router. */
+/** Whether the world has several groups, or self-repair, so that replicas may have to forward requests. */
 function isRouted({ keyspaces, repair }: Topology): boolean {
   return repair.auto || keyspaces.some(({ placement }) => placement !== undefined);
 }
 
-export function hasSystemGroup(topology: Topology): boolean {
-  return isRouted(topology) && votes(topology);
-}
-
-/** The group that `SimProcess.member` refers to: the one that all replicas hold. */
+/** The group that `SimProcess.member` refers to: the keyspace's only group, or else the system group. */
 export function groupShown(topology: Topology): GroupId {
-  return hasSystemGroup(topology) ? SYSTEM_GROUP : GROUP;
+  return isRouted(topology) && votes(topology) ? SYSTEM_GROUP : ONLY_GROUP;
 }
 
 /** Wraps the transport in the topology's injected delay, as src/host does. */
@@ -193,52 +195,6 @@ function withDelay({ runId, machine, prng, self, topology }: ProcessRunOptions, 
     seed,
     clock: machine.clock,
     scheduler: machine.schedulerOf(runId),
-  });
-}
-
-function keyspaceOf(
-  { leaderless, machine, runId, self, semisync, topology }: ProcessRunOptions,
-  replica: Replica,
-  storage: Storage,
-): Keyspace {
-  if (leaderless !== undefined) {
-    return new LeaderlessKeyspace({
-      name: 'default',
-      member: replica.leaderlessMember(GROUP),
-      limits: topology.limits,
-      consistency: leaderless.reads ?? 'one',
-      writes: 'one',
-      conflicts: leaderless.conflicts === 'merge' ? 'lww' : leaderless.conflicts,
-      ordered: [],
-      draining: () => false,
-      failure: () => replica.failure,
-    });
-  }
-  const replicas = replicasOf(topology);
-  if (semisync) {
-    return new SemisyncKeyspace({
-      name: 'default',
-      self,
-      member: replica.semisyncMember(GROUP),
-      limits: topology.limits,
-      consistency: 'leader',
-      replicas,
-      draining: () => false,
-      failure: () => replica.failure,
-    });
-  }
-  return new RaftKeyspace({
-    name: 'default',
-    self,
-    member: replica.raftMember(GROUP),
-    limits: topology.limits,
-    consistency: 'linearizable',
-    replicas,
-    scheduler: machine.schedulerOf(runId),
-    transferTimeoutMs: 2 * topology.timing.electionTimeoutMs[1],
-    joining: () => storage.formation?.joining === true,
-    draining: () => false,
-    failure: () => replica.failure,
   });
 }
 

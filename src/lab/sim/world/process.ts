@@ -46,8 +46,6 @@ export interface ProcessOptions {
   readonly topology: Topology;
   readonly knobs: Knobs;
   readonly leaderless?: LeaderlessOptions;
-  /** True if the group uses the semisync engine. */
-  readonly semisync: boolean;
   readonly disk: DiskFaults;
   readonly time: WorldTime;
   readonly network: Network;
@@ -190,13 +188,12 @@ export class Process implements SimProcess {
   }
 
   #begin(runId: number): Promise<ProcessRun> {
-    const { knobs, leaderless, network, semisync, dispatcher } = this.#options;
+    const { knobs, leaderless, network, dispatcher } = this.#options;
     const alive = (): boolean => this.machine.runId === runId;
     return startRun({
       ...this.#directory(runId),
       knobs,
       ...(leaderless === undefined ? {} : { leaderless }),
-      semisync,
       network,
       release: this.release,
       onOpened: (storage) => this.#onOpened(storage),

@@ -1,20 +1,15 @@
 import { Sweeper } from '../../../api/resp/across/sweeper.js';
 import { RespService } from '../../../api/resp/service.js';
 import { silentLogger } from '../../../base/logger.js';
-import { createPrng } from '../../../base/prng.js';
 import type { Scheduler } from '../../../base/scheduler.js';
-import type { Topology } from '../../../config/topology.js';
-import type { FullDisk } from '../../../host/full-disk.js';
-import { NodeRouter } from '../../../host/node-router.js';
+import type { Assembly } from '../../../host/assembly.js';
+import type { NodeRouter } from '../../../host/node-router.js';
 import { SYSTEM_GROUP } from '../../../replica/control/system/records.js';
 import type { Replica } from '../../../replica/loop/replica.js';
-import type { Keyspace, ReplicaInfo } from '../../../replica/router.js';
+import type { Keyspace } from '../../../replica/router.js';
 import { BlockedCalls, cutOffMsOf } from '../../../replica/streams/blocking/blocked-calls.js';
-import { PubSub } from '../../../replica/streams/pubsub/pubsub.js';
-import { PubSubTransport } from '../../../replica/streams/pubsub/transport.js';
 import type { Storage } from '../../../storage/storage.js';
-import type { Transport } from '../../../transport/transport.js';
-import type { ProcessRun, ProcessRunOptions } from './process-run.js';
+import type { ProcessRunOptions } from './process-run.js';
 
 /** The parts of a running replica that clients reach. */
 export interface Served {
@@ -50,64 +45,46 @@ export const NO_METRICS = {
   json: () => Promise.resolve([]),
 };
 
-/** Wraps the peer links so that they also carry pub/sub, as src/host does. */
-export function withPubSub({ machine, runId, self }: ProcessRunOptions, transport: Transport): Transport {
-  return new PubSubTransport(transport, { self, pubsub: new PubSub(), scheduler: machine.schedulerOf(runId) });
-}
+/** Observes whether a replica is passing on a peer's answer. */
+export class Relaying {
+  isActive = false;
 
-/** Implements `Served.isRelaying`. Must precede the router, which creates the forwarder. */
-function observeRelaying(replica: Replica): () => boolean {
-  let isRelaying = false;
-  const forwardWith = replica.forwardWith.bind(replica);
-  replica.forwardWith = (groups) => {
-    const forwarder = forwardWith(groups);
-    const onAnswer = forwarder.onAnswer.bind(forwarder);
-    forwarder.onAnswer = (message) => {
-      const before = isRelaying;
-      isRelaying = message.from !== replica.self;
-      onAnswer(message);
-      isRelaying = before;
+  /** Must precede the router, which creates the forwarder. */
+  observe(replica: Replica): void {
+    const forwardWith = replica.forwardWith.bind(replica);
+    replica.forwardWith = (groups) => {
+      const forwarder = forwardWith(groups);
+      const onAnswer = forwarder.onAnswer.bind(forwarder);
+      forwarder.onAnswer = (message) => {
+        const before = this.isActive;
+        this.isActive = message.from !== replica.self;
+        onAnswer(message);
+        this.isActive = before;
+      };
+      return forwarder;
     };
-    return forwarder;
-  };
-  return () => isRelaying;
+  }
 }
 
-/** Assembles the router and the Redis port of a replica that has a system group. */
-export function placedKeyspaces(
+/** Adds the Redis port to an assembled replica. */
+export function serve(
   { machine, runId, self, topology }: ProcessRunOptions,
-  replica: Replica,
+  { pubsub, replica, router }: Assembly,
   storage: Storage,
-  transport: Transport,
-  space: FullDisk | null,
-): Pick<ProcessRun, 'keyspace' | 'system' | 'served'> {
-  let sessions = 0;
-  const loadIds = createPrng(runId).fork(self);
+  relaying: Relaying,
+): Served {
   const timers = { clock: machine.clock, scheduler: machine.schedulerOf(runId) };
-  const isRelaying = observeRelaying(replica);
-  const router = new NodeRouter({
-    topology,
-    replica,
-    storage,
-    transport,
-    space,
-    ...timers,
-    mintClientId: () => `${self} ${runId} ${++sessions}`,
-    mintLoadId: () => loadIds.uint32() + 1,
-    metrics: NO_METRICS,
-    warnings: { all: [] },
-  });
   const redis = new RespService(router, {
     host: `${self}.sim`,
     port: 6379,
     ...timers,
     blockedCalls: new BlockedCalls({ ...timers, cutOffMs: cutOffMsOf(topology.timing) }),
-    ...(transport instanceof PubSubTransport && { pubsub: transport.pubsub }),
+    pubsub,
   });
   const { learners = [], voters = [] } = replica.system?.member.memberships.committed.membership ?? {};
   const isListed = [...voters, ...learners].includes(self);
   const isJoining = !isListed && topology.replicas.some(({ id, joining }) => id === self && joining);
-  const served: Served = {
+  return {
     scheduler: timers.scheduler,
     time: replica.time,
     level: replica.level,
@@ -124,15 +101,10 @@ export function placedKeyspaces(
     scrubber: storage.scrubber,
     router,
     redis,
-    isRelaying,
+    isRelaying: () => relaying.isActive,
     sweeper: new Sweeper(router, { every: () => ignore }, silentLogger),
     keyspace: (name) => router.keyspace(name),
     merges: (keyspace) => replica.merges(keyspace),
     createdAt: (name) => replica.system?.records.find(({ config }) => config.name === name)?.created ?? null,
   };
-  return { keyspace: router.defaultKeyspace, system: router.system ?? null, served };
-}
-
-export function replicasOf({ replicas }: Topology): readonly ReplicaInfo[] {
-  return replicas.map(({ id, region }) => ({ id, region, peer: '', http: null, redis: null }));
 }

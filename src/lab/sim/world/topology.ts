@@ -44,7 +44,7 @@ function onlyKeyspace(
   const engine = leaderless?.engine ?? (semisync === undefined ? 'raft' : 'semisync');
   const writes = repairs && leaderless !== undefined && { writes: 'quorum' };
   if (placed !== undefined) return { engine, ...placementOf(placed), ...writes };
-  return engine === 'semisync' ? { engine, leader: ids[0], writeQuorum: 1 } : { engine };
+  return engine === 'semisync' ? { engine, leader: ids[0], writeQuorum: 1 } : { engine, reads: leaderless?.reads };
 }
 
 /**

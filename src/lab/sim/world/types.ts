@@ -136,9 +136,9 @@ export interface SimProcess {
    */
   memberOf(group: GroupId): AnyMember | null;
   readonly keyspace: Keyspace | null;
-  /** The control interface for moves and splits, in worlds with placed partitions. */
+  /** The control interface of the system group, if the replica runs and has one. */
   readonly system: SystemControl | null;
-  /** The current run's keyspaces and clock, in worlds with a system group; null while down. */
+  /** The current run's keyspaces and clock; null while down. */
   readonly served: Served | null;
   readonly disk: SimDisk;
   /** The replicas listed in this process's topology file. */

@@ -67,14 +67,13 @@ export class SimulatedWorld implements World {
 
   #create(id: ReplicaId, topology: Topology): Process {
     assert(!this.processes.has(id), `there is one process ${id}`);
-    const { knobs, disk, leaderless, semisync } = this.#options;
+    const { knobs, disk, leaderless } = this.#options;
     const process = new Process({
       id,
       ordinal: ++this.#created,
       topology,
       knobs,
       ...(leaderless === undefined ? {} : { leaderless }),
-      semisync: semisync !== undefined,
       disk,
       time: this.time,
       network: this.network,

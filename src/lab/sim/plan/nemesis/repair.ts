@@ -1,9 +1,9 @@
 import type { GroupId } from '../../../../base/brand.js';
 import type { Prng } from '../../../../base/prng.js';
+import { votes } from '../../../../cluster/placement.js';
 import { SYSTEM_GROUP } from '../../../../replica/control/system/records.js';
 import { isLeaderless } from '../../../../replica/groups/any-member.js';
 import { partitionOfGroup } from '../../world/group-names.js';
-import { hasSystemGroup } from '../../world/process-run.js';
 import type { DamageTarget, SimProcess } from '../../world/types.js';
 import { pick } from '../random.js';
 import { isolate } from './network.js';
@@ -184,7 +184,7 @@ export const REPAIR_NEMESES: readonly Nemesis[] = [
     { target: TARGETS, when: ['soon', 'admitted', 'whole', 'whole'], elects: [true, false] },
     function* (cast, { elects, target, when }) {
       const { group, losses, prng, stage } = cast;
-      if (!hasSystemGroup(stage.world.topology)) return; // Nothing retires a directory, so this would be a rollback.
+      if (!votes(stage.world.topology)) return; // Nothing retires a directory, so this would be a rollback.
       const victim = yield* victimOf(cast, target);
       losses.wipe(victim, 'nothing', 2);
       if (when === 'soon') yield elapsed(cast, prng.between(0, 150));

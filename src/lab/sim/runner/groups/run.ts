@@ -2,6 +2,7 @@ import { assertDefined } from '../../../../base/assert.js';
 import type { GroupId } from '../../../../base/brand.js';
 import { createPrng, type Prng } from '../../../../base/prng.js';
 import { CURRENT_RELEASE, RELEASES } from '../../../../base/releases.js';
+import { votes } from '../../../../cluster/placement.js';
 import { GIVE_UP_MS } from '../../../../replica/control/members/requests.js';
 import { SYSTEM_GROUP } from '../../../../replica/control/system/records.js';
 import { ClusterChecks } from '../../checks/placed/cluster-checks.js';
@@ -16,7 +17,6 @@ import { forwardTo } from '../../world/forward.js';
 import type { KeyspaceShape } from '../../world/group-names.js';
 import { createWorld } from '../../world/index.js';
 import { MIXED_KEYSPACE, type MixedKeyspace } from '../../world/options.js';
-import { hasSystemGroup } from '../../world/process-run.js';
 import { Violation, type Observer, type World } from '../../world/types.js';
 import type { RunOptions } from '../options.js';
 import { healOrdered, SETTLED_WITHIN_MS } from '../ordered.js';
@@ -153,7 +153,7 @@ export class GroupsRun implements EngineRun {
   end(): void {}
 
   get #groups(): readonly GroupId[] {
-    return hasSystemGroup(this.world.topology) ? [SYSTEM_GROUP, ...this.#view.groups] : this.#view.groups;
+    return votes(this.world.topology) ? [SYSTEM_GROUP, ...this.#view.groups] : this.#view.groups;
   }
 
   /** Waits until moves and splits have finished and each group's replicas agree, at the newest level. Throws Violation. */
