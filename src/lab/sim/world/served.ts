@@ -36,14 +36,6 @@ export interface Served {
 }
 
 const ignore = (): undefined => undefined;
-/** Simulated replicas keep no metrics, because the registry samples the real process. */
-export const NO_METRICS = {
-  onScrape: ignore,
-  countRefused: ignore,
-  observeRequest: ignore,
-  text: () => Promise.resolve(''),
-  json: () => Promise.resolve([]),
-};
 
 /** Observes whether a replica is passing on a peer's answer. */
 export class Relaying {

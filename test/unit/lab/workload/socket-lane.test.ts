@@ -106,7 +106,7 @@ t.test('requests go out in one write and their answers come back in order', asyn
 t.test('values larger than any buffer arrive whole', async (t) => {
   const server = await Listener.open(t);
   const valueBytes = 1_500_000;
-  const { lane, events } = openLane(t, [server.port], { valueBytes });
+  const { lane } = openLane(t, [server.port], { valueBytes });
   await until('an event of the lane', () => lane.free === 4);
   for (const key of [1, 2, 3, 4]) lane.submit(Kind.UPDATE, key, 0);
   lane.flush();
