@@ -1,6 +1,7 @@
 import type { Test } from 'tap';
 import type { Answer } from '../cluster/status.js';
-import { CALM, TestCluster } from '../cluster/test-cluster.js';
+import { TestCluster } from '../cluster/test-cluster.js';
+import { CALM } from '../fixtures/calm.js';
 import { retryUntil } from '../fixtures/until.js';
 
 const SETTINGS = {

@@ -2,9 +2,10 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { portsBelowEphemeral } from '../cluster/ports.js';
+import { CALM_LINE } from '../fixtures/calm.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { retryUntil } from '../fixtures/until.js';
-import { CALM, run, Server, type Outcome } from './program.js';
+import { run, Server, type Outcome } from './program.js';
 
 interface Shown {
   readonly keyspaces: readonly { readonly leader: string | null; readonly voters: readonly string[] }[];
@@ -31,7 +32,7 @@ t.test('members are added, promoted, listed and removed', async (t) => {
         ({ http, id, peer }) => `  - { id: ${id}, peer: '${peer}', http: '${http}', joining: ${id !== 'n1'} }`,
       ),
       'keyspaces: { default: { engine: raft }, other: { engine: raft } }',
-      CALM,
+      CALM_LINE,
     ].join('\n'),
   );
   const servers = new Map(places.map(({ id }) => [id, new Server([file, '--replica', id])]));
@@ -116,7 +117,7 @@ t.test('a learner is never handed leadership when the only voter drains', async 
       'replicas:',
       `  - { id: n1, peer: '127.0.0.1:${peer1}', http: '127.0.0.1:${http1}' }`,
       `  - { id: n2, peer: '127.0.0.1:${peer2}', http: '127.0.0.1:${http2}', joining: true }`,
-      CALM,
+      CALM_LINE,
     ].join('\n'),
   );
   const servers = ['n1', 'n2'].map((id) => new Server([file, '--replica', id]));

@@ -2,10 +2,11 @@ import { cpSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { portsBelowEphemeral } from '../cluster/ports.js';
+import { CALM_LINE } from '../fixtures/calm.js';
 import { exactly } from '../fixtures/patterns.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { retryUntil } from '../fixtures/until.js';
-import { CALM, run, Server, type Outcome } from './program.js';
+import { run, Server, type Outcome } from './program.js';
 
 const IDS = ['n1', 'n2', 'n3', 'n4'];
 
@@ -38,7 +39,7 @@ async function host(t: Test, keyspace = 'other: { engine: raft }'): Promise<Host
       const keyspaces = `keyspaces: { default: { engine: raft }, likes: { engine: lww }, ${keyspace} }`;
       writeFileSync(
         path,
-        ['cluster: test', `dataDir: ${dataDir}`, 'replicas:', ...replicas, keyspaces, CALM, ''].join('\n'),
+        ['cluster: test', `dataDir: ${dataDir}`, 'replicas:', ...replicas, keyspaces, CALM_LINE, ''].join('\n'),
       );
       return path;
     },

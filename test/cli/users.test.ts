@@ -2,16 +2,17 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { portsBelowEphemeral } from '../cluster/ports.js';
+import { CALM_LINE } from '../fixtures/calm.js';
 import { exactly } from '../fixtures/patterns.js';
 import { testDirectory } from '../fixtures/test-directory.js';
-import { CALM, run, Server, type Outcome } from './program.js';
+import { run, Server, type Outcome } from './program.js';
 
 t.test('users and tokens by command', async (t) => {
   const folder = testDirectory(t, { ann: 'secret of ann\n', shop: 'secret of shop\n', again: 'another secret\n' });
   const [peer, http] = await portsBelowEphemeral(2);
   const file = join(folder, 'topology.yaml');
   const replica = `replicas: [{ id: n1, peer: '127.0.0.1:${peer}', http: '127.0.0.1:${http}' }]`;
-  writeFileSync(file, ['cluster: test', `dataDir: ${join(folder, 'data')}`, replica, CALM].join('\n'));
+  writeFileSync(file, ['cluster: test', `dataDir: ${join(folder, 'data')}`, replica, CALM_LINE].join('\n'));
   const server = new Server([file]);
   t.teardown(() => server.kill());
   await server.ready();

@@ -2,9 +2,9 @@ import type { Test } from 'tap';
 import { loadTopology } from '../../src/config/load.js';
 import { createCluster, type Cluster } from '../../src/host/cluster.js';
 import type { ReplicaNode } from '../../src/host/node.js';
+import { CALM, untilReady } from '../fixtures/calm.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 import { addressesOf, directNetwork, replicaIds } from './network.js';
-import { CALM } from './test-cluster.js';
 
 /** The product's embedded cluster of `size` replicas, with a leader. Without `dataDir` it runs in memory. */
 export async function startCalmCluster(keyspaces: object, dataDir?: string, size = 3): Promise<Cluster> {
@@ -13,7 +13,7 @@ export async function startCalmCluster(keyspaces: object, dataDir?: string, size
   const timing = { ...CALM, requestTimeoutMs: 30_000 };
   const text = JSON.stringify({ cluster: 'c', ...place, replicas, keyspaces, timing });
   const cluster = await createCluster({ topology: loadTopology({ text }).topology });
-  await cluster.leader();
+  await untilReady(cluster.nodes);
   return cluster;
 }
 

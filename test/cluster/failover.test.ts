@@ -1,11 +1,12 @@
 import t from 'tap';
 import { connect } from '../../src/client/client.js';
 import type { SupervisedReplica } from '../../src/host/supervisor.js';
+import { effort } from '../fixtures/effort.js';
 import { retryUntil, until } from '../fixtures/until.js';
 import { launch } from './supervised.js';
 
 /** The leader's thread is killed under a supervisor: another replica leads, and the thread comes back. */
-const KILLS = 5;
+const KILLS = effort(2, 5);
 
 t.test('the leader’s thread dies', async (t) => {
   const { launcher } = await launch(t);
@@ -27,14 +28,13 @@ t.test('the leader’s thread dies', async (t) => {
     t.equal(item?.value, String(kill), 'what was acknowledged before is there');
     await launcher.until(() => leader.state === 'ready');
     t.equal(leader.restarts > 0, true, 'the supervisor has started the thread again');
-    await retryUntil('everyone follows', async () => await launcher.waitForLeaders());
+    await retryUntil('everyone follows', () => launcher.waitForLeaders());
   }
   t.comment(`milliseconds to the next acknowledged write: ${gapsMs.join(', ')}`);
 });
 
 t.test('draining the leader hands leadership over before the thread ends', async (t) => {
-  // A busy machine elects no other leader before.
-  const { launcher } = await launch(t, { electionTimeoutMs: [1500, 3000] });
+  const { launcher } = await launch(t);
   await launcher.waitForLeaders();
   const leads = ({ roles }: SupervisedReplica): boolean => [...roles.values()].some(({ role }) => role === 'leader');
   const replicas = [...launcher.replicas.values()];

@@ -10,7 +10,6 @@ import { testDirectory } from '../fixtures/test-directory.js';
 import { retryUntil } from '../fixtures/until.js';
 import { redisClientOf, startCalmCluster } from './calm-cluster.js';
 import { RepairingCluster } from './repair/repairing-cluster.js';
-import { CALM } from './test-cluster.js';
 
 /** A time in the year 2100. */
 const LATE_MS = 4_102_444_800_000;
@@ -148,7 +147,7 @@ t.test('expiries leave and enter a cluster with their fields', async (t) => {
 
 /** Checks the sample, and that the group still reclaims a field whose expiry was set before it changed. */
 async function survives(t: Test, engine: string): Promise<void> {
-  const settings = { storage: { checkpointBytes: 65_536 }, timing: CALM };
+  const settings = { storage: { checkpointBytes: 65_536 } };
   const { cluster } = await RepairingCluster.start(t, { default: { engine } }, settings);
   const askAt =
     (id: string) =>

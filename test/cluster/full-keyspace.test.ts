@@ -3,13 +3,14 @@ import { join } from 'node:path';
 import t from 'tap';
 import { connect } from '../../src/client/client.js';
 import { run, type Outcome } from '../cli/program.js';
+import { CALM } from '../fixtures/calm.js';
 import { talkTo } from '../fixtures/redis-connections.js';
 import { retryUntil } from '../fixtures/until.js';
 import { TestCluster } from './test-cluster.js';
 
 t.setTimeout(300_000);
 
-const settings = { timing: { electionTimeoutMs: [1500, 3000] } };
+const settings = { timing: CALM };
 const cluster = await TestCluster.start(t, { hosts: 'this thread', settings });
 const PARTITIONS = 4;
 const KEYS = 200;

@@ -2,17 +2,16 @@ import { Redis } from 'ioredis';
 import t, { type Test } from 'tap';
 import { connect } from '../../src/client/client.js';
 import { createPrng } from '../../src/base/prng.js';
+import { effort, FIRST_SEED } from '../fixtures/effort.js';
 import { retryUntil } from '../fixtures/until.js';
 import { TestCluster } from './test-cluster.js';
 import { Writer } from './writers.js';
-import { effort } from '../fixtures/effort.js';
 
 /**
  * The promise of the product: with clients writing without pause the whole process is killed at random instants and
  * started again; every acknowledged write is there with its value, and no increment counts twice.
  */
 const ROUNDS = Number(process.env['KVORUM_TEST_KILL_ROUNDS'] ?? effort(2, 8));
-const SEED = Number(process.env['KVORUM_TEST_KILL_SEED'] ?? Date.now() % 1_000_000);
 
 /** Increments a counter of its own through the Redis protocol; knows the least and the most it may be. */
 class Counter {
@@ -62,9 +61,9 @@ class Counter {
 }
 
 t.test(`kill -9 of everything, ${ROUNDS} times`, async (t) => {
-  t.comment(`seed ${SEED}`);
-  const prng = createPrng(SEED);
-  const cluster = await TestCluster.start(t, { hosts: 'one process', settings: { timing: {} } });
+  t.comment(`seed ${FIRST_SEED}`);
+  const prng = createPrng(FIRST_SEED);
+  const cluster = await TestCluster.start(t, { hosts: 'one process' });
   const nodes = cluster.replicas.map(({ http }) => http);
   const writers = Array.from({ length: 16 }, (_, at) => new Writer(`w${at}`, nodes));
   const counters = Array.from({ length: 4 }, (_, at) => new Counter(`counter:${at}`));

@@ -1,11 +1,12 @@
 import { join } from 'node:path';
 import t from 'tap';
 import { run } from '../cli/program.js';
+import { CALM } from '../fixtures/calm.js';
 import type { RawClient } from '../fixtures/resp-wire.js';
 import { filling, leavesOf, runAll, scanned } from '../fixtures/sample-collections.js';
 import { retryUntil } from '../fixtures/until.js';
 import { redisClientOf } from './calm-cluster.js';
-import { CALM, TestCluster } from './test-cluster.js';
+import { TestCluster } from './test-cluster.js';
 
 const ELEMENTS = 50_000;
 const PATIENCE_MS = 300_000;

@@ -2,7 +2,7 @@ import t, { type Test } from 'tap';
 import { containing, exactly } from '../fixtures/patterns.js';
 import { encodeRequest, RawClient } from '../fixtures/resp-wire.js';
 import { until } from '../fixtures/until.js';
-import { CALM, TestCluster } from './test-cluster.js';
+import { TestCluster } from './test-cluster.js';
 
 async function clientOfLeader(t: Test, cluster: TestCluster): Promise<RawClient> {
   const { endpoints } = cluster.node((await cluster.leader()).id);
@@ -13,7 +13,7 @@ async function clientOfLeader(t: Test, cluster: TestCluster): Promise<RawClient>
 
 t.test('lease reads on the Redis port behave like other reads', async (t) => {
   const keyspaces = { default: { engine: 'raft', reads: 'lease' } };
-  const cluster = await TestCluster.start(t, { hosts: 'this thread', settings: { keyspaces, timing: CALM } });
+  const cluster = await TestCluster.start(t, { hosts: 'this thread', settings: { keyspaces } });
   const [client, other] = [await clientOfLeader(t, cluster), await clientOfLeader(t, cluster)];
   const pipeline = (...lines: string[]): Promise<string[]> => {
     client.send(Buffer.concat(lines.map((line) => encodeRequest(...line.split(' ')))));

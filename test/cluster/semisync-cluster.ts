@@ -14,7 +14,7 @@ export function startShipped(t: Test): Promise<TestCluster> {
 export function startSemisync(t: Test, followers: number, keyspace: object): Promise<TestCluster> {
   const replicas = Array.from({ length: followers + 1 }, (_, at) => ({ id: at === 0 ? 'leader' : `follower${at}` }));
   const keyspaces = { default: { engine: 'semisync', leader: 'leader', ...keyspace } };
-  return TestCluster.start(t, { replicas, settings: { keyspaces, timing: { electionTimeoutMs: [1000, 2000] } } });
+  return TestCluster.start(t, { replicas, settings: { keyspaces } });
 }
 
 /** Resolves to the leader once so many followers are available to it. The default is whichever replica leads. */

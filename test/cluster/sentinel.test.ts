@@ -20,7 +20,7 @@ interface CuttableCluster {
 
 async function startCluster(t: Test, keyspace: object): Promise<CuttableCluster> {
   const network = await ProxyNetwork.create(3, createPrng(1));
-  const settings = { timing: {}, storage: { fsync: false }, keyspaces: { default: keyspace } };
+  const settings = { storage: { fsync: false }, keyspaces: { default: keyspace } };
   const cluster = await TestCluster.start(t, { hosts: 'this thread', network, settings });
   const idAt = (port: number): string => cluster.members.find(({ redisPort }) => redisPort === port)?.id ?? '';
   return {

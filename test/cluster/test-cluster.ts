@@ -9,14 +9,12 @@ import { runningClock } from '../../src/base/running-clock.js';
 import { connect, type ConnectOptions, type KvorumClient } from '../../src/client/client.js';
 import { loadTopology } from '../../src/config/load.js';
 import { startNode, type ReplicaNode } from '../../src/host/node.js';
+import { CALM, campaign, untilReady } from '../fixtures/calm.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { PATIENCE_MS, retryUntil } from '../fixtures/until.js';
 import { HostProcess, type Launch } from './host-process.js';
 import { addressesOf, directNetwork, replicaIds, type FaultNetwork, type Place } from './network.js';
 import { ask, statusOf, type Answer, type Status } from './status.js';
-
-/** A busy machine causes no election with this timing. */
-export const CALM = { electionTimeoutMs: [1500, 3000] };
 
 export interface ClusterOptions {
   /** The number of replicas (default: 3), or their entries in the topology, whose addresses are replaced. */
@@ -195,6 +193,7 @@ export class TestCluster {
   async startAll(options?: StartOptions): Promise<void> {
     const start = async (it: Replica): Promise<unknown> => this.running.includes(it) || this.start(it.id, options);
     await Promise.all(this.replicas.map(start));
+    if (this.#options.hosts === 'this thread') await untilReady(this.ids.map((id) => this.node(id)));
     await this.ready();
   }
 
@@ -237,11 +236,12 @@ export class TestCluster {
     return statusOf(this.url(id));
   }
 
-  /** Resolves when these replicas are ready, and name the same leaders. */
+  /** Resolves when these replicas are ready, and name the same leaders. Replicas in this thread campaign at once. */
   async ready(ids?: readonly string[], timeoutMs = 2 * PATIENCE_MS): Promise<void> {
     await retryUntil(
       'readiness',
       async () => {
+        campaign((ids ?? this.ids).flatMap((id) => this.#nodes.get(id) ?? []));
         const leaders = new Set<string>();
         for (const id of ids ?? this.ids) {
           const { status, text } = await this.ask(id, 'GET', '/readyz');

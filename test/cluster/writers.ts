@@ -16,13 +16,16 @@ export class Writer {
   /** Requests that were acknowledged. */
   count = 0;
   readonly #id: string;
+  readonly #keys: number;
   readonly #clients: readonly KvorumClient[];
   #seq = 0;
   #running = false;
   #done: Promise<void> = Promise.resolve();
 
-  constructor(id: string, nodes: readonly string[]) {
+  /** After `keys` writes, the writer begins again with its first key. */
+  constructor(id: string, nodes: readonly string[], keys = 50) {
     this.#id = id;
+    this.#keys = keys;
     this.#clients = nodes.map((node) => connect({ node, timeoutMs: 8000 }));
   }
 
@@ -40,7 +43,7 @@ export class Writer {
   async #run(): Promise<void> {
     while (this.#running) {
       const seq = ++this.#seq;
-      const key = `${this.#id}:${seq % 50}`;
+      const key = `${this.#id}:${seq % this.#keys}`;
       const value = `${this.#id}-${seq}`;
       if (await this.#putUntilAnswered(key, value, seq)) this.acknowledged.set(key, value);
     }

@@ -1,11 +1,9 @@
 import type { Test } from 'tap';
 import { createPrng, type Prng } from '../../../src/base/prng.js';
+import { FIRST_SEED } from '../../fixtures/effort.js';
 import { ProxyNetwork } from '../network.js';
 import { TestCluster } from '../test-cluster.js';
 import { checkLinks, FAULT_SETTINGS } from './fault-cluster.js';
-
-/** The seed of the faults' choices; print it, and set the variable to make the same choices again. */
-const SEED = Number(process.env['KVORUM_TEST_FAULT_SEED'] ?? Date.now() % 1_000_000);
 
 export interface Fixture {
   readonly cluster: TestCluster;
@@ -15,8 +13,8 @@ export interface Fixture {
 
 /** A running cluster behind proxies, with places for `spare` replicas that may join. */
 export async function runningCluster(t: Test, replicas: number, spare = 0): Promise<Fixture> {
-  t.comment(`seed ${SEED}`);
-  const prng = createPrng(SEED);
+  t.comment(`seed ${FIRST_SEED}`);
+  const prng = createPrng(FIRST_SEED);
   const network = await ProxyNetwork.create(replicas, prng.fork('network'), spare);
   const cluster = await network.withoutSpares(() => TestCluster.start(t, { network, settings: FAULT_SETTINGS }));
   await checkLinks(cluster);

@@ -1,5 +1,6 @@
 import type { Test } from 'tap';
 import { createPrng } from '../../../src/base/prng.js';
+import { CALM } from '../../fixtures/calm.js';
 import { retryUntil } from '../../fixtures/until.js';
 import { ProxyNetwork } from '../network.js';
 import { TestCluster } from '../test-cluster.js';
@@ -17,7 +18,7 @@ export const SHORT = { sessionMs: 400, levelMs: 1500 };
 
 /** Three replicas in this thread, whose links can be cut and healed. */
 export async function startLeaderless(t: Test, keyspaces: object = KEYSPACES, waits = LONG): Promise<TestCluster> {
-  const timing = { gossipMs: 50, requestTimeoutMs: waits.levelMs };
+  const timing = { ...CALM, gossipMs: 50, requestTimeoutMs: waits.levelMs };
   const settings = { keyspaces, timing, session: { waitMs: waits.sessionMs } };
   return TestCluster.start(t, { hosts: 'this thread', network: await ProxyNetwork.create(3, createPrng(7)), settings });
 }

@@ -6,6 +6,7 @@ import t, { type Test } from 'tap';
 import { assertDefined } from '../../../src/base/assert.js';
 import { loadTopology } from '../../../src/config/load.js';
 import { LabCluster } from '../../../src/lab/live/cluster.js';
+import { CALM } from '../../fixtures/calm.js';
 import { projectRoot } from '../../fixtures/project-root.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { PATIENCE_MS, retryUntil } from '../../fixtures/until.js';
@@ -30,7 +31,7 @@ async function startCluster(t: Test, keyspace: object): Promise<LabCluster> {
     })),
     keyspaces: { default: { conflicts: 'merge', ...keyspace } },
     network: { regionDelayMs: [20, 20] },
-    timing: { electionTimeoutMs: [1500, 3000], requestTimeoutMs: 30_000, diskStallMs: 60_000 },
+    timing: { ...CALM, requestTimeoutMs: 30_000, diskStallMs: 60_000 },
     repair: { auto: true },
     log: { level: 'error' },
   });

@@ -16,6 +16,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { CALM } from '../../fixtures/calm.js';
 import { projectRoot } from '../../fixtures/project-root.js';
 import { CURRENT_CLI } from '../../compat/build.js';
 import { until } from '../../fixtures/until.js';
@@ -27,7 +28,7 @@ const PROGRAM = fileURLToPath(new URL('program.js', import.meta.url));
 const WRITES = 50;
 
 /** No replica is elected anew, and no command gives up, because the machine is busy. */
-const CALM = { KVORUM_TIMING_ELECTION_TIMEOUT_MS: '1500,3000', KVORUM_TIMEOUT: '60000' };
+const CALM_ENV = { KVORUM_TIMING_ELECTION_TIMEOUT_MS: CALM.electionTimeoutMs.join(), KVORUM_TIMEOUT: '60000' };
 
 /**
  * The machines of docs/deploy.md: a host is a folder with a loopback address of its own, where the services run that the commands of
@@ -64,7 +65,7 @@ export class Machines {
       HOSTS: join(this.#folder, 'hosts'),
       PACKAGE: root,
       NODE_COMPILE_CACHE: join(this.#folder, 'compiled'),
-      ...CALM,
+      ...CALM_ENV,
       ...env,
     };
   }

@@ -8,8 +8,7 @@ import { TestCluster } from '../test-cluster.js';
 const DOCUMENTED_PORT = 6101;
 
 export function startReplicas(t: Test, keyspace: object = { engine: 'raft' }, more?: object): Promise<TestCluster> {
-  const timing = { electionTimeoutMs: [1000, 1500] }; // A busy machine causes no election.
-  return TestCluster.start(t, { settings: { timing, keyspaces: { default: keyspace }, ...more } });
+  return TestCluster.start(t, { settings: { keyspaces: { default: keyspace }, ...more } });
 }
 
 /** The term of the default keyspace at each replica. */

@@ -1,8 +1,9 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
+import { CALM } from '../../fixtures/calm.js';
 import { PATIENCE_MS, retryUntil } from '../../fixtures/until.js';
-import { CALM, type TestCluster } from '../test-cluster.js';
+import { type TestCluster } from '../test-cluster.js';
 import { systemLeader } from './logged.js';
 import { RepairingCluster } from './repairing-cluster.js';
 

@@ -2,7 +2,7 @@ import { closeSync, existsSync, openSync, readdirSync, readFileSync, rmSync, sta
 import { dirname, join } from 'node:path';
 import type { Test } from 'tap';
 import { retryUntil } from '../../fixtures/until.js';
-import { CALM, type TestCluster } from '../test-cluster.js';
+import { type TestCluster } from '../test-cluster.js';
 import { BusyClients, COLD_KEYS, coldValue, VICTIM, type KeyspaceSettings } from './busy-clients.js';
 import { RepairingCluster } from './repairing-cluster.js';
 
@@ -41,7 +41,7 @@ export class DamagedCluster {
     keyspaces: Keyspaces,
     { auto = true, hosts = 'processes' }: Setup = {},
   ): Promise<DamagedCluster> {
-    const settings = { storage: STORAGE, timing: CALM, repair: { auto } };
+    const settings = { storage: STORAGE, repair: { auto } };
     const { cluster } = await RepairingCluster.start(t, keyspaces, settings, 3, hosts);
     const damaged = new DamagedCluster(cluster, keyspaces);
     await Promise.all(damaged.names.map((name) => damaged.#fill(name)));

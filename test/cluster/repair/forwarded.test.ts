@@ -5,7 +5,7 @@ import { SYSTEM_GROUP } from '../../../src/replica/control/system/records.js';
 import { IS_LONG } from '../../fixtures/effort.js';
 import { encodeRequest, RawClient } from '../../fixtures/resp-wire.js';
 import { retryUntil } from '../../fixtures/until.js';
-import { CALM, TestCluster } from '../test-cluster.js';
+import { TestCluster } from '../test-cluster.js';
 
 const ENGINES = {
   default: { engine: 'raft' },
@@ -19,7 +19,7 @@ const DAMAGE = new KvorumError('checkpoint_corrupt');
 
 async function start(t: Test, layout: object): Promise<TestCluster> {
   const keyspaces = Object.fromEntries(Object.entries(ENGINES).map(([name, own]) => [name, { ...own, ...layout }]));
-  const settings = { keyspaces, timing: CALM, repair: { auto: true } };
+  const settings = { keyspaces, repair: { auto: true } };
   const cluster = await TestCluster.start(t, { hosts: 'this thread', settings });
   await retryUntil('feature level 3', () => cluster.ids.every((id) => cluster.node(id).replica.repair.isOn));
   return cluster;

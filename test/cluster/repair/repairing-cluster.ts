@@ -32,11 +32,10 @@ export class RepairingCluster {
     replicas: ClusterOptions['replicas'] = 3,
     hosts: ClusterOptions['hosts'] = 'processes',
   ): Promise<RepairingCluster> {
-    const timing = { electionTimeoutMs: [500, 1000] };
     const cluster = await TestCluster.start(t, {
       replicas,
       hosts,
-      settings: { keyspaces, timing, repair: { auto: true }, ...settings },
+      settings: { keyspaces, repair: { auto: true }, ...settings },
     });
     return new RepairingCluster(cluster, keyspaces);
   }

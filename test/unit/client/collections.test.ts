@@ -3,6 +3,7 @@ import { connect, type Command, type ElementPage, type KvorumClient } from '../.
 import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { CALM } from '../../fixtures/calm.js';
 import { arrayWith, exactly } from '../../fixtures/patterns.js';
 
 const KEYSPACES = {
@@ -44,7 +45,7 @@ t.test('collections in a cluster of three', async (t) => {
     http: `127.0.0.1:${ports[2 * at + 1]}`,
   }));
   // The timeouts are long, so that a busy machine causes no election: commands are not retried after one.
-  const timing = { heartbeatMs: 200, electionTimeoutMs: [1500, 3000], requestTimeoutMs: 60_000 };
+  const timing = { ...CALM, heartbeatMs: 200, requestTimeoutMs: 60_000 };
   const text = JSON.stringify({ cluster: 'collections', memory: true, replicas, keyspaces: KEYSPACES, timing });
   await using cluster = await createCluster({ topology: loadTopology({ text }).topology });
   const nodes = replicas.map(({ http }) => `http://${http}`);

@@ -8,7 +8,7 @@ import { retryUntil, until } from '../../fixtures/until.js';
 
 const VALUE = 'v'.repeat(1000);
 const OOM = { message: /OOM .*bound of/ };
-const settings = { timing: { electionTimeoutMs: [1000, 2000] }, storage: { fsync: false } };
+const settings = { storage: { fsync: false } };
 const cluster = await TestCluster.start(t, { hosts: 'this thread', replicas: 1, settings });
 const admin = cluster.client('n1');
 

@@ -7,7 +7,6 @@ const VALUE = 'v'.repeat(1000);
 const cluster = await TestCluster.start(t, {
   hosts: 'this thread',
   settings: {
-    timing: { electionTimeoutMs: [1000, 2000] },
     storage: { fsync: false },
     redis: { notifyKeyspaceEvents: 'Ee' },
     keyspaces: {

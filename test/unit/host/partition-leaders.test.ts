@@ -5,6 +5,7 @@ import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import type { ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { CALM } from '../../fixtures/calm.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { retryUntil } from '../../fixtures/until.js';
@@ -27,7 +28,7 @@ const keyspaces = {
   likes: { engine: 'lww', partitions: 2 },
 };
 // Leaders stay where the tests put them, on a busy machine too.
-const timing = { heartbeatMs: 100, electionTimeoutMs: [1000, 2000] };
+const timing = { ...CALM, heartbeatMs: 100 };
 const { topology } = loadTopology({
   text: JSON.stringify({ cluster: 'leaders', dataDir: testDirectory(t), replicas, keyspaces, timing }),
 });

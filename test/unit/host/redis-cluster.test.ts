@@ -4,12 +4,13 @@ import t, { type Test } from 'tap';
 import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { CALM } from '../../fixtures/calm.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { retryUntil } from '../../fixtures/until.js';
 
 const KEYS = Array.from({ length: 40 }, (_, at) => `k${at}`).sort();
-const TIMING = { heartbeatMs: 100, electionTimeoutMs: [1000, 2000], diskStallMs: 10_000 };
+const TIMING = { ...CALM, heartbeatMs: 100 };
 
 /** Three replicas, with a standalone client at each. */
 async function start(t: Test, keyspaces: object, api: object) {

@@ -1,10 +1,11 @@
 import t from 'tap';
+import { CALM } from '../../fixtures/calm.js';
 import { ENGINES, startRegions } from '../../fixtures/region-cluster.js';
 
 t.test('regions with a distance: every region gets a batch, and a replica catches up with the others', async (t) => {
   const cluster = await startRegions(t, ['a1', 'b1', 'c1'], {
     network: { regionDelayMs: [20, 20] },
-    timing: { gossipMs: 60_000, requestTimeoutMs: 5000, electionTimeoutMs: [1000, 2000] },
+    timing: { ...CALM, gossipMs: 60_000, requestTimeoutMs: 5000 },
   });
   for (const engine of ENGINES) {
     const keyspace = engine === 'raft' ? 'default' : engine;

@@ -8,6 +8,7 @@ import type { Topology } from '../../../src/config/topology.js';
 import type { EmbeddedKeyspace } from '../../../src/host/embedded-router.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { CALM } from '../../fixtures/calm.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { get, put } from '../../fixtures/replica/semisync-caller.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
@@ -24,7 +25,7 @@ async function topologyOf(t: Test, keyspaces: Record<string, unknown>): Promise<
     dataDir: join(testDirectory(t), 'data'),
     replicas: ids.map((id, at) => ({ id, peer: `127.0.0.1:${ports[at]}`, joining: id === 'n4' })),
     keyspaces,
-    timing: { electionTimeoutMs: [1500, 3000] }, // The named leader begins, however late its replica is started.
+    timing: CALM, // The named leader begins, however late its replica is started.
   });
   return loadTopology({ text }).topology;
 }

@@ -8,7 +8,6 @@ import { retryUntil } from '../../fixtures/until.js';
 const cluster = await TestCluster.start(t, {
   hosts: 'this thread',
   settings: {
-    timing: { electionTimeoutMs: [300, 600] },
     storage: { fsync: false },
     redis: { notifyKeyspaceEvents: 'E$', slowlogMaxLen: 7, hashMaxListpackEntries: 1 },
   },

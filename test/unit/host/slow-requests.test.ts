@@ -19,7 +19,7 @@ for (const keyspace of [
   { engine: 'semisync', writeQuorum: 0, allowAsync: true },
 ]) {
   t.test(`${JSON.stringify(keyspace)}: other clients have their turn after a slow request`, async (t) => {
-    const timing = { requestTimeoutMs: 30_000, heartbeatMs: 100, electionTimeoutMs: [500, 1000] };
+    const timing = { requestTimeoutMs: 30_000, heartbeatMs: 100 };
     const nodes = await Nodes.create(t, { keyspaces: { default: keyspace }, limits: { commandTimeMs: 600 }, timing }, [
       'n1',
     ]);
