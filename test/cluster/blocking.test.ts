@@ -1,21 +1,18 @@
 import t from 'tap';
+import { CALM } from '../fixtures/calm.js';
 import { effort } from '../fixtures/effort.js';
 import { RawClient } from '../fixtures/resp-wire.js';
-import { retryUntil, until } from '../fixtures/until.js';
-import { launch } from './supervised.js';
+import { retryUntil } from '../fixtures/until.js';
+import { launch, leaderOf } from './supervised.js';
 
 const JOBS_PER_CLIENT = effort(30, 200);
 const CLIENTS_PER_REPLICA = 3;
 
 t.test('producers and workers at both followers see no error while the leader is killed', async (t) => {
   // The long waits keep a busy machine from failing requests that wait for the election.
-  const { cluster, launcher } = await launch(t, { requestTimeoutMs: 30_000 });
-  await launcher.waitForLeaders();
-  const leader = await until('a leader', () =>
-    [...launcher.replicas.values()].find(({ roles }) =>
-      [...roles].some(([group, { role }]) => group === 'default/0' && role === 'leader'),
-    ),
-  );
+  const { cluster, launcher } = await launch(t, { ...CALM, requestTimeoutMs: 30_000 });
+  await launcher.untilServing();
+  const leader = await leaderOf(launcher);
   const ports = cluster.replicas.filter(({ id }) => id !== leader.id).map(({ redisPort }) => redisPort);
   const [pushed, popped, errors]: [string[], string[], string[]] = [[], [], []];
   const open = async (port: number): Promise<RawClient> => {
@@ -27,7 +24,7 @@ t.test('producers and workers at both followers see no error while the leader is
   const produce = async (client: RawClient, name: number): Promise<void> => {
     for (let job = 0; job < JOBS_PER_CLIENT; job++) {
       const element = `job-${name}-${job}`;
-      // A write that has waited two seconds for a leader is refused without effect.
+      // A write that has waited too long for a leader is refused without effect.
       let reply = await client.ask('LPUSH', 'q', element);
       while (reply.startsWith('-CLUSTERDOWN')) reply = await client.ask('LPUSH', 'q', element);
       if (reply.startsWith(':')) pushed.push(element);

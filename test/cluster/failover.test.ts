@@ -1,9 +1,8 @@
 import t from 'tap';
 import { connect } from '../../src/client/client.js';
-import type { SupervisedReplica } from '../../src/host/supervisor.js';
 import { effort } from '../fixtures/effort.js';
 import { retryUntil, until } from '../fixtures/until.js';
-import { launch } from './supervised.js';
+import { launch, leaderOf } from './supervised.js';
 
 /** The leader's thread is killed under a supervisor: another replica leads, and the thread comes back. */
 const KILLS = effort(2, 5);
@@ -14,9 +13,7 @@ t.test('the leader’s thread dies', async (t) => {
   const gapsMs: number[] = [];
   for (let kill = 0; kill < KILLS; kill++) {
     const replicas = [...launcher.replicas.values()];
-    const leader = await until('a leader', () =>
-      replicas.find(({ roles }) => [...roles.values()].some(({ role }) => role === 'leader')),
-    );
+    const leader = await leaderOf(launcher);
     const other = replicas.find(({ id }) => id !== leader.id);
     const client = connect({ node: other?.endpoints?.http ?? '', timeoutMs: 5000 });
     await retryUntil('a write before the kill', () => client.put('before', String(kill)));
@@ -35,15 +32,16 @@ t.test('the leader’s thread dies', async (t) => {
 
 t.test('draining the leader hands leadership over before the thread ends', async (t) => {
   const { launcher } = await launch(t);
-  await launcher.waitForLeaders();
-  const leads = ({ roles }: SupervisedReplica): boolean => [...roles.values()].some(({ role }) => role === 'leader');
+  await launcher.untilServing();
   const replicas = [...launcher.replicas.values()];
-  const leader = replicas.find(leads);
+  const leader = await leaderOf(launcher);
   const other = replicas.find((replica) => replica !== leader);
   const client = connect({ node: other?.endpoints?.http ?? '', timeoutMs: 5000 });
   await client.put('x', '1');
-  await leader?.drain();
-  t.equal(leader?.state, 'stopped');
+  await leader.drain();
+  t.equal(leader.state, 'stopped');
   t.equal((await client.put('x', '2')).result, 'replaced', 'the next write needs no retry');
-  await retryUntil('one of the others leads', () => replicas.find((it) => it !== leader && leads(it)));
+  await until('one of the others leads', () =>
+    replicas.some((it) => it !== leader && it.roles.get('default/0')?.role === 'leader'),
+  );
 });

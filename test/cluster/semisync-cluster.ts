@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { Test } from 'tap';
 import { parse } from 'yaml';
+import { CALM } from '../fixtures/calm.js';
 import { retryUntil } from '../fixtures/until.js';
 import { TestCluster } from './test-cluster.js';
 
@@ -11,10 +12,10 @@ export function startShipped(t: Test): Promise<TestCluster> {
 }
 
 /** `leader` and so many followers, a process each. */
-export function startSemisync(t: Test, followers: number, keyspace: object): Promise<TestCluster> {
+export function startSemisync(t: Test, followers: number, keyspace: object, timing: object = {}): Promise<TestCluster> {
   const replicas = Array.from({ length: followers + 1 }, (_, at) => ({ id: at === 0 ? 'leader' : `follower${at}` }));
   const keyspaces = { default: { engine: 'semisync', leader: 'leader', ...keyspace } };
-  return TestCluster.start(t, { replicas, settings: { keyspaces } });
+  return TestCluster.start(t, { replicas, settings: { keyspaces, timing: { ...CALM, ...timing } } });
 }
 
 /** Resolves to the leader once so many followers are available to it. The default is whichever replica leads. */

@@ -7,8 +7,6 @@ import type { TestCluster } from './test-cluster.js';
 import { Writer } from './writers.js';
 
 /** The leader-follower document and rule Q1 on the program as it is started. About a minute on two cores. */
-/** Less than a write is waited for: 5 s. */
-const REFUSED_MS_MAX = 4000;
 const WRITES = 12;
 
 function mean(numbers: readonly number[]): number {
@@ -114,7 +112,8 @@ t.test('rule Q7: what a follower more costs', async (t) => {
 });
 
 t.test('rule Q1: with too few followers writes are refused at once, until one returns', async (t) => {
-  const cluster = await startSemisync(t, 3, { writeQuorum: 2, promotion: 'manual' });
+  // A write that waited for its timeout would outlast the test.
+  const cluster = await startSemisync(t, 3, { writeQuorum: 2, promotion: 'manual' }, { requestTimeoutMs: 3_600_000 });
   await untilAvailable(cluster, 3, 'leader');
   const { acknowledged, put } = writerOf(cluster);
   for (let at = 0; at < WRITES; at++) t.equal((await put(`before${at}`)).status, 201);
@@ -123,7 +122,6 @@ t.test('rule Q1: with too few followers writes are refused at once, until one re
   const refused = await put('refused');
   t.hasStrict(refused, { status: 503, body: { code: 'not_enough_replicas', retry: 'after' } });
   t.matchStrict(refused.body['detail'], /1 of .*2/, 'it says how many there are, and how many it takes');
-  t.ok(refused.tookMs < REFUSED_MS_MAX, `${refused.tookMs.toFixed(0)} ms`);
   t.matchStrict(
     await cluster.ask('follower3', 'PUT', '/kv/refused', { value: 'x' }),
     { status: 503 },

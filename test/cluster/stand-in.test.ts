@@ -81,7 +81,7 @@ t.test('without a client certificate, the replica gives the status of a probe an
 });
 
 t.test('with TLS, a leader is kept while its script advances, and replaced once it stands still', async (t) => {
-  const settings = { timing: { electionTimeoutMs: [1000, 1500] }, limits: { commandTimeMs: 600_000 } };
+  const settings = { limits: { commandTimeMs: 600_000 } };
   const cluster = await TestCluster.of(t, { settings });
   await Promise.all(cluster.ids.map((id) => cluster.start(id, { settings: { tls: { peer: authority.files(id) } } })));
   await cluster.ready();

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { connect, type KvorumClient } from '../../src/client/client.js';
-import { PATIENCE_MS, until } from '../fixtures/until.js';
-import { launch } from './supervised.js';
+import { PATIENCE_MS } from '../fixtures/until.js';
+import { launch, leaderOf } from './supervised.js';
 
 const KILLS = 2;
 const WRITES_PER_KILL = 20;
@@ -27,7 +27,7 @@ async function contend(client: KvorumClient, tokens: number[], signal: AbortSign
 
 t.test('leaders are killed while clients watch and lock', async (t) => {
   const { cluster, launcher } = await launch(t);
-  await launcher.waitForLeaders();
+  await launcher.untilServing();
   const urls = cluster.replicas.map(({ http }) => http);
   // Each of them begins with another replica.
   const clients = urls.map((_, at) =>
@@ -43,9 +43,7 @@ t.test('leaders are killed while clients watch and lock', async (t) => {
   const watching = clients.map((client) => follow(client, String(count)));
   for (let value = 1; value <= count; value++) {
     if (value % WRITES_PER_KILL === WRITES_PER_KILL / 2) {
-      const leader = await until('a leader', () =>
-        [...launcher.replicas.values()].find(({ roles }) => [...roles.values()].some(({ role }) => role === 'leader')),
-      );
+      const leader = await leaderOf(launcher);
       await leader.kill();
     }
     await writer.put('count', String(value));

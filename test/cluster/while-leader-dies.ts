@@ -3,8 +3,7 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import type { Test } from 'tap';
 import { assertDefined } from '../../src/base/assert.js';
-import { until } from '../fixtures/until.js';
-import { launch } from './supervised.js';
+import { launch, leaderOf } from './supervised.js';
 
 /**
  * Runs a program that uses a follower of three replicas, with the port of its Redis protocol and `rounds` as last arguments. It prints a line
@@ -15,12 +14,11 @@ export async function runWhileLeaderDies(
   [command, ...args]: readonly string[],
   rounds: number,
 ): Promise<void> {
-  const { cluster, launcher } = await launch(t);
+  // The default timing, which the default timeouts of the program's client must cover.
+  const { cluster, launcher } = await launch(t, {});
   await launcher.waitForLeaders();
   // It may be replaced at any time, so there is none for a moment.
-  const leader = await until('a leader', () =>
-    [...launcher.replicas.values()].find(({ roles }) => [...roles.values()].some(({ role }) => role === 'leader')),
-  );
+  const leader = await leaderOf(launcher);
   const other = assertDefined(
     cluster.replicas.find((replica) => replica.id !== leader.id),
     'there are others',

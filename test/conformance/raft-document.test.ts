@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import t from 'tap';
 import { Server } from '../cli/program.js';
+import { CALM } from '../fixtures/calm.js';
 import { containing } from '../fixtures/patterns.js';
 import { requireFreePorts } from '../fixtures/ports.js';
 import { testDirectory } from '../fixtures/test-directory.js';
@@ -36,7 +37,7 @@ function put(url: string, body: string): Promise<Answer> {
   return ask(url, { method: 'PUT', headers: JSON_BODY, body });
 }
 
-/** Asks again until `accept` agrees: an election takes a few hundred milliseconds. */
+/** Asks again until `accept` agrees, as during an election. */
 function askUntil(request: () => Promise<Answer>, accept: (answer: Answer) => boolean): Promise<Answer> {
   return retryUntil('the expected answer', async () => {
     const answer = await request();
@@ -57,8 +58,12 @@ function firstKeyspace({ body }: Answer): KeyspaceStatus | undefined {
 t.test('the document of the Raft key-value store', async (t) => {
   await requireFreePorts(PORTS);
   const dataDir = join(testDirectory(t), 'data');
-  // A busy machine elects no other leader.
-  const options = ['--data-dir', dataDir, '--timing-election-timeout-ms=1000,2000'];
+  const options = [
+    '--data-dir',
+    dataDir,
+    `--timing-election-timeout-ms=${CALM.electionTimeoutMs.join()}`,
+    `--timing-disk-stall-ms=${CALM.diskStallMs}`,
+  ];
   const start = (id: string): Server => new Server(['configs/raft.yaml', ...options, `--replica=${id}`]);
   const processes = new Map(IDS.map((id) => [id, start(id)]));
   t.teardown(() => Promise.all([...processes.values()].map((server) => server.kill())));

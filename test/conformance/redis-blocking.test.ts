@@ -5,6 +5,7 @@ import { assertDefined } from '../../src/base/assert.js';
 import { loadTopology } from '../../src/config/load.js';
 import { createCluster } from '../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../cluster/ports.js';
+import { CALM, untilReady } from '../fixtures/calm.js';
 import { startReferenceRedis } from '../fixtures/redis-server.js';
 import { encodeRequest, RawClient } from '../fixtures/resp-wire.js';
 import { until } from '../fixtures/until.js';
@@ -203,8 +204,9 @@ t.test('blocked clients are served as by redis-server', async (t) => {
     peer: `127.0.0.1:${ports[at]}`,
     redis: `127.0.0.1:${ports[3 + at]}`,
   }));
-  const { topology } = loadTopology({ text: JSON.stringify({ cluster: 'c', memory: true, replicas }) });
+  const { topology } = loadTopology({ text: JSON.stringify({ cluster: 'c', memory: true, replicas, timing: CALM }) });
   await using cluster = await createCluster({ topology });
+  await untilReady(cluster.nodes);
   const follower = await until('a follower at the highest level', () => {
     const at = cluster.nodes.findIndex(({ replica }) => {
       const { current, supported } = replica.level;

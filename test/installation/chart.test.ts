@@ -5,6 +5,7 @@ import { parse } from 'yaml';
 import { loadTopology } from '../../src/config/load.js';
 import { VERSION } from '../../src/version.js';
 import { portsBelowEphemeral } from '../cluster/ports.js';
+import { CALM } from '../fixtures/calm.js';
 import { CHART, find, Helm, needing, secretValue, type Manifest } from '../fixtures/helm.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { retryUntil } from '../fixtures/until.js';
@@ -99,7 +100,7 @@ t.test('replicas start from its files, pass its probes, and are backed up and re
   const [peer, http, redis] = await portsBelowEphemeral(3);
   const values = `--set=ports.peer=${peer},ports.http=${http},ports.redis=${redis},backup.keep=2`;
   // The default election timeout is too short for a machine that runs other tests.
-  const timing = '--set-json=topology.timing.electionTimeoutMs=[1000,2000]';
+  const timing = `--set-json=topology.timing=${JSON.stringify(CALM)}`;
   const manifests = await new Helm(folder).render(EVERYTHING, values, timing);
   const pods = new Pods(t, folder, manifests);
   const { spec } = find(manifests, 'StatefulSet').spec.template;

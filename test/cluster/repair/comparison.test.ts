@@ -7,6 +7,7 @@ import { createCluster, type Cluster } from '../../../src/host/cluster.js';
 import type { ReplicaNode } from '../../../src/host/node.js';
 import { coreOf } from '../../../src/replica/control/system/move-driver.js';
 import { isLeaderless } from '../../../src/replica/groups/any-member.js';
+import { CALM, untilReady } from '../../fixtures/calm.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { retryUntil, until } from '../../fixtures/until.js';
@@ -31,10 +32,12 @@ async function start(t: Test, count: number, auto: boolean): Promise<Cluster> {
       http: addresses[2 * at + 1],
     })),
     keyspaces: KEYSPACES,
+    timing: CALM,
     storage: { fsync: false },
     repair: { auto, scrubRateBytes: 1024 ** 3 },
   });
   const cluster = await createCluster({ topology: loadTopology({ text }).topology });
+  await untilReady(cluster.nodes);
   if (auto) await until('feature level 3', () => cluster.nodes.every(({ replica }) => replica.repair.isOn));
   for (const keyspace of NAMES) {
     await put(cluster, keyspace, 'key', 'value');

@@ -3,7 +3,7 @@ import { connect, type Command, type ElementPage, type KvorumClient } from '../.
 import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
-import { CALM } from '../../fixtures/calm.js';
+import { CALM, untilReady } from '../../fixtures/calm.js';
 import { arrayWith, exactly } from '../../fixtures/patterns.js';
 
 const KEYSPACES = {
@@ -49,7 +49,7 @@ t.test('collections in a cluster of three', async (t) => {
   const text = JSON.stringify({ cluster: 'collections', memory: true, replicas, keyspaces: KEYSPACES, timing });
   await using cluster = await createCluster({ topology: loadTopology({ text }).topology });
   const nodes = replicas.map(({ http }) => `http://${http}`);
-  await cluster.leader();
+  await untilReady(cluster.nodes);
 
   for (const keyspace of ['default', 'placed', 'feed']) {
     await t.test(`every replica serves the elements of ${keyspace}`, async (t) => {

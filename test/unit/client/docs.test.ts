@@ -7,6 +7,7 @@ import { connect } from '../../../src/client/client.js';
 import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { CALM, untilReady } from '../../fixtures/calm.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
@@ -39,9 +40,9 @@ t.test('the examples of the client compile, run, and print what their comments p
     http: `127.0.0.1:${ports[2 * at + 1]}`,
   }));
   const keyspaces = { default: { engine: 'raft' }, likes: { engine: 'lww', conflicts: 'merge' } };
-  const text = JSON.stringify({ cluster: 'docs', memory: true, replicas, keyspaces });
+  const text = JSON.stringify({ cluster: 'docs', memory: true, replicas, keyspaces, timing: CALM });
   await using cluster = await createCluster({ topology: loadTopology({ text }).topology });
-  await cluster.leader();
+  await untilReady(cluster.nodes);
   using kv = connect(`http://${replicas[0]?.http}`);
   await kv.put('greeting', 'hello');
 

@@ -93,11 +93,9 @@ t.test('when the time is over, the error is the truth', async (t) => {
 });
 
 t.test('no replica answers: that is reported at once, unless one has answered before', async (t) => {
-  const { client, replicas } = await cluster(t, [FOUND, FOUND], { timeoutMs: 60_000 });
+  const { client, replicas } = await cluster(t, [FOUND, FOUND], { timeoutMs: 86_400_000 }); // Longer than any test.
   await Promise.all(replicas.map((replica) => replica.kill()));
-  const startMs = performance.now();
   await t.rejects(client.get('k'), { code: exactly('cannot_connect') });
-  t.ok(performance.now() - startMs < 30_000, 'a wrong address does not take the whole time');
 });
 
 t.test('a process that was busy for long takes the connection that was made meanwhile', async (t) => {

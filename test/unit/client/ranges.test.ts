@@ -3,6 +3,7 @@ import { connect, type Bytes, type ConnectOptions, type KvorumClient } from '../
 import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { CALM, untilReady } from '../../fixtures/calm.js';
 import { exactly } from '../../fixtures/patterns.js';
 
 const KEYSPACES = {
@@ -30,14 +31,14 @@ t.test('daily commands in a cluster of three', async (t) => {
     peer: `127.0.0.1:${ports[2 * at]}`,
     http: `127.0.0.1:${ports[2 * at + 1]}`,
   }));
-  const text = JSON.stringify({ cluster: 'ranges', memory: true, replicas, keyspaces: KEYSPACES });
+  const text = JSON.stringify({ cluster: 'ranges', memory: true, replicas, keyspaces: KEYSPACES, timing: CALM });
   await using cluster = await createCluster({ topology: loadTopology({ text }).topology });
   const nodes = replicas.map(({ http }) => `http://${http}`).reverse();
   const clientOf = (keyspace: string, options: ConnectOptions = {}): KvorumClient =>
     connect({ nodes, keyspace, timeoutMs: 60_000, ...options });
   const ask = async (method: string, path: string): Promise<Record<string, unknown>> =>
     (await (await fetch(`${nodes[0]}${path}`, { method })).json()) as Record<string, unknown>;
-  await cluster.leader();
+  await untilReady(cluster.nodes);
 
   for (const keyspace of Object.keys(KEYSPACES)) {
     await t.test(`listing, counting and deleting in ${keyspace}`, async (t) => {

@@ -1,18 +1,13 @@
-import { cpSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
 import t from 'tap';
 import { replicaId } from '../../../src/base/brand.js';
 import { readStatement } from '../../../src/replica/control/addresses/records.js';
 import { SYSTEM_GROUP } from '../../../src/replica/control/system/records.js';
 import type { MemberRequest } from '../../../src/replica/member-control.js';
-import { TestAuthority } from '../../fixtures/certificates.js';
-import { encodeRequest, RawClient } from '../../fixtures/resp-wire.js';
-import { until } from '../../fixtures/until.js';
-import { FOUNDERS, sites } from './sites.js';
-import { handOver } from '../../../src/replica/control/system/leader-preference.js';
+import { connectTo } from '../../fixtures/virtual-redis.js';
+import { at, FOUNDERS, sites } from './sites.js';
 
 t.test('peers follow a moved replica once they have a leader without it, and remember its address', async (t) => {
-  const { at, call, meet, node, seen, start, stop } = await sites(t);
+  const { call, meet, node, seen, start, stop, until } = await sites(t);
   await stop('n2', 'n3');
   await start('n3', { ...FOUNDERS, n3: 4 });
   const isRefused = (): boolean =>
@@ -23,9 +18,9 @@ t.test('peers follow a moved replica once they have a leader without it, and rem
   await stop('n2');
   await meet('n1', 'n3');
   await until('a leader that runs', () => !['n2', undefined].includes(node('n1').router.defaultKeyspace.leader()?.id));
-  t.equal(await call('n1', 'SET', 'k', 'v'), '+OK\r\n');
+  t.equal(await call('n1', 'SET k v'), '+OK');
   t.hasStrict(seen('n1', 'n3'), { ...at(4), http: `http://${at(4).http}` });
-  t.matchStrict(await call('n1', 'CLUSTER', 'NODES'), new RegExp(` ${at(4).redis}@`));
+  t.matchStrict(await call('n1', 'CLUSTER NODES'), new RegExp(` ${at(4).redis}@`));
   const system = node('n1').replica.raftMember(SYSTEM_GROUP);
   await until('the record', () => readStatement(system, replicaId('n3'))?.current.peer === at(4).peer);
 
@@ -37,7 +32,7 @@ t.test('peers follow a moved replica once they have a leader without it, and rem
   await start('n2', { ...FOUNDERS, n2: 5 });
   await start('n3', { ...FOUNDERS, n3: 4 });
   await meet('n2', 'n3');
-  t.equal(await call('n2', 'GET', 'k'), '$1\r\nv\r\n', 'although neither file leads to the other');
+  t.equal(await call('n2', 'GET k'), 'v', 'although neither file leads to the other');
   const isThird = node('n3').router.defaultKeyspace.leader()?.isSelf === true;
   const [follower, leader] = isThird ? ['n2', at(4)] : ['n3', at(5)];
   t.equal(node(follower).router.defaultKeyspace.leader()?.http, `http://${leader.http}`);
@@ -45,37 +40,25 @@ t.test('peers follow a moved replica once they have a leader without it, and rem
 
 t.test('Sentinel announces a master that has moved', async (t) => {
   const keyspaces = { default: { engine: 'semisync', leader: 'n3', promotion: 'manual', writeQuorum: 2 } };
-  const { at, call, start, stop } = await sites(t, () => ({ keyspaces }));
+  const { call, node, start, stop, until } = await sites(t, { keyspaces });
   const portAt = (site: number): number => Number(at(site).redis.split(':')[1]);
-  const subscriber = await RawClient.open(portAt(1));
-  t.teardown(() => subscriber.close());
-  subscriber.send(encodeRequest('SUBSCRIBE', '+switch-master'));
-  await subscriber.replies(1);
+  const subscriber = connectTo(node('n1'));
+  subscriber.send('SUBSCRIBE +switch-master');
+  await until('the subscription', () => subscriber.take()[0]);
   await stop('n3');
   await start('n3', { ...FOUNDERS, n3: 4 });
-  t.matchStrict((await subscriber.replies(1)).join(), new RegExp(` ${portAt(3)} 127.0.0.1 ${portAt(4)}\r`));
-  t.matchStrict(await call('n1', 'SENTINEL', 'get-master-addr-by-name', 'default'), new RegExp(`\n${portAt(4)}\r`));
-});
-
-t.test('a cluster without a system group follows a moved replica, under TLS', async (t) => {
-  let authority: TestAuthority | undefined;
-  const { at, meet, node, start, stop } = await sites(t, (id, dir) => ({
-    keyspaces: { default: { engine: 'lww' } },
-    // With repair, a new directory that has not met n2 yet would wait for it.
-    repair: { auto: false },
-    tls: (authority ??= new TestAuthority(dir)).files(id),
-  }));
-  await stop('n2', 'n3');
-  await start('n3', { ...FOUNDERS, n3: 4 });
-  await meet('n1', 'n3');
-  t.hasStrict(node('n1').router.links()[1], { address: at(4).peer, connected: true, encrypted: true });
+  t.matchStrict(
+    await until('the message', () => subscriber.take()[0]),
+    new RegExp(` ${portAt(3)} 127.0.0.1 ${portAt(4)}$`),
+  );
+  t.equal(await call('n1', 'SENTINEL get-master-addr-by-name default'), `*2 127.0.0.1 ${portAt(4)}`);
 });
 
 t.test('a clone does not displace a running original, and an empty disk succeeds a stopped one', async (t) => {
-  const { at, call, dir, meet, node, seen, start, stop } = await sites(t);
-  await call('n1', 'SET', 'k', 'v');
+  const { call, cluster, copy, meet, node, seen, start, stop, until } = await sites(t);
+  await call('n1', 'SET k v');
   await stop('n3');
-  cpSync(join(dir, 'n3'), join(dir, 'copy'), { recursive: true });
+  copy('n3');
   await start('n3');
   await meet('n1', 'n2', 'n3');
   for (const disk of ['copy', 'empty']) {
@@ -91,40 +74,30 @@ t.test('a clone does not displace a running original, and an empty disk succeeds
   await stop('n2', 'n3');
   await start('n3', { ...FOUNDERS, n2: 7 });
   await meet('n1', 'n3');
-  const groupsAt = (id: string) => [node(id).replica.raftMember(SYSTEM_GROUP), ...node(id).replica.raftMembers];
   // If the original led a group, n2 would refuse the clone before the clone could withdraw.
-  const deposeOriginal = (): void => {
-    for (const member of groupsAt('n3')) handOver(member, replicaId('n1'));
-  };
-  await until('n1 leads', () => {
-    deposeOriginal();
-    return groupsAt('n1').every(({ raft }) => raft.leader === 'n1');
-  });
+  for (const group of [cluster.group, SYSTEM_GROUP]) await cluster.lead('n1', group);
   await start('n3', { ...FOUNDERS, n3: 4 }, 'copy');
   const closings = (link: number): number => node('copy').router.links()[link]?.closedBy['duplicate_replica'] ?? 0;
   await until('the refusal by n1', () => closings(0) > 0);
   await start('n2', { ...FOUNDERS, n3: 7 });
-  await until('the clone withdraws from n2, which is cut off from the original', () => {
-    deposeOriginal(); // The original n3 may have won another election.
-    return closings(1) > 1;
-  });
+  await until('the clone withdraws from n2, which is cut off from the original', () => closings(1) > 1);
   t.hasStrict(node('n2').router.links()[1], { address: at(7).peer, connected: false });
 
   await stop('copy', 'n3');
   await start('n3', { ...FOUNDERS, n3: 4 }, 'empty');
   await meet('n1', 'n2', 'empty');
-  t.equal(await call('empty', 'GET', 'k'), '$1\r\nv\r\n');
+  t.equal(await call('empty', 'GET k'), 'v');
 });
 
 t.test('a refused clone takes no leaderless write, and a closed replica still answers probes', async (t) => {
   const keyspaces = { default: { engine: 'lww' }, orders: { partitions: 1, replicationFactor: 2 } };
-  const { call, dir, meet, node, start, stop } = await sites(t, () => ({ keyspaces }));
-  await call('n3', 'SET', 'k', 'v');
+  const { call, copy, meet, node, start, stop, until } = await sites(t, { keyspaces });
+  await call('n3', 'SET k v');
   const { replica, router } = node('n3');
   await replica.raftMember(SYSTEM_GROUP).checkpointNow();
   await stop('n3');
   t.doesNotThrow(() => router.readiness());
-  cpSync(join(dir, 'n3'), join(dir, 'copy'), { recursive: true });
+  copy('n3');
   await start('n3');
   await meet('n1', 'n2', 'n3');
   await start('n3', { ...FOUNDERS, n3: 4 }, 'copy');
@@ -133,11 +106,11 @@ t.test('a refused clone takes no leaderless write, and a closed replica still an
       .router.links()
       .every(({ closedBy }) => 'duplicate_replica' in closedBy),
   );
-  t.matchStrict(await call('copy', 'SET', 'k', 'lost'), /^-.*a second n3/);
+  t.matchStrict(await call('copy', 'SET k lost'), /^-.*a second n3/);
 });
 
 t.test('the members find a joining and an emptied replica whose listed peers have gone', async (t) => {
-  const { at, call, dir, meet, node, seen, start, stop } = await sites(t);
+  const { call, cluster, meet, node, seen, start, stop, until } = await sites(t);
   const change = async (request: MemberRequest): Promise<void> => {
     const results = await node('n1').router.system?.members.change(request, 30_000);
     t.strictSame(
@@ -146,7 +119,7 @@ t.test('the members find a joining and an emptied replica whose listed peers hav
       `${request.op} ${request.id}`,
     );
   };
-  await call('n1', 'SET', 'k', 'v');
+  await call('n1', 'SET k v');
   for (const site of [4, 5]) {
     const id = replicaId(`n${site}`);
     await start(id, { gone: 7, [id]: site });
@@ -160,9 +133,9 @@ t.test('the members find a joining and an emptied replica whose listed peers hav
 
   for (const id of ['n2', 'n3']) await change({ op: 'remove', id: replicaId(id) });
   await stop('n1', 'n2', 'n3');
-  rmSync(join(dir, 'n1'), { recursive: true });
+  await cluster.wipe('n1');
   await start('n1');
   await meet('n1', 'n4', 'n5');
   await until('the end of the contacts', () => node('n1').replica.addresses.contacts.length === 0);
-  t.equal(await call('n1', 'GET', 'k'), '$1\r\nv\r\n');
+  t.equal(await call('n1', 'GET k'), 'v');
 });

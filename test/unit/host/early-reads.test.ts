@@ -1,26 +1,16 @@
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import t from 'tap';
-import { silentLogger } from '../../../src/base/logger.js';
-import { loadTopology } from '../../../src/config/load.js';
-import { startNode, type ReplicaNode } from '../../../src/host/node.js';
-import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { VirtualCluster } from '../../fixtures/virtual-cluster.js';
 
 t.test('a read from before the bootstrap, such as that of the users, is answered without timing out', async (t) => {
-  const ports = await portsBelowEphemeral(3);
-  const replicas = ports.map((port, at) => ({ id: `n${at + 1}`, peer: `127.0.0.1:${port}` }));
-  const text = JSON.stringify({ cluster: 'early', memory: true, replicas, timing: { requestTimeoutMs: 30_000 } });
-  const { topology } = loadTopology({ text });
-  const nodes: ReplicaNode[] = [];
-  t.teardown(() => Promise.all(nodes.map((node) => node.close())));
+  const cluster = new VirtualCluster(t, { topology: { timing: { requestTimeoutMs: 30_000 } } });
   let outcome: Promise<string> | undefined;
-  for (const replica of topology.local) {
-    const node = await startNode({ topology, replica, incarnation: 1, logger: silentLogger });
-    nodes.push(node);
+  for (const id of cluster.ids) {
+    const { replica } = await cluster.start(id);
     outcome ??= new Promise((resolve) => {
       const onError = (_token: number, { code }: { readonly code: string }): void => resolve(code);
-      node.replica.system?.member.reads.read({ onReadable: () => resolve('read'), onError }, 0, false);
+      replica.system?.member.reads.read({ onReadable: () => resolve('read'), onError }, 0, false);
     });
-    await nextTurn();
+    await cluster.sleep(1);
   }
   t.matchStrict(await outcome, /^(read|no_leader)$/);
 });

@@ -7,6 +7,7 @@ import { loadTopology } from '../../../src/config/load.js';
 import type { Topology } from '../../../src/config/topology.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { CALM, campaign } from '../../fixtures/calm.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
@@ -40,7 +41,7 @@ async function hosts(t: Test): Promise<Hosts> {
         const [peer, http] = [ports[at], ports[at + 1]];
         return { id, peer: `127.0.0.1:${peer}`, http: `127.0.0.1:${http}`, joining: id === joining };
       });
-      const text = JSON.stringify({ cluster: 'c', dataDir, replicas, keyspaces: { default: {} } });
+      const text = JSON.stringify({ cluster: 'c', dataDir, replicas, keyspaces: { default: {} }, timing: CALM });
       return loadTopology({ text }).topology;
     },
     start: async (topology, id) => {
@@ -62,7 +63,10 @@ function fail(): never {
 }
 
 function leading(nodes: readonly ReplicaNode[]): Promise<ReplicaNode> {
-  return until('a leader', () => nodes.find(({ router }) => router.defaultKeyspace.leader()?.isSelf === true));
+  return until('a leader', () => {
+    campaign(nodes);
+    return nodes.find(({ router }) => router.defaultKeyspace.leader()?.isSelf === true);
+  });
 }
 
 async function readyz(node: ReplicaNode): Promise<{ status: number; text: string }> {

@@ -7,6 +7,7 @@ import { loadTopology } from '../../../src/config/load.js';
 import type { Topology } from '../../../src/config/topology.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { CALM, untilReady } from '../../fixtures/calm.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
 import { until } from '../../fixtures/until.js';
@@ -27,16 +28,13 @@ async function topologyOf(t: Test, keyspaces: Record<string, unknown>, joining: 
       joining: joining.includes(id),
     })),
     keyspaces,
+    timing: CALM,
   });
   return loadTopology({ text }).topology;
 }
 
 function start(topology: Topology, id: string, incarnation = 1): Promise<ReplicaNode> {
   return startNode({ topology, replica: replicaId(id), incarnation, logger: silentLogger, clock: THREAD_CLOCK });
-}
-
-async function ready(nodes: readonly ReplicaNode[]): Promise<void> {
-  await until('readiness', () => nodes.every(({ router }) => router.readiness().every(({ ok }) => ok)));
 }
 
 async function call(node: ReplicaNode, method: string, path: string, body?: unknown, session?: string) {
@@ -63,7 +61,7 @@ t.test(
     });
     const nodes = await Promise.all(IDS.map((id) => start(topology, id)));
     t.teardown(() => Promise.all(nodes.map((node) => node.close())));
-    await ready(nodes);
+    await untilReady(nodes);
     const [n1, n2, n3] = nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
     let session = '';
     for (const [at, keyspace] of ['default', 'likes', 'posts'].entries()) {
@@ -94,7 +92,7 @@ t.test(
 t.test('where no keyspace votes one replica serves alone, and the others catch up when they come', async (t) => {
   const topology = await topologyOf(t, { default: { engine: 'lww' } });
   const nodes = await Promise.all(IDS.map((id) => start(topology, id)));
-  await ready(nodes);
+  await untilReady(nodes);
   const put = await call(nodes[0] as ReplicaNode, 'PUT', '/kv/k?consistency=all', { value: '1' });
   t.ok(put.status < 300, JSON.stringify(put.json));
   await Promise.all(nodes.map((node) => node.close()));
@@ -107,7 +105,7 @@ t.test('where no keyspace votes one replica serves alone, and the others catch u
   t.hasStrict(quorum, { status: 503, json: { code: 'not_enough_replicas' } });
   const n3 = await start(topology, 'n3', 2);
   t.teardown(() => n3.close());
-  await ready([n3]);
+  await untilReady([n3]);
   t.hasStrict((await call(n3, 'GET', '/kv/k')).json, { value: '2' }, 'ready means caught up');
 });
 
@@ -117,7 +115,7 @@ t.test(
     const topology = await topologyOf(t, { default: { engine: 'raft' }, likes: { engine: 'causal' } }, ['n4']);
     const nodes = await Promise.all(IDS.map((id) => start(topology, id)));
     t.teardown(() => Promise.all(nodes.map((node) => node.close())));
-    await ready(nodes);
+    await untilReady(nodes);
     const [n1, , n3] = nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
     await call(n1, 'PUT', '/keyspaces/likes/kv/k', { value: '1' });
     const n4 = await start(topology, 'n4');
@@ -127,7 +125,7 @@ t.test(
     const peer = assertDefined(topology.replicas[3]?.peer.advertise.port, 'n4 has a port');
     const added = await call(n1, 'POST', '/admin/members', { id: 'n4', peer: `127.0.0.1:${peer}` });
     t.ok(added.status < 300, JSON.stringify(added.json));
-    await ready([n4]);
+    await untilReady([n4]);
     t.hasStrict((await call(n4, 'GET', '/keyspaces/likes/kv/k')).json, { value: '1' });
     const all = await call(n4, 'PUT', '/keyspaces/likes/kv/all?consistency=all', { value: '4' });
     t.ok(all.status < 300, JSON.stringify(all.json));

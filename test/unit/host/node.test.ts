@@ -5,8 +5,8 @@ import { replicaId } from '../../../src/base/brand.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { loadTopology } from '../../../src/config/load.js';
 import type { Topology } from '../../../src/config/topology.js';
-import { createCluster } from '../../../src/host/cluster.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
+import { startCalmCluster } from '../../cluster/calm-cluster.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
@@ -50,7 +50,7 @@ t.test('the data directory of a running node is not touched', async (t) => {
 });
 
 t.test('a drained leader hands over, answers, and closes', async (t) => {
-  await using cluster = await createCluster();
+  await using cluster = await startCalmCluster({ default: {} });
   const leader = await cluster.leader();
   const client = cluster.client(leader);
   await client.put('x', '1');

@@ -1,66 +1,35 @@
-import { join } from 'node:path';
 import t from 'tap';
-import { groupId, replicaId } from '../../../src/base/brand.js';
+import { groupId } from '../../../src/base/brand.js';
 import type { KvorumError } from '../../../src/base/errors/error.js';
-import { silentLogger } from '../../../src/base/logger.js';
-import { loadTopology } from '../../../src/config/load.js';
-import type { Topology } from '../../../src/config/topology.js';
-import { startNode, type ReplicaNode } from '../../../src/host/node.js';
 import { groupChecks } from '../../../src/host/readiness.js';
 import type { HealthCheck } from '../../../src/replica/router.js';
-import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { containing, exactly } from '../../fixtures/patterns.js';
 import { Caller } from '../../fixtures/replica/caller.js';
 import { LocalCluster, type LocalReplica } from '../../fixtures/replica/local-cluster.js';
-import { testDirectory } from '../../fixtures/test-directory.js';
-import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
 import { until } from '../../fixtures/until.js';
+import { VirtualCluster, type VirtualNode } from '../../fixtures/virtual-cluster.js';
 
 const GROUP = `group ${groupId('default', 0)}`;
 
 t.test('a replica that cannot connect to its leader is not ready, and names the address that fails', async (t) => {
-  const ports = await portsBelowEphemeral(6);
-  const dataDir = join(testDirectory(t), 'data');
-  /** As n1's own file has it: the addresses of the others may be wrong there. */
-  const topologyOf = (others: number): Topology => {
-    const replicas = [0, 1, 2].map((at) => ({
-      id: `n${at + 1}`,
-      peer: `127.0.0.1:${ports[at === 0 ? 0 : at + others]}`,
-    }));
-    return loadTopology({ text: JSON.stringify({ cluster: 'c', dataDir, replicas, keyspaces: { default: {} } }) })
-      .topology;
-  };
-  const nodes: ReplicaNode[] = [];
-  t.teardown(async () => {
-    for (const node of nodes) await node.close();
-  });
-  const start = async (id: string, topology = topologyOf(0)): Promise<ReplicaNode> => {
-    const incarnation = nodes.length + 1;
-    const node = await startNode({
-      topology,
-      replica: replicaId(id),
-      incarnation,
-      logger: silentLogger,
-      clock: THREAD_CLOCK,
-    });
-    nodes.push(node);
-    return node;
-  };
-  const checkOf = (node: ReplicaNode): HealthCheck | undefined =>
+  // The server's default timing. With longer election timeouts, the read ends as `read_timeout` before it is refused.
+  const timing = { tickMs: 10, heartbeatMs: 50, electionTimeoutMs: [150, 300] };
+  const cluster = await VirtualCluster.start(t, { hasDisks: true, topology: { timing } });
+  const checkOf = (node: VirtualNode): HealthCheck | undefined =>
     node.router.readiness().find(({ name }) => name === GROUP);
-  const [n1, n2, n3] = [await start('n1'), await start('n2'), await start('n3')];
-  for (const node of [n1, n2, n3]) await until('all are ready', () => checkOf(node)?.ok);
-  await n1.close();
-  await until('another one leads', () => n2.router.defaultKeyspace.leader()?.id !== replicaId('n1'));
+  await cluster.stop('n1');
+  await cluster.leader();
 
-  const misled = await start('n1', topologyOf(2));
-  const leader = await until('it receives from a leader', () => misled.router.defaultKeyspace.leader());
-  const check = await until('its dials have failed', () => {
+  // The file of n1 has wrong addresses of the others.
+  const replicas = [{}, { peer: '127.0.0.1:12' }, { peer: '127.0.0.1:13' }];
+  const misled = await cluster.start('n1', { topology: { replicas } });
+  const leader = await cluster.until('it receives from a leader', () => misled.router.defaultKeyspace.leader());
+  const check = await cluster.until('its dials have failed', () => {
     const found = checkOf(misled);
     return found?.detail.includes('ECONNREFUSED') ? found : undefined;
   });
   t.equal(check.ok, false);
-  const address = `127.0.0.1:${ports[leader.id === 'n2' ? 3 : 4]}`;
+  const address = `127.0.0.1:${leader.id === 'n2' ? 12 : 13}`;
   t.matchStrict(
     check.detail,
     containing(

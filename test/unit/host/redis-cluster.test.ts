@@ -4,7 +4,7 @@ import t, { type Test } from 'tap';
 import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
-import { CALM } from '../../fixtures/calm.js';
+import { CALM, untilReady } from '../../fixtures/calm.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { retryUntil } from '../../fixtures/until.js';
@@ -34,6 +34,7 @@ async function start(t: Test, keyspaces: object, api: object) {
     for (const client of clients) client.disconnect();
     await cluster[Symbol.asyncDispose]();
   });
+  await untilReady(cluster.nodes);
   for (const client of clients) await retryUntil('readiness', async () => (await client.dbsize()) === 0);
   return { cluster, clients, port: ports[3] as number };
 }

@@ -4,6 +4,7 @@ import { partitionOf } from '../../../src/base/hash-slot.js';
 import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { CALM } from '../../fixtures/calm.js';
 import { RawClient } from '../../fixtures/resp-wire.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
@@ -40,7 +41,7 @@ t.test('every replica gives the same replies, from the first command of a new cl
     redis: `127.0.0.1:${ports[2 + at]}`,
   }));
   const keyspaces = { default: { engine: 'raft', partitions: PARTITIONS, replicationFactor: 1 } };
-  const text = JSON.stringify({ cluster: 'remote', dataDir: testDirectory(t), replicas, keyspaces });
+  const text = JSON.stringify({ cluster: 'remote', dataDir: testDirectory(t), replicas, keyspaces, timing: CALM });
   await using _cluster = await createCluster({ topology: loadTopology({ text }).topology });
   const clients = await Promise.all(ports.slice(2).map((port) => RawClient.open(port)));
   t.teardown(() => clients.forEach((client) => client.close()));

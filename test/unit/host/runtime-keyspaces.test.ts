@@ -8,10 +8,11 @@ import { createCluster } from '../../../src/host/cluster.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { CALM, untilReady } from '../../fixtures/calm.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
-import { until } from '../../fixtures/until.js';
+import { retryUntil, until } from '../../fixtures/until.js';
 
 const ENGINES = { orders: 'raft', likes: 'lww', carts: 'causal', feed: 'semisync' };
 
@@ -22,7 +23,13 @@ async function topologyIn(dataDir: string): Promise<Topology> {
     peer: `127.0.0.1:${ports[2 * at - 2]}`,
     http: `127.0.0.1:${ports[2 * at - 1]}`,
   }));
-  const text = JSON.stringify({ cluster: 'runtime', dataDir, replicas, keyspaces: { default: { engine: 'raft' } } });
+  const text = JSON.stringify({
+    cluster: 'runtime',
+    dataDir,
+    replicas,
+    keyspaces: { default: { engine: 'raft' } },
+    timing: CALM,
+  });
   return loadTopology({ text }).topology;
 }
 
@@ -34,7 +41,7 @@ t.test('keyspaces of every engine are created, used on all replicas, and are the
   const topology = await topologyIn(testDirectory(t));
   const cluster = await createCluster({ topology });
   const [first, second, third] = cluster.nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
-  await cluster.leader();
+  await untilReady(cluster.nodes);
   for (const [name, engine] of Object.entries(ENGINES)) {
     t.hasStrict(await clientOf(first, 'default').createKeyspace(name, { engine }), {
       keyspace: name,
@@ -42,24 +49,12 @@ t.test('keyspaces of every engine are created, used on all replicas, and are the
       created: true,
     });
     await until('the new keyspace', () => [second, third].every(({ router }) => router.keyspace(name) !== undefined));
-    await until(
-      'a write',
-      async () =>
-        (await clientOf(second, name)
-          .put('k', engine)
-          .catch(() => null)) !== null,
-    );
-    await until(
-      'a read',
-      async () =>
-        (
-          await clientOf(third, name)
-            .get('k')
-            .catch(() => null)
-        )?.value === engine,
-    );
+    await untilReady(cluster.nodes);
+    await retryUntil('a write', () => clientOf(second, name).put('k', engine));
+    await retryUntil('a read', async () => (await clientOf(third, name).get('k'))?.value === engine);
   }
   await clientOf(third, 'default').createKeyspace('wide', { partitions: 4 });
+  await untilReady(cluster.nodes);
   await clientOf(third, 'wide').mput([['a', '1'], ['b', '2'], ['c', '3']]); // prettier-ignore
   await t.rejects(clientOf(second, 'default').createKeyspace('wide'), { code: exactly('keyspace_exists') });
   await t.rejects(clientOf(second, 'default').createKeyspace('bad', { engine: 'raft', writes: 'one' }), {
@@ -69,22 +64,14 @@ t.test('keyspaces of every engine are created, used on all replicas, and are the
   await cluster.close();
 
   await using again = await createCluster({ topology });
-  await again.leader();
+  await untilReady(again.nodes);
   const [node] = again.nodes as [ReplicaNode];
   t.strictSame(
     (await clientOf(node, 'default').keyspaces()).map(({ keyspace }) => keyspace),
     ['default', ...Object.keys(ENGINES), 'wide'],
   );
   for (const [name, engine] of Object.entries(ENGINES)) {
-    await until(
-      'a read',
-      async () =>
-        (
-          await clientOf(node, name)
-            .get('k')
-            .catch(() => null)
-        )?.value === engine,
-    );
+    await retryUntil('a read', async () => (await clientOf(node, name).get('k'))?.value === engine);
   }
   t.strictSame((await clientOf(node, 'wide').mget(['a', 'b', 'c'])).map((item) => item?.value), ['1', '2', '3']); // prettier-ignore
 });
@@ -93,21 +80,16 @@ t.test('a keyspace that is dropped is gone from every disk, also where the repli
   const dataDir = testDirectory(t);
   const topology = await topologyIn(dataDir);
   await using cluster = await createCluster({ topology });
-  await cluster.leader();
+  await untilReady(cluster.nodes);
   const [first, , third] = cluster.nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
   const client = clientOf(first, 'default');
   await client.createKeyspace('orders', { engine: 'raft' });
   await client.createKeyspace('likes', { engine: 'lww' });
+  await untilReady(cluster.nodes);
   await clientOf(first, 'orders').put('k', 'old');
   await clientOf(first, 'likes').put('k', 'old');
   await until('the new keyspace', () => third.router.keyspace('likes') !== undefined);
-  await until(
-    'a read',
-    async () =>
-      (await clientOf(third, 'likes')
-        .get('k')
-        .catch(() => null)) !== null,
-  );
+  await retryUntil('a read', () => clientOf(third, 'likes').get('k'));
   for (const member of third.replica.members.values()) await member.checkpointNow();
   const dropped = [...third.replica.members.keys()].filter((group) => /^(?:orders|likes)~/.test(group));
   await third.close();

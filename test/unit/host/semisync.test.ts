@@ -8,7 +8,7 @@ import type { Topology } from '../../../src/config/topology.js';
 import type { EmbeddedKeyspace } from '../../../src/host/embedded-router.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
-import { CALM } from '../../fixtures/calm.js';
+import { CALM, untilReady } from '../../fixtures/calm.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { get, put } from '../../fixtures/replica/semisync-caller.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
@@ -25,7 +25,7 @@ async function topologyOf(t: Test, keyspaces: Record<string, unknown>): Promise<
     dataDir: join(testDirectory(t), 'data'),
     replicas: ids.map((id, at) => ({ id, peer: `127.0.0.1:${ports[at]}`, joining: id === 'n4' })),
     keyspaces,
-    timing: CALM, // The named leader begins, however late its replica is started.
+    timing: CALM,
   });
   return loadTopology({ text }).topology;
 }
@@ -38,10 +38,6 @@ function feed({ router }: ReplicaNode): EmbeddedKeyspace {
   return assertDefined(router.keyspace('feed'), 'the topology has it');
 }
 
-async function ready(nodes: readonly ReplicaNode[]): Promise<void> {
-  await until('readiness', () => nodes.every(({ router }) => router.readiness().every(({ ok }) => ok)));
-}
-
 t.test(
   'the members are the voters of the cluster: a learner holds nothing, and one that was removed stops',
   async (t) => {
@@ -52,7 +48,7 @@ t.test(
     });
     const nodes = await Promise.all(IDS.map((id) => start(topology, id)));
     t.teardown(() => Promise.all(nodes.map((node) => node.close())));
-    await ready(nodes);
+    await untilReady(nodes);
     const [n1, n2, n3] = nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
     t.hasStrict(feed(n1).leader(), { id: 'n2', isSelf: false });
     await until('a follower', () => (feed(n2).status().engine as { available: number }).available === 2);
@@ -69,7 +65,7 @@ t.test(
       folder: null,
     };
     await n1.router.defaultKeyspace.changeMembership({ op: 'add', member: info });
-    await ready([n4]);
+    await untilReady([n4]);
     const feedCheck = n4.router.readiness().find(({ name }) => name === 'group feed/0');
     t.matchStrict(feedCheck, { ok: true, detail: /not a member of the group yet/ });
     t.hasStrict(await put(feed(n4), 'k', '2'), { ok: false, code: 'not_member' });
@@ -98,7 +94,7 @@ t.test('a removed replica is disconnected also when a leader-follower group is t
   });
   const nodes = await Promise.all(IDS.map((id) => start(topology, id)));
   t.teardown(() => Promise.all(nodes.map((node) => node.close())));
-  await ready(nodes);
+  await untilReady(nodes);
   const [n1, n2, n3] = nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
   await until('followers', () => (feed(n2).status().engine as { available: number }).available === 2);
   t.matchStrict(await put(feed(n2), 'k', '1'), { ok: true });
@@ -119,7 +115,7 @@ t.test('a scrape has the write quorum, the followers and the discarded writes; a
   const topology = await topologyOf(t, { default: { engine: 'semisync', writeQuorum: 2 } });
   const nodes = await Promise.all(IDS.map((id) => start(topology, id)));
   t.teardown(() => Promise.all(nodes.map((node) => node.close())));
-  await ready(nodes);
+  await untilReady(nodes);
   const [n1, n2] = nodes as [ReplicaNode, ReplicaNode];
   await until('followers', () => {
     const { engine } = n1.router.defaultKeyspace.status();

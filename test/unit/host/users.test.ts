@@ -7,6 +7,7 @@ import { createCluster, type Cluster } from '../../../src/host/cluster.js';
 import { requestAdminReset } from '../../../src/host/first-user.js';
 import type { ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { CALM, untilReady } from '../../fixtures/calm.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { RawClient } from '../../fixtures/resp-wire.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
@@ -23,7 +24,7 @@ async function topologyWith(options: object, replicas = 3): Promise<Topology> {
     redis: address(),
   }));
   return loadTopology({
-    text: JSON.stringify({ cluster: 'users', replicas: all, ...options }),
+    text: JSON.stringify({ cluster: 'users', replicas: all, timing: CALM, ...options }),
   }).topology;
 }
 
@@ -66,7 +67,7 @@ t.test('ACL SETUSER creates the first user, if that is an administrator', async 
 t.test('the first user closes the cluster, and a change holds on every replica', async (t) => {
   const topology = await topologyWith({ dataDir: testDirectory(t) });
   const cluster = await createCluster({ topology });
-  await cluster.leader();
+  await untilReady(cluster.nodes);
   const [first, second, third] = nodesOf(cluster);
   t.equal((await ask(second, 'PUT /kv/k', {}, { value: '1' })).status, 201, 'without users everybody may write');
   const weak = { name: 'ann', password: PASSWORD, role: 'write' };
@@ -141,7 +142,7 @@ t.test('the first user closes the cluster, and a change holds on every replica',
   await using again = await createCluster({ topology });
   const [node] = nodesOf(again);
   t.equal((await ask(node, 'GET /kv/k')).status, 401, 'after a restart from the first moment on');
-  await again.leader();
+  await untilReady(again.nodes);
   t.matchStrict(await redisUsers(node, t), /^\+OK\r\n\*2\r\n\$3\r\nann\r\n/);
 });
 
@@ -156,7 +157,7 @@ t.test('what was answered holds at every replica, whichever was asked', async (t
   await using cluster = await createCluster({
     topology: await topologyWith({ memory: true }),
   });
-  await cluster.leader();
+  await untilReady(cluster.nodes);
   const ann = basic('ann');
   const nodes = nodesOf(cluster);
   t.equal((await ask(nodes[0], 'POST /admin/users', {}, { name: 'ann', password: PASSWORD })).status, 201);
@@ -210,7 +211,7 @@ t.test('what was answered holds at every replica, whichever was asked', async (t
     );
   }
   await nodes[2].close();
-  await cluster.leader();
+  await untilReady(cluster.nodes);
   const bob = { name: 'bob', password: PASSWORD };
   t.equal((await ask(nodes[0], 'POST /admin/users', ann, bob)).status, 201, 'while a replica is down');
   t.equal((await ask(nodes[1], 'GET /kv/k', basic('bob'))).status, 404);
@@ -260,6 +261,7 @@ t.test('a replica that was down does not go by the users of before', async (t) =
   t.teardown(() => Promise.all([one, two, cluster].map((each) => each.close())));
   const [node] = nodesOf(one);
   const ann = basic('ann');
+  await untilReady([one, two, three].flatMap(({ nodes }) => nodes)); // n1 leads.
   // The first user needs all replicas.
   await until(
     'the first user',
@@ -280,11 +282,7 @@ t.test('a replica that was down does not go by the users of before', async (t) =
   let before = await mint();
   for (let round = 0; round < 3; round++) {
     await cluster.close();
-    // It may have been the leader.
-    await until(
-      'the revocation',
-      async () => (await ask(node, `DELETE /admin/tokens/${before.id}`, ann)).status !== 503,
-    );
+    await ask(node, `DELETE /admin/tokens/${before.id}`, ann);
     const after = await mint();
     cluster = await start('n3');
     const asked = [before, after].map(({ bearer }) => ask(nodesOf(cluster)[0], 'GET /status', bearer));

@@ -3,6 +3,7 @@ import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { METRICS } from '../../../src/observe/catalogue.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { CALM, untilReady } from '../../fixtures/calm.js';
 import { TestAuthority } from '../../fixtures/certificates.js';
 import { alerts, shown, tiles } from '../../fixtures/monitoring.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
@@ -39,9 +40,9 @@ t.test('each of these metrics is in /metrics of a running cluster', async (t) =>
     likes: { engine: 'lww' },
   };
   const tls = { ...files, http: { accept: 'both' } };
-  const text = JSON.stringify({ cluster: 'metrics', dataDir: folder, replicas, keyspaces, tls });
+  const text = JSON.stringify({ cluster: 'metrics', dataDir: folder, replicas, keyspaces, tls, timing: CALM });
   await using cluster = await createCluster({ topology: loadTopology({ text }).topology });
-  await cluster.leader();
+  await untilReady(cluster.nodes);
   const urls = replicas.map(({ http }) => `http://${http}`);
   await (await fetch(`${urls[0]}/kv/k?consistency=none`)).text(); // It is refused, which is counted as well.
   const names = [...shown, ...alerts].join().match(/kvorum_[a-z_]+/g) ?? [];

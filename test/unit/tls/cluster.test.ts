@@ -5,6 +5,7 @@ import { loadTopology } from '../../../src/config/load.js';
 import type { Topology } from '../../../src/config/topology.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { CALM, untilReady } from '../../fixtures/calm.js';
 import { TestAuthority } from '../../fixtures/certificates.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
@@ -17,7 +18,7 @@ async function topologyWith(tls: object): Promise<Topology> {
     http: address(at * 3 + 1),
     redis: address(at * 3 + 2),
   }));
-  return loadTopology({ text: JSON.stringify({ cluster: 'tls', memory: true, replicas, tls }) }).topology;
+  return loadTopology({ text: JSON.stringify({ cluster: 'tls', memory: true, replicas, tls, timing: CALM }) }).topology;
 }
 
 t.test('a cluster serves over TLS alone, and its replicas speak it with each other', async (t) => {
@@ -25,6 +26,7 @@ t.test('a cluster serves over TLS alone, and its replicas speak it with each oth
   // One process, so one certificate for the three: its host names decide.
   const files = authority.files('all', { name: 'kvorum' });
   await using cluster = await createCluster({ topology: await topologyWith({ ...files, clients: 'required' }) });
+  await untilReady(cluster.nodes);
   using client = cluster.client();
   await client.put('x', '1');
   t.equal((await client.get('x'))?.value, '1');

@@ -4,8 +4,8 @@ import { LIMITS } from '../../../src/base/limits.js';
 import { decodeFrame, WireError, type WireErrorReason } from '../../../src/wire/codec.js';
 import { messageType, type Fields } from '../../../src/wire/protobuf.js';
 import { ROUTE } from './arbitraries.js';
-import { busyMs } from '../../fixtures/work.js';
 import { EMPTY } from '../../fixtures/patterns.js';
+import { fieldsRead } from './fields-read.js';
 
 const PeerFrame = messageType('peer.PeerFrame');
 const NOOP = 1;
@@ -49,13 +49,14 @@ t.test('element bombs are refused before they become objects (rule F7)', async (
   const entries = Array.from({ length: LIMITS.appendEntries + 1 }, () => ({ term: 3, kind: COMMANDS }));
   const appendRequest = { term: 3, prevTerm: 3, entries: entries.slice(1) };
   const crowded = Array.from({ length: 17 }, () => ({ group: 'default/0', appendRequest }));
-  const tookMs = busyMs(() => {
-    t.equal(reasonOf(whole), 'too_many_elements', 'envelopes');
-    t.equal(reasonOf(append({ entries })), 'too_many_elements', 'entries of a message');
-    t.equal(reasonOf(frame(...crowded)), 'too_many_elements', 'entries of a frame');
-  });
+  const fields = fieldsRead(() => t.equal(reasonOf(whole), 'too_many_elements', 'envelopes'));
+  t.ok(
+    fields <= 3 * LIMITS.frameEnvelopes + 1,
+    `${fields} fields: three of each envelope up to the limit, and none beyond it`,
+  );
+  t.equal(reasonOf(append({ entries })), 'too_many_elements', 'entries of a message');
+  t.equal(reasonOf(frame(...crowded)), 'too_many_elements', 'entries of a frame');
   t.ok(process.memoryUsage().heapUsed - heapBefore < 64 * 1024 * 1024, 'little was allocated');
-  t.ok(tookMs < 2_000, 'and it did not take long');
 });
 
 t.test('element bombs of leaderless groups, too, whatever they are made of', async (t) => {
@@ -131,8 +132,8 @@ t.test('a packed bomb in an unknown field is passed over', async (t) => {
     writer.uint32((8 << 3) | 2).bytes(Buffer.from([0x08, 0x01]));
     writer.uint32((99 << 3) | 2).bytes(Buffer.alloc(1024 * 1024));
   });
-  const tookMs = busyMs(() => t.equal(reasonOf(bomb), 'accepted', 'unknown fields are for later versions'));
-  t.ok(tookMs < 2_000, 'the count is refused before anything is built');
+  const fields = fieldsRead(() => t.equal(reasonOf(bomb), 'accepted', 'unknown fields are for later versions'));
+  t.ok(fields < 10, `${fields} fields: the bomb is skipped as one`);
 });
 
 t.test('numbers, kinds and terms are checked', async (t) => {

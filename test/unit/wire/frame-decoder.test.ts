@@ -5,7 +5,6 @@ import { FrameDecoder } from '../../../src/wire/frame-decoder.js';
 import { FRAME_BODY_BYTES_MAX, HANDSHAKE_BODY_BYTES_MAX } from '../../../src/wire/protocol.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { appendOf, heartbeat } from './arbitraries.js';
-import { busyMs } from '../../fixtures/work.js';
 
 function decoderAfterHandshake(): FrameDecoder {
   const decoder = new FrameDecoder();
@@ -57,15 +56,16 @@ t.test('a large frame is gathered in linear time, each in a buffer of its own', 
   const payload = Buffer.alloc(24 * 1024 * 1024, 'kvorum');
   const frame = Buffer.concat(encodeFrames([appendOf([{ payload }])]).buffers);
   const bodies: (Uint8Array | null)[] = [];
-  const tookMs = busyMs(() => {
-    for (let at = 0; at < frame.length; at += 16_384) {
-      decoder.feed(frame.subarray(at, at + 16_384));
-      bodies.push(decoder.next());
-    }
-  });
+  const copies = t.capture(Buffer.prototype as Buffer, 'copy', Reflect.get(frame, 'copy'));
+  for (let at = 0; at < frame.length; at += 16_384) {
+    decoder.feed(frame.subarray(at, at + 16_384));
+    bodies.push(decoder.next());
+  }
+  copies.restore();
+  const copiedBytes = copies().reduce((sum, call) => sum + ('returned' in call ? call.returned : 0), 0);
   t.equal(bodies.at(-1)?.length, frame.length - 12);
   t.ok(decoder.ownsBody);
-  t.ok(tookMs < 1_500, 'no quadratic copying');
+  t.ok(copiedBytes >= frame.length && copiedBytes < 3 * frame.length, `${copiedBytes} bytes were copied`);
   t.equal(decoder.next(), null);
   t.equal(decoder.pendingBytes, 0);
 });

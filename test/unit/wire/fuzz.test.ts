@@ -11,6 +11,7 @@ import { anyEnvelopes, appendOf, deltaOf, heartbeat, ROUTE } from './arbitraries
 import { retainedMemory } from '../../fixtures/retained-memory.js';
 import { effort } from '../../fixtures/effort.js';
 import * as fc from '../../fixtures/fast-check.js';
+import { fieldsRead } from './fields-read.js';
 
 // Random and mutated frames (rule F7): only typed errors, no hang, no growth.
 const FRAMES = effort(40_000, 300_000);
@@ -93,8 +94,7 @@ function attempt(prng: Prng, decoder: FrameDecoder, frame: Buffer): string {
 t.test('bad frames', async (t) => {
   const prng = createPrng(SEED);
   const outcomes = new Map<string, number>();
-  const startedMs = performance.now();
-  let slowestMs = 0;
+  let fieldsPerByteMax = 0;
   let heapPeak = 0;
   const residentBefore = process.memoryUsage().rss;
   const heapBefore = retainedMemory();
@@ -108,15 +108,15 @@ t.test('bad frames', async (t) => {
     else if (choice === 1) frame = seal(random(prng));
     else if (choice === 2) frame = mutate(prng, base, 0);
     else frame = seal(mutate(prng, base, 12));
-    const beganMs = performance.now();
-    const outcome = attempt(prng, decoder, frame);
-    slowestMs = Math.max(slowestMs, performance.now() - beganMs);
-    outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1);
+    const fields = fieldsRead(() => {
+      const outcome = attempt(prng, decoder, frame);
+      outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1);
+    });
+    fieldsPerByteMax = Math.max(fieldsPerByteMax, fields / (frame.length + 1));
     if (count % 50_000 === 0) heapPeak = Math.max(heapPeak, process.memoryUsage().rss);
   }
-  const tookMs = performance.now() - startedMs;
-  t.comment(`${Math.round(tookMs)} ms, slowest ${slowestMs.toFixed(1)} ms`, Object.fromEntries(outcomes));
-  t.ok(slowestMs < 5000, 'no frame hangs the loop');
+  t.comment(Object.fromEntries(outcomes));
+  t.ok(fieldsPerByteMax > 0 && fieldsPerByteMax <= 1, 'the work is linear in the length of a frame');
   t.ok(heapPeak - residentBefore < 192 * 1024 * 1024, 'memory is bounded');
   const { arrayBuffers, heapUsed } = retainedMemory();
   t.ok(heapUsed - heapBefore.heapUsed < 128 * 1024 * 1024, 'the heap did not grow');

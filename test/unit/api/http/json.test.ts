@@ -3,7 +3,6 @@ import { isKvorumError } from '../../../../src/base/errors/error.js';
 import { findJsonError } from '../../../../src/api/http/format/json-position.js';
 import { member, parseJsonObject } from '../../../../src/api/http/format/json.js';
 import { containing } from '../../../fixtures/patterns.js';
-import { busyMs } from '../../../fixtures/work.js';
 import * as fc from '../../../fixtures/fast-check.js';
 
 function refusal(body: string | Buffer): string {
@@ -92,8 +91,10 @@ t.test('whatever JSON.parse accepts has no error', async () => {
 
 t.test('deep nesting is refused before it is parsed', async (t) => {
   const bomb = `{"a":${'['.repeat(8_000_000)}`;
-  const tookMs = busyMs(() => t.matchStrict(refusal(bomb), /nested deeper than 32/));
-  t.ok(tookMs < 1000, `${tookMs} ms`);
+  const parsed = t.capture(JSON, 'parse', JSON.parse);
+  const reason = refusal(bomb);
+  t.equal(parsed().length, 0);
+  t.matchStrict(reason, /nested deeper than 32/);
   t.equal(refusal(`{"a":"${'['.repeat(1000)}","b":"\\"${'{'.repeat(1000)}"}`), 'none', 'brackets in strings are text');
   t.equal(refusal(`{"a":${'[[],'.repeat(20)}1${']'.repeat(20)}}`), 'none', 'wide is not deep');
   t.matchStrict(findJsonError('['.repeat(100_000)).found, containing('the end'));

@@ -2,11 +2,10 @@ import t from 'tap';
 import { assertDefined } from '../../../../src/base/assert.js';
 import { loadTopology } from '../../../../src/config/load.js';
 import { createCluster } from '../../../../src/host/cluster.js';
-import type { ReplicaNode } from '../../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../../cluster/ports.js';
+import { CALM, untilReady } from '../../../fixtures/calm.js';
 import { TestAuthority } from '../../../fixtures/certificates.js';
 import { testDirectory } from '../../../fixtures/test-directory.js';
-import { until } from '../../../fixtures/until.js';
 
 t.test('with mutual TLS, a follower reaches both a current and an older leader', async (t) => {
   const tls = { ...new TestAuthority(testDirectory(t)).files('all', { name: 'kvorum' }), clients: 'required' };
@@ -17,11 +16,10 @@ t.test('with mutual TLS, a follower reaches both a current and an older leader',
     http: `127.0.0.1:${ports[2 + at]}`,
   }));
   const keyspaces = { default: { engine: 'semisync', leader: 'n1', writeQuorum: 1, maxLagMs: 60_000 } };
-  const text = JSON.stringify({ cluster: 'tls', memory: true, replicas, keyspaces, tls });
+  const text = JSON.stringify({ cluster: 'tls', memory: true, replicas, keyspaces, tls, timing: CALM });
   const cluster = await createCluster({ topology: loadTopology({ text }).topology });
   t.teardown(() => cluster.close());
-  const isReady = ({ router }: ReplicaNode): boolean => router.readiness().every(({ ok }) => ok);
-  await until('both are ready', () => cluster.nodes.every(isReady));
+  await untilReady(cluster.nodes);
   const follower = assertDefined(cluster.nodes[1], 'n2 runs');
   const client = cluster.client(follower);
   t.hasStrict(await client.put('k', 'over the peer link'), { result: 'created' });

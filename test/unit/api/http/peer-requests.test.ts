@@ -9,6 +9,7 @@ import { createCluster } from '../../../../src/host/cluster.js';
 import type { ReplicaNode } from '../../../../src/host/node.js';
 import type { ApiRequest } from '../../../../src/replica/router.js';
 import { portsBelowEphemeral } from '../../../cluster/ports.js';
+import { CALM, untilReady } from '../../../fixtures/calm.js';
 import { exactly } from '../../../fixtures/patterns.js';
 import { until } from '../../../fixtures/until.js';
 import { basic, PASSWORD } from '../../../fixtures/users.js';
@@ -37,12 +38,12 @@ const text = JSON.stringify({
     notes: { engine: 'causal', forwardTo: 'n3' },
   },
   auth: { user: 'root', password: PASSWORD },
-  timing: { requestTimeoutMs: 10_000 },
+  timing: { ...CALM, requestTimeoutMs: 10_000 },
 });
 const cluster = await createCluster({ topology: loadTopology({ text }).topology, logger });
 t.teardown(() => cluster.close());
 const [n1, n2, n3] = cluster.nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
-await until('all are ready', () => cluster.nodes.every(({ router }) => router.readiness().every(({ ok }) => ok)));
+await untilReady(cluster.nodes);
 
 /** Not fetch, which would normalise the path. */
 async function ask({ endpoints }: ReplicaNode, method: string, path: string, body?: object, login = basic('root')) {

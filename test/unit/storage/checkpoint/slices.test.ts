@@ -5,25 +5,22 @@ const ITEMS = 10_000;
 const ITEM_MS = 0.01;
 const TURN_MS = 20;
 
-function work(milliseconds: number): void {
-  for (const endMs = performance.now() + milliseconds; performance.now() < endMs;);
-}
-
 t.test('a checkpoint takes more of each turn when the event loop is busy', async (t) => {
+  let nowMs = 0;
+  t.intercept(performance, 'now', { value: () => nowMs });
   let turns = 0;
   let running = true;
   const turn = (): void => {
     if (!running) return;
     turns++;
-    work(TURN_MS);
+    nowMs += TURN_MS;
     setImmediate(turn);
   };
   setImmediate(turn);
   const slices = new Map<number, number>();
   await inSlices({ [Symbol.iterator]: () => Array(ITEMS).keys() }, () => {
-    const startMs = performance.now();
-    work(ITEM_MS);
-    slices.set(turns, (slices.get(turns) ?? 0) + performance.now() - startMs);
+    nowMs += ITEM_MS;
+    slices.set(turns, (slices.get(turns) ?? 0) + ITEM_MS);
   });
   running = false;
   const totalMs = [...slices.values()].reduce((sum, milliseconds) => sum + milliseconds, 0);

@@ -12,7 +12,6 @@ import { decodeAnswer, decodeHello, encodeAnswer, encodeHello } from '../../../.
 import type { Hello, HelloAccepted, HelloAnswer } from '../../../../src/wire/handshake.js';
 import { FRAME_BODY_BYTES_MAX } from '../../../../src/wire/protocol.js';
 import { Recorder } from '../../../contract/recorder.js';
-import { until } from '../../../fixtures/until.js';
 
 export const N1 = 'n1' as ReplicaId;
 export const N2 = 'n2' as ReplicaId;
@@ -116,7 +115,9 @@ export class RawPeer {
 
   /** Rejects when the connection ends without it: a test that is over waits for nothing. */
   async body(index: number): Promise<Buffer> {
-    await until(`frame ${index}`, () => this.bodies.length > index || this.isClosed);
+    // Polling could answer a Hello later than the short handshake timeout of `FAST`.
+    while (this.bodies.length <= index && !this.isClosed)
+      await Promise.race([this.closed, new Promise((resolve) => this.socket.once('data', resolve))]);
     const body = this.bodies[index];
     if (body === undefined) throw new Error(`the connection ended before frame ${index}`);
     return body;

@@ -1,6 +1,7 @@
 import t from 'tap';
 import { silentLogger } from '../../../../src/base/logger.js';
 import { createPrng } from '../../../../src/base/prng.js';
+import { systemScheduler, type Scheduler } from '../../../../src/base/scheduler.js';
 import { createTcpTransport } from '../../../../src/transport/tcp/index.js';
 import { portsBelowEphemeral } from '../../../cluster/ports.js';
 import { Recorder } from '../../../contract/recorder.js';
@@ -11,6 +12,22 @@ import { ACCEPTED, at, FAST, heartbeat, N1, N2, node, rawListener, RawPeer } fro
 async function freePort(): Promise<number> {
   const [port = 0] = await portsBelowEphemeral(1);
   return port;
+}
+
+const BACKOFF = { ...FAST, reconnectMinMs: 10, reconnectMaxMs: 80 };
+
+/** Records the delays of the timers that a transport sets. Without inbound connections, these are its pauses between dials. */
+function recording(pausesMs: number[]): Scheduler {
+  const after: Scheduler['after'] = (delayMs, task) => {
+    pausesMs.push(delayMs);
+    return systemScheduler.after(delayMs, task);
+  };
+  return { ...systemScheduler, after };
+}
+
+/** The pauses without their jitter, which takes off up to a half. */
+function boundsOf(pausesMs: readonly number[]): readonly number[] {
+  return pausesMs.map((pauseMs) => 10 * 2 ** Math.ceil(Math.log2(pauseMs / 10)));
 }
 
 t.test('a peer that does not run is dialled until it does', async (t) => {
@@ -24,12 +41,10 @@ t.test('a peer that does not run is dialled until it does', async (t) => {
 
 t.test('the pause between attempts doubles up to its bound', async (t) => {
   const port = await freePort();
-  const timings = { ...FAST, reconnectMinMs: 10, reconnectMaxMs: 80 };
-  const a = await node(t, N1, { peers: [at(port, N2)], timings });
-  const startedMs = performance.now();
+  const pausesMs: number[] = [];
+  const a = await node(t, N1, { peers: [at(port, N2)], timings: BACKOFF, scheduler: recording(pausesMs) });
   await until('eight attempts', () => (a.transport.status()[0]?.closedBy['unreachable'] ?? 0) >= 8);
-  // Seven pauses of at least half of 10, 20, 40, 80, 80, 80, 80.
-  t.ok(performance.now() - startedMs > 190);
+  t.strictSame(boundsOf(pausesMs.slice(0, 7)), [10, 20, 40, 80, 80, 80, 80]);
   const warnings = a.log.filter(({ level, fields }) => level === 'warn' && fields['reason'] === 'unreachable');
   t.equal(warnings.length, 1, 'a warning only once the peer has stayed away, and one a minute');
 });
@@ -101,13 +116,16 @@ t.test('what was sent before close still arrives', async (t) => {
 
 t.test('a peer that accepts and hangs up each time is not dialled ever faster', async (t) => {
   const listener = await rawListener(t, ACCEPTED);
-  const timings = { ...FAST, reconnectMinMs: 10, reconnectMaxMs: 80 };
-  const a = await node(t, N1, { peers: [at(listener.port, N2)], timings });
-  const startedMs = performance.now();
+  const pausesMs: number[] = [];
+  const a = await node(t, N1, { peers: [at(listener.port, N2)], timings: BACKOFF, scheduler: recording(pausesMs) });
   for (let connections = 1; connections <= 8; connections++) {
     await a.recorder.until(() => a.recorder.links.filter((link) => link === 'up n2').length === connections);
     listener.accepted.at(-1)?.socket.destroy();
   }
-  t.ok(performance.now() - startedMs > 190, 'the pause doubles although each handshake succeeds');
+  t.strictSame(
+    boundsOf(pausesMs.slice(0, 7)),
+    [10, 20, 40, 80, 80, 80, 80],
+    'the pause doubles although each handshake succeeds',
+  );
   t.equal(a.transport.status()[0]?.reconnects, 7);
 });
