@@ -4,7 +4,7 @@ import { TestCluster } from './test-cluster.js';
 
 const CREATED = ['one', 'two'];
 
-/** Starts a cluster with keyspaces that are not in its topology, all led by n2. */
+/** Starts a cluster with keyspaces that are not in its topology, all led by n2. n1 leads the system group. */
 async function start(t: Test, replicas: number, engine: string): Promise<TestCluster> {
   const cluster = await TestCluster.start(t, {
     replicas,
@@ -12,12 +12,13 @@ async function start(t: Test, replicas: number, engine: string): Promise<TestClu
     settings: { keyspaces: { default: { engine } } },
   });
   for (const name of CREATED) await cluster.client('n1').createKeyspace(name);
+  await cluster.ready();
   for (const keyspace of engine === 'raft' ? ['default', ...CREATED] : CREATED) {
     await retryUntil(`n2 leads ${keyspace}`, async () => {
       const { id } = await cluster.leader(keyspace);
       if (id === 'n2') return true;
       await cluster.ask(id, 'POST', '/admin/transfer-leader', { keyspace, target: 'n2' });
-      return undefined;
+      return false;
     });
   }
   return cluster;

@@ -92,7 +92,7 @@ export class DamagedCluster {
         if (harm === 'flipped byte') flip(table);
         else rmSync(harm === 'deleted table' ? table : join(dirname(table), 'MANIFEST'), { force: true });
       }
-      return Promise.resolve(tables.length > 0 || undefined);
+      return tables.length > 0;
     });
   }
 

@@ -248,7 +248,7 @@ async function repairs(t: Test, subject: Subject, kind: Kind, harm: Harm, role: 
     const isReplaced = harmFiles(t, subject, id, kind, harm, state);
     if (state === 'stopped') await cluster.start(id);
     await subject.write();
-    await retryUntil('sound files', () => Promise.resolve(isReplaced() || undefined));
+    await retryUntil('sound files', () => isReplaced());
     await subject.whole(id);
   }, state === 'stopped');
   t.strictSame(wrong, [], 'no wrong answer');
@@ -302,7 +302,7 @@ t.test('damage to the files that hold no state needs no repair', async (t) => {
           const id = await subject.victim(role);
           const dir = subject.dirOf(id);
           const made = ['CLOCK', 'RESERVE'].map((name) => join(dir, name));
-          await retryUntil('CLOCK and RESERVE', () => Promise.resolve(made.every(existsSync) || undefined));
+          await retryUntil('CLOCK and RESERVE', () => made.every(existsSync));
           if (state === 'stopped') await cluster.kill(id);
           for (const path of expendableFiles(dir)) {
             if (harm === 'deleted file') rmSync(path);

@@ -38,7 +38,7 @@ for (const isHeld of [false, true]) {
     const split = client.splitKeyspace('default');
     await retryUntil('the split has come so far', () => {
       const record = first.replica.system?.records[0];
-      return Promise.resolve((record !== undefined && (!isHeld || record.splitting?.isHeld !== false)) || undefined);
+      return record !== undefined && (!isHeld || record.splitting?.isHeld !== false);
     });
     await third.close();
     for (const key of KEYS.slice(50)) await write(key, 'new');
