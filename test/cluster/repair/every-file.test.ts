@@ -248,7 +248,7 @@ async function repairs(t: Test, subject: Subject, kind: Kind, harm: Harm, role: 
     const isReplaced = harmFiles(t, subject, id, kind, harm, state);
     if (state === 'stopped') await cluster.start(id);
     await subject.write();
-    await retryUntil('sound files', () => isReplaced());
+    await retryUntil('sound files', isReplaced);
     await subject.whole(id);
   }, state === 'stopped');
   t.strictSame(wrong, [], 'no wrong answer');

@@ -190,9 +190,12 @@ t.test('what was answered holds at every replica, whichever was asked', async (t
         ).status,
         201,
       );
-      const written = await statuses(`PUT /keyspaces/${name}/kv/k`, ann, {
-        value: 'x',
-      });
+      const [written] = await Promise.all([
+        statuses(`PUT /keyspaces/${name}/kv/k`, ann, {
+          value: 'x',
+        }),
+        untilReady(nodes),
+      ]);
       t.ok(written.every((status) => status === 200 || status === 201), `${name}, written to: ${written.join()}`); // prettier-ignore
       t.equal((await ask(node, `DELETE /admin/keyspaces/${name}`, ann)).status, 200);
       t.strictSame(await statuses(`GET /keyspaces/${name}/kv/k`, ann), [404, 404, 404], `${name}, dropped`);
@@ -211,7 +214,7 @@ t.test('what was answered holds at every replica, whichever was asked', async (t
     );
   }
   await nodes[2].close();
-  await untilReady(cluster.nodes);
+  await untilReady(nodes.slice(0, 2));
   const bob = { name: 'bob', password: PASSWORD };
   t.equal((await ask(nodes[0], 'POST /admin/users', ann, bob)).status, 201, 'while a replica is down');
   t.equal((await ask(nodes[1], 'GET /kv/k', basic('bob'))).status, 404);
