@@ -3,6 +3,9 @@ import type { OptionSpec } from './option.js';
 import { REGION_PAIR } from './region-delays.js';
 import { ANONYMOUS, COMPRESSIONS, LOG_LEVELS } from './topology.js';
 
+/** The default of `api.connectionsMax`, which is that of Redis' `maxclients`. */
+export const DEFAULT_CONNECTIONS_MAX = 10_000;
+
 const MIB = 1024 * 1024;
 const HOUR_MS = 3_600_000;
 
@@ -359,7 +362,7 @@ export const SERVER_OPTIONS: readonly OptionSpec[] = [
     type: 'integer',
     min: 1,
     max: 1_000_000,
-    default: 10_000,
+    default: DEFAULT_CONNECTIONS_MAX,
     doc: 'Client connections per listener (HTTP, Redis) of one replica. Further ones are closed at once.',
   },
   {

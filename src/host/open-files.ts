@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { DEFAULT_CONNECTIONS_MAX } from '../config/server-options.js';
 import type { Topology } from '../config/topology.js';
 
 /** File descriptors reserved for the process: its threads, pipes and standard streams. */
@@ -34,7 +35,7 @@ export function checkpointFilesMax({ local }: Pick<Topology, 'local'>, limit: nu
 
 export interface FittedTopology {
   readonly topology: Topology;
-  /** The startup warning, if the connection limit was lowered. */
+  /** The startup warning, if the lowered connection limit may matter to the operator. */
   readonly warning: string | null;
 }
 
@@ -55,9 +56,14 @@ export function fitConnections(topology: Topology, limit: number | null): Fitted
   const needed = neededFor(checkpointFilesMax(topology, limit));
   const connectionsMax = Math.max(1, Math.floor((limit - needed) / Math.max(1, listeners)));
   if (connectionsMax >= api.connectionsMax) return { topology, warning: null };
+  const fitted = { ...topology, api: { ...api, connectionsMax } };
+  // A local cluster whose listeners together take as many clients as one Redis does lacks nothing that anybody asked for.
+  const isLocalDefault = own.length > 1 && api.connectionsMax === DEFAULT_CONNECTIONS_MAX;
+  if (isLocalDefault && listeners * connectionsMax >= DEFAULT_CONNECTIONS_MAX)
+    return { topology: fitted, warning: null };
   const wanted = neededFor(CHECKPOINT_FILES_MAX) + listeners * api.connectionsMax;
   const warning =
     `this process may open ${limit} files, so each listener takes ${connectionsMax} connections instead of ` +
     `${api.connectionsMax}: raise the limit to ${wanted} (ulimit -n, LimitNOFILE=), or lower api.connectionsMax`;
-  return { topology: { ...topology, api: { ...api, connectionsMax } }, warning };
+  return { topology: fitted, warning };
 }

@@ -23,6 +23,16 @@ t.test('connections never take the files that the replicas need', async (t) => {
   t.equal(connections(fitConnections(topology, 64).topology), 1, 'it starts in any case');
 });
 
+t.test('a local cluster warns only if it takes fewer connections than were asked for', async (t) => {
+  const example = fitConnections(topology, 20_000);
+  t.equal(example.warning, null);
+  t.ok(6 * connections(example.topology) < 20_000, 'its listeners are bounded all the same');
+  const asked = { ...topology, api: { ...topology.api, connectionsMax: 5000 } };
+  t.matchStrict(fitConnections(asked, 20_000).warning, /instead of 5000/);
+  const alone = { ...topology, local: topology.local.slice(0, 1) };
+  t.matchStrict(fitConnections(alone, 20_000).warning, /instead of 10000/);
+});
+
 t.test('hundreds of partitions take their share of the files, and leave the rest to connections', async (t) => {
   const keyspaces = topology.keyspaces.map((keyspace) => ({ ...keyspace, partitions: 1024 }));
   const many = { ...topology, keyspaces };
