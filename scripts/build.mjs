@@ -2,7 +2,7 @@
 // Builds Kvorum: from the .proto files src/wire/generated (never committed), then from TypeScript dist/.
 // `node scripts/build.mjs [outDir] [--force]` builds only when a source has changed since the last build;
 // `--pages` only checks and bundles the web pages of src/ui into an existing build;
-// `--prepare` is what npm runs after `npm ci`, before `npm pack`, and where another project installs this repository.
+// `--prepare` is for prepare.sh.
 import { execFileSync } from 'node:child_process';
 import {
   chmodSync,
