@@ -5,7 +5,13 @@ import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const [file, ...args] = process.argv.slice(1);
-const compiled = join(root, 'dist', relative(root, file).replace(/^dist\//, '').replace(/\.ts$/, '.js'));
+const compiled = join(
+  root,
+  'dist',
+  relative(root, file)
+    .replace(/^dist\//, '')
+    .replace(/\.ts$/, '.js'),
+);
 
 /** tap adds its loaders to the NODE_OPTIONS of every child. They would double the time in which a replica starts. */
 function runWithoutLoaders(...words) {

@@ -10,7 +10,7 @@ export interface Seeds {
 
 /** The least breadth of a whole tier. */
 const SEEDS_MIN: Readonly<Record<Tier, Omit<Seeds, 'undecided'>>> = {
-  parts: { fixed: 0, drawn: 0 },
+  quick: { fixed: 0, drawn: 0 },
   system: { fixed: 100, drawn: 0 },
   long: { fixed: 100, drawn: 0 },
   search: { fixed: 0, drawn: 1300 },

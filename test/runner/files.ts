@@ -2,31 +2,26 @@ import { readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { Content } from './content.js';
 import { LONG_FILES, RANDOM_FILES } from './long-files.js';
+import { RECORDED } from './recorded-times.js';
 
 /** The compiled tests. */
 export const TESTS = fileURLToPath(new URL('..', import.meta.url));
 export const CONTENT = new Content(fileURLToPath(new URL('../../..', import.meta.url)));
 
-/** CI runs `parts` and `system`. `long` is the gate. */
-export const TIERS = ['parts', 'system', 'long', 'search'] as const;
+/** CI runs `quick`, which is `npm test`, and `system`. `long` is the gate. */
+export const TIERS = ['quick', 'system', 'long', 'search'] as const;
 export type Tier = (typeof TIERS)[number];
 
-/** The tests of single parts, which `npm test` runs. All other files of CI test whole systems. */
-const PARTS = /^(lint|tidy|unit\/(?!host\/)|(compat\/pinned|contract|scenarios|runner)\/)/;
-/** The slow system tests begin first and in this order, so that none runs alone at the end. */
-const SLOW_SYSTEMS: readonly string[] = [
-  'compat/released-',
-  'unit/host/',
-  'browser/',
-  'cluster/queues/',
-  'cli/data',
-  'installation/',
-  'cluster/repair/',
-  'cluster/',
-  'cli/users',
-  'recovery/',
-  'conformance/',
-];
+/** The tests of single parts. The fast ones among them make up the quick tier. */
+const PARTS = /^(unit\/(?!host\/)|(compat\/pinned|contract|scenarios|runner)\/)/;
+/** The recorded times up to which a file is fast. The wall time leaves out files that mostly wait. */
+const FAST_MAX = { seconds: 3, cpuSeconds: 0.8 } as const;
+/** The whole systems of the quick tier: a few simulated worlds of each engine, and a real cluster that loses its leader. */
+const SMOKE = /^(sim|cluster)\/smoke\./;
+/** The module through which a test reports that a program besides Node.js is missing. */
+const NEEDS_PROGRAM = 'dist/test/fixtures/ci.js';
+/** The recorded wall time of the files that share a process. A longer process would run alone at the end. */
+const SHARED_SECONDS_MAX = 90;
 
 const MUTANT_SEARCH = 'mutants/search.test.js';
 /** The search divides its largest files into slices of a few minutes, so that a short run adds to the ledger too. */
@@ -63,7 +58,19 @@ function isSeeded(file: string): boolean {
 export function tierOf(file: string): Tier {
   if (file === MUTANT_SEARCH) return 'search';
   if (isListed(LONG_FILES, file)) return 'long';
-  return PARTS.test(file) ? 'parts' : 'system';
+  return SMOKE.test(file) || isFastPart(file) ? 'quick' : 'system';
+}
+
+/** A part without a recorded time counts as fast, so that `npm test` runs a new test. */
+function isFastPart(file: string): boolean {
+  const { cpuSeconds = 0, seconds = 0 } = RECORDED.get(file) ?? {};
+  if (!PARTS.test(file) || seconds > FAST_MAX.seconds || cpuSeconds > FAST_MAX.cpuSeconds) return false;
+  return !CONTENT.withImports([`dist/test/${file}`]).has(NEEDS_PROGRAM);
+}
+
+/** The files that CI runs. */
+export function ciFiles(): string[] {
+  return FILES.filter((file) => ['quick', 'system'].includes(tierOf(file)));
 }
 
 function runsIn(tier: Tier, file: string): boolean {
@@ -95,14 +102,19 @@ export interface TestProcess {
   readonly slice?: readonly [number: number, of: number];
 }
 
-/** Long processes begin first, so that none runs alone at the end. The simulated ones have a lane of their own. */
-function rank(tier: Tier, { files, name }: TestProcess): number {
-  const last = SLOW_SYSTEMS.length;
-  if (isSimulated(name)) return last + (/^sim($|\/(merging|mixed|repair)\.)/.test(name) ? 1 : 2);
-  // A directory of unit tests takes about as long as it has files.
-  if (files.length > 1) return -files.length;
-  const at = tier === 'system' ? SLOW_SYSTEMS.findIndex((prefix) => name.startsWith(prefix)) : -1;
-  return at === -1 ? last : at;
+function secondsOf(files: readonly string[]): number {
+  return files.reduce((sum, file) => sum + (RECORDED.get(file)?.seconds ?? 0), 0);
+}
+
+/** Divides the files of a directory among processes, of which the second is named `<directory>+2`. */
+function sharedProcesses(name: string, files: readonly string[]): TestProcess[] {
+  const parts: string[][] = [];
+  for (const file of files) {
+    const last = parts.at(-1);
+    if (last !== undefined && secondsOf([...last, file]) <= SHARED_SECONDS_MAX) last.push(file);
+    else parts.push([file]);
+  }
+  return parts.map((part, at) => ({ name: at === 0 ? name : `${name}+${at + 1}`, files: part }));
 }
 
 /** Interleaves slices and whole files evenly, so that a short search samples every kind. */
@@ -130,5 +142,8 @@ export function processesOf(tier: Tier, prefixes: readonly string[] = []): TestP
     const name = (isAlone ? undefined : SHARED.exec(file)?.[0]) ?? file;
     processes.set(name, [...(processes.get(name) ?? []), file]);
   }
-  return [...processes].map(([name, files]) => ({ name, files })).sort((a, b) => rank(tier, a) - rank(tier, b));
+  // Long processes begin first, so that none runs alone at the end.
+  return [...processes]
+    .flatMap(([name, files]) => sharedProcesses(name, files))
+    .sort((a, b) => secondsOf(b.files) - secondsOf(a.files));
 }

@@ -38,7 +38,7 @@ t.test('--resume runs exactly the tests whose imports, files or programs have ch
   });
   const ranAfter = (changed: string): string[] => {
     appendFileSync(join(root, changed), '\n');
-    const { status, stdout } = run('parts', '--resume');
+    const { status, stdout } = run('quick', '--resume');
     t.equal(status, 0);
     return [...stdout.matchAll(/^\[\d\/3, \d+ s\] ok contract\/(\w+).* passed$/gm)].map(([, name = '']) => name).sort();
   };
@@ -58,10 +58,24 @@ t.test('the time of a file in a shared process includes all of its tests', async
     'dist/test/unit/d/a.test.js': `import t from 'tap'; ${test('')} ${test('')} ${test(spin)}`,
     'dist/test/unit/d/b.test.js': `import t from 'tap'; ${test('')}`,
   });
-  t.matchStrict(run('parts').stdout, /total: 4, pass: 4 \}/);
+  t.matchStrict(run('quick').stdout, /total: 4, pass: 4 \}/);
   const [, seconds] =
-    /([\d.]+) s CPU +unit\/d\/a/.exec(readFileSync(join(root, '.out/tests/parts-times.txt'), 'utf8')) ?? [];
+    /([\d.]+) s CPU +unit\/d\/a/.exec(readFileSync(join(root, '.out/tests/quick-times.txt'), 'utf8')) ?? [];
   t.ok(Number(seconds) >= 0.3, `${seconds} s`);
+});
+
+t.test('--record moves a slow file out of the quick tier, and forgets a deleted one', async (t) => {
+  const spin = 'while (process.cpuUsage().user < 1e6) Array(1e4).fill(0);';
+  const { root, run } = project(t, {
+    'dist/test/contract/slow.test.js': `${spin} ${PASS}`,
+    'dist/test/contract/other.test.js': PASS,
+    'test/runner/times.txt': '  0.1   0.1 contract/deleted\n  0.2   0.1 contract/other\n',
+  });
+  t.matchStrict(run('quick', '--record', 'contract/slow').stdout, /ok contract\/slow/);
+  const recorded = readFileSync(join(root, 'test/runner/times.txt'), 'utf8');
+  t.matchStrict(recorded, /^ {2}0\.2 {3}0\.1 contract\/other\n +[\d.]+ +[\d.]+ contract\/slow\n$/);
+  t.matchStrict(run('quick').stdout, /quick: 1 files[^]*ok contract\/other/);
+  t.matchStrict(run('system', 'contract').stdout, /system: 1 files[^]*ok contract\/slow/);
 });
 
 t.test("a file's teardown runs before the next file of its process, and does not end the run", async (t) => {
@@ -70,7 +84,7 @@ t.test("a file's teardown runs before the next file of its process, and does not
     'dist/test/unit/d/a.test.js': `import t from 'tap'; globalThis.isOpen = true; t.teardown(() => (globalThis.isOpen = false)); ${test}`,
     'dist/test/unit/d/b.test.js': `import t from 'tap'; ${test}`,
   });
-  t.matchStrict(run('parts').stdout, /total: 2, pass: 2 \}/);
+  t.matchStrict(run('quick').stdout, /total: 2, pass: 2 \}/);
 });
 
 t.test('a search that is ended records a failed assertion, but no unfinished pass', async (t) => {

@@ -3,10 +3,11 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { lackOfBreadth, seedsComment, sumSeeds } from './breadth.js';
-import { isSimulated, needsIdleMachine, processesOf, TIERS, type TestProcess, type Tier } from './files.js';
+import { ciFiles, isSimulated, needsIdleMachine, processesOf, TIERS, type TestProcess, type Tier } from './files.js';
 import { Ledger } from './ledger.js';
 import { missingPrograms } from './programs.js';
 import { Progress } from './progress.js';
+import { record } from './recorded-times.js';
 import { digestOf, OUTPUT, run, type Finished } from './run.js';
 import { searchJobs, searchReport, type Job } from './search.js';
 
@@ -16,6 +17,7 @@ const { positionals, values: flags } = parseArgs({
   options: {
     jobs: { type: 'string' },
     minutes: { type: 'string' },
+    record: { type: 'boolean' },
     report: { type: 'boolean' },
     resume: { type: 'boolean' },
   },
@@ -24,10 +26,12 @@ const [tier, ...prefixes] = positionals as [Tier, ...string[]];
 if (!TIERS.includes(tier)) throw new Error(`Which tests: ${TIERS.join(', ')}?`);
 if (tier !== 'search' && (flags.minutes ?? flags.report) !== undefined)
   throw new Error('--minutes and --report are options of the search');
+if (flags.record === true && tier !== 'quick' && tier !== 'system')
+  throw new Error("--record is an option of CI's tiers");
 
 const CORES = availableParallelism();
 /** Fixed, so that the load beside a test is the same in each run. Tests of clusters wait for processes and elections half of the time. */
-const LANES: Readonly<Record<Tier, number>> = { parts: CORES + 1, system: 2 * CORES, long: CORES + 1, search: CORES };
+const LANES: Readonly<Record<Tier, number>> = { quick: CORES + 1, system: 2 * CORES, long: CORES + 1, search: CORES };
 /** Within the range of a timer. */
 const MINUTES_MAX = 30_000;
 const SLOWEST = 15;
@@ -143,6 +147,12 @@ if (flags.report !== true) {
   await (tier === 'search' ? runSearch() : runFixed());
   printTimes(progress.finished);
   printSummary(progress.finished);
+  const passed = progress.finished.filter(({ fail }) => fail === 0);
+  if (flags.record === true)
+    record(
+      passed.flatMap(({ times }) => times),
+      ciFiles(),
+    );
 }
 if (tier === 'search') {
   const { isCovered, lines, openFailures } = searchReport(processes, ledger, isWhole);

@@ -10,7 +10,7 @@ import { resultOf, timesOf } from './result.js';
 t.test('each test file runs once in CI, or in the gate or the search', async (t) => {
   const all = readdirSync(TESTS, { recursive: true, encoding: 'utf8' }).filter((file) => file.endsWith('.test.js'));
   const filesOf = (tier: Tier): string[] => processesOf(tier).flatMap(({ files }) => files);
-  const run = [...filesOf('parts'), ...filesOf('system')];
+  const run = [...filesOf('quick'), ...filesOf('system')];
   t.equal(new Set(run).size, run.length);
   const [long, search] = [filesOf('long'), filesOf('search')];
   t.strictSame([...new Set([...run, ...long, ...search])].sort(), all.sort());
@@ -28,11 +28,19 @@ t.test('each test file runs once in CI, or in the gate or the search', async (t)
   );
 });
 
+t.test('the quick tier has the whole systems, and no file that is slow or needs another program', async (t) => {
+  const names = ['sim/smoke', 'cluster/smoke', 'lint', 'compat/pinned/replay', 'unit/cli/redis-usage'];
+  t.strictSame(
+    names.map((name) => tierOf(`${name}.test.js`)),
+    ['quick', 'quick', 'system', 'system', 'system'],
+  );
+});
+
 t.test('a new file runs in CI, even if its name extends that of a long one', async (t) => {
   const names = ['unit/new', 'new/new', 'cluster/faults/new', 'cluster/backup-new', 'cluster/backup'];
   t.strictSame(
     names.map((name) => tierOf(`${name}.test.js`)),
-    ['parts', 'system', 'system', 'system', 'long'],
+    ['quick', 'system', 'system', 'system', 'long'],
   );
 });
 
