@@ -141,6 +141,7 @@ export const RANDOM_FILES: readonly string[] = [
   'unit/commands/hashes-and-sets',
   'unit/commands/light-transaction',
   'unit/commands/lists',
+  'unit/config/hostile',
   'unit/kv/collections/counted-tree',
   'unit/kv/collections/hash-and-set',
   'unit/kv/collections/replicas',

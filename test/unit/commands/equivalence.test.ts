@@ -17,7 +17,7 @@ import { effort } from '../../fixtures/effort.js';
 import { openRespSession, stopWallClock } from '../../fixtures/resp-session.js';
 import { encodeRequest, type RawClient } from '../../fixtures/resp-wire.js';
 
-const SEEDS = effort(2, 12);
+const SEEDS = effort(1, 12);
 const COMMANDS = 150;
 /** Small limits, which some generated commands meet while they run. */
 const LIMITS = { keyBytes: 64, valueBytes: 1000 };

@@ -2,6 +2,7 @@ import t from 'tap';
 import { ConfigError } from '../../../src/config/errors.js';
 import { loadTopology, type LoadRequest } from '../../../src/config/load.js';
 import * as fc from '../../fixtures/fast-check.js';
+import { effort } from '../../fixtures/effort.js';
 
 /** True when the loader accepts the input or refuses it with diagnostics that have a place and a one-line message. */
 function isJudged(request: LoadRequest): boolean {
@@ -47,10 +48,12 @@ const { value: tree } = fc.letrec<{ value: unknown }>((tie) => ({
   ),
 }));
 
+const RUNS = effort(150, 600);
+
 t.test('whatever a file holds, it is accepted or refused with a place', (t) => {
   fc.assert(
     fc.property(tree, (value) => isJudged({ text: JSON.stringify(value) })),
-    { numRuns: 600 },
+    { numRuns: RUNS },
   );
   t.end();
 });
@@ -75,7 +78,7 @@ t.test('a nearly right file, with any one value replaced', (t) => {
   });
   fc.assert(
     fc.property(file, (value) => isJudged({ text: JSON.stringify(value) })),
-    { numRuns: 600 },
+    { numRuns: RUNS },
   );
   t.end();
 });
@@ -102,7 +105,7 @@ t.test('any value in the environment and in flags gives a topology or a clear er
     fc.property(fc.dictionary(variable, fc.string()), fc.dictionary(path, fc.string()), (env, flags) =>
       isJudged({ text, env, flags }),
     ),
-    { numRuns: 600 },
+    { numRuns: RUNS },
   );
   t.end();
 });
@@ -112,7 +115,7 @@ t.test('text that is no YAML, and an alias bomb', (t) => {
     fc.property(fc.string({ unit: fc.constantFrom(...Array.from('{}[]:,-&*!|>\'"%@`#? \t\na1')) }), (text) =>
       isJudged({ text }),
     ),
-    { numRuns: 600 },
+    { numRuns: RUNS },
   );
   const levels = Array.from({ length: 12 }, (_, at) => `a${at + 1}: &a${at + 1} [${`*a${at},`.repeat(9)}]`);
   t.equal(isJudged({ text: `a0: &a0 x\n${levels.join('\n')}` }), true);

@@ -4,6 +4,7 @@ import { KvorumError } from '../../../src/base/errors/error.js';
 import { createPrng } from '../../../src/base/prng.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { batchOf, fresh, MapBase, put, textOf } from './support.js';
+import { effort } from '../../fixtures/effort.js';
 
 /** Machines with the same checkpoint and the same log after it; the puts of the first one are blind. */
 function twins(base = new MapBase()): { blind: KvStateMachine; eager: KvStateMachine } {
@@ -85,7 +86,7 @@ t.test('to delete all keys leaves none to be looked up', async (t) => {
 
 t.test('whatever comes between them, checkpoints and their failures included, the state is the same', async (t) => {
   const flush = { operations: [], calls: { list: [{ name: 'flushdb', args: [] }], keyBytes: 100, valueBytes: 100 } };
-  for (let seed = 1; seed <= 300; seed++) {
+  for (let seed = 1; seed <= effort(100, 300); seed++) {
     const prng = createPrng(seed);
     const bases = [new MapBase(), new MapBase()];
     const machines = bases.map((base) => KvStateMachine.open(base, null));

@@ -126,7 +126,7 @@ class Twins {
 t.test(
   'keys expire in order, and a checkpoint has one mark per expiring key, whichever checkpoints fail',
   async (t) => {
-    for (let seed = 1; seed <= effort(24, 100); seed++) {
+    for (let seed = 1; seed <= effort(10, 100); seed++) {
       const twins = new Twins(seed);
       for (let step = 0; step < (seed % 4 === 0 ? 50 : 400); step++) {
         const isRight = twins.apply() && twins.agree && twins.checkpoint() && twins.agree;

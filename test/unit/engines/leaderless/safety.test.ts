@@ -5,6 +5,7 @@ import { ToyMachine } from './machine.js';
 import { copyDisk, type Disk } from './disk.js';
 import { Network } from './network.js';
 import * as fc from '../../../fixtures/fast-check.js';
+import { effort } from '../../../fixtures/effort.js';
 
 /** Everything goes wrong, in proportions that are drawn per seed (rule T6). */
 interface Swarm {
@@ -229,7 +230,7 @@ class Run {
   }
 }
 
-const runs = Number(process.env['LEADERLESS_SEEDS'] ?? 60);
+const runs = Number(process.env['LEADERLESS_SEEDS'] ?? effort(25, 60));
 const seed = Number(process.env['LEADERLESS_FIRST_SEED'] ?? 1);
 const only = process.env['LEADERLESS_SEED'];
 const steps = Number(process.env['LEADERLESS_STEPS'] ?? 600);

@@ -2,7 +2,7 @@ import t, { type Test } from 'tap';
 import { Run, type Returns } from './run.js';
 import { effort } from '../../../fixtures/effort.js';
 
-const SEEDS = Number(process.env['RAFT_SEEDS'] ?? effort(50, 300));
+const SEEDS = Number(process.env['RAFT_SEEDS'] ?? effort(30, 300));
 const FIRST_SEED = Number(process.env['RAFT_FIRST_SEED'] ?? 1);
 const STEPS = Number(process.env['RAFT_STEPS'] ?? 1500);
 

@@ -66,5 +66,5 @@ function differences(seed: number): string[] {
 }
 
 t.test('every state equals the replay of its batches, and ends empty', async (t) => {
-  t.strictSame(Array.from({ length: effort(40, 1000) }, (_, seed) => differences(FIRST_SEED + seed)).flat(), []);
+  t.strictSame(Array.from({ length: effort(15, 1000) }, (_, seed) => differences(FIRST_SEED + seed)).flat(), []);
 });

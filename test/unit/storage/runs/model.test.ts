@@ -148,7 +148,7 @@ async function runUntilFault(seed: number, failAt: number, fault: Fault): Promis
 }
 
 t.test('a crash or an error at any operation leaves a whole checkpoint, at least the acknowledged one', async (t) => {
-  const stride = effort(19, 3);
+  const stride = effort(37, 3);
   for (let seed = FIRST_SEED; seed < FIRST_SEED + 2; seed++) {
     for (const [offset, fault] of (['crash after', 'EIO', 'ENOSPC'] as const).entries()) {
       let failAt = 1 + (offset % stride);
