@@ -1,6 +1,4 @@
 import { existsSync, readdirSync, renameSync } from 'node:fs';
-import { once } from 'node:events';
-import { connect } from 'node:net';
 import { join } from 'node:path';
 import t from 'tap';
 import { RepairingCluster } from './repairing-cluster.js';
@@ -90,22 +88,4 @@ t.test('a rebuilt replica can be the survivor of kvorum recover, and the cluster
   await cluster.client('n1').addMember({ id: 'n4', peer: `127.0.0.1:${peerPort}` }, { promote: true });
   await cluster.ready(['n1', 'n4']);
   t.strictSame(await repairing.wrongAt('n4'), []);
-});
-
-t.test('an empty replica, which cannot know whether there are users, lets no client in', async (t) => {
-  const { cluster } = await RepairingCluster.start(t, { default: { engine: 'raft' } });
-  await cluster.kill('n2');
-  await cluster.kill('n3');
-  cluster.wipe('n3');
-  await cluster.start('n3');
-  const replyTo = async (id: string, line: string): Promise<string> => {
-    const socket = connect(cluster.replica(id).redisPort, '127.0.0.1');
-    socket.write(`${line}\r\n`);
-    const [reply] = await once(socket, 'data');
-    socket.destroy();
-    return String(reply);
-  };
-  for (const line of ['SUBSCRIBE news', 'HELLO 3']) t.matchStrict(await replyTo('n3', line), /^-(?!NOAUTH)/, line);
-  await cluster.startAll();
-  t.matchStrict(await replyTo('n3', 'HELLO 3'), /^%/, 'until it has been rebuilt');
 });

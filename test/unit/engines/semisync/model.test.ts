@@ -5,7 +5,7 @@ import { QUORUM_RULES, type Configuration, type QuorumRules } from '../../../../
 import { Run, type RunOptions } from './model.js';
 import { effort, IS_LONG } from '../../../fixtures/effort.js';
 
-const SEEDS = Number(process.env['SEMISYNC_SEEDS'] ?? effort(32, 160));
+const SEEDS = Number(process.env['SEMISYNC_SEEDS'] ?? effort(80, 160));
 const FIRST_SEED = Number(process.env['SEMISYNC_FIRST_SEED'] ?? 1);
 const STEPS = Number(process.env['SEMISYNC_STEPS'] ?? 1500);
 
