@@ -81,7 +81,8 @@ class DelayedTransport extends WrappedTransport {
   start(handlers: TransportHandlers): Promise<void> {
     assert(this.#handlers === null, 'a transport is started once');
     this.#handlers = handlers;
-    return this.inner.start({
+    // The type requires every handler, so that the compiler notices one that is not passed on.
+    const delayed: Record<keyof TransportHandlers, unknown> & TransportHandlers = {
       levels: handlers.levels,
       heaps: handlers.heaps,
       addresses: handlers.addresses,
@@ -90,13 +91,17 @@ class DelayedTransport extends WrappedTransport {
       admits: (peer, folder) => handlers.admits(peer, folder),
       onPeerBusy: () => handlers.onPeerBusy?.(),
       onPeerBlocked: (blockedMs) => handlers.onPeerBlocked?.(blockedMs),
+      knownFolderOf: (peer) => handlers.knownFolderOf?.(peer) ?? null,
+      onDisowned: (by) => handlers.onDisowned?.(by),
+      onDialFailed: (peer, isAbsent) => handlers.onDialFailed?.(peer, isAbsent),
       onRefused: (by, code, text) => handlers.onRefused(by, code, text),
       onPeerUp: (peer) => handlers.onPeerUp(peer),
       onPeerDown: (peer, reason) => {
         this.#drop(peer);
         handlers.onPeerDown(peer, reason);
       },
-    });
+    };
+    return this.inner.start(delayed);
   }
 
   #arrived(from: ReplicaId, envelopes: readonly Envelope[] | null, formation: BootstrapMessage | null): void {

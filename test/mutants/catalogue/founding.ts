@@ -34,6 +34,13 @@ export const FOUNDING_MUTANTS: readonly Mutant[] = [
     edits: [edit('replica/control/bootstrap', ' || this.#unasked.length > 0', '')],
   },
   {
+    name: 'delay-hides-absent-peers',
+    title: 'a founder with an injected delay never learns that a joining replica is absent, and waits for it',
+    rule: 'M4',
+    test: 'test/unit/transport/delayed.test.ts',
+    edits: [edit('transport/delayed', 'handlers.onDialFailed?.(peer, isAbsent)', 'undefined')],
+  },
+  {
     name: 'declared-keyspace-gets-founders',
     title: 'a keyspace that is declared later takes writes with the founders as its only voters',
     rule: 'M4',

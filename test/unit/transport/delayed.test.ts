@@ -286,6 +286,25 @@ t.test('everything else is as it was', async (t) => {
   });
 });
 
+t.test('the bootstrap learns of absent peers and of a former cluster through the delay', async (t) => {
+  const wire = new Wire();
+  const events: unknown[] = [];
+  await createDelayedTransport(wire, { self: N1, rangeMs: [5, 9], seed: 1 }).start(
+    Object.assign(new Recorder(), {
+      knownFolderOf: (peer: ReplicaId) => `folder of ${peer}`,
+      onDialFailed: (peer: ReplicaId, isAbsent: boolean) => events.push(['dial failed', peer, isAbsent]),
+      onDisowned: (by: string) => events.push(['disowned', by]),
+    }),
+  );
+  wire.peers.onDialFailed?.(N2, true);
+  wire.peers.onDisowned?.(N3);
+  t.strictSame(events, [
+    ['dial failed', 'n2', true],
+    ['disowned', 'n3'],
+  ]);
+  t.equal(wire.peers.knownFolderOf?.(N2), 'folder of n2');
+});
+
 t.test('how long a message waits may depend on its sender', async (t) => {
   const near = (from: ReplicaId): readonly [number, number] => (from === N2 ? [0, 0] : [20, 20]);
   const { arrivals, pass, wire } = await setup({ rangeMs: near });
