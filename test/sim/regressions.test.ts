@@ -3,11 +3,15 @@ import { join } from 'node:path';
 import t from 'tap';
 import { loadPlanFile } from '../../src/lab/sim/plan/file.js';
 import { runPlan } from '../../src/lab/sim/run.js';
+import { IS_LONG } from '../fixtures/effort.js';
 import { projectRoot } from '../fixtures/project-root.js';
 import { MUTANTS } from '../mutants/catalogue.js';
 
-/** Plans of bugs that the simulator found (rule T4). The search for mutants shows that each fails without its fix. */
-const FOLDER = 'test/regressions';
+/**
+ * CI replays the plans of bugs that the simulator found (rule T4), and the gate the other saved plans of mutants. The search
+ * for mutants shows that each fails without its fix.
+ */
+const FOLDER = IS_LONG ? 'test/mutants/plans' : 'test/regressions';
 
 for (const name of readdirSync(join(projectRoot(), FOLDER))) {
   const { about, plan } = loadPlanFile(join(projectRoot(), FOLDER, name));

@@ -53,18 +53,31 @@ export const COLLECTION_TYPES = Object.keys(COLLECTION_CALLS) as readonly Collec
 /** A time in stream ids that no clock of a world reaches. */
 const LATE_MS = 2e15;
 
-/**
- * Removes the `count` oldest entries of a stream through a consumer group, and two new ones by their ids. `step` must
- * rise from call to call.
- */
-export function consumeStream(key: string, count: number, step: number): readonly Words[] {
+/** XREADGROUP delivers at most one entry per this much of the smallest heap (src/commands/README.md). */
+const DELIVERY_HEAP_BYTES = 6 * 1024;
+
+export interface Consumption {
+  /** The number of the oldest entries to remove. */
+  readonly count: number;
+  readonly remaining: number;
+  /** A number that rises from call to call. */
+  readonly step: number;
+  readonly heapBytes: number;
+}
+
+/** Removes the oldest entries of a stream through a consumer group, and two new ones by their ids. */
+export function consumeStream(key: string, { count, heapBytes, remaining, step }: Consumption): readonly Words[] {
+  const perCall = Math.min(Math.ceil(heapBytes / DELIVERY_HEAP_BYTES), Number.MAX_SAFE_INTEGER);
+  const countsOf = (entries: number): number[] =>
+    Array.from({ length: Math.ceil(entries / perCall) }, (_, at) => Math.min(perCall, entries - at * perCall));
+  const read = (...options: Words): Words => ['xreadgroup', 'group', 'g', 'c', ...options, 'streams', key, '>'];
   const [first, second] = [`${LATE_MS + step}-0`, `${LATE_MS + step}-1`];
   return [
     ['xgroup', 'create', key, 'g', '0'],
-    ['xreadgroup', 'group', 'g', 'c', 'count', String(count), 'noack', 'streams', key, '>'],
+    ...countsOf(count).map((each) => read('count', String(each), 'noack')),
     ['xadd', key, 'keepref', first, 'element', 'acknowledged'],
     ['xadd', key, second, 'element', 'deleted'],
-    ['xreadgroup', 'group', 'g', 'c', 'streams', key, '>'],
+    ...countsOf(remaining + 2).map(() => read()),
     ['xtrim', key, 'maxlen', '0', 'acked'],
     ['xackdel', key, 'g', 'acked', 'ids', '1', first],
     ['xdelex', key, 'delref', 'ids', '1', second],

@@ -89,6 +89,10 @@ export class Cluster {
     this.trace = options.trace;
   }
 
+  get heapBytes(): number {
+    return this.#options.plan.knobs.heapBytes ?? Number.POSITIVE_INFINITY;
+  }
+
   /** Includes the replicas that are joining or leaving. */
   get replicas(): readonly SimProcess[] {
     return [...this.#options.world.processes.values()];

@@ -160,10 +160,13 @@ export class CollectionsClient implements MixedClient {
     if (kind === 'rename') return renaming;
     if (kind === 'shrink') {
       const count = prng.between(1, elements.length);
-      const call = COLLECTION_CALLS[type].shrink(key, elements.slice(0, count), elements.length - count);
+      const remaining = elements.length - count;
+      const call = COLLECTION_CALLS[type].shrink(key, elements.slice(0, count), remaining);
       const isConsumed = type === 'stream' && count % 3 > 0 && this.#hasLevel(STREAM_REFERENCES_LEVEL);
       return {
-        calls: isConsumed ? consumeStream(key, count, this.#step) : [call],
+        calls: isConsumed
+          ? consumeStream(key, { count, remaining, step: this.#step, heapBytes: cluster.heapBytes })
+          : [call],
         after: { elements: elements.slice(count) },
       };
     }
