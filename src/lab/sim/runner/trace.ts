@@ -1,7 +1,8 @@
-import { parseOriginLog } from '../../../base/brand.js';
+import { parseOriginLog, type GroupId } from '../../../base/brand.js';
 import type { EngineMessage } from '../../../engines/messages.js';
 import type { RaftMember } from '../../../replica/groups/raft/member.js';
 import { describeCommand } from '../checks/merging/describe.js';
+import { ONLY_GROUP } from '../world/group-names.js';
 import type { Observer, SimProcess, VirtualTime } from '../world/types.js';
 
 interface Shown {
@@ -36,7 +37,7 @@ export class Trace {
   get observer(): Observer {
     return {
       onStarted: (process, recovered) => {
-        const [group] = recovered.values();
+        const group = recovered.get(ONLY_GROUP) ?? [...recovered.values()][0];
         const log = group === undefined ? 'an empty log' : `entries to ${group.baseIndex + group.entries.length}`;
         this.print(process.id, `starts with ${log}, term ${group?.hardState?.term ?? 0}`);
       },
@@ -51,7 +52,8 @@ export class Trace {
       onRepair: ({ folder, id, repair }) =>
         this.print(id, `has directory ${folder} and repair ${JSON.stringify(repair)}`),
       onDurable: (process, records) => this.print(process.id, `durable: ${records.map(describeRecord).join(', ')}`),
-      onMessage: (process, _group, message) => this.print(process.id, `-> ${message.to} ${describeMessage(message)}`),
+      onMessage: (process, group, message) =>
+        this.print(process.id, `-> ${message.to} ${prefixOf(group)}${describeMessage(message)}`),
       onDelivered: (process, _group, batch) => {
         const { boot, commands, counter } = batch;
         this.print(process.id, `delivers ${describeValue(batch)} boot ${boot} counter ${counter} (${commands})`);
@@ -63,11 +65,15 @@ export class Trace {
           process.id,
           `discards ${entries.length} from ${entries[0]?.index ?? 0} for epoch ${epoch}${certain ? '' : ', perhaps'}`,
         ),
-      onApplied: (process, _group, { index, kind, term }) => this.print(process.id, `applies ${index}@${term} ${kind}`),
-      onCheckpoint: (process, _group, { index, term }, installed) =>
-        this.print(process.id, `${installed ? 'installs a snapshot' : 'has a checkpoint'} at ${index}@${term}`),
-      onCheckpointFound: (process, _group, { index, term }) =>
-        this.print(process.id, `finds a checkpoint at ${index}@${term}`),
+      onApplied: (process, group, { index, kind, term }) =>
+        this.print(process.id, `applies ${prefixOf(group)}${index}@${term} ${kind}`),
+      onCheckpoint: (process, group, { index, term }, installed) =>
+        this.print(
+          process.id,
+          `${installed ? 'installs a snapshot' : 'has a checkpoint'} at ${prefixOf(group)}${index}@${term}`,
+        ),
+      onCheckpointFound: (process, group, { index, term }) =>
+        this.print(process.id, `finds a checkpoint at ${prefixOf(group)}${index}@${term}`),
       onTurn: (process) => this.#onTurn(process),
       onAcknowledged: (process, revision) => this.print(process.id, `acknowledges revision ${revision}`),
       onRead: (process, revision, floor) => this.print(process.id, `serves a read at ${revision} (floor ${floor})`),
@@ -87,6 +93,11 @@ export class Trace {
   }
 }
 
+/** Names a group, unless it is the only one of its keyspace. */
+function prefixOf(group: GroupId): string {
+  return group === ONLY_GROUP ? '' : `${group} `;
+}
+
 function votersOf({ raft }: RaftMember): string {
   const { outgoing, voters } = raft.membership.membership;
   return voters.join(',') + (outgoing.length === 0 ? '' : ` (${outgoing.join(',')})`);
@@ -96,8 +107,8 @@ type DurableRecord = Parameters<NonNullable<Observer['onDurable']>>[1][number];
 
 function describeRecord(record: DurableRecord): string {
   const origin = parseOriginLog(record.group)?.origin;
-  const log = origin === undefined ? '' : `${shortOrigin(origin)} `;
-  if (record.kind === 'hardState') return `term ${record.hardState.term} vote ${record.hardState.vote ?? '-'}`;
+  const log = origin === undefined ? prefixOf(record.group) : `${shortOrigin(origin)} `;
+  if (record.kind === 'hardState') return `${log}term ${record.hardState.term} vote ${record.hardState.vote ?? '-'}`;
   const at = record.kind === 'entry' ? record.entry : record;
   return `${log}${record.kind === 'entry' ? '' : `${record.kind} `}${at.index}@${at.term}`;
 }

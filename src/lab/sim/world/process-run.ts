@@ -47,6 +47,7 @@ const SLOW_PACE = { batchMs: 5, writesMin: 2 };
 
 export interface DirectoryOptions extends CheckedDisk {
   readonly topology: Topology;
+  readonly knobs: Knobs;
   readonly machine: Machine;
   readonly runId: number;
   readonly prng: Prng;
@@ -60,7 +61,6 @@ export interface DirectoryOptions extends CheckedDisk {
 }
 
 export interface ProcessRunOptions extends DirectoryOptions {
-  readonly knobs: Knobs;
   readonly leaderless?: LeaderlessOptions;
   readonly network: Network;
   /** The release whose peer protocol and highest feature level the replica offers. */
@@ -101,6 +101,7 @@ export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> 
     prng: prng.fork('links'),
     folder: storage.folder,
     protocol: release.protocol,
+    statesLayouts: knobs.asServer === true,
   });
   const relaying = new Relaying();
   const assembly = assembleReplica({
@@ -200,13 +201,17 @@ function withDelay({ runId, machine, prng, self, topology }: ProcessRunOptions, 
 
 /** Opens and recovers the data directory without starting a replica. */
 export function openDirectory(options: DirectoryOptions): Promise<Storage> {
-  const { topology, machine, runId, fs, dir, prng, self } = options;
+  const { topology, knobs, machine, runId, fs, dir, prng, self } = options;
   const scheduler = machine.schedulerOf(runId);
   const storage: StorageOptions = {
     dir,
     identity: { cluster: topology.cluster, replica: self },
     segmentBytes: topology.storage.segmentBytes,
     fsync: topology.storage.fsync,
+    ...(knobs.asServer === true && {
+      layouts: topology.keyspaces,
+      compresses: topology.storage.compression !== 'none',
+    }),
     fs,
     ...(options.measure !== undefined && { measure: options.measure }),
     clock: machine.clock,

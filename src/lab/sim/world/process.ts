@@ -188,11 +188,10 @@ export class Process implements SimProcess {
   }
 
   #begin(runId: number): Promise<ProcessRun> {
-    const { knobs, leaderless, network, dispatcher } = this.#options;
+    const { leaderless, network, dispatcher } = this.#options;
     const alive = (): boolean => this.machine.runId === runId;
     return startRun({
       ...this.#directory(runId),
-      knobs,
       ...(leaderless === undefined ? {} : { leaderless }),
       network,
       release: this.release,
@@ -240,6 +239,7 @@ export class Process implements SimProcess {
     return {
       ...(knobs.smallDisks === true && { measure: () => this.disk.measure() }),
       topology: this.#topology,
+      knobs,
       machine: this.machine,
       runId,
       prng: prng.fork(`life ${runId}`),

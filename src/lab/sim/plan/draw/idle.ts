@@ -15,5 +15,5 @@ export function withIdleTimes(plan: Plan, seed: number, settlingMs: number): Pla
   const clients = plan.clients
     .slice(0, prng.between(1, IDLE_CLIENTS_MAX))
     .map((client) => ({ ...client, thinkMeanMs }));
-  return { ...plan, knobs: { ...plan.knobs, quiesces: true }, clients };
+  return { ...plan, clients };
 }

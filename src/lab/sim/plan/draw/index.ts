@@ -40,7 +40,11 @@ export function drawPlan(seed: number, options: DrawOptions = DEFAULT_DRAW): Pla
     withMemberChanges,
     withDeclaration,
   ];
-  return additions.reduce((plan, add) => add(plan, seed), withMerging(drawWorld(seed, options), seed, options));
+  const drawn = withMerging(drawWorld(seed, options), seed, options);
+  return additions.reduce<Plan>((plan, add) => add(plan, seed), {
+    ...drawn,
+    knobs: { ...drawn.knobs, asServer: true },
+  });
 }
 
 function drawWorld(seed: number, options: DrawOptions): Plan {

@@ -25,7 +25,6 @@ export function withMemberChanges(plan: Plan, seed: number): Plan {
   const actions = script.actions.filter((each) => (split ?? each) === each || !each.nemesis.startsWith('split'));
   return {
     ...plan,
-    knobs: { ...plan.knobs, exchangesAddresses: true },
     nemeses: actions.toSorted((one, other) => one.atMs - other.atMs),
   };
 }

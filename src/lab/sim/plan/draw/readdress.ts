@@ -12,7 +12,6 @@ export function withNewAddresses(plan: Plan, seed: number): Plan {
     script.add(prng, 'readdress', prng.between(0, Math.floor(plan.safetyMs * 0.8)));
   return {
     ...plan,
-    knobs: { ...plan.knobs, exchangesAddresses: true },
     nemeses: script.actions.toSorted((one, other) => one.atMs - other.atMs),
   };
 }

@@ -69,7 +69,7 @@ function vouchFor(stage: Stage, moved: SimProcess, leaderlessMs = 0): void {
   time.after(POLL_MS, () => vouchFor(stage, moved, isLed || leaderlessMs >= PATIENCE_MS ? 0 : leaderlessMs + POLL_MS));
 }
 
-/** Restarts a replica at a new address, which only its own topology names. Needs the knob `exchangesAddresses`. */
+/** Restarts a replica at a new address, which only its own topology names. Needs the address exchange. */
 export const READDRESS: Nemesis = nemesis(
   'readdress',
   ['crash'],

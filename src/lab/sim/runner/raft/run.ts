@@ -1,4 +1,5 @@
 import { createPrng } from '../../../../base/prng.js';
+import { besideSystemGroup } from '../../checks/beside-system-group.js';
 import { createRaftChecks } from '../../checks/raft/index.js';
 import { History } from '../../clients/history.js';
 import { ClientWire } from '../../clients/wire.js';
@@ -43,7 +44,10 @@ export class RaftRun implements EngineRun {
       prng: prng.fork('world'),
       replicas: plan.replicas,
       later: Array.from({ length: plan.expected }, (_, at) => addedReplica(at + 1)),
-      observers: [...this.#checks.observers, this.#history.observer, forwardTo(late), ...(options.observers ?? [])],
+      observers: [
+        ...besideSystemGroup([...this.#checks.observers, this.#history.observer, forwardTo(late)]),
+        ...(options.observers ?? []),
+      ],
       network: plan.network,
       disk: plan.disk,
       knobs: plan.knobs,

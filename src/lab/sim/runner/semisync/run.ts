@@ -1,5 +1,6 @@
 import { assertDefined } from '../../../../base/assert.js';
 import { createPrng, type Prng } from '../../../../base/prng.js';
+import { besideSystemGroup } from '../../checks/beside-system-group.js';
 import { createSemisyncChecks, type SemisyncChecks } from '../../checks/semisync/index.js';
 import { History } from '../../clients/history.js';
 import { keysOf } from '../../clients/intent.js';
@@ -63,7 +64,10 @@ export class SemisyncRun implements EngineRun {
     this.world = createWorld({
       prng: prng.fork('world'),
       replicas: plan.replicas,
-      observers: [...this.#checks.observers, this.#history.observer, forwardTo(late), ...(options.observers ?? [])],
+      observers: [
+        ...besideSystemGroup([...this.#checks.observers, this.#history.observer, forwardTo(late)]),
+        ...(options.observers ?? []),
+      ],
       network: plan.network,
       disk: plan.disk,
       knobs: plan.knobs,

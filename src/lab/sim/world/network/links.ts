@@ -23,6 +23,8 @@ export interface LinkOptions {
   readonly folder: string | null;
   /** The highest protocol version to offer. */
   readonly protocol: number;
+  /** Whether the handshake carries the layouts of the keyspaces, as a server's does. */
+  readonly statesLayouts: boolean;
   /** Called for each outgoing message. */
   onMessage(group: GroupId, message: EngineMessage): void;
   /** Called for each incoming message. */
@@ -40,6 +42,7 @@ export function createLinks(options: LinkOptions): Transport {
     cluster: topology.cluster,
     incarnation: runId,
     folder,
+    ...(options.statesLayouts && { keyspaces: topology.keyspaces }),
     listen: address,
     advertise: address,
     peers: [...addresses].map(([id, peer]) => ({ id, ...peer })),

@@ -153,11 +153,10 @@ t.test('a plan that was written by hand is checked', async (t) => {
     t.throws(() => checkPlan(value), { code: exactly('usage'), message }, name);
 });
 
-t.test('idle times leave everything but clients and one option as it is', async (t) => {
+t.test('idle times leave everything but the clients as it is', async (t) => {
   for (const [seed, plan] of plans.slice(0, 50).entries()) {
     const idle = drawPlan(seed, { faults: FAULT_CLASSES, idle: true });
-    t.strictSame({ ...idle, clients: plan.clients, knobs: plan.knobs }, plan);
-    t.strictSame(idle.knobs, { ...plan.knobs, quiesces: true });
+    t.strictSame({ ...idle, clients: plan.clients }, plan);
     t.ok(idle.clients.length > 0);
   }
 });
