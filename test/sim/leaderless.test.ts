@@ -21,6 +21,6 @@ for (const engine of ['lww', 'causal'] as const) {
       },
     },
     { engine, faults: ['rollback'], seeds: [0, 0], rare: ({ leaderless: { renewals } }) => above({ renewals }) },
-    { engine, modes: ['idle'], seeds: [2, 20], common: ({ leaderless: { gossipRounds } }) => above({ gossipRounds }) },
+    { engine, modes: ['idle'], seeds: [7, 20], common: ({ leaderless: { gossipRounds } }) => above({ gossipRounds }) },
   );
 }

@@ -5,7 +5,7 @@ for (const engine of ['lww', 'causal'] as const) {
     {
       engine,
       modes: ['merge'],
-      seeds: [4, 150],
+      seeds: [7, 150],
       common: (statistics) => {
         const { fullSyncs, mergedKeys, typeConflicts } = statistics.leaderless;
         return { ...busy(statistics, 60), ...above({ fullSyncs, mergedKeys, typeConflicts }) };

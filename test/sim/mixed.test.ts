@@ -1,8 +1,10 @@
-import { SIMULATED_ENGINES } from '../../src/lab/sim/plan/plan.js';
+import { SIMULATED_ENGINES, type SimulatedEngine } from '../../src/lab/sim/plan/plan.js';
 import { above, busy, testWorlds } from './sweep.js';
 
 /** lww shares most of its code with causal. */
 const NEW_SEEDS = { raft: 20, semisync: 15, lww: 8, causal: 12 } as const;
+/** A mixed world takes as long as a dozen others, so CI runs one engine with a leader and one without. */
+const IN_CI: readonly SimulatedEngine[] = ['raft', 'causal'];
 /** The fewest worlds over which a share is judged. */
 const SHARE_WORLDS = 4;
 
@@ -11,7 +13,7 @@ for (const engine of SIMULATED_ENGINES) {
   testWorlds({
     engine,
     modes: ['mixed'],
-    seeds: [1, NEW_SEEDS[engine]],
+    seeds: [IN_CI.includes(engine) ? 1 : 0, NEW_SEEDS[engine]],
     common: (statistics) => {
       const { collectionsCompared, jobsPopped, jobsPoppedBlocking, jobsPushed, keysExpired } = statistics.mixed;
       const { locksHeld, sessionReads, transfers, watchesResumed, watchEvents } = statistics.mixed;

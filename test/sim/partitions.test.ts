@@ -1,8 +1,8 @@
 import { SIMULATED_ENGINES } from '../../src/lab/sim/plan/plan.js';
 import { above, busy, testWorlds } from './sweep.js';
 
-/** The mixed workload also places and splits partitions, so CI runs only one of these modes for each engine. */
-const IN_CI = { raft: 'splits', semisync: 'placed', lww: 'splits', causal: 'placed' } as const;
+/** The mixed workload also places and splits partitions, so CI runs only the engines that it omits there. */
+const IN_CI = { raft: null, semisync: 'placed', lww: 'splits', causal: null } as const;
 
 for (const engine of SIMULATED_ENGINES) {
   const applications = engine === 'raft' || engine === 'semisync' ? (['expiry', 'transactions'] as const) : [];

@@ -1,9 +1,10 @@
+import { effort } from '../fixtures/effort.js';
 import { above, busy, faulty, judged, testWorlds } from './sweep.js';
 
 testWorlds(
   {
     engine: 'raft',
-    seeds: [16, 180],
+    seeds: [effort(10, 16), 180],
     common: busy,
     rare: (statistics) => {
       const { damagedDisks, elections, membershipChanges, runs, snapshotsInstalled, transfers } = statistics;
@@ -17,7 +18,7 @@ testWorlds(
     seeds: [0, 0],
     rare: ({ lostSyncs, lyingDisks }) => above({ lostSyncs, lyingDisks }),
   },
-  { engine: 'raft', modes: ['idle'], seeds: [2, 30], common: ({ elections, runs }) => above({ elections }, 1, runs) },
+  { engine: 'raft', modes: ['idle'], seeds: [5, 30], common: ({ elections, runs }) => above({ elections }, 1, runs) },
   {
     engine: 'raft',
     modes: ['expiry', 'transactions'],

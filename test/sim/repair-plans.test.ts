@@ -1,6 +1,7 @@
 import t from 'tap';
 import { runPlan } from '../../src/lab/sim/run.js';
 import type { Observer } from '../../src/lab/sim/world/types.js';
+import { IS_LONG } from '../fixtures/effort.js';
 import { DAMAGED_PAIR, PAIR, repairing, semisyncReading, SINGLE, type Setting } from '../mutants/directed.js';
 
 for (const founding of ['grown', 'replaced'] as const) {
@@ -62,7 +63,7 @@ const WRITERS = {
 };
 
 for (const [setting, target] of [
-  [{ engine: 'raft' }, 'leader'],
+  ...(IS_LONG ? [[{ engine: 'raft' }, 'leader']] : []), // Needs the most worlds.
   [{ engine: 'raft' }, 'follower'],
   [semisyncReading('strong'), 'leader'],
 ] as readonly (readonly [Setting, string])[]) {

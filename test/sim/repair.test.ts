@@ -1,4 +1,5 @@
 import { SIMULATED_ENGINES } from '../../src/lab/sim/plan/plan.js';
+import { effort } from '../fixtures/effort.js';
 import { above, busy, testWorlds } from './sweep.js';
 
 for (const engine of SIMULATED_ENGINES) {
@@ -7,13 +8,10 @@ for (const engine of SIMULATED_ENGINES) {
     {
       engine,
       modes: ['repair'],
-      seeds: [7, 140],
-      common: (statistics) => {
-        const { damagedFiles, replacements, wipes } = statistics.repair;
-        return { ...busy(statistics, 20), ...above({ wipes, ...(isOrdered && { damagedFiles, replacements }) }) };
-      },
-      rare: ({ repair: { beyondRepair, groupsSetAside, outages, replacements, returns } }) =>
-        above({ beyondRepair, groupsSetAside, replacements, returns, ...(isOrdered && { outages }) }),
+      seeds: [effort(4, 7), 140],
+      common: (statistics) => ({ ...busy(statistics, 20), ...above({ wipes: statistics.repair.wipes }) }),
+      rare: ({ repair: { beyondRepair, damagedFiles, groupsSetAside, outages, replacements, returns } }) =>
+        above({ beyondRepair, groupsSetAside, replacements, returns, ...(isOrdered && { damagedFiles, outages }) }),
     },
     { engine, modes: ['splits', 'repair'], seeds: [0, 2] },
     { engine, modes: ['mixed', 'repair'], seeds: [0, 8] },

@@ -1,9 +1,10 @@
+import { effort } from '../fixtures/effort.js';
 import { above, busy, faulty, judged, testWorlds } from './sweep.js';
 
 testWorlds(
   {
     engine: 'semisync',
-    seeds: [14, 130],
+    seeds: [effort(10, 14), 130],
     common: busy,
     rare: (statistics) => {
       const { runs, semisync, snapshotsInstalled } = statistics;
