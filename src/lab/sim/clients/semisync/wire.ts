@@ -87,6 +87,8 @@ export class SemisyncWire {
 
   #onAcknowledged(process: SimProcess, revision: number): void {
     this.#acknowledged = Math.max(this.#acknowledged, revision);
+    // A leader that pauses for a promotion forwards its writes. Its own member has then not acknowledged them.
+    if (process.served?.isRelaying() === true) return;
     for (const observer of this.#options.observers) observer.onAcknowledged?.(process, revision);
   }
 

@@ -51,6 +51,6 @@ t.test('the observers of a single group see none of the system group’s events'
   });
   const world = started(1, { ...AS_SERVER, observers: [...besideSystemGroup([noting(beside)]), noting(all)] });
   t.equal(await put(world, await leader(world), 'key', 'value'), null);
-  await runUntil(world, () => processOf(world, 'n1').memberOf(SYSTEM_GROUP)?.revision || null);
+  await runUntil(world, () => processOf(world, 'n1').memberOf(SYSTEM_GROUP)?.reader.revision || null);
   t.strictSame([[...all].sort(), [...beside]], [['default/0', '~system/0'], ['default/0']]);
 });
