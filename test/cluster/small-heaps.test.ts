@@ -3,7 +3,7 @@ import t, { type Test } from 'tap';
 import { assertDefined } from '../../src/base/assert.js';
 import type { CallRequest } from '../../src/kv/types.js';
 import { FIRST_SEED } from '../fixtures/effort.js';
-import { LocalCluster } from '../fixtures/replica/local-cluster.js';
+import { startRaft } from '../fixtures/replica/engine-clusters.js';
 import { call, calls, submit } from '../fixtures/replica/scripts.js';
 import { encodeRequest, RawClient } from '../fixtures/resp-wire.js';
 import { HEAVY_KINDS, heaviestOf, LightClient, type HeavyRequest, type Ports } from './heavy-requests.js';
@@ -24,8 +24,8 @@ function heap(mib: number): StartOptions {
 }
 
 /** Leaves a data directory whose log holds `entries` at feature level 2, which admitted them whatever the heap. */
-async function logUnflushed(dir: string, entries: readonly (readonly CallRequest[])[]): Promise<void> {
-  const cluster = await LocalCluster.start({ dir, replicas: 1, timing: { requestTimeoutMs: 60_000 } });
+async function logUnflushed(t: Test, dir: string, entries: readonly (readonly CallRequest[])[]): Promise<void> {
+  const cluster = await startRaft(t, { dir, replicas: 1, timing: { requestTimeoutMs: 60_000 } });
   const { keyspace, member } = await cluster.leader();
   const log = async (list: readonly CallRequest[]): Promise<void> => {
     const command = calls(...list);
@@ -40,7 +40,7 @@ async function logUnflushed(dir: string, entries: readonly (readonly CallRequest
     void member.withCheckpoint(() => new Promise((resolve) => onHeld(resolve)));
   });
   for (const list of entries) await log(list);
-  const closed = cluster.close();
+  const closed = cluster.stopAll();
   release();
   await closed;
 }
@@ -58,6 +58,7 @@ t.test('a heap of 128 MiB replays a log whose entries together change 800,000 re
   t.setTimeout(PATIENCE_MS);
   const cluster = await clusterOf(t, 1);
   await logUnflushed(
+    t,
     cluster.dataDir,
     copies(40).map((copy) => [copy]),
   );
@@ -69,7 +70,7 @@ t.test('a heap of 128 MiB replays a log whose entries together change 800,000 re
 t.test('a replica that cannot replay an entry names a heap with which it can', async (t) => {
   t.setTimeout(PATIENCE_MS);
   const cluster = await clusterOf(t, 1);
-  await logUnflushed(cluster.dataDir, [copies(50)]);
+  await logUnflushed(t, cluster.dataDir, [copies(50)]);
   await cluster.start('n1', heap(128)).catch(() => undefined); // The process may end before it listens.
   const small = assertDefined(await cluster.process('n1').ended, 'n1 was started');
   t.equal(small.exit, 5);

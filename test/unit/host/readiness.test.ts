@@ -5,8 +5,7 @@ import { groupChecks } from '../../../src/host/readiness.js';
 import type { HealthCheck } from '../../../src/replica/router.js';
 import { containing, exactly } from '../../fixtures/patterns.js';
 import { Caller } from '../../fixtures/replica/caller.js';
-import { LocalCluster, type LocalReplica } from '../../fixtures/replica/local-cluster.js';
-import { until } from '../../fixtures/until.js';
+import { startRaft } from '../../fixtures/replica/engine-clusters.js';
 import { VirtualCluster, type VirtualNode } from '../../fixtures/virtual-cluster.js';
 
 const GROUP = `group ${groupId('default', 0)}`;
@@ -47,13 +46,12 @@ t.test('a replica that cannot connect to its leader is not ready, and names the 
 });
 
 t.test('a replica whose snapshot cannot be stored is not ready, and gives the reason', async (t) => {
-  const cluster = await LocalCluster.start({ storage: { checkpointBytes: 256 * 1024, retainBytes: 1024 } });
-  t.teardown(() => cluster.close());
-  const check = ({ replica }: LocalReplica): HealthCheck | undefined =>
+  const cluster = await startRaft(t, { storage: { checkpointBytes: 256 * 1024, retainBytes: 1024 } });
+  const check = ({ replica }: VirtualNode): HealthCheck | undefined =>
     groupChecks({ replica, links: () => [], joining: () => false, admissionError: () => null })[0];
   const leader = await cluster.leader();
   const away = await cluster.follower();
-  await until('it is ready', () => check(away)?.ok);
+  await cluster.until('it is ready', () => check(away)?.ok);
   cluster.isolate(away.id);
   const store = away.storage.checkpoint(groupId('default', 0));
   let full = true;
@@ -66,10 +64,10 @@ t.test('a replica whose snapshot cannot be stored is not ready, and gives the re
   for (let at = 0; leader.member.raft.firstIndex <= away.member.raft.lastIndex + 1; at++) {
     await caller.put(leader.keyspace, `k${at}`, 'v'.repeat(16 * 1024));
   }
-  await until('it has no leader', () => away.member.raft.leader === null);
+  await cluster.until('it has no leader', () => away.member.raft.leader === null);
   t.matchStrict(check(away), { ok: false, detail: /^no leader is known/ });
   cluster.isolate(away.id, false);
-  const failed = await until('it has tried', () => {
+  const failed = await cluster.until('it has tried', () => {
     const found = check(away);
     return found?.detail.includes('no space') ? found : undefined;
   });
@@ -79,6 +77,6 @@ t.test('a replica whose snapshot cannot be stored is not ready, and gives the re
     /^has applied \d+ of \d+ \(leader n\d\); the snapshot that it needs cannot be stored: no space/,
   );
   full = false;
-  await until('there is room', () => check(away)?.ok);
-  await until('it has everything', () => away.member.appliedIndex === leader.member.appliedIndex);
+  await cluster.until('there is room', () => check(away)?.ok);
+  await cluster.until('it has everything', () => away.member.appliedIndex === leader.member.appliedIndex);
 });

@@ -1,11 +1,10 @@
 import t from 'tap';
 import { Warnings } from '../../../src/host/warnings.js';
 import { createMetrics } from '../../../src/observe/metrics.js';
-import { LocalCluster } from '../../fixtures/replica/local-cluster.js';
+import { startRaft } from '../../fixtures/replica/engine-clusters.js';
 
 t.test('a warning is logged when it begins and when it ends, and is a metric meanwhile', async (t) => {
-  const cluster = await LocalCluster.start();
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t);
   const { replica } = await cluster.leader();
   const metrics = createMetrics({ replica: 'n1' });
   t.teardown(() => metrics.close());

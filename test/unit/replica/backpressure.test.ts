@@ -3,10 +3,19 @@ import type { GroupId } from '../../../src/base/brand.js';
 import type { Keyspace } from '../../../src/replica/keyspace.js';
 import type { Storage } from '../../../src/storage/storage.js';
 import { Caller, type WriteOutcome } from '../../fixtures/replica/caller.js';
-import { LeaderlessCluster, LIKES } from '../../fixtures/replica/leaderless-cluster.js';
-import { GROUP, LocalCluster, until } from '../../fixtures/replica/local-cluster.js';
+import {
+  converged,
+  FEED,
+  GROUP,
+  led,
+  LIKES,
+  met,
+  startLeaderless,
+  startRaft,
+  startSemisync,
+} from '../../fixtures/replica/engine-clusters.js';
 import { call, run } from '../../fixtures/replica/scripts.js';
-import { FEED, SemisyncCluster } from '../../fixtures/replica/semisync-cluster.js';
+import { VirtualCluster, type ReplicaSetup } from '../../fixtures/virtual-cluster.js';
 
 const STORAGE = { checkpointBytes: 1024 * 1024, retainBytes: 64 * 1024 * 1024, compression: 'none' };
 const VALUE = 'v'.repeat(1024 * 1024);
@@ -31,25 +40,20 @@ async function fill(keyspace: Keyspace, writes = FILLING): Promise<void> {
   }
 }
 
-function pass({ clock }: { readonly clock: { monotonicMs(): number } }, ms: number): Promise<boolean> {
-  const endMs = clock.monotonicMs() + ms;
-  return until(`${ms} ms`, () => clock.monotonicMs() >= endMs || undefined);
-}
-
 function codeOf(outcome: WriteOutcome): string {
   return outcome.ok ? 'ok' : outcome.code;
 }
 
 t.test('raft: a stalled leader holds local and forwarded writes in order, and serves reads', async (t) => {
-  const cluster = await LocalCluster.start({ storage: STORAGE });
+  const cluster = await startRaft(t, { storage: STORAGE });
   const [leader, follower] = [await cluster.leader(), await cluster.follower()];
   const release = holdCheckpoints(leader.storage, GROUP);
-  t.teardown(() => (release(), cluster.close()));
+  t.teardown(release);
   await fill(leader.keyspace);
 
   t.equal(codeOf(await caller.put(leader.keyspace, 'a', 'lost')), 'busy', 'a stall that lasts refuses for certain');
   const writes = [caller.put(leader.keyspace, 'a', '1'), caller.put(follower.keyspace, 'b', '1')];
-  await pass(cluster, 300);
+  await cluster.sleep(300);
   writes.push(caller.put(follower.keyspace, 'b', '2'));
   t.matchStrict(await caller.read(leader.keyspace, 'a'), { ok: true, value: null });
   t.strictSame([leader.member.revision, leader.member.stats.writeStalls], [FILLING, 1]);
@@ -59,61 +63,61 @@ t.test('raft: a stalled leader holds local and forwarded writes in order, and se
 });
 
 t.test('raft: a stalled follower takes no entries, keeps its leader, votes, and catches up', async (t) => {
-  const cluster = await LocalCluster.start({ storage: STORAGE });
+  const cluster = await startRaft(t, { storage: STORAGE });
   const [leader, slow] = [await cluster.leader(), await cluster.follower()];
   const release = holdCheckpoints(slow.storage, GROUP);
-  t.teardown(() => (release(), cluster.close()));
+  t.teardown(release);
   await fill(leader.keyspace);
-  await cluster.converged();
+  await converged(cluster);
   const { term } = slow.member.raft;
   await fill(leader.keyspace, 2);
-  await pass(cluster, 300);
+  await cluster.sleep(300);
   t.strictSame([slow.member.revision, slow.member.raft.term, slow.member.raft.leader], [FILLING, term, leader.id]);
-  await cluster.stopReplica(leader.id);
+  await cluster.stop(leader.id);
   const next = await cluster.leader();
   release();
   t.equal(codeOf(await caller.put(next.keyspace, 'a', '1')), 'ok');
-  await cluster.converged();
+  await converged(cluster);
   t.equal(slow.member.digest(), next.member.digest());
 });
 
 t.test('semisync: writes wait for a stalled leader, and pass a stalled follower', async (t) => {
-  const cluster = await SemisyncCluster.start({ dir: 'unused', memory: true, storage: STORAGE });
-  const leader = await cluster.led();
+  const cluster = await startSemisync(t, { hasDisks: false, storage: STORAGE });
+  const leader = await led(cluster);
   const slow = cluster.node(leader.id === 'n3' ? 'n2' : 'n3');
   const [releaseLeader, releaseSlow] = [holdCheckpoints(leader.storage, FEED), holdCheckpoints(slow.storage, FEED)];
-  t.teardown(() => (releaseLeader(), releaseSlow(), cluster.close()));
+  t.teardown(() => (releaseLeader(), releaseSlow()));
   await fill(leader.keyspace);
-  await cluster.converged();
+  await converged(cluster);
 
   const write = caller.put(leader.keyspace, 'a', '1');
-  await pass(cluster, 300);
+  await cluster.sleep(300);
   t.equal(leader.member.revision, FILLING);
   releaseLeader();
   t.equal(codeOf(await write), 'ok');
-  await pass(cluster, 100);
+  await cluster.sleep(100);
   t.equal(slow.member.revision, FILLING);
   releaseSlow();
-  await cluster.converged();
+  await converged(cluster);
   t.equal(slow.member.digest(), leader.member.digest());
 });
 
 for (const engine of ['lww', 'causal'] as const) {
   t.test(`${engine}: a stalled member holds its writes, and pulls those of others afterwards`, async (t) => {
-    const cluster = await LeaderlessCluster.start({ engine, replicas: 2, storage: STORAGE });
-    await cluster.met();
+    const cluster = await startLeaderless(t, { keyspace: { engine }, replicas: 2, storage: STORAGE });
+    await met(cluster);
     const [slow, other] = [cluster.node('n1'), cluster.node('n2')];
     const release = holdCheckpoints(slow.storage, LIKES);
-    t.teardown(() => (release(), cluster.close()));
+    t.teardown(() => release());
     await fill(slow.keyspace);
     t.equal(codeOf(await caller.put(slow.keyspace, 'lost', '1')), 'busy');
     const write = caller.put(slow.keyspace, 'a', '1');
     t.equal(codeOf(await caller.put(other.keyspace, 'b', '1')), 'ok');
-    await pass(cluster, 300);
+    await cluster.sleep(300);
     t.equal(slow.member.reader.size, 1);
     release();
     t.equal(codeOf(await write), 'ok');
-    await cluster.converged();
+    await converged(cluster);
     t.strictSame([slow.member.reader.size, other.member.reader.size], [3, 3]);
   });
 }
@@ -125,34 +129,33 @@ const COPIES = 12;
 
 for (const obstacle of ['a slow checkpoint', 'a task that excludes checkpoints'] as const) {
   t.test(`raft: committed entries wait for ${obstacle} while the memtables fill the heap`, async (t) => {
-    const heapBytes = (id: string): number | undefined => (id === 'n3' ? SMALL_HEAP_BYTES : undefined);
-    const cluster = LocalCluster.prepare({ storage: { compression: 'none' }, heapBytes });
-    for (const id of cluster.ids) await cluster.startReplica(id);
+    const setup = (id: string): ReplicaSetup => (id === 'n3' ? { heapBytes: SMALL_HEAP_BYTES } : {});
+    const cluster = await VirtualCluster.start(t, { topology: { storage: { compression: 'none' } }, setup });
     const small = cluster.node('n3');
     let release = (): void => undefined;
-    t.teardown(() => (release(), cluster.close()));
+    t.teardown(() => release());
     await fill((await cluster.leader()).keyspace, 1);
-    await cluster.converged();
+    await converged(cluster);
     await small.member.checkpointNow();
     if (obstacle === 'a slow checkpoint') release = holdCheckpoints(small.storage, GROUP);
     else void small.member.withCheckpoint(() => new Promise((resolve) => (release = resolve)));
 
     // The copies take a few bytes of log each, so they all reach the member in one append.
     cluster.isolate(small.id);
-    const leader = await cluster.leader([cluster.node('n1'), cluster.node('n2')]);
+    const leader = await cluster.leader(GROUP, [cluster.node('n1'), cluster.node('n2')]);
     for (let at = 0; at < COPIES; at++) t.equal(await run(leader.keyspace, call('copy', 'large', `copy${at}`)), '1');
     cluster.isolate(small.id, false);
-    await until('the commit', () => small.member.raft.commitIndex === leader.member.raft.lastIndex || undefined);
-    await pass(cluster, 25_000);
+    await cluster.until('the commit', () => small.member.raft.commitIndex === leader.member.raft.lastIndex);
+    await cluster.sleep(25_000);
     t.equal(small.member.reader.size, 4);
     t.matchStrict(small.member.stallTrouble, /^writes to default\/0 have waited for 20 s for /);
 
-    await cluster.stopReplica(leader.id);
+    await cluster.stop(leader.id);
     const next = await cluster.leader();
     release();
-    await cluster.converged();
+    await converged(cluster);
     t.hasStrict(await caller.read(small.keyspace, 'copy11'), { ok: true, value: VALUE });
     t.equal(small.member.digest(), next.member.digest());
-    await until('the end of the stall', () => small.member.stallTrouble === null || undefined);
+    await cluster.until('the end of the stall', () => small.member.stallTrouble === null);
   });
 }

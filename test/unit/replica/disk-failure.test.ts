@@ -1,11 +1,9 @@
 import t from 'tap';
-import type { ReplicaId } from '../../../src/base/brand.js';
 import { SimulatedFileSystem, type Fault } from '../../../src/storage/memory/simulated-file-system.js';
 import { Caller, valueOf } from '../../fixtures/replica/caller.js';
-import { LocalCluster, until } from '../../fixtures/replica/local-cluster.js';
-import { testDirectory } from '../../fixtures/test-directory.js';
+import { converged, prepareRaft, startRaft } from '../../fixtures/replica/engine-clusters.js';
 
-/** A disk that fails stops its replica, and only that one (rules F1, F2); one that is full for a moment does not. Takes a few seconds. */
+/** A disk that fails stops its replica, and only that one (rules F1, F2); one that is full for a moment does not. */
 
 /** A disk whose fault is armed after the start, so that it hits the log however many operations a start takes. */
 function faultyDisk(fault: Fault): { disk: SimulatedFileSystem; failIn: (operations: number) => void } {
@@ -17,28 +15,23 @@ function faultyDisk(fault: Fault): { disk: SimulatedFileSystem; failIn: (operati
 for (const fault of ['EIO', 'short write', 'ENOSPC'] as const satisfies readonly Fault[]) {
   t.test(`${fault} on the leader's disk loses nothing that was acknowledged`, async (t) => {
     const { disk, failIn } = faultyDisk(fault);
-    const cluster = await LocalCluster.start({
-      dir: testDirectory(t),
-      fsync: true,
-      fs: (id) => (id === 'n1' ? disk : new SimulatedFileSystem()),
-    });
-    t.teardown(() => cluster.close());
-    const n1 = cluster.node('n1');
-    await cluster.leader();
-    const leader = await cluster.leader();
-    if (leader !== n1) await leader.keyspace.transferLeader(n1.id);
+    const cluster = prepareRaft(t, { hasDisks: true, mayFail: true });
+    cluster.disks.set('n1', disk);
+    await cluster.startAll();
+    await cluster.ready();
+    const n1 = await cluster.lead('n1');
     const caller = new Caller();
     failIn(9);
     const acknowledged: number[] = [];
     const codes = new Set<string>();
-    for (let at = 0; n1.failure === null && at < 500; at++) {
+    for (let at = 0; n1.replica.failure === null && at < 500; at++) {
       const outcome = await caller.put(n1.keyspace, `k${at}`, String(at));
       if (outcome.ok) acknowledged.push(at);
       else codes.add(outcome.code);
     }
     // A write that finds no room is tried again; a sync that does is a failure (rule F1).
-    const stops = fault === 'EIO' || n1.failure !== null;
-    t.equal(n1.failure?.code, stops ? 'storage_failed' : undefined);
+    const stops = fault === 'EIO' || n1.replica.failure !== null;
+    t.equal(n1.replica.failure?.code, stops ? 'storage_failed' : undefined);
     t.strictSame(
       [...codes].filter((code) => !stops || !['storage_failed', 'outcome_unknown'].includes(code)),
       [],
@@ -48,7 +41,7 @@ for (const fault of ['EIO', 'short write', 'ENOSPC'] as const satisfies readonly
       { ok: !stops },
       'nothing is acknowledged after a failure',
     );
-    const closing = cluster.stopReplica(n1.id);
+    const closing = cluster.stop(n1.id);
     const next = await cluster.leader();
     await closing;
     t.matchStrict(await caller.put(next.keyspace, 'after', '1'), { ok: true }, 'the others go on');
@@ -69,8 +62,9 @@ t.test('a checkpoint that waits for a failed log does not keep the replica from 
       onDurable: () => undefined,
     },
   });
-  const cluster = await LocalCluster.start({ replicas: 1, dir: testDirectory(t), fsync: true, fs: () => disk });
-  t.teardown(() => cluster.close());
+  const cluster = prepareRaft(t, { replicas: 1, hasDisks: true, mayFail: true });
+  cluster.disks.set('n1', disk);
+  await cluster.startAll();
   const only = await cluster.leader();
   const caller = new Caller();
   await caller.put(only.keyspace, 'k', 'first');
@@ -80,33 +74,22 @@ t.test('a checkpoint that waits for a failed log does not keep the replica from 
   const checkpoint = only.member.checkpointNow();
   t.hasStrict(await last, { ok: false, code: 'storage_failed' });
   await checkpoint;
-  await cluster.stopReplica(only.id);
+  await cluster.stop(only.id);
 });
 
 t.test('a wedged disk makes the leader step down; writes wait for the next one', async (t) => {
-  const disks = new Map<ReplicaId, SimulatedFileSystem>();
-  const cluster = await LocalCluster.start({
-    dir: testDirectory(t),
-    fsync: true,
-    timing: { diskStallMs: 100 },
-    fs: (id) => {
-      const disk = new SimulatedFileSystem();
-      disks.set(id, disk);
-      return disk;
-    },
-  });
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t, { hasDisks: true, timing: { diskStallMs: 100 } });
   const leader = await cluster.leader();
   const caller = new Caller();
   t.matchStrict(await caller.put(leader.keyspace, 'k', '1'), { ok: true });
-  const release = disks.get(leader.id)?.holdSyncs();
+  const release = cluster.diskOf(leader.id).holdSyncs();
   // A majority of the others commits it: the leader's own disk is not needed (rule R2).
   t.matchStrict(await caller.put(leader.keyspace, 'k', '2'), { ok: true });
-  const next = await until('another leader', () =>
+  const next = await cluster.until('another leader', () =>
     cluster.running.find((node) => node !== leader && node.member.raft.role === 'leader'),
   );
   t.matchStrict(await caller.put(next.keyspace, 'k', '3'), { ok: true });
-  release?.();
-  await cluster.converged();
+  release();
+  await converged(cluster);
   t.equal(new Set(cluster.running.map(({ member }) => member.digest())).size, 1);
 });

@@ -3,21 +3,31 @@ import { assertDefined, InvariantViolation } from '../../../src/base/assert.js';
 import type { GroupId, LogIndex, ReplicaId, Term } from '../../../src/base/brand.js';
 import { createPrng, type Prng } from '../../../src/base/prng.js';
 import {
+  isClientMessage,
   isDigestMessage,
   isMessageOf,
+  isPubSubMessage,
   isRebuildMessage,
   type EngineMessage,
   type Protocol,
 } from '../../../src/engines/messages.js';
 import type { SemisyncEntry, SemisyncMessage } from '../../../src/engines/semisync/messages.js';
+import type { AnyMember } from '../../../src/replica/groups/any-member.js';
 import type { SemisyncCore } from '../../../src/replica/groups/semisync/member.js';
 import type { Envelope, Transport } from '../../../src/transport/transport.js';
 import { decodeFrame, encodeFrames, WireError } from '../../../src/wire/codec.js';
-import { GROUP, LocalCluster, until } from '../../fixtures/replica/local-cluster.js';
+import { memoryAddress } from '../../fixtures/memory-network.js';
+import {
+  FEED,
+  GROUP,
+  startRaft,
+  startSemisync,
+  type SemisyncCluster,
+  type SemisyncNode,
+} from '../../fixtures/replica/engine-clusters.js';
 import { put } from '../../fixtures/replica/semisync-caller.js';
-import { FEED, SemisyncCluster, type SemisyncNode } from '../../fixtures/replica/semisync-cluster.js';
+import type { VirtualCluster } from '../../fixtures/virtual-cluster.js';
 import { Recorder } from '../../contract/recorder.js';
-import { testDirectory } from '../../fixtures/test-directory.js';
 import { anyEnvelope } from '../wire/arbitraries.js';
 import * as fc from '../../fixtures/fast-check.js';
 
@@ -33,10 +43,11 @@ function messages(group: GroupId, count: number, wanted: (message: EngineMessage
   return fc.sample(some, { numRuns: count, seed: 7 });
 }
 
-/** The messages of self-repair belong to groups of every engine. */
+/** The messages of self-repair belong to groups of every engine, and the replica itself takes those of no group. */
 function isForeign(protocol: Protocol, message: EngineMessage): boolean {
   const isOfRepair = message.type === 'incarnations' || isRebuildMessage(message) || isDigestMessage(message);
-  return !isOfRepair && !isMessageOf(protocol, message);
+  const isOfReplica = message.type === 'diskReport' || isClientMessage(message) || isPubSubMessage(message);
+  return !isOfRepair && !isOfReplica && !isMessageOf(protocol, message);
 }
 
 /** As the wire would hand it on; null when it would not. */
@@ -50,44 +61,41 @@ function throughWire(envelope: Envelope): readonly Envelope[] | null {
   }
 }
 
-async function connected(transport: Transport): Promise<Transport> {
+/** Puts a peer that sends any message in the place of n3. */
+async function rogueIn<Member extends AnyMember>(t: Test, cluster: VirtualCluster<Member>): Promise<Transport> {
+  const { folder } = cluster.node(N3).storage;
+  await cluster.stop(N3);
+  const addresses = { listen: memoryAddress(N3), peers: cluster.ids.map(memoryAddress) };
+  const transport = cluster.network.links(N3, { self: N3, cluster: cluster.topology.cluster, folder, ...addresses });
+  t.teardown(() => transport.close());
   await transport.start(new Recorder());
-  await until('a link to n1', () => (transport.isUp(N1) ? true : undefined));
+  await cluster.until('a link to n1', () => transport.isUp(N1));
   return transport;
 }
 
-/** n1 leads; in the place of n3 there is a peer that sends any message. */
-async function withRogue(t: Test, keyspace: Record<string, unknown>): Promise<[SemisyncNode, Transport]> {
-  const cluster = await SemisyncCluster.start({ dir: testDirectory(t), keyspace });
-  t.teardown(() => cluster.close());
-  const { folder } = cluster.node('n3').storage;
-  await cluster.stopReplica('n3');
-  const n3 = await connected(cluster.network.transport(N3, cluster.ids, folder));
-  t.teardown(() => n3.close());
-  return [cluster.node('n1'), n3];
+/** n1 leads, and n3 is the rogue. */
+async function withRogue(t: Test, keyspace: object): Promise<[SemisyncNode, Transport, SemisyncCluster]> {
+  const cluster = await startSemisync(t, { keyspace });
+  return [cluster.node(N1), await rogueIn(t, cluster), cluster];
 }
 
 t.test('what no member of a semisync group says is dropped and counted, and nothing else happens', async (t) => {
-  const [{ keyspace, member, replica }, n3] = await withRogue(t, { promotion: 'manual' });
+  const [{ keyspace, member, replica }, n3, cluster] = await withRogue(t, { promotion: 'manual' });
   const { messagesForeign } = replica.stats;
   const term = member.core?.term;
   for (const envelope of messages(FEED, 300, (message) => isForeign('semisync', message))) n3.send(N1, [envelope]);
-  await until('the last one', () => (replica.stats.messagesForeign === messagesForeign + 300 ? true : undefined));
+  await cluster.until('the last one', () => replica.stats.messagesForeign === messagesForeign + 300);
   t.equal(replica.failure, null);
   t.equal(member.core?.term, term);
   t.matchStrict(await put(keyspace, 'a', '1'), { ok: true });
 });
 
 t.test('what no member of a raft group says is dropped and counted, and nothing else happens', async (t) => {
-  const cluster = await LocalCluster.start();
-  t.teardown(() => cluster.close());
-  await cluster.leader();
-  await cluster.stopReplica(N3);
-  const n3 = await connected(cluster.network.transport(N3, cluster.ids, null));
-  t.teardown(() => n3.close());
+  const cluster = await startRaft(t);
+  const n3 = await rogueIn(t, cluster);
   const { replica } = cluster.node('n1');
   for (const envelope of messages(GROUP, 300, (message) => isForeign('raft', message))) n3.send(N1, [envelope]);
-  await until('the last one', () => (replica.stats.messagesForeign === 300 ? true : undefined));
+  await cluster.until('the last one', () => replica.stats.messagesForeign === 300);
   t.equal(replica.failure, null);
 });
 
@@ -138,21 +146,21 @@ function plausible(prng: Prng, core: SemisyncCore): SemisyncMessage {
 
 for (const promotion of ['manual', 'auto']) {
   t.test(`a member that sends any message at any time stops no other member (${promotion})`, async (t) => {
-    const [{ keyspace, member, replica }, n3] = await withRogue(t, { promotion });
+    const [{ keyspace, member, replica }, n3, cluster] = await withRogue(t, { promotion });
     await put(keyspace, 'a', '1');
     const prng = createPrng(promotion.length);
     for (let count = 0; count < 400 && replica.failure === null; count++) {
       const message = plausible(prng, assertDefined(member.core, 'the cluster is formed'));
       const envelopes = throughWire({ group: FEED, message });
       if (envelopes !== null) n3.send(N1, envelopes);
-      await new Promise((resolve) => setTimeout(resolve, prng.between(0, 2)));
+      await cluster.sleep(prng.between(0, 2));
     }
     t.equal(replica.failure, null, promotion);
   });
 }
 
 t.test('a snapshot of nothing, for a member that has more', async (t) => {
-  const [{ keyspace, member, replica }, n3] = await withRogue(t, { promotion: 'manual' });
+  const [{ keyspace, member, replica }, n3, cluster] = await withRogue(t, { promotion: 'manual' });
   await put(keyspace, 'a', '1');
   const core = assertDefined(member.core, 'the cluster is formed');
   const term = (core.term - (core.term % 64) + 66) as Term;
@@ -166,7 +174,7 @@ t.test('a snapshot of nothing, for a member that has more', async (t) => {
     forcedTerm: indexTerm,
   };
   n3.send(N1, [{ group: FEED, message: { type: 'snapshotChunk', ...ROUTE, term, index, indexTerm, ...fields } }]);
-  await until('the new epoch', () => (core.term === term ? true : undefined));
+  await cluster.until('the new epoch', () => core.term === term);
   for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
   t.equal(replica.failure, null);
 });

@@ -1,20 +1,18 @@
 import t from 'tap';
 import { Caller } from '../../fixtures/replica/caller.js';
-import { LocalCluster, until } from '../../fixtures/replica/local-cluster.js';
+import { GROUP, startRaft } from '../../fixtures/replica/engine-clusters.js';
+import type { VirtualCluster } from '../../fixtures/virtual-cluster.js';
 
-/** Whole replicas in this thread, in real time. */
+const PARTITIONED = { keyspace: { partitions: 2 } };
 
-const PARTITIONED = { keyspaces: { default: { engine: 'raft', partitions: 2 } } };
-
-function quiescent(cluster: LocalCluster): Promise<true> {
-  return until('quiescence', () =>
-    cluster.running.every(({ replica }) => replica.raftMembers.every((member) => member.quiescent)) ? true : undefined,
+function quiescent(cluster: VirtualCluster): Promise<boolean> {
+  return cluster.until('quiescence', () =>
+    cluster.running.every(({ replica }) => replica.raftMembers.every((member) => member.quiescent)),
   );
 }
 
 t.test('idle groups of a partitioned keyspace are quiescent, take writes at once, and are again', async (t) => {
-  const cluster = await LocalCluster.start(PARTITIONED);
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t, PARTITIONED);
   const leader = await cluster.leader();
   await quiescent(cluster);
   const { term } = leader.member.raft;
@@ -28,13 +26,12 @@ t.test('idle groups of a partitioned keyspace are quiescent, take writes at once
 });
 
 t.test('quiescent groups elect others in place of a lost leader', async (t) => {
-  const cluster = await LocalCluster.start(PARTITIONED);
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t, PARTITIONED);
   const { id } = await cluster.leader();
   await quiescent(cluster);
   cluster.isolate(id);
   const others = cluster.running.filter((node) => node.id !== id);
-  const next = await cluster.leader(others);
+  const next = await cluster.leader(GROUP, others);
   t.not(next.id, id);
   t.matchStrict(await new Caller().put(next.keyspace, 'k', 'v'), { ok: true });
   cluster.isolate(id, false);
@@ -42,8 +39,7 @@ t.test('quiescent groups elect others in place of a lost leader', async (t) => {
 });
 
 t.test('idle replicas wake each other for a write, and replace a leader that was lost meanwhile', async (t) => {
-  const cluster = await LocalCluster.start(PARTITIONED);
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t, PARTITIONED);
   const idle = new Set<string>();
   const woken = new Set<string>();
   for (const { id, replica } of cluster.running) {
@@ -52,15 +48,18 @@ t.test('idle replicas wake each other for a write, and replace a leader that was
       else if (idle.delete(id)) woken.add(id);
     });
   }
-  const allIdle = (): Promise<true> => until('all are idle', () => idle.size === cluster.running.length || undefined);
+  const allIdle = (): Promise<boolean> => cluster.until('all are idle', () => idle.size === cluster.running.length);
   await allIdle();
   woken.clear();
   t.matchStrict(await new Caller().put((await cluster.leader()).keyspace, 'k', 'v'), { ok: true });
-  await until('all were woken', () => woken.size === cluster.running.length || undefined);
+  await cluster.until('all were woken', () => woken.size === cluster.running.length);
   await allIdle();
   const { id } = await cluster.leader();
   cluster.isolate(id);
-  const next = await cluster.leader(cluster.running.filter((node) => node.id !== id));
+  const next = await cluster.leader(
+    GROUP,
+    cluster.running.filter((node) => node.id !== id),
+  );
   t.not(next.id, id);
   t.hasStrict(await new Caller().read(next.keyspace, 'k'), { value: 'v' });
 });

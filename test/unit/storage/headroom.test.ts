@@ -3,9 +3,9 @@ import { KvorumError } from '../../../src/base/errors/error.js';
 import type { Command } from '../../../src/kv/types.js';
 import { RaftKeyspace } from '../../../src/replica/groups/raft/keyspace.js';
 import { SimulatedFileSystem } from '../../../src/storage/memory/simulated-file-system.js';
+import { startRaft } from '../../fixtures/replica/engine-clusters.js';
 import { markAt } from '../../contract/storage-fixture.js';
 import { deletes, puts, stateAfter, stateOf } from '../../fixtures/data-directory.js';
-import { LocalCluster } from '../../fixtures/replica/local-cluster.js';
 import { script, submit } from '../../fixtures/replica/scripts.js';
 import { openStore } from './runs/fixture.js';
 
@@ -63,8 +63,7 @@ t.test('a store with too many runs to merge at once merges the newest first', as
 });
 
 t.test('within the headroom a keyspace accepts the commands that only delete', async (t) => {
-  const cluster = await LocalCluster.start();
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t);
   const { id, member } = await cluster.leader();
   let acceptsDeletes = true;
   const keyspace = new RaftKeyspace({
@@ -74,7 +73,7 @@ t.test('within the headroom a keyspace accepts the commands that only delete', a
     limits: cluster.topology.limits,
     consistency: 'linearizable',
     replicas: [],
-    scheduler: cluster.scheduler,
+    scheduler: cluster.time.scheduler,
     transferTimeoutMs: 1000,
     joining: () => false,
     draining: () => false,

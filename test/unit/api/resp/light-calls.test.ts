@@ -4,11 +4,10 @@ import { LIGHT } from '../../../../src/commands/light.js';
 import type { Keyspace, WriteWaiter } from '../../../../src/replica/router.js';
 import { SUPPORTED_LEVEL } from '../../../../src/state-machine/supported-level.js';
 import type { FakeRouterOptions } from '../../../fixtures/fake-router-resp.js';
-import { LocalCluster } from '../../../fixtures/replica/local-cluster.js';
+import { startRaft } from '../../../fixtures/replica/engine-clusters.js';
 import { textOf } from '../../../fixtures/replica/scripts.js';
-import { MIB, SmallDiskCluster } from '../../../fixtures/replica/small-disk-cluster.js';
+import { MIB, startOnSmallDisks } from '../../../fixtures/replica/small-disks.js';
 import { openRespSession } from '../../../fixtures/resp-session.js';
-import { until } from '../../../fixtures/until.js';
 
 /** Checks the reply of each command, and whether it was offered to `Keyspace.call`, which declines it. */
 async function checkOffers(
@@ -84,25 +83,22 @@ function increment(keyspace: Keyspace): Promise<string> {
 
 for (const engine of ['raft', 'semisync'] as const) {
   t.test(`a ${engine} member declines light calls that it has to refuse or measure`, async (t) => {
-    const cluster = await SmallDiskCluster.start(engine, [100_000, 100_000]);
-    t.teardown(() => cluster.close());
-    await cluster.lead('n1');
-    const [leader, follower] = [cluster.at('n1'), cluster.at('n2')];
-    await cluster.pass(1000);
+    const cluster = await startOnSmallDisks(t, engine, [100_000, 100_000]);
+    const [leader, follower] = [cluster.node('n1'), cluster.node('n2')];
+    await cluster.sleep(1000);
     t.equal(await increment(leader.keyspace), '1');
     t.equal(await increment(follower.keyspace), engine === 'raft' ? '2' : 'declined', 'at a follower');
     cluster.diskOf('n2').capacityBytes -= cluster.diskOf('n2').freeBytes - MIB;
-    await cluster.until('the leader knows of the full disk', () => !leader.space.rooms.areAmple);
+    await cluster.until('the leader knows of the full disk', () => leader.space?.rooms.areAmple === false);
     t.equal(await increment(leader.keyspace), 'declined', "with a follower's disk nearly full");
   });
 }
 
 t.test('a draining replica declines light calls', async (t) => {
-  const cluster = await LocalCluster.start({ replicas: 1 });
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t, { replicas: 1 });
   const node = cluster.node('n1');
-  await until('the feature level', () => node.member.groupLevel.current === SUPPORTED_LEVEL);
+  await cluster.until('the feature level', () => node.member.groupLevel.current === SUPPORTED_LEVEL);
   t.equal(await increment(node.keyspace), '1');
-  node.draining = true;
+  node.router.draining = true;
   t.equal(await increment(node.keyspace), 'declined');
 });

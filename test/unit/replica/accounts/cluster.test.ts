@@ -3,46 +3,49 @@ import { assertDefined } from '../../../../src/base/assert.js';
 import { RELEASE_0_5 } from '../../../../src/base/releases.js';
 import { useHashOf } from '../../../../src/kv/eviction/use-sketch.js';
 import type { ReadOptions } from '../../../../src/replica/router.js';
-import { GrowingCluster } from '../control/members/cluster.js';
+import type { VirtualCluster } from '../../../fixtures/virtual-cluster.js';
+import { controlOf, found, holders, OF_0_5, put } from '../control/members/support.js';
 
 const IDS = ['n1', 'n2', 'n3'];
 const KEY_BYTES = 100;
 const CACHE = { maxBytes: 100 * KEY_BYTES, eviction: 'allkeys-lru' } as const;
 
 /** Writes keys of KEY_BYTES each, and returns the distinct outcomes. */
-async function fill(cluster: GrowingCluster, keyspace: string, prefix: string, count: number): Promise<string[]> {
+async function fill(cluster: VirtualCluster, keyspace: string, prefix: string, count: number): Promise<string[]> {
   const keys = Array.from({ length: count }, (_, at) => `${prefix}${at}`.padEnd(KEY_BYTES - 26, '.'));
-  const outcomes = await Promise.all(keys.map((key) => cluster.put('n1', keyspace, key)));
+  const outcomes = await Promise.all(keys.map((key) => put(cluster, 'n1', keyspace, key)));
   await cluster.sleep(1500);
   return [...new Set(outcomes)];
 }
 
 /** The distinct numbers of keys that the replicas' accounts give. */
-function keysIn(cluster: GrowingCluster, keyspace: string): number[] {
+function keysIn(cluster: VirtualCluster, keyspace: string): number[] {
   return [
-    ...new Set(IDS.map((id) => (cluster.at(id).replica.accounts.of(keyspace).status?.storedBytes ?? NaN) / KEY_BYTES)),
+    ...new Set(
+      IDS.map((id) => (controlOf(cluster, id).replica.accounts.of(keyspace).status?.storedBytes ?? NaN) / KEY_BYTES),
+    ),
   ];
 }
 
 for (const placement of [{}, { replicationFactor: 1 }]) {
   t.test(`the partitions of ${JSON.stringify(placement)} share one bound`, async (t) => {
-    const cluster = await GrowingCluster.found(t, { pages: { ...CACHE, partitions: 8, ...placement } });
+    const cluster = await found(t, { pages: { ...CACHE, partitions: 8, ...placement } });
     await fill(cluster, 'pages', '{one}', 95);
     t.strictSame(keysIn(cluster, 'pages'), [95], 'one partition may fill it');
     await cluster.sleep(5000);
     await fill(cluster, 'pages', '{two}', 30);
     t.strictSame(keysIn(cluster, 'pages'), [99], 'an idle partition makes room');
-    await cluster.at('n2').system.setBound('pages', { eviction: 'noeviction', maxBytes: 90 * KEY_BYTES });
+    await controlOf(cluster, 'n2').system.setBound('pages', { eviction: 'noeviction', maxBytes: 90 * KEY_BYTES });
     await cluster.sleep(1500);
     t.strictSame([await fill(cluster, 'pages', 'any', 40), keysIn(cluster, 'pages')], [['keyspace_full'], [99]]);
-    await cluster.at('n3').system.setBound('pages', { maxBytes: 0 });
+    await controlOf(cluster, 'n3').system.setBound('pages', { maxBytes: 0 });
     t.strictSame(await fill(cluster, 'pages', 'any', 40), ['ok']);
   });
 }
 
 t.test('a database gets a bound of its own, written or not, and no other one changes', async (t) => {
-  const cluster = await GrowingCluster.found(t, { likes: { engine: 'lww', database: 9 } });
-  const { keyspaces, replica, system } = cluster.at('n2');
+  const cluster = await found(t, { likes: { engine: 'lww', database: 9 } });
+  const { replica, router, system } = controlOf(cluster, 'n2');
   await system.setBound('default', { ...CACHE, boundScripts: true });
   await system.databases.create(1);
   t.strictSame(replica.accounts.of('default.1').options, { boundScripts: true });
@@ -55,18 +58,18 @@ t.test('a database gets a bound of its own, written or not, and no other one cha
     [99, 150, 99],
   );
   await t.rejects(system.setBound('default.3', { eviction: 'allkeys-lfu' }), { message: /needs a bound/ });
-  t.equal(keyspaces.keyspace('default.3'), undefined);
+  t.equal(router.keyspace('default.3'), undefined);
   await t.rejects(system.setBound('likes', CACHE), { message: /needs raft or semisync/ });
   await t.rejects(system.setBound('likes.2', CACHE), { code: /^unknown_keyspace$/ });
 });
 
 t.test('concurrent changes both hold, and end with their keyspace', async (t) => {
-  const cluster = await GrowingCluster.found(t);
-  const { replica, system } = cluster.at('n1');
+  const cluster = await found(t);
+  const { replica, system } = controlOf(cluster, 'n1');
   await system.create('pages', {});
   await Promise.all([
     system.setBound('pages', CACHE),
-    cluster.at('n2').system.setBound('pages', { boundScripts: true }),
+    controlOf(cluster, 'n2').system.setBound('pages', { boundScripts: true }),
   ]);
   t.strictSame(replica.accounts.of('pages').options, { ...CACHE, boundScripts: true });
   await system.drop('pages');
@@ -75,27 +78,27 @@ t.test('concurrent changes both hold, and end with their keyspace', async (t) =>
 });
 
 t.test('beside a replica of 0.5, only the changes that it follows are taken', async (t) => {
-  const cluster = await GrowingCluster.found(t, {}, RELEASE_0_5);
-  const { system } = cluster.at('n1');
-  await cluster.until(() => cluster.at('n1').replica.level.current === RELEASE_0_5.level);
+  const cluster = await found(t, {}, OF_0_5);
+  const { system } = controlOf(cluster, 'n1');
+  await cluster.until('the level of 0.5', () => controlOf(cluster, 'n1').replica.level.current === RELEASE_0_5.level);
   await system.create('pages', CACHE);
   await system.setMaxBytes('pages', 500);
   t.strictSame(
-    cluster.at('n1').records.map(({ config }) => config.maxBytes),
+    controlOf(cluster, 'n1').records.map(({ config }) => config.maxBytes),
     [500],
   );
   await t.rejects(system.setBound('pages', { eviction: 'noeviction' }), { message: /needs feature level 5.*n3/ });
 });
 
 t.test('a forwarded read is a use at the holder, unless it is marked', async (t) => {
-  const cluster = await GrowingCluster.found(t, { pages: { ...CACHE, replicationFactor: 1 } });
-  const holder = cluster.holders('n1');
-  const pages = assertDefined(cluster.at(holder === 'n1' ? 'n2' : 'n1').keyspaces.keyspace('pages'), 'it exists');
+  const cluster = await found(t, { pages: { ...CACHE, replicationFactor: 1 } });
+  const holder = holders(cluster, 'n1');
+  const pages = assertDefined(controlOf(cluster, holder === 'n1' ? 'n2' : 'n1').router.keyspace('pages'), 'it exists');
   const isIdleAfter = async (options: ReadOptions): Promise<boolean> => {
     await new Promise((onReadable, onError) => pages.read('linearizable', { onReadable, onError }, 0, options));
-    return cluster.at(holder).replica.accounts.of('pages').recency.idleSeconds(useHashOf('k')) > 2;
+    return controlOf(cluster, holder).replica.accounts.of('pages').recency.idleSeconds(useHashOf('k')) > 2;
   };
-  await cluster.put(holder, 'pages', 'k');
+  await put(cluster, holder, 'pages', 'k');
   await cluster.sleep(6000);
   t.strictSame([await isIdleAfter({ keys: ['k'], noTouch: true }), await isIdleAfter({ keys: ['k'] })], [true, false]);
 });

@@ -4,7 +4,8 @@ import { replicaId } from '../../../../src/base/brand.js';
 import type { BoundOptions } from '../../../../src/base/eviction.js';
 import { RaftMember } from '../../../../src/replica/groups/raft/member.js';
 import { SemisyncMember } from '../../../../src/replica/groups/semisync/member.js';
-import { GrowingCluster } from '../control/members/cluster.js';
+import type { VirtualCluster } from '../../../fixtures/virtual-cluster.js';
+import { controlOf, found, put } from '../control/members/support.js';
 
 const IDS = ['n1', 'n2', 'n3'];
 const KEY_BYTES = 100;
@@ -14,23 +15,23 @@ function keysOf(tag: string, count: number): string[] {
   return Array.from({ length: count }, (_, at) => `{${tag}}${at}`.padEnd(KEY_BYTES - 26, '.'));
 }
 
-function membersAt(cluster: GrowingCluster, id: string): (RaftMember | SemisyncMember)[] {
-  return [...cluster.at(id).replica.members.values()]
+function membersAt(cluster: VirtualCluster, id: string): (RaftMember | SemisyncMember)[] {
+  return [...controlOf(cluster, id).replica.members.values()]
     .filter((member) => member instanceof RaftMember || member instanceof SemisyncMember)
     .filter(({ group }) => group.startsWith('pages'));
 }
 
 /** Writes keys of KEY_BYTES each, and returns how many of them the replica has a while later. */
-async function keptOf(cluster: GrowingCluster, id: string, keys: readonly string[]): Promise<number> {
-  await Promise.all(keys.map((key) => cluster.put(id, 'pages', key)));
+async function keptOf(cluster: VirtualCluster, id: string, keys: readonly string[]): Promise<number> {
+  await Promise.all(keys.map((key) => put(cluster, id, 'pages', key)));
   await cluster.sleep(4000);
   return keys.filter((key) => membersAt(cluster, id).some(({ reader }) => reader.has(key))).length;
 }
 
 /** Finds a hash tag whose partition the replica leads. */
-async function tagLedBy(cluster: GrowingCluster, id: string): Promise<string> {
+async function tagLedBy(cluster: VirtualCluster, id: string): Promise<string> {
   for (const tag of 'abcdefghijklmnopqrstuvwxyz') {
-    await cluster.put(id, 'pages', tag);
+    await put(cluster, id, 'pages', tag);
     if (membersAt(cluster, id).some((member) => leaderOf(member) === id && member.reader.has(tag))) return tag;
   }
   throw new Error(`${id} leads no partition`);
@@ -40,27 +41,27 @@ function leaderOf(member: RaftMember | SemisyncMember): string | null | undefine
   return (member instanceof RaftMember ? member.raft : member.core)?.leader;
 }
 
-function storedAt(cluster: GrowingCluster, id: string): number {
-  return assertDefined(cluster.at(id).replica.accounts.of('pages').status, 'it has a bound').storedBytes;
+function storedAt(cluster: VirtualCluster, id: string): number {
+  return assertDefined(controlOf(cluster, id).replica.accounts.of('pages').status, 'it has a bound').storedBytes;
 }
 
 /** Returns the cluster, the leader of its system group, and the two other replicas. */
-async function found(t: Test, options: object): Promise<[GrowingCluster, string, string, string]> {
-  const cluster = await GrowingCluster.found(t, { pages: { partitions: 4, replicationFactor: 3, ...options } });
+async function start(t: Test, options: object): Promise<[VirtualCluster, string, string, string]> {
+  const cluster = await found(t, { pages: { partitions: 4, replicationFactor: 3, ...options } });
   await cluster.sleep(5000);
-  const first = assertDefined(cluster.at('n1').replica.system?.member.raft.leader, 'there is a leader');
+  const first = assertDefined(controlOf(cluster, 'n1').replica.system?.member.raft.leader, 'there is a leader');
   const [second = '', third = ''] = IDS.filter((id) => id !== first);
   return [cluster, first, second, third];
 }
 
 type Change = (
-  cluster: GrowingCluster,
+  cluster: VirtualCluster,
   id: string,
   bound: Required<Omit<BoundOptions, 'boundScripts'>>,
 ) => Promise<unknown>;
-const alter: Change = (cluster, id, bound) => cluster.at(id).system.setBound('pages', bound);
+const alter: Change = (cluster, id, bound) => controlOf(cluster, id).system.setBound('pages', bound);
 const configSet: Change = (cluster, id, { eviction, maxBytes }) =>
-  cluster.at(id).system.settings.store(
+  controlOf(cluster, id).system.settings.store(
     Object.entries({ maxmemory: maxBytes, 'maxmemory-policy': eviction }).map(([name, value]) => ({
       name,
       value: String(value),
@@ -75,12 +76,12 @@ for (const [change, to, waitMs] of [
   [configSet, { ...CACHE, maxBytes: 1000 * KEY_BYTES }, 0],
 ] as const) {
   t.test(`a leader that misses ${change.name} ${waitMs} ms after a cut does not evict by its old bound`, async (t) => {
-    const [cluster, first, second] = await found(t, {});
+    const [cluster, first, second] = await start(t, {});
     await change(cluster, first, CACHE);
     const tag = await tagLedBy(cluster, second);
     // The link is half-open: only the other end notices the cut.
-    assertDefined(cluster.at(second).replica.system, 'it has one').member.onPeerDown = () => undefined;
-    cluster.cut(first, second);
+    assertDefined(controlOf(cluster, second).replica.system, 'it has one').member.onPeerDown = () => undefined;
+    cluster.network.cut(first, second);
     await cluster.sleep(waitMs);
     await change(cluster, first, to);
     t.equal(await keptOf(cluster, second, keysOf(tag, 300)), 300);
@@ -96,11 +97,11 @@ for (const [change, to, waitMs] of [
 
 for (const options of [{ replicationFactor: 1 }, { replicationFactor: 3 }, { engine: 'semisync' }]) {
   t.test(`the last known size of an unreachable partition evicts nothing: ${JSON.stringify(options)}`, async (t) => {
-    const [cluster, , one, other] = await found(t, { ...CACHE, ...options });
+    const [cluster, , one, other] = await start(t, { ...CACHE, ...options });
     const [deleted, kept] = [keysOf(await tagLedBy(cluster, one), 80), keysOf(await tagLedBy(cluster, other), 70)];
     t.equal(await keptOf(cluster, one, deleted), 80);
-    cluster.cut(one, other);
-    const pages = assertDefined(cluster.at(one).keyspaces.keyspace('pages'), 'it exists');
+    cluster.network.cut(one, other);
+    const pages = assertDefined(controlOf(cluster, one).router.keyspace('pages'), 'it exists');
     const operations = deleted.map((key) => ({ op: 'delete', key }) as const);
     await new Promise((resolve, onError) =>
       pages.submit({ operations }, { onPut: resolve, onResult: resolve, onError }, 0),
@@ -115,13 +116,13 @@ for (const replicationFactor of [1, 3]) {
   t.test(
     `a full cache of ${replicationFactor} copies takes writes and evicts without the system group's leader`,
     async (t) => {
-      const [cluster, first, second] = await found(t, { ...CACHE, replicationFactor });
+      const [cluster, first, second] = await start(t, { ...CACHE, replicationFactor });
       const tag = await tagLedBy(cluster, second);
       await keptOf(cluster, first, keysOf(await tagLedBy(cluster, first), 90));
       cluster.isolate(first);
       const outcomes = new Set<string>();
       for (const key of keysOf(tag, 200)) {
-        outcomes.add(await cluster.put(second, 'pages', key));
+        outcomes.add(await put(cluster, second, 'pages', key));
         await cluster.sleep(40);
       }
       t.strictSame([...outcomes], ['ok']);

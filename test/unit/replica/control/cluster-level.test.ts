@@ -4,9 +4,8 @@ import { silentLogger } from '../../../../src/base/logger.js';
 import { ClusterLevel } from '../../../../src/replica/control/cluster-level.js';
 import { SUPPORTED_LEVEL } from '../../../../src/state-machine/supported-level.js';
 import { exactly } from '../../../fixtures/patterns.js';
-import { LocalCluster, until } from '../../../fixtures/replica/local-cluster.js';
+import { converged, prepareRaft, startRaft } from '../../../fixtures/replica/engine-clusters.js';
 import { script, submit, textOf } from '../../../fixtures/replica/scripts.js';
-import { testDirectory } from '../../../fixtures/test-directory.js';
 
 const [N1, N2, N3, N4] = ['n1', 'n2', 'n3', 'n4'].map(replicaId) as [ReplicaId, ReplicaId, ReplicaId, ReplicaId];
 
@@ -144,27 +143,25 @@ t.test('a data directory of a higher level is refused', async (t) => {
 });
 
 t.test('the first script of a new cluster runs at the top level, although a member has gone down', async (t) => {
-  const cluster = await LocalCluster.start({ dir: testDirectory(t) });
-  t.teardown(() => cluster.close());
-  await until('the bootstrap', () => cluster.running.every(({ replica }) => replica.gate.open) || undefined);
-  await cluster.stopReplica(N3);
+  const cluster = prepareRaft(t, { hasDisks: true });
+  await cluster.startAll();
+  await cluster.until('the bootstrap', () => cluster.running.every(({ replica }) => replica.gate.open));
+  await cluster.stop(N3);
   const calls = { list: [script("return string.format('%d', 2^40)")], keyBytes: 100, valueBytes: 100 };
   const result = await submit(cluster.node(N2).keyspace, { operations: [], calls });
   t.equal(result instanceof Error ? result.code : textOf(result?.replies ?? null), String(2 ** 40));
 });
 
 t.test('a leader raises its group once, without a revision', async (t) => {
-  const cluster = await LocalCluster.start();
-  t.teardown(() => cluster.close());
-  await until(
-    'the raise',
-    () => cluster.running.every(({ member }) => member.reader.level === SUPPORTED_LEVEL) || undefined,
+  const cluster = await startRaft(t);
+  await cluster.until('the raise', () =>
+    cluster.running.every(({ member }) => member.reader.level === SUPPORTED_LEVEL),
   );
   const { id, member } = await cluster.leader();
   const { lastIndex, term } = member.raft;
   t.equal(member.revision, 0);
-  await cluster.stopReplica(id);
-  await cluster.converged();
+  await cluster.stop(id);
+  await converged(cluster);
   const { raft } = (await cluster.leader()).member;
   t.ok(raft.lastIndex - lastIndex <= raft.term - term, 'the next leader appends only the entry that opens its term');
 });

@@ -7,7 +7,7 @@ import type { Topology } from '../../../../src/config/topology.js';
 import { NoteFile } from '../../../../src/host/note-file.js';
 import { NoteKeeper } from '../../../../src/replica/control/note-keeper.js';
 import { testDirectory } from '../../../fixtures/test-directory.js';
-import { GrownCluster, THREE } from './declared/cluster.js';
+import { grow, holds, put, start, THREE } from './declared/support.js';
 
 const N1 = replicaId('n1');
 const PAIR = [N1, replicaId('n2')];
@@ -24,28 +24,28 @@ function keeperOf(topology: Topology): NoteKeeper {
 }
 
 void t.test('an emptied founder waits for its cluster, and founds another only if all members are empty', async (t) => {
-  const cluster = await GrownCluster.grow(t);
-  await cluster.put(THREE, 'default');
-  await cluster.stop(...THREE);
+  const cluster = await grow(t);
+  await put(cluster, THREE, 'default');
+  await cluster.stopAll();
   await cluster.wipe('n1');
-  await cluster.start('n1');
+  await start(cluster, 'n1');
   await cluster.sleep(2000);
   t.matchStrict(
-    cluster.at('n1').admission.notBootstrapped?.message,
-    /was in cluster c with n2, n3, and waits for them/,
+    cluster.node('n1').replica.admission.notBootstrapped?.message,
+    /was in cluster local with n2, n3, and waits for them/,
   );
-  const creation = cluster.keyspaces('n1').system?.create('early', {}).catch(String);
+  const creation = cluster.node('n1').router.system?.create('early', {}).catch(String);
   t.matchStrict(await Promise.race([creation, cluster.sleep(100)]), /has no members yet/, 'it records no keyspace');
-  for (const id of ['n2', 'n3']) await cluster.start(id);
-  await cluster.holds('n1', 'default');
+  for (const id of ['n2', 'n3']) await start(cluster, id);
+  await holds(cluster, 'n1', 'default');
 
   await cluster.wipe(...THREE);
-  for (const id of ['n1', 'n2']) await cluster.start(id);
+  for (const id of ['n1', 'n2']) await start(cluster, id);
   await cluster.sleep(2000);
-  t.notOk(cluster.at('n1').admission.open, 'n3 may have its data');
-  await cluster.start('n3');
-  t.equal(await cluster.put(['n1'], 'default'), 'n1');
-  await cluster.until(() => cluster.note.members === null);
+  t.notOk(cluster.node('n1').replica.admission.open, 'n3 may have its data');
+  await start(cluster, 'n3');
+  t.equal(await put(cluster, ['n1'], 'default'), 'n1');
+  await cluster.until('the removal of the note', () => cluster.noteOf('n1').members === null);
 });
 
 void t.test('the note exists only while a bootstrap would miss a member', async (t) => {

@@ -1,15 +1,15 @@
 import { Buffer } from 'node:buffer';
-import t, { type Test } from 'tap';
+import t from 'tap';
 import { ScriptCache } from '../../../../src/lua/cache.js';
 import type { Script } from '../../../../src/lua/index.js';
 import { LoadedScripts } from '../../../../src/replica/control/loaded-scripts.js';
-import { LocalCluster, type LocalReplica } from '../../../fixtures/replica/local-cluster.js';
+import { startRaft, type RaftNode } from '../../../fixtures/replica/engine-clusters.js';
 
 function scriptOf(source: string): Script {
   return new ScriptCache().add(Buffer.from(source));
 }
 
-function scriptsAt({ keyspace, member }: LocalReplica, current = 1): LoadedScripts {
+function scriptsAt({ keyspace, member }: RaftNode, current = 1): LoadedScripts {
   return new LoadedScripts({
     store: keyspace,
     member,
@@ -21,14 +21,8 @@ function scriptsAt({ keyspace, member }: LocalReplica, current = 1): LoadedScrip
   });
 }
 
-async function start(t: Test): Promise<LocalCluster> {
-  const cluster = await LocalCluster.start();
-  t.teardown(() => cluster.close());
-  return cluster;
-}
-
 t.test('the oldest scripts are evicted beyond the bounds of count and bytes', async (t) => {
-  const leader = await (await start(t)).leader();
+  const leader = await (await startRaft(t)).leader();
   const scripts = scriptsAt(leader);
   const small = ['1', '2', '3', '4', '5'].map(scriptOf);
   for (const script of small) await scripts.load(script);
@@ -47,7 +41,7 @@ t.test('the oldest scripts are evicted beyond the bounds of count and bytes', as
 });
 
 t.test('a flush voids all scripts at once, and eviction deletes only those that were not loaded again', async (t) => {
-  const leader = await (await start(t)).leader();
+  const leader = await (await startRaft(t)).leader();
   const scripts = scriptsAt(leader);
   const [gone, again] = [scriptOf('1'), scriptOf('2')];
   for (const script of [gone, again]) await scripts.load(script);
@@ -59,7 +53,7 @@ t.test('a flush voids all scripts at once, and eviction deletes only those that 
 });
 
 t.test('a replica that has missed a load finds the script after it has caught up', async (t) => {
-  const cluster = await start(t);
+  const cluster = await startRaft(t);
   const [leader, follower] = [await cluster.leader(), await cluster.follower()];
   const script = scriptOf('1');
   const behind = scriptsAt(follower);
@@ -72,7 +66,7 @@ t.test('a replica that has missed a load finds the script after it has caught up
 });
 
 t.test('nothing is written at feature level 0', async (t) => {
-  const scripts = scriptsAt(await (await start(t)).leader(), 0);
+  const scripts = scriptsAt(await (await startRaft(t)).leader(), 0);
   t.strictSame([scripts.isEnabled, scripts.load(scriptOf('1')), scripts.catchUp()], [false, null, null]);
 });
 

@@ -1,8 +1,8 @@
 import t from 'tap';
 import { groupId } from '../../../../src/base/brand.js';
-import { GrowingCluster } from '../control/members/cluster.js';
+import { controlOf, found, put } from '../control/members/support.js';
 
-/** The timing of GrowingCluster. */
+/** The timing of the virtual cluster. */
 const TICK_MS = 50;
 const HEARTBEAT_MS = 200;
 
@@ -10,17 +10,17 @@ for (const engine of ['raft', 'semisync']) {
   t.test(
     `${engine}: at a trickle, a replica wakes once per heartbeat, and messages find its clock current`,
     async (t) => {
-      const cluster = await GrowingCluster.found(t, { data: { engine } });
+      const cluster = await found(t, { data: { engine } });
       const trickle = async (seconds: number): Promise<void> => {
         for (let second = 0; second < seconds; second++) {
-          await cluster.put('n1', 'data', 'k');
+          await put(cluster, 'n1', 'data', 'k');
           await cluster.sleep(1010);
         }
       };
       await trickle(5);
       const startMs = cluster.nowMs;
       const replicas = ['n1', 'n2', 'n3'].map((id) => {
-        const { replica } = cluster.at(id);
+        const { replica } = controlOf(cluster, id);
         const member = replica.member(groupId('data', 0));
         const seen = { id, firings: 0, ticks: 0, lagsMs: [] as number[] };
         const advance = member.advance.bind(member);

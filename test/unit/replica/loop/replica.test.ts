@@ -1,20 +1,19 @@
 import t from 'tap';
+import { adminOf } from '../../../../src/replica/routing/keyspace-admin.js';
 import { BatchBuilder } from '../../../../src/state-machine/index.js';
 import { exactly } from '../../../fixtures/patterns.js';
 import { bytes, Caller } from '../../../fixtures/replica/caller.js';
-import { LocalCluster, until, type LocalReplica } from '../../../fixtures/replica/local-cluster.js';
-
-/** Whole replicas in this thread. Takes up to about ten seconds on two busy cores: real elections, in real time. */
+import { converged, GROUP, startRaft, type RaftNode } from '../../../fixtures/replica/engine-clusters.js';
+import type { VirtualCluster } from '../../../fixtures/virtual-cluster.js';
 
 const CERTAINLY_NOT = ['lost_leadership', 'no_leader', 'not_leader', 'busy', 'draining'];
 
-function digests(cluster: LocalCluster): Set<string> {
+function digests(cluster: VirtualCluster): Set<string> {
   return new Set(cluster.running.map(({ member }) => member.digest()));
 }
 
 t.test('every replica takes writes and linearizable reads', async (t) => {
-  const cluster = await LocalCluster.start();
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t);
   await cluster.leader();
   const caller = new Caller();
   for (const [at, node] of cluster.running.entries()) {
@@ -31,14 +30,13 @@ t.test('every replica takes writes and linearizable reads', async (t) => {
       );
     }
   }
-  await cluster.converged();
+  await converged(cluster);
   t.equal(digests(cluster).size, 1);
   t.strictSame(caller.answeredTwice, []);
 });
 
 t.test('writes of one caller take effect in the order in which they were made', async (t) => {
-  const cluster = await LocalCluster.start();
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t);
   const follower = await cluster.follower();
   const caller = new Caller();
   const write = (at: number): Promise<unknown> =>
@@ -47,7 +45,10 @@ t.test('writes of one caller take effect in the order in which they were made', 
   for (let at = 0; at < 200; at++) {
     writes.push(write(at));
     if (at % 20 === 0) await new Promise((resolve) => setImmediate(resolve));
-    if (at === 100) void (await cluster.leader()).keyspace.transferLeader(null).catch(() => undefined);
+    if (at === 100)
+      void adminOf((await cluster.leader()).keyspace)
+        .transferLeader(null)
+        .catch(() => undefined);
   }
   const outcomes = (await Promise.all(writes)) as { ok: boolean; code?: string }[];
   const read = await caller.read(follower.keyspace, 'log');
@@ -65,8 +66,7 @@ t.test('writes of one caller take effect in the order in which they were made', 
 });
 
 t.test('a hand-over under load fails no request of the other replicas', async (t) => {
-  const cluster = await LocalCluster.start();
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t);
   const leader = await cluster.leader();
   const others = cluster.running.filter((node) => node !== leader);
   const caller = new Caller();
@@ -74,7 +74,7 @@ t.test('a hand-over under load fails no request of the other replicas', async (t
   t.teardown(() => (load.on = false));
   const failed: string[] = [];
   let done = 0;
-  const client = async (node: LocalReplica, name: string): Promise<void> => {
+  const client = async (node: RaftNode, name: string): Promise<void> => {
     for (let at = 0; load.on; at++) {
       const put = await caller.put(node.keyspace, name, String(at));
       if (!put.ok) failed.push(`put: ${put.code}`);
@@ -85,11 +85,11 @@ t.test('a hand-over under load fails no request of the other replicas', async (t
     }
   };
   const clients = Array.from({ length: 20 }, (_, at) => client(others[at % 2] ?? leader, `c${at}`));
-  await until('some load', () => (done > 200 ? true : undefined));
+  await cluster.until('some load', () => done > 200);
   for (let round = 0; round < 5; round++) {
     const before = done;
-    await (await cluster.leader()).keyspace.transferLeader(null);
-    await until('load after the hand-over', () => (done > before + 200 ? true : undefined));
+    await adminOf((await cluster.leader()).keyspace).transferLeader(null);
+    await cluster.until('load after the hand-over', () => done > before + 200);
   }
   load.on = false;
   await Promise.all(clients);
@@ -97,8 +97,7 @@ t.test('a hand-over under load fails no request of the other replicas', async (t
 });
 
 t.test('an isolated leader confirms nothing, and what waits there is answered truly', async (t) => {
-  const cluster = await LocalCluster.start({ timing: { requestTimeoutMs: 600 } });
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t, { timing: { requestTimeoutMs: 600 } });
   const old = await cluster.leader();
   const caller = new Caller();
   t.matchStrict(await caller.put(old.keyspace, 'x', 'before'), { ok: true });
@@ -106,12 +105,12 @@ t.test('an isolated leader confirms nothing, and what waits there is answered tr
   const lost = caller.put(old.keyspace, 'x', 'lost');
   const blindRead = caller.read(old.keyspace, 'x');
   const others = cluster.running.filter((node) => node !== old);
-  const next = await cluster.leader(others);
+  const next = await cluster.leader(GROUP, others);
   t.matchStrict(await caller.put(next.keyspace, 'x', 'after'), { ok: true });
   t.matchStrict(await blindRead, { ok: false }, 'no majority, no linearizable read');
   t.strictSame(await caller.read(next.keyspace, 'x'), { ok: true, value: 'after' });
   cluster.isolate(old.id, false);
-  await cluster.converged();
+  await converged(cluster);
   const outcome = await lost;
   const value = outcome.ok ? 'lost' : 'after';
   t.strictSame(
@@ -124,8 +123,7 @@ t.test('an isolated leader confirms nothing, and what waits there is answered tr
 
 t.test('a write that a deposed leader appended is repeated once it is certainly lost', async (t) => {
   // An isolated leader steps down after an election timeout: all writes are in its log long before.
-  const cluster = await LocalCluster.start({ timing: { requestTimeoutMs: 60_000, electionTimeoutMs: [500, 1000] } });
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t, { timing: { requestTimeoutMs: 60_000, electionTimeoutMs: [500, 1000] } });
   const old = await cluster.leader();
   const caller = new Caller();
   await caller.put(old.keyspace, 'x', '1');
@@ -135,9 +133,12 @@ t.test('a write that a deposed leader appended is repeated once it is certainly 
   for (let at = 0; at < 5; at++) {
     const before = raft.lastIndex;
     lost.push(caller.put(old.keyspace, 'x', `lost ${at}`));
-    await until('an entry of its own', () => (raft.lastIndex > before ? true : undefined));
+    await cluster.until('an entry of its own', () => raft.lastIndex > before);
   }
-  await cluster.leader(cluster.running.filter((node) => node !== old));
+  await cluster.leader(
+    GROUP,
+    cluster.running.filter((node) => node !== old),
+  );
   cluster.isolate(old.id, false);
   const outcomes = await Promise.all(lost);
   for (const outcome of outcomes) t.matchStrict(outcome, { ok: true }, 'long before the deadline');
@@ -146,21 +147,19 @@ t.test('a write that a deposed leader appended is repeated once it is certainly 
 });
 
 t.test('a forward that a leader took with it is proposed again, long before the deadline', async (t) => {
-  const cluster = await LocalCluster.start({ timing: { requestTimeoutMs: 60_000 } });
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t, { timing: { requestTimeoutMs: 60_000 } });
   const leader = await cluster.leader();
   const follower = await cluster.follower();
   const caller = new Caller();
   cluster.network.pause(leader.id, true);
   const write = caller.put(follower.keyspace, 'x', '1');
-  await until('it is on its way', () => follower.member.writes.pendingBatches > 0 || undefined);
-  await cluster.stopReplica(leader.id);
+  await cluster.until('it is on its way', () => follower.member.writes.pendingBatches > 0);
+  await cluster.stop(leader.id);
   t.matchStrict(await write, { ok: true });
 });
 
 t.test('a forward to the leader of a term that is over is refused: it was not appended', async (t) => {
-  const cluster = await LocalCluster.start();
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t);
   const leader = await cluster.leader();
   const follower = await cluster.follower();
   const answer = new Promise((resolve) => {
@@ -187,8 +186,7 @@ t.test('a forward to the leader of a term that is over is refused: it was not ap
 });
 
 t.test('a replica that stops answers every waiter once', async (t) => {
-  const cluster = await LocalCluster.start();
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t);
   const leader = await cluster.leader();
   const caller = new Caller();
   cluster.isolate(leader.id);
@@ -196,9 +194,9 @@ t.test('a replica that stops answers every waiter once', async (t) => {
   const before = raft.lastIndex;
   const taken = caller.put(leader.keyspace, 'x', '1');
   const read = caller.read(leader.keyspace, 'x');
-  await until('it is appended', () => raft.lastIndex > before || undefined);
+  await cluster.until('it is appended', () => raft.lastIndex > before);
   const untaken = caller.put(leader.keyspace, 'y', '1');
-  await cluster.stopReplica(leader.id);
+  await cluster.stop(leader.id);
   t.hasStrict(await taken, { ok: false, code: 'outcome_unknown' }, 'appended here: the outcome is not known');
   t.hasStrict(await untaken, { ok: false, code: 'draining' }, 'never given to the engine: it did not happen');
   t.matchStrict(await read, { ok: false });
@@ -210,16 +208,15 @@ t.test('a replica that stops answers every waiter once', async (t) => {
   t.matchStrict(await caller.read(leader.keyspace, 'z'), { ok: false });
   let flushed = false;
   leader.replica.atTurnEnd(() => (flushed = true));
-  await until('the reply', () => (flushed ? true : undefined));
+  await cluster.until('the reply', () => flushed);
   t.equal(caller.waiting, 0);
   t.strictSame(caller.answeredTwice, []);
 });
 
 t.test('a replica on its own has no member to hand leadership to', async (t) => {
-  const cluster = await LocalCluster.start({ replicas: 1 });
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t, { replicas: 1 });
   const only = await cluster.leader();
   const caller = new Caller();
   for (let at = 0; at < 50; at++) await caller.put(only.keyspace, `k${at % 10}`, String(at));
-  await t.rejects(only.keyspace.transferLeader(null), { code: exactly('transfer_failed') });
+  await t.rejects(adminOf(only.keyspace).transferLeader(null), { code: exactly('transfer_failed') });
 });

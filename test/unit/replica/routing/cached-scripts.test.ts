@@ -8,11 +8,10 @@ import { scriptCache } from '../../../../src/lua/index.js';
 import { LoadedScripts } from '../../../../src/replica/control/loaded-scripts.js';
 import { cachedAtPeers } from '../../../../src/replica/routing/cached-scripts.js';
 import { Forwarding } from '../../../../src/replica/routing/forwarding/index.js';
-import { LocalCluster } from '../../../fixtures/replica/local-cluster.js';
+import { startRaft } from '../../../fixtures/replica/engine-clusters.js';
 
 const [ASKER, PEER, SILENT] = [replicaId('asker'), replicaId('peer'), replicaId('silent')];
-const cluster = await LocalCluster.start();
-t.teardown(() => cluster.close());
+const cluster = await startRaft(t);
 const { keyspace, member } = await cluster.leader();
 
 let nowMs = 0;

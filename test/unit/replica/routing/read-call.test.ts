@@ -16,7 +16,7 @@ import { FairShare } from '../../../../src/replica/fair-share.js';
 import { portsBelowEphemeral } from '../../../cluster/ports.js';
 import { FakeFeed } from '../../../fixtures/fake-router-resp.js';
 import { bytes } from '../../../fixtures/replica/caller.js';
-import { until } from '../../../fixtures/replica/local-cluster.js';
+import { until } from '../../../fixtures/until.js';
 import { encodeRequest as encodeWords, RawClient } from '../../../fixtures/resp-wire.js';
 
 const FOLLOW = "return redis.call('GET', redis.call('GET', KEYS[1]))";
@@ -147,7 +147,7 @@ t.test('four replicas give the same replies to scripts, whichever partitions the
   const cluster = await createCluster({ topology: loadTopology({ text }).topology });
   t.teardown(() => cluster.close());
   const areReady = (): boolean => cluster.nodes.every(({ router }) => router.readiness().every(({ ok }) => ok));
-  await until('all replicas are ready', () => areReady() || undefined);
+  await until('all replicas are ready', areReady);
   t.not(partitionOf('a', 2), partitionOf('b', 2));
   const lacking = cluster.nodes.filter(({ router }) => !router.defaultKeyspace.partitions?.isHere(partitionOf('a', 2)));
   t.equal(lacking.length, 1);

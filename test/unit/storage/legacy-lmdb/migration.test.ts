@@ -15,6 +15,7 @@ import { MemoryCheckpoint } from '../../../../src/storage/memory/memory-checkpoi
 import { nodeFileSystem as fs } from '../../../../src/storage/node-file-system.js';
 import { RunHost } from '../../../../src/storage/runs/index.js';
 import type { CheckpointChange, CheckpointStore, SnapshotSource, Storage } from '../../../../src/storage/storage.js';
+import { prepareLeaderless } from '../../../fixtures/replica/engine-clusters.js';
 import { markAt } from '../../../contract/storage-fixture.js';
 import {
   checkpointDir,
@@ -29,7 +30,6 @@ import {
   textOf,
 } from '../../../fixtures/data-directory.js';
 import { exactly } from '../../../fixtures/patterns.js';
-import { LeaderlessCluster } from '../../../fixtures/replica/leaderless-cluster.js';
 import { testDirectory } from '../../../fixtures/test-directory.js';
 import { until } from '../../../fixtures/until.js';
 
@@ -282,15 +282,13 @@ t.test('a group stays on LMDB, and takes writes, until the disk has room for its
 });
 
 t.test('a cluster of leaderless keyspaces reaches feature level 1 once all its replicas have met', async (t) => {
-  const dir = testDirectory(t);
-  const cluster = LeaderlessCluster.prepare({ dir });
-  t.teardown(() => cluster.close());
+  const cluster = prepareLeaderless(t, { hasDisks: true });
   const levels = (): number[] => cluster.running.map(({ storage }) => storage.featureLevel);
   const [first = '', ...others] = cluster.ids;
-  await cluster.startReplica(first);
+  await cluster.start(first);
   t.strictSame(levels(), [0]);
-  for (const id of others) await cluster.startReplica(id);
-  await until('the rise', () => !levels().includes(0));
+  for (const id of others) await cluster.start(id);
+  await cluster.until('the rise', () => !levels().includes(0));
 });
 
 t.test('a long key is absent from LMDB, and makes its group migrate out of turn', async (t) => {

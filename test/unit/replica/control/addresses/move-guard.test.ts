@@ -2,22 +2,23 @@ import t from 'tap';
 import { replicaId } from '../../../../../src/base/brand.js';
 import { createPrng } from '../../../../../src/base/prng.js';
 import { MoveGuard } from '../../../../../src/replica/control/addresses/move-guard.js';
-import { GrowingCluster } from '../members/cluster.js';
+import type { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
+import { controlOf, found, put } from '../members/support.js';
 
 const MOVER = replicaId('n3');
 const FEED = { engine: 'semisync', leader: 'n1', promotion: 'manual', writeQuorum: 1 };
 
 /** A guard that judges by the groups of one replica, and asks no peer. */
-function guardAt(cluster: GrowingCluster, id: string, monotonicMs = (): number => 0) {
-  const { members, self, transport } = cluster.at(id).replica;
+function guardAt(cluster: VirtualCluster, id: string, monotonicMs = (): number => 0) {
+  const { members, self, transport } = controlOf(cluster, id).replica;
   const alone = { voters: () => [self, MOVER], records: () => [], send() {} };
   const guard = new MoveGuard({ ...alone, members, self, transport, clock: { monotonicMs }, prng: createPrng(1) });
   return { guard, obstacle: () => guard.obstacleTo(MOVER, 1, 'db6:7101') };
 }
 
 /** Drops the messages of the keyspace `feed` to n2, until the result is called. */
-function starveSecond(cluster: GrowingCluster): () => void {
-  const { transport } = cluster.at('n1').replica;
+function starveSecond(cluster: VirtualCluster): () => void {
+  const { transport } = controlOf(cluster, 'n1').replica;
   const send = transport.send.bind(transport);
   transport.send = (to, envelopes) => {
     const passing = envelopes.filter(({ group }) => to !== 'n2' || !group.startsWith('feed'));
@@ -27,9 +28,9 @@ function starveSecond(cluster: GrowingCluster): () => void {
 }
 
 t.test('a leader objects until its followers have the entries that the mover has acknowledged', async (t) => {
-  const cluster = await GrowingCluster.found(t, { feed: FEED });
+  const cluster = await found(t, { feed: FEED });
   const heal = starveSecond(cluster);
-  t.equal(await cluster.put('n1', 'feed', 'k'), 'ok');
+  t.equal(await put(cluster, 'n1', 'feed', 'k'), 'ok');
   cluster.isolate('n3');
   await cluster.sleep(4000);
   let nowMs = 0;
@@ -42,14 +43,14 @@ t.test('a leader objects until its followers have the entries that the mover has
   nowMs += 5000;
   t.strictSame(guard.refused, [], 'until the mover stops dialling');
   heal();
-  await cluster.until(() => obstacle() === null);
+  await cluster.until('the end of the objection', () => obstacle() === null);
 });
 
 t.test('a holder whose log is still empty objects', async (t) => {
-  const cluster = await GrowingCluster.found(t);
+  const cluster = await found(t);
   starveSecond(cluster);
-  await cluster.at('n1').system.create('feed', FEED);
-  t.equal(await cluster.put('n1', 'feed', 'k'), 'ok');
+  await controlOf(cluster, 'n1').system.create('feed', FEED);
+  t.equal(await put(cluster, 'n1', 'feed', 'k'), 'ok');
   cluster.isolate('n3');
   await cluster.sleep(4000);
   t.matchStrict(guardAt(cluster, 'n2').obstacle(), /^n2 has caught up with no other leader of feed/);

@@ -1,33 +1,35 @@
 import t from 'tap';
 import { replicaId } from '../../../../../src/base/brand.js';
-import { RELEASE_0_5 } from '../../../../../src/base/releases.js';
 import { verdictOn } from '../../../../../src/replica/control/members/stages.js';
-import { GrowingCluster, remove } from './cluster.js';
 import { group, members, situation } from './situations.js';
+import { change, controlOf, found, OF_0_5, put, remove, voters } from './support.js';
 
 t.test('a leaver of 0.5 loses no leaderless write, and leaves only when it is given up', async (t) => {
-  const cluster = await GrowingCluster.found(t, { likes: { engine: 'lww' } }, RELEASE_0_5);
-  Object.assign(cluster.at('n3').reconciler, { follow: () => false, check() {} });
-  await cluster.change('n1', remove('n3'), null);
+  const cluster = await found(t, { likes: { engine: 'lww' } }, OF_0_5);
+  Object.assign(controlOf(cluster, 'n3').reconciler, { follow: () => false, check() {} });
+  await change(cluster, 'n1', remove('n3'), null);
   await cluster.sleep(5000);
-  t.matchStrict(cluster.at('n1').members.changes, [{ waitsFor: /^the upgrade of n3.* keyspace likes/ }]);
+  t.matchStrict(controlOf(cluster, 'n1').members.changes, [{ waitsFor: /^the upgrade of n3.* keyspace likes/ }]);
 
-  const { transport } = cluster.at('n3').replica;
+  const { transport } = controlOf(cluster, 'n3').replica;
   const send = transport.send.bind(transport);
   transport.send = (to, envelopes) => {
     const passing = envelopes.filter(({ group }) => !group.startsWith('likes'));
     return passing.length === 0 || send(to, passing);
   };
-  t.equal(await cluster.put('n3', 'likes', 'late'), 'ok');
+  t.equal(await put(cluster, 'n3', 'likes', 'late'), 'ok');
   await cluster.sleep(5000);
   transport.send = send;
-  await cluster.until(() => cluster.at('n1').replica.leaderlessMembers[0]?.reader.get('late') !== undefined);
-  t.strictSame(cluster.voters('n1'), ['n1,n2,n3']);
+  await cluster.until(
+    'the late write',
+    () => controlOf(cluster, 'n1').replica.leaderlessMembers[0]?.reader.get('late') !== undefined,
+  );
+  t.strictSame(voters(cluster, 'n1'), ['n1,n2,n3']);
 
   cluster.isolate('n3');
   await cluster.sleep(5000);
-  t.equal(await cluster.change('n1', remove('n3')), 'ok');
-  t.strictSame(cluster.voters('n1'), ['n1,n2']);
+  t.equal(await change(cluster, 'n1', remove('n3')), 'ok');
+  t.strictSame(voters(cluster, 'n1'), ['n1,n2']);
 });
 
 t.test('a leaver that cannot record the fence is held only by leaderless keyspaces', async (t) => {

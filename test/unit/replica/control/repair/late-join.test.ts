@@ -1,34 +1,37 @@
 /** An empty leaderless replica without a system group, in a directory that lacks `mayReplace`, as one created by 0.4 does. */
-import { rmSync } from 'node:fs';
-import { join } from 'node:path';
 import t from 'tap';
 import { REPAIR_LEVEL } from '../../../../../src/kv/feature-level.js';
+import { NO_REPAIR } from '../../../../../src/storage/repair-record.js';
+import { LIKES, startLeaderless, type LeaderlessCluster } from '../../../../fixtures/replica/engine-clusters.js';
 import { put } from '../../../../fixtures/replica/leaderless-caller.js';
-import { LeaderlessCluster, LIKES } from '../../../../fixtures/replica/leaderless-cluster.js';
-import { until } from '../../../../fixtures/replica/local-cluster.js';
-import { testDirectory } from '../../../../fixtures/test-directory.js';
+
+/** Creates a data directory as 0.4 did, which recorded nothing about repair. */
+async function leaveUnmarked(cluster: LeaderlessCluster, id: string): Promise<void> {
+  const { storage } = await cluster.start(id);
+  storage.recordRepair(NO_REPAIR);
+  await cluster.stop(id);
+}
 
 for (const restarts of [false, true]) {
   t.test(`the first digest with writes begins a rebuild${restarts ? ', also after a restart' : ''}`, async (t) => {
-    const dir = testDirectory(t);
-    const cluster = await LeaderlessCluster.start({ dir, repair: { auto: true } });
-    t.teardown(() => cluster.close());
+    const cluster = await startLeaderless(t, { hasDisks: true, repair: { auto: true } });
     const former = cluster.node('n3').member;
     const received = t.capture(former, 'onMessage', former.onMessage.bind(former));
     await put(cluster.node('n1').keyspace, 'k', 'v', { level: 'all' });
-    const digest = await until('a digest with the write', () =>
+    const digest = await cluster.until('a digest with the write', () =>
       received.calls
         .map(({ args: [message] }) => message)
         .find((message) => message.type === 'gossipDigest' && message.vector.some(({ seq }) => seq > 0)),
     );
-    await cluster.close();
-    rmSync(join(dir, 'n3'), { recursive: true });
+    await cluster.stopAll();
+    await cluster.wipe('n3');
+    await leaveUnmarked(cluster, 'n3');
     if (restarts) {
-      await cluster.startReplica('n3');
-      await cluster.stopReplica('n3');
+      await cluster.start('n3');
+      await cluster.stop('n3');
     }
 
-    const { member, replica } = await cluster.startReplica('n3');
+    const { member, replica } = await cluster.start('n3');
     replica.level.onAccepted(digest.from, { current: REPAIR_LEVEL, supported: REPAIR_LEVEL });
     t.strictSame(
       [replica.repair.isOn, replica.repair.isRebuilding(LIKES)],

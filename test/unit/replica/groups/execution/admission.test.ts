@@ -3,10 +3,10 @@ import t, { type Test } from 'tap';
 import { latin1ToBytes } from '../../../../../native-like/bytes/index.js';
 import { logIndex } from '../../../../../src/base/brand.js';
 import { decodeBatch } from '../../../../../src/kv/batch-reader.js';
-import { ADMISSION_LEVEL } from '../../../../../src/kv/feature-level.js';
 import type { CallRequest } from '../../../../../src/kv/types.js';
-import { LocalCluster, until, type LocalReplica } from '../../../../fixtures/replica/local-cluster.js';
+import { converged, startRaft, type RaftNode } from '../../../../fixtures/replica/engine-clusters.js';
 import { call, run, script } from '../../../../fixtures/replica/scripts.js';
+import type { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
 
 const HEAP_BYTES = 128 * 1024 * 1024;
 const OVER_HEAP = /^ERR Request too large: .* a heap of 128 MiB \(--max-old-space-size\)\. Nothing was changed/;
@@ -19,23 +19,18 @@ function copies(count: number): CallRequest[] {
   return names(count).map((name) => call('copy', 'set', name));
 }
 
-function loggedNames({ member: { raft } }: LocalReplica): string[] {
+function loggedNames({ member: { raft } }: RaftNode): string[] {
   return Array.from({ length: raft.lastIndex }, (_, at) => raft.entryAt(logIndex(at + 1))).flatMap((entry) => {
     const batch = entry.kind === 'commands' ? decodeBatch(entry.payload) : null;
     return batch?.ok === true ? batch.commands.flatMap(({ calls }) => calls?.list.map(({ name }) => name) ?? []) : [];
   });
 }
 
-async function started(t: Test): Promise<{ cluster: LocalCluster; leader: LocalReplica; follower: LocalReplica }> {
-  const cluster = await LocalCluster.start({ heapBytes: () => HEAP_BYTES });
-  t.teardown(() => cluster.close());
+async function started(t: Test): Promise<{ cluster: VirtualCluster; leader: RaftNode; follower: RaftNode }> {
+  const cluster = await startRaft(t, { setup: () => ({ heapBytes: HEAP_BYTES }) });
   const leader = await cluster.leader();
-  await until(
-    'the feature level',
-    () => cluster.running.every(({ member }) => member.featureLevel >= ADMISSION_LEVEL) || undefined,
-  );
   await run(leader.keyspace, call('sadd', 'set', ...names(10_000)));
-  await cluster.converged();
+  await converged(cluster);
   return { cluster, leader, follower: await cluster.follower() };
 }
 
@@ -47,7 +42,7 @@ for (const at of ['leader', 'follower'] as const) {
       await run(node.keyspace, call('dbsize'), ...copies(2), call('incr', 'set')),
       '1 1 1 WRONGTYPE Operation against a key holding the wrong kind of value',
     );
-    await cluster.converged();
+    await converged(cluster);
     t.strictSame(loggedNames(node), ['sadd', 'copy', 'copy'], 'reads and failed calls are not logged either');
     t.equal(new Set(cluster.running.map(({ member }) => member.digest())).size, 1);
   });
@@ -93,7 +88,7 @@ t.test(
     const { member } = leader;
     const apply = member.apply.bind(member);
     member.apply = () => undefined;
-    t.teardown(cluster.scheduler.every((2 * cluster.topology.timing.requestTimeoutMs) / 3, apply));
+    t.teardown(cluster.time.scheduler.every((2 * cluster.topology.timing.requestTimeoutMs) / 3, apply));
     const replies = await Promise.all([...heavy, call('incr', 'n')].map((each) => run(follower.keyspace, each)));
     t.strictSame([...new Set(replies)], ['4000001', 'busy', '1']);
     t.equal(follower.member.reader.size, 1 + replies.filter((reply) => reply !== 'busy').length);

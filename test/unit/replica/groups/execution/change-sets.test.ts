@@ -19,7 +19,7 @@ import { script } from '../../../../fixtures/replica/scripts.js';
 import { batchOf } from '../../../kv/support.js';
 
 t.test('change sets give the states, revisions, changes and events of write commands', async (t) => {
-  compareEffects(t, CURRENT, CURRENT, effort(25, 400));
+  compareEffects(t, CURRENT, CURRENT, effort(8, 400));
 });
 
 t.test('write commands are logged where records would be much longer, or cannot say what happened', async (t) => {

@@ -3,12 +3,19 @@ import t, { type Test } from 'tap';
 import { logIndex, type Revision } from '../../../../../src/base/brand.js';
 import { uncompressBatch } from '../../../../../src/kv/compressed-batch.js';
 import type { Command, CommandResult } from '../../../../../src/kv/types.js';
+import { adminOf } from '../../../../../src/replica/routing/keyspace-admin.js';
 import { containing } from '../../../../fixtures/patterns.js';
 import { Caller, valueOf } from '../../../../fixtures/replica/caller.js';
-import { LocalCluster, until, type LocalReplica } from '../../../../fixtures/replica/local-cluster.js';
+import {
+  converged,
+  GROUP,
+  led,
+  startRaft,
+  startSemisync,
+  type RaftNode,
+} from '../../../../fixtures/replica/engine-clusters.js';
 import { call, calls, run, script, submit, textOf } from '../../../../fixtures/replica/scripts.js';
-import { SemisyncCluster } from '../../../../fixtures/replica/semisync-cluster.js';
-import { testDirectory } from '../../../../fixtures/test-directory.js';
+import type { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
 
 const COUNT = script("return redis.call('INCR', 'n')");
 const MIB = 1024 * 1024;
@@ -18,18 +25,17 @@ const HEAVY = script(`redis.call('SET', 'large', string.rep('x', ${MIB})) return
 async function started(
   t: Test,
   timing: Record<string, unknown> = {},
-): Promise<{ cluster: LocalCluster; leader: LocalReplica; follower: LocalReplica }> {
-  const cluster = await LocalCluster.start({ timing });
-  t.teardown(() => cluster.close());
+): Promise<{ cluster: VirtualCluster; leader: RaftNode; follower: RaftNode }> {
+  const cluster = await startRaft(t, { timing });
   const leader = await cluster.leader();
   await run(leader.keyspace, call('set', 'n', '0'));
-  await cluster.converged();
+  await converged(cluster);
   return { cluster, leader, follower: await cluster.follower() };
 }
 
-async function expectEqualStates(t: Test, cluster: LocalCluster): Promise<void> {
-  await cluster.converged();
-  t.equal(cluster.running.length, cluster.nodes.size, 'no replica has failed');
+async function expectEqualStates(t: Test, cluster: VirtualCluster): Promise<void> {
+  await converged(cluster);
+  t.strictSame(cluster.failures, [], 'no replica has failed');
   t.equal(new Set(cluster.running.map(({ member }) => member.digest())).size, 1, 'the digests are equal');
 }
 
@@ -41,14 +47,14 @@ function setOnce(value: string, seq: number): Command {
   return { operations: [{ op: 'put', key: 'n', value: Buffer.from(value) }], session: { clientId: 'c', seq } };
 }
 
-function readInOrder({ keyspace }: LocalReplica): Promise<string | null> {
+function readInOrder({ keyspace }: RaftNode): Promise<string | null> {
   return new Promise((resolve, reject) => {
     const onError = (_token: number, error: Error): void => reject(error);
     keyspace.readInOrder('linearizable', { onReadable: (_token, reader) => resolve(valueOf(reader, 'n')), onError }, 0);
   });
 }
 
-function logOf({ member: { raft } }: LocalReplica): string {
+function logOf({ member: { raft } }: RaftNode): string {
   const entries = Array.from({ length: raft.lastIndex }, (_, at) => raft.entryAt(logIndex(at + 1)));
   const batches = entries.filter(({ kind }) => kind === 'commands').map(({ payload }) => uncompressBatch(payload));
   return Buffer.concat(batches).toString('latin1');
@@ -120,10 +126,10 @@ t.test('a script sees entries that are appended and not committed, and nobody se
   const { raft } = leader.member;
   const { lastIndex } = raft;
   const put = new Caller().put(leader.keyspace, 'n', '41');
-  await until('the put is appended', () => (raft.lastIndex > lastIndex ? true : undefined));
+  await cluster.until('the put is appended', () => raft.lastIndex > lastIndex);
   const answers: string[] = [];
   const counted = run(leader.keyspace, COUNT).then((reply) => answers.push(reply));
-  await until('the effects are appended', () => (raft.lastIndex > lastIndex + 1 ? true : undefined));
+  await cluster.until('the effects are appended', () => raft.lastIndex > lastIndex + 1);
   t.equal(raft.commitIndex, lastIndex);
   t.equal(valueOf(leader.member.reader, 'n'), '0');
   t.strictSame(answers, []);
@@ -137,7 +143,10 @@ t.test('a deposed leader discards its effects, and the script runs again on the 
   cluster.isolate(leader.id);
   const counted = run(leader.keyspace, COUNT);
   const read = run(leader.keyspace, script("return redis.call('GET', 'n')"));
-  const next = await cluster.leader(cluster.running.filter((node) => node !== leader));
+  const next = await cluster.leader(
+    GROUP,
+    cluster.running.filter((node) => node !== leader),
+  );
   await run(next.keyspace, call('set', 'n', '100'));
   cluster.isolate(leader.id, false);
   t.strictSame(await Promise.all([counted, read]), ['101', '101']);
@@ -148,7 +157,7 @@ t.test('a pipeline that a failover interrupts goes on, and each script takes eff
   const { cluster, follower, leader } = await started(t);
   const counted = countTo(10).map(() => run(follower.keyspace, HEAVY));
   await counted[1];
-  await cluster.stopReplica(leader.id);
+  await cluster.stop(leader.id);
   t.ok(Number(valueOf(follower.member.reader, 'n')) < 10);
   t.strictSame(await Promise.all(counted), countTo(10));
   await expectEqualStates(t, cluster);
@@ -158,7 +167,7 @@ t.test('a pipeline goes on through a transfer of the leadership', async (t) => {
   const { cluster, follower, leader } = await started(t);
   const counted = countTo(10).map(() => run(leader.keyspace, HEAVY));
   await counted[1];
-  await leader.keyspace.transferLeader(follower.id);
+  await adminOf(leader.keyspace).transferLeader(follower.id);
   t.strictSame(await Promise.all(counted), countTo(10));
   await expectEqualStates(t, cluster);
 });
@@ -183,12 +192,11 @@ t.test('a script of 100,000 write calls is replicated', async (t) => {
 });
 
 t.test('a semisync leader runs scripts, and answers none that it could not commit', async (t) => {
-  const cluster = await SemisyncCluster.start({ dir: testDirectory(t), memory: true });
-  t.teardown(() => cluster.close());
-  const leader = await cluster.led();
+  const cluster = await startSemisync(t, { hasDisks: false });
+  const leader = await led(cluster);
   const { keyspace } = leader;
   t.strictSame(await Promise.all([run(keyspace, COUNT), run(keyspace, HEAVY), run(keyspace, COUNT)]), countTo(3));
-  await cluster.converged();
+  await converged(cluster);
   t.equal(new Set(cluster.running.map(({ member }) => member.digest())).size, 1);
   for (const { id } of cluster.running) if (id !== leader.id) cluster.network.pause(id, true);
   t.equal(await run(keyspace, COUNT), 'outcome_unknown');
@@ -198,7 +206,7 @@ t.test('a semisync leader runs scripts, and answers none that it could not commi
 t.test('a pipeline that takes longer than the request timeout succeeds while it makes progress', async (t) => {
   const { cluster, follower, leader } = await started(t);
   const { requestTimeoutMs } = cluster.topology.timing;
-  const startMs = cluster.clock.monotonicMs();
+  const startMs = cluster.nowMs;
   const counted = countTo(12).map(() => run(follower.keyspace, HEAVY));
   await counted[0];
   const put = new Caller().put(follower.keyspace, 'n', 'last');
@@ -206,10 +214,10 @@ t.test('a pipeline that takes longer than the request timeout succeeds while it 
   const { member } = leader;
   const apply = member.apply.bind(member);
   member.apply = () => undefined;
-  t.teardown(cluster.scheduler.every(requestTimeoutMs / 3, apply));
+  t.teardown(cluster.time.scheduler.every(requestTimeoutMs / 3, apply));
   t.strictSame(await Promise.all(counted), countTo(12));
   t.matchStrict(await put, { ok: true });
-  t.ok(cluster.clock.monotonicMs() - startMs > requestTimeoutMs);
+  t.ok(cluster.nowMs - startMs > requestTimeoutMs);
   t.equal(valueOf(follower.member.reader, 'n'), 'last');
 });
 
@@ -230,9 +238,9 @@ t.test('requests that wait behind an entry which is not applied are refused, and
 t.test('a follower gets the commit of each entry of its request without waiting for a heartbeat', async (t) => {
   const { cluster, follower } = await started(t, { tickMs: 50, heartbeatMs: 500, electionTimeoutMs: [2000, 4000] });
   await run(follower.keyspace, COUNT);
-  const startMs = cluster.clock.monotonicMs();
+  const startMs = cluster.nowMs;
   await Promise.all([submit(follower.keyspace, setOnce('10', 1)), run(follower.keyspace, COUNT)]);
-  t.ok(cluster.clock.monotonicMs() - startMs < 50, 'no tick of virtual time was needed');
+  t.ok(cluster.nowMs - startMs < 50, 'no tick of virtual time was needed');
 });
 
 for (const at of ['leader', 'follower'] as const) {

@@ -3,10 +3,8 @@ import { replicaId, type ReplicaId } from '../../../../../src/base/brand.js';
 import type { AnyMember } from '../../../../../src/replica/groups/any-member.js';
 import type { Envelope, PeerLinkStatus } from '../../../../../src/transport/transport.js';
 import { KeepAlive } from '../../../../../src/replica/loop/keep-alive.js';
-import { GROUP, LocalCluster } from '../../../../fixtures/replica/local-cluster.js';
+import { converged, GROUP, led, startRaft, startSemisync } from '../../../../fixtures/replica/engine-clusters.js';
 import { call, run } from '../../../../fixtures/replica/scripts.js';
-import { SemisyncCluster } from '../../../../fixtures/replica/semisync-cluster.js';
-import { testDirectory } from '../../../../fixtures/test-directory.js';
 
 /** Far more than an election timeout, and than the time after which a leader without a quorum steps down. */
 const BLOCKED_TICKS = 1000;
@@ -26,30 +24,28 @@ function tickThrough(awake: Node, blocked: readonly Node[], nowMs: number): void
 }
 
 t.test('raft: keep-alives stop a follower from campaigning and a leader from stepping down', async (t) => {
-  const cluster = await LocalCluster.start();
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t);
   const leader = await cluster.leader();
   const follower = await cluster.follower();
   await run(leader.keyspace, call('set', 'k', 'v'));
-  await cluster.converged();
-  tickThrough(follower, [leader], cluster.clock.monotonicMs());
+  await converged(cluster);
+  tickThrough(follower, [leader], cluster.nowMs);
   t.equal(follower.member.raft.leader, leader.id);
-  tickThrough(leader, [follower], cluster.clock.monotonicMs());
+  tickThrough(leader, [follower], cluster.nowMs);
   t.equal(leader.member.raft.role, 'leader');
 });
 
 t.test('semisync: keep-alives do the same', async (t) => {
-  const cluster = await SemisyncCluster.start({ dir: testDirectory(t), memory: true, keyspace: { promotion: 'auto' } });
-  t.teardown(() => cluster.close());
-  const leader = await cluster.led();
+  const cluster = await startSemisync(t, { hasDisks: false, keyspace: { promotion: 'auto' } });
+  const leader = await led(cluster);
   const followers = cluster.running.filter((node) => node !== leader);
   await run(leader.keyspace, call('set', 'k', 'v'));
-  await cluster.converged();
+  await converged(cluster);
   for (const follower of followers) {
-    tickThrough(follower, [leader], cluster.clock.monotonicMs());
+    tickThrough(follower, [leader], cluster.nowMs);
     t.equal(follower.member.core?.leader, leader.id);
   }
-  tickThrough(leader, followers, cluster.clock.monotonicMs());
+  tickThrough(leader, followers, cluster.nowMs);
   t.equal(leader.member.core?.role, 'leader');
 });
 

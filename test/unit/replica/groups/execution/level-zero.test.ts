@@ -3,12 +3,11 @@ import t from 'tap';
 import type { Command } from '../../../../../src/kv/types.js';
 import { containing } from '../../../../fixtures/patterns.js';
 import { valueOf } from '../../../../fixtures/replica/caller.js';
-import { LocalCluster } from '../../../../fixtures/replica/local-cluster.js';
+import { converged, startRaft } from '../../../../fixtures/replica/engine-clusters.js';
 import { calls, run, script, submit } from '../../../../fixtures/replica/scripts.js';
 
 t.test('at feature level 0 the log carries the source, and every replica runs it to the same result', async (t) => {
-  const cluster = await LocalCluster.start();
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t);
   const { keyspace, member } = await cluster.follower();
   const draw = script("return redis.call('APPEND', 'drawn', math.random(100000, 999999))");
   const { calls: current } = calls(draw) as Required<Command>;
@@ -21,7 +20,7 @@ t.test('at feature level 0 the log carries the source, and every replica runs it
   void submit(member.writes, logged);
   const seen = await run(keyspace, script("return redis.call('GET', 'drawn')"));
   t.equal(seen.length, 9 * 6);
-  await cluster.converged();
+  await converged(cluster);
   for (const node of cluster.running)
     t.equal(valueOf(node.member.reader, 'drawn'), seen, 'the leader has waited for the last draw');
 });

@@ -5,16 +5,15 @@ import { readScript } from '../../../../../src/commands/execute.js';
 import { ByteWriter } from '../../../../../src/kv/byte-writer.js';
 import { readChunk, ReceiptAssembler, withReceipt } from '../../../../../src/replica/groups/execution/receipt.js';
 import { PubSub } from '../../../../../src/replica/streams/pubsub/pubsub.js';
-import { LocalCluster, until } from '../../../../fixtures/replica/local-cluster.js';
+import { startRaft } from '../../../../fixtures/replica/engine-clusters.js';
 import { call, run, script, textOf } from '../../../../fixtures/replica/scripts.js';
 
 const MIB = 1024 * 1024;
 
-const cluster = await LocalCluster.start();
-t.teardown(() => cluster.close());
+const cluster = await startRaft(t);
 await cluster.leader();
 const follower = await cluster.follower();
-await until('feature level 1', () => follower.member.featureLevel >= 1 || undefined);
+await cluster.until('feature level 1', () => follower.member.featureLevel >= 1);
 
 t.test('TIME in a read-only script is the current time although no key has ever expired', async (t) => {
   const seconds = script("return redis.call('TIME')[1]");
@@ -30,14 +29,13 @@ t.test('a transaction carries a script that it repeats only once', async (t) => 
 });
 
 t.test('large values that short commands make lead to a checkpoint, and overwriting them does not', async (t) => {
-  const small = await LocalCluster.start({ storage: { checkpointBytes: 4 * MIB } });
-  t.teardown(() => small.close());
+  const small = await startRaft(t, { storage: { checkpointBytes: 4 * MIB } });
   const { keyspace, member } = await small.leader();
   const grow = (key: string): Promise<string> => run(keyspace, call('setrange', key, String(MIB - 1), 'x'));
   for (let count = 0; count < 8; count++) await grow('same');
   t.equal(member.checkpointIndex, 0);
   for (let count = 0; count < 4; count++) await grow(`key${count}`);
-  await until('a checkpoint', () => member.checkpointIndex > 0 || undefined, 10_000);
+  await small.until('a checkpoint', () => member.checkpointIndex > 0, { timeoutMs: 10_000 });
 });
 
 t.test('decoding and publishing the messages of a script report progress, so that heartbeats go on', async (t) => {

@@ -1,18 +1,24 @@
 import t from 'tap';
+import { assertDefined } from '../../../../../src/base/assert.js';
 import type { Consistency, WriteWaiter } from '../../../../../src/replica/router.js';
 import { bytes } from '../../../../fixtures/replica/caller.js';
+import {
+  converged,
+  startLeaderless,
+  type LeaderlessCluster,
+  type LeaderlessNode,
+} from '../../../../fixtures/replica/engine-clusters.js';
 import { put, read } from '../../../../fixtures/replica/leaderless-caller.js';
-import { LeaderlessCluster, type LeaderlessNode } from '../../../../fixtures/replica/leaderless-cluster.js';
-import { until } from '../../../../fixtures/replica/local-cluster.js';
+import { wrongBy } from '../../../../fixtures/replica/test-time.js';
 
 const HOUR_MS = 3_600_000;
 const LEVELS: readonly Consistency[] = ['one', 'quorum', 'all'];
 
 /** Resolves when every replica knows that `name`'s clock is ahead by about `aheadMs`. */
 async function noticed(cluster: LeaderlessCluster, name: string, aheadMs: number): Promise<void> {
-  await until(`that the clock of ${name} is seen`, () => {
+  await cluster.until(`that the clock of ${name} is seen`, () => {
     const seen = cluster.running.map(({ member }) => [...member.time.ahead()].find(([id]) => id === name)?.[1]);
-    return seen.every((ms) => ms !== undefined && Math.abs(ms - aheadMs) < 1000) ? true : undefined;
+    return seen.every((ms) => ms !== undefined && Math.abs(ms - aheadMs) < 1000);
   });
 }
 
@@ -27,20 +33,19 @@ for (const engine of ['lww', 'causal'] as const) {
       `${engine}: a clock that jumps by ${jumpMs} ms hides nothing, at no level, then and afterwards`,
       async (t) => {
         const wrongMs = new Map<string, number>();
-        const cluster = await LeaderlessCluster.start({ engine, wrongMs });
-        t.teardown(() => cluster.close());
+        const cluster = await startLeaderless(t, { keyspace: { engine }, setup: wrongBy(wrongMs) });
         await noticed(cluster, 'n3', 0);
         const write = async (name: string, key: string): Promise<void> => {
           const { keyspace } = cluster.node(name);
-          const expiresAtMs = keyspace.leaderless.expiryMs(600_000);
+          const expiresAtMs = assertDefined(keyspace.leaderless, 'it has no leader').expiryMs(600_000);
           t.ok(
-            Math.abs(expiresAtMs - cluster.clock.wallMs() - 600_000) < 1000,
+            Math.abs(expiresAtMs - cluster.time.clock.wallMs() - 600_000) < 1000,
             'its time to live is what was asked for',
           );
           t.ok((await put(keyspace, key, 'v', { expiresAtMs })).ok);
         };
         const everywhere = async (keys: readonly string[]): Promise<void> => {
-          await cluster.converged();
+          await converged(cluster);
           for (const node of cluster.running) {
             for (const key of keys) t.strictSame(await shown(node, key), ['v', 'v', 'v'], `${key} at ${node.id}`);
             const page = node.member.reader.scan({ start: '', end: null, limit: 10, maxBytes: 1000 });
@@ -68,11 +73,10 @@ for (const engine of ['lww', 'causal'] as const) {
 
 t.test('a replica alone does not follow its clock at once', async (t) => {
   const wrongMs = new Map<string, number>();
-  const cluster = await LeaderlessCluster.start({ replicas: 1, wrongMs });
-  t.teardown(() => cluster.close());
+  const cluster = await startLeaderless(t, { replicas: 1, setup: wrongBy(wrongMs) });
   const { keyspace, member } = cluster.node('n1');
   const write = (key: string): ReturnType<typeof put> =>
-    put(keyspace, key, 'v', { expiresAtMs: keyspace.leaderless.expiryMs(600_000) });
+    put(keyspace, key, 'v', { expiresAtMs: assertDefined(keyspace.leaderless, 'it has no leader').expiryMs(600_000) });
   await write('before');
   for (const jumpMs of [HOUR_MS, -HOUR_MS]) {
     wrongMs.set('n1', jumpMs);
@@ -80,7 +84,7 @@ t.test('a replica alone does not follow its clock at once', async (t) => {
     t.equal(member.reader.has('before'), true);
     const { collectedTo } = member.kv;
     await write(`during ${jumpMs}`);
-    await until('a collection', () => (member.kv.collectedTo > collectedTo ? true : undefined));
+    await cluster.until('a collection', () => member.kv.collectedTo > collectedTo);
     wrongMs.delete('n1');
     await noticed(cluster, 'n1', 0);
     t.equal(member.reader.has('before'), true);
@@ -89,8 +93,7 @@ t.test('a replica alone does not follow its clock at once', async (t) => {
 });
 
 t.test('what has expired is absent for a write as well', async (t) => {
-  const cluster = await LeaderlessCluster.start({ replicas: 1 });
-  t.teardown(() => cluster.close());
+  const cluster = await startLeaderless(t, { replicas: 1 });
   const { keyspace } = cluster.node('n1');
   const created = (value: string): Promise<boolean> =>
     new Promise((resolve, reject) => {

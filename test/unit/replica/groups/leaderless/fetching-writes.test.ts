@@ -1,19 +1,15 @@
 import t, { type Test } from 'tap';
 import { LIMITS } from '../../../../../src/base/limits.js';
 import type { EngineMessage } from '../../../../../src/engines/messages.js';
+import { startLeaderless } from '../../../../fixtures/replica/engine-clusters.js';
 import { del, put, read, submit } from '../../../../fixtures/replica/leaderless-caller.js';
-import { LeaderlessCluster } from '../../../../fixtures/replica/leaderless-cluster.js';
-import { until } from '../../../../fixtures/replica/local-cluster.js';
 
 /** A cluster in which n3 lacks the key `k`, which a quorum has acknowledged, and gets no batch until `deliver`. */
 async function lagging(t: Test, conflicts: string, reads = 'quorum') {
   const engine = conflicts === 'lww' ? 'lww' : 'causal';
-  const cluster = await LeaderlessCluster.start({ engine, keyspace: { conflicts, reads, writes: 'quorum' } });
-  t.teardown(() => cluster.close());
-  await until(
-    'the start',
-    () =>
-      cluster.running.every(({ member }) => member.caughtUp && member.merges === (conflicts === 'merge')) || undefined,
+  const cluster = await startLeaderless(t, { keyspace: { engine, conflicts, reads, writes: 'quorum' } });
+  await cluster.until('the start', () =>
+    cluster.running.every(({ member }) => member.caughtUp && member.merges === (conflicts === 'merge')),
   );
   const { keyspace, member } = cluster.node('n3');
   const onMessage = member.onMessage.bind(member);
@@ -21,7 +17,7 @@ async function lagging(t: Test, conflicts: string, reads = 'quorum') {
   member.onMessage = (message) => (message.type === 'gossipDelta' ? void held.push(message) : onMessage(message));
   await put(cluster.node('n1').keyspace, 'k', '5');
   const deliver = async (): Promise<void> => {
-    await until('the fetch', () => member.stats.readRepairs > 0 || member.writes.fetching.isEmpty || undefined);
+    await cluster.until('the fetch', () => member.stats.readRepairs > 0 || member.writes.fetching.isEmpty);
     member.onMessage = onMessage;
     for (const message of held) onMessage(message);
   };
@@ -65,8 +61,8 @@ t.test('a failed fetch refuses a quorum write, but not one at level one', async 
 
 t.test('with too few members for `reads: all`, a write fetches at its own level', async (t) => {
   const { cluster, deliver, keyspace, member } = await lagging(t, 'lww', 'all');
-  await cluster.stopReplica('n2');
-  await until('the failure detector', () => !member.canMeet('all') || undefined);
+  await cluster.stop('n2');
+  await cluster.until('the failure detector', () => !member.canMeet('all'));
   const deleted = del(keyspace, 'k');
   await deliver();
   t.equal((await deleted).result?.operations[0]?.status, 'deleted');
@@ -75,6 +71,6 @@ t.test('with too few members for `reads: all`, a write fetches at its own level'
 t.test('a member that stops answers its waiting writes', async (t) => {
   const { cluster, keyspace } = await lagging(t, 'lww');
   const deleted = del(keyspace, 'k');
-  await cluster.stopReplica('n3');
+  await cluster.stop('n3');
   t.equal((await deleted).code, 'draining');
 });

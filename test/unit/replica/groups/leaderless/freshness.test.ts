@@ -3,9 +3,8 @@ import { replicaId, type OriginId } from '../../../../../src/base/brand.js';
 import type { Dot } from '../../../../../src/base/dot.js';
 import type { GossipDigest } from '../../../../../src/engines/leaderless/messages.js';
 import { Freshness } from '../../../../../src/replica/groups/leaderless/freshness.js';
-import { LeaderlessCluster } from '../../../../fixtures/replica/leaderless-cluster.js';
+import { startLeaderless } from '../../../../fixtures/replica/engine-clusters.js';
 import { put, read } from '../../../../fixtures/replica/leaderless-caller.js';
-import { until } from '../../../../fixtures/replica/local-cluster.js';
 
 const [B, C] = [replicaId('b'), replicaId('c')];
 
@@ -67,17 +66,16 @@ t.test('the monotonic clock does not show a suspension: nothing is known after i
 });
 
 t.test('a read with a bound sees what was acknowledged before, or is refused', async (t) => {
-  const cluster = await LeaderlessCluster.start({ timing: { gossipMs: 60_000, requestTimeoutMs: 2000 } });
-  t.teardown(() => cluster.close());
+  const cluster = await startLeaderless(t, { timing: { gossipMs: 60_000, requestTimeoutMs: 2000 } });
   const [n1, n2] = [cluster.node('n1'), cluster.node('n2')];
   cluster.isolate('n2');
   await put(n2.keyspace, 'k', 'new');
   cluster.isolate('n2', false);
-  await until('all are back', () => (n1.member.canMeet('all') ? true : undefined));
+  await cluster.until('all are back', () => n1.member.canMeet('all'));
   t.hasStrict(await read(n1.keyspace, 'k', 'bounded', { maxStalenessMs: 0 }), { ok: true, value: 'new' });
   t.hasStrict(await read(n1.keyspace, 'k', 'bounded', { maxStalenessMs: 60_000 }), { ok: true, value: 'new' });
   cluster.isolate('n2');
-  await until('n1 misses n2', () => (n1.member.canMeet('all') ? undefined : true));
+  await cluster.until('n1 misses n2', () => !n1.member.canMeet('all'));
   const refused = await read(n1.keyspace, 'k', 'bounded', { maxStalenessMs: 0 });
   t.equal(refused.code, 'too_stale');
   t.type(refused.error?.extra?.['staleness_ms'], 'number');

@@ -1,9 +1,12 @@
 import t, { type Test } from 'tap';
 import { TINY_SYNC_TUNING } from '../../../../../src/replica/sync-tuning.js';
+import {
+  LIKES,
+  startLeaderless,
+  type LeaderlessCluster,
+  type LeaderlessNode,
+} from '../../../../fixtures/replica/engine-clusters.js';
 import { del, put, read } from '../../../../fixtures/replica/leaderless-caller.js';
-import { LeaderlessCluster, LIKES, type LeaderlessNode } from '../../../../fixtures/replica/leaderless-cluster.js';
-import { until } from '../../../../fixtures/replica/local-cluster.js';
-import { testDirectory } from '../../../../fixtures/test-directory.js';
 
 const KEYS = 30;
 const VALUE_BYTES = 1000;
@@ -14,16 +17,13 @@ async function fill({ keyspace, member }: LeaderlessNode, prefix: string): Promi
   await member.checkpointNow();
 }
 
-async function start(t: Test, replicas: number, dir?: string): Promise<LeaderlessCluster> {
-  const options = {
+function start(t: Test, replicas: number, hasDisks = false): Promise<LeaderlessCluster> {
+  return startLeaderless(t, {
     replicas,
+    hasDisks,
     storage: { retainBytes: 0 },
-    syncTuning: TINY_SYNC_TUNING,
-    ...(dir !== undefined && { dir }),
-  };
-  const cluster = await LeaderlessCluster.start(options);
-  t.teardown(() => cluster.close());
-  return cluster;
+    setup: () => ({ syncTuning: TINY_SYNC_TUNING }),
+  });
 }
 
 /** Holds the flushes of the node's joins, from the second one on. */
@@ -52,7 +52,7 @@ t.test('a majority that joins a full sync serves quorums, shows nothing of it, a
   const release = (): void => holds.forEach((held) => held.release());
   t.teardown(release);
   cluster.isolate('n3', false);
-  await until('both joins', () => holds.every(({ flushes }) => flushes >= 2) || undefined);
+  await cluster.until('both joins', () => holds.every(({ flushes }) => flushes >= 2));
   cluster.isolate('n3');
 
   t.hasStrict(await put(n1.keyspace, 'during', '1', { level: 'quorum' }), { ok: true });
@@ -64,7 +64,7 @@ t.test('a majority that joins a full sync serves quorums, shows nothing of it, a
   release();
   for (const node of [n1, n2]) {
     const { member } = node;
-    await until('the end', () => node.failure ?? (member.stats.fullSyncsReceived === 1 || undefined));
+    await cluster.until('the end', () => node.replica.failure ?? member.stats.fullSyncsReceived === 1);
     t.strictSame([member.reader.size, member.reader.has('during'), member.reader.has('old')], [KEYS + 1, true, false]);
   }
 });
@@ -87,27 +87,27 @@ t.test('a write that becomes durable during the promotion is kept', async (t) =>
     branch.promote = async () => {
       log.append = append;
       for (const done of held) done();
-      await until('the write', () => n2.member.reader.has('late') || undefined);
+      await cluster.until('the write', () => n2.member.reader.has('late'));
       await promote();
     };
     return branch;
   };
   cluster.isolate('n2', false);
   await written;
-  await until('the end', () => n2.failure ?? (n2.member.stats.fullSyncsReceived === 1 || undefined));
+  await cluster.until('the end', () => n2.replica.failure ?? n2.member.stats.fullSyncsReceived === 1);
   t.strictSame([n2.member.reader.size, n2.member.reader.has('late')], [KEYS + 1, true]);
 });
 
 t.test('a restarted member fetches only what it has missed', async (t) => {
-  const cluster = await start(t, 2, testDirectory(t));
+  const cluster = await start(t, 2, true);
   const [n1, n2] = [cluster.node('n1'), cluster.node('n2')];
   await fill(n2, 'old');
   await put(n2.keyspace, 'last', 'x', { level: 'all' });
-  await until('the collection', () => n1.member.kv.collectedTo === n2.member.kv.counter || undefined);
-  await cluster.stopReplica('n2');
+  await cluster.until('the collection', () => n1.member.kv.collectedTo === n2.member.kv.counter);
+  await cluster.stop('n2');
   await fill(n1, 'new');
-  const { member } = await cluster.startReplica('n2');
-  await until('the sync', () => member.stats.fullSyncsReceived === 1 || undefined);
+  const { member } = await cluster.start('n2');
+  await cluster.until('the sync', () => member.stats.fullSyncsReceived === 1);
   t.equal(member.reader.size, 2 * KEYS + 1);
   t.equal(Math.floor(member.stats.transferBytesReceived / (KEYS * VALUE_BYTES)), 1);
 });

@@ -2,10 +2,10 @@ import t from 'tap';
 import { replicaId } from '../../../../../src/base/brand.js';
 import { countOf, isMet, requirementOf } from '../../../../../src/replica/groups/common/levels.js';
 import type { Level } from '../../../../../src/replica/router.js';
+import { adminOf } from '../../../../../src/replica/routing/keyspace-admin.js';
 import { exactly } from '../../../../fixtures/patterns.js';
-import { LeaderlessCluster } from '../../../../fixtures/replica/leaderless-cluster.js';
+import { converged, startLeaderless } from '../../../../fixtures/replica/engine-clusters.js';
 import { del, put, read, submit } from '../../../../fixtures/replica/leaderless-caller.js';
-import { until } from '../../../../fixtures/replica/local-cluster.js';
 
 t.test('the members that a level asks (rule Q1)', async (t) => {
   const ids = ['a1', 'a2', 'a3', 'b1', 'b2', 'c1'].map(replicaId);
@@ -34,8 +34,7 @@ t.test('the members that a level asks (rule Q1)', async (t) => {
 });
 
 t.test('a write at a level is durable at so many members when it is answered', async (t) => {
-  const cluster = await LeaderlessCluster.start();
-  t.teardown(() => cluster.close());
+  const cluster = await startLeaderless(t);
   const n1 = cluster.node('n1');
   t.matchStrict(await put(n1.keyspace, 'k', 'all', { level: 'all' }), { ok: true });
   for (const { member } of cluster.running) t.equal(member.reader.has('k'), true, 'there is no member to wait for');
@@ -46,35 +45,32 @@ t.test('a write at a level is durable at so many members when it is answered', a
 });
 
 t.test('a keyspace may ask for a level by default', async (t) => {
-  const cluster = await LeaderlessCluster.start({ keyspace: { writes: 'all' } });
-  t.teardown(() => cluster.close());
+  const cluster = await startLeaderless(t, { keyspace: { writes: 'all' } });
   await put(cluster.node('n2').keyspace, 'k', 'v');
   for (const { member } of cluster.running) t.equal(member.reader.has('k'), true);
 });
 
 t.test('a write that too few confirm is answered as unknown with its count, and is not undone (rule G9)', async (t) => {
-  const cluster = await LeaderlessCluster.start({ timing: { requestTimeoutMs: 300 } });
-  t.teardown(() => cluster.close());
+  const cluster = await startLeaderless(t, { timing: { requestTimeoutMs: 300 } });
   const n1 = cluster.node('n1');
-  cluster.network.pause(replicaId('n2'), true);
-  cluster.network.pause(replicaId('n3'), true);
+  cluster.network.pause('n2', true);
+  cluster.network.pause('n3', true);
   const outcome = await put(n1.keyspace, 'k', 'v', { level: 'quorum' });
   t.equal(outcome.code, 'outcome_unknown');
   t.matchStrict(outcome.error?.message, /^1 of 2 replicas/);
   t.strictSame(outcome.error?.extra, { acks: 1, required: 2, acks_by_region: { '': 1 } });
   t.hasStrict(await read(n1.keyspace, 'k'), { value: 'v' });
-  cluster.network.pause(replicaId('n2'), false);
-  cluster.network.pause(replicaId('n3'), false);
-  await cluster.converged();
+  cluster.network.pause('n2', false);
+  cluster.network.pause('n3', false);
+  await converged(cluster);
   t.hasStrict(await read(cluster.node('n3').keyspace, 'k'), { value: 'v' });
 });
 
 t.test('with too few alive nothing is written: the refusal comes at once (fail fast)', async (t) => {
-  const cluster = await LeaderlessCluster.start({ timing: { gossipMs: 20 } });
-  t.teardown(() => cluster.close());
+  const cluster = await startLeaderless(t, { timing: { gossipMs: 20 } });
   const n1 = cluster.node('n1');
   cluster.isolate('n1');
-  await until('n1 knows that it is alone', () => (n1.member.core.aliveMembers().length === 1 ? true : undefined));
+  await cluster.until('n1 knows that it is alone', () => n1.member.core.aliveMembers().length === 1);
   const before = n1.member.kv.counter;
   const outcome = await put(n1.keyspace, 'k', 'v', { level: 'quorum' });
   t.equal(outcome.code, 'not_enough_replicas');
@@ -85,20 +81,18 @@ t.test('with too few alive nothing is written: the refusal comes at once (fail f
 });
 
 t.test('a read at level all finds what was written on the other side of a cut', async (t) => {
-  const cluster = await LeaderlessCluster.start({ timing: { gossipMs: 60_000 } });
-  t.teardown(() => cluster.close());
+  const cluster = await startLeaderless(t, { timing: { gossipMs: 60_000 } });
   const [n1, n2] = ['n1', 'n2'].map((id) => cluster.node(id));
   cluster.isolate('n2');
   await put(n2?.keyspace as never, 'k', 'new');
   cluster.isolate('n2', false);
-  await until('n2 is back', () => (n1?.member.canMeet('all') === true ? true : undefined));
+  await cluster.until('n2 is back', () => n1?.member.canMeet('all') === true);
   t.hasStrict(await read(n1?.keyspace as never, 'k', 'all'), { ok: true, value: 'new' });
   for (const { id, member } of cluster.running) t.equal(member.reader.has('k'), true, `${id} has it before the answer`);
 });
 
 t.test('reads at a quorum never go back in time, whichever member is asked', async (t) => {
-  const cluster = await LeaderlessCluster.start();
-  t.teardown(() => cluster.close());
+  const cluster = await startLeaderless(t);
   const nodes = cluster.running;
   for (let at = 0; at < 40; at++) {
     const writer = nodes[at % 3];
@@ -111,8 +105,7 @@ t.test('reads at a quorum never go back in time, whichever member is asked', asy
 });
 
 t.test('what needs an order of all writes is refused with the reason (rule G9: do not fake it)', async (t) => {
-  const cluster = await LeaderlessCluster.start({ replicas: 1 });
-  t.teardown(() => cluster.close());
+  const cluster = await startLeaderless(t, { replicas: 1 });
   const { keyspace, member } = cluster.node('n1');
   const value = new Uint8Array([1]);
   const refused = [
@@ -136,13 +129,14 @@ t.test('what needs an order of all writes is refused with the reason (rule G9: d
   for (const consistency of ['linearizable', 'lease', 'stale'] as const) {
     t.equal((await read(keyspace, 'k', consistency)).code, 'unsupported_consistency');
   }
-  await t.rejects(keyspace.transferLeader(), { code: exactly('unsupported_by_engine') });
-  await t.rejects(keyspace.changeMembership(), { code: exactly('unsupported_by_engine') });
+  await t.rejects(adminOf(keyspace).transferLeader(null), { code: exactly('unsupported_by_engine') });
+  await t.rejects(adminOf(keyspace).changeMembership({ op: 'remove', replica: replicaId('n1') }), {
+    code: exactly('unsupported_by_engine'),
+  });
 });
 
 t.test('a delete of several keys is several deletes with one answer', async (t) => {
-  const cluster = await LeaderlessCluster.start({ replicas: 1 });
-  t.teardown(() => cluster.close());
+  const cluster = await startLeaderless(t, { replicas: 1 });
   const { keyspace } = cluster.node('n1');
   await Promise.all([put(keyspace, 'a', '1'), put(keyspace, 'c', '1')]);
   const outcome = await submit(keyspace, { operations: ['a', 'b', 'c'].map((key) => ({ op: 'delete', key })) });

@@ -3,14 +3,12 @@ import { replicaId } from '../../../../../src/base/brand.js';
 import { DottedKv } from '../../../../../src/kv/dotted/machine.js';
 import { MemoryCheckpoint } from '../../../../../src/storage/memory/memory-checkpoint.js';
 import { storageError } from '../../../../../src/storage/runs/errors.js';
+import { startLeaderless } from '../../../../fixtures/replica/engine-clusters.js';
 import { put, read } from '../../../../fixtures/replica/leaderless-caller.js';
-import { LeaderlessCluster } from '../../../../fixtures/replica/leaderless-cluster.js';
-import { until } from '../../../../fixtures/replica/local-cluster.js';
-import { testDirectory } from '../../../../fixtures/test-directory.js';
 
 t.test('a full sync that is merged while the disk is busy with a batch that it contains (rules G5, R9)', async (t) => {
   const storage = { checkpointBytes: 256 * 1024, retainBytes: 0 };
-  const cluster = await LeaderlessCluster.start({ replicas: 2, dir: testDirectory(t), storage });
+  const cluster = await startLeaderless(t, { replicas: 2, hasDisks: true, storage });
   const [n1, n2] = [cluster.node('n1'), cluster.node('n2')];
   const { log } = n2.storage;
   const append = log.append.bind(log);
@@ -19,24 +17,21 @@ t.test('a full sync that is merged while the disk is busy with a batch that it c
     log.append = append;
     for (const done of held.splice(0)) done();
   };
-  t.teardown(() => {
-    release(); // A replica does not close while an append is pending.
-    return cluster.close();
-  });
+  t.teardown(release); // A replica does not close while an append is pending.
   let hasBatch = false;
   log.append = (records, sync, done) => {
     hasBatch ||= records.some(({ kind }) => kind === 'entry');
     append(records, sync, hasBatch ? () => (log.append === append ? done() : held.push(done)) : done);
   };
   await put(n1.keyspace, 'first', '1');
-  await until('that n2 writes the batch', () => held[0]);
+  await cluster.until('that n2 writes the batch', () => held[0]);
 
   cluster.isolate('n2');
   // The log is compacted in steps of many bytes. Without the second batch, n2 needs a full sync.
   for (let at = 0; at < 20; at++) await put(n1.keyspace, 'second', `${at}`.padEnd(50_000));
   await n1.member.checkpointNow();
   cluster.isolate('n2', false);
-  await until('the merge', () => (n2.member.reader.size === 2 ? true : undefined));
+  await cluster.until('the merge', () => n2.member.reader.size === 2);
 
   const request = { type: 'fullSyncRequest', from: replicaId('n1'), to: n2.id, id: 1, have: [] } as const;
   const opened = t.capture(DottedKv, 'open', DottedKv.open.bind(DottedKv));
@@ -44,16 +39,15 @@ t.test('a full sync that is merged while the disk is busy with a batch that it c
   t.equal(opened.calls.length, 0, 'the merged state is not passed on before it is durable');
 
   release();
-  await until('its end', () => n2.failure ?? (n2.member.stats.fullSyncsReceived === 1 ? true : undefined));
-  t.equal(n2.failure, null, 'the batch is not applied a second time');
+  await cluster.until('its end', () => n2.replica.failure ?? n2.member.stats.fullSyncsReceived === 1);
+  t.equal(n2.replica.failure, null, 'the batch is not applied a second time');
   t.hasStrict(await read(n2.keyspace, 'first'), { value: '1' });
 });
 
 for (const end of ['space returns', 'the replica stops']) {
   t.test(`a full sync is repeated on a full disk until ${end}`, async (t) => {
     const timing = { tickMs: 50, gossipMs: 500 };
-    const cluster = await LeaderlessCluster.start({ replicas: 2, storage: { retainBytes: 0 }, timing });
-    t.teardown(() => cluster.close());
+    const cluster = await startLeaderless(t, { replicas: 2, storage: { retainBytes: 0 }, timing });
     const [n1, n2] = [cluster.node('n1'), cluster.node('n2')];
     cluster.isolate('n2');
     for (let at = 0; at < 20; at++) await put(n1.keyspace, 'key', `${at}`.padEnd(50_000));
@@ -62,22 +56,23 @@ for (const end of ['space returns', 'the replica stops']) {
     const write = t.capture(MemoryCheckpoint.prototype, 'write', () => Promise.reject(full));
     cluster.isolate('n2', false);
     const { stats } = n2.member;
-    await until('two attempts', () => n2.failure ?? (stats.fullSyncsFailed >= 2 || undefined), 120_000);
-    t.strictSame([n2.failure, stats.fullSyncsReceived], [null, 0]);
+    await cluster.until('two attempts', () => n2.replica.failure ?? stats.fullSyncsFailed >= 2, { timeoutMs: 120_000 });
+    t.strictSame([n2.replica.failure, stats.fullSyncsReceived], [null, 0]);
     t.equal(n2.member.reader.size, 0, 'a failed join shows nothing');
     t.matchStrict(await put(n2.keyspace, 'own', 'x', { level: 'one' }), { ok: true });
-    if (end === 'the replica stops') await cluster.stopReplica('n2');
+    if (end === 'the replica stops') await cluster.stop('n2');
     else {
       write.restore();
-      await until('the end of the sync', () => n2.failure ?? (stats.fullSyncsReceived === 1 || undefined), 120_000);
+      await cluster.until('the end of the sync', () => n2.replica.failure ?? stats.fullSyncsReceived === 1, {
+        timeoutMs: 120_000,
+      });
       t.matchStrict(await put(n2.keyspace, 'next', 'x', { level: 'all' }), { ok: true });
     }
   });
 }
 
 t.test('a member whose copy was outvoted passes no state on', async (t) => {
-  const cluster = await LeaderlessCluster.start({ replicas: 2 });
-  t.teardown(() => cluster.close());
+  const cluster = await startLeaderless(t, { replicas: 2 });
   const { id, keyspace, member } = cluster.node('n2');
   await put(keyspace, 'key', 'value');
   const opened = t.capture(DottedKv, 'open', DottedKv.open.bind(DottedKv));

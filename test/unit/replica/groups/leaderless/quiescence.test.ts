@@ -2,9 +2,9 @@ import t, { type Test } from 'tap';
 import { replicaId } from '../../../../../src/base/brand.js';
 import { RELEASE_0_2 } from '../../../../../src/base/releases.js';
 import { VERIFY_MS } from '../../../../../src/replica/groups/leaderless/member.js';
+import { converged, prepareLeaderless, type LeaderlessCluster } from '../../../../fixtures/replica/engine-clusters.js';
 import { del, put, read } from '../../../../fixtures/replica/leaderless-caller.js';
-import { LeaderlessCluster } from '../../../../fixtures/replica/leaderless-cluster.js';
-import { until } from '../../../../fixtures/replica/local-cluster.js';
+import { wrongBy } from '../../../../fixtures/replica/test-time.js';
 
 /** Whole replicas in virtual time. The fixture gossips every 50 ms, and ticks every 5 ms. */
 
@@ -12,10 +12,9 @@ const GOSSIP_MS = 50;
 
 /** Starts a cluster at the beginning of a verification interval, so that none ends by chance during a test. */
 async function start(t: Test, partitions = 1, wrongMs = new Map<string, number>()): Promise<LeaderlessCluster> {
-  const cluster = LeaderlessCluster.prepare({ keyspace: { partitions }, wrongMs });
-  t.teardown(() => cluster.close());
-  for (const id of cluster.ids) wrongMs.set(id, 1000 - (cluster.clock.wallMs() % VERIFY_MS));
-  for (const id of cluster.ids) await cluster.startReplica(id);
+  const cluster = prepareLeaderless(t, { keyspace: { partitions }, setup: wrongBy(wrongMs) });
+  for (const id of cluster.ids) wrongMs.set(id, 1000 - (cluster.time.clock.wallMs() % VERIFY_MS));
+  await cluster.startAll();
   await quiescent(cluster);
   return cluster;
 }
@@ -24,12 +23,10 @@ function membersOf(cluster: LeaderlessCluster) {
   return cluster.running.flatMap(({ replica }) => replica.leaderlessMembers);
 }
 
-function quiescent(cluster: LeaderlessCluster): Promise<true> {
-  return until('quiescence', () => membersOf(cluster).every((member) => member.quiescent) || undefined);
-}
-
-function pass({ scheduler }: LeaderlessCluster, durationMs: number): Promise<void> {
-  return new Promise((resolve) => void scheduler.after(durationMs, resolve));
+function quiescent(cluster: LeaderlessCluster): Promise<boolean> {
+  return cluster.until('quiescence', () => membersOf(cluster).every((member) => member.quiescent), {
+    timeoutMs: 120_000,
+  });
 }
 
 function sum(cluster: LeaderlessCluster, counter: 'messagesSent' | 'turns'): number {
@@ -39,7 +36,7 @@ function sum(cluster: LeaderlessCluster, counter: 'messagesSent' | 'turns'): num
 t.test('an idle cluster takes no turn and hardly ticks, until it verifies its digests', async (t) => {
   const cluster = await start(t, 16);
   await put(cluster.node('n1').keyspace, 'k', 'v');
-  await pass(cluster, 20_000);
+  await cluster.sleep(20_000);
   const members = membersOf(cluster);
   let ticks = 0;
   for (const member of members) {
@@ -50,10 +47,10 @@ t.test('an idle cluster takes no turn and hardly ticks, until it verifies its di
     };
   }
   const [messages, turns] = [sum(cluster, 'messagesSent'), sum(cluster, 'turns')];
-  await pass(cluster, 60_000);
+  await cluster.sleep(60_000);
   t.strictSame([sum(cluster, 'messagesSent'), sum(cluster, 'turns')], [messages, turns]);
   t.ok(ticks <= 2 * members.length, `${ticks} ticks of ${members.length} members in a minute`);
-  await pass(cluster, VERIFY_MS);
+  await cluster.sleep(VERIFY_MS);
   const digestsPerPeer = (sum(cluster, 'messagesSent') - messages) / members.length / 2;
   t.ok(digestsPerPeer >= 1 && digestsPerPeer <= 4, `${digestsPerPeer} digests per member and peer`);
 });
@@ -63,9 +60,9 @@ t.test('the active groups of a replica gossip in the same turns', async (t) => {
   const cluster = await start(t, partitions);
   const waiter = { onReadable: () => undefined, onError: () => undefined };
   for (const member of membersOf(cluster)) member.bounded.read(waiter, 0, 1000);
-  await pass(cluster, 10 * GOSSIP_MS);
+  await cluster.sleep(10 * GOSSIP_MS);
   const [messages, turns] = [sum(cluster, 'messagesSent'), sum(cluster, 'turns')];
-  await pass(cluster, 20 * GOSSIP_MS);
+  await cluster.sleep(20 * GOSSIP_MS);
   const rounds = (sum(cluster, 'messagesSent') - messages) / 2 / partitions;
   t.ok(rounds > 3 * 15 && rounds < 3 * 25, `${rounds} rounds of three replicas in 20 intervals`);
   const turnsPerRound = (sum(cluster, 'turns') - turns) / rounds;
@@ -73,23 +70,15 @@ t.test('the active groups of a replica gossip in the same turns', async (t) => {
 });
 
 t.test('a group keeps gossiping while a peer of an older release is connected', async (t) => {
-  const cluster = LeaderlessCluster.prepare();
-  t.teardown(() => cluster.close());
-  const { network } = cluster;
-  const create = network.transport.bind(network);
-  network.transport = (...args) => {
-    const transport = create(...args);
-    const versionOf = transport.versionOf.bind(transport);
-    transport.versionOf = (peer) => Math.min(versionOf(peer), peer === 'n3' ? RELEASE_0_2.protocol : 99);
-    return transport;
-  };
-  for (const id of cluster.ids) await cluster.startReplica(id);
-  await pass(cluster, 2000);
+  const older = { release: RELEASE_0_2, without: { addressExchange: true } };
+  const cluster = prepareLeaderless(t, { setup: (id) => (id === 'n3' ? older : {}) });
+  await cluster.startAll();
+  await cluster.sleep(2000);
   const { member } = cluster.node('n1');
   const { rounds } = member.status().counters;
-  await pass(cluster, 20 * GOSSIP_MS);
+  await cluster.sleep(20 * GOSSIP_MS);
   t.ok(member.status().counters.rounds - rounds >= 15);
-  await cluster.stopReplica('n3');
+  await cluster.stop('n3');
   await quiescent(cluster);
 });
 
@@ -97,11 +86,11 @@ t.test('a quiescent group serves every level, scrubs, and collects tombstones', 
   const cluster = await start(t);
   const [n1, n2] = [cluster.node('n1'), cluster.node('n2')];
   t.matchStrict(await put(n1.keyspace, 'k', 'v', { level: 'all' }), { ok: true });
-  await pass(cluster, 20_000);
+  await cluster.sleep(20_000);
   t.hasStrict(await read(n2.keyspace, 'k', 'all'), { value: 'v' });
   t.strictSame(await n2.member.scrub(), []);
   await del(n2.keyspace, 'k');
-  await cluster.converged();
+  await converged(cluster);
   await quiescent(cluster);
   t.strictSame(
     cluster.running.map(({ member }) => member.kv.tombstones.count),
@@ -113,12 +102,12 @@ t.test('after a bounded-staleness read the group gossips, so later ones are serv
   const cluster = await start(t);
   const { keyspace } = cluster.node('n1');
   await put(cluster.node('n2').keyspace, 'k', 'v');
-  await pass(cluster, 20_000);
+  await cluster.sleep(20_000);
   t.hasStrict(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 1000 }), { value: 'v' });
-  await pass(cluster, 5000);
+  await cluster.sleep(5000);
   cluster.isolate('n3');
   t.hasStrict(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 1000 }), { value: 'v' });
-  await pass(cluster, 2000);
+  await cluster.sleep(2000);
   t.hasStrict(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 1000 }), { code: 'too_stale' });
   await quiescent(cluster);
 });
@@ -127,23 +116,23 @@ t.test('the first bounded-staleness read of an idle group is served until the ou
   const cluster = await start(t, 4);
   const { keyspace } = cluster.node('n1');
   await put(cluster.node('n3').keyspace, 'k', 'v');
-  await pass(cluster, 60_000);
+  await cluster.sleep(60_000);
   cluster.isolate('n3');
-  await pass(cluster, 1000);
+  await cluster.sleep(1000);
   t.hasStrict(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 2000 }), { value: 'v' });
-  await pass(cluster, 1100);
+  await cluster.sleep(1100);
   t.hasStrict(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 2000 }), { code: 'too_stale' });
 });
 
 t.test('a freshness probe confirms nothing while the peer has a write that the quiescent member lacks', async (t) => {
   const cluster = await start(t);
   const { member } = cluster.node('n1');
-  const stalenessMs = (): number => cluster.clock.monotonicMs() - member.bounded.freshness.sinceMs([replicaId('n2')]);
-  await pass(cluster, 20_000);
+  const stalenessMs = (): number => cluster.nowMs - member.bounded.freshness.sinceMs([replicaId('n2')]);
+  await cluster.sleep(20_000);
   t.ok(stalenessMs() < 1000);
   member.onMessage = () => undefined;
   await put(cluster.node('n2').keyspace, 'k', 'v');
-  await pass(cluster, 5000);
+  await cluster.sleep(5000);
   t.ok(member.quiescent);
   t.ok(stalenessMs() >= 5000);
 });
@@ -151,13 +140,13 @@ t.test('a freshness probe confirms nothing while the peer has a write that the q
 t.test('an idle cluster suspects peers whose links are open but silent, and trusts them again', async (t) => {
   const cluster = await start(t);
   const { member } = cluster.node('n1');
-  await pass(cluster, 20_000);
-  cluster.network.pause(replicaId('n1'), true);
-  await pass(cluster, 4000);
+  await cluster.sleep(20_000);
+  cluster.network.pause('n1', true);
+  await cluster.sleep(4000);
   t.strictSame(member.core.aliveMembers(), ['n1']);
   t.notOk(member.canMeet('quorum'));
-  cluster.network.pause(replicaId('n1'), false);
-  await pass(cluster, 4000);
+  cluster.network.pause('n1', false);
+  await cluster.sleep(4000);
   t.strictSame(member.core.aliveMembers(), ['n1', 'n2', 'n3']);
   t.ok(member.quiescent);
 });
@@ -167,11 +156,11 @@ t.test('a quiescent group removes expired values, and learns of a stepped clock'
   const cluster = await start(t, 1, wrongMs);
   const { keyspace, member } = cluster.node('n1');
   await put(keyspace, 'k', 'v', { expiresAtMs: member.time.expiryMs(20_000) });
-  await pass(cluster, 15_000);
+  await cluster.sleep(15_000);
   t.ok(member.quiescent);
   t.ok(member.waitsForTime);
   wrongMs.set('n3', (wrongMs.get('n3') ?? 0) + 10_000);
-  await pass(cluster, 8000);
+  await cluster.sleep(8000);
   t.equal(Math.round((member.time.ahead().get(replicaId('n3')) ?? 0) / 1000), 10);
   t.notOk(
     cluster.running.some((node) => node.member.waitsForTime),
@@ -182,12 +171,12 @@ t.test('a quiescent group removes expired values, and learns of a stepped clock'
 t.test('a quiescent member keeps its deadlines for a scrub and a quorum read that get no answer', async (t) => {
   const cluster = await start(t);
   const { keyspace, member } = cluster.node('n1');
-  await pass(cluster, 20_000);
+  await cluster.sleep(20_000);
   for (const id of ['n2', 'n3']) cluster.node(id).member.onMessage = () => undefined;
   for (const request of [() => member.scrub(), () => read(keyspace, 'k', 'quorum')]) {
-    const startMs = cluster.clock.monotonicMs();
+    const startMs = cluster.nowMs;
     await request();
-    t.equal(Math.round((cluster.clock.monotonicMs() - startMs) / 100), cluster.topology.timing.requestTimeoutMs / 100);
-    await pass(cluster, 20_000);
+    t.equal(Math.round((cluster.nowMs - startMs) / 100), cluster.topology.timing.requestTimeoutMs / 100);
+    await cluster.sleep(20_000);
   }
 });

@@ -4,11 +4,12 @@ import { originId, replicaId, type ReplicaId } from '../../../../../src/base/bra
 import { silentLogger } from '../../../../../src/base/logger.js';
 import type { LeaderlessMessage } from '../../../../../src/engines/leaderless/messages.js';
 import { DottedKv } from '../../../../../src/kv/dotted/index.js';
+import { adminOf } from '../../../../../src/replica/routing/keyspace-admin.js';
 import { BatchBuilder } from '../../../../../src/state-machine/index.js';
 import { Scrub } from '../../../../../src/replica/groups/leaderless/scrub.js';
 import { createLeaderlessStats } from '../../../../../src/replica/groups/leaderless/stats.js';
 import { MemoryCheckpoint } from '../../../../../src/storage/memory/memory-checkpoint.js';
-import { LeaderlessCluster } from '../../../../fixtures/replica/leaderless-cluster.js';
+import { converged, startLeaderless } from '../../../../fixtures/replica/engine-clusters.js';
 import { put } from '../../../../fixtures/replica/leaderless-caller.js';
 import { valueOf } from '../../../../fixtures/replica/caller.js';
 
@@ -83,9 +84,8 @@ t.test('members at other vectors are not compared: that is lag, not damage', asy
 });
 
 t.test('a round on demand in a running group', async (t) => {
-  const cluster = await LeaderlessCluster.start();
-  t.teardown(() => cluster.close());
+  const cluster = await startLeaderless(t);
   for (const { keyspace, id } of cluster.running) await put(keyspace, id, 'v');
-  await cluster.converged();
-  t.strictSame(await cluster.node('n1').keyspace.leaderless.scrub(), []);
+  await converged(cluster);
+  t.strictSame(await adminOf(cluster.node('n1').keyspace).leaderless?.scrub(), []);
 });

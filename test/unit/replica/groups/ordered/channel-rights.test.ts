@@ -1,12 +1,11 @@
 import t from 'tap';
 import { assertDefined } from '../../../../../src/base/assert.js';
 import type { CommandResult } from '../../../../../src/kv/types.js';
-import { LocalCluster } from '../../../../fixtures/replica/local-cluster.js';
+import { startRaft } from '../../../../fixtures/replica/engine-clusters.js';
 import { calls, script, submit, textOf } from '../../../../fixtures/replica/scripts.js';
 
 t.test('at feature level 0, the messages of a script are limited to the channels of its user', async (t) => {
-  const cluster = await LocalCluster.start();
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t);
   await cluster.leader();
   const { keyspace, member } = await cluster.follower();
   // Stamps commands as during a rolling upgrade.

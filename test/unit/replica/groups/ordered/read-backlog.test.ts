@@ -1,13 +1,16 @@
 import t from 'tap';
-import { LocalCluster } from '../../../../fixtures/replica/local-cluster.js';
+import { startRaft } from '../../../../fixtures/replica/engine-clusters.js';
+import { aheadBy } from '../../../../fixtures/replica/test-time.js';
 
 const READS = 40;
 
 t.test('slow reads that are confirmed together are spread over turns, in order', async (t) => {
   let spentMs = 0;
-  const clock = { monotonicMs: () => performance.now() + spentMs, wallMs: () => Date.now() };
-  const cluster = await LocalCluster.start({ replicas: 1, clock, timing: { requestTimeoutMs: 60_000 } });
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t, {
+    replicas: 1,
+    setup: (_id, time) => aheadBy(time, () => spentMs),
+    timing: { requestTimeoutMs: 60_000 },
+  });
   const { keyspace, member, replica } = await cluster.leader();
   const served: { token: number; turn: number }[] = [];
   const read = (token: number): Promise<unknown> =>

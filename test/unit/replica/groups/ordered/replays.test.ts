@@ -15,7 +15,7 @@ import { WritePath } from '../../../../../src/replica/groups/raft/write-path.js'
 import { KvStateMachine } from '../../../../../src/state-machine/index.js';
 import { MemoryCheckpoint } from '../../../../../src/storage/memory/memory-checkpoint.js';
 import { Caller } from '../../../../fixtures/replica/caller.js';
-import { LocalCluster, until } from '../../../../fixtures/replica/local-cluster.js';
+import { converged, startRaft } from '../../../../fixtures/replica/engine-clusters.js';
 import { batchOf, put, textOf } from '../../../kv/support.js';
 
 const [SELF, N2, N3] = [replicaId('n1'), replicaId('n2'), replicaId('n3')];
@@ -219,26 +219,24 @@ t.test('a peer whose checkpoint has passed one requested entry still replays the
 });
 
 t.test('a halted follower receives entries although its memtable is full', async (t) => {
-  const cluster = await LocalCluster.start();
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t);
   const [leader, { member }] = [await cluster.leader(), await cluster.follower()];
-  await cluster.converged();
+  await converged(cluster);
   Object.defineProperty(Reflect.get(member, 'transfers'), 'isStalled', { value: true });
   member.halt(new KvorumError('checkpoint_corrupt'), new KvorumError('busy'));
   await new Caller().put(leader.keyspace, 'key', 'value');
-  await until('that it has passed the entry', () => member.passedIndex === leader.member.appliedIndex || undefined);
+  await cluster.until('that it has passed the entry', () => member.passedIndex === leader.member.appliedIndex);
   t.ok(member.appliedIndex < member.passedIndex);
 });
 
 t.test('without repair, a write that stops the replica has an unknown outcome', async (t) => {
-  const cluster = await LocalCluster.start();
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t, { mayFail: true, repair: { auto: false } });
   const leader = await cluster.leader();
   leader.storage.checkpoint(leader.member.group).get = () => {
     throw new KvorumError('checkpoint_corrupt');
   };
   t.hasStrict(await new Caller().put(leader.keyspace, 'key', 'value'), { code: 'outcome_unknown' });
-  t.equal(leader.failure?.code, 'checkpoint_corrupt');
+  t.equal(leader.replica.failure?.code, 'checkpoint_corrupt');
 });
 
 t.test('silent peers and malformed results end in an unknown outcome', async (t) => {

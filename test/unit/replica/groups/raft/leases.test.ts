@@ -2,25 +2,20 @@ import t, { type Test } from 'tap';
 import type { LogIndex, ReplicaId, Term } from '../../../../../src/base/brand.js';
 import type { RaftMember } from '../../../../../src/replica/groups/raft/member.js';
 import { Caller } from '../../../../fixtures/replica/caller.js';
-import {
-  LocalCluster,
-  until,
-  type LocalClusterOptions,
-  type LocalReplica,
-} from '../../../../fixtures/replica/local-cluster.js';
+import { startRaft, type EngineOptions, type RaftNode } from '../../../../fixtures/replica/engine-clusters.js';
 import { loneMember, SELF, turnOf } from '../../../../fixtures/replica/lone-member.js';
+import type { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
 
-const LEASED = { keyspaces: { default: { engine: 'raft', reads: 'lease' } } };
+const LEASED = { keyspace: { reads: 'lease' } };
 
-async function started(t: Test, options: LocalClusterOptions): Promise<[LocalCluster, LocalReplica]> {
-  const cluster = await LocalCluster.start(options);
-  t.teardown(() => cluster.close());
+async function started(t: Test, options: EngineOptions): Promise<[VirtualCluster, RaftNode]> {
+  const cluster = await startRaft(t, options);
   const leader = await cluster.leader();
   await new Caller().put(leader.keyspace, 'k', 'v');
   return [cluster, leader];
 }
 
-function isServedAtOnce({ keyspace }: LocalReplica): boolean {
+function isServedAtOnce({ keyspace }: RaftNode): boolean {
   let isServed = false;
   keyspace.read('lease', { onReadable: () => void (isServed = true), onError: () => undefined }, 0);
   return isServed;
@@ -29,12 +24,12 @@ function isServedAtOnce({ keyspace }: LocalReplica): boolean {
 for (const [option, options] of Object.entries({ reads: LEASED, 'raft.leaseReads': { raft: { leaseReads: true } } })) {
   t.test(`with the option ${option} alone, steady lease reads take no round`, async (t) => {
     const [cluster, leader] = await started(t, options);
-    await until('a lease', () => isServedAtOnce(leader) || undefined);
+    await cluster.until('a lease', () => isServedAtOnce(leader));
     const { readRounds } = leader.member.stats;
     let delayed = 0;
     // The reads fall between the ticks, and outlast the time after which an idle group becomes quiescent.
     for (let count = 0; count < 200; count++) {
-      await new Promise<void>((resolve) => void cluster.scheduler.after(3, resolve));
+      await cluster.sleep(3);
       if (!isServedAtOnce(leader)) delayed++;
     }
     t.equal(delayed, 0);

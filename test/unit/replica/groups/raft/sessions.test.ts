@@ -1,15 +1,14 @@
 import t from 'tap';
 import { revision, type Revision } from '../../../../../src/base/brand.js';
+import { startRaft } from '../../../../fixtures/replica/engine-clusters.js';
 import { put, read } from '../../../../fixtures/replica/leaderless-caller.js';
-import { LocalCluster, until } from '../../../../fixtures/replica/local-cluster.js';
 
 function after(at: Revision): { seen: { revision: Revision } } {
   return { seen: { revision: at } };
 }
 
 t.test('a session reads its own writes at every replica, also stale ones (rule D5)', async (t) => {
-  const cluster = await LocalCluster.start();
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t);
   const leader = await cluster.leader();
   const follower = await cluster.follower();
   for (let at = 0; at < 20; at++) {
@@ -20,8 +19,7 @@ t.test('a session reads its own writes at every replica, also stale ones (rule D
 });
 
 t.test('what does not come in time is answered with what is missing, and nothing is written (rule D4)', async (t) => {
-  const cluster = await LocalCluster.start();
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t);
   const leader = await cluster.leader();
   const follower = await cluster.follower();
   cluster.isolate(follower.id);
@@ -38,8 +36,7 @@ t.test('what does not come in time is answered with what is missing, and nothing
 });
 
 t.test('a session of a history that was lost is refused and does not hang', async (t) => {
-  const cluster = await LocalCluster.start({ replicas: 1 });
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t, { replicas: 1 });
   const { keyspace, member } = await cluster.leader();
   await put(keyspace, 'k', 'v');
   const future = after(revision(member.revision + 1000));
@@ -48,14 +45,13 @@ t.test('a session of a history that was lost is refused and does not hang', asyn
   }
   t.equal((await put(keyspace, 'k', 'w', future)).code, 'causal_history_lost');
   t.hasStrict(await read(keyspace, 'k', 'linearizable', after(member.revision)), { value: 'v' });
-  await until('no session waits any more', () => (member.sessions.waiting === 0 ? true : undefined));
+  await cluster.until('no session waits any more', () => member.sessions.waiting === 0);
 });
 
 t.test('requests that wait are answered when the replica stops', async (t) => {
-  const cluster = await LocalCluster.start({ replicas: 1 });
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t, { replicas: 1 });
   const { id, keyspace } = await cluster.leader();
   const waiting = read(keyspace, 'k', 'stale', after(revision(1000)));
-  await cluster.stopReplica(id);
+  await cluster.stop(id);
   t.equal((await waiting).code, 'draining');
 });

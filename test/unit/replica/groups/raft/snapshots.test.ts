@@ -1,17 +1,14 @@
 import t, { type Test } from 'tap';
-import type { LocalReplica } from '../../../../fixtures/replica/local-cluster.js';
-import { LocalCluster, until } from '../../../../fixtures/replica/local-cluster.js';
 import { Caller } from '../../../../fixtures/replica/caller.js';
-import { testDirectory } from '../../../../fixtures/test-directory.js';
+import { converged, startRaft, type RaftNode } from '../../../../fixtures/replica/engine-clusters.js';
+import type { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
 
-/** Checkpoints, cut logs and snapshots between whole replicas in this thread. Takes up to about ten seconds. */
+/** Checkpoints, cut logs and snapshots between whole replicas. */
 
 const STORAGE = { checkpointBytes: 512 * 1024, retainBytes: 64 * 1024 };
-/** A busy machine elects no other leader meanwhile. */
-const TIMING = { electionTimeoutMs: [800, 1600] };
 const VALUE = 'v'.repeat(8 * 1024);
 
-async function write(caller: Caller, node: LocalReplica, from: number, to: number): Promise<void> {
+async function write(caller: Caller, node: RaftNode, from: number, to: number): Promise<void> {
   const outcomes = await Promise.all(
     Array.from({ length: to - from }, async (_, at) => {
       for (let turn = 0; turn < at % 16; turn++) await new Promise((resolve) => setImmediate(resolve));
@@ -23,7 +20,7 @@ async function write(caller: Caller, node: LocalReplica, from: number, to: numbe
 }
 
 /** Writes until the log of `node` begins after `index`. */
-async function cutBeyond(caller: Caller, node: LocalReplica, index: number, from: number): Promise<number> {
+async function cutBeyond(caller: Caller, node: RaftNode, index: number, from: number): Promise<number> {
   let next = from;
   for (let round = 0; node.member.raft.status().firstIndex <= index; round++) {
     if (round > 50) throw new Error('the log is not cut');
@@ -33,19 +30,14 @@ async function cutBeyond(caller: Caller, node: LocalReplica, index: number, from
   return next;
 }
 
-async function sameEverywhere(t: Test, cluster: LocalCluster): Promise<void> {
-  await cluster.converged();
+async function sameEverywhere(t: Test, cluster: VirtualCluster): Promise<void> {
+  await converged(cluster);
   t.equal(new Set(cluster.running.map(({ member }) => member.digest())).size, 1, 'all states are equal');
 }
 
 for (const kind of ['memory', 'disk'] as const) {
   t.test(`${kind}: a follower that was away gets a snapshot, and reads there wait for it`, async (t) => {
-    const cluster = await LocalCluster.start({
-      storage: STORAGE,
-      timing: TIMING,
-      ...(kind === 'disk' ? { dir: testDirectory(t) } : {}),
-    });
-    t.teardown(() => cluster.close());
+    const cluster = await startRaft(t, { storage: STORAGE, hasDisks: kind === 'disk' });
     const leader = await cluster.leader();
     const away = await cluster.follower();
     const caller = new Caller();
@@ -71,8 +63,7 @@ for (const kind of ['memory', 'disk'] as const) {
 }
 
 t.test('a snapshot that is interrupted midway starts again, and blocks nothing', async (t) => {
-  const cluster = await LocalCluster.start({ storage: STORAGE, timing: TIMING });
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t, { storage: STORAGE });
   const leader = await cluster.leader();
   const away = await cluster.follower();
   const caller = new Caller();
@@ -83,28 +74,27 @@ t.test('a snapshot that is interrupted midway starts again, and blocks nothing',
   const { snapshotsReceived } = away.member.stats;
   for (let round = 0; round < 3; round++) {
     cluster.isolate(away.id, false);
-    await until('a stream begins', () =>
-      leader.member.raft.status().progress.some(({ peer, state }) => peer === away.id && state === 'snapshot') ||
-      away.member.stats.snapshotsReceived > snapshotsReceived
-        ? true
-        : undefined,
+    await cluster.until(
+      'a stream begins',
+      () =>
+        leader.member.raft.status().progress.some(({ peer, state }) => peer === away.id && state === 'snapshot') ||
+        away.member.stats.snapshotsReceived > snapshotsReceived,
     );
     cluster.isolate(away.id);
-    await new Promise((resolve) => setTimeout(resolve, 10));
+    await cluster.sleep(10);
   }
   cluster.isolate(away.id, false);
   await sameEverywhere(t, cluster);
   t.ok(away.member.stats.snapshotsReceived >= 1);
   const before = away.member.checkpointIndex;
   await write(caller, await cluster.leader(), 0, 100);
-  await cluster.converged();
+  await converged(cluster);
   await away.member.checkpointNow();
   t.ok(away.member.checkpointIndex > before, 'the lock of the interrupted streams is free');
 });
 
 t.test('a checkpoint while a snapshot streams does not cut what the follower needs next', async (t) => {
-  const cluster = await LocalCluster.start({ storage: STORAGE, timing: TIMING });
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t, { storage: STORAGE });
   const leader = await cluster.leader();
   const away = await cluster.follower();
   const caller = new Caller();
@@ -140,21 +130,20 @@ t.test('a checkpoint while a snapshot streams does not cut what the follower nee
 });
 
 t.test('a restart from checkpoint and log tail gives the state before', async (t) => {
-  const cluster = await LocalCluster.start({ storage: STORAGE, timing: TIMING, dir: testDirectory(t) });
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t, { storage: STORAGE, hasDisks: true });
   const caller = new Caller();
   const session = { clientId: 'once', seq: 1 };
   const increment = { op: 'increment', key: 'n', delta: 1n } as const;
   await caller.submit((await cluster.leader()).keyspace, increment, session);
   for (let round = 0; round < 3; round++) {
     await write(caller, await cluster.leader(), round * 150, round * 150 + 150);
-    await cluster.converged();
-    await until('a checkpoint', () => cluster.node('n1').member.checkpointIndex > 0 || undefined);
+    await converged(cluster);
+    await cluster.until('a checkpoint', () => cluster.node('n1').member.checkpointIndex > 0);
     const before = cluster.running.map(({ member }) => member.digest());
     const [checkpoint, applied] = [cluster.node('n1').member.checkpointIndex, cluster.node('n1').member.appliedIndex];
     t.ok(checkpoint > 0 && checkpoint <= applied, `checkpoint at ${checkpoint}, applied ${applied}`);
-    for (const id of cluster.ids) await cluster.stopReplica(id);
-    for (const id of cluster.ids) await cluster.startReplica(id);
+    await cluster.stopAll();
+    await cluster.startAll();
     await sameEverywhere(t, cluster);
     t.equal(cluster.node('n1').member.digest(), before[0]);
   }
@@ -163,15 +152,14 @@ t.test('a restart from checkpoint and log tail gives the state before', async (t
 });
 
 t.test('a leader whose copy was outvoted sends no snapshot', async (t) => {
-  const cluster = await LocalCluster.start({ storage: STORAGE, timing: TIMING });
-  t.teardown(() => cluster.close());
+  const cluster = await startRaft(t, { storage: STORAGE });
   const leader = await cluster.leader();
   const away = await cluster.follower();
   cluster.isolate(away.id);
   await cutBeyond(new Caller(), leader, away.member.raft.lastIndex + 1, 0);
   leader.member.withholdsState = true;
   cluster.isolate(away.id, false);
-  await new Promise<void>((resolve) => void cluster.scheduler.after(5000, resolve)); // Virtual time.
+  await cluster.sleep(5000);
   t.strictSame([away.member.raft.leader, away.member.stats.transferBytesReceived], [leader.id, 0]);
   leader.member.withholdsState = false;
   await sameEverywhere(t, cluster);

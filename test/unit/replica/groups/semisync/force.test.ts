@@ -1,67 +1,70 @@
-import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { assert } from '../../../../../src/base/assert.js';
+import type { Discarded } from '../../../../../src/engines/semisync/events.js';
 import { BatchBuilder } from '../../../../../src/state-machine/index.js';
 import { Failovers } from '../../../../../src/replica/groups/semisync/failovers.js';
 import { createSemisyncStats } from '../../../../../src/replica/groups/semisync/stats.js';
 import { exactly } from '../../../../fixtures/patterns.js';
-import { until } from '../../../../fixtures/replica/local-cluster.js';
-import { get, put, putAcknowledged } from '../../../../fixtures/replica/semisync-caller.js';
-import { FEED, SemisyncCluster } from '../../../../fixtures/replica/semisync-cluster.js';
-import { testDirectory } from '../../../../fixtures/test-directory.js';
+import {
+  converged,
+  FEED,
+  led,
+  prepareSemisync,
+  semisyncOf,
+  startSemisync,
+  type SemisyncCluster,
+} from '../../../../fixtures/replica/engine-clusters.js';
+import { get, put } from '../../../../fixtures/replica/semisync-caller.js';
 
 /** n1 acknowledges what only n2 has beside it; then n3 is made the leader by force, with what it has. */
-async function forced(dir: string, options: { readonly retainBytes?: number; readonly checkpoints?: boolean } = {}) {
-  const cluster = await SemisyncCluster.start({
-    dir,
+async function forced(t: Test, options: { readonly retainBytes?: number; readonly checkpoints?: boolean } = {}) {
+  const discards: (Discarded & { readonly at: string })[] = [];
+  const cluster = await startSemisync(t, {
     keyspace: { writeQuorum: 1, promotion: 'manual' },
-    ...(options.retainBytes === undefined ? {} : { storage: { retainBytes: options.retainBytes } }),
+    storage: { retainBytes: options.retainBytes },
+    setup: (at) => ({ onDiscarded: (_group, what) => discards.push({ ...what, at }) }),
   });
   const { keyspace, member } = cluster.node('n1');
   await put(keyspace, 'kept', '1');
-  await cluster.converged();
+  await converged(cluster);
   cluster.isolate('n3');
-  await until('that n3 is missed', () => (member.core?.status().available === 1 ? true : undefined));
+  await cluster.until('that n3 is missed', () => member.core?.status().available === 1);
   if (options.checkpoints === true) for (let at = 0; at < 4; at++) await put(keyspace, 'large', 'x'.repeat(300_000));
   const written = await put(keyspace, 'lost', '1');
-  await until('that n2 has applied it', () => {
-    return cluster.node('n2').member.appliedIndex === member.appliedIndex ? true : undefined;
-  });
+  await cluster.until('that n2 has applied it', () => cluster.node('n2').member.appliedIndex === member.appliedIndex);
   if (options.checkpoints === true) {
     await member.checkpointNow();
     await cluster.node('n2').member.checkpointNow();
   }
   cluster.isolate('n1');
-  const promotion = await cluster.node('n3').keyspace.semisync.promote(true);
-  return { cluster, promotion, written };
+  const promotion = await semisyncOf(cluster.node('n3').keyspace).promote(true);
+  return { cluster, discards, promotion, written };
 }
 
 async function discardedBy(cluster: SemisyncCluster, id: string) {
-  const failovers = await cluster.node(id).keyspace.semisync.failovers();
+  const failovers = await semisyncOf(cluster.node(id).keyspace).failovers();
   return failovers.find(({ discarded }) => discarded !== null)?.discarded;
 }
 
 t.test('force goes on with what answers, says what it may cost, and the others are rebuilt (rule Q4)', async (t) => {
-  const dir = testDirectory(t);
-  const { cluster, promotion } = await forced(dir);
-  t.teardown(() => cluster.close());
+  const { cluster, discards, promotion } = await forced(t);
   t.hasStrict(promotion, { leader: 'n3', promised: ['n3'], required: 2, lossPossible: true });
   t.matchStrict(await put(cluster.node('n3').keyspace, 'a', '1'), { ok: false }, 'nothing is acknowledged by it alone');
   cluster.isolate('n1', false);
   cluster.isolate('n3', false);
-  await cluster.led('n3', 2);
+  await led(cluster, 'n3', 2);
   t.matchStrict(await put(cluster.node('n3').keyspace, 'a', '2'), { ok: true });
-  await cluster.converged();
+  await converged(cluster);
   for (const id of ['n1', 'n2']) {
-    const { discarded, keyspace, member } = cluster.node(id);
+    const { keyspace, member } = cluster.node(id);
     t.matchStrict(await get(keyspace, 'lost', 'follower'), { value: null });
     t.hasStrict(await get(keyspace, 'kept', 'follower'), { value: '1' });
     t.equal(member.core?.status().diverged, false);
     t.equal(member.stats.snapshotsReceived, 1, 'its state was rolled back by a full sync');
     t.equal(member.stats.discardedAcked, 1);
-    t.ok(discarded.some(({ commit, entries }) => (entries[0]?.index ?? Infinity) <= commit));
-    const failovers = await keyspace.semisync.failovers();
+    t.ok(discards.some(({ at, commit, entries }) => at === id && (entries[0]?.index ?? Infinity) <= commit));
+    const failovers = await semisyncOf(keyspace).failovers();
     const row = failovers.find((failover) => failover.discarded !== null);
     t.hasStrict(row, {
       epoch: promotion.epoch,
@@ -69,61 +72,55 @@ t.test('force goes on with what answers, says what it may cost, and the others a
       forced: true,
       discarded: { acknowledged: 1, maybeAcknowledged: 0, writes: 1 },
     });
-    t.equal(readdirSync(join(dir, id, 'lost-writes')).length, 1);
+    t.equal(cluster.diskOf(id).listSync(join(cluster.dirOf(id), 'lost-writes')).length, 1);
   }
 });
 
 t.test('a member that was restarted knows what was acknowledged, and reports it (rule Q5)', async (t) => {
-  const { cluster } = await forced(testDirectory(t));
-  t.teardown(() => cluster.close());
-  await cluster.restartReplica('n1');
+  const { cluster } = await forced(t);
+  await cluster.restart('n1');
   cluster.isolate('n1');
   cluster.isolate('n1', false, ['n3']);
   cluster.isolate('n3', false);
-  await cluster.led('n3', 2);
+  await led(cluster, 'n3', 2);
   t.matchStrict(await put(cluster.node('n3').keyspace, 'a', '1'), { ok: true });
-  await cluster.converged();
+  await converged(cluster);
   for (const id of ['n1', 'n2']) {
     t.matchStrict(await discardedBy(cluster, id), { writes: 1, acknowledged: 1, maybeAcknowledged: 0 });
     t.matchStrict(cluster.node(id).member.stats, { discardedAcked: 1, discardedUnacked: 0, discardedUnsure: 0 });
   }
-  await cluster.restartReplica('n1');
-  await cluster.led('n3', 2);
+  await cluster.restart('n1');
+  await led(cluster, 'n3', 2);
   t.matchStrict(await discardedBy(cluster, 'n1'), { acknowledged: 1, maybeAcknowledged: 0 }, 'also later');
 });
 
 t.test('writes that a rolled-back data directory has lost are reported by the former leader (rule Q5)', async (t) => {
-  const dir = testDirectory(t);
-  const cluster = await SemisyncCluster.start({ dir, keyspace: { writeQuorum: 1, promotion: 'manual' } });
-  t.teardown(() => cluster.close());
+  const cluster = await startSemisync(t, { keyspace: { writeQuorum: 1, promotion: 'manual' } });
   t.matchStrict(await put(cluster.node('n1').keyspace, 'kept', '1'), { ok: true });
-  await cluster.converged();
-  await cluster.stopReplica('n2');
-  cpSync(join(dir, 'n2'), join(dir, 'copy'), { recursive: true });
-  await cluster.startReplica('n2');
-  await cluster.led('n1', 2);
+  await converged(cluster);
+  await cluster.stop('n2');
+  const copy = cluster.diskOf('n2').clone();
+  await cluster.start('n2');
+  await led(cluster, 'n1', 2);
   cluster.isolate('n3');
   const { member } = cluster.node('n1');
   t.matchStrict(await put(cluster.node('n1').keyspace, 'lost', '1'), { ok: true }, 'n2 has it');
-  await until('that n2 has applied it', () => {
-    return cluster.node('n2').member.appliedIndex === member.appliedIndex ? true : undefined;
-  });
+  await cluster.until('that n2 has applied it', () => cluster.node('n2').member.appliedIndex === member.appliedIndex);
   cluster.isolate('n1');
-  await cluster.stopReplica('n2');
-  rmSync(join(dir, 'n2'), { recursive: true });
-  renameSync(join(dir, 'copy'), join(dir, 'n2'));
-  await cluster.startReplica('n2');
+  await cluster.stop('n2');
+  cluster.disks.set('n2', copy);
+  await cluster.start('n2');
   cluster.isolate('n3', false, ['n2']);
   t.matchStrict(
-    await cluster.node('n3').keyspace.semisync.promote(false),
+    await semisyncOf(cluster.node('n3').keyspace).promote(false),
     { lossPossible: false },
     'n2 does not know it',
   );
-  await cluster.restartReplica('n1');
+  await cluster.restart('n1');
   cluster.isolate('n1', false);
-  await cluster.led('n3', 2);
+  await led(cluster, 'n3', 2);
   t.matchStrict(await put(cluster.node('n3').keyspace, 'a', '1'), { ok: true });
-  await cluster.converged();
+  await converged(cluster);
   t.matchStrict(await discardedBy(cluster, 'n1'), { writes: 1, acknowledged: 1, maybeAcknowledged: 0 });
 });
 
@@ -154,40 +151,37 @@ t.test('a member that does not know what was acknowledged does not deny it (rule
 t.test(
   'a former leader without a restart knows what was not acknowledged, also where force discarded it',
   async (t) => {
-    const cluster = await SemisyncCluster.start({
-      dir: testDirectory(t),
+    const cluster = await startSemisync(t, {
       keyspace: { writeQuorum: 1, maxLagMs: 5000, promotion: 'manual' },
       timing: { requestTimeoutMs: 100 },
     });
-    t.teardown(() => cluster.close());
-    await putAcknowledged(cluster.node('n1').keyspace, 'a', '1');
-    await cluster.converged();
-    for (const id of ['n2', 'n3']) cluster.network.pause(cluster.node(id).id, true);
+    t.hasStrict(await put(cluster.node('n1').keyspace, 'a', '1'), { ok: true });
+    await converged(cluster);
+    for (const id of ['n2', 'n3']) cluster.network.pause(id, true);
     t.hasStrict(await put(cluster.node('n1').keyspace, 'a', '2'), { code: 'outcome_unknown' });
     cluster.isolate('n1');
     cluster.isolate('n2');
-    for (const id of ['n2', 'n3']) cluster.network.pause(cluster.node(id).id, false);
-    t.matchStrict(await cluster.node('n3').keyspace.semisync.promote(true), { lossPossible: true });
+    for (const id of ['n2', 'n3']) cluster.network.pause(id, false);
+    t.matchStrict(await semisyncOf(cluster.node('n3').keyspace).promote(true), { lossPossible: true });
     // n2 first: until it follows n3, it would acknowledge the write to n1.
     cluster.isolate('n2', false, ['n3']);
-    await cluster.led('n3', 1);
+    await led(cluster, 'n3', 1);
     for (const id of ['n1', 'n2']) cluster.isolate(id, false);
-    await cluster.led('n3', 2);
-    await putAcknowledged(cluster.node('n3').keyspace, 'b', '1');
-    await cluster.converged();
-    const [newest] = await cluster.node('n1').keyspace.semisync.failovers();
+    await led(cluster, 'n3', 2);
+    t.hasStrict(await put(cluster.node('n3').keyspace, 'b', '1'), { ok: true });
+    await converged(cluster);
+    const [newest] = await semisyncOf(cluster.node('n1').keyspace).failovers();
     t.matchStrict(newest?.discarded, { writes: 1, acknowledged: 0, maybeAcknowledged: 0 });
     t.equal(cluster.node('n1').member.stats.discardedUnacked, 1);
   },
 );
 
 t.test('earlier sessions get the error that their history is lost, at every member (410)', async (t) => {
-  const { cluster, promotion, written } = await forced(testDirectory(t));
-  t.teardown(() => cluster.close());
+  const { cluster, promotion, written } = await forced(t);
   cluster.isolate('n1', false);
   cluster.isolate('n3', false);
-  await cluster.led('n3', 2);
-  await cluster.converged();
+  await led(cluster, 'n3', 2);
+  await converged(cluster);
   assert(written.ok, 'it was acknowledged');
   const seen = { revision: written.revision, epoch: (promotion.epoch - 64) as typeof promotion.epoch };
   for (const { keyspace } of cluster.running) {
@@ -196,13 +190,12 @@ t.test('earlier sessions get the error that their history is lost, at every memb
   t.hasStrict(await put(cluster.node('n3').keyspace, 'a', '1', { seen }), { ok: false, code: 'causal_history_lost' });
   const now = { revision: written.revision, epoch: promotion.epoch };
   t.matchStrict(await put(cluster.node('n3').keyspace, 'a', '2'), { ok: true });
-  await cluster.converged();
+  await converged(cluster);
   t.hasStrict(await get(cluster.node('n1').keyspace, 'a', 'follower', { seen: now }), { value: '2' });
 });
 
 t.test('a read that waits while its member is rolled back gets the error that its history is lost', async (t) => {
-  const { cluster } = await forced(testDirectory(t));
-  t.teardown(() => cluster.close());
+  const { cluster } = await forced(t);
   const { keyspace, member } = cluster.node('n2');
   const seen = { revision: member.revision, epoch: member.appliedTerm };
   const ofSession = get(keyspace, 'lost', 'bounded', { seen, here: true });
@@ -214,19 +207,18 @@ t.test('a read that waits while its member is rolled back gets the error that it
 });
 
 t.test('a log that was cut goes back behind its base, and stays so after a restart', async (t) => {
-  const { cluster } = await forced(testDirectory(t), { retainBytes: 0, checkpoints: true });
-  t.teardown(() => cluster.close());
+  const { cluster } = await forced(t, { retainBytes: 0, checkpoints: true });
   const shorter = cluster.node('n3').member.core?.lastIndex ?? 0;
   for (const id of ['n1', 'n2']) t.ok((cluster.node(id).member.core?.firstIndex ?? 0) > shorter + 1, 'it begins later');
   cluster.isolate('n1', false);
   cluster.isolate('n3', false);
-  await cluster.led('n3', 2);
+  await led(cluster, 'n3', 2);
   t.matchStrict(await put(cluster.node('n3').keyspace, 'a', '1'), { ok: true });
-  await cluster.converged();
-  for (const id of ['n1', 'n2']) await cluster.restartReplica(id);
-  await cluster.led('n3', 2);
+  await converged(cluster);
+  for (const id of ['n1', 'n2']) await cluster.restart(id);
+  await led(cluster, 'n3', 2);
   t.matchStrict(await put(cluster.node('n3').keyspace, 'a', '2'), { ok: true });
-  await cluster.converged();
+  await converged(cluster);
   for (const { keyspace, member } of cluster.running) {
     t.matchStrict(await get(keyspace, 'lost', 'follower'), { value: null });
     t.equal(member.core?.status().diverged, false);
@@ -235,58 +227,50 @@ t.test('a log that was cut goes back behind its base, and stays so after a resta
 });
 
 t.test('who is being rebuilt does not count towards promises, also after a restart', async (t) => {
-  const { cluster, promotion } = await forced(testDirectory(t));
-  t.teardown(() => cluster.close());
+  const { cluster, promotion } = await forced(t);
   // n2 receives the new leader's log, finds the difference, and never gets the full sync.
-  cluster.network.heal(cluster.node('n2').id, cluster.node('n3').id);
+  cluster.network.heal('n2', 'n3');
   const { storage } = cluster.node('n2');
   const open = storage.checkpoint(FEED);
   open.openInstall = () => {
     throw new Error('no room');
   };
-  await until('that it is rebuilding', () =>
-    cluster.node('n2').member.core?.status().diverged === true ? true : undefined,
-  );
+  await cluster.until('that it is rebuilding', () => cluster.node('n2').member.core?.status().diverged === true);
   t.equal(cluster.node('n2').member.caughtUp, false);
-  await cluster.stopReplica('n3');
-  await cluster.restartReplica('n2');
+  await cluster.stop('n3');
+  await cluster.restart('n2');
   const { keyspace, member } = cluster.node('n2');
   t.equal(member.core?.status().diverged, true, 'that was on disk before anything was discarded');
   t.ok((member.core?.term ?? 0) >= promotion.epoch);
-  await t.rejects(keyspace.semisync.promote(false), { code: exactly('diverged') });
+  await t.rejects(semisyncOf(keyspace).promote(false), { code: exactly('diverged') });
 });
 
 t.test('by force even a member that never had anything leads, and the others go back to nothing', async (t) => {
-  const cluster = SemisyncCluster.prepare({
-    dir: testDirectory(t),
-    keyspace: { writeQuorum: 1, promotion: 'manual', leader: 'n2' },
-  });
-  t.teardown(() => cluster.close());
+  const cluster = prepareSemisync(t, { keyspace: { writeQuorum: 1, promotion: 'manual', leader: 'n2' } });
   // No member leads before n2 has a tick; n3 receives nothing of its epoch.
-  for (const id of cluster.ids) await cluster.startReplica(id);
-  await until('that the cluster is formed', () => {
-    const formed = cluster.running.every(({ replica }) => replica.admission.open);
-    if (formed) cluster.isolate('n3');
-    return formed ? true : undefined;
-  });
+  await cluster.startAll();
+  await cluster.until('that the cluster is formed', () =>
+    cluster.running.every(({ replica }) => replica.admission.open),
+  );
+  cluster.isolate('n3');
   const n3 = cluster.node('n3');
   t.equal(n3.member.core?.lastIndex, 0, 'it has nothing');
-  await cluster.led('n2', 1);
+  await led(cluster, 'n2', 1);
   t.matchStrict(await put(cluster.node('n2').keyspace, 'lost', '1'), { ok: true });
-  await until('that n1 has it', () => (cluster.node('n1').member.reader.size === 1 ? true : undefined));
+  await cluster.until('that n1 has it', () => cluster.node('n1').member.reader.size === 1);
   cluster.isolate('n1');
-  t.matchStrict(await n3.keyspace.semisync.promote(true), { lossPossible: true });
+  t.matchStrict(await semisyncOf(n3.keyspace).promote(true), { lossPossible: true });
   cluster.isolate('n1', false);
   cluster.isolate('n3', false);
-  await cluster.led('n3', 2);
+  await led(cluster, 'n3', 2);
   t.matchStrict(await put(n3.keyspace, 'new', '1'), { ok: true });
   t.equal(n3.member.stats.quorumChanges, 1, 'the new history is given a write quorum as the first one was');
-  await cluster.converged();
+  await converged(cluster);
   for (const { id, keyspace, member } of cluster.running) {
     t.matchStrict(await get(keyspace, 'lost', 'follower'), { value: null }, id);
     t.equal(member.core?.status().diverged, false);
   }
-  for (const id of cluster.ids) await cluster.restartReplica(id);
-  await cluster.led('n3', 2);
+  for (const id of cluster.ids) await cluster.restart(id);
+  await led(cluster, 'n3', 2);
   t.hasStrict(await get(cluster.node('n3').keyspace, 'new', 'strong'), { value: '1' });
 });

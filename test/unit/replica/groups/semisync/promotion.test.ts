@@ -1,113 +1,109 @@
 import t from 'tap';
-import { until } from '../../../../fixtures/replica/local-cluster.js';
-import { get, put, putAcknowledged } from '../../../../fixtures/replica/semisync-caller.js';
-import { SemisyncCluster } from '../../../../fixtures/replica/semisync-cluster.js';
-import { testDirectory } from '../../../../fixtures/test-directory.js';
+import { converged, led, semisyncOf, startSemisync } from '../../../../fixtures/replica/engine-clusters.js';
+import { call, run } from '../../../../fixtures/replica/scripts.js';
+import { get, put } from '../../../../fixtures/replica/semisync-caller.js';
 
 t.test(
   'auto: a follower takes the place of a leader that is gone, with all that was acknowledged (rule Q4)',
   async (t) => {
-    const cluster = await SemisyncCluster.start({ dir: testDirectory(t), keyspace: { writeQuorum: 1 } });
-    t.teardown(() => cluster.close());
+    const cluster = await startSemisync(t, { keyspace: { writeQuorum: 1 } });
     t.matchStrict(await put(cluster.node('n1').keyspace, 'a', '1'), { ok: true });
-    await cluster.stopReplica('n1');
-    const { keyspace, id } = await cluster.led(undefined, 0);
+    await cluster.stop('n1');
+    const { keyspace, id } = await led(cluster, undefined, 0);
     t.not(id, 'n1');
     t.hasStrict(await get(keyspace, 'a'), { value: '1' });
-    await cluster.startReplica('n1');
-    await cluster.led(id);
+    await cluster.start('n1');
+    await led(cluster, id);
     t.matchStrict(await put(keyspace, 'a', '2'), { ok: true });
-    await cluster.converged();
+    await converged(cluster);
   },
 );
 
 t.test('auto, and too few promises: no member leads, because something acknowledged might be lost', async (t) => {
-  const cluster = await SemisyncCluster.start({ dir: testDirectory(t), replicas: 4, keyspace: { writeQuorum: 1 } });
-  t.teardown(() => cluster.close());
+  const cluster = await startSemisync(t, { replicas: 4, keyspace: { writeQuorum: 1 } });
   t.matchStrict(await put(cluster.node('n1').keyspace, 'a', '1'), { ok: true });
-  await cluster.stopReplica('n4'); // First, since it would promise to the candidate that the leader's end brings forth.
-  await cluster.stopReplica('n1');
+  await cluster.stop('n4'); // First, since it would promise to the candidate that the leader's end brings forth.
+  await cluster.stop('n1');
   const { keyspace } = cluster.node('n2');
-  t.hasStrict(await t.rejects(keyspace.semisync.promote(false)), {
+  t.hasStrict(await t.rejects(semisyncOf(keyspace).promote(false)), {
     code: 'not_enough_promises',
     extra: { required: 3 },
   });
-  await until('that the leader is missed', () => (keyspace.leader() === null ? true : undefined));
+  await cluster.until('that the leader is missed', () => keyspace.leader() === null);
   t.hasStrict(await put(keyspace, 'a', '2'), { ok: false, code: 'no_leader' }, 'after it has waited for one');
-  await cluster.startReplica('n4');
-  await cluster.led(undefined, 1);
+  await cluster.start('n4');
+  await led(cluster, undefined, 1);
 });
 
 t.test(
   'manual: no member stands by itself, an operator promotes; the old leader comes back as a follower',
   async (t) => {
-    const cluster = await SemisyncCluster.start({
-      dir: testDirectory(t),
-      keyspace: { writeQuorum: 1, promotion: 'manual' },
-    });
-    t.teardown(() => cluster.close());
+    const cluster = await startSemisync(t, { keyspace: { writeQuorum: 1, promotion: 'manual' } });
     await put(cluster.node('n1').keyspace, 'a', '1');
     const before = cluster.node('n2').member.core?.term;
-    await cluster.stopReplica('n1');
+    await cluster.stop('n1');
     const { member, keyspace } = cluster.node('n2');
-    await until('that the leader is missed', () => (member.core?.leader === null ? true : undefined));
+    await cluster.until('that the leader is missed', () => member.core?.leader === null);
     t.equal(member.core?.term, before);
-    const promotion = await keyspace.semisync.promote(false);
+    const promotion = await semisyncOf(keyspace).promote(false);
     t.hasStrict(promotion, { leader: 'n2', required: 2, promised: ['n2', 'n3'], lossPossible: false });
-    t.hasStrict(await keyspace.semisync.promote(false), { leader: 'n2', epoch: promotion.epoch }, 'it leads already');
-    await cluster.led('n2', 1);
-    await cluster.startReplica('n1');
-    await cluster.led('n2', 2);
+    t.hasStrict(
+      await semisyncOf(keyspace).promote(false),
+      { leader: 'n2', epoch: promotion.epoch },
+      'it leads already',
+    );
+    await led(cluster, 'n2', 1);
+    await cluster.start('n1');
+    await led(cluster, 'n2', 2);
     t.hasStrict(await get(cluster.node('n1').keyspace, 'a'), { ok: false, code: 'not_leader' });
   },
 );
 
 t.test('a live leader is replaced at an operator’s wish, and what it had under way is unknown at once', async (t) => {
-  const cluster = await SemisyncCluster.start({
-    dir: testDirectory(t),
+  const cluster = await startSemisync(t, {
     keyspace: { writeQuorum: 2, maxLagMs: 5000, promotion: 'manual' },
     timing: { requestTimeoutMs: 60_000 },
   });
-  t.teardown(() => cluster.close());
   const { keyspace, member } = cluster.node('n1');
   await put(keyspace, 'a', '1');
-  cluster.network.pause(cluster.node('n3').id, true);
+  cluster.network.pause('n3', true);
   const open = put(keyspace, 'a', '2');
-  const change = keyspace.semisync.setWriteQuorum(1).catch((error: unknown) => error);
-  await until('that it is appended', () =>
-    (member.core?.lastIndex ?? 0) >= member.appliedIndex + 2 ? true : undefined,
-  );
-  void cluster
-    .node('n2')
-    .keyspace.semisync.promote(false)
+  const change = semisyncOf(keyspace)
+    .setWriteQuorum(1)
+    .catch((error: unknown) => error);
+  await cluster.until('that it is appended', () => (member.core?.lastIndex ?? 0) >= member.appliedIndex + 2);
+  void semisyncOf(cluster.node('n2').keyspace)
+    .promote(false)
     .catch(() => undefined);
-  await until('that it was deposed', () => (member.core?.role === 'leader' ? undefined : true));
-  t.hasStrict(await open, { ok: false, code: 'outcome_unknown' }, 'long before its deadline');
+  await cluster.until('that it was deposed', () => member.core?.role !== 'leader');
+  const deposedMs = cluster.nowMs;
+  t.hasStrict(await open, { ok: false, code: 'outcome_unknown' });
   t.hasStrict(await change, { code: 'outcome_unknown' });
-  t.matchStrict(await put(keyspace, 'a', '3'), { ok: false }, 'fenced');
-  cluster.network.pause(cluster.node('n3').id, false);
-  await cluster.led('n2');
+  t.ok(cluster.nowMs - deposedMs < cluster.topology.timing.tickMs, 'long before their deadline');
+  const forwarded = put(keyspace, 'a', '3');
+  t.equal(await run(member.writes, call('set', 'a', '4')), 'not_leader', 'the member itself is fenced');
+  cluster.network.pause('n3', false);
+  await led(cluster, 'n2');
+  t.hasStrict(await forwarded, { ok: true }, 'a write that meets the promotion goes to the successor');
 });
 
 t.test('a deposed leader’s tail is in a file before it leaves the log, and is listed (rule Q5)', async (t) => {
-  const cluster = await SemisyncCluster.start({
-    dir: testDirectory(t),
+  const cluster = await startSemisync(t, {
     keyspace: { writeQuorum: 2, maxLagMs: 5000, promotion: 'manual' },
     timing: { requestTimeoutMs: 100 },
   });
-  t.teardown(() => cluster.close());
   const { keyspace, member } = cluster.node('n1');
-  await putAcknowledged(keyspace, 'a', '1');
-  for (const id of ['n2', 'n3']) cluster.network.pause(cluster.node(id).id, true);
+  t.hasStrict(await put(keyspace, 'a', '1'), { ok: true });
+  for (const id of ['n2', 'n3']) cluster.network.pause(id, true);
   const from = (member.core?.lastIndex ?? 0) + 1;
   t.hasStrict(await put(keyspace, 'a', 'lost'), { ok: false, code: 'outcome_unknown' });
   cluster.isolate('n1');
-  for (const id of ['n2', 'n3']) cluster.network.pause(cluster.node(id).id, false);
-  const { epoch } = await cluster.node('n2').keyspace.semisync.promote(false);
+  for (const id of ['n2', 'n3']) cluster.network.pause(id, false);
+  const { epoch } = await semisyncOf(cluster.node('n2').keyspace).promote(false);
   cluster.isolate('n1', false);
-  await cluster.led('n2', 2);
-  await cluster.converged();
-  const [failover] = await keyspace.semisync.failovers();
+  await led(cluster, 'n2', 2);
+  await converged(cluster);
+  const [failover] = await semisyncOf(keyspace).failovers();
   t.hasStrict(failover, { epoch, leader: 'n2', before: 'n1', forced: false });
   t.matchStrict(failover?.discarded, {
     fromIndex: from,
@@ -119,11 +115,14 @@ t.test('a deposed leader’s tail is in a file before it leaves the log, and is 
     certain: true,
   });
   t.equal(failover?.discarded?.file, `epoch-${epoch}-${from}-${from}.log`);
-  const lost = await keyspace.semisync.lostWrites(failover?.discarded?.file ?? '');
+  const lost = await semisyncOf(keyspace).lostWrites(failover?.discarded?.file ?? '');
   t.hasStrict(lost?.commands, [{ index: from, command: { operations: [{ op: 'put', key: 'a' }] } }]);
-  t.equal(await keyspace.semisync.lostWrites('../IDENTITY'), null);
+  t.equal(await semisyncOf(keyspace).lostWrites('../IDENTITY'), null);
   t.equal(cluster.node('n1').member.stats.discardedUnacked, 1);
-  t.hasStrict(await cluster.node('n3').keyspace.semisync.failovers(), [{ epoch, discarded: null }, { leader: 'n1' }]);
-  await cluster.restartReplica('n1');
-  t.matchStrict((await cluster.node('n1').keyspace.semisync.failovers())[0]?.discarded, { fromIndex: from });
+  t.hasStrict(await semisyncOf(cluster.node('n3').keyspace).failovers(), [
+    { epoch, discarded: null },
+    { leader: 'n1' },
+  ]);
+  await cluster.restart('n1');
+  t.matchStrict((await semisyncOf(cluster.node('n1').keyspace).failovers())[0]?.discarded, { fromIndex: from });
 });

@@ -4,39 +4,33 @@ import { assert } from '../../../../../src/base/assert.js';
 import { silentLogger } from '../../../../../src/base/logger.js';
 import { InitialQuorum } from '../../../../../src/replica/groups/semisync/initial-quorum.js';
 import { exactly } from '../../../../fixtures/patterns.js';
-import { until } from '../../../../fixtures/replica/local-cluster.js';
+import { converged, led, semisyncOf, startSemisync } from '../../../../fixtures/replica/engine-clusters.js';
 import { get, put } from '../../../../fixtures/replica/semisync-caller.js';
-import { SemisyncCluster } from '../../../../fixtures/replica/semisync-cluster.js';
-import { testDirectory } from '../../../../fixtures/test-directory.js';
 import { Network } from '../../../engines/semisync/network.js';
 
 t.test('where a follower is gone for good, the leader goes on with a write quorum that is left', async (t) => {
-  const cluster = await SemisyncCluster.start({
-    dir: testDirectory(t),
-    keyspace: { writeQuorum: 2, promotion: 'manual' },
-  });
-  t.teardown(() => cluster.close());
+  const cluster = await startSemisync(t, { keyspace: { writeQuorum: 2, promotion: 'manual' } });
   const { keyspace, member } = cluster.node('n1');
   const before = await put(keyspace, 'a', '1');
   assert(before.ok, 'all are there');
   const seen = { revision: before.revision, epoch: member.appliedTerm };
-  await cluster.stopReplica('n3');
-  await until('that n3 is missed', () => (member.core?.status().available === 1 ? true : undefined));
+  await cluster.stop('n3');
+  await cluster.until('that n3 is missed', () => member.core?.status().available === 1);
   t.hasStrict(await put(keyspace, 'a', '2'), { ok: false, code: 'not_enough_replicas' });
-  await t.rejects(keyspace.semisync.setWriteQuorum(1), { code: exactly('not_enough_replicas') });
-  await t.rejects(keyspace.semisync.promote(false, 1), { code: exactly('bad_request'), message: /force/ });
+  await t.rejects(semisyncOf(keyspace).setWriteQuorum(1), { code: exactly('not_enough_replicas') });
+  await t.rejects(semisyncOf(keyspace).promote(false, 1), { code: exactly('bad_request'), message: /force/ });
   for (const number of [0, 3, 1.5])
-    await t.rejects(keyspace.semisync.promote(true, number), { code: exactly('bad_request') });
-  const promotion = await keyspace.semisync.promote(true, 1);
+    await t.rejects(semisyncOf(keyspace).promote(true, number), { code: exactly('bad_request') });
+  const promotion = await semisyncOf(keyspace).promote(true, 1);
   t.hasStrict(promotion, { leader: 'n1', promised: ['n1', 'n2'], required: 2, lossPossible: false, writeQuorum: 1 });
   t.ok(promotion.epoch > seen.epoch, 'it is another epoch');
-  await cluster.led('n1', 1);
+  await led(cluster, 'n1', 1);
   t.matchStrict(await put(keyspace, 'a', '3'), { ok: true });
   t.hasStrict(await get(keyspace, 'a', 'leader', { seen }), { value: '3' }, 'no session has lost anything');
-  t.hasStrict((await keyspace.semisync.failovers())[0], { epoch: promotion.epoch, before: 'n1', forced: false });
-  await cluster.startReplica('n3');
-  await cluster.led('n1', 2);
-  await cluster.converged();
+  t.hasStrict((await semisyncOf(keyspace).failovers())[0], { epoch: promotion.epoch, before: 'n1', forced: false });
+  await cluster.start('n3');
+  await led(cluster, 'n1', 2);
+  await converged(cluster);
   t.equal(cluster.node('n3').member.core?.status().writeQuorum, 1);
 });
 

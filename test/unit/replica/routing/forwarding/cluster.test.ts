@@ -11,8 +11,8 @@ import type { ReplicaNode } from '../../../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../../../cluster/ports.js';
 import { exactly } from '../../../../fixtures/patterns.js';
 import { forwardBetween, makeRemote, partitionOfGroup } from '../../../../fixtures/remote-keyspaces.js';
-import { until } from '../../../../fixtures/replica/local-cluster.js';
 import { RawClient } from '../../../../fixtures/resp-wire.js';
+import { until } from '../../../../fixtures/until.js';
 
 const KEYSPACES = {
   default: { engine: 'semisync', leader: 'n1', writeQuorum: 1, partitions: 4, maxLagMs: 60_000 },
@@ -42,10 +42,10 @@ async function start(t: Test, isRemote: (group: GroupId) => boolean): Promise<St
   const cluster = await createCluster({ topology: loadTopology({ text }).topology });
   t.teardown(() => cluster.close());
   const groups = cluster.nodes.flatMap(({ router }) => router.groups).filter(({ can }) => can.order);
-  await until('a leader of every group', () => groups.every((group) => group.leader() !== null) || undefined);
+  await until('a leader of every group', () => groups.every((group) => group.leader() !== null));
   const led = assertDefined(cluster.nodes[0], 'n1 runs').router.groups.map((group) => () => group.status().engine);
   const areReady = (): boolean => led.every((of) => !('available' in of()) || (of() as SemisyncStatus).available > 0);
-  await until('followers of every group', () => areReady() || undefined);
+  await until('followers of every group', areReady);
   const far = assertDefined(cluster.nodes[2], 'n3 runs');
   const holders = ['n2', 'n1'] as ReplicaId[];
   const forwarder = assertDefined(forwardBetween(cluster.nodes, () => holders).get(far.id), 'n3 forwards');

@@ -5,13 +5,12 @@ import { KvorumError } from '../../../../../src/base/errors/error.js';
 import { callNamed } from '../../../../../src/commands/table.js';
 import type { Keyspace, ReadWaiter } from '../../../../../src/replica/router.js';
 import { runReadCall } from '../../../../../src/replica/routing/read-call.js';
-import { begin, block, BlockingCluster, CUT_OFF_MS, write } from './cluster.js';
+import { begin, block, CUT_OFF_MS, start, write } from './support.js';
 
 const MIB = 1024 * 1024;
 
 t.test('calls at a follower', async (t) => {
-  const cluster = await BlockingCluster.start(t);
-  const [leader, follower] = cluster.byRole;
+  const [cluster, [leader, follower]] = await start(t);
   const { keyspace } = follower;
 
   t.test('a refusal long after another one is retried', async (t) => {
@@ -61,17 +60,16 @@ t.test('calls at a follower', async (t) => {
 });
 
 t.test('a snapshot wakes the calls whose keys it has changed, and the others go on waiting', async (t) => {
-  const cluster = await BlockingCluster.start(t, { engine: 'raft' }, { retainBytes: 0 });
-  const [leader, follower] = cluster.byRole;
+  const [cluster, [leader, follower]] = await start(t, { engine: 'raft' }, { retainBytes: 0 });
   await write(leader, 'XGROUP CREATE s g $ MKSTREAM');
   const lines = ['BLPOP k 0', 'XREAD BLOCK 0 STREAMS s $', 'XREADGROUP GROUP g c BLOCK 0 STREAMS s >'];
   const woken = await Promise.all(lines.map((line) => block(follower, line)));
   const waiting = await block(follower, 'BLPOP later 0');
-  cluster.isolate(follower);
+  cluster.isolate(follower.id);
   await write(leader, 'RPUSH k a', 'XADD s 1 f v');
   for (const key of ['x', 'y']) await write(leader, `SET ${key} ${'v'.repeat(MIB / 2)}`);
   await leader.replica.raftMembers[0]?.checkpointNow();
-  cluster.isolate(follower, false);
+  cluster.isolate(follower.id, false);
   t.strictSame(await Promise.all(woken.map(({ ended }) => ended)), ['k a', 's 1-0 f v', 's 1-0 f v']);
   t.equal(follower.replica.raftMembers[0]?.stats.snapshotsReceived, 1);
   await write(leader, 'RPUSH later b');

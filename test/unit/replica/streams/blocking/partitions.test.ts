@@ -1,28 +1,28 @@
 import t from 'tap';
 import { assertDefined } from '../../../../../src/base/assert.js';
-import { begin, block, BlockingCluster, CUT_OFF_MS, TIMING, write } from './cluster.js';
+import { begin, block, CUT_OFF_MS, entriesIn, nodeFor, start, TIMING, write } from './support.js';
 
 for (const engine of ['raft', 'semisync']) {
   t.test(`partitions of ${engine}`, async (t) => {
-    const cluster = await BlockingCluster.start(t, { engine, partitions: 2, replicationFactor: 2 });
+    const [cluster, nodes] = await start(t, { engine, partitions: 2, replicationFactor: 2 });
     // With two partitions, `a` is in the second and `b` in the first.
-    const [near, far] = [cluster.nodeFor('a', true), cluster.nodeFor('a', false)];
-    const system = assertDefined(near.keyspaces.system, 'the cluster has a system group');
+    const [near, far] = [nodeFor(nodes, 'a', true), nodeFor(nodes, 'a', false)];
+    const system = assertDefined(near.router.system, 'the cluster has a system group');
 
     t.test('each replica is woken by the change, also after its held read was renewed', async (t) => {
       await cluster.sleep(5000); // Each transfer to a preferred leader appends an entry.
-      for (const node of cluster.nodes) {
-        const { entries } = cluster;
+      for (const node of nodes) {
+        const entries = entriesIn(cluster);
         const waiters = [await block(node, 'BLPOP a 0'), await block(node, 'BLPOP a 0')];
         await cluster.sleep(TIMING.requestTimeoutMs + 300);
-        t.equal(cluster.entries, entries);
+        t.equal(entriesIn(cluster), entries);
         for (const [at, waiter] of waiters.entries()) {
           const { nowMs } = cluster;
           await write(near, `RPUSH a ${at}`);
           t.equal(await waiter.ended, `a ${at}`);
           t.ok(cluster.nowMs - nowMs < TIMING.heartbeatMs);
         }
-        t.equal(cluster.entries, entries + 4);
+        t.equal(entriesIn(cluster), entries + 4);
       }
     });
 
@@ -37,7 +37,7 @@ for (const engine of ['raft', 'semisync']) {
     });
 
     t.test('keys in several partitions are served in their order', async (t) => {
-      for (const node of cluster.nodes) {
+      for (const node of nodes) {
         await write(near, 'RPUSH b 1');
         await write(near, 'RPUSH a 2');
         t.strictSame([await begin(node, 'BRPOP a b 1').ended, await begin(node, 'BRPOP a b 1').ended], ['a 2', 'b 1']);
@@ -69,15 +69,15 @@ for (const engine of ['raft', 'semisync']) {
     for (const [name, change] of Object.entries({
       move: async () => {
         await system.placement.rebalance({ drain: [near.id], undrain: [], dryRun: false });
-        await cluster.until(() =>
-          cluster.nodes.every((node) => node.keyspace.partitions?.isHere(1) === (node !== near)),
+        await cluster.until('the move', () =>
+          nodes.every((node) => node.keyspace.partitions?.isHere(1) === (node !== near)),
         );
-        await cluster.until(() => system.placement.progress.keyspaces.length === 0);
+        await cluster.until('the end of all moves', () => system.placement.progress.keyspaces.length === 0);
       },
       split: () => system.split('default'),
     })) {
       t.test(`calls wait through a ${name}`, async (t) => {
-        const waiters = await Promise.all(cluster.nodes.map((node) => block(node, 'BLPOP b a 0')));
+        const waiters = await Promise.all(nodes.map((node) => block(node, 'BLPOP b a 0')));
         await change();
         t.equal(await write(near, 'RPUSH a 1 2 3'), '3');
         t.strictSame((await Promise.all(waiters.map(({ ended }) => ended))).sort(), ['a 1', 'a 2', 'a 3']);
@@ -87,22 +87,21 @@ for (const engine of ['raft', 'semisync']) {
 }
 
 t.test('a replica that reaches no holder sends its clients away, but not after a shorter break', async (t) => {
-  const cluster = await BlockingCluster.start(t, { engine: 'raft', partitions: 2, replicationFactor: 2 });
-  const far = cluster.nodeFor('a', false);
+  const [cluster, nodes] = await start(t, { engine: 'raft', partitions: 2, replicationFactor: 2 });
+  const far = nodeFor(nodes, 'a', false);
   const waiter = await block(far, 'BLPOP a 0');
-  cluster.isolate(far);
+  cluster.isolate(far.id);
   await cluster.sleep(CUT_OFF_MS);
-  cluster.isolate(far, false);
+  cluster.isolate(far.id, false);
   await cluster.sleep(CUT_OFF_MS / 2);
   t.notOk(waiter.hasEnded);
-  cluster.isolate(far);
+  cluster.isolate(far.id);
   t.equal(await waiter.ended, 'unavailable no_leader');
 });
 
 t.test('calls wait through the first split of a keyspace, and end with its deletion', async (t) => {
-  const cluster = await BlockingCluster.start(t);
-  const [node] = cluster.byRole;
-  const system = assertDefined(node.keyspaces.system, 'the cluster has a system group');
+  const [, [node]] = await start(t);
+  const system = assertDefined(node.router.system, 'the cluster has a system group');
   const waiter = await block(node, 'BLPOP a b 0');
   await system.split('default');
   await write(node, 'RPUSH b 1');

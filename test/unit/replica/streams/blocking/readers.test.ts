@@ -1,7 +1,7 @@
 import t from 'tap';
 import { systemScheduler } from '../../../../../src/base/scheduler.js';
 import { BlockedCalls } from '../../../../../src/replica/streams/blocking/blocked-calls.js';
-import { block, BlockingCluster, write } from './cluster.js';
+import { block, start, write } from './support.js';
 
 const READERS = 100;
 
@@ -10,8 +10,7 @@ for (const [what, idOf] of [
   ['different ids', (at: number) => `0-${at}`],
 ] as const) {
   t.test(`readers that wait after ${what} are woken over several turns`, async (t) => {
-    const cluster = await BlockingCluster.start(t);
-    const [leader] = cluster.byRole;
+    const [, [leader]] = await start(t);
     // Each woken reader takes a millisecond.
     let nowMs = 0;
     let turnStartMs = 0;

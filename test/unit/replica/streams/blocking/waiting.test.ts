@@ -1,35 +1,35 @@
 import t from 'tap';
 import { TIMED_OUT } from '../../../../../src/replica/streams/blocking/blocked-calls.js';
-import { begin, block, BlockingCluster, CUT_OFF_MS, TIMING, write, type Waiter } from './cluster.js';
+import { begin, block, CUT_OFF_MS, entriesIn, start, TIMING, write, type Waiter } from './support.js';
 
 function ends(waiters: readonly Waiter[]): Promise<string[]> {
   return Promise.all(waiters.map(({ ended }) => ended));
 }
 
 t.test('waiting', async (t) => {
-  const cluster = await BlockingCluster.start(t);
-  const [leader, follower, other] = cluster.byRole;
+  const [cluster, nodes] = await start(t);
+  const [leader, follower, other] = nodes;
 
   t.test('an arrival, a wait and a timeout write nothing, and let the group go quiescent', async (t) => {
-    const { entries, nowMs } = cluster;
-    const waiters = cluster.nodes.map((node) => begin(node, 'BLPOP none 4.5'));
+    const [entries, nowMs] = [entriesIn(cluster), cluster.nowMs];
+    const waiters = nodes.map((node) => begin(node, 'BLPOP none 4.5'));
     await cluster.sleep(4000);
-    t.ok(cluster.nodes.every(({ replica }) => replica.raftMembers.every(({ quiescent }) => quiescent)));
+    t.ok(nodes.every(({ replica }) => replica.raftMembers.every(({ quiescent }) => quiescent)));
     t.strictSame(await ends(waiters), ['nil', 'nil', 'nil']);
     t.equal(Math.round((cluster.nowMs - nowMs) / 100), 45);
-    t.equal(cluster.entries, entries);
+    t.equal(entriesIn(cluster), entries);
   });
 
   t.test('a push of n elements serves the first n calls in one entry, before the next heartbeat', async (t) => {
     const waiters = Array.from({ length: 6 }, () => begin(follower, 'BLPOP fifo 0'));
     await Promise.all(waiters.map(({ blocked }) => blocked));
     for (const round of [0, 2, 4]) {
-      const { entries, nowMs } = cluster;
+      const [entries, nowMs] = [entriesIn(cluster), cluster.nowMs];
       await write(leader, 'RPUSH fifo a b');
       t.strictSame(await ends(waiters.slice(round, round + 2)), ['fifo a', 'fifo b']);
       t.ok(cluster.nowMs - nowMs < 2 * TIMING.tickMs);
       await cluster.sleep(3 * TIMING.tickMs);
-      t.equal(cluster.entries, entries + 2);
+      t.equal(entriesIn(cluster), entries + 2);
     }
   });
 
@@ -48,12 +48,12 @@ t.test('waiting', async (t) => {
   t.test('a call that finds an element costs one entry and no read', async (t) => {
     await write(follower, 'RPUSH busy a b');
     const { stats } = follower.replica.raftMembers[0] ?? {};
-    const [entries, reads] = [cluster.entries, stats?.readsServed];
+    const [entries, reads] = [entriesIn(cluster), stats?.readsServed];
     t.strictSame(await ends([begin(follower, 'BRPOP none busy 1'), begin(follower, 'BRPOP none busy 1')]), [
       'busy b',
       'busy a',
     ]);
-    t.strictSame([cluster.entries, stats?.readsServed], [entries + 1, reads]);
+    t.strictSame([entriesIn(cluster), stats?.readsServed], [entries + 1, reads]);
   });
 
   t.test('a call does not time out on state that lacks an acknowledged push', async (t) => {
@@ -107,25 +107,26 @@ t.test('waiting', async (t) => {
     const waiters = Array.from({ length: 135 }, () => begin(leader, `BRPOPLPUSH k ${'d'.repeat(1_000_000)} 0`));
     t.equal(await waiters.at(-1)?.ended, 'error busy');
     for (const { call } of waiters) call?.interrupt(TIMED_OUT);
-    t.strictSame(cluster.nodes.map(({ calls }) => calls.size), [0, 0, 0]); // prettier-ignore
-    t.notOk(cluster.nodes.some(({ replica }) => replica.raftMembers[0]?.feed.isUrgent));
+    t.strictSame(nodes.map(({ calls }) => calls.size), [0, 0, 0]); // prettier-ignore
+    t.notOk(nodes.some(({ replica }) => replica.raftMembers[0]?.feed.isUrgent));
   });
 });
 
 t.test('a pop in flight when the leader stops gets its element, once', async (t) => {
-  const cluster = await BlockingCluster.start(t);
-  const [leader, follower, other] = cluster.byRole;
+  const [cluster, [leader, follower, other]] = await start(t);
   const waiters = [await block(follower, 'BLPOP k 0'), await block(other, 'BLPOP k 0')];
   await write(follower, 'RPUSH k a b c');
-  await cluster.stop(leader);
+  await cluster.stop(leader.id);
   t.strictSame((await ends(waiters)).sort(), ['k a', 'k b']);
   t.equal(await write(other, 'LPOP k 5'), 'c');
 });
 
 t.test('a pop outlasts the request timeout while there is no majority', async (t) => {
   for (const engine of ['raft', 'semisync']) {
-    const cluster = await BlockingCluster.start(t, { engine, ...(engine === 'semisync' && { promotion: 'manual' }) });
-    const [leader, ...followers] = cluster.byRole;
+    const [cluster, [leader, ...followers]] = await start(t, {
+      engine,
+      ...(engine === 'semisync' && { promotion: 'manual' }),
+    });
     await write(leader, 'RPUSH k a');
     for (const { id } of followers) cluster.network.pause(id, true);
     const waiter = begin(leader, 'BLPOP k 1');
@@ -137,19 +138,18 @@ t.test('a pop outlasts the request timeout while there is no majority', async (t
 });
 
 t.test('calls wait through a time without a leader, but not for ever', async (t) => {
-  const cluster = await BlockingCluster.start(t);
-  const [leader, follower] = cluster.byRole;
+  const [cluster, [leader, follower]] = await start(t);
   const before = await block(follower, 'BLPOP k 0');
-  cluster.isolate(follower);
+  cluster.isolate(follower.id);
   const meanwhile = begin(follower, 'BLPOP k 0.1');
   await write(leader, 'RPUSH k a b');
   await cluster.sleep(CUT_OFF_MS / 2);
-  cluster.isolate(follower, false);
+  cluster.isolate(follower.id, false);
   t.strictSame(await ends([before, meanwhile]), ['k a', 'k b']);
 
   const { nowMs } = cluster;
   const blocked = await block(follower, 'BLPOP k 0');
-  cluster.isolate(follower);
+  cluster.isolate(follower.id);
   t.strictSame(await ends([blocked, begin(follower, 'BLPOP other 1')]), [
     'unavailable no_leader',
     'unavailable no_leader',
@@ -158,8 +158,7 @@ t.test('calls wait through a time without a leader, but not for ever', async (t)
 });
 
 t.test('a deposed semisync leader sends its clients away', async (t) => {
-  const cluster = await BlockingCluster.start(t, { engine: 'semisync' });
-  const [leader, follower] = cluster.byRole;
+  const [, [leader, follower]] = await start(t, { engine: 'semisync' });
   const waiter = await block(leader, 'BLPOP k 0');
   await follower.keyspace.admin?.transferLeader(follower.id);
   t.equal(await waiter.ended, 'unavailable not_leader');

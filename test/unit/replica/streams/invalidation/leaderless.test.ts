@@ -33,7 +33,7 @@ for (const [conflicts, lasting, expiring, read] of [
     await stage.call(other, 'set k new');
     await stage.outrunLog(other);
     stage.link('heal', one);
-    await stage.until(() => groupAt(one).reader?.has('k') === true);
+    await stage.redis.cluster.until('the write', () => groupAt(one).reader?.has('k') === true);
     t.ok(await client.isInvalidatedWithin(100), 'the synced key is reported');
     if (conflicts === 'merge') return;
     await client.call('get k');
@@ -45,7 +45,7 @@ for (const [conflicts, lasting, expiring, read] of [
     );
     await stage.outrunLog(other);
     stage.link('heal', one);
-    await stage.until(() => groupAt(one).reader?.has('k') === false);
+    await stage.redis.cluster.until('the delete', () => groupAt(one).reader?.has('k') === false);
     t.ok(await client.isInvalidatedWithin(100), 'too many keys are a gap');
   });
 }

@@ -39,7 +39,7 @@ t.test('a snapshot empties caches', async (t) => {
   await stage.call(leader, 'set k new');
   await stage.outrunLog(leader);
   stage.link('heal', follower);
-  await stage.until(() => groupAt(follower).reader?.has('k') === true);
+  await stage.redis.cluster.until('the write', () => groupAt(follower).reader?.has('k') === true);
   await client.isInvalidatedWithin(100);
   t.matchStrict(client.pushes.join(), /all|other/, 'an unchanged key is invalidated too');
 });
@@ -62,7 +62,7 @@ t.test('a promotion invalidates the writes that it may have discarded', async (t
   t.equal(await deposed.call('get k'), 'lost');
   await groupAt(follower).admin?.semisync?.promote(true);
   stage.link('heal', leader);
-  await stage.until(() => groupAt(leader).reader?.has('k') === false);
+  await stage.redis.cluster.until('the delete', () => groupAt(leader).reader?.has('k') === false);
   t.ok(await deposed.isInvalidatedWithin(100), 'the discarded value is not cached');
 });
 
@@ -84,7 +84,7 @@ t.test('a semisync leader that applies late shows no value whose change the foll
   const members = [...leader.replica.members.values()].filter((member) => member.engine === 'semisync');
   const stalls = members.map((member) => t.capture(member, 'apply'));
   const written = stage.call(leader, 'set k new');
-  await stage.until(() => groupAt(follower).reader?.has('k') === true);
+  await stage.redis.cluster.until('the write', () => groupAt(follower).reader?.has('k') === true);
   const read = client.call('get k');
   await stage.redis.sleep(100);
   for (const stall of stalls) stall.restore();

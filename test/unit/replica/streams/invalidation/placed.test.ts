@@ -75,7 +75,10 @@ t.test('a move and a split empty caches, and later changes are reported by name'
     await read();
   };
   await system?.placement.rebalance({ drain: [leaver.router.self], undrain: [], dryRun: false });
-  await stage.until(() => groupAt(leaver).isRemote === true && groupAt(joiner).isRemote !== true);
+  await stage.redis.cluster.until(
+    'the move',
+    () => groupAt(leaver).isRemote === true && groupAt(joiner).isRemote !== true,
+  );
   await check('move');
   await system?.split('default');
   await check('split');

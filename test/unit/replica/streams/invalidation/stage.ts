@@ -48,7 +48,7 @@ export class Client {
   /** Sends a pipeline that must succeed, and returns the last reply. */
   async call(...commands: readonly string[]): Promise<string | undefined> {
     this.#socket.send(...commands);
-    await this.#stage.until(() => this.#replies.length === commands.length);
+    await this.#stage.redis.cluster.until('the replies', () => this.#replies.length === commands.length);
     const error = this.#replies.find((reply) => reply.startsWith('-'));
     assert(error === undefined, `the commands succeed: ${error}`);
     return this.#replies.splice(0).at(-1);
@@ -88,10 +88,6 @@ export class Stage {
     const lastMs = clock.monotonicMs() + ms - POLL_MS;
     while (!condition() && clock.monotonicMs() < lastMs) await this.redis.sleep(POLL_MS);
     return condition();
-  }
-
-  async until(condition: () => boolean): Promise<void> {
-    assert(await this.within(30_000, condition), `the condition holds: ${String(condition)}`);
   }
 
   call(node: VirtualNode, ...commands: readonly string[]): Promise<string | undefined> {

@@ -6,6 +6,7 @@ import { PubSub, type Delivery } from '../../../../../src/replica/streams/pubsub
 import { PubSubTransport } from '../../../../../src/replica/streams/pubsub/transport.js';
 import type { TransportHandlers } from '../../../../../src/transport/transport.js';
 import { MemoryNetwork } from '../../../../fixtures/memory-network.js';
+import { until } from '../../../../fixtures/until.js';
 
 const IDS = ['n1', 'n2', 'n3'].map((id) => replicaId(id));
 
@@ -13,10 +14,6 @@ interface Node {
   readonly id: ReplicaId;
   readonly pubsub: PubSub;
   readonly transport: PubSubTransport;
-}
-
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await new Promise((resolve) => setImmediate(resolve));
 }
 
 /** Timers fire when the test says so. */
@@ -77,7 +74,9 @@ async function startNodes(
   t.teardown(async () => {
     for (const { transport } of nodes) await transport.close();
   });
-  await until(() => nodes.every(({ transport }) => transport.status().every(({ connected }) => connected)));
+  await until('all links', () =>
+    nodes.every(({ transport }) => transport.status().every(({ connected }) => connected)),
+  );
   return nodes as [Node, Node, Node];
 }
 
@@ -99,11 +98,11 @@ t.test('a message reaches the subscribers at all replicas, in order, and only re
   first.pubsub.subscribe('channel', 'c\xff', one);
   second.pubsub.subscribe('pattern', 'c*', two);
   second.pubsub.subscribe('shard', 'c', two);
-  await until(() => third.pubsub.subscriptions.subscribers('shard', 'c') === 1);
+  await until('the subscription', () => third.pubsub.subscriptions.subscribers('shard', 'c') === 1);
   for (let at = 0; at < 100; at++) t.equal(say(third.pubsub, 'c\xff', `\0${at}`), 2);
   t.equal(say(third.pubsub, 'c', 'shards', 'shard'), 1);
   t.equal(say(third.pubsub, 'x', 'nobody'), 0);
-  await until(() => two.received.length === 101 && one.received.length === 100);
+  await until('the messages', () => two.received.length === 101 && one.received.length === 100);
   t.strictSame(
     one.received,
     Array.from({ length: 100 }, (_, at) => `channel  c\xff \0${at}`),
@@ -115,7 +114,7 @@ t.test('a message reaches the subscribers at all replicas, in order, and only re
   t.equal(two.received[100], 'shard  c shards');
   t.equal(first.transport.stats.received, 100, 'the message for shards was not sent to the first');
   second.pubsub.unsubscribe('pattern', 'c*', two);
-  await until(() => third.pubsub.subscriptions.size('pattern') === 0);
+  await until('the end of the subscription', () => third.pubsub.subscriptions.size('pattern') === 0);
   t.equal(say(third.pubsub, 'c\xff', 'again'), 1);
 });
 
@@ -125,15 +124,15 @@ t.test('subscriptions of a replica count while it is connected', async (t) => {
   const listener = new Listener();
   // Several messages.
   for (let at = 0; at < 5000; at++) first.pubsub.subscribe('channel', `c${at}`, listener);
-  await until(() => second.pubsub.subscriptions.size('channel') === 5000);
+  await until('the subscriptions', () => second.pubsub.subscriptions.size('channel') === 5000);
   network.cut(first.id, second.id);
-  await until(() => second.pubsub.subscriptions.size('channel') === 0);
+  await until('the loss of the link', () => second.pubsub.subscriptions.size('channel') === 0);
   t.equal(say(second.pubsub, 'c1', 'lost'), 0);
   first.pubsub.unsubscribe('channel', 'c0', listener);
   network.heal(first.id, second.id);
-  await until(() => second.pubsub.subscriptions.size('channel') === 4999);
+  await until('the subscriptions', () => second.pubsub.subscriptions.size('channel') === 4999);
   t.equal(say(second.pubsub, 'c1', 'found'), 1);
-  await until(() => listener.received.length > 0);
+  await until('the message', () => listener.received.length > 0);
   t.strictSame(listener.received, ['channel  c1 found']);
 });
 
@@ -142,17 +141,17 @@ t.test('a replica that does not keep up misses messages, and learns of subscript
   const [first, second] = await startNodes(t, network);
   const listener = new Listener();
   first.pubsub.subscribe('channel', 'c', listener);
-  await until(() => second.pubsub.subscriptions.size('channel') === 1);
+  await until('the subscription', () => second.pubsub.subscriptions.size('channel') === 1);
   network.pause(first.id, true);
-  while (second.transport.stats.dropped === 0) {
+  await until('a dropped message', () => {
     say(second.pubsub, 'c', 'x'.repeat(500));
-    await new Promise((resolve) => setImmediate(resolve));
-  }
+    return second.transport.stats.dropped > 0;
+  });
   second.pubsub.subscribe('channel', 'late', listener);
   await new Promise((resolve) => setImmediate(resolve));
   t.equal(first.pubsub.subscriptions.subscribers('channel', 'late'), 0);
   network.pause(first.id, false);
-  await until(() => first.pubsub.subscriptions.subscribers('channel', 'late') === 1);
+  await until('the late subscription', () => first.pubsub.subscriptions.subscribers('channel', 'late') === 1);
   t.equal(listener.received.length, second.transport.stats.sent);
 });
 
@@ -175,7 +174,7 @@ t.test('a subscription is confirmed when every connected replica knows it', asyn
   network.pause(third.id, true);
   let isConfirmed = false;
   const waiting = subscribed(first, 'd').then(() => (isConfirmed = true));
-  await until(() => say(second.pubsub, 'd', 'x') === 1);
+  await until('a receiver', () => say(second.pubsub, 'd', 'x') === 1);
   for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
   t.notOk(isConfirmed, 'a paused replica is waited for');
   scheduler.fire();
@@ -208,11 +207,11 @@ t.test('a peer with more names than fit is sent every message, until they fit ag
   for (const name of 'abcde') await subscribed(first, name, listener);
   t.strictSame([...subscriptions.names('channel')], ['a', 'b', 'c']);
   say(second.pubsub, 'e', 'still arrives');
-  await until(() => listener.received.length === 1);
+  await until('the message', () => listener.received.length === 1);
   for (const name of 'abc') first.pubsub.unsubscribe('channel', name, listener);
-  await until(() => subscriptions.size('channel') === 0);
+  await until('the end of the subscriptions', () => subscriptions.size('channel') === 0);
   scheduler.fire();
-  await until(() => subscriptions.size('channel') === 2);
+  await until('the subscriptions', () => subscriptions.size('channel') === 2);
   scheduler.fire();
   t.equal(subscriptions.incomplete.size, 0);
 });
