@@ -1,7 +1,6 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { CALM } from '../../fixtures/calm.js';
 import { PATIENCE_MS, retryUntil } from '../../fixtures/until.js';
 import { type TestCluster } from '../test-cluster.js';
 import { systemLeader } from './logged.js';
@@ -30,12 +29,7 @@ t.test('a disk is lost while splits and moves run', async (t) => {
   const quorum = { reads: 'quorum', writes: 'quorum' };
   const split = { default: { engine: 'raft' }, feed: { engine: 'semisync' }, likes: { engine: 'lww', ...quorum } };
   const moved = { orders: { engine: 'raft', ...placed }, carts: { engine: 'causal', ...placed, ...quorum } };
-  const repairing = await RepairingCluster.start(
-    t,
-    { ...split, ...moved },
-    { timing: CALM, log: { level: 'info' } },
-    4,
-  );
+  const repairing = await RepairingCluster.start(t, { ...split, ...moved }, { log: { level: 'info' } }, 4);
   const { cluster } = repairing;
   const admin = cluster.client('n1');
   await repairing.write('n1');
@@ -81,7 +75,7 @@ t.test('a disk is lost while splits and moves run', async (t) => {
 
 t.test('copies are rebuilt after a forced promotion, from the history that it chose', async (t) => {
   const keyspaces = { default: { engine: 'semisync', writeQuorum: 1, promotion: 'manual', leader: 'n1' } };
-  const repairing = await RepairingCluster.start(t, keyspaces, { storage: { checkpointBytes: 65_536 }, timing: CALM });
+  const repairing = await RepairingCluster.start(t, keyspaces, { storage: { checkpointBytes: 65_536 } });
   const { cluster } = repairing;
   const isAt = async (id: string, key: string): Promise<boolean> =>
     (await cluster.ask(id, 'GET', `/kv/${key}?consistency=one`)).status !== 404;
