@@ -68,10 +68,12 @@ t.test('the document of the Raft key-value store', async (t) => {
   const processes = new Map(IDS.map((id) => [id, start(id)]));
   t.teardown(() => Promise.all([...processes.values()].map((server) => server.kill())));
   await Promise.all([...processes.values()].map((server) => server.ready()));
-  await askUntil(
-    () => ask('http://localhost:8080/healthz'),
-    ({ status }) => status === 200,
-  );
+  // `/healthz` answers before there is a leader.
+  for (const port of [8080, 8081, 8082])
+    await askUntil(
+      () => ask(`http://localhost:${port}/readyz`),
+      ({ status }) => status === 200,
+    );
 
   // Test Operations.
   const first = '{"client_id":"cli1","seq":1,"value":"myvalue"}';
