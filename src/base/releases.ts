@@ -57,10 +57,17 @@ export const RELEASE_0_5: Release = {
 };
 export const RELEASE_0_6: Release = {
   name: '0.6',
-  commit: null,
+  commit: 'b405a445',
   protocol: 11,
   level: 5,
   formats: { ...RELEASE_0_5.formats, checkpoint: 5, leaderless: 3, mergeBatch: 2 },
+};
+export const RELEASE_0_7: Release = {
+  name: '0.7',
+  commit: null,
+  protocol: 12,
+  level: 6,
+  formats: { ...RELEASE_0_6.formats },
 };
 
 /** All versions, oldest first. */
@@ -71,10 +78,11 @@ export const RELEASES: readonly Release[] = [
   RELEASE_0_4,
   RELEASE_0_5,
   RELEASE_0_6,
+  RELEASE_0_7,
 ];
 /** The oldest release that upgrades directly: this build opens its files, and shares a cluster with it. */
 export const OLDEST_RELEASE = RELEASE_0_1;
-export const CURRENT_RELEASE = RELEASE_0_6;
+export const CURRENT_RELEASE = RELEASE_0_7;
 
 /** Versions of the peer protocol, both ends included. */
 export interface VersionRange {

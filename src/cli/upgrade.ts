@@ -30,6 +30,10 @@ const NOTES: Readonly<Record<string, readonly string[]>> = {
     'Replicas of 0.1 to 0.5 work together with 0.6.',
     'Make a backup first. A replica can go back to 0.5 only until the last one has started with 0.6: then the cluster rises to feature level 5, and 0.5 can neither open its data directories nor connect.',
   ],
+  '0.7.0': [
+    'Replicas of 0.1 to 0.6 work together with 0.7.',
+    'Make a backup first. A replica can go back to 0.6 only until the last one has started with 0.7: then the cluster rises to feature level 6, and 0.6 can neither open its data directories nor connect.',
+  ],
 };
 
 export interface UpgradeStep {

@@ -11,6 +11,7 @@
  * - 4: commands behave as in Redis 7.4, keys may be longer than 1,900 bytes, leaderless keyspaces may merge, and caches evict.
  * - 5: the keys of merging keyspaces have generations, groups have private records, locks are marked,
  *   and streams have the deletions of Redis 8.2.
+ * - 6: the formats of 0.7.
  */
 import { LIMITS } from '../base/limits.js';
 import type { Command } from './types.js';
@@ -64,7 +65,7 @@ export const ALTERATIONS_LEVEL = 5;
 export const EVICTION_FENCE_LEVEL = 5;
 
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
-export const FORMAT_LEVEL = 5;
+export const FORMAT_LEVEL = 6;
 
 /** The feature level that `command` was written for. */
 export function levelOf({ calls, level }: Pick<Command, 'calls' | 'level'>): number {
