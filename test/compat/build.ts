@@ -10,7 +10,8 @@ export type Release = (typeof RELEASES)[number];
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const BUILDS = join(ROOT, '.out');
-const SOURCES = ['src', 'native-like', 'configs', 'scripts/build.mjs', 'package.json', 'tsconfig.json'];
+/** Without the web pages, which no test asks a release for. */
+const SOURCES = ['src', ':!src/ui', 'native-like', 'configs', 'scripts/build.mjs', 'package.json', 'tsconfig.json'];
 
 /**
  * Builds a release out of the history of this repository, once. Resolves to its folder; null where the history is not
@@ -34,7 +35,10 @@ export function buildReleased(release: Release): string | null {
   symlinkSync(join(ROOT, 'node_modules'), join(building, 'node_modules'));
   // The types of a release have been checked, and checking takes most of the time of a build.
   renameSync(join(building, 'tsconfig.json'), join(building, 'checked.json'));
-  const unchecked = { extends: './checked.json', compilerOptions: { noCheck: true, declaration: false } };
+  const unchecked = {
+    extends: './checked.json',
+    compilerOptions: { noCheck: true, declaration: false, sourceMap: false },
+  };
   writeFileSync(join(building, 'tsconfig.json'), JSON.stringify(unchecked));
   // The build of the first release needs protobufjs-cli, which nothing else uses.
   // Without the hooks that the test runner gives to every process of Node.js: the compiler does not start with them.
