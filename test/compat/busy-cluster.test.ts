@@ -2,31 +2,76 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
+import { SUPPORTED_LEVEL } from '../../src/state-machine/supported-level.js';
 import { run } from '../cli/program.js';
 import { TestCluster } from '../cluster/test-cluster.js';
+import { effort } from '../fixtures/effort.js';
 import { converged } from '../fixtures/merging-cluster.js';
+import { containing } from '../fixtures/patterns.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { PATIENCE_MS, retryUntil } from '../fixtures/until.js';
 import { RELEASES } from './build.js';
 import { unpackArchive } from './pinned/archive.js';
 import {
+  BOUNDED,
   BUSY_SETTINGS,
   fillCache,
   keysOf,
   mergedAt,
   MERGING,
+  missingKinds,
   MOVED_KEYS,
+  privateRecordsOf,
   send,
+  WITH_SUCCESSOR,
   type BusyFacts,
+  type BusyKeyspace,
 } from './pinned/busy-cluster.js';
 import { FAR_MS } from './pinned/content.js';
 
 t.setTimeout(240_000);
-t.jobs = 2; // Each test waits for the sweep of unfinished moves.
+t.jobs = 2; // The tests wait for the sweep of unfinished moves.
 
-async function finishesImport(t: Test, cluster: TestCluster, { nearMs }: BusyFacts, exit: number): Promise<void> {
+/** The first release with a busy cluster, 0.5. */
+const FIRST_BUSY = '8d7ca481';
+
+/** Starts n1 alone, because without a leader no record is settled before it is read. */
+async function hasPrivateRecords(t: Test, cluster: TestCluster, recorded: readonly string[]): Promise<void> {
+  await cluster.start('n1');
+  const records = await privateRecordsOf(cluster.node('n1'));
+  t.strictSame(records, recorded, 'the private records are those that the release has read');
+  t.strictSame(missingKinds(records), [], 'they hold an import and unfinished moves');
+}
+
+async function finishesReplacement(t: Test, cluster: TestCluster): Promise<void> {
+  const client = cluster.client('n1');
+  const { changes = [] } = await client.members();
+  t.strictSame(
+    changes.map(({ id, replaced_by: successor, state }) => [id, state, successor]).sort(),
+    [
+      ['n3', 'leaving', 'n4'],
+      ['n4', 'joining', null],
+    ],
+    'the replacement is unfinished',
+  );
+  await cluster.start('n4');
+  await retryUntil('the end of the replacement', async () => (await client.members()).changes?.length === 0);
+  await cluster.kill('n3');
+  cluster.replica('n3').stage = 'removed';
+  cluster.replica('n4').stage = 'member';
+  await cluster.ready();
+  const { keyspaces, leaderless } = await client.members();
+  const groups = [...keyspaces.map(({ voters }) => voters), ...leaderless.map(({ members }) => members)];
+  t.strictSame([...new Set(groups.map((ids) => ids.toSorted().join()))], ['n1,n2,n4'], 'n4 has replaced n3 everywhere');
+  await retryUntil('the rise of the feature level', () => cluster.node('n4').replica.level.current === SUPPORTED_LEVEL);
+}
+
+async function finishesImport(t: Test, cluster: TestCluster, exit: number): Promise<void> {
   t.strictSame(await send(cluster, 'default', 'GET near'), ['$1 1'], 'a held key has not expired');
   t.hasStrict(await run(['import', '--finish', '--node', cluster.url('n1')]), { exit });
+}
+
+async function hasImportedKeys(t: Test, cluster: TestCluster, { nearMs }: BusyFacts): Promise<void> {
   const [near, ...others] = await send(
     cluster,
     'default',
@@ -52,13 +97,19 @@ async function merges(t: Test, cluster: TestCluster, { merged }: BusyFacts): Pro
   }
 }
 
-async function evicts(t: Test, cluster: TestCluster, { pages }: BusyFacts): Promise<void> {
-  t.strictSame(await keysOf(cluster, 'pages', 'old'), pages, 'the cache has its keys');
-  t.strictSame([...new Set(await fillCache(cluster, 'new'))], ['+OK']);
+async function evicts(t: Test, cluster: TestCluster, cache: BusyKeyspace, old: readonly string[]): Promise<void> {
+  t.strictSame(await keysOf(cluster, cache, 'old'), old, `the cache ${cache} has its keys`);
+  t.strictSame([...new Set(await fillCache(cluster, cache, 'new'))], ['+OK']);
   await retryUntil(
     'the eviction of old keys',
-    async () => (await keysOf(cluster, 'pages', 'old')).length < pages.length / 2,
+    async () => (await keysOf(cluster, cache, 'old')).length < old.length / 2,
   );
+}
+
+async function keepsBound(t: Test, cluster: TestCluster, old: readonly string[]): Promise<void> {
+  const [settings] = await send(cluster, BOUNDED.database, 'INFO memory');
+  t.matchStrict(settings, containing(`max_bytes=${BOUNDED.maxBytes},policy=${BOUNDED.eviction},`));
+  await evicts(t, cluster, BOUNDED.database, old);
 }
 
 async function keepsLocks(t: Test, cluster: TestCluster, { locks }: BusyFacts): Promise<void> {
@@ -83,6 +134,10 @@ async function finishesMoves(t: Test, cluster: TestCluster): Promise<void> {
     },
     { timeoutMs: 2 * PATIENCE_MS },
   );
+  await retryUntil('the removal of their private records', async () => {
+    const records = await privateRecordsOf(cluster.node('n1'));
+    return !records.some((record) => /^\w+ (move|value):/.test(record));
+  });
   const reads = MOVED_KEYS.map((key) => `LRANGE ${key} 0 -1`).join(';');
   const lists = (await Promise.all(sides.map((side) => send(cluster, side, reads)))).flat();
   t.strictSame(
@@ -92,27 +147,74 @@ async function finishesMoves(t: Test, cluster: TestCluster): Promise<void> {
   );
 }
 
-for (const release of RELEASES.slice(RELEASES.indexOf('8d7ca481'))) {
-  for (const isRestored of [false, true]) {
-    t.test(`${release}: ${isRestored ? 'the backup' : 'the data directories'} of a busy cluster`, async (t) => {
-      const unpacked = testDirectory(t);
-      unpackArchive(release, unpacked);
-      const folder = join(unpacked, 'busy');
-      const facts = JSON.parse(readFileSync(join(folder, 'facts.json'), 'utf8')) as BusyFacts;
-      const cluster = await TestCluster.create(isRestored ? join(folder, 'empty') : folder, {
-        hosts: 'this thread',
-        settings: BUSY_SETTINGS,
-      });
-      t.teardown(() => cluster.close());
-      await cluster.startAll();
-      if (isRestored)
-        t.hasStrict(await run(['restore', 'full.backup', '--node', cluster.url('n1')], { cwd: folder }), { exit: 0 });
-      // After a restore, exit code 2 says that a transaction may be partial.
-      await finishesImport(t, cluster, facts, isRestored ? 2 : 0);
-      await merges(t, cluster, facts);
-      await evicts(t, cluster, facts);
-      await keepsLocks(t, cluster, facts);
-      await finishesMoves(t, cluster);
-    });
-  }
+async function restoresTakenKeys(
+  t: Test,
+  cluster: TestCluster,
+  folder: string,
+  shown: readonly string[],
+): Promise<void> {
+  await send(cluster, 'right', 'FLUSHDB');
+  const { exit, stderr } = await run(['restore', 'left.backup', '--into', 'right', '--node', cluster.url('n1')], {
+    cwd: folder,
+  });
+  t.equal(exit, 0, stderr);
+  const restored = await keysOf(cluster, 'right', 'moved');
+  t.strictSame(
+    restored.filter((key) => shown.includes(key)),
+    shown,
+  );
+  t.ok(restored.length > shown.length, 'the keys that moves had taken are restored too');
+  t.strictSame(
+    await send(cluster, 'right', restored.map((key) => `LRANGE ${key} 0 -1`).join(';')),
+    restored.map((key) => `*1 $${key.length} ${key}`),
+  );
+}
+
+/** Creates a cluster on the data directories of an archive, or on empty ones. */
+async function unpack(t: Test, release: string, isEmpty: boolean): Promise<[TestCluster, BusyFacts, folder: string]> {
+  const unpacked = testDirectory(t);
+  unpackArchive(release, unpacked);
+  const folder = join(unpacked, 'busy');
+  const facts = JSON.parse(readFileSync(join(folder, 'facts.json'), 'utf8')) as BusyFacts;
+  t.equal(facts.since06 === undefined, release === FIRST_BUSY, 'only the archive of 0.5 lacks the data of 0.6');
+  const cluster = await TestCluster.create(isEmpty ? join(folder, 'empty') : folder, {
+    hosts: 'this thread',
+    replicas: isEmpty || facts.since06 === undefined ? 3 : WITH_SUCCESSOR,
+    settings: BUSY_SETTINGS,
+  });
+  t.teardown(() => cluster.close());
+  return [cluster, facts, folder];
+}
+
+async function goesOn(t: Test, cluster: TestCluster, facts: BusyFacts): Promise<void> {
+  await hasImportedKeys(t, cluster, facts);
+  await merges(t, cluster, facts);
+  await evicts(t, cluster, 'pages', facts.pages);
+  if (facts.since06 !== undefined) await keepsBound(t, cluster, facts.since06.bounded);
+  await keepsLocks(t, cluster, facts);
+  await finishesMoves(t, cluster);
+}
+
+// CI opens the last release, and the gate also the older ones.
+for (const release of RELEASES.slice(effort(-1, RELEASES.indexOf(FIRST_BUSY)))) {
+  t.test(`${release}: the data directories of a busy cluster`, async (t) => {
+    const [cluster, facts] = await unpack(t, release, false);
+    if (facts.since06 !== undefined) await hasPrivateRecords(t, cluster, facts.since06.privateRecords);
+    await cluster.startAll();
+    if (facts.since06 !== undefined) await finishesReplacement(t, cluster);
+    await finishesImport(t, cluster, 0);
+    await goesOn(t, cluster, facts);
+  });
+
+  t.test(`${release}: the backup of a busy cluster`, async (t) => {
+    const [cluster, facts, folder] = await unpack(t, release, true);
+    await cluster.startAll();
+    const { exit, stderr } = await run(['restore', 'full.backup', '--node', cluster.url('n1')], { cwd: folder });
+    t.equal(exit, 0, stderr);
+    // A backup of 0.5 holds the import's state as keys. Exit code 2 says that a transaction may be partial.
+    if (facts.since06 === undefined) await finishesImport(t, cluster, 2);
+    else t.matchStrict(stderr, /default was saved during an import --follow/, 'the restore warns of the import');
+    await goesOn(t, cluster, facts);
+    if (facts.since06 !== undefined) await restoresTakenKeys(t, cluster, folder, facts.since06.left);
+  });
 }

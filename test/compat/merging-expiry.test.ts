@@ -4,6 +4,7 @@ import t from 'tap';
 import { loadTopology } from '../../src/config/load.js';
 import { createCluster } from '../../src/host/cluster.js';
 import { isLeaderless } from '../../src/replica/groups/any-member.js';
+import { SUPPORTED_LEVEL } from '../../src/state-machine/supported-level.js';
 import { TestCluster } from '../cluster/test-cluster.js';
 import { untilReplies } from '../fixtures/merging-cluster.js';
 import { talkTo } from '../fixtures/redis-connections.js';
@@ -87,7 +88,7 @@ t.test('totals are exact, and the data of the release keeps its deadline', async
 t.test('the release refuses the directories, whose digests are equal', async (t) => {
   for (const id of cluster.ids) await cluster.drain(id);
   await t.rejects(cluster.start('n3', { cli: RELEASED_CLI }));
-  t.matchStrict(cluster.process('n3').stderr, /feature level 5/);
+  t.matchStrict(cluster.process('n3').stderr, new RegExp(`feature level ${SUPPORTED_LEVEL}`));
   const { topology } = loadTopology({ file: cluster.file('n1') });
   await using opened = await createCluster({ topology: { ...topology, local: topology.replicas.map(({ id }) => id) } });
   const members = opened.nodes.flatMap(({ replica }) => [...replica.members.values()].filter(isLeaderless));

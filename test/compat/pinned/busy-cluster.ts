@@ -1,8 +1,15 @@
 /**
  * The recorded busy cluster: three replicas with merging keyspaces and a cache, killed while locks were held, keys were
- * being moved and `import --follow` ran. The recorder and the test share these definitions.
+ * being moved and `import --follow` ran. Since 0.6, n4 was also replacing n3, and an undeclared database has a bound.
+ * The recorder and the test share these definitions.
  */
+import { assertDefined } from '../../../src/base/assert.js';
+import { valueOf } from '../../../src/commands/arguments.js';
+import type { ReplicaNode } from '../../../src/index.js';
+import { NEXT_ID_KEY } from '../../../src/kv/collections/elements.js';
+import { FLUSHED, PRIVATE, privateItems } from '../../../src/kv/private-records.js';
 import type { TestCluster } from '../../cluster/test-cluster.js';
+import { until } from '../../fixtures/until.js';
 import { callsOf } from './calls.js';
 import { converse } from './content.js';
 
@@ -17,7 +24,12 @@ export const BUSY_SETTINGS = {
   },
   storage: { checkpointBytes: 65_536, segmentBytes: 131_072 },
 };
-export type BusyKeyspace = keyof typeof BUSY_SETTINGS.keyspaces;
+/** The undeclared database that `keyspace alter` has made a cache. */
+export const BOUNDED = { database: 9, maxBytes: 50_000, eviction: 'allkeys-lru' } as const;
+export type BusyKeyspace = keyof typeof BUSY_SETTINGS.keyspaces | typeof BOUNDED.database;
+
+/** The replicas of a cluster in which n4 replaces n3. */
+export const WITH_SUCCESSOR = [{ id: 'n1' }, { id: 'n2' }, { id: 'n3' }, { id: 'n4', joining: true }];
 
 export const MERGING = ['counts', 'carts'] as const;
 /** One key of each type that merges. Each has a twin with the suffix `:ttl`, which has a deadline. */
@@ -31,13 +43,26 @@ export const MOVED_KEYS: readonly string[] = Array.from({ length: 24 }, (_, at) 
 export interface BusyFacts {
   readonly merged: readonly string[];
   readonly pages: readonly string[];
-  readonly locks: readonly { readonly keyspace: BusyKeyspace; readonly key: string; readonly token: number }[];
+  readonly locks: readonly {
+    readonly keyspace: (typeof LOCKED)[number];
+    readonly key: string;
+    readonly token: number;
+  }[];
   /** The expiry in Redis of the imported key `near`, which the importer held. */
   readonly nearMs: number;
+  /** Absent in the archive of 0.5. */
+  readonly since06?: {
+    /** The keys of the bounded database. */
+    readonly bounded: readonly string[];
+    /** The moved keys that `left` showed during `left.backup`, which also holds those that moves had taken from it. */
+    readonly left: readonly string[];
+    /** Those of n1 when it starts alone. */
+    readonly privateRecords: readonly string[];
+  };
 }
 
 export function databaseOf(keyspace: BusyKeyspace): number {
-  return Object.keys(BUSY_SETTINGS.keyspaces).indexOf(keyspace);
+  return typeof keyspace === 'number' ? keyspace : Object.keys(BUSY_SETTINGS.keyspaces).indexOf(keyspace);
 }
 
 /** Sends commands to a keyspace. The replies have spaces for line ends. */
@@ -63,11 +88,11 @@ export async function mergedAt(cluster: TestCluster, id: string): Promise<readon
   ).flat();
 }
 
-/** Writes twice the bound of the cache. */
-export function fillCache(cluster: TestCluster, prefix: string): Promise<string[]> {
+/** Writes twice the bound of a cache. */
+export function fillCache(cluster: TestCluster, cache: BusyKeyspace, prefix: string): Promise<string[]> {
   return send(
     cluster,
-    'pages',
+    cache,
     Array.from({ length: 50 }, (_, at) => `SET ${prefix}${at} ${'p'.repeat(2000)}`).join(';'),
   );
 }
@@ -79,4 +104,36 @@ export async function keysOf(cluster: TestCluster, keyspace: BusyKeyspace, prefi
     .split(' ')
     .filter((word) => word.startsWith(prefix))
     .sort();
+}
+
+/** The private records of the import and the moves at a replica, each as `keyspace name value`. A collection shows its type. */
+export async function privateRecordsOf({ replica }: ReplicaNode): Promise<readonly string[]> {
+  await until('the replay of the WAL', () =>
+    replica.raftMembers.every(({ appliedIndex, raft }) => appliedIndex === raft.commitIndex),
+  );
+  return replica.raftMembers.flatMap(({ group, reader }) => {
+    const [keyspace = ''] = group.split('/');
+    if (!['default', 'left', 'right'].includes(keyspace)) return [];
+    const elements = assertDefined(reader.elementsOf?.(''), 'the group is local');
+    const items = privateItems(elements, { start: NEXT_ID_KEY + PRIVATE.group, end: FLUSHED.end });
+    return Array.from(
+      items,
+      ([name, item]) => `${keyspace} ${name} ${item.type ?? Buffer.from(valueOf(item)).toString('latin1')}`,
+    );
+  });
+}
+
+const PRIVATE_KINDS = [
+  /^default group:importing /,
+  /^default group:marker /,
+  /^default import:checkpoint/,
+  /^(left|right) group:last-move /,
+  /^(left|right) move:\S+ \["open",\d+,"\w+","\1"/,
+  /^(left|right) move:\S+ \["taken"/,
+  /^(left|right) value:\S+ list$/,
+];
+
+/** The kinds that `records` lack, of an import in sync, a move that has not taken its key yet, and one that has. */
+export function missingKinds(records: readonly string[]): readonly string[] {
+  return PRIVATE_KINDS.filter((kind) => !records.some((record) => kind.test(record))).map(String);
 }

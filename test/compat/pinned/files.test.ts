@@ -47,6 +47,8 @@ async function singleReplica(t: Test, folder: string): Promise<TestCluster> {
 
 t.test('the last release has an archive', async (t) => {
   t.ok(archivedReleases().includes(RELEASES.at(-1) ?? ''), 'record it as CONTRIBUTING.md describes');
+  const recorded = Object.keys(readJson(unpacked(t, RELEASES.at(-1) ?? ''), 'messages.json') as object);
+  t.strictSame(recorded.sort(), SAMPLES.map(({ name }) => name).sort(), 'it holds every sample of messages.ts');
 });
 
 for (const release of archivedReleases()) {

@@ -1,16 +1,18 @@
-/** The bytes that a merging group stores and sends. Run as a program, it records those of level 5, which is allowed until their release. */
+/** The bytes that a merging group stores and sends. Run as a program, it records them for a level of `MERGED_FILES` that is not released. */
 import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { brotliCompressSync } from 'node:zlib';
+import { assertDefined } from '../../../src/base/assert.js';
+import { CURRENT_RELEASE } from '../../../src/base/releases.js';
 import { BatchBuilder } from '../../../src/kv/batch-builder.js';
 import { LEAVES } from '../../../src/kv/dotted/leaf-sums.js';
 import { Group } from '../../unit/kv/merged/members.js';
 
 /** The recordings by feature level. */
-export const MERGED_FILES = {
+export const MERGED_FILES: Readonly<Record<number, string>> = {
   4: 'test/compat/pinned/merged.json.br',
   5: 'test/compat/pinned/generations.json.br',
-} as const;
+};
 
 function hex(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString('hex');
@@ -51,5 +53,8 @@ export function mergedBytes(level: number) {
   };
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url))
-  writeFileSync(MERGED_FILES[5], brotliCompressSync(JSON.stringify(mergedBytes(5))));
+if (process.argv[1] === fileURLToPath(import.meta.url)) {
+  const { level } = CURRENT_RELEASE;
+  const file = assertDefined(MERGED_FILES[level], `MERGED_FILES names a file for level ${level}`);
+  writeFileSync(file, brotliCompressSync(JSON.stringify(mergedBytes(level))));
+}

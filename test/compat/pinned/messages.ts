@@ -2,9 +2,10 @@
  * Samples of the messages and records that are newer than those of test/unit/wire/recorded.ts. All numbers and texts of a
  * sample differ, and each flag is set in a sample of its own, so that no two fields can change places.
  */
-import { logIndex, term, type GroupId, type Revision } from '../../../src/base/brand.js';
-import type { CommandResult } from '../../../src/kv/types.js';
+import { logIndex, replicaId, term, type GroupId, type Revision } from '../../../src/base/brand.js';
+import type { Command, CommandResult } from '../../../src/kv/types.js';
 import { RETRANSMIT } from '../../../src/replica/groups/ordered/snapshot-probes.js';
+import type { ForwardedRead } from '../../../src/replica/routing/forwarding/request.js';
 import { ROUTE } from '../../unit/wire/arbitraries.js';
 import type { Modules } from './modules.js';
 
@@ -31,6 +32,16 @@ const payload = Buffer.from('payload');
 const nonce = Uint8Array.from({ length: 16 }, (_, at) => at);
 const [folder, retired] = ['0123456789abcdef'.repeat(2), 'fedcba9876543210'.repeat(2)];
 const tail = { lastIndex: 90, lastTerm: 66, commit: 70, writeQuorum: 2, quorums: [], forcedTerm: 65, isFloor: true };
+const sizes = ['isCounted', 'isExhausted', 'isImporting'].map((flag, at) => ({
+  partition: 1 + at,
+  bytes: 2 ** 35 + at,
+  largeBytes: 2 ** 34 + at,
+  keyCount: 300 + at,
+  isCounted: false,
+  isExhausted: false,
+  isImporting: false,
+  [flag]: true,
+}));
 
 /** The fields of each message, and the group that its envelope names. A name begins with the type of the message. */
 const MESSAGES: Readonly<Record<string, readonly [fields: object, group?: string]>> = {
@@ -71,6 +82,19 @@ const MESSAGES: Readonly<Record<string, readonly [fields: object, group?: string
     { term: 7, streamId: 8, index: 300, indexTerm: 6, sequence: 9, last: false, data: Buffer.alloc(0) },
   ],
   'snapshotChunkResponse that asks for a retransmission': [{ term: 7, streamId: 8, sequence: RETRANSMIT, ok: false }],
+  drain: [{ isDone: false }],
+  sizeReport: [{ keyspace: 'pages', partitions: 8, policy: 'allkeys-lru', sizes, round: 9 }, '~sizes/0'],
+  sizeQuery: [{ keyspace: 'pages', created: 300, partitions: 8, round: 9, wanted: [2, 5] }, '~sizes/0'],
+  fullSyncEnd: [
+    {
+      id: 7,
+      position: 8,
+      vector: [{ origin: 'n1~a', seq: 301, boot: 9 }],
+      counter: 300,
+      collectedTo: 200,
+      coversCollected: false,
+    },
+  ],
 };
 
 function envelopeSamples([title, [fields, group = GROUP]]: [string, (typeof MESSAGES)[string]]): Sample[] {
@@ -122,6 +146,25 @@ const LINK_SAMPLES: readonly Sample[] = [
     ({ handshake }, bytes) => handshake.decodeHello(bytes.subarray(FRAME_HEAD_BYTES)),
   ),
   sample(
+    'Hello to a member',
+    { ...peer, versions: { min: 4, max: 11 }, to: 'n2', nonce, toMember: true },
+    ({ handshake }, hello) => handshake.encodeHello(hello),
+    ({ handshake }, bytes) => handshake.decodeHello(bytes.subarray(FRAME_HEAD_BYTES)),
+  ),
+  sample(
+    'AddressBook',
+    [
+      {
+        id: replicaId('n2'),
+        version: 7,
+        current: { peer: 'b:1', http: 'b:2', redis: 'b:3', region: 'eu' },
+        former: [{ peer: 'a:4', http: null, redis: null, region: 'us' }],
+      },
+    ],
+    ({ codec }, statements) => codec.encodeStatements(statements),
+    ({ codec }, bytes) => codec.decodeFrame(bytes.subarray(FRAME_HEAD_BYTES), ROUTE).statements,
+  ),
+  sample(
     'HelloAccepted',
     { ...peer, outcome: 'accepted', version: 9 } as const,
     ({ handshake }, answer) => handshake.encodeAnswer(answer, nonce),
@@ -133,6 +176,35 @@ const script = { sha: 'ab'.repeat(20), caller: { database: 5, rights: null } };
 const limits = { keyBytes: 1024, valueBytes: 4096, level: 3, isForwarded: true };
 const fcall = { name: 'fcall', args: [payload], script: { ...script, target: { name: 'run', revision: 11 } } };
 const result: CommandResult = { revision: 8 as Revision, operations: [], error: 'stale_seq', duplicate: false };
+
+const longDigits = { ...fcall, script: { ...fcall.script, caller: { ...script.caller, uses17Digits: true } } } as const;
+const read = { name: 'get', args: [payload] };
+
+function batchSample(name: string, command: Command): Sample {
+  return sample(
+    name,
+    command,
+    ({ machine }, value) => {
+      const builder = new machine.BatchBuilder(true);
+      builder.addCommand(value);
+      return builder.take(true);
+    },
+    ({ batchReader }, bytes) => {
+      const reader = new batchReader.BatchReader(bytes);
+      reader.next();
+      return reader.decode();
+    },
+  );
+}
+
+function readSample(name: string, options: ForwardedRead['options']): Sample {
+  return sample(
+    name,
+    { kind: 'read', consistency: 'stale', options } as const,
+    ({ forwarded }, value) => forwarded.encodeRequest(value),
+    ({ forwarded }, bytes) => forwarded.decodeRequest(bytes),
+  );
+}
 
 /** The encodings within the opaque fields of messages. */
 const BODY_SAMPLES: readonly Sample[] = [
@@ -159,15 +231,37 @@ const BODY_SAMPLES: readonly Sample[] = [
     ({ forwarded }, write) => forwarded.encodeRequest(write),
     ({ forwarded }, bytes) => forwarded.decodeRequest(bytes),
   ),
+  readSample('ClientRead', {
+    call: { ...fcall, name: 'fcall_ro', script: { ...script, target: { name: 'run', revision: 0 } } },
+  }),
+  readSample('ClientRead with 17 digits', {
+    call: { name: 'eval_ro', args: [payload], script: { ...script, caller: longDigits.script.caller } },
+  }),
+  readSample('ClientRead that touches no key', { call: read, noTouch: true }),
+  readSample('ClientRead that wants a footprint', { call: { ...read, wantsFootprint: true } }),
+  batchSample('Calls with 17 digits, without a touch, and with a footprint', {
+    operations: [],
+    calls: { list: [{ ...read, wantsFootprint: true }, { ...read, noTouch: true }, longDigits], ...limits, level: 5 },
+  }),
+  batchSample('Operation that writes a lock', {
+    operations: [{ op: 'put', key: 'held', value: payload, ttlMs: 9000, isLock: true }],
+  }),
   sample(
-    'ClientRead',
-    {
-      kind: 'read',
-      consistency: 'stale',
-      options: { call: { ...fcall, name: 'fcall_ro', script: { ...script, target: { name: 'run', revision: 0 } } } },
-    } as const,
-    ({ forwarded }, read) => forwarded.encodeRequest(read),
+    'KeyPoll',
+    { kind: 'keys', log: 'a1', next: 2 ** 35 },
+    ({ forwarded }, poll) => forwarded.encodeKeyPoll(poll),
     ({ forwarded }, bytes) => forwarded.decodeRequest(bytes),
+  ),
+  ...[false, true].map((isGap) =>
+    sample(
+      isGap ? 'ChangedKeys isGap' : 'ChangedKeys',
+      {
+        kind: 'keys',
+        changed: { log: 'a1', next: 2 ** 35, isGap, keys: [{ key: 'k\xff', revision: 300, origin: 'n1~a' }] },
+      } as const,
+      ({ answers }, answer) => answers.encodeAnswer(answer),
+      ({ answers }, bytes) => answers.decodeAnswer(bytes),
+    ),
   ),
   sample(
     'the results of a ReplayResponse',
@@ -202,6 +296,18 @@ const BODY_SAMPLES: readonly Sample[] = [
   ),
 ];
 
+const meta = {
+  revision: 9 as Revision,
+  size: 8,
+  sessionClock: 7,
+  evictions: 6,
+  hasForgotten: true,
+  closed: 2,
+  timeMs: 2 ** 41,
+  level: 3,
+  lag: 500,
+};
+
 const STORED_SAMPLES: readonly Sample[] = [
   sample(
     'the WAL record reset',
@@ -213,21 +319,16 @@ const STORED_SAMPLES: readonly Sample[] = [
     },
     ({ unitDecoder }, bytes) => unitDecoder.decodeUnit(bytes.subarray(UNIT_HEAD_BYTES)).records,
   ),
-  sample(
-    'checkpoint metadata with a lag',
-    {
-      revision: 9 as Revision,
-      size: 8,
-      sessionClock: 7,
-      evictions: 6,
-      hasForgotten: true,
-      closed: 2,
-      timeMs: 2 ** 41,
-      level: 3,
-      lag: 500,
-    },
-    ({ records }, meta) => records.encodeMeta(meta),
-    ({ records }, bytes) => records.decodeMeta(bytes),
+  ...Object.entries({
+    'checkpoint metadata with a lag': meta,
+    'checkpoint metadata with lock marks': { ...meta, level: 5, unmarkedRevision: 4 },
+  }).map(([name, value]) =>
+    sample(
+      name,
+      value,
+      ({ records }, stored) => records.encodeMeta(stored),
+      ({ records }, bytes) => records.decodeMeta(bytes),
+    ),
   ),
 ];
 

@@ -1,12 +1,14 @@
 /** The readers and writers of a build's formats. A release records with its own, and the tests use those of this build. */
 import { join } from 'node:path';
 import type * as ReplyCodec from '../../../src/commands/reply-codec.js';
+import type * as BatchReader from '../../../src/kv/batch-reader.js';
 import type * as BatchTime from '../../../src/kv/batch-time.js';
 import type * as ByteWriter from '../../../src/kv/byte-writer.js';
 import type * as Records from '../../../src/kv/records.js';
 import type * as Receipt from '../../../src/replica/groups/execution/receipt.js';
 import type * as Request from '../../../src/replica/groups/execution/request.js';
 import type * as EntryResults from '../../../src/replica/groups/ordered/entry-results.js';
+import type * as Answers from '../../../src/replica/routing/forwarding/answer.js';
 import type * as Forwarded from '../../../src/replica/routing/forwarding/request.js';
 import type * as StateMachine from '../../../src/state-machine/index.js';
 import type * as NodeFileSystem from '../../../src/storage/node-file-system.js';
@@ -17,6 +19,8 @@ import type * as Codec from '../../../src/wire/codec.js';
 import type * as Handshake from '../../../src/wire/handshake.js';
 
 export interface Modules {
+  readonly answers: typeof Answers;
+  readonly batchReader: typeof BatchReader;
   readonly codec: typeof Codec;
   readonly fileSystem: typeof NodeFileSystem;
   readonly forwarded: typeof Forwarded;
@@ -35,6 +39,8 @@ export interface Modules {
 }
 
 const PATHS: Readonly<Record<keyof Modules, string>> = {
+  answers: 'replica/routing/forwarding/answer.js',
+  batchReader: 'kv/batch-reader.js',
   codec: 'wire/codec.js',
   fileSystem: 'storage/node-file-system.js',
   forwarded: 'replica/routing/forwarding/request.js',

@@ -1,19 +1,24 @@
 /** Records the busy cluster (busy-cluster.ts) with a release's server, client and importer. Needs redis-server 7.4. */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 import { assert, assertDefined } from '../../../src/base/assert.js';
+import { replicaId } from '../../../src/base/brand.js';
+import { silentLogger } from '../../../src/base/logger.js';
+import type * as Node from '../../../src/host/node.js';
 import type * as Kvorum from '../../../src/index.js';
 import { AT_ONCE, say } from '../../cluster/following.js';
+import { addressesOf } from '../../cluster/network.js';
 import { TestCluster } from '../../cluster/test-cluster.js';
 import { startReferenceRedis } from '../../fixtures/redis-server.js';
-import { retryUntil } from '../../fixtures/until.js';
+import { PATIENCE_MS, retryUntil, until } from '../../fixtures/until.js';
 import { releasedCli } from '../build.js';
 import { copyData } from './archive.js';
 import {
+  BOUNDED,
   BUSY_SETTINGS,
   databaseOf,
   fillCache,
@@ -22,17 +27,26 @@ import {
   MERGED_KEYS,
   mergedAt,
   MERGING,
+  missingKinds,
   MOVED_KEYS,
+  privateRecordsOf,
   send,
+  WITH_SUCCESSOR,
   type BusyFacts,
 } from './busy-cluster.js';
 import { converse, FAR_MS } from './content.js';
 
 const KILLS_MAX = 10;
-/** Suspends the timers of 5 s, among them the sweep of unfinished moves, which would race with the backup. */
+/** Suspends the timers of 5 s, among them the sweep of unfinished moves, which would race with the backup of one side. */
 const NO_SWEEP =
   '--import=data:text/javascript,{const[every]=[setInterval];globalThis.setInterval=(run,ms)=>every(run,ms===5000&&2**30||ms)}';
-const MOVE_RECORDS = 'kvorum:move:record:';
+/** A write that causes a checkpoint. */
+const FILLER = `SET filler ${'f'.repeat(70_000)}`;
+
+async function untilCheckpoint(cluster: TestCluster, keyspace: string): Promise<void> {
+  const manifests = cluster.ids.map((id) => join(cluster.dataDir, id, `checkpoint/${keyspace}%2F0/MANIFEST`));
+  await until(`a checkpoint of ${keyspace}`, () => manifests.every((path) => existsSync(path)));
+}
 
 function mergedWrites(round: number, suffix: string): string {
   return `SET text${suffix} v${round}; INCRBY count${suffix} 7; INCRBYFLOAT float${suffix} 0.25; INCR gone${suffix}; DEL gone${suffix}
@@ -48,7 +62,7 @@ async function writeMerged(cluster: TestCluster): Promise<void> {
       mergedWrites(round, ''),
       mergedWrites(round, ':ttl'),
       ...MERGED_KEYS.map((key, at) => `PEXPIREAT ${key}:ttl ${FAR_MS + 10 * round + at}`),
-      ...(round === 2 ? [`SET filler ${'f'.repeat(70_000)}`] : []),
+      ...(round === 2 ? [FILLER] : []),
     ];
     for (const keyspace of MERGING) {
       const refusal = (await send(cluster, keyspace, commands.join(';'), id)).find((reply) => reply.startsWith('-'));
@@ -61,26 +75,26 @@ async function writeMerged(cluster: TestCluster): Promise<void> {
   }
 }
 
-/** Kills an importer that is in sync. Returns the expiry of `near`. */
+/** Kills an importer that is in sync, and whose records are in a checkpoint and in the WAL. Returns the expiry of `near`. */
 async function interruptImport(cluster: TestCluster, cli: string, scratch: string): Promise<number> {
   const server = assertDefined(await startReferenceRedis([...AT_ONCE, '--dir', scratch]), 'Redis 7.4 is installed');
   const url = `redis://127.0.0.1:${server.port}`;
   const redis = new Redis(url);
-  const nearMs = Date.now() + 50_000;
-  await say(
-    redis,
-    `SET near 1 PXAT ${nearMs}; SET far 2 PXAT ${FAR_MS}; HSET h f 3; HPEXPIREAT h ${FAR_MS} FIELDS 1 f`,
-  );
+  await say(redis, `SET far 2 PXAT ${FAR_MS}; HSET h f 3; HPEXPIREAT h ${FAR_MS} FIELDS 1 f`);
   const importer = spawn(process.execPath, [cli, 'import', url, '--follow', '--node', cluster.url('n1')], {
     stdio: 'inherit',
   });
   const arrived = (key: string): Promise<boolean> =>
     retryUntil(key, async () => (await keysOf(cluster, 'default', key)).length > 0);
   await arrived('far');
-  await say(redis, 'INCRBY streamed 4');
+  await say(redis, FILLER);
+  await untilCheckpoint(cluster, 'default');
+  const nearMs = Date.now() + 50_000;
+  await say(redis, `SET near 1 PXAT ${nearMs}; INCRBY streamed 4`);
   await arrived('streamed');
   importer.kill('SIGKILL');
   await once(importer, 'close');
+  assert(Date.now() < nearMs, 'the importer has ended before Redis deletes the key');
   redis.disconnect();
   await server.stop();
   return nearMs;
@@ -98,22 +112,47 @@ async function killDuringMoves(cluster: TestCluster): Promise<void> {
     converse(cluster, 'n1', Array.from({ length: 1000 }, () => roundTrip).flat()).catch(() => undefined);
     await sleep(100); // Staggered starts leave the moves at different steps.
   }
+  for (const side of ['left', 'right'] as const) {
+    await send(cluster, side, FILLER);
+    await untilCheckpoint(cluster, side);
+  }
   await cluster.stopAll('kill');
 }
 
-/** True if one move has not taken its key yet, and the key of another is in neither keyspace. */
-async function hasUnfinishedMoves(cluster: TestCluster): Promise<boolean> {
-  const [left, right] = await Promise.all([keysOf(cluster, 'left', 'moved'), keysOf(cluster, 'right', 'moved')]);
-  const [records = ''] = await send(cluster, 'left', `MGET ${(await keysOf(cluster, 'left', MOVE_RECORDS)).join(' ')}`);
-  return left.length + right.length < MOVED_KEYS.length && /"open",\d+,"\w+","left"/.test(records);
+/** Kills n4 once it is a learner, which leaves the replacement of n3 unfinished. */
+async function interruptReplacement(cluster: TestCluster, cli: string, client: Kvorum.KvorumClient): Promise<void> {
+  await client.replaceMember('n3', addressesOf(cluster.replica('n4')), { detach: true });
+  const rolesOf = async (id: string): Promise<readonly string[]> =>
+    (await client.members()).members.filter((member) => member.id === id).map(({ role }) => role);
+  await cluster.start('n4', { cli });
+  await until('a learner', async () => (await rolesOf('n4')).length > 0);
+  await cluster.kill('n4');
+  assert((await rolesOf('n4')).join() === 'learner', 'the kill came before the promotion');
 }
 
-/** Writes the data directories, a backup and the facts to `out`. `build` is the folder of the release. */
+/** Opens n1 with the release's code while its peers are down, so that no record is settled meanwhile. */
+async function readPrivateRecords(build: string, cluster: TestCluster): Promise<readonly string[]> {
+  const { loadTopology } = (await import(join(build, 'dist/src/index.js'))) as typeof Kvorum;
+  const { startNode } = (await import(join(build, 'dist/src/host/node.js'))) as typeof Node;
+  const { topology } = loadTopology({ file: cluster.file('n1') });
+  const node = await startNode({ topology, replica: replicaId('n1'), incarnation: Date.now(), logger: silentLogger });
+  const records = await privateRecordsOf(node);
+  await node.close();
+  return records;
+}
+
+/** Writes the data directories, two backups and the facts to `out`. `build` is the folder of the release. */
 export async function recordBusyCluster(build: string, scratch: string, out: string): Promise<void> {
   const cli = releasedCli(build);
   const { connect } = (await import(join(build, 'dist/src/index.js'))) as typeof Kvorum;
-  const cluster = await TestCluster.create(join(scratch, 'busy'), { settings: BUSY_SETTINGS });
+  const cluster = await TestCluster.create(join(scratch, 'busy'), {
+    replicas: WITH_SUCCESSOR,
+    settings: BUSY_SETTINGS,
+  });
+  const admin = connect({ node: cluster.url('n1') });
   const holders = LOCKED.map((keyspace) => ({ keyspace, client: connect({ node: cluster.url('n1'), keyspace }) }));
+  const backup = (...args: string[]): Buffer =>
+    execFileSync(process.execPath, [cli, 'backup', ...args, '--node', cluster.url('n1')], { cwd: out });
   try {
     await cluster.startAll({ cli });
     await send(cluster, 'left', MOVED_KEYS.map((key) => `RPUSH ${key} ${key}`).join(';'));
@@ -124,28 +163,38 @@ export async function recordBusyCluster(build: string, scratch: string, out: str
         return { keyspace, key, token };
       }),
     );
-    await fillCache(cluster, 'old');
+    await fillCache(cluster, 'pages', 'old');
+    await admin.setBound(String(BOUNDED.database), { maxBytes: BOUNDED.maxBytes, eviction: BOUNDED.eviction });
+    await fillCache(cluster, BOUNDED.database, 'old');
     await writeMerged(cluster);
+    await interruptReplacement(cluster, cli, admin);
     const nearMs = await interruptImport(cluster, cli, scratch);
     let kills = 0;
+    let privateRecords: readonly string[];
     do {
       assert(++kills <= KILLS_MAX, 'a kill interrupts moves');
       await killDuringMoves(cluster);
       rmSync(out, { recursive: true, force: true });
       copyData(cluster.dataDir, join(out, 'data'));
+      privateRecords = await readPrivateRecords(build, cluster);
       await cluster.startAll({ cli, env: { NODE_OPTIONS: NO_SWEEP } });
-    } while (!(await hasUnfinishedMoves(cluster)));
-    execFileSync(process.execPath, [cli, 'backup', 'full.backup', '--node', cluster.url('n1')], { cwd: out });
-    assert(await hasUnfinishedMoves(cluster), 'the moves were unfinished throughout the backup');
+      backup('left.backup', '--keyspace', 'left');
+    } while (missingKinds(privateRecords).length > 0 || !readFileSync(join(out, 'left.backup')).includes('"saved_as"'));
+    const left = await keysOf(cluster, 'left', 'moved');
+    // A backup of both sides waits until the sweep has settled the moves.
+    await cluster.stopAll('kill');
+    await cluster.startAll({ cli });
+    await retryUntil('a backup of all keyspaces', () => backup('full.backup'), { timeoutMs: 5 * PATIENCE_MS });
     const facts: BusyFacts = {
       merged: await mergedAt(cluster, 'n1'),
       pages: await keysOf(cluster, 'pages', 'old'),
       locks,
       nearMs,
+      since06: { bounded: await keysOf(cluster, BOUNDED.database, 'old'), left, privateRecords },
     };
     writeFileSync(join(out, 'facts.json'), JSON.stringify(facts));
   } finally {
-    for (const { client } of holders) client.close();
+    for (const client of [admin, ...holders.map((holder) => holder.client)]) client.close();
     await cluster.close();
   }
 }
