@@ -6,7 +6,7 @@ import type { CallRequest, Command } from '../../../../src/kv/types.js';
 import { LoadedScripts } from '../../../../src/replica/control/loaded-scripts.js';
 import { diskBytesOf } from '../../../../src/replica/disks/disk-rooms.js';
 import { acceptsDeletes } from '../../../../src/storage/disk-space.js';
-import { IS_LONG } from '../../../fixtures/effort.js';
+import { effort, IS_LONG } from '../../../fixtures/effort.js';
 import { exactly } from '../../../fixtures/patterns.js';
 import { call, calls, run, script, submit } from '../../../fixtures/replica/scripts.js';
 import { MIB, startOnSmallDisks } from '../../../fixtures/replica/small-disks.js';
@@ -138,7 +138,7 @@ t.test('writes stop when a majority is full, although the leader has room', asyn
   await checkEmptied(t, cluster, ['n2', 'n3']);
 });
 
-for (const engine of ['raft', 'lww'] as const) {
+for (const engine of IS_LONG ? (['raft', 'lww'] as const) : (['raft'] as const)) {
   t.test(`${engine}: a replica with a smaller disk falls behind, and returns once the data are deleted`, async (t) => {
     const cluster = await start(t, engine, 1000, 1000, DISK_MIB);
     const count = (DISK_MIB * MIB) / VALUE.length;
@@ -193,11 +193,13 @@ t.test(
 const TAKE = "local id = redis.call('rpop', 'wait'); redis.call('hset', id, 'state', 'done'); return 1";
 const ADD = "redis.call('hset', 'job', 'data', 'small'); return redis.call('lpush', 'wait', 'job')";
 
-for (const [place, disksMib] of [
-  ['all disks', [DISK_MIB, DISK_MIB, DISK_MIB]],
+const PLACES = [
   ["the leader's disk", [DISK_MIB, 1000, 1000]],
   ["the follower's disk", [1000, DISK_MIB, 1000]],
-] as const) {
+  ['all disks', [DISK_MIB, DISK_MIB, DISK_MIB]],
+] as const;
+
+for (const [place, disksMib] of PLACES.slice(0, effort(2, 3))) {
   t.test(`with ${place} full, a follower's scripts and transactions are judged by what they change`, async (t) => {
     const cluster = await startLedByFirst(t, ...disksMib);
     const add = (n: number): Command => calls(call('hset', `j${n}`, 'data', VALUE), call('lpush', 'wait', `j${n}`));
