@@ -9,9 +9,16 @@ for (const engine of SIMULATED_ENGINES) {
       engine,
       modes: ['repair'],
       seeds: [effort(4, 7), 140],
-      common: (statistics) => ({ ...busy(statistics, 20), ...above({ wipes: statistics.repair.wipes }) }),
-      rare: ({ repair: { beyondRepair, damagedFiles, groupsSetAside, outages, replacements, returns } }) =>
-        above({ beyondRepair, groupsSetAside, replacements, returns, ...(isOrdered && { damagedFiles, outages }) }),
+      common: (statistics) => busy(statistics, 20),
+      rare: ({ repair: { beyondRepair, damagedFiles, groupsSetAside, outages, replacements, returns, wipes } }) =>
+        above({
+          beyondRepair,
+          groupsSetAside,
+          replacements,
+          returns,
+          wipes,
+          ...(isOrdered && { damagedFiles, outages }),
+        }),
     },
     { engine, modes: ['splits', 'repair'], seeds: [0, 2] },
     { engine, modes: ['mixed', 'repair'], seeds: [0, 8] },
