@@ -197,6 +197,14 @@ export const DURABILITY_MUTANTS: readonly Mutant[] = [
     title: 'damage to synced records is cut like a torn tail',
     rule: 'W1',
     faults: ['rot', 'crash'],
+    // The flip comes late, so that the last segment has most of the log's bytes.
+    plan: directed(
+      [
+        ['reset', { target: 'all' }],
+        ['rot', { target: 'follower', bits: 1, restartMs: 20, replace: false }],
+      ],
+      { knobs: { asServer: true }, client: { paddingBytes: 200 } },
+    ),
     edits: [
       {
         file: 'src/storage/wal/replay.js',

@@ -4,6 +4,19 @@ import type { Mutant } from '../mutant.js';
 const ENGINE = 'src/engines/semisync';
 
 /** What goes wrong where a leader waits for a write quorum of followers: in the core, and in the member that drives it. */
+/** A leader takes writes while it is cut off, and discards them when it returns. */
+const ISOLATED_LEADER = directed(
+  [['isolate', { target: 'leader', direction: 'both', durationMs: 700, silent: true }]],
+  {
+    ...semisyncReading('strong'),
+    client: {
+      ...semisyncReading('strong').client,
+      mix: { put: 1, get: 0, append: 0, cas: 0, delete: 0, increment: 0 },
+    },
+    knobs: { asServer: true },
+  },
+);
+
 export const SEMISYNC_MUTANTS: readonly Mutant[] = [
   {
     name: 'leader-counts-as-follower',
@@ -143,6 +156,7 @@ export const SEMISYNC_MUTANTS: readonly Mutant[] = [
     title: 'writes that are discarded after a promotion are listed, and are in no file',
     rule: 'Q5',
     engine: 'semisync',
+    plan: ISOLATED_LEADER,
     edits: [
       {
         file: 'src/replica/groups/semisync/member.js',
@@ -156,6 +170,7 @@ export const SEMISYNC_MUTANTS: readonly Mutant[] = [
     title: 'a suffix of the log is truncated and not listed',
     rule: 'Q5',
     engine: 'semisync',
+    plan: ISOLATED_LEADER,
     edits: [
       {
         file: `${ENGINE}/merge.js`,
