@@ -31,7 +31,7 @@ export interface AssemblyOptions extends Omit<ReplicaOptions, Wired>, Partial<Pi
   /** Leaves out parts that every server has, for a replica that stands for an older release or replays a saved plan. */
   readonly without?: { readonly systemGroup?: boolean; readonly addressExchange?: boolean; readonly pubsub?: boolean };
   /** Gives up the leadership of a group because the disk is nearly full. Default: a leadership transfer, for Raft only. */
-  handOver?(router: NodeRouter, group: Keyspace): void;
+  readonly handOver?: (router: NodeRouter, group: Keyspace) => void;
   /** Called once the replica has its members, before the router attaches to it. */
   onReplica?(replica: Replica): void;
 }
