@@ -39,14 +39,12 @@ import type { FairShare } from '../fair-share.js';
 import type { Holder } from '../accounts/account.js';
 import type { Accounts } from '../accounts/accounts.js';
 
-/** The replica's services that members need beyond ReplicaOptions. */
-export interface MemberHost {
+/** The services of the event loop and of the control plane that members need beyond ReplicaOptions. */
+export interface MemberHost extends ControlHost {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly ticks: TickCounter;
-  readonly level: WritableLevel;
   readonly readRounds: SharedReadRounds;
-  readonly systemGroup: GroupId;
   /** Returns the function that schedules a turn for the member of `group`. Called once per group, in member order. */
   wakerOf(group: GroupId): () => void;
   /** Sends heartbeats during long work that blocks the event loop (loop/keep-alive.ts). */
@@ -56,8 +54,14 @@ export interface MemberHost {
   readonly share: FairShare;
   dueMs(nowMs: number): number;
   send(group: GroupId, message: EngineMessage): void;
-  onFailed(group: GroupId, error: unknown): void;
   onFailedAfterNotice(error: KvorumError): void;
+}
+
+/** The services that members get from the control plane. */
+export interface ControlHost {
+  readonly level: WritableLevel;
+  readonly systemGroup: GroupId;
+  onFailed(group: GroupId, error: unknown): void;
   /** Reports damage, and returns whether other replicas are about to serve the group. */
   expectsHandover(group: GroupId, damage: KvorumError): boolean;
   /** See MemberOptions.halts. */

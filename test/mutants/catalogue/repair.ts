@@ -191,7 +191,9 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
     title: 'an empty leaderless replica needs no rebuild if the first digest precedes its rise to the feature level',
     rule: 'M10',
     test: LATE_JOIN_TEST,
-    edits: [{ file: 'src/replica/loop/replica.js', find: 'this.#checkLevel(); // Repair', replace: '// Repair' }],
+    edits: [
+      { file: 'src/replica/control/control-plane.js', find: 'this.checkLevel(); // Repair', replace: '// Repair' },
+    ],
   },
   {
     name: 'rebuilt-member-looks-empty',

@@ -14,6 +14,7 @@ import { CAPABILITIES } from '../../capabilities.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
+import type { Leadership } from '../leaders/leadership.js';
 import { answerTo, inquiryAbout } from '../repair/lone-writes.js';
 import { incumbentOf } from '../repair/only-copies.js';
 import { requestId } from '../repair/rebuilds.js';
@@ -29,6 +30,7 @@ export interface MoveGuardOptions {
   readonly self: ReplicaId;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly prng: Prng;
+  readonly leadership: Leadership;
   readonly members: ReadonlyMap<GroupId, AnyMember>;
   readonly transport: Pick<Transport, 'isUp' | 'versionOf'>;
   /** The cluster's voters; none without a system group. */
@@ -53,7 +55,6 @@ export class MoveGuard {
   readonly #inquiries = new Map<ReplicaId, Inquiry>();
   /** Per mover, the end of each log that this replica led when it was first asked. */
   readonly #logEnds = new Map<ReplicaId, WeakMap<Ordered, Position>>();
-  readonly #promoting = new WeakSet<SemisyncMember>();
 
   constructor(options: MoveGuardOptions) {
     this.#options = options;
@@ -161,17 +162,11 @@ export class MoveGuard {
     return this.#running(ids, mover).filter((id) => id === self || peerSupports(transport, id, CAPABILITY.addresses));
   }
 
-  /** Promotes the member also under manual promotion: without force, no write can be lost. */
   #takeOver(member: SemisyncMember, mover: ReplicaId, rivals: number): void {
-    const { prng, transport } = this.#options;
-    if ((incumbentOf(member) ?? mover) !== mover || transport.isUp(mover) || this.#promoting.has(member)) return;
+    const { leadership, prng, self, transport } = this.#options;
+    if ((incumbentOf(member) ?? mover) !== mover || transport.isUp(mover)) return;
     // Any voter may be the only one that knows the incumbent. Chance keeps them from all campaigning at once.
-    if (prng.between(1, rivals) > 1) return;
-    this.#promoting.add(member);
-    void member.operators
-      .promote(false)
-      .catch(() => undefined) // The mover dials again.
-      .then(() => this.#promoting.delete(member));
+    if (prng.between(1, rivals) === 1) leadership.wish(member, 'addressChange', self);
   }
 }
 

@@ -10,10 +10,10 @@ import type { DiskRooms } from '../../disks/disk-rooms.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
+import type { Leadership } from '../leaders/leadership.js';
 import { readReplacements } from '../repair/incarnations.js';
 import { readDead } from '../system/absences.js';
 import { Handover } from '../system/handover.js';
-import { handOver } from '../system/leader-preference.js';
 import { submitTo, type RecordStore } from '../system/record-store.js';
 import { readDrained, replacement, type PlacedRecord } from '../system/records.js';
 import { cancellation } from '../system/split.js';
@@ -33,12 +33,8 @@ import {
 import { joinMemberships, type GroupState, type Situation } from './situation.js';
 import { verdictOn, type Advance } from './stages.js';
 
-/** The interval between checks, with and without an intent. */
-const CHECK_MS = { changing: 50, steady: 250 } as const;
 /** The timeout of one change, after which the group tries another. A semisync addition includes the catch-up. */
 const CHANGE_MS = { raft: 2000, semisync: 10_000 } as const;
-/** The least time between two attempts to move a leadership, each of which holds the group's writes. */
-const SUCCESSION_MS = 1000;
 
 type Ordered = RaftMember | SemisyncMember;
 
@@ -49,6 +45,7 @@ export interface ReconcilerOptions {
   readonly members: ReadonlyMap<GroupId, AnyMember>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly logger: Logger;
+  readonly leadership: Leadership;
   readonly isUp: Situation['isUp'];
   readonly isOlder: Situation['isOlder'];
   readonly disks?: Pick<DiskRooms, 'bytesOf'> | undefined;
@@ -72,14 +69,12 @@ export class Reconciler {
   readonly #steps: Steps;
   /** Consecutive failed changes per group, which rotate it to another change. */
   readonly #failures = new WeakMap<AnyMember, number>();
-  readonly #successionMs = new WeakMap<AnyMember, number>();
   #handovers = new WeakMap<AnyMember, Handover>();
   #absentSinceMs = new Map<ReplicaId, number>();
-  #checkedMs = 0;
 
   constructor(options: ReconcilerOptions) {
     this.#options = options;
-    this.#steps = new Steps(options.logger, 'move_step_failed');
+    this.#steps = new Steps(options.logger, 'member_step_failed');
     this.intents = readIntents(options.system.reader);
   }
 
@@ -91,12 +86,16 @@ export class Reconciler {
     this.isFenced = isFenced(intentOf(this.intents, self));
     if (this.intents.revision === revision) return false;
     this.#handovers = new WeakMap();
-    this.#checkedMs = Number.NEGATIVE_INFINITY;
     return true;
   }
 
+  /** The replicas that are handing over their work before their removal. */
+  get departing(): readonly ReplicaId[] {
+    return departing(this.intents);
+  }
+
   get isDeparting(): boolean {
-    return departing(this.intents).includes(this.#options.self);
+    return this.departing.includes(this.#options.self);
   }
 
   /** The joining replicas as learners, so that their links are admitted before any group lists them. */
@@ -156,8 +155,6 @@ export class Reconciler {
 
   check(nowMs: number): void {
     const { isUp, members, system } = this.#options;
-    if (nowMs - this.#checkedMs < (this.intents.list.length > 0 ? CHECK_MS.changing : CHECK_MS.steady)) return;
-    this.#checkedMs = nowMs;
     // A replica that is cut off itself cannot tell who is absent.
     const absent = system.caughtUp ? leaversOf(this.intents).filter(({ id }) => !isUp(id)) : [];
     this.#absentSinceMs = new Map(absent.map(({ id }) => [id, this.#absentSinceMs.get(id) ?? nowMs]));
@@ -165,10 +162,8 @@ export class Reconciler {
     for (const state of situation.groups) {
       if (this.#options.serves?.(state.group) === false) continue;
       const member = members.get(state.group) as Ordered;
-      this.#steps.run(
-        state.group,
-        () => this.#succeed(situation, state, member, nowMs) ?? this.#change(situation, state, member),
-      );
+      this.#wishSuccessor(situation, state, member);
+      this.#steps.run(state.group, () => this.#change(situation, state, member));
     }
     if (system.caughtUp) this.#steps.run('intents', () => this.#report(situation) ?? this.#coordinate(situation));
   }
@@ -191,16 +186,13 @@ export class Reconciler {
     return member.changeMembership(step, CHANGE_MS[member.engine]).then(() => this.#failures.delete(member));
   }
 
-  /** Moves the leadership off a departing replica. A semisync successor promotes itself, even under manual promotion. */
-  #succeed(situation: Situation, state: GroupState, member: Ordered, nowMs: number): Promise<unknown> | null {
+  /** Wishes the leadership of a group off a departing replica. */
+  #wishSuccessor(situation: Situation, state: GroupState, member: Ordered): void {
     const successor = successorIn(situation, state);
-    if (successor === null || nowMs < (this.#successionMs.get(member) ?? 0)) return null;
+    if (successor === null || state.leader === null) return;
     // An outdated replica may show a removal that was withdrawn.
-    if (!this.#options.system.caughtUp && state.leader !== null && !situation.cluster.removed.includes(state.leader))
-      return null;
-    if (member.engine === 'raft' ? !handOver(member, successor) : successor !== situation.self) return null;
-    this.#successionMs.set(member, nowMs + SUCCESSION_MS);
-    return member.engine === 'raft' ? Promise.resolve() : member.operators.promote(false);
+    if (this.#options.system.caughtUp || situation.cluster.removed.includes(state.leader))
+      this.#options.leadership.wish(member, 'departure', successor);
   }
 
   #coordinate(situation: Situation): Promise<unknown> | null {

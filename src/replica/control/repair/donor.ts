@@ -6,6 +6,7 @@ import { membershipCodec } from '../../../wire/membership-codec.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
+import type { Leadership } from '../leaders/leadership.js';
 import { coreOf } from '../system/move-driver.js';
 import { incumbentOf } from './only-copies.js';
 
@@ -20,6 +21,7 @@ export const NO_FLOOR: StatedFloor = {
 
 export interface DonorOptions {
   readonly self: ReplicaId;
+  readonly leadership: Leadership;
   /** Whether the local copy of the group is neither damaged nor being rebuilt. */
   isSound(group: GroupId): boolean;
   /** Reads all tables of the group, and reports damage. Null if this replica does not scrub. */
@@ -44,7 +46,6 @@ export class Donor {
   readonly #silent = new WeakMap<AnyMember, Set<ReplicaId>>();
   /** The verification for the current request of each damaged peer. */
   readonly #verifications = new WeakMap<AnyMember, Map<ReplicaId, { readonly id: number; isDone: boolean }>>();
-  readonly #promoting = new WeakSet<SemisyncMember>();
 
   constructor(options: DonorOptions) {
     this.#options = options;
@@ -65,7 +66,8 @@ export class Donor {
     // A silent member drops the chunks of a snapshot, whose stream would otherwise stall until its timeout.
     const restarts = this.#hasRejoined(member, request) && leader === this.#options.self;
     if (!isDamaged && (restarts || leader === from || member.countsBeyond(from, lastIndex))) member.forget(from);
-    if (request.handsOver && member.engine === 'semisync') this.#takeOver(member, from);
+    if (request.handsOver && member.engine === 'semisync' && incumbentOf(member) === from)
+      this.#options.leadership.wish(member, 'damage', this.#options.self);
     if (id === 0 || member.memberships.committed.membership.voters.length === 0) return;
     const founders = membershipCodec.encode(member.founders);
     this.#options.send(member.group, { ...head, ...this.#floorFor(member, request), founders, vector: [] });
@@ -134,16 +136,6 @@ export class Donor {
     return pending.get(from)?.isConfirmed() === true
       ? { ...NO_FLOOR, ...member.logEnd }
       : { ...NO_FLOOR, ballot: core.term };
-  }
-
-  /** Promotes this member in place of `peer`, also under manual promotion: without force, no write can be lost. */
-  #takeOver(member: SemisyncMember, peer: ReplicaId): void {
-    if (incumbentOf(member) !== peer || this.#promoting.has(member)) return;
-    this.#promoting.add(member);
-    void member.operators
-      .promote(false)
-      .catch(() => undefined) // The peer repeats its request.
-      .then(() => this.#promoting.delete(member));
   }
 }
 

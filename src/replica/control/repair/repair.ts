@@ -21,6 +21,7 @@ import type { RepairStatus } from '../../repair-status.js';
 import type { ReplicaOptions } from '../../replica-options.js';
 import type { ClusterAdmission } from '../admission.js';
 import type { ClusterLevel } from '../cluster-level.js';
+import type { Leadership } from '../leaders/leadership.js';
 import { readStallReport, stallKey } from '../system/lost-majorities.js';
 import { preparedGroups, SYSTEM_GROUP, type PlacedRecord } from '../system/records.js';
 import type { SystemGroup } from '../system/system-group.js';
@@ -40,8 +41,6 @@ import { isDamage } from '../../damage-errors.js';
 import { plainRuleOf } from '../../../config/conflicts.js';
 import { assertDefined } from '../../../base/assert.js';
 
-/** The interval at which requests are repeated and progress is recorded. */
-const CHECK_MS = 50;
 /** The interval at which set-aside files give way to a disk that fills up. */
 const PRUNE_MS = 2000;
 
@@ -49,6 +48,7 @@ const PRUNE_MS = 2000;
 export interface RepairHost {
   readonly members: MemberMap;
   readonly clock: Clock;
+  readonly leadership: Leadership;
   level(): ClusterLevel;
   admission(): ClusterAdmission;
   system(): SystemGroup | null;
@@ -93,7 +93,6 @@ export class Repair {
   readonly #loneWrites: LoneWrites;
   /** The arguments with which each member was created. */
   readonly #created = new WeakMap<AnyMember, { readonly config: KeyspaceConfig; readonly start: MemberStart }>();
-  #checkedMs = Number.NEGATIVE_INFINITY;
   #pruneAtMs = 0;
   #canPrune = true;
 
@@ -150,6 +149,7 @@ export class Repair {
     });
     this.#donor = new Donor({
       self,
+      leadership: host.leadership,
       isSound: (group) => this.isSound(group),
       verify: (group) => storage.scrubber?.verify(group).catch((error: unknown) => host.onFailed(error)) ?? null,
       storedBytes: (group) => storage.checkpoint(group, 'none').bytes,
@@ -596,10 +596,8 @@ export class Repair {
     return this.#rebuilds.pending.length > 0 || (this.isOn && this.#damaged.all.length > 0) || this.#replacer.isBusy;
   }
 
-  /** Runs the periodic work. It may replace members, so it must be called between turns. Throws storage_failed. */
+  /** Repeats requests and records progress. It may replace members, so it must be called between turns. Throws storage_failed. */
   tick(nowMs: number): void {
-    if (nowMs - this.#checkedMs < CHECK_MS || !this.#host.admission().open) return;
-    this.#checkedMs = nowMs;
     this.#loneWrites.check();
     this.#replacer.check();
     this.#rebuilds.check();

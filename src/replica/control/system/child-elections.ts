@@ -1,6 +1,7 @@
 import { groupId, type GroupId, type ReplicaId } from '../../../base/brand.js';
 import { parseDatabaseName } from '../../../base/databases.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
+import type { Leadership, Wisher } from '../leaders/leadership.js';
 import { coreOf } from './move-driver.js';
 import { groupBetween, childGroupsOf, SYSTEM_GROUP, type PlacedRecord } from './records.js';
 
@@ -15,11 +16,15 @@ const CAMPAIGN_DELAYS_MS = [4, 30, 100] as const;
  */
 export class ChildElections {
   readonly #members: ReadonlyMap<GroupId, AnyMember>;
+  readonly #leadership: Leadership;
+  readonly #self: ReplicaId;
   /** The children in which this replica campaigns, with the time of the split and the number of attempts so far. */
   readonly #due = new Map<GroupId, { readonly sinceMs: number; readonly attempts: number }>();
 
-  constructor(members: ReadonlyMap<GroupId, AnyMember>) {
+  constructor({ leadership, members, self }: Wisher) {
     this.#members = members;
+    this.#leadership = leadership;
+    this.#self = self;
   }
 
   get isUrgent(): boolean {
@@ -29,7 +34,8 @@ export class ChildElections {
   /**
    * Schedules campaigns for the splits finished between `before` and `records`. Call it before the parents are closed.
    */
-  follow(before: readonly PlacedRecord[], records: readonly PlacedRecord[], self: ReplicaId, nowMs: number): void {
+  follow(before: readonly PlacedRecord[], records: readonly PlacedRecord[], nowMs: number): void {
+    const self = this.#self;
     for (const record of before) {
       const next = records.find(({ created }) => created === record.created);
       if (next?.config.partitions !== 2 * record.config.partitions) continue;
@@ -42,12 +48,8 @@ export class ChildElections {
   }
 
   /** Schedules campaigns in new undeclared raft databases: by the preferred leader, or that of the default keyspace. */
-  followDatabases(
-    before: readonly PlacedRecord[],
-    records: readonly PlacedRecord[],
-    self: ReplicaId,
-    nowMs: number,
-  ): void {
+  followDatabases(before: readonly PlacedRecord[], records: readonly PlacedRecord[], nowMs: number): void {
+    const self = this.#self;
     for (const record of records) {
       const { engine, name, partitions } = record.config;
       const like = parseDatabaseName(name)?.like;
@@ -70,8 +72,7 @@ export class ChildElections {
       if (isLed || waitMs === undefined) this.#due.delete(group);
       else if (nowMs - sinceMs >= waitMs) {
         this.#due.set(group, { sinceMs, attempts: attempts + 1 });
-        if (member.engine === 'raft') member.step({ type: 'stand' });
-        else void member.operators.promote(false).catch(() => undefined);
+        this.#leadership.wish(member, 'firstElection', this.#self);
       }
     }
   }

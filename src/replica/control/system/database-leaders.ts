@@ -1,13 +1,12 @@
 import { groupId, type GroupId } from '../../../base/brand.js';
 import { parseDatabaseName } from '../../../base/databases.js';
-import type { AnyMember } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
-import { handOver } from './leader-preference.js';
+import type { Wisher } from '../leaders/leadership.js';
 import { groupsOfRecord, type PlacedRecord } from './records.js';
 
-/** The least time between two attempts in one group, which exceeds the time that a change of leader takes. */
-const AGAIN_MS = 500;
+/** A stopping replica hands over all its Raft groups within this time, and so gets none of them back. */
+const SETTLE_MS = 500;
 
 /**
  * Makes the leader of an unpartitioned default keyspace lead its undeclared databases too, because a Redis client finds
@@ -15,14 +14,13 @@ const AGAIN_MS = 500;
  * count the replicas for WAIT.
  */
 export class DatabaseLeaders {
-  readonly #members: ReadonlyMap<GroupId, AnyMember>;
+  readonly #parts: Wisher;
   #pairs: readonly (readonly [like: GroupId, database: GroupId])[] = [];
-  /** The time of the next attempt in each group. */
-  readonly #dueMs = new Map<GroupId, number>();
-  readonly #promoting = new Set<GroupId>();
+  /** The time since which this replica leads a Raft database, and another replica its default keyspace. */
+  readonly #apartSinceMs = new Map<GroupId, number>();
 
-  constructor(members: ReadonlyMap<GroupId, AnyMember>) {
-    this.#members = members;
+  constructor(parts: Wisher) {
+    this.#parts = parts;
   }
 
   follow(records: readonly PlacedRecord[]): void {
@@ -35,38 +33,29 @@ export class DatabaseLeaders {
   }
 
   check(nowMs: number): void {
+    const { members } = this.#parts;
     for (const [likeGroup, group] of this.#pairs) {
-      const [like, member] = [this.#members.get(likeGroup), this.#members.get(group)];
-      if (like?.engine === 'semisync' && member?.engine === 'semisync') this.#promote(like, member, nowMs);
-      else if (like?.engine === 'raft' && member?.engine === 'raft') this.#transfer(like, member, nowMs);
+      const [like, member] = [members.get(likeGroup), members.get(group)];
+      if (like?.engine === 'semisync' && member?.engine === 'semisync') this.#followSemisync(like, member);
+      else if (like?.engine === 'raft' && member?.engine === 'raft') this.#followRaft(like, member, nowMs);
     }
   }
 
-  /** The promotion is never forced, so it loses no write. The pause after a failure admits an operator's promotion. */
-  #promote({ core }: SemisyncMember, member: SemisyncMember, nowMs: number): void {
+  #followSemisync({ core }: SemisyncMember, member: SemisyncMember): void {
     if (core?.role !== 'leader' || member.core?.role === 'leader') return;
     // A leader that is cut off may have been replaced.
     const { available, writeQuorum } = core.status();
-    const { group } = member;
-    const isPromoting = this.#promoting.has(group);
-    if (!isPromoting && (available < writeQuorum || nowMs < (this.#dueMs.get(group) ?? 0))) return;
-    this.#dueMs.set(group, nowMs + AGAIN_MS);
-    if (isPromoting) return;
-    this.#promoting.add(group);
-    const end = (): void => void this.#promoting.delete(group);
-    member.operators.promote(false).then(end, end);
+    if (available >= writeQuorum) this.#parts.leadership.wish(member, 'database', this.#parts.self);
   }
 
-  /** Even the first transfer is delayed, so that a stopping replica, which hands over all its groups, gets none back. */
-  #transfer({ raft }: RaftMember, member: RaftMember, nowMs: number): void {
+  #followRaft({ raft }: RaftMember, member: RaftMember, nowMs: number): void {
     const { group } = member;
     if (member.raft.role !== 'leader' || raft.role === 'leader' || raft.leader === null) {
-      this.#dueMs.delete(group);
+      this.#apartSinceMs.delete(group);
       return;
     }
-    const dueMs = this.#dueMs.get(group);
-    if (dueMs !== undefined && nowMs < dueMs) return;
-    this.#dueMs.set(group, nowMs + AGAIN_MS);
-    if (dueMs !== undefined) handOver(member, raft.leader);
+    const sinceMs = this.#apartSinceMs.get(group) ?? nowMs;
+    this.#apartSinceMs.set(group, sinceMs);
+    if (nowMs - sinceMs >= SETTLE_MS) this.#parts.leadership.wish(member, 'database', raft.leader);
   }
 }

@@ -34,8 +34,6 @@ import { mayCancel } from './split.js';
 import { Steps } from './steps.js';
 import { departing, readIntents } from '../members/intents.js';
 
-/** Interval between checks of the links. */
-const CHECK_MS = 200;
 /** The most that one interval counts. A longer one is a pause of this process, in which it has observed nothing. */
 const INTERVAL_MS_MAX = 2000;
 /** A lost link is reported after this time, or after a quarter of `deadAfterMs`, so that a restart causes no writes. */
@@ -127,7 +125,6 @@ export class DeadReplicas {
 
   check(records: readonly PlacedRecord[], nowMs: number): void {
     const elapsedMs = Math.min(nowMs - (this.#checkedMs ??= nowMs), INTERVAL_MS_MAX);
-    if (elapsedMs < CHECK_MS) return;
     this.#checkedMs = nowMs;
     const { store, system, topology } = this.#options;
     if (!store.leads || system.raft.term !== this.#term) {

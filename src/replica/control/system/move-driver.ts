@@ -19,14 +19,13 @@ import type { SemisyncMember } from '../../groups/semisync/member.js';
 import { membershipStatusOf } from '../../groups/raft/membership-effect.js';
 import type { MembershipRequest } from '../../router.js';
 import type { PartitionMove } from '../../system-control.js';
+import type { Leadership } from '../leaders/leadership.js';
 import { Handover } from './handover.js';
 import { abandoned, arrived, isUnwanted, left, resumed } from './moves.js';
 import type { RecordStore } from './record-store.js';
 import { groupBetween, strandedOf, type Moved, type PlacedRecord, type StrandedCopy } from './records.js';
 import { Steps } from './steps.js';
 
-/** Interval between checks of the running moves. */
-const CHECK_MS = 50;
 /**
  * Timeout of a membership change, which may include a full catch-up. The change is then retried or the move abandoned.
  */
@@ -36,6 +35,7 @@ export interface MoveDriverOptions {
   readonly self: ReplicaId;
   readonly members: Pick<ReadonlyMap<GroupId, AnyMember>, 'get'>;
   readonly store: RecordStore;
+  readonly leadership: Leadership;
   readonly logger: Pick<Logger, 'warn'>;
   /** The cluster's membership; null if not known yet. */
   cluster(): Membership | null;
@@ -47,16 +47,13 @@ export class MoveDriver {
   readonly #options: MoveDriverOptions;
   readonly #steps: Steps;
   readonly #handovers = new WeakMap<LeaderlessMember, { readonly move: number; readonly handover: Handover }>();
-  #checkedMs = 0;
 
   constructor(options: MoveDriverOptions) {
     this.#options = options;
     this.#steps = new Steps(options.logger, 'move_step_failed');
   }
 
-  check(records: readonly PlacedRecord[], nowMs: number): void {
-    if (nowMs - this.#checkedMs < CHECK_MS) return;
-    this.#checkedMs = nowMs;
+  check(records: readonly PlacedRecord[]): void {
     for (const record of records) {
       for (const move of record.moves ?? []) this.#advance(record, move);
       if (record.stranded !== undefined) this.#steps.run(`${record.created}/stranded`, () => this.#resume(record));
@@ -90,21 +87,15 @@ export class MoveDriver {
     const member = members.get(groupBetween(record, move.partition, self));
     if (member === undefined) return null;
     if (isLeaderless(member)) return this.#leaderless(record, move, member);
-    if (member.engine === 'semisync' && this.#succeeds(record, move, member)) return member.operators.promote(false);
+    if (member.engine === 'semisync') this.#wishSuccessor(record, move, member);
     return coreOf(member)?.role === 'leader' ? this.#led(record, move, member) : null;
   }
 
-  /**
-   * Whether this replica must take over from a departing semisync leader, which cannot remove itself. The successor is
-   * the move's destination, or else the first remaining holder.
-   */
-  #succeeds(
-    { assignment }: PlacedRecord,
-    { arrived, from, partition, to }: PartitionMove,
-    { core }: SemisyncMember,
-  ): boolean {
-    const successor = to ?? assignment?.[partition]?.[0];
-    return arrived && core !== null && core.leader === from && successor === this.#options.self;
+  /** A semisync leader cannot remove itself. Its successor is the move's destination, or else the first remaining holder. */
+  #wishSuccessor({ assignment }: PlacedRecord, move: PartitionMove, member: SemisyncMember): void {
+    const successor = move.to ?? assignment?.[move.partition]?.[0];
+    if (move.arrived && successor !== undefined && member.core?.leader === move.from)
+      this.#options.leadership.wish(member, 'partitionMove', successor);
   }
 
   /**

@@ -15,14 +15,12 @@ import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
 import type { UnavailablePartition } from '../../system-control.js';
+import type { Leadership } from '../leaders/leadership.js';
 import { diagnose, holdersIn, narrowed, readStallReport, recoveryOf, refilled, stallKey, stallReport, withRecovery, type Presence } from './lost-majorities.js'; // prettier-ignore
 import { coreOf, floorOf } from './move-driver.js';
 import { submitTo, type RecordStore } from './record-store.js';
 import { groupBetween, type PlacedRecord, type Recovery } from './records.js';
 import { Steps } from './steps.js';
-
-/** Interval between checks of the members and links. */
-const CHECK_MS = 200;
 
 /** The view of lost copies that self-repair provides. */
 export interface LostCopies {
@@ -40,6 +38,7 @@ export interface PartitionRecoveryOptions {
   readonly members: ReadonlyMap<GroupId, AnyMember>;
   readonly topology: Pick<Topology, 'timing'>;
   readonly logger: Logger;
+  readonly leadership: Leadership;
   readonly lost?: LostCopies | undefined;
   /** The cluster's membership. */
   cluster(): Membership;
@@ -63,7 +62,7 @@ export class PartitionRecovery {
 
   constructor(options: PartitionRecoveryOptions) {
     this.#options = options;
-    this.#steps = new Steps(options.logger, 'move_step_failed');
+    this.#steps = new Steps(options.logger, 'recovery_step_failed');
   }
 
   /**
@@ -107,7 +106,6 @@ export class PartitionRecovery {
   }
 
   check(records: readonly PlacedRecord[], nowMs: number): void {
-    if (nowMs - this.#checkedMs < CHECK_MS) return;
     this.#checkedMs = nowMs;
     const { self, system } = this.#options;
     const { voters } = this.#options.cluster();
@@ -217,12 +215,12 @@ export class PartitionRecovery {
     }
   }
 
-  /** Has each member lead, and ends the recovery of those that have committed an entry of their own, which is then durable. */
+  /** Starts an election in each group, and ends the recovery of those that have committed an entry of their own, which is then durable. */
   #finish(
     record: PlacedRecord,
     own: readonly { readonly member: Ordered; readonly recovery: Recovery }[],
   ): Promise<unknown> | null {
-    const { logger, store } = this.#options;
+    const { leadership, logger, self, store } = this.#options;
     let next: ReturnType<typeof refilled> = record;
     const ended: GroupId[] = [];
     for (const { member, recovery } of own) {
@@ -231,9 +229,7 @@ export class PartitionRecovery {
       if (core?.role === 'leader' && floor?.term === core.term) {
         next = refilled(next, recovery.partition, recovery.refill, floor);
         ended.push(member.group);
-      } else if (core?.role !== 'follower') continue;
-      else if (member.engine === 'raft') member.step({ type: 'stand' });
-      else member.operators.promote(false).catch(() => undefined); // The next check repeats it.
+      } else if (core?.role === 'follower') leadership.wish(member, 'recovery', self);
     }
     if (ended.length === 0) return null;
     const log = (group: GroupId): void => logger.warn('partition_recovered', { group });

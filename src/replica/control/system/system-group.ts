@@ -20,7 +20,6 @@ import { DroppedGroups } from './dropped-groups.js';
 import { candidatesOf } from './first-placement.js';
 import { ChildElections } from './child-elections.js';
 import { GroupNames } from './group-names.js';
-import { LeaderPreference } from './leader-preference.js';
 import { AppliedLibraries } from './library-records.js';
 import { MoveDriver } from './move-driver.js';
 import { PartitionRecovery, type LostCopies } from './partition-recovery.js';
@@ -41,12 +40,11 @@ import {
 } from './records.js';
 import { Splitter, type SplitterOptions } from './splitter.js';
 import type { DeclaredGroups } from '../declared/declared-groups.js';
+import type { Leadership } from '../leaders/leadership.js';
 import { Reconciler, type ReconcilerOptions } from '../members/reconciler.js';
 
 /** Polling interval of a split while writes are held. */
 const STEP_MS = 2;
-/** Interval of the leader's periodic work. */
-const LEADING_MS = 500;
 
 export const SYSTEM_CONFIG: OrderedKeyspaceConfig = {
   name: '~system',
@@ -62,6 +60,7 @@ export interface SystemGroupOptions extends Pick<SplitterOptions, 'isLost' | 'on
   /** This replica's members; the system group adds and removes entries. */
   readonly members: Map<GroupId, AnyMember>;
   readonly clock: Clock;
+  readonly leadership: Leadership;
   create(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember;
   /** Tells the event loop that a member gets no more turns. */
   closed(group: GroupId): void;
@@ -115,15 +114,13 @@ export class SystemGroup {
   /** The wire names of this replica's groups. */
   readonly names = new GroupNames();
   readonly reconciler: Reconciler;
-  readonly #leaders: LeaderPreference;
-  readonly #databaseLeaders: DatabaseLeaders;
-  readonly #moves: MoveDriver;
+  readonly databaseLeaders: DatabaseLeaders;
+  readonly moves: MoveDriver;
   readonly #rebalancer: Rebalancer;
   readonly #splitter: Splitter;
   readonly #childElections: ChildElections;
   readonly #dropped: DroppedGroups;
   #hasStatedRack = false;
-  #ledMs = 0;
   #isPollScheduled = false;
   #revision = 0;
   /** Whether the data of groups that were dropped while this replica was down has been handed over for deletion. */
@@ -137,8 +134,7 @@ export class SystemGroup {
   constructor(options: SystemGroupOptions) {
     this.#options = options;
     this.member = options.system;
-    this.#leaders = new LeaderPreference(options.self, options.members);
-    this.#databaseLeaders = new DatabaseLeaders(options.members);
+    this.databaseLeaders = new DatabaseLeaders(options);
     this.store = new RecordStore(options.system);
     this.libraries = new AppliedLibraries(options.system);
     const cluster = (): Membership | null =>
@@ -147,7 +143,7 @@ export class SystemGroup {
       get: (group: GroupId) => (options.serves?.(group) === false ? undefined : options.members.get(group)),
     };
     const excused: DeadReplicas['excused'] = (record, partition) => this.dead.excused(record, partition);
-    this.#moves = new MoveDriver({ ...options, members, store: this.store, cluster, excused });
+    this.moves = new MoveDriver({ ...options, members, store: this.store, cluster, excused });
     const isUp = (replica: ReplicaId): boolean => this.isUp(replica);
     this.#splitter = new Splitter({
       ...options,
@@ -156,7 +152,7 @@ export class SystemGroup {
       isUp,
       electionMs: options.topology.timing.electionTimeoutMs[1],
     });
-    this.#childElections = new ChildElections(options.members);
+    this.#childElections = new ChildElections(options);
     this.#dropped = new DroppedGroups(options);
     const placing = {
       store: this.store,
@@ -268,21 +264,16 @@ export class SystemGroup {
     );
   }
 
-  /** Runs the periodic work. It may add and remove members, so it must be called between turns. */
+  /** Does the periodic work of the system group's leader. */
+  coordinate(): void {
+    this.#rebalancer.check(this.#records); // Replicas may have reconnected.
+    this.onLeading();
+  }
+
+  /** Follows the metadata, and advances splits. It may add and remove members, so it must be called between turns. */
   tick(): void {
     const nowMs = this.#options.clock.monotonicMs();
-    if (this.store.leads && nowMs - this.#ledMs >= LEADING_MS) {
-      this.#ledMs = nowMs;
-      this.#rebalancer.check(this.#records); // Replicas may have reconnected.
-      this.onLeading();
-    }
-    this.#leaders.check(this.#records, nowMs);
-    this.#databaseLeaders.check(nowMs);
-    this.#moves.check(this.#records, nowMs);
-    this.dead.check(this.#records, nowMs);
-    this.recovery.check(this.#records, nowMs);
     this.#advance(nowMs);
-    this.reconciler.check(nowMs);
     if (this.member.caughtUp && this.isFollowed) {
       if (!this.#isClean) this.#removeDropped();
       if (!this.#hasStatedRack) this.#stateRack();
@@ -303,7 +294,7 @@ export class SystemGroup {
     if (isNew && !this.#isPreparing()) {
       const before = this.#records;
       const needsCheckpoint = this.#follow();
-      this.#childElections.followDatabases(before, this.#records, this.#options.self, nowMs);
+      this.#childElections.followDatabases(before, this.#records, nowMs);
       this.#rebalancer.check(this.#records);
       // Checkpoint the records, since a restart knows only the checkpoint until there is a leader. Split reports can be
       // repeated, so they need none during a hold.
@@ -354,8 +345,8 @@ export class SystemGroup {
     this.merging = new Set(configs.flatMap((config) => (isMerging(config) ? config.name : [])));
     if (this.reconciler.follow()) this.#options.onIntents();
     this.claims = readClaims(this.member.reader);
-    this.#databaseLeaders.follow(this.#records);
-    this.#childElections.follow(before, this.#records, self, clock.monotonicMs());
+    this.databaseLeaders.follow(this.#records);
+    this.#childElections.follow(before, this.#records, clock.monotonicMs());
     const wanted = new Set<GroupId>();
     this.#inTransit.clear();
     for (const record of this.#records) {

@@ -1,0 +1,505 @@
+import { parseGroupId, type GroupId, type ReplicaId } from '../../base/brand.js';
+import type { Clock } from '../../base/clock.js';
+import { CAPABILITY, peerLacks, peerSupports } from '../../base/releases.js';
+import type { Scheduler } from '../../base/scheduler.js';
+import { NO_LIBRARIES } from '../../commands/libraries.js';
+import { mergingIn } from '../../config/conflicts.js';
+import type { KeyspaceConfig } from '../../config/topology.js';
+import type { EngineMessage } from '../../engines/messages.js';
+import type { Membership } from '../../engines/raft/membership.js';
+import { MERGE_LEVEL } from '../../kv/feature-level.js';
+import { SUPPORTED_LEVEL } from '../../state-machine/supported-level.js';
+import type { Transport, TransportHandlers } from '../../transport/transport.js';
+import { Accounts } from '../accounts/accounts.js';
+import { SizeReports, SIZES_GROUP } from '../accounts/size-reports.js';
+import { isLeaderless, type AnyMember, type MemberMap } from '../groups/any-member.js';
+import { groupsOfTopology, membershipsOf, type MemberStart } from '../groups/groups.js';
+import type { LeaderlessMember } from '../groups/leaderless/member.js';
+import type { ControlHost } from '../groups/member-factory.js';
+import type { RaftMember } from '../groups/raft/member.js';
+import type { ReplicaOptions } from '../replica-options.js';
+import { AddressBook } from './addresses/address-book.js';
+import { openExchange } from './addresses/exchange.js';
+import { MoveGuard } from './addresses/move-guard.js';
+import { AddressRecords } from './addresses/records.js';
+import { ClusterAdmission } from './admission.js';
+import { ClusterLevel } from './cluster-level.js';
+import { ClusterMembers } from './cluster-members.js';
+import { DeclaredGroups } from './declared/declared-groups.js';
+import { Leadership } from './leaders/leadership.js';
+import { MemberHeaps } from './member-heaps.js';
+import { NoteKeeper } from './note-keeper.js';
+import { Repair } from './repair/repair.js';
+import { copiesOf } from './system/first-placement.js';
+import { SYSTEM_GROUP } from './system/records.js';
+import { SYSTEM_CONFIG, SystemGroup, type SystemGroupOptions } from './system/system-group.js';
+import { TaskList } from './task-list.js';
+import { controlTasks } from './tasks.js';
+
+/** What the control plane needs of the replica's event loop. None of the functions is called before `openGroups`. */
+export interface EventLoop {
+  readonly members: MemberMap;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly startedMs: number;
+  create(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember;
+  /** Stops scheduling a member that is stopped or replaced, or could not be created. */
+  forget(group: GroupId): void;
+  send(group: GroupId, message: EngineMessage): void;
+  /** Runs an action outside a turn; an exception stops the replica. */
+  guarded(action: () => void): void;
+  /** Ends an idle period. */
+  wake(): void;
+  /** Counts the forwarded requests that await a response. */
+  forwarded(): number;
+  /** Called before a member of a keyspace that the metadata names is created. */
+  onKeyspace(config: KeyspaceConfig): void;
+  onClusterMembers(ids: readonly ReplicaId[]): void;
+  /** Called before the groups receive any message. */
+  onBootstrapped(): void;
+  /** Called when a member was replaced by its repair, or has begun or ceased to serve. */
+  onRepairChanged(): void;
+  /** Called when a damaged member was halted. */
+  onHalted(): void;
+  onFailed(error: unknown): void;
+}
+
+type Handshake = Omit<TransportHandlers, 'onMessages' | 'onPeerBlocked' | 'onPeerBusy' | 'onPeerDown' | 'onPeerUp'>;
+
+/**
+ * Decides which groups a replica holds and with which peers. It creates the parts of this directory, connects them to
+ * each other, and runs their tasks (tasks.ts).
+ */
+export class ControlPlane {
+  /** The peer links, without those to replicas that the cluster has not admitted. */
+  readonly transport: Transport;
+  readonly cluster: ClusterMembers;
+  readonly addresses: AddressBook;
+  /** Null for a replica that exchanges no addresses. */
+  readonly moveGuard: MoveGuard | null;
+  readonly admission: ClusterAdmission;
+  readonly level: ClusterLevel;
+  readonly note: NoteKeeper;
+  readonly repair: Repair;
+  readonly accounts: Accounts;
+  /** Null until `openGroups`, and for a replica that knows only the keyspaces of its topology. */
+  system: SystemGroup | null = null;
+  /** Null without a system group. */
+  declared: DeclaredGroups | null = null;
+  readonly #options: ReplicaOptions;
+  readonly #loop: EventLoop;
+  readonly #leadership: Leadership;
+  readonly #heaps: MemberHeaps;
+  readonly #sizeReports: SizeReports;
+  readonly #merging: ReadonlySet<string>;
+  #tasks: TaskList | null = null;
+  /** True from `#checkPeers` until its pass over all groups, so that the changes of hundreds of groups share one pass. */
+  #arePeersStale = false;
+
+  constructor(given: ReplicaOptions, loop: EventLoop) {
+    const { self, topology } = given;
+    this.#loop = loop;
+    this.#leadership = new Leadership({
+      self,
+      clock: loop.clock,
+      departing: () => this.system?.reconciler.departing ?? [],
+    });
+    this.repair = this.#createRepair(given);
+    this.transport = given.wrapLinks?.(this.repair.links) ?? this.repair.links;
+    const options = (this.#options = { ...given, transport: this.transport });
+    this.cluster = new ClusterMembers(
+      loop.members,
+      topology,
+      (group) => this.repair.isRebuilding(group),
+      (group) => this.declared?.isLate(group) === true,
+    );
+    this.note = new NoteKeeper(self, topology, options.note);
+    this.#merging = mergingIn(topology);
+    this.level = this.#createLevel();
+    this.addresses = new AddressBook({ ...options, onChanged: () => this.#checkPeers() });
+    this.admission = this.#createAdmission();
+    this.moveGuard = options.exchangesAddresses === true ? this.#createMoveGuard() : null;
+    this.#heaps = new MemberHeaps(options);
+    this.accounts = this.#createAccounts();
+    this.#sizeReports = this.#createSizeReports();
+  }
+
+  #createRepair(options: ReplicaOptions): Repair {
+    const loop = this.#loop;
+    return new Repair(options, {
+      ...loop,
+      leadership: this.#leadership,
+      level: () => this.level,
+      admission: () => this.admission,
+      system: () => this.system,
+      copiesOf: (config) => copiesOf(config, this.cluster.ids.length, this.regions),
+      connected: (member) => this.#connect(member),
+      nameFor: (peer, group) => this.nameFor(peer, group),
+      onChanged: () => {
+        this.#onGroupsChanged();
+        loop.onRepairChanged();
+      },
+    });
+  }
+
+  #createLevel(): ClusterLevel {
+    const options = this.#options;
+    return new ClusterLevel({
+      ...options,
+      supported: options.supportedLevel ?? SUPPORTED_LEVEL,
+      clock: this.#loop.clock,
+      members: () => this.cluster.ids,
+      role: () => this.cluster.caughtUpRole(options.self),
+      onRaised: () => {
+        this.#checkPeers(); // Cuts the links to older builds.
+        this.accounts.followLevel();
+        for (const member of this.#loop.members.values()) if (!isLeaderless(member)) member.groupLevel.check();
+      },
+    });
+  }
+
+  #createAdmission(): ClusterAdmission {
+    return new ClusterAdmission({
+      ...this.#options,
+      addresses: this.addresses,
+      memberships: () => [
+        ...this.cluster.counting.flatMap(membershipsOf),
+        ...(this.system ? [this.system.reconciler.awaited] : []),
+      ],
+      committed: () => this.cluster.counting.map(({ memberships }) => memberships.committed.membership),
+      onBootstrapped: (membership) => this.#form(membership),
+      onIntroduced: () => this.#checkPeers(),
+      onSecondCluster: (error) => this.#loop.onFailed(error),
+      onDirectoryReplaced: (peer) => {
+        for (const member of this.raftMembers) member.onDirectoryReplaced(peer);
+      },
+    });
+  }
+
+  #createMoveGuard(): MoveGuard {
+    return new MoveGuard({
+      ...this.#options,
+      clock: this.#loop.clock,
+      members: this.#loop.members,
+      leadership: this.#leadership,
+      voters: () => this.system?.member.memberships.latest.membership.voters ?? [],
+      records: () => this.system?.records ?? [],
+      send: (message) => this.#loop.send(SYSTEM_GROUP, message),
+    });
+  }
+
+  #createAccounts(): Accounts {
+    const { hasSystemGroup = false, prng, topology } = this.#options;
+    const leaderlessBytes = (keyspace: string): number =>
+      this.#leaderless
+        .filter(({ group, reader }) => parseGroupId(group).keyspace === keyspace && reader.size > 0)
+        .reduce((sum, { checkpoint }) => sum + checkpoint.dataBytes, 0);
+    return new Accounts({
+      topology,
+      hasSystemGroup,
+      startMs: this.#loop.startedMs,
+      level: this.level,
+      requestTimeoutMs: topology.timing.requestTimeoutMs,
+      prng,
+      ask: (query) => this.#sizeReports.ask(query),
+      leaderlessBytes,
+    });
+  }
+
+  #createSizeReports(): SizeReports {
+    const { self, transport } = this.#options;
+    return new SizeReports({
+      self,
+      accounts: this.accounts,
+      peers: () => this.cluster.ids.filter((id) => id !== self && peerSupports(transport, id, CAPABILITY.sizeReports)),
+      send: (message) => this.#loop.send(SIZES_GROUP, message),
+    });
+  }
+
+  /** Creates the members of all groups that this replica holds, each through `Repair.open`, and lists the tasks. */
+  openGroups(): void {
+    const { hasSystemGroup = false, self, storage, topology } = this.#options;
+    const loop = this.#loop;
+    const { members } = loop;
+    const start = { membership: this.admission.membership, isUnformed: !this.admission.open };
+    if (hasSystemGroup) {
+      const system = this.repair.open(SYSTEM_GROUP, SYSTEM_CONFIG, start) as RaftMember;
+      this.declared = this.#createDeclared(system);
+      this.declared.open();
+      members.set(SYSTEM_GROUP, system);
+      this.system = this.#createSystemGroup(system, this.declared);
+    } else {
+      for (const { config, group } of groupsOfTopology(topology, () => true))
+        members.set(group, this.repair.open(group, config, start));
+    }
+    storage.onDamaged(({ error, foundBy, group }) => {
+      // A store that no longer compacts would stall its writes.
+      if (!this.repair.onDamaged(group, error) && foundBy === 'compaction') loop.onFailed(error);
+    });
+    const guarded = (action: () => void): void => loop.guarded(action);
+    const tasks = controlTasks({
+      self,
+      members,
+      guarded,
+      admission: this.admission,
+      level: this.level,
+      repair: this.repair,
+      system: this.system,
+      moveGuard: this.moveGuard,
+      leadership: this.#leadership,
+      sizeReports: this.#sizeReports,
+      addressRecords: new AddressRecords(self, this.addresses, (peer) => this.transport.isUp(peer)),
+      checkLevel: () => this.checkLevel(),
+      keepNote: () => this.#keepNote(),
+      memberNamed: (name, peer) => this.#memberNamed(name, peer),
+    });
+    this.#tasks = new TaskList(tasks, guarded);
+  }
+
+  /** The callbacks with which the metadata opens and closes members. */
+  #lifecycle(): Pick<SystemGroupOptions, 'closed' | 'connected' | 'create' | 'members' | 'onFailed'> {
+    const loop = this.#loop;
+    return {
+      members: loop.members,
+      create: (group, config, start) => {
+        loop.onKeyspace(config);
+        return this.repair.open(group, config, start);
+      },
+      closed: (group) => {
+        loop.forget(group);
+        // The group may have been the last one that listed a removed replica.
+        if (this.cluster.committed?.removed.some((id) => this.transport.isUp(id)) === true) this.#checkPeers();
+      },
+      connected: (member) => this.#connect(member),
+      onFailed: (error) => loop.onFailed(error),
+    };
+  }
+
+  #createDeclared(system: RaftMember): DeclaredGroups {
+    return new DeclaredGroups({
+      ...this.#options,
+      ...this.#lifecycle(),
+      system,
+      admission: this.admission,
+      level: this.level,
+      isRebuilding: (group) => this.repair.isRebuilding(group),
+      onSkipped: (group) => this.repair.onSkipped(group),
+      onChanged: () => this.#onGroupsChanged(),
+    });
+  }
+
+  #createSystemGroup(system: RaftMember, declared: DeclaredGroups): SystemGroup {
+    return new SystemGroup({
+      ...this.#options,
+      ...this.#lifecycle(),
+      system,
+      declared,
+      clock: this.#loop.clock,
+      scheduler: this.#loop.scheduler,
+      leadership: this.#leadership,
+      regionOf: (replica) => this.addresses.regionOf(replica),
+      serves: (group) => this.repair.serves(group),
+      lost: this.repair,
+      isLost: (child) => this.repair.isLost(child),
+      onPrepared: (children) => this.repair.onPrepared(children),
+      clusterMembership: () => this.cluster.committed,
+      isUp: (replica) => this.transport.isUp(replica),
+      isOlder: (replica) => peerLacks(this.transport, replica, CAPABILITY.intents),
+      onIntents: () => {
+        this.#tasks?.wake('membership changes');
+        this.#checkPeers();
+      },
+      forwarded: () => this.#loop.forwarded(),
+    });
+  }
+
+  /** The services that members get from the control plane. */
+  memberHost(): ControlHost {
+    const { repair } = this;
+    return {
+      level: this.level,
+      systemGroup: SYSTEM_GROUP,
+      mayLackWrites: (group) => repair.isRebuilding(group) || repair.awaitsPeers,
+      merges: (keyspace) => this.merges(keyspace),
+      onMergeData: (level) => this.level.raiseTo(level),
+      maySettle: (group) => repair.serves(group) && this.system?.isSteady(group) !== false,
+      onJoinsLate: (group) =>
+        this.#loop.guarded(() => {
+          this.checkLevel(); // Repair needs the peer's feature level, and its digest may precede the next tick.
+          repair.onJoinsLate(group);
+        }),
+      onFailed: (group, error) => {
+        if (!repair.contain(group, error)) this.#loop.onFailed(error);
+      },
+      expectsHandover: (group, damage) => repair.onDamaged(group, damage) && repair.expectsHandover(group),
+      halts: (group, error) => repair.halt(group, error),
+      onMembership: () => this.#checkPeers(),
+      regions: this.addresses,
+      clusterMembers: () => this.cluster.ids,
+      smallestHeapBytes: (group) => this.#smallestHeapBytesIn(group),
+      accounts: this.accounts,
+      libraries: () => this.system?.libraries.current ?? NO_LIBRARIES,
+    };
+  }
+
+  /** The transport's handlers that decide which peers connect. Call it once, just before the transport starts. */
+  handshake(): Handshake {
+    const { addresses, admission, moveGuard: guard } = this;
+    const loop = this.#loop;
+    return {
+      levels: this.level,
+      heaps: this.#heaps,
+      addresses: guard === null ? undefined : openExchange({ addresses, admission, links: this.repair.links, guard }),
+      onBootstrap: (message) => loop.guarded(() => admission.onBootstrap(message, loop.clock.monotonicMs())),
+      admits: (peer, folder) => admission.admits(peer, folder),
+      knownFolderOf: (peer) => admission.foldersOf(peer)[0] ?? null,
+      onDisowned: (by) => loop.guarded(() => admission.onDisowned(by)),
+      onDialFailed: (peer, isAbsent) => loop.guarded(() => admission.onDialFailed(peer, isAbsent)),
+      onRefused: (by, code, text) => {
+        loop.guarded(() => admission.onRefused(by, code, text));
+        if (code === 'removed_replica') for (const member of loop.members.values()) member.onRemoved();
+      },
+    };
+  }
+
+  /** Call it once the transport has started. */
+  start(): void {
+    const { clock } = this.#loop;
+    this.#onMembership(); // The memberships in the log may be newer than the topology.
+    if (this.repair.isReplacement) this.admission.onReplacement(clock.monotonicMs());
+    this.admission.start(clock.monotonicMs());
+    this.checkLevel();
+  }
+
+  tick(nowMs: number): void {
+    this.accounts.nowMs = nowMs;
+    this.#tasks?.tick(nowMs);
+  }
+
+  /** Returns whether the message is for the control plane. */
+  onMessage(from: ReplicaId, name: GroupId, message: EngineMessage): boolean {
+    return this.#tasks?.onMessage(from, name, message) ?? false;
+  }
+
+  onLinkChanged(peer: ReplicaId, isUp: boolean): void {
+    this.#tasks?.onLinkChanged(peer, isUp);
+  }
+
+  /** False while the replica must keep ticking although its groups are quiescent. */
+  get isSettled(): boolean {
+    return this.admission.open && !this.repair.isBusy;
+  }
+
+  /** The number of regions that have a member. */
+  get regions(): number {
+    return new Set(this.cluster.ids.map((id) => this.addresses.regionOf(id))).size;
+  }
+
+  /** The Raft members, with that of the system group. */
+  get raftMembers(): readonly RaftMember[] {
+    return [...this.#loop.members.values()].filter((member) => member.engine === 'raft');
+  }
+
+  get #leaderless(): readonly LeaderlessMember[] {
+    return [...this.#loop.members.values()].filter(isLeaderless);
+  }
+
+  smallestHeapBytes(): number {
+    return this.#heaps.smallestBytes(this.cluster.ids.map((id) => ({ id })));
+  }
+
+  #smallestHeapBytesIn(group: GroupId): number {
+    const member = this.#loop.members.get(group);
+    if (member === undefined) return this.#heaps.smallestBytes([]);
+    if (isLeaderless(member)) return this.#heaps.smallestBytes(member.core.members.map((id) => ({ id })));
+    return this.#heaps.smallestBytes(member.memberships.latest.membership.members);
+  }
+
+  merges(keyspace: string): boolean {
+    const isWanted = this.#merging.has(keyspace) || this.system?.merging.has(keyspace) === true;
+    return isWanted && this.level.current >= MERGE_LEVEL;
+  }
+
+  /** The group's name in messages to the peer; null if the peer is not a member. */
+  nameFor(peer: ReplicaId, group: GroupId): GroupId | null {
+    return this.system === null ? group : this.system.names.sentTo(peer, group);
+  }
+
+  /** Like `#memberNamed`, for the messages of engines, which neither a silent member (rule M10) nor a stopped one gets. */
+  activeMemberNamed(name: GroupId, peer: ReplicaId): AnyMember | undefined {
+    const member = this.#memberNamed(name, peer);
+    if (member === undefined || this.declared?.isWaiting(member.group) === true) return undefined;
+    return this.repair.isSilent(member) || this.repair.isStopped(member.group) ? undefined : member;
+  }
+
+  /** Finds the member for a group's wire name in messages between this replica and `peer`. */
+  #memberNamed(name: GroupId, peer: ReplicaId): AnyMember | undefined {
+    const group = this.system === null ? name : this.system.names.receivedFrom(peer, name);
+    return group === null ? undefined : this.#loop.members.get(group);
+  }
+
+  /** Raises the feature level if possible. Skipped while the members are unknown: before the bootstrap, or before this replica is added. */
+  checkLevel(): void {
+    const { current, supported } = this.level;
+    if (current === supported || !this.admission.open) return;
+    if (['voter', 'learner'].includes(this.cluster.ownStatus)) this.level.check();
+  }
+
+  #connect(member: AnyMember): void {
+    for (const { connected, peer } of this.transport.status()) if (connected) member.onPeerUp(peer);
+  }
+
+  #form(membership: Membership): void {
+    const { members } = this.#loop;
+    this.level.onBootstrapped(membership.voters);
+    this.#loop.onBootstrapped();
+    const raft = this.raftMembers;
+    for (const member of [...raft, ...[...members.values()].filter((each) => each.engine === 'semisync')]) {
+      if (!this.repair.isRebuilding(member.group)) member.form(membership);
+    }
+    // Leaderless groups may have no other way to learn their members; Raft groups know theirs from the log.
+    if (members.size > raft.length) this.#checkPeers();
+  }
+
+  #onGroupsChanged(): void {
+    this.#loop.members.version++; // The groups that decide the membership may be others now.
+    this.#checkPeers();
+  }
+
+  /** Schedules `#onMembership` for later: closing a link calls into the members, which must not happen re-entrantly. */
+  #checkPeers(): void {
+    this.#arePeersStale = true;
+    this.#loop.scheduler.nextTurn(() => {
+      if (this.#arePeersStale) this.#loop.guarded(() => this.#onMembership());
+    });
+  }
+
+  #onMembership(): void {
+    const { self } = this.#options;
+    this.#arePeersStale = false;
+    this.#keepNote();
+    this.admission.onMembership();
+    const members = this.cluster.ids;
+    this.#loop.onClusterMembers(members);
+    // A joining replica replays memberships from before its addition, which do not mean its removal.
+    if (!members.includes(self) && this.cluster.ownStatus === 'unknown') return;
+    for (const member of this.#leaderless) {
+      if (!members.includes(self)) member.onRemoved();
+      else if (this.system?.isPlaced(member.group) !== true) member.onMembers(members);
+      // An engine ignores the link of a replica that is not its member yet, and would never gossip over it.
+      for (const peer of member.core.members)
+        if (this.transport.isUp(peer) && !member.core.isConnected(peer)) member.onPeerUp(peer);
+    }
+  }
+
+  #keepNote(): void {
+    const system = this.system?.member;
+    const members = [system?.memberships.latest.membership, this.cluster.committed].flatMap((of) => of?.members ?? []);
+    const isCurrent = system?.caughtUp === true && !this.repair.isRebuilding(SYSTEM_GROUP);
+    this.note.follow(
+      members.map(({ id }) => id),
+      isCurrent,
+      this.#loop.clock.monotonicMs(),
+    );
+  }
+}

@@ -1,0 +1,80 @@
+import type { GroupId, ReplicaId } from '../../../base/brand.js';
+import type { Clock } from '../../../base/clock.js';
+import type { AnyMember } from '../../groups/any-member.js';
+import type { RaftMember } from '../../groups/raft/member.js';
+import type { SemisyncMember } from '../../groups/semisync/member.js';
+import { RULES, wantedLeader, type Reason, type Rule, type Wish } from './wishes.js';
+
+type Ordered = RaftMember | SemisyncMember;
+
+export interface LeadershipOptions {
+  readonly self: ReplicaId;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  /** The replicas that are handing over their work before their removal. */
+  departing(): readonly ReplicaId[];
+}
+
+/** What a part of the control plane needs to state wishes about this replica's groups. */
+export interface Wisher {
+  readonly self: ReplicaId;
+  readonly members: ReadonlyMap<GroupId, AnyMember>;
+  readonly leadership: Leadership;
+}
+
+interface Attempts {
+  readonly wishes: Map<Reason, Wish>;
+  /** The end of the last attempt for each reason. */
+  readonly endedMs: Map<Reason, number>;
+  isPromoting: boolean;
+}
+
+/**
+ * The only part of the control plane that moves leaders. Every replica states the same wishes as far as it knows the same
+ * facts, and takes only the step that falls to it: a Raft leader transfers, and a semisync successor promotes itself.
+ */
+export class Leadership {
+  readonly #options: LeadershipOptions;
+  readonly #attempts = new WeakMap<Ordered, Attempts>();
+
+  constructor(options: LeadershipOptions) {
+    this.#options = options;
+  }
+
+  /** States that `leader` should lead the member's group. A failed attempt is repeated only when the wish is stated again. */
+  wish(member: Ordered, reason: Reason, leader: ReplicaId): void {
+    const { clock, self } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const attempts = this.#attempts.get(member) ?? { wishes: new Map(), endedMs: new Map(), isPromoting: false };
+    this.#attempts.set(member, attempts);
+    attempts.wishes.set(reason, { reason, leader, statedMs: nowMs });
+    if (wantedLeader(attempts.wishes.values(), this.#options.departing(), nowMs)?.reason !== reason) return;
+    const { campaigns = false, pauseMs }: Rule = RULES[reason];
+    if (nowMs - (attempts.endedMs.get(reason) ?? Number.NEGATIVE_INFINITY) < pauseMs) return;
+    if (member.engine === 'semisync') {
+      if (leader === self) this.#promote(member, reason, attempts);
+    } else if (leader !== self) {
+      if (transferLeadership(member, leader)) attempts.endedMs.set(reason, nowMs);
+    } else if (campaigns) member.step({ type: 'stand' });
+  }
+
+  /** Promotes the member also under manual promotion: without force, no write can be lost. */
+  #promote(member: SemisyncMember, reason: Reason, attempts: Attempts): void {
+    if (attempts.isPromoting || member.core?.role === 'leader') return;
+    attempts.isPromoting = true;
+    const end = (): void => {
+      attempts.isPromoting = false;
+      attempts.endedMs.set(reason, this.#options.clock.monotonicMs());
+    };
+    member.operators.promote(false).then(end, end);
+  }
+}
+
+/** Transfers the leadership of a Raft group, if the member has it and the target is active and caught up; returns whether it began. */
+export function transferLeadership(member: RaftMember, target: ReplicaId): boolean {
+  if (member.raft.role !== 'leader') return false;
+  const { commitIndex, progress } = member.raft.status();
+  const follower = progress.find(({ peer }) => peer === target);
+  if (follower?.recentlyActive !== true || follower.matchIndex < commitIndex) return false;
+  member.step({ type: 'transfer', target });
+  return true;
+}

@@ -1,0 +1,108 @@
+/** All duties of the control plane, in the order in which they run at a tick. */
+import type { GroupId, ReplicaId } from '../../base/brand.js';
+import { RELEASE_0_6 } from '../../base/releases.js';
+import { isDigestMessage, isRebuildMessage } from '../../engines/messages.js';
+import { SIZES_GROUP, type SizeReports } from '../accounts/size-reports.js';
+import type { AnyMember } from '../groups/any-member.js';
+import type { MoveGuard } from './addresses/move-guard.js';
+import type { AddressRecords } from './addresses/records.js';
+import type { ClusterAdmission } from './admission.js';
+import type { ClusterLevel } from './cluster-level.js';
+import type { Wisher } from './leaders/leadership.js';
+import type { Repair } from './repair/repair.js';
+import { preferLeaders } from './system/leader-preference.js';
+import { SYSTEM_GROUP } from './system/records.js';
+import type { SystemGroup } from './system/system-group.js';
+import type { ControlTask } from './task-list.js';
+
+export interface TaskParts extends Wisher {
+  readonly admission: ClusterAdmission;
+  readonly level: ClusterLevel;
+  readonly sizeReports: SizeReports;
+  readonly repair: Repair;
+  readonly system: SystemGroup | null;
+  /** Null for a replica that exchanges no addresses. */
+  readonly moveGuard: MoveGuard | null;
+  readonly addressRecords: AddressRecords;
+  checkLevel(): void;
+  keepNote(): void;
+  memberNamed(name: GroupId, peer: ReplicaId): AnyMember | undefined;
+  /** Runs an action outside a turn; an exception stops the replica. */
+  guarded(action: () => void): void;
+}
+
+export function controlTasks(parts: TaskParts): readonly ControlTask[] {
+  const { admission, level, moveGuard, repair, sizeReports, system } = parts;
+  return [
+    {
+      name: 'admission',
+      tick: (nowMs) => admission.onTick(nowMs),
+      onLinkChanged: (peer, isUp) => (isUp ? admission.onPeerUp(peer) : admission.onPeerDown(peer)),
+    },
+    { name: 'founding note', everyMs: 250, tick: () => parts.keepNote() },
+    {
+      name: 'feature level',
+      tick: (nowMs) => {
+        parts.checkLevel();
+        level.tick(nowMs);
+      },
+    },
+    {
+      name: 'size reports',
+      tick: (nowMs) => sizeReports.tick(nowMs),
+      messages: ['sizeReport', 'sizeQuery'],
+      onMessage: (_from, name, message) => {
+        if (name !== SIZES_GROUP || (message.type !== 'sizeReport' && message.type !== 'sizeQuery')) return false;
+        sizeReports.onMessage(message);
+        return true;
+      },
+    },
+    {
+      name: 'address changes',
+      messages: ['rebuildRequest', 'rebuildResponse'],
+      onMessage: (_from, _name, message) => isRebuildMessage(message) && moveGuard?.onMessage(message) === true,
+      onLinkChanged: (peer) => moveGuard?.onLinkChanged(peer),
+    },
+    {
+      name: 'repair',
+      everyMs: 50,
+      when: () => admission.open,
+      tick: (nowMs) => repair.tick(nowMs),
+      messages: ['rebuildRequest', 'rebuildResponse', 'digestRequest', 'digestResponse', 'digestVerdict'],
+      onMessage: (from, name, message) => {
+        const member = parts.memberNamed(name, from);
+        if (member !== undefined && (isRebuildMessage(message) || isDigestMessage(message)))
+          parts.guarded(() => repair.onMessage(member, message));
+        return true;
+      },
+    },
+    ...(system === null ? [] : metadataTasks(parts, system)),
+  ];
+}
+
+/** The duties of a replica that takes part in the system group. */
+function metadataTasks(parts: TaskParts, system: SystemGroup): readonly ControlTask[] {
+  const { addressRecords, level, moveGuard, repair } = parts;
+  const { member, reconciler } = system;
+  return [
+    { name: 'coordination', everyMs: 500, when: () => system.store.leads, tick: () => system.coordinate() },
+    // The interval is longer than an election or a leadership transfer.
+    { name: 'preferred leaders', everyMs: 5000, tick: () => preferLeaders(parts, system.records) },
+    { name: 'database leaders', tick: (nowMs) => system.databaseLeaders.check(nowMs) },
+    { name: 'partition moves', everyMs: 50, tick: () => system.moves.check(system.records) },
+    { name: 'dead replicas', everyMs: 200, tick: (nowMs) => system.dead.check(system.records, nowMs) },
+    { name: 'partition recovery', everyMs: 200, tick: (nowMs) => system.recovery.check(system.records, nowMs) },
+    { name: 'metadata', tick: () => system.tick() },
+    {
+      name: 'membership changes',
+      everyMs: () => (reconciler.intents.list.length > 0 ? 50 : 250),
+      tick: (nowMs) => reconciler.check(nowMs),
+    },
+    {
+      name: 'address records',
+      when: () =>
+        moveGuard !== null && level.current >= RELEASE_0_6.level && member.caughtUp && repair.serves(SYSTEM_GROUP),
+      tick: () => addressRecords.check(member),
+    },
+  ];
+}
