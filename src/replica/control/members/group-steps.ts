@@ -67,6 +67,21 @@ export function possibleSteps(situation: Situation, state: GroupState): readonly
   return [...steps.filter(({ op }) => op !== 'remove'), ...steps.filter(({ op }) => op === 'remove')];
 }
 
+/** The replica whose role a change concerns. */
+export function subjectOf(step: MembershipRequest): ReplicaId {
+  return step.op === 'add' ? step.member.id : step.replica;
+}
+
+/** The change to try after that of `failed` has not succeeded: the same while it progresses, and otherwise the next in turn. */
+export function nextStep(
+  steps: readonly MembershipRequest[],
+  failed: ReplicaId | null,
+  isProgressing: boolean,
+): MembershipRequest | undefined {
+  const at = steps.findIndex((step) => subjectOf(step) === failed);
+  return at !== -1 && isProgressing ? steps[at] : steps[(at + 1) % steps.length];
+}
+
 /** The voter that is to take over from a departing leader; null if the leader stays, or no voter qualifies. */
 export function successorIn(situation: Situation, { group, leader, membership }: GroupState): ReplicaId | null {
   const { cluster, intents, isUp, rebuilding } = situation;

@@ -1,5 +1,5 @@
 /** Runs the pure rules of this directory on one replica: it observes the local groups, and takes the steps that fall to it. */
-import { parseGroupId, type GroupId, type ReplicaId } from '../../../base/brand.js';
+import { parseGroupId, type GroupId, type LogIndex, type ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
 import type { Logger } from '../../../base/logger.js';
 import type { Candidate } from '../../../cluster/planner/types.js';
@@ -18,7 +18,7 @@ import { submitTo, type RecordStore } from '../system/record-store.js';
 import { readDrained, replacement, type PlacedRecord } from '../system/records.js';
 import { cancellation } from '../system/split.js';
 import { Steps } from '../system/steps.js';
-import { lateGroups, possibleSteps, successorIn } from './group-steps.js';
+import { lateGroups, nextStep, possibleSteps, subjectOf, successorIn } from './group-steps.js';
 import {
   departing,
   intentOf,
@@ -33,10 +33,16 @@ import {
 import { joinMemberships, type GroupState, type Situation } from './situation.js';
 import { verdictOn, type Advance } from './stages.js';
 
-/** The timeout of one change, after which the group tries another. A semisync addition includes the catch-up. */
+/** The timeout of one change, after which the group tries another unless this one progresses. A semisync addition includes the catch-up. */
 const CHANGE_MS = { raft: 2000, semisync: 10_000 } as const;
 
 type Ordered = RaftMember | SemisyncMember;
+
+/** A change of one replica's role, with the index that the replica had stored when it began. */
+interface Attempt {
+  readonly id: ReplicaId;
+  readonly index: LogIndex;
+}
 
 export interface ReconcilerOptions {
   readonly self: ReplicaId;
@@ -67,8 +73,8 @@ export class Reconciler {
   isFenced = false;
   readonly #options: ReconcilerOptions;
   readonly #steps: Steps;
-  /** Consecutive failed changes per group, which rotate it to another change. */
-  readonly #failures = new WeakMap<AnyMember, number>();
+  /** The change that each group has tried last, until it succeeds. */
+  readonly #attempts = new WeakMap<AnyMember, Attempt>();
   #handovers = new WeakMap<AnyMember, Handover>();
   #absentSinceMs = new Map<ReplicaId, number>();
 
@@ -178,12 +184,18 @@ export class Reconciler {
 
   #change(situation: Situation, state: GroupState, member: Ordered): Promise<unknown> | null {
     if (member.engine === 'raft' ? !this.#actsFor(member) : member.core?.role !== 'leader') return null;
-    const steps = possibleSteps(situation, state);
-    const failures = this.#failures.get(member) ?? 0;
-    const step = steps[failures % steps.length];
+    const last = this.#attempts.get(member);
+    // A semisync group has one learner, so a turn to another change would restart the learner's copy.
+    const isProgressing =
+      last !== undefined && member.engine === 'semisync' && member.isCatchingUp(last.id, last.index);
+    const step = nextStep(possibleSteps(situation, state), last?.id ?? null, isProgressing);
     if (step === undefined) return null;
-    this.#failures.set(member, failures + 1);
-    return member.changeMembership(step, CHANGE_MS[member.engine]).then(() => this.#failures.delete(member));
+    const id = subjectOf(step);
+    this.#attempts.set(member, {
+      id,
+      index: member.engine === 'semisync' ? member.durableIndexOf(id) : (0 as LogIndex),
+    });
+    return member.changeMembership(step, CHANGE_MS[member.engine]).then(() => this.#attempts.delete(member));
   }
 
   /** Wishes the leadership of a group off a departing replica. */

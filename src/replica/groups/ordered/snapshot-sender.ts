@@ -100,6 +100,11 @@ export class SnapshotSender<Extra extends object = object> {
     return oldest;
   }
 
+  /** Whether a stream to the member is open. `check` ends a stream that has stalled. */
+  isSendingTo(peer: ReplicaId): boolean {
+    return this.#streams.to(peer) !== undefined;
+  }
+
   start(to: ReplicaId, term: Term, extra: Extra): void {
     this.#close(to);
     if (this.#backOff.paused(to, this.#options.nowMs())) this.#postponed.set(to, { term, extra });

@@ -146,6 +146,10 @@ export class Transfers<Extra extends object> extends StateTransfers {
     else this.#options.step({ type: 'snapshotSent', peer: to, index: 0 as LogIndex, ok: false });
   }
 
+  isSendingTo(peer: ReplicaId): boolean {
+    return this.sender.isSendingTo(peer);
+  }
+
   onChunk(chunk: ReceivedChunk): void {
     this.receiver.onChunk(chunk);
   }
