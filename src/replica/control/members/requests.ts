@@ -31,7 +31,19 @@ export function requested(before: Situation, request: MemberRequest, awaitsStart
   if (info !== undefined && !sameAddresses(member, situation.cluster)) throw alreadyMember(id, situation.cluster);
   const intents = addition(situation, member, promote || replaces !== undefined, awaitsStart);
   if (replaces === id) throw new KvorumError('bad_request', `The replacement of ${id} needs a new id`);
-  return replaces === undefined ? intents : removal({ ...situation, intents }, replaces, id);
+  if (replaces === undefined) return intents;
+  const former = leaversOf(intents).find((each) => each.id === replaces)?.replacedBy;
+  const replaced = removal({ ...situation, intents }, replaces, id);
+  return former === undefined || former === id ? replaced : superseded({ ...situation, intents: replaced }, former);
+}
+
+/** Withdraws a successor that a repeated replacement no longer names, unless it votes already. */
+function superseded(situation: Situation, id: ReplicaId): Intents {
+  if (intentOf(situation.intents, id)?.state !== 'joining') return situation.intents;
+  const intents = withdrawn(situation, id);
+  const intent = intentOf(intents, id);
+  // The operator has not named this replica, and so has not given up the leaderless writes that it may have taken.
+  return intent?.state === 'leaving' ? withIntent(intents, id, { ...intent, givesUpAfterMs: undefined }) : intents;
 }
 
 function listed({ groups }: Situation, id: ReplicaId): MemberInfo {
