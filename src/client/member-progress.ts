@@ -40,10 +40,17 @@ export function isCurrent(view: MembersView): boolean {
   return (isLed || keyspaces.length === 0) && members.some((member) => member.id === id) && !hasLeft(view, id);
 }
 
+/** A new replica may follow the leader of a keyspace before it has received the recorded changes. */
+function knowsEveryChange(view: MembersView): boolean {
+  return isCurrent(view) && view.caught_up !== false;
+}
+
 /** Whether the view is current, and its replica is neither joining nor leaving: a leaving replica may never hear that it has left. */
 function isReliable(view: MembersView): boolean {
   return (
-    isCurrent(view) && !isRemovedSomewhere(view, view.id) && view.changes?.some(({ id }) => id === view.id) !== true
+    knowsEveryChange(view) &&
+    !isRemovedSomewhere(view, view.id) &&
+    view.changes?.some(({ id }) => id === view.id) !== true
   );
 }
 
@@ -62,7 +69,7 @@ export async function settled(ask: Ask, options: MemberWaitOptions, ids?: readon
     const moves = ids === undefined ? (view.moves ?? 0) : 0;
     onProgress?.(changes, moves);
     const pending = describeProgress(changes, moves);
-    if (pending.length === 0 && isCurrent(view)) return view;
+    if (pending.length === 0 && knowsEveryChange(view)) return view;
     if (hasLeft(view, view.id)) throw new KvorumError('not_member', `${view.id} was removed: ask another replica`);
     if (performance.now() >= endMs) {
       if (pending.length === 0) throw new KvorumError('no_leader', `${view.id} may not know of every change`);

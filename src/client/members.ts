@@ -9,6 +9,8 @@ export interface MembersView {
   readonly changes?: readonly MemberChange[];
   /** The unfinished partition moves, such as those to a new voter. Only `members` and `waitForMembers` report them, from 0.6 on. */
   readonly moves?: number;
+  /** False while `changes` may lack a recorded change. Only `members` and `waitForMembers` report it, from 0.7 on. */
+  readonly caught_up?: boolean;
   readonly members: readonly MemberView[];
   /** The leader-based keyspaces. */
   readonly keyspaces: readonly KeyspaceMembers[];

@@ -6,6 +6,8 @@ import type { MemberInfo } from '../engines/raft/membership.js';
 export interface MemberControl {
   /** The changes that are under way, as far as this replica knows. */
   readonly changes: readonly MemberChange[];
+  /** Whether this replica keeps up with the system group, so that `changes` lacks no recorded change. */
+  readonly isCurrent: boolean;
   /**
    * Records an intent, and resolves when it is carried out, is refused or has outlasted `timeoutMs`. With null it resolves
    * once the intent is recorded. A recorded intent proceeds whatever becomes of this replica.

@@ -167,6 +167,7 @@ const VIEW = {
 } as const;
 
 const MOVES = { ...part.COUNT, description: 'Unfinished partition moves, such as those to a new voter' } as const;
+const CAUGHT_UP = { ...part.FLAG, description: 'False while `changes` may lack a recorded change' } as const;
 
 const RESULT = part.record({
   keyspace: part.TEXT,
@@ -232,7 +233,9 @@ export const MEMBER_ROUTES: readonly RouteSpec[] = [
     summary: 'The members of every keyspace, as far as this replica knows',
     description:
       'A follower may show a stale membership. Only the leader knows the replication progress of each member.',
-    response: { 200: part.json('Members', { id: part.TEXT, cluster: part.TEXT, ...VIEW, moves: MOVES }) },
+    response: {
+      200: part.json('Members', { id: part.TEXT, cluster: part.TEXT, ...VIEW, moves: MOVES, caught_up: CAUGHT_UP }),
+    },
     handle: (exchange) => exchange.json(200, membersDocument(exchange.router)),
   }),
   route('POST', '/admin/members', {

@@ -22,12 +22,13 @@ export function membersDocument(router: Router): Record<string, unknown> {
       members,
     })),
     changes: changesDocument(router),
-    moves: sweeper(router),
+    moves: movesLeft(router),
+    caught_up: router.system?.members.isCurrent ?? true,
   };
 }
 
 /** The entry that ends an addition also plans the new voter's share, so no view shows a gap between the two. */
-function sweeper({ system }: Router): number {
+function movesLeft({ system }: Router): number {
   return (system?.placement.progress.keyspaces ?? []).reduce(
     (sum, { left, running }) => sum + left + running.length,
     0,

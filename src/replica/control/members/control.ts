@@ -54,6 +54,11 @@ export class MemberRequests implements MemberControl {
     return this.#options.group.member.membershipStatus === 'removed';
   }
 
+  get isCurrent(): boolean {
+    const { group } = this.#options;
+    return group.member.caughtUp && group.isFollowed && !this.#isRemoved;
+  }
+
   get changes(): readonly MemberChange[] {
     const { member, reconciler } = this.#options.group;
     if (member.closed || this.#isRemoved || reconciler.intents.list.length === 0) return [];
