@@ -6,6 +6,7 @@ import type { MembersView, MemberView, NewMember } from '../client/members.js';
 import { parseAddress } from '../config/address.js';
 import { ConfigError } from '../config/errors.js';
 import { loadTopology } from '../config/load.js';
+import { ID } from '../config/options.js';
 import { OWN_TOPOLOGY } from './own-cluster.js';
 
 export type Address = string | { readonly listen: string; readonly advertise?: string };
@@ -74,7 +75,8 @@ function detailsOf({ http, redis, region }: MemberView): Pick<Entry, 'http' | 'r
   return {
     ...(http !== null && { http: http.replace(/^https?:\/\//, '') }),
     ...(redis !== null && { redis }),
-    ...(region !== null && { region }),
+    // The route that adds a member accepts any region, and a topology file only a name.
+    ...(region !== null && new RegExp(ID.pattern).test(region) && { region }),
   };
 }
 

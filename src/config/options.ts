@@ -9,7 +9,10 @@ import { BOUND_BYTES_MAX, EVICTION_POLICIES } from '../base/eviction.js';
 const HOUR_MS = 3_600_000;
 
 /** The syntax of ids, restricted because they appear in file and directory names. */
-const ID = { pattern: '^[A-Za-z0-9_-]{1,64}$', patternDoc: 'a text of 1 to 64 characters A-Z a-z 0-9 _ -' } as const;
+export const ID = {
+  pattern: '^[A-Za-z0-9_-]{1,64}$',
+  patternDoc: 'a text of 1 to 64 characters A-Z a-z 0-9 _ -',
+} as const;
 const NAME = { pattern: '^[a-z0-9_-]{1,64}$', patternDoc: 'a text of 1 to 64 characters a-z 0-9 _ -' } as const;
 
 export const KEYSPACE_NAME = NAME;
