@@ -283,6 +283,7 @@ export class ControlPlane {
       admission: this.admission,
       level: this.level,
       isRebuilding: (group) => this.repair.isRebuilding(group),
+      isReplacement: () => this.repair.isReplacement,
       onSkipped: (group) => this.repair.onSkipped(group),
       onChanged: () => this.#onGroupsChanged(),
     });

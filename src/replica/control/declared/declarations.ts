@@ -29,6 +29,8 @@ export interface Declarations {
   readonly list: readonly Declaration[];
   /** The members that have entered all groups that they began without a declaration, and will begin no further one. */
   readonly reported: readonly ReplicaId[];
+  /** The rebuilt data directory that has made a member's last report. Release 0.6 drops this field. */
+  readonly folders?: Readonly<Record<string, string>> | undefined;
   /** Null before the first report. */
   readonly revision: Revision | null;
 }
@@ -36,6 +38,8 @@ export interface Declarations {
 /** One replica's view of the declared keyspaces. */
 export interface Report {
   readonly self: ReplicaId;
+  /** The id of its data directory, if that has replaced an earlier one; otherwise null. */
+  readonly rebuiltFolder: string | null;
   /** The unplaced keyspaces of its topology. */
   readonly listed: readonly KeyspaceConfig[];
   /** The keyspaces that it stores or runs. */
@@ -55,9 +59,9 @@ export function readDeclarations(reader: KvReader): Declarations {
 }
 
 /** Builds the operation that stores the record, provided that its revision is unchanged. */
-export function declarationsPut({ list, reported, revision }: Declarations): Operation {
+export function declarationsPut({ folders, list, reported, revision }: Declarations): Operation {
   const condition = revision === null ? ({ kind: 'absent' } as const) : ({ kind: 'revision', revision } as const);
-  return { op: 'put', key: KEY, value: Buffer.from(JSON.stringify({ list, reported })), condition };
+  return { op: 'put', key: KEY, value: Buffer.from(JSON.stringify({ list, reported, folders })), condition };
 }
 
 export function declarationOf({ list }: Declarations, keyspace: string): Declaration | undefined {
@@ -83,7 +87,7 @@ export function fits({ config: recorded }: Declaration, config: KeyspaceConfig):
 
 /** The record with a replica's report; null if that changes nothing. */
 export function withReport(before: Declarations, report: Report): Declarations | null {
-  const { begun, cluster, isAsFounded, listed, self } = report;
+  const { begun, cluster, isAsFounded, listed, rebuiltFolder, self } = report;
   if (!cluster.members.some(({ id }) => id === self)) return null;
   const reported = remaining([...before.reported, self], cluster);
   const list = before.list.filter(({ keptBy }) => keptBy === undefined || remaining(keptBy, cluster).length > 0);
@@ -97,17 +101,23 @@ export function withReport(before: Declarations, report: Report): Declarations |
   // The reconciler adds the learners.
   const voters = { ...cluster, learners: [], members: cluster.members.filter(({ id }) => cluster.voters.includes(id)) };
   if (mayFound) for (const { name } of listed) enter(name, voters);
-  const after = { ...before, list: list.map((each) => relisted(each, report)), reported };
+  // A rebuilt host may have got its topology from elsewhere, so its first report shows no edit.
+  const isRebuilt = rebuiltFolder !== null && before.folders?.[self] !== rebuiltFolder;
+  const folders = isRebuilt ? { ...before.folders, [self]: rebuiltFolder } : before.folders;
+  const after = { ...before, list: list.map((each) => relisted(each, report, isRebuilt)), reported, folders };
   return JSON.stringify(after) === JSON.stringify(before) ? null : after;
 }
 
-function relisted(before: Declaration, { cluster, listed, self, statesOptions }: Report): Declaration {
+function relisted(before: Declaration, report: Report, isRebuilt: boolean): Declaration {
+  const { cluster, listed, self, statesOptions } = report;
   const { founders, name } = before;
   const own = listed.find((config) => config.name === name && fits(before, config));
   const isListed = own !== undefined;
-  const isEdited = isListed !== before.listedBy.includes(self);
+  const isEdited = isListed ? !before.listedBy.includes(self) : before.listedBy.includes(self) && !isRebuilt;
   const listedBy = remaining([...before.listedBy, self], cluster).filter((id) => isListed || id !== self);
-  const isWithdrawn = isEdited ? !isListed || undefined : before.isWithdrawn;
+  // The loss of the last topology that listed the keyspace completes no withdrawal: nobody has edited that topology.
+  const isOrphaned = listedBy.length === 0 && before.listedBy.length > 0;
+  const isWithdrawn = isEdited ? !isListed || undefined : isOrphaned ? undefined : before.isWithdrawn;
   const isRetired = isWithdrawn === true && listedBy.length === 0;
   const keptBy = isRetired ? (before.keptBy ?? cluster.members.map(({ id }) => id)) : undefined;
   const config = isListed && (isEdited || statesOptions) ? own : before.config;

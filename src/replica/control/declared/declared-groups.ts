@@ -45,6 +45,8 @@ export interface DeclaredGroupsOptions {
   connected(member: AnyMember): void;
   closed(group: GroupId): void;
   isRebuilding(group: GroupId): boolean;
+  /** Whether this data directory has replaced an earlier one of the replica. */
+  isReplacement(): boolean;
   /** Called before an empty group opens that an earlier data directory of this replica may have held. */
   onSkipped(group: GroupId): void;
   /** Called when the groups that decide the cluster's membership may have changed. */
@@ -78,7 +80,7 @@ export class DeclaredGroups {
   constructor(options: DeclaredGroupsOptions) {
     this.#options = options;
     this.#listed = options.topology.keyspaces.filter(({ placement }) => placement === undefined);
-    this.#steps = new Steps(options.logger, 'move_step_failed');
+    this.#steps = new Steps(options.logger, 'declaration_step_failed');
     this.#applied = this.#durable = readDeclarations(options.system.reader);
   }
 
@@ -313,6 +315,7 @@ export class DeclaredGroups {
     const cluster = foundingMembership(reconciler.cluster, intents);
     const next = withReport(this.#applied, {
       self,
+      rebuiltFolder: this.#options.isReplacement() ? this.#options.storage.folder : null,
       cluster,
       listed: this.#listed,
       begun: this.#begun(),
