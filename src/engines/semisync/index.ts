@@ -129,6 +129,10 @@ class SemisyncCore implements Semisync {
     return isIntact(this.#state);
   }
 
+  matchOf(peer: ReplicaId): LogIndex | null {
+    return this.#state.progress.get(peer)?.match ?? null;
+  }
+
   get isInEveryQuorum(): boolean {
     return isInEveryQuorum(this.#state);
   }

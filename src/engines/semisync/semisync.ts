@@ -43,6 +43,8 @@ export interface FollowerStatus {
 export interface Semisync extends Engine<SemisyncEvent, SemisyncEffects, SemisyncStatus> {
   /** The ticks until the next heartbeat or timeout; 1 while any tick may have an effect. */
   readonly dueTicks: number;
+  /** Leader: the highest index known to be durable on a follower or the learner; null for any other replica. */
+  matchOf(peer: ReplicaId): LogIndex | null;
   readonly role: SemisyncStatus['role'];
   readonly term: Term;
   /** The known leader of the current epoch, possibly this member; null if none is known. */

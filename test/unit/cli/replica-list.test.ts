@@ -22,6 +22,19 @@ t.test('entries follow the cluster, and keep what it cannot know', async (t) => 
   ]);
 });
 
+t.test('a region that no topology can name is left out', async (t) => {
+  for (const region of ['eu.west', 'eu west', 'eu\n', '']) {
+    const members = [
+      memberView('n2', { peer: 'db2:7101', region }),
+      memberView('n3', { peer: 'db3:7101', region: 'eu' }),
+    ];
+    t.strictSame(currentEntries([], membersView({ members })), [
+      { id: 'n2', joining: true, peer: 'db2:7101' },
+      { id: 'n3', joining: true, peer: 'db3:7101', region: 'eu' },
+    ]);
+  }
+});
+
 t.test('a successor keeps the address of an unreachable member', async (t) => {
   const successor = { id: 'n4', peer: 'db3:7101' };
   const members = [memberView('n3', { peer: 'db3:7101', connected: false })];

@@ -48,6 +48,12 @@ t.test('a removal whose reply is lost is followed, and not resent', async (t) =>
   t.strictSame([changed.members, seen, server.removals], [AFTER.members, [LEAVING], 1]);
 });
 
+t.test('a wait does not believe a new replica that has yet to receive the changes', async (t) => {
+  const views = [{ ...BEFORE, caught_up: false }, DURING, { ...AFTER, caught_up: true }];
+  const last = views.at(-1);
+  t.equal(await settled(() => Promise.resolve(views.shift() ?? BEFORE), {}), last);
+});
+
 t.test('a removal that left no trace has an unknown outcome', async (t) => {
   const { node } = await replica(t, BEFORE);
   await t.rejects(connect({ node }).removeMember('n2', { onProgress: () => undefined }), { code: /^outcome_unknown$/ });

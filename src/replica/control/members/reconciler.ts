@@ -193,7 +193,7 @@ export class Reconciler {
     const id = subjectOf(step);
     this.#attempts.set(member, {
       id,
-      index: member.engine === 'semisync' ? member.durableIndexOf(id) : (0 as LogIndex),
+      index: (member.engine === 'semisync' ? member.core?.matchOf(id) : null) ?? (0 as LogIndex),
     });
     return member.changeMembership(step, CHANGE_MS[member.engine]).then(() => this.#attempts.delete(member));
   }

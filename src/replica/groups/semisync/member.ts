@@ -218,12 +218,7 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
 
   /** Whether this leader is sending a snapshot to the replica, or the replica has stored entries beyond `index`. */
   isCatchingUp(peer: ReplicaId, index: LogIndex): boolean {
-    return this.transfers.isSendingTo(peer) || this.durableIndexOf(peer) > index;
-  }
-
-  /** The highest index that this leader knows to be durable on a follower or the learner; 0 for any other replica. */
-  durableIndexOf(peer: ReplicaId): LogIndex {
-    return this.#core?.status().followers.find((each) => each.peer === peer)?.durableIndex ?? (0 as LogIndex);
+    return this.transfers.isSendingTo(peer) || (this.#core?.matchOf(peer) ?? 0) > index;
   }
 
   get membershipStatus(): MembershipStatus {

@@ -2,6 +2,7 @@ import t from 'tap';
 import { replicaId } from '../../../../../src/base/brand.js';
 import { createPrng } from '../../../../../src/base/prng.js';
 import { MoveGuard } from '../../../../../src/replica/control/addresses/move-guard.js';
+import { Leadership } from '../../../../../src/replica/control/leaders/leadership.js';
 import type { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
 import { controlOf, found, put } from '../members/support.js';
 
@@ -12,7 +13,9 @@ const FEED = { engine: 'semisync', leader: 'n1', promotion: 'manual', writeQuoru
 function guardAt(cluster: VirtualCluster, id: string, monotonicMs = (): number => 0) {
   const { members, self, transport } = controlOf(cluster, id).replica;
   const alone = { voters: () => [self, MOVER], records: () => [], send() {} };
-  const guard = new MoveGuard({ ...alone, members, self, transport, clock: { monotonicMs }, prng: createPrng(1) });
+  const parts = { members, self, transport, clock: { monotonicMs } };
+  const leadership = new Leadership({ ...parts, departing: () => [] });
+  const guard = new MoveGuard({ ...alone, ...parts, leadership, prng: createPrng(1) });
   return { guard, obstacle: () => guard.obstacleTo(MOVER, 1, 'db6:7101') };
 }
 

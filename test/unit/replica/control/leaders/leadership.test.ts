@@ -1,0 +1,48 @@
+import t from 'tap';
+import { groupId, replicaId } from '../../../../../src/base/brand.js';
+import { Leadership } from '../../../../../src/replica/control/leaders/leadership.js';
+import { wantedLeader, type Reason, type Wish } from '../../../../../src/replica/control/leaders/wishes.js';
+import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
+
+const [N1, N2, N3] = [replicaId('n1'), replicaId('n2'), replicaId('n3')];
+const wish = (reason: Reason, leader = N1, statedMs = 0): Wish => ({ reason, leader, statedMs });
+
+t.test('the highest rank wins while it lasts', async (t) => {
+  const wishes = [wish('placement', N2, 400), wish('departure', N3), wish('database', N1, 100)];
+  t.strictSame(
+    [0, 550, 650, 900].map((nowMs) => wantedLeader(wishes, [], nowMs)?.leader ?? null),
+    [N3, N1, N2, null],
+  );
+});
+
+t.test('a departing replica gets a leadership only where the group needs it', async (t) => {
+  t.equal(wantedLeader([wish('database'), wish('placement')], [N1], 0), null);
+  t.equal(wantedLeader([wish('database'), wish('placement', N2)], [N1], 0)?.leader, N2);
+  t.equal(wantedLeader([wish('recovery')], [N1], 0)?.leader, N1);
+});
+
+t.test('a Raft leader transfers to the winner, and to no lower wish', async (t) => {
+  const cluster = await VirtualCluster.start(t);
+  const { member } = await cluster.lead('n1');
+  const leadership = new Leadership({ self: N1, clock: cluster.time.clock, departing: () => [] });
+  leadership.wish(member, 'departure', N1);
+  leadership.wish(member, 'placement', N2);
+  await cluster.sleep(2000);
+  t.equal((await cluster.leader()).id, N1);
+  leadership.wish(member, 'placement', N2);
+  await cluster.until('the transfer', () => member.raft.leader === N2);
+});
+
+t.test('a semisync member promotes only itself, once at a time', async (t) => {
+  const keyspaces = { default: {}, feed: { engine: 'semisync', leader: 'n1', promotion: 'manual', writeQuorum: 1 } };
+  const cluster = await VirtualCluster.start(t, { topology: { keyspaces } });
+  const member = cluster.node('n2').replica.semisyncMember(groupId('feed', 0));
+  const promotions = t.capture(member.operators, 'promote', member.operators.promote.bind(member.operators));
+  const leadership = new Leadership({ self: N2, clock: cluster.time.clock, departing: () => [] });
+  leadership.wish(member, 'departure', N3);
+  leadership.wish(member, 'database', N2);
+  t.equal(promotions().length, 0);
+  for (const reason of ['damage', 'damage', 'recovery'] as const) leadership.wish(member, reason, N2);
+  await cluster.until('the promotion', () => member.core?.role === 'leader');
+  t.equal(promotions().length, 1);
+});
