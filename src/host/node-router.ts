@@ -66,8 +66,7 @@ export class NodeRouter implements Router {
   readonly sessions: SessionTokens;
   readonly quota?: Quota;
   readonly mintLoadId: (() => number) | undefined;
-  /** Set when shutdown begins: readiness fails, so load balancers send no new work, but requests are still served. */
-  leaving = false;
+  readonly departure: Replica['departure'];
   /** Set once the replica refuses new requests during shutdown. */
   draining = false;
   readonly #options: NodeRouterOptions;
@@ -90,6 +89,7 @@ export class NodeRouter implements Router {
     if (certificates !== null) this.certificates = certificates;
     this.cluster = topology.cluster;
     this.self = replica.self;
+    this.departure = replica.departure;
     this.#topologyReplicas = topology.replicas.map(({ id, region, peer, http, redis }) => ({
       id,
       region,
@@ -131,6 +131,15 @@ export class NodeRouter implements Router {
       this.keyspace(topology.defaultKeyspace),
       'the topology names a default keyspace',
     );
+  }
+
+  /** Set when shutdown begins: readiness fails, so load balancers send no new work, but requests are still served. */
+  get leaving(): boolean {
+    return this.departure.isStopping;
+  }
+
+  set leaving(isStopping: boolean) {
+    this.departure.isStopping = isStopping;
   }
 
   get access(): AccessControl {
@@ -292,8 +301,7 @@ export class NodeRouter implements Router {
       ...repairChecks(this.#options.replica.repair.status()),
       ...(names === undefined ? groupChecks(sources) : [...new Set(names)].map(ofKeyspace)),
     ];
-    const isDeparting = this.#options.replica.system?.reconciler.isDeparting === true;
-    const draining = this.leaving ? 'shutting down' : isDeparting ? 'leaving the cluster' : null;
+    const draining = this.departure.stage === 'staying' ? null : this.leaving ? 'shutting down' : 'leaving the cluster';
     return [
       ...this.liveness(),
       { name: 'draining', ok: draining === null, detail: draining ?? 'taking requests' },

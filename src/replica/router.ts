@@ -11,6 +11,7 @@ import type { SessionTokens } from './session-tokens.js';
 import type { SystemControl } from './system-control.js';
 import type { FairShare } from './fair-share.js';
 import type { Accounts } from './accounts/accounts.js';
+import type { Departure } from './departure.js';
 
 export type * from './group-admin.js';
 export * from './keyspace.js';
@@ -135,6 +136,8 @@ export interface Router {
     readonly partition: number;
     readonly state: CopyState;
   }[];
+  /** How far this replica is on its way out, and which peers are leaving. */
+  readonly departure?: Pick<Departure, 'includes' | 'onDismissal' | 'stage'>;
   readonly draining: boolean;
   /**
    * Runs `flush` once at the end of the current turn of the replica's loop, after every waiter of the turn was called:

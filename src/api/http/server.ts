@@ -293,6 +293,7 @@ class RunningServer implements HttpServer {
     this.#peers = new PeerRequestServer(context.router, (request, response) =>
       application.app.routing(request, response),
     );
+    context.router.departure?.onDismissal(() => this.#dismiss());
     const bound = server.address() as AddressInfo;
     this.address = { host: bound.address, port: bound.port };
   }
@@ -307,9 +308,14 @@ class RunningServer implements HttpServer {
 
   async drain(): Promise<void> {
     this.#context.draining = true;
+    this.#dismiss();
+    await Promise.all([this.#stop(), this.#peers.drain()]);
+  }
+
+  /** Ends the watches and the multiplexed connections, whose clients then continue at another replica. */
+  #dismiss(): void {
     for (const end of this.#context.streams) end(new KvorumError('draining'));
     for (const connection of this.#multiplexed) connection.end();
-    await Promise.all([this.#stop(), this.#peers.drain()]);
   }
 
   async close(): Promise<void> {

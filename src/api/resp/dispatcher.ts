@@ -1,6 +1,6 @@
 import type { Quota } from '../../access/quota.js';
 import { unreachable } from '../../base/assert.js';
-import { toKvorumError } from '../../base/errors/error.js';
+import { KvorumError, toKvorumError } from '../../base/errors/error.js';
 import { LIMITS } from '../../base/limits.js';
 import { arityMatches, hasLastWord } from '../../commands/facts.js';
 import { tooMuch } from '../quota.js';
@@ -93,6 +93,7 @@ export class Dispatcher {
         (admission === true ? null : admission) ??
         (server.quota === null ? null : this.#exceeded(server.quota, command, nowMs)) ??
         (connection.principal.unlimited ? null : refusedTo(connection, command, request)) ??
+        (server.router.departure?.stage === 'removed' ? this.#refusedAfterRemoval(command) : null) ??
         (full !== null && needsMemory(command, request) ? full : null);
       if (refusal !== null) {
         this.#abort(refusal);
@@ -183,6 +184,14 @@ export class Dispatcher {
     const name = this.#connection.quotaName;
     const waitMs = name === null ? 0 : quota.request(name, nowMs);
     return waitMs === 0 || command.name === 'select' ? null : Refusal.of(tooMuch(waitMs));
+  }
+
+  /** A removed replica gets no more writes or messages. It closes the connection too, so that the client goes elsewhere. */
+  #refusedAfterRemoval({ group }: RespCommand): Refusal | null {
+    if (group === 'connection' || group === 'server') return null;
+    const connection = this.#connection;
+    connection.dismiss();
+    return Refusal.of(new KvorumError('not_member', `${connection.server.router.self} was removed from the cluster`));
   }
 
   /** True if the request has to wait for its command's `before`. Scripts and EXEC first wait for the feature level. */

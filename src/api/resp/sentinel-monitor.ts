@@ -8,7 +8,7 @@ import { isKeyspaceOrLike } from '../../base/databases.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import { isSentinelEvent } from '../../base/sentinel-events.js';
 import type { Keyspace, Router } from '../../replica/router.js';
-import { heldGroups } from '../../replica/routing/keyspace-admin.js';
+import { heldGroups, membershipsOf } from '../../replica/routing/keyspace-admin.js';
 import type { PubSub, Subscriber } from '../../replica/streams/pubsub/pubsub.js';
 import { redisAddress, type RedisAddress } from './redis-address.js';
 import { writesOnlyAtLeader } from './semisync.js';
@@ -94,6 +94,10 @@ function hasWorkingLeader(router: Router, group: Keyspace): boolean {
   // With manual promotion, a semisync leader that is cut off does not step down.
   const status = leader.isSelf && group.can.writeQuorum ? group.admin?.status().engine : undefined;
   return status?.engine !== 'semisync' || status.available >= status.writeQuorum;
+}
+
+function isLeaving({ departure }: Router, id: ReplicaId): boolean {
+  return departure?.includes(id) === true;
 }
 
 function isSentinelClient({ lastCommand, subscriber }: MonitoredClient): boolean {
@@ -216,6 +220,8 @@ export class SentinelMonitor {
   }
 
   #isElecting(master: Master | undefined): boolean {
+    // A removed replica learns of no further election.
+    if (this.#host.router.departure?.stage === 'removed') return false;
     const sinceMs = master?.downSinceMs ?? null;
     return sinceMs !== null && this.#options.clock.monotonicMs() - sinceMs < this.downAfterMs;
   }
@@ -262,10 +268,29 @@ export class SentinelMonitor {
   }
 
   /**
-   * The replica that a client of the keyspace should use: the leader, or this replica if the keyspace has no single
-   * leader. Null during an election, and while this replica is cut off.
+   * The replica that a client of the keyspace should use. Null during an election, while the leader has yet to hand over
+   * before it leaves, and while this replica is cut off or removed.
    */
   #currentMaster(keyspace: Keyspace): Instance | null {
+    const { router } = this.#host;
+    if (router.departure?.stage === 'removed') return null;
+    const master = this.#servingReplica(keyspace);
+    if (master === null || !isLeaving(router, master.id)) return master;
+    if (keyspace.partitions === undefined && keyspace.leader()?.id === master.id) return null;
+    return this.#host.isCluster ? master : (this.#standIn() ?? master);
+  }
+
+  /** A replica that stays and can take this one's clients, from the same region if possible. */
+  #standIn(): Instance | null {
+    const { router } = this.#host;
+    const { voters } = membershipsOf(router.system?.group ?? router.defaultKeyspace).latest.membership;
+    const able = router.replicas.filter(({ id }) => voters.includes(id) && isUp(router, id) && !isLeaving(router, id));
+    const nearFirst = [...able.filter(({ region }) => region === router.region), ...able];
+    return nearFirst.flatMap(({ id }) => this.#instance(id) ?? [])[0] ?? null;
+  }
+
+  /** The keyspace's leader, or this replica if the keyspace has no single leader. */
+  #servingReplica(keyspace: Keyspace): Instance | null {
     const { isCluster, router } = this.#host;
     if (keyspace.can.order) {
       // A member under repair may know no leader, while its requests are forwarded to one.

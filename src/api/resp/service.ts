@@ -103,6 +103,7 @@ export class RespService implements ConnectionHost {
   readonly failedLogin: FailedLogin;
   readonly #stopWatching: () => void;
   readonly #stopListening: (() => void) | undefined;
+  readonly #stopDismissing: (() => void) | undefined;
   /** The traffic of connections that have been closed. */
   #receivedBytes = 0;
   #sentBytes = 0;
@@ -141,6 +142,9 @@ export class RespService implements ConnectionHost {
     this.port = options.port;
     this.lastingSettings = new LastingSettings(this, options.settings ?? new Map());
     this.#stopListening = defaultKeyspace.lineage?.listen(() => this.#onMetadataChanged());
+    this.#stopDismissing = router.departure?.onDismissal(() => {
+      for (const connection of this.#connections) connection.dismiss();
+    });
   }
 
   startTracking(): Tracking {
@@ -309,6 +313,7 @@ export class RespService implements ConnectionHost {
   #stop(): void {
     this.#stopWatching();
     this.#stopListening?.();
+    this.#stopDismissing?.();
     this.lastingSettings.stop();
     this.notifications.stop();
     this.sentinel.stop();

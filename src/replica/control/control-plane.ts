@@ -12,6 +12,7 @@ import { SUPPORTED_LEVEL } from '../../state-machine/supported-level.js';
 import type { Transport, TransportHandlers } from '../../transport/transport.js';
 import { Accounts } from '../accounts/accounts.js';
 import { SizeReports, SIZES_GROUP } from '../accounts/size-reports.js';
+import { Departure } from '../departure.js';
 import { isLeaderless, type AnyMember, type MemberMap } from '../groups/any-member.js';
 import { groupsOfTopology, membershipsOf, type MemberStart } from '../groups/groups.js';
 import type { LeaderlessMember } from '../groups/leaderless/member.js';
@@ -82,6 +83,7 @@ export class ControlPlane {
   readonly note: NoteKeeper;
   readonly repair: Repair;
   readonly accounts: Accounts;
+  readonly departure: Departure;
   /** Null until `openGroups`, and for a replica that knows only the keyspaces of its topology. */
   system: SystemGroup | null = null;
   /** Null without a system group. */
@@ -99,6 +101,7 @@ export class ControlPlane {
   constructor(given: ReplicaOptions, loop: EventLoop) {
     const { self, topology } = given;
     this.#loop = loop;
+    this.departure = new Departure(self);
     this.#leadership = new Leadership({
       self,
       clock: loop.clock,
@@ -228,6 +231,7 @@ export class ControlPlane {
       this.declared.open();
       members.set(SYSTEM_GROUP, system);
       this.system = this.#createSystemGroup(system, this.declared);
+      this.#followDeparture();
     } else {
       for (const { config, group } of groupsOfTopology(topology, () => true))
         members.set(group, this.repair.open(group, config, start));
@@ -251,6 +255,7 @@ export class ControlPlane {
       addressRecords: new AddressRecords(self, this.addresses, (peer) => this.transport.isUp(peer)),
       checkLevel: () => this.checkLevel(),
       keepNote: () => this.#keepNote(),
+      followDeparture: () => this.#followDeparture(),
       memberNamed: (name, peer) => this.#memberNamed(name, peer),
     });
     this.#tasks = new TaskList(tasks, guarded);
@@ -307,6 +312,7 @@ export class ControlPlane {
       isUp: (replica) => this.transport.isUp(replica),
       isOlder: (replica) => peerLacks(this.transport, replica, CAPABILITY.intents),
       onIntents: () => {
+        this.#followDeparture(); // At once, so that no client meets the fence.
         this.#tasks?.wake('membership changes');
         this.#checkPeers();
       },
@@ -491,6 +497,13 @@ export class ControlPlane {
       for (const peer of member.core.members)
         if (this.transport.isUp(peer) && !member.core.isConnected(peer)) member.onPeerUp(peer);
     }
+  }
+
+  #followDeparture(): void {
+    if (this.system === null) return;
+    const { member, reconciler } = this.system;
+    const isRemoved = member.membershipStatus === 'removed';
+    this.departure.follow(reconciler.departing, { isFenced: reconciler.isFenced, isRemoved });
   }
 
   #keepNote(): void {

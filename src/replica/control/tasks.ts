@@ -26,6 +26,7 @@ export interface TaskParts extends Wisher {
   readonly addressRecords: AddressRecords;
   checkLevel(): void;
   keepNote(): void;
+  followDeparture(): void;
   memberNamed(name: GroupId, peer: ReplicaId): AnyMember | undefined;
   /** Runs an action outside a turn; an exception stops the replica. */
   guarded(action: () => void): void;
@@ -98,6 +99,7 @@ function metadataTasks(parts: TaskParts, system: SystemGroup): readonly ControlT
       everyMs: () => (reconciler.intents.list.length > 0 ? 50 : 250),
       tick: (nowMs) => reconciler.check(nowMs),
     },
+    { name: 'departure', everyMs: 50, tick: () => parts.followDeparture() },
     {
       name: 'address records',
       when: () =>

@@ -28,6 +28,7 @@ import type { Repair } from '../control/repair/repair.js';
 import { SYSTEM_GROUP } from '../control/system/records.js';
 import type { SystemGroup } from '../control/system/system-group.js';
 import { isDamage } from '../damage-errors.js';
+import type { Departure } from '../departure.js';
 import { FairShare } from '../fair-share.js';
 import { isLeaderless, MemberMap, type AnyMember } from '../groups/any-member.js';
 import { leaderWaitMsOf } from '../groups/common/parked.js';
@@ -67,6 +68,7 @@ export class Replica implements ReplicaView {
   /** Null for a replica that exchanges no addresses. */
   readonly moveGuard: MoveGuard | null;
   readonly accounts: Accounts;
+  readonly departure: Departure;
   readonly level: ClusterLevel;
   /** The system group; null if this replica knows only the keyspaces of its topology. */
   readonly system: SystemGroup | null;
@@ -124,6 +126,7 @@ export class Replica implements ReplicaView {
     this.addresses = control.addresses;
     this.moveGuard = control.moveGuard;
     this.accounts = control.accounts;
+    this.departure = control.departure;
     this.level = control.level;
     this.note = control.note;
     this.admission = control.admission;

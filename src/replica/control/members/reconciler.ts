@@ -100,10 +100,6 @@ export class Reconciler {
     return departing(this.intents);
   }
 
-  get isDeparting(): boolean {
-    return this.departing.includes(this.#options.self);
-  }
-
   /** The joining replicas as learners, so that their links are admitted before any group lists them. */
   get awaited(): Membership {
     const members = this.intents.list.flatMap((intent) => (intent.state === 'joining' ? intent.member : []));
