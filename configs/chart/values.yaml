@@ -4,7 +4,8 @@
 image: { repository: kvorum, tag: '', pullPolicy: IfNotPresent, pullSecrets: [] }
 
 # 1, 3, 5, 7 or 9. An upgrade with another number adds or removes members.
-replicas: 3
+# Without a number, an install starts 3 and an upgrade keeps the installed size.
+replicas: null
 
 # These three are fixed at the first install. The name of all objects is that of the release by default.
 fullnameOverride: ''

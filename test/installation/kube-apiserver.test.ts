@@ -73,3 +73,16 @@ t.test('a real API server accepts the chart, and its upgrades', OPTIONS, async (
   await api('DELETE', `${shop}/secrets/kv-ca`);
   await t.rejects(install(), /does not trust kv-ca/);
 });
+
+t.test('an upgrade that names no size keeps the installed one', OPTIONS, async (t) => {
+  const { api, helm } = await startApiServer(t, testDirectory(t));
+  await api('POST', '/api/v1/namespaces', { metadata: { name: 'shop' } });
+  const size = async (...flags: string[]): Promise<unknown> => {
+    await helm.run('upgrade', '--install', 'kv', CHART, '--no-hooks', ...flags);
+    return (await api('GET', '/apis/apps/v1/namespaces/shop/statefulsets/kv')).spec.replicas;
+  };
+  t.equal(await size(), 3);
+  t.equal(await size('--set=replicas=5'), 5);
+  t.equal(await size('--set=image.tag=next'), 5);
+  t.equal(await size('--set=replicas=3'), 3);
+});

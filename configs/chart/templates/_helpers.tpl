@@ -50,11 +50,16 @@ metadata:
 {{ dig "data" "topology.yaml" "replicas: []" $installed | fromYaml | dig "replicas" list | len }}
 {{- end }}
 
+{{/* An upgrade that names no size keeps the installed one, because a smaller one removes members for good. */}}
+{{- define "kvorum.replicas" -}}
+{{ .Values.replicas | default (include "kvorum.installedReplicas" . | int) | default 3 | int }}
+{{- end }}
+
 {{/* An unready pod below a ready one. The controller would stop the latter, since it waits only for higher ordinals. */}}
 {{- define "kvorum.rolloutBlocker" -}}
 {{- $unready := "" }}
 {{- $blocker := "" }}
-{{- range until (min (include "kvorum.installedReplicas" . | int) .Values.replicas | int) }}
+{{- range until (min (include "kvorum.installedReplicas" . | int) (include "kvorum.replicas" . | int) | int) }}
   {{- $name := printf "%s-%d" (include "kvorum.name" $) . }}
   {{- $isReady := false }}
   {{- range lookup "v1" "Pod" $.Release.Namespace $name | dig "status" "conditions" list }}
@@ -68,7 +73,7 @@ metadata:
 {{/* Every pod is listed as a founder, so a new cluster forms only if all volumes are empty. */}}
 {{- define "kvorum.topology" -}}
 {{- $replicas := list }}
-{{- range until (int .Values.replicas) }}
+{{- range until (include "kvorum.replicas" . | int) }}
   {{- $replica := dict "id" (printf "%s-%d" (include "kvorum.name" $) .) }}
   {{- range $kind, $port := $.Values.ports }}
     {{- $advertise := printf "%s.%s:%d" $replica.id (include "kvorum.podDomain" $) (int $port) }}

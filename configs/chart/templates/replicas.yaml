@@ -3,7 +3,7 @@ kind: ConfigMap
 {{ include "kvorum.metadata" (list . "-topology") }}
 data:
   topology.yaml: | {{- include "kvorum.topology" . | nindent 4 }}
-  replicas: {{ int .Values.replicas | quote }}
+  replicas: {{ include "kvorum.replicas" . | quote }}
   {{- (.Files.Glob "files/{start.sh,members.mjs}").AsConfig | nindent 2 }}
 {{- $selector := dict "matchLabels" (include "kvorum.replicaSelector" . | fromYaml) | toJson }}
 ---
@@ -20,7 +20,7 @@ kind: StatefulSet
 {{ include "kvorum.metadata" (list . "") }}
 spec:
   serviceName: {{ include "kvorum.name" . }}-peers
-  replicas: {{ .Values.replicas }}
+  replicas: {{ include "kvorum.replicas" . }}
   # The bootstrap needs all pods at once. An update still replaces one at a time, and waits for /readyz.
   podManagementPolicy: Parallel
   updateStrategy: { type: {{ include "kvorum.rolloutBlocker" . | empty | ternary "RollingUpdate" "OnDelete" }} }

@@ -1,5 +1,5 @@
 {{- /* A rollback runs the hooks of its target, which cannot know the size that it will meet. */}}
-{{- $shrinks := gt (include "kvorum.installedReplicas" . | int) (int .Values.replicas) }}
+{{- $shrinks := gt (include "kvorum.installedReplicas" . | int) (include "kvorum.replicas" . | int) }}
 apiVersion: batch/v1
 kind: Job
 {{ include "kvorum.metadata" (list . "-shrink") }}
@@ -28,7 +28,7 @@ spec:
             - | {{- .Files.Get "files/members.mjs" | trim | nindent 14 }}
             - shrink
           env:
-            - { name: REPLICAS, value: {{ int .Values.replicas | quote }} }
+            - { name: REPLICAS, value: {{ include "kvorum.replicas" . | quote }} }
             - { name: SHRINKS, value: {{ quote $shrinks }} }
             {{- include "kvorum.adminEnv" . | nindent 12 }}
           resources:
