@@ -1,9 +1,9 @@
 /** What Redis clients see while their replica is removed. */
+import assert from 'node:assert/strict';
 import t, { type Test } from 'tap';
-import { assertDefined } from '../../../../../src/base/assert.js';
 import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
 import { connectTo, type VirtualSocket } from '../../../../fixtures/virtual-redis.js';
-import { remove } from './support.js';
+import { change, remove } from './support.js';
 
 const IDS = ['n1', 'n2', 'n3'];
 const KEYSPACES = {
@@ -30,8 +30,7 @@ async function ask(cluster: VirtualCluster, socket: VirtualSocket, command: stri
 }
 
 async function removeFirst(cluster: VirtualCluster): Promise<void> {
-  const { members } = assertDefined(cluster.node('n2').router.system, 'there is a system group');
-  for (const { error } of await members.change(remove('n1'), 60_000)) if (error !== undefined) throw error;
+  assert.equal(await change(cluster, 'n2', remove('n1')), 'ok');
   await cluster.until('that n1 knows', () => cluster.node('n1').replica.departure.stage === 'removed');
 }
 
@@ -62,6 +61,7 @@ for (const keyspace of ['default', 'likes']) {
       const reply = await ask(cluster, socket, 'INCR n');
       if (reply === null) socket = await discover(cluster, keyspace);
       else replies.push(reply);
+      await cluster.sleep(20);
     }
     await removal;
     t.strictSame(

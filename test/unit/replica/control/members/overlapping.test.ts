@@ -1,26 +1,20 @@
 /** Membership changes that are requested while another one is under way. */
 import { Buffer } from 'node:buffer';
 import t from 'tap';
-import { assertDefined } from '../../../../../src/base/assert.js';
 import { groupId, replicaId } from '../../../../../src/base/brand.js';
-import type { MemberControl, MemberRequest } from '../../../../../src/replica/member-control.js';
+import type { MemberRequest } from '../../../../../src/replica/member-control.js';
 import { VirtualCluster, type VirtualNode } from '../../../../fixtures/virtual-cluster.js';
-import { add } from './support.js';
+import { add, controlOf, REPLICAS } from './support.js';
 
-const REPLICAS = [1, 2, 3, 4, 5].map((number) => ({ joining: number > 3 }));
 const FEED = groupId('feed', 0);
 const CHUNK_MS = 3000;
 
-function membersAt(cluster: VirtualCluster, id: string): MemberControl {
-  return assertDefined(cluster.node(id).router.system, 'there is a system group').members;
-}
-
 async function record(cluster: VirtualCluster, ...requests: readonly MemberRequest[]): Promise<void> {
-  for (const request of requests) await membersAt(cluster, 'n1').change(request, null);
+  for (const request of requests) await controlOf(cluster, 'n1').members.change(request, null);
 }
 
 function settled(cluster: VirtualCluster): Promise<boolean> {
-  const members = membersAt(cluster, 'n1');
+  const { members } = controlOf(cluster, 'n1');
   return cluster.until('the end of all changes', () => members.changes.length === 0, { timeoutMs: 200_000 });
 }
 
@@ -99,7 +93,7 @@ t.test('a new replica calls its changes current only once it knows of its own ad
   const cluster = await VirtualCluster.start(t, { topology: { replicas: REPLICAS } });
   await record(cluster, add('n4', 'n3'));
   await cluster.start('n4');
-  const members = membersAt(cluster, 'n4');
+  const { members } = controlOf(cluster, 'n4');
   t.equal(members.isCurrent, false);
   await cluster.until('that n4 is current', () => members.isCurrent);
   t.ok(members.changes.some(({ id }) => id === 'n3'));
