@@ -35,15 +35,6 @@ export function isUp(router: Router, id: ReplicaId): boolean {
   return id === router.self || router.links().some(({ connected, peer }) => connected && peer === id);
 }
 
-/**
- * True if a leaving replica is the master of no slot. It keeps serving its slots until its fence, by when its peers have taken
- * them over: two replicas that name each other would redirect a client in a circle.
- */
-function hasYielded({ departure, self }: Router, id: ReplicaId): boolean {
-  if (id !== self) return departure?.includes(id) === true;
-  return departure?.stage === 'fenced' || departure?.stage === 'removed';
-}
-
 function speaksRedis(router: Router, id: ReplicaId): boolean {
   return router.replicas.some((replica) => replica.id === id && replica.redis !== null);
 }
@@ -51,7 +42,7 @@ function speaksRedis(router: Router, id: ReplicaId): boolean {
 /**
  * The master for the slots of a partition: its leader, or the nearest holder. In cluster mode all replicas must name
  * the same master, and clients that list keys need it to be stable. The holders of a partitioned keyspace are therefore
- * assigned round-robin, regardless of leadership. That changes only when a holder fails or leaves, and every replica can compute
+ * assigned round-robin, regardless of leadership. That changes only when a holder fails, and every replica can compute
  * it.
  */
 export function masterOf({ isCluster, router }: ShardedServer, keyspace: Keyspace, partition: number): ReplicaId {
@@ -66,8 +57,7 @@ export function masterOf({ isCluster, router }: ShardedServer, keyspace: Keyspac
   const holders = membershipsOf(group).latest.membership.voters.toSorted();
   const turn = partition % Math.max(1, holders.length);
   const leader = keyspace.partitions === undefined ? keyspace.leader() : null;
-  const inTurn = [...holders.slice(turn), ...holders.slice(0, turn)];
-  const preferred = [...(leader === null ? [] : [leader.id]), ...inTurn.filter((id) => !hasYielded(router, id)), ...inTurn];
+  const preferred = [...(leader === null ? [] : [leader.id]), ...holders.slice(turn), ...holders.slice(0, turn)];
   return first(preferred) ?? first(router.replicas.map(({ id }) => id).sort()) ?? router.self;
 }
 
