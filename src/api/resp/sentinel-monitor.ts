@@ -121,6 +121,8 @@ export class SentinelMonitor {
   /** Whether each peer was connected at the last check. */
   #links = new Map<ReplicaId, boolean>();
   readonly #switches: PendingSwitch[] = [];
+  /** The time at which each leaving replica was first found to lead. */
+  readonly #leavingSinceMs = new Map<ReplicaId, number>();
   #isAnnounced = false;
   #stopTimer: (() => void) | null = null;
   #isStopped = false;
@@ -192,7 +194,9 @@ export class SentinelMonitor {
   }
 
   #check(): void {
-    const { keyspaces } = this.#host.router;
+    const { router } = this.#host;
+    const { keyspaces } = router;
+    for (const id of this.#leavingSinceMs.keys()) if (!isLeaving(router, id)) this.#leavingSinceMs.delete(id);
     this.#masters = new Map(keyspaces.map((keyspace) => [keyspace.name, this.#observe(keyspace)]));
     this.#checkLinks();
     this.#publishSwitches();
@@ -268,16 +272,25 @@ export class SentinelMonitor {
   }
 
   /**
-   * The replica that a client of the keyspace should use. Null during an election, while the leader has yet to hand over
-   * before it leaves, and while this replica is cut off or removed.
+   * The replica that a client of the keyspace should use. Null during an election, for a moment while a leaving
+   * leader hands over, and while this replica is cut off or removed.
    */
   #currentMaster(keyspace: Keyspace): Instance | null {
     const { router } = this.#host;
     if (router.departure?.stage === 'removed') return null;
     const master = this.#servingReplica(keyspace);
     if (master === null || !isLeaving(router, master.id)) return master;
-    if (keyspace.partitions === undefined && keyspace.leader()?.id === master.id) return null;
+    if (keyspace.partitions === undefined && keyspace.leader()?.id === master.id)
+      return this.#awaitsHandover(master.id) ? null : master;
     return this.#host.isCluster ? master : (this.#standIn() ?? master);
+  }
+
+  /** A leader that cannot hand over in time is named again, because it works: an outage would disconnect its clients. */
+  #awaitsHandover(leader: ReplicaId): boolean {
+    const nowMs = this.#options.clock.monotonicMs();
+    const sinceMs = this.#leavingSinceMs.get(leader) ?? nowMs;
+    this.#leavingSinceMs.set(leader, sinceMs);
+    return nowMs - sinceMs < this.downAfterMs / 2;
   }
 
   /** A replica that stays and can take this one's clients, from the same region if possible. */

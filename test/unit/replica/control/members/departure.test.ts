@@ -73,6 +73,16 @@ for (const keyspace of ['default', 'likes']) {
   });
 }
 
+t.test('a leaving leader that does not hand over stays the master, and keeps its clients', async (t) => {
+  const cluster = await start(t);
+  const socket = await discover(cluster, 'default');
+  cluster.node('n1').router.leaving = true;
+  await cluster.sleep(10_000);
+  t.equal(await ask(cluster, socket, 'INCR n'), ':1');
+  t.equal(await ask(cluster, socket, 'SENTINEL get-master-addr-by-name default'), '*2 127.0.0.1 6101');
+  t.equal(await ask(cluster, socket, 'SENTINEL get-master-addr-by-name likes'), '*2 127.0.0.1 6102');
+});
+
 t.test('a removed replica keeps no client', async (t) => {
   const cluster = await start(t);
   const connect = (): VirtualSocket => connectTo(cluster.node('n1'));
