@@ -10,6 +10,7 @@ import type { DiskRooms } from '../../disks/disk-rooms.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
+import type { MembershipRequest } from '../../router.js';
 import type { Leadership } from '../leaders/leadership.js';
 import { readReplacements } from '../repair/incarnations.js';
 import { readDead } from '../system/absences.js';
@@ -41,6 +42,7 @@ type Ordered = RaftMember | SemisyncMember;
 /** A change of one replica's role, with the index that the replica had stored when it began. */
 interface Attempt {
   readonly id: ReplicaId;
+  readonly op: MembershipRequest['op'];
   readonly index: LogIndex;
 }
 
@@ -183,12 +185,13 @@ export class Reconciler {
     const last = this.#attempts.get(member);
     // A semisync group has one learner, so a turn to another change would restart the learner's copy.
     const isProgressing =
-      last !== undefined && member.engine === 'semisync' && member.isCatchingUp(last.id, last.index);
+      last?.op === 'add' && member.engine === 'semisync' && member.isCatchingUp(last.id, last.index);
     const step = nextStep(possibleSteps(situation, state), last?.id ?? null, isProgressing);
     if (step === undefined) return null;
     const id = subjectOf(step);
     this.#attempts.set(member, {
       id,
+      op: step.op,
       index: (member.engine === 'semisync' ? member.core?.matchOf(id) : null) ?? (0 as LogIndex),
     });
     return member.changeMembership(step, CHANGE_MS[member.engine]).then(() => this.#attempts.delete(member));

@@ -37,9 +37,12 @@ export function requested(before: Situation, request: MemberRequest, awaitsStart
   return former === undefined || former === id ? replaced : superseded({ ...situation, intents: replaced }, former);
 }
 
-/** Withdraws a successor that a repeated replacement no longer names, unless it votes already. */
+/** Withdraws a successor that no replacement names any more, unless it votes already. */
 function superseded(situation: Situation, id: ReplicaId): Intents {
-  if (intentOf(situation.intents, id)?.state !== 'joining') return situation.intents;
+  const isNamed = leaversOf(situation.intents).some(
+    ({ replacedBy, stage }) => replacedBy === id && stage !== 'removed',
+  );
+  if (isNamed || intentOf(situation.intents, id)?.state !== 'joining') return situation.intents;
   const intents = withdrawn(situation, id);
   const intent = intentOf(intents, id);
   // The operator has not named this replica, and so has not given up the leaderless writes that it may have taken.

@@ -89,6 +89,18 @@ for (const hasRun of [false, true]) {
   );
 }
 
+t.test('a successor stays while another replacement names it', async (t) => {
+  const cluster = await VirtualCluster.start(t, { topology: { replicas: REPLICAS } });
+  await record(cluster, add('n4', 'n2'), add('n4', 'n3'), add('n5', 'n2'));
+  const { changes } = controlOf(cluster, 'n1').members;
+  t.strictSame(changes.map(({ id, replacedBy }) => `${id} ${replacedBy}`).sort(), [
+    'n2 n5',
+    'n3 n4',
+    'n4 null',
+    'n5 null',
+  ]);
+});
+
 t.test('a new replica calls its changes current only once it knows of its own addition', async (t) => {
   const cluster = await VirtualCluster.start(t, { topology: { replicas: REPLICAS } });
   await record(cluster, add('n4', 'n3'));
