@@ -80,7 +80,7 @@ t.test('its manifests fit together', WITH_HELM, async (t) => {
   t.strictSame(find(manifests, 'PodDisruptionBudget').spec, { maxUnavailable: 1, selector: { matchLabels: labels } });
 
   const job = find(manifests, 'CronJob', 'kv-backup').spec.jobTemplate.spec.template.metadata.labels;
-  t.notHas(job, labels, 'no Service selects a backup');
+  t.notHasStrict(job, labels, 'no Service selects a backup');
   const [peers, clients, ...others] = find(manifests, 'NetworkPolicy').spec.ingress;
   t.strictSame(peers, { ports: [{ port: 7101 }], from: [{ podSelector: { matchLabels: labels } }] });
   for (const pod of [job, labels]) t.hasStrict(pod, clients.from[0].podSelector.matchLabels);
