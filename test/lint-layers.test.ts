@@ -20,7 +20,7 @@ const REFUSED: readonly Case[] = [
   ['src/replica/disks', "import '../../host/cluster.js';"],
   ['src/replica', "import './groups/any-member.js';"],
   ['src/replica/loop', "import '../streams/watch/hub.js';"],
-  ['src/replica/streams', "import '../control/cluster-identity.js';"],
+  ['src/replica/streams', "import '../control/founding/cluster-identity.js';"],
   ['src/lab/check', "import '../../kv/types.js';"],
   ['src/lab/sim', "import '../../host/cluster.js';"],
   ['native-like/bytes', "import '../../src/base/assert.js';"],

@@ -17,7 +17,7 @@ export const FORMER_ADDRESSES_MAX = 8;
 /** The statements in a frame or an address book: twice the size of a topology, so that every member can be replaced. */
 export const STATEMENTS_MAX = 128;
 
-/** The addresses that a replica's own topology gives it (replica/control/addresses/DESIGN.md). */
+/** The addresses that a replica's own topology gives it (replica/control/members/addresses/DESIGN.md). */
 export interface AddressStatement {
   readonly id: ReplicaId;
   /** Rises with every change of `current`. */

@@ -69,7 +69,7 @@ export function groupId(keyspace: string, partition: number): GroupId {
 }
 /**
  * The inverse of groupId. Strips the numeric suffix of keyspaces created at run time
- * (replica/control/system/records.ts).
+ * (replica/control/metadata/records.ts).
  */
 export function parseGroupId(group: string): { readonly keyspace: string; readonly partition: number } {
   const at = group.lastIndexOf('/');

@@ -4,7 +4,7 @@ import { Replica } from '../replica/loop/replica.js';
 import type { ReplicaOptions } from '../replica/replica-options.js';
 import type { Keyspace } from '../replica/router.js';
 import { adminOf } from '../replica/routing/keyspace-admin.js';
-import { SYSTEM_GROUP } from '../replica/control/system/records.js';
+import { SYSTEM_GROUP } from '../replica/control/metadata/records.js';
 import { PubSub } from '../replica/streams/pubsub/pubsub.js';
 import { PubSubTransport } from '../replica/streams/pubsub/transport.js';
 import type { Transport } from '../transport/transport.js';

@@ -2,7 +2,7 @@
  * `ReplicaNode.router`, as programs that embed a cluster see it. In the released API a keyspace also has the methods of
  * GroupAdmin; a proxy adds them here, so that the server's own `Keyspace` stays about data. Requests do not pass it.
  */
-import { RuntimeKeyspaces } from '../replica/control/runtime-keyspaces.js';
+import { RuntimeKeyspaces } from '../replica/control/catalog/runtime-keyspaces.js';
 import type { GroupAdmin, Keyspace, Partitions } from '../replica/router.js';
 import { RemotePartition } from '../replica/routing/forwarding/index.js';
 import {

@@ -23,7 +23,7 @@ import type { PeerLinkStatus, Transport } from '../transport/transport.js';
 import type { DatabaseSummary } from './messages.js';
 import { groupChecks, keyspaceCheck, partitionChecks, repairChecks, type ReadinessSources } from './readiness.js';
 import { ReplicaAccess } from './replica-access.js';
-import { SYSTEM_GROUP } from '../replica/control/system/records.js';
+import { SYSTEM_GROUP } from '../replica/control/metadata/records.js';
 import { withBound } from '../replica/accounts/alterations.js';
 
 /** Duration of a stalled WAL fsync beyond which the liveness check fails. */

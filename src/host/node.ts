@@ -23,7 +23,7 @@ import type { PubSub } from '../replica/streams/pubsub/pubsub.js';
 import { leaderWaitMsOf } from '../replica/groups/common/parked.js';
 import type { Replica } from '../replica/loop/replica.js';
 import { redisSettingsOf } from '../config/redis-options.js';
-import { SYSTEM_GROUP } from '../replica/control/system/records.js';
+import { SYSTEM_GROUP } from '../replica/control/metadata/records.js';
 import { openRepairing, RestartToRepair } from '../replica/control/repair/directory.js';
 import type { StorageOptions } from '../storage/disk-storage.js';
 import { openMemoryStorage } from '../storage/index.js';

@@ -1,7 +1,7 @@
 /** The texts about placed partitions that are out of service, or have fewer copies than they should. */
 import { listed } from '../base/listed.js';
 import type { Warning } from '../observe/warnings.js';
-import { copiesOf } from '../replica/control/system/first-placement.js';
+import { copiesOf } from '../replica/control/placement/first-placement.js';
 import type { Replica } from '../replica/loop/replica.js';
 import type { UnavailablePartition } from '../replica/system-control.js';
 

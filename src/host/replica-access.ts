@@ -7,9 +7,9 @@ import type { Topology } from '../config/topology.js';
 import type { Replica } from '../replica/loop/replica.js';
 import type { Keyspace } from '../replica/router.js';
 import type { SystemControl } from '../replica/system-control.js';
-import { readUsers, revisionOfUsers } from '../replica/control/system/user-records.js';
+import { readUsers, revisionOfUsers } from '../replica/control/catalog/user-records.js';
 import type { Transport } from '../transport/transport.js';
-import { SYSTEM_GROUP } from '../replica/control/system/records.js';
+import { SYSTEM_GROUP } from '../replica/control/metadata/records.js';
 
 /** Pause between attempts to read the latest users. */
 const READ_AGAIN_MS = 20;

@@ -48,7 +48,7 @@ export interface HeapHandshake {
   onAccepted(peer: ReplicaId, heapMiB: number): void;
 }
 
-/** The exchange of addresses, by which a replica is followed to a new one (replica/control/addresses/DESIGN.md). */
+/** The exchange of addresses, by which a replica is followed to a new one (replica/control/members/addresses/DESIGN.md). */
 export interface AddressExchange {
   /** The statements to send on every link: the same array until they change. */
   statements(): readonly AddressStatement[];

@@ -134,7 +134,7 @@ export const LONG_FILES: readonly string[] = [
   'unit/lab/check/parallel',
   'unit/lab/report/quorum',
   'unit/lab/sim/world/regions',
-  'unit/replica/control/declared/life-cycle',
+  'unit/replica/control/founding/declared/life-cycle',
   'unit/replica/groups/leaderless/quiescence',
   'unit/replica/log-bounds',
 ];

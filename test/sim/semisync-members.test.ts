@@ -6,7 +6,7 @@ import { pick } from '../../src/lab/sim/plan/random.js';
 import type { SimProcess, World } from '../../src/lab/sim/world/types.js';
 import type { RaftMember } from '../../src/replica/groups/raft/member.js';
 import type { MembershipRequest } from '../../src/replica/router.js';
-import { SYSTEM_GROUP } from '../../src/replica/control/system/records.js';
+import { SYSTEM_GROUP } from '../../src/replica/control/metadata/records.js';
 import { get, put } from '../fixtures/replica/semisync-caller.js';
 import { CALM, KNOBS, started } from '../unit/lab/sim/world/fixture.js';
 import { effort, FIRST_SEED } from '../fixtures/effort.js';

@@ -12,7 +12,7 @@ import { chunksOf } from '../../kv/collections/chunk-copy.js';
 import type { Item, KeyString, KvReader } from '../../kv/types.js';
 import { StoppedDirectory, type StoppedGroup } from '../../replica/control/offline/directory.js';
 import { itemsOf, recordsIn, stateOf } from '../../replica/control/offline/state.js';
-import { SYSTEM_GROUP } from '../../replica/control/system/records.js';
+import { SYSTEM_GROUP } from '../../replica/control/metadata/records.js';
 import { exportBackup, exportCluster, type ExportedPage } from '../transfer/export-source.js';
 import { exportedGroups } from '../transfer/exported-groups.js';
 import { EXPORTED_UNFINISHED, isMarkerItem } from '../transfer/follow/legacy/marks.js';

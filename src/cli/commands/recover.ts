@@ -11,7 +11,7 @@ import {
   type GroupPlan,
   type MissingPartition,
 } from '../../replica/control/offline/recover.js';
-import { SYSTEM_GROUP } from '../../replica/control/system/records.js';
+import { SYSTEM_GROUP } from '../../replica/control/metadata/records.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
 import { wantsJson } from './client-command.js';

@@ -1,6 +1,6 @@
 import { parseGroupId, type GroupId } from '../../base/brand.js';
 import type { KeyspaceLayout } from '../../base/layout.js';
-import { groupsOfRecord, SYSTEM_GROUP, type PlacedRecord } from '../../replica/control/system/records.js';
+import { groupsOfRecord, SYSTEM_GROUP, type PlacedRecord } from '../../replica/control/metadata/records.js';
 
 export interface ExportedGroups {
   /** The groups that hold the present keys. */

@@ -4,15 +4,15 @@ import { RELEASE_0_6 } from '../../base/releases.js';
 import { isDigestMessage, isRebuildMessage } from '../../engines/messages.js';
 import { SIZES_GROUP, type SizeReports } from '../accounts/size-reports.js';
 import type { AnyMember } from '../groups/any-member.js';
-import type { MoveGuard } from './addresses/move-guard.js';
-import type { AddressRecords } from './addresses/records.js';
-import type { ClusterAdmission } from './admission.js';
-import type { ClusterLevel } from './cluster-level.js';
+import type { MoveGuard } from './members/addresses/move-guard.js';
+import type { AddressRecords } from './members/addresses/records.js';
+import type { ClusterAdmission } from './founding/admission.js';
+import type { ClusterLevel } from './metadata/cluster-level.js';
 import type { Wisher } from './leaders/leadership.js';
 import type { Repair } from './repair/repair.js';
-import { preferLeaders } from './system/leader-preference.js';
-import { SYSTEM_GROUP } from './system/records.js';
-import type { SystemGroup } from './system/system-group.js';
+import { preferLeaders } from './leaders/leader-preference.js';
+import { SYSTEM_GROUP } from './metadata/records.js';
+import type { SystemGroup } from './metadata/system-group.js';
 import type { ControlTask } from './task-list.js';
 
 export interface TaskParts extends Wisher {

@@ -5,7 +5,7 @@
 import { latin1ToBytes } from '../../../native-like/bytes/index.js';
 import type { ReplicaId } from '../../base/brand.js';
 import { WireError } from '../../wire/wire-error.js';
-import { SYSTEM_GROUP } from '../control/system/records.js';
+import { SYSTEM_GROUP } from '../control/metadata/records.js';
 import { encodeRequest, type AttemptOutcome, type Forwarder } from './forwarding/index.js';
 import { PartialReader } from './forwarding/partial-state.js';
 import { CACHED_SCRIPTS_CALL } from './read-call.js';

@@ -14,11 +14,11 @@ import { LeaderlessKeyspace, type DivertWrite } from '../groups/leaderless/keysp
 import { RaftKeyspace, type KeyspaceOptions } from '../groups/raft/keyspace.js';
 import type { Keyspace, ReplicaInfo } from '../router.js';
 import { SemisyncKeyspace } from '../groups/semisync/keyspace.js';
-import { SYSTEM_GROUP } from '../control/system/records.js';
-import { SYSTEM_CONFIG, SystemKeyspace, type SystemGroup } from '../control/system/system-group.js';
+import { SYSTEM_GROUP } from '../control/metadata/records.js';
+import { SYSTEM_CONFIG, SystemKeyspace, type SystemGroup } from '../control/metadata/system-group.js';
 import type { ReplicaView } from './replica-view.js';
 import type { AnyMember } from '../groups/any-member.js';
-import { isGroupOf } from '../control/system/records.js';
+import { isGroupOf } from '../control/metadata/records.js';
 import { refusalAfter, UnderRepair } from '../damage-errors.js';
 import { keyspaceLimits } from './keyspace-limits.js';
 

@@ -6,10 +6,10 @@ import { backgroundScheduler, type Scheduler } from '../../base/scheduler.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
 import type { Transport } from '../../transport/transport.js';
 import type { Lineage } from '../router.js';
-import { readIdentity } from '../control/cluster-identity.js';
+import { readIdentity } from '../control/founding/cluster-identity.js';
 import { isDamage } from '../damage-errors.js';
 import { LineageTracker } from './position/lineage-tracker.js';
-import { isDroppable, type PlacedRecord } from '../control/system/records.js';
+import { isDroppable, type PlacedRecord } from '../control/metadata/records.js';
 import type { ReplicaView } from './replica-view.js';
 
 export interface LineagesOptions {

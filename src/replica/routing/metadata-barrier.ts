@@ -4,7 +4,7 @@ import type { Scheduler } from '../../base/scheduler.js';
 import type { Topology } from '../../config/topology.js';
 import { encodeRequest, isRefusal, type AttemptOutcome, type Forwarder } from './forwarding/index.js';
 import type { Keyspace } from '../router.js';
-import { SYSTEM_GROUP } from '../control/system/records.js';
+import { SYSTEM_GROUP } from '../control/metadata/records.js';
 
 /**
  * Timeout of the barrier: longer than it takes to close the link to a silent replica, and shorter than clients wait.

@@ -1,7 +1,7 @@
 import type { GroupId, ReplicaId } from '../../base/brand.js';
 import type { KeyspaceConfig } from '../../config/topology.js';
 import { PartitionedKeyspace } from './partitioned/keyspace.js';
-import { groupBetween, groupsOfRecord, type PlacedRecord } from '../control/system/records.js';
+import { groupBetween, groupsOfRecord, type PlacedRecord } from '../control/metadata/records.js';
 import type { RemotePartition } from './forwarding/index.js';
 import { GroupRoute, type GroupRouteOptions } from './route/group-route.js';
 import type { ReplicaView } from './replica-view.js';

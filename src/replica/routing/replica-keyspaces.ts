@@ -12,16 +12,16 @@ import type { Transport } from '../../transport/transport.js';
 import { cachedAtPeers } from './cached-scripts.js';
 import { MetadataBarrier } from './metadata-barrier.js';
 import { RemotePartition, type Forwarder } from './forwarding/index.js';
-import { IdentityProposer } from '../control/cluster-identity.js';
+import { IdentityProposer } from '../control/founding/cluster-identity.js';
 import { refusalAfter } from '../damage-errors.js';
 import type { Keyspace, ReplicaInfo } from '../router.js';
 import type { SystemControl } from '../system-control.js';
-import { SYSTEM_GROUP } from '../control/system/records.js';
-import type { SystemGroup } from '../control/system/system-group.js';
+import { SYSTEM_GROUP } from '../control/metadata/records.js';
+import type { SystemGroup } from '../control/metadata/system-group.js';
 import { GroupKeyspaces, namesOf } from './group-keyspaces.js';
 import { KeyspaceTable } from './keyspace-table.js';
 import { Lineages } from './lineages.js';
-import { RuntimeKeyspaces } from '../control/runtime-keyspaces.js';
+import { RuntimeKeyspaces } from '../control/catalog/runtime-keyspaces.js';
 import type { ReplicaView } from './replica-view.js';
 
 export interface ReplicaKeyspacesOptions {

@@ -1,10 +1,10 @@
 import type { GroupId, ReplicaId } from '../../base/brand.js';
 import type { KvorumError } from '../../base/errors/error.js';
-import type { AddressBook } from '../control/addresses/address-book.js';
-import type { ClusterMembers } from '../control/cluster-members.js';
-import type { ClusterAdmission } from '../control/admission.js';
-import type { DeclaredGroups } from '../control/declared/declared-groups.js';
-import type { SystemGroup } from '../control/system/system-group.js';
+import type { AddressBook } from '../control/members/addresses/address-book.js';
+import type { ClusterMembers } from '../control/members/cluster-members.js';
+import type { ClusterAdmission } from '../control/founding/admission.js';
+import type { DeclaredGroups } from '../control/founding/declared/declared-groups.js';
+import type { SystemGroup } from '../control/metadata/system-group.js';
 import type { AnyMember } from '../groups/any-member.js';
 import type { LeaderlessMember } from '../groups/leaderless/member.js';
 import type { RaftMember } from '../groups/raft/member.js';

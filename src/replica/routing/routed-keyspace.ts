@@ -3,7 +3,7 @@
  * replaces the groups behind it.
  *
  * While the split copies data, requests pass through to the parent groups. When the system group records the hold
- * (control/system/split.ts), `hold` makes new writes wait in a queue; reads still go to the groups, and join the queue
+ * (control/splits/split.ts), `hold` makes new writes wait in a queue; reads still go to the groups, and join the queue
  * only if a closed parent or a starting child refuses them. When the split is done or cancelled, `release` runs the
  * queue in arrival order against the child groups or the reopened parents, as soon as those serve. A request that has
  * waited for `holdMs` fails with `no_leader`, and one that finds the queue full with `busy`; neither has taken effect.

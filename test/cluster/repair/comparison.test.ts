@@ -5,7 +5,7 @@ import { connect } from '../../../src/client/index.js';
 import { loadTopology } from '../../../src/config/load.js';
 import { createCluster, type Cluster } from '../../../src/host/cluster.js';
 import type { ReplicaNode } from '../../../src/host/node.js';
-import { coreOf } from '../../../src/replica/control/system/move-driver.js';
+import { coreOf } from '../../../src/replica/control/placement/move-driver.js';
 import { isLeaderless } from '../../../src/replica/groups/any-member.js';
 import { CALM, untilReady } from '../../fixtures/calm.js';
 import { exactly } from '../../fixtures/patterns.js';

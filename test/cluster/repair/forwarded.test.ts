@@ -1,7 +1,7 @@
 /** Requests at a replica whose members are empty, and whose rebuild is held up. */
 import t, { type Test } from 'tap';
 import { KvorumError } from '../../../src/base/errors/error.js';
-import { SYSTEM_GROUP } from '../../../src/replica/control/system/records.js';
+import { SYSTEM_GROUP } from '../../../src/replica/control/metadata/records.js';
 import { IS_LONG } from '../../fixtures/effort.js';
 import { encodeRequest, RawClient } from '../../fixtures/resp-wire.js';
 import { retryUntil } from '../../fixtures/until.js';

@@ -1,5 +1,5 @@
 import { assertDefined } from '../../../src/base/assert.js';
-import { SYSTEM_GROUP } from '../../../src/replica/control/system/records.js';
+import { SYSTEM_GROUP } from '../../../src/replica/control/metadata/records.js';
 import type { TestCluster } from '../test-cluster.js';
 
 export type Logged = Readonly<Record<string, unknown>>;

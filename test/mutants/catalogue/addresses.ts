@@ -1,7 +1,7 @@
 import { readdressing } from '../directed.js';
 import { edit, type Mutant } from '../mutant.js';
 
-const BOOK = 'replica/control/addresses/address-book';
+const BOOK = 'replica/control/members/addresses/address-book';
 
 /** Bugs in following a replica to a new address. */
 export const ADDRESS_MUTANTS: readonly Mutant[] = [
@@ -18,7 +18,7 @@ export const ADDRESS_MUTANTS: readonly Mutant[] = [
     name: 'move-forgotten',
     title: 'a restart loses the addresses that peers have stated',
     rule: 'M5',
-    test: 'test/unit/replica/control/address-book.test.ts',
+    test: 'test/unit/replica/control/members/addresses/address-book.test.ts',
     edits: [edit(BOOK, 'storage.recordAddresses(entries);', '')],
   },
 ];

@@ -97,7 +97,7 @@ export const CACHE_MUTANTS: readonly Mutant[] = [
     title: 'a leader that is cut off from the system group evicts by its last known bound',
     edits: [
       {
-        file: 'src/replica/control/bound-control.js',
+        file: 'src/replica/control/catalog/bound-control.js',
         find: "store.read('linearizable'",
         replace: "store.read('stale'",
       },

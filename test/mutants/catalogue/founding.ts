@@ -3,7 +3,7 @@ import { repairing, type Setting } from '../directed.js';
 import { edit, type Mutant } from '../mutant.js';
 
 const GROWN: Setting = { knobs: { founding: 'grown' }, clients: 0 };
-const DECLARED = 'replica/control/declared/declared-groups';
+const DECLARED = 'replica/control/founding/declared/declared-groups';
 
 export const FOUNDER_RETURNS_FIRST: Plan = repairing([['lose-first-in-outage', { downMs: 300 }]], GROWN);
 
@@ -24,14 +24,14 @@ export const FOUNDING_MUTANTS: readonly Mutant[] = [
     repair: true,
     by: ['no-second-cluster'],
     plan: FOUNDER_RETURNS_FIRST,
-    edits: [edit('replica/control/bootstrap', 'if (this.awaitsFormerCluster)', 'if (false)')],
+    edits: [edit('replica/control/founding/bootstrap', 'if (this.awaitsFormerCluster)', 'if (false)')],
   },
   {
     name: 'founder-asks-nobody',
     title: 'an emptied founder without a note does not ask the joining replicas of its topology',
     rule: 'M4',
-    test: 'test/unit/replica/control/bootstrap.test.ts',
-    edits: [edit('replica/control/bootstrap', ' || this.#unasked.length > 0', '')],
+    test: 'test/unit/replica/control/founding/bootstrap.test.ts',
+    edits: [edit('replica/control/founding/bootstrap', ' || this.#unasked.length > 0', '')],
   },
   {
     name: 'delay-hides-absent-peers',
@@ -57,7 +57,7 @@ export const FOUNDING_MUTANTS: readonly Mutant[] = [
     name: 'unused-keyspace-keeps-founders',
     title: 'a keyspace without a term keeps founders that are gone, and blocks the next removal',
     rule: 'M4',
-    test: 'test/unit/replica/control/declared/life-cycle.test.ts',
+    test: 'test/unit/replica/control/founding/declared/life-cycle.test.ts',
     edits: [edit(DECLARED, 'if (gone === 0)', 'if (true)')],
   },
 ];

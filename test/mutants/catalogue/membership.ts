@@ -145,7 +145,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     plan: directed([['grow', { times: 1 }], 'wipe-joined-voter'], { replicas: 2, everyMs: 3000, clients: 1 }),
     edits: [
       {
-        file: 'src/replica/control/peers.js',
+        file: 'src/replica/control/founding/peers.js',
         find: `    return folders.length === 0 || folders.some((name) => name === folder) ? null : 'foreign_folder';`,
         replace: `    return folders.length === 0 || folders.some((name) => name !== '') ? null : 'foreign_folder';`,
       },
@@ -158,7 +158,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     by: ['liveness'],
     edits: [
       {
-        file: 'src/replica/control/bootstrap.js',
+        file: 'src/replica/control/founding/bootstrap.js',
         find: '        return { prepared, formed: prepared.length === 1, joining: false };',
         replace: '        return { prepared, formed: true, joining: false };',
       },

@@ -131,25 +131,25 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     name: 'halves-without-a-late-write',
     title: 'a leaderless member writes the children of a split before all members have replicated their writes',
     rule: 'none',
-    test: 'test/unit/replica/control/system/split-children.test.ts',
+    test: 'test/unit/replica/control/splits/split-children.test.ts',
     edits: [
-      edit('replica/control/system/splitter', ' || !holders.every((id) => settled[partition]?.includes(id))', ''),
+      edit('replica/control/splits/splitter', ' || !holders.every((id) => settled[partition]?.includes(id))', ''),
     ],
   },
   {
     name: 'halves-written-late',
     title: "the member of a split's child starts while its first state is being written",
     rule: 'none',
-    test: 'test/unit/replica/control/system/split-children.test.ts',
-    edits: [edit('replica/control/system/system-group', 'isNew && !this.#isPreparing()', 'isNew')],
+    test: 'test/unit/replica/control/splits/split-children.test.ts',
+    edits: [edit('replica/control/metadata/system-group', 'isNew && !this.#isPreparing()', 'isNew')],
   },
   {
     name: 'keyspace-created-in-bootstrap',
     title: 'a keyspace that is created during the bootstrap records an empty membership',
     rule: 'none',
     plan: 'test/regressions/keyspace-created-in-bootstrap.json',
-    test: 'test/unit/replica/control/founding-note.test.ts',
-    edits: [edit('replica/control/runtime-keyspaces', 'if (membership.voters.length === 0)', 'if (false)')],
+    test: 'test/unit/replica/control/founding/founding-note.test.ts',
+    edits: [edit('replica/control/catalog/runtime-keyspaces', 'if (membership.voters.length === 0)', 'if (false)')],
   },
   {
     name: 'late-write-after-demotion',
@@ -196,10 +196,10 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     name: 'rebalanced-while-split',
     title: 'a rebalance plans moves for the partitions of a keyspace that is being split',
     rule: 'none',
-    test: 'test/unit/replica/control/placement-control.test.ts',
+    test: 'test/unit/replica/control/placement/placement-control.test.ts',
     edits: [
-      edit('replica/control/placement-control', 'throw isSplitting(splitting);', ';'),
-      edit('replica/control/placement-control', 'throw isSplitting(record);', ';'),
+      edit('replica/control/placement/placement-control', 'throw isSplitting(splitting);', ';'),
+      edit('replica/control/placement/placement-control', 'throw isSplitting(record);', ';'),
     ],
   },
   {
@@ -217,8 +217,12 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     plan: 'test/regressions/split-before-placement.json',
     by: ['read-by-member'],
     edits: [
-      edit('replica/control/runtime-keyspaces', 'if (config?.placement !== undefined)', 'if (false)'),
-      edit('replica/control/runtime-keyspaces', ' || (config.placement !== undefined && before === undefined)', ''),
+      edit('replica/control/catalog/runtime-keyspaces', 'if (config?.placement !== undefined)', 'if (false)'),
+      edit(
+        'replica/control/catalog/runtime-keyspaces',
+        ' || (config.placement !== undefined && before === undefined)',
+        '',
+      ),
     ],
   },
   {
@@ -243,7 +247,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     name: 'wiped-one-after-the-other',
     title: 'wiped replicas that the cluster has refused form a second cluster',
     rule: 'M4',
-    test: 'test/unit/replica/control/bootstrap.test.ts',
-    edits: [edit('replica/control/bootstrap', 'this.#refused ??= text;', ';')],
+    test: 'test/unit/replica/control/founding/bootstrap.test.ts',
+    edits: [edit('replica/control/founding/bootstrap', 'this.#refused ??= text;', ';')],
   },
 ];

@@ -81,7 +81,7 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
     plan: repairing([['return-directory', { target: 'follower', when: 'whole', elects: true }]], { everyMs: 2000 }),
     edits: [
       {
-        file: 'src/replica/control/peers.js',
+        file: 'src/replica/control/founding/peers.js',
         find: 'return [current];',
         replace: 'return [current, ...incarnations.replicas.flatMap(({ retired }) => retired)];',
       },

@@ -34,8 +34,8 @@ export const SAFEGUARD_MUTANTS: readonly Mutant[] = [
     name: 'handover-with-pending-writes',
     title: 'the source of a leaderless move leaves while it has pending writes',
     rule: 'none',
-    test: 'test/unit/replica/control/system/handover.test.ts',
-    edits: [edit('replica/control/system/handover', 'return writes.pendingWrites === 0 && ', 'return ')],
+    test: 'test/unit/replica/control/placement/handover.test.ts',
+    edits: [edit('replica/control/placement/handover', 'return writes.pendingWrites === 0 && ', 'return ')],
   },
   {
     name: 'returned-set-loses-expiry',

@@ -23,7 +23,7 @@ export const SPLIT_MUTANTS: readonly Mutant[] = [
     splits: true,
     edits: [
       {
-        file: 'src/replica/control/system/child-checkpoints.js',
+        file: 'src/replica/control/splits/child-checkpoints.js',
         find: 'partitionOf(key, partitions, hashSeed) - first',
         replace: '1 - (partitionOf(key, partitions, hashSeed) - first)',
       },

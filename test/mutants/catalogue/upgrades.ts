@@ -19,7 +19,7 @@ export const UPGRADE_MUTANTS: readonly Mutant[] = [
     by: ['level-supported'],
     edits: [
       {
-        file: 'src/replica/control/cluster-level.js',
+        file: 'src/replica/control/metadata/cluster-level.js',
         find: 'role() !== null && others.every((id) => connected.includes(id))',
         replace: 'role() !== null',
       },

@@ -1,7 +1,7 @@
 import t from 'tap';
 import type { GroupId } from '../../../src/base/brand.js';
 import { exportedGroups } from '../../../src/cli/transfer/exported-groups.js';
-import type { PlacedRecord } from '../../../src/replica/control/system/records.js';
+import type { PlacedRecord } from '../../../src/replica/control/metadata/records.js';
 
 t.test('a data directory exports its present partitions, and names those that it lacks', async (t) => {
   const split = { config: { name: 'carts', partitions: 4 }, created: 7, database: 1000, isSplit: true };

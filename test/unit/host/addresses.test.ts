@@ -1,7 +1,7 @@
 import t from 'tap';
 import { replicaId } from '../../../src/base/brand.js';
-import { readStatement } from '../../../src/replica/control/addresses/records.js';
-import { SYSTEM_GROUP } from '../../../src/replica/control/system/records.js';
+import { readStatement } from '../../../src/replica/control/members/addresses/records.js';
+import { SYSTEM_GROUP } from '../../../src/replica/control/metadata/records.js';
 import type { MemberRequest } from '../../../src/replica/member-control.js';
 import { connectTo } from '../../fixtures/virtual-redis.js';
 import { at, FOUNDERS, sites } from './sites.js';

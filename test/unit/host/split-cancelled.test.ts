@@ -3,7 +3,7 @@ import { connect, type KvorumClient } from '../../../src/client/client.js';
 import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import type { ReplicaNode } from '../../../src/host/node.js';
-import type { SplitReport } from '../../../src/replica/control/system/split-reports.js';
+import type { SplitReport } from '../../../src/replica/control/splits/split-reports.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';

@@ -11,7 +11,7 @@ import type {
 import { findingsOf } from '../../../observe/findings.js';
 import { SECONDS_BUCKETS } from '../../../observe/histogram.js';
 import { mergeEvents } from '../../../observe/journal.js';
-import { copiesOf } from '../../../replica/control/system/first-placement.js';
+import { copiesOf } from '../../../replica/control/placement/first-placement.js';
 import type { Keyspace, ReplicaInfo, Router } from '../../../replica/router.js';
 import { groupsOf, membershipsOf } from '../../../replica/routing/keyspace-admin.js';
 import { databaseOf } from '../../databases.js';

@@ -19,7 +19,7 @@ import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { partlyDone } from '../../../base/errors/partial.js';
 import { parseRecord, type Move } from '../../../kv/move-record.js';
 import type { Guard, KeyString } from '../../../kv/types.js';
-import { revisionOfRecord } from '../../../replica/control/system/records.js';
+import { revisionOfRecord } from '../../../replica/control/metadata/records.js';
 import type { Keyspace, Router } from '../../../replica/router.js';
 import { hasPrivateRecords } from '../../../replica/routing/collection-load.js';
 import { localConsistency } from '../../../replica/routing/supply.js';

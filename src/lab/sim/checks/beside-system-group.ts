@@ -1,5 +1,5 @@
 import type { GroupId } from '../../../base/brand.js';
-import { SYSTEM_GROUP } from '../../../replica/control/system/records.js';
+import { SYSTEM_GROUP } from '../../../replica/control/metadata/records.js';
 import { forwardTo } from '../world/forward.js';
 import type { Observer, SimProcess } from '../world/types.js';
 import { Scope } from './placed/scope.js';

@@ -3,7 +3,7 @@ import { groupId, parseOriginLog, type GroupId } from '../../../base/brand.js';
 /** The group of the keyspace in a world without partitions. */
 export const ONLY_GROUP = groupId('default', 0);
 
-/** Matches the move number in a moved partition's log name (groupBetween in replica/control/system/records.ts). */
+/** Matches the move number in a moved partition's log name (groupBetween in replica/control/metadata/records.ts). */
 const STAY = /(~\d+(?:x\d+)?)\.(\d+)(?=\/)/;
 
 /** Size limit of the name cache, which is used at every event and would grow with each new origin log. */

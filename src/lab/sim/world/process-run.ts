@@ -18,7 +18,7 @@ import type { AnyMember } from '../../../replica/groups/any-member.js';
 import type { Replica } from '../../../replica/loop/replica.js';
 import type { Keyspace } from '../../../replica/router.js';
 import type { SystemControl } from '../../../replica/system-control.js';
-import { SYSTEM_GROUP } from '../../../replica/control/system/records.js';
+import { SYSTEM_GROUP } from '../../../replica/control/metadata/records.js';
 import type { SpaceLeft } from '../../../storage/disk-limits.js';
 import { openStorage, type StorageOptions } from '../../../storage/disk-storage.js';
 import type { FileSystem } from '../../../storage/file-system.js';

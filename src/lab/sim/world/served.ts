@@ -4,7 +4,7 @@ import { silentLogger } from '../../../base/logger.js';
 import type { Scheduler } from '../../../base/scheduler.js';
 import type { Assembly } from '../../../host/assembly.js';
 import type { NodeRouter } from '../../../host/node-router.js';
-import { SYSTEM_GROUP } from '../../../replica/control/system/records.js';
+import { SYSTEM_GROUP } from '../../../replica/control/metadata/records.js';
 import type { Replica } from '../../../replica/loop/replica.js';
 import type { Keyspace } from '../../../replica/router.js';
 import { BlockedCalls, cutOffMsOf } from '../../../replica/streams/blocking/blocked-calls.js';

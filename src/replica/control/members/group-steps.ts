@@ -2,7 +2,7 @@
 import { parseGroupId, type ReplicaId } from '../../../base/brand.js';
 import { membershipStatusOf } from '../../groups/raft/membership-effect.js';
 import type { MembershipRequest } from '../../router.js';
-import { SYSTEM_GROUP } from '../system/records.js';
+import { SYSTEM_GROUP } from '../metadata/records.js';
 import { departing, intentOf } from './intents.js';
 import { desiredRole, type GroupState, type Situation } from './situation.js';
 

@@ -3,7 +3,7 @@ import { Buffer } from 'node:buffer';
 import type { ReplicaId, Revision } from '../../../base/brand.js';
 import type { MemberInfo } from '../../../engines/raft/membership.js';
 import type { Guard, KvReader, Operation } from '../../../kv/types.js';
-import { parse } from '../system/records.js';
+import { parse } from '../metadata/records.js';
 
 const KEY = 'members';
 

@@ -3,7 +3,7 @@ import type { ReplicaId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { majorityOf } from '../../../engines/raft/quorum.js';
 import { quorumRemedy } from '../../groups/semisync/refusals.js';
-import { shortageOf } from '../system/first-placement.js';
+import { shortageOf } from '../placement/first-placement.js';
 import { planFor, plannedOn } from './shares.js';
 import { desiredRole, type GroupState, type Situation } from './situation.js';
 

@@ -13,12 +13,12 @@ import type { SemisyncMember } from '../../groups/semisync/member.js';
 import type { MembershipRequest } from '../../router.js';
 import type { Leadership } from '../leaders/leadership.js';
 import { readReplacements } from '../repair/incarnations.js';
-import { readDead } from '../system/absences.js';
-import { Handover } from '../system/handover.js';
-import { submitTo, type RecordStore } from '../system/record-store.js';
-import { readDrained, replacement, type PlacedRecord } from '../system/records.js';
-import { cancellation } from '../system/split.js';
-import { Steps } from '../system/steps.js';
+import { readDead } from '../placement/absences.js';
+import { Handover } from '../placement/handover.js';
+import { submitTo, type RecordStore } from '../metadata/record-store.js';
+import { readDrained, replacement, type PlacedRecord } from '../metadata/records.js';
+import { cancellation } from '../splits/split.js';
+import { Steps } from '../metadata/steps.js';
 import { lateGroups, nextStep, possibleSteps, subjectOf, successorIn } from './group-steps.js';
 import {
   departing,

@@ -2,9 +2,9 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import type { Candidate, Plan } from '../../../cluster/planner/types.js';
 import { CAPABILITIES } from '../../capabilities.js';
-import { planOf, shortageOf } from '../system/first-placement.js';
-import { assignmentAfter, retargeted, sameReplicas } from '../system/moves.js';
-import { participantsOf, type PlacedRecord } from '../system/records.js';
+import { planOf, shortageOf } from '../placement/first-placement.js';
+import { assignmentAfter, retargeted, sameReplicas } from '../placement/moves.js';
+import { participantsOf, type PlacedRecord } from '../metadata/records.js';
 import { intentOf, leaversOf } from './intents.js';
 import type { Situation } from './situation.js';
 

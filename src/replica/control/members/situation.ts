@@ -3,7 +3,7 @@ import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Candidate } from '../../../cluster/planner/types.js';
 import type { MemberInfo, Membership } from '../../../engines/raft/membership.js';
 import { membershipStatusOf, type MembershipStatus } from '../../groups/raft/membership-effect.js';
-import type { PlacedRecord } from '../system/records.js';
+import type { PlacedRecord } from '../metadata/records.js';
 import { intentOf, leaversOf, type Intents } from './intents.js';
 
 /** A leader-based group that every replica holds. */

@@ -2,8 +2,8 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import type { KvorumError } from '../../../base/errors/error.js';
 import { membershipStatusOf } from '../../groups/raft/membership-effect.js';
-import type { PlacedRecord } from '../system/records.js';
-import { mayCancel, toleratesMinority } from '../system/split.js';
+import type { PlacedRecord } from '../metadata/records.js';
+import { mayCancel, toleratesMinority } from '../splits/split.js';
 import { isUnseen, lateGroups } from './group-steps.js';
 import { intentOf, leaversOf, type Intent, type Joining, type Leaving } from './intents.js';
 import { obstacleTo } from './obstacles.js';

@@ -14,7 +14,7 @@ import { ruleOf } from '../../../storage/layouts.js';
 import type { Replay } from '../../../storage/wal/replay.js';
 import { recoverLogs } from '../../groups/leaderless/recover.js';
 import { recoverLog } from '../../groups/ordered/recover.js';
-import { readRecords, SYSTEM_GROUP, type PlacedRecord } from '../system/records.js';
+import { readRecords, SYSTEM_GROUP, type PlacedRecord } from '../metadata/records.js';
 import type { StoppedDirectory, StoppedGroup } from './directory.js';
 
 /** The keys and values of one group, read from a stopped replica. */

@@ -5,7 +5,7 @@ import type { DigestMessage, DigestRequest, DigestResponse } from '../../../engi
 import { PAGE_BYTES, type PageDigest } from '../../../kv/page-digest.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { RepairStatus } from '../../repair-status.js';
-import { coreOf } from '../system/move-driver.js';
+import { coreOf } from '../placement/move-driver.js';
 import { ComparedCopies, isCopy, votersOf, type ComparedCopiesOptions } from './compared-copies.js';
 import { requestId } from './rebuilds.js';
 import { confirmed, judgeDigests, judgeVersions, type Pages, type Verdict } from './verdicts.js';

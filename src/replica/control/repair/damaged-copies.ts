@@ -7,9 +7,9 @@ import type { Prng } from '../../../base/prng.js';
 import type { RebuildRequest, RebuildResponse } from '../../../engines/messages.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { LeaderlessMember } from '../../groups/leaderless/member.js';
-import { isReplicated } from '../system/handover.js';
-import { coreOf } from '../system/move-driver.js';
-import { SYSTEM_GROUP } from '../system/records.js';
+import { isReplicated } from '../placement/handover.js';
+import { coreOf } from '../placement/move-driver.js';
+import { SYSTEM_GROUP } from '../metadata/records.js';
 import { requestId, SUCCESSOR_MS, type RebuildsOptions } from './rebuilds.js';
 import { UnderRepair } from '../../damage-errors.js';
 

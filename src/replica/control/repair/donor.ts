@@ -7,7 +7,7 @@ import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
 import type { Leadership } from '../leaders/leadership.js';
-import { coreOf } from '../system/move-driver.js';
+import { coreOf } from '../placement/move-driver.js';
 import { incumbentOf } from './only-copies.js';
 
 type StatedFloor = Pick<RebuildResponse, 'ballot' | 'index' | 'isInEveryQuorum' | 'term'>;

@@ -9,8 +9,8 @@ import type { RebuildMessage, RebuildRequest, RebuildResponse } from '../../../e
 import { UNKNOWN_MEMBERSHIP } from '../../../engines/raft/membership.js';
 import { membershipCodec } from '../../../wire/membership-codec.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
-import { coreOf } from '../system/move-driver.js';
-import { SYSTEM_GROUP } from '../system/records.js';
+import { coreOf } from '../placement/move-driver.js';
+import { SYSTEM_GROUP } from '../metadata/records.js';
 import { NO_FLOOR } from './donor.js';
 import type { IncarnationLinks } from './incarnation-links.js';
 import { damagedHolderObstacle, hasLoneWrites, loneWritesObstacle } from './only-copies.js';

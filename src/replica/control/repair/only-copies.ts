@@ -2,7 +2,7 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import { ownerOf } from '../../../engines/semisync/ballot.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
-import type { KeyspaceRecord } from '../system/records.js';
+import type { KeyspaceRecord } from '../metadata/records.js';
 
 export interface OnlyCopy {
   readonly keyspace: string;

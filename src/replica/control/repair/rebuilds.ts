@@ -15,9 +15,9 @@ import type { MemberStart, Rejoin } from '../../groups/groups.js';
 import type { LeaderlessMember } from '../../groups/leaderless/member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
-import { preparedGroups, SYSTEM_GROUP } from '../system/records.js';
-import type { SystemGroup } from '../system/system-group.js';
-import { coreOf } from '../system/move-driver.js';
+import { preparedGroups, SYSTEM_GROUP } from '../metadata/records.js';
+import type { SystemGroup } from '../metadata/system-group.js';
+import { coreOf } from '../placement/move-driver.js';
 
 /** How long one peer is asked to take over. A second one would depose it, but the first may be unable to. */
 export const SUCCESSOR_MS = 3000;

@@ -19,12 +19,12 @@ import { isLeaderless, type AnyMember, type MemberMap } from '../../groups/any-m
 import type { MemberStart } from '../../groups/groups.js';
 import type { RepairStatus } from '../../repair-status.js';
 import type { ReplicaOptions } from '../../replica-options.js';
-import type { ClusterAdmission } from '../admission.js';
-import type { ClusterLevel } from '../cluster-level.js';
+import type { ClusterAdmission } from '../founding/admission.js';
+import type { ClusterLevel } from '../metadata/cluster-level.js';
 import type { Leadership } from '../leaders/leadership.js';
-import { readStallReport, stallKey } from '../system/lost-majorities.js';
-import { preparedGroups, SYSTEM_GROUP, type PlacedRecord } from '../system/records.js';
-import type { SystemGroup } from '../system/system-group.js';
+import { readStallReport, stallKey } from '../placement/lost-majorities.js';
+import { preparedGroups, SYSTEM_GROUP, type PlacedRecord } from '../metadata/records.js';
+import type { SystemGroup } from '../metadata/system-group.js';
 import { Comparison } from './comparison.js';
 import { DamagedCopies } from './damaged-copies.js';
 import { RestartToRepair } from './directory.js';

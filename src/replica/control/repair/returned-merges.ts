@@ -18,8 +18,8 @@ import type { CallRequest, CommandResult, Operation } from '../../../kv/types.js
 import { asReadError } from '../../damage-errors.js';
 import type { LeaderlessMember } from '../../groups/leaderless/member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
-import { submitTo } from '../system/record-store.js';
-import { textOf } from '../system/records.js';
+import { submitTo } from '../metadata/record-store.js';
+import { textOf } from '../metadata/records.js';
 
 /** The bounds of one command. */
 const WINDOW = { calls: 512, bytes: 256 * 1024 } as const;

@@ -3,7 +3,7 @@ import { BatchBuilder } from '../../../kv/batch-builder.js';
 import type { Command, KvReader } from '../../../kv/types.js';
 import { SUPPORTED_LEVEL, UnknownLevelError } from '../../../state-machine/supported-level.js';
 
-/** The feature level of the cluster, as the member of a group needs it (control/cluster-level.ts). */
+/** The feature level of the cluster, as the member of a group needs it (control/metadata/cluster-level.ts). */
 export interface WritableLevel {
   readonly current: number;
   onApplied(level: number): void;

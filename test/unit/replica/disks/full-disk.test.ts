@@ -3,7 +3,7 @@ import { assertDefined } from '../../../../src/base/assert.js';
 import { KvorumError } from '../../../../src/base/errors/error.js';
 import type { KeyspaceConfig } from '../../../../src/config/topology.js';
 import type { CallRequest, Command } from '../../../../src/kv/types.js';
-import { LoadedScripts } from '../../../../src/replica/control/loaded-scripts.js';
+import { LoadedScripts } from '../../../../src/replica/control/catalog/loaded-scripts.js';
 import { diskBytesOf } from '../../../../src/replica/disks/disk-rooms.js';
 import { acceptsDeletes } from '../../../../src/storage/disk-space.js';
 import { effort, IS_LONG } from '../../../fixtures/effort.js';

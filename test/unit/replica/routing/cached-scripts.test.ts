@@ -5,7 +5,7 @@ import { replicaId } from '../../../../src/base/brand.js';
 import { createPrng } from '../../../../src/base/prng.js';
 import { ScriptCache } from '../../../../src/lua/cache.js';
 import { scriptCache } from '../../../../src/lua/index.js';
-import { LoadedScripts } from '../../../../src/replica/control/loaded-scripts.js';
+import { LoadedScripts } from '../../../../src/replica/control/catalog/loaded-scripts.js';
 import { cachedAtPeers } from '../../../../src/replica/routing/cached-scripts.js';
 import { Forwarding } from '../../../../src/replica/routing/forwarding/index.js';
 import { startRaft } from '../../../fixtures/replica/engine-clusters.js';

@@ -3,7 +3,7 @@ import { covers, type Dot } from '../../../../base/dot.js';
 import { partitionOf } from '../../../../base/hash-slot.js';
 import { decodeMeta } from '../../../../kv/records.js';
 import type { KvReader } from '../../../../kv/types.js';
-import { SYSTEM_GROUP } from '../../../../replica/control/system/records.js';
+import { SYSTEM_GROUP } from '../../../../replica/control/metadata/records.js';
 import type { SimulatedEngine } from '../../plan/plan.js';
 import type { Partition } from '../../world/group-names.js';
 import { forwardTo } from '../../world/forward.js';

@@ -10,7 +10,7 @@ import {
   strandedOf,
   SYSTEM_GROUP,
   type PlacedRecord,
-} from '../../../../replica/control/system/records.js';
+} from '../../../../replica/control/metadata/records.js';
 import type { CheckpointMark } from '../../../../storage/storage.js';
 import { unlessDamaged } from '../../world/damaged-reads.js';
 import { partitionOfGroup } from '../../world/group-names.js';

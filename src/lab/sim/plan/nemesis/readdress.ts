@@ -5,7 +5,7 @@ import { withLater, withPeerPort } from '../../world/topology.js';
 import type { SimProcess } from '../../world/types.js';
 import { nemesis, type Nemesis, type Stage } from './stage.js';
 import { isLeaderless } from '../../../../replica/groups/any-member.js';
-import { SYSTEM_GROUP } from '../../../../replica/control/system/records.js';
+import { SYSTEM_GROUP } from '../../../../replica/control/metadata/records.js';
 
 const POLL_MS = 50;
 /** The time without a leader after which the operator edits the other topologies. */

@@ -1,7 +1,7 @@
 import type { GroupId } from '../../../../base/brand.js';
 import type { Prng } from '../../../../base/prng.js';
 import { votes } from '../../../../cluster/placement.js';
-import { SYSTEM_GROUP } from '../../../../replica/control/system/records.js';
+import { SYSTEM_GROUP } from '../../../../replica/control/metadata/records.js';
 import { isLeaderless } from '../../../../replica/groups/any-member.js';
 import { partitionOfGroup } from '../../world/group-names.js';
 import type { DamageTarget, SimProcess } from '../../world/types.js';

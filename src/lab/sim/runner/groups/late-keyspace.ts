@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer';
 import { groupId, type GroupId } from '../../../../base/brand.js';
 import type { Prng } from '../../../../base/prng.js';
 import { keyspaceFrom } from '../../../../config/keyspace.js';
-import { coreOf } from '../../../../replica/control/system/move-driver.js';
+import { coreOf } from '../../../../replica/control/placement/move-driver.js';
 import { isLeaderless } from '../../../../replica/groups/any-member.js';
 import { shuffled, type Stage } from '../../plan/nemesis/stage.js';
 import type { Plan } from '../../plan/plan.js';

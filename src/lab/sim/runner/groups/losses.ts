@@ -3,7 +3,7 @@ import type { Prng } from '../../../../base/prng.js';
 import type { Topology } from '../../../../config/topology.js';
 import { REPAIR_LEVEL } from '../../../../kv/feature-level.js';
 import { isRetired, readReplacements, REPLACEMENTS_MAX } from '../../../../replica/control/repair/incarnations.js';
-import { SYSTEM_GROUP } from '../../../../replica/control/system/records.js';
+import { SYSTEM_GROUP } from '../../../../replica/control/metadata/records.js';
 import { isLeaderless } from '../../../../replica/groups/any-member.js';
 import type { Losses, Stage } from '../../plan/nemesis/stage.js';
 import type { Plan } from '../../plan/plan.js';

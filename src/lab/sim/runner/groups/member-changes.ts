@@ -3,7 +3,7 @@ import { toKvorumError, type KvorumError } from '../../../../base/errors/error.j
 import type { Prng } from '../../../../base/prng.js';
 import { CURRENT_RELEASE } from '../../../../base/releases.js';
 import { intentOf } from '../../../../replica/control/members/intents.js';
-import { participantsOf, readDrained, SYSTEM_GROUP } from '../../../../replica/control/system/records.js';
+import { participantsOf, readDrained, SYSTEM_GROUP } from '../../../../replica/control/metadata/records.js';
 import type { MemberRequest } from '../../../../replica/member-control.js';
 import type { SystemControl } from '../../../../replica/system-control.js';
 import type { MemberChecks } from '../../checks/placed/members.js';

@@ -4,7 +4,7 @@ import { createPrng, type Prng } from '../../../../base/prng.js';
 import { CURRENT_RELEASE, RELEASES } from '../../../../base/releases.js';
 import { votes } from '../../../../cluster/placement.js';
 import { GIVE_UP_MS } from '../../../../replica/control/members/requests.js';
-import { SYSTEM_GROUP } from '../../../../replica/control/system/records.js';
+import { SYSTEM_GROUP } from '../../../../replica/control/metadata/records.js';
 import { ClusterChecks } from '../../checks/placed/cluster-checks.js';
 import { RecordChecks } from '../../checks/placed/records.js';
 import { CopyChecks } from '../../checks/placed/copies.js';

@@ -2,7 +2,7 @@ import type { GroupId } from '../../../../base/brand.js';
 import { CURRENT_RELEASE } from '../../../../base/releases.js';
 import { isLeaderless, type AnyMember } from '../../../../replica/groups/any-member.js';
 import { stateOf as stateOfLeaderless } from '../../checks/leaderless/convergence.js';
-import { groupsOfRecord, SYSTEM_GROUP, type PlacedRecord } from '../../../../replica/control/system/records.js';
+import { groupsOfRecord, SYSTEM_GROUP, type PlacedRecord } from '../../../../replica/control/metadata/records.js';
 import type { RecordChecks } from '../../checks/placed/records.js';
 import { groupOf, type KeyspaceShape } from '../../world/group-names.js';
 import type { SimProcess, World } from '../../world/types.js';

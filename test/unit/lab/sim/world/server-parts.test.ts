@@ -6,7 +6,7 @@ import { SIMULATED_ENGINES } from '../../../../../src/lab/sim/plan/plan.js';
 import type { WorldOptions } from '../../../../../src/lab/sim/world/options.js';
 import type { Process } from '../../../../../src/lab/sim/world/process.js';
 import type { Observer } from '../../../../../src/lab/sim/world/types.js';
-import { SYSTEM_GROUP } from '../../../../../src/replica/control/system/records.js';
+import { SYSTEM_GROUP } from '../../../../../src/replica/control/metadata/records.js';
 import { KNOBS, leader, processOf, put, runUntil, started, worldOf } from './fixture.js';
 
 const AS_SERVER = { knobs: { ...KNOBS, asServer: true } };

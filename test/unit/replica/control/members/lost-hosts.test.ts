@@ -1,7 +1,7 @@
 import t from 'tap';
 import { assertDefined } from '../../../../../src/base/assert.js';
 import { replicaId } from '../../../../../src/base/brand.js';
-import { splitBegun } from '../../../../../src/replica/control/system/split.js';
+import { splitBegun } from '../../../../../src/replica/control/splits/split.js';
 import { add, change, controlOf, found, holders, put, remove, settle, voters } from './support.js';
 
 const CARTS = { carts: { engine: 'lww', replicationFactor: 3 } };

@@ -3,7 +3,7 @@ import { replicaId } from '../../../../../src/base/brand.js';
 import { NO_INTENTS, type Intent, type Leaving } from '../../../../../src/replica/control/members/intents.js';
 import { foundingMembership, type Situation } from '../../../../../src/replica/control/members/situation.js';
 import { verdictOn } from '../../../../../src/replica/control/members/stages.js';
-import type { PlacedRecord } from '../../../../../src/replica/control/system/records.js';
+import type { PlacedRecord } from '../../../../../src/replica/control/metadata/records.js';
 import { group, ids, members, situation } from './situations.js';
 
 function leaving(stage: Leaving['stage'], more: Partial<Leaving> = {}): Leaving {

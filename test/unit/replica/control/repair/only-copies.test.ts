@@ -7,7 +7,7 @@ import {
   type CopyState,
   type OnlyCopy,
 } from '../../../../../src/replica/control/repair/only-copies.js';
-import type { KeyspaceRecord } from '../../../../../src/replica/control/system/records.js';
+import type { KeyspaceRecord } from '../../../../../src/replica/control/metadata/records.js';
 import type { SemisyncMember } from '../../../../../src/replica/groups/semisync/member.js';
 
 const N1 = replicaId('n1');

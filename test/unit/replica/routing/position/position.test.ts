@@ -3,8 +3,8 @@ import { originId, revision, term } from '../../../../../src/base/brand.js';
 import { locate } from '../../../../../src/replica/routing/position/position.js';
 import { frameText, markText, parseId } from '../../../../../src/replica/routing/position/text.js';
 import type { Lineage, Position, Seen } from '../../../../../src/replica/router.js';
-import type { KeyspaceRecord } from '../../../../../src/replica/control/system/records.js';
-import { splitDone } from '../../../../../src/replica/control/system/split.js';
+import type { KeyspaceRecord } from '../../../../../src/replica/control/metadata/records.js';
+import { splitDone } from '../../../../../src/replica/control/splits/split.js';
 import { positionIn } from '../../../../../src/replica/routing/session/scope.js';
 
 const HISTORY = { cluster: 'aa', created: 7 };

@@ -1,0 +1,235 @@
+import { isAdmin, sameGrant, type Grant } from '../../../access/grants.js';
+import {
+  checkedPassword,
+  hashPassword,
+  hashToken,
+  mintSecret,
+  mintToken,
+  type PasswordHash,
+} from '../../../access/secrets.js';
+import {
+  checkedUserName,
+  TOKENS_MAX,
+  USERS_MAX,
+  type KnownUsers,
+  type Token,
+  type User,
+} from '../../../access/users.js';
+import type { ReplicaId } from '../../../base/brand.js';
+import type { Clock } from '../../../base/clock.js';
+import { KvorumError } from '../../../base/errors/error.js';
+import { LIMITS } from '../../../base/limits.js';
+import type { CommandResult, KvReader, Operation } from '../../../kv/types.js';
+import type { Keyspace } from '../../router.js';
+import type { NewToken, UserControl as Control } from '../../system-control.js';
+import { changeOfUsers, readUsers, revisionOfUsers, type UserChange } from './user-records.js';
+
+/** Maximum attempts at a compare-and-swap of the users. */
+const ATTEMPTS_MAX = 16;
+
+export interface UserControlOptions {
+  /** The system group as a keyspace, for reads and writes. */
+  readonly store: Keyspace;
+  /** The locally applied state of the system group. */
+  reader(): KvReader;
+  readonly clock: Clock;
+  /** The members that are down, or too old to support users. */
+  absent(): readonly ReplicaId[];
+  submit(operations: readonly Operation[]): Promise<CommandResult>;
+  /** Waits until all connected replicas have applied this replica's metadata; resolves to those that timed out. */
+  awaitPropagation(): Promise<readonly ReplicaId[]>;
+}
+
+/** Manages users and tokens, which are stored in the system group. */
+export class UserControl implements Control {
+  readonly #options: UserControlOptions;
+  readonly #checkRights: () => void;
+
+  constructor(options: UserControlOptions, checkRights: () => void = () => undefined) {
+    this.#options = options;
+    this.#checkRights = checkRights;
+  }
+
+  guardedBy(checkRights: () => void): UserControl {
+    return new UserControl(this.#options, checkRights);
+  }
+
+  get known(): KnownUsers {
+    return readUsers(this.#options.reader());
+  }
+
+  async create(name: string, password: string | null, grants: readonly Grant[]): Promise<void> {
+    checkedUserName(name);
+    const hash = password === null ? null : await hashPassword(checkedPassword(password));
+    await this.#change(({ users }) => {
+      if (users.some((user) => user.name === name)) throw new KvorumError('user_exists', `User ${name} already exists`);
+      if (users.length >= USERS_MAX) throw new KvorumError('bad_request', `There are ${USERS_MAX} users already`);
+      if (users.length === 0) this.#checkFirst(hash, grants);
+      return { put: [{ name, password: hash, grants }] };
+    });
+  }
+
+  /**
+   * Validates the first user, which turns authentication on: it must be an admin, and every replica must enforce it.
+   */
+  #checkFirst(password: PasswordHash | null, grants: readonly Grant[]): void {
+    if (!isAdmin(grants) || password === null) {
+      throw new KvorumError(
+        'last_admin',
+        'The first user needs the role admin and a password, as no other user could create further ones',
+      );
+    }
+    this.#checkAllRun();
+  }
+
+  #checkAllRun(): void {
+    const absent = this.#options.absent();
+    if (absent.length === 0) return;
+    const detail = `The first user needs all replicas in this version, as older ones do not authenticate. Down or older: ${absent.join(', ')}`;
+    throw new KvorumError('not_enough_replicas', detail);
+  }
+
+  async add(users: readonly User[], tokens: readonly Token[]): Promise<void> {
+    if (users.length + tokens.length >= LIMITS.batchOperations) {
+      throw new KvorumError(
+        'too_many_operations',
+        `One request must add fewer than ${LIMITS.batchOperations} users and tokens`,
+      );
+    }
+    await this.#change((known) => {
+      const names = new Set(known.users.map(({ name }) => name));
+      const ids = new Set(known.tokens.map(({ id }) => id));
+      const put = users.filter(({ name }) => !names.has(name) && names.add(name));
+      const putTokens = tokens.filter(({ id }) => !ids.has(id) && ids.add(id));
+      const orphan = putTokens.find(({ user }) => !names.has(user));
+      if (orphan !== undefined) throw unknownUser(orphan.user);
+      // The one extra token is that of the restore itself.
+      if (names.size > USERS_MAX || ids.size > TOKENS_MAX + 1) {
+        throw new KvorumError('bad_request', `A cluster has at most ${USERS_MAX} users and ${TOKENS_MAX} tokens`);
+      }
+      if (put.length + putTokens.length === 0) return {};
+      refuseLockOut([...known.users, ...put]);
+      if (known.users.length === 0) this.#checkAllRun();
+      return { put, putTokens };
+    });
+  }
+
+  async ensureAdmin(user: User, replaces: boolean): Promise<void> {
+    await this.#change(({ users }) => (users.length > 0 && !replaces ? {} : { put: [user] }));
+  }
+
+  async setPassword(name: string, password: string): Promise<void> {
+    const hash = await hashPassword(checkedPassword(password));
+    await this.#replace(name, (user) => ({ ...user, password: hash }));
+  }
+
+  async grant(name: string, grant: Grant): Promise<void> {
+    await this.#replace(name, (user) => {
+      const others = user.grants.filter((each) => !sameGrant(each, grant));
+      return { ...user, grants: [...others, grant] };
+    });
+  }
+
+  async revoke(name: string, grant: Grant): Promise<void> {
+    await this.#replace(name, (user) => {
+      const grants = user.grants.filter((each) => !sameGrant(each, grant));
+      if (grants.length < user.grants.length) return { ...user, grants };
+      throw new KvorumError('unknown_user', `${name} has no such grant: kvorum user list shows all grants`);
+    });
+  }
+
+  async replace(name: string, next: (user: User | null) => User): Promise<void> {
+    await this.#change(({ users }) => {
+      const user = users.find((each) => each.name === name) ?? null;
+      const after = next(user);
+      if (users.length === 0) this.#checkFirst(after.password, after.grants);
+      refuseLockOut([...users.filter((each) => each !== user), after]);
+      return { put: [after] };
+    });
+  }
+
+  async #replace(name: string, next: (user: User) => User): Promise<void> {
+    await this.replace(name, (user) => {
+      if (user === null) throw unknownUser(name);
+      return next(user);
+    });
+  }
+
+  async delete(name: string): Promise<void> {
+    await this.#change(({ tokens, users }) => {
+      if (!users.some((user) => user.name === name)) throw unknownUser(name);
+      refuseLockOut(users.filter((user) => user.name !== name));
+      return { delete: [name], deleteTokens: tokens.filter(({ user }) => user === name).map(({ id }) => id) };
+    });
+  }
+
+  async createToken(user: string, lifeMs: number | null, label: string | null): Promise<NewToken> {
+    const { id, text } = mintToken();
+    const createdMs = this.#options.clock.wallMs();
+    const expiresAtMs = lifeMs === null ? null : createdMs + lifeMs;
+    const token = { id, user, hash: hashToken(text), createdMs, expiresAtMs, ...(label !== null && { label }) };
+    await this.#change(({ tokens, users }) => {
+      if (!users.some(({ name }) => name === user)) throw unknownUser(user);
+      const expired = tokens.filter((each) => each.expiresAtMs !== null && each.expiresAtMs <= createdMs);
+      if (tokens.length - expired.length >= TOKENS_MAX) {
+        throw new KvorumError('bad_request', `There are ${TOKENS_MAX} tokens already`);
+      }
+      return { putTokens: [token], deleteTokens: expired.map((each) => each.id) };
+    });
+    return { id, token: text, user, expiresAtMs };
+  }
+
+  async revokeToken(id: string): Promise<void> {
+    await this.#change(({ tokens }) => {
+      if (tokens.some((token) => token.id === id)) return { deleteTokens: [id] };
+      throw new KvorumError('unknown_user', `There is no token ${id}: kvorum token list shows all`);
+    });
+  }
+
+  /** Applies the change that `next` derives from the current users, calling it again after a conflict. */
+  async #change(next: (known: KnownUsers) => UserChange): Promise<void> {
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      const { known, revision } = await this.#newest().catch((error: unknown) => {
+        // Older replicas elect no leader for the system group, so report them as the cause.
+        if (this.known.users.length === 0) this.#checkAllRun();
+        throw error;
+      });
+      this.#checkRights();
+      const change = next(known);
+      if (Object.keys(change).length === 0) return;
+      const { operations } = await this.#options.submit(changeOfUsers(revision, known.secret ?? mintSecret(), change));
+      const { status } = operations[0] ?? {};
+      if (status !== 'created' && status !== 'replaced') continue;
+      return await this.#confirm();
+    }
+    throw new KvorumError('busy', 'The users keep being changed concurrently: try again');
+  }
+
+  /** Waits until a change is in effect on all connected replicas; throws outcome_unknown on timeout. */
+  async #confirm(): Promise<void> {
+    const late = await this.#options.awaitPropagation();
+    if (late.length === 0) return;
+    const detail = `The change is made, but not yet confirmed by ${late.join(', ')}, which may still use the previous users and grants`;
+    throw new KvorumError('outcome_unknown', detail);
+  }
+
+  #newest(): Promise<{ readonly known: KnownUsers; readonly revision: ReturnType<typeof revisionOfUsers> }> {
+    return new Promise((resolve, reject) => {
+      const onReadable = (_token: number, reader: KvReader): void =>
+        resolve({ known: readUsers(reader), revision: revisionOfUsers(reader) });
+      this.#options.store.read('linearizable', { onReadable, onError: (_token, error) => reject(error) }, 0);
+    });
+  }
+}
+
+/** Refuses a change that would leave no admin who can log in. */
+function refuseLockOut(users: readonly User[]): void {
+  const remains = users.some(
+    ({ disabled, grants, password }) => isAdmin(grants) && password !== null && disabled !== true,
+  );
+  if (!remains) throw new KvorumError('last_admin', 'No user with the role admin and a password would be left');
+}
+
+function unknownUser(name: string): KvorumError {
+  return new KvorumError('unknown_user', `There is no user ${name}`);
+}

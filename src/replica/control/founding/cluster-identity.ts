@@ -1,0 +1,52 @@
+import { Buffer } from 'node:buffer';
+import { createHash } from 'node:crypto';
+import type { KvReader, Operation } from '../../../kv/types.js';
+import type { RaftMember } from '../../groups/raft/member.js';
+import { submitTo } from '../metadata/record-store.js';
+
+/** Key of the cluster identity in the system group. Versions before peer protocol 7 replicate it and ignore it. */
+const IDENTITY_KEY = 'cluster';
+/** Hex digits of the cluster identity: 40 bits tell a cluster from its predecessors, and keep ids short. */
+const IDENTITY_DIGITS = 10;
+
+/**
+ * Reads the random identity that tells this cluster from others with the same topology; null until it is applied here.
+ */
+export function readIdentity(reader: KvReader): string | null {
+  const item = reader.get(IDENTITY_KEY);
+  return item === undefined ? null : Buffer.from(item.source.subarray(item.start, item.end)).toString();
+}
+
+/** Builds the put that sets the cluster identity, derived from `unique`, a text that no other cluster has. */
+export function identityPut(unique: string): Extract<Operation, { readonly op: 'put' }> {
+  const identity = createHash('sha256').update(unique).digest('hex').slice(0, IDENTITY_DIGITS);
+  return { op: 'put', key: IDENTITY_KEY, value: Buffer.from(identity) };
+}
+
+/** Proposes an identity for a cluster that has none. The first proposal that commits holds until `kvorum recover`. */
+export class IdentityProposer {
+  readonly #system: RaftMember;
+  readonly #mint: () => string;
+  #isProposing = false;
+  #isKnown = false;
+
+  constructor(system: RaftMember, mint: () => string) {
+    this.#system = system;
+    this.#mint = mint;
+  }
+
+  /** Proposes an identity if there is none. Called on the system group's leader, from the tick after its election. */
+  propose(): void {
+    if (this.#isKnown || this.#isProposing) return;
+    this.#isKnown = readIdentity(this.#system.reader) !== null;
+    if (!this.#isKnown) void this.#submit();
+  }
+
+  /** Submits the identity put; a failure is retried at the next call of `propose`. */
+  async #submit(): Promise<void> {
+    this.#isProposing = true;
+    const put = { ...identityPut(this.#mint()), condition: { kind: 'absent' } } as const;
+    await submitTo(this.#system, { operations: [put] }).catch(() => undefined);
+    this.#isProposing = false;
+  }
+}

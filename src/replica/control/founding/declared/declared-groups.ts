@@ -1,0 +1,373 @@
+import { groupId, parseGroupId, type GroupId, type ReplicaId } from '../../../../base/brand.js';
+import { KvorumError } from '../../../../base/errors/error.js';
+import type { Logger } from '../../../../base/logger.js';
+import type { KeyspaceConfig, Topology } from '../../../../config/topology.js';
+import { UNKNOWN_MEMBERSHIP, type Membership } from '../../../../engines/raft/membership.js';
+import { DECLARATIONS_LEVEL } from '../../../../kv/feature-level.js';
+import type { Storage } from '../../../../storage/storage.js';
+import type { Transport } from '../../../../transport/transport.js';
+import { isLeaderless, type AnyMember } from '../../../groups/any-member.js';
+import { groupsOfTopology, type MemberStart } from '../../../groups/groups.js';
+import type { RaftMember } from '../../../groups/raft/member.js';
+import type { ClusterAdmission } from '../admission.js';
+import type { ClusterLevel } from '../../metadata/cluster-level.js';
+import { intentsGuard, leaversOf, readIntents, type Intents } from '../../members/intents.js';
+import type { Reconciler } from '../../members/reconciler.js';
+import { foundingMembership } from '../../members/situation.js';
+import { coreOf } from '../../placement/move-driver.js';
+import { RecordStore, submitTo } from '../../metadata/record-store.js';
+import { isSplit, recordOf } from '../../metadata/records.js';
+import { Steps } from '../../metadata/steps.js';
+import {
+  declarationOf,
+  declarationsPut,
+  fits,
+  foundersOf,
+  hasLeader,
+  readDeclarations,
+  withReport,
+  type Declarations,
+} from './declarations.js';
+
+const UNFORMED: MemberStart = { membership: UNKNOWN_MEMBERSHIP, isUnformed: true };
+
+export interface DeclaredGroupsOptions {
+  readonly self: ReplicaId;
+  readonly topology: Topology;
+  readonly system: RaftMember;
+  readonly members: Map<GroupId, AnyMember>;
+  readonly storage: Pick<Storage, 'folder' | 'formation' | 'log'>;
+  readonly admission: Pick<ClusterAdmission, 'membership' | 'open'>;
+  readonly level: Pick<ClusterLevel, 'current' | 'raiseTo'>;
+  readonly transport: Pick<Transport, 'isUp'>;
+  readonly logger: Logger;
+  create(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember;
+  connected(member: AnyMember): void;
+  closed(group: GroupId): void;
+  isRebuilding(group: GroupId): boolean;
+  /** Whether this data directory has replaced an earlier one of the replica. */
+  isReplacement(): boolean;
+  /** Called before an empty group opens that an earlier data directory of this replica may have held. */
+  onSkipped(group: GroupId): void;
+  /** Called when the groups that decide the cluster's membership may have changed. */
+  onChanged(): void;
+  onFailed(error: unknown): void;
+}
+
+/** Opens this replica's members of the declared keyspaces, each with the group's one initial membership (../FOUNDING.md). */
+export class DeclaredGroups {
+  /** The keyspaces that this replica holds although its topology lacks them. */
+  readonly adopted = new Map<string, KeyspaceConfig>();
+  readonly #options: DeclaredGroupsOptions;
+  readonly #listed: readonly KeyspaceConfig[];
+  readonly #steps: Steps;
+  /** The members that get no message until their initial membership is known. */
+  readonly #waiting = new Map<GroupId, KeyspaceConfig>();
+  /** The groups that began with the cluster's founders, and lacked some of its voters when they were opened. */
+  readonly #behind = new Set<GroupId>();
+  /** The running groups without a term or a declaration whose remaining founders are no majority. */
+  readonly #stranded = new Set<GroupId>();
+  /** The keyspaces that were closed in this run. Only a start reads their logs again. */
+  readonly #closed = new Set<string>();
+  #applied: Declarations;
+  /** The record as the next start will find it. */
+  #durable: Declarations;
+  /** The inputs of the last report that changed nothing; null before the first. */
+  #settled: string | null = null;
+  #hasStatedOptions = false;
+  #exempt: readonly ReplicaId[] = [];
+
+  constructor(options: DeclaredGroupsOptions) {
+    this.#options = options;
+    this.#listed = options.topology.keyspaces.filter(({ placement }) => placement === undefined);
+    this.#steps = new Steps(options.logger, 'declaration_step_failed');
+    this.#applied = this.#durable = readDeclarations(options.system.reader);
+  }
+
+  /** Opens the groups of the topology. */
+  open(): void {
+    const { system, topology } = this.#options;
+    for (const { config, group } of groupsOfTopology(topology, (name) => !isSplit(system.reader, name)))
+      this.#open(group, config);
+  }
+
+  #open(group: GroupId, config: KeyspaceConfig): AnyMember {
+    const { admission, members } = this.#options;
+    const membership =
+      this.#recordedMembership(config) ?? (this.#mayBegin(group, config) ? admission.membership : null);
+    const start = membership === null ? UNFORMED : { membership, isUnformed: !admission.open };
+    const wasRetired = declarationOf(this.#applied, config.name)?.wasRetired === true;
+    if (wasRetired && hasLeader(config) && !this.#isStored(group)) this.#options.onSkipped(group);
+    const member = this.#options.create(group, config, start);
+    members.set(group, member);
+    if (membership === null) this.#waiting.set(group, config);
+    else this.#noteIfBehind(member);
+    return member;
+  }
+
+  #recordedMembership(config: KeyspaceConfig): Membership | null {
+    const { admission, self, storage } = this.#options;
+    const declaration = declarationOf(this.#durable, config.name);
+    if (declaration === undefined || !fits(declaration, config)) return null;
+    const founders = foundersOf(declaration, storage.formation?.removed ?? []);
+    if (founders === null) return admission.membership;
+    return founders.voters.includes(self) ? founders : UNKNOWN_MEMBERSHIP;
+  }
+
+  /** Whether a group without a declaration runs with the cluster's founders. */
+  #mayBegin(group: GroupId, config: KeyspaceConfig): boolean {
+    const { admission, level, storage, system } = this.#options;
+    if (!hasLeader(config) || storage.folder === null || !admission.open || this.#isStored(group)) return true;
+    if (level.current >= DECLARATIONS_LEVEL) return false;
+    // Older releases begin with the founders, which is of use only while these can elect a leader.
+    const { voters } = admission.membership;
+    const gone = voters.filter((id) => system.memberships.committed.membership.removed.includes(id));
+    return gone.length === 0 || 2 * gone.length < voters.length;
+  }
+
+  /** Whether the member had voted or received anything before this start. */
+  #isStored(group: GroupId): boolean {
+    const log = this.#options.storage.log.recovered.get(group);
+    return log !== undefined && (log.hardState?.term ?? 0) + log.baseIndex + log.entries.length > 0;
+  }
+
+  #noteIfBehind(member: AnyMember): void {
+    const isLate = (declarationOf(this.#applied, parseGroupId(member.group).keyspace)?.founders ?? null) !== null;
+    if (!isLate && !this.#options.isRebuilding(member.group) && this.#lackedBy(member).length > 0)
+      this.#behind.add(member.group);
+  }
+
+  /** The cluster's voters that the group has yet to promote. */
+  #lackedBy(member: AnyMember): readonly ReplicaId[] {
+    if (isLeaderless(member)) return [];
+    const { removed, voters } = member.memberships.latest.membership;
+    const all = this.#options.system.memberships.committed.membership.voters;
+    return all.filter((id) => !voters.includes(id) && !removed.includes(id));
+  }
+
+  isWaiting(group: GroupId): boolean {
+    return this.#waiting.has(group);
+  }
+
+  /** Whether the group exists only in this replica's topology, so that no membership change waits for it. */
+  isUnrecorded(group: GroupId): boolean {
+    const config = this.#waiting.get(group);
+    if (config === undefined) return this.#stranded.has(group);
+    const declaration = declarationOf(this.#applied, config.name);
+    return declaration === undefined || !fits(declaration, config);
+  }
+
+  /** Whether the group is younger than the cluster, and so must not decide its membership. */
+  isLate(group: GroupId): boolean {
+    const founders = declarationOf(this.#applied, parseGroupId(group).keyspace)?.founders ?? null;
+    return founders !== null || this.#waiting.has(group) || this.#behind.has(group);
+  }
+
+  /** Why the group has not begun here; null if it has. */
+  waitsBecause(group: GroupId): string | null {
+    const config = this.#waiting.get(group);
+    if (config === undefined) return null;
+    const { level, self, system } = this.#options;
+    const recorded = declarationOf(this.#applied, config.name)?.config;
+    if (recorded && this.isUnrecorded(group)) {
+      const { engine, hashSeed = 0, name, partitions } = recorded;
+      return `The cluster has keyspace ${name} with engine ${engine}, partitions ${partitions} and hashSeed ${hashSeed}: correct the topology of ${self}`;
+    }
+    const begins = `Keyspace ${config.name} is new, and begins once`;
+    if (level.current < DECLARATIONS_LEVEL) return `${begins} all replicas are upgraded`;
+    const { voters } = system.memberships.committed.membership;
+    const silent = voters.filter((id) => id !== self && !this.#applied.reported.includes(id));
+    return `${begins} a majority has recorded it${silent.length > 0 ? `, and ${silent.join(', ')} have run or are removed` : ''}`;
+  }
+
+  /** Refuses the first write to a group whose only voters are the founders of a cluster that has grown. */
+  writeRefusal(member: AnyMember): KvorumError | null {
+    if (!this.#behind.has(member.group) || isLeaderless(member) || member.revision > 0) return null;
+    const { admission, transport } = this.#options;
+    const lacked = this.#lackedBy(member).filter((id) => member.engine !== 'raft' || !this.#exempt.includes(id));
+    const { voters } = member.memberships.committed.membership;
+    const hasGrown = voters.some((id) => !admission.membership.voters.includes(id));
+    // Founders that are a majority do not wait for replicas that are down.
+    const isEnough = voters.length > lacked.length && (hasGrown || !lacked.some((id) => transport.isUp(id)));
+    if (lacked.length === 0 || isEnough) return null;
+    const { keyspace } = parseGroupId(member.group);
+    return new KvorumError('starting', `Keyspace ${keyspace} is new, and has yet to add ${lacked.join(', ')}`);
+  }
+
+  /** The keyspaces that were declared again after this run had closed them. */
+  get needRestart(): readonly string[] {
+    return this.#applied.list.flatMap(({ keptBy, name }) =>
+      keptBy === undefined && this.#closed.has(name) ? name : [],
+    );
+  }
+
+  /**
+   * Reloads the record, and opens the keyspaces that only other topologies declare. Call it between turns.
+   * Returns how many of the applied changes need no checkpoint: the first reports, unless they have such a keyspace.
+   */
+  follow(): number {
+    const { members, self, system, topology } = this.#options;
+    this.#exempt = readIntents(system.reader).exempt;
+    const { reported, revision } = this.#applied;
+    this.#applied = readDeclarations(system.reader);
+    for (const { config, keptBy, listedBy, name } of this.#applied.list) {
+      const isOwn = topology.keyspaces.some((each) => each.name === name);
+      if (config === null || isOwn || this.#closed.has(name) || isSplit(system.reader, name)) continue;
+      // The next report retires a keyspace that only this replica listed. A rebuild must still cover it.
+      const isRetiring = listedBy.join() === self && !this.#options.isRebuilding(system.group);
+      // The record of a cancelled split keeps the groups of a retired keyspace open.
+      if ((keptBy !== undefined || isRetiring) && !this.#hasSplitRecord(name)) continue;
+      this.adopted.set(name, config);
+      for (const group of groupsOf(config)) if (!members.has(group)) this.#options.connected(this.#open(group, config));
+    }
+    if (revision !== this.#applied.revision) this.#options.onChanged();
+    return this.adopted.size > 0 ? 0 : this.#applied.reported.length - reported.length;
+  }
+
+  #hasSplitRecord(name: string): boolean {
+    return recordOf(this.#options.system.reader, name)?.isOfTopology === true;
+  }
+
+  /** Runs between turns while this replica keeps up with the system group. Returns whether it has closed a keyspace. */
+  check(reconciler: Pick<Reconciler, 'cluster' | 'intents'>): boolean {
+    const { level, storage } = this.#options;
+    // A joining replica would otherwise learn the level only through a group that may not exist.
+    if (this.#applied.revision !== null) level.raiseTo(DECLARATIONS_LEVEL);
+    if (storage.folder === null) return false;
+    if (this.#settled === null) this.#abandonUnused(reconciler.intents);
+    if (level.current < DECLARATIONS_LEVEL) return false;
+    if (this.#settled === null) this.#silenceUnknown();
+    this.#formRecorded();
+    this.#steps.run('declarations', () => this.#persist() ?? this.#report(reconciler));
+    return this.#closeRetired();
+  }
+
+  /**
+   * Handles the undeclared groups that began with the founders, but have seen no term, once founders are gone. Such a member
+   * has promised nothing, so at DECLARATIONS_LEVEL it waits for a declaration, as it would after a restart. Below that level it
+   * keeps running, because peers that use the group may need its vote.
+   */
+  #abandonUnused(intents: Intents): void {
+    const { admission, level, members, system } = this.#options;
+    const { removed } = system.memberships.committed.membership;
+    const lost = leaversOf(intents).flatMap(({ givesUpAfterMs, id }) => (givesUpAfterMs === undefined ? [] : id));
+    const { voters } = admission.membership;
+    const gone = voters.filter((id) => removed.includes(id) || lost.includes(id)).length;
+    this.#stranded.clear();
+    if (gone === 0) return;
+    for (const config of this.#listed) {
+      if (declarationOf(this.#applied, config.name) !== undefined) continue;
+      for (const group of groupsOf(config)) {
+        const member = members.get(group);
+        if (member === undefined || isLeaderless(member) || coreOf(member)?.term !== 0) continue;
+        if (this.#waiting.has(group) || this.#isStored(group) || this.#options.isRebuilding(group)) continue;
+        if (level.current >= DECLARATIONS_LEVEL) {
+          member.form(UNKNOWN_MEMBERSHIP);
+          this.#waiting.set(group, config);
+          this.#options.onChanged();
+        } else if (2 * gone >= voters.length) this.#stranded.add(group);
+      }
+    }
+  }
+
+  /** Precedes the report, after which a declaration may name this replica as a first voter of a group that it waits to join. */
+  #silenceUnknown(): void {
+    for (const config of this.#listed) {
+      const declaration = declarationOf(this.#applied, config.name);
+      const isFirstVoter = declaration?.founders?.voters.includes(this.#options.self) === true;
+      if (declaration !== undefined && fits(declaration, config) && !isFirstVoter) continue;
+      for (const group of groupsOf(config)) {
+        if (this.#waiting.has(group) || !isBlank(this.#options.members.get(group))) continue;
+        this.#waiting.set(group, config);
+        this.#options.onChanged();
+      }
+    }
+  }
+
+  #formRecorded(): void {
+    for (const [group, config] of this.#waiting) {
+      const membership = this.#recordedMembership(config);
+      if (membership === null) continue;
+      this.#waiting.delete(group);
+      this.#behind.delete(group);
+      const member = this.#options.members.get(group);
+      if (member === undefined || isLeaderless(member)) continue;
+      // A member that is being rebuilt gets the initial membership from its peers.
+      if (!this.#options.isRebuilding(group)) member.form(membership);
+      this.#noteIfBehind(member);
+      this.#options.onChanged();
+    }
+  }
+
+  /** A member may vote only once a restart would give it the same initial membership. */
+  #persist(): Promise<unknown> | null {
+    if ([...this.#waiting.keys()].every((group) => this.isUnrecorded(group))) return null;
+    const applied = this.#applied;
+    return new RecordStore(this.#options.system).persist().then(() => (this.#durable = applied));
+  }
+
+  #report(reconciler: Pick<Reconciler, 'cluster' | 'intents'>): Promise<unknown> | null {
+    const { self, system } = this.#options;
+    const { intents } = reconciler;
+    const { index, membership } = system.memberships.committed;
+    const inputs = `${this.#applied.revision} ${intents.revision} ${index}`;
+    if (inputs === this.#settled) return null;
+    const cluster = foundingMembership(reconciler.cluster, intents);
+    const next = withReport(this.#applied, {
+      self,
+      rebuiltFolder: this.#options.isReplacement() ? this.#options.storage.folder : null,
+      cluster,
+      listed: this.#listed,
+      begun: this.#begun(),
+      isAsFounded: index === 0 && cluster.removed.length === 0 && cluster.voters.length === membership.voters.length,
+      statesOptions: !this.#hasStatedOptions,
+    });
+    if (next === null) {
+      this.#settled = inputs;
+      this.#hasStatedOptions = true;
+      return null;
+    }
+    return submitTo(system, { operations: [declarationsPut(next)], guards: [intentsGuard(intents)] }).then(
+      ({ operations: [put] }) => (this.#hasStatedOptions ||= put?.status === 'created' || put?.status === 'replaced'),
+    );
+  }
+
+  #begun(): readonly string[] {
+    const running = this.#listed.filter((config) => groupsOf(config).some((group) => !this.#waiting.has(group)));
+    const logs = [...this.#options.storage.log.recovered.keys()];
+    const stored = logs.filter((group) => !/[~@]/.test(group) && this.#isStored(group));
+    return [...running.map(({ name }) => name), ...stored.map((group) => parseGroupId(group).keyspace)];
+  }
+
+  /** Closes the keyspaces that were deleted from all topologies. Their data stays. */
+  #closeRetired(): boolean {
+    const { members } = this.#options;
+    const { size } = this.adopted;
+    for (const [name, config] of this.adopted) {
+      const declaration = declarationOf(this.#applied, name);
+      if ((declaration !== undefined && declaration.keptBy === undefined) || this.#hasSplitRecord(name)) continue;
+      this.adopted.delete(name);
+      this.#closed.add(name);
+      const gone = new KvorumError('unknown_keyspace', `Keyspace ${name} is in no topology any more`);
+      for (const member of groupsOf(config).flatMap((group) => members.get(group) ?? [])) {
+        members.delete(member.group);
+        this.#waiting.delete(member.group);
+        this.#options.closed(member.group);
+        member.cancelMaintenance();
+        member.stop(new KvorumError('outcome_unknown', gone.message), gone);
+        member.close().catch((error: unknown) => this.#options.onFailed(error));
+      }
+    }
+    return this.adopted.size < size;
+  }
+}
+
+function groupsOf({ name, partitions }: KeyspaceConfig): readonly GroupId[] {
+  return Array.from({ length: partitions }, (_, partition) => groupId(name, partition));
+}
+
+/** Whether a leader-based member knows neither its peers nor a term. */
+function isBlank(member: AnyMember | undefined): boolean {
+  if (member === undefined || isLeaderless(member)) return false;
+  return member.memberships.latest.membership.voters.length === 0 && (coreOf(member)?.term ?? 0) === 0;
+}

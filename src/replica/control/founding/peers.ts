@@ -1,0 +1,112 @@
+import type { ReplicaId } from '../../../base/brand.js';
+import { parseAddress } from '../../../config/address.js';
+import type { Topology } from '../../../config/topology.js';
+import type { Membership } from '../../../engines/raft/membership.js';
+import type { FirstReplica } from '../../../storage/storage.js';
+import type { AdmissionRefusal, PeerAddress, IntroducedMember } from '../../../transport/transport.js';
+import type { Introduction } from './introductions.js';
+import type { IncarnationTable } from '../../../engines/messages.js';
+import { currentFolder } from '../repair/incarnations.js';
+
+/** A replica's knowledge of the cluster's members. */
+export interface KnownPeers {
+  readonly topology: Pick<Topology, 'replicas'>;
+  /** Data directory identities learned from the bootstrap and from handshakes, in addition to the memberships. */
+  readonly folders: readonly FirstReplica[];
+  /** The latest and the committed membership of every group. */
+  readonly memberships: readonly Membership[];
+  /** Peers' introductions, newest last; used only for ids that neither the topology nor a membership names. */
+  readonly introductions: readonly Introduction[];
+  /** Members that found this replica while it was empty. They count like replicas of the topology. */
+  readonly contacts?: readonly ReplicaId[];
+  /** Replicas that `kvorum recover` removed. */
+  readonly former?: readonly ReplicaId[];
+  /** The replaced data directories, which override those of all other sources. */
+  readonly incarnations?: IncarnationTable;
+}
+
+/** Decides whether a peer may connect: returns the refusal, or null. Implements TransportHandlers.admits. */
+export function checkAdmission(peer: string, folder: string | null, known: KnownPeers): AdmissionRefusal | null {
+  const id = peer as ReplicaId;
+  // Answering removed_replica would stop the serving replicas if this replica was recovered by mistake.
+  if (known.former?.includes(id) === true) return 'other_history';
+  if (isRemoved(id, known)) return 'removed_replica';
+  const introduced = introducedAs(id, known);
+  if (!isKnown(id, known) && introduced.length === 0) return 'unknown_replica';
+  const own = foldersOf(id, known);
+  const folders = own.length > 0 ? own : named(introduced);
+  return folders.length === 0 || folders.some((name) => name === folder) ? null : 'foreign_folder';
+}
+
+/**
+ * Lists the peers to dial, with their addresses: replicas of the topology, members added later and introduced members,
+ * except those that were removed.
+ */
+export function peersToDial(self: ReplicaId, known: KnownPeers): readonly PeerAddress[] {
+  const peers = new Map<ReplicaId, PeerAddress>();
+  const add = (id: ReplicaId, peer: string | null): void => {
+    if (peer === null || peers.has(id)) return;
+    const address = parseAddress(peer);
+    if (typeof address !== 'string') peers.set(id, { id, ...address });
+  };
+  for (const { id, peer } of known.topology.replicas) {
+    if (!isRemoved(id, known)) peers.set(id, { id, ...peer.advertise });
+  }
+  for (const { members } of known.memberships) {
+    for (const { id, peer } of members) if (isMember(id, known)) add(id, peer);
+  }
+  for (const id of new Set(known.introductions.flatMap(({ members }) => members.map((member) => member.id)))) {
+    for (const { peer } of introducedAs(id, known).reverse()) add(id, peer);
+  }
+  peers.delete(self);
+  return [...peers.values()];
+}
+
+/** The replicas that may connect, and this replica unless it was removed. */
+export function knownIds(known: KnownPeers): readonly ReplicaId[] {
+  const { contacts = [], introductions, memberships, topology } = known;
+  const infos = [topology.replicas, ...[...memberships, ...introductions].map(({ members }) => members)].flat();
+  const ids = new Set([...infos.map(({ id }) => id), ...contacts]);
+  return [...ids].filter((id) => isKnown(id, known) || introducedAs(id, known).length > 0);
+}
+
+/** Whether a membership or the topology names the peer, without relying on introductions. */
+function isKnown(id: ReplicaId, known: KnownPeers): boolean {
+  if (isMember(id, known)) return true;
+  const isListed =
+    known.topology.replicas.some((replica) => replica.id === id) || known.contacts?.includes(id) === true;
+  return isListed && !isRemoved(id, known);
+}
+
+function isMember(id: ReplicaId, { memberships }: KnownPeers): boolean {
+  return memberships.some(
+    ({ voters, outgoing, learners }) => voters.includes(id) || outgoing.includes(id) || learners.includes(id),
+  );
+}
+
+/** Whether the id has been removed and is in no group any more. Removal is final, as ids are never reused (rule M3). */
+export function isRemoved(id: ReplicaId, known: KnownPeers): boolean {
+  return !isMember(id, known) && known.memberships.some(({ removed }) => removed.includes(id));
+}
+
+/**
+ * The introductions of an id that this replica does not know. Only directly known peers are trusted: if introduced
+ * members could introduce others, two removed replicas could keep introducing each other forever (rule M5).
+ */
+function introducedAs(id: ReplicaId, known: KnownPeers): IntroducedMember[] {
+  if (isKnown(id, known) || isRemoved(id, known)) return [];
+  const trusted = known.introductions.filter(({ by }) => isKnown(by, known));
+  return trusted.flatMap(({ members }) => members.filter((member) => member.id === id));
+}
+
+/** The data directories under which a member is known; empty if it is bound to none. */
+export function foldersOf(id: ReplicaId, { folders, incarnations, memberships }: KnownPeers): readonly string[] {
+  const current = incarnations === undefined ? null : currentFolder(incarnations, id);
+  if (current !== null) return [current];
+  const infos = [...folders, ...memberships.flatMap(({ members }) => members)];
+  return named(infos.filter((info) => info.id === id));
+}
+
+function named(infos: readonly { readonly folder: string | null }[]): readonly string[] {
+  return infos.flatMap(({ folder }) => (folder === null ? [] : [folder]));
+}

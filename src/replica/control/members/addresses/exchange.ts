@@ -1,0 +1,31 @@
+import type { AddressExchange } from '../../../../transport/transport.js';
+import type { ClusterAdmission } from '../../founding/admission.js';
+import type { IncarnationLinks } from '../../repair/incarnation-links.js';
+import type { AddressBook } from './address-book.js';
+import type { MoveGuard } from './move-guard.js';
+
+export interface ExchangeParts {
+  readonly addresses: AddressBook;
+  readonly admission: Pick<ClusterAdmission, 'onMembership' | 'onSought' | 'seeks'>;
+  readonly links: Pick<IncarnationLinks, 'isQuarantined'>;
+  readonly guard: MoveGuard;
+}
+
+/** States this replica's addresses, and connects the address book to the transport. Call it before the transport starts. */
+export function openExchange({ addresses, admission, guard, links }: ExchangeParts): AddressExchange {
+  addresses.stateOwn();
+  admission.onMembership(); // The first attempts to connect must not go to addresses that the peers have left.
+  return {
+    statements: () => addresses.statements,
+    onStatements: (from, statements, isConnected) => {
+      const credible = links.isQuarantined(from) ? statements.filter(({ id }) => id === from) : statements;
+      addresses.onStatements(from, credible, isConnected);
+    },
+    statedBy: (peer) => addresses.statementOf(peer)?.current.peer ?? null,
+    isQuarantined: (peer) => links.isQuarantined(peer),
+    isRemoved: (peer) => addresses.isRemoved(peer),
+    obstacleToMove: (peer, incarnation, address) => guard.obstacleTo(peer, incarnation, address),
+    seeks: (peer) => admission.seeks(peer),
+    onSought: (by, address) => admission.onSought(by, address),
+  };
+}

@@ -1,0 +1,183 @@
+/**
+ * Decides when a voter is followed to a new address. While the original is down, an outdated copy of its data directory looks
+ * like a move, and could help elect a leader that lacks acknowledged writes (DESIGN.md).
+ */
+import { groupLabel, type GroupId, type LogIndex, type ReplicaId } from '../../../../base/brand.js';
+import type { Clock } from '../../../../base/clock.js';
+import type { Prng } from '../../../../base/prng.js';
+import { CAPABILITY, peerSupports } from '../../../../base/releases.js';
+import { parseAddress } from '../../../../config/address.js';
+import type { Position } from '../../../../engines/log/log.js';
+import type { RebuildMessage } from '../../../../engines/messages.js';
+import type { Transport } from '../../../../transport/transport.js';
+import { CAPABILITIES } from '../../../capabilities.js';
+import { isLeaderless, type AnyMember } from '../../../groups/any-member.js';
+import type { RaftMember } from '../../../groups/raft/member.js';
+import type { SemisyncMember } from '../../../groups/semisync/member.js';
+import type { Leadership } from '../../leaders/leadership.js';
+import { answerTo, inquiryAbout } from '../../repair/lone-writes.js';
+import { incumbentOf } from '../../repair/only-copies.js';
+import { requestId } from '../../repair/rebuilds.js';
+import { coreOf } from '../../placement/move-driver.js';
+import { SYSTEM_GROUP, type KeyspaceRecord } from '../../metadata/records.js';
+
+/** Longer than a failover, and than the pause between two attempts to connect. */
+const LASTING_MS = 5000;
+
+type Ordered = RaftMember | SemisyncMember;
+
+export interface MoveGuardOptions {
+  readonly self: ReplicaId;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly prng: Prng;
+  readonly leadership: Leadership;
+  readonly members: ReadonlyMap<GroupId, AnyMember>;
+  readonly transport: Pick<Transport, 'isUp' | 'versionOf'>;
+  /** The cluster's voters; none without a system group. */
+  voters(): readonly ReplicaId[];
+  records(): readonly KeyspaceRecord[];
+  /** Sends a message of the system group. */
+  send(message: RebuildMessage): void;
+}
+
+/** The answers about one process at a new address: each peer's objection, or null. */
+interface Inquiry {
+  readonly id: number;
+  readonly incarnation: number;
+  readonly address: string;
+  readonly answers: Map<ReplicaId, string | null>;
+  readonly firstMs: number;
+  readonly lastMs: number;
+}
+
+export class MoveGuard {
+  readonly #options: MoveGuardOptions;
+  readonly #inquiries = new Map<ReplicaId, Inquiry>();
+  /** Per mover, the end of each log that this replica led when it was first asked. */
+  readonly #logEnds = new Map<ReplicaId, WeakMap<Ordered, Position>>();
+
+  constructor(options: MoveGuardOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Why the process of `mover` is not followed yet; null if it may connect. Each call asks the connected voters anew, because
+   * they all adopt the address that one of them has accepted.
+   */
+  obstacleTo(mover: ReplicaId, incarnation: number, address: string): string | null {
+    const { clock, prng, self } = this.#options;
+    const voters = this.#options.voters();
+    if (!voters.includes(mover)) return null;
+    const known = this.#inquiries.get(mover);
+    const lastMs = clock.monotonicMs();
+    const inquiry: Inquiry =
+      known?.incarnation === incarnation
+        ? { ...known, lastMs }
+        : { id: requestId(prng), incarnation, address, answers: new Map(), firstMs: lastMs, lastMs };
+    this.#inquiries.set(mover, inquiry);
+    const witnesses = this.#witnesses(voters, mover).filter((id) => id !== self);
+    for (const to of witnesses) this.#options.send({ ...inquiryAbout(mover, self, to, inquiry.id), handsOver: true });
+    const objections = witnesses.flatMap((id) =>
+      inquiry.answers.has(id) ? (inquiry.answers.get(id) ?? []) : `${id} has not answered yet`,
+    );
+    return this.#examine(mover) ?? this.#unwitnessed(mover) ?? objections[0] ?? null;
+  }
+
+  /** The replicas that keep dialling from a new address in vain, with that address. */
+  get refused(): readonly (readonly [ReplicaId, string])[] {
+    const nowMs = this.#options.clock.monotonicMs();
+    return [...this.#inquiries]
+      .filter(([, { firstMs, lastMs }]) => lastMs - firstMs >= LASTING_MS && nowMs - lastMs < LASTING_MS)
+      .filter(([, { address }]) => typeof parseAddress(address) !== 'string')
+      .map(([id, { address }]) => [id, address]);
+  }
+
+  /** Voids the findings about a peer, which may acknowledge further writes while it is connected. */
+  onLinkChanged(peer: ReplicaId): void {
+    this.#inquiries.delete(peer);
+    this.#logEnds.delete(peer);
+  }
+
+  /** Takes the message if it belongs to an inquiry about a move, and returns whether it does. */
+  onMessage(message: RebuildMessage): boolean {
+    if (message.type === 'rebuildResponse') {
+      const inquiry = [...this.#inquiries.values()].find(({ id }) => id === message.id);
+      inquiry?.answers.set(message.from, message.loneWrites ?? null);
+      return inquiry !== undefined;
+    }
+    if (typeof message.about !== 'string' || !message.handsOver) return false;
+    this.#options.send(answerTo(message, this.#examine(message.about)));
+    return true;
+  }
+
+  /** Describes a local group that still depends on the log of `mover`, and takes over the semisync groups that it has led. */
+  #examine(mover: ReplicaId): string | undefined {
+    const { members, self } = this.#options;
+    let objection: string | undefined;
+    for (const member of members.values()) {
+      if (isLeaderless(member) || !isExposedTo(member, mover)) continue;
+      const { voters } = member.memberships.latest.membership;
+      const running = this.#running(voters, mover);
+      if (!voters.includes(self)) continue;
+      if (member.engine === 'semisync') this.#takeOver(member, mover, running.length);
+      const leader = coreOf(member)?.leader ?? mover;
+      // The links show the loss of a majority before an election timeout does.
+      const isLed = 2 * running.length > voters.length && running.includes(leader) && member.caughtUp;
+      const lagging = !isLed ? self : leader === self ? this.#laggard(member, mover, running) : undefined;
+      if (lagging === undefined) continue;
+      const name = member.group === SYSTEM_GROUP ? 'the system group' : groupLabel(member.group);
+      objection ??= `${lagging} has caught up with no other leader of ${name}`;
+    }
+    return objection;
+  }
+
+  /** A follower that may lack an entry which `mover` has acknowledged. Only the leader can tell, since a follower's view trails. */
+  #laggard(leader: Ordered, mover: ReplicaId, running: readonly ReplicaId[]): ReplicaId | undefined {
+    const ends = this.#logEnds.get(mover) ?? new WeakMap<Ordered, Position>();
+    const known = ends.get(leader);
+    const end = known?.term === leader.logEnd.term ? known : leader.logEnd;
+    this.#logEnds.set(mover, ends.set(leader, end));
+    return running.find((id) => id !== this.#options.self && !leader.countsBeyond(id, (end.index - 1) as LogIndex));
+  }
+
+  /** Describes a placed partition of `mover` for which no other holder runs to object. */
+  #unwitnessed(mover: ReplicaId): string | undefined {
+    for (const { assignment = [], config } of this.#options.records()) {
+      const partition = assignment.findIndex(
+        (holders) => holders.length > 2 && holders.includes(mover) && this.#witnesses(holders, mover).length === 0,
+      );
+      if (partition >= 0 && CAPABILITIES[config.engine].order)
+        return `the other holders of ${config.name}/${partition} are down, or run an older release`;
+    }
+    return undefined;
+  }
+
+  #running(ids: readonly ReplicaId[], mover: ReplicaId): readonly ReplicaId[] {
+    const { self, transport } = this.#options;
+    return ids.filter((id) => id !== mover && (id === self || transport.isUp(id)));
+  }
+
+  #witnesses(ids: readonly ReplicaId[], mover: ReplicaId): readonly ReplicaId[] {
+    const { self, transport } = this.#options;
+    return this.#running(ids, mover).filter((id) => id === self || peerSupports(transport, id, CAPABILITY.addresses));
+  }
+
+  #takeOver(member: SemisyncMember, mover: ReplicaId, rivals: number): void {
+    const { leadership, prng, self, transport } = this.#options;
+    if ((incumbentOf(member) ?? mover) !== mover || transport.isUp(mover)) return;
+    // Any voter may be the only one that knows the incumbent. Chance keeps them from all campaigning at once.
+    if (prng.between(1, rivals) === 1) leadership.wish(member, 'addressChange', self);
+  }
+}
+
+/**
+ * Whether an outdated vote of `mover` could cost the group an acknowledged write. It cannot if every voter has each write, or if
+ * every promotion needs all voters, as with the write quorum 0.
+ */
+function isExposedTo(member: Ordered, mover: ReplicaId): boolean {
+  const { voters } = member.memberships.latest.membership;
+  if (!voters.includes(mover) || voters.length <= 2) return false;
+  if (member.engine === 'raft') return true;
+  const writeQuorum = member.core?.status().writeQuorum ?? 0;
+  return writeQuorum > 0 && writeQuorum < voters.length - 1;
+}

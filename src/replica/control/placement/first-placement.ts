@@ -1,0 +1,89 @@
+import type { ReplicaId } from '../../../base/brand.js';
+import { KvorumError } from '../../../base/errors/error.js';
+import { preferredLeaders } from '../../../cluster/planner/leaders.js';
+import { plan } from '../../../cluster/planner/plan.js';
+import type { Candidate, Factor, Plan } from '../../../cluster/planner/types.js';
+import type { KeyspaceConfig, PlacementConfig, Topology } from '../../../config/topology.js';
+import type { Membership } from '../../../engines/raft/membership.js';
+import type { KeyspaceRecord } from '../metadata/records.js';
+import { assignmentAfter } from './moves.js';
+
+/**
+ * The replicas that may hold partitions: all voters that are not `drained`. Learners are excluded, since they may have
+ * been added only as observers.
+ */
+export function candidatesOf(
+  { members, voters }: Membership,
+  { replicas }: Pick<Topology, 'replicas'>,
+  drained: readonly ReplicaId[],
+  stated: { statedRack(id: ReplicaId): string | null; regionOf(id: ReplicaId): string | null },
+): readonly Candidate[] {
+  const free = voters.filter((id) => !drained.includes(id));
+  const hasRacks = replicas.some(({ rack }) => rack !== undefined);
+  return free.map((id) => {
+    const known = replicas.find((replica) => replica.id === id);
+    const member = members.find((each) => each.id === id);
+    // Until a replica that the topology lacks has stated its rack, its host is the best guess.
+    const host = hasRacks && known === undefined ? member?.peer?.replace(/:\d+$/, '') : undefined;
+    return {
+      id,
+      region: stated.regionOf(id) ?? member?.region ?? null,
+      rack: known?.rack ?? stated.statedRack(id) ?? host ?? null,
+    };
+  });
+}
+
+export function factorOf({ copies, perRegion }: PlacementConfig, candidates: readonly Candidate[]): Factor {
+  if (!perRegion) return copies;
+  return new Map([...new Set(candidates.flatMap(({ region }) => region ?? []))].map((region) => [region, copies]));
+}
+
+/** The number of replicas that hold each partition of a keyspace, in a cluster of `replicas`. */
+export function copiesOf({ placement }: KeyspaceConfig, replicas: number, regions: number): number {
+  if (placement === undefined) return replicas;
+  return placement.copies * (placement.perRegion ? regions : 1);
+}
+
+/** Chooses the initial placement of a new keyspace. Throws bad_request if there are too few replicas. */
+export function firstPlacement(
+  { engine, name, partitions, placement }: KeyspaceConfig,
+  candidates: readonly Candidate[],
+): Pick<KeyspaceRecord, 'assignment' | 'leaders'> {
+  if (placement === undefined) return {};
+  const factor = factorOf(placement, candidates);
+  const { assignment, violations } = plan({ partitions, factor, candidates, current: null, keyspace: name });
+  for (const violation of violations) {
+    if (violation.rule !== 'copies') continue;
+    const { placed, region, required } = violation;
+    const where = region === null ? 'the cluster has' : `region ${region} has`;
+    throw new KvorumError('bad_request', `Each partition needs ${required} replicas, and ${where} ${placed}`);
+  }
+  if (engine === 'lww' || engine === 'causal') return { assignment };
+  const leaders: readonly (ReplicaId | null)[] = preferredLeaders({
+    assignment,
+    candidates,
+    region: placement.leaderRegion,
+    keyspace: name,
+  });
+  return { assignment, leaders };
+}
+
+/** Plans a balanced assignment that keeps as many copies in place as it can. */
+export function planOf(record: KeyspaceRecord, candidates: readonly Candidate[]): Plan {
+  const { name: keyspace, partitions, placement } = record.config;
+  const factor = placement === undefined ? candidates.length : factorOf(placement, candidates);
+  return plan({ partitions, factor, candidates, current: assignmentAfter(record), keyspace });
+}
+
+/** Describes how a plan leaves a partition with fewer copies than its replication factor; null if it does not. */
+export function shortageOf({ config }: KeyspaceRecord, { assignment, violations }: Plan): string | null {
+  for (const violation of violations) {
+    if (violation.rule !== 'copies') continue;
+    const { placed, region, required } = violation;
+    const where = region === null ? 'the cluster has' : `region ${region} has`;
+    return `Each partition of ${config.name} needs ${required} replicas, and ${where} ${placed} that may hold it`;
+  }
+  return assignment.some((holders) => holders.length === 0)
+    ? `No region has a replica that may hold ${config.name}`
+    : null;
+}

@@ -1,0 +1,53 @@
+import t from 'tap';
+import { replicaId } from '../../../../../../src/base/brand.js';
+import type { KeyspaceConfig } from '../../../../../../src/config/topology.js';
+import { withReport, type Declarations } from '../../../../../../src/replica/control/founding/declared/declarations.js';
+import { members } from '../../members/situations.js';
+
+const ORDERS: KeyspaceConfig = { name: 'orders', engine: 'raft', partitions: 1, reads: 'linearizable' };
+
+interface Step {
+  readonly by: string;
+  readonly lists?: boolean;
+  readonly rebuiltFolder?: string;
+  readonly cluster?: ReturnType<typeof members>;
+}
+
+/** Whether `orders`, which n1 to n3 have listed, is retired after these reports. */
+function isRetiredAfter(...steps: readonly Step[]): boolean {
+  let record: Declarations = { list: [], reported: [], revision: null };
+  const listing = ['n1', 'n2', 'n3'].map((by): Step => ({ by, lists: true }));
+  for (const { by, cluster = members('123'), lists = false, rebuiltFolder = null } of [...listing, ...steps]) {
+    const report = { self: replicaId(by), cluster, rebuiltFolder, listed: lists ? [ORDERS] : [] };
+    record = withReport(record, { ...report, begun: ['orders'], isAsFounded: true, statesOptions: false }) ?? record;
+  }
+  return record.list[0]?.keptBy !== undefined;
+}
+
+t.test('a keyspace is retired when it was deleted from every topology', async (t) => {
+  t.equal(isRetiredAfter({ by: 'n1' }, { by: 'n2' }), false);
+  t.equal(isRetiredAfter({ by: 'n1' }, { by: 'n2' }, { by: 'n3' }), true);
+  const rebuilt = { by: 'n3', rebuiltFolder: 'a' };
+  t.equal(
+    isRetiredAfter({ ...rebuilt, lists: true }, { by: 'n1' }, { by: 'n2' }, rebuilt),
+    true,
+    'an edit after a rebuild',
+  );
+});
+
+t.test('the topology with which a rebuilt replica starts is no edit', async (t) => {
+  const rebuilds = ['n1', 'n2', 'n3'].map((by) => ({ by, rebuiltFolder: by }));
+  t.equal(isRetiredAfter(...rebuilds, ...rebuilds), false);
+  const again = [
+    { by: 'n3', rebuiltFolder: 'a', lists: true },
+    { by: 'n1' },
+    { by: 'n2' },
+    { by: 'n3', rebuiltFolder: 'b' },
+  ];
+  t.equal(isRetiredAfter(...again), false, 'nor that of a second rebuild');
+});
+
+t.test('the removal of the last member that lists a keyspace completes no withdrawal', async (t) => {
+  const later = { by: 'n1', cluster: members('145', '23') };
+  t.equal(isRetiredAfter({ by: 'n1' }, later, later), false);
+});

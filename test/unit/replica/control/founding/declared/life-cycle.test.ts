@@ -1,0 +1,143 @@
+import t, { type Test } from 'tap';
+import { groupId, replicaId } from '../../../../../../src/base/brand.js';
+import { DECLARATIONS_LEVEL } from '../../../../../../src/kv/feature-level.js';
+import type { SemisyncMember } from '../../../../../../src/replica/groups/semisync/member.js';
+import type { VirtualCluster } from '../../../../../fixtures/virtual-cluster.js';
+import { add, remove } from '../../members/support.js';
+import { changed, grow, holds, put, start, THREE, voters } from './support.js';
+
+const ORDERED = { orders: { engine: 'raft' }, feed: { engine: 'semisync', writeQuorum: 1, promotion: 'auto' } };
+const BELOW = DECLARATIONS_LEVEL - 1;
+const ALL = { ...ORDERED, carts: { engine: 'lww' } };
+
+void t.test('a host joins with a topology that lacks keyspaces, and has another', async (t) => {
+  const first = { default: { engine: 'lww' } };
+  const cluster = await grow(t, { ...first, ...ALL });
+  for (const name of Object.keys(ALL)) await put(cluster, THREE, name);
+  await start(cluster, 'n4', { ...first, extra: {} });
+  await changed(cluster, 'n2', add('n4', 'n1'));
+  for (const name of Object.keys(ALL)) await holds(cluster, 'n4', name);
+  await cluster.until('the new voters', () =>
+    [...Object.keys(ALL), 'extra'].every((name) => voters(cluster, 'n2', name) === 'n2,n3,n4'),
+  );
+  t.equal(await put(cluster, ['n3'], 'extra'), 'n2,n3,n4');
+  const [own, other] = ['n4', 'n2'].map((id) => cluster.node(id).router.databases.map((each) => each?.name));
+  t.strictSame([own, own?.filter(Boolean).length], [other, 5], 'the database numbers agree');
+});
+
+void t.test('a keyspace closes once it has left all topologies, and returns with its data', async (t) => {
+  const cluster = await grow(t, ALL);
+  await put(cluster, THREE, 'orders');
+  for (const id of ['n1', 'n2']) await start(cluster, id);
+  t.equal(await put(cluster, ['n1'], 'orders'), 'n1,n2,n3', 'it serves while a topology lists it');
+  await start(cluster, 'n3');
+  await cluster.until('that the keyspaces close', () =>
+    THREE.every((id) => cluster.node(id).router.keyspaces.length === 1),
+  );
+  t.equal(cluster.node('n1').replica.members.size, 2);
+  await cluster.wipe('n3');
+  await start(cluster, 'n3');
+  await cluster.until('the rebuild', () => cluster.node('n3').replica.repair.status().rebuilt === 2);
+  await start(cluster, 'n4');
+  await changed(cluster, 'n1', add('n4'));
+  await start(cluster, 'n1', ALL);
+  await cluster.until(
+    'the need of a restart',
+    () => cluster.node('n2').replica.declared?.needRestart.includes('orders') === true,
+  );
+  for (const id of ['n2', 'n3']) await start(cluster, id, ALL);
+  for (const id of ['n3', 'n4']) await holds(cluster, id, 'orders');
+});
+
+void t.test('a keyspace whose founders were removed before it ran begins after the upgrade', async (t) => {
+  const cluster = await grow(t, {}, BELOW);
+  await changed(cluster, 'n2', remove('n1'));
+  await cluster.stop('n1');
+  for (const id of ['n2', 'n3']) await start(cluster, id, ORDERED, BELOW);
+  await cluster.sleep(3000);
+  for (const id of ['n2', 'n3']) await start(cluster, id, ORDERED, DECLARATIONS_LEVEL);
+  for (const name of Object.keys(ORDERED)) t.equal(await put(cluster, ['n2', 'n3'], name), 'n2,n3');
+});
+
+void t.test('a topology that contradicts the record is named, and its group stays silent', async (t) => {
+  const cluster = await grow(t);
+  await cluster.stop('n3');
+  await start(cluster, 'n1', ORDERED);
+  t.equal(await put(cluster, ['n1'], 'orders'), 'n1,n2,n3', 'a majority suffices');
+  await start(cluster, 'n3', { orders: { partitions: 2 } });
+  const reason = (): string => cluster.node('n3').replica.declared?.waitsBecause(groupId('orders', 0)) ?? '';
+  await cluster.until('the reason', () => reason().includes('correct the topology of n3'));
+  t.equal(voters(cluster, 'n3', 'orders'), '');
+});
+
+void t.test('a copy that was lost while its keyspace was retired is rebuilt before it votes', async (t) => {
+  const orders = { orders: {} };
+  const cluster = await grow(t);
+  await cluster.stop('n3');
+  await start(cluster, 'n1', orders);
+  await put(cluster, ['n1'], 'orders');
+  await start(cluster, 'n1');
+  await cluster.until('that the keyspace closes', () => cluster.node('n2').replica.members.size === 2);
+  await start(cluster, 'n3');
+  await cluster.wipe('n2');
+  await start(cluster, 'n2');
+  await cluster.until('the rebuild', () => cluster.node('n2').replica.repair.status().rebuilt === 2);
+  await cluster.stop('n1');
+  for (const id of ['n2', 'n3']) await start(cluster, id, orders);
+  await cluster.sleep(8000);
+  t.equal(cluster.node('n3').replica.raftMember(groupId('orders', 0)).raft.leader, null, 'only n1 has the write');
+  await start(cluster, 'n1', orders);
+  for (const id of THREE) await holds(cluster, id, 'orders');
+});
+
+/** Three founders below the feature level, of which n4 has replaced n3. */
+async function withReplacedFounder(t: Test): Promise<VirtualCluster> {
+  const cluster = await grow(t, {}, BELOW, 3);
+  await start(cluster, 'n4', {}, BELOW);
+  await changed(cluster, 'n1', add('n4'));
+  await changed(cluster, 'n1', remove('n3'));
+  await cluster.stop('n3');
+  return cluster;
+}
+
+for (const upgrades of ['before', 'after']) {
+  void t.test(`an unused keyspace outlasts two of three founders, with the upgrade ${upgrades} the loss`, async (t) => {
+    const cluster = await withReplacedFounder(t);
+    await start(cluster, 'n2', ORDERED, DECLARATIONS_LEVEL);
+    await start(cluster, 'n4', {}, DECLARATIONS_LEVEL);
+    await cluster.sleep(4000);
+    t.equal(voters(cluster, 'n2', 'orders'), 'n1,n2,n3', 'it begins with the founders');
+    if (upgrades === 'before') {
+      await start(cluster, 'n1', {}, DECLARATIONS_LEVEL);
+      await cluster.until('the group at n4', () => cluster.node('n4').replica.members.has(groupId('orders', 0)));
+    }
+    await cluster.stop('n1');
+    await cluster.sleep(4000);
+    t.equal(await changed(cluster, 'n2', remove('n1')).catch(String), undefined, 'the removal ends');
+    for (const name of Object.keys(ORDERED)) t.equal(await put(cluster, ['n2', 'n4'], name), 'n2,n4');
+  });
+}
+
+void t.test('below the feature level an unused keyspace begins when its lost founder returns', async (t) => {
+  const cluster = await withReplacedFounder(t);
+  await cluster.stop('n1');
+  for (const id of ['n2', 'n4']) await start(cluster, id, ALL, BELOW);
+  await cluster.sleep(5000);
+  // The leaderless keyspace makes the removal wait for n1.
+  const members = cluster.node('n2').router.system?.members;
+  await members?.change(remove('n1'), null);
+  await cluster.sleep(1000);
+  await members?.cancel(replicaId('n1'));
+  await start(cluster, 'n1', ALL, BELOW);
+  await put(cluster, ['n1', 'n2'], 'orders');
+  await t.resolves(holds(cluster, 'n4', 'orders'));
+});
+
+void t.test('a new initial membership answers a pending promotion', async (t) => {
+  const cluster = await withReplacedFounder(t);
+  await start(cluster, 'n2', { feed: { engine: 'semisync', writeQuorum: 1, promotion: 'manual' } }, BELOW);
+  const member = cluster.node('n2').replica.member(groupId('feed', 0)) as SemisyncMember;
+  const promotion = member.operators.promote(false);
+  member.form(member.founders);
+  await t.rejects(promotion, { code: /^starting$/, message: /first members have changed/ });
+});

@@ -1,0 +1,60 @@
+import t from 'tap';
+import { replicaId } from '../../../../../../src/base/brand.js';
+import { createPrng } from '../../../../../../src/base/prng.js';
+import { MoveGuard } from '../../../../../../src/replica/control/members/addresses/move-guard.js';
+import { Leadership } from '../../../../../../src/replica/control/leaders/leadership.js';
+import type { VirtualCluster } from '../../../../../fixtures/virtual-cluster.js';
+import { controlOf, found, put } from '../support.js';
+
+const MOVER = replicaId('n3');
+const FEED = { engine: 'semisync', leader: 'n1', promotion: 'manual', writeQuorum: 1 };
+
+/** A guard that judges by the groups of one replica, and asks no peer. */
+function guardAt(cluster: VirtualCluster, id: string, monotonicMs = (): number => 0) {
+  const { members, self, transport } = controlOf(cluster, id).replica;
+  const alone = { voters: () => [self, MOVER], records: () => [], send() {} };
+  const parts = { members, self, transport, clock: { monotonicMs } };
+  const leadership = new Leadership({ ...parts, departing: () => [] });
+  const guard = new MoveGuard({ ...alone, ...parts, leadership, prng: createPrng(1) });
+  return { guard, obstacle: () => guard.obstacleTo(MOVER, 1, 'db6:7101') };
+}
+
+/** Drops the messages of the keyspace `feed` to n2, until the result is called. */
+function starveSecond(cluster: VirtualCluster): () => void {
+  const { transport } = controlOf(cluster, 'n1').replica;
+  const send = transport.send.bind(transport);
+  transport.send = (to, envelopes) => {
+    const passing = envelopes.filter(({ group }) => to !== 'n2' || !group.startsWith('feed'));
+    return passing.length === 0 || send(to, passing);
+  };
+  return () => void (transport.send = send);
+}
+
+t.test('a leader objects until its followers have the entries that the mover has acknowledged', async (t) => {
+  const cluster = await found(t, { feed: FEED });
+  const heal = starveSecond(cluster);
+  t.equal(await put(cluster, 'n1', 'feed', 'k'), 'ok');
+  cluster.isolate('n3');
+  await cluster.sleep(4000);
+  let nowMs = 0;
+  const { guard, obstacle } = guardAt(cluster, 'n1', () => nowMs);
+  t.matchStrict(obstacle(), /^n2 has caught up with no other leader of feed/);
+  t.strictSame(guard.refused, []);
+  nowMs += 5000;
+  obstacle();
+  t.strictSame(guard.refused, [['n3', 'db6:7101']], 'a lasting refusal is reported');
+  nowMs += 5000;
+  t.strictSame(guard.refused, [], 'until the mover stops dialling');
+  heal();
+  await cluster.until('the end of the objection', () => obstacle() === null);
+});
+
+t.test('a holder whose log is still empty objects', async (t) => {
+  const cluster = await found(t);
+  starveSecond(cluster);
+  await controlOf(cluster, 'n1').system.create('feed', FEED);
+  t.equal(await put(cluster, 'n1', 'feed', 'k'), 'ok');
+  cluster.isolate('n3');
+  await cluster.sleep(4000);
+  t.matchStrict(guardAt(cluster, 'n2').obstacle(), /^n2 has caught up with no other leader of feed/);
+});

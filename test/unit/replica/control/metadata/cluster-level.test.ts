@@ -1,0 +1,167 @@
+import t from 'tap';
+import { replicaId, type ReplicaId } from '../../../../../src/base/brand.js';
+import { silentLogger } from '../../../../../src/base/logger.js';
+import { ClusterLevel } from '../../../../../src/replica/control/metadata/cluster-level.js';
+import { SUPPORTED_LEVEL } from '../../../../../src/state-machine/supported-level.js';
+import { exactly } from '../../../../fixtures/patterns.js';
+import { converged, prepareRaft, startRaft } from '../../../../fixtures/replica/engine-clusters.js';
+import { script, submit, textOf } from '../../../../fixtures/replica/scripts.js';
+
+const [N1, N2, N3, N4] = ['n1', 'n2', 'n3', 'n4'].map(replicaId) as [ReplicaId, ReplicaId, ReplicaId, ReplicaId];
+
+/** The surroundings of n1, whose build supports level 3. */
+class World {
+  members = [N1, N2, N3];
+  role: 'leader' | 'follower' | null = 'follower';
+  nowMs = 0;
+  readonly up = new Set<ReplicaId>();
+  readonly recorded: number[] = [];
+  readonly level: ClusterLevel;
+
+  constructor({ featureLevel = 0, hasStorage = true } = {}) {
+    this.level = new ClusterLevel({
+      self: N1,
+      supported: 3,
+      storage: {
+        featureLevel,
+        folder: hasStorage ? 'f' : null,
+        recordFeatureLevel: (level) => void this.recorded.push(level),
+      },
+      transport: { isUp: (peer) => this.up.has(peer) },
+      clock: { monotonicMs: () => this.nowMs, wallMs: () => this.nowMs },
+      logger: silentLogger,
+      members: () => this.members,
+      role: () => this.role,
+      onRaised: () => undefined,
+    });
+  }
+
+  connect(peer: ReplicaId, supported: number, current = 0): this {
+    this.up.add(peer);
+    this.level.onAccepted(peer, { current, supported });
+    return this;
+  }
+
+  check(): number {
+    this.level.check();
+    return this.level.current;
+  }
+}
+
+t.test('the level follows the oldest member, and each rise is recorded', async (t) => {
+  const world = new World().connect(N2, 4).connect(N3, 0);
+  t.strictSame([world.check(), world.level.waitsFor], [0, [N3]]);
+  t.equal(world.connect(N3, 2).check(), 2);
+  t.strictSame([world.connect(N3, 4).check(), world.level.waitsFor], [3, []]);
+  t.strictSame(world.recorded, [2, 3]);
+});
+
+t.test('a member that is down blocks the rise, whatever it supported before', async (t) => {
+  const world = new World().connect(N2, 3).connect(N3, 3);
+  world.up.delete(N3);
+  world.role = 'leader';
+  t.strictSame([world.check(), world.level.waitsFor], [0, [N3]]);
+  world.members = [N1, N2];
+  t.equal(world.check(), 3, 'until it is removed');
+});
+
+t.test('an outdated membership, or an old replica that is about to join, blocks the rise', async (t) => {
+  const world = new World().connect(N2, 3).connect(N3, 3);
+  world.role = null;
+  t.equal(world.check(), 0);
+  world.role = 'follower';
+  t.equal(world.connect(N4, 1).check(), 1);
+});
+
+t.test('a new cluster and a single replica do not wait for a leader', async (t) => {
+  const world = new World().connect(N2, 3).connect(N3, 3);
+  world.role = null;
+  world.up.clear();
+  world.level.onBootstrapped([]);
+  t.equal(world.level.current, 0, 'a replica that joins has met no first replicas');
+  world.level.onBootstrapped(world.members);
+  t.equal(world.level.current, 3);
+  const single = Object.assign(new World(), { members: [N1], role: null });
+  t.equal(single.check(), 3);
+});
+
+t.test('a rise is learned from an applied entry or from a member, not from a stranger', async (t) => {
+  const world = new World();
+  t.equal(world.connect(N4, 3, 3).check(), 0);
+  world.level.onApplied(1);
+  t.equal(world.check(), 1);
+  t.equal(world.connect(N2, 3, 2).check(), 2);
+});
+
+t.test('without storage the leader does not wait for a member that is down', async (t) => {
+  const world = new World({ hasStorage: false }).connect(N2, 3);
+  t.equal(world.check(), 0);
+  world.role = 'leader';
+  t.equal(world.check(), 3);
+});
+
+t.test("replicas do not connect if one lacks the other's level", async (t) => {
+  const world = new World({ featureLevel: 2 });
+  const { level } = world;
+  t.equal(level.conflictWith(N2, { current: 0, supported: 2 }), null);
+  t.matchStrict(
+    level.conflictWith(N3, { current: 4, supported: 4 }),
+    /n3 is at feature level 4.* n1 supports levels up to 3/,
+  );
+  t.matchStrict(
+    level.conflictWith(N4, { current: 1, supported: 1 }),
+    /n1 is at feature level 2.* start n4 with the version/,
+  );
+  t.matchStrict(level.refusalOf(N4), /supports levels up to 1/);
+  level.conflictWith(N4, { current: 1, supported: 2 });
+  t.equal(level.refusalOf(N4), null, 'an upgrade ends the refusal');
+  world.nowMs += 60_000;
+  t.equal(level.refusalOf(N3), null, 'and so does time');
+});
+
+t.test('the level is settled by a rise, by a peer that rules one out, or by the time', async (t) => {
+  const [raised, blocked, alone] = [new World(), new World(), new World()];
+  const waits = [raised, blocked, alone].flatMap(({ level }) => level.settling ?? []);
+  raised.connect(N2, 3).connect(N3, 3);
+  alone.level.tick(4999);
+  t.strictSame([waits.length, raised.level.settling === null, alone.level.settling === null], [3, false, false]);
+  raised.check();
+  blocked.connect(N2, 0);
+  alone.level.tick(5000);
+  await Promise.all(waits);
+  t.strictSame(
+    [raised, blocked, alone, new World({ featureLevel: 3 })].map(({ level }) => level.settling),
+    [null, null, null, null],
+  );
+});
+
+t.test('a data directory of a higher level is refused', async (t) => {
+  t.throws(() => new World({ featureLevel: 4 }), {
+    code: exactly('data_dir_newer'),
+    message: /n1 is at feature level 4.* up to 3/,
+  });
+});
+
+t.test('the first script of a new cluster runs at the top level, although a member has gone down', async (t) => {
+  const cluster = prepareRaft(t, { hasDisks: true });
+  await cluster.startAll();
+  await cluster.until('the bootstrap', () => cluster.running.every(({ replica }) => replica.gate.open));
+  await cluster.stop(N3);
+  const calls = { list: [script("return string.format('%d', 2^40)")], keyBytes: 100, valueBytes: 100 };
+  const result = await submit(cluster.node(N2).keyspace, { operations: [], calls });
+  t.equal(result instanceof Error ? result.code : textOf(result?.replies ?? null), String(2 ** 40));
+});
+
+t.test('a leader raises its group once, without a revision', async (t) => {
+  const cluster = await startRaft(t);
+  await cluster.until('the raise', () =>
+    cluster.running.every(({ member }) => member.reader.level === SUPPORTED_LEVEL),
+  );
+  const { id, member } = await cluster.leader();
+  const { lastIndex, term } = member.raft;
+  t.equal(member.revision, 0);
+  await cluster.stop(id);
+  await converged(cluster);
+  const { raft } = (await cluster.leader()).member;
+  t.ok(raft.lastIndex - lastIndex <= raft.term - term, 'the next leader appends only the entry that opens its term');
+});
