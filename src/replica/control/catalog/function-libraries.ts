@@ -33,7 +33,7 @@ export interface FunctionLibrariesOptions {
 
 type Edit<Edited> = (libraries: Libraries, compiler: LibraryCompiler) => Promise<Edited>;
 
-/** Reads and changes the function libraries, which are stored in the system group (system/library-records.ts). */
+/** Reads and changes the function libraries, which are stored in the system group (library-records.ts). */
 export class FunctionLibraries implements FunctionControl {
   isCutOff = false;
   readonly #options: FunctionLibrariesOptions;
