@@ -47,11 +47,8 @@ async function finishesReplacement(t: Test, cluster: TestCluster): Promise<void>
   const client = cluster.client('n1');
   const { changes = [] } = await client.members();
   t.strictSame(
-    changes.map(({ id, replaced_by: successor, state }) => [id, state, successor]).sort(),
-    [
-      ['n3', 'leaving', 'n4'],
-      ['n4', 'joining', null],
-    ],
+    changes.map(({ id, replaced_by: successor, state }) => `${id} ${state} ${successor}`).sort(),
+    ['n3 leaving n4', 'n4 joining null'],
     'the replacement is unfinished',
   );
   await cluster.start('n4');

@@ -115,13 +115,13 @@ interface Router {
     operation: string,
     outcome: 'ok' | 'rejected' | 'unknown',
     milliseconds: number,
-    count?: undefined | number,
+    count?: number,
   ) => void;
   onBackupSent: (takenMs: number) => void;
   onLargeData: () => void;
   peerApi?: RouterPeerApi | undefined;
   quota?: RouterQuota | undefined;
-  readiness: (names?: undefined | readonly string[]) => readonly RouterLiveness[];
+  readiness: (names?: readonly string[]) => readonly RouterLiveness[];
   region: null | string;
   replicas: readonly RouterReplicas[];
   self: string;
@@ -240,7 +240,7 @@ interface ReplicaForwardWith {
     to: never,
     body: Uint8Array,
     onEnd: (ending: object | string) => void,
-    timeoutMs?: undefined | number,
+    timeoutMs?: number,
   ) => void;
   canPoll: (holder: never) => boolean;
   heldReads: number;
@@ -256,18 +256,18 @@ interface ReplicaForwardWith {
     group: never,
     body: Uint8Array,
     waitMs: undefined | number,
-    onAnswer: (answer: object, holder?: undefined | string) => void,
-    withoutCall?: undefined | (() => Uint8Array),
-    isObsolete?: undefined | (() => boolean),
+    onAnswer: (answer: object, holder?: string) => void,
+    withoutCall?: () => Uint8Array,
+    isObsolete?: () => boolean,
   ) => void;
   self: string;
   stop: (certain: never) => void;
-  tick: (dueMs?: undefined | number) => void;
+  tick: (dueMs?: number) => void;
   write: (
     group: never,
     body: Uint8Array,
     waitMs: undefined | number,
-    onAnswer: (answer: object, holder?: undefined | string) => void,
+    onAnswer: (answer: object, holder?: string) => void,
   ) => void;
   writeAfter: (group: never, dots: readonly never[]) => void;
 }
@@ -303,7 +303,7 @@ interface ReplicaLeaderlessMember {
   merges: boolean;
   nextDot: object;
   onDropped: (message: never) => void;
-  onMembers: (members: readonly never[], stranded?: undefined | readonly never[]) => void;
+  onMembers: (members: readonly never[], stranded?: readonly never[]) => void;
   onMessage: (received: never) => void;
   onPeerDown: (peer: never) => void;
   onPeerUp: (peer: never) => void;
@@ -424,7 +424,7 @@ interface ReplicaRaftMember {
   cancelMaintenance: () => void;
   catchUpIndex: null | number;
   caughtUp: boolean;
-  changeMembership: (request: never, timeoutMs?: undefined | number) => Promise<object>;
+  changeMembership: (request: never, timeoutMs?: number) => Promise<object>;
   checkpointIndex: number;
   checkpointNow: () => Promise<void>;
   close: () => Promise<void>;
@@ -535,7 +535,7 @@ interface ReplicaSemisyncMember {
   cancelMaintenance: () => void;
   catchUpIndex: null | number;
   caughtUp: boolean;
-  changeMembership: (request: never, timeoutMs?: undefined | number) => Promise<object>;
+  changeMembership: (request: never, timeoutMs?: number) => Promise<object>;
   checkpointIndex: number;
   checkpointNow: () => Promise<void>;
   close: () => Promise<void>;
@@ -607,7 +607,7 @@ interface ReplicaSemisyncMember {
 }
 
 interface ReplicaShare {
-  admits: (kind: string, hasWaited?: undefined | boolean) => boolean;
+  admits: (kind: string, hasWaited?: boolean) => boolean;
   admitsPipelined: (pending: number, nowMs: number) => boolean;
   charge: (kind: string, elapsedMs: number) => void;
   enterAsReader: (retry: () => void) => boolean;
@@ -675,7 +675,7 @@ interface ReplicaTransport {
   close: () => Promise<void>;
   folderOf: (peer: never) => null | string;
   isUp: (peer: never) => boolean;
-  ping: (to: never, busy?: undefined | boolean) => void;
+  ping: (to: never, busy?: boolean) => void;
   queuedBytes: (peer: never) => number;
   received: (peer: never) => number;
   reportBlocked?: undefined | ((to: never, notice: never, keepAlives: readonly never[]) => void);
@@ -689,7 +689,7 @@ interface ReplicaTransport {
 
 interface RouterAccess {
   anonymous: object;
-  byPassword: (name: string, password: string, address?: undefined | string) => object | null | Promise<object | null>;
+  byPassword: (name: string, password: string, address?: string) => object | null | Promise<object | null>;
   byPeer: (client: null) => object | null | Promise<object | null>;
   byReplica: (signature: string, request: string) => object | null;
   byToken: (text: string) => object | null | Promise<object | null>;
@@ -739,7 +739,7 @@ interface RouterDatabases {
   admin: object | null;
   call?: undefined | ((name: string, words: never, waiter: never, token: number) => boolean);
   can: object;
-  changeMembership: (request: never, timeoutMs?: undefined | number) => Promise<object>;
+  changeMembership: (request: never, timeoutMs?: number) => Promise<object>;
   copy?: undefined | (() => Promise<object>);
   defaultConsistency: string;
   engine: string;
@@ -757,7 +757,7 @@ interface RouterDatabases {
   memberships: () => object;
   name: string;
   partitions?: object | undefined;
-  put: (key: never, value: never, waiter: never, token: number, options?: undefined) => void;
+  put: (key: never, value: never, waiter: never, token: number, options?: never) => void;
   read: (
     consistency:
       | 'all'
@@ -776,7 +776,7 @@ interface RouterDatabases {
       | 'strong',
     waiter: never,
     token: number,
-    options?: undefined,
+    options?: never,
   ) => void;
   readInOrder: (
     consistency:
@@ -796,7 +796,7 @@ interface RouterDatabases {
       | 'strong',
     waiter: never,
     token: number,
-    keys?: undefined | readonly string[],
+    keys?: readonly string[],
   ) => boolean;
   readRefusal?: ReplicaFailure | undefined;
   reader?: object | undefined | null;
@@ -804,7 +804,7 @@ interface RouterDatabases {
   semisync: object | null;
   sendToAll?: undefined | (() => void);
   status: () => object;
-  submit: (command: never, waiter: never, token: number, options?: undefined) => void;
+  submit: (command: never, waiter: never, token: number, options?: never) => void;
   transferLeader: (target: null) => Promise<string>;
   unwritten?: object | undefined;
 }

@@ -146,7 +146,9 @@ class Shapes {
       const name = parameter.name.startsWith('__') ? 'options' : parameter.name;
       if (signature.hasRestParameter && at === parameters.length - 1) return `...${name}: never`;
       const { questionToken } = (parameter.valueDeclaration?.resolve() ?? {}) as { readonly questionToken?: object };
-      return `${name}${questionToken === undefined ? '' : '?'}: ${shapeOf(this.typeOf(parameter))}`;
+      const shape = shapeOf(this.typeOf(parameter));
+      if (questionToken === undefined) return `${name}: ${shape}`;
+      return `${name}?: ${shape === 'undefined' ? 'never' : shape.replace(/^\(undefined\) \| /, '')}`;
     });
     return printed.join();
   }
