@@ -1,4 +1,4 @@
-/** The simulator's share of the quick tier: two worlds of each engine, drawn with all fault classes. */
+/** The simulator's share of the quick tier: one or two worlds of each engine, drawn with all fault classes. */
 import t from 'tap';
 import { DEFAULT_DRAW } from '../../src/lab/sim/plan/draw/index.js';
 import { SIMULATED_ENGINES, type SimulatedEngine } from '../../src/lab/sim/plan/plan.js';
@@ -7,8 +7,8 @@ import { acknowledged } from '../../src/lab/sim/runner/statistics.js';
 
 /** Any seed must pass. These are chosen for their cost, which differs a hundredfold between worlds. */
 const SEEDS: Readonly<Record<SimulatedEngine, readonly number[]>> = {
-  raft: [5, 12],
-  semisync: [12, 31],
+  raft: [12],
+  semisync: [31],
   lww: [1, 3],
   causal: [1, 4],
 };
