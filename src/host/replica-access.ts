@@ -1,6 +1,7 @@
-import { AccessControl } from '../access/access-control.js';
+import { AccessControl, type AccessControlOptions } from '../access/access-control.js';
 import type { User } from '../access/users.js';
 import { systemClock } from '../base/clock.js';
+import { systemScheduler } from '../base/scheduler.js';
 import type { KvorumError } from '../base/errors/error.js';
 import { CAPABILITY, peerLacks } from '../base/releases.js';
 import type { Topology } from '../config/topology.js';
@@ -14,7 +15,7 @@ import { SYSTEM_GROUP } from '../replica/control/metadata/records.js';
 /** Pause between attempts to read the latest users. */
 const READ_AGAIN_MS = 20;
 
-export interface ReplicaAccessOptions {
+export interface ReplicaAccessOptions extends Pick<AccessControlOptions, 'clock' | 'scheduler'> {
   readonly topology: Topology;
   readonly replica: Replica;
   readonly transport: Pick<Transport, 'status' | 'versionOf'>;
@@ -37,13 +38,15 @@ export class ReplicaAccess {
 
   constructor(options: ReplicaAccessOptions) {
     this.#options = options;
-    const { first, replica, topology } = options;
+    const { clock, first, replica, scheduler, topology } = options;
     const { anonymous, openMetrics, openSentinel } = topology.auth;
     this.control = new AccessControl({
       anonymous: anonymous === 'none' ? null : anonymous,
       openMetrics,
       openSentinel,
       first,
+      ...(clock && { clock }),
+      ...(scheduler && { scheduler }),
     });
     this.follow();
     const { learners = [], voters = [] } = replica.system?.member.memberships.committed.membership ?? {};
@@ -100,16 +103,17 @@ export class ReplicaAccess {
   }
 
   async #readNewest(group: Keyspace): Promise<void> {
-    const untilMs = systemClock.monotonicMs() + this.#options.topology.timing.requestTimeoutMs;
+    const { clock = systemClock, scheduler = systemScheduler, topology } = this.#options;
+    const untilMs = clock.monotonicMs() + topology.timing.requestTimeoutMs;
     let error: KvorumError | null;
     do {
       error = await new Promise<KvorumError | null>((resolve) => {
         // Before the bootstrap a read fails synchronously, so retrying without a pause would block the thread.
         const onError = (_token: number, refusal: KvorumError): void =>
-          void setTimeout(resolve, READ_AGAIN_MS, refusal);
+          void scheduler.after(READ_AGAIN_MS, () => resolve(refusal));
         group.read('linearizable', { onReadable: () => resolve(null), onError }, 0);
       });
-    } while (error?.code === 'no_leader' && systemClock.monotonicMs() < untilMs);
+    } while (error?.code === 'no_leader' && clock.monotonicMs() < untilMs);
   }
 
   /** Called on the leader of the system group: stores the topology's administrator if the cluster has no users yet. */
