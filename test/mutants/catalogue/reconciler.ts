@@ -20,7 +20,7 @@ export const RECONCILER_MUTANTS: readonly Mutant[] = [
     rule: 'M3',
     plan: LATE_JOINER,
     by: ['liveness'],
-    edits: [edit('replica/loop/replica', "this.cluster.ownStatus === 'unknown'", 'false')],
+    edits: [edit('replica/control/control-plane', "this.cluster.ownStatus === 'unknown'", 'false')],
   },
   {
     name: 'returned-replica-given-up',
