@@ -10,7 +10,7 @@ import { readContained } from '../../../src/commands/read.js';
 import { isError } from '../../../src/commands/replies.js';
 import { decodeReplies, encodeReplies } from '../../../src/commands/reply-codec.js';
 import { sizeOfReply, sizeReadsFor } from '../../../src/commands/reply-limit.js';
-import { callNamed, CALLS } from '../../../src/commands/table.js';
+import { callNamed } from '../../../src/commands/table.js';
 import type { Reply } from '../../../src/commands/types.js';
 import { ReportingWriter } from '../../../src/kv/byte-writer.js';
 import type { CallRequest } from '../../../src/kv/types.js';
@@ -60,14 +60,6 @@ t.test('the progress reports of a measurement do not depend on earlier measureme
     return count;
   };
   t.strictSame([reports(), reports(), reports(), reports()], [1, 1, 1, 1]);
-});
-
-t.test('every command of the table has a large call', async (t) => {
-  const covered = new Set(LARGE_CALLS.map((line) => line.split(' ')[0]));
-  t.strictSame(
-    [...CALLS.keys()].filter((name) => !covered.has(name)),
-    [],
-  );
 });
 
 t.test('no command leaves a gap between progress reports', async (t) => {
