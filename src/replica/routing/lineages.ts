@@ -87,6 +87,8 @@ export class Lineages {
   /** A damaged system group leaves the last identity in use: the caller may serve another group, outside any turn. */
   get #identity(): string | null {
     const { system } = this.#options.replica;
+    // A route's switch may end after the replica has stopped, and closed its checkpoints.
+    if (system?.member.closed === true) return this.#lastIdentity ?? null;
     try {
       this.#lastIdentity = system === null ? null : readIdentity(system.member.reader);
     } catch (error) {
