@@ -50,10 +50,11 @@ t.test('members are added, promoted, listed and removed', async (t) => {
   t.matchStrict(await kvorum(`member add n9 --peer ${n1.peer}`), { exit: 6, stderr: /is the peer address of n1/ });
 
   const add = `member add n2 --peer ${n2.peer} --http ${n2.http}`;
-  t.hasStrict(await kvorum(add), {
+  t.matchStrict(await kvorum(add), {
     exit: 0,
-    stdout: 'n2 added (keyspace default)\nn2 added (keyspace other)\n',
-    stderr: 'n2 is a learner and does not vote yet: kvorum member promote n2\n',
+    stdout: /^n2 added \(keyspace default\)\nn2 added \(keyspace other\)\n$/,
+    // An addition that takes over half a second reports its progress first.
+    stderr: /^(n2 is joining: .*\n)*n2 is a learner and does not vote yet: kvorum member promote n2\n$/,
   });
   t.matchStrict(await kvorum(add), { exit: 0, stdout: /^n2 is a member already \(keyspace default\)\n/ });
   t.matchStrict(await kvorum(`member add n2 --peer 127.0.0.1:1`), {
