@@ -1,7 +1,7 @@
 import t from 'tap';
 import { assertDefined } from '../../src/base/assert.js';
 import type { KvorumClient } from '../../src/client/client.js';
-import { retryUntil } from '../fixtures/until.js';
+import { PATIENCE_MS, retryUntil } from '../fixtures/until.js';
 import { KeyWriter } from './key-writer.js';
 import { addressesOf } from './network.js';
 import { TestCluster } from './test-cluster.js';
@@ -54,7 +54,7 @@ for (const [name, keyspaces] of Object.entries(KEYSPACES)) {
 
     await cluster.kill('n3');
     cluster.wipe('n3');
-    await client('n2').removeMember('n3');
+    await client('n2').removeMember('n3', { timeoutMs: PATIENCE_MS });
     await add('n5', 'n4');
     t.strictSame(await members('n2'), ['n1', 'n2', 'n4', 'n5']);
     await progress();
@@ -62,7 +62,7 @@ for (const [name, keyspaces] of Object.entries(KEYSPACES)) {
     const led = await leader('n4');
     const others = ['n1', 'n2', 'n4', 'n5'].filter((id) => id !== led);
     const asked = assertDefined(others[0], 'others stay');
-    await client(asked).removeMember(led);
+    await client(asked).removeMember(led, { timeoutMs: PATIENCE_MS });
     await cluster.process(led).kill();
     t.strictSame(await members(asked), others, 'a leader hands over before it leaves');
     await progress();

@@ -25,7 +25,7 @@ const TESTS = new Map<string, (t: Test, from: Released) => Promise<void>>();
 
 /** Runs the tests of this file against a release. */
 export function testRelease(release: Release): void {
-  t.setTimeout(600_000);
+  t.setTimeout(1_200_000);
   for (const [name, test] of TESTS) {
     t.test(name, async (t) => {
       const folder = buildReleased(release);

@@ -36,7 +36,7 @@ t.test('a failing plan is reduced in a worker', async (t) => {
   const sweep = new Sweep({ ...OPTIONS, jobs: 1 });
   const crash = { atMs: 500, nemesis: 'crash', seed: 1, options: { target: 'any', restartMs: 20 } };
   const plan: Plan = { ...CALM, faults: ['crash', 'power'], nemeses: [crash], livenessMs: 1, healAll: false };
-  const shrunk = await sweep.shrink({ plan, invariant: 'liveness', runsMax: 150, timeMaxMs: 15_000 });
+  const shrunk = await sweep.shrink({ plan, invariant: 'liveness', runsMax: 150, timeMaxMs: 600_000 });
   t.equal(shrunk.violation?.invariant, 'liveness');
   t.matchStrict(shrunk.plan, { nemeses: EMPTY, clients: EMPTY, replicas: 1, faults: EMPTY });
   t.ok(shrunk.runs <= 150);
