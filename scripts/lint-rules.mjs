@@ -98,13 +98,14 @@ const noLoosePattern = {
   }),
 };
 
-/** Whether a node is the last thing that a branch of an `if` does before it returns. */
+/** Whether a call stands in a branch of an `if` that leaves out the rest of the test: the branch returns, or has an `else`. */
 function endsBranch(call) {
   const statement = call.parent;
-  const { parent } = statement;
-  if (statement.type === 'ReturnStatement' && parent.type === 'IfStatement') return true;
-  if (parent.type !== 'BlockStatement' || parent.parent.type !== 'IfStatement') return false;
-  return parent.body.slice(parent.body.indexOf(statement)).some(({ type }) => type === 'ReturnStatement');
+  const branch = statement.parent.type === 'BlockStatement' ? statement.parent : statement;
+  if (branch.parent.type !== 'IfStatement') return false;
+  const statements = branch === statement ? [statement] : branch.body;
+  if (statements.some(({ type }) => type === 'ReturnStatement')) return true;
+  return call.callee?.property.name === 'pass' && statements.length === 1 && branch.parent.alternate !== null;
 }
 
 const noLooseAssertion = {

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { projectRoot } from './fixtures/project-root.js';
 import { testDirectory } from './fixtures/test-directory.js';
 
@@ -42,12 +42,13 @@ const ALLOWED: readonly Case[] = [
   ['src/lab/sim', "import '../../host/node-router.js';"],
 ];
 
-t.test("the project's lint refuses every form of an upward import", async (t) => {
+/** Asserts that a rule of scripts/lint-rules.mjs reports exactly the `refused` cases. */
+function checkRule(t: Test, rule: string, refused: readonly Case[], allowed: readonly Case[]): void {
   const [root, copy] = [projectRoot(), testDirectory(t)];
   cpSync(join(root, 'scripts'), join(copy, 'scripts'), { recursive: true });
   const config = JSON.parse(readFileSync(join(root, '.oxlintrc.json'), 'utf8')) as object;
   writeFileSync(join(copy, '.oxlintrc.json'), JSON.stringify({ ...config, options: { typeAware: false } }));
-  const cases = [...REFUSED, ...ALLOWED].map(([directory, code], at) => ({ path: `${directory}/case-${at}.ts`, code }));
+  const cases = [...refused, ...allowed].map(([directory, code], at) => ({ path: `${directory}/case-${at}.ts`, code }));
   for (const { code, path } of cases) {
     mkdirSync(dirname(join(copy, path)), { recursive: true });
     writeFileSync(join(copy, path), code);
@@ -55,11 +56,29 @@ t.test("the project's lint refuses every form of an upward import", async (t) =>
   const args = ['--format', 'json', '--config', '.oxlintrc.json', ...cases.map(({ path }) => path)];
   const { stdout } = spawnSync(join(root, 'node_modules/.bin/oxlint'), args, { cwd: copy, encoding: 'utf8' });
   const { diagnostics } = JSON.parse(stdout) as { diagnostics: { code: string; filename: string; severity: string }[] };
-  const errors = diagnostics.filter(({ code, severity }) => code === 'kvorum(layers)' && severity === 'error');
+  const errors = diagnostics.filter(({ code, severity }) => code === `kvorum(${rule})` && severity === 'error');
   for (const [at, { code, path }] of cases.entries())
     t.equal(
       errors.some(({ filename }) => filename === path),
-      at < REFUSED.length,
+      at < refused.length,
       `${path}: ${code}`,
     );
+}
+
+t.test("the project's lint refuses every form of an upward import", async (t) => {
+  checkRule(t, 'layers', REFUSED, ALLOWED);
+});
+
+t.test('it refuses loose assertions, and a pass in place of a skip', async (t) => {
+  const inTest = (code: string): Case => ['test', `export function f(t, a) { ${code} }`];
+  const refused = [
+    't.same(a, 1);',
+    't.has(a, { b: 1 });',
+    't.match(a, /b/);',
+    "if (a) return t.pass('skipped');",
+    "if (a) { t.comment('skipped'); return; }",
+    "if (a) t.pass('skipped'); else t.equal(a, 1);",
+  ];
+  const allowed = ['t.strictSame(a, 1);', "if (a) return t.plan(0, 'skipped');", "a(); t.pass('it has not thrown');"];
+  checkRule(t, 'no-loose-assertion', refused.map(inTest), allowed.map(inTest));
 });
