@@ -19,7 +19,7 @@ t.test('each test file runs once in CI, or in the gate or the search', async (t)
   t.strictSame(tiersOf('sim/raft'), [true, true, true], 'a sweep');
   t.strictSame(tiersOf('unit/wire/codec'), [true, false, true], 'a property test of one size');
   t.strictSame(tiersOf('mutants/search'), [false, false, true]);
-  t.strictSame(tiersOf('cluster/sentinel'), [true, false, false]);
+  t.strictSame(tiersOf('cluster/smoke'), [true, false, false]);
   for (const name of RANDOM_FILES) t.strictSame(tiersOf(name), [true, false, true], name);
   t.strictSame(
     LONG_FILES.filter((name) => !all.includes(`${name}.test.js`)),
