@@ -37,7 +37,7 @@ import { SYSTEM_CONFIG, SystemGroup, type SystemGroupOptions } from './metadata/
 import { TaskList } from './task-list.js';
 import { controlTasks } from './tasks.js';
 
-/** What the control plane needs of the replica's event loop. None of the functions is called before `openGroups`. */
+/** The services of the replica's event loop that the control plane uses. None of the functions is called before `openGroups`. */
 export interface EventLoop {
   readonly members: MemberMap;
   readonly clock: Clock;

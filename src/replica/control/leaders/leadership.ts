@@ -14,7 +14,7 @@ export interface LeadershipOptions {
   departing(): readonly ReplicaId[];
 }
 
-/** What a part of the control plane needs to state wishes about this replica's groups. */
+/** The dependencies of a part of the control plane that states wishes about this replica's groups. */
 export interface Wisher {
   readonly self: ReplicaId;
   readonly members: ReadonlyMap<GroupId, AnyMember>;

@@ -1,4 +1,4 @@
-/** What Redis clients see while their replica is removed. */
+/** The replies that Redis clients get while their replica is removed. */
 import assert from 'node:assert/strict';
 import t, { type Test } from 'tap';
 import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
