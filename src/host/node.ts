@@ -8,7 +8,7 @@ import type { KvorumError } from '../base/errors/error.js';
 import type { Logger } from '../base/logger.js';
 import { createPrng } from '../base/prng.js';
 import { systemScheduler } from '../base/scheduler.js';
-import { createHttpServer, handOverQuorum, type HttpServer } from '../api/http/index.js';
+import { createHttpServer, type HttpServer } from '../api/http/index.js';
 import type { SampleSources } from '../api/http/context.js';
 import { createRespServer, type RespServer } from '../api/resp/index.js';
 import { limitReads } from '../commands/read.js';
@@ -17,7 +17,6 @@ import { httpUrl } from '../config/address.js';
 import type { ReplicaConfig, Topology } from '../config/topology.js';
 import { Journal } from '../observe/journal.js';
 import { createMetrics, type Metrics } from '../observe/metrics.js';
-import { adminOf, statusOf } from '../replica/routing/keyspace-admin.js';
 import { BlockedCalls, cutOffMsOf } from '../replica/streams/blocking/blocked-calls.js';
 import type { PubSub } from '../replica/streams/pubsub/pubsub.js';
 import { leaderWaitMsOf } from '../replica/groups/common/parked.js';
@@ -42,6 +41,7 @@ import { checkpointFilesMax, openFilesLimit } from './open-files.js';
 import { AdminReset, userOfTopology } from './first-user.js';
 import { formatAddress, type NodeRouter } from './node-router.js';
 import { NoteFile } from './note-file.js';
+import { drainReplica, handOver } from './shutdown.js';
 import type { StandIn } from './stand-in.js';
 import { Warnings } from './warnings.js';
 import { Sweeper } from '../api/resp/across/sweeper.js';
@@ -345,12 +345,8 @@ class RunningNode implements ReplicaNode {
 
   async drain(): Promise<void> {
     const { http, resp, router, topology } = this.#parts;
-    router.leaving = true;
-    // Hand over leadership while requests are still accepted, so that they are forwarded to the new leader.
-    await Promise.all(router.groups.map((keyspace) => handOver(topology, router, keyspace)));
-    router.draining = true;
-    const finished = Promise.all([http?.drain(), resp?.drain()]);
-    await Promise.race([finished, sleep(topology.timing.drainTimeoutMs)]);
+    const drainPorts = (): Promise<unknown> => Promise.all([http?.drain(), resp?.drain()]);
+    await drainReplica({ topology, router, scheduler: systemScheduler, drainPorts });
     await this.close();
   }
 
@@ -374,25 +370,4 @@ class RunningNode implements ReplicaNode {
 
 function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
-}
-
-async function handOver(
-  { timing }: Topology,
-  router: NodeRouter,
-  keyspace: NodeRouter['keyspaces'][number],
-): Promise<void> {
-  if (keyspace.leader()?.isSelf !== true) return;
-  const config = router.configOf(statusOf(keyspace).keyspace);
-  // With manual promotion there is no handover: the leader resumes its role when it restarts.
-  if (config?.engine === 'semisync' && config.promotion === 'manual') return;
-  const handed = keyspace.can.writeQuorum
-    ? handOverQuorum(router, keyspace, 2 * timing.electionTimeoutMs[1])
-    : adminOf(keyspace).transferLeader(null);
-  await handed.then(undefined, () => undefined); // If the handover fails, an election follows.
-}
-
-function sleep(milliseconds: number): Promise<void> {
-  return new Promise((resolve) => {
-    setTimeout(resolve, milliseconds).unref();
-  });
 }

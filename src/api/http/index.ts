@@ -1,2 +1,1 @@
-export { handOverQuorum } from './admin/promote.js';
 export { createHttpServer, type HttpServer, type HttpServerOptions } from './server.js';

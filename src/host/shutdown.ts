@@ -1,0 +1,40 @@
+/** The graceful shutdown of a replica, which a server and the simulator share. */
+import { handOverQuorum } from '../api/http/admin/promote.js';
+import type { Scheduler } from '../base/scheduler.js';
+import type { Topology } from '../config/topology.js';
+import type { Keyspace } from '../replica/router.js';
+import { adminOf, statusOf } from '../replica/routing/keyspace-admin.js';
+import type { NodeRouter } from './node-router.js';
+
+export interface ShutdownOptions {
+  readonly topology: Topology;
+  readonly router: NodeRouter;
+  readonly scheduler: Scheduler;
+  /** Stops listening for clients. Resolves when their requests in progress are answered. */
+  drainPorts(): Promise<unknown>;
+}
+
+/** Fails readiness, hands over leadership and finishes requests. The caller then closes the replica. */
+export async function drainReplica(options: ShutdownOptions): Promise<void> {
+  const { router, scheduler, topology } = options;
+  router.leaving = true;
+  // Hand over leadership while requests are still accepted, so that they are forwarded to the new leader.
+  await Promise.all(router.groups.map((keyspace) => handOver(topology, router, keyspace)));
+  router.draining = true;
+  await new Promise<unknown>((resolve, reject) => {
+    const cancel = scheduler.after(topology.timing.drainTimeoutMs, () => resolve(null));
+    options.drainPorts().finally(cancel).then(resolve, reject);
+  });
+}
+
+/** Gives up the leadership of a group, if this replica has it. */
+export async function handOver({ timing }: Topology, router: NodeRouter, keyspace: Keyspace): Promise<void> {
+  if (keyspace.leader()?.isSelf !== true) return;
+  const config = router.configOf(statusOf(keyspace).keyspace);
+  // With manual promotion there is no handover: the leader resumes its role when it restarts.
+  if (config?.engine === 'semisync' && config.promotion === 'manual') return;
+  const handed = keyspace.can.writeQuorum
+    ? handOverQuorum(router, keyspace, 2 * timing.electionTimeoutMs[1])
+    : adminOf(keyspace).transferLeader(null);
+  await handed.then(undefined, () => undefined); // If the handover fails, an election follows.
+}
