@@ -330,6 +330,10 @@ export class NodeRouter implements Router {
     this.#options.replica.keepAlive();
   }
 
+  get heldRequests(): Replica['heldRequests'] {
+    return this.#options.replica.heldRequests;
+  }
+
   atTurnEnd(flush: () => void): void {
     this.#options.replica.atTurnEnd(flush);
   }

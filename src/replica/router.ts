@@ -11,6 +11,7 @@ import type { SessionTokens } from './session-tokens.js';
 import type { SystemControl } from './system-control.js';
 import type { FairShare } from './fair-share.js';
 import type { Accounts } from './accounts/accounts.js';
+import type { HeldRequests } from './held-requests.js';
 import type { Departure } from './departure.js';
 
 export type * from './group-admin.js';
@@ -139,6 +140,7 @@ export interface Router {
   /** How far this replica is on its way out, and which peers are leaving. */
   readonly departure?: Pick<Departure, 'includes' | 'onDismissal' | 'stage'>;
   readonly draining: boolean;
+  readonly heldRequests: Pick<HeldRequests, 'wake' | 'when'>;
   /**
    * Runs `flush` once at the end of the current turn of the replica's loop, after every waiter of the turn was called:
    * the place to write coalesced replies. Registering the same function twice in a turn runs it once.

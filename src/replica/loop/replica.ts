@@ -39,6 +39,7 @@ import { MemberFactory } from '../groups/member-factory.js';
 import type { RaftMember } from '../groups/raft/member.js';
 import { READ_ROUNDS_GROUP, SharedReadRounds } from '../groups/raft/shared-read-rounds.js';
 import type { SemisyncMember } from '../groups/semisync/member.js';
+import { HeldRequests } from '../held-requests.js';
 import type { ReplicaOptions } from '../replica-options.js';
 import { Forwarding, PeerLinkApi, type Forwarder, type HeldGroups } from '../routing/forwarding/index.js';
 import type { ReplicaView } from '../routing/replica-view.js';
@@ -99,6 +100,7 @@ export class Replica implements ReplicaView {
   readonly keepAlive: () => void;
   readonly #keepAlive: KeepAlive;
   readonly share: FairShare;
+  readonly heldRequests: HeldRequests;
   readonly #deadlines: DeadlineDelay;
   readonly #outbox: Outbox;
   readonly #turns: Turns;
@@ -118,6 +120,7 @@ export class Replica implements ReplicaView {
     this.self = given.self;
     this.#clock = given.clock ?? systemClock;
     this.#scheduler = given.scheduler ?? systemScheduler;
+    this.heldRequests = new HeldRequests(this.#scheduler);
     const members = (this.members = new MemberMap());
     this.#startedMs = this.#clock.monotonicMs();
     const control = (this.#control = this.#createControl(given, members));
@@ -233,6 +236,7 @@ export class Replica implements ReplicaView {
       onIdleTurn: () => this.#idleTicks.onBusy(),
       onLargeData: () => this.onLargeData(),
       onDrained: () => this.#readRounds.flush(),
+      onTurnEnd: () => this.heldRequests.wake(),
       onAppended: (milliseconds, sync) => {
         this.onLogSynced(milliseconds);
         // A long command delays the completion of an fsync, through no fault of the disk.
@@ -372,6 +376,7 @@ export class Replica implements ReplicaView {
         this.#forwarding?.forwarder.onPeerDown(peer);
         for (const member of this.members.values()) member.onPeerDown(peer);
         this.#readRounds.onPeerDown(peer);
+        this.heldRequests.wake();
       },
     });
     control.start();
@@ -407,6 +412,7 @@ export class Replica implements ReplicaView {
     const isWaiting = !isSettled || (this.#forwarding?.forwarder.pending ?? 0) > 0;
     this.#idleTicks.tick(all, suspended, isWaiting || !this.#turns.areAllQuiescent);
     this.#forwarding?.forwarder.tick(this.#deadlines.dueMs(nowMs));
+    this.heldRequests.wake();
     // The control plane follows the system group, and the forwarder retries, at ticks.
     const isPolling = !this.#turns.areAllQuiescent && (isWaiting || this.system?.isFollowed === false);
     return this.#idleTicks.nextDeadline(isSettled && !isPolling ? this.#turns.dueTicks : 1);
@@ -422,6 +428,7 @@ export class Replica implements ReplicaView {
 
   #onMessages(from: ReplicaId, envelopes: readonly Envelope[]): void {
     this.#timer.catchUp(); // Otherwise the slept ticks would shorten a promise that is made now (rule L10).
+    this.heldRequests.wake();
     for (const { group, message } of envelopes) {
       if (this.#forwarding !== null && isClientMessage(message)) {
         this.#forwarding.onMessage(group, message);
@@ -562,6 +569,7 @@ export class Replica implements ReplicaView {
     const certain = new KvorumError('draining', 'The replica stopped before it processed the request');
     for (const member of this.members.values()) member.stop(unknown, certain);
     this.#forwarding?.stop();
+    this.heldRequests.wake();
     this.#turns.flush();
   }
 

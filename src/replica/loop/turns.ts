@@ -64,6 +64,8 @@ export interface TurnsOptions {
   readonly onIdleTurn: () => void;
   /** Called when the members of a round are drained, before their messages are sent. */
   readonly onDrained?: () => void;
+  /** Called at the end of each turn. */
+  readonly onTurnEnd?: () => void;
   /** Called before an entry with a large value is sent and written. */
   readonly onLargeData?: () => void;
   /** Called when a WAL append has completed; `sync` tells whether it included an fsync. */
@@ -278,6 +280,7 @@ export class Turns {
         if (this.#awake && clock.monotonicMs() >= endMs) break;
       }
       this.flush();
+      this.#options.onTurnEnd?.();
     } catch (error) {
       onFailed(error);
       return;

@@ -85,8 +85,9 @@ export class KeyspaceTable {
     this.#unwritten.delete(config.name);
     // The engines differ if the topology of the creating replica does.
     const keyspace = unwritten?.engine === config.engine ? unwritten : this.#routed(target, config);
-    if (keyspace === unwritten) keyspace.release(target, () => isReady(target));
-    return { keyspace, placed, partitions: config.partitions, created, isHeld: false, groups };
+    const entry = { keyspace, placed, partitions: config.partitions, created, isHeld: false, groups };
+    if (keyspace === unwritten) release(entry, target, takesRequests);
+    return entry;
   }
 
   #routed(target: Keyspace, config: Parameters<Lineages['track']>[0]): RoutedKeyspace {
@@ -94,6 +95,7 @@ export class KeyspaceTable {
     const holdMs = topology.timing.requestTimeoutMs;
     return new RoutedKeyspace(target, {
       scheduler,
+      heldRequests: replica.heldRequests,
       holdMs,
       switching,
       lineage: lineages.track(config),
@@ -144,8 +146,8 @@ export class KeyspaceTable {
 
   /** Updates the table after a repair has replaced a member, or a member has begun or ceased to serve. */
   followRepair(): void {
-    for (const { groups, placed } of [...this.#ofTopology.values(), ...this.#created.values()]) {
-      for (const group of placed?.routes ?? groups) group.follow();
+    for (const entry of [...this.#ofTopology.values(), ...this.#created.values()]) {
+      for (const route of routesOf(entry)) route.follow();
     }
   }
 
@@ -195,13 +197,25 @@ export class KeyspaceTable {
       for (const { remote } of entry.groups) remote.retire();
       if (entry.placed === null) entry.groups = this.#groupsOf(config, groupsOfRecord(record));
       const target = entry.placed?.keyspace ?? this.#ofGroups(config, entry.groups);
-      keyspace.release(target, () => isReady(target));
+      release(entry, target, takesRequests);
     } else if (wasHeld && !entry.isHeld) {
       // The split was cancelled.
-      keyspace.release(keyspace.target, () => this.#options.replica.system?.isReopened(record) !== false);
+      release(
+        entry,
+        keyspace.target,
+        (_, partition) => this.#options.replica.system?.isReopened(record, partition) !== false,
+      );
     }
     // Hold last: a lagging replica may learn of the end of one split and the hold of the next at once.
-    if (entry.isHeld) keyspace.hold();
+    if (!entry.isHeld) return;
+    keyspace.hold();
+    for (const route of routesOf(entry)) route.keepHolding();
+  }
+
+  /** Whether a partition of the keyspace still holds requests from its creation, or from the last split. */
+  isOpening(name: string): boolean {
+    const entry = this.#ofTopology.get(name) ?? this.#created.get(name);
+    return entry !== undefined && routesOf(entry).some(({ isOpening }) => isOpening);
   }
 
   /** The topology keyspaces whose initial placement is not recorded yet. */
@@ -218,7 +232,8 @@ export class KeyspaceTable {
   refusesWrites(group: GroupId): boolean {
     const entry = this.#entryOf(group);
     if (entry?.keyspace.can.writeQuorum === true) return this.#heldGroup(entry, group)?.refusesWrites === true;
-    if (entry === undefined || !entry.keyspace.isHeld || entry.keyspace.can.order) return false;
+    if (entry === undefined || entry.keyspace.can.order) return false;
+    if (!entry.keyspace.isHeld) return this.#heldGroup(entry, group)?.isOpening === true;
     return entry.created === null || this.#options.replica.system?.takesForwarded(entry.created) !== true;
   }
 
@@ -254,8 +269,14 @@ export class KeyspaceTable {
   }
 }
 
-function isReady(keyspace: Keyspace): boolean {
-  return (keyspace.partitions?.groups ?? [keyspace]).every(takesRequests);
+function routesOf({ groups, placed }: Entry): readonly GroupRoute[] {
+  return placed?.routes ?? groups;
+}
+
+/** Ends the hold of a whole keyspace. Each partition then holds its own requests until it is ready. */
+function release(entry: Entry, target: Keyspace, isReady: (route: GroupRoute, partition: number) => boolean): void {
+  for (const [partition, route] of routesOf(entry).entries()) route.holdUntil(() => isReady(route, partition));
+  entry.keyspace.release(target);
 }
 
 /** Whether a group can take requests, as far as known here. A semisync leader also needs enough available followers. */

@@ -161,6 +161,7 @@ export class ReplicaKeyspaces {
       control.bounds.follow();
       this.table.follow();
     };
+    group.isOpening = (keyspace) => this.table.isOpening(keyspace);
     group.onCaughtUp = () => {
       control.databases.tick();
       control.bounds.onCaughtUp();

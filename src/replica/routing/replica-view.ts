@@ -13,6 +13,7 @@ import type { ClusterLevelView } from '../router.js';
 import type { Forwarder, HeldGroups } from './forwarding/index.js';
 import type { Repair } from '../control/repair/repair.js';
 import type { FairShare } from '../fair-share.js';
+import type { HeldRequests } from '../held-requests.js';
 import type { Accounts } from '../accounts/accounts.js';
 
 /** The part of a replica that routing uses. `Replica` in loop/ implements it. */
@@ -26,6 +27,7 @@ export interface ReplicaView {
   readonly smallestHeapBytes: number;
   readonly accounts: Accounts;
   readonly share: FairShare;
+  readonly heldRequests: HeldRequests;
   /** Sends heartbeats that are due, from within a long command. */
   readonly keepAlive: () => void;
   /** The system group; null if the replica knows only the keyspaces of its topology. */

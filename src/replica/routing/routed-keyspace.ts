@@ -4,9 +4,10 @@
  *
  * While the split copies data, requests pass through to the parent groups. When the system group records the hold
  * (control/splits/split.ts), `hold` makes new writes wait in a queue; reads still go to the groups, and join the queue
- * only if a closed parent or a starting child refuses them. When the split is done or cancelled, `release` runs the
- * queue in arrival order against the child groups or the reopened parents, as soon as those serve. A request that has
- * waited for `holdMs` fails with `no_leader`, and one that finds the queue full with `busy`; neither has taken effect.
+ * only if a closed parent refuses them. When the split is done or cancelled, `release` passes the queue in arrival
+ * order to the routes of the child groups or the reopened parents. A partition that does not serve yet then holds its
+ * own requests (`GroupRoute.holdUntil`). A request that has waited for `holdMs` fails with `no_leader`, and one that
+ * finds the queue full with `busy`; neither has taken effect.
  *
  * Invariant: a write is submitted to the groups of one layout only, and its session position is translated for that
  * layout at the moment when it runs. So no write is applied twice, and writes keep their order across the split.
@@ -35,10 +36,12 @@ import type {
   WriteWaiter,
 } from '../router.js';
 import type { FairShare } from '../fair-share.js';
-import { HeldRequests } from './route/held-requests.js';
+import type { HeldRequests, Hold } from '../held-requests.js';
+import { SPLIT_REFUSALS } from './route/group-route.js';
 
 export interface RoutedKeyspaceOptions {
   readonly scheduler: Scheduler;
+  readonly heldRequests: HeldRequests;
   /** The longest time for which a request is held back. */
   readonly holdMs: number;
   readonly lineage?: LineageTracker;
@@ -47,10 +50,6 @@ export interface RoutedKeyspaceOptions {
   readonly switching?: ReadonlySet<unknown>;
 }
 
-/** Interval for polling whether the groups after a split take requests. */
-const READY_POLL_MS = 5;
-/** The refusals of a closed parent, and of a child that has yet to reach its other members. */
-const SWITCH_REFUSALS: ReadonlySet<KvorumError['code']> = new Set(['not_member', 'starting']);
 /** Reads of a keyspace with a leader that any member serves from its own state. */
 const LOCAL_READS: ReadonlySet<Consistency> = new Set(['stale', 'follower', 'bounded']);
 
@@ -64,8 +63,8 @@ export class RoutedKeyspace implements Keyspace {
   readonly #options: RoutedKeyspaceOptions;
   #target: Keyspace;
   /** The queue of held requests; null while requests pass through. */
-  #held: HeldRequests | null = null;
-  /** Cancels the polling for the readiness of new groups. */
+  #held: Hold | null = null;
+  /** Cancels a `release` that has not run yet. */
   #stopWaiting: () => void = () => undefined;
 
   constructor(target: Keyspace, options: RoutedKeyspaceOptions) {
@@ -90,7 +89,7 @@ export class RoutedKeyspace implements Keyspace {
   /** Holds back new writes until `release`. */
   hold(): void {
     this.#stopWaiting();
-    this.#held ??= new HeldRequests(this.#options.scheduler, this.#options.holdMs, 'the split');
+    this.#held ??= this.#options.heldRequests.hold(this.#options.holdMs, 'the split');
   }
 
   /** Hands the current groups to the lineage as parents, before their children replace them. */
@@ -98,18 +97,15 @@ export class RoutedKeyspace implements Keyspace {
     this.lineage?.retire(this.partitions?.groups ?? [this.#target]);
   }
 
-  /** Switches to `target`, and runs the held requests once `isReady` holds, or at the latest after `holdMs`. */
-  release(target: Keyspace, isReady: () => boolean): void {
+  /** Switches to `target`, and runs the held requests once the caller has finished its update. */
+  release(target: Keyspace): void {
     this.hold();
     this.#target = target;
     this.unwritten = target.unwritten;
-    let waitedMs = 0;
-    this.#stopWaiting = this.#options.scheduler.every(READY_POLL_MS, () => {
-      waitedMs += READY_POLL_MS;
-      if (!isReady() && waitedMs < this.#options.holdMs) return;
-      this.#stopWaiting();
-      this.#passOn();
-    });
+    this.#stopWaiting = this.#options.heldRequests.when(
+      () => true,
+      () => this.#passOn(),
+    );
   }
 
   #passOn(): void {
@@ -170,7 +166,7 @@ export class RoutedKeyspace implements Keyspace {
       // Retry a multi-partition read that overlapped a split: its reader numbers the partitions by the old layout.
       onReadable: (...answer) => (isGathered && this.#layout !== layout ? run() : waiter.onReadable(...answer)),
       onError: (sent, error) => {
-        if (!SWITCH_REFUSALS.has(error.code) || !(wasHeld || this.#layout !== layout)) waiter.onError(sent, error);
+        if (!SPLIT_REFUSALS.has(error.code) || !(wasHeld || this.#layout !== layout)) waiter.onError(sent, error);
         else if (this.#held === null) run();
         else this.#held.add(run, (late) => waiter.onError(token, late));
       },

@@ -203,8 +203,6 @@ function forwarded(exchange: Exchange, keyspace: Keyspace, kind: 'read' | 'write
   return true;
 }
 
-/** The polling interval while a forwarded request waits for a new leader. */
-const CHECK_MS = 20;
 /** The delay before the same leader is tried again, since it may have come back. */
 const AGAIN_MS = 250;
 /** The most forwarded requests that wait for a new leader; further ones fail at once. */
@@ -226,28 +224,28 @@ interface LeaderAttempts {
 function toLeader(exchange: Exchange, keyspace: Keyspace, changes: boolean): LeaderAttempts {
   const untilMs = systemClock.monotonicMs() + PARKED_MS_MAX;
   let asked: ReplicaId | null = null;
-  let askedMs = 0;
   const ask = (id: ReplicaId): void => {
     asked = id;
-    askedMs = systemClock.monotonicMs();
     forward(exchange, id, changes, retry);
   };
   const retry = (answer: () => void): void => {
-    if (retrying >= RETRYING_MAX) return answer();
+    const leftMs = untilMs - systemClock.monotonicMs();
+    if (retrying >= RETRYING_MAX || leftMs <= 0) return answer();
     retrying++;
-    const check = (): void => {
-      const nowMs = systemClock.monotonicMs();
-      const next = keyspace.leader();
-      const there = next !== null && next.http !== null && (next.id !== asked || nowMs - askedMs >= AGAIN_MS);
-      if (!there && nowMs < untilMs) {
-        setTimeout(check, CHECK_MS);
-        return;
-      }
-      retrying--;
-      if (!there || nowMs >= untilMs) answer();
-      else exchange.run(() => ask(next.id));
+    const reachable = (): ReplicaId | null => {
+      const leader = keyspace.leader();
+      return leader !== null && leader.http !== null ? leader.id : null;
     };
-    setTimeout(check, CHECK_MS);
+    const proceed = (): void => {
+      clearTimeout(timer);
+      stopWaiting();
+      retrying--;
+      const next = reachable();
+      if (next === null || (next === asked && leftMs <= AGAIN_MS)) retry(answer);
+      else exchange.run(() => ask(next));
+    };
+    const timer = setTimeout(proceed, Math.min(leftMs, AGAIN_MS));
+    const stopWaiting = exchange.router.heldRequests.when(() => (reachable() ?? asked) !== asked, proceed);
   };
   return { ask, retry };
 }

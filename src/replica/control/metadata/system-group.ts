@@ -98,6 +98,8 @@ export class SystemGroup {
   onApplied: () => void = () => undefined;
   /** Called when the keyspace records have been reloaded. */
   onChanged: () => void = () => undefined;
+  /** As `SplitterOptions.isOpening`; set by the routing. */
+  isOpening: (keyspace: string) => boolean = () => false;
   /** Called periodically while this replica leads the system group. */
   onLeading: () => void = () => undefined;
   /** Called at each tick while this replica keeps up with the system group. */
@@ -150,6 +152,7 @@ export class SystemGroup {
       members,
       store: this.store,
       isUp,
+      isOpening: (keyspace) => this.isOpening(keyspace),
       electionMs: options.topology.timing.electionTimeoutMs[1],
     });
     this.#childElections = new ChildElections(options);
@@ -236,9 +239,9 @@ export class SystemGroup {
     return this.#splitter.takesForwarded(created);
   }
 
-  /** Whether the groups of the keyspace accept writes again after a cancelled split. */
-  isReopened(record: PlacedRecord): boolean {
-    return this.#splitter.isReopened(record);
+  /** Whether a partition, by default each, accepts writes again after a cancelled split. */
+  isReopened(record: PlacedRecord, partition?: number): boolean {
+    return this.#splitter.isReopened(record, partition);
   }
 
   /** Whether the group's members come from an assignment, instead of being all replicas of the cluster. */

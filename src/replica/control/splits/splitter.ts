@@ -60,9 +60,12 @@ const URGENT_MS = 2000;
 /** Interval at which a finished pre-copy is refreshed until all replicas have theirs. */
 const COPY_AGAIN_MS = 1000;
 /**
- * Time without progress after which a hold is rolled back if a required replica is down, before held writes time out.
+ * Time without progress after which a hold is rolled back if a replica is down that it cannot do without. The hold
+ * stops the healthy partitions too, so it outlasts only the reconnection of a link.
  */
-const ROLLBACK_MS = 3000;
+const ROLLBACK_MS = 500;
+/** The same for a Raft split, which goes on without a minority once its groups have elected other leaders. */
+const ROLLBACK_ELECTING_MS = 3000;
 /**
  * Time without progress after which a hold is rolled back although all replicas are connected: a disk may hang, but the
  * final copy of a large partition also takes seconds.
@@ -87,6 +90,8 @@ export interface SplitterOptions {
   clusterMembership(): Membership | null;
   /** False while the local copy of the group is under repair. */
   serves?(group: GroupId): boolean;
+  /** Whether a partition of the keyspace has yet to take the requests that were held for it. */
+  isOpening?(keyspace: string): boolean;
   /** Whether a replaced data directory may have prepared the child, which this one has not (repair/DESIGN.md). */
   isLost?(child: GroupId): boolean;
   /** Called when the children are complete on disk, before that is reported. Throws storage_failed. */
@@ -240,12 +245,10 @@ export class Splitter {
     );
   }
 
-  /**
-   * Whether the local groups accept writes again after a cancellation. Groups without a leader are ignored, so that
-   * they do not block the others.
-   */
-  isReopened(record: PlacedRecord): boolean {
-    return this.#closedMembers(record).every((member) => (coreOf(member)?.leader ?? null) === null);
+  /** Whether a partition, by default each, is no longer closed here after a cancellation. */
+  isReopened(record: PlacedRecord, partition?: number): boolean {
+    const only = partition === undefined ? undefined : groupBetween(record, partition, this.#options.self);
+    return !this.#closedMembers(record).some(({ group }) => group === (only ?? group));
   }
 
   /**
@@ -269,8 +272,7 @@ export class Splitter {
     }
     if (this.#replicas?.voters.every((id) => this.#options.isUp(id)) === true) work.allUpMs = nowMs;
     const stalledMs = nowMs - work.reportedMs;
-    const limitMs = Math.max(ROLLBACK_MS, 2 * electionMs);
-    // The limit gives groups that lost their leader time to elect another.
+    const limitMs = toleratesMinority(record) ? Math.max(ROLLBACK_ELECTING_MS, 2 * electionMs) : ROLLBACK_MS;
     if (!store.leads || !mayCancel(record) || stalledMs < limitMs) return false;
     const awaited = this.awaited(record);
     const down = awaited.filter((id) => !this.#options.isUp(id));
@@ -321,6 +323,8 @@ export class Splitter {
     if (startsAnew && !hasReported && !work.isDiscarded) return this.#discard(record, work);
     // The hold would keep writes waiting until this replica's parents are rebuilt, and then copied in full.
     if (this.#isUnderRepair(record)) return void (work.copiedMs = null);
+    // Requests that the last split has left waiting must reach their partitions before those are closed again.
+    if (this.#options.isOpening?.(record.config.name) === true) return;
     const { copiedMs } = work;
     if (copiedMs === null || nowMs - copiedMs >= COPY_AGAIN_MS)
       this.#steps.run(`${created}/copy`, () =>

@@ -29,12 +29,14 @@ import { keptCommand } from '../kept-command.js';
 import type { PartitionKeyspace } from '../partitioned/keyspace.js';
 import type { ReplicaView } from '../replica-view.js';
 import { localConsistency } from '../supply.js';
-import { HeldRequests } from './held-requests.js';
+import type { Hold } from '../../held-requests.js';
 import { after, shownByMember, shownByRead } from './shown.js';
 import { resubmit, resubmitRequests } from './unwritten.js';
 
-/** The interval for polling whether the requests of the previous path are done. */
-const DONE_POLL_MS = 2;
+/** The refusals of a closed parent, and of a child that has yet to reach its other members. */
+export const SPLIT_REFUSALS: ReadonlySet<KvorumError['code']> = new Set(['not_member', 'starting']);
+/** The pause before a lagging member is compared with the floor again, in case a comparison fails without a wait. */
+const COMPARE_AGAIN_MS = 2;
 /** How long a peer may take to fetch the last writes of a leaderless member, before they count as lost. */
 const LAST_WRITES_MS = 1000;
 /** The consistencies of a Redis connection at which a member with a leader may lack acknowledged writes. */
@@ -42,11 +44,11 @@ const MAY_LAG: ReadonlySet<Consistency> = new Set(['stale', 'follower', 'leader'
 
 export interface GroupRouteOptions {
   readonly topology: Pick<Topology, 'timing'>;
-  readonly replica: Pick<ReplicaView, 'members' | 'repair' | 'self'>;
+  readonly replica: Pick<ReplicaView, 'heldRequests' | 'members' | 'repair' | 'self'>;
   readonly groups: GroupKeyspaces;
-  readonly scheduler: Pick<Scheduler, 'after' | 'every'>;
-  /** The routes of this replica that are switching. */
-  readonly switching: Set<GroupRoute>;
+  readonly scheduler: Pick<Scheduler, 'after'>;
+  /** The holds of this replica's routes. */
+  readonly switching: Set<Hold>;
   /** Whether the replica serves forwarded requests for partitions that every replica holds. */
   canAsk(replica: ReplicaId): boolean;
   /** Called when the local member has begun or ceased to serve, and with it `feed` has changed. */
@@ -89,7 +91,9 @@ export class GroupRoute implements PartitionKeyspace {
   /** True while a switch waits for the writes of a member that goes on serving reads. */
   #isDraining = false;
   /** The requests that wait for the end of a switch; null if none is in progress. */
-  #held: HeldRequests | null = null;
+  #held: Hold | null = null;
+  /** The requests that wait for a new or reopened group. All are later than those of `#held`. */
+  #opening: { readonly hold: Hold; stop(): void } | null = null;
 
   /** `group` is as in `place`. */
   constructor(options: GroupRouteOptions, config: KeyspaceConfig, group: GroupId | null, remote: RemotePartition) {
@@ -116,7 +120,7 @@ export class GroupRoute implements PartitionKeyspace {
       if (options?.askedAt !== undefined) waiter.onError(token, new UnderRepair());
       else {
         this.#stopServing();
-        this.submit(command, waiter, token, options);
+        this.#submit(command, waiter, token, options);
       }
       return true;
     });
@@ -137,6 +141,39 @@ export class GroupRoute implements PartitionKeyspace {
   /** Whether the writes of peers must be refused, so that the local member can drain. */
   get refusesWrites(): boolean {
     return this.#isDraining || this.#local?.drainer?.isPaused === true;
+  }
+
+  get isOpening(): boolean {
+    return this.#opening !== null;
+  }
+
+  /**
+   * Holds the requests for a new or reopened group until `isReady` holds. After a request timeout the group gets them
+   * anyway, and gives its own reason for refusing them.
+   */
+  holdUntil(isReady: () => boolean): void {
+    const { replica, scheduler, switching, topology } = this.#options;
+    const { requestTimeoutMs } = topology.timing;
+    this.#opening?.stop();
+    const hold = this.#opening?.hold ?? replica.heldRequests.hold(requestTimeoutMs, `${this.name} to start`);
+    const open = (): void => {
+      stop();
+      this.#opening = null;
+      hold.release();
+    };
+    const stops = [
+      scheduler.after(requestTimeoutMs, open),
+      replica.heldRequests.when(() => this.#local?.member.closed === true || isReady(), open),
+      () => void switching.delete(hold),
+    ];
+    const stop = (): void => stops.forEach((each) => each());
+    switching.add(hold);
+    this.#opening = { hold, stop };
+  }
+
+  /** Suspends `holdUntil` until it is called again, because no write may reach a group that a split is closing. */
+  keepHolding(): void {
+    this.#opening?.stop();
   }
 
   /** Follows a move. `group` is the id of the local member, or null if this replica does not hold the partition. */
@@ -185,23 +222,19 @@ export class GroupRoute implements PartitionKeyspace {
 
   /** Holds new requests, and calls `then` once `isDone` holds. The switch lasts until `#endSwitch`. */
   #beginSwitch(isDone: () => boolean, then: () => void, awaitsLeader = false): void {
-    const { scheduler, switching, topology } = this.#options;
+    const { replica, switching, topology } = this.#options;
     const leaderWaitMs = leaderWaitMsOf(topology.timing);
     this.#held = awaitsLeader
-      ? new HeldRequests(scheduler, Math.min(leaderWaitMs, topology.timing.requestTimeoutMs), 'a leader')
-      : new HeldRequests(scheduler, leaderWaitMs + 2 * topology.timing.requestTimeoutMs, 'a change of route');
-    switching.add(this);
-    const stop = scheduler.every(DONE_POLL_MS, () => {
-      if (!isDone()) return;
-      stop();
-      then();
-    });
+      ? replica.heldRequests.hold(Math.min(leaderWaitMs, topology.timing.requestTimeoutMs), 'a leader')
+      : replica.heldRequests.hold(leaderWaitMs + 2 * topology.timing.requestTimeoutMs, 'a change of route');
+    switching.add(this.#held);
+    replica.heldRequests.when(isDone, then);
   }
 
   #endSwitch(): void {
     const held = this.#held;
     this.#held = null;
-    this.#options.switching.delete(this);
+    if (held !== null) this.#options.switching.delete(held);
     if (this.#leaving !== null) this.#switchIfDue();
     held?.release();
     this.#switchIfDue();
@@ -269,7 +302,7 @@ export class GroupRoute implements PartitionKeyspace {
   /** Puts off the next switch, which would hold all requests again, until the member keeps up. */
   #awaitCatchUp(): void {
     this.#isBehind = true;
-    this.#options.scheduler.after(DONE_POLL_MS, () =>
+    this.#options.scheduler.after(COMPARE_AGAIN_MS, () =>
       this.#compareWithFloor(this.#usable, (isBehind) => {
         if (isBehind) return this.#awaitCatchUp();
         this.#isBehind = false;
@@ -322,26 +355,32 @@ export class GroupRoute implements PartitionKeyspace {
   }
 
   put(key: ValueRef, value: PutValue, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
-    const local = this.#writing();
+    const local = this.#opening === null ? this.#writing() : undefined;
     if (local !== undefined) local.put(key, value, waiter, token, options);
-    else if (this.#held === null && !this.isUnderRepair) this.remote.put(key, value, waiter, token, options);
+    else if (this.#opening === null && this.#held === null && !this.isUnderRepair)
+      this.remote.put(key, value, waiter, token, options);
     else this.submit({ operations: [putOperation(key, value)] }, waiter, token, options);
   }
 
   call(name: string, words: CallWords, waiter: WriteWaiter, token: number): boolean {
-    return this.#writing()?.call?.(name, words, waiter, token) === true;
+    return this.#opening === null && this.#writing()?.call?.(name, words, waiter, token) === true;
   }
 
   submit(command: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
+    if (this.#opening === null) this.#submit(command, waiter, token, options);
+    else this.#holdWrite(this.#opening.hold, keptCommand(command, options?.onProgress), waiter, token, options);
+  }
+
+  #submit(command: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
     const local = this.#writing();
     if (local !== undefined) local.submit(command, waiter, token, options);
     else if (this.#held === null) this.#forwardWrite(command, waiter, token, options);
     else this.#holdWrite(this.#held, keptCommand(command, options?.onProgress), waiter, token, options);
   }
 
-  #holdWrite(held: HeldRequests, kept: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
+  #holdWrite(held: Hold, kept: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
     const run = (): void => {
-      if (isStillAllowed(options, waiter, token)) this.submit(kept, waiter, token, options);
+      if (isStillAllowed(options, waiter, token)) this.#submit(kept, waiter, token, options);
     };
     held.add(run, (error) => waiter.onError(token, error));
   }
@@ -358,9 +397,21 @@ export class GroupRoute implements PartitionKeyspace {
 
   read(consistency: Consistency, waiter: ReadWaiter, token: number, options?: ReadOptions): void {
     const serving = this.#serving;
-    if (serving !== null && !this.#forwardsToLeader && options?.avoidsDamage !== true)
+    if (this.#opening !== null) this.#readWhileOpening(consistency, waiter, token, options);
+    else if (serving !== null && !this.#forwardsToLeader && options?.avoidsDamage !== true)
       serving.keyspace.read(consistency, waiter, token, options);
     else this.#routeRead(consistency, waiter, token, options);
+  }
+
+  /** Holds a read only if the group refuses it: a stale read needs no leader. */
+  #readWhileOpening(consistency: Consistency, given: ReadWaiter, token: number, options?: ReadOptions): void {
+    const again = (): void => this.read(consistency, given, token, options);
+    const onError = (_token: number, error: KvorumError): void => {
+      if (!SPLIT_REFUSALS.has(error.code)) given.onError(token, error);
+      else if (this.#opening === null) again();
+      else this.#opening.hold.add(again, (late) => given.onError(token, late));
+    };
+    this.#routeRead(consistency, { onReadable: (...answer) => given.onReadable(...answer), onError }, token, options);
   }
 
   #routeRead(consistency: Consistency, given: ReadWaiter, token: number, options?: ReadOptions): void {
@@ -433,6 +484,7 @@ export class GroupRoute implements PartitionKeyspace {
 
   /** Refuses at a damaged member: a read that stands between writes cannot be repeated at a peer. */
   readInOrder(consistency: Consistency, waiter: ReadWaiter, token: number, _keys?: readonly KeyString[]): boolean {
+    if (this.#opening !== null) return false;
     const local = this.#writing();
     if (this.#writer === null || this.#options.replica.repair.isDamaged(this.#writer.group)) return false;
     return local?.readInOrder(consistency, waiter, token) === true;

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import t from 'tap';
+import { HeldRequests } from '../../../../src/replica/held-requests.js';
 import { assertDefined } from '../../../../src/base/assert.js';
 import { groupId, replicaId } from '../../../../src/base/brand.js';
 import { partitionOf } from '../../../../src/base/hash-slot.js';
@@ -57,7 +58,11 @@ function pair(runsCalls: boolean, stepMs = 0) {
   const group = groupId('feed', 0);
   const remote = new RemotePartition({ group, name, engine, limits, consistency: 'leader', forwarder });
   const partitioned = new PartitionedKeyspace({ name: 'feed' }, [remote]);
-  const keyspace = new RoutedKeyspace(partitioned, { scheduler: systemScheduler, holdMs: 1000 });
+  const keyspace = new RoutedKeyspace(partitioned, {
+    scheduler: systemScheduler,
+    heldRequests: new HeldRequests(systemScheduler),
+    holdMs: 1000,
+  });
   const replies: (Reply | string | undefined)[] = [];
   const ignore = (): void => undefined;
   return {

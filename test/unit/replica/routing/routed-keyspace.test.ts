@@ -1,23 +1,15 @@
 import t from 'tap';
+import { HeldRequests } from '../../../../src/replica/held-requests.js';
 import { replicaId } from '../../../../src/base/brand.js';
-import type { Scheduler } from '../../../../src/base/scheduler.js';
 import { RoutedKeyspace } from '../../../../src/replica/routing/routed-keyspace.js';
 import type { WriteWaiter } from '../../../../src/replica/router.js';
 import { FakeKeyspace } from '../../../fixtures/fake-keyspace.js';
 import { virtualTime } from '../../../fixtures/replica/test-time.js';
 
 t.test('what is held back during a split is written as it was sent, although its memory is used again', async (t) => {
-  let poll = (): void => undefined;
-  const scheduler: Scheduler = {
-    nextTurn: () => undefined,
-    after: () => () => undefined,
-    every: (_intervalMs, task) => {
-      poll = task;
-      return () => undefined;
-    },
-  };
+  const { scheduler } = virtualTime();
   const target = new FakeKeyspace('default', replicaId('n1'), []);
-  const keyspace = new RoutedKeyspace(target, { scheduler, holdMs: 1000 });
+  const keyspace = new RoutedKeyspace(target, { scheduler, heldRequests: new HeldRequests(scheduler), holdMs: 1000 });
   keyspace.hold();
   // As the server of the Redis protocol does it.
   const received = Buffer.from('key one two');
@@ -32,8 +24,7 @@ t.test('what is held back during a split is written as it was sent, although its
     keyspace.submit(command, waiter, 1);
   });
   received.fill('.');
-  keyspace.release(target, () => true);
-  poll();
+  keyspace.release(target);
   await answered;
   for (const [key, value] of [
     ['key', 'one'],
@@ -46,7 +37,11 @@ t.test('what is held back during a split is written as it was sent, although its
 
 t.test('a light call does not overtake the requests that a split holds', async (t) => {
   const target = Object.assign(new FakeKeyspace('default', replicaId('n1'), []), { call: () => true });
-  const keyspace = new RoutedKeyspace(target, { scheduler: virtualTime().scheduler, holdMs: 1000 });
+  const keyspace = new RoutedKeyspace(target, {
+    scheduler: virtualTime().scheduler,
+    heldRequests: new HeldRequests(virtualTime().scheduler),
+    holdMs: 1000,
+  });
   const isTaken = (): boolean => keyspace.call('incr', {} as never, {} as never, 0);
   t.ok(isTaken());
   keyspace.hold();

@@ -55,14 +55,14 @@ function splitterOf() {
   return { at, down, splitter };
 }
 
-t.test('a hold is rolled back 3 s after its last step when a replica that it needs is down', async (t) => {
+t.test('a hold is rolled back 0.5 s after its last step when a replica that it needs is down', async (t) => {
   const { at, down } = splitterOf();
   down.add('n3');
   at(0, recordOf('lww', true));
   const later = recordOf('lww', true, { keys: ['a report'] });
   t.equal(at(2000, later), '');
-  t.equal(at(4999, later), '');
-  t.matchStrict(at(5000, later), /^n3 could not be reached/);
+  t.equal(at(2499, later), '');
+  t.matchStrict(at(2500, later), /^n3 could not be reached/);
 });
 
 t.test('it is rolled back after a minute when all are connected', async (t) => {

@@ -1,4 +1,5 @@
 import t from 'tap';
+import { HeldRequests } from '../../../../../src/replica/held-requests.js';
 import { replicaId, revision } from '../../../../../src/base/brand.js';
 import type { KvorumError } from '../../../../../src/base/errors/error.js';
 import { partitionOf } from '../../../../../src/base/hash-slot.js';
@@ -21,19 +22,16 @@ class Served {
   groups: FakeKeyspace[] = [];
   readonly #tracker: LineageTracker;
   readonly #timers = new Set<() => void>();
-  #poll = (): void => undefined;
+  #nextTurn = (): void => undefined;
 
   constructor(partitions: number, created = 1) {
     const scheduler: Scheduler = {
-      nextTurn: () => undefined,
+      nextTurn: (task) => void (this.#nextTurn = task),
       after: (_delayMs, task) => {
         this.#timers.add(task);
         return () => void this.#timers.delete(task);
       },
-      every: (_intervalMs, task) => {
-        this.#poll = task;
-        return () => undefined;
-      },
+      every: () => () => undefined,
     };
     const lineage = { history: { cluster: 'aa', created }, partitions, isSplit: false };
     this.#tracker = new LineageTracker(lineage, {
@@ -43,7 +41,12 @@ class Served {
       hasIdentity: true,
       hasOlderPeers: () => false,
     });
-    this.keyspace = new RoutedKeyspace(this.#target(partitions, ''), { scheduler, holdMs: 1, lineage: this.#tracker });
+    this.keyspace = new RoutedKeyspace(this.#target(partitions, ''), {
+      scheduler,
+      heldRequests: new HeldRequests(scheduler),
+      holdMs: 1,
+      lineage: this.#tracker,
+    });
   }
 
   #target(partitions: number, suffix: string): PartitionedKeyspace {
@@ -55,9 +58,9 @@ class Served {
 
   split(): void {
     const partitions = 2 * this.groups.length;
-    this.keyspace.release(this.#target(partitions, `x${partitions}`), () => true);
+    this.keyspace.release(this.#target(partitions, `x${partitions}`));
     this.#tracker.follow({ ...this.#tracker.current, partitions, isSplit: true });
-    this.#poll();
+    this.#nextTurn();
   }
 
   expire(): void {

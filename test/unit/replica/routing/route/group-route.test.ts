@@ -1,4 +1,5 @@
 import t from 'tap';
+import { HeldRequests } from '../../../../../src/replica/held-requests.js';
 import { groupId, replicaId } from '../../../../../src/base/brand.js';
 import { KvorumError } from '../../../../../src/base/errors/error.js';
 import { createPrng } from '../../../../../src/base/prng.js';
@@ -11,7 +12,7 @@ const GROUP = groupId('jobs', 0);
 const [SELF, PEER] = [replicaId('n1'), replicaId('n2')];
 const LIMITS = { keyBytes: 100, valueBytes: 100 };
 
-/** The route of n1 to a partition that n2 holds. Each `step` delivers the messages on their way, and runs the polls. */
+/** The route of n1 to a partition that n2 holds. Each `step` delivers the messages on their way, and wakes the held requests. */
 function routed(engine: 'raft' | 'semisync', isHeld: boolean) {
   const state = { leader: PEER as string | null, serves: true, isLinked: true, nowMs: 0, revision: 0 };
   const log: string[] = [];
@@ -45,13 +46,13 @@ function routed(engine: 'raft' | 'semisync', isHeld: boolean) {
     return copy;
   };
   const [local, peer] = [copyAt(SELF), copyAt(PEER)];
-  const polls = new Set<() => void>();
   const scheduler = {
-    every: (_: number, poll: () => void) => (polls.add(poll), () => polls.delete(poll)),
     // Held requests never time out.
     after: (delayMs: number, task: () => void) => (delayMs < 50 && postponed.push(task), () => undefined),
-    nextTurn: () => undefined,
+    nextTurn: (task: () => void) => void postponed.push(task),
+    every: () => () => undefined,
   };
+  const heldRequests = new HeldRequests(scheduler);
   const link: (() => void)[] = [];
   const ends = [SELF, PEER].map(
     (self, at): Forwarding =>
@@ -74,7 +75,11 @@ function routed(engine: 'raft' | 'semisync', isHeld: boolean) {
   const member = { engine, writes, drainer: { isPaused: false }, sessions: { waiting: 0 }, reads: { pending: 0 } };
   const options = {
     topology: { timing: { requestTimeoutMs: 5000, electionTimeoutMs: [150, 300] } },
-    replica: { members: new Map([[GROUP, member]]), repair: { serves: () => state.serves, isDamaged: () => false } },
+    replica: {
+      heldRequests,
+      members: new Map([[GROUP, member]]),
+      repair: { serves: () => state.serves, isDamaged: () => false },
+    },
     groups: { create: () => local },
     scheduler,
     switching: new Set(),
@@ -111,7 +116,8 @@ function routed(engine: 'raft' | 'semisync', isHeld: boolean) {
       for (let round = 0; round < 6; round++) {
         state.nowMs += 50;
         forwarder.tick();
-        for (const task of [...postponed.splice(0), ...link.splice(0), ...polls]) task();
+        for (const task of [...postponed.splice(0), ...link.splice(0)]) task();
+        heldRequests.wake();
       }
       return log.splice(0);
     },
@@ -224,4 +230,26 @@ t.test('the state of a closed member is not handed out', async (t) => {
   t.equal(route.reader, reader);
   Object.assign(member, { closed: true });
   t.equal(route.reader, null);
+});
+
+t.test('a starting partition holds its writes, and the reads that it refuses', async (t) => {
+  const { local, read, route, step, write } = routed('raft', true);
+  local.failure = new KvorumError('starting');
+  route.holdUntil(() => local.failure === null);
+  write('1');
+  read('stale');
+  t.strictSame([step(), route.call('incr', {} as never, {} as never, 0)], [[], false]);
+  local.failure = null;
+  write('2');
+  t.strictSame(step(), ['1 at n1', 'read at n1', '2 at n1']);
+});
+
+t.test('a partition that becomes ready during the hold of the next split takes no write', async (t) => {
+  const { route, step, write } = routed('raft', true);
+  route.holdUntil(() => true);
+  write('1');
+  route.keepHolding();
+  t.strictSame(step(), []);
+  route.holdUntil(() => true);
+  t.strictSame(step(), ['1 at n1']);
 });

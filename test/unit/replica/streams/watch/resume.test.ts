@@ -1,4 +1,5 @@
 import t from 'tap';
+import { HeldRequests } from '../../../../../src/replica/held-requests.js';
 import { replicaId } from '../../../../../src/base/brand.js';
 import type { Scheduler } from '../../../../../src/base/scheduler.js';
 import { PartitionedKeyspace } from '../../../../../src/replica/routing/partitioned/keyspace.js';
@@ -37,7 +38,12 @@ class Served {
       { history: { cluster: 'aa', created: 0 }, partitions, isSplit: false },
       { name: 'k', scheduler, waitMs: 1, hasIdentity: true, hasOlderPeers: () => true },
     );
-    this.keyspace = new RoutedKeyspace(this.#target(partitions), { scheduler, holdMs: 1, lineage: this.#tracker });
+    this.keyspace = new RoutedKeyspace(this.#target(partitions), {
+      scheduler,
+      heldRequests: new HeldRequests(scheduler),
+      holdMs: 1,
+      lineage: this.#tracker,
+    });
   }
 
   #target(partitions: number): FakeKeyspace | PartitionedKeyspace {
@@ -52,7 +58,7 @@ class Served {
   split(): void {
     const partitions = 2 * this.groups.length;
     this.keyspace.retireGroups();
-    this.keyspace.release(this.#target(partitions), () => true);
+    this.keyspace.release(this.#target(partitions));
     this.#tracker.follow({ ...this.#tracker.current, partitions, isSplit: true });
   }
 
