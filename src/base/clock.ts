@@ -33,6 +33,18 @@ const JUMP_MS = 50;
 /** Interval for rereading the uptime anyway, in case a backward step of the wall clock masked a suspend. */
 const READ_EVERY_MS = 1000;
 
+/** The longest reading of the uptime that is accurate, and the attempts at one. */
+const READING_MS_MAX = 10;
+const READINGS_MAX = 5;
+
+/** The uptime minus the monotonic clock. A slow reading is repeated, or a preempted thread would seem to have slept. */
+function readAsleepMs(): number {
+  for (let readings = 1; ; readings++) {
+    const [beforeMs, uptimeMs, afterMs] = [performance.now(), uptime() * 1000, performance.now()];
+    if (afterMs - beforeMs <= READING_MS_MAX || readings === READINGS_MAX) return uptimeMs - afterMs;
+  }
+}
+
 /**
  * Measures suspended time on Linux as CLOCK_BOOTTIME minus the monotonic clock. Reading the uptime opens a file, too
  * costly for every tick of an idle replica, so the cheap wall clock decides when to read it.
@@ -45,7 +57,7 @@ function createAsleepMs(): () => number {
     const nowMs = performance.now();
     const wallAheadMs = Date.now() - nowMs;
     if (nowMs - readMs >= READ_EVERY_MS || Math.abs(wallAheadMs - aheadMs) >= JUMP_MS) {
-      asleepMs = uptime() * 1000 - nowMs;
+      asleepMs = readAsleepMs();
       readMs = nowMs;
       aheadMs = wallAheadMs;
     }

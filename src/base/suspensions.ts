@@ -15,6 +15,11 @@ export class Suspensions {
     this.#asleepMs = clock.asleepMs?.() ?? 0;
   }
 
+  /** The clock's `asleepMs` at the last suspension that was taken, and so free of jitter. */
+  get takenMs(): number {
+    return this.#asleepMs;
+  }
+
   /** True when the machine was suspended since the last `take`. */
   get isPending(): boolean {
     return (this.#clock.asleepMs?.() ?? 0) - this.#asleepMs >= SUSPENDED_MS_MIN;
@@ -27,4 +32,17 @@ export class Suspensions {
     if (suspended) this.#asleepMs = asleepMs;
     return suspended;
   }
+}
+
+/**
+ * Returns a monotonic clock that also counts the time for which the machine is suspended. It measures what ages
+ * meanwhile, such as TTLs and locks. Timeouts must not use it, because the peers may have been suspended too.
+ */
+export function elapsedMsOf(clock: Clock): () => number {
+  const suspensions = new Suspensions(clock);
+  const beforeMs = suspensions.takenMs;
+  return () => {
+    suspensions.take();
+    return clock.monotonicMs() + (suspensions.takenMs - beforeMs);
+  };
 }

@@ -8,6 +8,8 @@ const RENEWALS = 3;
 const RENEWAL_MS_MAX = 5000;
 /** The timeout of one renewal, so that a hung replica is abandoned well before a long lease ends. */
 const ATTEMPT_MS_MAX = 10_000;
+/** Timers stand still while the machine is suspended, so the deadline is checked this often. */
+const DEADLINE_CHECK_MS = 250;
 
 export interface LeaseOptions {
   readonly key: string;
@@ -147,7 +149,8 @@ export class Lease implements AsyncDisposable {
     this.#cancelDeadline?.();
     this.check();
     if (this.#isOver) return;
-    this.#cancelDeadline = this.#context.scheduler.after(Math.ceil(this.#leftMs), () => this.#watchDeadline());
+    const delayMs = Math.min(Math.ceil(this.#leftMs), DEADLINE_CHECK_MS);
+    this.#cancelDeadline = this.#context.scheduler.after(delayMs, () => this.#watchDeadline());
   }
 
   #renewAfter(delayMs: number, failures: number): void {

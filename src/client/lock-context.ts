@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { systemClock, type Clock } from '../base/clock.js';
+import { elapsedMsOf } from '../base/suspensions.js';
 import { isKvorumError } from '../base/errors/error.js';
 import { backgroundScheduler, systemScheduler, type Scheduler } from '../base/scheduler.js';
 
@@ -68,7 +69,7 @@ export function systemLockContext(
   return {
     store,
     closing: requests.closing,
-    clock: systemClock,
+    clock: { monotonicMs: elapsedMsOf(systemClock) },
     scheduler: systemScheduler,
     background: backgroundScheduler,
     // A cache of 0.5 knows a lease only by its key: twelve such characters, which the capital keeps from being a word.

@@ -1,8 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
+import { uptime } from 'node:os';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import type { Clock, ClockMemory, RememberedTime } from '../base/clock.js';
+import { systemClock, type Clock, type ClockMemory, type RememberedTime } from '../base/clock.js';
+import { elapsedMsOf } from '../base/suspensions.js';
 import { unexchanged } from '../storage/pinned-directory.js';
 
 const CLOCK_FILE = 'CLOCK';
@@ -16,9 +18,14 @@ interface Offsets {
   readonly floor: number;
 }
 
-/** The machine's monotonic clock, which keeps running while the process is down. */
+const elapsedMs = elapsedMsOf(systemClock);
+/** On Linux, only the uptime counts the suspensions before this process began. */
+const BOOT_OFFSET_MS =
+  (process.platform === 'linux' ? uptime() * 1000 : Number(process.hrtime.bigint()) / 1e6) - elapsedMs();
+
+/** The time since the machine booted, which runs on while the process is down or the machine is suspended. */
 function bootMs(): number {
-  return Number(process.hrtime.bigint()) / 1e6;
+  return BOOT_OFFSET_MS + elapsedMs();
 }
 
 /**

@@ -20,8 +20,28 @@ const RECREATED: Plan = directed(repeated(6, ['recreate', { absentMs: 0 }]), {
   },
 });
 
+/** All machines sleep for longer than the TTLs of their keys. */
+const SUSPENDED: Plan = directed(repeated(2, ['suspend', { target: 'all', durationMs: 7000 }]), {
+  everyMs: 9000,
+  expected: 0,
+  clients: 0,
+  mixed: {
+    isCreated: false,
+    partitions: 1,
+    clocksAheadMs: [0, 0, 0],
+    clients: [1, 2, 3].map((seed) => ({ kind: 'expiry', seed, fromMs: 0, thinkMeanMs: 40 })),
+  },
+});
+
 /** Mistakes that show only where features meet: in the mixed workload. */
 export const MIXED_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'sleep-taken-for-a-jump',
+    title: 'the cluster time stands still while all machines are suspended',
+    rule: 'none',
+    plan: SUSPENDED,
+    edits: [{ file: 'src/base/suspensions.js', find: '(suspensions.takenMs - beforeMs)', replace: '0' }],
+  },
   {
     name: 'lag-not-logged',
     title: 'a rebooted leader takes the lag of a group that began on a slow clock for downtime',

@@ -65,10 +65,10 @@ export class FaultStage {
     if (count === 1) this.world.network.heal(from, to);
   }
 
-  pause(process: SimProcess, durationMs: number): void {
+  pause(process: SimProcess, durationMs: number, isAsleep = false): void {
     if (process.state !== 'running') return;
     this.#statistics.pauses++;
-    process.pause();
+    process.pause(isAsleep);
     this.after(durationMs, () => {
       if (process.state === 'paused') process.resume();
     });

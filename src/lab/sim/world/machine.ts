@@ -71,6 +71,7 @@ export class Machine {
     this.runId = 0;
     this.#waiting = [];
     this.#paused = false;
+    this.#clock.setAsleep(false);
     this.#busyUntilUs = 0;
   }
 
@@ -111,13 +112,16 @@ export class Machine {
     return { ...scheduler, after };
   }
 
-  pause(): void {
+  /** With `isAsleep` the whole machine is suspended: its monotonic clock and its timers stand still, as on Linux. */
+  pause(isAsleep = false): void {
     this.#paused = true;
+    this.#clock.setAsleep(isAsleep);
   }
 
   /** Resumes the process. Queued tasks run in arrival order, and each timer fires once (rule F4). */
   resume(): void {
     this.#paused = false;
+    this.#clock.setAsleep(false);
     this.#wake(Math.max(this.#time.nowUs, this.#busyUntilUs));
   }
 
@@ -190,28 +194,33 @@ export class Machine {
   #timer(runId: number, delayMs: number, run: () => void): void {
     const lateUs = this.#prng.between(1, TIMER_LATE_MAX_US);
     const atUs = this.#time.nowUs + Math.ceil((delayMs * 1000) / this.#clock.rate) + lateUs;
-    this.#time.scheduleAt(atUs, this.ordinal, EVENT.timer, () => this.deliver(runId, run));
+    const [dueMs, asleepMs] = [this.#clock.monotonicMs() + delayMs, this.#clock.asleepMs()];
+    const fire = (): void => {
+      if (this.#clock.asleepMs() === asleepMs) run();
+      else this.#timer(runId, Math.max(0, dueMs - this.#clock.monotonicMs()), run);
+    };
+    this.#time.scheduleAt(atUs, this.ordinal, EVENT.timer, () => this.deliver(runId, fire));
   }
 }
 
 /** The clock file of a simulated machine (host/clock-file.ts), which a reboot invalidates. */
 class MachineClockMemory implements ClockMemory {
-  readonly #clock: Clock;
+  readonly #clock: MachineClock;
   #saved: (RememberedTime & { readonly atMs: number }) | null = null;
 
-  constructor(clock: Clock) {
+  constructor(clock: MachineClock) {
     this.#clock = clock;
   }
 
   load(): RememberedTime | null {
     if (this.#saved === null) return null;
     const { agreedMs, atMs, floorMs } = this.#saved;
-    const passedMs = this.#clock.monotonicMs() - atMs;
+    const passedMs = this.#clock.bootMs() - atMs;
     return { agreedMs: agreedMs === 0 ? 0 : agreedMs + passedMs, floorMs: floorMs + passedMs };
   }
 
   save(time: RememberedTime): void {
-    this.#saved = { ...time, atMs: this.#clock.monotonicMs() };
+    this.#saved = { ...time, atMs: this.#clock.bootMs() };
   }
 
   clear(): void {
@@ -224,27 +233,44 @@ class MachineClock implements Clock {
   rate = 1;
   readonly #time: WorldTime;
   #sinceUs = 0;
-  #monotonicMs: number;
+  #bootMs: number;
+  /** The length of the finished suspensions, and the start of the current one by the boot clock. */
+  #sleptMs = 0;
+  #asleepSinceMs: number | null = null;
   #wallOffsetMs: number;
 
   constructor(time: WorldTime, ordinal: number) {
     this.#time = time;
-    this.#monotonicMs = 1000 * ordinal;
+    this.#bootMs = 1000 * ordinal;
     const aheadMs = WALL_AHEAD_MS[(ordinal - 1) % WALL_AHEAD_MS.length] as number;
-    this.#wallOffsetMs = WALL_START_MS + aheadMs - this.#monotonicMs;
+    this.#wallOffsetMs = WALL_START_MS + aheadMs - this.#bootMs;
   }
 
   monotonicMs(): number {
-    return this.#monotonicMs + ((this.#time.nowUs - this.#sinceUs) / 1000) * this.rate;
+    return this.bootMs() - this.asleepMs();
+  }
+
+  asleepMs(): number {
+    return this.#sleptMs + (this.#asleepSinceMs === null ? 0 : this.bootMs() - this.#asleepSinceMs);
+  }
+
+  setAsleep(isAsleep: boolean): void {
+    this.#sleptMs = this.asleepMs();
+    this.#asleepSinceMs = isAsleep ? this.bootMs() : null;
+  }
+
+  /** The time since the boot, suspensions included. */
+  bootMs(): number {
+    return this.#bootMs + ((this.#time.nowUs - this.#sinceUs) / 1000) * this.rate;
   }
 
   wallMs(): number {
-    return Math.floor(this.#wallOffsetMs + this.monotonicMs());
+    return Math.floor(this.#wallOffsetMs + this.bootMs());
   }
 
   set(rate: number, jumpMs: number): void {
     assert(rate > 0, 'a monotonic clock never stops or goes back');
-    this.#monotonicMs = this.monotonicMs();
+    this.#bootMs = this.bootMs();
     this.#sinceUs = this.#time.nowUs;
     this.rate = rate;
     this.#wallOffsetMs += jumpMs;

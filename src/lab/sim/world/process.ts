@@ -285,10 +285,10 @@ export class Process implements SimProcess {
     this.#options.dispatcher.onCrashed(this);
   }
 
-  pause(): void {
+  pause(isAsleep = false): void {
     if (this.state !== 'running') return;
     this.state = 'paused';
-    this.machine.pause();
+    this.machine.pause(isAsleep);
   }
 
   resume(): void {

@@ -155,8 +155,8 @@ export interface SimProcess {
   start(): void;
   /** Kills the process. With `loss` 'nothing' the page cache survives (kill -9); other values are a power loss. */
   crash(loss: CrashLoss): void;
-  /** Suspends the process like SIGSTOP. Its timers and messages wait until `resume`. */
-  pause(): void;
+  /** Stops the process like SIGSTOP, or with `isAsleep` suspends its machine. Its timers and messages wait until `resume`. */
+  pause(isAsleep?: boolean): void;
   resume(): void;
   /** Makes each turn take `turnMs` longer, as on a busy machine; 0 restores normal speed. */
   slow(turnMs: number): void;

@@ -1,5 +1,6 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import type { Clock, ClockMemory } from '../../../base/clock.js';
+import { elapsedMsOf } from '../../../base/suspensions.js';
 import { TIME_DRIFT_MAX } from '../../../base/time-drift.js';
 import type { Logger } from '../../../base/logger.js';
 import { AGREE_MS, type AgreedTime } from '../common/agreed-time.js';
@@ -55,11 +56,13 @@ export interface ClusterTimeOptions {
  * without one, the earlier clock hides values and the later one starts TTLs, so values live too long rather than too
  * short.
  *
- * If most clocks jump, as those of replicas on one machine do, the time follows the monotonic clock for a while. If
- * this machine was suspended instead, the others' digests show that their time has advanced.
+ * If most clocks jump, as those of replicas on one machine do, the time follows the monotonic clock for a while. That
+ * clock includes the suspensions that the kernel reports, so a machine that wakes sees no jump. After an unreported
+ * suspension, the others' reports show that their time has advanced.
  */
 export class ClusterTime implements AgreedTime {
   readonly #options: ClusterTimeOptions;
+  readonly #elapsedMs: () => number;
   #members: readonly ReplicaId[];
   /** Each member's recent clock offsets (its wall clock minus the local monotonic clock), newest last. */
   readonly #samples = new Map<ReplicaId, number[]>();
@@ -91,8 +94,9 @@ export class ClusterTime implements AgreedTime {
 
   constructor(options: ClusterTimeOptions) {
     this.#options = options;
+    this.#elapsedMs = elapsedMsOf(options.clock);
     this.#members = [options.self];
-    this.#startedMs = this.#evaluatedMs = this.#windowMs = options.clock.monotonicMs();
+    this.#startedMs = this.#evaluatedMs = this.#windowMs = this.#elapsedMs();
     const remembered = options.memory?.load() ?? null;
     const agreedMs = remembered?.agreedMs ?? 0;
     this.#agreed = agreedMs === 0 ? null : agreedMs - this.#startedMs;
@@ -103,7 +107,7 @@ export class ClusterTime implements AgreedTime {
 
   /** The cluster time as Unix time in milliseconds; values that expire up to it are hidden. */
   nowMs(): number {
-    const nowMs = Math.floor(this.#options.clock.monotonicMs() + this.#earliest);
+    const nowMs = Math.floor(this.#elapsedMs() + this.#earliest);
     if (nowMs < this.#shownMs && this.#shownMs - nowMs <= PAUSE_MS) return this.#shownMs;
     this.#shownMs = nowMs;
     return nowMs;
@@ -111,7 +115,7 @@ export class ClusterTime implements AgreedTime {
 
   /** The expiry time of a value written now with `ttlMs`. */
   expiryMs(ttlMs: number): number {
-    return Math.max(this.nowMs(), Math.floor(this.#options.clock.monotonicMs() + this.#latest)) + ttlMs;
+    return Math.max(this.nowMs(), Math.floor(this.#elapsedMs() + this.#latest)) + ttlMs;
   }
 
   /**
@@ -120,7 +124,7 @@ export class ClusterTime implements AgreedTime {
    * pile up.
    */
   deletable(): { readonly fromMs: number; readonly toMs: number } {
-    const nowMs = this.#options.clock.monotonicMs();
+    const nowMs = this.#elapsedMs();
     const lowest = Math.min(this.#lowest, this.#lowestBefore, this.#earliest);
     const isNew = nowMs - this.#startedMs < DELETE_AFTER_MS;
     return {
@@ -145,11 +149,11 @@ export class ClusterTime implements AgreedTime {
 
   /** The time that most clocks have agreed on, sent to members that have just started; 0 without an agreement. */
   agreedMs(): number {
-    return this.#agreed === null ? 0 : Math.max(0, Math.floor(this.#options.clock.monotonicMs() + this.#agreed));
+    return this.#agreed === null ? 0 : Math.max(0, Math.floor(this.#elapsedMs() + this.#agreed));
   }
 
   floorMs(): number {
-    return Math.floor(this.#options.clock.monotonicMs() + this.#floor);
+    return Math.floor(this.#elapsedMs() + this.#floor);
   }
 
   latestMs(): number {
@@ -158,7 +162,7 @@ export class ClusterTime implements AgreedTime {
 
   /** The later of the two middle clocks while they differ and nothing was agreed, otherwise 0. */
   disputedMs(): number {
-    return this.#latest - this.#earliest > AGREE_MS ? Math.floor(this.#options.clock.monotonicMs() + this.#latest) : 0;
+    return this.#latest - this.#earliest > AGREE_MS ? Math.floor(this.#elapsedMs() + this.#latest) : 0;
   }
 
   knows(peer: ReplicaId): boolean {
@@ -177,7 +181,7 @@ export class ClusterTime implements AgreedTime {
     this.#observeClock(from, wallMs, agreedMs);
     if (floorMs === 0) return;
     // Every replica's floor is sound, and a delay only lowers it, so the highest one is the best.
-    const theirs = floorMs - this.#options.clock.monotonicMs();
+    const theirs = floorMs - this.#elapsedMs();
     this.#floor = Math.max(this.#floor, Math.min(theirs, this.#floorMax));
     this.#save();
   }
@@ -187,14 +191,14 @@ export class ClusterTime implements AgreedTime {
     this.#addSample(from, wallMs);
     this.#evaluate();
     if (agreedMs === 0 || (this.#agreed !== null && this.#elsewhereMs === null)) return;
-    const theirs = agreedMs - this.#options.clock.monotonicMs();
+    const theirs = agreedMs - this.#elapsedMs();
     if (this.#agreed !== null && Math.abs(theirs - this.#agreed) <= AGREE_MS) return;
     this.#agreed = theirs;
     this.#evaluate(wasAgreed);
   }
 
   #addSample(from: ReplicaId, wallMs: number): void {
-    const nowMs = this.#options.clock.monotonicMs();
+    const nowMs = this.#elapsedMs();
     const samples = this.#samples.get(from) ?? [];
     const isBurst = nowMs - (this.#sampledMs.get(from) ?? Number.NEGATIVE_INFINITY) < BURST_MS;
     if (!isBurst) this.#sampledMs.set(from, nowMs);
@@ -205,7 +209,7 @@ export class ClusterTime implements AgreedTime {
   }
 
   isDue(to: ReplicaId, hasExpiries: boolean): boolean {
-    const nowMs = this.#options.clock.monotonicMs();
+    const nowMs = this.#elapsedMs();
     const last = this.#reported.get(to);
     if (last !== undefined && nowMs - last.atMs < REPORT_MS) return false;
     const offsetMs = this.#own();
@@ -221,12 +225,11 @@ export class ClusterTime implements AgreedTime {
 
   /** Re-evaluates the time in case the local clock has jumped; called once per tick. */
   check(): void {
-    if (this.#options.clock.monotonicMs() - this.#evaluatedMs >= EVALUATE_MS) this.#evaluate();
+    if (this.#elapsedMs() - this.#evaluatedMs >= EVALUATE_MS) this.#evaluate();
   }
 
   #own(): number {
-    const { clock } = this.#options;
-    return clock.wallMs() - clock.monotonicMs();
+    return this.#options.clock.wallMs() - this.#elapsedMs();
   }
 
   #offsets(): Map<ReplicaId, number> {
@@ -236,7 +239,7 @@ export class ClusterTime implements AgreedTime {
   }
 
   #evaluate(wasAgreed = this.#agreed !== null): void {
-    const nowMs = this.#options.clock.monotonicMs();
+    const nowMs = this.#elapsedMs();
     const passedMs = nowMs - this.#evaluatedMs;
     this.#evaluatedMs = nowMs;
     const sorted = [...this.#offsets().values()].sort((a, b) => a - b);

@@ -6,13 +6,13 @@ import { connectTo, startVirtualRedis } from '../../../fixtures/virtual-redis.js
 const KEYS = Array.from({ length: 24 }, (_, at) => `key${at}`);
 
 for (const [moment, partitions] of [
-  ['during the hold', 3],
-  ['just after the switch', 6],
+  ['during the hold', 4],
+  ['just after the switch', 8],
 ] as const) {
   t.test(`a holder that stops ${moment} of a split delays the other partitions for under a second`, async (t) => {
     const { cluster } = await startVirtualRedis(t, {
       replicas: 3,
-      keyspaces: { default: { engine: 'lww', partitions: 3, replicationFactor: 2 }, voting: {} },
+      keyspaces: { default: { engine: 'lww', partitions: 4, replicationFactor: 2 }, voting: {} },
     });
     const node = await cluster.until('a leader', () =>
       cluster.running.find(({ replica }) => replica.system?.store.leads),
@@ -21,7 +21,7 @@ for (const [moment, partitions] of [
     const record = () => assertDefined(node.replica.system?.records[0], 'the keyspace is placed');
     node.router.system?.split('default').catch(() => undefined);
     await cluster.until(moment, () =>
-      partitions === 3 ? record().splitting?.isHeld : record().config.partitions === partitions,
+      partitions === 4 ? record().splitting?.isHeld : record().config.partitions === partitions,
     );
     await cluster.stop(lost);
     const { assignment, config } = record();

@@ -59,6 +59,8 @@ export function withMixedWorkload(plan: Plan, seed: number, options: DrawOptions
   for (let fill = 0; fill < fills; fill++) script.add(disks, 'fill-disk', disks.between(0, script.untilMs));
   const handovers = prng.fork('handovers');
   for (let left = 2; left > 0; left--) script.add(handovers, 'transfer', handovers.between(0, script.untilMs));
+  const sleep = createPrng(seed).fork('suspension');
+  if (chance(sleep, 0.4)) script.add(sleep, 'suspend', sleep.between(0, script.untilMs));
   const mayImport = plan.leaderless === undefined && upgrades.releases === undefined;
   return {
     ...withGroups(plan, replicas, script, AFTERMATH_MS),

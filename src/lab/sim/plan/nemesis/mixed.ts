@@ -20,6 +20,15 @@ export const MIXED_NEMESES: readonly Nemesis[] = [
   nemesis('wrong-clock', ['clock'], { replica: [0], jumpMs: WRONG_CLOCKS_MS }, (stage, { jumpMs, replica }) =>
     stage.members()[replica]?.setClock(1, jumpMs),
   ),
+  // All machines sleep together where one laptop runs the cluster.
+  nemesis(
+    'suspend',
+    ['pause'],
+    { target: ['leader', 'follower', 'all', 'all'], durationMs: [300, 1200, 4000, 7000] },
+    (stage, { durationMs, target }, prng) => {
+      for (const process of stage.pick(prng, target)) stage.pause(process, durationMs, true);
+    },
+  ),
   // An NTP-style step of all clocks. A leader-based keyspace's time then runs fast until it has caught up.
   nemesis('step-clocks', ['clock'], { jumpMs: [600, 1500] }, (stage, { jumpMs }) => {
     for (const process of stage.members()) process.setClock(1, jumpMs);

@@ -49,7 +49,7 @@ export interface Stage {
   /** Cuts a directed link. Cuts are counted, so the link recovers once each has been healed. */
   cut(from: ReplicaId, to: ReplicaId, silent: boolean): void;
   heal(from: ReplicaId, to: ReplicaId): void;
-  pause(process: SimProcess, durationMs: number): void;
+  pause(process: SimProcess, durationMs: number, isAsleep?: boolean): void;
   /** Overrides the plan's link faults for `durationMs`. */
   disturbNetwork(faults: Partial<LinkFaults>, durationMs: number): void;
   slowDisk(process: SimProcess, faults: DiskFaults, durationMs: number): void;
