@@ -172,6 +172,9 @@ export const CAPABILITY = {
   sizeReports: since(RELEASE_0_6),
   /** Answers polls for changed keys (`KeyPoll` in peer.proto). */
   keyPolls: since(RELEASE_0_6),
+
+  /** Names a replica that is being removed as the master of no hash slot (api/resp/shards.ts). */
+  yieldsSlots: since(RELEASE_0_7),
 } as const;
 
 /** The part of a transport that knows the protocol version of each peer: 0 while the peer is disconnected. */

@@ -64,9 +64,12 @@ export class Discovery {
       const { body, servedBy, status } = await endpoint.caller.send({ ...call, background: true });
       const document = status === 200 ? parseObject(body) : null;
       if (document === null || !isStatus(document)) throw new Error('no replica of Kvorum');
-      endpoint.succeeded(servedBy);
       const own = document.keyspaces.find(({ keyspace }) => keyspace === (this.#keyspace ?? keyspace));
       this.#engine = own?.engine ?? this.#engine;
+      // A removed replica goes on answering, with a list of members that grows outdated.
+      const isLeaving = document.not_ready?.some(({ name }) => name === 'draining') === true;
+      if (isLeaving && this.#endpoints.hasOtherThan(endpoint)) return endpoint.failed(performance.now());
+      endpoint.succeeded(servedBy);
       this.#endpoints.learn(endpoint, document, own?.leader ?? null);
     } catch {
       endpoint.failed(performance.now());

@@ -87,6 +87,11 @@ export class Endpoints {
     return this.#leaderEndpoint() !== undefined;
   }
 
+  /** Whether another healthy endpoint can take the requests. */
+  hasOtherThan(endpoint: Endpoint): boolean {
+    return this.usable.some((other) => other !== endpoint && !other.isFailing);
+  }
+
   /** Picks the leader if wanted and known, else the current endpoint, else the one whose backoff ends first. */
   choose(forLeader: boolean): Endpoint {
     const leader = forLeader ? this.#leaderEndpoint() : undefined;

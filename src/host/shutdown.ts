@@ -2,6 +2,7 @@
 import { handOverQuorum } from '../api/http/admin/promote.js';
 import type { Scheduler } from '../base/scheduler.js';
 import type { Topology } from '../config/topology.js';
+import { DISMISSAL_MS } from '../replica/departure.js';
 import type { Keyspace } from '../replica/router.js';
 import { adminOf, statusOf } from '../replica/routing/keyspace-admin.js';
 import type { NodeRouter } from './node-router.js';
@@ -20,11 +21,13 @@ export async function drainReplica(options: ShutdownOptions): Promise<void> {
   router.leaving = true;
   // Hand over leadership while requests are still accepted, so that they are forwarded to the new leader.
   await Promise.all(router.groups.map((keyspace) => handOver(topology, router, keyspace)));
-  router.draining = true;
+  // Requests that were received before the ports close are still run.
+  const cancelRefusal = scheduler.after(DISMISSAL_MS, () => (router.draining = true));
   await new Promise<unknown>((resolve, reject) => {
     const cancel = scheduler.after(topology.timing.drainTimeoutMs, () => resolve(null));
     options.drainPorts().finally(cancel).then(resolve, reject);
-  });
+  }).finally(cancelRefusal);
+  router.draining = true;
 }
 
 /** Gives up the leadership of a group, if this replica has it. */

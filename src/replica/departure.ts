@@ -1,29 +1,65 @@
 import type { ReplicaId } from '../base/brand.js';
+import type { Clock } from '../base/clock.js';
+
+/** The time that a client may need to arrive after discovery has named this replica. */
+export const ARRIVAL_MS = 2000;
+/** The longest interval between the probes of a load balancer that a removal waits for. */
+const PROBE_INTERVAL_MS_MAX = 2500;
+/** The longest wait for clients to be sent elsewhere: two failed probes, and well below the default timeout of a removal. */
+const NOTICE_MS_MAX = 2 * PROBE_INTERVAL_MS_MAX;
+/** The time for requests that were received before the dismissal. ioredis fails a pipeline that is answered in part. */
+export const DISMISSAL_MS = 500;
 
 /**
- * How far a replica is on its way out.
+ * How far a replica is on its way out. A withdrawn removal returns the replica to `staying`.
  *
- * - `leaving`: it serves, but is unready and is named as no master, so that new clients go elsewhere.
- * - `fenced`: it has dismissed its clients, and refuses writes. A withdrawn removal returns it to `staying`.
- * - `removed`: it refuses all data commands, and closes each connection that sends one.
+ * - `leaving`: the replica serves, but is unready and is named as no master, so that new clients go elsewhere.
+ * - `dismissing`: each connection is closed once its received requests are answered.
+ * - `fenced`: writes are refused.
+ * - `removed`: all data commands are refused, and close their connection.
  */
-export type DepartureStage = 'staying' | 'leaving' | 'fenced' | 'removed';
+export type DepartureStage = 'staying' | 'leaving' | 'dismissing' | 'fenced' | 'removed';
+
+/** The removals in the cluster metadata, as one replica sees them. */
+export interface Removals {
+  /** The replicas whose removal has begun. */
+  readonly departing: readonly ReplicaId[];
+  /** This replica's fence. The cluster waits for one that is `due`, and relies on one that is `binding`. */
+  readonly fence: 'none' | 'due' | 'binding';
+  /** Whether this replica has yet to hand over a leadership. */
+  readonly isLeading: boolean;
+  readonly isRemoved: boolean;
+}
 
 /** The one state that readiness and the client protocols follow, whether a shutdown, a removal or a replacement brings it on. */
 export class Departure {
   /** Set when a shutdown begins. */
   isStopping = false;
+  /** Whether this replica must refuse writes. */
+  isFenced = false;
   readonly #self: ReplicaId;
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #listeners = new Set<() => void>();
   #departing: readonly ReplicaId[] = [];
-  #ofRemoval: DepartureStage = 'staying';
+  /** The stage of the removal; null until the metadata is known. */
+  #ofRemoval: DepartureStage | null = null;
+  #stageSinceMs = 0;
+  #lastLedMs = -Infinity;
+  #lastProbedMs = -Infinity;
 
-  constructor(self: ReplicaId) {
+  constructor(self: ReplicaId, clock: Pick<Clock, 'monotonicMs'>) {
     this.#self = self;
+    this.#clock = clock;
   }
 
   get stage(): DepartureStage {
-    return this.#ofRemoval === 'staying' && this.isStopping ? 'leaving' : this.#ofRemoval;
+    const stage = this.#ofRemoval ?? 'staying';
+    return stage === 'staying' && this.isStopping ? 'leaving' : stage;
+  }
+
+  /** The replicas whose removal has begun. Unlike a shutdown, a removal is known to all replicas. */
+  get departing(): readonly ReplicaId[] {
+    return this.#departing;
   }
 
   /** Whether clients must not be sent to a replica. A peer's shutdown is known only by the loss of its link. */
@@ -31,23 +67,46 @@ export class Departure {
     return id === this.#self ? this.stage !== 'staying' : this.#departing.includes(id);
   }
 
+  /** Notes a readiness probe, which may come from a load balancer. */
+  onProbe(): void {
+    this.#lastProbedMs = this.#clock.monotonicMs();
+  }
+
   /**
-   * Calls `dismiss` just as this replica is fenced, and again when it is removed. The listener must start no further request of
-   * a connected client, who then repeats it elsewhere instead of getting an error. Returns the function that stops listening.
+   * Calls `dismiss` at the start of each stage from `dismissing` on. The listener closes its connections, whose clients then
+   * repeat their requests elsewhere instead of getting an error. Returns the function that stops listening.
    */
   onDismissal(dismiss: () => void): () => void {
     this.#listeners.add(dismiss);
     return () => void this.#listeners.delete(dismiss);
   }
 
-  /** Follows the cluster metadata. `departing` are the replicas whose removal has begun. */
-  follow(departing: readonly ReplicaId[], own: { readonly isFenced: boolean; readonly isRemoved: boolean }): void {
-    const before = this.#ofRemoval;
-    this.#departing = departing;
-    if (own.isRemoved) this.#ofRemoval = 'removed';
-    else if (own.isFenced) this.#ofRemoval = 'fenced';
-    else this.#ofRemoval = departing.includes(this.#self) ? 'leaving' : 'staying';
-    if (this.#ofRemoval === before || !(own.isRemoved || own.isFenced)) return;
-    for (const dismiss of this.#listeners) dismiss();
+  /** Advances the stage. Called periodically, and when the metadata has changed. */
+  follow(removals: Removals): void {
+    const nowMs = this.#clock.monotonicMs();
+    this.#departing = removals.departing;
+    if (removals.isLeading) this.#lastLedMs = nowMs;
+    const stage = this.#nextStage(removals, nowMs);
+    if (stage === this.#ofRemoval) return;
+    this.#ofRemoval = stage;
+    this.#stageSinceMs = nowMs;
+    this.isFenced = stage === 'fenced' || stage === 'removed';
+    if (stage !== 'staying' && stage !== 'leaving') for (const dismiss of this.#listeners) dismiss();
+  }
+
+  #nextStage({ departing, fence, isRemoved }: Removals, nowMs: number): DepartureStage {
+    if (isRemoved) return 'removed';
+    if (fence === 'none') return departing.includes(this.#self) ? 'leaving' : 'staying';
+    // A replica that starts with a due fence may have reported its handover before the restart.
+    if (fence === 'binding' || this.isFenced || this.#ofRemoval === null) return 'fenced';
+    if (this.#ofRemoval === 'dismissing') return nowMs - this.#stageSinceMs < DISMISSAL_MS ? 'dismissing' : 'fenced';
+    return this.#ofRemoval === 'staying' || this.#expectsClients(nowMs) ? 'leaving' : 'dismissing';
+  }
+
+  /** Whether discovery or a load balancer may still send clients to this leaving replica. */
+  #expectsClients(nowMs: number): boolean {
+    if (nowMs - this.#stageSinceMs >= NOTICE_MS_MAX) return false;
+    const lastNamedMs = Math.max(this.#stageSinceMs, this.#lastLedMs);
+    return nowMs - lastNamedMs < ARRIVAL_MS || nowMs - this.#lastProbedMs < PROBE_INTERVAL_MS_MAX;
   }
 }

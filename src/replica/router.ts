@@ -138,7 +138,7 @@ export interface Router {
     readonly state: CopyState;
   }[];
   /** How far this replica is on its way out, and which peers are leaving. */
-  readonly departure?: Pick<Departure, 'includes' | 'onDismissal' | 'stage'>;
+  readonly departure?: Pick<Departure, 'departing' | 'includes' | 'isFenced' | 'onDismissal' | 'onProbe' | 'stage'>;
   readonly draining: boolean;
   readonly heldRequests: Pick<HeldRequests, 'wake' | 'when'>;
   /**

@@ -83,3 +83,21 @@ t.test('ioredis with failoverDetector survives the election that it waits for', 
   await Promise.all([cluster.stop(master), resubscribed]);
   t.equal(await retryUntil('a write', () => ioredis.set('after', 'moved')), 'OK');
 });
+
+t.test('ioredis with failoverDetector leaves a master that hangs', async (t) => {
+  const cluster = await TestCluster.start(t);
+  const leader = await cluster.leader();
+  const sentinels = cluster.members.map(({ host, redisPort }) => ({ host, port: redisPort }));
+  const options = {
+    name: 'mymaster',
+    failoverDetector: true,
+    sentinelCommandTimeout: 5000,
+    sentinelReconnectStrategy: () => null,
+  };
+  const ioredis = new Redis({ ...options, sentinels }).on('error', () => undefined);
+  t.teardown(() => ioredis.disconnect());
+  await new Promise((resolve) => ioredis.once('failoverSubscribed', resolve));
+  t.equal(portOf(await ioredis.info('server')), leader.redisPort);
+  leader.process.pause();
+  t.equal(await ioredis.set('after', 'moved'), 'OK');
+});

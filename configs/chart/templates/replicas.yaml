@@ -88,6 +88,8 @@ spec:
             httpGet: { scheme: HTTPS, path: "/readyz{{ with .Values.readinessKeyspaces }}?keyspace={{ join "," . }}{{ end }}", port: http }
             periodSeconds: 2
             timeoutSeconds: 5
+            # A replica that is being removed serves for 5 s after it turns unready.
+            failureThreshold: 2
           livenessProbe:
             httpGet: { scheme: HTTPS, path: /livez, port: http }
             periodSeconds: 10

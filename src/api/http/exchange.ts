@@ -394,7 +394,9 @@ export class Exchange {
     if (contentType !== null) head.push('content-type', contentType);
     if (status !== 304) head.push('content-length', length);
     const unread = isArriving(this.request.raw);
-    if (this.#context.draining || unread) head.push('connection', 'close');
+    // A load balancer chooses another replica only for a new connection.
+    const isLeaving = this.#context.draining || this.router.departure?.includes(this.router.self) === true;
+    if (isLeaving || unread) head.push('connection', 'close');
     // A response with an ETag is not compressed, since the tag names its bytes; nor is a refusal, which should leave at
     // once.
     const mayShrink = status === 200 && !unread && this.request.method !== 'HEAD' && !head.includes('etag');

@@ -31,6 +31,7 @@ import type { ReplyMode } from './reply-mode.js';
 import type { ClientSubscriber, PushTarget } from './subscriber.js';
 import type { Transaction, Watches } from './transaction.js';
 import type { WatchedKeys } from './watched-keys.js';
+import type { YieldedSlots } from './yielded-slots.js';
 import type { Tracker } from './tracking/tracker.js';
 import type { Tracking } from './tracking/tracking.js';
 
@@ -77,6 +78,7 @@ export interface ServerView {
   readonly tracking: Tracking | null;
   startTracking(): Tracking;
   readonly sentinel: SentinelMonitor;
+  readonly yieldedSlots: YieldedSlots;
   readonly pause: Pause;
   readonly watched: WatchedKeys;
   readonly argumentHeap: ArgumentHeap;

@@ -135,6 +135,8 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   #awaitsAccepts = false;
   /** The input has ended. The connection closes when all requests are answered. */
   #ended = false;
+  /** The server has ended the input of a client that awaits replies, and that may go on sending. */
+  #mustLinger = false;
   #flushing = false;
   #closed = false;
   readonly #flush = (): void => this.flush();
@@ -634,6 +636,12 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.scheduleFlush();
   }
 
+  /** Sends the client elsewhere. Unlike `dismiss`, this answers all received requests, so that no pipeline is cut in two. */
+  release(): void {
+    this.#mustLinger = this.replies.slots.size + this.replies.out.length + this.#query.length > 0;
+    this.finish();
+  }
+
   get hasInputEnded(): boolean {
     return this.#ended;
   }
@@ -651,8 +659,14 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.scheduleFlush();
   }
 
+  dismissIfMisled(): boolean {
+    const isMisled = this.server.sentinel.wasMasterOf(this.keyspace);
+    if (isMisled) this.dismiss();
+    return isMisled;
+  }
+
   #end(): void {
-    if (this.closing) lingeringClose(this.#socket, this.server.scheduler);
+    if (this.closing || this.#mustLinger) lingeringClose(this.#socket, this.server.scheduler);
     else this.#socket.destroySoon();
     this.#forget();
   }

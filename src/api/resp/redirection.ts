@@ -25,7 +25,13 @@ export function redirection(
   // During an election the request waits here: the replicas would send the client to each other.
   if (partitions === undefined && keyspace.can.order && keyspace.leader() === null) return null;
   const master = masterOf(server, keyspace, partition);
-  if (master === server.router.self) return null;
+  const group = bySlots?.groups[partition] ?? keyspace;
+  if (master === server.router.self) {
+    // A new leader knows its role before the former one does, so their redirections form no circle.
+    if (partitions !== undefined || !keyspace.can.order) server.yieldedSlots.onServed(group);
+    return null;
+  }
+  if (server.yieldedSlots.stillServes(group) && server.router.departure?.isFenced !== true) return null;
   if (server.isCluster && isRead && readOnly && ownShard(server, keyspace)?.master === master) return null;
   const address = redisAddress(server.router, master);
   return address && new Refusal(`MOVED ${hashSlot(first)} ${address.host}:${address.port}`, 'moved');

@@ -36,6 +36,8 @@ interface Owner {
   /** The full name of the running command. */
   readonly lastCommand: string;
   readonly request: Request;
+  /** Dismisses the client if a sentinel may have sent it to this former leader. Returns true in that case. */
+  dismissIfMisled(): boolean;
 }
 
 /** Follows one request up to its reply, for client tracking. */
@@ -73,6 +75,8 @@ class LocalReply {
 export class ReplyQueue {
   readonly out: ReplyWriter;
   readonly slots = new SlotRing();
+  /** The first slot whose reply is omitted, so that the dismissed client repeats the remaining requests at the leader. */
+  #omittedFrom = Infinity;
   readonly accounting: Accounting;
   readonly replyMode = new ReplyMode();
   /** The number of slots that wait for a keyspace; `pendingWrites` counts the writes among them. */
@@ -300,6 +304,8 @@ export class ReplyQueue {
 
   fail(token: number, error: KvorumError): void {
     this.#owner.server.router.countRefused('resp', error.code);
+    if (error.code === 'not_leader' && this.#owner.dismissIfMisled())
+      this.#omittedFrom = Math.min(this.#omittedFrom, token);
     this.settle(token, PHASE.error, error);
   }
 
@@ -354,7 +360,8 @@ export class ReplyQueue {
   /** Replies with an error. `isRefused` counts the command as rejected before it ran, rather than as failed. */
   refuse(command: RespCommand | null, refusal: Refusal, startedMs: number, isRefused = false): void {
     this.#owner.server.router.countRefused('resp', refusal.code);
-    this.local(command, startedMs, (out) => out.error(refusal.message), isRefused);
+    const isOmitted = refusal.code === 'not_leader' && this.#owner.dismissIfMisled();
+    this.local(command, startedMs, (out) => (isOmitted ? undefined : out.error(refusal.message)), isRefused);
   }
 
   /** Encodes replies from the head of the queue, until one is pending or the socket is congested. */
@@ -388,7 +395,7 @@ export class ReplyQueue {
     }
     const rejected = out.firstByte(mark) === MINUS;
     if (rejected) this.#countError(mark);
-    if (this.replyMode.ends(token)) out.rewind(mark);
+    if (this.replyMode.ends(token) || token >= this.#omittedFrom) out.rewind(mark);
     this.#endReply();
     const command = slots.command(token);
     const state = slots.state(token);

@@ -7,12 +7,14 @@ import type { Clock } from '../../base/clock.js';
 import { isKeyspaceOrLike } from '../../base/databases.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import { isSentinelEvent } from '../../base/sentinel-events.js';
+import { ARRIVAL_MS } from '../../replica/departure.js';
 import type { Keyspace, Router } from '../../replica/router.js';
 import { heldGroups, membershipsOf } from '../../replica/routing/keyspace-admin.js';
 import type { PubSub, Subscriber } from '../../replica/streams/pubsub/pubsub.js';
 import { redisAddress, type RedisAddress } from './redis-address.js';
 import { writesOnlyAtLeader } from './semisync.js';
-import { isUp, masterOf, type ShardedServer } from './shards.js';
+import { SentinelSwitches, SWITCH_DELAY_MS, type Switch, type SwitchClient } from './sentinel-switches.js';
+import { isLeaving, isUp, masterOf, type ShardedServer } from './shards.js';
 import type { ClientSubscriber } from './subscriber.js';
 
 /** The master name of Redis' examples, which stands for the default keyspace unless a keyspace has that name. */
@@ -27,13 +29,6 @@ const CHECK_MS = 100;
  */
 const HELLO_CHANNEL = '__sentinel__:hello';
 const HELLO_SUBSCRIBER: Subscriber = { onDelivery: () => undefined };
-
-const SWITCH_CHANNEL = '+switch-master';
-/**
- * The delay of `+switch-master`. ioredis gives up a connection for good if the event arrives while it is asking for the
- * master, as it does throughout an election. After a longer outage it may sleep for a second between two rounds.
- */
-const SWITCH_DELAY_MS = { election: 500, outage: 1500 } as const;
 
 /** A replica that Redis clients can be sent to. */
 export interface Instance extends RedisAddress {
@@ -51,24 +46,20 @@ export interface Master {
 interface MonitoredMaster extends Master {
   /** The keyspace's clients were disconnected during the current outage. */
   readonly hasDisconnected: boolean;
-}
-
-/** A `+switch-master` event that waits for its time. */
-interface PendingSwitch {
-  atMs: number;
-  readonly texts: readonly string[];
-  /** The subscribers at the time of the switch. A later one has found the new master by itself. */
-  readonly subscribers: ReadonlySet<Subscriber>;
+  /** The time of the last check before `instance` became the master. */
+  readonly sinceMs: number;
+  /** The master before `instance`, if any. */
+  readonly former?: ReplicaId | undefined;
 }
 
 /** A connection, as the monitor uses it. */
-interface MonitoredClient {
+interface MonitoredClient extends SwitchClient {
   readonly keyspace: Keyspace;
   readonly lastCommand: string;
   readonly name: string;
   readonly subscriber: ClientSubscriber;
   kill(): void;
-  dismiss(): void;
+  release(): void;
 }
 
 /** The part of the server that the monitor uses. */
@@ -82,7 +73,7 @@ export interface MonitorHost extends ShardedServer {
 
 export interface MonitorOptions {
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  readonly scheduler: Pick<Scheduler, 'every'>;
+  readonly scheduler: Pick<Scheduler, 'after' | 'every'>;
   /** How long a keyspace may lack a master before this replica considers itself cut off rather than in an election. */
   readonly downAfterMs: number;
 }
@@ -94,10 +85,6 @@ function hasWorkingLeader(router: Router, group: Keyspace): boolean {
   // With manual promotion, a semisync leader that is cut off does not step down.
   const status = leader.isSelf && group.can.writeQuorum ? group.admin?.status().engine : undefined;
   return status?.engine !== 'semisync' || status.available >= status.writeQuorum;
-}
-
-function isLeaving({ departure }: Router, id: ReplicaId): boolean {
-  return departure?.includes(id) === true;
 }
 
 function isSentinelClient({ lastCommand, subscriber }: MonitoredClient): boolean {
@@ -120,7 +107,8 @@ export class SentinelMonitor {
   readonly #waiting = new Map<() => void, readonly Keyspace[]>();
   /** Whether each peer was connected at the last check. */
   #links = new Map<ReplicaId, boolean>();
-  readonly #switches: PendingSwitch[] = [];
+  readonly #switches: SentinelSwitches;
+  #checkedMs = -Infinity;
   /** The time at which each leaving replica was first found to lead. */
   readonly #leavingSinceMs = new Map<ReplicaId, number>();
   #isAnnounced = false;
@@ -130,6 +118,7 @@ export class SentinelMonitor {
   constructor(host: MonitorHost, options: MonitorOptions) {
     this.#host = host;
     this.#options = options;
+    this.#switches = new SentinelSwitches(host);
     this.downAfterMs = options.downAfterMs;
   }
 
@@ -148,6 +137,17 @@ export class SentinelMonitor {
   /** The keyspace's master at the last check. */
   masterOf(keyspace: Keyspace): Master {
     return this.#masters.get(keyspace.name) ?? this.#observe(keyspace);
+  }
+
+  /** Whether the sentinels have named this replica so recently that a client may still take it for the keyspace's master. */
+  wasMasterOf(keyspace: Keyspace): boolean {
+    const { self } = this.#host.router;
+    const nowMs = this.#options.clock.monotonicMs();
+    return [...this.#masters].some(
+      ([name, { former, instance, sinceMs }]) =>
+        isKeyspaceOrLike(keyspace.name, name) &&
+        (instance.id === self || (former === self && nowMs - sinceMs < ARRIVAL_MS)),
+    );
   }
 
   /**
@@ -199,7 +199,11 @@ export class SentinelMonitor {
     for (const id of this.#leavingSinceMs.keys()) if (!isLeaving(router, id)) this.#leavingSinceMs.delete(id);
     this.#masters = new Map(keyspaces.map((keyspace) => [keyspace.name, this.#observe(keyspace)]));
     this.#checkLinks();
-    this.#publishSwitches();
+    this.#checkedMs = this.#options.clock.monotonicMs();
+    this.#switches.check(
+      this.#checkedMs,
+      [...this.#masters.values()].some((master) => this.#isElecting(master)),
+    );
     for (const [resolve, awaited] of this.#waiting) {
       if (awaited.some(({ name }) => this.#isElecting(this.#masters.get(name)))) continue;
       this.#waiting.delete(resolve);
@@ -236,25 +240,33 @@ export class SentinelMonitor {
     const instance = this.#currentMaster(keyspace);
     if (instance !== null) {
       if (before !== undefined) this.#onMaster(keyspace, before, instance);
-      return { instance, downSinceMs: null, hasDisconnected: false };
+      const tenure =
+        before?.instance.id === instance.id ? before : { sinceMs: this.#checkedMs, former: before?.instance.id };
+      return { ...tenure, instance, downSinceMs: null, hasDisconnected: false };
     }
     if (before === undefined || before.downSinceMs === null) {
       if (before !== undefined) this.#publish(keyspace, '+sdown', (name) => masterText(name, before.instance));
       // A new database has the master of the default keyspace. Assuming this replica would later look like its demotion.
       const like = before ?? [...this.#masters].find(([name]) => isKeyspaceOrLike(keyspace.name, name))?.[1];
       const last = like?.instance ?? this.#self();
-      return { instance: last, downSinceMs: this.#options.clock.monotonicMs(), hasDisconnected: false };
+      return {
+        sinceMs: this.#checkedMs,
+        ...before,
+        instance: last,
+        downSinceMs: this.#options.clock.monotonicMs(),
+        hasDisconnected: false,
+      };
     }
     if (before.hasDisconnected || this.#isElecting(before)) return before;
     const detail = `No leader for ${this.downAfterMs} ms: the clients are to ask the sentinels again`;
     this.#host.warn('clients_disconnected', { keyspace: keyspace.name, detail });
-    this.#disconnectClients(keyspace);
+    for (const client of this.#clientsOf(keyspace)) client.kill();
     return { ...before, hasDisconnected: true };
   }
 
   #onMaster(
     keyspace: Keyspace,
-    { downSinceMs, hasDisconnected, instance: old }: MonitoredMaster,
+    { downSinceMs, hasDisconnected, instance: old, sinceMs }: MonitoredMaster,
     master: Instance,
   ): void {
     if (old.id === master.id) {
@@ -263,12 +275,24 @@ export class SentinelMonitor {
       if (downSinceMs !== null) this.#publish(keyspace, '-sdown', (name) => masterText(name, master));
       return;
     }
-    this.#scheduleSwitch(keyspace, old, master, hasDisconnected ? SWITCH_DELAY_MS.outage : SWITCH_DELAY_MS.election);
+    const event = this.#scheduleSwitch(
+      keyspace,
+      old,
+      master,
+      hasDisconnected ? SWITCH_DELAY_MS.outage : SWITCH_DELAY_MS.election,
+    );
     // node-redis does not receive `+switch-master`, and looks for the master again on `+slave`.
     this.#publish(keyspace, '+slave', (name) => slaveText(old, name, master));
     if (old.id !== this.#host.router.self) return;
-    if (writesOnlyAtLeader(keyspace)) this.#disconnectClients(keyspace);
-    else this.#dismissNamedClients(keyspace);
+    if (writesOnlyAtLeader(keyspace)) {
+      for (const client of this.#clientsOf(keyspace)) client.release();
+    } else if (hasDisconnected || isLeaving(this.#host.router, old.id)) {
+      this.#dismissNamedClients(keyspace);
+    } else {
+      // The event must arrive before the end of a connection does.
+      this.#switches.tellOwnClients(event, sinceMs);
+      this.#options.scheduler.after(SWITCH_DELAY_MS.election, () => this.#dismissNamedClients(keyspace));
+    }
   }
 
   /**
@@ -331,31 +355,11 @@ export class SentinelMonitor {
     return { id: router.self, host: address.host, port: address.port === '0' ? String(port) : address.port };
   }
 
-  #scheduleSwitch(keyspace: Keyspace, old: Instance, master: Instance, delayMs: number): void {
-    const { here } = this.#host.pubsub.subscriptions.recipients('channel', SWITCH_CHANNEL);
-    this.#switches.push({
-      atMs: this.#options.clock.monotonicMs() + delayMs,
-      texts: this.#namesOf(keyspace).map((name) => `${name} ${addressText(old)} ${addressText(master)}`),
-      subscribers: new Set([...here].flatMap(({ subscribers }) => [...subscribers])),
-    });
-  }
-
-  /** Publishes the switches that are due, in their order. A further election postpones them. */
-  #publishSwitches(): void {
-    const nowMs = this.#options.clock.monotonicMs();
-    if (this.#switches.length > 0 && [...this.#masters.values()].some((master) => this.#isElecting(master))) {
-      for (const pending of this.#switches) pending.atMs = Math.max(pending.atMs, nowMs + SWITCH_DELAY_MS.election);
-    }
-    for (let due = this.#switches[0]; due !== undefined && due.atMs <= nowMs; due = this.#switches[0]) {
-      this.#switches.shift();
-      const { here } = this.#host.pubsub.subscriptions.recipients('channel', SWITCH_CHANNEL);
-      for (const text of due.texts) {
-        for (const { pattern, subscribers } of here) {
-          const delivery = { kind: 'channel', channel: SWITCH_CHANNEL, payload: Buffer.from(text), pattern } as const;
-          for (const subscriber of subscribers) if (due.subscribers.has(subscriber)) subscriber.onDelivery(delivery);
-        }
-      }
-    }
+  #scheduleSwitch(keyspace: Keyspace, old: Instance, master: Instance, delayMs: number): Switch {
+    const texts = this.#namesOf(keyspace).map((name) => `${name} ${addressText(old)} ${addressText(master)}`);
+    const event = { from: old.id, to: master.id, texts };
+    this.#switches.schedule(event, this.#options.clock.monotonicMs() + delayMs);
+    return event;
   }
 
   #namesOf(keyspace: Keyspace): readonly string[] {
@@ -373,18 +377,16 @@ export class SentinelMonitor {
    * A deposed Raft leader forwards requests, so most clients can stay. Those with a name must follow the master, because
    * others look for them in its CLIENT LIST, as BullMQ does for workers. A subscriber stays: it would miss messages.
    */
-  #dismissNamedClients({ name }: Keyspace): void {
-    for (const client of this.#host.clients()) {
-      if (!isKeyspaceOrLike(client.keyspace.name, name) || client.name === '' || client.subscriber.active) continue;
-      if (!isSentinelClient(client)) client.dismiss();
-    }
+  #dismissNamedClients(keyspace: Keyspace): void {
+    for (const client of this.#clientsOf(keyspace))
+      if (client.name !== '' && !client.subscriber.active) client.release();
   }
 
-  /** Closes the connections of a keyspace and its undeclared databases, as Sentinel does with those of a master that it demotes. */
-  #disconnectClients({ name }: Keyspace): void {
-    for (const client of this.#host.clients()) {
-      if (isKeyspaceOrLike(client.keyspace.name, name) && !isSentinelClient(client)) client.kill();
-    }
+  /** The data connections of a keyspace and its undeclared databases. */
+  #clientsOf({ name }: Keyspace): readonly MonitoredClient[] {
+    return [...this.#host.clients()].filter(
+      (client) => isKeyspaceOrLike(client.keyspace.name, name) && !isSentinelClient(client),
+    );
   }
 }
 

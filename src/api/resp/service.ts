@@ -37,6 +37,7 @@ import { Settings } from './settings.js';
 import { SubscriptionBudget } from './subscription-budget.js';
 import type { ClientSocket, RespServerOptions } from './types.js';
 import { WatchedKeys } from './watched-keys.js';
+import { YieldedSlots } from './yielded-slots.js';
 import { Tracking } from './tracking/tracking.js';
 
 /** The minimum interval between warnings about browsers and port scanners. */
@@ -94,6 +95,7 @@ export class RespService implements ConnectionHost {
   readonly notifications = new Notifications(this);
   tracking: Tracking | null = null;
   readonly sentinel: SentinelMonitor;
+  readonly yieldedSlots: YieldedSlots;
   readonly pause = new Pause((isPaused) => this.blockedCalls.setPaused(isPaused));
   readonly watched = new WatchedKeys();
   readonly expiring = new ExpiringKeys();
@@ -123,6 +125,7 @@ export class RespService implements ConnectionHost {
     this.access = router.access ?? new AccessControl({ anonymous: null, first: null });
     const { leaderWaitMs: downAfterMs = PARKED_MS_MAX } = options;
     this.sentinel = new SentinelMonitor(this, { clock, scheduler, downAfterMs });
+    this.yieldedSlots = new YieldedSlots(clock);
     this.quota = router.quota ?? null;
     this.failedLogin = failedLogins(this.#logger, 'redis');
     this.#stopWatching = this.access.watch(() => this.#onRightsChanged());
@@ -143,7 +146,10 @@ export class RespService implements ConnectionHost {
     this.lastingSettings = new LastingSettings(this, options.settings ?? new Map());
     this.#stopListening = defaultKeyspace.lineage?.listen(() => this.#onMetadataChanged());
     this.#stopDismissing = router.departure?.onDismissal(() => {
-      for (const connection of this.#connections) connection.dismiss();
+      for (const connection of this.#connections) {
+        if (router.departure?.isFenced === true) connection.dismiss();
+        else connection.release();
+      }
     });
   }
 
@@ -299,7 +305,7 @@ export class RespService implements ConnectionHost {
   /** Closes each connection once its commands in progress are answered. */
   drain(): void {
     this.#stop();
-    for (const connection of this.#connections) connection.finish();
+    for (const connection of this.#connections) connection.release();
   }
 
   close(): void {

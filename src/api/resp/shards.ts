@@ -1,5 +1,6 @@
 import type { ReplicaId } from '../../base/brand.js';
 import { HASH_SLOTS } from '../../base/hash-slot.js';
+import { CAPABILITY, versionLacks } from '../../base/releases.js';
 import type { Keyspace, Router } from '../../replica/router.js';
 import { membershipsOf } from '../../replica/routing/keyspace-admin.js';
 import { nearestFirst } from '../slot-ranges.js';
@@ -35,6 +36,28 @@ export function isUp(router: Router, id: ReplicaId): boolean {
   return id === router.self || router.links().some(({ connected, peer }) => connected && peer === id);
 }
 
+export function isLeaving({ departure }: Router, id: ReplicaId): boolean {
+  return departure?.includes(id) === true;
+}
+
+/** True if clients may be sent to the replica. */
+export function isOffered(router: Router, id: ReplicaId): boolean {
+  return isUp(router, id) && !isLeaving(router, id);
+}
+
+/**
+ * The holders that may be masters in cluster mode. A replica that is being removed yields its slots, unless an older peer
+ * goes on naming it: the two would redirect a client in a circle.
+ */
+function withoutDeparting(router: Router, holders: readonly ReplicaId[]): readonly ReplicaId[] {
+  const departing = router.departure?.departing ?? [];
+  if (departing.length === 0) return holders;
+  const hasOlderPeer = router
+    .links()
+    .some(({ connected, version }) => connected && versionLacks(version, CAPABILITY.yieldsSlots));
+  return hasOlderPeer ? holders : holders.filter((id) => !departing.includes(id));
+}
+
 function speaksRedis(router: Router, id: ReplicaId): boolean {
   return router.replicas.some((replica) => replica.id === id && replica.redis !== null);
 }
@@ -42,23 +65,34 @@ function speaksRedis(router: Router, id: ReplicaId): boolean {
 /**
  * The master for the slots of a partition: its leader, or the nearest holder. In cluster mode all replicas must name
  * the same master, and clients that list keys need it to be stable. The holders of a partitioned keyspace are therefore
- * assigned round-robin, regardless of leadership. That changes only when a holder fails, and every replica can compute
- * it.
+ * assigned round-robin, regardless of leadership. That changes only when a holder fails or leaves, and every
+ * replica can compute it.
  */
 export function masterOf({ isCluster, router }: ShardedServer, keyspace: Keyspace, partition: number): ReplicaId {
   const group = slotGroups(keyspace)[partition] ?? keyspace;
   const first = (ids: readonly ReplicaId[]): ReplicaId | undefined =>
     ids.find((id) => speaksRedis(router, id) && isUp(router, id));
-  if (!isCluster) {
-    return (
-      (keyspace.partitions?.hashSeed === undefined ? first(nearestFirst(router, group)) : undefined) ?? router.self
-    );
-  }
-  const holders = membershipsOf(group).latest.membership.voters.toSorted();
-  const turn = partition % Math.max(1, holders.length);
   const leader = keyspace.partitions === undefined ? keyspace.leader() : null;
+  if (!isCluster) {
+    const near =
+      keyspace.partitions?.hashSeed === undefined
+        ? nearestFirst(router, group)
+        : [router.self, ...router.replicas.map(({ id }) => id)];
+    return first(near.filter((id) => !isLeaving(router, id) || id === leader?.id)) ?? first(near) ?? router.self;
+  }
+  const holders = withoutDeparting(router, membershipsOf(group).latest.membership.voters).toSorted();
+  const turn = partition % Math.max(1, holders.length);
   const preferred = [...(leader === null ? [] : [leader.id]), ...holders.slice(turn), ...holders.slice(0, turn)];
-  return first(preferred) ?? first(router.replicas.map(({ id }) => id).sort()) ?? router.self;
+  return (
+    first(preferred) ??
+    first(
+      withoutDeparting(
+        router,
+        router.replicas.map(({ id }) => id),
+      ).toSorted(),
+    ) ??
+    router.self
+  );
 }
 
 /** The shards of a keyspace, ordered by their first slots. */

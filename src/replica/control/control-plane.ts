@@ -101,7 +101,7 @@ export class ControlPlane {
   constructor(given: ReplicaOptions, loop: EventLoop) {
     const { self, topology } = given;
     this.#loop = loop;
-    this.departure = new Departure(self);
+    this.departure = new Departure(self, loop.clock);
     this.#leadership = new Leadership({
       self,
       clock: loop.clock,
@@ -311,8 +311,9 @@ export class ControlPlane {
       clusterMembership: () => this.cluster.committed,
       isUp: (replica) => this.transport.isUp(replica),
       isOlder: (replica) => peerLacks(this.transport, replica, CAPABILITY.intents),
+      departure: this.departure,
       onIntents: () => {
-        this.#followDeparture(); // At once, so that no client meets the fence.
+        this.#followDeparture(); // A binding fence must hold from this entry on.
         this.#tasks?.wake('membership changes');
         this.#checkPeers();
       },
@@ -502,8 +503,8 @@ export class ControlPlane {
   #followDeparture(): void {
     if (this.system === null) return;
     const { member, reconciler } = this.system;
-    const isRemoved = member.membershipStatus === 'removed';
-    this.departure.follow(reconciler.departing, { isFenced: reconciler.isFenced, isRemoved });
+    const { departing, fence, isLeading } = reconciler;
+    this.departure.follow({ departing, fence, isLeading, isRemoved: member.membershipStatus === 'removed' });
   }
 
   #keepNote(): void {

@@ -114,9 +114,8 @@ export class ReplicaKeyspaces {
   }
 
   #writeRefusal(): KvorumError | null {
-    const { self, system } = this.#options.replica;
-    if (system?.reconciler.isFenced === true)
-      return new KvorumError('draining', `${self} is leaving the cluster, and takes no writes`);
+    const { departure, self } = this.#options.replica;
+    if (departure.isFenced) return new KvorumError('draining', `${self} is leaving the cluster, and takes no writes`);
     return this.#options.full();
   }
 

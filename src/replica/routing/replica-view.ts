@@ -5,6 +5,7 @@ import type { ClusterMembers } from '../control/members/cluster-members.js';
 import type { ClusterAdmission } from '../control/founding/admission.js';
 import type { DeclaredGroups } from '../control/founding/declared/declared-groups.js';
 import type { SystemGroup } from '../control/metadata/system-group.js';
+import type { Departure } from '../departure.js';
 import type { AnyMember } from '../groups/any-member.js';
 import type { LeaderlessMember } from '../groups/leaderless/member.js';
 import type { RaftMember } from '../groups/raft/member.js';
@@ -22,6 +23,7 @@ export interface ReplicaView {
   readonly members: ReadonlyMap<GroupId, AnyMember>;
   readonly cluster: ClusterMembers;
   readonly addresses: Pick<AddressBook, 'of' | 'regionOf'>;
+  readonly departure: Pick<Departure, 'isFenced'>;
   readonly level: ClusterLevelView;
   /** The smallest old-space limit among the members of the cluster; Infinity if none is known. */
   readonly smallestHeapBytes: number;

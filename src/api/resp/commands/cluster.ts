@@ -6,7 +6,7 @@ import type { Router } from '../../../replica/router.js';
 import { keyspaceOf, type Client } from '../client.js';
 import { redisAddress } from '../redis-address.js';
 import type { ReplyWriter } from '../reply-writer.js';
-import { isUp, shardsOf, type Shard } from '../shards.js';
+import { isOffered, shardsOf, type Shard } from '../shards.js';
 import type { LocalCommand, RespCommand } from './command.js';
 import { container, type Subcommand } from './subcommands.js';
 
@@ -44,7 +44,7 @@ function describeShards(
         host,
         port: Number(port),
         isSelf: replica === router.self,
-        isUp: isUp(router, replica),
+        isUp: replica === master || isOffered(router, replica),
         master: replica === master ? null : nodeId(router, master),
       };
     }),

@@ -6,7 +6,7 @@ import type { Client } from '../client.js';
 import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
 import { writesOnlyAtLeader } from '../semisync.js';
-import { isUp } from '../shards.js';
+import { isOffered, isUp } from '../shards.js';
 import { nodeId } from './cluster.js';
 import type { LocalCommand } from './command.js';
 import type { Instance, Master } from '../sentinel-monitor.js';
@@ -105,7 +105,7 @@ function masterFields(client: Client, master: NamedMaster): Fields {
 }
 
 function slaveFields(client: Client, master: NamedMaster, slave: Instance): Fields {
-  const isDown = !isUp(client.server.router, slave.id);
+  const isDown = !isOffered(client.server.router, slave.id);
   return {
     ...instanceFields(client, `${slave.host}:${slave.port}`, slave, 'slave', isDown),
     ...roleFields('slave'),
@@ -152,6 +152,11 @@ function ofMaster(
   };
 }
 
+/** RedisInsight takes a server that lists masters for a mere sentinel, and dials the master's address, which no tunnel reaches. */
+function isDetectingServer({ name, server }: Client): boolean {
+  return server.isStandalone && name.startsWith('redisinsight');
+}
+
 function allMasters(name: string, summary: string): Subcommand {
   return {
     ...FACTS,
@@ -160,6 +165,7 @@ function allMasters(name: string, summary: string): Subcommand {
     summary,
     help: ['', `${summary}.`],
     run: (client, _request, out) => {
+      if (isDetectingServer(client)) return out.error('ERR This replica is a standalone server: add it as a database');
       const masters = [...client.server.sentinel.named()].map((named) => describe(client, ...named));
       const all = masters.map((master) => masterFields(client, master));
       writeAll(out, all);
@@ -259,6 +265,7 @@ const ASKING_FOR_MASTER = ['get-master-addr-by-name', 'get-primary-addr-by-name'
  */
 function awaitMaster(client: Client, request: Request): Promise<void> | null {
   const { sentinel } = client.server;
+  if (request.is(1, 'masters') && isDetectingServer(client)) return null;
   if (sentinel.onRequest()) client.announceSubscriptions();
   if (request.is(1, 'masters') || request.is(1, 'primaries')) return sentinel.elections(client.server.router.keyspaces);
   const asksForMaster = ASKING_FOR_MASTER.some((name) => request.is(1, name));

@@ -6,6 +6,7 @@ import type { Candidate } from '../../../cluster/planner/types.js';
 import { UNKNOWN_MEMBERSHIP, type Membership } from '../../../engines/raft/membership.js';
 import { ownerOf } from '../../../engines/semisync/ballot.js';
 import { CAPABILITIES } from '../../capabilities.js';
+import type { Departure, Removals } from '../../departure.js';
 import type { DiskRooms } from '../../disks/disk-rooms.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
@@ -54,6 +55,7 @@ export interface ReconcilerOptions {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly logger: Logger;
   readonly leadership: Leadership;
+  readonly departure: Pick<Departure, 'isFenced'>;
   readonly isUp: Situation['isUp'];
   readonly isOlder: Situation['isOlder'];
   readonly disks?: Pick<DiskRooms, 'bytesOf'> | undefined;
@@ -71,8 +73,8 @@ export interface ReconcilerOptions {
 export class Reconciler {
   /** The intents, of the same revision as the keyspace records. */
   intents: Intents;
-  /** Whether this replica must refuse writes. */
-  isFenced = false;
+  /** Whether this replica is departing, and led a group at the last check. */
+  isLeading = false;
   readonly #options: ReconcilerOptions;
   readonly #steps: Steps;
   /** The change that each group has tried last, until it succeeds. */
@@ -88,10 +90,8 @@ export class Reconciler {
 
   /** Reloads the intents; returns whether they have changed. */
   follow(): boolean {
-    const { self, system } = this.#options;
     const { revision } = this.intents;
-    this.intents = readIntents(system.reader);
-    this.isFenced = isFenced(intentOf(this.intents, self));
+    this.intents = readIntents(this.#options.system.reader);
     if (this.intents.revision === revision) return false;
     this.#handovers = new WeakMap();
     return true;
@@ -100,6 +100,12 @@ export class Reconciler {
   /** The replicas that are handing over their work before their removal. */
   get departing(): readonly ReplicaId[] {
     return departing(this.intents);
+  }
+
+  get fence(): Removals['fence'] {
+    const own = intentOf(this.intents, this.#options.self);
+    if (!isFenced(own)) return 'none';
+    return own?.stage === 'fenced' ? 'due' : 'binding';
   }
 
   /** The joining replicas as learners, so that their links are admitted before any group lists them. */
@@ -163,6 +169,9 @@ export class Reconciler {
     const absent = system.caughtUp ? leaversOf(this.intents).filter(({ id }) => !isUp(id)) : [];
     this.#absentSinceMs = new Map(absent.map(({ id }) => [id, this.#absentSinceMs.get(id) ?? nowMs]));
     const situation = this.observe();
+    this.isLeading = situation.groups.some(
+      (state) => state.leader === situation.self && successorIn(situation, state) !== null,
+    );
     for (const state of situation.groups) {
       if (this.#options.serves?.(state.group) === false) continue;
       const member = members.get(state.group) as Ordered;
@@ -220,7 +229,7 @@ export class Reconciler {
     const own = intentOf(situation.intents, situation.self);
     if (own?.stage === 'learner' && own.votes && this.#hasCaughtUp())
       return this.#store(situation, own, { next: { ...own, stage: 'caughtUp' } });
-    if (own?.stage !== 'fenced' || !this.#hasHandedOver(situation)) return null;
+    if (own?.stage !== 'fenced' || !this.#options.departure.isFenced || !this.#hasHandedOver(situation)) return null;
     // The fence must outlast a restart, which knows only the checkpoint until it hears from a leader.
     return this.#options.store
       .persist()

@@ -21,7 +21,7 @@ interface Sentinel {
 }
 
 async function start(t: Test, leaderWaitMs: number, options: FakeRouterOptions = {}): Promise<Sentinel> {
-  const link = { peer: replicaId('n2'), connected: true };
+  const link = { peer: replicaId('n2'), connected: true, closedBy: {}, receivedFrames: 0 };
   const router = { ...createFakeRouter(options), links: () => [link as PeerLinkStatus] };
   const server = await createRespServer(router, { host: '127.0.0.1', port: 0, leaderWaitMs });
   t.teardown(() => server.close());
@@ -137,6 +137,16 @@ t.test('no client, script or peer publishes the events of a sentinel', async (t)
   pubsub.receive(forged);
   await client.ask('PUBLISH', 'news', 'first');
   t.equal(words(await subscriber.reply()), 'pmessage * news first');
+});
+
+t.test('a standalone replica lists no masters to RedisInsight', async (t) => {
+  const server = await createRespServer(createFakeRouter(), { host: '127.0.0.1', port: 0, isStandalone: true });
+  t.teardown(() => server.close());
+  const client = await RawClient.open(server.address.port);
+  t.matchStrict(await client.ask('SENTINEL', 'MASTERS'), /^\*\d/);
+  await client.ask('CLIENT', 'SETNAME', 'redisinsight-common-235e72f4');
+  t.matchStrict(await client.ask('SENTINEL', 'MASTERS'), /^-ERR This replica is a standalone server/);
+  t.equal(await masterOf(client), N1, 'a database that was added through Sentinel still connects');
 });
 
 t.test('a cluster in which no client uses Sentinel has no subscription of its own', async (t) => {

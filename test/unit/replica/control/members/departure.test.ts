@@ -1,6 +1,8 @@
 /** The replies that Redis clients get while their replica is removed. */
 import assert from 'node:assert/strict';
 import t, { type Test } from 'tap';
+import { bareProbeResponse } from '../../../../../src/api/http/bare-probe.js';
+import { CAPABILITY } from '../../../../../src/base/releases.js';
 import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
 import { connectTo, type VirtualSocket } from '../../../../fixtures/virtual-redis.js';
 import { change, remove } from './support.js';
@@ -9,14 +11,25 @@ const IDS = ['n1', 'n2', 'n3'];
 const KEYSPACES = {
   default: {},
   likes: { engine: 'lww', conflicts: 'merge' },
+  parts: { partitions: 4 },
   feed: { engine: 'semisync', leader: 'n1', writeQuorum: 1 },
 };
+const NAMES = ['default', 'likes', 'parts', 'feed'] as const;
 const REMOVED = '-CLUSTERDOWN n1 was removed from the cluster';
 
 /** Three replicas, of which n1 leads. The Redis port of n<k> is 6100 + k. */
-async function start(t: Test): Promise<VirtualCluster> {
+async function start(
+  t: Test,
+  name: keyof typeof KEYSPACES | 'all' = 'likes',
+  api: object = {},
+  older?: string,
+): Promise<VirtualCluster> {
   const replicas = [1, 2, 3].map((number) => ({ redis: `127.0.0.1:610${number}` }));
-  const cluster = await VirtualCluster.start(t, { topology: { replicas, keyspaces: KEYSPACES } });
+  const keyspaces = name === 'all' ? KEYSPACES : { default: {}, [name]: KEYSPACES[name] };
+  const cluster = await VirtualCluster.start(t, {
+    topology: { api, replicas, keyspaces },
+    setup: (id) => (id === older ? { release: { protocol: CAPABILITY.yieldsSlots - 1 } } : {}),
+  });
   await cluster.lead('n1');
   return cluster;
 }
@@ -31,7 +44,7 @@ async function ask(cluster: VirtualCluster, socket: VirtualSocket, command: stri
 
 async function removeFirst(cluster: VirtualCluster): Promise<void> {
   assert.equal(await change(cluster, 'n2', remove('n1')), 'ok');
-  await cluster.until('that n1 knows', () => cluster.node('n1').replica.departure.stage === 'removed');
+  await cluster.until('that n1 knows', async () => cluster.node('n1').replica.departure.stage === 'removed');
 }
 
 /** Connects as a Sentinel client does, which asks the sentinels in their order. */
@@ -50,9 +63,9 @@ function discover(cluster: VirtualCluster, keyspace: string): Promise<VirtualSoc
   });
 }
 
-for (const keyspace of ['default', 'likes']) {
+for (const keyspace of NAMES) {
   t.test(`a Sentinel client of ${keyspace} gets no error, and no write is lost or doubled`, async (t) => {
-    const cluster = await start(t);
+    const cluster = await start(t, keyspace);
     let socket = await discover(cluster, keyspace);
     const replies: string[] = [];
     let left = Infinity;
@@ -61,7 +74,7 @@ for (const keyspace of ['default', 'likes']) {
       const reply = await ask(cluster, socket, 'INCR n');
       if (reply === null) socket = await discover(cluster, keyspace);
       else replies.push(reply);
-      await cluster.sleep(20);
+      await cluster.sleep(50);
     }
     await removal;
     t.strictSame(
@@ -70,6 +83,99 @@ for (const keyspace of ['default', 'likes']) {
     );
     await cluster.sleep(2000);
     t.equal(await ask(cluster, socket, 'GET n'), String(replies.length));
+  });
+}
+
+/** Removes n1 while `step` repeats. Returns the replies that are no integers. */
+async function errorsDuringRemoval(cluster: VirtualCluster, step: () => Promise<string | null>): Promise<string[]> {
+  const replies = [await step()];
+  let left = Infinity;
+  const removal = removeFirst(cluster).finally(() => (left = 5));
+  while (left-- > 0) {
+    replies.push(await step());
+    await cluster.sleep(100);
+  }
+  await removal;
+  return replies.flatMap((reply) => (reply?.startsWith(':') === true ? [] : (reply ?? 'closed')));
+}
+
+/** Sends INCR on a new connection. */
+async function incrementAt(cluster: VirtualCluster, id: string, keyspace: string, key = 'n'): Promise<string | null> {
+  const socket = connectTo(cluster.node(id));
+  await ask(cluster, socket, `SELECT ${keyspace}`);
+  const reply = await ask(cluster, socket, `INCR ${key}`);
+  socket.destroy();
+  return reply;
+}
+
+t.test('a client that needs a second to reach the named master gets no error', async (t) => {
+  const cluster = await start(t);
+  const removal = removeFirst(cluster);
+  await cluster.until('the departure', () => cluster.node('n1').replica.departure.stage !== 'staying');
+  await cluster.sleep(1000);
+  for (const keyspace of ['default', 'likes']) t.equal(await incrementAt(cluster, 'n1', keyspace), ':1');
+  await removal;
+});
+
+t.test('the clients of a load balancer get no error while two probes fail', async (t) => {
+  const cluster = await start(t);
+  const { router, time } = cluster.node('n1');
+  let failures = 0;
+  const probe = (): void => {
+    if (bareProbeResponse('GET /readyz HTTP/1.1\r\n', router)?.endsWith('ok') !== true) failures++;
+  };
+  probe();
+  t.teardown(time.scheduler.every(2000, probe));
+  t.equal(failures, 0);
+  t.strictSame(await errorsDuringRemoval(cluster, () => incrementAt(cluster, failures < 2 ? 'n1' : 'n2', 'likes')), []);
+});
+
+t.test('a pipeline that was received before the dismissal is answered whole', async (t) => {
+  const cluster = await start(t);
+  const socket = connectTo(cluster.node('n1'));
+  const operator = connectTo(cluster.node('n1'));
+  await ask(cluster, operator, 'CLIENT PAUSE 60000 WRITE');
+  socket.send('PING', 'INCR n', 'INCR n');
+  const removal = removeFirst(cluster);
+  await cluster.until('the dismissal', () => operator.isClosed);
+  await ask(cluster, connectTo(cluster.node('n1')), 'CLIENT UNPAUSE');
+  await removal;
+  t.strictSame(socket.take(), ['+PONG', ':1', ':2']);
+});
+
+for (const keyspace of NAMES) {
+  t.test(`a cluster client of ${keyspace} is redirected before the fence, and never in a circle`, async (t) => {
+    const cluster = await start(t, keyspace, { redisCluster: true });
+    const masters = new Map<string, string>();
+    const increment = async (key: string, redirections = 0): Promise<string | null> => {
+      const reply = await incrementAt(cluster, masters.get(key) ?? 'n1', keyspace, key);
+      const [, number] = /^-MOVED .*(\d)$/.exec(reply ?? '') ?? [];
+      if (number === undefined || redirections === 2) return reply;
+      masters.set(key, `n${number}`);
+      return increment(key, redirections + 1);
+    };
+    let count = 0;
+    t.strictSame(await errorsDuringRemoval(cluster, () => increment('abcd'.charAt(count++ % 4))), []);
+  });
+}
+
+for (const [title, api, older, expected] of [
+  ['omits a leaving replica', {}, undefined, false],
+  ['omits a leaving replica in cluster mode', { redisCluster: true }, undefined, false],
+  ['names a leaving master as long as an older replica does', { redisCluster: true }, 'n3', true],
+] as const) {
+  t.test(`CLUSTER SLOTS ${title}`, async (t) => {
+    const cluster = await start(t, 'likes', api, older);
+    const removal = removeFirst(cluster);
+    await cluster.until('the departure', () =>
+      cluster.running.every(({ replica }) => replica.departure.departing.length > 0),
+    );
+    for (const id of ['n1', 'n2']) {
+      const socket = connectTo(cluster.node(id));
+      await ask(cluster, socket, 'SELECT likes');
+      t.equal((await ask(cluster, socket, 'CLUSTER SLOTS'))?.includes(':6101'), expected, id);
+    }
+    await removal;
   });
 }
 
@@ -84,7 +190,7 @@ t.test('a leaving leader that does not hand over stays the master, and keeps its
 });
 
 t.test('a removed replica keeps no client', async (t) => {
-  const cluster = await start(t);
+  const cluster = await start(t, 'all');
   const connect = (): VirtualSocket => connectTo(cluster.node('n1'));
   const [subscriber, blocked, tracking] = [connect(), connect(), connect()];
   await ask(cluster, subscriber, 'SUBSCRIBE news');
