@@ -74,8 +74,8 @@ t.test('under noeviction, maxmemory counts stored bytes and not garbage, and del
   await retryUntil('a write is refused', async () => (await talk('SET k0 v'))[0]?.startsWith('-OOM'));
   t.hasStrict(
     await cluster.ask('n1', 'PUT', '/keyspaces/default.5/kv/k0', { value: 'v' }),
-    { status: 409 },
-    'also over HTTP',
+    { status: 200 },
+    'HTTP writes are exempt',
   );
   t.strictSame(await talk('SELECT 0', 'SET own-bound v', 'SELECT 5'), ['+OK', '+OK', '+OK'], 'a cache is exempt');
   t.matchStrict(await warnings(), /keyspace_full[^}]*exceeds maxmemory \(1048576 bytes\)/);

@@ -45,7 +45,7 @@ export abstract class MoveSide {
     // An unwritten database will get the seed of the default keyspace.
     const hashSeed = (router.configOf(keyspace.name) ?? router.configOf(router.defaultKeyspace.name))?.hashSeed;
     const suffix = stagingKey(move.key, move.id, hashSeed, '');
-    // As in Redis, `maxmemory` does not stop a move. The destination's own bound does.
+    // As in Redis, `maxmemory` does not stop a move, although a holder of 0.6 would apply it. The destination's own bound does.
     this.#options = router.accounts.of(keyspace.name).bound?.isSoft === true ? { ignoresBound: true } : undefined;
     this.move = move;
     this.keyspace = keyspace;

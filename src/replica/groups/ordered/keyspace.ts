@@ -140,7 +140,9 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
 
   /** Refuses a put, or a command that adds data, in a keyspace which is over its bound and cannot evict. */
   #overBound(options: WriteOptions | undefined, command?: Command): KvorumError | null {
-    const refusal = this.#member.account?.keyspace.refusal ?? null;
+    const account = this.#member.account?.keyspace;
+    // `maxmemory` without eviction binds only Redis clients, so their port enforces it (api/resp/max-memory.ts).
+    const refusal = account === undefined || account.bound?.isSoft === true ? null : account.refusal;
     if (refusal === null || options?.ignoresBound === true) return null;
     return command === undefined || mayGrow(command) ? refusal : null;
   }
