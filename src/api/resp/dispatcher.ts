@@ -277,6 +277,8 @@ export class Dispatcher {
       case 'local': {
         const read = command.readFor?.(this.#connection.request);
         if (read !== undefined) return this.#inOrder(read, nowMs);
+        const later = command.laterFor?.(this.#connection, this.#connection.request) ?? null;
+        if (later !== null) return this.#run(later, nowMs);
         this.#runLocal(command, nowMs);
         return true;
       }

@@ -1,7 +1,7 @@
 import type { Revision } from '../../base/brand.js';
 import type { SettingControl } from '../../replica/system-control.js';
 import type { ServerView } from './client.js';
-import { SETTINGS } from './commands/settings.js';
+import { decidesData, SETTINGS } from './commands/settings.js';
 import { Settings, type SettingChanges } from './settings.js';
 import { settingsInForce } from '../../config/redis-options.js';
 
@@ -23,8 +23,8 @@ interface Unstored {
  * Keeps a replica's Settings equal to the topology's options, overlaid by the values of CONFIG SET in the system group.
  * A stored value names the option's value that it overrides, and yields once the topology gives another one.
  *
- * CONFIG SET needs no majority: a value holds here at once, and is stored as soon as that is possible, unless another
- * replica has stored one meanwhile.
+ * Most settings need no majority: a value holds here at once, and is stored as soon as that is possible, unless another
+ * replica has stored one meanwhile. A value that decides over data is stored at once, or taken back.
  */
 export class LastingSettings implements SettingChanges {
   readonly #host: Host;
@@ -45,6 +45,14 @@ export class LastingSettings implements SettingChanges {
 
   get failed(): readonly string[] {
     return [...this.#unstored].flatMap(([name, { hasFailed }]) => (hasFailed ? name : []));
+  }
+
+  confirmMajority(): Promise<void> | null {
+    const group = this.#host.router.system?.group;
+    if (group === undefined) return null;
+    return new Promise((resolve, reject) => {
+      group.read('linearizable', { onReadable: () => resolve(), onError: (_token, error) => reject(error) }, 0);
+    });
   }
 
   set(values: ReadonlyMap<string, string | null>): Promise<void> | null {
@@ -71,7 +79,13 @@ export class LastingSettings implements SettingChanges {
       overrides: this.#ofTopology.get(name) ?? null,
       ...(isLate && { ifRevision: replaces }),
     }));
-    const isStored = control.isEnabled && (await control.store(stored).catch(() => false));
+    const onFailed = (error: unknown): false => {
+      if (isLate || !changes.some(([name]) => decidesData(name))) return false;
+      for (const [name, change] of changes) if (this.#unstored.get(name) === change) this.#unstored.delete(name);
+      if (!this.#isStopped) this.#apply();
+      throw error;
+    };
+    const isStored = control.isEnabled && (await control.store(stored).catch(onFailed));
     for (const [name, change] of changes) {
       change.isInFlight = false;
       change.hasFailed = !isStored;

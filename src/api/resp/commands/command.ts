@@ -57,6 +57,8 @@ export interface LocalCommand extends CommandFacts {
   run(client: Client, request: Request, out: ReplyWriter): void;
   /** Returns the read command that replaces a subcommand which reads the keyspace. */
   readFor?(request: Request): AnyReadCommand | undefined;
+  /** Returns the command that replaces, outside a transaction, a request whose reply depends on other replicas. */
+  laterFor?(client: Client, request: Request): LaterCommand | null;
 }
 
 /**

@@ -1,14 +1,16 @@
+import { toKvorumError } from '../../../base/errors/error.js';
 import { globMatcher } from '../../../base/glob.js';
 import { block, multiple, string } from '../../../commands/syntax.js';
 import type { Client } from '../client.js';
 import { checkLookups } from '../checks.js';
 import { checkPattern } from '../patterns.js';
-import { SYNTAX_ERROR } from '../replies.js';
+import { Refusal, SYNTAX_ERROR } from '../replies.js';
 import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
 import { Settings } from '../settings.js';
-import type { RespCommand } from './command.js';
-import { SETTINGS } from './settings.js';
+import type { Transaction } from '../transaction.js';
+import type { Answer, RespCommand } from './command.js';
+import { decidesData, SETTINGS } from './settings.js';
 import { container, cString, type Subcommand } from './subcommands.js';
 
 /** CONFIG GET returns each setting once, and echoes a literal name in the client's spelling, as Redis does. */
@@ -52,20 +54,21 @@ function changeOne(client: Client, settings: Settings, name: string, text: strin
     : failed(name, `can't set immutable config: it is '${value}' here`);
 }
 
-/** CONFIG SET applies all changes or none: they are tried on scratch settings first. Its reply waits for the other replicas. */
-function set(client: Client, request: Request, out: ReplyWriter): void {
-  if (request.count % 2 === 1) {
-    out.error(SYNTAX_ERROR.message);
-    return;
-  }
+/** A valid CONFIG SET. */
+interface Change {
+  /** The names as the client has spelt them, for the audit log. */
+  readonly names: string;
+  readonly values: ReadonlyMap<string, string | null>;
+}
+
+/** Parses CONFIG SET, or returns an error line. All values apply or none, so they are tried on scratch settings. */
+function changeOf(client: Client, request: Request): Change | string {
+  if (request.count % 2 === 1) return SYNTAX_ERROR.message;
   const given = new Map<string, string>();
   const seen = new Set<string>();
   for (let at = 2; at < request.count; at += 2) {
     const name = request.byteString(at);
-    if (seen.has(name.toLowerCase())) {
-      out.error(failed(name, 'duplicate parameter'));
-      return;
-    }
+    if (seen.has(name.toLowerCase())) return failed(name, 'duplicate parameter');
     seen.add(name.toLowerCase());
     given.set(name, request.text(at + 1));
   }
@@ -73,14 +76,60 @@ function set(client: Client, request: Request, out: ReplyWriter): void {
   const values = new Map<string, string | null>();
   for (const [name, text] of given) {
     const error = changeOne(client, scratch, name, text);
-    if (error !== null) return out.error(error);
+    if (error !== null) return error;
     const setting = SETTINGS.get(name.toLowerCase());
     if (setting?.change !== undefined) values.set(...(setting.stored?.(text) ?? ([setting.name, text] as const)));
   }
+  return { names: [...given.keys()].join(' ').slice(0, 200), values };
+}
+
+/** Applies a change, and writes its outcome to the audit log. Null if there is nothing to wait for. */
+function apply(client: Client, { names, values }: Change): Promise<void> | null {
+  const audit = (result: string): void => client.server.audit(client, 'configSet', { names }, result);
   const storing = client.server.lastingSettings.set(values);
-  if (storing !== null) client.holdReplies(storing);
-  client.server.audit(client, 'configSet', { names: [...given.keys()].join(' ').slice(0, 200) }, 'ok');
+  if (storing === null) {
+    audit('ok');
+    return null;
+  }
+  return storing.then(
+    () => audit('ok'),
+    (error: unknown) => {
+      audit(toKvorumError(error).code);
+      throw error;
+    },
+  );
+}
+
+/** CONFIG SET in a transaction, or of values that need no majority. Its reply waits for the other replicas. */
+function set(client: Client, request: Request, out: ReplyWriter): void {
+  const change = changeOf(client, request);
+  if (typeof change === 'string') return out.error(change);
+  const storing = apply(client, change);
+  // The reply of EXEC is already written, so only closing the connection can withhold an untrue OK.
+  if (storing !== null) client.holdReplies(storing.catch(() => client.destroy()));
   out.ok();
+}
+
+/** The change of a valid CONFIG SET that decides over data; null for any other request of CONFIG. */
+function decisionOf(client: Client, request: Request): Change | null {
+  if (client.server.router.system === undefined || !request.is(1, 'set')) return null;
+  const change = changeOf(client, request);
+  return typeof change !== 'string' && [...change.values.keys()].some(decidesData) ? change : null;
+}
+
+async function setByMajority(client: Client, change: Change): Promise<Answer> {
+  await client.server.lastingSettings.confirmMajority();
+  await apply(client, change);
+  return (out) => out.ok();
+}
+
+/** Makes EXEC fail if a queued CONFIG SET needs a majority that is missing. */
+export function confirmQueuedSettings(client: Client, transaction: Transaction): Promise<void> | null {
+  const needsMajority = transaction.queued.some(
+    (each) => each.kind === 'local' && each.command.name === 'config' && decisionOf(client, each.request) !== null,
+  );
+  const confirming = needsMajority ? client.server.lastingSettings.confirmMajority() : null;
+  return confirming?.catch((error: unknown) => transaction.fail(Refusal.of(toKvorumError(error)))) ?? null;
 }
 
 /** CONFIG REWRITE writes no file, and tells whether the values of CONFIG SET will outlast a restart. */
@@ -148,7 +197,7 @@ const SUBCOMMANDS: readonly Subcommand[] = [
   },
 ];
 
-export const CONFIG: RespCommand = container(
+const CONTAINER = container(
   {
     name: 'config',
     arity: -2,
@@ -159,3 +208,11 @@ export const CONFIG: RespCommand = container(
   },
   SUBCOMMANDS,
 );
+
+export const CONFIG: RespCommand = {
+  ...CONTAINER,
+  laterFor(client, request) {
+    const change = decisionOf(client, request);
+    return change && { ...CONTAINER, kind: 'later', run: () => setByMajority(client, change) };
+  },
+};

@@ -31,6 +31,7 @@ import {
   type WriteCommand,
   type WritePlan,
 } from './command.js';
+import { confirmQueuedSettings } from './config.js';
 import { changeQueued, withFunctions } from './function-calls.js';
 import { answerHere } from './functions.js';
 import { isForeignFlush, replicateQueued, scriptEntry, scriptHead, withCaller } from './scripts.js';
@@ -158,8 +159,14 @@ function discard(client: Client, _request: Request, out: ReplyWriter): void {
   endTransaction(client);
 }
 
-/** Queued changes of scripts and libraries write to the system group, which cannot be part of the keyspace's entry. */
 function beforeExec(client: Client, request: Request): Promise<void> | null {
+  const { transaction } = client;
+  const confirming = transaction?.serverCommands ? confirmQueuedSettings(client, transaction) : null;
+  return confirming?.then(() => storeQueued(client, request) ?? undefined) ?? storeQueued(client, request);
+}
+
+/** Queued changes of scripts and libraries write to the system group, which cannot be part of the keyspace's entry. */
+function storeQueued(client: Client, request: Request): Promise<void> | null {
   const { transaction } = client;
   if (transaction === null || transaction.aborted) return null;
   const has = (name: string): boolean => transaction.queued.some(({ command }) => command.name === name);
