@@ -17,7 +17,10 @@ export interface Declaration {
   readonly founders: Membership | null;
   /** The members whose topology declares it. */
   readonly listedBy: readonly ReplicaId[];
-  /** Set if the last edit of a topology deleted the keyspace. Removing the members that list it is no such edit. */
+  /**
+   * Set if an edit deleted the keyspace from the last topology that listed it. Release 0.6 sets it at any deletion, and
+   * would then let a removal retire the keyspace, so each report clears it while a topology lists the keyspace.
+   */
   readonly isWithdrawn?: true | undefined;
   /** Set once it is withdrawn from all topologies: the members that may still store its data. */
   readonly keptBy?: readonly ReplicaId[] | undefined;
@@ -116,9 +119,9 @@ function relisted(before: Declaration, report: Report, isRebuilt: boolean): Decl
   const isEdited = isListed ? !before.listedBy.includes(self) : before.listedBy.includes(self) && !isRebuilt;
   const listedBy = remaining([...before.listedBy, self], cluster).filter((id) => isListed || id !== self);
   // The loss of the last topology that listed the keyspace completes no withdrawal: nobody has edited that topology.
-  const isOrphaned = listedBy.length === 0 && before.listedBy.length > 0;
-  const isWithdrawn = isEdited ? !isListed || undefined : isOrphaned ? undefined : before.isWithdrawn;
-  const isRetired = isWithdrawn === true && listedBy.length === 0;
+  const wasWithdrawn = before.isWithdrawn === true && before.listedBy.length === 0;
+  const isRetired = listedBy.length === 0 && (isEdited || wasWithdrawn);
+  const isWithdrawn = isRetired || undefined;
   const keptBy = isRetired ? (before.keptBy ?? cluster.members.map(({ id }) => id)) : undefined;
   const config = isListed && (isEdited || statesOptions) ? own : before.config;
   return { name, config, founders, listedBy, isWithdrawn, keptBy, wasRetired: isRetired || before.wasRetired };

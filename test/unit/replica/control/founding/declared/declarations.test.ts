@@ -51,3 +51,19 @@ t.test('the removal of the last member that lists a keyspace completes no withdr
   const later = { by: 'n1', cluster: members('145', '23') };
   t.equal(isRetiredAfter({ by: 'n1' }, later, later), false);
 });
+
+t.test('a report clears the mark by which a replica of 0.6 would let a removal retire a keyspace', async (t) => {
+  const listedBy = ['n2', 'n3'].map(replicaId);
+  const list = [{ name: 'orders', config: ORDERS, founders: null, listedBy, isWithdrawn: true as const }];
+  const report = { cluster: members('123'), rebuiltFolder: null, begun: [], isAsFounded: true, statesOptions: false };
+  for (const listed of [[ORDERS], []]) {
+    const after = withReport(
+      { list, reported: listedBy, revision: null },
+      { ...report, self: replicaId('n2'), listed },
+    );
+    t.strictSame(
+      after?.list.map(({ isWithdrawn }) => isWithdrawn),
+      [undefined],
+    );
+  }
+});
