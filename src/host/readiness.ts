@@ -37,10 +37,11 @@ export function groupChecks(sources: ReadinessSources, only?: ReadonlySet<GroupI
   const links = sources.links();
   const asked = { ...sources, links: () => links };
   // Partitions that are moving to or from this replica, or are under repair, are served by other replicas, and are not checked.
-  const isHeld = ({ group }: { readonly group: GroupId }): boolean =>
-    only?.has(group) !== false &&
-    sources.replica.system?.holds(group) !== false &&
-    sources.replica.repair.serves(group);
+  const isHeld = (member: Ordered | LeaderlessMember): boolean =>
+    // A new database must not take the others out of service, so only a probe that names it waits for it.
+    (only?.has(member.group) ?? sources.replica.system?.isBeginning(member) !== true) &&
+    sources.replica.system?.holds(member.group) !== false &&
+    sources.replica.repair.serves(member.group);
   const all = new Map<string, HealthCheck[]>();
   const add = (member: { readonly group: GroupId }, own: string | null, detail: string): void => {
     const trouble = sources.replica.declared?.waitsBecause(member.group) ?? own;

@@ -20,7 +20,7 @@ import { Databases } from './databases.js';
 import { StoredSettings } from './stored-settings.js';
 import { conflictsChange, withoutConflicts } from './conflicts-change.js';
 import { claim, release } from './database-numbers.js';
-import { candidatesOf, firstPlacement } from '../placement/first-placement.js';
+import { candidatesOf, firstPlacement, withRunningLeader } from '../placement/first-placement.js';
 import { admitGroups } from '../placement/heap-room.js';
 import {
   attemptOf,
@@ -188,11 +188,13 @@ export class RuntimeKeyspaces implements SystemControl {
       const membership = foundingMembership(cluster, intents);
       if (membership.voters.length === 0) throw new KvorumError('starting', 'The cluster has no members yet');
       const candidates = candidatesOf(membership, topology, [...group.drained, ...departing(intents)], group);
-      const placement = firstPlacement(config, candidates);
+      // The founders of a new cluster all run, although some of their links may still be connecting.
+      const isUp = (id: ReplicaId): boolean => group.isUp(id) || (origin === 'topology' && group.member.raft.term <= 1);
+      const placement = firstPlacement(config, candidates, isUp);
       const database = origin === 'topology' ? this.#positionOf(name) : this.databases.numberFor(config);
       const isCreated = origin === 'created' && database < KEYSPACES_MAX;
       const record: KeyspaceRecord = {
-        config: this.#readableByAll(config),
+        config: this.#readableByAll(withRunningLeader(config, membership.voters.filter(isUp))),
         membership,
         database,
         ...placement,

@@ -21,7 +21,7 @@ import { candidatesOf } from '../placement/first-placement.js';
 import { ChildElections } from '../leaders/child-elections.js';
 import { GroupNames } from './group-names.js';
 import { AppliedLibraries } from '../catalog/library-records.js';
-import { MoveDriver } from '../placement/move-driver.js';
+import { coreOf, MoveDriver } from '../placement/move-driver.js';
 import { PartitionRecovery, type LostCopies } from '../placement/partition-recovery.js';
 import { rackStatement, readRack } from '../placement/racks.js';
 import { Rebalancer } from '../placement/rebalancer.js';
@@ -41,10 +41,13 @@ import {
 import { Splitter, type SplitterOptions } from '../splits/splitter.js';
 import type { DeclaredGroups } from '../founding/declared/declared-groups.js';
 import type { Leadership } from '../leaders/leadership.js';
+import { intentOf } from '../members/intents.js';
 import { Reconciler, type ReconcilerOptions } from '../members/reconciler.js';
 
 /** Polling interval of a split while writes are held. */
 const STEP_MS = 2;
+/** The time in which the groups of a new keyspace elect leaders, and hand over to the preferred ones. */
+const BEGINNING_MS = 15_000;
 
 export const SYSTEM_CONFIG: OrderedKeyspaceConfig = {
   name: '~system',
@@ -84,7 +87,7 @@ export interface SystemGroupOptions extends Pick<SplitterOptions, 'isLost' | 'on
   readonly lost?: LostCopies;
   /** Counts the forwarded requests that await a response. */
   readonly forwarded: () => number;
-  readonly topology: Pick<Topology, 'memory' | 'repair' | 'replicas' | 'timing'>;
+  readonly topology: Pick<Topology, 'keyspaces' | 'memory' | 'repair' | 'replicas' | 'timing'>;
   readonly logger: Logger;
 }
 
@@ -128,6 +131,8 @@ export class SystemGroup {
   #revision = 0;
   /** Whether the data of groups that were dropped while this replica was down has been handed over for deletion. */
   #isClean = false;
+  /** The times at which this replica saw keyspaces being created, by name. */
+  readonly #createdMs = new Map<string, number>();
   #records: readonly PlacedRecord[] = [];
   /** The participants of each local group that is a placed partition. */
   readonly #placed = new Map<GroupId, readonly ReplicaId[]>();
@@ -179,6 +184,26 @@ export class SystemGroup {
   /** Whether the replica is connected; true for this replica itself. */
   isUp(replica: ReplicaId): boolean {
     return replica === this.#options.self || this.#options.isUp(replica);
+  }
+
+  /** Whether the replica's addition is recorded, and waits for its first start. */
+  isAwaited(replica: ReplicaId): boolean {
+    return intentOf(this.reconciler.intents, replica)?.stage === 'awaited';
+  }
+
+  /**
+   * Whether the member is of a keyspace that was created at run time, and has yet to begin here. False for a member that
+   * catches up with the data of an earlier run, for which a rolling restart must wait.
+   */
+  isBeginning(member: AnyMember): boolean {
+    if (isLeaderless(member) ? member.isServing : member.caughtUp) return false;
+    const record = this.#records.find((each) => isGroupOf(each, member.group));
+    const isDeclared = this.#options.topology.keyspaces.some(({ name }) => name === record?.config.name);
+    if (record === undefined || record.isSplit === true || isDeclared) return false;
+    const ageMs = this.#options.clock.monotonicMs() - (this.#createdMs.get(record.config.name) ?? -Infinity);
+    if (ageMs < BEGINNING_MS) return true;
+    if (isLeaderless(member)) return member.status().state === 'starting' && member.reader.size === 0;
+    return coreOf(member)?.term === 0;
   }
 
   /** The placed partitions that cannot go on with the holders that are up. */
@@ -298,6 +323,7 @@ export class SystemGroup {
     if (isNew && !this.#isPreparing()) {
       const before = this.#records;
       const needsCheckpoint = this.#follow();
+      if (this.#isClean) this.#noteCreations(before, nowMs);
       this.#childElections.followDatabases(before, this.#records, nowMs);
       this.#rebalancer.check(this.#records);
       // Checkpoint the records, since a restart knows only the checkpoint until there is a leader. Split reports can be
@@ -312,6 +338,12 @@ export class SystemGroup {
     if (this.#isPollScheduled || !(this.#splitter.isUrgent(nowMs) || this.#childElections.isUrgent)) return;
     this.#isPollScheduled = true;
     this.#options.scheduler.after(STEP_MS, () => this.#poll());
+  }
+
+  #noteCreations(before: readonly PlacedRecord[], nowMs: number): void {
+    for (const [name, atMs] of this.#createdMs) if (nowMs - atMs >= BEGINNING_MS) this.#createdMs.delete(name);
+    const known = new Set(before.map(({ config }) => config.name));
+    for (const { config } of this.#records) if (!known.has(config.name)) this.#createdMs.set(config.name, nowMs);
   }
 
   /** Whether the latest records create a group whose checkpoint the splitter is still writing. */

@@ -2,7 +2,7 @@ import type { ReplicaId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { preferredLeaders } from '../../../cluster/planner/leaders.js';
 import { plan } from '../../../cluster/planner/plan.js';
-import type { Candidate, Factor, Plan } from '../../../cluster/planner/types.js';
+import type { Assignment, Candidate, Factor, Plan } from '../../../cluster/planner/types.js';
 import type { KeyspaceConfig, PlacementConfig, Topology } from '../../../config/topology.js';
 import type { Membership } from '../../../engines/raft/membership.js';
 import type { KeyspaceRecord } from '../metadata/records.js';
@@ -44,28 +44,66 @@ export function copiesOf({ placement }: KeyspaceConfig, replicas: number, region
   return placement.copies * (placement.perRegion ? regions : 1);
 }
 
-/** Chooses the initial placement of a new keyspace. Throws bad_request if there are too few replicas. */
+/** Chooses the initial placement of a new keyspace, on replicas that run. Throws bad_request if there are too few replicas. */
 export function firstPlacement(
   { engine, name, partitions, placement }: KeyspaceConfig,
   candidates: readonly Candidate[],
-): Pick<KeyspaceRecord, 'assignment' | 'leaders'> {
+  isUp: (id: ReplicaId) => boolean,
+): Pick<KeyspaceRecord, 'assignment' | 'leaders' | 'target'> {
   if (placement === undefined) return {};
   const factor = factorOf(placement, candidates);
-  const { assignment, violations } = plan({ partitions, factor, candidates, current: null, keyspace: name });
+  const request = { partitions, factor, candidates, current: null, keyspace: name };
+  const chosen = withoutAbsent(candidates, placement, isUp);
+  const { assignment, violations } = plan({ ...request, candidates: chosen });
   for (const violation of violations) {
     if (violation.rule !== 'copies') continue;
     const { placed, region, required } = violation;
     const where = region === null ? 'the cluster has' : `region ${region} has`;
     throw new KvorumError('bad_request', `Each partition needs ${required} replicas, and ${where} ${placed}`);
   }
-  if (engine === 'lww' || engine === 'causal') return { assignment };
+  // Copies that share a rack or region only because replicas are down move apart when those replicas return.
+  const target = chosen === candidates ? assignment : plan({ ...request, current: assignment }).assignment;
+  const placed = { assignment, ...(spreadOf(target, candidates) > spreadOf(assignment, candidates) && { target }) };
+  if (engine === 'lww' || engine === 'causal') return placed;
   const leaders: readonly (ReplicaId | null)[] = preferredLeaders({
-    assignment,
+    // A semisync partition begins with its preferred leader, whereas a raft partition elects any holder.
+    assignment: assignment.map((holders) =>
+      engine === 'semisync' && holders.some(isUp) ? holders.filter(isUp) : holders,
+    ),
     candidates,
     region: placement.leaderRegion,
     keyspace: name,
   });
-  return { assignment, leaders };
+  return { ...placed, leaders };
+}
+
+/** Leaves out the replicas that are down, except those that the number of copies needs. */
+function withoutAbsent(
+  candidates: readonly Candidate[],
+  { copies, perRegion }: PlacementConfig,
+  isUp: (id: ReplicaId) => boolean,
+): readonly Candidate[] {
+  let chosen = candidates;
+  for (const absent of candidates.filter(({ id }) => !isUp(id))) {
+    const others = chosen.filter((each) => each !== absent);
+    if (others.filter(({ region }) => !perRegion || region === absent.region).length >= copies) chosen = others;
+  }
+  return chosen;
+}
+
+/** The number of regions and racks that hold a partition, summed over all partitions. */
+function spreadOf(assignment: Assignment, candidates: readonly Candidate[]): number {
+  return assignment.reduce((sum, ids) => {
+    const holders = candidates.filter(({ id }) => ids.includes(id));
+    const racks = new Set(holders.map(({ id, rack, region }) => (rack === null ? id : `${region}/${rack}`)));
+    return sum + racks.size + new Set(holders.map(({ region }) => region)).size;
+  }, 0);
+}
+
+/** Replaces the first leader of a new semisync keyspace if that replica is not among the `running` voters. */
+export function withRunningLeader(config: KeyspaceConfig, running: readonly ReplicaId[]): KeyspaceConfig {
+  if (config.engine !== 'semisync' || running.includes(config.leader)) return config;
+  return { ...config, leader: running[0] ?? config.leader };
 }
 
 /** Plans a balanced assignment that keeps as many copies in place as it can. */

@@ -1,0 +1,63 @@
+import t from 'tap';
+import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
+import { controlOf, holders, put, settle } from '../members/support.js';
+
+function failedChecks(cluster: VirtualCluster): string[] {
+  return cluster.running.flatMap(({ router }) => router.readiness().flatMap(({ detail, ok }) => (ok ? [] : detail)));
+}
+
+for (const engine of ['raft', 'semisync', 'lww', 'causal']) {
+  t.test(`new ${engine} keyspaces begin while a replica is down, and the others stay ready`, async (t) => {
+    const cluster = await VirtualCluster.start(t, { hasDisks: true });
+    await cluster.stop('n1');
+    await cluster.sleep(4000);
+    const failed = new Set<string>();
+    const stop = cluster.time.scheduler.every(20, () => {
+      for (const detail of failedChecks(cluster)) failed.add(detail);
+    });
+    t.teardown(stop);
+    for (const copies of [2, 3, 0]) {
+      const name = `copies${copies}`;
+      await controlOf(cluster, 'n2').system.create(name, {
+        engine,
+        partitions: 4,
+        ...(copies > 0 && { replicationFactor: copies }),
+        ...(engine === 'semisync' && { promotion: 'manual' }),
+      });
+      if (copies === 2) t.equal(holders(cluster, 'n2'), 'n2,n3');
+      const outcomes = await Promise.all(Array.from('abcdefgh', (key) => put(cluster, 'n2', name, key)));
+      t.strictSame([...new Set(outcomes)], ['ok'], name);
+    }
+    t.strictSame([...failed], []);
+  });
+}
+
+t.test('a keyspace that cannot begin fails only the probe that names it, also after a restart', async (t) => {
+  const cluster = await VirtualCluster.start(t, {
+    hasDisks: true,
+    topology: { replicas: [{ region: 'eu' }, { region: 'us' }, { region: 'us' }, { region: 'eu' }, { region: 'eu' }] },
+  });
+  for (const id of ['n2', 'n3']) await cluster.stop(id);
+  await cluster.sleep(4000);
+  await controlOf(cluster, 'n1').system.create('half', { partitions: 4, replicasPerRegion: 1 });
+  t.strictSame(failedChecks(cluster), []);
+  const { router } = await cluster.restart('n1');
+  await cluster.ready();
+  t.hasStrict(
+    router.readiness(['half']).find(({ ok }) => !ok),
+    { name: 'keyspace half' },
+  );
+});
+
+t.test('copies that began in one rack spread when the other rack returns', async (t) => {
+  const replicas = [{ rack: 'a' }, { rack: 'a' }, { rack: 'b' }];
+  const cluster = await VirtualCluster.start(t, { hasDisks: true, topology: { replicas } });
+  await cluster.stop('n3');
+  await cluster.sleep(4000);
+  await controlOf(cluster, 'n1').system.create('pairs', { partitions: 2, replicationFactor: 2 });
+  t.equal(await put(cluster, 'n1', 'pairs', 'k'), 'ok');
+  await cluster.start('n3');
+  await settle(cluster, 'n1');
+  const { assignment = [] } = controlOf(cluster, 'n1').records[0] ?? {};
+  t.strictSame(assignment.map((ids) => ids.toSorted().join()).toSorted(), ['n1,n3', 'n2,n3']);
+});
