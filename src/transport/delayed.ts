@@ -91,6 +91,7 @@ class DelayedTransport extends WrappedTransport {
       admits: (peer, folder) => handlers.admits(peer, folder),
       onPeerBusy: () => handlers.onPeerBusy?.(),
       onPeerBlocked: (blockedMs) => handlers.onPeerBlocked?.(blockedMs),
+      isAwaited: (peer) => handlers.isAwaited?.(peer) === true,
       knownFolderOf: (peer) => handlers.knownFolderOf?.(peer) ?? null,
       onDisowned: (by) => handlers.onDisowned?.(by),
       onDialFailed: (peer, isAbsent) => handlers.onDialFailed?.(peer, isAbsent),

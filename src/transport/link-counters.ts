@@ -35,3 +35,8 @@ export class LinkCounters {
     return { peer, address, connected, queuedBytes, ...traffic, closedBy: this.reasons(), lastError };
   }
 }
+
+/** Whether a close reason, or a link's `lastError`, shows only that no process answers at the peer's address. */
+export function isAbsence(reason: string): boolean {
+  return /^(unreachable|handshake_timeout)\b/.test(reason);
+}

@@ -62,8 +62,8 @@ export interface AddressExchange {
   obstacleToMove(peer: ReplicaId, incarnation: number, address: string): string | null;
   /** Decides `Hello.toMember`. */
   seeks(peer: ReplicaId): boolean;
-  /** Reports a Hello with `toMember` from an unknown replica. `admits` is then asked again. */
-  onSought(by: ReplicaId, address: string): void;
+  /** Reports a Hello with `toMember`, and its `toFolder`, before `admits` is asked. */
+  onSought(by: ReplicaId, address: string, toFolder?: string): void;
 }
 
 /** The notice of a replica whose event loop a long command blocks. All fields are whole milliseconds. */
@@ -98,6 +98,8 @@ export interface TransportHandlers {
    * peer's address: nothing listens there, the name does not exist, or the process there does not know this replica.
    */
   onDialFailed?(peer: ReplicaId, isAbsent: boolean): void;
+  /** Whether `peer` is a new replica that has yet to start, so that its absence is no fault. */
+  isAwaited?(peer: ReplicaId): boolean;
   /** The data directory to which `peer` is bound here; null if there is none. Sent in the Hello. */
   knownFolderOf?(peer: ReplicaId): string | null;
   /** Reports the Hello of an unknown replica that knows this one with another data directory. */

@@ -170,7 +170,7 @@ t.test('--join waits to be added, and forms nothing', async (t) => {
   const ready = await fetch(`${topology.http[0]}/readyz?verbose`);
   t.equal(ready.status, 503);
   const text = await ready.text();
-  t.matchStrict(text, /\[-\]formation failed: .*n1 waits to be added: kvorum member add n1 --peer /);
+  t.matchStrict(text, /\[-\]formation failed: .*n1 waits for a member to connect/);
   t.matchStrict(text, /\[-\]group default\/0 failed: waits to be added/);
   server.signal('SIGTERM');
   t.equal(await server.ended(), 0);

@@ -252,11 +252,9 @@ export class InboundLinks {
     return { ...refusal, code: 'duplicate_replica', text };
   }
 
-  private admits({ address, folder, from, toMember }: Hello): Admission {
+  private admits({ address, folder, from, toFolder, toMember }: Hello): Admission {
     const { handlers } = this.context;
-    const refusal = handlers.admits(from, folder);
-    if (refusal !== 'unknown_replica' || toMember !== true || address === undefined) return refusal;
-    handlers.addresses?.onSought(from as ReplicaId, address);
+    if (toMember === true && address !== undefined) handlers.addresses?.onSought(from as ReplicaId, address, toFolder);
     return handlers.admits(from, folder);
   }
 

@@ -25,7 +25,7 @@ import {
   type HelloAnswer,
 } from '../../wire/handshake.js';
 import { FRAME_BODY_BYTES_MAX, NONCE_BYTES } from '../../wire/protocol.js';
-import type { LinkCounters } from '../link-counters.js';
+import { isAbsence, type LinkCounters } from '../link-counters.js';
 import type { Envelope } from '../transport.js';
 import { BlockedPeer } from './blocked-peer.js';
 import { DISPUTED } from './clones.js';
@@ -354,10 +354,12 @@ export class OutboundLink {
     this.counters.closed(reason, detail);
     const { self, cluster } = this.context.identity;
     const fields = { self, cluster, address: this.address, detail };
-    // A restarting peer is logged as information; one still absent at the maximum backoff as a warning.
+    // A restarting peer is logged as information; one still absent at the maximum backoff as a warning, unless it has yet to start.
     if (TRANSIENT_REASONS.has(reason) && this.pauseMs < this.context.timings.reconnectMaxMs) {
       this.context.log.info('peer_connection_closed', { peer: this.peer.id, reason, ...fields });
-    } else this.context.log.warn('peer_connection_closed', this.peer.id, reason, fields);
+    } else if (!isAbsence(reason) || this.context.handlers.isAwaited?.(this.peer.id) !== true) {
+      this.context.log.warn('peer_connection_closed', this.peer.id, reason, fields);
+    }
     // After a nudge during the handshake, the refusal may be outdated: retry once without the long pause.
     this.refused = LASTING_REFUSALS.has(reason) && !this.nudged;
     this.hasFailed = !connection.established && reason !== 'moved';

@@ -26,6 +26,8 @@ export interface ClusterAdmissionOptions {
   memberships(): readonly Membership[];
   /** The committed membership of every group. */
   committed(): readonly Membership[];
+  /** Whether this replica has caught up with a leader, and so knows the current members. */
+  isCurrent(): boolean;
   /** Called once with the groups' initial membership when the bootstrap completes, unless it did before this start. */
   onBootstrapped(membership: Membership): void;
   /** Called when the introduced members change. The callee must call `onMembership`, but not re-entrantly. */
@@ -41,6 +43,8 @@ const PEER_MAY_BE_WRONG: ReadonlySet<string> = new Set(['wrong_cluster', 'wrong_
 
 /** Time after the start during which requests wait for the bootstrap; later they fail with the reason for the delay. */
 const BOOTSTRAP_GRACE_MS = 1000;
+/** Time after the start within which the members reach a joining replica, even on a busy host. */
+const CONTACT_GRACE_MS = 30_000;
 
 /**
  * Decides whether this replica takes part (the cluster is bootstrapped, or the replica joins one), and which peers may
@@ -65,6 +69,8 @@ export class ClusterAdmission {
   /** The members that this replica introduces to its peers; `#unsent` holds the peers that lack the current list. */
   #advertised: readonly IntroducedMember[] = [];
   readonly #unsent = new Set<ReplicaId>();
+  /** The last member that has dialled this replica as a member or as joining, which shows that its addition is recorded. */
+  #soughtBy: ReplicaId | null = null;
   #open: boolean;
   #startedMs = 0;
   #nowMs = 0;
@@ -182,6 +188,7 @@ export class ClusterAdmission {
   /** Records that a peer refused this replica's handshake. Throws storage_failed. */
   onRefused(by: ReplicaId, code: string, text: string): void {
     if (code === 'foreign_folder' && this.onDisowned(by)) return;
+    if (by === this.#soughtBy) this.#soughtBy = null; // The addition may have been cancelled.
     if (this.#refusals.get(by)?.text === text) return;
     this.#refusals.set(by, { code, text });
     // Not an error: this replica may be waiting to be added.
@@ -219,11 +226,17 @@ export class ClusterAdmission {
     return this.#open && this.#isMember(this.#options.self) && this.#isMember(peer);
   }
 
-  /** Admits an unknown member that looks for this replica, unless this replica knows the members by itself. */
-  onSought(by: ReplicaId, address: string): void {
+  /**
+   * Admits an unknown member that looks for this replica, if this replica is empty or may have missed the member's addition.
+   * Only this cluster knows the random id of this data directory, so `toFolder` tells a member from a stranger (rule M5).
+   */
+  onSought(by: ReplicaId, address: string, toFolder?: string): void {
     const { addresses, self, storage } = this.#options;
-    if (this.#bootstrap?.prepared.length !== 0) return;
-    if (!this.#isMember(self) || storage.repair.rebuildsAll) addresses.addContact(by, address);
+    if (this.#bootstrap === null) return;
+    this.#soughtBy = by;
+    if (checkAdmission(by, null, this.#known) !== 'unknown_replica') return;
+    const isEmpty = this.#bootstrap.prepared.length === 0 && (!this.#isMember(self) || storage.repair.rebuildsAll);
+    if (isEmpty || (toFolder === storage.folder && !this.#options.isCurrent())) addresses.addContact(by, address);
   }
 
   /** The data directories under which a member is known here. */
@@ -323,7 +336,7 @@ export class ClusterAdmission {
   }
 
   #state(waits: boolean): string {
-    if (waits) return this.#bootstrap?.hasMetCluster === true ? this.#howToAdd : `${this.#howToAdd}. ${AFTER_LOSS}`;
+    if (waits) return this.#unaddedState;
     if (this.#bootstrap === null) {
       const why = votes(this.#options.topology) ? 'the replica has no storage' : 'no keyspace votes';
       return `${why}, so no bootstrap is needed`;
@@ -331,12 +344,26 @@ export class ClusterAdmission {
     return this.#bootstrap.joined ? 'joins a cluster that exists' : 'formed';
   }
 
+  /** Advises `member add` only on evidence, or after a long silence: a new host usually starts after that command. */
+  get #unaddedState(): string {
+    const { self, topology } = this.#options;
+    if (this.#soughtBy !== null) return `the addition of ${self} is recorded, and it waits for the cluster's data`;
+    if (this.#bootstrap?.hasMetCluster === true || this.#refusals.size > 0) return this.#howToAdd;
+    const silence = `as a joining replica, ${self} waits for a member to connect`;
+    if (topology.replicas.length > 1 && this.#nowMs - this.#startedMs < CONTACT_GRACE_MS) return silence;
+    return `${silence}. Unless \`kvorum member list\` shows it, ${this.#addAdvice}. ${AFTER_LOSS}`;
+  }
+
   get #howToAdd(): string {
+    const why = this.#bootstrap?.joined === true ? 'as a joining replica,' : 'the cluster exists, and';
+    return `${why} ${this.#addAdvice}`;
+  }
+
+  get #addAdvice(): string {
     const { self, topology } = this.#options;
     const own = topology.replicas.find(({ id }) => id === self)?.peer.advertise;
     const address = own === undefined ? 'host:port' : formatAddress(own);
-    const why = this.#bootstrap?.joined === true ? 'as a joining replica,' : 'the cluster exists, and';
-    return `${why} ${self} waits to be added: kvorum member add ${self} --peer ${address}`;
+    return `${self} waits to be added: kvorum member add ${self} --peer ${address}`;
   }
 
   /** The reason why an emptied founder waits; null if it has no founding note, or a member has answered. */

@@ -17,7 +17,7 @@ export interface KnownPeers {
   readonly memberships: readonly Membership[];
   /** Peers' introductions, newest last; used only for ids that neither the topology nor a membership names. */
   readonly introductions: readonly Introduction[];
-  /** Members that found this replica while it was empty. They count like replicas of the topology. */
+  /** Members that found this replica while it was empty or outdated. They count like replicas of the topology. */
   readonly contacts?: readonly ReplicaId[];
   /** Replicas that `kvorum recover` removed. */
   readonly former?: readonly ReplicaId[];

@@ -75,7 +75,7 @@ export class AddressBook {
     return this.#entries.get(id)?.statement;
   }
 
-  /** The members that found this replica while it was empty. */
+  /** The members that found this replica while it was empty or outdated. */
   get contacts(): readonly ReplicaId[] {
     return [...this.#entries].flatMap(([id, { isContact }]) => (isContact === true ? id : []));
   }

@@ -26,6 +26,6 @@ export function openExchange({ addresses, admission, guard, links }: ExchangePar
     isRemoved: (peer) => addresses.isRemoved(peer),
     obstacleToMove: (peer, incarnation, address) => guard.obstacleTo(peer, incarnation, address),
     seeks: (peer) => admission.seeks(peer),
-    onSought: (by, address) => admission.onSought(by, address),
+    onSought: (by, address, toFolder) => admission.onSought(by, address, toFolder),
   };
 }

@@ -85,6 +85,7 @@ class GateBench {
       committed: () => this.#memberships ?? [this.committed],
       onBootstrapped: () => void this.formed++,
       onSecondCluster: () => undefined,
+      isCurrent: () => false,
       onIntroduced: () => void this.asked++,
       onDirectoryReplaced: (peer) => void this.forgot.push(peer),
     });
@@ -215,7 +216,9 @@ t.test('a replica that joins is to be added, unless a member refuses it', async 
   const others = membership({ voters: [N1, N2] });
   bench.latest = bench.committed = { ...others, members: others.members.filter(({ id }) => id !== N3) };
   const failed = () => bench.gate.checks().filter(({ ok }) => !ok);
-  t.matchStrict(failed(), [{ name: exactly('formation'), detail: /kvorum member add n3/ }]);
+  t.matchStrict(failed(), [{ name: exactly('formation'), detail: /n3 waits for a member to connect$/ }]);
+  bench.gate.onTick(60_000);
+  t.matchStrict(failed(), [{ name: exactly('formation'), detail: /kvorum member add n3.*init --anew/ }]);
   bench.gate.onRefused(N1, 'foreign_folder', 'wiped');
   t.strictSame(failed(), [{ name: 'admission', ok: false, detail: 'wiped' }], 'it is a member whose disk was wiped');
 });
