@@ -30,7 +30,7 @@ export interface MemberChange {
   readonly replaced_by: string | null;
   /** Completes the sentence "The change waits for". */
   readonly waits_for: string;
-  /** True if a replica must start, or an operator must act. */
+  /** True if a member must start again, or an operator must act. */
   readonly blocked: boolean;
   /** The keyspaces that lose the writes which only this unreachable replica has. */
   readonly may_lose: readonly string[];

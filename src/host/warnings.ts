@@ -14,6 +14,7 @@ import {
 import { OrderedMember } from '../replica/groups/ordered/member.js';
 import type { Replica } from '../replica/loop/replica.js';
 import type { Certificates } from '../tls/certificates.js';
+import { isAbsence } from '../transport/link-counters.js';
 import type { Transport } from '../transport/transport.js';
 import { partitionWarnings } from './partition-warnings.js';
 import { repairWarnings } from './repair-warnings.js';
@@ -57,9 +58,7 @@ export class Warnings {
   get all(): readonly Warning[] {
     const others = this.#all.filter(
       ({ name }) =>
-        !/^(certificate_|copy_|copies_|partitions_|keyspace_full$|replica_empty$|import_|founder_|address_not_)/.test(
-          name,
-        ),
+        !/^(certificate_|copy_|copies_|partitions_|keyspace_|replica_empty$|import_|founder_|address_not_)/.test(name),
     );
     const linked = this.#sources.transport.status().flatMap(({ connected, peer }) => (connected ? String(peer) : []));
     const lasting = others.filter(({ name, peer = '' }) => name !== 'peer_unreachable' || !linked.includes(peer));
@@ -76,6 +75,7 @@ export class Warnings {
         name: 'copies_missing',
         detail: `Keyspace ${keyspace} was declared again: restart ${replica.self} to open its copy`,
       })),
+      ...undeclaredWarnings(replica),
       ...(replica.moveGuard?.refused ?? []).map(([id, address]): Warning => ({
         name: 'address_not_followed',
         detail:
@@ -111,7 +111,9 @@ export class Warnings {
       heapShare: heap?.share ?? null,
       blockedMs: metrics.blockedMs(),
       slowRequests: metrics.slowRequests(),
-      links: transport.status(),
+      links: transport
+        .status()
+        .filter(({ lastError, peer }) => replica.system?.isAwaited(peer) !== true || !isAbsence(lastError ?? '')),
       followers: [...ofRaft(replica), ...ofSemisync(replica)],
       restarts,
       certificates: this.#certificates(),
@@ -131,6 +133,15 @@ export class Warnings {
   close(): void {
     this.#stop();
   }
+}
+
+function undeclaredWarnings({ declared }: Replica): Warning[] {
+  const names = [...(declared?.adopted.keys() ?? [])].sort();
+  if (names.length === 0) return [];
+  const detail =
+    `the topology lacks keyspace${names.length === 1 ? '' : 's'} ${names.join(', ')}, which the cluster still serves. ` +
+    'Add the declaration, and restart the replica. A keyspace ends only when it is deleted from every topology that lists it';
+  return [{ name: 'keyspace_undeclared', detail }];
 }
 
 function importWarnings({ members }: Replica): Warning[] {
@@ -163,7 +174,7 @@ function boundWarnings({ accounts }: Replica): Warning[] {
     if (refusal === null) return [];
     const cause =
       bound?.isSoft === true
-        ? `${name} exceeds maxmemory (${bound.maxBytes} bytes), and refuses writes`
+        ? `${name} exceeds maxmemory (${bound.maxBytes} bytes), and refuses Redis writes`
         : refusal.message;
     const remedy = `delete keys, or raise the bound with kvorum keyspace alter ${name} --max-bytes`;
     return { name: 'keyspace_full', detail: `${cause}: ${remedy} (docs/cache.md)` };

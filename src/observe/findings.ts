@@ -49,12 +49,13 @@ const CLOCK_MS_MAX = 1000;
 export function findingsOf(examined: readonly Examined[]): readonly Finding[] {
   const answered = examined.filter((each): each is Answered => typeof each.status !== 'string');
   const down = downReplicas(examined, answered);
-  const regions = downRegions(answered, down);
-  const inRegions = new Set([...regions.values()].flat());
+  const awaited = awaitedReplicas(examined);
+  const regions = downRegions(answered, new Set([...down].filter((id) => !awaited.has(id))));
+  const explained = new Set([...[...regions.values()].flat(), ...[...down].filter((id) => awaited.has(id))]);
   return [
     ...[...regions].map(regionDown),
     ...causesFirst([
-      ...examined.flatMap((each) => (inRegions.has(each.id) ? [] : ofReplica(each, down))),
+      ...examined.flatMap((each) => (explained.has(each.id) ? [] : ofReplica(each, down))),
       ...absences(answered),
     ]),
     ...tombstones(answered, down),
@@ -67,6 +68,31 @@ export function findingsOf(examined: readonly Examined[]): readonly Finding[] {
     ...evictionOptions(answered),
     ...voters(answered),
   ];
+}
+
+/** The findings that show a fault: all but those of a change that only waits for the first start of its new replica. */
+export function faultsAmong(findings: readonly Finding[], examined: readonly Examined[]): readonly Finding[] {
+  const awaited = awaitedReplicas(examined);
+  const replaced = statusesOf(examined)
+    .flatMap(({ member_changes: changes = [] }) => changes)
+    .flatMap(({ id, replaced_by: successor }) => (successor !== null && awaited.has(successor) ? id : []));
+  return findings.filter(({ finding, replica }) =>
+    finding === 'member_joining' ? !awaited.has(replica) : finding !== 'member_leaving' || !replaced.includes(replica),
+  );
+}
+
+/** The joining replicas that have yet to start. The change of a replica that has run and stopped is blocked. */
+function awaitedReplicas(examined: readonly Examined[]): ReadonlySet<string> {
+  const statuses = statusesOf(examined);
+  const linked = statuses.flatMap(({ links }) => links.flatMap(({ connected, peer }) => (connected ? peer : [])));
+  const changes = statuses.flatMap(({ member_changes: own = [] }) => own);
+  return new Set(
+    changes.flatMap(({ blocked, id, state }) => (state === 'joining' && !blocked && !linked.includes(id) ? id : [])),
+  );
+}
+
+function statusesOf(examined: readonly Examined[]): readonly ExaminedStatus[] {
+  return examined.flatMap(({ status }) => (typeof status === 'string' ? [] : status));
 }
 
 /** The findings about the cluster that one replica gives for all. The remedy of each may end the later ones. */

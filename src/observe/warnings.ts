@@ -30,6 +30,7 @@ export const WARNING_NAMES = [
   'import_unfinished',
   'founder_unguarded',
   'address_not_followed',
+  'keyspace_undeclared',
 ] as const;
 export type WarningName = (typeof WARNING_NAMES)[number];
 

@@ -40,7 +40,7 @@ export interface MemberChange {
   readonly replacedBy: ReplicaId | null;
   /** Completes the sentence "The change waits for". */
   readonly waitsFor: string;
-  /** True if the change does not advance before a replica is started or an operator acts. */
+  /** True if the change does not advance before a member is restarted or an operator acts. */
   readonly isBlocked: boolean;
   /** The keyspaces in which the removal of an unreachable replica discards the writes that only it has. */
   readonly mayLose: readonly string[];

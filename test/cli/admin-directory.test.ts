@@ -72,9 +72,9 @@ t.test('hosts with two replicas are added, withdrawn, replaced and removed', { t
   t.equal(listedIn('n2'), 'n1-1 n1-2 n2-1 n2-2');
   t.matchStrict(await kvorum('member list --wait --timeout 2000'), {
     exit: 5,
-    stderr: /n2-2 is blocked from joining: it waits for n2-2 to run/,
+    stderr: /n2-2 is joining: it waits for n2-2 to run/,
   });
-  t.matchStrict(await kvorum('doctor'), { exit: 9, stdout: /n2-1 +member_change_blocked/ });
+  t.matchStrict(await kvorum('doctor'), { exit: 0, stdout: /n2-1 +member_joining/ });
   t.hasStrict(await kvorum('member cancel n2'), { exit: 0, stdout: 'n2 is not joining\n' });
   t.equal(listedIn('.'), 'n1-1 n1-2');
   t.equal(statSync(fileOf('.')).mode & 0o777, 0o600);
@@ -107,7 +107,7 @@ t.test('hosts with two replicas are added, withdrawn, replaced and removed', { t
   t.hasStrict(await kvorum('get greeting'), { exit: 0, stdout: 'hello\n' });
 
   const byHand = await kvorum('member replace n4-2 other --peer db5:7101 --detach');
-  t.matchStrict(byHand, { exit: 0, stdout: /^n4-2 is blocked from leaving: it waits for its replacement other/m });
+  t.matchStrict(byHand, { exit: 0, stdout: /^n4-2 is leaving: it waits for its replacement other/m });
   await kvorum('member cancel other');
   await settle();
   t.equal(listedIn('.'), 'n4-1 n4-2');

@@ -3,7 +3,7 @@ import { systemClock } from '../../base/clock.js';
 import { ERRORS } from '../../base/errors/catalogue.js';
 import { toKvorumError } from '../../base/errors/error.js';
 import type { Status } from '../../client/status.js';
-import { findingsOf, type Examined, type Finding } from '../../observe/findings.js';
+import { faultsAmong, findingsOf, type Examined, type Finding } from '../../observe/findings.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
 import { keyspacesMarkedBy05, UNFINISHED_05 } from '../transfer/follow/legacy/marks.js';
@@ -12,7 +12,7 @@ import { learnMembers } from './learn-members.js';
 
 const EXAMPLES = `
 Collects the health checks and warnings of every replica, then compares their versions, clocks, addresses and members.
-Exit code 9 if there is a finding.
+Exit code 9 if there is a finding, other than a change that waits for the start of its new replica.
 
 Examples:
   $ kvorum doctor
@@ -31,7 +31,7 @@ export function doctorCommand(): Command {
         printTable(['replica', 'finding', 'detail'], rowsOf(findings));
       }
       await learnMembers(command);
-      if (findings.length > 0) process.exitCode = ERRORS.check_failed.exit;
+      if (faultsAmong(findings, examined).length > 0) process.exitCode = ERRORS.check_failed.exit;
     });
 }
 

@@ -77,6 +77,8 @@ function Verdict({ cluster: { findings, keyspaces, replicas } }: { readonly clus
   const isWhole = groups.every(({ health }) => health === 'healthy');
   if (!isWhole || replicas.some(({ state }) => state !== 'ready' && state !== 'unknown'))
     return <Badge tone="warn">Degraded</Badge>;
+  if (findings.length > 0 && findings.every(({ finding }) => PROGRESS.has(finding)))
+    return <Badge tone="info">Members are changing</Badge>;
   return findings.length > 0 ? (
     <Badge tone="warn">{plural(findings.length, 'finding')}</Badge>
   ) : (
@@ -176,10 +178,10 @@ function ReplicaDetails({ replica }: { readonly replica: ReplicaView }): JSX.Ele
   );
 }
 
-/** Lists the findings of `doctor`. Equal findings of several replicas are one entry. */
 /** The findings that need no operator. */
 const PROGRESS: ReadonlySet<string> = new Set(['member_joining', 'member_leaving']);
 
+/** Lists the findings of `doctor`. Equal findings of several replicas are one entry. */
 function Findings({ findings }: { readonly findings: readonly FindingView[] }): JSX.Element {
   const merged = new Map<string, FindingView & { readonly replicas: readonly string[] }>();
   for (const finding of findings) {

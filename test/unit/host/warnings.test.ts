@@ -1,7 +1,9 @@
 import t from 'tap';
+import { silentLogger } from '../../../src/base/logger.js';
 import { Warnings } from '../../../src/host/warnings.js';
 import { createMetrics } from '../../../src/observe/metrics.js';
 import { startRaft } from '../../fixtures/replica/engine-clusters.js';
+import { VirtualCluster } from '../../fixtures/virtual-cluster.js';
 
 t.test('a warning is logged when it begins and when it ends, and is a metric meanwhile', async (t) => {
   const cluster = await startRaft(t);
@@ -34,4 +36,28 @@ t.test('a warning is logged when it begins and when it ends, and is a metric mea
   look();
   t.strictSame(warnings.all, []);
   t.strictSame(events, ['memory_nearly_full', 'warning_ended']);
+});
+
+t.test('only a replica whose topology lacks a keyspace warns of it', async (t) => {
+  const cluster = await VirtualCluster.start(t, {
+    hasDisks: true,
+    topology: { keyspaces: { default: {}, orders: {} } },
+  });
+  await cluster.sleep(1000);
+  const { router } = await cluster.restart('n3', { topology: { keyspaces: { default: {} } } });
+  await cluster.until('that n3 holds orders', () => router.keyspace('orders'));
+  const metrics = createMetrics({ replica: 'n1' });
+  t.teardown(() => metrics.close());
+  const found = cluster.running.flatMap(({ id, replica }) => {
+    const warnings = new Warnings({
+      replica,
+      metrics,
+      transport: replica.transport,
+      logger: silentLogger,
+      restarts: 0,
+    });
+    warnings.close();
+    return warnings.all.map(({ detail, name }) => `${id} ${name}: ${detail.split(',')[0]}`);
+  });
+  t.strictSame(found, ['n3 keyspace_undeclared: the topology lacks keyspace orders']);
 });

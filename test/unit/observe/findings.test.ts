@@ -1,6 +1,6 @@
 import t from 'tap';
 import type { Status } from '../../../src/client/status.js';
-import { findingsOf, type Examined } from '../../../src/observe/findings.js';
+import { faultsAmong, findingsOf, type Examined } from '../../../src/observe/findings.js';
 import { exactly } from '../../fixtures/patterns.js';
 
 const REPLICAS = ['n1', 'n2', 'n3'].map((id) => ({
@@ -194,4 +194,17 @@ t.test('a bound that only some replicas have is reported', async (t) => {
   const caches = ['n1', 'n2'].map((id) => examined(id, { keyspaces }));
   t.strictSame(findingsOf([...caches, examined('n3', { keyspaces: [] })]), []);
   t.matchStrict(findingsOf([...caches, examined('n3')]), [{ detail: /"maxBytes":9} at n1, n2; {} at n3/ }]);
+});
+
+t.test('a replacement that waits for the first start of its new replica is no fault', async (t) => {
+  const faultsIf = (blocked: boolean): readonly string[] => {
+    const common = { blocked, peer: null, waits_for: 'n4 to run', may_lose: [] };
+    const changes = [
+      { ...common, id: 'n4', state: 'joining', replaced_by: null },
+      { ...common, id: 'n3', state: 'leaving', replaced_by: 'n4' },
+    ] as const;
+    const all = [examined('n1', { downtimes: [], member_changes: changes })];
+    return faultsAmong(findingsOf(all), all).map(({ replica }) => replica);
+  };
+  t.strictSame([faultsIf(false), faultsIf(true)], [[], ['n4', 'n3']]);
 });

@@ -149,7 +149,7 @@ const CHANGE = part.record({
   peer: part.MAYBE_TEXT,
   replaced_by: part.MAYBE_TEXT,
   waits_for: part.TEXT,
-  blocked: { ...part.FLAG, description: 'A replica must start, or an operator must act' },
+  blocked: { ...part.FLAG, description: 'A member must start again, or an operator must act' },
   may_lose: { ...ID_LIST, description: 'Keyspaces that lose the writes which only this unreachable replica has' },
 });
 

@@ -15,7 +15,7 @@ const NAMES_MAX = 5;
 
 export interface Wait {
   readonly waitsFor: string;
-  /** True if a replica must start, or an operator must act. */
+  /** True if a member must start again, or an operator must act. */
   readonly isBlocked?: boolean;
   readonly obstacle?: KvorumError;
 }
@@ -44,7 +44,7 @@ function join(situation: Situation, intent: Joining): Advance | Wait {
   if (!isUp(id) && (stage !== 'voter' || late !== null))
     return {
       waitsFor: `${id} to run${member.peer === null ? '' : `, and to answer at ${member.peer}`}`,
-      isBlocked: true,
+      isBlocked: stage !== 'awaited', // A new host is set up after its addition is recorded.
     };
   if (stage === 'awaited') return { next: { ...intent, stage: 'learner' } };
   if (stage === 'voter') {
@@ -119,7 +119,10 @@ function waitToLeave(situation: Situation, intent: Leaving): Wait | null {
   const { id, replacedBy, stage } = intent;
   const successor = intentOf(intents, replacedBy);
   if (successor?.state === 'joining' && !(successor.stage === 'caughtUp' && leavesFirst(situation, intent)))
-    return { waitsFor: `its replacement ${successor.id} to join`, isBlocked: !isUp(successor.id) };
+    return {
+      waitsFor: `its replacement ${successor.id} to join`,
+      isBlocked: successor.stage !== 'awaited' && !isUp(successor.id),
+    };
   const unseen = waitForGroups(
     situation,
     groups.filter((state) => isUnseen(situation, state)),

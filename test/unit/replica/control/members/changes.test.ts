@@ -41,7 +41,7 @@ t.test('a detached addition counts in no group before the start, and its withdra
   const cluster = await found(t);
   await change(cluster, 'n1', add('n4'), null);
   await cluster.sleep(1000);
-  t.hasStrict(controlOf(cluster, 'n2').members.changes, [{ id: 'n4', state: 'joining', isBlocked: true }]);
+  t.hasStrict(controlOf(cluster, 'n2').members.changes, [{ id: 'n4', state: 'joining', isBlocked: false }]);
   t.strictSame(controlOf(cluster, 'n2').replica.cluster.ids, ['n1', 'n2', 'n3']);
   await controlOf(cluster, 'n2').members.cancel(replicaId('n4'));
   await cluster.start('n4');

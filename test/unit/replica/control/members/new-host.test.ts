@@ -1,0 +1,37 @@
+/** The messages between the command that adds a host and the host's first contact. */
+import t from 'tap';
+import { silentLogger } from '../../../../../src/base/logger.js';
+import { reasonToWait } from '../../../../../src/host/waiting.js';
+import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
+import { add, change, controlOf, REPLICAS } from './support.js';
+
+const OF_N4 = { topology: { replicas: REPLICAS.slice(0, 4) } };
+
+t.test('a recorded replacement causes no warning, and no advice to add the replica', async (t) => {
+  const warnings: string[] = [];
+  const logger = { ...silentLogger, warn: (event: string) => void warnings.push(event) };
+  const cluster = await VirtualCluster.start(t, { hasDisks: true, setup: () => ({ logger }) });
+  warnings.length = 0;
+  await change(cluster, 'n1', add('n4', 'n3'), null);
+  await cluster.sleep(5000);
+  t.strictSame(
+    controlOf(cluster, 'n2').members.changes.map(({ isBlocked }) => isBlocked),
+    [false, false],
+  );
+  t.strictSame(warnings, []);
+  cluster.isolate('n4');
+  const node = await cluster.start('n4', OF_N4);
+  await cluster.sleep(5000);
+  t.matchStrict(reasonToWait(node), /^as a joining replica, n4 waits for a member to connect; not connected/);
+  cluster.isolate('n4', false);
+  const reasons = new Set<string | null>();
+  await cluster.until('that n4 serves', () => reasons.add(reasonToWait(node)).has(null));
+  t.notMatch([...reasons].join(), /member add|--anew/);
+});
+
+t.test('a replica that the members do not know advises its addition', async (t) => {
+  const cluster = await VirtualCluster.start(t, { hasDisks: true });
+  const node = await cluster.start('n4', OF_N4);
+  await cluster.sleep(1000);
+  t.matchStrict(reasonToWait(node), /n4 waits to be added: kvorum member add n4 --peer 127.0.0.1:4;/);
+});
