@@ -44,6 +44,7 @@ const ROWS = [
     'lab/sim/': {
       never: ['client/', 'observe/', 'api/', 'host/', 'lab/workload/'],
       except: [
+        'api/http/admin/promote.',
         'api/resp/across/move-pause.',
         'api/resp/across/sweeper.',
         'api/resp/service.',
@@ -51,6 +52,7 @@ const ROWS = [
         'client/lock',
         'host/assembly.',
         'host/node-router.',
+        'host/shutdown.',
       ],
     },
   },

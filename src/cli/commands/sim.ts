@@ -27,6 +27,7 @@ Examples:
   $ kvorum sim --engine lww --merge                     # counters, hashes and sets that merge
   $ kvorum sim --engine semisync                        # a leader, followers and a write quorum
   $ kvorum sim --mixed --engine semisync                # all features at once
+  $ kvorum sim --calm                                   # planned work, during which no request may fail
   $ kvorum sim --repair --engine lww                    # lost and damaged disks, repaired without an operator
   $ kvorum sim --faults crash,power,-rot --replicas 5
   $ kvorum sim --plan sim-failures/seed-123.json        # replay what a failure was reduced to
@@ -52,6 +53,7 @@ interface SimFlags {
   readonly splits?: true;
   readonly repair?: true;
   readonly mixed?: true;
+  readonly calm?: true;
   readonly merge?: true;
   readonly regions?: number;
   readonly minutes?: number;
@@ -98,7 +100,10 @@ export function simCommand(): Command {
       ).conflicts(['idle', 'expiry', 'placed', 'splits', 'regions']),
     )
     .addOption(
-      new Option('--merge', 'the keyspace merges counters, hashes and sets (lww, causal); also with --mixed').conflicts(
+      new Option('--calm', 'no faults, but overlapping planned operations, during which no request may fail').conflicts(['faults', 'idle', 'expiry', 'transactions', 'placed', 'splits', 'repair', 'mixed', 'regions']),
+    )
+    .addOption(
+      new Option('--merge', 'the keyspace merges counters, hashes and sets (lww, causal); also with --mixed or --calm').conflicts(
         ['placed', 'splits'],
       ),
     )
@@ -172,8 +177,8 @@ async function run(flags: SimFlags, json: boolean): Promise<void> {
 }
 
 function drawOptions(flags: SimFlags): DrawOptions {
-  const { engine, expiry, faults, idle, merge, mixed, placed, regions, repair, replicas, splits, transactions } = flags;
-  return { engine, expiry, faults, replicas, idle, merge, mixed, placed, regions, repair, splits, transactions };
+  const { calm, engine, expiry, faults, idle, merge, mixed, placed, regions, repair, replicas, splits, transactions } = flags;
+  return { calm, engine, expiry, faults, replicas, idle, merge, mixed, placed, regions, repair, splits, transactions };
 }
 
 /** Runs one plan in the current thread. */
@@ -260,10 +265,11 @@ function replayOfSeed(flags: SimFlags, seed: number): string {
   const places = placed === undefined ? '' : ' --placed';
   const divides = splits === undefined ? '' : ' --splits';
   const mixes = flags.mixed === undefined ? '' : ' --mixed';
+  const calm = flags.calm === undefined ? '' : ' --calm';
   const merges = flags.merge === undefined ? '' : ' --merge';
   const repairs = flags.repair === undefined ? '' : ' --repair';
   const apart = regions === undefined ? '' : ` --regions ${regions}`;
-  return `kvorum sim --engine ${engine} --seeds ${seed}..${seed}${restricted}${fixed}${still}${expires}${transacts}${places}${divides}${mixes}${merges}${repairs}${apart}`;
+  return `kvorum sim --engine ${engine} --seeds ${seed}..${seed}${restricted}${fixed}${still}${expires}${transacts}${places}${divides}${mixes}${calm}${merges}${repairs}${apart}`;
 }
 
 function replayOfPlan(path: string): string {

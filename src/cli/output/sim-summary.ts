@@ -42,7 +42,7 @@ export function printSummary(statistics: Statistics, sweep: SweepResult | null):
     ['starts refused', statistics.refusedStarts],
     ...(statistics.leaderless.gossipRounds > 0 ? leaderlessRows(statistics) : []),
     ...(statistics.semisync.epochs > 0 ? semisyncRows(statistics) : []),
-    ...(Object.values(statistics.mixed).some((count) => count > 0) ? mixedRows(statistics) : []),
+    ...workloadRows(statistics),
     ...(Object.values(statistics.repair).some((count) => count > 0) ? repairRows(statistics) : []),
     ['seeds with hardly an operation', statistics.poorRuns],
     ['keys undecided', statistics.undecidedKeys],
@@ -96,6 +96,21 @@ function semisyncRows({ semisync }: Statistics): (readonly [string, number])[] {
     ['bounded reads', semisync.boundedReads],
     ['bounded reads refused', semisync.tooStale],
     ['states compared', semisync.digests],
+  ];
+}
+
+function workloadRows(statistics: Statistics): (readonly [string, number])[] {
+  if (statistics.calm.messages > 0) return calmRows(statistics);
+  return Object.values(statistics.mixed).some((count) => count > 0) ? mixedRows(statistics) : [];
+}
+
+function calmRows({ calm }: Statistics): (readonly [string, number])[] {
+  return [
+    ...Object.entries(calm.operations).map(([name, count]) => [`planned: ${name}`, count] as const),
+    ['operations begun during another', calm.overlaps],
+    ['reconnections', calm.reconnections],
+    ['messages heard', calm.messages],
+    ['requests that took over a second', calm.pauses],
   ];
 }
 

@@ -1,5 +1,9 @@
 import type { Knobs } from '../world/options.js';
 
+/** The clients of calm worlds, which tolerate no fault. */
+const CALM_CLIENT_KINDS = ['ioredis', 'redis-py', 'balanced', 'ballast'] as const;
+export type CalmClientKind = (typeof CALM_CLIENT_KINDS)[number];
+
 export const MIXED_CLIENT_KINDS = [
   'session',
   'expiry',
@@ -22,6 +26,7 @@ export const MIXED_CLIENT_KINDS = [
   'stream',
   'import',
   'tracking',
+  ...CALM_CLIENT_KINDS,
 ] as const;
 export type MixedClientKind = (typeof MIXED_CLIENT_KINDS)[number];
 

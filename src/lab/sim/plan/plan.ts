@@ -49,7 +49,7 @@ export interface Plan {
   readonly settled: boolean;
   /** The length of the safety phase, in which any fault may occur and no progress is required. */
   readonly safetyMs: number;
-  /** The deadline for a healed quorum to serve again. */
+  /** The deadline for a healed quorum to serve again; in a calm world, for each operation to end. */
   readonly livenessMs: number;
   /** Whether all replicas are healed. If false, those outside the core stay dead or partitioned for good. */
   readonly healAll: boolean;
@@ -74,6 +74,8 @@ export interface MixedPlan {
   readonly releases?: readonly string[];
   /** The longest time for which the faults wait for clients with a long setup. By default they do not wait. */
   readonly setupMs?: number;
+  /** Present in a calm world, which has planned operations in place of faults. The `ballast` client writes `ballastBytes` first. */
+  readonly calm?: { readonly ballastBytes: number };
   readonly clients: readonly MixedClientPlan[];
 }
 

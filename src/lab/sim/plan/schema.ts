@@ -186,6 +186,7 @@ const MIXED = exact(
   {
     copies: { type: 'integer', minimum: 1, maximum: 7 },
     setupMs: MS,
+    calm: exact({ ballastBytes: COUNT }),
     releases: { type: 'array', items: RELEASE, maxItems: 9 },
   },
 );

@@ -1,5 +1,6 @@
 import type { ClientStats } from '../clients/client.js';
 import { createMixedStatistics, type MixedStatistics } from '../clients/mixed/statistics.js';
+import type { PlannedOrder } from '../plan/nemesis/stage.js';
 import { createClientStats } from '../clients/workload.js';
 
 /** Counters of one or more runs. They show that a run without violations exercised the system. */
@@ -40,10 +41,23 @@ export interface Statistics {
   readonly mixed: MixedStatistics;
   readonly repair: RepairStatistics;
   readonly members: MemberStatistics;
+  readonly calm: CalmStatistics;
   /** The number of runs that ended inconclusively, on a fault outside the fault model. */
   excused: number;
   /** Runs with fewer than POOR_RUN_OPERATIONS acknowledged operations. */
   poorRuns: number;
+}
+
+export interface CalmStatistics {
+  /** The completed operations. */
+  readonly operations: Record<PlannedOrder['operation'], number>;
+  /** The operations that began while another was running. */
+  overlaps: number;
+  reconnections: number;
+  /** The messages that subscribers heard. */
+  messages: number;
+  /** The requests that took over a second. */
+  pauses: number;
 }
 
 /** The completed membership changes of mixed worlds. */
@@ -210,9 +224,15 @@ export function createStatistics(): Statistics {
       grown: 0,
     },
     members: { added: 0, removed: 0, replaced: 0, withdrawn: 0, endedInFaults: 0, deadRemoved: 0, givenUp: 0 },
+    calm: createCalmStatistics(),
     excused: 0,
     poorRuns: 0,
   };
+}
+
+function createCalmStatistics(): CalmStatistics {
+  const operations = { restart: 0, readdress: 0, add: 0, remove: 0, replace: 0, split: 0, move: 0, transfer: 0 };
+  return { operations, overlaps: 0, reconnections: 0, messages: 0, pauses: 0 };
 }
 
 function createLeaderlessStatistics(): Statistics['leaderless'] {

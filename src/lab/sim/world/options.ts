@@ -34,6 +34,8 @@ export interface MixedKeyspace {
   readonly options: Readonly<Record<string, Json>>;
   /** True if an operator creates the keyspace at run time and may drop it; false if the topology lists it. */
   readonly isCreated: boolean;
+  /** True in a calm world, whose replicas advertise their client addresses. */
+  readonly isCalm?: boolean;
 }
 
 /** A keyspace with partitions on some of the replicas, which are in several regions. */

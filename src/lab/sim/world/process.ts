@@ -19,6 +19,7 @@ import { EVENT } from './event-kinds.js';
 import { partitionOfGroup } from './group-names.js';
 import { groupShown, startRun, openDirectory, type DirectoryOptions, type ProcessRun } from './process-run.js';
 import type { Served } from './served.js';
+import { drain } from './shutdown.js';
 import { Machine } from './machine.js';
 import type { Network } from './network/network.js';
 import type { Knobs, LeaderlessOptions } from './options.js';
@@ -283,6 +284,17 @@ export class Process implements SimProcess {
     this.state = 'down';
     this.failure = null;
     this.#options.dispatcher.onCrashed(this);
+  }
+
+  shutDown(): void {
+    const { served } = assertDefined(this.#run, 'the process runs');
+    const exit = (): void => {
+      if (this.served !== served) return;
+      served.redis.close();
+      this.crash('nothing');
+    };
+    const scheduler = this.machine.settling(served.scheduler);
+    this.request(() => void drain({ ...served, scheduler }, this.#topology).then(exit, this.machine.onThrown));
   }
 
   pause(isAsleep = false): void {

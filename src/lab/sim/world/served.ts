@@ -5,18 +5,21 @@ import type { Scheduler } from '../../../base/scheduler.js';
 import type { Assembly } from '../../../host/assembly.js';
 import type { NodeRouter } from '../../../host/node-router.js';
 import { SYSTEM_GROUP } from '../../../replica/control/metadata/records.js';
+import { leaderWaitMsOf } from '../../../replica/groups/common/parked.js';
 import type { Replica } from '../../../replica/loop/replica.js';
 import type { Keyspace } from '../../../replica/router.js';
 import { BlockedCalls, cutOffMsOf } from '../../../replica/streams/blocking/blocked-calls.js';
 import type { Storage } from '../../../storage/storage.js';
 import type { ProcessRunOptions } from './process-run.js';
+import { servePromotions } from './shutdown.js';
+import { hostOf, REDIS_PORT } from './topology.js';
 
 /** The parts of a running replica that clients reach. */
 export interface Served {
   readonly scheduler: Scheduler;
   readonly time: Replica['time'];
   readonly level: Replica['level'];
-  /** False while the replica cannot know the cluster's users, so that src/host lets no client in. */
+  /** False while the replica cannot know the cluster's users, so that src/host lets no client in, and once its ports drain. */
   readonly takesClients: boolean;
   readonly members: Replica['members'];
   readonly addresses: Replica['addresses'];
@@ -33,6 +36,11 @@ export interface Served {
   merges(keyspace: string): boolean;
   /** The system group revision that created the keyspace, as known to this replica; null if it has no record. */
   createdAt(name: string): number | null;
+}
+
+/** Whether a process answers `/readyz` with 200. */
+export function isReady({ served }: { readonly served: Served | null }): boolean {
+  return served?.takesClients === true && served.router.readiness().every(({ ok }) => ok);
 }
 
 const ignore = (): undefined => undefined;
@@ -67,12 +75,14 @@ export function serve(
 ): Served {
   const timers = { clock: machine.clock, scheduler: machine.schedulerOf(runId) };
   const redis = new RespService(router, {
-    host: `${self}.sim`,
-    port: 6379,
+    host: hostOf(self),
+    port: REDIS_PORT,
+    leaderWaitMs: leaderWaitMsOf(topology.timing),
     ...timers,
     blockedCalls: new BlockedCalls({ ...timers, cutOffMs: cutOffMsOf(topology.timing) }),
     pubsub,
   });
+  servePromotions(router);
   const { learners = [], voters = [] } = replica.system?.member.memberships.committed.membership ?? {};
   const isListed = [...voters, ...learners].includes(self);
   const isJoining = !isListed && topology.replicas.some(({ id, joining }) => id === self && joining);
@@ -82,7 +92,7 @@ export function serve(
     level: replica.level,
     get takesClients() {
       const isNew = replica.system?.member.hasCaughtUp === false || replica.cluster.ownStatus === 'unknown';
-      if (isJoining && isNew) return false;
+      if (router.draining || (isJoining && isNew)) return false;
       if (!topology.repair.auto) return true;
       return replica.admission.open && !replica.repair.isRebuilding(SYSTEM_GROUP);
     },

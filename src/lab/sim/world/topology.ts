@@ -13,6 +13,17 @@ import {
 } from './options.js';
 
 const PEER_PORT = 7400;
+const HTTP_PORT = 8100;
+export const REDIS_PORT = 6379;
+
+export function hostOf(id: ReplicaId): string {
+  return `${id}.sim`;
+}
+
+function clientAddressesOf(id: ReplicaId): Pick<ReplicaConfig, 'http' | 'redis'> {
+  const at = (port: number) => ({ listen: { host: hostOf(id), port }, advertise: { host: hostOf(id), port } });
+  return { http: at(HTTP_PORT), redis: at(REDIS_PORT) };
+}
 
 /** Cache of parsed topologies, because parsing one takes longer than simulating a second. */
 const loaded = new Map<string, Topology>();
@@ -24,7 +35,7 @@ function defaultsFor(ids: readonly ReplicaId[], group: GroupOptions, repairs: bo
     dataDir: '/sim',
     replicas: ids.map((id, at) => ({
       id,
-      peer: `${id}.sim:${PEER_PORT}`,
+      peer: `${hostOf(id)}:${PEER_PORT}`,
       ...(placed !== undefined && { region: `r${at % placed.regions}` }),
     })),
     keyspaces: mixed === undefined ? { default: onlyKeyspace(ids, group, repairs) } : mixedKeyspaces(mixed, repairs),
@@ -49,10 +60,10 @@ function onlyKeyspace(
 
 /**
  * The mixed workload's keyspaces. The unused `default` is placed to force a system group, with one copy to save events
- * unless disks are lost. */
-function mixedKeyspaces({ isCreated, options }: MixedKeyspace, repairs: boolean): object {
+ * unless disks are lost or the world is calm. */
+function mixedKeyspaces({ isCalm, isCreated, options }: MixedKeyspace, repairs: boolean): object {
   return {
-    default: { engine: 'raft', replicationFactor: repairs ? 3 : 1 },
+    default: { engine: 'raft', replicationFactor: repairs || isCalm === true ? 3 : 1 },
     ...(!isCreated && { [MIXED_KEYSPACE]: options }),
   };
 }
@@ -92,6 +103,7 @@ export function makeTopology(ids: readonly ReplicaId[], knobs: Knobs, group: Gro
     replicas: topology.replicas.map((replica, at) => ({
       ...replica,
       ...(regions !== undefined && { region: `r${at % regions}` }),
+      ...(group.mixed?.isCalm === true && clientAddressesOf(replica.id)),
       joining: at > 0 && knobs.founding !== undefined,
     })),
     timing: { ...topology.timing, tickMs, heartbeatMs, electionTimeoutMs, diskStallMs, requestTimeoutMs },
@@ -132,19 +144,20 @@ function withSemisync(topology: Topology, semisync: SemisyncKnobs | undefined): 
 export function withLater(topology: Topology, id: ReplicaId): Topology {
   if (topology.replicas.some((replica) => replica.id === id)) return topology;
   const model = topology.replicas[0] as ReplicaConfig;
-  const address = { host: `${id}.sim`, port: PEER_PORT };
-  const replica: ReplicaConfig = { ...model, id, joining: true, peer: { listen: address, advertise: address } };
+  const address = { host: hostOf(id), port: PEER_PORT };
+  const replica: ReplicaConfig = { ...model, ...(model.redis !== null && clientAddressesOf(id)), id, joining: true, peer: { listen: address, advertise: address } };
   return { ...topology, replicas: [...topology.replicas, replica] };
 }
 
 /** Changes the peer port of a replica, if the topology lists it. */
 export function withPeerPort(topology: Topology, id: ReplicaId, port: number): Topology {
-  const address = { host: `${id}.sim`, port };
+  const address = { host: hostOf(id), port };
   const peer = { listen: address, advertise: address };
   return { ...topology, replicas: topology.replicas.map((each) => (each.id === id ? { ...each, peer } : each)) };
 }
 
 /** The description of a replica that is to be added to the group. */
-export function infoOf(id: ReplicaId): MemberInfo {
-  return { id, folder: null, peer: `${id}.sim:${PEER_PORT}`, http: null, redis: null, region: null };
+export function infoOf(id: ReplicaId, hasClientPorts: boolean): MemberInfo {
+  const [http, redis] = hasClientPorts ? [`http://${hostOf(id)}:${HTTP_PORT}`, `${hostOf(id)}:${REDIS_PORT}`] : [null, null];
+  return { id, folder: null, peer: `${hostOf(id)}:${PEER_PORT}`, http, redis, region: null };
 }

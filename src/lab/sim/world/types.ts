@@ -155,6 +155,8 @@ export interface SimProcess {
   start(): void;
   /** Kills the process. With `loss` 'nothing' the page cache survives (kill -9); other values are a power loss. */
   crash(loss: CrashLoss): void;
+  /** Begins a graceful shutdown, as SIGTERM does. The process is down when it has drained. */
+  shutDown(): void;
   /** Stops the process like SIGSTOP, or with `isAsleep` suspends its machine. Its timers and messages wait until `resume`. */
   pause(isAsleep?: boolean): void;
   resume(): void;

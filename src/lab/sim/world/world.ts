@@ -53,7 +53,7 @@ export class SimulatedWorld implements World {
   }
 
   infoOf(id: ReplicaId): MemberInfo {
-    return infoOf(id);
+    return infoOf(id, this.#options.mixed?.isCalm === true);
   }
 
   powerLoss(ids: readonly ReplicaId[]): void {

@@ -89,6 +89,10 @@ export class Cluster {
     this.trace = options.trace;
   }
 
+  get ballastBytes(): number {
+    return this.#options.mixed.calm?.ballastBytes ?? 0;
+  }
+
   get heapBytes(): number {
     return this.#options.plan.knobs.heapBytes ?? Number.POSITIVE_INFINITY;
   }

@@ -2,6 +2,9 @@ import { isKvorumError } from '../../../../base/errors/error.js';
 import { createPrng } from '../../../../base/prng.js';
 import type { MixedClientKind, MixedClientPlan } from '../../plan/mixed-clients.js';
 import { exponential } from '../../world/chance.js';
+import { Application } from '../calm/application.js';
+import { Ballast } from '../calm/ballast.js';
+import { balanced, ioredis, redisPy } from '../calm/discovery.js';
 import { BankClient } from './bank.js';
 import { SETUP_POLL_MS, type ClientParts, type MixedClient } from './client.js';
 import type { Cluster } from './cluster.js';
@@ -48,6 +51,10 @@ const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedCli
   tracking: (parts) => new TrackingClient(parts),
   merging: mergingClient,
   leaderboard: (parts) => new LeaderboardClient(parts),
+  ioredis: (parts) => new Application(parts, ioredis),
+  'redis-py': (parts) => new Application(parts, redisPy),
+  balanced: (parts) => new Application(parts, balanced),
+  ballast: (parts) => new Ballast(parts),
 };
 
 /** Runs the clients of a plan: their rounds while faults last, then their last checks. */

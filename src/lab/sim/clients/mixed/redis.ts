@@ -78,19 +78,20 @@ export class RedisConnection {
   readonly #stop: () => void;
   #socket: SimSocket | null = null;
   #received = '';
+  #isEnded = false;
   /** The server's side of the connection, until it has answered SELECT. */
   #selecting: { readonly keyspace: Keyspace } | undefined;
 
   /** Connects and selects the keyspace. Rejects with `cannot_connect`. */
   static async open(parts: ClientParts, at: SimProcess, keyspace = MIXED_KEYSPACE): Promise<RedisConnection> {
     const connection = new RedisConnection(parts, at);
-    const [reply] = await connection.#exchange([['select', keyspace]], CONNECT_MS);
+    const [reply] = await connection.exchange([['select', keyspace]], CONNECT_MS);
     if (!isError(reply)) return connection;
     connection.close();
     throw new KvorumError('cannot_connect', reply.error);
   }
 
-  private constructor(parts: ClientParts, at: SimProcess) {
+  constructor(parts: ClientParts, at: SimProcess) {
     const { cluster, prng } = parts;
     this.at = at;
     this.#parts = parts;
@@ -119,7 +120,7 @@ export class RedisConnection {
   async send(commands: readonly Words[], timeoutMs = this.#parts.cluster.attemptMs): Promise<readonly Reply[]> {
     const { cluster, connection } = this.#parts;
     const calledMs = cluster.nowMs;
-    const replies = await this.#exchange(commands, timeoutMs);
+    const replies = await this.exchange(commands, timeoutMs);
     this.error = replies.find(isError)?.error ?? null;
     for (const [at, reply] of replies.entries()) {
       const outcome = isError(reply) ? (isUnknown(reply) ? 'unknown' : 'failed') : 'ok';
@@ -153,7 +154,14 @@ export class RedisConnection {
     this.#parts.cluster.after(0, () => this.#waiting.splice(0).forEach((resolve) => resolve(LOST)));
   }
 
-  async #exchange(commands: readonly Words[], timeoutMs: number): Promise<readonly Reply[]> {
+  /** Closes the sending half. The replies to earlier commands still arrive, until the replica closes its half. */
+  end(): void {
+    if (this.isOpen && !this.#isEnded) this.#send(null);
+    this.#isEnded = true;
+  }
+
+  /** Sends a pipeline, and judges no reply. Without a timeout, it waits as long as the connection is open. */
+  async exchange(commands: readonly Words[], timeoutMs: number | null): Promise<readonly Reply[]> {
     const { cluster, connection } = this.#parts;
     if (!this.isOpen || commands.length === 0) return commands.map(() => LOST);
     const trace = (line: string): void =>
@@ -161,10 +169,10 @@ export class RedisConnection {
     const encode = (words: Words): string =>
       `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`;
     if (cluster.trace) trace(`> ${commands.map((words) => words.join(' ')).join('; ')}`);
-    this.#send(Buffer.from(commands.map(encode).join(''), 'latin1'));
-    const cancel = cluster.after(timeoutMs, () => this.close());
+    if (!this.#isEnded) this.#send(Buffer.from(commands.map(encode).join(''), 'latin1'));
+    const cancel = timeoutMs === null ? null : cluster.after(timeoutMs, () => this.close());
     const replies = await Promise.all(commands.map(() => new Promise<Reply>((resolve) => this.#waiting.push(resolve))));
-    cancel();
+    cancel?.();
     if (cluster.trace) trace(`< ${replies.map(shown).join('; ')}`);
     return replies;
   }

@@ -1,5 +1,6 @@
 import { FAULT_CLASSES } from '../faults.js';
 import type { Plan, SimulatedEngine } from '../plan.js';
+import { drawCalmPlan } from './calm.js';
 import { withCrashesInCheckpoints } from './checkpoints.js';
 import { withComparison } from './comparison.js';
 import { withDeadReplicas } from './dead-replicas.js';
@@ -31,6 +32,7 @@ const DRAWS: Readonly<Record<SimulatedEngine, (seed: number, options: DrawOption
 
 /** Draws the plan of a seed. The same seed and options always give the same plan. */
 export function drawPlan(seed: number, options: DrawOptions = DEFAULT_DRAW): Plan {
+  if (options.calm === true) return drawCalmPlan(seed, options);
   const additions = [
     withCrashesInCheckpoints,
     withDeadReplicas,

@@ -1,5 +1,5 @@
 import { createPrng, type Prng } from '../../../../base/prng.js';
-import type { MixedClientKind, MixedClientPlan } from '../mixed-clients.js';
+import type { CalmClientKind, MixedClientKind, MixedClientPlan } from '../mixed-clients.js';
 import type { Plan } from '../plan.js';
 import { pick } from '../random.js';
 
@@ -15,7 +15,7 @@ interface ClientTemplate {
 }
 
 /** The clients of a merging keyspace are added with it (merging.ts). */
-type DrawnKind = Exclude<MixedClientKind, 'merging'>;
+type DrawnKind = Exclude<MixedClientKind, 'merging' | CalmClientKind>;
 
 const CLIENT_TEMPLATES: Readonly<Record<DrawnKind, ClientTemplate>> = {
   session: { count: [2, 3], thinkMeanMs: [20, 60], needsOrder: false, usesTime: false },

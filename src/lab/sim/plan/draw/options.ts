@@ -24,6 +24,8 @@ export interface DrawOptions {
   readonly merge?: boolean | undefined;
   /** Whether to run the mixed workload, which replaces all other clients. */
   readonly mixed?: boolean | undefined;
+  /** Whether the world has planned operations in place of faults, and clients that tolerate no error. */
+  readonly calm?: boolean | undefined;
   /** The number of regions, to which replicas are assigned round-robin; none if undefined. */
   readonly regions?: number | undefined;
 }

@@ -6,6 +6,7 @@ import { MEMBER_NEMESES } from './members.js';
 import { MIXED_NEMESES } from './mixed.js';
 import { NETWORK_NEMESES } from './network.js';
 import { OPERATOR_NEMESES } from './operators.js';
+import { PLANNED } from './planned.js';
 import { READDRESS } from './readdress.js';
 import { REPAIR_NEMESES } from './repair.js';
 import { SEMISYNC_NEMESES } from './semisync.js';
@@ -31,6 +32,7 @@ export const NEMESES: ReadonlyMap<string, Nemesis> = new Map(
     ...MEMBER_NEMESES,
     ...REPAIR_NEMESES,
     READDRESS,
+    PLANNED,
     ...TIMING_NEMESES,
   ].map((each) => [each.name, each]),
 );

@@ -64,6 +64,8 @@ export interface Stage {
   readonly placements?: PlacementOperator;
   /** The operator who changes the members through the system group; absent in single-group worlds. */
   readonly changes?: { begin(order: MemberOrder, prng: Prng): void };
+  /** The operator of a calm world; absent in other worlds. */
+  readonly planned?: { begin(order: PlannedOrder, prng: Prng): void } | undefined;
   /** The disks of a world whose replicas repair themselves; absent in other worlds. */
   readonly losses?: Losses | undefined;
   /** Adds a keyspace to the topologies of up to `files` replicas, by a rolling restart. Needs a system group. */
@@ -154,6 +156,17 @@ export interface MemberOrder {
   readonly isDetached: boolean;
   /** The number of stages after which the operator withdraws the intent; 0 for never. */
   readonly withdrawsAfter: number;
+}
+
+export const PLANNED_OPERATIONS = ['restart', 'readdress', 'add', 'remove', 'replace', 'split', 'move', 'transfer'] as const;
+
+/** One operation of a calm world. */
+export interface PlannedOrder {
+  readonly operation: (typeof PLANNED_OPERATIONS)[number];
+  /** The replica that restarts, leaves or is drained. */
+  readonly target: Target;
+  /** The operator's delay before starting a host, or before stopping a removed one. */
+  readonly waitMs: number;
 }
 
 /** The possible values of each option of a nemesis. */

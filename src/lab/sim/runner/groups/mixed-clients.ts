@@ -9,6 +9,7 @@ import { hasChanged, isServedHere } from '../../clients/wire.js';
 import { HEALED_CLIENT_LINKS, HEALED_LINKS } from '../../plan/healed.js';
 import type { MixedPlan } from '../../plan/plan.js';
 import { MIXED_KEYSPACE } from '../../world/options.js';
+import { isReady } from '../../world/served.js';
 import { Violation, type SimProcess, type World } from '../../world/types.js';
 import { SETTLED_WITHIN_MS } from '../ordered.js';
 import type { Clients, ClientsOptions } from './clients.js';
@@ -40,7 +41,8 @@ export function mixedClients(parts: ClientsOptions, mixed: MixedPlan): Clients {
   const isLate = (): boolean => world.time.nowMs > SETTLED_WITHIN_MS;
   // Clients begin when the keyspace serves, so that their times count like those of the nemeses.
   const start = (): void => {
-    if (view.isServing) workload.start(isLate() ? 0 : (mixed.setupMs ?? 0), healLinks(world, cluster));
+    const isDeployed = mixed.calm === undefined || cluster.replicas.every((each) => isReady(each) && each.served?.keyspace(MIXED_KEYSPACE));
+    if (view.isServing && isDeployed) workload.start(isLate() ? 0 : (mixed.setupMs ?? 0), healLinks(world, cluster));
     else cluster.after(5, start);
   };
   const mustEnd = async (what: string): Promise<void> => {

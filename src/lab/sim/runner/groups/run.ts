@@ -34,6 +34,8 @@ import { coreOf, KeyspaceView } from './view.js';
 
 /** The longest extension of the fault phase for nemeses that wait until an earlier loss is repaired. */
 const OVERTIME_MS = 3000;
+/** The time for which the clients of a calm world go on after the last operation. */
+const AFTERMATH_MS = 1000;
 
 /** Assembles and drives one run of a world with a system group and a keyspace of several partitions. */
 export class GroupsRun implements EngineRun {
@@ -134,10 +136,11 @@ export class GroupsRun implements EngineRun {
     });
     if (stage.losses !== undefined) await run(world.time.nowMs + OVERTIME_MS, () => stage.losses?.scripts === 0);
     stage.end();
-    stage.changes.heal();
-    stage.losses?.endOutages();
-    for (const process of stage.members()) stage.upgrade(process, 0);
-    healOrdered({ plan, world, stage, core: stage.members() }, () => 'dead');
+    if (stage.planned === undefined) this.#heal();
+    else {
+      await run(world.time.nowMs + plan.livenessMs, () => stage.planned?.isDone === true);
+      await run(world.time.nowMs + AFTERMATH_MS, () => false);
+    }
     workload.heal();
     if (stage.losses !== undefined && stage.losses.beyondRepair !== null) return workload.finishBeyondRepair();
     if (stage.changes.dead !== null)
@@ -151,6 +154,14 @@ export class GroupsRun implements EngineRun {
   }
 
   end(): void {}
+
+  #heal(): void {
+    const stage = this.#stage;
+    stage.changes.heal();
+    stage.losses?.endOutages();
+    for (const process of stage.members()) stage.upgrade(process, 0);
+    healOrdered({ plan: this.#plan, world: this.world, stage, core: stage.members() }, () => 'dead');
+  }
 
   get #groups(): readonly GroupId[] {
     return votes(this.world.topology) ? [SYSTEM_GROUP, ...this.#view.groups] : this.#view.groups;
@@ -212,7 +223,7 @@ function keyspaceOf({ engine, knobs, leaderless, mixed, semisync }: Plan): Mixed
     ...(leaderless?.conflicts === 'merge' && { conflicts: 'merge' }),
     ...(semisync !== undefined && { writeQuorum: semisync.writeQuorum, promotion: semisync.promotion }),
   };
-  return { options, isCreated };
+  return { options, isCreated, isCalm: mixed.calm !== undefined };
 }
 
 function worldOf(plan: Plan, mixed: MixedKeyspace | undefined, prng: Prng, observers: readonly Observer[]): World {

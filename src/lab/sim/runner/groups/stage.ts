@@ -13,6 +13,7 @@ import { Supervisor } from '../supervisor.js';
 import { LateKeyspace } from './late-keyspace.js';
 import { DiskLosses } from './losses.js';
 import { MemberChanges, type MemberChangesOptions } from './member-changes.js';
+import { PlannedWork } from './planned-work.js';
 import type { KeyspaceView } from './view.js';
 
 const POLL_MS = 50;
@@ -49,6 +50,7 @@ export class GroupsStage extends FaultStage implements Stage {
     cancelSplit: () => this.#ask((system) => system.cancelSplit(this.#options.view.keyspace)),
   };
   readonly changes: MemberChanges;
+  readonly planned: PlannedWork | undefined;
   readonly supervisor: Supervisor;
   readonly losses: DiskLosses | undefined;
   readonly late: LateKeyspace;
@@ -69,6 +71,7 @@ export class GroupsStage extends FaultStage implements Stage {
     this.atlas = new DiskAtlas(options.statistics, () => false);
     this.supervisor = new Supervisor(options.world, options.statistics, this.atlas.isDamaged);
     this.changes = new MemberChanges({ ...options, stage: this });
+    this.planned = options.plan.mixed?.calm && new PlannedWork({ ...options, stage: this });
     this.losses = options.plan.knobs.repairs === true ? new DiskLosses({ ...options, stage: this }) : undefined;
     if (this.losses !== undefined) this.supervisor.mayStop = this.losses.isDamaged;
   }

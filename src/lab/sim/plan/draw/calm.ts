@@ -1,0 +1,93 @@
+import { createPrng, type Prng } from '../../../../base/prng.js';
+import type { Knobs } from '../../world/options.js';
+import { HEALED_CLIENT_LINKS, HEALED_LINKS } from '../healed.js';
+import type { MixedClientKind } from '../mixed-clients.js';
+import { PLANNED_OPERATIONS } from '../nemesis/stage.js';
+import { PLAN_VERSION, type MixedPlan, type Plan, type SimulatedEngine } from '../plan.js';
+import { chance, pick } from '../random.js';
+import { Script } from './groups.js';
+import { drawDisk } from './machines.js';
+import type { DrawOptions } from './options.js';
+
+/** The fewest replicas, and copies, of which a majority runs during a restart. */
+const COPIES = 3;
+/** The time within which all operations begin, so that most overlap. */
+const BEGIN_WITHIN_MS = 1500;
+const OPERATION_MS_MAX = 40_000;
+/** One-way delays between replicas. Beyond NEAR_MS, all timeouts are stretched, as an operator would do. */
+const DELAYS_MS = [1, 5, 10, 10, 40];
+const NEAR_MS = 10;
+
+/** Draws a world without faults, in which an operator's planned operations overlap. */
+export function drawCalmPlan(seed: number, options: DrawOptions): Plan {
+  const { engine = 'raft', merge } = options;
+  const prng = createPrng(seed).fork(`calm ${engine}`);
+  const replicas = Math.max(COPIES, options.replicas ?? pick(prng, [3, 3, 4, 4]));
+  const delayMs = pick(prng, DELAYS_MS);
+  const stretch = Math.max(1, delayMs / NEAR_MS);
+  const mixed = drawMixed(prng, engine, stretch);
+  const script = new Script([], { nemeses: [], safetyMs: BEGIN_WITHIN_MS * stretch });
+  const hasLeader = engine === 'raft' || engine === 'semisync';
+  let possible = PLANNED_OPERATIONS.filter((each) => (each !== 'move' || mixed.copies !== undefined) && (each !== 'transfer' || hasLeader));
+  for (let left = prng.between(2, 5); left > 0; left--) {
+    const operation = pick(prng, possible);
+    script.add(prng, 'planned', prng.between(200 * stretch, script.untilMs - 1), { operation });
+    // Each split doubles the cost of the run.
+    if (operation === 'split') possible = possible.filter((each) => each !== operation);
+  }
+  const sessionWaitMs = 1000 * stretch;
+  return {
+    version: PLAN_VERSION,
+    seed,
+    engine,
+    replicas,
+    expected: 0,
+    faults: [],
+    knobs: calmKnobs(stretch, chance(prng, 0.5)),
+    ...(!hasLeader && { leaderless: { conflicts: merge === true ? 'merge' : 'lww', gossipMs: 200 * stretch, sessionWaitMs, limits: {} } }),
+    ...(engine === 'semisync' && { semisync: { writeQuorum: 1, promotion: 'auto', allowAsync: false, maxLagMs: 10_000, sessionWaitMs } }),
+    network: { ...HEALED_LINKS, delayMinMs: 0.75 * delayMs, delayMeanMs: 0.25 * delayMs },
+    disk: drawDisk(prng, false),
+    clientLinks: { ...HEALED_CLIENT_LINKS, delayMinMs: pick(prng, [0.2, 5]) },
+    clients: [],
+    mixed,
+    nemeses: script.actions.toSorted((one, other) => one.atMs - other.atMs),
+    settled: true,
+    safetyMs: script.untilMs,
+    livenessMs: OPERATION_MS_MAX * stretch,
+    healAll: true,
+  };
+}
+
+/** The product's default timeouts, times `stretch`. Logs are short, so that new members need snapshots. */
+export function calmKnobs(stretch: number, leaseReads: boolean): Knobs {
+  return {
+    tickMs: 25 * stretch,
+    heartbeatMs: 50 * stretch,
+    electionTimeoutMs: [150 * stretch, 300 * stretch],
+    diskStallMs: 1000 * stretch,
+    requestTimeoutMs: 5000 * stretch,
+    leaseReads,
+    segmentBytes: 16_384,
+    checkpointBytes: 16_384,
+    retainBytes: 8192,
+    engineLimits: {},
+    asServer: true,
+  };
+}
+
+function drawMixed(prng: Prng, engine: SimulatedEngine, stretch: number): MixedPlan {
+  const partitions = pick(prng, [1, 1, 2]);
+  const kinds: MixedClientKind[] = ['ballast', 'ioredis', 'redis-py'];
+  // The followers of an unpartitioned semisync keyspace refuse writes, so its clients need Sentinel.
+  kinds.push(engine === 'semisync' && partitions === 1 ? 'ioredis' : 'balanced');
+  return {
+    isCreated: chance(prng, 0.5),
+    partitions,
+    ...(chance(prng, 0.5) && { copies: COPIES }),
+    clocksAheadMs: [],
+    calm: { ballastBytes: pick(prng, [0, 0, 16_384]) },
+    setupMs: OPERATION_MS_MAX,
+    clients: kinds.map((kind) => ({ kind, seed: prng.uint32(), fromMs: 0, thinkMeanMs: pick(prng, [10, 20]) * stretch })),
+  };
+}
