@@ -113,7 +113,7 @@ export class RedisConnection {
       early.forEach(there);
       return true;
     };
-    this.#stop = cluster.clientNetwork.send(at, accept, () => this.close());
+    this.#stop = cluster.clientNetwork.send(at, accept, () => this.#reset());
   }
 
   /** Sends a pipeline. After the timeout the client leaves, and the missing replies are `UNKNOWN`. */
@@ -181,7 +181,12 @@ export class RedisConnection {
   #onServer(task: (socket: SimSocket) => void): void {
     const socket = this.#socket;
     if (socket !== null && this.at.served === this.served) this.at.request(() => task(socket));
-    else if (this.at.served !== null) this.close();
+    else if (this.at.served !== null) this.#reset();
+  }
+
+  /** A replica that has shut down gracefully has ended the stream itself, behind its last replies. */
+  #reset(): void {
+    if (this.served?.router.draining !== true) this.close();
   }
 
   #deliver(socket: SimSocket, chunk: Buffer | null): void {
