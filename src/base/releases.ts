@@ -175,6 +175,8 @@ export const CAPABILITY = {
 
   /** Names a replica that is being removed as the master of no hash slot (api/resp/shards.ts). */
   yieldsSlots: since(RELEASE_0_7),
+  /** Stops forwarding to a peer that announces its shutdown (`stopping` of `ClientRequestBody` in peer.proto). */
+  stopNotices: since(RELEASE_0_7),
 } as const;
 
 /** The part of a transport that knows the protocol version of each peer: 0 while the peer is disconnected. */

@@ -6,6 +6,7 @@ import { parseGroupId, type GroupId, type ReplicaId } from '../base/brand.js';
 import { assertDefined } from '../base/assert.js';
 import { databaseName, DATABASES } from '../base/databases.js';
 import type { KvorumError } from '../base/errors/error.js';
+import { CAPABILITY, peerSupports } from '../base/releases.js';
 import { httpUrl } from '../config/address.js';
 import type { HostPort, KeyspaceConfig, Topology } from '../config/topology.js';
 import type { Metrics } from '../observe/metrics.js';
@@ -163,6 +164,14 @@ export class NodeRouter implements Router {
   /** Holds back logins until the replica has read the latest users. Call it before accepting clients. */
   updateUsers(): void {
     if (this.system !== undefined) this.#access.update(this.system);
+  }
+
+  /** Tells the peers to forward no more requests to this replica, and answers their writes in progress. */
+  async drainForwarded(): Promise<void> {
+    const { replica, topology, transport } = this.#options;
+    if (!replica.admission.open) return;
+    const peers = this.links().flatMap(({ peer }) => (peerSupports(transport, peer, CAPABILITY.stopNotices) ? peer : []));
+    await replica.forwarding?.drain(peers, 2 * topology.timing.electionTimeoutMs[1]);
   }
 
   close(): void {

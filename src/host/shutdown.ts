@@ -28,6 +28,7 @@ export async function drainReplica(options: ShutdownOptions): Promise<void> {
     options.drainPorts().finally(cancel).then(resolve, reject);
   }).finally(cancelRefusal);
   router.draining = true;
+  await router.drainForwarded();
 }
 
 /** Gives up the leadership of a group, if this replica has it. */

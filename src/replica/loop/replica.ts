@@ -343,6 +343,10 @@ export class Replica implements ReplicaView {
     return forwarder;
   }
 
+  get forwarding(): Forwarding | null {
+    return this.#forwarding;
+  }
+
   /** The Raft members of keyspaces, without the system group. */
   get raftMembers(): readonly RaftMember[] {
     return this.#control.raftMembers.filter(({ group }) => group !== SYSTEM_GROUP);

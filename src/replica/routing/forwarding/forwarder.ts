@@ -92,10 +92,12 @@ export class Forwarder {
   /** Reads that found no member to ask in this round. */
   #reads: { readonly group: GroupId; readonly read: Read }[] = [];
   #nextRoundMs = 0;
+  /** The peers that are shutting down, each with the expiry of its notice in case the link outlasts the shutdown. */
+  readonly #stoppingUntilMs = new Map<ReplicaId, number>();
   #stopped: KvorumError | null = null;
 
   constructor(host: ForwardingHost) {
-    this.#host = host;
+    this.#host = { ...host, canAsk: (peer) => host.canAsk(peer) && !this.isStopping(peer) };
     this.#attempts = new Attempts(host);
   }
 
@@ -259,6 +261,7 @@ export class Forwarder {
         queue.nextRoundMs = this.#host.clock.monotonicMs() + ROUND_MS;
         return;
       }
+      if (this.isStopping(to)) return; // The answers to the writes in flight resume the queue.
       if (to !== queue.accepting) {
         if (queue.open > 0) return;
         if ((queue.waiting[0] as Write).order <= queue.floorOrder) return this.#awaitFloor(group, queue, to);
@@ -345,7 +348,18 @@ export class Forwarder {
     if (message.type === 'clientRequest') this.#attempts.onDropped(message);
   }
 
+  /** Keeps further requests away from a peer, since a write that meets the closing link would have an unknown outcome. */
+  onPeerStopping(peer: ReplicaId): void {
+    if (!this.#host.canAsk(peer) && !this.isStopping(peer)) return; // No loss of the link would end the notice.
+    this.#stoppingUntilMs.set(peer, this.#host.clock.monotonicMs() + this.#host.requestTimeoutMs);
+  }
+
+  isStopping(peer: ReplicaId): boolean {
+    return this.#stoppingUntilMs.size > 0 && (this.#stoppingUntilMs.get(peer) ?? 0) > this.#host.clock.monotonicMs();
+  }
+
   onPeerDown(peer: ReplicaId): void {
+    this.#stoppingUntilMs.delete(peer);
     this.#attempts.onPeerDown(peer);
   }
 

@@ -1,15 +1,19 @@
-import type { GroupId } from '../../../base/brand.js';
+import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { ClientMessage } from '../../../engines/messages.js';
-import type { ForwardingHost } from './attempts.js';
+import type { AttemptOutcome, ForwardingHost } from './attempts.js';
 import { Forwarder } from './forwarder.js';
+import { NO_GROUP } from './peer-api.js';
 import { ForwardedRequests, type ReceiverHost } from './receiver.js';
+import { encodeStopNotice } from './request.js';
 
 export type { AttemptOutcome } from './attempts.js';
 export { Forwarder, isRefusal } from './forwarder.js';
 export { PeerLinkApi } from './peer-api.js';
 export { RemotePartition, type RemotePartitionOptions } from './remote-partition.js';
 export { encodeRequest } from './request.js';
+
+const DRAIN_POLL_MS = 2;
 
 /** The routing information that forwarding needs: the groups held here, and the holders of the others. */
 export type HeldGroups = Pick<ForwardingHost, 'holders'> & Pick<ReceiverHost, 'ownGroup' | 'refusesWrites'>;
@@ -18,6 +22,7 @@ export type HeldGroups = Pick<ForwardingHost, 'holders'> & Pick<ReceiverHost, 'o
 export class Forwarding {
   readonly forwarder: Forwarder;
   readonly requests: ForwardedRequests;
+  readonly #host: ReceiverHost;
   /** The queue of messages from this replica to itself that are being delivered. */
   readonly #own: (readonly [GroupId, ClientMessage])[] = [];
 
@@ -30,6 +35,23 @@ export class Forwarding {
     };
     this.forwarder = new Forwarder(withSelf);
     this.requests = new ForwardedRequests(withSelf);
+    this.requests.onPeerStopping = (peer) => this.forwarder.onPeerStopping(peer);
+    this.#host = host;
+  }
+
+  /**
+   * Ends the forwarding to this replica before a shutdown closes its links. Links keep their order, so a peer's answer to the
+   * first notice follows its last request, and its answer to the second shows that it has all results. Each step has `stepMs`.
+   */
+  async drain(peers: readonly ReplicaId[], stepMs: number): Promise<void> {
+    const { clock, scheduler } = this.#host;
+    const notify = (peer: ReplicaId): Promise<AttemptOutcome> =>
+      new Promise((resolve) => this.forwarder.askOne(NO_GROUP, peer, encodeStopNotice(), resolve, stepMs));
+    const outcomes = await Promise.all(peers.map(notify));
+    const untilMs = clock.monotonicMs() + stepMs;
+    while (this.requests.openWrites > 0 && clock.monotonicMs() < untilMs)
+      await new Promise<void>((resolve) => scheduler.after(DRAIN_POLL_MS, resolve));
+    await Promise.all(peers.filter((_, at) => outcomes[at] !== 'late').map(notify));
   }
 
   /**

@@ -7,8 +7,8 @@ import type { Forwarder } from './forwarder.js';
 import type { ForwardedRequests } from './receiver.js';
 import { encodeApiRequest } from './request.js';
 
-/** The placeholder group id in the envelopes of API requests; no keyspace can have this name. */
-const NO_GROUP = groupId('~api', 0);
+/** The placeholder group id in the envelopes of API requests and stop notices; no keyspace can have this name. */
+export const NO_GROUP = groupId('~api', 0);
 
 export interface PeerLinkApiOptions {
   readonly self: ReplicaId;
@@ -50,6 +50,7 @@ export class PeerLinkApi implements PeerApi {
   ask(to: ReplicaId, request: ApiRequest, timeoutMs: number, done: (outcome: ApiResponse | ApiFailure) => void): void {
     if (!this.#isConnected(to)) return done({ failed: 'the peer link is down', sent: false });
     if (!this.#options.isAdmitted()) return done({ failed: 'the cluster is not bootstrapped', sent: false });
+    if (this.#options.forwarder.isStopping(to)) return done({ failed: 'the replica is shutting down', sent: false });
     this.pending++;
     const onEnd = (ending: AttemptOutcome): void => {
       this.pending--;

@@ -87,6 +87,10 @@ interface CallAnswer {
 export class ForwardedRequests {
   /** The handler for forwarded HTTP API requests, which are refused while it is null. */
   apiHandler: ApiHandler | null = null;
+  /** Called when a peer announces its shutdown. */
+  onPeerStopping: (peer: ReplicaId) => void = () => undefined;
+  /** The writes of peers that have no answer yet. */
+  openWrites = 0;
   readonly #host: ReceiverHost;
   readonly #held: HeldReads;
   readonly #keyLogs: KeyLogs;
@@ -99,11 +103,19 @@ export class ForwardedRequests {
 
   onRequest(group: GroupId, { body, from, id }: ClientMessage): void {
     const { self } = this.#host;
+    let isWrite = false;
     const answer = new AnswerSender(this.#host, (bytes) => {
+      if (isWrite) this.openWrites--;
       this.#host.send(group, { type: 'clientAnswer', from: self, to: from, id, body: bytes });
     });
     try {
       const request = decodeRequest(body);
+      if (request.kind === 'stopping') {
+        this.onPeerStopping(from);
+        return answer.fail(new KvorumError('draining')); // Any answer acknowledges the notice.
+      }
+      isWrite = request.kind === 'write';
+      if (isWrite) this.openWrites++;
       if (request.kind === 'api') return this.#serveApi(from, request, answer);
       const keyspace = this.#host.ownGroup(group);
       if (keyspace === null) {

@@ -55,6 +55,14 @@ export interface KeyPoll extends KeyPosition {
   readonly kind: 'keys';
 }
 
+export interface StopNotice {
+  readonly kind: 'stopping';
+}
+
+export function encodeStopNotice(): Uint8Array {
+  return RequestType.encode({ stopping: true }).finish();
+}
+
 export function encodeKeyPoll({ log, next }: KeyPosition): Uint8Array {
   return RequestType.encode({ keys: { log, next } }).finish();
 }
@@ -119,10 +127,11 @@ function rangeFields({ end, limit, maxBytes, reverse, start }: ScanOptions): Fie
 }
 
 /** Decodes a request, except for the command in `batch`. Throws WireError. */
-export function decodeRequest(bytes: Uint8Array): ForwardedRequest | ForwardedApiRequest | KeyPoll {
+export function decodeRequest(bytes: Uint8Array): ForwardedRequest | ForwardedApiRequest | KeyPoll | StopNotice {
   const plain = decodePlainWrite(bytes);
   if (plain !== null) return plain;
-  const { api, keys, read, seen, waitMs, write } = decodeChecked(RequestType, bytes);
+  const { api, keys, read, seen, stopping, waitMs, write } = decodeChecked(RequestType, bytes);
+  if (stopping === true) return { kind: 'stopping' };
   if (isGiven(api)) return readApiRequest(api);
   if (isGiven(keys)) return { kind: 'keys', log: keys.log, next: keys.next };
   const options = {
