@@ -14,6 +14,7 @@ import { MEMBERSHIP_MUTANTS } from './catalogue/membership.js';
 import { RECONCILER_MUTANTS } from './catalogue/reconciler.js';
 import { FULL_SYNC_MUTANTS } from './catalogue/full-sync.js';
 import { MERGING_MUTANTS } from './catalogue/merging.js';
+import { CALM_MUTANTS } from './catalogue/calm.js';
 import { MIXED_MUTANTS } from './catalogue/mixed.js';
 import { ORIGIN_MUTANTS } from './catalogue/origins.js';
 import { READ_MUTANTS } from './catalogue/reads.js';
@@ -40,6 +41,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...READ_MUTANTS,
   ...MEMBERSHIP_MUTANTS,
   ...RECONCILER_MUTANTS,
+  ...CALM_MUTANTS,
   ...STATE_MUTANTS,
   ...LEADERLESS_MUTANTS,
   ...ORIGIN_MUTANTS,

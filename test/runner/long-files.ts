@@ -133,6 +133,7 @@ export const LONG_FILES: readonly string[] = [
   'recovery/legacy-lmdb-damage',
   'recovery/legacy-lmdb-kill',
   'recovery/migration-crash',
+  'sim/calm-plans',
   'sim/founding',
   'sim/order-statistic',
   'sim/repair-plans',

@@ -65,7 +65,10 @@ export function balanced({ cluster, prng }: ClientParts): Library {
   const failures = new Map<ReplicaId, number>();
   const failuresOf = ({ id }: SimProcess): number => failures.get(id) ?? PROBE.fall;
   const probe = (): void => {
-    for (const each of cluster.replicas) failures.set(each.id, isReady(each) ? 0 : failuresOf(each) + 1);
+    for (const each of cluster.replicas) {
+each.served?.router.departure.onProbe();
+failures.set(each.id, isReady(each) ? 0 : failuresOf(each) + 1);
+}
     cluster.after(PROBE.intervalMs, probe);
   };
   return {
@@ -114,7 +117,7 @@ class Sentinels {
     this.#listening = this.#list.map((sentinel) => {
       const connection = new RedisConnection(this.#parts, sentinel);
       connection.onMessage = onSwitch;
-      void connection.exchange([['subscribe', '+switch-master']], null);
+      void connection.exchange([['client', 'setinfo', 'lib-name', 'ioredis'], ['subscribe', '+switch-master']], null);
       return connection;
     });
   }

@@ -2,7 +2,6 @@ import { createPrng, type Prng } from '../../../../base/prng.js';
 import type { Knobs } from '../../world/options.js';
 import { HEALED_CLIENT_LINKS, HEALED_LINKS } from '../healed.js';
 import type { MixedClientKind } from '../mixed-clients.js';
-import { PLANNED_OPERATIONS } from '../nemesis/stage.js';
 import { PLAN_VERSION, type MixedPlan, type Plan, type SimulatedEngine } from '../plan.js';
 import { chance, pick } from '../random.js';
 import { Script } from './groups.js';
@@ -12,10 +11,13 @@ import type { DrawOptions } from './options.js';
 /** The fewest replicas, and copies, of which a majority runs during a restart. */
 const COPIES = 3;
 /** The time within which all operations begin, so that most overlap. */
-const BEGIN_WITHIN_MS = 1500;
+const BEGIN_WITHIN_MS = 2000;
+/** The long operations begin early, so that the short ones meet their stages. */
+const LONG = ['add', 'add', 'remove', 'replace', 'move', 'move'];
+const SHORT = ['restart', 'restart', 'readdress', 'transfer', 'transfer'];
 const OPERATION_MS_MAX = 40_000;
 /** One-way delays between replicas. Beyond NEAR_MS, all timeouts are stretched, as an operator would do. */
-const DELAYS_MS = [1, 5, 10, 10, 40];
+const DELAYS_MS = [2, 10, 20, 20, 40];
 const NEAR_MS = 10;
 
 /** Draws a world without faults, in which an operator's planned operations overlap. */
@@ -28,13 +30,12 @@ export function drawCalmPlan(seed: number, options: DrawOptions): Plan {
   const mixed = drawMixed(prng, engine, stretch);
   const script = new Script([], { nemeses: [], safetyMs: BEGIN_WITHIN_MS * stretch });
   const hasLeader = engine === 'raft' || engine === 'semisync';
-  let possible = PLANNED_OPERATIONS.filter((each) => (each !== 'move' || mixed.copies !== undefined) && (each !== 'transfer' || hasLeader));
-  for (let left = prng.between(2, 5); left > 0; left--) {
-    const operation = pick(prng, possible);
-    script.add(prng, 'planned', prng.between(200 * stretch, script.untilMs - 1), { operation });
-    // Each split doubles the cost of the run.
-    if (operation === 'split') possible = possible.filter((each) => each !== operation);
-  }
+  const long = LONG.filter((each) => each !== 'move' || mixed.copies !== undefined);
+  const short = SHORT.filter((each) => each !== 'transfer' || hasLeader);
+  const add = (operation: string, untilMs: number): void => script.add(prng, 'planned', prng.between(200, untilMs), { operation });
+  for (let left = pick(prng, [1, 1, 2, 2, 3]); left > 0; left--) add(pick(prng, long), script.untilMs / 4);
+  for (let left = prng.between(3, 6); left > 0; left--) add(pick(prng, short), script.untilMs - 1);
+  if (chance(prng, 0.4)) add('split', script.untilMs - 1);
   const sessionWaitMs = 1000 * stretch;
   return {
     version: PLAN_VERSION,

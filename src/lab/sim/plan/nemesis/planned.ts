@@ -4,6 +4,6 @@ import { nemesis, PLANNED_OPERATIONS, type Nemesis } from './stage.js';
 export const PLANNED: Nemesis = nemesis(
   'planned',
   [],
-  { operation: PLANNED_OPERATIONS, target: ['leader', 'any'], waitMs: [0, 200, 1500] },
+  { operation: PLANNED_OPERATIONS, target: ['leader', 'any'], waitMs: [0, 0, 200, 200, 1500] },
   (stage, order, prng) => stage.planned?.begin(order, prng),
 );

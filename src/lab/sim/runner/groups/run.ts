@@ -35,7 +35,7 @@ import { coreOf, KeyspaceView } from './view.js';
 /** The longest extension of the fault phase for nemeses that wait until an earlier loss is repaired. */
 const OVERTIME_MS = 3000;
 /** The time for which the clients of a calm world go on after the last operation. */
-const AFTERMATH_MS = 1000;
+const AFTERMATH_MS = 600;
 
 /** Assembles and drives one run of a world with a system group and a keyspace of several partitions. */
 export class GroupsRun implements EngineRun {
