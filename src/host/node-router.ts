@@ -170,7 +170,9 @@ export class NodeRouter implements Router {
   async drainForwarded(): Promise<void> {
     const { replica, topology, transport } = this.#options;
     if (!replica.admission.open) return;
-    const peers = this.links().flatMap(({ peer }) => (peerSupports(transport, peer, CAPABILITY.stopNotices) ? peer : []));
+    const peers = this.links().flatMap(({ peer }) =>
+      peerSupports(transport, peer, CAPABILITY.stopNotices) ? peer : [],
+    );
     await replica.forwarding?.drain(peers, 2 * topology.timing.electionTimeoutMs[1]);
   }
 

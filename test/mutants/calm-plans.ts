@@ -10,10 +10,28 @@ function planned(operation: PlannedOrder['operation'], waitMs = 0, target = 'lea
   return ['planned', { operation, target, waitMs }];
 }
 
-function calm(actions: readonly Action[], kinds: readonly CalmClientKind[], setting: Setting, keyspace: Partial<MixedPlan> = {}): Plan {
+function calm(
+  actions: readonly Action[],
+  kinds: readonly CalmClientKind[],
+  setting: Setting,
+  keyspace: Partial<MixedPlan> = {},
+): Plan {
   const clients = kinds.map((kind, seed) => ({ kind, seed, fromMs: 0, thinkMeanMs: kind === 'ballast' ? 1000 : 10 }));
-  const mixed = { isCreated: false, partitions: 1, clocksAheadMs: [], calm: { ballastBytes: 0 }, setupMs: 20_000, clients, ...keyspace };
-  const defaults = { everyMs: 100, faults: [], knobs: calmKnobs(2, true), network: { ...HEALED_LINKS, delayMinMs: 15 } };
+  const mixed = {
+    isCreated: false,
+    partitions: 1,
+    clocksAheadMs: [],
+    calm: { ballastBytes: 0 },
+    setupMs: 20_000,
+    clients,
+    ...keyspace,
+  };
+  const defaults = {
+    everyMs: 100,
+    faults: [],
+    knobs: calmKnobs(2, true),
+    network: { ...HEALED_LINKS, delayMinMs: 15 },
+  };
   return directed(actions, { ...defaults, ...setting, expected: 0, clients: 0, mixed });
 }
 

@@ -18,7 +18,17 @@ export type Coverage = (statistics: Statistics) => Readonly<Record<string, boole
 export interface Worlds {
   readonly engine: SimulatedEngine;
   /** The flags of `kvorum sim`. */
-  readonly modes?: readonly ('idle' | 'expiry' | 'transactions' | 'placed' | 'splits' | 'mixed' | 'repair' | 'merge' | 'calm')[];
+  readonly modes?: readonly (
+    | 'idle'
+    | 'expiry'
+    | 'transactions'
+    | 'placed'
+    | 'splits'
+    | 'mixed'
+    | 'repair'
+    | 'merge'
+    | 'calm'
+  )[];
   /** All by default. Fewer classes make a rare event common. */
   readonly faults?: readonly FaultClass[];
   /** The least number of fixed seeds (0: none in CI), and the number of new seeds in a whole search. */

@@ -100,12 +100,15 @@ export function simCommand(): Command {
       ).conflicts(['idle', 'expiry', 'placed', 'splits', 'regions']),
     )
     .addOption(
-      new Option('--calm', 'no faults, but overlapping planned operations, during which no request may fail').conflicts(['faults', 'idle', 'expiry', 'transactions', 'placed', 'splits', 'repair', 'mixed', 'regions']),
+      new Option('--calm', 'no faults, but overlapping planned operations, during which no request may fail').conflicts(
+        ['faults', 'idle', 'expiry', 'transactions', 'placed', 'splits', 'repair', 'mixed', 'regions'],
+      ),
     )
     .addOption(
-      new Option('--merge', 'the keyspace merges counters, hashes and sets (lww, causal); also with --mixed or --calm').conflicts(
-        ['placed', 'splits'],
-      ),
+      new Option(
+        '--merge',
+        'the keyspace merges counters, hashes and sets (lww, causal); also with --mixed or --calm',
+      ).conflicts(['placed', 'splits']),
     )
     .option('--regions <n>', 'spread the replicas over this many regions (default: none)', numberBetween(1, 9))
     .option('--minutes <m>', 'start no more seeds after this time', positiveNumber)
@@ -177,7 +180,8 @@ async function run(flags: SimFlags, json: boolean): Promise<void> {
 }
 
 function drawOptions(flags: SimFlags): DrawOptions {
-  const { calm, engine, expiry, faults, idle, merge, mixed, placed, regions, repair, replicas, splits, transactions } = flags;
+  const { calm, engine, expiry, faults, idle, merge, mixed, placed, regions, repair, replicas, splits, transactions } =
+    flags;
   return { calm, engine, expiry, faults, replicas, idle, merge, mixed, placed, regions, repair, splits, transactions };
 }
 

@@ -294,7 +294,7 @@ export class Process implements SimProcess {
       this.crash('nothing');
     };
     const scheduler = this.machine.settling(served.scheduler);
-    this.request(() => void drain({ ...served, scheduler }, this.#topology).then(exit, this.machine.onThrown));
+    this.request(() => void drain(served, this.#topology, scheduler).then(exit, this.machine.onThrown));
   }
 
   pause(isAsleep = false): void {

@@ -21,6 +21,8 @@ export interface Served {
   readonly level: Replica['level'];
   /** False while the replica cannot know the cluster's users, so that src/host lets no client in, and once its ports drain. */
   readonly takesClients: boolean;
+  /** False once a shutdown has closed the client ports. */
+  isListening: boolean;
   readonly members: Replica['members'];
   readonly addresses: Replica['addresses'];
   readonly admission: Replica['admission'];
@@ -90,9 +92,10 @@ export function serve(
     scheduler: timers.scheduler,
     time: replica.time,
     level: replica.level,
+    isListening: true,
     get takesClients() {
       const isNew = replica.system?.member.hasCaughtUp === false || replica.cluster.ownStatus === 'unknown';
-      if (router.draining || (isJoining && isNew)) return false;
+      if (!this.isListening || (isJoining && isNew)) return false;
       if (!topology.repair.auto) return true;
       return replica.admission.open && !replica.repair.isRebuilding(SYSTEM_GROUP);
     },

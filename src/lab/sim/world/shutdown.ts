@@ -1,5 +1,6 @@
 /** The graceful shutdown of a simulated process, which has no HTTP server and no listening sockets. */
 import { promoteSelf } from '../../../api/http/admin/promote.js';
+import type { Scheduler } from '../../../base/scheduler.js';
 import type { Topology } from '../../../config/topology.js';
 import type { NodeRouter } from '../../../host/node-router.js';
 import { drainReplica } from '../../../host/shutdown.js';
@@ -8,8 +9,10 @@ import type { Served } from './served.js';
 const POLL_MS = 1;
 
 /** Runs the production drain. Like a listener, the Redis port has drained when its last connection has closed. */
-export function drain({ redis, router, scheduler }: Served, topology: Topology): Promise<void> {
+export function drain(served: Served, topology: Topology, scheduler: Scheduler): Promise<void> {
+  const { redis, router } = served;
   const drainPorts = async (): Promise<void> => {
+    served.isListening = false;
     redis.drain();
     while (redis.clientCount > 0) await new Promise<void>((resolve) => scheduler.after(POLL_MS, resolve));
   };

@@ -145,7 +145,13 @@ export function withLater(topology: Topology, id: ReplicaId): Topology {
   if (topology.replicas.some((replica) => replica.id === id)) return topology;
   const model = topology.replicas[0] as ReplicaConfig;
   const address = { host: hostOf(id), port: PEER_PORT };
-  const replica: ReplicaConfig = { ...model, ...(model.redis !== null && clientAddressesOf(id)), id, joining: true, peer: { listen: address, advertise: address } };
+  const replica: ReplicaConfig = {
+    ...model,
+    ...(model.redis !== null && clientAddressesOf(id)),
+    id,
+    joining: true,
+    peer: { listen: address, advertise: address },
+  };
   return { ...topology, replicas: [...topology.replicas, replica] };
 }
 
@@ -158,6 +164,8 @@ export function withPeerPort(topology: Topology, id: ReplicaId, port: number): T
 
 /** The description of a replica that is to be added to the group. */
 export function infoOf(id: ReplicaId, hasClientPorts: boolean): MemberInfo {
-  const [http, redis] = hasClientPorts ? [`http://${hostOf(id)}:${HTTP_PORT}`, `${hostOf(id)}:${REDIS_PORT}`] : [null, null];
+  const [http, redis] = hasClientPorts
+    ? [`http://${hostOf(id)}:${HTTP_PORT}`, `${hostOf(id)}:${REDIS_PORT}`]
+    : [null, null];
   return { id, folder: null, peer: `${hostOf(id)}:${PEER_PORT}`, http, redis, region: null };
 }

@@ -1,5 +1,5 @@
 import type { GroupId } from '../../../../base/brand.js';
-import { RELEASE_0_3, RELEASE_0_6, CURRENT_RELEASE, type Release } from '../../../../base/releases.js';
+import { RELEASE_0_3, RELEASE_0_6, RELEASE_0_7, CURRENT_RELEASE, type Release } from '../../../../base/releases.js';
 import type { Entry } from '../../../../engines/entry.js';
 import type { EngineMessage } from '../../../../engines/messages.js';
 import { BatchReader } from '../../../../kv/batch-reader.js';
@@ -85,6 +85,7 @@ function unknownIn(message: EngineMessage, release: Release): string | null {
   if (message.type === 'clientRequest') {
     const request = decodeRequest(message.body);
     if (request.kind === 'keys') return release.protocol < RELEASE_0_6.protocol ? 'a poll for keys' : null;
+    if (request.kind === 'stopping') return release.protocol < RELEASE_0_7.protocol ? 'a stop notice' : null;
     if (request.kind === 'write') return unknownInBatch(request.batch, release);
     return isBefore03 && (request.kind === 'api' || request.options.call !== undefined) ? 'a forwarded call' : null;
   }

@@ -73,7 +73,11 @@ export class Application implements MixedClient {
   /** Whether the cluster's metadata, a leader or a departure has just changed. */
   #isEventful(): boolean {
     const { knobs, nowMs, replicas } = this.#parts.cluster;
-    const stateOf = ({ member, served }: SimProcess): unknown[] => [member?.appliedIndex, served?.router.departure.stage, served?.router.groups.map((group) => group.leader()?.id)];
+    const stateOf = ({ member, served }: SimProcess): unknown[] => [
+      member?.appliedIndex,
+      served?.router.departure.stage,
+      served?.router.groups.map((group) => group.leader()?.id),
+    ];
     const state = JSON.stringify(replicas.map(stateOf));
     if (state !== this.#seen.state) this.#seen = { state, sinceMs: nowMs };
     return nowMs - this.#seen.sinceMs < knobs.electionTimeoutMs[0];
@@ -81,7 +85,10 @@ export class Application implements MixedClient {
 
   /** Each key is set once, so that no later write hides a lost one. */
   async #set(key: string): Promise<void> {
-    const [, read] = await this.#writer.call([['set', key, '1'], ['get', key]]);
+    const [, read] = await this.#writer.call([
+      ['set', key, '1'],
+      ['get', key],
+    ]);
     this.#values.set(key, 1);
     // A leaderless session ends with its connection, and the GET may have been sent again on another.
     if (this.#parts.cluster.isOrdered) this.#expect(key, read, 1);
@@ -90,7 +97,9 @@ export class Application implements MixedClient {
   async #increment(key: string): Promise<void> {
     const { cluster, prng } = this.#parts;
     // The specification of merging keyspaces knows only its own script.
-    const script = cluster.isOrdered ? ['eval', INCREMENT_SCRIPT, '1', key] : ['eval', SCRIPT, '1', key, `incrby ${key} 1`];
+    const script = cluster.isOrdered
+      ? ['eval', INCREMENT_SCRIPT, '1', key]
+      : ['eval', SCRIPT, '1', key, `incrby ${key} 1`];
     const command = pick<Words>(prng, [['incrby', key, '1'], script]);
     for (const reply of await this.#writer.call(Array.from({ length: prng.between(1, 3) }, () => command))) {
       const value = (this.#values.get(key) ?? 0) + 1;
@@ -106,7 +115,10 @@ export class Application implements MixedClient {
   async #work(): Promise<void> {
     for (;;) {
       const isLast = this.#isFinishing;
-      const [reply = null] = await this.#worker.call([['blpop', `${this.#name}:jobs`, String(BLOCK_SECONDS)]], 1000 * BLOCK_SECONDS);
+      const [reply = null] = await this.#worker.call(
+        [['blpop', `${this.#name}:jobs`, String(BLOCK_SECONDS)]],
+        1000 * BLOCK_SECONDS,
+      );
       if (reply !== null) this.#expect('the next job', partsOf(reply)[1], ++this.#jobs.popped);
       else if (isLast) return;
     }

@@ -51,7 +51,8 @@ export function redisPy(parts: ClientParts): Library {
     const words = shown(master).split(' ');
     return words[words.indexOf(name) + 1];
   };
-  const isWanted = (master: Reply): boolean => field(master, 'name') === MIXED_KEYSPACE && field(master, 'flags') === 'master';
+  const isWanted = (master: Reply): boolean =>
+    field(master, 'name') === MIXED_KEYSPACE && field(master, 'flags') === 'master';
   return {
     find: () => sentinels.ask(['masters'], (masters) => field(masters.find(isWanted), 'ip')),
     backoffMs: (retry) => (retry > 3 ? null : parts.cluster.knobs.heartbeatMs * 2 ** retry),
@@ -66,9 +67,9 @@ export function balanced({ cluster, prng }: ClientParts): Library {
   const failuresOf = ({ id }: SimProcess): number => failures.get(id) ?? PROBE.fall;
   const probe = (): void => {
     for (const each of cluster.replicas) {
-each.served?.router.departure.onProbe();
-failures.set(each.id, isReady(each) ? 0 : failuresOf(each) + 1);
-}
+      each.served?.router.departure.onProbe();
+      failures.set(each.id, isReady(each) ? 0 : failuresOf(each) + 1);
+    }
     cluster.after(PROBE.intervalMs, probe);
   };
   return {
@@ -117,7 +118,13 @@ class Sentinels {
     this.#listening = this.#list.map((sentinel) => {
       const connection = new RedisConnection(this.#parts, sentinel);
       connection.onMessage = onSwitch;
-      void connection.exchange([['client', 'setinfo', 'lib-name', 'ioredis'], ['subscribe', '+switch-master']], null);
+      void connection.exchange(
+        [
+          ['client', 'setinfo', 'lib-name', 'ioredis'],
+          ['subscribe', '+switch-master'],
+        ],
+        null,
+      );
       return connection;
     });
   }

@@ -40,7 +40,8 @@ export class LibraryClient {
       cluster.fail(this.#failure(commands[replies.length], `has no reply after ${cluster.attemptMs} ms`)),
     );
     for (let retry = 1; ; retry++) {
-      if (this.isConnected || (await this.#connect())) replies.push(...(await this.#send(commands.slice(replies.length))));
+      if (this.isConnected || (await this.#connect()))
+        replies.push(...(await this.#send(commands.slice(replies.length))));
       if (replies.length === commands.length) break;
       const backoffMs = this.#library.backoffMs(retry);
       if (backoffMs === null) throw this.#failure(commands[replies.length], `fails in ${retry} attempts`);
@@ -78,6 +79,9 @@ export class LibraryClient {
   }
 
   #failure(command: Words | undefined, what: string): Violation {
-    return new Violation('request-succeeds', `${command?.[0]} of ${this.#parts.connection.name} at ${this.where} ${what}`);
+    return new Violation(
+      'request-succeeds',
+      `${command?.[0]} of ${this.#parts.connection.name} at ${this.where} ${what}`,
+    );
   }
 }

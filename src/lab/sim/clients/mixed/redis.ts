@@ -186,7 +186,7 @@ export class RedisConnection {
 
   /** A replica that has shut down gracefully has ended the stream itself, behind its last replies. */
   #reset(): void {
-    if (this.served?.router.draining !== true) this.close();
+    if (this.served?.isListening !== false) this.close();
   }
 
   #deliver(socket: SimSocket, chunk: Buffer | null): void {

@@ -32,7 +32,8 @@ export function drawCalmPlan(seed: number, options: DrawOptions): Plan {
   const hasLeader = engine === 'raft' || engine === 'semisync';
   const long = LONG.filter((each) => each !== 'move' || mixed.copies !== undefined);
   const short = SHORT.filter((each) => each !== 'transfer' || hasLeader);
-  const add = (operation: string, untilMs: number): void => script.add(prng, 'planned', prng.between(200, untilMs), { operation });
+  const add = (operation: string, untilMs: number): void =>
+    script.add(prng, 'planned', prng.between(200, untilMs), { operation });
   for (let left = pick(prng, [1, 1, 2, 2, 3]); left > 0; left--) add(pick(prng, long), script.untilMs / 4);
   for (let left = prng.between(3, 6); left > 0; left--) add(pick(prng, short), script.untilMs - 1);
   if (chance(prng, 0.4)) add('split', script.untilMs - 1);
@@ -45,8 +46,12 @@ export function drawCalmPlan(seed: number, options: DrawOptions): Plan {
     expected: 0,
     faults: [],
     knobs: calmKnobs(stretch, chance(prng, 0.5)),
-    ...(!hasLeader && { leaderless: { conflicts: merge === true ? 'merge' : 'lww', gossipMs: 200 * stretch, sessionWaitMs, limits: {} } }),
-    ...(engine === 'semisync' && { semisync: { writeQuorum: 1, promotion: 'auto', allowAsync: false, maxLagMs: 10_000, sessionWaitMs } }),
+    ...(!hasLeader && {
+      leaderless: { conflicts: merge === true ? 'merge' : 'lww', gossipMs: 200 * stretch, sessionWaitMs, limits: {} },
+    }),
+    ...(engine === 'semisync' && {
+      semisync: { writeQuorum: 1, promotion: 'auto', allowAsync: false, maxLagMs: 10_000, sessionWaitMs },
+    }),
     network: { ...HEALED_LINKS, delayMinMs: 0.75 * delayMs, delayMeanMs: 0.25 * delayMs },
     disk: drawDisk(prng, false),
     clientLinks: { ...HEALED_CLIENT_LINKS, delayMinMs: pick(prng, [0.2, 5]) },
@@ -89,6 +94,11 @@ function drawMixed(prng: Prng, engine: SimulatedEngine, stretch: number): MixedP
     clocksAheadMs: [],
     calm: { ballastBytes: pick(prng, [0, 0, 16_384]) },
     setupMs: OPERATION_MS_MAX,
-    clients: kinds.map((kind) => ({ kind, seed: prng.uint32(), fromMs: 0, thinkMeanMs: pick(prng, [10, 20]) * stretch })),
+    clients: kinds.map((kind) => ({
+      kind,
+      seed: prng.uint32(),
+      fromMs: 0,
+      thinkMeanMs: pick(prng, [10, 20]) * stretch,
+    })),
   };
 }

@@ -158,7 +158,16 @@ export interface MemberOrder {
   readonly withdrawsAfter: number;
 }
 
-export const PLANNED_OPERATIONS = ['restart', 'readdress', 'add', 'remove', 'replace', 'split', 'move', 'transfer'] as const;
+export const PLANNED_OPERATIONS = [
+  'restart',
+  'readdress',
+  'add',
+  'remove',
+  'replace',
+  'split',
+  'move',
+  'transfer',
+] as const;
 
 /** One operation of a calm world. */
 export interface PlannedOrder {

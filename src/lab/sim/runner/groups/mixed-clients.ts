@@ -41,7 +41,9 @@ export function mixedClients(parts: ClientsOptions, mixed: MixedPlan): Clients {
   const isLate = (): boolean => world.time.nowMs > SETTLED_WITHIN_MS;
   // Clients begin when the keyspace serves, so that their times count like those of the nemeses.
   const start = (): void => {
-    const isDeployed = mixed.calm === undefined || cluster.replicas.every((each) => isReady(each) && each.served?.keyspace(MIXED_KEYSPACE));
+    const isDeployed =
+      mixed.calm === undefined ||
+      cluster.replicas.every((each) => isReady(each) && each.served?.keyspace(MIXED_KEYSPACE));
     if (view.isServing && isDeployed) workload.start(isLate() ? 0 : (mixed.setupMs ?? 0), healLinks(world, cluster));
     else cluster.after(5, start);
   };

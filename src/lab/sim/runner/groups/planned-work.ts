@@ -89,7 +89,9 @@ export class PlannedWork {
         return this.#add(operation);
       case 'remove': {
         const old = await this.#takeSpare(operation);
-        await this.#insist(operation, `removes ${old.id}`, (system) => changeMembers(system, { op: 'remove', id: old.id }, COMMAND_MS));
+        await this.#insist(operation, `removes ${old.id}`, (system) =>
+          changeMembers(system, { op: 'remove', id: old.id }, COMMAND_MS),
+        );
         return this.#retire(operation, old);
       }
       case 'replace': {
@@ -118,7 +120,8 @@ export class PlannedWork {
 
   /** Chooses a replica that the cluster can do without. A cluster that has none grows first. */
   async #takeSpare(operation: Operation): Promise<SimProcess> {
-    while (this.#staying.length <= STAYING_MIN) await (this.#changing.size > 0 ? this.#sleep(POLL_MS) : this.#add(operation));
+    while (this.#staying.length <= STAYING_MIN)
+      await (this.#changing.size > 0 ? this.#sleep(POLL_MS) : this.#add(operation));
     const spare = this.#choose(operation);
     this.#changing.add(spare.id);
     return spare;
@@ -129,7 +132,8 @@ export class PlannedWork {
     while (this.#restarting !== null || !this.#staying.every(isReady)) await this.#sleep(POLL_MS);
     const process = (this.#restarting = this.#choose(operation));
     await this.#stop(operation, process);
-    if (operation.operation === 'readdress') process.configure((topology) => withPeerPort(topology, process.id, process.address.port + 1));
+    if (operation.operation === 'readdress')
+      process.configure((topology) => withPeerPort(topology, process.id, process.address.port + 1));
     await this.#sleep(operation.waitMs);
     process.start();
     supervisor.release(process);
@@ -202,7 +206,9 @@ export class PlannedWork {
     for (; ; await this.#sleep(RETRY_MS)) {
       const group = pick(operation.prng, view.groups);
       const leader = view.leader(group);
-      const able = view.holders(group).filter((each) => each !== leader && this.#staying.includes(each) && isReady(each));
+      const able = view
+        .holders(group)
+        .filter((each) => each !== leader && this.#staying.includes(each) && isReady(each));
       if (leader === null || able.length === 0) continue;
       const to = pick(operation.prng, able);
       const at = plan.engine === 'semisync' ? to : leader;
@@ -213,11 +219,21 @@ export class PlannedWork {
   }
 
   /** Repeats a command at random replicas until it succeeds. One operation may refuse another, as a move does a split. */
-  async #insist(operation: Operation, step: string, command: (system: SystemControl) => Promise<unknown>): Promise<void> {
-    while (!(await this.#ask(operation, step, pick(operation.prng, this.#staying), command))) await this.#sleep(RETRY_MS);
+  async #insist(
+    operation: Operation,
+    step: string,
+    command: (system: SystemControl) => Promise<unknown>,
+  ): Promise<void> {
+    while (!(await this.#ask(operation, step, pick(operation.prng, this.#staying), command)))
+      await this.#sleep(RETRY_MS);
   }
 
-  async #ask(operation: Operation, step: string, at: SimProcess, command: (system: SystemControl) => Promise<unknown>): Promise<boolean> {
+  async #ask(
+    operation: Operation,
+    step: string,
+    at: SimProcess,
+    command: (system: SystemControl) => Promise<unknown>,
+  ): Promise<boolean> {
     const { served, system } = at;
     if (system === null || served?.takesClients !== true) return false;
     if (!operation.step.startsWith(step)) operation.step = step;

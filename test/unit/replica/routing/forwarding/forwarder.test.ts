@@ -90,6 +90,27 @@ function established(): Links {
   return links;
 }
 
+t.test('a holder that announces its shutdown gets no further request until it has restarted', async (t) => {
+  const links = new Links();
+  links.write('a');
+  links.take();
+  links.answer(DONE);
+  links.write('b');
+  links.forwarder.onPeerStopping(N1);
+  links.write('c');
+  links.read('r');
+  t.strictSame(links.take(), ['b>n1', 'r>n2'], 'c must not overtake b');
+  links.answer(DONE);
+  t.strictSame(links.take(), ['c>n2']);
+  links.forwarder.onPeerDown(N1);
+  links.read('s');
+  t.strictSame(links.take(), ['s>n1']);
+  links.forwarder.onPeerStopping(N1);
+  links.tick(5000);
+  links.read('t');
+  t.strictSame(links.take(), ['t>n1'], 'a notice that no shutdown follows expires');
+});
+
 t.test('a request goes to the first member that is connected, and its answer comes back', async (t) => {
   const links = new Links();
   links.up.delete(N1);
