@@ -44,7 +44,7 @@ export const SLOW_COPIES = calm(
   [planned('add'), planned('add')],
   ['ballast'],
   { ...SEMISYNC, knobs: calmKnobs(8, true), network: { ...HEALED_LINKS, delayMinMs: 150 }, livenessMs: 120_000 },
-  { calm: { ballastBytes: 96 * 1024 } },
+  { calm: { ballastBytes: 72 * 1024 } },
 );
 
 /** The clients of the two replicas without a copy have their writes forwarded. */

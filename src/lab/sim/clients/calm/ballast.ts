@@ -3,7 +3,8 @@ import { TAGS, type ClientParts, type MixedClient } from '../mixed/client.js';
 import { ioredis } from './discovery.js';
 import { LibraryClient } from './library-client.js';
 
-const VALUE_BYTES = 8192;
+/** About one snapshot chunk of the simulated store. */
+const VALUE_BYTES = 256;
 
 /** Fills the keyspace with incompressible values before the planned work begins, so that a copy takes long. */
 export class Ballast implements MixedClient {
@@ -18,10 +19,10 @@ export class Ballast implements MixedClient {
     if (this.isSetUp) return;
     const { cluster, prng } = this.#parts;
     const client = new LibraryClient(this.#parts, ioredis(this.#parts));
-    for (let bytes = 0; bytes < cluster.ballastBytes; bytes += VALUE_BYTES) {
-      const value = String.fromCodePoint(...Array.from({ length: VALUE_BYTES }, () => prng.between(48, 122)));
-      await client.call([['set', `${pick(prng, TAGS)}ballast${bytes}`, value]]);
-    }
+    const value = (): string =>
+      String.fromCodePoint(...Array.from({ length: VALUE_BYTES }, () => prng.between(48, 122)));
+    const length = cluster.ballastBytes / VALUE_BYTES;
+    await client.call(Array.from({ length }, (_, at) => ['set', `${pick(prng, TAGS)}ballast${at}`, value()]));
     this.isSetUp = true;
   }
 
