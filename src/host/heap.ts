@@ -9,6 +9,8 @@ const FIRST_SHARE = 0.5;
 const LAST_SHARE = 0.75;
 /** The smallest heap on which a replica can run. */
 const HEAP_MIB_MIN = 128;
+/** The memory of a process under writes besides the heaps of its replicas: the main thread, code and buffers. */
+const PROCESS_MIB = 160;
 
 /** The young generation of Node.js 20. With the 192 MiB of Node.js 24, V8 marks a small old space without a break. */
 const YOUNG_MIB = 48;
@@ -35,11 +37,34 @@ export interface HeapSizes {
 export function heapSizes(
   replicas: number,
   memoryBytes = availableBytes(),
-  options = [...process.execArgv, process.env['NODE_OPTIONS'] ?? ''],
+  options = nodeOptions(),
 ): HeapSizes | null {
   if (options.some((option) => /--max[-_](old[-_]space|heap)[-_]size/.test(option))) return null;
   const sizeOf = (share: number): number => Math.max(HEAP_MIB_MIN, Math.floor((memoryBytes * share) / replicas / MIB));
   return { firstMiB: sizeOf(FIRST_SHARE), lastMiB: sizeOf(LAST_SHARE) };
+}
+
+/** The options of Node.js. A later one overrides an earlier one. */
+function nodeOptions(): string[] {
+  return [process.env['NODE_OPTIONS'] ?? '', ...process.execArgv];
+}
+
+/** The warning for a process whose replicas may outgrow its memory, with the user's heaps or the smallest ones; else null. */
+export function memoryShortage(replicas: number, memoryBytes = availableBytes(), options = nodeOptions()): string | null {
+  const given = [...options.join(' ').matchAll(/--max[-_](?:old[-_]space|heap)[-_]size=(\d+)/g)].at(-1)?.[1];
+  const heapMiB = Number(given ?? HEAP_MIB_MIN);
+  const [neededMiB, limitMiB] = [PROCESS_MIB + replicas * (heapMiB + YOUNG_MIB), Math.floor(memoryBytes / MIB)];
+  if (neededMiB <= limitMiB) return null;
+  const remedies = [
+    'Give it more memory',
+    ...(heapMiB > HEAP_MIB_MIN ? ['lower --max-old-space-size'] : []),
+    ...(replicas > 1 ? ['run fewer replicas in it'] : []),
+  ];
+  const who = replicas === 1 ? 'a replica with a heap' : `${replicas} replicas with heaps`;
+  return (
+    `The process may be killed under load: it has ${limitMiB} MiB of memory, and needs ${neededMiB} MiB ` +
+    `for ${who} of ${heapMiB} MiB. ${remedies.join(', or ')}`
+  );
 }
 
 /**

@@ -7,7 +7,7 @@ import { systemScheduler } from '../base/scheduler.js';
 import { groupsWithLeader } from '../cluster/placement.js';
 import type { Topology } from '../config/topology.js';
 import { GcModes } from './gc-modes.js';
-import { heapSizes } from './heap.js';
+import { heapSizes, memoryShortage } from './heap.js';
 import { openFilesLimit } from './open-files.js';
 import { SupervisedReplica } from './supervisor.js';
 
@@ -54,6 +54,8 @@ export class Launcher {
     this.#failuresMax = Math.min(topology.local.length, this.#led > 0 ? majorityLost : Number.POSITIVE_INFINITY);
     this.#leaderWaitMs = 2 * own.length > members.length ? OWN_LEADER_WAIT_MS : LEADER_WAIT_MS;
     const heap = heapSizes(topology.local.length);
+    const shortage = memoryShortage(topology.local.length);
+    if (shortage !== null) logger.warn('memory_limit_low', { detail: shortage });
     const replicas = new Map<ReplicaId, SupervisedReplica>();
     for (const replica of topology.local) {
       replicas.set(

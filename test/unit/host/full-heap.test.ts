@@ -1,6 +1,6 @@
 import t from 'tap';
 import { FullHeap } from '../../../src/host/full-heap.js';
-import { heapSizes, threadLimits } from '../../../src/host/heap.js';
+import { heapSizes, memoryShortage, threadLimits } from '../../../src/host/heap.js';
 import { CHANGE_BYTES } from '../../../src/kv/overlay.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { until } from '../../fixtures/until.js';
@@ -147,4 +147,13 @@ t.test('heaps follow from the memory that there is', async (t) => {
 
 t.test('a small heap gets a small young generation, whatever the default of Node.js', async (t) => {
   t.strictSame(threadLimits(128), { maxOldGenerationSizeMb: 128, maxYoungGenerationSizeMb: 48 });
+});
+
+t.test('a process whose heaps cannot fit its memory is warned', async (t) => {
+  t.matchStrict(memoryShortage(3, 512 * MIB, []), /has 512 MiB of memory, and needs 688 MiB .* fewer replicas/);
+  t.matchStrict(memoryShortage(1, 256 * MIB, []), /needs 336 MiB .* more memory$/);
+  t.strictSame([memoryShortage(1, 512 * MIB, []), memoryShortage(3, 688 * MIB, [])], [null, null]);
+  const options = ['--max-old-space-size=128', '--max_old_space_size=2048'];
+  t.matchStrict(memoryShortage(1, 2048 * MIB, options), /needs 2256 MiB .* lower --max-old-space-size$/);
+  t.equal(memoryShortage(1, 2048 * MIB, options.toReversed()), null, 'the last option counts');
 });
