@@ -15,6 +15,8 @@ clusterDomain: cluster.local
 ports: { peer: 7101, http: 8101, redis: 6101 }
 # Listens on [::], which takes IPv4 too, in place of 0.0.0.0.
 ipv6: false
+# ClientIP sends all connections of a client to one replica, which CLIENT TRACKING with REDIRECT needs.
+sessionAffinity: None
 
 # Options of docs/configuration.md. The chart sets the replicas, the data directory, TLS and the first user.
 # Each further keyspace needs `database`, the number of its Redis database.

@@ -16,6 +16,11 @@ apiVersion: v1
 kind: Service
 {{ include "kvorum.metadata" (list . "") }}
 spec:
+  {{- if eq (toString .Values.sessionAffinity) "ClientIP" }}
+  sessionAffinity: ClientIP
+  # The longest time that Kubernetes allows, because a pool may open its next connection hours later.
+  sessionAffinityConfig: { clientIP: { timeoutSeconds: 86400 } }
+  {{- end }}
   selector: {{- include "kvorum.replicaSelector" . | nindent 4 }}
   ports:
     {{- range $name, $port := omit .Values.ports "peer" }}

@@ -1,3 +1,4 @@
+import { randomInt } from 'node:crypto';
 import { AccessControl } from '../../access/access-control.js';
 import type { Quota } from '../../access/quota.js';
 import { assert } from '../../base/assert.js';
@@ -44,6 +45,11 @@ import { Tracking } from './tracking/tracking.js';
 const CROSS_PROTOCOL_WARNING_MS = 60_000;
 /** The minimum interval between warnings about closed connections, because a client can open any number. */
 const WARNING_MS = 1000;
+/**
+ * The range from which each start draws its first client id. A draw needs neither a quorum nor a disk, and keeps the ids
+ * of all replicas and restarts apart. Clients in Lua print only 14 digits exactly.
+ */
+const FIRST_CLIENT_ID = { min: 1e13, max: 9e13 } as const;
 
 /** Serves the Redis protocol on the sockets that it is given, and holds the state that their connections share. */
 export class RespService implements ConnectionHost {
@@ -109,7 +115,7 @@ export class RespService implements ConnectionHost {
   /** The traffic of connections that have been closed. */
   #receivedBytes = 0;
   #sentBytes = 0;
-  #nextClientId = 1;
+  #nextClientId: number;
   #warnedCrossProtocolMs = Number.NEGATIVE_INFINITY;
 
   constructor(router: Router, options: RespServerOptions) {
@@ -120,6 +126,7 @@ export class RespService implements ConnectionHost {
     this.pubsub = options.pubsub ?? new PubSub();
     this.blockedCalls = options.blockedCalls ?? new BlockedCalls({ clock, scheduler });
     this.#options = options;
+    this.#nextClientId = options.firstClientId ?? randomInt(FIRST_CLIENT_ID.min, FIRST_CLIENT_ID.max);
     this.#logger = options.logger ?? silentLogger;
     this.#warnings = limitRepeats(this.#logger, { intervalMs: WARNING_MS, clock });
     this.access = router.access ?? new AccessControl({ anonymous: null, first: null });

@@ -34,6 +34,8 @@ export interface RespServerOptions {
   readonly blockedCalls?: BlockedCalls;
   /** The initial values of settings, by their names in CONFIG SET (options redis.*). */
   readonly settings?: ReadonlyMap<string, string>;
+  /** Replaces the random id of the first connection, so that a simulation can be repeated. */
+  readonly firstClientId?: number;
   /** Overrides of RESP_LIMITS. */
   readonly limits?: Partial<RespLimits>;
 }

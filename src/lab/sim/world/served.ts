@@ -1,4 +1,5 @@
 import { Sweeper } from '../../../api/resp/across/sweeper.js';
+import { createPrng } from '../../../base/prng.js';
 import { RespService } from '../../../api/resp/service.js';
 import { silentLogger } from '../../../base/logger.js';
 import type { Scheduler } from '../../../base/scheduler.js';
@@ -80,6 +81,7 @@ export function serve(
     host: hostOf(self),
     port: REDIS_PORT,
     leaderWaitMs: leaderWaitMsOf(topology.timing),
+    firstClientId: createPrng(runId).fork(self).uint32() + 1,
     ...timers,
     blockedCalls: new BlockedCalls({ ...timers, cutOffMs: cutOffMsOf(topology.timing) }),
     pubsub,
