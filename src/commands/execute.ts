@@ -99,7 +99,7 @@ export function stageCalls(below: KeysBelow, calls: Calls, options: CallOptions)
     const refusal = { error: budget.exceeded.message };
     return { tx, replies: list.map(() => refusal) };
   }
-  if (footprint !== null) replies.push(footprint.reply(tx.changesKeys));
+  if (footprint !== null) replies.push(footprint.reply(tx));
   return { tx, replies };
 }
 
@@ -205,7 +205,7 @@ export function readScript(reader: KvReader, call: CallRequest, limits: Limits):
     () => runScriptCall(call, tx, { ...host, level: reader.level ?? COMMANDS_LEVEL }),
     reader.onProgress,
   );
-  return footprint === undefined ? reply : [reply, footprint.reply(false)];
+  return footprint === undefined ? reply : [reply, footprint.reply()];
 }
 
 function hostOf(

@@ -1,5 +1,5 @@
 /**
- * The footprint of a request: the keys that its read-only commands have named, and whether it has written. Client
+ * The footprint of a request: the keys that its read-only commands have named, and those that it has changed. Client
  * tracking needs it from the replica that has run the request, so it travels as one more reply.
  */
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
@@ -7,6 +7,7 @@ import type { KeyString } from '../kv/types.js';
 import { stringOf } from './arguments.js';
 import { calledCommand } from './container.js';
 import { keysOf } from './table.js';
+import type { StagedTransaction } from './transaction.js';
 import type { CallSpec, Reply } from './types.js';
 
 /** The size beyond which the keys are not listed. Each counts KEY_BYTES besides its name. */
@@ -21,6 +22,8 @@ export interface Footprint {
   readonly read: readonly KeyString[] | null;
   /** The keys that may have been written after a read. */
   readonly overwritten: readonly KeyString[];
+  /** The changed keys; null for a flush or too many. A replica of 0.6 gives none. */
+  readonly changed: readonly KeyString[] | null | undefined;
 }
 
 /** The keys of a read-only command; none for any other. */
@@ -54,22 +57,36 @@ export class FootprintRecorder {
     }
   }
 
-  reply(hasWritten: boolean): Reply {
-    const lists = this.#bytes > LISTED_BYTES_MAX ? [] : [this.#read.keys(), this.#overwritten];
+  /** `staged` is absent for a request that only reads. */
+  reply(staged?: Pick<StagedTransaction, 'changes' | 'changesKeys' | 'clears'>): Reply {
+    const isListed = this.#bytes <= LISTED_BYTES_MAX;
     return [
       { status: MARK },
-      Number(hasWritten),
-      ...lists.map((keys) => Array.from(keys, (key) => latin1ToBytes(key))),
+      Number(staged?.changesKeys === true),
+      isListed ? listOf(this.#read.keys()) : null,
+      isListed ? listOf(this.#overwritten) : null,
+      staged?.clears === true ? null : listOf(staged?.changes.keys() ?? []),
     ];
   }
+}
+
+function listOf(keys: Iterable<KeyString>): Reply {
+  const list: Uint8Array[] = [];
+  let bytes = 0;
+  for (const key of keys) {
+    bytes += KEY_BYTES + key.length;
+    if (bytes > LISTED_BYTES_MAX) return null;
+    list.push(latin1ToBytes(key));
+  }
+  return list;
 }
 
 /** Decodes `FootprintRecorder.reply`; null for any other reply. */
 export function footprintIn(reply: unknown): Footprint | null {
   if (!Array.isArray(reply)) return null;
-  const [mark, hasWritten, read, overwritten] = reply as readonly unknown[];
+  const [mark, hasWritten, read, overwritten, changed] = reply as readonly unknown[];
   if ((mark as { readonly status?: unknown } | null | undefined)?.status !== MARK) return null;
-  return { hasWritten: hasWritten === 1, read: keysIn(read), overwritten: keysIn(overwritten) ?? [] };
+  return { hasWritten: hasWritten === 1, read: keysIn(read), overwritten: keysIn(overwritten) ?? [], changed: changed === undefined ? undefined : keysIn(changed) };
 }
 
 function keysIn(list: unknown): KeyString[] | null {

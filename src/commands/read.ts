@@ -4,12 +4,13 @@ import type { Collection } from '../kv/collections/collection.js';
 import type { ElementReader } from '../kv/collections/elements.js';
 import type { ElementAccess } from '../kv/collections/open-collection.js';
 import { CommandAborted, CommandFailure, contained } from '../kv/containment.js';
-import type { CollectionType, Item, KeyString, KvReader, ScanOptions, ScanPage } from '../kv/types.js';
+import { withoutUses } from '../kv/eviction/no-touch.js';
+import type { CallRequest, CollectionType, Item, KeyString, KvReader, ScanOptions, ScanPage } from '../kv/types.js';
 import { Budget, type BudgetLimits, DEFAULT_LIMITS, limitsOf, type RequestPolicy, UNLIMITED, WORK } from './budget.js';
 import { MeteredElements } from './metered-elements.js';
 import type { RangeReply } from './range-reply.js';
 import { REPLY_TOO_LARGE, ReplyRoom } from './reply-limit.js';
-import { runCall, runForm } from './table.js';
+import { callNamed, runCall, runForm } from './table.js';
 import { MeteredReads, type Transaction } from './transaction.js';
 import type { CallSpec, Reply } from './types.js';
 
@@ -146,6 +147,23 @@ export function readCall(reader: KvReader, spec: CallSpec, args: readonly Uint8A
   return readContained(() => runCall(tx, spec, args), reader.onProgress);
 }
 
+/** Runs several calls that do not write on one state. If they exceed their common budget, the only reply is that error. */
+export function readCalls(reader: KvReader, calls: readonly CallRequest[]): readonly Reply[] {
+  const [tx, room] = [new ReadTransaction(reader), new ReplyRoom()];
+  const replies: Reply[] = [];
+  for (const { args, name } of calls) {
+    const spec = callNamed(name);
+    const run = (): Reply => {
+      tx.budget.chargeCall(args.length, 0);
+      return runCall(tx, spec, args);
+    };
+    const reply = readContained(spec.lookup === undefined ? run : () => withoutUses(run), reader.onProgress, room);
+    if (tx.budget.exceeded !== null) return [{ error: tx.budget.exceeded.message }];
+    replies.push(reply);
+  }
+  return replies;
+}
+
 /** Like `readCall`, for a caller that only encodes the reply. */
 export function readForEncoding(reader: KvReader, spec: CallSpec, args: readonly Uint8Array[]): Reply | RangeReply {
   const { readRange } = spec;
@@ -155,8 +173,8 @@ export function readForEncoding(reader: KvReader, spec: CallSpec, args: readonly
 }
 
 /** Runs a read with the same failure containment as a logged call, and bounds its reply. */
-export function readContained(read: () => Reply, onProgress?: () => void): Reply {
+export function readContained(read: () => Reply, onProgress?: () => void, room = new ReplyRoom()): Reply {
   const reply = contained(read);
   if (reply instanceof CommandFailure) return { error: reply.error };
-  return new ReplyRoom().take(reply, onProgress) ? reply : REPLY_TOO_LARGE;
+  return room.take(reply, onProgress) ? reply : REPLY_TOO_LARGE;
 }

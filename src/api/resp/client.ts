@@ -177,8 +177,6 @@ export interface Client extends PushTarget {
   monitoring: boolean;
   /** The connection has sent READONLY, so followers serve its reads. */
   readOnly: boolean;
-  /** MULTI was refused, and no command runs until EXEC or DISCARD. */
-  transactionRefused: boolean;
   /** The open transaction, or null outside MULTI. */
   transaction: Transaction | null;
   readonly watches: Watches;

@@ -91,7 +91,6 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   noTouch = false;
   monitoring = false;
   readOnly = false;
-  transactionRefused = false;
   transaction: Transaction | null = null;
   readonly watches = new Watches();
   closing = false;
@@ -467,7 +466,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     const isHeavy = isHeavyRead(command);
     const startMs = isHeavy ? this.server.clock.monotonicMs() : 0;
     const found = reply === undefined ? command.look(shown, slots.state(token)) : reply;
-    this.replies.settle(token, PHASE.found, observer?.onFound ? observer.onFound(found, reader.revision) : found);
+    this.replies.settle(token, PHASE.found, observer?.onFound ? observer.onFound(found, reader) : found);
     if (isHeavy) this.#onHeavyRead(command, this.server.clock.monotonicMs() - startMs);
     this.#onReadSettled(token);
   }

@@ -37,9 +37,6 @@ const NOTHING_DONE: CommandResult = { revision: revision(0), operations: [], err
 /** A write replaces all siblings, because the Redis protocol carries no causal context. */
 const REPLACES_ALL: WriteOptions = { replacesAll: true };
 
-/** The most commands of bounded work in a transaction that cannot be slow. */
-const SHORT_TRANSACTION_COMMANDS = 8;
-
 const NO_BYTES = new Uint8Array(0);
 
 /** A reusable reference to the bytes of a key or value, for Keyspace.put. */
@@ -127,7 +124,7 @@ export class DataCommands {
       if (command.name === 'watch') this.#watchSlot = replies.slots.tail;
       if (this.#mayHaveWoken && this.#awaitsWakeUps()) return false;
       if (command.work !== undefined && !this.heavy.admit(command.work, true, pending)) return false;
-      const coversAll = keyspace.partitions !== undefined && command.keys[0] === 0 && command.work === undefined;
+      const coversAll = keyspace.partitions !== undefined && command.keys[0] === 0 && !command.queuedKeys && command.work === undefined;
       if (command.range !== undefined || coversAll) {
         // Waiting reads are served together: a pipeline of KEYS or SCAN gets one turn for each. DBSIZE waits in every partition.
         if (this.#rangeSlot >= replies.slots.head && pending > 0) return false;
@@ -145,7 +142,7 @@ export class DataCommands {
     if (isExecuted && this.#exceedsWindow(nowMs)) return false;
     const isHeavy = command.work === 'unbounded' || this.#connection.transaction?.isHeavy === true;
     if (isHeavy && !this.heavy.admit('unbounded', false, pending)) return false;
-    const mayBeSlow = isHeavy || (this.#connection.transaction?.queued.length ?? 0) > SHORT_TRANSACTION_COMMANDS;
+    const mayBeSlow = isHeavy || this.#connection.transaction?.mayBeSlow === true;
     if (mayBeSlow && !this.#entersLane()) return false;
     this.#writesTo = pendingWrites === 0 || this.#writesTo === keyspace ? keyspace : null;
     this.reads.lastWrite = replies.slots.tail;

@@ -18,7 +18,7 @@ import type {
   WriteCommand,
 } from './commands/command.js';
 import { refusedWhileSubscribed } from './commands/pubsub.js';
-import { endTransaction, enqueue, isQueued, refusedInTransaction } from './commands/transactions.js';
+import { endTransaction, enqueue, execAsRead, isQueued } from './commands/transactions.js';
 import { DataCommands, type DispatchedConnection } from './data-commands.js';
 import { Refusal, wrongArity } from './replies.js';
 import { refusedTo } from './rights.js';
@@ -73,10 +73,7 @@ export class Dispatcher {
     if (this.#isFull()) return false;
     const command = findCommand(request);
     connection.lastCommand = command === undefined ? 'NULL' : fullName(command, request);
-    const notRun = connection.transactionRefused ? refusedInTransaction(connection, command) : null;
-    if (notRun !== null) {
-      connection.replies.refuse(command ?? null, notRun, nowMs, true);
-    } else if (command === undefined) {
+    if (command === undefined) {
       this.#abort();
       connection.replies.refuse(null, unknownCommand(request), nowMs, true);
     } else if (
@@ -238,12 +235,14 @@ export class Dispatcher {
     connection.replies.refuse(command, refusal, nowMs, true);
   }
 
-  #start(command: RespCommand, nowMs: number): boolean {
+  #start(asked: RespCommand, nowMs: number): boolean {
     const connection = this.#connection;
     const { gate, replies, request, server, transaction } = connection;
+    const command = transaction !== null && asked.name === 'exec' ? (execAsRead(connection, request) ?? asked) : asked;
     if (server.tracking !== null || transaction !== null) replies.observer = observerOf(connection, command, request);
     const isStarted = gate.isOpen ? this.#run(command, nowMs) : this.#runPastGate(command, nowMs);
     replies.observer = null;
+    if (isStarted && command !== asked) endTransaction(connection);
     return isStarted;
   }
 

@@ -14,7 +14,7 @@ const MONOTONIC = { isMonotonic: true } as const;
 /** The keys that a command reads, or undefined if it names none (SCAN, KEYS, DBSIZE, RANDOMKEY). */
 export function keysRead(command: AnyReadCommand, request: Request): readonly string[] | undefined {
   if (command === GET) return [request.byteString(1)];
-  const keys = keysOf(command, request.argumentsAfter(0), request.onProgress);
+  const keys = command.queuedKeys ?? keysOf(command, request.argumentsAfter(0), request.onProgress);
   return keys.length > 0 ? keys : undefined;
 }
 

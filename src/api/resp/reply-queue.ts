@@ -3,7 +3,7 @@ import { pinHiddenClass } from '../../base/hidden-class.js';
 import type { ServerView } from './client.js';
 import { assert, InvariantViolation, unreachable } from '../../base/assert.js';
 import { toKvorumError, type KvorumError } from '../../base/errors/error.js';
-import type { Command, CommandResult, Item } from '../../kv/types.js';
+import type { Command, CommandResult, Item, KvReader } from '../../kv/types.js';
 import { Accounting, UNKNOWN_COMMAND } from './accounting.js';
 import type { CommandOutcome } from './command-usage.js';
 import type { AnyReadCommand, RespCommand, WritePlan } from './commands/command.js';
@@ -51,8 +51,8 @@ export interface ReplyObserver {
   onStarted?(): void;
   onPut?(revision: number, dot: Dot | undefined): void;
   onResult?(result: CommandResult): void;
-  /** Gets what a read has found at `revision`, and returns what is to be answered. */
-  onFound?(found: unknown, revision: number): unknown;
+  /** Gets what a read has found in `reader`, and returns what is to be answered. */
+  onFound?(found: unknown, reader: KvReader): unknown;
   /** Called between this reply and the next. */
   onWritten(slot: number, isError: boolean): void;
 }

@@ -43,6 +43,9 @@ const WATCH_BYTES = 600;
 /** The commands between two progress reports of EXEC. */
 export const PROGRESS_COMMANDS = 256;
 
+/** The most commands of bounded work in a transaction that cannot be slow. */
+const SHORT_COMMANDS = 8;
+
 /** The codes of the limits that Redis lacks. EXEC names such a limit, because libraries show only its error. */
 const LIMIT_CODES: ReadonlySet<string> = new Set([
   'busy',
@@ -97,6 +100,10 @@ export class Transaction {
   /** The memory outside the heap that the queued arguments take. */
   get bufferBytes(): number {
     return Math.max(this.#bytes, this.#arguments.capacity);
+  }
+
+  get mayBeSlow(): boolean {
+    return this.isHeavy || this.queued.length > SHORT_COMMANDS;
   }
 
   /** Makes EXEC fail, and frees the queued commands. */

@@ -14,7 +14,7 @@ export const TRACKING_PROTOCOL_MUTANTS: readonly Mutant[] = [
     ...UNIT,
     name: 'delayed-reply-misses-flush',
     title: 'a key that is flushed before its reply is written stays cached',
-    edits: [edit('api/resp/tracking/tracked-request', 'slot, hasGap ||', 'slot,')],
+    edits: [edit('api/resp/tracking/tracked-request', '= hasGap ||', '=')],
   },
   {
     ...UNIT,
@@ -106,7 +106,7 @@ export const TRACKING_PROTOCOL_MUTANTS: readonly Mutant[] = [
     ...UNIT,
     name: 'revoked-reply-stays-cached',
     title: 'a client keeps a reply that follows a revocation',
-    edits: [edit('api/resp/tracking/tracked-request', '!mayRead(this.#client, { keyspace, key })', 'false')],
+    edits: [edit('api/resp/tracking/tracker', 'isRevoked = !mayRead(this.#client, named)', 'isRevoked = false')],
   },
   {
     ...UNIT,

@@ -74,6 +74,8 @@ export interface ReadCommand<State, Found> extends CommandFacts {
   call?(state: State): CallRequest;
   /** The keys that `look` reads, for a read that is repeated when its request is gone. Required if it has any. */
   keysIn?(state: State): readonly KeyString[];
+  /** The keys of a transaction that runs as this read. Its request, EXEC, names none. */
+  readonly queuedKeys?: readonly KeyString[];
   /** The key range that `look` scans, if any. */
   range?(state: State): ScanOptions;
   look(reader: KvReader, state: State): Found;

@@ -7,7 +7,7 @@ import type { Request } from '../request.js';
 import type { Tracker, TrackingOptions } from '../tracking/tracker.js';
 import { cString, type Subcommand } from './subcommands.js';
 
-/** Each change costs a lookup for every length of a prefix. */
+/** The bounds of one connection. Each CLIENT TRACKING sorts all of its prefixes, to find overlaps. */
 const PREFIXES = { countMax: 1024, bytesMax: 1024 } as const;
 const SWITCHES = ['bcast', 'optin', 'optout', 'noloop'] as const;
 const OFF_FIRST = 'before disabling tracking for this client, and then re-enabling it with a different mode.';

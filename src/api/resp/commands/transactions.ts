@@ -11,7 +11,7 @@ import { CALLS, sizeError, type SizeLimits } from '../../../commands/table.js';
 import type { CommandResult } from '../../../kv/types.js';
 import { runsCalls } from '../../../replica/capabilities.js';
 import { SUPPORTED_LEVEL } from '../../../state-machine/supported-level.js';
-import { needsCalls, needsOrder } from '../../leaderless.js';
+import { needsOrder } from '../../leaderless.js';
 import { databaseNamed, keyspaceOf, levelOf, shareName, type Client } from '../client.js';
 import { leaderlessRefusal } from '../leaderless.js';
 import { maxMemoryRefusal } from '../max-memory.js';
@@ -24,6 +24,7 @@ import { PROGRESS_COMMANDS, Transaction, type QueuedLocal } from '../transaction
 import { callsOf } from './calls.js';
 import {
   readCommand,
+  type AnyReadCommand,
   type CommandFlag,
   type LocalCommand,
   type RespCommand,
@@ -34,35 +35,12 @@ import {
 import { confirmQueuedSettings } from './config.js';
 import { changeQueued, withFunctions } from './function-calls.js';
 import { answerHere } from './functions.js';
+import { readOfTransaction, refusalWithoutCalls, runsAsRead } from './read-transactions.js';
 import { isForeignFlush, replicateQueued, scriptEntry, scriptHead, withCaller } from './scripts.js';
 import { subcommandRefusal } from './subcommands.js';
 
-/**
- * The commands that still run after a leaderless keyspace has refused MULTI. Clients pipeline the whole transaction and
- * report all of it as failed, so no other command may run before its EXEC or DISCARD.
- */
-const RUN_AFTER_REFUSED_MULTI: ReadonlySet<string> = new Set([
-  'multi',
-  'exec',
-  'discard',
-  'reset',
-  'quit',
-  'post',
-  'host:',
-]);
 /** Commands that are run at once after MULTI; all others are queued. */
-const NOT_QUEUED: ReadonlySet<string> = new Set([...RUN_AFTER_REFUSED_MULTI, 'watch']);
-
-const NOT_RUN = new Refusal(
-  'ERR The command was not run: MULTI was refused, so nothing is run until EXEC or DISCARD',
-  'unsupported_operation',
-);
-
-/** Refuses a command that follows a refused MULTI. */
-export function refusedInTransaction(client: Client, command: RespCommand | undefined): Refusal | null {
-  if (!client.transactionRefused) return null;
-  return command !== undefined && RUN_AFTER_REFUSED_MULTI.has(command.name) ? null : NOT_RUN;
-}
+const NOT_QUEUED: ReadonlySet<string> = new Set(['multi', 'exec', 'discard', 'reset', 'quit', 'post', 'host:', 'watch']);
 
 /** True when the command waits for EXEC. */
 export function isQueued(client: Client, command: RespCommand): boolean {
@@ -108,7 +86,7 @@ export function enqueue(
   request: Request,
 ): Refusal | null {
   const { name } = command;
-  const refusal = command.unavailable?.(client, request) ?? transaction.reserve(command, request, levelOf(client));
+  const refusal = command.unavailable?.(client, request) ?? refusalWithoutCalls(client, command) ?? transaction.reserve(command, request, levelOf(client));
   if (refusal !== null) return refusal;
   if (command.kind === 'read' || command.kind === 'write') return enqueueCall(client, transaction, command, request);
   if (name === 'function') {
@@ -126,32 +104,24 @@ export function enqueue(
 }
 
 function multi(client: Client, _request: Request, out: ReplyWriter): void {
-  if (client.transactionRefused || client.transaction !== null) {
+  if (client.transaction !== null) {
     out.error('ERR MULTI calls can not be nested');
     return;
   }
-  const { keepAlive, limits, router, transactionMemory } = client.server;
-  const why = leaderlessRefusal(keyspaceOf(client), router, needsCalls('MULTI runs commands with nothing in between'));
-  if (why === null) {
-    client.transaction = new Transaction(transactionMemory.open(shareName(client)), limits, keepAlive);
-    out.ok();
-    return;
-  }
-  client.transactionRefused = true;
-  router.countRefused('resp', why.code);
-  out.error(`${why.message} Nothing is run until EXEC or DISCARD.`);
+  const { keepAlive, limits, transactionMemory } = client.server;
+  client.transaction = new Transaction(transactionMemory.open(shareName(client)), limits, keepAlive);
+  out.ok();
 }
 
 /** Ends the transaction and all watches. */
 export function endTransaction(client: Client): void {
   client.transaction?.release();
   client.transaction = null;
-  client.transactionRefused = false;
   client.watches.clear();
 }
 
 function discard(client: Client, _request: Request, out: ReplyWriter): void {
-  if (client.transactionRefused || client.transaction !== null) out.ok();
+  if (client.transaction !== null) out.ok();
   else {
     out.error('ERR DISCARD without MULTI');
     return;
@@ -183,14 +153,14 @@ function storeQueued(client: Client, request: Request): Promise<void> | null {
 
 /** An EXEC with arguments ends the transaction as well, and has an error of its own. */
 function planExec(client: Client, request: Request, limits: SizeLimits): WritePlan | Refusal {
-  const { transaction, transactionRefused, watches } = client;
+  const { transaction, watches } = client;
   const keyspace = keyspaceOf(client);
   const why = execRefusal(client, request);
-  if (transaction === null && !transactionRefused) return why ?? new Refusal('ERR EXEC without MULTI');
+  if (transaction === null) return why ?? new Refusal('ERR EXEC without MULTI');
   const { isTouched } = watches;
   const guards = watches.take();
   endTransaction(client);
-  if (why !== null || transaction === null) return why ?? NOT_RUN;
+  if (why !== null) return why;
   const { queued } = transaction;
   const calls = withFunctions(transaction.calls(), client);
   // The arguments of calls are not kept until the answer.
@@ -206,14 +176,21 @@ function planExec(client: Client, request: Request, limits: SizeLimits): WritePl
   return { operations: [], command, answer };
 }
 
+/** The read that replaces EXEC, or null. The caller ends the transaction once that read has started. */
+export function execAsRead(client: Client, request: Request): AnyReadCommand | null {
+  const { transaction, watches } = client;
+  if (transaction === null || watches.asked > 0 || !runsAsRead(client, transaction)) return null;
+  return execRefusal(client, request) === null ? readOfTransaction(EXEC, client, transaction) : null;
+}
+
 /** The error with which EXEC aborts, or null. */
 function execRefusal(client: Client, request: Request): Refusal | null {
-  const { transaction, transactionRefused, watches } = client;
+  const { transaction, watches } = client;
   const discarded = (reason: string): Refusal => new Refusal(`EXECABORT Transaction discarded because of${reason}`);
   if (request.count > 1) return discarded(`: ${wrongArity('exec').message.slice('ERR '.length)}`);
   const limit = transaction?.limit ?? null;
   if (limit !== null) return new Refusal(discarded(`: ${limit.message.replace(/^ERR /, '')}`).message, limit.code);
-  if (transactionRefused || transaction?.aborted === true) return discarded(' previous errors.');
+  if (transaction?.aborted === true) return discarded(' previous errors.');
   if (transaction === null) return null;
   // Rights may have been taken away since the commands were queued.
   for (const queued of client.principal.unlimited ? [] : transaction.queued) {

@@ -5,9 +5,18 @@ const ENTRY_BYTES = 200;
 const PROGRESS_ENTRIES = 16_384;
 const NOBODY: readonly never[] = [];
 
+/** A client's last read of a key. */
+export interface Read {
+  readonly keyspace: string;
+  readonly slot: number;
+  /** No change of the key's partition above this revision shows in the reply. */
+  readonly revision: number;
+  /** The tick in which the reply was written. */
+  readonly tick: number;
+}
+
 interface Owned {
-  /** The reply slot of the last read of each key. */
-  readonly slots: Map<KeyString, number>;
+  readonly reads: Map<KeyString, Read>;
   bytes: number;
 }
 
@@ -37,7 +46,7 @@ export class KeyTable<Owner extends object> {
   }
 
   countOf(owner: Owner): number {
-    return this.#byOwner.get(owner)?.slots.size ?? 0;
+    return this.#byOwner.get(owner)?.reads.size ?? 0;
   }
 
   bytesOf(owner: Owner): number {
@@ -46,17 +55,17 @@ export class KeyTable<Owner extends object> {
 
   /** The keys of a client, oldest first. */
   keysOf(owner: Owner): Iterable<KeyString> {
-    return this.#byOwner.get(owner)?.slots.keys() ?? NOBODY;
+    return this.#byOwner.get(owner)?.reads.keys() ?? NOBODY;
   }
 
-  slotOf(owner: Owner, key: KeyString): number | undefined {
-    return this.#byOwner.get(owner)?.slots.get(key);
+  readOf(owner: Owner, key: KeyString): Read | undefined {
+    return this.#byOwner.get(owner)?.reads.get(key);
   }
 
-  add(owner: Owner, key: KeyString, slot: number): void {
+  add(owner: Owner, key: KeyString, read: Read): void {
     let owned = this.#byOwner.get(owner);
-    if (owned === undefined) this.#byOwner.set(owner, (owned = { slots: new Map(), bytes: 0 }));
-    if (owned.slots.size === owned.slots.set(key, slot).size) return;
+    if (owned === undefined) this.#byOwner.set(owner, (owned = { reads: new Map(), bytes: 0 }));
+    if (owned.reads.size === owned.reads.set(key, read).size) return;
     this.#count(owned, key, 1);
     const owners = this.#byKey.get(key);
     if (owners instanceof Set) owners.add(owner);
@@ -65,8 +74,8 @@ export class KeyTable<Owner extends object> {
 
   delete(owner: Owner, key: KeyString): void {
     const owned = this.#byOwner.get(owner);
-    if (owned?.slots.delete(key) !== true) return;
-    if (owned.slots.size === 0) this.#byOwner.delete(owner);
+    if (owned?.reads.delete(key) !== true) return;
+    if (owned.reads.size === 0) this.#byOwner.delete(owner);
     this.#unlist(owner, owned, key);
   }
 
@@ -74,7 +83,7 @@ export class KeyTable<Owner extends object> {
     const owned = this.#byOwner.get(owner);
     if (owned === undefined) return;
     this.#byOwner.delete(owner);
-    for (const key of owned.slots.keys()) {
+    for (const key of owned.reads.keys()) {
       this.#unlist(owner, owned, key);
       if (this.items % PROGRESS_ENTRIES === 0) onProgress();
     }

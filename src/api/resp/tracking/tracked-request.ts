@@ -3,16 +3,18 @@ import { keysOfCommand } from '../../../commands/command-keys.js';
 import { footprintIn, keysReadBy, type Footprint } from '../../../commands/footprint.js';
 import { ALL_CALLS } from '../../../commands/table.js';
 import { PROGRESS_ARGUMENTS } from '../../../kv/command-fields.js';
-import type { Command, CommandResult, KeyString } from '../../../kv/types.js';
+import type { Command, CommandResult, KeyString, KvReader } from '../../../kv/types.js';
 import type { Keyspace } from '../../../replica/router.js';
+import { MergedReader } from '../../../replica/routing/partitioned/merged-reader.js';
 import type { WriteStamp } from '../../../replica/streams/invalidation/invalidations.js';
 import { levelOf, shareName, type Client } from '../client.js';
 import type { RespCommand } from '../commands/command.js';
 import type { ReplyObserver } from '../reply-queue.js';
 import type { Request } from '../request.js';
 import { accessRequestOf } from '../rights.js';
-import { mayRead, type Tracker } from './tracker.js';
+import type { Tracker } from './tracker.js';
 import type { Tracking } from './tracking.js';
+import { WrittenKeys } from './written-keys.js';
 import { RELEASE_0_6 } from '../../../base/releases.js';
 
 /** Returns the observer that tracking needs for a request, or null. */
@@ -33,7 +35,7 @@ export function observerOf(client: Client, command: RespCommand, request: Reques
 
 /**
  * A request of a tracking client. Its keys enter the table only when its reply is written, so no invalidation overtakes
- * that reply. A key that may have changed since the request began is invalidated right behind the reply instead.
+ * that reply. A key that may have changed since the request began is invalidated right behind the reply.
  */
 class TrackedRequest implements ReplyObserver {
   /** True for a transaction with CLIENT TRACKING or CLIENT CACHING, which take effect only with its reply. */
@@ -53,6 +55,10 @@ class TrackedRequest implements ReplyObserver {
   #callCount = 0;
   /** The revision as of which the reply shows the keys in `#read`, if known. */
   #revision: number | undefined;
+  /** The same by partition, for a read of several. */
+  #revisions: ReadonlyMap<number, number> | undefined;
+  /** Null for a read, and under NOLOOP. */
+  #changed: WrittenKeys | null = null;
   readonly #stamps: WriteStamp[] = [];
 
   constructor(client: Client, tracking: Tracking, tracker: Tracker, configures: boolean) {
@@ -67,12 +73,19 @@ class TrackedRequest implements ReplyObserver {
 
   /** Returns false if the request needs no observer. */
   begin(command: RespCommand, request: Request): boolean {
+    const writes = command.kind === 'write' || command.name === 'move';
+    if (writes && this.#tracker.options?.noLoop !== true)
+      this.#changed = new WrittenKeys(this.#client, this.#tracking, command, request);
     if (command.kind === 'write') {
       this.needsFootprint = this.#tracker.options?.noLoop === true && command.blocks === undefined;
       if (this.needsFootprint && command.keys[0] === 1) this.#written = [request.byteString(1)];
       return true;
     }
-    if (!this.#caches) return false;
+    if (writes || !this.#caches) return writes;
+    if (command.kind === 'read' && command.queuedKeys !== undefined) {
+      this.#read = command.queuedKeys;
+      return true;
+    }
     const { flags, keys } = accessRequestOf(command, request);
     this.#read = command.group === 'scripting' ? null : keys;
     return keys !== null && flags.includes('readonly');
@@ -87,6 +100,7 @@ class TrackedRequest implements ReplyObserver {
   beforeSubmit(command: Command): Command {
     const { calls, operations } = command;
     const { keepAlive } = this.#tracking;
+    this.#changed?.beforeSubmit(command);
     if (this.needsFootprint)
       this.#written = calls ? keysOfCommand(command, keepAlive).slice(0, 1) : operations.map(({ key }) => key);
     const [first] = calls?.list ?? [];
@@ -102,20 +116,24 @@ class TrackedRequest implements ReplyObserver {
     else this.#read = named;
     if (hasScript && this.#caches) this.#read = null;
     this.#callCount = calls.list.length;
-    if (!writes || !(this.needsFootprint || this.#read === null || named.length > 0)) return command;
+    const needsChanges = this.needsFootprint || this.#changed?.wantsFootprint === true;
+    if (!writes || !(needsChanges || this.#read === null || named.length > 0)) return command;
     if (levelOf(this.#client) < RELEASE_0_6.level) return command;
     return { ...command, calls: { ...calls, list: calls.list.with(0, { ...first, wantsFootprint: true }) } };
   }
 
   onPut(revision: number, dot: Dot | undefined): void {
+    this.#changed?.onPut(revision);
     this.#addStamp(this.#written[0], revision, dot);
   }
 
-  onResult({ dot, held, operations, parts, replies, revision }: CommandResult): void {
+  onResult(result: CommandResult): void {
+    const { dot, held, operations, parts, replies, revision } = result;
     this.#revision = revision;
     if (held === false) this.#read = this.#overwritten = [];
     const footprint = footprintIn(replies?.[this.#callCount]);
     if (footprint !== null) this.#adopt(footprint);
+    this.#changed?.onResult(result, footprint);
     if (!this.needsFootprint) return;
     if (footprint?.hasWritten === true && parts === undefined) this.#addStamp(this.#written[0], revision, dot);
     for (const [at, operation] of operations.entries()) {
@@ -125,8 +143,10 @@ class TrackedRequest implements ReplyObserver {
     }
   }
 
-  onFound(found: unknown, revision: number): unknown {
-    this.#revision = revision;
+  onFound(found: unknown, reader: KvReader): unknown {
+    this.#revision = reader.revision;
+    if (reader instanceof MergedReader)
+      this.#revisions = new Map(Array.from(reader.parts, ([partition, { revision }]) => [partition, revision]));
     const footprint = this.#read === null && Array.isArray(found) ? footprintIn(found[1]) : null;
     if (footprint === null) return found;
     this.#adopt(footprint);
@@ -154,30 +174,27 @@ class TrackedRequest implements ReplyObserver {
     const { can, feed, name, unwritten } = this.#keyspace;
     if (!recent.hasGap(name, this.#startedAt)) for (const stamp of this.#stamps) tracker.own.add(stamp, slot);
     // These reads precede the request's own writes, whose report then invalidates them.
-    this.#enter(this.#overwritten, slot - 1, false);
+    this.#enter(this.#overwritten, slot - 1, false, 0);
     if (this.needsFootprint) tracker.own.onAnswered();
     feed?.keys?.report();
+    this.#changed?.invalidate(tracker, isError);
     const isCurrent = can.order && feed !== undefined && feed.last === this.#revision;
-    if (this.#read !== null) this.#enter(this.#read, slot, isCurrent);
-    else if (!isError) tracker.invalidateAll();
+    if (this.#read !== null) this.#enter(this.#read, slot, isCurrent, this.#revision ?? feed?.last ?? Infinity);
+    else if (!isError) tracker.invalidateUnknown();
     if (unwritten !== undefined) tracker.onReadUnwritten();
     if (this.holdsCommands) tracker.isException = false;
     tracker.requests--;
   }
 
   /** `isCurrent` means that the reply shows the applied state, so that all reported changes precede it. */
-  #enter(keys: readonly KeyString[], slot: number, isCurrent: boolean): void {
-    const [{ keepAlive, recent }, keyspace] = [this.#tracking, this.#keyspace.name];
+  #enter(keys: readonly KeyString[], slot: number, isCurrent: boolean, shown: number): void {
+    const [{ keepAlive, recent, ticks: tick }, keyspace] = [this.#tracking, this.#keyspace.name];
     const hasGap = recent.hasGap(keyspace, this.#startedAt);
     let count = 0;
     for (const key of keys) {
-      const isRevoked = !mayRead(this.#client, { keyspace, key });
-      this.#tracker.onRead(
-        keyspace,
-        key,
-        slot,
-        hasGap || isRevoked || (!isCurrent && recent.hasChanged(keyspace, key, this.#startedAt)),
-      );
+      const revision = this.#revisions?.get(this.#partitionOf(key)) ?? shown;
+      const isOutdated = hasGap || (!isCurrent && recent.hasChanged(keyspace, key, this.#startedAt));
+      this.#tracker.onRead(key, { keyspace, slot, revision, tick }, isOutdated);
       if (++count % PROGRESS_ARGUMENTS === 0) keepAlive();
     }
   }

@@ -7,13 +7,15 @@ import { UNWRITTEN, type KeyChange } from '../../../replica/streams/invalidation
 import { ReplyWriter, type RespVersion } from '../reply-writer.js';
 import type { PushTarget } from '../subscriber.js';
 import type { Broadcasts } from './broadcasts.js';
-import type { KeyTable } from './key-table.js';
+import type { KeyTable, Read } from './key-table.js';
 import { OwnWrites } from './own-writes.js';
 
 const CHANNEL = '__redis__:invalidate';
 /** The heap of a prefix besides its text. */
 const PREFIX_BYTES = 400;
 const MESSAGE_KEYS_MAX = 256;
+/** The whole ticks after a reply in which its client may still store the value, for example in another thread. */
+const STORING_TICKS = 2;
 /** The most table bytes that are invalidated by name at once. More could stall the replica, or exceed the client's push limit. */
 const NAMED_BYTES_MAX = 16 * 1024 * 1024;
 /** The table does not record the database of a key. Only grants for all keyspaces cover this name. */
@@ -40,6 +42,7 @@ export interface TrackerHost {
   readonly table: KeyTable<Tracker>;
   readonly broadcasts: Broadcasts;
   readonly keepAlive: () => void;
+  readonly ticks: number;
   trimTable(): void;
 }
 
@@ -59,6 +62,7 @@ export class Tracker {
   readonly #prefixMemory: Share;
   /** The keyspaces that the client has read since it was last told to drop everything. */
   readonly #keyspaces = new Set<string>();
+  #sweptTick = -1;
   #grants: Principal['grants'];
   #user: Principal['user'];
 
@@ -115,21 +119,41 @@ export class Tracker {
   }
 
   /** Enters a key whose reply has just been written. `isOutdated` means that it may have changed since it was read. */
-  onRead(keyspace: string, key: KeyString, slot: number, isOutdated: boolean): void {
-    const { table } = this.#host;
+  onRead(key: KeyString, read: Read, isOutdated: boolean): void {
     if (this.options === null) return;
+    const { broadcasts, table } = this.#host;
+    const named = { keyspace: read.keyspace, key };
+    const isRevoked = !mayRead(this.#client, named);
     if (this.options.mode === 'bcast') {
-      if (isOutdated && [...this.prefixes].some((prefix) => key.startsWith(prefix))) this.#send([{ keyspace, key }]);
+      if ((isOutdated || isRevoked) && broadcasts.covers(key, this)) this.#send([named]);
       return;
     }
     // V8 hashes longer keys by their length alone, so they would make the table a list.
-    if (isOutdated || key.length > LIMITS.hashedChars) {
+    if (isRevoked || key.length > LIMITS.hashedChars) {
       table.delete(this, key);
-      return this.#send([{ keyspace, key }]);
+      return this.#send([named]);
     }
-    this.#keyspaces.add(keyspace);
-    table.add(this, key, slot);
+    this.#keyspaces.add(read.keyspace);
+    table.add(this, key, read);
+    if (isOutdated) this.#send([named]);
     this.#host.trimTable();
+  }
+
+  /** Invalidates a key of the client's own write before its source does. Without `hasChanged`, the write may have left it alone. */
+  onOwnWrite(named: NamedKey, hasChanged: boolean): void {
+    const { broadcasts, table } = this.#host;
+    const { key } = named;
+    const isTracked = this.options?.mode === 'bcast' ? broadcasts.covers(key, this) : table.readOf(this, key) !== undefined;
+    if (!isTracked || !mayRead(this.#client, named)) return;
+    if (hasChanged || !this.#mayBeStoring(key)) table.delete(this, key);
+    this.#send([named]);
+  }
+
+  /** Whether the client may store the key's value after an invalidation. An extra invalidation must then leave the key tracked. */
+  #mayBeStoring(key: KeyString): boolean {
+    const read = this.#host.table.readOf(this, key);
+    if (read === undefined || this.#host.ticks - read.tick > STORING_TICKS) return false;
+    return mayRead(this.#client, { keyspace: read.keyspace, key });
   }
 
   onReadUnwritten(): void {
@@ -141,10 +165,11 @@ export class Tracker {
     if (!mayRead(this.#client, change)) return;
     this.own.whenKnown([change], () => {
       const { table } = this.#host;
-      const [readAt, writtenAt] = [table.slotOf(this, change.key), this.#ownSlot(change)];
+      const [read, writtenAt] = [table.readOf(this, change.key), this.#ownSlot(change)];
       // The report of an own write may arrive after the client has read its result, and must not end that tracking.
-      if (readAt === undefined || readAt >= (writtenAt ?? Infinity)) return;
-      table.delete(this, change.key);
+      if (read === undefined || read.slot >= (writtenAt ?? Infinity)) return;
+      const mayBeShown = change.keyspace === read.keyspace && change.revision <= read.revision;
+      if (!mayBeShown || !this.#mayBeStoring(change.key)) table.delete(this, change.key);
       if (writtenAt === undefined && this.options?.mode !== 'bcast') this.#send([change]);
     });
   }
@@ -173,24 +198,52 @@ export class Tracker {
     const [before, user] = [this.#grants, this.#user];
     this.#user = this.#client.principal.user;
     this.#grants = this.#client.principal.grants;
+    this.#sweptTick = -1;
     if (!isDeepStrictEqual(before, this.#grants)) this.#emptyCache(user === this.#user);
   }
 
   /** Prefers names to a null, after which node-redis 5 still caches the replies that are under way. */
   #emptyCache(mayName: boolean): void {
     if (!mayName || this.options?.mode === 'bcast') return this.invalidateAll();
-    if (this.#host.table.bytesOf(this) > NAMED_BYTES_MAX) return this.invalidateAll();
-    this.#keyspaces.clear();
-    this.invalidateOldest(1);
+    const { table } = this.#host;
+    if (table.bytesOf(this) > NAMED_BYTES_MAX) return this.invalidateUnknown();
+    this.#sendNames(table.countOf(this));
+    this.#forgetStored();
+  }
+
+  /** Sends a null although no key need have changed. */
+  invalidateUnknown(): void {
+    this.#send(null);
+    this.#forgetStored();
+  }
+
+  /** Ends the tracking of all keys but those that the client may still be storing. */
+  #forgetStored(): void {
+    const { keepAlive, table, ticks } = this.#host;
+    // Keys age only at a tick, so a second pass would remove none.
+    if (this.#sweptTick === ticks) return;
+    this.#sweptTick = ticks;
+    let seen = 0;
+    for (const key of table.keysOf(this)) {
+      if (!this.#mayBeStoring(key)) table.delete(this, key);
+      if (++seen % MESSAGE_KEYS_MAX === 0) keepAlive();
+    }
+    if (table.countOf(this) === 0) this.#keyspaces.clear();
   }
 
   /** Invalidates a share of the client's keys by name. */
   invalidateOldest(share: number): void {
+    const { table } = this.#host;
+    this.#sendNames(Math.ceil(share * table.countOf(this)), (key) => table.delete(this, key));
+  }
+
+  /** Sends the names of the client's oldest keys. */
+  #sendNames(count: number, onNamed?: (key: KeyString) => void): void {
     const { keepAlive, table } = this.#host;
-    let left = Math.ceil(share * table.countOf(this));
+    let left = count;
     const keys: NamedKey[] = [];
     for (const key of table.keysOf(this)) {
-      table.delete(this, key);
+      onNamed?.(key);
       keys.push({ keyspace: ANY_KEYSPACE, key });
       if (--left > 0 && keys.length < MESSAGE_KEYS_MAX) continue;
       this.#send(keys.splice(0));
@@ -224,7 +277,7 @@ export class Tracker {
 
 type NamedKey = Pick<KeyChange, 'key' | 'keyspace'>;
 
-export function mayRead({ principal }: TrackingClient, { key, keyspace }: NamedKey): boolean {
+function mayRead({ principal }: TrackingClient, { key, keyspace }: NamedKey): boolean {
   return principal.unlimited || principal.mayUse('read', keyspace, key);
 }
 

@@ -30,10 +30,11 @@ export class Tracking implements InvalidationSink, TrackerHost {
   readonly broadcasts: Broadcasts;
   readonly recent: RecentChanges;
   readonly keepAlive: () => void;
+  readonly invalidations: Invalidations;
+  ticks = 0;
   readonly #host: Host;
   readonly #trackers = new Map<TrackingClient, Tracker>();
   readonly #prefixMemory: Shares;
-  readonly #invalidations: Invalidations;
   readonly #stopTicks: () => void;
 
   /** `onIdle` is called at a tick at which no client tracks. */
@@ -44,7 +45,7 @@ export class Tracking implements InvalidationSink, TrackerHost {
     this.keepAlive = host.keepAlive;
     this.broadcasts = new Broadcasts((task) => host.router.atTurnEnd(task), host.keepAlive);
     this.#prefixMemory = new Shares(host.limits.trackingBytes / 4);
-    this.#invalidations = new Invalidations(host, this);
+    this.invalidations = new Invalidations(host, this);
     this.#stopTicks = host.scheduler.every(TRACKING_TICK_MS, () => (this.#isIdle ? onIdle() : this.#tick()));
   }
 
@@ -94,12 +95,13 @@ export class Tracking implements InvalidationSink, TrackerHost {
 
   /** Redis announces even the flush of an empty database, which no feed reports. */
   onFlushAnswered(keyspace: string, startedAt: number): void {
-    this.#invalidations.report();
+    this.invalidations.report();
     if (this.recent.flushedAt <= startedAt) this.onFlush(keyspace);
   }
 
   #tick(): void {
-    this.#invalidations.tick();
+    this.ticks++;
+    this.invalidations.tick();
     this.trimTable();
     for (const [client, tracker] of this.#trackers) {
       tracker.own.tick();
@@ -110,6 +112,6 @@ export class Tracking implements InvalidationSink, TrackerHost {
 
   close(): void {
     this.#stopTicks();
-    this.#invalidations.close();
+    this.invalidations.close();
   }
 }

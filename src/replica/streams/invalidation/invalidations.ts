@@ -71,6 +71,21 @@ export class Invalidations {
     for (const { feed } of this.#followed.values()) feed?.keys?.report();
   }
 
+  /**
+   * Reports what the local member of a key's partition has applied. Returns true if that is sure to include a write which
+   * this replica has just acknowledged, at `revision` if that is known.
+   */
+  reportWrite(database: Keyspace, key: KeyString, revision: number | undefined): boolean {
+    const { can, partitions } = database;
+    const group = groupsIn(database)[partitions?.of(key) ?? 0];
+    const feed = group?.feed;
+    if (group === undefined || feed === undefined || this.#followed.get(group)?.feed !== feed) return false;
+    feed.keys?.report();
+    if (group.isRemote === true) return false;
+    if (can.order && revision !== undefined) return feed.last >= revision;
+    return partitions === undefined || !(partitions.arePlaced || can.writeQuorum);
+  }
+
   close(): void {
     this.#stopListening?.();
     for (const { source } of this.#followed.values()) source.close();
@@ -87,8 +102,7 @@ export class Invalidations {
     const groups = new Map<Keyspace, readonly [keyspace: string, partition: number]>();
     for (const database of this.#host.databases) {
       if (database === undefined) continue;
-      const target = database instanceof RoutedKeyspace ? database.target : database;
-      for (const [partition, group] of groupsOf(target).entries()) groups.set(group, [database.name, partition]);
+      for (const [partition, group] of groupsIn(database).entries()) groups.set(group, [database.name, partition]);
     }
     for (const [group, { feed, keyspace, source }] of this.#followed) {
       if (groups.has(group) && group.feed === feed) continue;
@@ -113,4 +127,8 @@ export class Invalidations {
     });
     this.#followed.set(group, { keyspace, feed: group.feed, source });
   }
+}
+
+function groupsIn(database: Keyspace): readonly Keyspace[] {
+  return groupsOf(database instanceof RoutedKeyspace ? database.target : database);
 }

@@ -23,6 +23,7 @@ interface Session {
   readonly redis: RedisConnection;
   readonly keyspace: string;
   readonly isOptIn: boolean;
+  readonly isNoLoop: boolean;
   readonly cache: TrackingCheck;
   /** Gives a connection without tracking, to any replica. */
   readonly other: () => Promise<RedisConnection>;
@@ -88,28 +89,32 @@ export class TrackingClient implements MixedClient {
       const count = cache.invalidate(keys);
       if (keys !== null) cluster.statistics.mixed.cachedInvalidated += count;
     };
+    const isNoLoop = chance(prng, 0.4);
     await redis.call(
       ['hello', '3'],
-      ['client', 'tracking', 'on', ...mode, ...(chance(prng, 0.4) ? ['noloop'] : [])],
+      ['client', 'tracking', 'on', ...mode, ...(isNoLoop ? ['noloop'] : [])],
       ...(cluster.isOrdered && chance(prng, 0.5) ? [['readonly']] : []),
     );
     const other = this.#others.get(keyspace) ?? reconnecting(this.#parts, keyspace);
     this.#others.set(keyspace, other);
-    return (this.#session = { redis, keyspace, cache, other, isOptIn: mode[0] === 'optin' });
+    return (this.#session = { redis, keyspace, cache, other, isNoLoop, isOptIn: mode[0] === 'optin' });
   }
 
   /** Reads the keys that the cache lacks, in one pipeline behind an optional write of `written`. */
   async #fill(session: Session, written?: string): Promise<void> {
-    const { cache, isOptIn, keyspace, redis } = session;
-    const commands: Words[] = written === undefined ? [] : [this.#drawWrite(keyspace, written)];
-    if (written !== undefined) cache.invalidate([written]);
+    const { cache, isNoLoop, isOptIn, keyspace, redis } = session;
+    const commands: Words[] = written === undefined ? [] : [this.#drawWrite(keyspace, written), ['ping']];
+    if (written !== undefined && isNoLoop) cache.invalidate([written]);
     const keyAt = new Map<number, string>();
-    for (const key of this.#keys.filter((each) => !cache.keys.includes(each))) {
+    for (const key of this.#keys.filter((each) => each === written || !cache.keys.includes(each))) {
       if (isOptIn) commands.push(['client', 'caching', 'yes']);
       keyAt.set(commands.push(...this.#drawRead(key)) - 1, key);
     }
     let at = 0;
+    let isAcknowledged = false;
     redis.onReply = (reply) => {
+      if (written !== undefined && isAcknowledged) cache.afterOwnWrite(written);
+      isAcknowledged = at === 0 && !isError(reply) && reply !== 0;
       const key = keyAt.get(at++);
       if (key === undefined || isError(reply) || (Array.isArray(reply) && partsOf(reply).some(isError))) return;
       const served = redis.served?.keyspace(keyspace);
@@ -154,8 +159,8 @@ export class TrackingClient implements MixedClient {
   /** Draws commands whose last reply shows the key's value. */
   #drawRead(key: string): readonly Words[] {
     const { cluster, prng } = this.#parts;
-    if (!cluster.isOrdered || chance(prng, 0.75)) return [[pick(prng, ['get', 'mget']), key]];
-    if (chance(prng, 0.4)) return [['multi'], ['get', key], ['exec']];
+    if (chance(prng, 0.75)) return [[pick(prng, ['get', 'mget']), key]];
+    if (!cluster.isOrdered || chance(prng, 0.4)) return [['multi'], ['get', key], ['exec']];
     return [[pick(prng, ['eval', 'eval_ro']), READING_SCRIPT, '1', key]];
   }
 

@@ -26,3 +26,11 @@ t.test('a value must not go on differing from that of the cluster', async (t) =>
   cache.compare('k', 'a', 100);
   t.doesNotThrow(() => cache.answered(9000, 0));
 });
+
+t.test("a value must not outlast the client's own write", async (t) => {
+  const cache = new TrackingCheck();
+  cache.store('k', 'old', 4000);
+  t.throws(() => cache.afterOwnWrite('k'), violation('cached-own-write'));
+  cache.invalidate(['k']);
+  t.doesNotThrow(() => cache.afterOwnWrite('k'));
+});
