@@ -111,7 +111,9 @@ function referencesOf({ end, source, start, type }: Item): Reply {
   return integer !== null && integer >= 0n && integer < SHARED_INTEGERS ? UNCOUNTED : 1;
 }
 
-const NOT_TRACKED =
+/** The reply of OBJECT FREQ, which is that of a Redis without an LFU policy. */
+export const NO_LFU_POLICY =
+  'ERR An LFU maxmemory policy is not selected, access frequency not tracked. ' +
   'Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.';
 
 function idleSecondsOf(_item: Item, tx: Transaction, name: KeyString): Reply {
@@ -135,9 +137,7 @@ const OBJECT_SUBCOMMANDS = [
   ),
   inspecting('refcount', '2.2.3', 'Get the number of references to a value', referencesOf),
   inspecting('idletime', '2.2.3', 'Get the seconds since the last access to a key', idleSecondsOf),
-  inspecting('freq', '4.0.0', 'Get the access frequency of a key', () => ({
-    error: `ERR An LFU maxmemory policy is not selected, access frequency not tracked. ${NOT_TRACKED}`,
-  })),
+  inspecting('freq', '4.0.0', 'Get the access frequency of a key', () => ({ error: NO_LFU_POLICY })),
 ];
 
 const OBJECT_HELP = [

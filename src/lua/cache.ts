@@ -21,6 +21,10 @@ export class ScriptCache {
   readonly #entries = new Map<string, Entry>();
   #bytes = 0;
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   get size(): number {
     return this.#entries.size;
   }

@@ -95,6 +95,10 @@ export abstract class Interpreter<Code extends Compiled> {
     this.#stackPointer = exports.stackSave();
   }
 
+  get memoryBytes(): number {
+    return this.lua.memory.length;
+  }
+
   /** Takes the snapshot that is restored after an exception. */
   protected keep(): void {
     this.lua.settle();

@@ -159,7 +159,7 @@ function ofFlush(name: string, received: readonly string[]): string[] {
 }
 
 /** Returns, for each step, what each connection has received. */
-async function play(open: () => Promise<Connection>, steps: readonly string[]): Promise<string[]> {
+async function play(open: () => Promise<Connection>, steps: readonly string[], settle?: () => Promise<void>): Promise<string[]> {
   const connections = new Map<string, Connection>();
   const [ids, names] = [new Map<string, string>(), new Map<string, string>()];
   for (const name of NAMES) {
@@ -179,6 +179,7 @@ async function play(open: () => Promise<Connection>, steps: readonly string[]): 
       .split('; '))
       received.push(...(await exchange(connection, command)));
     if (step.endsWith('QUIT') && connections.delete(step.charAt(0))) connection.close();
+    await settle?.();
     const later = [...connections].map(async ([name, each]) =>
       (await exchange(each, 'PING')).slice(0, -1).map((message) => `${name} ${message}`),
     );
@@ -219,4 +220,46 @@ t.test('tracking clients receive what redis-server sends', async (t) => {
     t.strictSame(found, expected, steps.join(', '));
   }
   t.ok(theirs.flat().filter((seen) => seen.includes('!')).length > 5 * drawn.length, 'many steps invalidate keys');
+});
+
+/** The invalidations of one step, each as a connection and a key. */
+function invalidatedIn(step: string, seen = ''): string[] {
+  return seen.split(', ').flatMap((each) => {
+    const [, name = step.charAt(0), keys] = /^(?:(\w) )?!(.*)/.exec(each) ?? [];
+    return keys?.split(' ').map((key) => `${name} ${key}`) ?? [];
+  });
+}
+
+t.test('connections that are spread over the replicas of a placed keyspace miss no invalidation', async (t) => {
+  const redis = await startReferenceRedis();
+  if (redis !== null) t.teardown(() => redis.stop());
+  if (redis?.version.startsWith('7.4.') !== true) return t.plan(0, 'there is no redis-server 7.4 on this machine');
+  // A redirection needs one replica. Extra invalidations cannot be observed while a connection takes none.
+  const drawn = Array.from({ length: effort(2, 30) }, (_, at) =>
+    drawSteps(createPrng(FIRST_SEED + at))
+      .map((step) => step.replaceAll(/ REDIRECT @\w/g, '').replaceAll(/\b[shlezxp][12]\b(?<!PREFIX ..)/g, '$&{t}').replaceAll(/(SCRIPT|read|run) 0/g, '$1 1 {t}'))
+      .filter((step) => !/OFF|RESET|HELLO|FLUSH|SELECT/.test(step)),
+  );
+  const playAll = async (open: () => Promise<Connection>, settle?: () => Promise<void>): Promise<string[][]> => {
+    await play(open, ['a: FUNCTION LOAD LIBRARY'], settle);
+    const seen: string[][] = [];
+    for (const steps of drawn) seen.push(await play(open, steps, settle));
+    return seen;
+  };
+  const theirs = await playAll(async () => overSocket(await RawClient.open(redis.port)));
+  const keyspaces = { default: { partitions: 1, replicationFactor: 1 } };
+  const { cluster, connectTo, sleep } = await startVirtualRedis(t, { replicas: 3, keyspaces });
+  let turn = 0;
+  const ours = await playAll(async () => inMemory(connectTo(cluster.node(`n${1 + (turn++ % 3)}`))), () => sleep(20));
+  for (const [at, steps] of drawn.entries()) {
+    // An earlier extra invalidation may have ended the tracking of a key.
+    const unmatched = new Set<string>();
+    const missed = steps.flatMap((step, each) => {
+      for (const sent of invalidatedIn(step, ours[at]?.[each])) unmatched.add(sent);
+      const wanted = new Set(invalidatedIn(step, theirs[at]?.[each]));
+      return [...wanted].filter((one) => !unmatched.delete(one)).map((one) => `${one} at ${step}`);
+    });
+    t.strictSame(missed, [], `sequence ${FIRST_SEED + at}`);
+  }
+  t.ok(theirs.flat().filter((seen) => seen.includes('!')).length > 3 * drawn.length, 'many steps invalidate keys');
 });

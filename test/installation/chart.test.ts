@@ -49,6 +49,11 @@ t.test('as a dependency it takes a name of its own, and it can listen on IPv6', 
   t.hasStrict(topology.replicas[0], { id: 'store-0', peer: { listen: { host: '::' } } });
 });
 
+t.test("its Service can keep a client's connections together", WITH_HELM, async (t) => {
+  const manifests = await new Helm(testDirectory(t)).render(EVERYTHING, OWN_SECRETS, '--set=sessionAffinity=ClientIP');
+  t.hasStrict(find(manifests, 'Service', 'kv').spec, { sessionAffinity: 'ClientIP' });
+});
+
 t.test('its manifests fit together', WITH_HELM, async (t) => {
   const helm = new Helm(testDirectory(t));
   const closed = '--set-json=networkPolicy.clients=[],networkPolicy.scrapers=[]';

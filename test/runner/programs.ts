@@ -6,6 +6,7 @@ const PACKAGES = {
   iproute2: 'command -v ip',
   postgresql: 'ls /usr/lib/postgresql/*/bin/initdb',
   prometheus: 'command -v promtool',
+  'prometheus-redis-exporter': 'command -v prometheus-redis-exporter',
   'python3-celery': '/usr/bin/python3 -c "import celery"',
   'python3-django-redis': '/usr/bin/python3 -c "import django_redis"',
   'python3-rq': '/usr/bin/python3 -c "import rq"',
@@ -15,6 +16,7 @@ const PACKAGES = {
 
 const succeeds = (command: string): boolean => spawnSync('sh', ['-c', command]).status === 0;
 
+export const hasRedisExporter = (): boolean => succeeds(PACKAGES['prometheus-redis-exporter']);
 export const hasRueidis = (): boolean => succeeds('command -v rueidis-reader');
 
 /** The lines that name the missing programs; empty if there are none. */

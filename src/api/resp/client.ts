@@ -14,7 +14,9 @@ import type { FailedLogin } from '../logins.js';
 import type { ArgumentHeap } from './argument-heap.js';
 import type { CommandTimes } from './command-times.js';
 import type { Denials } from './denials.js';
-import type { Expired, ExpiringKeys } from './expiring-keys.js';
+import type { InfoSamples } from './info-samples.js';
+import type { KeyCounts } from './key-counts.js';
+import type { Expired } from './removed-keys.js';
 import { SUPPORTED_LEVEL } from '../../state-machine/supported-level.js';
 import type { KeyspaceAccount } from '../../replica/accounts/account.js';
 import type { RespLimits } from './limits.js';
@@ -47,6 +49,8 @@ export interface ServerStats {
   /** The connections that were closed for too many bytes of requests, and of replies. */
   queryBufferDisconnections: number;
   outputBufferDisconnections: number;
+  /** The connections that were closed because the buffers of all were full. */
+  evictedClients: number;
   /** The number of expired keys at the last CONFIG RESETSTAT, which INFO subtracts. */
   expiredBefore: Expired;
   /** The evicted keys at the last CONFIG RESETSTAT. */
@@ -103,7 +107,8 @@ export interface ServerView {
   /** As `Router.database`. */
   database(number: number): Keyspace | KvorumError | undefined;
   readonly scans: ScanCursors;
-  readonly expiring: ExpiringKeys;
+  readonly keyCounts: KeyCounts;
+  readonly infoSamples: InfoSamples;
   readonly access: AccessControl;
   /** The per-client rate limits, or null if there are none. */
   readonly quota: Quota | null;

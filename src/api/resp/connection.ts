@@ -23,6 +23,7 @@ import { Dispatcher } from './dispatcher.js';
 import { LOGIN_PAUSE_BYTES } from './limits.js';
 import type { Lookups } from './lookups.js';
 import type { PlacedSession } from './placed-session.js';
+import { errorUnderPolicy } from './max-memory.js';
 import { QueryBuffer } from './query-buffer.js';
 import { Refusal } from './replies.js';
 import { ReplyQueue } from './reply-queue.js';
@@ -153,7 +154,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.account = server.router.accounts.of(this.keyspace.name);
     this.request = new Request(server.keepAlive);
     this.#scanner = new RequestScanner(this.#query, server.limits);
-    this.replies = new ReplyQueue(this, this.#query);
+    this.replies = new ReplyQueue(this, this.#query, (message) => errorUnderPolicy(this, message));
     this.#dispatcher = new Dispatcher(this);
     this.#data = this.#dispatcher.data;
     this.subscriber = new ClientSubscriber(server.pubsub, server.subscriptionBudget, this);
@@ -321,6 +322,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     const isHeldUp = replies.full || this.#dispatcher.isHeld || this.#data.blocking !== null;
     if (this.#scanner.refusal !== null && !isHeldUp) return this.scheduleFlush();
     server.router.countRefused('resp', 'busy');
+    server.stats.evictedClients++;
     // After pending replies, the client would mistake this error for the reply to another command.
     if (replies.slots.size + replies.out.length + this.#socket.writableLength > 0 || this.#unannounced !== null)
       return this.destroy();

@@ -271,7 +271,8 @@ export class Dispatcher {
       }
       case 'barrier':
         if (replies.slots.size > 0) return false;
-        this.#runLocal(command, nowMs);
+        if (command.runLater === undefined) this.#runLocal(command, nowMs);
+        else this.#answerLater({ ...command, kind: 'later', run: command.runLater }, nowMs);
         return true;
       case 'local': {
         const read = command.readFor?.(this.#connection.request);

@@ -1,4 +1,5 @@
 import type { EvictionPolicy } from '../../base/eviction.js';
+import { NO_LFU_POLICY } from '../../commands/keys.js';
 import { keyspaceOf, type Client } from './client.js';
 import { Refusal } from './replies.js';
 import { memoryLimitBytes } from './memory.js';
@@ -21,4 +22,13 @@ export function maxMemoryOf(client: Client): { readonly maxBytes: number; readon
 export function maxMemoryRefusal({ account }: Pick<Client, 'account'>): Refusal | null {
   const refusal = account.bound?.isSoft === true ? account.refusal : null;
   return refusal && Refusal.of(refusal);
+}
+
+/** Corrects the error of OBJECT FREQ under an LFU policy. Commands do not know the policy, and logs pin their replies. */
+export function errorUnderPolicy(client: Client, message: string): string {
+  if (!message.startsWith(NO_LFU_POLICY)) return message;
+  const { policy } = maxMemoryOf(client);
+  if (!policy.endsWith('-lfu')) return message;
+  const reason = `${policy} ranks keys by a shared sketch, and keeps no counter for each key.`;
+  return `ERR OBJECT FREQ is not offered: ${reason}${message.slice(NO_LFU_POLICY.length)}`;
 }

@@ -8,6 +8,12 @@ export function memoryLimitBytes(): number {
   return getHeapStatistics().heap_size_limit;
 }
 
+/** The heap and the buffers of the replica's thread. */
+export function usedMemoryBytes(): number {
+  const { external_memory: external, used_heap_size: heap } = getHeapStatistics();
+  return heap + external;
+}
+
 export const TOTAL_SYSTEM_MEMORY_BYTES = totalmem();
 
 /** Formats a size as INFO does, for example `1.16M`. */

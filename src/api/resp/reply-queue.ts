@@ -112,12 +112,12 @@ export class ReplyQueue {
   #ownMessages: Uint8Array[] = [];
   #ownMessageBytes = 0;
 
-  constructor(owner: Owner, query: QueryBuffer) {
+  constructor(owner: Owner, query: QueryBuffer, wordError?: (message: string) => string) {
     this.#owner = owner;
     this.#query = query;
     const keepAlive = (): void => owner.server.router.keepAlive?.();
-    this.out = new ReplyWriter(keepAlive);
-    this.#scratch = new ReplyWriter(keepAlive);
+    this.out = new ReplyWriter(keepAlive, wordError);
+    this.#scratch = new ReplyWriter(keepAlive, wordError);
     this.#pauseBytes = owner.server.limits.outputPauseBytes;
     this.accounting = new Accounting(owner.server.router, owner.server.times.usage, owner.server.clock);
     pinHiddenClass(this);

@@ -32,8 +32,11 @@ export class ReplyWriter {
   readonly #onProgress: (() => void) | undefined;
   #reportedLength = 0;
 
-  /** `onProgress` is called while a large reply is encoded, so that the replica keeps sending heartbeats. */
-  constructor(onProgress?: () => void) {
+  /** `onProgress` is called while a large reply is encoded, so that the replica keeps sending heartbeats. */  readonly #wordError: ((message: string) => string) | undefined;
+
+  /** `wordError` gives the final text of each error, also of one inside another reply. */
+  constructor(onProgress?: () => void, wordError?: (message: string) => string) {
+    this.#wordError = wordError;
     this.#onProgress = onProgress;
   }
 
@@ -164,7 +167,8 @@ export class ReplyWriter {
    * Writes an error, which starts with its prefix. As in Redis, trailing line breaks are dropped and others become
    * spaces.
    */
-  error(message: string): void {
+  error(given: string): void {
+    const message = this.#wordError?.(given) ?? given;
     // No regular expression is used, because a script may raise megabytes of line breaks.
     let length = message.length;
     while (message[length - 1] === '\r' || message[length - 1] === '\n') length--;

@@ -22,14 +22,17 @@ import { CommandTimes } from './command-times.js';
 import { Connection, type ConnectionHost } from './connection.js';
 import { Denials } from './denials.js';
 import { describeClient } from './describe-client.js';
-import { countEvicted, countExpired, ExpiringKeys, NONE_EXPIRED } from './expiring-keys.js';
+import { InfoSamples } from './info-samples.js';
+import { KeyCounts } from './key-counts.js';
 import { LastingSettings } from './lasting-settings.js';
 import { LARGE_LISTINGS_MAX, PROTOCOL_LIMITS, RESP_LIMITS, type RespLimits } from './limits.js';
 import { Lookups } from './lookups.js';
+import { usedMemoryBytes } from './memory.js';
 import { Monitors } from './monitors.js';
 import { Notifications } from './notifications.js';
 import { Pause } from './pause.js';
 import { Rate } from './rate.js';
+import { countEvicted, countExpired, NONE_EXPIRED } from './removed-keys.js';
 import { Refusal } from './replies.js';
 import { maySubscribe } from './rights.js';
 import { ScanCursors } from './scan-cursors.js';
@@ -78,6 +81,7 @@ export class RespService implements ConnectionHost {
     keyspaceMisses: 0,
     queryBufferDisconnections: 0,
     outputBufferDisconnections: 0,
+    evictedClients: 0,
     expiredBefore: NONE_EXPIRED,
     evictedBefore: 0,
     blockedClients: 0,
@@ -104,7 +108,8 @@ export class RespService implements ConnectionHost {
   readonly yieldedSlots: YieldedSlots;
   readonly pause = new Pause((isPaused) => this.blockedCalls.setPaused(isPaused));
   readonly watched = new WatchedKeys();
-  readonly expiring = new ExpiringKeys();
+  readonly keyCounts = new KeyCounts(this);
+  readonly infoSamples = new InfoSamples(usedMemoryBytes());
   readonly access: AccessControl;
   readonly quota: Quota | null;
   readonly denials = new Denials(describeClient);
@@ -218,8 +223,10 @@ export class RespService implements ConnectionHost {
     stats.keyspaceMisses = 0;
     stats.queryBufferDisconnections = 0;
     stats.outputBufferDisconnections = 0;
+    stats.evictedClients = 0;
+    this.infoSamples.resetPeaks();
     this.denials.resetCounts();
-    stats.expiredBefore = countExpired(this) ?? NONE_EXPIRED;
+    stats.expiredBefore = countExpired(this.router.keyspaces);
     stats.evictedBefore = countEvicted(this.router.keyspaces);
     this.times.usage.reset();
     const { receivedBytes, sentBytes } = this.traffic();

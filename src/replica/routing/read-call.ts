@@ -11,6 +11,7 @@ import type { KvorumError } from '../../base/errors/error.js';
 import { stringOf } from '../../commands/arguments.js';
 import { ELEMENT_PAGE_CALL, readElementPage } from '../../commands/element-page.js';
 import { readScript } from '../../commands/execute.js';
+import { EXPIRY_COUNT_CALL, runExpiryCountCall } from '../../commands/expiry-count.js';
 import { readCall } from '../../commands/read.js';
 import { ALL_CALLS, storableKeys } from '../../commands/table.js';
 import type { Reply } from '../../commands/types.js';
@@ -44,6 +45,7 @@ export function runReadCall(
 ): Reply {
   if (call.name === CACHED_SCRIPTS_CALL) return call.args.map((sha) => scriptCache.get(stringOf(sha))?.source ?? null);
   if (call.name === SUPPLY_CALL) return runSupplyCall(reader, call.args);
+  if (call.name === EXPIRY_COUNT_CALL) return runExpiryCountCall(reader, call.args);
   if (call.name === ELEMENT_PAGE_CALL) return readElementPage(reader, call.args);
   if (call.name === 'eval_ro' || call.name === 'fcall_ro') {
     const failure = scriptsFailure();

@@ -18,6 +18,19 @@ export const TRACKING_PROTOCOL_MUTANTS: readonly Mutant[] = [
   },
   {
     ...UNIT,
+    test: 'test/unit/api/resp/any-replica.test.ts',
+    name: 'own-write-awaits-its-poll',
+    title: 'a client reads its own write to a remote partition stale from its cache',
+    edits: [edit('api/resp/tracking/tracked-request', 'this.#changed?.invalidate(tracker, isError);', '')],
+  },
+  {
+    ...UNIT,
+    name: 'extra-invalidation-ends-tracking',
+    title: 'a value that is stored after an extra invalidation stays stale',
+    edits: [edit('api/resp/tracking/tracker', 'STORING_TICKS = 2', 'STORING_TICKS = -1')],
+  },
+  {
+    ...UNIT,
     name: 'noloop-owns-idle-call',
     title: 'a call that changes nothing hides the foreign write before it',
     edits: [edit('api/resp/tracking/tracked-request', 'footprint?.hasWritten === true &&', 'footprint !== null &&')],

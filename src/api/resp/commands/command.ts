@@ -55,6 +55,8 @@ export interface LocalCommand extends CommandFacts {
   /** The command replies with pub/sub messages, which are sent even after CLIENT REPLY OFF. */
   readonly sendsMessages?: boolean;
   run(client: Client, request: Request, out: ReplyWriter): void;
+  /** Replaces `run` of a barrier outside transactions, where the reply may wait for other replicas. */
+  readonly runLater?: LaterCommand['run'];
   /** Returns the read command that replaces a subcommand which reads the keyspace. */
   readFor?(request: Request): AnyReadCommand | undefined;
   /** Returns the command that replaces, outside a transaction, a request whose reply depends on other replicas. */

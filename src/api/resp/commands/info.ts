@@ -1,20 +1,22 @@
+import { createHash } from 'node:crypto';
 import { machine, release, type } from 'node:os';
 import { systemClock } from '../../../base/clock.js';
 import { anyNumber, string } from '../../../commands/syntax.js';
 import type { EngineStatus } from '../../../engines/engine.js';
 import type { MemberView } from '../../../engines/leaderless/events.js';
-import { scriptCache } from '../../../lua/index.js';
-import { heldGroups, statusOf } from '../../../replica/routing/keyspace-admin.js';
+import { luaMemory, scriptCache } from '../../../lua/index.js';
+import type { Keyspace } from '../../../replica/router.js';
+import { groupsOf, heldGroups, statusOf } from '../../../replica/routing/keyspace-admin.js';
 import { VERSION } from '../../../version.js';
 import { keyspaceOf, type Client } from '../client.js';
-import { countEvicted, countExpired, type Count } from '../expiring-keys.js';
 import { humanBytes, TOTAL_SYSTEM_MEMORY_BYTES } from '../memory.js';
 import { redisAddress } from '../redis-address.js';
-import type { ReplyWriter } from '../reply-writer.js';
+import { countEvicted, countExpired, localStatuses } from '../removed-keys.js';
 import type { Request } from '../request.js';
 import { ownPartitions, slotGroups } from '../shards.js';
-import type { RespCommand } from './command.js';
+import type { Answer, RespCommand } from './command.js';
 import { masterFollowed, modeOf, redisVersionOf, roleOf } from './handshake.js';
+import { CONSTANT_FIELDS } from './info-constants.js';
 import { followersOf, type Follower } from './role.js';
 import { maxMemoryOf } from '../max-memory.js';
 
@@ -35,9 +37,9 @@ const PLAIN_ID = /^[a-zA-Z\d.:]+$/;
 
 /** A `slaveN` line of INFO, with `ip` and `port` first, as in Redis. */
 function followerLine(follower: Follower): string {
-  const { behind, host, lagSeconds, offset, peer, port, state } = follower;
+  const { behind, connected, host, lagSeconds, offset, peer, port, state } = follower;
   const fields = [`ip=${host}`, `port=${port}`, `state=${state}`, `offset=${offset}`];
-  if (lagSeconds !== null) fields.push(`lag=${lagSeconds}`);
+  if (lagSeconds !== null || connected) fields.push(`lag=${lagSeconds ?? 0}`);
   if (behind !== undefined) fields.push(`behind=${behind}`);
   if (PLAIN_ID.test(peer)) fields.push(`id=${peer}`);
   return fields.join(',');
@@ -59,9 +61,11 @@ function replication(client: Client): Fields {
   const { engine } = statusOf(keyspace);
   const [applied, committed] =
     'appliedIndex' in engine ? [engine.appliedIndex, engine.commitIndex] : [engine.counter, engine.counter];
-  if (roleOf(client) === 'master') return master(client, committed);
-  const leader = masterFollowed(client);
-  const address = redisAddress(client.server.router, leader);
+  const { infoSamples, router } = client.server;
+  const [isMaster, leader] = [roleOf(client) === 'master', masterFollowed(client)];
+  const downSeconds = infoSamples.downSeconds(keyspace, !isMaster && leader === null, router.uptimeMs());
+  if (isMaster) return master(client, committed);
+  const address = redisAddress(router, leader);
   return [
     ['role', 'slave'],
     ...(address === null
@@ -71,6 +75,10 @@ function replication(client: Client): Fields {
           ['master_port', address.port],
         ] as const)),
     ['master_link_status', leader === null ? 'down' : 'up'],
+    ['master_last_io_seconds_ago', leader === null ? -1 : 0],
+    ['master_sync_in_progress', Number(keyspace.isUnderRepair === true)],
+    ...(leader === null ? [['master_link_down_since_seconds', downSeconds] as const] : []),
+    ['slave_priority', 100],
     ['slave_read_only', 1],
     ['slave_repl_offset', applied],
     ['connected_slaves', 0],
@@ -107,6 +115,11 @@ function peers(client: Client): Fields {
   return [['connected_peers', ids.filter(isOnline).length], ...lines];
 }
 
+/** All replicas give the same id, because they share one history. */
+function replicationId({ server: { router } }: Client): Fields {
+  return [['master_replid', createHash('sha1').update(router.cluster).digest('hex')]];
+}
+
 function server(client: Client): Fields {
   const { router, port } = client.server;
   const seconds = Math.floor(router.uptimeMs() / 1000);
@@ -123,19 +136,26 @@ function server(client: Client): Fields {
     ['server_time_usec', Math.round(systemClock.wallMs() * 1000)],
     ['uptime_in_seconds', seconds],
     ['uptime_in_days', Math.floor(seconds / 86_400)],
+    ['lru_clock', Math.floor(systemClock.wallMs() / 1000) % 2 ** 24],
   ];
 }
 
 function clients(client: Client): Fields {
   const all = [...client.server.clients()];
+  const buffers = all.map((each) => each.buffers());
   return [
     ['connected_clients', client.server.clientCount],
+    ['cluster_connections', client.server.router.links().filter(({ connected }) => connected).length],
     ['maxclients', client.server.limits.connections],
     ['blocked_clients', client.server.stats.blockedClients + client.server.pause.postponed],
     ['tracking_clients', all.filter((each) => client.server.tracking?.trackerOf(each)?.options).length],
     ['pubsub_clients', all.filter(({ subscriber }) => subscriber.active).length],
     ['watching_clients', all.filter(({ watches }) => watches.size > 0).length],
     ['total_watched_keys', all.reduce((sum, { watches }) => sum + watches.size, 0)],
+    ['client_recent_max_input_buffer', buffers.reduce((most, { query }) => Math.max(most, query), 0)],
+    ['client_recent_max_output_buffer', buffers.reduce((most, { reply, socket }) => Math.max(most, reply + socket), 0)],
+    ['clients_in_timeout_table', client.server.stats.blockedClients],
+    ['total_blocking_keys', client.server.blockedCalls.size],
   ];
 }
 
@@ -155,8 +175,14 @@ function bounds({ server }: Client): Fields {
  * bound, and otherwise the replica's thread. Only `used_memory_rss` covers the whole process.
  */
 function memory(client: Client): Fields {
-  const { rss, heapUsed, heapTotal, external, arrayBuffers } = process.memoryUsage();
-  const used = client.server.router.accounts.of(keyspaceOf(client).name).status?.storedBytes ?? heapUsed + external;
+  const usage = process.memoryUsage();
+  const { rss, heapUsed, heapTotal, external, arrayBuffers } = usage;
+  const { infoSamples, router } = client.server;
+  const account = router.accounts.of(keyspaceOf(client).name);
+  const storedBytes = account.status?.storedBytes;
+  const used = storedBytes ?? heapUsed + external;
+  const peak = infoSamples.peak(storedBytes === undefined ? router : account, used);
+  const overhead = storedBytes === undefined ? Math.min(used, infoSamples.startupBytes) : 0;
   const { maxBytes: limit, policy } = maxMemoryOf(client);
   const libraries = client.server.router.system?.functions.known;
   return [
@@ -164,6 +190,13 @@ function memory(client: Client): Fields {
     ['used_memory_human', humanBytes(used)],
     ['used_memory_rss', rss],
     ['used_memory_rss_human', humanBytes(rss)],
+    ['used_memory_peak', peak],
+    ['used_memory_peak_human', humanBytes(peak)],
+    ['used_memory_peak_perc', `${ratio(100 * used, peak)}%`],
+    ['used_memory_startup', infoSamples.startupBytes],
+    ['used_memory_overhead', overhead],
+    ['used_memory_dataset', used - overhead],
+    ['used_memory_dataset_perc', `${ratio(100 * (used - overhead), used)}%`],
     ['used_memory_heap', heapUsed],
     ['total_memory_heap', heapTotal],
     ['used_memory_buffers', arrayBuffers],
@@ -176,6 +209,57 @@ function memory(client: Client): Fields {
     ['number_of_cached_scripts', scriptCache.size],
     ['number_of_functions', libraries?.functionCount ?? 0],
     ['number_of_libraries', libraries?.all.length ?? 0],
+    ...scriptMemory(client),
+    ...bufferMemory(client),
+    ...allocator(usage),
+  ];
+}
+
+function ratio(part: number, whole: number): string {
+  return (part / Math.max(1, whole)).toFixed(2);
+}
+
+function scriptMemory({ server: { router } }: Client): Fields {
+  const { functionBytes, scriptBytes } = luaMemory();
+  const libraryBytes = router.system?.functions.known.all.reduce((sum, { source }) => sum + source.length, 0) ?? 0;
+  return [
+    ['used_memory_lua', scriptBytes],
+    ['used_memory_vm_eval', scriptBytes],
+    ['used_memory_vm_functions', functionBytes],
+    ['used_memory_vm_total', scriptBytes + functionBytes],
+    ['used_memory_scripts_eval', scriptCache.bytes],
+    ['used_memory_functions', libraryBytes],
+    ['used_memory_scripts', scriptCache.bytes + libraryBytes],
+  ];
+}
+
+function bufferMemory({ server }: Client): Fields {
+  let bytes = 0;
+  for (const each of server.clients()) {
+    const { query, queryFree, replyBuffer, socket } = each.buffers();
+    bytes += query + queryFree + replyBuffer + socket;
+  }
+  return [
+    ['mem_clients_normal', bytes],
+    ['mem_cluster_links', server.router.links().reduce((sum, { queuedBytes }) => sum + queuedBytes, 0)],
+  ];
+}
+
+/** V8 stands for the allocator. Fragmentation leaves out the resident size, which includes the code and other replicas. */
+function allocator({ external, heapTotal, heapUsed, rss }: NodeJS.MemoryUsage): Fields {
+  const [allocated, active] = [heapUsed + external, heapTotal + external];
+  const excess = (name: string, outer: number, inner: number): Fields => [
+    [`${name}_ratio`, ratio(outer, inner)],
+    [`${name}_bytes`, outer - inner],
+  ];
+  return [
+    ['allocator_allocated', allocated],
+    ['allocator_active', active],
+    ['allocator_resident', active],
+    ...excess('allocator_frag', active, allocated),
+    ...excess('allocator_rss', active, active),
+    ...excess('rss_overhead', rss, active),
+    ...excess('mem_fragmentation', active, allocated),
   ];
 }
 
@@ -184,57 +268,73 @@ function appliedIndex(engine: EngineStatus): number | null {
   return 'appliedIndex' in engine ? engine.appliedIndex : null;
 }
 
-function persistence(client: Client): Fields {
-  const { keyspaces } = client.server.router;
-  const statuses = keyspaces.map((keyspace) => statusOf(keyspace));
+/** The section Persistence. With fsync, every acknowledged write counts as saved. */
+function persistence({ server: { router } }: Client): Fields {
+  const statuses = router.keyspaces.map((keyspace) => statusOf(keyspace));
+  const entries = statuses.reduce(
+    (sum, { engine, checkpointIndex }) => sum + (appliedIndex(engine) ?? checkpointIndex) - checkpointIndex,
+    0,
+  );
+  const bytes = Math.round(localStatuses(router.keyspaces).reduce((sum, { dataBytes = 0 }) => sum + dataBytes, 0));
+  const saves = router.skipsFsync !== true;
   return [
     ['loading', 0],
     ['aof_enabled', 1],
     ['aof_last_write_status', 'ok'],
-    ['rdb_bgsave_in_progress', 0],
-    ['aof_rewrite_in_progress', 0],
-    [
-      'entries_since_checkpoint',
-      statuses.reduce(
-        (sum, { engine, checkpointIndex }) => sum + (appliedIndex(engine) ?? checkpointIndex) - checkpointIndex,
-        0,
-      ),
-    ],
+    ['aof_current_size', bytes],
+    ['aof_base_size', bytes],
+    ['rdb_changes_since_last_save', saves ? 0 : entries],
+    ['rdb_last_save_time', Math.floor((systemClock.wallMs() - (saves ? 0 : router.uptimeMs())) / 1000)],
+    ['entries_since_checkpoint', entries],
   ];
 }
 
 /** The counts of expired keys and hash fields. Valkey and Redis have different names for the second. */
 function expirations({ server }: Client): Fields {
-  const expired = countExpired(server);
-  if (expired === null) return [];
-  const before = server.stats.expiredBefore;
+  const [expired, before] = [countExpired(server.router.keyspaces), server.stats.expiredBefore];
+  // A partition that moves away takes its counts along.
+  const fields = Math.max(0, expired.fields - before.fields);
   return [
-    ['expired_keys', expired.keys - before.keys],
-    ['expired_fields', expired.fields - before.fields],
-    ['expired_subkeys', expired.fields - before.fields],
+    ['expired_keys', Math.max(0, expired.keys - before.keys)],
+    ['expired_fields', fields],
+    ['expired_subkeys', fields],
+  ];
+}
+
+function network({ server }: Client): Fields {
+  const [traffic, links] = [server.traffic(), server.router.links()];
+  const rates = server.infoSamples.rates(traffic, server.router.uptimeMs());
+  return [
+    ['total_net_input_bytes', traffic.receivedBytes],
+    ['total_net_output_bytes', traffic.sentBytes],
+    ['total_net_repl_input_bytes', links.reduce((sum, { receivedBytes }) => sum + receivedBytes, 0)],
+    ['total_net_repl_output_bytes', links.reduce((sum, { sentBytes }) => sum + sentBytes, 0)],
+    ['instantaneous_input_kbps', ratio(rates.receivedBytes, 1024)],
+    ['instantaneous_output_kbps', ratio(rates.sentBytes, 1024)],
+    // Socket calls are not counted. Without pipelines, each command takes one of each.
+    ['total_reads_processed', server.stats.commandsProcessed],
+    ['total_writes_processed', server.stats.commandsProcessed],
   ];
 }
 
 function stats(client: Client): Fields {
   const { denials, pubsub, stats: counted } = client.server;
   const { subscriptions } = pubsub;
-  const { receivedBytes, sentBytes } = client.server.traffic();
   return [
     ['total_connections_received', counted.connectionsAccepted],
     ['total_commands_processed', counted.commandsProcessed],
     ['instantaneous_ops_per_sec', counted.commandRate.perSecond(performance.now())],
-    ['total_net_input_bytes', receivedBytes],
-    ['total_net_output_bytes', sentBytes],
+    ...network(client),
     ['rejected_connections', counted.connectionsRejected],
     ...expirations(client),
     ['evicted_keys', Math.max(0, countEvicted(client.server.router.keyspaces) - counted.evictedBefore)],
+    ['evicted_clients', counted.evictedClients],
     ['evicted_scripts', scriptCache.evictions],
     ['keyspace_hits', counted.keyspaceHits],
     ['keyspace_misses', counted.keyspaceMisses],
     ['pubsub_channels', subscriptions.size('channel')],
     ['pubsub_patterns', subscriptions.size('pattern')],
     ['pubsubshard_channels', subscriptions.size('shard')],
-    ['migrate_cached_sockets', 0],
     ...trackingTotals(client),
     ['total_error_replies', counted.errorReplies],
     ['client_query_buffer_limit_disconnections', counted.queryBufferDisconnections],
@@ -246,13 +346,13 @@ function stats(client: Client): Fields {
   ];
 }
 
-/** The section CPU, for the whole process. */
+/** The section CPU. Node.js 20 measures only the whole process, which also stands for the main thread. */
 function cpu(): Fields {
   const { system, user } = process.cpuUsage();
-  return [
-    ['used_cpu_sys', (system / 1_000_000).toFixed(6)],
-    ['used_cpu_user', (user / 1_000_000).toFixed(6)],
-  ];
+  return ['', '_main_thread'].flatMap((suffix): Fields => [
+    [`used_cpu_sys${suffix}`, (system / 1_000_000).toFixed(6)],
+    [`used_cpu_user${suffix}`, (user / 1_000_000).toFixed(6)],
+  ]);
 }
 
 function consensus(client: Client): Fields {
@@ -299,28 +399,21 @@ function errorStats({ server }: Client): Fields {
   return codes.map(([code, count]) => [`errorstat_${code.replace(/[:#\n\r]/g, '_')}`, `count=${count}`] as const);
 }
 
-/** The end of a database's line. redis_exporter skips a line of five fields, so Redis' `subexpiry` is left out. */
-function shownCounts(counts: readonly Readonly<Count>[]): string {
-  const total = (field: keyof Count): number => counts.reduce((sum, count) => sum + count[field], 0);
-  const keys = `,expires=${total('keys')},avg_ttl=${Math.round(total('leftMs') / Math.max(1, total('keys')))}`;
-  return total('hashes') === 0 ? keys : `${keys},keys_with_volatile_items=${total('hashes')}`;
+/** The partitions that INFO counts, by database number. A database that the user may not read in full has none. */
+function countedGroups({ principal, server }: Client): (readonly Keyspace[])[] {
+  return Array.from(server.databases, (database) => {
+    if (database === undefined || !principal.mayUseAll('read', database.name)) return [];
+    const own = ownPartitions(server, database)?.partitions;
+    return slotGroups(database).flatMap((group, at) => (own?.includes(at) === false ? [] : groupsOf(group)));
+  });
 }
 
-/**
- * The section Keyspace omits empty databases, as Redis does, and those that the user may not read in full. The expiring
- * keys of a large database are omitted until they have been counted.
- */
+/** The section Keyspace omits empty databases, as Redis does. redis_exporter skips a line of five fields, so `subexpiry` is left out. */
 function keyspace(client: Client): Fields {
-  const { databases, expiring } = client.server;
-  return databases.flatMap((database, at) => {
-    if (database === undefined || !client.principal.mayUseAll('read', database.name)) return [];
-    const partitions = ownPartitions(client.server, database)?.partitions;
-    const groups =
-      partitions === undefined ? [database] : slotGroups(database).filter((_, each) => partitions.includes(each));
-    const keys = groups.reduce((sum, group) => sum + statusOf(group).keys, 0);
-    if (keys === 0) return [];
-    const counts = groups.flatMap((group) => expiring.of(group) ?? []);
-    return [[`db${at}`, `keys=${keys}${counts.length < groups.length ? '' : shownCounts(counts)}`] as const];
+  return countedGroups(client).flatMap((groups, at) => {
+    const { expiring, hashes, keys, leftMs } = client.server.keyCounts.of(groups);
+    const line = `keys=${keys},expires=${expiring},avg_ttl=${expiring === 0 ? 0 : Math.round(leftMs / expiring)}`;
+    return keys === 0 ? [] : [[`db${at}`, hashes === 0 ? line : `${line},keys_with_volatile_items=${hashes}`] as const];
   });
 }
 
@@ -330,7 +423,7 @@ const SECTIONS: readonly Section[] = [
   { title: 'Memory', fields: memory },
   { title: 'Persistence', fields: persistence },
   { title: 'Stats', fields: stats },
-  { title: 'Replication', fields: (client) => [...replication(client), ...peers(client)] },
+  { title: 'Replication', fields: (client) => [...replication(client), ...peers(client), ...replicationId(client)] },
   { title: 'CPU', fields: cpu },
   { title: 'Consensus', fields: consensus },
   { title: 'Commandstats', fields: commandStats, isExtra: true },
@@ -352,12 +445,18 @@ function wantedSections(request: Request): readonly Section[] {
   );
 }
 
-function info(client: Client, request: Request, out: ReplyWriter): void {
-  const sections = wantedSections(request).map((section) => {
-    const lines = section.fields(client).map(([name, value]) => `${name}:${value}\r\n`);
-    return `# ${section.title}\r\n${lines.join('')}`;
-  });
-  out.verbatim(sections.join('\r\n'));
+/** Starts the counts that the request needs. `text` gives what is known when it is called. */
+function prepare(client: Client, request: Request): { readonly text: () => string; readonly waits: Promise<void>[] } {
+  const sections = wantedSections(request);
+  const counted = sections.some(({ title }) => title === 'Keyspace') ? countedGroups(client) : [];
+  const textOf = (section: Section): string => {
+    const fields = [...section.fields(client), ...(CONSTANT_FIELDS[section.title] ?? [])];
+    return `# ${section.title}\r\n${fields.map(([name, value]) => `${name}:${value}\r\n`).join('')}`;
+  };
+  return {
+    text: () => sections.map(textOf).join('\r\n'),
+    waits: counted.flatMap((groups) => client.server.keyCounts.refresh(groups)),
+  };
 }
 
 export const INFO: RespCommand = {
@@ -372,7 +471,12 @@ export const INFO: RespCommand = {
   categories: { add: ['dangerous'] },
   since: '1.0.0',
   summary: 'Get information and statistics about the server',
-  run: info,
+  run: (client, request, out) => out.verbatim(prepare(client, request).text()),
+  runLater(client, request) {
+    const { text, waits } = prepare(client, request);
+    if (waits.length === 0) return (out) => out.verbatim(text());
+    return Promise.all(waits).then(text).then((known): Answer => (out) => out.verbatim(known));
+  },
 };
 
 /** A count of distinct names tells whether another client tracks a guessed name, so it needs the right to read all keys. */

@@ -74,8 +74,9 @@ t.test('an invalidation follows the reply that it concerns', async (t) => {
   const blocked = await open(ON);
   await blocked('XREAD BLOCK 0 STREAMS s $');
   await writer('XADD s 1 f first');
-  await writer('XADD s 2 f second');
   t.matchStrict(await blocked(), /^%1 s .* first, !s$/, 'of a blocked read');
+  await writer('XADD s 2 f second', 'XADD s 3 f third');
+  t.equal(await blocked(), '!s', 'which stays tracked until the next change');
 });
 
 const KEYSPACES = [
@@ -172,16 +173,36 @@ t.test('in a full table, the client with the most keys loses its oldest', async 
 });
 
 t.test('a gap names the tracked keys, since node-redis 5 keeps the replies that accompany a null', async (t) => {
-  const { open, service } = await start(t);
+  const { open, service, sleep } = await start(t);
   const keys = names('k', 600);
   const [client, all] = [await open(ON, `EXISTS ${keys.join(' ')}`), await open(`${ON} BCAST`)];
+  await sleep(2000);
   client.socket.send('MULTI', 'GET pending', 'EXEC');
   service.tracking?.onGap('default');
   t.equal((await client()).replaceAll(/(?<=\d), !/g, ' '), `+OK, +QUEUED, !${keys.join(' ')}, *1 _, !pending`);
-  t.strictSame([await all(), service.tracking?.table.bytes], ['!all', 0]);
+  t.strictSame([await all(), service.tracking?.table.keys], ['!all', 1], 'only the last key may not be stored yet');
   await client(`EXISTS ${names('k'.repeat(16_000), 1100).join(' ')}`);
   service.tracking?.onGap('default');
   t.ok((await client()) === '!all', 'unless they could exceed the push limit');
+});
+
+t.test('a key that the client may be storing stays tracked after an extra invalidation', async (t) => {
+  const { open, service, sleep } = await start(t);
+  const [client, writer] = [await open(ON), await open('SET k 0')];
+  const revision = service.router.defaultKeyspace.feed?.last ?? 0;
+  const extras = {
+    'a gap': () => service.tracking?.onGap('default'),
+    'a late report': () => service.tracking?.onChange({ keyspace: 'default', partition: 0, origin: '', key: 'k', revision }),
+  };
+  for (const [name, invalidate] of Object.entries(extras)) {
+    for (const [ageMs, expected] of [[0, '!k, !k'], [2000, '!k']] as const) {
+      await client('GET k');
+      await sleep(ageMs);
+      invalidate();
+      await writer('SET k 1', 'SET k 2');
+      t.equal(await client(), expected, `${name} after ${ageMs} ms`);
+    }
+  }
 });
 
 t.test('prefixes are bounded, and must not overlap', async (t) => {

@@ -90,7 +90,8 @@ t.test('what needs one order of all writes is refused with the reason (rule G9)'
   t.ok((router.refused.get('unsupported_by_engine') ?? 0) >= commands.length);
   await expect([
     ['NOSUCH k', /^-ERR unknown command 'NOSUCH'/],
-    ['MULTI', /^-ERR unsupported_by_engine/],
+    ['MULTI', OK],
+    ['SET k 1', /^-ERR unsupported_by_engine/],
     ['DISCARD', OK],
     ['SELECT 0', OK],
     ['MULTI', OK],

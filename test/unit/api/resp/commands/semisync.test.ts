@@ -88,7 +88,7 @@ t.test('INFO and ROLE show leader and followers', async (t) => {
   router.feed.leading = false;
   t.matchStrict(
     await client.ask('INFO', 'replication'),
-    /role:slave\r\nmaster_host:127\.0\.0\.1\r\nmaster_port:6102\r\nmaster_link_status:up\r\nslave_read_only:1\r\nslave_repl_offset:1/,
+    /role:slave\r\nmaster_host:127\.0\.0\.1\r\nmaster_port:6102\r\nmaster_link_status:up\r\nmaster_last_io_seconds_ago:0\r\nmaster_sync_in_progress:0\r\nslave_priority:100\r\nslave_read_only:1\r\nslave_repl_offset:1/,
   );
   await expect([
     ['ROLE', '*5\r\n$5\r\nslave\r\n$9\r\n127.0.0.1\r\n:6102\r\n$9\r\nconnected\r\n:1\r\n'],

@@ -94,7 +94,7 @@ t.test('INFO counts what was asked for, and how often lately', async (t) => {
   t.ok(perSecond > 0 && perSecond <= 300, `${perSecond}`);
   const received = Number(/\ntotal_net_input_bytes:(\d+)/.exec(stats)?.[1]);
   t.equal(received, pings * 6 + Buffer.byteLength('*2\r\n$4\r\nINFO\r\n$5\r\nstats\r\n'));
-  t.notMatch(stats, /expired_keys/, 'expired keys are not counted');
+  t.matchStrict(stats, /^expired_keys:0\r$/m, 'also where a keyspace counts none');
   // As Redis does without replicas.
   router.likes.read = (_consistency, waiter, token) => waiter.onReadable(token, router.likes.reader);
   await client.ask('SELECT', 'likes');

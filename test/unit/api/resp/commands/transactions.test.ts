@@ -7,7 +7,6 @@ import { until } from '../../../../fixtures/until.js';
 
 const OK = '+OK\r\n';
 const QUEUED = '+QUEUED\r\n';
-const NOT_RUN = /^-ERR The command was not run/;
 const ABORTED = '-EXECABORT Transaction discarded because of previous errors.\r\n';
 const ALL_ENGINES = { leaderless: true, semisync: true } as const;
 
@@ -149,7 +148,7 @@ t.test('a command that is refused aborts the transaction; DISCARD, RESET and QUI
   t.equal(await client.untilClosed(), '+OK\r\n+QUEUED\r\n+OK\r\n');
 });
 
-t.test('nothing runs between a refused MULTI and EXEC or DISCARD, where a keyspace has no leader', async (t) => {
+t.test('without a leader, nothing runs of a transaction that does more than read keys', async (t) => {
   const { client, expect } = await openRespSession(t, ALL_ENGINES);
   for (const keyspace of ['likes']) {
     await expect([
@@ -160,12 +159,12 @@ t.test('nothing runs between a refused MULTI and EXEC or DISCARD, where a keyspa
       ['EXEC', ABORTED],
       ['DISCARD', OK],
     ] as const) {
-      t.matchStrict(await client.ask('MULTI'), /^-ERR .*Nothing is run until EXEC or DISCARD/);
+      t.equal(await client.ask('MULTI'), OK);
       for (const command of [
-        'SET x 1', 'SET x 1 GET', 'DEL x', 'MSET x 1', 'DECR x', 'GET x', 'PING', 'SELECT 1', 'CLIENT SETNAME other', 'HELLO 3',
+        'SET x 1', 'SET x 1 GET', 'DEL x', 'MSET x 1', 'DECR x', 'DBSIZE', 'PING', 'SELECT 1', 'CLIENT SETNAME other', 'HELLO 3',
         'WATCH x', 'NOSUCH', 'SET', 'CLIENT REPLY OFF', 'READONLY', 'WAIT 0 0', 'INFO',
       ]) {
-        t.matchStrict(await client.ask(...command.split(' ')), NOT_RUN, command);
+        t.matchStrict(await client.ask(...command.split(' ')), /^-ERR (unsupported_by_engine|WATCH inside|unknown command|wrong number)/, command);
       } // prettier-ignore
       await expect([
         ['MULTI', '-ERR MULTI calls can not be nested\r\n'],

@@ -1,6 +1,7 @@
 import t from 'tap';
-import { ExpiringKeys } from '../../../../src/api/resp/expiring-keys.js';
+import { KeyCounts } from '../../../../src/api/resp/key-counts.js';
 import { systemClock } from '../../../../src/base/clock.js';
+import { systemScheduler } from '../../../../src/base/scheduler.js';
 import { FakeLeaderless } from '../../../fixtures/fake-leaderless.js';
 
 t.test('keys of a large keyspace are counted between other work', async (t) => {
@@ -16,6 +17,7 @@ t.test('keys of a large keyspace are counted between other work', async (t) => {
     nowMs,
     size: keys,
     scan: ({ limit, start }: { readonly limit: number; readonly start: string }) => {
+      slices++;
       const from = start === '' ? 0 : Number(start);
       const items = all.slice(from, from + limit).map((key) => {
         return [key, Number(key) % 3 === 0 ? { ...item, expiresAtMs } : item] as const;
@@ -28,12 +30,13 @@ t.test('keys of a large keyspace are counted between other work', async (t) => {
   const done = new Promise<void>((resolve) => (counted = resolve));
   likes.read = (_consistency, waiter, token) => {
     waiter.onReadable(token, reader as never);
-    if (++slices === 3) counted();
+    if (slices === 3) counted();
   };
-  const expiring = new ExpiringKeys();
-  t.equal(expiring.of(likes), null, 'not known yet');
-  t.equal(expiring.of(likes), null, 'and counted once');
+  const counts = new KeyCounts({ clock: systemClock, scheduler: systemScheduler });
+  t.strictSame([counts.refresh([likes]), counts.refresh([likes]), slices], [[], [], 1], 'one count runs at a time');
+  t.hasStrict(counts.of([likes]), { keys, expiring: 4001 }, 'the first page gives an estimate');
   await done;
-  t.strictSame(expiring.of(likes), { keys: 4000, leftMs: 4000 * 60_000, hashes: 0 });
+  t.strictSame(counts.of([likes]), { keys, expiring: 4000, leftMs: 4000 * 60_000, hashes: 0 });
+  await Promise.all(counts.refresh([likes]));
   t.equal(slices, 3, 'a recent count is returned again');
 });
