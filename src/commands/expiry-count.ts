@@ -29,7 +29,13 @@ export function countPage(reader: KvReader, start: KeyString, keysMax: number): 
   const { nowMs } = reader;
   while (page.keys < keysMax && page.next !== null) {
     const limit = keysMax - page.keys;
-    const { items, next } = reader.scan({ start: page.next, end: null, limit, maxBytes: SCAN_BYTES, expiredMax: keysMax });
+    const { items, next } = reader.scan({
+      start: page.next,
+      end: null,
+      limit,
+      maxBytes: SCAN_BYTES,
+      expiredMax: keysMax,
+    });
     for (const [, item] of items) {
       if (firstFieldExpiryOf(item) > 0) page.hashes++;
       if (item.expiresAtMs === undefined) continue;
@@ -60,5 +66,11 @@ export function pageIn(reply: Reply): ExpiryPage | null {
   if (!Array.isArray(reply)) return null;
   const [keys = 0, expiring = 0, meanMs = 0, hashes = 0] = reply.slice(0, 4).map(Number);
   const next: unknown = reply[4];
-  return { keys, expiring, leftMs: meanMs * expiring, hashes, next: next instanceof Uint8Array ? stringOf(next) : null };
+  return {
+    keys,
+    expiring,
+    leftMs: meanMs * expiring,
+    hashes,
+    next: next instanceof Uint8Array ? stringOf(next) : null,
+  };
 }

@@ -86,7 +86,12 @@ export function footprintIn(reply: unknown): Footprint | null {
   if (!Array.isArray(reply)) return null;
   const [mark, hasWritten, read, overwritten, changed] = reply as readonly unknown[];
   if ((mark as { readonly status?: unknown } | null | undefined)?.status !== MARK) return null;
-  return { hasWritten: hasWritten === 1, read: keysIn(read), overwritten: keysIn(overwritten) ?? [], changed: changed === undefined ? undefined : keysIn(changed) };
+  return {
+    hasWritten: hasWritten === 1,
+    read: keysIn(read),
+    overwritten: keysIn(overwritten) ?? [],
+    changed: changed === undefined ? undefined : keysIn(changed),
+  };
 }
 
 function keysIn(list: unknown): KeyString[] | null {

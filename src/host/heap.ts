@@ -34,11 +34,7 @@ export interface HeapSizes {
  * Computes the heap limits for `replicas` threads, since V8's default considers neither a container's memory limit nor
  * the number of threads. Returns null if the user has set --max-old-space-size, which also applies to threads.
  */
-export function heapSizes(
-  replicas: number,
-  memoryBytes = availableBytes(),
-  options = nodeOptions(),
-): HeapSizes | null {
+export function heapSizes(replicas: number, memoryBytes = availableBytes(), options = nodeOptions()): HeapSizes | null {
   if (options.some((option) => /--max[-_](old[-_]space|heap)[-_]size/.test(option))) return null;
   const sizeOf = (share: number): number => Math.max(HEAP_MIB_MIN, Math.floor((memoryBytes * share) / replicas / MIB));
   return { firstMiB: sizeOf(FIRST_SHARE), lastMiB: sizeOf(LAST_SHARE) };
@@ -50,7 +46,11 @@ function nodeOptions(): string[] {
 }
 
 /** The warning for a process whose replicas may outgrow its memory, with the user's heaps or the smallest ones; else null. */
-export function memoryShortage(replicas: number, memoryBytes = availableBytes(), options = nodeOptions()): string | null {
+export function memoryShortage(
+  replicas: number,
+  memoryBytes = availableBytes(),
+  options = nodeOptions(),
+): string | null {
   const given = [...options.join(' ').matchAll(/--max[-_](?:old[-_]space|heap)[-_]size=(\d+)/g)].at(-1)?.[1];
   const heapMiB = Number(given ?? HEAP_MIB_MIN);
   const [neededMiB, limitMiB] = [PROCESS_MIB + replicas * (heapMiB + YOUNG_MIB), Math.floor(memoryBytes / MIB)];

@@ -51,7 +51,10 @@ export function scriptRuntime(): ScriptRuntime {
 
 /** The WebAssembly memory of the two runtimes; 0 for one that is not loaded. */
 export function luaMemory(): { readonly scriptBytes: number; readonly functionBytes: number } {
-  return { scriptBytes: runtime instanceof ScriptRuntime ? runtime.memoryBytes : 0, functionBytes: functions?.memoryBytes ?? 0 };
+  return {
+    scriptBytes: runtime instanceof ScriptRuntime ? runtime.memoryBytes : 0,
+    functionBytes: functions?.memoryBytes ?? 0,
+  };
 }
 
 /** The runtime of functions, created on first use. Throws the error of `scriptsFailure`. */

@@ -44,7 +44,10 @@ async function connect(t: Test, port: number): Promise<RawClient> {
 
 async function fill(client: RawClient, value: string): Promise<void> {
   for (const [at, key] of KEYS.entries())
-    await until(`a write of ${key}`, async () => (await client.ask('SET', key, value, ...(at < 2 ? ['EX', '999'] : []))) === '+OK\r\n');
+    await until(
+      `a write of ${key}`,
+      async () => (await client.ask('SET', key, value, ...(at < 2 ? ['EX', '999'] : []))) === '+OK\r\n',
+    );
 }
 
 /** Each field with its section and the type of its value, since Telegraf and InfluxDB fix the type of a series. */
@@ -65,7 +68,10 @@ async function checkInfo(t: Test, port: number, reference: number): Promise<void
     const ours = await connect(t, port);
     const info = await ours.ask('INFO');
     const found = new Set(fieldsOf(info));
-    t.strictSame(wanted.filter((field) => !found.has(field)), []);
+    t.strictSame(
+      wanted.filter((field) => !found.has(field)),
+      [],
+    );
     t.matchStrict(info, /^db0:keys=6,expires=2,avg_ttl=\d{6}\r$/m);
     t.strictSame(await namesOf(ours), await namesOf(theirs));
   }
@@ -73,7 +79,9 @@ async function checkInfo(t: Test, port: number, reference: number): Promise<void
 
 async function checkExporter(t: Test, port: number, reference: number): Promise<void> {
   const address = `127.0.0.1:${(await portsBelowEphemeral(1))[0]}`;
-  const child = spawn('prometheus-redis-exporter', ['-web.listen-address', address, '-redis.addr='], { stdio: 'ignore' });
+  const child = spawn('prometheus-redis-exporter', ['-web.listen-address', address, '-redis.addr='], {
+    stdio: 'ignore',
+  });
   t.teardown(() => void child.kill('SIGKILL'));
   const scrape = (target: number): Promise<string> =>
     retryUntil('a scrape', async () => (await fetch(`http://${address}/scrape?target=127.0.0.1:${target}`)).text());
@@ -83,7 +91,10 @@ async function checkExporter(t: Test, port: number, reference: number): Promise<
   for (const _ of IDS) {
     const metrics = await scrape(port);
     const found = new Set(metrics.match(/^\w+/gm));
-    t.strictSame([...wanted].filter((name) => !found.has(name)), []);
+    t.strictSame(
+      [...wanted].filter((name) => !found.has(name)),
+      [],
+    );
     t.matchStrict(metrics, /^redis_db_keys\{db="db0"\} 6$.*^redis_db_keys_expiring\{db="db0"\} 2$.*^redis_up 1$/ms);
   }
 }
@@ -115,7 +126,10 @@ async function checkOwnWrites(t: Test, port: number): Promise<void> {
       await client.set(key, value);
       read.push(await client.get(key));
     }
-    t.strictSame(read, KEYS.map(() => value));
+    t.strictSame(
+      read,
+      KEYS.map(() => value),
+    );
   }
 }
 
@@ -125,7 +139,9 @@ async function checkCaches(t: Test, port: number, open: OpenReader): Promise<voi
   for (const current of ['first', 'second']) {
     await fill(writer, current);
     const hits = readers.map((reader) =>
-      until(`hits of ${current}`, async () => (await reader(KEYS)).every(({ isHit, value }) => isHit && value === current)),
+      until(`hits of ${current}`, async () =>
+        (await reader(KEYS)).every(({ isHit, value }) => isHit && value === current),
+      ),
     );
     await t.resolves(Promise.all(hits), current);
   }
@@ -138,12 +154,18 @@ for (const keyspace of IS_LONG ? KEYSPACES : KEYSPACES.slice(0, 1)) {
     if (redis?.version.startsWith('7.4.') !== true) return t.plan(0, 'there is no redis-server 7.4 on this machine');
     const nodes = await Nodes.create(t, { keyspaces: { default: keyspace }, api: { redisStandalone: true } });
     await nodes.start(...IDS);
-    const port = await startRoundRobin(t, IDS.map((id) => Number(nodes.node(id).endpoints.redis?.split(':')[1])));
+    const port = await startRoundRobin(
+      t,
+      IDS.map((id) => Number(nodes.node(id).endpoints.redis?.split(':')[1])),
+    );
     for (const each of [port, redis.port]) await fill(await connect(t, each), 'old');
     // A read would tell the replicas the sizes of the partitions that they lack.
     await until('all copies', () => {
       const copies = IDS.flatMap((id) => nodes.node(id).router.groups.map(({ admin }) => admin?.status().keys ?? 0));
-      return copies.reduce((sum, keys) => sum + keys) === KEYS.length * ('replicationFactor' in keyspace ? keyspace.replicationFactor : IDS.length);
+      return (
+        copies.reduce((sum, keys) => sum + keys) ===
+        KEYS.length * ('replicationFactor' in keyspace ? keyspace.replicationFactor : IDS.length)
+      );
     });
 
     await t.test('the first INFO has the fields of Redis', (t) => checkInfo(t, port, redis.port));

@@ -159,7 +159,11 @@ function ofFlush(name: string, received: readonly string[]): string[] {
 }
 
 /** Returns, for each step, what each connection has received. */
-async function play(open: () => Promise<Connection>, steps: readonly string[], settle?: () => Promise<void>): Promise<string[]> {
+async function play(
+  open: () => Promise<Connection>,
+  steps: readonly string[],
+  settle?: () => Promise<void>,
+): Promise<string[]> {
   const connections = new Map<string, Connection>();
   const [ids, names] = [new Map<string, string>(), new Map<string, string>()];
   for (const name of NAMES) {
@@ -237,7 +241,12 @@ t.test('connections that are spread over the replicas of a placed keyspace miss 
   // A redirection needs one replica. Extra invalidations cannot be observed while a connection takes none.
   const drawn = Array.from({ length: effort(2, 30) }, (_, at) =>
     drawSteps(createPrng(FIRST_SEED + at))
-      .map((step) => step.replaceAll(/ REDIRECT @\w/g, '').replaceAll(/\b[shlezxp][12]\b(?<!PREFIX ..)/g, '$&{t}').replaceAll(/(SCRIPT|read|run) 0/g, '$1 1 {t}'))
+      .map((step) =>
+        step
+          .replaceAll(/ REDIRECT @\w/g, '')
+          .replaceAll(/\b[shlezxp][12]\b(?<!PREFIX ..)/g, '$&{t}')
+          .replaceAll(/(SCRIPT|read|run) 0/g, '$1 1 {t}'),
+      )
       .filter((step) => !/OFF|RESET|HELLO|FLUSH|SELECT/.test(step)),
   );
   const playAll = async (open: () => Promise<Connection>, settle?: () => Promise<void>): Promise<string[][]> => {
@@ -250,7 +259,10 @@ t.test('connections that are spread over the replicas of a placed keyspace miss 
   const keyspaces = { default: { partitions: 1, replicationFactor: 1 } };
   const { cluster, connectTo, sleep } = await startVirtualRedis(t, { replicas: 3, keyspaces });
   let turn = 0;
-  const ours = await playAll(async () => inMemory(connectTo(cluster.node(`n${1 + (turn++ % 3)}`))), () => sleep(20));
+  const ours = await playAll(
+    async () => inMemory(connectTo(cluster.node(`n${1 + (turn++ % 3)}`))),
+    () => sleep(20),
+  );
   for (const [at, steps] of drawn.entries()) {
     // An earlier extra invalidation may have ended the tracking of a key.
     const unmatched = new Set<string>();

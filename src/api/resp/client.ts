@@ -14,7 +14,7 @@ import type { FailedLogin } from '../logins.js';
 import type { ArgumentHeap } from './argument-heap.js';
 import type { CommandTimes } from './command-times.js';
 import type { Denials } from './denials.js';
-import type { InfoSamples } from './info-samples.js';
+import type { InfoSamples, Traffic } from './info-samples.js';
 import type { KeyCounts } from './key-counts.js';
 import type { Expired } from './removed-keys.js';
 import { SUPPORTED_LEVEL } from '../../state-machine/supported-level.js';
@@ -58,12 +58,6 @@ export interface ServerStats {
   /** The number of connections blocked in WAIT or in a blocking data command. */
   blockedClients: number;
   readonly commandRate: Rate;
-}
-
-/** The bytes transferred by all connections since the start. */
-export interface Traffic {
-  readonly receivedBytes: number;
-  readonly sentBytes: number;
 }
 
 /** The server state that command handlers use. */

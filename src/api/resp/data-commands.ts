@@ -124,7 +124,8 @@ export class DataCommands {
       if (command.name === 'watch') this.#watchSlot = replies.slots.tail;
       if (this.#mayHaveWoken && this.#awaitsWakeUps()) return false;
       if (command.work !== undefined && !this.heavy.admit(command.work, true, pending)) return false;
-      const coversAll = keyspace.partitions !== undefined && command.keys[0] === 0 && !command.queuedKeys && command.work === undefined;
+      const coversAll =
+        keyspace.partitions !== undefined && command.keys[0] === 0 && !command.queuedKeys && command.work === undefined;
       if (command.range !== undefined || coversAll) {
         // Waiting reads are served together: a pipeline of KEYS or SCAN gets one turn for each. DBSIZE waits in every partition.
         if (this.#rangeSlot >= replies.slots.head && pending > 0) return false;

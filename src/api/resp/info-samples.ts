@@ -1,4 +1,8 @@
-import type { Traffic } from './client.js';
+/** The bytes transferred by all connections since the start. */
+export interface Traffic {
+  readonly receivedBytes: number;
+  readonly sentBytes: number;
+}
 
 /** The shortest period of a rate. */
 const PERIOD_MS = 1000;

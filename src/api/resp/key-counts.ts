@@ -1,6 +1,13 @@
 import type { Clock } from '../../base/clock.js';
 import type { Scheduler } from '../../base/scheduler.js';
-import { countPage, expiryCountCall, PAGE_KEYS, pageIn, type ExpiryCount, type ExpiryPage } from '../../commands/expiry-count.js';
+import {
+  countPage,
+  expiryCountCall,
+  PAGE_KEYS,
+  pageIn,
+  type ExpiryCount,
+  type ExpiryPage,
+} from '../../commands/expiry-count.js';
 import type { Reply } from '../../commands/types.js';
 import type { KeyString, KvReader } from '../../kv/types.js';
 import { asReadError } from '../../replica/damage-errors.js';
@@ -53,12 +60,22 @@ export class KeyCounts {
 }
 
 function sumOf(a: ExpiryCount, b: ExpiryCount): ExpiryCount {
-  return { keys: a.keys + b.keys, expiring: a.expiring + b.expiring, leftMs: a.leftMs + b.leftMs, hashes: a.hashes + b.hashes };
+  return {
+    keys: a.keys + b.keys,
+    expiring: a.expiring + b.expiring,
+    leftMs: a.leftMs + b.leftMs,
+    hashes: a.hashes + b.hashes,
+  };
 }
 
 function scaled({ expiring, hashes, keys: sampled, leftMs }: ExpiryCount, keys: number): ExpiryCount {
   const factor = keys / Math.max(1, sampled);
-  return { keys, expiring: Math.round(factor * expiring), leftMs: factor * leftMs, hashes: Math.round(factor * hashes) };
+  return {
+    keys,
+    expiring: Math.round(factor * expiring),
+    leftMs: factor * leftMs,
+    hashes: Math.round(factor * hashes),
+  };
 }
 
 /** Counts one partition, with one read in flight at a time. */
@@ -108,7 +125,12 @@ class PartitionCounter implements ReadWaiter {
     this.#next = start;
     this.#isReading = true;
     // A monotonic read includes the writes that this replica has forwarded.
-    this.#group.read(can.aliases.get('one') ?? 'one', this, 0, isRemote === true ? { ...call, isMonotonic: true } : undefined);
+    this.#group.read(
+      can.aliases.get('one') ?? 'one',
+      this,
+      0,
+      isRemote === true ? { ...call, isMonotonic: true } : undefined,
+    );
   }
 
   onReadable(_token: number, reader: KvReader, reply?: Reply): void {

@@ -32,7 +32,9 @@ export class ReplyWriter {
   readonly #onProgress: (() => void) | undefined;
   #reportedLength = 0;
 
-  /** `onProgress` is called while a large reply is encoded, so that the replica keeps sending heartbeats. */  readonly #wordError: ((message: string) => string) | undefined;
+  /** `onProgress` is called while a large reply is encoded, so that the replica keeps sending heartbeats. */ readonly #wordError:
+    | ((message: string) => string)
+    | undefined;
 
   /** `wordError` gives the final text of each error, also of one inside another reply. */
   constructor(onProgress?: () => void, wordError?: (message: string) => string) {

@@ -8,7 +8,7 @@ const KEY_LOGS = 'replica/routing/forwarding/key-logs';
 const ORDERED_FEED = 'replica/groups/ordered/key-feed';
 const LEADERLESS_FEED = 'replica/groups/leaderless/key-feed';
 
-const SIMULATED = { rule: 'none', by: ['cached-current', 'cached-in-time'] } as const;
+const SIMULATED = { rule: 'none', by: ['cached-current', 'cached-in-time', 'cached-own-write'] } as const;
 
 function unit(name: string): Pick<Mutant, 'rule' | 'test'> {
   return { rule: 'none', test: `test/unit/replica/streams/invalidation/${name}.test.ts` };

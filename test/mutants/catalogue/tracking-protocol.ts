@@ -1,3 +1,4 @@
+import { tracking } from '../directed.js';
 import { edit, type Mutant } from '../mutant.js';
 
 const UNIT = { rule: 'none', test: 'test/unit/api/resp/tracking.test.ts' } as const;
@@ -17,8 +18,9 @@ export const TRACKING_PROTOCOL_MUTANTS: readonly Mutant[] = [
     edits: [edit('api/resp/tracking/tracked-request', '= hasGap ||', '=')],
   },
   {
-    ...UNIT,
-    test: 'test/unit/api/resp/any-replica.test.ts',
+    rule: 'none',
+    by: ['cached-own-write'],
+    plan: tracking([], {}, 1),
     name: 'own-write-awaits-its-poll',
     title: 'a client reads its own write to a remote partition stale from its cache',
     edits: [edit('api/resp/tracking/tracked-request', 'this.#changed?.invalidate(tracker, isError);', '')],

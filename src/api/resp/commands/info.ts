@@ -475,7 +475,13 @@ export const INFO: RespCommand = {
   runLater(client, request) {
     const { text, waits } = prepare(client, request);
     if (waits.length === 0) return (out) => out.verbatim(text());
-    return Promise.all(waits).then(text).then((known): Answer => (out) => out.verbatim(known));
+    return Promise.all(waits)
+      .then(text)
+      .then(
+        (known): Answer =>
+          (out) =>
+            out.verbatim(known),
+      );
   },
 };
 

@@ -51,7 +51,11 @@ export function runsAsRead(client: Client, transaction: Transaction): boolean {
 }
 
 /** The read of a transaction that `runsAsRead`; null if its keys are in one partition that can run it as usual. */
-export function readOfTransaction(exec: CommandMetadata, client: Client, transaction: Transaction): AnyReadCommand | null {
+export function readOfTransaction(
+  exec: CommandMetadata,
+  client: Client,
+  transaction: Transaction,
+): AnyReadCommand | null {
   const [keyspace, calls, { keepAlive }] = [keyspaceOf(client), transaction.calls(), client.server];
   const queuedKeys = keysOfCommand({ operations: [], calls: callsOf(calls, keyspace.limits) }, keepAlive);
   const partitions = partitionCount(keyspace, queuedKeys, keepAlive);

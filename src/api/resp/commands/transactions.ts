@@ -40,7 +40,16 @@ import { isForeignFlush, replicateQueued, scriptEntry, scriptHead, withCaller } 
 import { subcommandRefusal } from './subcommands.js';
 
 /** Commands that are run at once after MULTI; all others are queued. */
-const NOT_QUEUED: ReadonlySet<string> = new Set(['multi', 'exec', 'discard', 'reset', 'quit', 'post', 'host:', 'watch']);
+const NOT_QUEUED: ReadonlySet<string> = new Set([
+  'multi',
+  'exec',
+  'discard',
+  'reset',
+  'quit',
+  'post',
+  'host:',
+  'watch',
+]);
 
 /** True when the command waits for EXEC. */
 export function isQueued(client: Client, command: RespCommand): boolean {
@@ -86,7 +95,10 @@ export function enqueue(
   request: Request,
 ): Refusal | null {
   const { name } = command;
-  const refusal = command.unavailable?.(client, request) ?? refusalWithoutCalls(client, command) ?? transaction.reserve(command, request, levelOf(client));
+  const refusal =
+    command.unavailable?.(client, request) ??
+    refusalWithoutCalls(client, command) ??
+    transaction.reserve(command, request, levelOf(client));
   if (refusal !== null) return refusal;
   if (command.kind === 'read' || command.kind === 'write') return enqueueCall(client, transaction, command, request);
   if (name === 'function') {

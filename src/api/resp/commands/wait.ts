@@ -44,7 +44,9 @@ const onFollower = (name: string): Refusal =>
 const UNBLOCKED: Reply = {
   error: 'UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)',
 };
-const NO_FSYNC = new Refusal('ERR WAITAOF cannot be used when numlocal is set but fsync is disabled (options memory and storage.fsync).');
+const NO_FSYNC = new Refusal(
+  'ERR WAITAOF cannot be used when numlocal is set but fsync is disabled (options memory and storage.fsync).',
+);
 
 function follows(keyspace: Keyspace): boolean {
   return keyspace.can.writeQuorum && keyspace.leader()?.isSelf !== true;

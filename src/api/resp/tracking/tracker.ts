@@ -16,7 +16,7 @@ const PREFIX_BYTES = 400;
 const MESSAGE_KEYS_MAX = 256;
 /** The whole ticks after a reply in which its client may still store the value, for example in another thread. */
 const STORING_TICKS = 2;
-/** The most table bytes that are invalidated by name at once. More could stall the replica, or exceed the client's push limit. */
+/** The most table bytes that are invalidated by name in a tick. More could stall the replica, or exceed the client's push limit. */
 const NAMED_BYTES_MAX = 16 * 1024 * 1024;
 /** The table does not record the database of a key. Only grants for all keyspaces cover this name. */
 const ANY_KEYSPACE = '';
@@ -62,7 +62,8 @@ export class Tracker {
   readonly #prefixMemory: Share;
   /** The keyspaces that the client has read since it was last told to drop everything. */
   readonly #keyspaces = new Set<string>();
-  #sweptTick = -1;
+  #isSwept = false;
+  #namedBytes = 0;
   #grants: Principal['grants'];
   #user: Principal['user'];
 
@@ -113,6 +114,12 @@ export class Tracker {
     this.isException = this.isRedirectBroken = false;
   }
 
+  tick(): void {
+    this.own.tick();
+    this.#isSwept = false;
+    this.#namedBytes = 0;
+  }
+
   close(): void {
     this.disable();
     this.invalidateAll();
@@ -143,7 +150,8 @@ export class Tracker {
   onOwnWrite(named: NamedKey, hasChanged: boolean): void {
     const { broadcasts, table } = this.#host;
     const { key } = named;
-    const isTracked = this.options?.mode === 'bcast' ? broadcasts.covers(key, this) : table.readOf(this, key) !== undefined;
+    const isTracked =
+      this.options?.mode === 'bcast' ? broadcasts.covers(key, this) : table.readOf(this, key) !== undefined;
     if (!isTracked || !mayRead(this.#client, named)) return;
     if (hasChanged || !this.#mayBeStoring(key)) table.delete(this, key);
     this.#send([named]);
@@ -198,7 +206,7 @@ export class Tracker {
     const [before, user] = [this.#grants, this.#user];
     this.#user = this.#client.principal.user;
     this.#grants = this.#client.principal.grants;
-    this.#sweptTick = -1;
+    this.#isSwept = false;
     if (!isDeepStrictEqual(before, this.#grants)) this.#emptyCache(user === this.#user);
   }
 
@@ -206,7 +214,8 @@ export class Tracker {
   #emptyCache(mayName: boolean): void {
     if (!mayName || this.options?.mode === 'bcast') return this.invalidateAll();
     const { table } = this.#host;
-    if (table.bytesOf(this) > NAMED_BYTES_MAX) return this.invalidateUnknown();
+    this.#namedBytes += table.bytesOf(this);
+    if (this.#namedBytes > NAMED_BYTES_MAX) return this.invalidateUnknown();
     this.#sendNames(table.countOf(this));
     this.#forgetStored();
   }
@@ -219,10 +228,10 @@ export class Tracker {
 
   /** Ends the tracking of all keys but those that the client may still be storing. */
   #forgetStored(): void {
-    const { keepAlive, table, ticks } = this.#host;
+    const { keepAlive, table } = this.#host;
     // Keys age only at a tick, so a second pass would remove none.
-    if (this.#sweptTick === ticks) return;
-    this.#sweptTick = ticks;
+    if (this.#isSwept) return;
+    this.#isSwept = true;
     let seen = 0;
     for (const key of table.keysOf(this)) {
       if (!this.#mayBeStoring(key)) table.delete(this, key);

@@ -104,7 +104,7 @@ export class Tracking implements InvalidationSink, TrackerHost {
     this.invalidations.tick();
     this.trimTable();
     for (const [client, tracker] of this.#trackers) {
-      tracker.own.tick();
+      tracker.tick();
       // A transaction may turn tracking on after its own message has closed the connection.
       if (client.closed || (tracker.isIdle && this.table.countOf(tracker) === 0)) this.forget(client);
     }

@@ -81,7 +81,8 @@ export class WrittenKeys {
     if (this.#certainty === 'incomplete') {
       const [key] = this.#keys;
       const isLocated = key !== undefined || keyspace.partitions === undefined;
-      if (!isLocated || !invalidations.reportWrite(keyspace, key ?? '', this.#revision)) tracker.onGap(keyspace.name, false);
+      if (!isLocated || !invalidations.reportWrite(keyspace, key ?? '', this.#revision))
+        tracker.onGap(keyspace.name, false);
       return;
     }
     for (const [at, key] of this.#keys.entries()) {

@@ -24,7 +24,11 @@ function open(node: VirtualNode): Ask {
 }
 
 const PLACED = { partitions: 4, replicationFactor: 1 };
-const BLIND = [['SET k 0', 'SET k 1'], ['SET k 0', 'SET k 1 EX 99'], ['SET k 0', 'DEL k a b c']];
+const BLIND = [
+  ['SET k 0', 'SET k 1'],
+  ['SET k 0', 'SET k 1 EX 99'],
+  ['SET k 0', 'DEL k a b c'],
+];
 const CALLS = [
   ...BLIND,
   ['SET k 0', 'INCR k'],
@@ -56,7 +60,10 @@ const KEYSPACES = [
 
 for (const [keyspace, writes] of IS_LONG ? KEYSPACES : KEYSPACES.slice(0, 3)) {
   t.test(JSON.stringify(keyspace), async (t) => {
-    const { cluster, nodes, sleep } = await startVirtualRedis(t, { replicas: 3, keyspaces: { default: keyspace, other: {} } });
+    const { cluster, nodes, sleep } = await startVirtualRedis(t, {
+      replicas: 3,
+      keyspaces: { default: keyspace, other: {} },
+    });
     const writer = open(cluster.node('n1'));
     await writer('SET a 1; SET b 2 EX 1000; SET c 3; SET d 4');
     await sleep(1000);

@@ -16,7 +16,7 @@ async function start(t: Test, protocol: 2 | 3): Promise<Redis> {
 for (const protocol of [2, 3] as const) {
   t.test(`ioredis speaks RESP${protocol}`, async (t) => {
     const redis = await start(t, protocol);
-await checkIoredisSession(t, redis);
+    await checkIoredisSession(t, redis);
   });
 }
 

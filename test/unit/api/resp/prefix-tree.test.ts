@@ -17,7 +17,9 @@ t.test('the tree finds the prefixes that a list would', async (t) => {
       model.delete(prefix);
     }
     found.push(JSON.stringify([tree.size, tree.get(key) === key, tree.matching(key)]));
-    expected.push(JSON.stringify([model.size, model.has(key), [...model].filter((each) => key.startsWith(each)).sort()]));
+    expected.push(
+      JSON.stringify([model.size, model.has(key), [...model].filter((each) => key.startsWith(each)).sort()]),
+    );
   }
   t.strictSame(found, expected);
 });

@@ -192,10 +192,14 @@ t.test('a key that the client may be storing stays tracked after an extra invali
   const revision = service.router.defaultKeyspace.feed?.last ?? 0;
   const extras = {
     'a gap': () => service.tracking?.onGap('default'),
-    'a late report': () => service.tracking?.onChange({ keyspace: 'default', partition: 0, origin: '', key: 'k', revision }),
+    'a late report': () =>
+      service.tracking?.onChange({ keyspace: 'default', partition: 0, origin: '', key: 'k', revision }),
   };
   for (const [name, invalidate] of Object.entries(extras)) {
-    for (const [ageMs, expected] of [[0, '!k, !k'], [2000, '!k']] as const) {
+    for (const [ageMs, expected] of [
+      [0, '!k, !k'],
+      [2000, '!k'],
+    ] as const) {
       await client('GET k');
       await sleep(ageMs);
       invalidate();

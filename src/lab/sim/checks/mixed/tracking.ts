@@ -45,7 +45,8 @@ export class TrackingCheck {
   /** Judges the cache at the reply that follows the acknowledgement of the connection's own write. */
   afterOwnWrite(key: string): void {
     const entry = this.#entries.get(key);
-    if (entry !== undefined) throw new Violation('cached-own-write', `${key} is cached as ${entry.value} after the client's own write`);
+    if (entry !== undefined)
+      throw new Violation('cached-own-write', `${key} is cached as ${entry.value} after the client's own write`);
   }
 
   /** Compares a cached value with an uncached read of the healed cluster, which may lag for a moment itself. */
