@@ -95,7 +95,7 @@ t.test('one replica with only leaderless keyspaces', async (t) => {
       t.matchStrict(reply, /^-ERR unsupported_by_engine /, command);
       t.equal(reply.includes('conflicts: merge'), MERGEABLE.includes(command), reply);
     }
-    t.matchStrict(await talk('MULTI', 'DISCARD'), [/^-ERR unsupported_by_engine .*conflicts: merge/, /^\+OK/]);
+    t.matchStrict(await talk('MULTI', 'SET k v', 'DISCARD'), [/^\+OK/, /^-ERR unsupported_by_engine .*conflicts: merge/, /^\+OK/]);
   });
 
   await t.test('FLUSHDB splits a page that is too large, and reports a failure after the first deletes', async (t) => {
@@ -213,7 +213,7 @@ t.test('a keyspace that does not merge yet says what it waits for', async (t) =>
       const cluster = await TestCluster.of(t, { hosts: 'this thread', settings });
       await cluster.start('n1');
       const talk = await talkTo(t, cluster, 'n1');
-      t.matchStrict(await talk('INCR k', 'EXPIRE k 1', 'MULTI'), [refusal, refusal, refusal]);
+      t.matchStrict(await talk('INCR k', 'EXPIRE k 1', 'MULTI', 'INCR k'), [refusal, refusal, /^\+OK/, refusal]);
     });
   }
 });

@@ -1,7 +1,7 @@
 import { Sweeper } from '../../../api/resp/across/sweeper.js';
-import { createPrng } from '../../../base/prng.js';
 import { RespService } from '../../../api/resp/service.js';
 import { silentLogger } from '../../../base/logger.js';
+import { createPrng } from '../../../base/prng.js';
 import type { Scheduler } from '../../../base/scheduler.js';
 import type { Assembly } from '../../../host/assembly.js';
 import type { NodeRouter } from '../../../host/node-router.js';
