@@ -95,7 +95,11 @@ t.test('one replica with only leaderless keyspaces', async (t) => {
       t.matchStrict(reply, /^-ERR unsupported_by_engine /, command);
       t.equal(reply.includes('conflicts: merge'), MERGEABLE.includes(command), reply);
     }
-    t.matchStrict(await talk('MULTI', 'SET k v', 'DISCARD'), [/^\+OK/, /^-ERR unsupported_by_engine .*conflicts: merge/, /^\+OK/]);
+    t.matchStrict(await talk('MULTI', 'SET k v', 'DISCARD'), [
+      /^\+OK/,
+      /^-ERR unsupported_by_engine .*conflicts: merge/,
+      /^\+OK/,
+    ]);
   });
 
   await t.test('FLUSHDB splits a page that is too large, and reports a failure after the first deletes', async (t) => {
