@@ -11,6 +11,8 @@ export interface Clock {
    * tell; accurate to a few milliseconds.
    */
   asleepMs?(): number;
+  /** The real time since an arbitrary start, on a clock whose `monotonicMs` omits more than `asleepMs` reports. */
+  readonly elapsedMs?: () => number;
   /** The processor time that this process has used. Reading it takes a system call. */
   cpuMs?(): number;
 }

@@ -1,9 +1,10 @@
 import { systemClock, type Clock } from './clock.js';
+import { elapsedMsOf } from './suspensions.js';
 
 /**
  * A clock that ignores thread stalls, for replicas that share one thread. It advances by at most `stepMs` between
  * readings: the heartbeat interval, at which an idle replica reads it. A stall stops leader and followers alike, and on
- * the system clock the followers would then start an election.
+ * the system clock the followers would then start an election. Keys still expire by the real time.
  */
 export function runningClock(stepMs: number): Clock {
   let passedMs = 0;
@@ -14,5 +15,5 @@ export function runningClock(stepMs: number): Clock {
     readMs = nowMs;
     return passedMs;
   };
-  return { monotonicMs, wallMs: () => systemClock.wallMs() };
+  return { monotonicMs, elapsedMs: elapsedMsOf(systemClock), wallMs: () => systemClock.wallMs() };
 }

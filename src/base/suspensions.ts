@@ -39,6 +39,7 @@ export class Suspensions {
  * meanwhile, such as TTLs and locks. Timeouts must not use it, because the peers may have been suspended too.
  */
 export function elapsedMsOf(clock: Clock): () => number {
+  if (clock.elapsedMs !== undefined) return clock.elapsedMs;
   const suspensions = new Suspensions(clock);
   const beforeMs = suspensions.takenMs;
   return () => {
