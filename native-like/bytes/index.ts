@@ -46,9 +46,17 @@ export function latin1Write(target: Uint8Array, at: number, text: string): numbe
   return at + length;
 }
 
+/**
+ * `text.charCodeAt(at)` for loops over keys. Keys come in more string representations than an inline cache holds, so V8
+ * would look the method up for each character, which doubles the loop's time.
+ */
+export function byteAt(text: string, at: number): number {
+  return String.prototype.charCodeAt.call(text, at);
+}
+
 function writeChars(target: Uint8Array, at: number, text: string): number {
   const length = text.length;
-  for (let index = 0; index < length; index++) target[at + index] = text.charCodeAt(index);
+  for (let index = 0; index < length; index++) target[at + index] = byteAt(text, index);
   return at + length;
 }
 

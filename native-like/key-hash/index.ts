@@ -1,3 +1,5 @@
+import { byteAt } from '../bytes/index.js';
+
 const PRIME_1 = 0x9e3779b1;
 const PRIME_2 = 0x85ebca77;
 const PRIME_3 = 0xc2b2ae3d;
@@ -35,7 +37,7 @@ export function keyHash(key: string, seed: number): number {
     hash = Math.imul(rotateLeft((hash + Math.imul(word(key, at), PRIME_3)) | 0, 17), PRIME_4);
   }
   for (; at < length; at++) {
-    hash = Math.imul(rotateLeft((hash + Math.imul(key.charCodeAt(at), PRIME_5)) | 0, 11), PRIME_1);
+    hash = Math.imul(rotateLeft((hash + Math.imul(byteAt(key, at), PRIME_5)) | 0, 11), PRIME_1);
   }
   hash = Math.imul(hash ^ (hash >>> 15), PRIME_2);
   hash = Math.imul(hash ^ (hash >>> 13), PRIME_3);
@@ -43,9 +45,7 @@ export function keyHash(key: string, seed: number): number {
 }
 
 function word(key: string, at: number): number {
-  return (
-    key.charCodeAt(at) | (key.charCodeAt(at + 1) << 8) | (key.charCodeAt(at + 2) << 16) | (key.charCodeAt(at + 3) << 24)
-  );
+  return byteAt(key, at) | (byteAt(key, at + 1) << 8) | (byteAt(key, at + 2) << 16) | (byteAt(key, at + 3) << 24);
 }
 
 function round(accumulator: number, lane: number): number {

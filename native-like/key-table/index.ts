@@ -1,4 +1,4 @@
-import { latin1Slice, latin1Write } from '../bytes/index.js';
+import { byteAt, latin1Slice, latin1Write } from '../bytes/index.js';
 
 /** The longest key that a table holds. A probe for a longer one finds nothing. */
 export const KEY_BYTES_MAX = 2 ** 17 - 1;
@@ -87,7 +87,7 @@ export class KeyProbe {
     const scratch = this.#scratch;
     let bits = 0;
     if (length > TEXT_LOOP_CHARS && length === text.length && !WIDE_CHAR.test(text)) latin1Write(scratch, 0, text);
-    else for (let at = 0; at < length; at++) bits |= scratch[at] = text.charCodeAt(at);
+    else for (let at = 0; at < length; at++) bits |= scratch[at] = byteAt(text, at);
     this.setBytes(scratch, 0, length);
     if (bits > 0xff || length < text.length) this.end = -1;
     this.#text = text;

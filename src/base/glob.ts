@@ -1,3 +1,5 @@
+import { byteAt } from '../../native-like/bytes/index.js';
+
 /** Tests one byte string against a pattern. */
 export type GlobMatcher = (text: string) => boolean;
 
@@ -101,6 +103,7 @@ class Automaton {
     const active = stars + words;
     const lastBit = 1 << this.#last;
     const finalStar = (bits[active - 1] as number) & lastBit;
+    if (words === 1) return this.#matchesShort(text, lastBit, finalStar);
     bits.fill(0, active);
     bits[active] = 1;
     // Only the words from `low` to `high` hold active states.
@@ -127,5 +130,16 @@ class Automaton {
       while (bits[active + high] === 0) high--;
     }
     return ((bits[active + words - 1] as number) & lastBit) !== 0;
+  }
+
+  /** `matches` for the usual pattern, whose states fit into one word. */
+  #matchesShort(text: string, lastBit: number, finalStar: number): boolean {
+    const bits = this.#bits;
+    const stars = bits[BYTE_VALUES] as number;
+    const { length } = text;
+    let active = 1;
+    for (let at = 0; at < length && active !== 0 && (active & finalStar) === 0; at++)
+      active = ((active << 1) & (bits[byteAt(text, at) & 0xff] as number)) | (active & stars);
+    return (active & lastBit) !== 0;
   }
 }

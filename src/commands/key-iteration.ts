@@ -1,13 +1,12 @@
 /** KEYS and SCAN in transactions and scripts. Plain requests read in slices instead (api/resp/commands/iteration.ts). */
 import { latin1ToBytes, latin1Write } from '../../native-like/bytes/index.js';
 import { keyHash } from '../../native-like/key-hash/index.js';
-import { globMatcher } from '../base/glob.js';
 import { LIMITS } from '../base/limits.js';
 import { HEAP, mapMetered } from '../kv/collections/meter.js';
 import type { KeyString, ScanOptions, ScanPage } from '../kv/types.js';
 import { stringOf } from './arguments.js';
 import type { Run } from './definition.js';
-import { candidates, KEYS_BYTES_MAX, matchingKeys, parseScan, typeOf, type ScanRequest } from './matching.js';
+import { compiledPattern, KEYS_BYTES_MAX, matchingKeys, parseScan, typeOf, type ScanRequest } from './matching.js';
 import { isError, limitError, type ErrorReply } from './replies.js';
 import { ScanPositions, type ScanPosition } from './scan-positions.js';
 import type { Reply, Transaction } from './types.js';
@@ -19,9 +18,12 @@ const METERED_PAGE_KEYS = 1000;
 /** Work units for compiling one byte of a pattern, and the measured cost of reading a key beyond the budget's charge. */
 const PATTERN_BYTE_WORK = 300;
 const KEY_SURCHARGE = 300;
+/** Up to this many keys, separate arrays cost less than a buffer outside the heap. */
+const SEPARATE_KEYS_MAX = 32;
 
 /** Encodes keys as views of one buffer, which take less than half the heap that separate arrays do. */
 function viewsOf(tx: Transaction, keys: readonly string[]): Uint8Array[] {
+  if (keys.length <= SEPARATE_KEYS_MAX) return mapMetered(keys, tx.budget, HEAP.slot + HEAP.bytes, latin1ToBytes);
   const bytes = new Uint8Array(keys.reduce((sum, { length }) => sum + length, 0));
   let at = 0;
   return mapMetered(keys, tx.budget, HEAP.slot + HEAP.view, (name) => {
@@ -33,9 +35,8 @@ function viewsOf(tx: Transaction, keys: readonly string[]): Uint8Array[] {
 
 /** Scans a page and charges for matching its keys: one step per byte of a key for every 32 bytes of the pattern. */
 function meteredScan(tx: Transaction, options: ScanOptions, glob: string): ScanPage {
-  const page = tx.scan(
-    tx.budget.isLimited ? { ...options, limit: Math.min(options.limit, METERED_PAGE_KEYS) } : options,
-  );
+  const isCut = tx.budget.isLimited && options.limit > METERED_PAGE_KEYS;
+  const page = tx.scan(isCut ? { ...options, limit: METERED_PAGE_KEYS } : options);
   for (const [{ length }] of page.items) {
     tx.budget.charge(length * (1 + (Math.min(glob.length, length) >> 5)));
     tx.budget.chargeLocal(KEY_SURCHARGE);
@@ -105,14 +106,14 @@ function startOf(tx: Transaction, cursor: number, range: ScanOptions): KeyString
 /** Visits COUNT keys among those with the literal prefix of the pattern. */
 function scanPage(tx: Transaction, { count, cursor, pattern, type }: ScanRequest): Reply {
   const glob = pattern ?? '*';
-  const range = candidates(glob);
+  const { matches, range } = compiledPattern(glob);
+  const { end, maxBytes } = range;
   let start = startOf(tx, cursor, range);
   if (start === null) return UNKNOWN_CURSOR;
   tx.budget.charge(PATTERN_BYTE_WORK * glob.length);
-  const matches = globMatcher(glob);
   const found: KeyString[] = [];
   for (let left = Math.min(Number(count), LIMITS.scanKeys); left > 0 && start !== null;) {
-    const page = meteredScan(tx, { ...range, start, limit: left }, glob);
+    const page = meteredScan(tx, { start, end, limit: left, maxBytes, keysOnly: true, readsAhead: true }, glob);
     for (const [key, item] of page.items) if (matches(key) && (type === null || typeOf(item) === type)) found.push(key);
     left -= Math.max(1, page.items.length);
     start = page.next;

@@ -1,6 +1,6 @@
 // Pattern matching and argument parsing for KEYS and SCAN, shared by transactions and plain requests.
 
-import { globMatcher } from '../base/glob.js';
+import { globMatcher, type GlobMatcher } from '../base/glob.js';
 import { LIMITS } from '../base/limits.js';
 import { REDIS_7_4_LEVEL } from '../kv/feature-level.js';
 import { afterPrefix } from '../kv/prefix.js';
@@ -40,6 +40,24 @@ export function candidates(pattern: string, isLogged = false): ScanOptions {
     maxBytes: LIMITS.scanBytes,
     keysOnly: true,
   };
+}
+
+export interface CompiledPattern {
+  readonly glob: string;
+  readonly range: ScanOptions;
+  readonly matches: GlobMatcher;
+}
+
+/** A longer pattern is not kept, because its table takes 32 times its size. */
+const KEPT_PATTERN_BYTES_MAX = 4096;
+/** The last patterns, newest first: each page of a scan repeats its pattern, and loops may be nested. */
+let recentPatterns: readonly CompiledPattern[] = [];
+
+export function compiledPattern(glob: string): CompiledPattern {
+  for (const recent of recentPatterns) if (recent.glob === glob) return recent;
+  const compiled = { glob, range: candidates(glob), matches: globMatcher(glob) };
+  if (glob.length <= KEPT_PATTERN_BYTES_MAX) recentPatterns = [compiled, ...recentPatterns.slice(0, 3)];
+  return compiled;
 }
 
 interface MatchOptions {
@@ -93,6 +111,7 @@ export interface ScanRequest {
 
 /** Parses a cursor. Redis 7.0 does so with strtoul: an empty text is 0, and a negative number wraps around at 2^64. */
 function parseCursor(text: string, level: number): number | null {
+  if (/^\d{1,15}$/.test(text)) return Number(text);
   if (level >= REDIS_7_4_LEVEL && (text === '' || /^-[1-9]/.test(text))) return null;
   if (level >= REDIS_7_4_LEVEL && /^\s+\d+$/.test(text)) return parseCursor(text.trimStart(), level);
   if (!/^([+-]?\d+)?$/.test(text)) return null;

@@ -1,6 +1,5 @@
 /** What the commands of hashes, sets and sorted sets share: whole reads, iteration with a cursor, random members. */
 import { latin1Slice, latin1ToBytes } from '../../native-like/bytes/index.js';
-import { globMatcher } from '../base/glob.js';
 import type { Prng } from '../base/prng.js';
 import type { EntryPage } from '../kv/collections/member-table.js';
 import { ALLOCATION_WORK } from '../kv/collections/meter.js';
@@ -8,7 +7,7 @@ import { CommandAborted } from '../kv/containment.js';
 import type { Reply } from '../lua/reply.js';
 import { integerOf, LLONG_MAX, wordOf } from './arguments.js';
 import type { Arguments } from './definition.js';
-import { parseScan, type ScanRequest } from './matching.js';
+import { compiledPattern, parseScan, type ScanRequest } from './matching.js';
 import { isError, NOT_AN_INTEGER, SYNTAX_ERROR, type ErrorReply } from './replies.js';
 import { REPLY_TOO_LARGE, ReplyRoom } from './reply-limit.js';
 import { integer, key, optional, pattern, type Argument } from './syntax.js';
@@ -132,7 +131,7 @@ export function scanMembers<T extends { readonly member: Uint8Array }>(
 function meteredMatcher(tx: Transaction, glob: string | null): (member: Uint8Array) => boolean {
   if (glob === null || glob === '*') return () => true;
   tx.budget.charge(GLOB_COMPILE_WORK * glob.length);
-  const matches = globMatcher(glob);
+  const { matches } = compiledPattern(glob);
   const stepsPerByte = Math.ceil(glob.length / GLOB_WORD_ELEMENTS);
   return (member) => {
     tx.budget.charge(stepsPerByte * member.length);

@@ -8,11 +8,14 @@ import type { ElementChanges, ElementReader } from '../kv/collections/elements.j
 import type { ElementAccess } from '../kv/collections/open-collection.js';
 import { Overlay } from '../kv/overlay.js';
 import { STAGED_CHANGE_HEAP_BYTES, SURCHARGE, WORK, type Budget } from './budget.js';
+import { ReadAhead } from './read-ahead.js';
 
 /** Heap bytes of a changed record besides its key and value. */
 export const ELEMENT_CHANGE_BYTES = 100;
 /** Bytes of a record for each further work unit: a tree node is mostly searched, not read whole. */
 const BYTES_PER_UNIT = 128;
+/** The bytes of values at which a batch that is read ahead ends. */
+const AHEAD_BYTES_MAX = 1024 * 1024;
 const NO_ID = -1;
 
 interface Request {
@@ -26,6 +29,8 @@ export class MeteredElements implements ElementAccess {
   readonly level: number;
   readonly nowMs: () => number;
   protected readonly below: ElementReader;
+  /** Null until the request reads a page of members. */
+  protected readAhead: ReadAhead<Uint8Array> | null = null;
 
   constructor(below: ElementReader, { budget, level }: Request, nowMs: () => number) {
     this.level = level;
@@ -77,7 +82,16 @@ export class MeteredElements implements ElementAccess {
       budget.chargeBytes(bytes);
     };
     const onSkipped = (records: number): void => budget.chargeLocal(WORK.scannedElement * records);
-    return this.below.scan({ ...range, onRecord, onSkipped }, this.above(range.start));
+    const { end, start } = range;
+    const ahead = range.readsAhead === true && budget.isLocal ? (this.readAhead ??= new ReadAhead()) : null;
+    const page = ahead?.page(range, (limit) => {
+      const items = this.below.scan(
+        { start, end, limit, maxBytes: AHEAD_BYTES_MAX, onRecord, onSkipped },
+        this.above(start),
+      );
+      return { items, next: items.length === 0 ? null : `${items.at(-1)?.[0]}\0` };
+    });
+    return page?.items ?? this.below.scan({ ...range, onRecord, onSkipped }, this.above(start));
   }
 
   set(_key: string, _value: Uint8Array | null): void {
@@ -140,6 +154,7 @@ export class StagedElements extends MeteredElements {
     if (!this.#wasEmpty && !(this.#undo ??= new SmallMap()).has(key)) this.#undo.set(key, staged);
     if (this.#indexed === null) this.#changes.set(key, value);
     else this.#indexed.set(key, value);
+    this.readAhead?.onWritten(key, value);
     const bytes = value?.length ?? 0;
     this.bytes += bytes + (staged === undefined ? ELEMENT_CHANGE_BYTES + key.length : -(staged?.length ?? 0));
     this.#onWrite();
@@ -168,6 +183,7 @@ export class StagedElements extends MeteredElements {
       else this.#changes.set(key, value);
     }
     this.bytes = this.#savedBytes;
+    this.readAhead = null;
     this.direct?.rollBack(this.#savedMark);
   }
 }

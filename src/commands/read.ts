@@ -44,6 +44,8 @@ export class ReadTransaction extends MeteredReads implements Transaction {
   readonly level = Number.POSITIVE_INFINITY;
   readonly #reader: KvReader;
   #random: Prng | null = null;
+  /** The element map of the last collection that was opened, with the records that it has read ahead. */
+  #opened: { readonly key: KeyString; readonly elements: ElementAccess } | null = null;
 
   constructor(reader: KvReader, limits = readLimits) {
     super(new Budget(limits, reader.onProgress));
@@ -67,8 +69,10 @@ export class ReadTransaction extends MeteredReads implements Transaction {
   }
 
   protected elementsOf(key: KeyString): ElementAccess {
+    if (this.#opened?.key === key) return this.#opened.elements;
     const nowMs = (): number => this.#reader.expiryTimeOf?.(key) ?? this.nowMs;
-    return new MeteredElements(this.#reader.elementsOf?.(key) ?? NOT_LOCAL, this, nowMs);
+    this.#opened = { key, elements: new MeteredElements(this.#reader.elementsOf?.(key) ?? NOT_LOCAL, this, nowMs) };
+    return this.#opened.elements;
   }
 
   get(key: KeyString): Item | null {

@@ -20,6 +20,8 @@ export class ScanPositions<Position extends ScanPosition> {
   /** The latest cursor of each unfinished scan, least recently used first. */
   readonly #waiting = new Map<number, Position>();
   readonly #passed = new Map<number, Position>();
+  /** One iterator for all evictions, because a new one would first skip every deleted slot. */
+  readonly #oldestPassed = this.#passed.keys();
   readonly #limits: ScanPositionLimits;
   #waitingBytes = 0;
 
@@ -39,8 +41,7 @@ export class ScanPositions<Position extends ScanPosition> {
     const position = this.#take(cursor);
     if (position === undefined) return;
     this.#passed.set(cursor, position);
-    const [oldest] = this.#passed.keys();
-    if (this.#passed.size > this.#limits.passed && oldest !== undefined) this.#passed.delete(oldest);
+    if (this.#passed.size > this.#limits.passed) this.#passed.delete(this.#oldestPassed.next().value as number);
   }
 
   find(cursor: number): Position | undefined {

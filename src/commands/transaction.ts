@@ -36,6 +36,7 @@ import type { Reply } from '../lua/reply.js';
 import { valueOf } from './arguments.js';
 import { STAGED_CHANGE_HEAP_BYTES, SURCHARGE, WORK, type Budget } from './budget.js';
 import { StagedElements } from './metered-elements.js';
+import { ReadAhead } from './read-ahead.js';
 import { WrongType } from './replies.js';
 import { EVENT, expiryTimeOf } from './values.js';
 import type { Sketch } from '../kv/hyperloglog.js';
@@ -135,6 +136,8 @@ const KEPT_READ_BYTES = LIMITS.replyBytes;
 /** Meters the reads of the stored state, for read-only and for staged transactions. */
 export abstract class MeteredReads {
   readonly budget: Budget;
+  /** Null until the request scans keys. */
+  protected readAhead: ReadAhead<Item> | null = null;
   #kept: Map<KeyString, Item> | null = null;
   #keptBytes = 0;
 
@@ -180,7 +183,10 @@ export abstract class MeteredReads {
 
   /** Scans one page, and charges for it afterwards, since the options bound its size. */
   protected meteredScan(options: ScanOptions, scan: (options: ScanOptions) => ScanPage): ScanPage {
-    const page = scan({ ...options, onSkipped: (keys) => this.budget.chargeLocal(WORK.scannedKey * keys) });
+    const read = (limit: number): ScanPage =>
+      scan({ ...options, limit, onSkipped: (keys) => this.budget.chargeLocal(WORK.scannedKey * keys) });
+    const ahead = options.readsAhead === true ? (this.readAhead ??= new ReadAhead()) : null;
+    const page = ahead?.page(options, read) ?? read(options.limit);
     let bytes = 0;
     for (const [key, { end, start }] of page.items) bytes += key.length + end - start;
     this.budget.charge(WORK.scan + WORK.scannedKey * page.items.length);
@@ -596,6 +602,7 @@ export class StagedTransaction extends KeyWrites implements Transaction {
     }
     if (this.#indexed === null) this.#changes.set(key, item);
     else this.#indexed.set(key, item);
+    this.readAhead?.onWritten(key);
     if (this.#sizeBelow !== null && staged === undefined && this.#below.countsExpired(key)) this.#sizeBelow--;
     this.#sizeDelta += Number(item !== null) - Number(before !== null);
     this.#stagedBytes += lengthOf(item) + (staged === undefined ? CHANGE_BYTES + key.length : -lengthOf(staged));
@@ -621,7 +628,7 @@ export class StagedTransaction extends KeyWrites implements Transaction {
   #replace(changes: Changes, clears: boolean): void {
     this.#changes = changes;
     this.#clears = clears;
-    this.#indexed = this.#editable = this.#sizeBelow = null;
+    this.#indexed = this.readAhead = this.#editable = this.#sizeBelow = null;
   }
 
   scan(options: ScanOptions): ScanPage {

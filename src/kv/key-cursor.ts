@@ -52,7 +52,7 @@ export class SortedCursor implements KeyCursor {
 }
 
 /** The position of the first key that is not before `key`. */
-function lowerBound(keys: SortedKeys, key: KeyString): number {
+export function lowerBound(keys: SortedKeys, key: KeyString): number {
   let low = 0;
   let high = keys.length;
   while (low < high) {

@@ -18,7 +18,7 @@ interface ValueCursor<T> extends KeyCursor {
 
 /** In-memory changes on top of a ValueCursor. */
 interface Changes<T> {
-  /** Cursors that together visit at least the keys that have a value here. */
+  /** Cursors that together visit at least the keys that have a value here, and the deleted ones that `below` visits. */
   readonly cursors: readonly KeyCursor[];
   /** The value of a key; null if it is deleted, and undefined if it is unchanged. */
   get(key: KeyString): T | null | undefined;
@@ -30,16 +30,21 @@ export class LayerCursor<T> implements ValueCursor<T> {
   key: KeyString | null = null;
   readonly #changes: Changes<T>;
   readonly #below: ValueCursor<T> | null;
+  /** The changed keys. Any other key takes its value from below without a lookup. */
   readonly #merge: KeyMerge;
+  readonly #reverse: boolean;
   readonly #onProgress: (() => void) | undefined;
   #value: T | null = null;
+  /** Whether `#merge` is at the current key. */
+  #isChanged = false;
   #skipped = 0;
 
   constructor(changes: Changes<T>, below: ValueCursor<T> | null, reverse: boolean, onProgress?: () => void) {
     this.#onProgress = onProgress;
     this.#changes = changes;
     this.#below = below;
-    this.#merge = new KeyMerge(below === null ? changes.cursors : [below, ...changes.cursors], reverse);
+    this.#merge = new KeyMerge(changes.cursors, reverse);
+    this.#reverse = reverse;
     try {
       this.#settle();
     } catch (error) {
@@ -58,7 +63,7 @@ export class LayerCursor<T> implements ValueCursor<T> {
   }
 
   advance(): void {
-    this.#merge.advance();
+    this.#pass();
     this.#settle();
   }
 
@@ -66,15 +71,34 @@ export class LayerCursor<T> implements ValueCursor<T> {
     this.#below?.close();
   }
 
+  /** Moves the sources that are at the current key beyond it. */
+  #pass(): void {
+    const { key } = this;
+    assert(key !== null, 'only a cursor that has a key advances');
+    if (this.#isChanged) this.#merge.advance();
+    const below = this.#below;
+    if (below?.key !== key) return;
+    below.advance();
+    assert(below.key === null || this.#isBefore(key, below.key), 'a cursor moves in byte order');
+  }
+
+  #isBefore(a: KeyString, b: KeyString): boolean {
+    return this.#reverse ? a > b : a < b;
+  }
+
   #settle(): void {
     const below = this.#below;
-    for (this.key = this.#merge.key; this.key !== null; this.key = this.#merge.key) {
-      const changed = this.#changes.get(this.key);
+    for (; ; this.#pass()) {
+      const changedKey = this.#merge.key;
+      const belowKey = below?.key ?? null;
+      this.#isChanged = changedKey !== null && (belowKey === null || !this.#isBefore(belowKey, changedKey));
+      this.key = this.#isChanged ? changedKey : belowKey;
+      if (this.key === null) break;
+      const changed = this.#isChanged ? this.#changes.get(this.key) : undefined;
       // The index of an overlay may list a key that the overlay has lost.
       this.#value = changed === undefined ? (below?.key === this.key ? below.value : null) : changed;
       if (this.#value !== null) return;
       if (++this.#skipped % PROGRESS_CHANGES === 0) this.#onProgress?.();
-      this.#merge.advance();
     }
     this.#value = null;
   }

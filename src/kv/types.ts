@@ -297,6 +297,8 @@ export interface ScanOptions {
   readonly expiredMax?: number;
   /** True if the bytes of strings are not needed. Their items may then have an empty `source`, but keep their size. */
   readonly keysOnly?: boolean;
+  /** True for a page of SCAN, after which a transaction expects the next one (commands/read-ahead.ts). */
+  readonly readsAhead?: boolean;
   /** Reports skipped tombstones and expired keys. Their number differs between replicas. */
   readonly onSkipped?: (keys: number) => void;
 }

@@ -20,6 +20,8 @@ export interface RecordRange {
   readonly reverse?: boolean;
   /** The largest number of records to return, at least 1. */
   readonly limit: number;
+  /** As in ScanOptions. The range must ascend, and hold no tree nodes, which are edited in place. */
+  readonly readsAhead?: boolean;
 }
 
 /** Observes the writes to the elements of a hash, set or sorted set, for a merging keyspace. */

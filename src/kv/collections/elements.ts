@@ -10,7 +10,7 @@
  * Invariants: an id is never used twice, not even after a flush of all keys, and an id has records exactly as long as a
  * stored key or private record names it.
  */
-import { readVarint } from '../../../native-like/bytes/index.js';
+import { byteAt, readVarint } from '../../../native-like/bytes/index.js';
 import { ByteWriter } from '../byte-writer.js';
 import type { Overlay } from '../overlay.js';
 import type { RecordRange, SubRecord } from './collection.js';
@@ -27,7 +27,7 @@ export function prefixOf(id: number): string {
 /** The id with which a key of the element map begins. */
 export function idOf(key: string): number {
   let id = 0;
-  for (let at = 0; at < ID_BYTES; at++) id = id * 256 + key.charCodeAt(at);
+  for (let at = 0; at < ID_BYTES; at++) id = id * 256 + byteAt(key, at);
   return id;
 }
 

@@ -8,6 +8,7 @@
  * depend on the other members, so a position is a SCAN cursor that needs no state and is valid at every replica.
  */
 import {
+  byteAt,
   latin1Slice,
   latin1ToBytes,
   readVarint,
@@ -183,7 +184,7 @@ export class MemberTable {
     let last = -1;
     for (let start = this.#startOf(cursor); ;) {
       const limit = Math.min(Math.max(count - entries.length, 1), this.#scanRecordsMax()) + 1;
-      const records = this.#collection.scan({ start, end, limit });
+      const records = this.#collection.scan({ start, end, limit, readsAhead: true });
       this.#collection.charge(ELEMENT_WORK * records.length);
       for (const record of records) {
         const position = uint32At(record[0], 1);
@@ -328,8 +329,8 @@ export function raiseHighWaterMarks(collection: Collection, elementBytes: number
 }
 
 function uint32At(text: string, at: number): number {
-  const high = (text.charCodeAt(at) << 24) | (text.charCodeAt(at + 1) << 16);
-  return (high | (text.charCodeAt(at + 2) << 8) | text.charCodeAt(at + 3)) >>> 0;
+  const high = (byteAt(text, at) << 24) | (byteAt(text, at + 1) << 16);
+  return (high | (byteAt(text, at + 2) << 8) | byteAt(text, at + 3)) >>> 0;
 }
 
 function isDigest(subKey: ByteSource, start = 0): boolean {

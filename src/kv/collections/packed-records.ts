@@ -1,4 +1,4 @@
-import { latin1Write, readVarint, varintSize, writeVarint } from '../../../native-like/bytes/index.js';
+import { byteAt, latin1Write, readVarint, varintSize, writeVarint } from '../../../native-like/bytes/index.js';
 import { assert } from '../../base/assert.js';
 import { copyBytes } from '../byte-writer.js';
 import { recentString } from '../recent-strings.js';
@@ -169,7 +169,7 @@ function rankIn(changes: readonly Change[], subKey: SubKey): number {
 function compare(source: Uint8Array, start: number, length: number, text: string): number {
   const common = Math.min(length, text.length);
   for (let at = 0; at < common; at++) {
-    const difference = (source[start + at] as number) - text.charCodeAt(at);
+    const difference = (source[start + at] as number) - byteAt(text, at);
     if (difference !== 0) return difference;
   }
   return length - text.length;

@@ -249,9 +249,15 @@ export function build(height: number, parts: readonly Part[]): Node {
     const start = startOf(source, from);
     const end = startOf(source, to);
     const shift = used - (start - startOf(source, 0));
-    for (let entry = from + 1; entry < to; entry++, offsetAt += OFFSET_BYTES) {
-      writeShort(node, offsetAt, readShort(source, OVERHEAD_BYTES + OFFSET_BYTES * entry) + shift);
+    const offsetsAt = OVERHEAD_BYTES + OFFSET_BYTES * (from + 1);
+    const offsetBytes = OFFSET_BYTES * Math.max(0, to - from - 1);
+    // An append leaves all offsets as they are, and a leaf of short elements has over a thousand.
+    if (shift === 0) copy(source, offsetsAt, offsetsAt + offsetBytes, node, offsetAt);
+    else {
+      for (let at = 0; at < offsetBytes; at += OFFSET_BYTES)
+        writeShort(node, offsetAt + at, readShort(source, offsetsAt + at) + shift);
     }
+    offsetAt += offsetBytes;
     copy(source, start, end, node, payload + used);
     used += end - start;
   }

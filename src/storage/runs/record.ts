@@ -1,4 +1,4 @@
-import { latin1Slice, latin1Write } from '../../../native-like/bytes/index.js';
+import { byteAt, latin1Slice, latin1Write } from '../../../native-like/bytes/index.js';
 import { assert } from '../../base/assert.js';
 
 /**
@@ -62,7 +62,7 @@ export class RecordView {
     const length = this.keyEnd - from;
     const common = Math.min(length, key.length);
     for (let at = 0; at < common; at++) {
-      const difference = (bytes[from + at] as number) - key.charCodeAt(at);
+      const difference = (bytes[from + at] as number) - byteAt(key, at);
       if (difference !== 0) return difference;
     }
     return length - key.length;
