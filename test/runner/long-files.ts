@@ -75,6 +75,7 @@ export const LONG_FILES: readonly string[] = [
   'cluster/membership',
   'cluster/mirror',
   'cluster/moves/moves',
+  'cluster/planned-work',
   'cluster/procedures/moving-from-redis',
   'cluster/procedures/procedures',
   'cluster/procedures/turnover',
