@@ -7,6 +7,7 @@ import { pathToFileURL } from 'node:url';
 import { Queue, Worker } from 'bullmq';
 import { Redis } from 'ioredis';
 import t from 'tap';
+import { connect } from '../../src/client/client.js';
 import { PATIENCE_MS, until } from '../fixtures/until.js';
 import { addressesOf } from './network.js';
 import { writeDocumentedFile } from './queues/replicas.js';
@@ -111,16 +112,16 @@ class Application {
   }
 
   /** Starts a writer and a watch that are given only one replica. */
-  async startHttp(cluster: TestCluster, id: string): Promise<void> {
+  async startHttp(url: string): Promise<void> {
     const progress = this.progressOf('HTTP watch');
-    const watch = cluster.client(id).watch({ key: 'http' });
+    const [watcher, writer] = [connect({ nodes: [url] }), connect({ nodes: [url] })];
+    const watch = watcher.watch({ key: 'http' });
     await watch.ready;
     const follow = async (): Promise<void> => {
       for await (const { changes } of watch) for (const { item } of changes) progress.expectNext(String(item?.value));
     };
     follow().catch(progress.fail);
-    this.#closers.push(() => watch.close());
-    const writer = cluster.client(id);
+    this.#closers.push(() => watcher.close(), () => writer.close());
     this.#repeat('HTTP client', (number) => writer.put('http', String(number)));
   }
 
@@ -193,7 +194,7 @@ if (spawnSync(PYTHON, ['-c', 'import redis']).status === 0) {
     application.startQueue(connection);
     application.startPython(connection);
     await application.startSubscriber(connection);
-    await application.startHttp(cluster, (await cluster.leader()).id);
+    await application.startHttp((await cluster.leader()).http);
     await application.proceed();
 
     for (const [step, run] of Object.entries(STEPS)) {

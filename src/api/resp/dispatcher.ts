@@ -26,6 +26,9 @@ import { maxMemoryRefusal } from './max-memory.js';
 import { needsMemory } from './metadata.js';
 import { observerOf } from './tracking/tracked-request.js';
 
+/** A removed replica closes these without a reply. ioredis repeats them after a reconnect, where an error ends the process as an unhandled rejection. */
+const SUBSCRIBING: ReadonlySet<string> = new Set(['psubscribe', 'ssubscribe', 'subscribe']);
+
 const NOT_QUEUED = new Refusal('ERR There is no transaction');
 
 /** The arguments up to which the heap of a command is not even estimated. */
@@ -83,6 +86,11 @@ export class Dispatcher {
       this.#abort();
       connection.replies.refuse(command, wrongArity(command.name), nowMs, true);
     } else {
+      const isRemoved = server.router.departure?.stage === 'removed';
+      if (isRemoved && SUBSCRIBING.has(command.name)) {
+        connection.dismiss();
+        return false;
+      }
       const admission = this.#admit(command);
       if (admission === false) return false;
       const full = maxMemoryRefusal(connection);
@@ -90,7 +98,7 @@ export class Dispatcher {
         (admission === true ? null : admission) ??
         (server.quota === null ? null : this.#exceeded(server.quota, command, nowMs)) ??
         (connection.principal.unlimited ? null : refusedTo(connection, command, request)) ??
-        (server.router.departure?.stage === 'removed' ? this.#refusedAfterRemoval(command) : null) ??
+        (isRemoved ? this.#refusedAfterRemoval(command) : null) ??
         (full !== null && needsMemory(command, request) ? full : null);
       if (refusal !== null) {
         this.#abort(refusal);

@@ -201,7 +201,9 @@ t.test('a removed replica keeps no client', async (t) => {
     [subscriber, blocked, tracking].map(({ isClosed }) => isClosed),
     [true, true, true],
   );
-  for (const command of ['SUBSCRIBE news', 'PUBLISH news x', 'SET k v']) {
+  for (const command of ['SUBSCRIBE +switch-master', 'PSUBSCRIBE *', 'SSUBSCRIBE news'])
+    t.equal(await ask(cluster, connect(), command), null, command);
+  for (const command of ['PUBLISH news x', 'SET k v']) {
     const socket = connect();
     t.equal(await ask(cluster, socket, command), REMOVED);
     await cluster.until('the end of the connection', () => socket.isClosed);
