@@ -94,7 +94,9 @@ class Application {
     this.#repeat('publisher', () => publisher.publish('news', 'x'));
   }
 
-  startQueue(connection: SentinelOptions): void {
+  startQueue(documented: SentinelOptions): void {
+    // The detector's connections outlive BullMQ's `close`. By default they would return to a removed replica only after a minute.
+    const connection = { ...documented, sentinelReconnectStrategy: () => (this.#isStopped ? null : 5000) };
     const { fail, succeed } = this.progressOf('BullMQ worker');
     const queue = new Queue('jobs', { connection }).on('error', fail);
     const worker = new Worker('jobs', async () => undefined, { connection, concurrency: 4 });
@@ -172,13 +174,13 @@ async function shrink(cluster: TestCluster): Promise<void> {
 
 /** The steps of the operator. Removed replicas run until the last step. */
 const STEPS: Readonly<Record<string, (cluster: TestCluster) => Promise<unknown>>> = {
-  'three hosts grow to five': (cluster) => Promise.all([join(cluster, 'n4'), join(cluster, 'n5')]),
-  "the leader's host is replaced": async (cluster) => join(cluster, 'n6', await cluster.leader()),
-  'five hosts shrink to three': shrink,
   'the leader restarts': async (cluster) => {
     await cluster.drain((await cluster.leader()).id);
     await cluster.startAll();
   },
+  'three hosts grow to five': (cluster) => Promise.all([join(cluster, 'n4'), join(cluster, 'n5')]),
+  "the leader's host is replaced": async (cluster) => join(cluster, 'n6', await cluster.leader()),
+  'five hosts shrink to three': shrink,
   'the removed hosts stop': (cluster) => Promise.all(cluster.inStage('removed').map(({ id }) => cluster.drain(id))),
 };
 

@@ -2,6 +2,7 @@ import type { Quota } from '../../access/quota.js';
 import { unreachable } from '../../base/assert.js';
 import { KvorumError, toKvorumError } from '../../base/errors/error.js';
 import { LIMITS } from '../../base/limits.js';
+import { isSentinelEvent } from '../../base/sentinel-events.js';
 import { arityMatches, hasLastWord } from '../../commands/facts.js';
 import { tooMuch } from '../quota.js';
 import { heapOfRequest, tooMuchHeap, UNCOUNTED_BYTES } from './argument-heap.js';
@@ -21,6 +22,7 @@ import { refusedWhileSubscribed } from './commands/pubsub.js';
 import { endTransaction, enqueue, execAsRead, isQueued } from './commands/transactions.js';
 import { DataCommands, type DispatchedConnection } from './data-commands.js';
 import { Refusal, wrongArity } from './replies.js';
+import type { Request } from './request.js';
 import { refusedTo } from './rights.js';
 import { maxMemoryRefusal } from './max-memory.js';
 import { needsMemory } from './metadata.js';
@@ -28,6 +30,13 @@ import { observerOf } from './tracking/tracked-request.js';
 
 /** A removed replica closes these without a reply. ioredis repeats them after a reconnect, where an error ends the process as an unhandled rejection. */
 const SUBSCRIBING: ReadonlySet<string> = new Set(['psubscribe', 'ssubscribe', 'subscribe']);
+
+/** A client keeps its list of sentinels, and subscribes at each of them, also at a removed replica. */
+function subscribesToSentinel({ name }: RespCommand, request: Request): boolean {
+  if (name !== 'subscribe' && name !== 'psubscribe') return false;
+  for (let at = 1; at < request.count; at++) if (!isSentinelEvent(request.byteString(at))) return false;
+  return true;
+}
 
 const NOT_QUEUED = new Refusal('ERR There is no transaction');
 
@@ -86,7 +95,7 @@ export class Dispatcher {
       this.#abort();
       connection.replies.refuse(command, wrongArity(command.name), nowMs, true);
     } else {
-      const isRemoved = server.router.departure?.stage === 'removed';
+      const isRemoved = server.router.departure?.stage === 'removed' && !subscribesToSentinel(command, request);
       if (isRemoved && SUBSCRIBING.has(command.name)) {
         connection.dismiss();
         return false;

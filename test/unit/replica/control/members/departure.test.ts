@@ -201,7 +201,8 @@ t.test('a removed replica keeps no client', async (t) => {
     [subscriber, blocked, tracking].map(({ isClosed }) => isClosed),
     [true, true, true],
   );
-  for (const command of ['SUBSCRIBE +switch-master', 'PSUBSCRIBE *', 'SSUBSCRIBE news'])
+  t.equal(await ask(cluster, connect(), 'SUBSCRIBE +switch-master'), '*3 subscribe +switch-master :1');
+  for (const command of ['SUBSCRIBE +sdown news', 'PSUBSCRIBE *', 'SSUBSCRIBE news'])
     t.equal(await ask(cluster, connect(), command), null, command);
   for (const command of ['PUBLISH news x', 'SET k v']) {
     const socket = connect();
