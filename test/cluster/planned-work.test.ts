@@ -69,7 +69,8 @@ class Application {
   #repeat(name: string, request: (number: number) => Promise<unknown>): void {
     const progress = this.progressOf(name);
     const loop = async (): Promise<void> => {
-      for (; !this.#isStopped; await sleep(PACE_MS)) await request(progress.count + 1).then(progress.succeed, progress.fail);
+      for (; !this.#isStopped; await sleep(PACE_MS))
+        await request(progress.count + 1).then(progress.succeed, progress.fail);
     };
     this.#loops.push(loop());
   }
@@ -83,7 +84,9 @@ class Application {
 
   /** Returns the connection to each keyspace. */
   startCounters({ sentinels }: SentinelOptions): ReadonlyMap<string, Redis> {
-    const counters = new Map(Object.keys(KEYSPACES).map((name, db) => [`ioredis in ${name}`, this.#connect({ sentinels, name }, db)]));
+    const counters = new Map(
+      Object.keys(KEYSPACES).map((name, db) => [`ioredis in ${name}`, this.#connect({ sentinels, name }, db)]),
+    );
     for (const [name, redis] of counters) this.#repeat(name, () => redis.incr('ioredis'));
     return counters;
   }
@@ -101,7 +104,10 @@ class Application {
     const queue = new Queue('jobs', { connection }).on('error', fail);
     const worker = new Worker('jobs', async () => undefined, { connection, concurrency: 4 });
     worker.on('completed', succeed).on('error', fail).on('stalled', fail);
-    this.#closers.push(() => queue.close(), () => worker.close(true));
+    this.#closers.push(
+      () => queue.close(),
+      () => worker.close(true),
+    );
     this.#repeat('BullMQ producer', (number) => queue.add('job', number, { removeOnComplete: true }));
   }
 
@@ -123,7 +129,10 @@ class Application {
       for await (const { changes } of watch) for (const { item } of changes) progress.expectNext(String(item?.value));
     };
     follow().catch(progress.fail);
-    this.#closers.push(() => watcher.close(), () => writer.close());
+    this.#closers.push(
+      () => watcher.close(),
+      () => writer.close(),
+    );
     this.#repeat('HTTP client', (number) => writer.put('http', String(number)));
   }
 
@@ -187,7 +196,10 @@ const STEPS: Readonly<Record<string, (cluster: TestCluster) => Promise<unknown>>
 if (spawnSync(PYTHON, ['-c', 'import redis']).status === 0) {
   t.test('planned work fails no command, and loses or doubles no write', async (t) => {
     const replicas = [1, 2, 3, 4, 5, 6].map((number) => ({ id: `n${number}`, joining: number > 3 }));
-    const cluster = await TestCluster.start(t, { replicas, settings: { api: { redisStandalone: true }, keyspaces: KEYSPACES } });
+    const cluster = await TestCluster.start(t, {
+      replicas,
+      settings: { api: { redisStandalone: true }, keyspaces: KEYSPACES },
+    });
     const file = pathToFileURL(writeDocumentedFile(cluster, 'connection.mjs'));
     const { connection } = (await import(file.href)) as { connection: SentinelOptions };
     const application = new Application();
@@ -202,7 +214,9 @@ if (spawnSync(PYTHON, ['-c', 'import redis']).status === 0) {
     for (const [step, run] of Object.entries(STEPS)) {
       await run(cluster);
       t.comment(`longest pauses in ms while ${step}: ${await application.proceed()}`);
-      const failed = [...application.clients].flatMap(([name, { failures }]) => failures.splice(0).map((text) => `${name}: ${text}`));
+      const failed = [...application.clients].flatMap(([name, { failures }]) =>
+        failures.splice(0).map((text) => `${name}: ${text}`),
+      );
       t.strictSame(failed, [], step);
     }
 

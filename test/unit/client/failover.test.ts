@@ -236,7 +236,8 @@ t.test('the client learns who else there is and who leads', async (t) => {
 
 t.test('a leaving replica is avoided before it refuses', async (t) => {
   const { client, replicas } = await cluster(t, [WRITTEN, WRITTEN]);
-  for (const first of replicas.slice(0, 1)) first.status = { not_ready: [{ name: 'draining', detail: 'leaving the cluster' }] };
+  for (const first of replicas.slice(0, 1))
+    first.status = { not_ready: [{ name: 'draining', detail: 'leaving the cluster' }] };
   await until('a write at the second replica', () => client.put('k', 'v').then(() => replicas[1]?.seen.length === 1));
   await client.put('k', 'v');
   t.equal(replicas[1]?.seen.length, 2);

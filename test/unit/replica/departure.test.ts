@@ -21,7 +21,8 @@ function stagesOf(removalsAt: (nowMs: number) => Removals, isProbed = false): st
 }
 
 t.test('the fence waits for arriving clients, a handover and a load balancer, within a bound', async (t) => {
-  const ledUntil = (endMs: number) => (nowMs: number) => (nowMs < 1000 ? STAYING : { ...DUE, isLeading: nowMs <= endMs });
+  const ledUntil = (endMs: number) => (nowMs: number) =>
+    nowMs < 1000 ? STAYING : { ...DUE, isLeading: nowMs <= endMs };
   t.equal(stagesOf(ledUntil(0)), 'leaving 1000, dismissing 3000, fenced 3500');
   t.equal(stagesOf(ledUntil(2000)), 'leaving 1000, dismissing 4000, fenced 4500');
   t.equal(stagesOf(ledUntil(Infinity)), 'leaving 1000, dismissing 6000, fenced 6500');
@@ -29,6 +30,13 @@ t.test('the fence waits for arriving clients, a handover and a load balancer, wi
 });
 
 t.test('a fence that the cluster may rely on holds at once, until the removal is withdrawn', async (t) => {
-  t.equal(stagesOf((nowMs) => (nowMs < 8000 ? DUE : STAYING), true), 'fenced 0, staying 8000', 'after a restart');
-  t.equal(stagesOf((nowMs) => (nowMs < 1000 ? STAYING : { ...DUE, fence: 'binding' }), true), 'fenced 1000');
+  t.equal(
+    stagesOf((nowMs) => (nowMs < 8000 ? DUE : STAYING), true),
+    'fenced 0, staying 8000',
+    'after a restart',
+  );
+  t.equal(
+    stagesOf((nowMs) => (nowMs < 1000 ? STAYING : { ...DUE, fence: 'binding' }), true),
+    'fenced 1000',
+  );
 });
