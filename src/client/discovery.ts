@@ -68,7 +68,8 @@ export class Discovery {
       this.#engine = own?.engine ?? this.#engine;
       // A removed replica goes on answering, with a list of members that grows outdated.
       const isLeaving = document.not_ready?.some(({ name }) => name === 'draining') === true;
-      if (isLeaving && this.#endpoints.hasOtherThan(endpoint)) return endpoint.failed(performance.now());
+      endpoint.isLeaving = isLeaving && this.#endpoints.hasOtherThan(endpoint);
+      if (endpoint.isLeaving) return endpoint.failed(performance.now());
       endpoint.succeeded(servedBy);
       this.#endpoints.learn(endpoint, document, own?.leader ?? null);
     } catch {

@@ -13,6 +13,8 @@ export class Endpoint {
   readonly caller: HttpCaller;
   /** The replica's id; null until known. Behind a load balancer, the id from the last response. */
   id: string | null = null;
+  /** Set while the replica is leaving and others can serve. Its responses then do not end the backoff. */
+  isLeaving = false;
   #failures = 0;
   #avoidUntilMs = 0;
 
@@ -35,9 +37,10 @@ export class Endpoint {
   }
 
   succeeded(servedBy: string | null): void {
+    this.id = servedBy ?? this.id;
+    if (this.isLeaving) return;
     this.#failures = 0;
     this.#avoidUntilMs = 0;
-    this.id = servedBy ?? this.id;
   }
 
   failed(nowMs: number): void {
