@@ -20,7 +20,7 @@ export const TRACKING_PROTOCOL_MUTANTS: readonly Mutant[] = [
   {
     rule: 'none',
     by: ['cached-own-write'],
-    plan: tracking([], {}, 1),
+    plan: tracking([['checkpoint', { target: 'all' }]], { everyMs: 2000 }, 1),
     name: 'own-write-awaits-its-poll',
     title: 'a client reads its own write to a remote partition stale from its cache',
     edits: [edit('api/resp/tracking/tracked-request', 'this.#changed?.invalidate(tracker, isError);', '')],

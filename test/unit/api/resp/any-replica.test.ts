@@ -47,9 +47,9 @@ const ORDERED = [
   ['SELECT 1; SET a 1; SELECT 0', 'SELECT 1; COPY a k DB 0 REPLACE; SELECT 0'],
 ];
 const KEYSPACES = [
-  [PLACED, ORDERED],
   [{ engine: 'lww', ...PLACED }, BLIND],
   [{ engine: 'causal' }, BLIND],
+  [PLACED, ORDERED],
   [{}, ORDERED],
   [{ partitions: 4 }, ORDERED],
   [{ ...PLACED, replicationFactor: 2 }, ORDERED],
@@ -58,7 +58,7 @@ const KEYSPACES = [
   [{ engine: 'lww', conflicts: 'merge', ...PLACED, replicationFactor: 2 }, CALLS],
 ] as const;
 
-for (const [keyspace, writes] of IS_LONG ? KEYSPACES : KEYSPACES.slice(0, 3)) {
+for (const [keyspace, writes] of IS_LONG ? KEYSPACES : KEYSPACES.slice(0, 1)) {
   t.test(JSON.stringify(keyspace), async (t) => {
     const { cluster, nodes, sleep } = await startVirtualRedis(t, {
       replicas: 3,
