@@ -43,8 +43,8 @@ export const REMOVED_MASTER = calm([planned('remove', 200)], ['ioredis', 'redis-
 export const SLOW_COPIES = calm(
   [planned('add'), planned('add')],
   ['ballast'],
-  { ...SEMISYNC, knobs: calmKnobs(8, true), network: { ...HEALED_LINKS, delayMinMs: 150 }, livenessMs: 120_000 },
-  { calm: { ballastBytes: 72 * 1024 } },
+  { ...SEMISYNC, knobs: calmKnobs(8, true), network: { ...HEALED_LINKS, delayMinMs: 150 }, livenessMs: 130_000 },
+  { calm: { ballastBytes: 128 * 1024 } },
 );
 
 /** The clients of the two replicas without a copy have their writes forwarded. */
