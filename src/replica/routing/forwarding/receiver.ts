@@ -104,7 +104,7 @@ export class ForwardedRequests {
   onRequest(group: GroupId, { body, from, id }: ClientMessage): void {
     const { self } = this.#host;
     let isWrite = false;
-    const answer = new AnswerSender(this.#host, (bytes) => {
+    const answer = new AnswerSender(this.#host, group, (bytes) => {
       if (isWrite) this.openWrites--;
       this.#host.send(group, { type: 'clientAnswer', from: self, to: from, id, body: bytes });
     });
@@ -118,12 +118,7 @@ export class ForwardedRequests {
       if (isWrite) this.openWrites++;
       if (request.kind === 'api') return this.#serveApi(from, request, answer);
       const keyspace = this.#host.ownGroup(group);
-      if (keyspace === null) {
-        // Name the holders, since the sender's partition map may be outdated.
-        const members = this.#host.holders(group);
-        const detail = `${self} ${members.includes(self) ? 'has no usable copy of' : 'does not hold'} ${groupLabel(group)}`;
-        return answer.fail(new KvorumError('not_member', detail, { extra: { members } }));
-      }
+      if (keyspace === null) return answer.fail(this.#notHeld(group));
       answer.keyspace = keyspace;
       if (request.kind === 'read') this.#read(keyspace, request, answer);
       else if (request.kind === 'keys') this.#pollKeys(group, keyspace, request, answer);
@@ -136,6 +131,14 @@ export class ForwardedRequests {
         new KvorumError('bad_request', `${self} cannot decode the request that ${from} forwarded: ${error.message}`),
       );
     }
+  }
+
+  /** The refusal names the holders, since the sender's partition map may be outdated. */
+  #notHeld(group: GroupId): KvorumError {
+    const { self } = this.#host;
+    const members = this.#host.holders(group);
+    const detail = `${self} ${members.includes(self) ? 'has no usable copy of' : 'does not hold'} ${groupLabel(group)}`;
+    return new KvorumError('not_member', detail, { extra: { members } });
   }
 
   /** Ends the held reads and polls: their timers would outlive the replica, and a stopped member's keys never change. */
@@ -204,7 +207,9 @@ export class ForwardedRequests {
       // The applied state is newer than the one that the first read has confirmed.
       const again = { ...request, consistency: localConsistency(keyspace) };
       this.#held.hold(feed, key, holdMs, (hasChanged) => {
-        if (hasChanged) this.#read(keyspace, again, answer, untilMs);
+        // The partition may have moved away during the wait.
+        if (this.#host.ownGroup(answer.group) === null) answer.fail(this.#notHeld(answer.group));
+        else if (hasChanged) this.#read(keyspace, again, answer, untilMs);
         else this.#read(keyspace, { ...again, options }, answer);
       });
     }
@@ -296,12 +301,14 @@ function requireEnd(reader: BatchReader): null {
 
 /** Encodes and sends the outcome of one forwarded request. */
 class AnswerSender implements WriteWaiter {
+  readonly group: GroupId;
   keyspace: Keyspace | null = null;
   readonly #host: Pick<ReceiverHost, 'keepAlive' | 'publish'>;
   readonly #send: (body: Uint8Array) => void;
   #acknowledged: Acknowledged | undefined;
 
-  constructor(host: Pick<ReceiverHost, 'keepAlive' | 'publish'>, send: (body: Uint8Array) => void) {
+  constructor(host: Pick<ReceiverHost, 'keepAlive' | 'publish'>, group: GroupId, send: (body: Uint8Array) => void) {
+    this.group = group;
     this.#host = host;
     this.#send = send;
   }
