@@ -218,6 +218,12 @@ export class KeyspaceTable {
     return entry !== undefined && routesOf(entry).some(({ isOpening }) => isOpening);
   }
 
+  /** Whether writes of the keyspace are forwarded, or wait for a change of route. */
+  isRoutingWrites(name: string): boolean {
+    const entry = this.#ofTopology.get(name) ?? this.#created.get(name);
+    return entry !== undefined && routesOf(entry).some(({ isRoutingWrites }) => isRoutingWrites);
+  }
+
   /** The topology keyspaces whose initial placement is not recorded yet. */
   get unplaced(): readonly string[] {
     return [...this.#ofTopology].flatMap(([name, { placed }]) => (placed?.record === null ? name : []));

@@ -161,6 +161,7 @@ export class ReplicaKeyspaces {
       this.table.follow();
     };
     group.isOpening = (keyspace) => this.table.isOpening(keyspace);
+    group.isRoutingWrites = (keyspace) => this.table.isRoutingWrites(keyspace);
     group.onCaughtUp = () => {
       control.databases.tick();
       control.bounds.onCaughtUp();

@@ -104,6 +104,8 @@ export class SystemGroup {
   onChanged: () => void = () => undefined;
   /** As `SplitterOptions.isOpening`; set by the routing. */
   isOpening: (keyspace: string) => boolean = () => false;
+  /** As `SplitterOptions.isRoutingWrites`; set by the routing. */
+  isRoutingWrites: (keyspace: string) => boolean = () => false;
   /** Called periodically while this replica leads the system group. */
   onLeading: () => void = () => undefined;
   /** Called at each tick while this replica keeps up with the system group. */
@@ -159,6 +161,7 @@ export class SystemGroup {
       store: this.store,
       isUp,
       isOpening: (keyspace) => this.isOpening(keyspace),
+      isRoutingWrites: (keyspace) => this.isRoutingWrites(keyspace),
       electionMs: options.topology.timing.electionTimeoutMs[1],
     });
     this.#childElections = new ChildElections(options);

@@ -51,10 +51,12 @@ import { Steps } from '../metadata/steps.js';
 import type { ChildMembers, SplitReport, SplitReports } from './split-reports.js';
 
 /**
- * How long a parent stays open for replicas that have not reported `holding`. They may be down or partitioned, and
- * their clients then get an error.
+ * How long a parent stays open for connected replicas that have not reported `holding`, whose clients then get an error.
+ * Their last writes may have to outlast a change of leader. The cap keeps a hung replica from timing out the held writes.
  */
-const HOLDING_GRACE_MS = 250;
+const HOLDING_GRACE = { elections: 3, maxMs: 2000 } as const;
+/** How long `holding` waits for other forwarded requests than the keyspace's writes. Those of other keyspaces may never cease. */
+const FORWARDED_GRACE_MS = 250;
 /** How long after the start of a hold the split is polled rapidly; a longer hold means that a replica is missing. */
 const URGENT_MS = 2000;
 /** Interval at which a finished pre-copy is refreshed until all replicas have theirs. */
@@ -86,6 +88,8 @@ export interface SplitterOptions {
   isUp(replica: ReplicaId): boolean;
   /** Counts the forwarded requests that await a response. */
   readonly forwarded: () => number;
+  /** Whether writes of the keyspace are forwarded, or wait for a change of route. */
+  readonly isRoutingWrites: (keyspace: string) => boolean;
   /** The cluster's membership; null if not known yet. */
   clusterMembership(): Membership | null;
   /** False while the local copy of the group is under repair. */
@@ -370,12 +374,13 @@ export class Splitter {
 
   /** The hold phase. This replica's keyspaces have held back writes since it applied the record. */
   #advance(record: PlacedRecord, reports: SplitReports, work: Work, nowMs: number): void {
-    const isLate = nowMs - work.sinceMs >= HOLDING_GRACE_MS;
+    const heldMs = nowMs - work.sinceMs;
+    const isLate = heldMs >= Math.min(HOLDING_GRACE.elections * this.#options.electionMs, HOLDING_GRACE.maxMs);
     const { config, created } = record;
     const { members, self, store } = this.#options;
     const replicas = this.#replicas;
     if (replicas === null) return;
-    if (!reports.holding.includes(self) && (isLate || this.#hasNoWritesInFlight(record))) {
+    if (!reports.holding.includes(self) && (isLate || this.#hasNoWritesInFlight(record, heldMs))) {
       this.#report(record, { kind: 'holding', by: self });
     }
     const partitions = Array.from({ length: config.partitions }, (_, partition) => partition);
@@ -397,8 +402,10 @@ export class Splitter {
   }
 
   /** Whether no earlier write is still in flight to a leader, whose closed group would refuse it. */
-  #hasNoWritesInFlight(record: PlacedRecord): boolean {
-    return this.#options.forwarded() === 0 && this.#membersOf(record).every(({ writes }) => writes.pendingWrites === 0);
+  #hasNoWritesInFlight(record: PlacedRecord, heldMs: number): boolean {
+    const { forwarded, isRoutingWrites } = this.#options;
+    if (isRoutingWrites(record.config.name) || (heldMs < FORWARDED_GRACE_MS && forwarded() > 0)) return false;
+    return this.#membersOf(record).every(({ writes }) => writes.pendingWrites === 0);
   }
 
   #report(record: PlacedRecord, report: SplitReport): void {

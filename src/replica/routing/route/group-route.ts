@@ -143,6 +143,10 @@ export class GroupRoute implements PartitionKeyspace {
     return this.#isDraining || this.#local?.drainer?.isPaused === true;
   }
 
+  get isRoutingWrites(): boolean {
+    return this.remote.pendingWrites > 0 || (this.#held?.size ?? 0) > 0;
+  }
+
   get isOpening(): boolean {
     return this.#opening !== null;
   }

@@ -35,8 +35,14 @@ export function drawCalmPlan(seed: number, options: DrawOptions): Plan {
   const add = (operation: string, untilMs: number): void =>
     script.add(prng, 'planned', prng.between(200, untilMs), { operation });
   for (let left = pick(prng, [1, 1, 2, 2, 3]); left > 0; left--) add(pick(prng, long), script.untilMs / 4);
-  for (let left = prng.between(3, 6); left > 0; left--) add(pick(prng, short), script.untilMs - 1);
-  if (chance(prng, 0.4)) add('split', script.untilMs - 1);
+  for (let left = prng.between(2, 4); left > 0; left--) add(pick(prng, short), script.untilMs - 1);
+  if (chance(prng, 0.5)) {
+    // A split holds writes for only some round trips, so two operations are aimed at that time.
+    const atMs = prng.between(200, script.untilMs / 4);
+    script.add(prng, 'planned', atMs, { operation: 'split' });
+    for (let left = 2; left > 0; left--)
+      script.add(prng, 'planned', atMs + prng.between(0, 400 * stretch), { operation: pick(prng, short) });
+  }
   const sessionWaitMs = 1000 * stretch;
   return {
     version: PLAN_VERSION,

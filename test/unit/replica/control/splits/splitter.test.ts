@@ -29,7 +29,8 @@ function recordOf(engine: string, isHeld: boolean, reported: Partial<SplitReport
 }
 
 /** The splitter of n1, which leads the system group. */
-function splitterOf() {
+function splitterOf(options: Partial<SplitterOptions> = {}) {
+  const reports: string[] = [];
   const down = new Set<string>();
   const reasons: string[] = [];
   const splitter = new Splitter({
@@ -37,7 +38,7 @@ function splitterOf() {
     members: new Map(),
     store: {
       leads: true,
-      report: () => Promise.resolve(),
+      report: (_record: PlacedRecord, { kind }: { kind: string }) => Promise.resolve(reports.push(kind)),
       cancelSplit: (_record: PlacedRecord, reason: string) => Promise.resolve(reasons.push(reason) > 0),
     },
     logger: { warn: () => undefined },
@@ -45,14 +46,16 @@ function splitterOf() {
     electionMs: 300,
     isUp: (id: string) => !down.has(id),
     forwarded: () => 0,
+    isRoutingWrites: () => false,
     clusterMembership: () => votersOnly(VOTERS),
+    ...options,
   } as unknown as SplitterOptions);
   /** Why it has rolled back by then. */
   const at = (nowMs: number, record: PlacedRecord): string => {
     splitter.check([record], nowMs);
     return reasons.join();
   };
-  return { at, down, splitter };
+  return { at, down, reports, splitter };
 }
 
 t.test('a hold is rolled back 0.5 s after its last step when a replica that it needs is down', async (t) => {
@@ -93,6 +96,29 @@ t.test('forwarded leaderless writes are taken until all replicas hold theirs, an
   const restarted = splitterOf();
   restarted.at(0, recordOf('lww', true));
   t.notOk(restarted.splitter.takesForwarded(CREATED));
+});
+
+t.test('the parents stay open for writes that outlast an election, but not for ever', async (t) => {
+  const { at, reports, splitter } = splitterOf({ isRoutingWrites: () => true });
+  const record = recordOf('lww', true, { holding: VOTERS.slice(1) });
+  const stateAt = (nowMs: number): readonly boolean[] => {
+    at(nowMs, record);
+    return [reports.includes('holding'), splitter.takesForwarded(CREATED)];
+  };
+  at(0, recordOf('lww', false));
+  t.strictSame([0, 899, 900].map(stateAt), [
+    [false, true],
+    [false, true],
+    [true, false],
+  ]);
+});
+
+t.test('the forwarded requests of other keyspaces delay a hold only briefly', async (t) => {
+  const { at, reports } = splitterOf({ forwarded: () => 1 });
+  at(0, recordOf('raft', true));
+  t.strictSame(reports, []);
+  at(250, recordOf('raft', true));
+  t.strictSame(reports, ['holding']);
 });
 
 for (const engine of ['raft', 'lww']) {
