@@ -1,10 +1,10 @@
 /** The graceful shutdown of a replica, which a server and the simulator share. */
 import { handOverQuorum } from '../api/http/admin/promote.js';
+import type { ReplicaId } from '../base/brand.js';
 import type { Scheduler } from '../base/scheduler.js';
 import type { Topology } from '../config/topology.js';
-import { DISMISSAL_MS } from '../replica/departure.js';
 import type { Keyspace } from '../replica/router.js';
-import { adminOf, statusOf } from '../replica/routing/keyspace-admin.js';
+import { adminOf, membershipsOf, statusOf } from '../replica/routing/keyspace-admin.js';
 import type { NodeRouter } from './node-router.js';
 
 export interface ShutdownOptions {
@@ -21,12 +21,11 @@ export async function drainReplica(options: ShutdownOptions): Promise<void> {
   router.leaving = true;
   // Hand over leadership while requests are still accepted, so that they are forwarded to the new leader.
   await Promise.all(router.groups.map((keyspace) => handOver(topology, router, keyspace)));
-  // Requests that were received before the ports close are still run.
-  const cancelRefusal = scheduler.after(DISMISSAL_MS, () => (router.draining = true));
+  // Requests that were received before the ports close are still run, also if a split or an election holds them.
   await new Promise<unknown>((resolve, reject) => {
     const cancel = scheduler.after(topology.timing.drainTimeoutMs, () => resolve(null));
     options.drainPorts().finally(cancel).then(resolve, reject);
-  }).finally(cancelRefusal);
+  });
   router.draining = true;
   await router.drainForwarded();
 }
@@ -39,6 +38,17 @@ export async function handOver({ timing }: Topology, router: NodeRouter, keyspac
   if (config?.engine === 'semisync' && config.promotion === 'manual') return;
   const handed = keyspace.can.writeQuorum
     ? handOverQuorum(router, keyspace, 2 * timing.electionTimeoutMs[1])
-    : adminOf(keyspace).transferLeader(null);
+    : adminOf(keyspace).transferLeader(stayingFollower(router, keyspace));
   await handed.then(undefined, () => undefined); // If the handover fails, an election follows.
+}
+
+/** The most advanced Raft voter that stays, since one that is being removed would hand the leadership back. Null lets the engine choose. */
+function stayingFollower({ departure }: NodeRouter, keyspace: Keyspace): ReplicaId | null {
+  const { engine } = statusOf(keyspace);
+  if (engine.engine !== 'raft' || departure.departing.length === 0) return null;
+  const { voters } = membershipsOf(keyspace).latest.membership;
+  const able = engine.progress.filter(
+    ({ peer, recentlyActive }) => recentlyActive && voters.includes(peer) && !departure.includes(peer),
+  );
+  return able.toSorted((one, other) => other.matchIndex - one.matchIndex)[0]?.peer ?? null;
 }

@@ -8,7 +8,7 @@ const PROBE_INTERVAL_MS_MAX = 2500;
 /** The longest wait for clients to be sent elsewhere: two failed probes, and well below the default timeout of a removal. */
 const NOTICE_MS_MAX = 2 * PROBE_INTERVAL_MS_MAX;
 /** The time for requests that were received before the dismissal. ioredis fails a pipeline that is answered in part. */
-export const DISMISSAL_MS = 500;
+const DISMISSAL_MS = { min: 500, max: 5000 } as const;
 
 /**
  * How far a replica is on its way out. A withdrawn removal returns the replica to `staying`.
@@ -39,7 +39,7 @@ export class Departure {
   isFenced = false;
   readonly #self: ReplicaId;
   readonly #clock: Pick<Clock, 'monotonicMs'>;
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new Map<() => void, () => boolean>();
   #departing: readonly ReplicaId[] = [];
   /** The stage of the removal; null until the metadata is known. */
   #ofRemoval: DepartureStage | null = null;
@@ -74,10 +74,11 @@ export class Departure {
 
   /**
    * Calls `dismiss` at the start of each stage from `dismissing` on. The listener closes its connections, whose clients then
-   * repeat their requests elsewhere instead of getting an error. Returns the function that stops listening.
+   * repeat their requests elsewhere instead of getting an error. The fence waits while `isAnswering` holds.
+   * Returns the function that stops listening.
    */
-  onDismissal(dismiss: () => void): () => void {
-    this.#listeners.add(dismiss);
+  onDismissal(dismiss: () => void, isAnswering = (): boolean => false): () => void {
+    this.#listeners.set(dismiss, isAnswering);
     return () => void this.#listeners.delete(dismiss);
   }
 
@@ -91,7 +92,7 @@ export class Departure {
     this.#ofRemoval = stage;
     this.#stageSinceMs = nowMs;
     this.isFenced = stage === 'fenced' || stage === 'removed';
-    if (stage !== 'staying' && stage !== 'leaving') for (const dismiss of this.#listeners) dismiss();
+    if (stage !== 'staying' && stage !== 'leaving') for (const dismiss of this.#listeners.keys()) dismiss();
   }
 
   #nextStage({ departing, fence, isRemoved }: Removals, nowMs: number): DepartureStage {
@@ -99,8 +100,15 @@ export class Departure {
     if (fence === 'none') return departing.includes(this.#self) ? 'leaving' : 'staying';
     // A replica that starts with a due fence may have reported its handover before the restart.
     if (fence === 'binding' || this.isFenced || this.#ofRemoval === null) return 'fenced';
-    if (this.#ofRemoval === 'dismissing') return nowMs - this.#stageSinceMs < DISMISSAL_MS ? 'dismissing' : 'fenced';
+    if (this.#ofRemoval === 'dismissing')
+      return this.#isAnswering(nowMs - this.#stageSinceMs) ? 'dismissing' : 'fenced';
     return this.#ofRemoval === 'staying' || this.#expectsClients(nowMs) ? 'leaving' : 'dismissing';
+  }
+
+  /** Whether dismissed clients may have requests left, which a split or an election can hold for seconds. */
+  #isAnswering(dismissedMs: number): boolean {
+    if (dismissedMs < DISMISSAL_MS.min) return true;
+    return dismissedMs < DISMISSAL_MS.max && [...this.#listeners.values()].some((isAnswering) => isAnswering());
   }
 
   /** Whether discovery or a load balancer may still send clients to this leaving replica. */

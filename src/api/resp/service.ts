@@ -157,12 +157,17 @@ export class RespService implements ConnectionHost {
     this.port = options.port;
     this.lastingSettings = new LastingSettings(this, options.settings ?? new Map());
     this.#stopListening = defaultKeyspace.lineage?.listen(() => this.#onMetadataChanged());
-    this.#stopDismissing = router.departure?.onDismissal(() => {
-      for (const connection of this.#connections) {
-        if (router.departure?.isFenced === true) connection.dismiss();
-        else connection.release();
-      }
-    });
+    this.#stopDismissing = router.departure?.onDismissal(
+      () => this.#dismissClients(),
+      () => [...this.#connections].some(({ hasInputEnded }) => hasInputEnded),
+    );
+  }
+
+  #dismissClients(): void {
+    for (const connection of this.#connections) {
+      if (this.router.departure?.isFenced === true) connection.dismiss();
+      else connection.release();
+    }
   }
 
   startTracking(): Tracking {

@@ -10,7 +10,7 @@ export const CALM_MUTANTS: readonly Mutant[] = [
     calm: true,
     plan: REMOVED_MASTER,
     by: ['request-succeeds', 'subscriber-hears'],
-    edits: [edit('replica/departure', 'this.#listeners.add(dismiss);', '')],
+    edits: [edit('replica/departure', 'this.#listeners.set(dismiss, isAnswering);', '')],
   },
   {
     name: 'additions-starve-each-other',

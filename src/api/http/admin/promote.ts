@@ -100,7 +100,8 @@ export async function handOverQuorum(router: Router, keyspace: Keyspace, timeout
 function mostAdvanced(router: Router, keyspace: Keyspace): ReplicaId {
   const followers = semisyncView(keyspace)?.engine.followers ?? [];
   if (keyspace.leader()?.isSelf !== true) throw notLeader(router, keyspace);
-  const online = followers.filter(({ state }) => state === 'online');
+  // A follower that is being removed refuses the promotion.
+  const online = followers.filter(({ peer, state }) => state === 'online' && router.departure?.includes(peer) !== true);
   const [best] = online.toSorted((one, other) => other.durableIndex - one.durableIndex);
   if (best !== undefined) return best.peer;
   throw new KvorumError('transfer_failed', 'No follower keeps up with the leader: name the target to have it tried');

@@ -3,6 +3,8 @@ import assert from 'node:assert/strict';
 import t, { type Test } from 'tap';
 import { bareProbeResponse } from '../../../../../src/api/http/bare-probe.js';
 import { CAPABILITY } from '../../../../../src/base/releases.js';
+import { drainReplica, handOver } from '../../../../../src/host/shutdown.js';
+import type { RoutedKeyspace } from '../../../../../src/replica/routing/routed-keyspace.js';
 import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
 import { connectTo, type VirtualSocket } from '../../../../fixtures/virtual-redis.js';
 import { change, remove } from './support.js';
@@ -214,3 +216,53 @@ t.test('a removed replica keeps no client', async (t) => {
   for (const name of Object.keys(KEYSPACES))
     t.equal(await ask(cluster, operator, `SENTINEL get-master-addr-by-name ${name}`), '*-1');
 });
+
+/** Sends a write that n1 holds, as during a split. The returned function releases it 1.5 s later, and gives its reply. */
+async function heldWrite(cluster: VirtualCluster): Promise<() => Promise<string>> {
+  const keyspace = cluster.node('n1').keyspace as RoutedKeyspace;
+  const socket = connectTo(cluster.node('n1'));
+  assert.equal(await ask(cluster, socket, 'INCR n'), ':1');
+  keyspace.hold();
+  socket.send('INCR n');
+  return async () => {
+    await cluster.sleep(1500);
+    keyspace.release(keyspace.target);
+    return cluster.until('the reply', () => socket.take()[0] ?? null);
+  };
+}
+
+t.test('the fence waits for a write that is held at the dismissal', async (t) => {
+  const cluster = await start(t, 'default');
+  const { departure } = cluster.node('n1').replica;
+  const removal = removeFirst(cluster);
+  await cluster.until('the departure', () => departure.stage === 'leaving');
+  const release = await heldWrite(cluster);
+  await cluster.until('the dismissal', () => departure.stage === 'dismissing');
+  t.equal(await release(), ':2');
+  await removal;
+});
+
+t.test('a shutdown runs a write that is held as the ports drain', async (t) => {
+  const cluster = await start(t, 'default');
+  const release = await heldWrite(cluster);
+  const events: string[] = [];
+  const drainPorts = async (): Promise<number> => events.push(await release());
+  void drainReplica({ ...cluster.node('n1'), ...cluster.time, drainPorts }).then(() => events.push('drained'));
+  await cluster.until('the shutdown', () => events.length === 2);
+  t.strictSame(events, [':2', 'drained']);
+});
+
+for (const [leaver, stayer] of [
+  ['n2', 'n3'],
+  ['n3', 'n2'],
+] as const) {
+  t.test(`a shutdown hands over to ${stayer} while ${leaver} is being removed`, async (t) => {
+    const cluster = await start(t, 'default');
+    const { keyspace, member, router, topology } = cluster.node('n1');
+    const removal = change(cluster, 'n1', remove(leaver));
+    await cluster.until('the departure', () => router.departure.departing.length > 0);
+    const { term } = member.raft;
+    void handOver(topology, router, keyspace);
+    t.strictSame([await removal, member.raft.leader, member.raft.term], ['ok', stayer, term + 1]);
+  });
+}
