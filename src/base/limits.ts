@@ -1,6 +1,7 @@
 /**
- * Every bound of the system, with its unit in the name and its reason beside it. Bounds that an operator may want to
- * change are options instead (src/config/options.ts) and take their default from here.
+ * The general bounds of the system, each with its unit in the name and its reason beside it. A bound of one module may
+ * be a constant there. Bounds that an operator may want to change are options instead (src/config/options.ts) and take
+ * their default from here.
  */
 const KIB = 1024;
 const MIB = 1024 * KIB;

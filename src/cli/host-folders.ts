@@ -63,7 +63,7 @@ export function filesOfCluster(
   validity: Validity,
 ): NewFile[] {
   const operator = { cert: `clients/${OPERATOR}.crt`, key: `clients/${OPERATOR}.key`, ca: 'clients/ca.crt' };
-  const intro = '# For the commands that are typed in this folder. No replica runs here.\n';
+  const intro = '# For the commands that are typed in this directory. No replica runs here.\n';
   return [
     { path: join(out, 'ca', 'ca.crt'), text: authority.cert },
     { path: join(out, 'ca', 'ca.key'), text: authority.key, secret: true },
@@ -277,7 +277,7 @@ function readIn(...path: readonly string[]): string {
     return readFileSync(join(...path), 'utf8');
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
-    const detail = `This is no folder that kvorum init has made, or its authority is kept elsewhere: ${reason}`;
+    const detail = `This is no directory that kvorum init has made, or its authority is kept elsewhere: ${reason}`;
     throw new KvorumError('usage', detail, { cause: error });
   }
 }

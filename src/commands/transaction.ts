@@ -112,7 +112,9 @@ export interface Transaction {
   scan(options: ScanOptions): ScanPage;
   /** Records a keyspace event, which is published after the commit. */
   notify(event: KeyEvent, key: KeyString): void;
-  /** Has the log carry the running call with these arguments, which have the effect that this run has had. */
+  /**
+   * Replaces the arguments with which the running call is logged. Their replay must have the same effect as this run.
+   */
   logAs?(args: readonly Uint8Array[]): void;
   /** Replaces `delete` for a write whose absolute expiry has passed, which a merging keyspace replicates with that expiry. */
   deleteExpired?(key: KeyString, expiresAtMs: number, value?: Uint8Array): boolean;

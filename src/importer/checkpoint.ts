@@ -7,7 +7,7 @@ import type { Position } from './stream.js';
 const HEARTBEAT_MS = 500;
 /** The time without a heartbeat after which an importer that was loading a snapshot counts as dead. */
 const LEASE_MS = 3000;
-/** Keeps `ownSyncs` between imports, so that a rehearsal is not mistaken for a replica that has left. */
+/** Keeps `ownSyncs` between imports. Otherwise an earlier import would look like a Redis replica that has left. */
 const SYNCS_RECORD = `${PRIVATE.import}syncs{0}`;
 
 export function checkpointMarker(cluster: TargetCluster): Swapped<CheckpointState> {
@@ -88,7 +88,10 @@ export class Checkpoint implements Disposable {
     );
   }
 
-  /** Takes the import over: from a live importer only if `deposes`, and never during a load, which no marker fences. */
+  /**
+   * Takes the import over, from a live importer only if `deposes`. Never deposes an importer that is loading a
+   * snapshot, because those writes are unconditional.
+   */
   static async claim(
     cluster: TargetCluster,
     deposes: boolean,
@@ -139,7 +142,9 @@ export class Checkpoint implements Disposable {
     this.#renewedMs = startMs;
   }
 
-  /** Precedes an unconditional write, so that an importer that was suspended and deposed does not send it. */
+  /**
+   * Call before an unconditional write. An importer that was deposed while it was suspended must not send that write.
+   */
   async checkLease(): Promise<void> {
     if (this.#cluster.monotonicMs() - this.#renewedMs > LEASE_MS / 2) await this.#renew();
   }

@@ -10,7 +10,10 @@ export interface Move {
   readonly key: KeyString;
   readonly from: string;
   readonly to: string;
-  /** Which of the two keyspaces an operator can drop. If a replica lacks any other, it lags or its topology differs. */
+  /**
+   * Those of `from` and `to` that an operator can drop. If another keyspace is missing, the replica lags or has a
+   * different topology.
+   */
   readonly droppable: readonly string[];
 }
 

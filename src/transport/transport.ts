@@ -138,7 +138,7 @@ export interface Transport {
   /** Like `send`, for the bootstrap message, which belongs to no group. */
   sendBootstrap(message: BootstrapMessage): boolean;
   /**
-   * Replaces the list of peers: dials new ones, disconnects missing ones and redials moved ones. Connected peers that
+   * Replaces the list of peers: dials new ones, disconnects missing ones and redials changed addresses. Connected peers that
    * `admits` would now refuse are disconnected too.
    */
   setPeers(peers: readonly PeerAddress[]): void;

@@ -109,7 +109,7 @@ t.test('kvorum init --add writes the folder of another host, and adds it to the 
   const add = (hosts: string): Promise<Outcome> => run(['init', '--add', '--hosts', hosts], { cwd: join(cwd, 'shop') });
   t.matchStrict(await run(['init', '--add', '--hosts', 'db4'], { cwd }), {
     exit: 2,
-    stderr: /no folder that kvorum init/,
+    stderr: /no directory that kvorum init/,
   });
   await run(['init', '--hosts', 'db1,db2,10.0.0.3', '--cluster', 'shop'], { cwd });
   const file = join(cwd, 'shop/n1/kvorum.yaml');

@@ -17,8 +17,8 @@ export const START_ERRORS = {
     exit: 1,
     retry: 'never',
     help:
-      'Corruption before the tail of the write-ahead log is never truncated. Restore the file, or remove the ' +
-      'replica and add a new one.',
+      'Corruption before the tail of the write-ahead log is never truncated. With repair.auto, the replica is ' +
+      'rebuilt from its peers (docs/repair.md). Otherwise restore the file, or replace the replica.',
   },
   checkpoint_corrupt: {
     title: 'The checkpoint is damaged',
@@ -26,7 +26,9 @@ export const START_ERRORS = {
     resp: 'ERR',
     exit: 1,
     retry: 'never',
-    help: 'Restore the data directory, or remove the replica and add a new one.',
+    help:
+      'With repair.auto, the damaged partition is rebuilt from a peer (docs/repair.md). Otherwise replace the ' +
+      'replica. If every copy is damaged, restore a backup.',
   },
   memory_full: {
     title: 'The replica has no memory left for more writes',

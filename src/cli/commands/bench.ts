@@ -248,7 +248,7 @@ class BenchRun {
     return meter.warmUp(settings, endpoints, settings.seconds ?? DEFAULT_SECONDS);
   }
 
-  /** Resolves the endpoints for each run, because leaders move and differ between keyspaces. */
+  /** Resolves the endpoints for each run, because leaders change and differ between keyspaces. */
   async #endpoints({ keyspace, mix }: WorkloadSettings): Promise<readonly Endpoint[]> {
     const { endpoints, keyspaces, nodes, tls } = this.#target;
     const { protocol } = this.#flags;

@@ -5,7 +5,6 @@ import type { KeyspaceView } from '../../client/status.js';
 import { sizeProblemOf, type Element } from '../../kv/collections/chunk.js';
 import type { KeyString } from '../../kv/types.js';
 
-/** Characters of a key in a message: enough to find it. */
 export { shownKey };
 
 export type SizeCode = 'empty_key' | 'key_too_large' | 'value_too_large';

@@ -24,7 +24,7 @@ import { stringOf, valueOf } from '../arguments.js';
 export interface LateKey {
   readonly key: KeyString;
   readonly effects: (readonly [KeyEffect, Stamp])[];
-  /** All dependencies of the batches. A write counts as having seen those with lower Lamport counters. */
+  /** All dependencies of the batches. A write counts as having seen the dependencies with lower Lamport counters. */
   readonly seen: Vector;
 }
 
@@ -51,7 +51,10 @@ export function lateKeysOf(batches: readonly AppliedBatch[]): LateKey[] {
   return [...keys.values()];
 }
 
-/** The calls that make the change which the effects would have made. They must run once. Throws `checkpoint_corrupt`. */
+/**
+ * Returns calls that change the key as the effects would have. The calls are not idempotent, so they must run only
+ * once. Throws `checkpoint_corrupt`.
+ */
 export function compensatingCommands(state: MergedState, reader: GroupReader, late: LateKey): readonly CallRequest[] {
   const { key } = late;
   const before = reader.get(key) ?? null;
@@ -89,7 +92,10 @@ export function compensatingCommands(state: MergedState, reader: GroupReader, la
   return calls.list;
 }
 
-/** The members that the effects write in the key's only collection; null if they may change anything else but its deadline. */
+/**
+ * The members that the effects write in the key's only collection. Null if the effects may change more than members and
+ * the key's deadline.
+ */
 function touchedMembers({ effects }: LateKey, { generations }: MergedKey): readonly Uint8Array[] | null {
   const [only, other] = generations;
   if (only?.collections.length !== 1 || other !== undefined) return null;
@@ -119,7 +125,10 @@ function* membersOf(collections: readonly MergedCollection[]): Generator<Uint8Ar
   }
 }
 
-/** Copies a key with its `touched` members, or with all, and applies the effects. Of its archive, it copies what they name. */
+/**
+ * Copies a key with its `touched` members, or with all, and applies the effects to the copy. Copies only the archived
+ * generations that the effects refer to.
+ */
 function lateCopy(
   state: MergedState,
   stored: MergedKey,
@@ -166,7 +175,9 @@ function isSame(before: Uint8Array | null, after: Uint8Array): boolean {
   return before?.length === after.length && before.every((byte, at) => byte === after[at]);
 }
 
-/** The calls for one key. A counter changes by an increment, so that those of other clients meanwhile are kept. */
+/**
+ * The calls for one key. A counter is changed by an increment, which keeps the concurrent increments of other clients.
+ */
 class KeyCalls {
   readonly list: CallRequest[] = [];
   readonly #key: Uint8Array;

@@ -38,7 +38,7 @@ const SOURCE_NAME = '@user_script';
  * The runtime of logged scripts (feature level 0). Every replica runs them, so each script starts from the same memory
  * snapshot: addresses, and with them the order of `pairs`, are equal everywhere.
  *
- * This folder is frozen. Results, wrong ones included, and step counts must stay those of release 4495295b;
+ * This directory is frozen. Results, wrong ones included, and step counts must stay those of release 4495295b;
  * test/unit/lua/level-0.test.ts holds them.
  */
 export class LegacyRuntime {

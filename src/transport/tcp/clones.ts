@@ -24,7 +24,7 @@ interface Suspect {
   ticksLeft: number;
 }
 
-/** Tells a replica that has moved from a clone: a second process with its id, at another address. */
+/** Tells a replica at a new address from a clone: a second process with its id, at another address. */
 export class Clones {
   readonly #proofTicks: number;
   readonly #holderOf: (peer: ReplicaId) => Holder;
@@ -35,13 +35,13 @@ export class Clones {
     this.#holderOf = holderOf;
   }
 
-  /** Why a process that states a new address for `peer` is refused; null if the replica has moved. */
+  /** Why a process that states a new address for `peer` is refused; null if the address change is genuine. */
   refusalOf(peer: ReplicaId, incarnation: number, dialled: string): string | null {
     const suspects = this.#suspects.get(peer) ?? [];
     const suspect = suspects.find((each) => each.incarnation === incarnation);
     // A clone lacks what the original has acknowledged since, so it must not take over when the original restarts.
     if (suspect?.ticksLeft === 0)
-      return `this process has run beside replica ${peer} at ${dialled}: stop it. To move ${peer}, stop it before copying its data directory`;
+      return `this process has run beside replica ${peer} at ${dialled}: stop it. To change the address of ${peer}, stop it before copying its data directory`;
     const original = this.#holderOf(peer);
     if (original === null || original === incarnation) return null;
     if (original === 'unasked') return `replica ${peer} may still run at ${dialled}`;

@@ -266,7 +266,7 @@ class TcpLinks implements TcpTransport {
     if (address === stated || address === link.address || (stated === null && !link.isUp)) return null;
     const duplicate = this.clones.refusalOf(peer, incarnation, link.address);
     if (duplicate !== null) return { code: 'duplicate_replica', text: duplicate };
-    // A process that answers at the dialled address, as behind a proxy, has not moved for this replica.
+    // A process that answers at the dialled address, as behind a proxy, has no new address for this replica.
     if (link.isUp && link.incarnation === incarnation) return null;
     const obstacle = exchange.obstacleToMove(peer, incarnation, address);
     if (obstacle === null) return null;

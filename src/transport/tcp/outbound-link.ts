@@ -226,7 +226,7 @@ export class OutboundLink {
     this.target = peer;
     this.refused = false;
     this.pauseMs = this.context.timings.reconnectMinMs;
-    if (this.connection !== null) this.connection.close('moved', `the peer moved to ${this.address}`);
+    if (this.connection !== null) this.connection.close('moved', `the peer changed its address to ${this.address}`);
     this.nudge();
   }
 

@@ -6,7 +6,7 @@ import { baseUrl } from './peer-requests.js';
 
 /**
  * Redirects a client that declined forwarding (`?forward=false` or `X-Kvorum-Forward: false`) to the leader, and
- * returns true if it did. Status 307 keeps the method and body and, unlike 308, is not cached: leadership moves.
+ * returns true if it did. Status 307 keeps the method and body and, unlike 308, is not cached: leaders change.
  */
 export function redirectedToLeader(exchange: Exchange, keyspace: Keyspace): boolean {
   if (!forwardingDeclined(exchange)) return false;

@@ -210,7 +210,7 @@ export class Tracker {
     if (!isDeepStrictEqual(before, this.#grants)) this.#emptyCache(user === this.#user);
   }
 
-  /** Prefers names to a null, after which node-redis 5 still caches the replies that are under way. */
+  /** Sends names if possible. After a null, node-redis 5 would still cache the replies that are under way. */
   #emptyCache(mayName: boolean): void {
     if (!mayName || this.options?.mode === 'bcast') return this.invalidateAll();
     const { table } = this.#host;

@@ -29,7 +29,7 @@ interface Attempts {
 }
 
 /**
- * The only part of the control plane that moves leaders. Every replica states the same wishes as far as it knows the same
+ * The only part of the control plane that changes leaders. Every replica states the same wishes as far as it knows the same
  * facts, and takes only the step that falls to it: a Raft leader transfers, and a semisync successor promotes itself.
  */
 export class Leadership {

@@ -12,7 +12,7 @@ export interface Rule {
   readonly isOptional?: boolean;
 }
 
-/** The reasons to move a leadership, from the highest rank to the lowest. */
+/** The reasons to transfer a leadership, from the highest rank to the lowest. */
 export const RULES = {
   /** The survivor of a partition that has lost its majority continues alone. */
   recovery: { lastsMs: 500, pauseMs: 0, campaigns: true },

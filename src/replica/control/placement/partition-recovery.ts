@@ -55,7 +55,7 @@ export class PartitionRecovery {
   #stalledMs = new Map<string, number>();
   /** The time since which each peer has been disconnected. */
   #unlinkedMs = new Map<ReplicaId, number>();
-  /** The members that this run has made continue alone. */
+  /** The members that have become sole voters by a recovery since this replica started. */
   readonly #alone = new WeakMap<AnyMember, Revision | undefined>();
   #checkedMs = 0;
   #lastDiagnosis: readonly UnavailablePartition[] = [];
@@ -149,7 +149,7 @@ export class PartitionRecovery {
     );
   }
 
-  /** Whether the member has anything to continue with. The destination of a move may not. */
+  /** Whether the member has a copy of the partition. The destination of a move may have none yet. */
   #hasCopy(member: Ordered): boolean {
     const { lost } = this.#options;
     const isKnown = member.logEnd.index > 0 || member.membershipStatus === 'voter';
@@ -182,7 +182,10 @@ export class PartitionRecovery {
     return this.#finish(record, sound);
   }
 
-  /** Strikes the other holders, unless the copy is gone or the group works again: the reports may have been outdated. */
+  /**
+   * Removes the other holders from the record. The reports may be outdated, so the holders stay if the survivor's copy
+   * is gone or the group works again.
+   */
   #accepted(
     record: PlacedRecord,
     { member, recovery }: { readonly member: Ordered; readonly recovery: Recovery },
@@ -215,7 +218,10 @@ export class PartitionRecovery {
     }
   }
 
-  /** Starts an election in each group, and ends the recovery of those that have committed an entry of their own, which is then durable. */
+  /**
+   * Starts an election in each group. A group's recovery ends once the survivor has committed an entry alone, because
+   * the recovery is then durable.
+   */
   #finish(
     record: PlacedRecord,
     own: readonly { readonly member: Ordered; readonly recovery: Recovery }[],

@@ -16,7 +16,10 @@ import { MergeExecutor, type MergeCommand, type MergeExecutorOptions, type Outco
 import { InvariantViolation } from '../../../base/assert.js';
 import type { CommandResult } from '../../../kv/types.js';
 
-/** The effects, and the staged values and replies, after which a batch ends. With its last command it fits a frame. */
+/**
+ * The bytes of effects, and of staged values and replies, at which a batch ends. The batch still fits a frame after its
+ * last command has exceeded these bounds.
+ */
 const BATCH = { effectBytes: 2 * LIMITS.entryPayloadBytes, heldBytes: 8 * 1024 * 1024 } as const;
 
 export interface MergeQueueOptions extends MergeExecutorOptions {
@@ -29,7 +32,7 @@ export interface MergeQueueOptions extends MergeExecutorOptions {
   read(waiter: ReadWaiter, token: number): void;
 }
 
-/** A queued write. As the waiter of its command in a batch, it passes on the result of its execution. */
+/** A queued write. The request is also its command's waiter in the batch, and passes the result on to the client. */
 export class MergeRequest implements WriteWaiter {
   readonly command: MergeCommand;
   readonly token: number;
@@ -133,7 +136,10 @@ export class MergeQueue {
     return true;
   }
 
-  /** Executes the first requests. No waiter is called before `append`, so the state is then still the one that they have seen. */
+  /**
+   * Executes the first requests. No waiter is called before `append`, so no callback can change the state that the
+   * requests have read.
+   */
   execute(append: AppendBatch): void {
     const { clock, share } = this.#options;
     const [first] = this.#requests;
@@ -143,11 +149,12 @@ export class MergeQueue {
     const startMs = clock.monotonicMs();
     let count = 0;
     for (const request of this.#requests) {
-      // A restatement reads the applied state, and stages nothing for later commands.
+      // Converting a plain write to a merge write reads only applied state, and later commands of the batch would not
+      // see the result. So the conversion runs alone.
       const runsAlone = request.command.restated !== undefined;
       if (runsAlone && count > 0) break;
       request.outcome = executor.run(request.command);
-      // The request stays queued, with all behind it, so that a peer gets them in order.
+      // This request and all later ones stay queued, so that they are forwarded to a peer in order.
       if (isDamage(request.outcome) && this.#options.expectsHandover?.(request.outcome) === true) break;
       count++;
       const isFull = this.#writer.bytes >= BATCH.effectBytes || executor.heldBytes >= BATCH.heldBytes;

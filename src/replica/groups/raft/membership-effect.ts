@@ -99,7 +99,7 @@ export function alreadyMember(id: ReplicaId, { members }: Membership): KvorumErr
   const { http = null, peer = null, redis = null, region = null } = info ?? {};
   return new KvorumError(
     'already_member',
-    `${id} is a member already, with other addresses (peer ${peer ?? 'as in the topology'}): to move it, start it at its new address`,
+    `${id} is a member already, with other addresses (peer ${peer ?? 'as in the topology'}): to change them, start it at its new address`,
     { extra: { member: { id, peer, http, redis, region } } },
   );
 }

@@ -27,7 +27,10 @@ export interface OperatorPathOptions {
   step(event: SemisyncEvent): void;
   /** Logs the topology's write quorum if the log has none, so that it precedes the operator's first change. */
   ensureInitialQuorum(): void;
-  /** Calls `onEnd` when a reachable leader has answered its writes in flight, which a promotion would leave unknown. */
+  /**
+   * Calls `onEnd` when a reachable leader has answered its writes in flight. An earlier promotion would leave their
+   * outcome unknown.
+   */
   drainLeader(onEnd: () => void): void;
 }
 
@@ -194,7 +197,7 @@ export class OperatorPath {
 function invalidQuorum(writeQuorum: number, followers: number, allowAsync: boolean): KvorumError | null {
   const min = allowAsync ? 0 : 1;
   if (Number.isInteger(writeQuorum) && writeQuorum >= min && writeQuorum <= followers) return null;
-  const zero = writeQuorum === 0 && !allowAsync ? '; 0 takes allowAsync' : '';
+  const zero = writeQuorum === 0 && !allowAsync ? '; 0 requires allowAsync' : '';
   return new KvorumError('bad_request', `The write quorum is a whole number from ${min} to ${followers}${zero}`);
 }
 

@@ -41,5 +41,5 @@ export function forcedEpoch(seen: Term, forced: Term): KvorumError {
 /** Tells an operator how to recover when followers are lost for good. */
 export function quorumRemedy({ reachable }: { readonly reachable: number }, self: ReplicaId, keyspace: string): string {
   const command = `kvorum leader transfer --keyspace ${keyspace} --to ${self} --force --write-quorum ${reachable}`;
-  return `Bring the followers back, or, if they are gone for good: ${command}${reachable === 0 ? ' (0 takes allowAsync)' : ''}`;
+  return `Bring the followers back, or, if they are gone for good: ${command}${reachable === 0 ? ' (write quorum 0 requires allowAsync)' : ''}`;
 }

@@ -87,7 +87,10 @@ export class AddressBook {
     this.#enter(restated(this.statementOf(id), { id, version: 1, current, former: [] }));
   }
 
-  /** Takes the statements that `from` sent, or the system group holds. A connected replica speaks for itself. */
+  /**
+   * Takes the statements that `from` sent, or that the system group holds. A connected replica's statement about itself
+   * wins at any version.
+   */
   onStatements(
     from: ReplicaId | null,
     statements: readonly AddressStatement[],
@@ -136,7 +139,10 @@ export class AddressBook {
     this.#options.onChanged();
   }
 
-  /** A statement may precede the membership that names its replica, so unknown ids stay until a known one needs the room. */
+  /**
+   * A statement may arrive before the membership that names its replica. The entry of an unknown replica is therefore
+   * evicted only to make room for a known replica.
+   */
   #makeRoom(id: ReplicaId): boolean {
     if (this.#entries.size < STATEMENTS_MAX) return true;
     const unknown = [...this.#entries.keys()].find((each) => !this.#resolved.has(each));
@@ -183,7 +189,7 @@ export class AddressBook {
       const [given, statement, address] = [peers.get(id), this.statementOf(id), parseAddress(peer ?? '')];
       if (id === this.#options.self || statement === undefined || typeof address === 'string') continue;
       if (given === undefined || hasLeft(statement, 'peer', formatAddress(given))) peers.set(id, { id, ...address });
-      // An address that the peer never stated is a proxy or another name, which may have moved with it.
+      // An address that the peer never stated is a proxy or an alias, which may lead to the new address too.
       else if (formatAddress(given) !== peer && statement.former.length > 0)
         peers.set(id, { ...given, fallback: address });
     }

@@ -1,6 +1,6 @@
 /**
  * Decides when a voter is followed to a new address. While the original is down, an outdated copy of its data directory looks
- * like a move, and could help elect a leader that lacks acknowledged writes (DESIGN.md).
+ * like an address change, and could help elect a leader that lacks acknowledged writes (DESIGN.md).
  */
 import { groupLabel, type GroupId, type LogIndex, type ReplicaId } from '../../../../base/brand.js';
 import type { Clock } from '../../../../base/clock.js';
@@ -53,7 +53,7 @@ interface Inquiry {
 export class MoveGuard {
   readonly #options: MoveGuardOptions;
   readonly #inquiries = new Map<ReplicaId, Inquiry>();
-  /** Per mover, the end of each log that this replica led when it was first asked. */
+  /** Per mover, the ends of the logs that this replica leads, as of the first inquiry about that mover. */
   readonly #logEnds = new Map<ReplicaId, WeakMap<Ordered, Position>>();
 
   constructor(options: MoveGuardOptions) {
@@ -98,7 +98,7 @@ export class MoveGuard {
     this.#logEnds.delete(peer);
   }
 
-  /** Takes the message if it belongs to an inquiry about a move, and returns whether it does. */
+  /** Takes the message if it belongs to an inquiry about an address change, and returns whether it does. */
   onMessage(message: RebuildMessage): boolean {
     if (message.type === 'rebuildResponse') {
       const inquiry = [...this.#inquiries.values()].find(({ id }) => id === message.id);
@@ -110,7 +110,10 @@ export class MoveGuard {
     return true;
   }
 
-  /** Describes a local group that still depends on the log of `mover`, and takes over the semisync groups that it has led. */
+  /**
+   * Describes a local group that still depends on the log of `mover`. Also asks for the leadership of the semisync
+   * groups that `mover` has led.
+   */
   #examine(mover: ReplicaId): string | undefined {
     const { members, self } = this.#options;
     let objection: string | undefined;
