@@ -98,7 +98,7 @@ function since({ protocol }: Release): Capability {
   return protocol as Capability;
 }
 
-export const CAPABILITY = {
+export const PEER_CAPABILITY = {
   /** Serves the requests that a replica forwards for its clients. */
   forwarding: since(RELEASE_0_2),
   /** Runs the system group, and with it runtime keyspaces and users. */

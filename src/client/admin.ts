@@ -27,7 +27,7 @@ import type {
 } from './placement.js';
 import { defined, query } from './query.js';
 import type { FailoversView, Promoted, PromoteOptions, QuorumChanged, QuorumView } from './quorum.js';
-import type { Request, Requests } from './requests.js';
+import type { ClusterRequest, Requests } from './requests.js';
 import type { CertificateView, Health, KeyspaceView, Status } from './status.js';
 import type { NewUser, TokenCreated, TokenView, UserCreated, UserGrant, UserView } from './users.js';
 import type { BoundOptions } from '../base/eviction.js';
@@ -602,12 +602,12 @@ export class AdminClient {
     return this.requests.call({ kind: 'read', method: 'GET', path }, options);
   }
 
-  #change(method: Request['method'], path: string, body: Body, options: CallOptions): Promise<Body> {
+  #change(method: ClusterRequest['method'], path: string, body: Body, options: CallOptions): Promise<Body> {
     return this.requests.call({ kind: 'change', method, path, body }, options);
   }
 
   async #changeMembers(
-    { body, method, path }: Required<Pick<Request, 'body' | 'method' | 'path'>>,
+    { body, method, path }: Required<Pick<ClusterRequest, 'body' | 'method' | 'path'>>,
     goal: Goal,
     { detach = false, onProgress, signal, timeoutMs }: MemberIntentOptions,
     catchesUp: boolean,

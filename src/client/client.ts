@@ -33,7 +33,7 @@ import {
 import { checkOptions, ttlOf, type CallOptions, type OptionName } from './options.js';
 import { notKvorum } from './problems.js';
 import { defined, query } from './query.js';
-import { Requests, type Request } from './requests.js';
+import { Requests, type ClusterRequest } from './requests.js';
 import { SessionTokens } from './session-tokens.js';
 import type { Session } from './call-slots.js';
 import { authorizationOf } from './users.js';
@@ -436,7 +436,7 @@ export class KvorumClient extends AdminClient implements Disposable {
     const { consistency, readOnly = false } = options;
     const path = `${this.#root}/commands${query({ consistency })}`;
     const body = { [call]: json, ...guard, ...this.#keyPrefix.member };
-    const request: Request = readOnly
+    const request: ClusterRequest = readOnly
       ? { ...read('POST', path, consistency), body: { ...body, read_only: true } }
       : { ...write('POST', path, body, {}), isUnnamed: true, isOnce: true };
     return this.#callWithCollections(call, request, options);
@@ -500,7 +500,8 @@ export class KvorumClient extends AdminClient implements Disposable {
   /** Counts the keys of a range. A large range is counted page by page, and `timeoutMs` applies to each request. */
   async count(options: CountOptions = {}): Promise<number> {
     checkOptions('count', options, RANGE);
-    const request = (asked: string): Request => read('GET', `${this.#root}/range/count${asked}`, options.consistency);
+    const request = (asked: string): ClusterRequest =>
+      read('GET', `${this.#root}/range/count${asked}`, options.consistency);
     return await this.#walk('count', request, 'count', options);
   }
 
@@ -532,7 +533,7 @@ export class KvorumClient extends AdminClient implements Disposable {
 
   #deleteWithoutLeader(options: DeleteRangeOptions): Promise<number> {
     const all = options.all === true && this.#keyPrefix.isEmpty ? '&all=true' : '';
-    const request = (asked: string): Request => ({
+    const request = (asked: string): ClusterRequest => ({
       ...write('DELETE', `${this.#root}/range${asked}${all}`, {}, options),
       isUnnamed: true,
     });
@@ -542,7 +543,7 @@ export class KvorumClient extends AdminClient implements Disposable {
   /** Repeats a request for a range with each cursor, and adds up the `member` of the responses. */
   async #walk(
     call: string,
-    requestFor: (query: string) => Request,
+    requestFor: (query: string) => ClusterRequest,
     member: 'count' | 'deleted',
     options: CountOptions,
   ): Promise<number> {
@@ -654,16 +655,16 @@ export class KvorumClient extends AdminClient implements Disposable {
     return toItem(this.#keyPrefix.strip(body));
   }
 
-  #callSince03(call: string, request: Request, options: CallOptions): Promise<Body> {
+  #callSince03(call: string, request: ClusterRequest, options: CallOptions): Promise<Body> {
     return this.#callNewer(`${call} needs Kvorum 0.3 or newer`, request, options);
   }
 
-  #callWithCollections(call: string, request: Request, options: CallOptions): Promise<Body> {
+  #callWithCollections(call: string, request: ClusterRequest, options: CallOptions): Promise<Body> {
     return this.#callNewer(`${call} needs a version of Kvorum with collections`, request, options);
   }
 
   /** Sends a request to a route that older replicas lack, and explains their refusal. */
-  async #callNewer(needs: string, request: Request, options: CallOptions): Promise<Body> {
+  async #callNewer(needs: string, request: ClusterRequest, options: CallOptions): Promise<Body> {
     try {
       return await this.requests.call(request, options);
     } catch (error) {
@@ -687,12 +688,16 @@ export function connect(options: ConnectOptions | string): KvorumClient {
   return new KvorumClient(typeof options === 'string' ? { node: options } : options);
 }
 
-function read(method: Request['method'], path: string, consistency: ReadConsistency | undefined): Request {
+function read(
+  method: ClusterRequest['method'],
+  path: string,
+  consistency: ReadConsistency | undefined,
+): ClusterRequest {
   const forLeader = !LOCAL.has(consistency) && consistency?.startsWith('bounded') !== true;
   return { kind: 'read', method, path, forLeader };
 }
 
-function write(method: Request['method'], path: string, body: Body, { session }: BatchOptions): Request {
+function write(method: ClusterRequest['method'], path: string, body: Body, { session }: BatchOptions): ClusterRequest {
   return { kind: 'write', method, path, body, forLeader: true, isNamed: session !== undefined };
 }
 

@@ -22,7 +22,7 @@ const ATTEMPTS_SHARE = 5;
 /** The connect timeout. A host that is down does not refuse connections; it stays silent. */
 const CONNECT_MS = 1500;
 
-export interface Request {
+export interface ClusterRequest {
   /**
    * The retry class. `read` may be retried on any replica, and `write` with the same (client_id, seq). `change`, an
    * admin operation, is sent once, to the first replica that accepts the connection. `here` is sent once, to the first
@@ -62,7 +62,7 @@ export interface RequestsOptions {
 
 /** The state of a call in progress. */
 interface PendingCall {
-  readonly request: Request;
+  readonly request: ClusterRequest;
   readonly retries: RetryPolicy;
   readonly untilMs: number;
   readonly totalMs: number;
@@ -166,7 +166,7 @@ export class Requests {
     for (const { caller } of this.#named.values()) caller.close();
   }
 
-  async call(request: Request, options: CallOptions = {}): Promise<Body> {
+  async call(request: ClusterRequest, options: CallOptions = {}): Promise<Body> {
     // Many calls may share one signal.
     if (options.signal !== undefined) setMaxListeners(0, options.signal);
     if (request.kind === 'change' || request.kind === 'here') return await this.#repeat(request, null, options);
@@ -219,7 +219,7 @@ export class Requests {
     throw failure ?? new KvorumError('cannot_connect');
   }
 
-  async #repeat(request: Request, writer: WriterId | null, { signal, timeoutMs }: CallOptions): Promise<Body> {
+  async #repeat(request: ClusterRequest, writer: WriterId | null, { signal, timeoutMs }: CallOptions): Promise<Body> {
     const totalMs = timeoutMs ?? this.#options.timeoutMs;
     const untilMs = performance.now() + totalMs;
     const call: PendingCall = {
@@ -247,13 +247,13 @@ export class Requests {
     }
   }
 
-  #choose({ forLeader = false, kind }: Request): Endpoint {
+  #choose({ forLeader = false, kind }: ClusterRequest): Endpoint {
     if (kind === 'here' || this.#discovery === null) return this.#endpoints.first;
     this.#discovery.look(performance.now());
     return this.#endpoints.choose(forLeader);
   }
 
-  #rulesFor({ isNamed = false, isOnce = false, isUnnamed = false, kind }: Request): RetryRules {
+  #rulesFor({ isNamed = false, isOnce = false, isUnnamed = false, kind }: ClusterRequest): RetryRules {
     const { failover, retryWrites } = this.#options;
     if (kind === 'read') return { failover, isRead: true, repeats: 'always' };
     if (kind !== 'write')
@@ -267,7 +267,7 @@ export class Requests {
     return this.#leaderless || this.#discovery?.isLeaderless === true;
   }
 
-  #nameFor({ isNamed = false, isUnnamed = false, kind }: Request, writer: WriterId | null): Session | null {
+  #nameFor({ isNamed = false, isUnnamed = false, kind }: ClusterRequest, writer: WriterId | null): Session | null {
     if (kind !== 'write' || isNamed || isUnnamed || !this.#options.retryWrites || this.#isLeaderless) return null;
     return writer?.next() ?? null;
   }

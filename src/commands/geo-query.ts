@@ -3,7 +3,7 @@ import { HEAP, type Meter } from '../kv/collections/meter.js';
 import type { SortedSet } from '../kv/collections/sorted-set.js';
 import { REDIS_7_4_LEVEL } from '../kv/feature-level.js';
 import { box, circle, polygon, type Area } from './algorithms/geo-areas.js';
-import { positionOf, type Position } from './algorithms/geohash.js';
+import { positionOf, type Coordinates } from './algorithms/geohash.js';
 import { cStringOf, doubleOf, integerOf, wordOf } from './arguments.js';
 import type { Arguments } from './definition.js';
 import { parsePosition, parseUnit } from './geo-values.js';
@@ -52,10 +52,10 @@ class QueryParser {
   #at: number;
   #origin: 'frommember' | 'fromlonlat' | null = null;
   #shape: 'byradius' | 'bybox' | 'bypolygon' | null = null;
-  #centre: Position | null = null;
+  #centre: Coordinates | null = null;
   /** The radius, or the width and the height, in `#unit`. */
   #lengths: readonly number[] = [];
-  #vertices: Position[] = [];
+  #vertices: Coordinates[] = [];
   #unit = 1;
   #order = 0;
   #count = Infinity;

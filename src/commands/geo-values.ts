@@ -1,6 +1,6 @@
 /** The arguments and replies that the geospatial commands share: positions, units and distances. */
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
-import { isOnMap, type Position } from './algorithms/geohash.js';
+import { isOnMap, type Coordinates } from './algorithms/geohash.js';
 import { doubleOf, wordOf } from './arguments.js';
 import { NOT_A_FLOAT, type ErrorReply } from './replies.js';
 import { oneOf, word } from './syntax.js';
@@ -29,7 +29,7 @@ function fixed(value: number): string {
   return Math.abs(value) < 1e21 ? value.toFixed(6) : `${BigInt(value)}.000000`;
 }
 
-export function parsePosition(x: Uint8Array | undefined, y: Uint8Array | undefined): Position | ErrorReply {
+export function parsePosition(x: Uint8Array | undefined, y: Uint8Array | undefined): Coordinates | ErrorReply {
   const longitude = doubleOf(x);
   const latitude = doubleOf(y);
   if (longitude === null || latitude === null) return NOT_A_FLOAT;
@@ -43,7 +43,7 @@ function coordinateReply(degrees: number): Reply {
   return { double: Number(text), text };
 }
 
-export function positionReply({ latitude, longitude }: Position): Reply {
+export function positionReply({ latitude, longitude }: Coordinates): Reply {
   return [coordinateReply(longitude), coordinateReply(latitude)];
 }
 

@@ -3,7 +3,7 @@ import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import { HEAP } from '../kv/collections/meter.js';
 import type { ScoredMember } from '../kv/collections/sorted-set.js';
 import { distance } from './algorithms/geo-areas.js';
-import { geohashOf, positionOf, scoreOf, type Position } from './algorithms/geohash.js';
+import { geohashOf, positionOf, scoreOf, type Coordinates } from './algorithms/geohash.js';
 import { wordOf } from './arguments.js';
 import { defineCommands, type Run } from './definition.js';
 import { SEARCH_DEFINITIONS } from './geo-search.js';
@@ -46,7 +46,7 @@ const geodist: Run = (tx, args) => {
 };
 
 /** GEOPOS and GEOHASH, which reply with the position of each member. */
-function positions(replyOf: (position: Position) => Reply, absent: Reply): Run {
+function positions(replyOf: (position: Coordinates) => Reply, absent: Reply): Run {
   return (tx, args) => {
     const set = openSortedSet(tx, args[0]);
     const room = new ReplyRoom(tx);

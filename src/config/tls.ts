@@ -81,8 +81,8 @@ export function checkTls(context: CheckContext, places: Places): void {
 }
 
 function pathOf({ origin, value }: ResolvedValue, { env, file, workingDir }: Places): ReturnType<typeof directoryPath> {
-  const folder = origin.kind === 'file' && file !== null ? dirname(file) : '.';
-  return directoryPath(value as string, resolve(workingDir, folder), env);
+  const directory = origin.kind === 'file' && file !== null ? dirname(file) : '.';
+  return directoryPath(value as string, resolve(workingDir, directory), env);
 }
 
 /** Builds the TLS configuration from validated values; undefined if no port is encrypted. */

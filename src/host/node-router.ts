@@ -6,7 +6,7 @@ import { parseGroupId, type GroupId, type ReplicaId } from '../base/brand.js';
 import { assertDefined } from '../base/assert.js';
 import { databaseName, DATABASES } from '../base/databases.js';
 import type { KvorumError } from '../base/errors/error.js';
-import { CAPABILITY, peerSupports } from '../base/releases.js';
+import { PEER_CAPABILITY, peerSupports } from '../base/releases.js';
 import { httpUrl } from '../config/address.js';
 import type { HostPort, KeyspaceConfig, Topology } from '../config/topology.js';
 import type { Metrics } from '../observe/metrics.js';
@@ -171,7 +171,7 @@ export class NodeRouter implements Router {
     const { replica, topology, transport } = this.#options;
     if (!replica.admission.open) return;
     const peers = this.links().flatMap(({ peer }) =>
-      peerSupports(transport, peer, CAPABILITY.stopNotices) ? peer : [],
+      peerSupports(transport, peer, PEER_CAPABILITY.stopNotices) ? peer : [],
     );
     await replica.forwarding?.drain(peers, 2 * topology.timing.electionTimeoutMs[1]);
   }

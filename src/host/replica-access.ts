@@ -3,7 +3,7 @@ import type { User } from '../access/users.js';
 import { systemClock } from '../base/clock.js';
 import { systemScheduler } from '../base/scheduler.js';
 import type { KvorumError } from '../base/errors/error.js';
-import { CAPABILITY, peerLacks } from '../base/releases.js';
+import { PEER_CAPABILITY, peerLacks } from '../base/releases.js';
 import type { Topology } from '../config/topology.js';
 import type { Replica } from '../replica/loop/replica.js';
 import type { Keyspace } from '../replica/router.js';
@@ -80,7 +80,7 @@ export class ReplicaAccess {
    */
   #hasOldPeer(): boolean {
     const { transport } = this.#options;
-    return transport.status().some(({ peer }) => peerLacks(transport, peer, CAPABILITY.systemGroup));
+    return transport.status().some(({ peer }) => peerLacks(transport, peer, PEER_CAPABILITY.systemGroup));
   }
 
   /** Reloads the users after the system group has changed. */

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { Socket } from 'node:net';
 import type { HttpServer } from '../api/http/index.js';
 import type { Logger } from '../base/logger.js';
-import { CAPABILITY, versionSupports } from '../base/releases.js';
+import { PEER_CAPABILITY, versionSupports } from '../base/releases.js';
 import type { Router } from '../replica/router.js';
 import type { Beat, Relayed, ToStandIn } from './stand-in-messages.js';
 
@@ -60,7 +60,7 @@ export class StandIn {
     if (replica === null || !this.isAvailable) return;
     if (!this.#isOnShift && nowMs - this.#blockedSinceMs < BLOCKED_MS_MIN) return;
     const pulsed = replica.router.links().filter(({ encrypted, version = 0 }) => {
-      return encrypted === true && versionSupports(version, CAPABILITY.pulses);
+      return encrypted === true && versionSupports(version, PEER_CAPABILITY.pulses);
     });
     if (replica.http === null && pulsed.length === 0) return;
     const beat: Beat = { liveness: replica.router.liveness(), peers: pulsed.map(({ address }) => address) };

@@ -5,7 +5,7 @@ const STATES = ['open', 'taken', 'refused'] as const;
 export type State = (typeof STATES)[number];
 
 /** One attempt to move a key. A record is the JSON array `[state, id, key, from, to, ...droppable]`. */
-export interface Move {
+export interface KeyMove {
   readonly id: number;
   readonly key: KeyString;
   readonly from: string;
@@ -18,7 +18,7 @@ export interface Move {
 }
 
 /** Decodes a record; null if a client has stored something else under such a name. Throws SyntaxError. */
-export function parseRecord(text: string): { readonly state: State; readonly move: Move } | null {
+export function parseRecord(text: string): { readonly state: State; readonly move: KeyMove } | null {
   const fields: unknown = JSON.parse(text);
   if (!Array.isArray(fields)) return null;
   const [stored, id, ...names] = fields as readonly unknown[];

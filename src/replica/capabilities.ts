@@ -27,7 +27,7 @@ const LEADERLESS: Capabilities = {
   nearest: new Map([['bounded', 'bounded:500']]),
 };
 
-export const CAPABILITIES: Readonly<Record<EngineName, Capabilities>> = {
+export const ENGINE_CAPABILITIES: Readonly<Record<EngineName, Capabilities>> = {
   raft: {
     order: true,
     expiry: true,

@@ -66,7 +66,7 @@ export type ApiHandler = (
 
 /** Requests of the HTTP API between replicas, over the peer link. */
 export interface PeerApi {
-  /** Whether the replica had `CAPABILITY.apiRequests` on its last connection. */
+  /** Whether the replica had `PEER_CAPABILITY.apiRequests` on its last connection. */
   isSupportedBy(replica: ReplicaId): boolean;
   /** Sends the request once. `done` is called once, possibly before this method returns. */
   ask(to: ReplicaId, request: ApiRequest, timeoutMs: number, done: (outcome: ApiResponse | ApiFailure) => void): void;

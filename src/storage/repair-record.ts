@@ -1,10 +1,10 @@
 import type { GroupId, Term } from '../base/brand.js';
-import type { Position } from '../engines/log/log.js';
+import type { LogPosition } from '../engines/log/log.js';
 import type { IncarnationTable } from '../engines/messages.js';
 import type { Membership } from '../engines/raft/membership.js';
 
 /** The log position that stands in for a member's lost log, and the term below which it follows no leader. */
-export interface RejoinFloor extends Position {
+export interface RejoinFloor extends LogPosition {
   readonly ballot: Term;
 }
 

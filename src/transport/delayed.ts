@@ -92,7 +92,7 @@ class DelayedTransport extends WrappedTransport {
       onPeerBusy: () => handlers.onPeerBusy?.(),
       onPeerBlocked: (blockedMs) => handlers.onPeerBlocked?.(blockedMs),
       isAwaited: (peer) => handlers.isAwaited?.(peer) === true,
-      knownFolderOf: (peer) => handlers.knownFolderOf?.(peer) ?? null,
+      knownDirectoryIdOf: (peer) => handlers.knownDirectoryIdOf?.(peer) ?? null,
       onDisowned: (by) => handlers.onDisowned?.(by),
       onDialFailed: (peer, isAbsent) => handlers.onDialFailed?.(peer, isAbsent),
       onRefused: (by, code, text) => handlers.onRefused(by, code, text),

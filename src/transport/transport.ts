@@ -59,7 +59,7 @@ export interface AddressExchange {
   isQuarantined(peer: ReplicaId): boolean;
   isRemoved(peer: ReplicaId): boolean;
   /** Why this process of `peer` may not connect from a new address yet; null if it may. */
-  obstacleToMove(peer: ReplicaId, incarnation: number, address: string): string | null;
+  obstacleToAddressChange(peer: ReplicaId, incarnation: number, address: string): string | null;
   /** Decides `Hello.toMember`. */
   seeks(peer: ReplicaId): boolean;
   /** Reports a Hello with `toMember`, and its `toFolder`, before `admits` is asked. */
@@ -101,7 +101,7 @@ export interface TransportHandlers {
   /** Whether `peer` is a new replica that has yet to start, so that its absence is no fault. */
   isAwaited?(peer: ReplicaId): boolean;
   /** The data directory to which `peer` is bound here; null if there is none. Sent in the Hello. */
-  knownFolderOf?(peer: ReplicaId): string | null;
+  knownDirectoryIdOf?(peer: ReplicaId): string | null;
   /** Reports the Hello of an unknown replica that knows this one with another data directory. */
   onDisowned?(by: string): void;
   onPeerUp(peer: ReplicaId): void;

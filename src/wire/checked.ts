@@ -5,7 +5,7 @@ import { ElementCount } from './frame.js';
 import { messageType, type MessageName, type Messages, type MessageType } from './protobuf.js';
 import {
   FIRST_REPLICAS_MAX,
-  FOLDER_CHARS_MAX,
+  DIRECTORY_ID_CHARS_MAX,
   FRAME_ENTRIES_MAX,
   INTRODUCED_MEMBERS_MAX,
   LAYOUTS_MAX,
@@ -42,8 +42,8 @@ const ELEMENTS_MAX_OF = new Map<protobuf.Type, Readonly<Record<string, number>>>
 /** Maximum lengths of strings and bytes, by field name across all messages. */
 const BYTES_MAX: Readonly<Record<string, number>> = {
   id: REPLICA_ID_BYTES_MAX,
-  folder: FOLDER_CHARS_MAX,
-  retired: FOLDER_CHARS_MAX,
+  folder: DIRECTORY_ID_CHARS_MAX,
+  retired: DIRECTORY_ID_CHARS_MAX,
   address: PEER_ADDRESS_BYTES_MAX,
   dials: PEER_ADDRESS_BYTES_MAX,
   peer: PEER_ADDRESS_BYTES_MAX,

@@ -1,5 +1,5 @@
 import type { GroupId } from '../base/brand.js';
-import { CAPABILITY, RELEASE_0_2, versionSupports } from '../base/releases.js';
+import { PEER_CAPABILITY, RELEASE_0_2, versionSupports } from '../base/releases.js';
 import type { Entry, EntryKind } from '../engines/entry.js';
 import { isReadRoundMessage, isRelayed, type EngineMessage } from '../engines/messages.js';
 import type { ForwardProposalResponse } from '../engines/raft/messages.js';
@@ -70,17 +70,17 @@ const FORWARDING_FIELD_FIRST = 34;
 
 /** True when a peer that speaks `version` understands the message: an unknown one would cost the connection. */
 export function isSupportedIn(version: number, { message }: WireEnvelope): boolean {
-  if (!versionSupports(version, CAPABILITY.drains) && message.type === 'drain') return false;
+  if (!versionSupports(version, PEER_CAPABILITY.drains) && message.type === 'drain') return false;
   if (
-    !versionSupports(version, CAPABILITY.sizeReports) &&
+    !versionSupports(version, PEER_CAPABILITY.sizeReports) &&
     (message.type === 'sizeReport' || message.type === 'sizeQuery')
   )
     return false;
-  if (!versionSupports(version, CAPABILITY.keyUses) && message.type === 'keyUses') return false;
-  if (!versionSupports(version, CAPABILITY.diskReports) && message.type === 'diskReport') return false;
-  if (!versionSupports(version, CAPABILITY.repair) && MESSAGE_FIELDS[message.type] >= MESSAGE_FIELDS.incarnations)
+  if (!versionSupports(version, PEER_CAPABILITY.keyUses) && message.type === 'keyUses') return false;
+  if (!versionSupports(version, PEER_CAPABILITY.diskReports) && message.type === 'diskReport') return false;
+  if (!versionSupports(version, PEER_CAPABILITY.repair) && MESSAGE_FIELDS[message.type] >= MESSAGE_FIELDS.incarnations)
     return false;
-  if (!versionSupports(version, CAPABILITY.readRounds) && isReadRoundMessage(message)) return false;
+  if (!versionSupports(version, PEER_CAPABILITY.readRounds) && isReadRoundMessage(message)) return false;
   return version >= RELEASE_0_2.protocol || isKnownToFirstRelease(message);
 }
 

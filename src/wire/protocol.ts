@@ -21,7 +21,7 @@ export const TAIL_QUORUMS_MAX = 2 * (WRITE_QUORUM_MAX + 1);
 /** Maximum length of a member's state hash, as text. */
 export const HASH_BYTES_MAX = 128;
 /** Maximum length of a data directory's identity. Generated ones have 32 characters. */
-export const FOLDER_CHARS_MAX = 64;
+export const DIRECTORY_ID_CHARS_MAX = 64;
 /** Relay targets in one AppendRequest: the maximum group size. */
 export const RELAY_TO_MAX = 64;
 /** Layouts in one Hello: the maximum number of keyspaces in a topology. */

@@ -1,6 +1,6 @@
 import type { ReplicaId } from '../../base/brand.js';
 import { HASH_SLOTS } from '../../base/hash-slot.js';
-import { CAPABILITY, versionLacks } from '../../base/releases.js';
+import { PEER_CAPABILITY, versionLacks } from '../../base/releases.js';
 import type { Keyspace, Router } from '../../replica/router.js';
 import { membershipsOf } from '../../replica/routing/keyspace-admin.js';
 import { nearestFirst } from '../slot-ranges.js';
@@ -54,7 +54,7 @@ function withoutDeparting(router: Router, holders: readonly ReplicaId[]): readon
   if (departing.length === 0) return holders;
   const hasOlderPeer = router
     .links()
-    .some(({ connected, version }) => connected && versionLacks(version, CAPABILITY.yieldsSlots));
+    .some(({ connected, version }) => connected && versionLacks(version, PEER_CAPABILITY.yieldsSlots));
   return hasOlderPeer ? holders : holders.filter((id) => !departing.includes(id));
 }
 

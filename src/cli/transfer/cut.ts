@@ -9,7 +9,7 @@ import type { BackupOptions } from '../../client/admin.js';
 import type { KvorumClient } from '../../client/client.js';
 import type { KeyspaceView } from '../../client/status.js';
 import type { EngineName } from '../../config/topology.js';
-import { CAPABILITIES } from '../../replica/capabilities.js';
+import { ENGINE_CAPABILITIES } from '../../replica/capabilities.js';
 import { askForPart, namedKeyspaces, openPart, partName, splitMeanwhile } from './parts.js';
 import { RETRY_TIMEOUT_MS, withRetries } from './retries.js';
 import { Spool, type Chunks } from './spool.js';
@@ -116,7 +116,7 @@ async function survey(client: KvorumClient, names: readonly string[]): Promise<S
     return { ...part, ...activity };
   };
   const once = async (views: readonly KeyspaceView[]): Promise<Survey> => {
-    const ordered = views.filter(({ engine }) => CAPABILITIES[engine as EngineName].order);
+    const ordered = views.filter(({ engine }) => ENGINE_CAPABILITIES[engine as EngineName].order);
     // Without names, even one keyspace counts, since a MOVE may create its destination.
     if (names.length > 0 && ordered.length < 2) return { views, parts: [] };
     try {

@@ -7,7 +7,7 @@ import {
   SCORE_BITS,
   type Bounds,
   type Cell,
-  type Position,
+  type Coordinates,
 } from './geohash.js';
 import { asin, atan2, cos, sin } from './trigonometry.js';
 
@@ -19,20 +19,20 @@ const ROUNDING_MARGIN_METRES = 0.01;
 
 export interface Area {
   /** The position from which distances are measured. */
-  readonly centre: Position;
+  readonly centre: Coordinates;
   readonly bounds: Bounds;
   /** The distance from the centre to the farthest point, in metres. */
   readonly reach: number;
   /** The distance of a position from the centre, in metres; null if the position is outside. */
-  distanceOf(position: Position): number | null;
+  distanceOf(position: Coordinates): number | null;
 }
 
-function meridianDistance(one: Position, other: Position): number {
+function meridianDistance(one: Coordinates, other: Coordinates): number {
   return EARTH_RADIUS * Math.abs(other.latitude * RADIANS - one.latitude * RADIANS);
 }
 
 /** The great-circle distance in metres, by the haversine formula. */
-export function distance(one: Position, other: Position): number {
+export function distance(one: Coordinates, other: Coordinates): number {
   const across = sin((other.longitude * RADIANS - one.longitude * RADIANS) / 2);
   if (across === 0) return meridianDistance(one, other);
   const [from, to] = [one.latitude * RADIANS, other.latitude * RADIANS];
@@ -44,7 +44,7 @@ export function distance(one: Position, other: Position): number {
  * True if two positions are certainly more than `metres` apart. It spares most candidates the exact trigonometry. The
  * margin far exceeds the error of `Math`, so no result depends on the version of V8.
  */
-function isFarBeyond(one: Position, other: Position, metres: number): boolean {
+function isFarBeyond(one: Coordinates, other: Coordinates, metres: number): boolean {
   const across = Math.sin(((other.longitude - one.longitude) * RADIANS) / 2);
   const along = Math.sin(((other.latitude - one.latitude) * RADIANS) / 2);
   const scale = Math.cos(one.latitude * RADIANS) * Math.cos(other.latitude * RADIANS);
@@ -53,7 +53,7 @@ function isFarBeyond(one: Position, other: Position, metres: number): boolean {
 }
 
 /** Bounds the positions within a half-width and a half-height of the centre. The edge nearer to a pole is the wider. */
-function boundsAround({ latitude, longitude }: Position, halfWidth: number, halfHeight: number): Bounds {
+function boundsAround({ latitude, longitude }: Coordinates, halfWidth: number, halfHeight: number): Bounds {
   const rise = halfHeight / EARTH_RADIUS / RADIANS;
   const edge = latitude < 0 ? latitude - rise : latitude + rise;
   // An area that contains a pole has all longitudes.
@@ -61,7 +61,7 @@ function boundsAround({ latitude, longitude }: Position, halfWidth: number, half
   return { west: longitude - span, east: longitude + span, south: latitude - rise, north: latitude + rise };
 }
 
-export function circle(centre: Position, radius: number): Area {
+export function circle(centre: Coordinates, radius: number): Area {
   return {
     centre,
     bounds: boundsAround(centre, radius, radius),
@@ -74,7 +74,7 @@ export function circle(centre: Position, radius: number): Area {
   };
 }
 
-export function box(centre: Position, width: number, height: number): Area {
+export function box(centre: Coordinates, width: number, height: number): Area {
   const [halfWidth, halfHeight] = [width / 2, height / 2];
   return {
     centre,
@@ -89,7 +89,7 @@ export function box(centre: Position, width: number, height: number): Area {
 }
 
 /** A polygon whose edges are straight in longitude and latitude. `onVertex` is called for each step of a loop. */
-export function polygon(vertices: readonly Position[], onVertex: () => void): Area {
+export function polygon(vertices: readonly Coordinates[], onVertex: () => void): Area {
   const bounds = { west: Infinity, east: -Infinity, south: Infinity, north: -Infinity };
   let [x, y, z] = [0, 0, 0];
   for (const { latitude, longitude } of vertices) {
@@ -117,9 +117,13 @@ export function polygon(vertices: readonly Position[], onVertex: () => void): Ar
 }
 
 /** The even-odd rule: counts the edges that a ray from the position to the east crosses. */
-function encloses(vertices: readonly Position[], { latitude, longitude }: Position, onVertex: () => void): boolean {
+function encloses(
+  vertices: readonly Coordinates[],
+  { latitude, longitude }: Coordinates,
+  onVertex: () => void,
+): boolean {
   let isInside = false;
-  let to = vertices.at(-1) as Position;
+  let to = vertices.at(-1) as Coordinates;
   for (const from of vertices) {
     onVertex();
     if (from.latitude > latitude !== to.latitude > latitude) {

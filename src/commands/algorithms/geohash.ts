@@ -4,7 +4,7 @@
  */
 
 /** A position in degrees. */
-export interface Position {
+export interface Coordinates {
   readonly longitude: number;
   readonly latitude: number;
 }
@@ -30,12 +30,12 @@ const LONGITUDE_MAX = 180;
 const LATITUDE_MAX = 85.05112878;
 const BASE_32 = '0123456789bcdefghjkmnpqrstuvwxyz';
 
-export function isOnMap({ latitude, longitude }: Position): boolean {
+export function isOnMap({ latitude, longitude }: Coordinates): boolean {
   return Math.abs(longitude) <= LONGITUDE_MAX && Math.abs(latitude) <= LATITUDE_MAX;
 }
 
 /** The cell of a position. As in Redis, the eastern and the northern limit lie in cells beyond the grid. */
-export function cellOf({ latitude, longitude }: Position, bits: number, latitudeMax = LATITUDE_MAX): Cell {
+export function cellOf({ latitude, longitude }: Coordinates, bits: number, latitudeMax = LATITUDE_MAX): Cell {
   const indexOf = (degrees: number, max: number): number => Math.trunc(((degrees + max) / (2 * max)) * (1 << bits));
   return { column: indexOf(longitude, LONGITUDE_MAX), row: indexOf(latitude, latitudeMax), bits };
 }
@@ -81,7 +81,7 @@ function interleaved({ column, row }: Cell): number {
   return wordAt(16) * WORD + wordAt(0);
 }
 
-export function scoreOf(position: Position): number {
+export function scoreOf(position: Coordinates): number {
   return interleaved(cellOf(position, SCORE_BITS));
 }
 
@@ -93,7 +93,7 @@ export function scoresOf(cell: Cell): { readonly min: number; readonly end: numb
 }
 
 /** The centre of a score's cell. Any score has one, since ZADD may have stored it: it is clamped to the map. */
-export function positionOf(score: number): Position {
+export function positionOf(score: number): Coordinates {
   const low = Math.trunc(score) >>> 0;
   const high = Math.floor(Math.trunc(score) / WORD) >>> 0;
   const indexAt = (shift: number): number => gather(high >>> shift) * 0x1_0000 + gather(low >>> shift);
@@ -105,7 +105,7 @@ export function positionOf(score: number): Position {
 }
 
 /** The standard geohash, whose grid reaches the poles. Its eleventh character is always 0, as in Redis. */
-export function geohashOf(position: Position): string {
+export function geohashOf(position: Coordinates): string {
   const bits = BigInt(interleaved(cellOf(position, SCORE_BITS, 90)));
   const characters = Array.from({ length: 10 }, (_, at) => BASE_32[Number((bits >> BigInt(47 - 5 * at)) & 31n)]);
   return `${characters.join('')}0`;

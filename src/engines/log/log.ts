@@ -3,18 +3,18 @@ import { indexAfter, type LogIndex, type Term } from '../../base/brand.js';
 import type { Entry } from '../raft/messages.js';
 
 /** The index and term of a log entry. */
-export interface Position {
+export interface LogPosition {
   readonly index: LogIndex;
   readonly term: Term;
 }
 
 /** True if a log that ends at `end` is less up to date than one that ends at `other` (Raft paper §5.4.1). */
-export function isBefore(end: Position, other: Position): boolean {
+export function isBefore(end: LogPosition, other: LogPosition): boolean {
   return end.term < other.term || (end.term === other.term && end.index < other.index);
 }
 
 /** The fields that the log requires of an entry; each engine adds its own entry kinds. */
-export interface LogEntry extends Position {
+export interface LogEntry extends LogPosition {
   readonly payload: Uint8Array;
 }
 
@@ -162,7 +162,7 @@ export class RaftLog<E extends LogEntry = Entry> {
    * A2). Leader and follower both use it, so backtracking takes at most one probe per term. Terms never decrease along
    * the log, which allows a binary search.
    */
-  lastAtMost(index: LogIndex, term: Term): Position {
+  lastAtMost(index: LogIndex, term: Term): LogPosition {
     let low = 0; // Number of leading entries known to satisfy both bounds.
     let high = Math.max(0, Math.min(index - this.#baseIndex, this.#entries.length));
     while (low < high) {

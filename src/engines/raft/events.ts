@@ -1,7 +1,7 @@
 import type { LogIndex, ReplicaId, Term } from '../../base/brand.js';
 import type { Prng } from '../../base/prng.js';
 import type { RaftStatus } from '../engine.js';
-import type { Position } from '../log/log.js';
+import type { LogPosition } from '../log/log.js';
 import type { RecoveredLog } from '../log/recovery.js';
 import type { Regions } from '../regions.js';
 import type {
@@ -55,7 +55,7 @@ export interface RaftOptions {
    * The rejoin floor of a former member: the committed membership entry that removed it, or any later committed entry.
    * Passed at each start; may be ahead of the log.
    */
-  readonly floor?: Position;
+  readonly floor?: LogPosition;
   /** True for a new incarnation of a voter, which takes part in no election until its log reaches `floor`. */
   readonly hasLostVotes?: boolean;
   /**

@@ -1,5 +1,5 @@
 import type { LogIndex, ReplicaId, Term } from '../../base/brand.js';
-import { isBefore, type Position } from '../log/log.js';
+import { isBefore, type LogPosition } from '../log/log.js';
 import type { VoteRequest } from './messages.js';
 import type { Progress } from './progress.js';
 import { isListed } from './quorum.js';
@@ -11,9 +11,9 @@ import type { RaftState } from './state.js';
  * removal, stands in for the deleted state. DESIGN.md explains why that suffices.
  */
 
-const NONE: Position = { index: 0 as LogIndex, term: 0 as Term };
+const NONE: LogPosition = { index: 0 as LogIndex, term: 0 as Term };
 
-export function rejoinFloorOf({ floor = NONE }: RaftState['options']): Position {
+export function rejoinFloorOf({ floor = NONE }: RaftState['options']): LogPosition {
   return floor;
 }
 

@@ -3,7 +3,7 @@ import { indexAfter, type LogIndex, type ReplicaId } from '../../base/brand.js';
 import { commitTo } from './commit.js';
 import { followLeader, noteLeaderCommit, sendAppendResponse } from './follower.js';
 import { markForwardsUncertain } from './forwards.js';
-import type { Position } from '../log/log.js';
+import type { LogPosition } from '../log/log.js';
 import { contradicts, onContradiction, isQuarantined } from './lost-history.js';
 import type { PlacedMembership } from './membership.js';
 import type { SnapshotChunk } from './messages.js';
@@ -34,7 +34,7 @@ export function onSnapshotChunk(state: RaftState, message: SnapshotChunk): void 
 }
 
 /** Adopts a durably installed snapshot at position `at`, with its membership (rule M9). */
-export function onSnapshotInstalled(state: RaftState, at: Position, membership: PlacedMembership): void {
+export function onSnapshotInstalled(state: RaftState, at: LogPosition, membership: PlacedMembership): void {
   const { index } = at;
   state.installing = null;
   if (index <= state.applied) return; // Log replication overtook the snapshot.
@@ -46,7 +46,7 @@ export function onSnapshotInstalled(state: RaftState, at: Position, membership: 
 }
 
 /** Moves the log to a snapshot. Later entries are kept only if the entry at `index` has the same term (rule S5). */
-function restartLog(state: RaftState, { index, term }: Position, membership: PlacedMembership): void {
+function restartLog(state: RaftState, { index, term }: LogPosition, membership: PlacedMembership): void {
   assert(index > state.commit, 'a snapshot moves the log forward only');
   if (state.role !== 'follower') becomeFollower(state, state.term, null);
   const agrees = state.log.termOf(index) === term;

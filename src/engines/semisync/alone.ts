@@ -1,7 +1,7 @@
 /* Recovery from the loss of a majority: an operator makes one member the only one, with the log that it has. */
 import { indexAfter, type ReplicaId, type Term } from '../../base/brand.js';
 import { raiseCommit } from '../log/commit.js';
-import type { Position } from '../log/log.js';
+import type { LogPosition } from '../log/log.js';
 import { nextBallot } from './ballot.js';
 import { encodeEpochHeader } from './epoch-header.js';
 import { formedWith, slotOf, type Members } from './members.js';
@@ -12,12 +12,12 @@ import { becomeFollower, concludeCandidacy } from './role.js';
 import type { SemisyncState } from './state.js';
 
 /** The first entry of a forced epoch, by which earlier sessions learn that writes may be missing. */
-export function forcedOpening(position: Position): SemisyncEntry {
+export function forcedOpening(position: LogPosition): SemisyncEntry {
   return { ...position, kind: 'noop', payload: encodeEpochHeader({ lossPossible: true, writeQuorum: 0 }) };
 }
 
 /** The entry in which all members but the one in `slot` have left. */
-export function othersLeft(position: Position, members: Members, slot: number): SemisyncEntry {
+export function othersLeft(position: LogPosition, members: Members, slot: number): SemisyncEntry {
   const left = members.slots.flatMap((_, other) => (other === slot ? [] : [other]));
   return { ...position, kind: 'quorum', payload: quorumPayload(0, { ...members, left, changing: [] }) };
 }

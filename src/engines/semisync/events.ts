@@ -6,7 +6,7 @@ import type { Regions } from '../regions.js';
 import type { MemberChange } from './members.js';
 import type { PlacedQuorum, SemisyncEntry, SemisyncMessage, SnapshotChunk } from './messages.js';
 import type { SemisyncStatus } from './semisync.js';
-import type { Position } from '../log/log.js';
+import type { LogPosition } from '../log/log.js';
 
 export type { HardState } from '../raft/events.js';
 
@@ -20,7 +20,7 @@ export interface SemisyncOptions {
    */
   readonly isFounder?: boolean;
   /** The position that stands in for a lost log, in promises too unless the hard state is a rebuilding one (rejoin.ts). */
-  readonly floor?: Position;
+  readonly floor?: LogPosition;
   /** The member that leads the first epoch. */
   readonly leader: ReplicaId;
   /**

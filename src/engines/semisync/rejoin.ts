@@ -1,5 +1,5 @@
 import type { LogIndex, ReplicaId, Term } from '../../base/brand.js';
-import { isBefore, type Position } from '../log/log.js';
+import { isBefore, type LogPosition } from '../log/log.js';
 import { followersIn, mayBecomeLeader, membersOf } from './active-members.js';
 import { idsOfBoth } from './members.js';
 import type { Tail } from './messages.js';
@@ -47,7 +47,7 @@ export function logsOf(answers: ReadonlyMap<ReplicaId, Tail>): readonly Tail[] {
 
 /** The promises that may count. A floor needs a promised log that reaches it, and so holds what its member acknowledged. */
 export function backedPromises(answers: ReadonlyMap<ReplicaId, Tail>): readonly (readonly [ReplicaId, Tail])[] {
-  const endOf = ({ lastIndex: index, lastTerm: term }: Tail): Position => ({ index, term });
+  const endOf = ({ lastIndex: index, lastTerm: term }: Tail): LogPosition => ({ index, term });
   const ends = logsOf(answers).map(endOf);
   return [...answers].filter(([, tail]) => ends.some((end) => !isBefore(end, endOf(tail))));
 }

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.js';
 import type { LogIndex, ReplicaId, Term } from '../../base/brand.js';
 import { recoverLog } from '../log/recovery.js';
-import type { Position, RaftLog } from '../log/log.js';
+import type { LogPosition, RaftLog } from '../log/log.js';
 import { ElectionBackoff } from '../log/election-timeout.js';
 import { Persistence } from '../log/persistence.js';
 import type { RemoteFollowers } from '../log/relays.js';
@@ -48,7 +48,7 @@ export interface Candidacy {
   /** The log tails of the members that granted the pre-vote or the promise. */
   answers: Map<ReplicaId, Tail>;
   /** The member whose log is being adopted, and the position reached; null until the promises suffice. */
-  donor: { readonly from: ReplicaId; readonly tail: Tail; at: Position } | null;
+  donor: { readonly from: ReplicaId; readonly tail: Tail; at: LogPosition } | null;
   /** Tick at which the open request was last sent, for retransmission. */
   askedTick: number;
   /** True if a forced promotion proceeds with fewer promises than required. */

@@ -9,7 +9,7 @@ import type { ItemSource } from './types.js';
 import { PIECE, PinnedKeys } from '../merged/pinned-keys.js';
 import type { MergedState } from '../merged/state.js';
 
-export interface Position {
+export interface DottedPosition {
   readonly vector: Vector;
   readonly boots: Vector;
   readonly counter: number;
@@ -31,7 +31,7 @@ export class PinnedItems implements ItemSource {
   /** The first unread key; null at the end. */
   #next: KeyString | null = '';
 
-  constructor(state: DottedState, position: Position, have: Vector, seen: SeenRows) {
+  constructor(state: DottedState, position: DottedPosition, have: Vector, seen: SeenRows) {
     this.vector = new Map(position.vector);
     this.boots = new Map(position.boots);
     this.counter = position.counter;

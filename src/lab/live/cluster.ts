@@ -20,7 +20,7 @@ import { flipBit, repairProgress, type DiskFault } from './disk-faults.js';
 import type { Fault, Names } from './faults.js';
 import { HEALTHY_LINK, type LinkFaults } from './network.js';
 import { ReplicaProcess, type Conditions } from './replica-process.js';
-import { bodyOf, Requests, type Reply, type Request } from './requests.js';
+import { bodyOf, Requests, type Reply, type LabRequest } from './requests.js';
 import { retry } from './retry.js';
 import { INITIAL_WRITE_QUORUM, keyspaceName, LOOPBACK } from './topology.js';
 
@@ -81,7 +81,7 @@ export class LabCluster {
     for (const slot of this.#slots) this.#spawn(slot);
   }
 
-  send(name: string, request: Request): Promise<Reply> {
+  send(name: string, request: LabRequest): Promise<Reply> {
     return this.#requests.send(portOf(this.#slot(name), 'http'), request);
   }
 
@@ -310,7 +310,7 @@ export class LabCluster {
     this.#writeQuorum = followers;
   }
 
-  #askLeader(engine: OrderedEngine, request: Request): Promise<Reply> {
+  #askLeader(engine: OrderedEngine, request: LabRequest): Promise<Reply> {
     const leader = this.#leader(engine);
     if (leader === null) throw new KvorumError('no_leader', `The ${engine} keyspace has no leader`);
     return this.send(leader.name, request);

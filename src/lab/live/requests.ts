@@ -10,7 +10,7 @@ import { LOOPBACK } from './topology.js';
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
-export interface Request {
+export interface LabRequest {
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE';
   readonly path: string;
   readonly body?: JsonObject;
@@ -27,7 +27,7 @@ export interface Reply {
 }
 
 /** Sends a request to the replica of that name. Never rejects. */
-export type Send = (replica: string, request: Request) => Promise<Reply>;
+export type Send = (replica: string, request: LabRequest) => Promise<Reply>;
 
 /** Closes idle connections before a replica does, since a write sent into that race has an unknown outcome. */
 const IDLE_MS = 3000;
@@ -40,7 +40,7 @@ export class Requests {
     this.#timeoutMs = timeoutMs;
   }
 
-  send(port: number, { body, method, path, session = null, timeoutMs = this.#timeoutMs }: Request): Promise<Reply> {
+  send(port: number, { body, method, path, session = null, timeoutMs = this.#timeoutMs }: LabRequest): Promise<Reply> {
     const headers = {
       ...(body !== undefined && { 'content-type': 'application/json' }),
       ...(session !== null && { 'x-kvorum-session': session }),

@@ -34,7 +34,7 @@ interface TopologyFile {
 /** Relocates a topology to other ports and another data directory. `delays: false` drops its injected delays. */
 export function movedTopology(
   yaml: string,
-  folder: string,
+  directory: string,
   ports: readonly number[],
   { delays }: { readonly delays: boolean },
 ): TopologyFile {
@@ -47,7 +47,7 @@ export function movedTopology(
     };
     return { id, peer, http, redis, ...kept };
   });
-  return { ...file, ...(delays && network !== undefined && { network }), dataDir: join(folder, 'data'), replicas };
+  return { ...file, ...(delays && network !== undefined && { network }), dataDir: join(directory, 'data'), replicas };
 }
 
 export interface SpawnOptions {
@@ -79,14 +79,14 @@ export async function spawnTopology(yaml: string, options: SpawnOptions): Promis
 }
 
 async function spawnOnce(yaml: string, options: SpawnOptions): Promise<SpawnedCluster> {
-  const folder = mkdtempSync(resolve(options.parent, '.cluster-'));
+  const directory = mkdtempSync(resolve(options.parent, '.cluster-'));
   const { replicas } = parse(yaml) as TopologyFile;
   const ports = await (options.choosePorts ?? freePorts)(replicas.length * 3);
-  const moved = join(folder, 'topology.json');
-  writeFileSync(moved, JSON.stringify(movedTopology(yaml, folder, ports, options)));
+  const moved = join(directory, 'topology.json');
+  writeFileSync(moved, JSON.stringify(movedTopology(yaml, directory, ports, options)));
   const args = [options.executable ?? EXECUTABLE, 'start', moved, '-o', 'json'];
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] });
-  const remove = (): void => rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
+  const remove = (): void => rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
   // Clean up even if this process exits early.
   const kill = (): void => {
     child.kill('SIGKILL');

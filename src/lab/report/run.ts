@@ -176,8 +176,8 @@ async function measureEngines(request: ReportRequest, loadBefore: number): Promi
 const IN_MEMORY: readonly number[] = [0x01021994, 0x858458f6];
 
 /** True if the directory is on a RAM-backed file system, where a cluster's fsyncs would cost nothing. */
-export function isInMemory(folder: string): boolean {
-  return process.platform === 'linux' && IN_MEMORY.includes(statfsSync(folder).type);
+export function isInMemory(directory: string): boolean {
+  return process.platform === 'linux' && IN_MEMORY.includes(statfsSync(directory).type);
 }
 
 function json(value: unknown): string {

@@ -34,17 +34,20 @@ export function describeMachine(): Machine {
   };
 }
 
-/** The git commit of `folder`; null unless it is in a checkout of Kvorum itself. */
-export function commitOf(folder: string): string | null {
+/** The git commit of `directory`; null unless it is in a checkout of Kvorum itself. */
+export function commitOf(directory: string): string | null {
   try {
-    const root = git(folder, 'rev-parse', '--show-toplevel');
+    const root = git(directory, 'rev-parse', '--show-toplevel');
     const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { name?: unknown };
-    return manifest.name === 'kvorum' ? git(folder, 'describe', '--always', '--dirty', '--exclude=*') : null;
+    return manifest.name === 'kvorum' ? git(directory, 'describe', '--always', '--dirty', '--exclude=*') : null;
   } catch {
     return null;
   }
 }
 
-function git(folder: string, ...args: string[]): string {
-  return execFileSync('git', ['-C', folder, ...args], { encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] }).trim();
+function git(directory: string, ...args: string[]): string {
+  return execFileSync('git', ['-C', directory, ...args], {
+    encoding: 'utf8',
+    stdio: ['ignore', 'pipe', 'ignore'],
+  }).trim();
 }

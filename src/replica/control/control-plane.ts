@@ -1,6 +1,6 @@
 import { parseGroupId, type GroupId, type ReplicaId } from '../../base/brand.js';
 import type { Clock } from '../../base/clock.js';
-import { CAPABILITY, peerLacks, peerSupports } from '../../base/releases.js';
+import { PEER_CAPABILITY, peerLacks, peerSupports } from '../../base/releases.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import { NO_LIBRARIES } from '../../commands/libraries.js';
 import { mergingIn } from '../../config/conflicts.js';
@@ -21,7 +21,7 @@ import type { RaftMember } from '../groups/raft/member.js';
 import type { ReplicaOptions } from '../replica-options.js';
 import { AddressBook } from './members/addresses/address-book.js';
 import { openExchange } from './members/addresses/exchange.js';
-import { MoveGuard } from './members/addresses/move-guard.js';
+import { AddressChangeGuard } from './members/addresses/change-guard.js';
 import { AddressRecords } from './members/addresses/records.js';
 import { ClusterAdmission } from './founding/admission.js';
 import { ClusterLevel } from './metadata/cluster-level.js';
@@ -77,7 +77,7 @@ export class ControlPlane {
   readonly cluster: ClusterMembers;
   readonly addresses: AddressBook;
   /** Null for a replica that exchanges no addresses. */
-  readonly moveGuard: MoveGuard | null;
+  readonly addressGuard: AddressChangeGuard | null;
   readonly admission: ClusterAdmission;
   readonly level: ClusterLevel;
   readonly note: NoteKeeper;
@@ -121,7 +121,7 @@ export class ControlPlane {
     this.level = this.#createLevel();
     this.addresses = new AddressBook({ ...options, onChanged: () => this.#checkPeers() });
     this.admission = this.#createAdmission();
-    this.moveGuard = options.exchangesAddresses === true ? this.#createMoveGuard() : null;
+    this.addressGuard = options.exchangesAddresses === true ? this.#createAddressGuard() : null;
     this.#heaps = new MemberHeaps(options);
     this.accounts = this.#createAccounts();
     this.#sizeReports = this.#createSizeReports();
@@ -180,8 +180,8 @@ export class ControlPlane {
     });
   }
 
-  #createMoveGuard(): MoveGuard {
-    return new MoveGuard({
+  #createAddressGuard(): AddressChangeGuard {
+    return new AddressChangeGuard({
       ...this.#options,
       clock: this.#loop.clock,
       members: this.#loop.members,
@@ -215,7 +215,8 @@ export class ControlPlane {
     return new SizeReports({
       self,
       accounts: this.accounts,
-      peers: () => this.cluster.ids.filter((id) => id !== self && peerSupports(transport, id, CAPABILITY.sizeReports)),
+      peers: () =>
+        this.cluster.ids.filter((id) => id !== self && peerSupports(transport, id, PEER_CAPABILITY.sizeReports)),
       send: (message) => this.#loop.send(SIZES_GROUP, message),
     });
   }
@@ -250,7 +251,7 @@ export class ControlPlane {
       level: this.level,
       repair: this.repair,
       system: this.system,
-      moveGuard: this.moveGuard,
+      addressGuard: this.addressGuard,
       leadership: this.#leadership,
       sizeReports: this.#sizeReports,
       addressRecords: new AddressRecords(self, this.addresses, (peer) => this.transport.isUp(peer)),
@@ -311,7 +312,7 @@ export class ControlPlane {
       onPrepared: (children) => this.repair.onPrepared(children),
       clusterMembership: () => this.cluster.committed,
       isUp: (replica) => this.transport.isUp(replica),
-      isOlder: (replica) => peerLacks(this.transport, replica, CAPABILITY.intents),
+      isOlder: (replica) => peerLacks(this.transport, replica, PEER_CAPABILITY.intents),
       departure: this.departure,
       onIntents: () => {
         this.#followDeparture(); // A binding fence must hold from this entry on.
@@ -353,7 +354,7 @@ export class ControlPlane {
 
   /** The transport's handlers that decide which peers connect. Call it once, just before the transport starts. */
   handshake(): Handshake {
-    const { addresses, admission, moveGuard: guard } = this;
+    const { addresses, admission, addressGuard: guard } = this;
     const loop = this.#loop;
     return {
       levels: this.level,
@@ -362,7 +363,7 @@ export class ControlPlane {
       onBootstrap: (message) => loop.guarded(() => admission.onBootstrap(message, loop.clock.monotonicMs())),
       admits: (peer, folder) => admission.admits(peer, folder),
       isAwaited: (peer) => this.system?.isAwaited(peer) === true,
-      knownFolderOf: (peer) => admission.foldersOf(peer)[0] ?? null,
+      knownDirectoryIdOf: (peer) => admission.foldersOf(peer)[0] ?? null,
       onDisowned: (by) => loop.guarded(() => admission.onDisowned(by)),
       onDialFailed: (peer, isAbsent) => loop.guarded(() => admission.onDialFailed(peer, isAbsent)),
       onRefused: (by, code, text) => {

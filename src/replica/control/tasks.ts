@@ -4,7 +4,7 @@ import { RELEASE_0_6 } from '../../base/releases.js';
 import { isDigestMessage, isRebuildMessage } from '../../engines/messages.js';
 import { SIZES_GROUP, type SizeReports } from '../accounts/size-reports.js';
 import type { AnyMember } from '../groups/any-member.js';
-import type { MoveGuard } from './members/addresses/move-guard.js';
+import type { AddressChangeGuard } from './members/addresses/change-guard.js';
 import type { AddressRecords } from './members/addresses/records.js';
 import type { ClusterAdmission } from './founding/admission.js';
 import type { ClusterLevel } from './metadata/cluster-level.js';
@@ -22,7 +22,7 @@ export interface TaskParts extends Wisher {
   readonly repair: Repair;
   readonly system: SystemGroup | null;
   /** Null for a replica that exchanges no addresses. */
-  readonly moveGuard: MoveGuard | null;
+  readonly addressGuard: AddressChangeGuard | null;
   readonly addressRecords: AddressRecords;
   checkLevel(): void;
   keepNote(): void;
@@ -33,7 +33,7 @@ export interface TaskParts extends Wisher {
 }
 
 export function controlTasks(parts: TaskParts): readonly ControlTask[] {
-  const { admission, level, moveGuard, repair, sizeReports, system } = parts;
+  const { admission, level, addressGuard, repair, sizeReports, system } = parts;
   return [
     {
       name: 'admission',
@@ -61,8 +61,8 @@ export function controlTasks(parts: TaskParts): readonly ControlTask[] {
     {
       name: 'address changes',
       messages: ['rebuildRequest', 'rebuildResponse'],
-      onMessage: (_from, _name, message) => isRebuildMessage(message) && moveGuard?.onMessage(message) === true,
-      onLinkChanged: (peer) => moveGuard?.onLinkChanged(peer),
+      onMessage: (_from, _name, message) => isRebuildMessage(message) && addressGuard?.onMessage(message) === true,
+      onLinkChanged: (peer) => addressGuard?.onLinkChanged(peer),
     },
     {
       name: 'repair',
@@ -83,7 +83,7 @@ export function controlTasks(parts: TaskParts): readonly ControlTask[] {
 
 /** The duties of a replica that takes part in the system group. */
 function metadataTasks(parts: TaskParts, system: SystemGroup): readonly ControlTask[] {
-  const { addressRecords, level, moveGuard, repair } = parts;
+  const { addressRecords, level, addressGuard, repair } = parts;
   const { member, reconciler } = system;
   return [
     { name: 'coordination', everyMs: 500, when: () => system.store.leads, tick: () => system.coordinate() },
@@ -103,7 +103,7 @@ function metadataTasks(parts: TaskParts, system: SystemGroup): readonly ControlT
     {
       name: 'address records',
       when: () =>
-        moveGuard !== null && level.current >= RELEASE_0_6.level && member.caughtUp && repair.serves(SYSTEM_GROUP),
+        addressGuard !== null && level.current >= RELEASE_0_6.level && member.caughtUp && repair.serves(SYSTEM_GROUP),
       tick: () => addressRecords.check(member),
     },
   ];

@@ -1,5 +1,5 @@
 import { groupId, type ReplicaId } from '../../base/brand.js';
-import { CAPABILITY, peerSupports } from '../../base/releases.js';
+import { PEER_CAPABILITY, peerSupports } from '../../base/releases.js';
 import { AMPLE_ROOM } from '../../storage/disk-space.js';
 import type { Envelope, Transport, TransportHandlers } from '../../transport/transport.js';
 import { WrappedTransport } from '../../transport/wrapped.js';
@@ -44,7 +44,7 @@ export class DiskReportTransport extends WrappedTransport {
       },
       onPeerUp: (peer) => {
         this.#rooms.onPeerUp(peer);
-        if (peerSupports(this.inner, peer, CAPABILITY.diskReports)) this.#sent.set(peer, UNREPORTED);
+        if (peerSupports(this.inner, peer, PEER_CAPABILITY.diskReports)) this.#sent.set(peer, UNREPORTED);
         this.report();
         handlers.onPeerUp(peer);
       },

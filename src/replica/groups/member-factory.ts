@@ -1,7 +1,7 @@
 import { parseGroupId, type GroupId, type ReplicaId } from '../../base/brand.js';
 import type { Clock } from '../../base/clock.js';
 import type { KvorumError } from '../../base/errors/error.js';
-import { CAPABILITY, peerLacks, peerSupports } from '../../base/releases.js';
+import { PEER_CAPABILITY, peerLacks, peerSupports } from '../../base/releases.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import type { Libraries } from '../../commands/libraries.js';
 import type { KeyspaceConfig, LeaderlessKeyspaceConfig, SemisyncKeyspaceConfig } from '../../config/topology.js';
@@ -166,14 +166,14 @@ export class MemberFactory {
       ...(topology.storage.compression !== 'none' && {
         // While any member runs an older version, this replica may still be downgraded with its data directory.
         compresses: (members: readonly ReplicaId[]) =>
-          !members.some((id) => peerLacks(transport, id, CAPABILITY.compression)),
+          !members.some((id) => peerLacks(transport, id, PEER_CAPABILITY.compression)),
       }),
       ...(config.placement !== undefined && { rateLimiter: this.#rateLimiter }),
       smallestHeapBytes: () => this.#host.smallestHeapBytes(group),
       libraries: () => this.#host.libraries(),
-      knowsRuns: (peer: ReplicaId) => peerSupports(transport, peer, CAPABILITY.runSnapshots),
-      canDrain: (peer: ReplicaId) => peerSupports(transport, peer, CAPABILITY.drains),
-      answersProbes: (peer: ReplicaId) => peerSupports(transport, peer, CAPABILITY.snapshotProbes),
+      knowsRuns: (peer: ReplicaId) => peerSupports(transport, peer, PEER_CAPABILITY.runSnapshots),
+      canDrain: (peer: ReplicaId) => peerSupports(transport, peer, PEER_CAPABILITY.drains),
+      answersProbes: (peer: ReplicaId) => peerSupports(transport, peer, PEER_CAPABILITY.snapshotProbes),
       wake: this.#host.wakerOf(group),
       dueMs: (nowMs: number) => this.#host.dueMs(nowMs),
       keepAlive: () => this.#host.keepAlive(),
@@ -198,7 +198,8 @@ export class MemberFactory {
     check: () => this.#clusterTime().check(),
     knows: (peer) => this.#clusterTime().knows(peer),
     isDue: (to, hasExpiries) =>
-      peerSupports(this.#options.transport, to, CAPABILITY.transactions) && this.#clusterTime().isDue(to, hasExpiries),
+      peerSupports(this.#options.transport, to, PEER_CAPABILITY.transactions) &&
+      this.#clusterTime().isDue(to, hasExpiries),
   };
 
   /** True if the group's reads and batches go in rounds with those of other groups. A lone group batches by itself. */
@@ -224,7 +225,7 @@ export class MemberFactory {
       pacer: this.#shares(config) ? this.#pacer : undefined,
       readRounds: this.#shares(config) ? this.#host.readRounds : undefined,
       uncountedTicks: () => this.#host.ticks.uncounted,
-      assumesPromises: (peer) => peerLacks(transport, peer, CAPABILITY.leasePromises),
+      assumesPromises: (peer) => peerLacks(transport, peer, PEER_CAPABILITY.leasePromises),
       folderOf: (peer) => transport.folderOf(peer),
       onFailedAfterNotice: (error) => this.#host.onFailedAfterNotice(error),
       ...(onApplied === undefined ? {} : { onApplied: (entry: Entry) => onApplied(group, entry) }),
@@ -244,7 +245,7 @@ export class MemberFactory {
       isUnformed,
       isFounder,
       isPlaced: config.placement !== undefined,
-      isOld: (peer) => peerLacks(transport, peer, CAPABILITY.semisyncMembers),
+      isOld: (peer) => peerLacks(transport, peer, PEER_CAPABILITY.semisyncMembers),
       writeQuorum: config.writeQuorum,
       store: storage.checkpoint(group),
       lostWrites: storage.lostWrites,
@@ -309,7 +310,7 @@ export class MemberFactory {
       store: storage.checkpoint(group, 'none'),
       time: this.#clusterTime(),
       rounds: (this.#rounds ??= new GossipRounds(topology.timing.gossipMs, prng.fork('gossip'))),
-      quiescesWith: quiesces ? (peer) => peerSupports(transport, peer, CAPABILITY.leaderlessQuiescence) : null,
+      quiescesWith: quiesces ? (peer) => peerSupports(transport, peer, PEER_CAPABILITY.leaderlessQuiescence) : null,
       state: stateOptions(config),
       protocol: {
         ...protocolOptions(topology, prng.fork(group), leaderlessLimits),

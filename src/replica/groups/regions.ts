@@ -1,5 +1,5 @@
 import type { ReplicaId } from '../../base/brand.js';
-import { CAPABILITY, peerSupports, type PeerVersions } from '../../base/releases.js';
+import { PEER_CAPABILITY, peerSupports, type PeerVersions } from '../../base/releases.js';
 import type { Regions } from '../../engines/regions.js';
 
 export interface KnownRegions {
@@ -26,6 +26,6 @@ export class EngineRegions implements Regions {
   }
 
   relays(member: ReplicaId): boolean {
-    return !this.isSingle && peerSupports(this.#transport, member, CAPABILITY.relays);
+    return !this.isSingle && peerSupports(this.#transport, member, PEER_CAPABILITY.relays);
   }
 }

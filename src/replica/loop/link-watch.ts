@@ -1,5 +1,5 @@
 import type { GroupId, ReplicaId } from '../../base/brand.js';
-import { CAPABILITY, peerSupports } from '../../base/releases.js';
+import { PEER_CAPABILITY, peerSupports } from '../../base/releases.js';
 import type { Topology } from '../../config/topology.js';
 import type { Transport } from '../../transport/transport.js';
 import type { GroupMember } from '../groups/group-member.js';
@@ -167,7 +167,7 @@ export class LinkWatch {
     });
     this.#saysBusy = false;
     // An older peer always watches closely, and a disconnected peer may be an older one.
-    if (this.#watched.some(({ peer }) => !peerSupports(transport, peer, CAPABILITY.busyPings))) this.onPeerBusy();
+    if (this.#watched.some(({ peer }) => !peerSupports(transport, peer, PEER_CAPABILITY.busyPings))) this.onPeerBusy();
   }
 
   #judge(watched: Watched, ticks: number): void {

@@ -2,7 +2,7 @@ import type { GroupId, ReplicaId } from '../../base/brand.js';
 import { assert, assertDefined } from '../../base/assert.js';
 import { systemClock, type Clock } from '../../base/clock.js';
 import { KvorumError, toKvorumError } from '../../base/errors/error.js';
-import { CAPABILITY, peerSupports } from '../../base/releases.js';
+import { PEER_CAPABILITY, peerSupports } from '../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { limitsOf } from '../../commands/budget.js';
 import {
@@ -16,7 +16,7 @@ import {
 import type { Envelope, Transport } from '../../transport/transport.js';
 import type { Accounts } from '../accounts/accounts.js';
 import type { AddressBook } from '../control/members/addresses/address-book.js';
-import type { MoveGuard } from '../control/members/addresses/move-guard.js';
+import type { AddressChangeGuard } from '../control/members/addresses/change-guard.js';
 import type { ClusterAdmission } from '../control/founding/admission.js';
 import type { ClusterLevel } from '../control/metadata/cluster-level.js';
 import type { ClusterMembers } from '../control/members/cluster-members.js';
@@ -67,7 +67,7 @@ export class Replica implements ReplicaView {
   readonly cluster: ClusterMembers;
   readonly addresses: AddressBook;
   /** Null for a replica that exchanges no addresses. */
-  readonly moveGuard: MoveGuard | null;
+  readonly moveGuard: AddressChangeGuard | null;
   readonly accounts: Accounts;
   readonly departure: Departure;
   readonly level: ClusterLevel;
@@ -127,7 +127,7 @@ export class Replica implements ReplicaView {
     const options = (this.#options = { ...given, transport: control.transport });
     this.cluster = control.cluster;
     this.addresses = control.addresses;
-    this.moveGuard = control.moveGuard;
+    this.moveGuard = control.addressGuard;
     this.accounts = control.accounts;
     this.departure = control.departure;
     this.level = control.level;
@@ -285,7 +285,7 @@ export class Replica implements ReplicaView {
       clock: this.#clock,
       prng,
       timeoutMs: topology.timing.electionTimeoutMs[0] / 2,
-      canAsk: (peer) => peerSupports(transport, peer, CAPABILITY.readRounds),
+      canAsk: (peer) => peerSupports(transport, peer, PEER_CAPABILITY.readRounds),
       nameFor: (peer, group) => this.#control.nameFor(peer, group),
       memberNamed: (name, peer) => {
         const member = this.#control.activeMemberNamed(name, peer);
@@ -331,9 +331,9 @@ export class Replica implements ReplicaView {
       requestTimeoutMs: topology.timing.requestTimeoutMs,
       sessionWaitMs: topology.session.waitMs,
       leaderWaitMs: leaderWaitMsOf(topology.timing),
-      canAsk: (peer) => peerSupports(transport, peer, CAPABILITY.forwarding),
-      runsCalls: (peer) => peerSupports(transport, peer, CAPABILITY.readCalls),
-      canPoll: (peer) => peerSupports(transport, peer, CAPABILITY.keyPolls),
+      canAsk: (peer) => peerSupports(transport, peer, PEER_CAPABILITY.forwarding),
+      runsCalls: (peer) => peerSupports(transport, peer, PEER_CAPABILITY.readCalls),
+      canPoll: (peer) => peerSupports(transport, peer, PEER_CAPABILITY.keyPolls),
       send: (group, message) => {
         this.#outbox.addNamed(group, message);
         this.#turns.wake();

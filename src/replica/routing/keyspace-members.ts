@@ -1,7 +1,7 @@
 /** Routes a membership request: to the reconciler, or, if it names one of several keyspaces, straight to that keyspace. */
 import { systemClock } from '../../base/clock.js';
 import { KvorumError, toKvorumError } from '../../base/errors/error.js';
-import { CAPABILITY, versionLacks } from '../../base/releases.js';
+import { PEER_CAPABILITY, versionLacks } from '../../base/releases.js';
 import type { KeyspaceOutcome, MemberRequest, MemberStep } from '../member-control.js';
 import type { Keyspace, MembershipRequest, Router } from '../router.js';
 import { changeMembership } from './keyspace-admin.js';
@@ -26,7 +26,7 @@ export async function changeMembers(
   // Replicas of 0.1 have no system group, which may then lack the majority to record an intent.
   const members = router
     .links()
-    .some(({ connected, version }) => connected && versionLacks(version, CAPABILITY.systemGroup))
+    .some(({ connected, version }) => connected && versionLacks(version, PEER_CAPABILITY.systemGroup))
     ? undefined
     : system?.members;
   const isWhole = only === undefined || (able.length === 1 && system?.isCreated(only.name) !== true);

@@ -1,6 +1,6 @@
 import type { ReplicaId } from '../../base/brand.js';
 import { parseDatabaseName } from '../../base/databases.js';
-import { CAPABILITY, peerLacks } from '../../base/releases.js';
+import { PEER_CAPABILITY, peerLacks } from '../../base/releases.js';
 import type { Layout } from '../../base/layout.js';
 import { backgroundScheduler, type Scheduler } from '../../base/scheduler.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
@@ -117,7 +117,7 @@ export class Lineages {
     const { replica, transport } = this.#options;
     const peers = replica.cluster.ids.filter((id) => id !== replica.self);
     for (const id of peers.filter((peer) => transport.isUp(peer))) {
-      if (peerLacks(transport, id, CAPABILITY.positions)) this.#older.add(id);
+      if (peerLacks(transport, id, PEER_CAPABILITY.positions)) this.#older.add(id);
       else this.#older.delete(id);
     }
     return peers.some((id) => this.#older.has(id));

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { ReplicaId } from '../../base/brand.js';
 import { systemClock, type Clock } from '../../base/clock.js';
 import { KvorumError } from '../../base/errors/error.js';
-import { CAPABILITY, peerLacks, peerSupports } from '../../base/releases.js';
+import { PEER_CAPABILITY, peerLacks, peerSupports } from '../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { NO_LIBRARIES } from '../../commands/libraries.js';
 import { plainRuleOf } from '../../config/conflicts.js';
@@ -65,7 +65,7 @@ export class ReplicaKeyspaces {
       replica,
       replicas: options.replicas,
       ...(scheduler && { scheduler }),
-      older: (members) => members.find((id) => peerLacks(transport, id, CAPABILITY.transactions)),
+      older: (members) => members.find((id) => peerLacks(transport, id, PEER_CAPABILITY.transactions)),
       draining: () => options.draining(),
       joining: () => this.joining,
       admissionError: () => this.admissionError(),
@@ -86,7 +86,7 @@ export class ReplicaKeyspaces {
       level: () => replica.level.current,
       nowMs: () => replica.time.expiryMs(0),
       libraries: () => replica.system?.libraries.current ?? NO_LIBRARIES,
-      canAsk: (id) => !peerLacks(transport, id, CAPABILITY.partitionLeaders),
+      canAsk: (id) => !peerLacks(transport, id, PEER_CAPABILITY.partitionLeaders),
       remote: (config, group) => {
         const { engine, reads } = config;
         return new RemotePartition({
@@ -121,7 +121,7 @@ export class ReplicaKeyspaces {
 
   #followSystem(group: SystemGroup, store: Keyspace, forwarder: Forwarder): SystemControl {
     const { clock, mintClientId, replica, scheduler, topology, transport } = this.#options;
-    const isCurrent = (id: ReplicaId, capability = CAPABILITY.systemGroup): boolean =>
+    const isCurrent = (id: ReplicaId, capability = PEER_CAPABILITY.systemGroup): boolean =>
       peerSupports(transport, id, capability);
     const barrier = new MetadataBarrier({
       topology,
@@ -139,7 +139,9 @@ export class ReplicaKeyspaces {
       store,
       awaitPropagation: () => barrier.wait(),
       cachedAtPeers: (hashes, minRevision) => {
-        const peers = replica.cluster.ids.filter((id) => id !== replica.self && isCurrent(id, CAPABILITY.readCalls));
+        const peers = replica.cluster.ids.filter(
+          (id) => id !== replica.self && isCurrent(id, PEER_CAPABILITY.readCalls),
+        );
         return cachedAtPeers(forwarder, peers, hashes, minRevision);
       },
       keyspace: (name) => this.keyspace(name),

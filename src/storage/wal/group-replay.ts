@@ -4,10 +4,10 @@ import type { HardState } from '../../engines/raft/events.js';
 import type { MembershipPair } from '../../engines/raft/membership.js';
 import type { Entry } from '../../engines/raft/messages.js';
 import type { RecoveredGroup } from '../storage.js';
-import type { GroupHead, Position } from './unit-decoder.js';
+import type { GroupHead, EntryPosition } from './unit-decoder.js';
 import type { StoredRecord } from './unit-encoder.js';
 
-const ZERO: Position = { index: logIndex(0), term: term(0) };
+const ZERO: EntryPosition = { index: logIndex(0), term: term(0) };
 
 /**
  * Replays the log records of one group. Because old segments are deleted, the first remaining one may start anywhere in
@@ -18,7 +18,7 @@ export class GroupReplay {
   readonly #group: GroupId;
   #hardState: HardState | null = null;
   #memberships: MembershipPair | null = null;
-  #base: Position = ZERO;
+  #base: EntryPosition = ZERO;
   /** Index of `entries[0]`, or of the next entry when there is none. */
   #start = 1;
   readonly #entries: Entry[] = [];
@@ -94,7 +94,7 @@ export class GroupReplay {
   }
 
   /** Drops the entries and returns true if `position` lies beyond the log or conflicts with it (rule S5). */
-  #reset(position: Position): boolean {
+  #reset(position: EntryPosition): boolean {
     const known = position.index === this.#base.index ? this.#base.term : this.#termAt(position.index);
     const beyond = position.index > this.lastIndex;
     if (!beyond && (known === null || known === position.term)) return false;
@@ -105,7 +105,7 @@ export class GroupReplay {
   }
 
   /** Restarts the log at a checkpoint of another history: the only case in which the base moves back. */
-  #restart({ index, term }: Position): void {
+  #restart({ index, term }: EntryPosition): void {
     this.#base = { index, term };
     this.#start = indexAfter(index);
     this.#entries.length = 0;

@@ -3,13 +3,13 @@ import { logIndex, parseOriginLog, term, type GroupId, type LogIndex } from '../
 import type { HardState } from '../../engines/raft/events.js';
 import type { MembershipPair } from '../../engines/raft/membership.js';
 import type { RecoveredGroup } from '../storage.js';
-import type { GroupHead, Position } from './unit-decoder.js';
+import type { GroupHead, EntryPosition } from './unit-decoder.js';
 import { deleteLogsOf, isReset, type StoredRecord } from './unit-encoder.js';
 
 interface LiveGroup {
   hardState: HardState | null;
   memberships: MembershipPair | null;
-  base: Position;
+  base: EntryPosition;
   lastIndex: LogIndex;
   /** The base index known to be on disk; only this permits deleting segments. */
   durableBase: LogIndex;
@@ -77,7 +77,7 @@ export class LiveGroups {
   }
 
   /** The last positions of a group's own log and of its origins' logs. */
-  endsOf(group: GroupId): readonly (Position & { readonly log: GroupId })[] {
+  endsOf(group: GroupId): readonly (EntryPosition & { readonly log: GroupId })[] {
     return [...this.#groups]
       .filter(([log]) => log === group || parseOriginLog(log)?.group === group)
       .map(([log, { base, lastIndex }]) => ({ log, index: lastIndex, term: base.term }));
@@ -106,12 +106,12 @@ export class LiveGroups {
   }
 
   /** Restarts a group's log on another history, whose old segments are kept until the new one has passed them. */
-  #restart(group: LiveGroup, position: Position): void {
+  #restart(group: LiveGroup, position: EntryPosition): void {
     this.#moveTo(group, position);
     if (position.index < group.durableBase) group.durableBase = position.index;
   }
 
-  #moveTo(group: LiveGroup, position: Position): void {
+  #moveTo(group: LiveGroup, position: EntryPosition): void {
     group.base = { index: position.index, term: position.term };
     group.lastIndex = position.index;
   }

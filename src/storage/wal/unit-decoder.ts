@@ -12,7 +12,7 @@ const UnitType = messageType('log.Unit');
 const GROUP = /^.+\/\d+(?:@.+~[^~]+)?$/s;
 const KINDS: readonly EntryKind[] = ['noop', 'commands', 'membership', 'quorum'];
 
-export interface Position {
+export interface EntryPosition {
   readonly index: LogIndex;
   readonly term: ReturnType<typeof term>;
 }
@@ -21,7 +21,7 @@ export interface GroupHead {
   readonly group: GroupId;
   readonly hardState: HardState | null;
   readonly memberships: MembershipPair | null;
-  readonly base: Position;
+  readonly base: EntryPosition;
   readonly lastIndex: LogIndex;
 }
 
@@ -110,7 +110,7 @@ function decodeHardState(value: Messages['log.HardState'] | null): {
   };
 }
 
-function decodePosition(value: Messages['log.Position'] | null): Position {
+function decodePosition(value: Messages['log.Position'] | null): EntryPosition {
   return { index: logIndex(value?.index ?? 0), term: term(value?.term ?? 0) };
 }
 

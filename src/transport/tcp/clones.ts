@@ -12,7 +12,7 @@ export const DISPUTED = 'a peer is connected to another process of this replica'
 export type Holder = number | 'unasked' | null;
 
 /** The answer to a process that states a new address. Only a duplicate gives up its other links. */
-export interface MoveRefusal {
+export interface AddressRefusal {
   readonly code: 'duplicate_replica' | 'wrong_recipient';
   readonly text: string;
 }

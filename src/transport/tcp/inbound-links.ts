@@ -1,6 +1,6 @@
 import { assertDefined } from '../../base/assert.js';
 import type { ReplicaId } from '../../base/brand.js';
-import { CAPABILITY, versionSupports } from '../../base/releases.js';
+import { PEER_CAPABILITY, versionSupports } from '../../base/releases.js';
 import { decodeFrame, encodeBlocked, encodeFrames, encodePong, type DecodedFrame } from '../../wire/codec.js';
 import {
   admissionText,
@@ -109,10 +109,10 @@ export class InboundLinks {
   reportBlocked(peer: ReplicaId, notice: BlockNotice, keepAlives: readonly Envelope[], sendsPulses: boolean): void {
     const inbound = this.byPeer.get(peer);
     if (inbound === undefined || inbound.connection.stream.queuedBytes > 0) return;
-    if (!versionSupports(inbound.version, CAPABILITY.blockedNotices)) return void this.pong(inbound);
+    if (!versionSupports(inbound.version, PEER_CAPABILITY.blockedNotices)) return void this.pong(inbound);
     const { stream } = inbound.connection;
     // A TLS stream takes no further notice during this block, so without pulses one has to cover all of it.
-    const hasPulses = sendsPulses && versionSupports(inbound.version, CAPABILITY.pulses);
+    const hasPulses = sendsPulses && versionSupports(inbound.version, PEER_CAPABILITY.pulses);
     const silenceMs = hasPulses ? FIRST_PULSE_MS + notice.intervalMs : Infinity;
     const repeatMs = Math.min(notice.repeatMs, stream.certificate === undefined ? PAUSE_MS_MAX : silenceMs);
     const messages = keepAlives.length === 0 ? [] : encodeFrames(keepAlives).buffers;
@@ -213,7 +213,7 @@ export class InboundLinks {
     connection.established = true;
     connection.decoder.bodyBytesMax = FRAME_BODY_BYTES_MAX;
     connection.stream.write([frame]);
-    this.context.onFolder(peer, hello.folder);
+    this.context.onDirectoryId(peer, hello.folder);
     this.context.onPeerSeen(peer);
   }
 

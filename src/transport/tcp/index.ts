@@ -16,7 +16,7 @@ import type {
   PeerLinkStatus,
   TransportHandlers,
 } from '../transport.js';
-import { Clones, type Holder, type MoveRefusal } from './clones.js';
+import { Clones, type Holder, type AddressRefusal } from './clones.js';
 import { InboundLinks } from './inbound-links.js';
 import type { LinkContext } from './link-context.js';
 import type { TcpAddress, TcpPeer, TcpTransport, TcpTransportOptions } from './options.js';
@@ -237,7 +237,7 @@ class TcpLinks implements TcpTransport {
       },
       onPeerSeen: (peer) => this.outbound.get(peer)?.nudge(),
       onPeerBlocked: (peer) => this.running?.inbound.noteAlive(peer),
-      onFolder: (peer, name) => this.onFolder(peer, name),
+      onDirectoryId: (peer, name) => this.onDirectoryId(peer, name),
     };
   }
 
@@ -256,7 +256,7 @@ class TcpLinks implements TcpTransport {
     return problemAt(isShared && typeof address !== 'string' ? address.host : null);
   }
 
-  private cloneProblem({ address, from, incarnation }: Hello): MoveRefusal | null {
+  private cloneProblem({ address, from, incarnation }: Hello): AddressRefusal | null {
     const peer = from as ReplicaId;
     const link = this.outbound.get(peer);
     const exchange = this.running?.context.handlers.addresses;
@@ -268,7 +268,7 @@ class TcpLinks implements TcpTransport {
     if (duplicate !== null) return { code: 'duplicate_replica', text: duplicate };
     // A process that answers at the dialled address, as behind a proxy, has no new address for this replica.
     if (link.isUp && link.incarnation === incarnation) return null;
-    const obstacle = exchange.obstacleToMove(peer, incarnation, address);
+    const obstacle = exchange.obstacleToAddressChange(peer, incarnation, address);
     if (obstacle === null) return null;
     const { self } = this.options;
     const text =
@@ -285,7 +285,7 @@ class TcpLinks implements TcpTransport {
   }
 
   /** Records a peer's data directory. If it changed, closes the old links, whose messages must not arrive any more. */
-  private onFolder(peer: ReplicaId, folder: string | null): void {
+  private onDirectoryId(peer: ReplicaId, folder: string | null): void {
     const before = this.folders.get(peer) ?? folder;
     this.folders.set(peer, folder);
     if (before === folder) return;

@@ -6,7 +6,7 @@ import type { TransportHandlers } from '../transport.js';
 import type { RateLimitedLog } from './rate-limited-log.js';
 import type { ByteStream, StreamNetwork } from './streams.js';
 import type { LinkTimings } from './timings.js';
-import type { MoveRefusal } from './clones.js';
+import type { AddressRefusal } from './clones.js';
 
 /** The configuration and callbacks that all links of one transport share. */
 export interface LinkContext {
@@ -23,7 +23,7 @@ export interface LinkContext {
   /** Why a connection's certificate does not identify `id`; null if it does, or the connection is plaintext. */
   certificateProblem(stream: ByteStream, id: string, stated?: string): string | null;
   /** Why the sender of a Hello may be a clone of a peer; null if it counts as that peer. */
-  cloneProblem(hello: Hello): MoveRefusal | null;
+  cloneProblem(hello: Hello): AddressRefusal | null;
   /** Whether a peer other than `except` refuses this process as a duplicate. This process then keeps no link. */
   isDisputed(except?: ReplicaId): boolean;
   onDisputed(): void;
@@ -34,5 +34,5 @@ export interface LinkContext {
   /** Reports a peer that is blocked, and so may send nothing on its own connection. */
   onPeerBlocked(peer: ReplicaId): void;
   /** A handshake was accepted; `folder` names the peer's data directory. */
-  onFolder(peer: ReplicaId, folder: string | null): void;
+  onDirectoryId(peer: ReplicaId, folder: string | null): void;
 }

@@ -1,6 +1,6 @@
 import type { AddressStatement } from '../../base/addresses.js';
 import { assert } from '../../base/assert.js';
-import { CAPABILITY, versionSupports } from '../../base/releases.js';
+import { PEER_CAPABILITY, versionSupports } from '../../base/releases.js';
 import { formatAddress } from '../../config/address.js';
 import {
   decodeFrame,
@@ -152,7 +152,7 @@ export class OutboundLink {
   /** Sends the address statements if they have changed, or `again`. */
   sendStatements(again = false): void {
     const statements = this.context.handlers.addresses?.statements();
-    if (statements === undefined || !this.isUp || !versionSupports(this.version, CAPABILITY.addresses)) return;
+    if (statements === undefined || !this.isUp || !versionSupports(this.version, PEER_CAPABILITY.addresses)) return;
     if ((again || statements !== this.stated) && this.sendFrame(encodeStatements(statements))) this.stated = statements;
   }
 
@@ -265,7 +265,7 @@ export class OutboundLink {
     const { levels } = handlers;
     const heapMib = handlers.heaps?.ownMiB ?? 0;
     const hello = helloOf(identity, this.peer.id, this.nonce);
-    const toFolder = handlers.knownFolderOf?.(this.peer.id) ?? null;
+    const toFolder = handlers.knownDirectoryIdOf?.(this.peer.id) ?? null;
     const optional = {
       ...(levels && { levels }),
       ...(heapMib > 0 && { heapMib }),
@@ -317,7 +317,7 @@ export class OutboundLink {
     this.hasFailed = this.isDisputed = false;
     this.dialsUs = answer.dials ?? null;
     this.version = answer.version;
-    this.context.onFolder(this.peer.id, answer.folder);
+    this.context.onDirectoryId(this.peer.id, answer.folder);
     if (this.everUp) this.counters.reconnects++;
     this.everUp = true;
     this.context.log.info('peer_connected', { peer: this.peer.id, address: this.address, version: answer.version });

@@ -43,7 +43,7 @@ export const UPGRADE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replica/groups/member-factory.js',
-        find: 'peerSupports(transport, peer, CAPABILITY.runSnapshots)',
+        find: 'peerSupports(transport, peer, PEER_CAPABILITY.runSnapshots)',
         replace: 'true',
       },
     ],

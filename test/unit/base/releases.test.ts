@@ -3,7 +3,7 @@ import t from 'tap';
 import { COLLECTIONS_MAGIC, LEVEL_3_MAGIC, INCREMENT_MAGIC, LONG_KEYS_MAGIC } from '../../../src/backup/documents.js';
 import { replicaId } from '../../../src/base/brand.js';
 import {
-  CAPABILITY,
+  PEER_CAPABILITY,
   CURRENT_RELEASE,
   peerLacks,
   peerSupports,
@@ -58,11 +58,13 @@ t.test('no number falls from one release to the next', async (t) => {
 
 t.test('a peer that is down neither supports nor lacks a capability', async (t) => {
   const answers = (version: number): boolean[] =>
-    [peerSupports, peerLacks].map((ask) => ask({ versionOf: () => version }, replicaId('n2'), CAPABILITY.readCalls));
+    [peerSupports, peerLacks].map((ask) =>
+      ask({ versionOf: () => version }, replicaId('n2'), PEER_CAPABILITY.readCalls),
+    );
   t.strictSame(answers(0), [false, false]);
   t.strictSame(answers(6), [false, true]);
   t.strictSame(answers(8), [true, false]);
   t.strictSame(answers(9), [true, false]);
-  t.notOk(versionSupports(undefined, CAPABILITY.readCalls), 'a peer that was never connected');
-  t.notOk(versionLacks(undefined, CAPABILITY.readCalls));
+  t.notOk(versionSupports(undefined, PEER_CAPABILITY.readCalls), 'a peer that was never connected');
+  t.notOk(versionLacks(undefined, PEER_CAPABILITY.readCalls));
 });

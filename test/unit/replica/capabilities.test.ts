@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { CAPABILITIES } from '../../../src/replica/capabilities.js';
+import { ENGINE_CAPABILITIES } from '../../../src/replica/capabilities.js';
 import { LEVELS } from '../../../src/replica/router.js';
 import { projectRoot } from '../../fixtures/project-root.js';
 
@@ -29,7 +29,7 @@ t.test('docs/guarantees.md shows how each engine reads at each level', async (t)
   for (const [level, [, raft, semisync, leaderless]] of rows) {
     const readBy = (engine: 'raft' | 'semisync' | 'lww'): string | undefined => {
       if (level === 'bounded:<ms>') return 'bounded'; // Every engine has it, with a number.
-      return CAPABILITIES[engine].reads.get(level) ?? CAPABILITIES[engine].aliases.get(level);
+      return ENGINE_CAPABILITIES[engine].reads.get(level) ?? ENGINE_CAPABILITIES[engine].aliases.get(level);
     };
     t.equal(readBy('raft'), raft, `raft ${level}`);
     t.equal(readBy('semisync'), semisync, `semisync ${level}`);

@@ -291,7 +291,7 @@ t.test('the bootstrap learns of absent peers and of a former cluster through the
   const events: unknown[] = [];
   await createDelayedTransport(wire, { self: N1, rangeMs: [5, 9], seed: 1 }).start(
     Object.assign(new Recorder(), {
-      knownFolderOf: (peer: ReplicaId) => `folder of ${peer}`,
+      knownDirectoryIdOf: (peer: ReplicaId) => `folder of ${peer}`,
       onDialFailed: (peer: ReplicaId, isAbsent: boolean) => events.push(['dial failed', peer, isAbsent]),
       onDisowned: (by: string) => events.push(['disowned', by]),
     }),
@@ -302,7 +302,7 @@ t.test('the bootstrap learns of absent peers and of a former cluster through the
     ['dial failed', 'n2', true],
     ['disowned', 'n3'],
   ]);
-  t.equal(wire.peers.knownFolderOf?.(N2), 'folder of n2');
+  t.equal(wire.peers.knownDirectoryIdOf?.(N2), 'folder of n2');
 });
 
 t.test('how long a message waits may depend on its sender', async (t) => {

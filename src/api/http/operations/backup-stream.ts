@@ -8,7 +8,7 @@ import { FRAME, ITEMS_BYTES, sealFrame, sealJson } from '../../../backup/frames.
 import { ItemWriter } from '../../../backup/items.js';
 import { checksumOf, KeyWriter } from '../../../backup/key-digest.js';
 import { LONG_KEYS_LEVEL } from '../../../kv/feature-level.js';
-import { CAPABILITIES } from '../../../replica/capabilities.js';
+import { ENGINE_CAPABILITIES } from '../../../replica/capabilities.js';
 import type { KeyKind, StateCopy } from '../../../replica/group-admin.js';
 import type { Keyspace, Router } from '../../../replica/router.js';
 import { statusOf } from '../../../replica/routing/keyspace-admin.js';
@@ -91,7 +91,7 @@ function headOf(router: Router, place: PartPlace, copy: StateCopy, earlier: Earl
   return {
     ...place,
     revision,
-    ...(CAPABILITIES[place.engine].order && sinceOf(history, revision, earlier)),
+    ...(ENGINE_CAPABILITIES[place.engine].order && sinceOf(history, revision, earlier)),
     ...(copy.isImporting === true && { importing: true }),
     replica: router.self,
     taken_at_ms: Math.floor(systemClock.wallMs()),

@@ -12,7 +12,7 @@ import {
   type ReadWaiter,
   type Router,
 } from '../../../replica/router.js';
-import { CAPABILITIES } from '../../../replica/capabilities.js';
+import { ENGINE_CAPABILITIES } from '../../../replica/capabilities.js';
 import { orderedKeyspaces, whereOrdered } from '../../leaderless.js';
 import type { Exchange } from '../exchange.js';
 import { failOrForward, forwardedToLeader } from '../peers/forward.js';
@@ -42,7 +42,8 @@ export function consistencyNamed(router: Router, { can, engine, name: keyspace }
   if (consistency !== undefined) return consistency;
   const offered = [...can.reads.keys(), BOUNDED_NAME];
   const what = `${printable(name)} is not offered: the engine ${engine} of keyspace ${keyspace} offers ${offered.join(', ')}`;
-  const needsOrder = !can.order && (CAPABILITIES.raft.reads.has(name) || CAPABILITIES.raft.aliases.has(name));
+  const needsOrder =
+    !can.order && (ENGINE_CAPABILITIES.raft.reads.has(name) || ENGINE_CAPABILITIES.raft.aliases.has(name));
   throw new KvorumError('unsupported_consistency', `${what}${hint(router, can, name, needsOrder)}`, {
     extra: { offered, ...(needsOrder && { ordered_keyspaces: orderedKeyspaces(router) }) },
   });

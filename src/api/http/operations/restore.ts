@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer';
 import type { Revision } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { BackupItem, BackupValue } from '../../../backup/items.js';
-import { CAPABILITY } from '../../../base/releases.js';
+import { PEER_CAPABILITY } from '../../../base/releases.js';
 import { elementsOf, isWhole, sizeProblemOf } from '../../../kv/collections/chunk.js';
 import type { KeyString } from '../../../kv/types.js';
 import { merges } from '../../../replica/capabilities.js';
@@ -154,7 +154,7 @@ export function raiseRevision(exchange: Exchange, keyspace: Keyspace, revision: 
     throw new KvorumError('unsupported_by_engine', `Keyspace ${keyspace.name} has no leader, and no fencing tokens`);
   }
   // An older replica would stop at the log entry, and the version of a disconnected one is unknown.
-  const lacking = router.system?.lacking(CAPABILITY.minRevision) ?? [];
+  const lacking = router.system?.lacking(PEER_CAPABILITY.minRevision) ?? [];
   if (lacking.length > 0) {
     const detail = `All replicas must run this version. Down or older: ${lacking.join(', ')}`;
     throw new KvorumError('unsupported_operation', detail);

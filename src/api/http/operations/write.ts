@@ -3,7 +3,7 @@ import type { Revision } from '../../../base/brand.js';
 import { assertDefined } from '../../../base/assert.js';
 import type { Dot } from '../../../base/dot.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
-import { CAPABILITY, versionLacks } from '../../../base/releases.js';
+import { PEER_CAPABILITY, versionLacks } from '../../../base/releases.js';
 import { keysOfCommand } from '../../../commands/command-keys.js';
 import { scopedClientId } from '../../../state-machine/client-ids.js';
 import type { Command, CommandResult, KeyString, KvReader, Operation, OperationResult } from '../../../kv/types.js';
@@ -83,7 +83,7 @@ function withUser({ principal, router }: Exchange, command: Command): Command {
   if (session === undefined) return command;
   const clientId = scopedClientId(principal.user, session.clientId, sha256);
   if (clientId === session.clientId) return command;
-  const hasOlder = router.links().some(({ version }) => versionLacks(version, CAPABILITY.scopedClientIds));
+  const hasOlder = router.links().some(({ version }) => versionLacks(version, PEER_CAPABILITY.scopedClientIds));
   return hasOlder ? command : { ...command, session: { ...session, clientId } };
 }
 

@@ -1,5 +1,5 @@
 /**
- * Sends a request to the HTTP port of a replica that lacks `CAPABILITY.apiRequests`, or whose version is unknown
+ * Sends a request to the HTTP port of a replica that lacks `PEER_CAPABILITY.apiRequests`, or whose version is unknown
  * because it was never connected; peer-requests.ts uses the peer link for all other replicas. The cluster view also
  * samples a replica this way while its peer link is down.
  */

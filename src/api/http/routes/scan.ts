@@ -1,6 +1,6 @@
 import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
-import { CAPABILITY, versionLacks } from '../../../base/releases.js';
+import { PEER_CAPABILITY, versionLacks } from '../../../base/releases.js';
 import { restOf } from '../../../kv/scan.js';
 import type { KvReader, ScanOptions } from '../../../kv/types.js';
 import { lineageOf } from '../../../replica/routing/position/position.js';
@@ -54,7 +54,10 @@ function scanKv(exchange: Exchange, values: ValuesOf<typeof FIELDS>, keyspace: K
   if (asksForEmptyKey(exchange))
     throw new KvorumError('empty_key', 'The key is empty; without the last slash keys are listed');
   // An older leader would ignore `reverse` in a forwarded request.
-  if (values.reverse && exchange.router.links().some(({ version }) => versionLacks(version, CAPABILITY.reverseScans))) {
+  if (
+    values.reverse &&
+    exchange.router.links().some(({ version }) => versionLacks(version, PEER_CAPABILITY.reverseScans))
+  ) {
     throw new KvorumError('unsupported_operation', 'Until all replicas are upgraded, list in reverse with GET /range');
   }
   scan(exchange, values, keyspace);

@@ -3,7 +3,7 @@ import type { Dot } from '../../../base/dot.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { Command, KeyString, Operation } from '../../../kv/types.js';
-import { CAPABILITIES } from '../../../replica/capabilities.js';
+import { ENGINE_CAPABILITIES } from '../../../replica/capabilities.js';
 import type { Keyspace } from '../../../replica/router.js';
 import { bytesMember } from './body.js';
 import { textOfBytes } from '../format/bytes.js';
@@ -207,8 +207,8 @@ const FORWARD = {
   },
 } as const;
 
-function consistenciesOf(...engines: readonly (keyof typeof CAPABILITIES)[]): readonly string[] {
-  const tables = engines.flatMap((engine) => [CAPABILITIES[engine].reads, CAPABILITIES[engine].aliases]);
+function consistenciesOf(...engines: readonly (keyof typeof ENGINE_CAPABILITIES)[]): readonly string[] {
+  const tables = engines.flatMap((engine) => [ENGINE_CAPABILITIES[engine].reads, ENGINE_CAPABILITIES[engine].aliases]);
   return [...new Set(tables.flatMap((table) => [...table.keys()]))];
 }
 

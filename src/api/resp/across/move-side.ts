@@ -5,7 +5,7 @@ import { LIMITS } from '../../../base/limits.js';
 import { isUnmet } from '../../../commands/private-calls.js';
 import { isError } from '../../../commands/replies.js';
 import { PRIVATE_RECORDS_LEVEL } from '../../../kv/feature-level.js';
-import type { Move, State } from '../../../kv/move-record.js';
+import type { KeyMove, State } from '../../../kv/move-record.js';
 import type { CallRequest, Command, CommandResult, Guard, KeyString, KvReader } from '../../../kv/types.js';
 import type { Keyspace, Router, WriteOptions } from '../../../replica/router.js';
 import { stagingKey } from '../../../replica/routing/collection-load.js';
@@ -31,8 +31,8 @@ export function commandOf(calls: readonly Call[], level = PRIVATE_RECORDS_LEVEL)
  * The source or the destination of a move (move.ts), with a record and a value in the key's hash slot. Every write is a
  * compare-and-swap on the whole record, so a late or repeated write has no effect. Each resolves to false if it had none.
  */
-export abstract class MoveSide {
-  readonly move: Move;
+export abstract class KeyMoveSide {
+  readonly move: KeyMove;
   readonly keyspace: Keyspace;
   readonly record: string;
   /** The name of the original in the source, and of the copy in the destination. */
@@ -41,7 +41,12 @@ export abstract class MoveSide {
   abstract readonly isPrivate: boolean;
   readonly #options: WriteOptions | undefined;
 
-  protected constructor(router: Router, keyspace: Keyspace, move: Move, prefixes: Pick<MoveSide, 'record' | 'value'>) {
+  protected constructor(
+    router: Router,
+    keyspace: Keyspace,
+    move: KeyMove,
+    prefixes: Pick<KeyMoveSide, 'record' | 'value'>,
+  ) {
     // An unwritten database will get the seed of the default keyspace.
     const hashSeed = (router.configOf(keyspace.name) ?? router.configOf(router.defaultKeyspace.name))?.hashSeed;
     const suffix = stagingKey(move.key, move.id, hashSeed, '');

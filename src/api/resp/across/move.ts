@@ -17,7 +17,7 @@
  */
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { partlyDone } from '../../../base/errors/partial.js';
-import { parseRecord, type Move } from '../../../kv/move-record.js';
+import { parseRecord, type KeyMove } from '../../../kv/move-record.js';
 import type { Guard, KeyString } from '../../../kv/types.js';
 import { revisionOfRecord } from '../../../replica/control/metadata/records.js';
 import type { Keyspace, Router } from '../../../replica/router.js';
@@ -27,7 +27,7 @@ import { readOf } from '../keyspace-promises.js';
 import { copyOnce, loadIdOf, TRIES, type Route } from './copy.js';
 import { KeySide } from './legacy/key-side.js';
 import { PAUSE_MS_MAX } from './move-pause.js';
-import { absent, type MoveSide } from './move-side.js';
+import { absent, type KeyMoveSide } from './move-side.js';
 import { PrivateSide } from './private-side.js';
 
 /** `waiting`: both keyspaces have a new key of the name. `unknown`: another replica has ended the move, either way. */
@@ -36,18 +36,18 @@ type Outcome = 'moved' | 'stayed' | 'waiting' | 'unknown';
 const SHOWN_KEY_BYTES = 200;
 const PAUSE_POLL_MS = 100;
 
-export type SideClass = new (router: Router, keyspace: Keyspace, move: Move) => MoveSide;
+export type SideClass = new (router: Router, keyspace: Keyspace, move: KeyMove) => KeyMoveSide;
 
 /** For a failed cleanup, which a sweep repeats. */
 function leaveToSweep(): void {}
 
 /** Ends a move before step 4. Returns false unless both records were still open. */
-async function cancel(source: MoveSide, destination: MoveSide): Promise<boolean> {
+async function cancel(source: KeyMoveSide, destination: KeyMoveSide): Promise<boolean> {
   return (await source.discard('open')) && (await destination.discard('open'));
 }
 
 /** Ends a move whose key is taken. */
-async function deliver(source: MoveSide, destination: MoveSide): Promise<Outcome> {
+async function deliver(source: KeyMoveSide, destination: KeyMoveSide): Promise<Outcome> {
   if (await destination.publish('open')) {
     await source.discard('taken').catch(leaveToSweep);
     return 'moved';
@@ -62,13 +62,13 @@ async function deliver(source: MoveSide, destination: MoveSide): Promise<Outcome
 }
 
 /** Gives a refused key its name back, unless it has expired. */
-async function restore(source: MoveSide): Promise<Outcome> {
+async function restore(source: KeyMoveSide): Promise<Outcome> {
   if ((await source.publish('refused')) || (await source.discardExpired())) return 'stayed';
   return (await source.isIn('refused')) ? 'waiting' : 'unknown';
 }
 
 /** Step 1. */
-async function begin({ checkRights, scheduler }: Route, source: MoveSide): Promise<void> {
+async function begin({ checkRights, scheduler }: Route, source: KeyMoveSide): Promise<void> {
   for (let waitedMs = 0; !(await source.begin()); waitedMs += PAUSE_POLL_MS) {
     if (waitedMs > PAUSE_MS_MAX) throw new KvorumError('busy', 'A backup has paused MOVE');
     await new Promise<void>((resolve) => void scheduler.after(PAUSE_POLL_MS, resolve));
@@ -77,7 +77,11 @@ async function begin({ checkRights, scheduler }: Route, source: MoveSide): Promi
 }
 
 /** Steps 1 to 4. */
-async function take(route: Route, source: MoveSide, destination: MoveSide): Promise<'taken' | 'stayed' | 'changed'> {
+async function take(
+  route: Route,
+  source: KeyMoveSide,
+  destination: KeyMoveSide,
+): Promise<'taken' | 'stayed' | 'changed'> {
   const { key } = route;
   const { isPrivate, value: target } = destination;
   let isOpened = false;
@@ -107,7 +111,7 @@ async function take(route: Route, source: MoveSide, destination: MoveSide): Prom
   }
 }
 
-function waitingText({ isPrivate, keyspace, move: { key }, value }: MoveSide): string {
+function waitingText({ isPrivate, keyspace, move: { key }, value }: KeyMoveSide): string {
   const place = isPrivate
     ? `waits: rename or delete the new ${JSON.stringify(key.slice(0, SHOWN_KEY_BYTES))} to get it back`
     : `is there as ${value}`;
@@ -118,7 +122,7 @@ export async function move(route: Route): Promise<number> {
   const { from, key, router, to } = route;
   const droppable = [from.name, to.name].filter((name) => router.system?.isCreated(name) === true);
   for (let tries = 0; tries < TRIES; tries++) {
-    const attempt: Move = { id: loadIdOf(router), key, from: from.name, to: to.name, droppable };
+    const attempt: KeyMove = { id: loadIdOf(router), key, from: from.name, to: to.name, droppable };
     const Side: SideClass = hasPrivateRecords(router) ? PrivateSide : KeySide;
     const [source, destination] = [new Side(router, from, attempt), new Side(router, to, attempt)];
     const taken = await take(route, source, destination);
@@ -136,7 +140,7 @@ export async function move(route: Route): Promise<number> {
 }
 
 /** The side of a move in the keyspace `name`; null if that was dropped. Rejects if this replica cannot tell. */
-async function sideIn(router: Router, name: string, move: Move, Side: SideClass): Promise<MoveSide | null> {
+async function sideIn(router: Router, name: string, move: KeyMove, Side: SideClass): Promise<KeyMoveSide | null> {
   if (router.system !== undefined && move.droppable.includes(name)) {
     const revision = await readOf(router.system.group, 'linearizable', {}, (reader) => revisionOfRecord(reader, name));
     if (revision === undefined) return null;

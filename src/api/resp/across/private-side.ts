@@ -1,17 +1,17 @@
 import { assertDefined } from '../../../base/assert.js';
 import { isUnmet, PRIVATE_CHECK } from '../../../commands/private-calls.js';
 import { isExpired } from '../../../kv/collections/field-expiry.js';
-import type { Move, State } from '../../../kv/move-record.js';
+import type { KeyMove, State } from '../../../kv/move-record.js';
 import { LAST_MOVE, MOVE_PAUSE, PRIVATE, privateItem } from '../../../kv/private-records.js';
 import type { Command, CommandResult, Guard, KvReader } from '../../../kv/types.js';
 import type { Keyspace, Router } from '../../../replica/router.js';
-import { absent, MoveSide, requestOf, type Call } from './move-side.js';
+import { absent, KeyMoveSide, requestOf, type Call } from './move-side.js';
 
 /** One side of a MOVE, whose record and value are private records of the key's group. */
-export class PrivateSide extends MoveSide {
+export class PrivateSide extends KeyMoveSide {
   readonly isPrivate = true;
 
-  constructor(router: Router, keyspace: Keyspace, move: Move) {
+  constructor(router: Router, keyspace: Keyspace, move: KeyMove) {
     super(router, keyspace, move, { record: PRIVATE.move, value: PRIVATE.value });
   }
 

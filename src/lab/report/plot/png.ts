@@ -17,17 +17,17 @@ export type Rasterizer = (svg: string) => Buffer;
 
 /** Loads the rasterizer; returns null if its packages are not installed. */
 export function loadRasterizer(): Rasterizer | null {
-  let folder: string;
+  let directory: string;
   let resvg: typeof Resvg;
   try {
-    folder = join(dirname(load.resolve(`${FONTS}/package.json`)), 'ttf');
+    directory = join(dirname(load.resolve(`${FONTS}/package.json`)), 'ttf');
     resvg = load(RASTERIZER) as typeof resvg;
   } catch {
     return null;
   }
   const font = {
     loadSystemFonts: false,
-    fontFiles: FILES.map((file) => join(folder, file)),
+    fontFiles: FILES.map((file) => join(directory, file)),
     defaultFontFamily: FONT_FAMILY,
   };
   return (svg) => new resvg.Resvg(svg, { font, background: '#ffffff' }).render().asPng();

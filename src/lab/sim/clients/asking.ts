@@ -1,6 +1,6 @@
 import type { SimProcess, VirtualTime } from '../world/types.js';
 import { certaintyOf, type Answer } from './answer.js';
-import type { Request, Sender } from './wire.js';
+import type { OrderedRequest, Sender } from './wire.js';
 
 export interface AskingContext {
   readonly time: VirtualTime;
@@ -13,7 +13,7 @@ export interface AskingContext {
 export function ask(
   context: AskingContext,
   to: SimProcess,
-  request: Request,
+  request: OrderedRequest,
   timeoutMs: number,
   onAnswer: (answer: Answer) => void,
 ): void {

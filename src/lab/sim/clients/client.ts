@@ -11,7 +11,7 @@ import { certaintyAfter, certaintyOf, placeOf, worthRetrying, type Answer, type 
 import type { History } from './history.js';
 import { commandOf, drawIntent, type Intent } from './intent.js';
 import { SemisyncRouting } from './semisync/routing.js';
-import type { Request, Sender } from './wire.js';
+import type { OrderedRequest, Sender } from './wire.js';
 
 export interface ClientStats {
   ok: number;
@@ -43,7 +43,7 @@ const UNCHECKED: readonly Consistency[] = ['stale', 'leader', 'follower', 'bound
 interface Current {
   readonly intent: Intent;
   readonly call: number;
-  readonly request: Request;
+  readonly request: OrderedRequest;
   attempts: number;
   /** True once an attempt had an unknown outcome. After that, only a success gives certainty. */
   mayHaveHappened: boolean;
@@ -114,9 +114,9 @@ export class Client {
     this.#attempt(this.#current);
   }
 
-  #requestOf(intent: Intent): Request {
+  #requestOf(intent: Intent): OrderedRequest {
     if (intent.kind === 'get') {
-      const request: Request = { type: 'read', key: intent.key, consistency: intent.consistency };
+      const request: OrderedRequest = { type: 'read', key: intent.key, consistency: intent.consistency };
       return this.#routing === null ? request : this.#routing.withReadOptions(request);
     }
     const session = this.#plan.session ? { clientId: this.#sessionId, seq: ++this.#seq } : null;
@@ -157,7 +157,7 @@ export class Client {
   }
 
   /** Picks a target, usually the replica that responded last, and a second one for a hedged request. */
-  #route(request: Request): SimProcess[] {
+  #route(request: OrderedRequest): SimProcess[] {
     const all = [...this.#context.replicas()];
     const isLoyal = chance(this.#prng, this.#plan.loyalty) && this.#routing?.isFollowerRead(request) !== true;
     const first = isLoyal ? all.find(({ id }) => id === this.#last) : undefined;

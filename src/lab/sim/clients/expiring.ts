@@ -6,7 +6,7 @@ import { exponential } from '../world/chance.js';
 import { Violation } from '../world/types.js';
 import type { Answer } from './answer.js';
 import { ask, type AskingContext } from './asking.js';
-import type { Request } from './wire.js';
+import type { OrderedRequest } from './wire.js';
 
 const TTL_MS = [20, 100, 400, 1500] as const;
 const TIMEOUT_MS = 1000;
@@ -117,7 +117,7 @@ export class ExpiringClient {
     }
   }
 
-  #ask(request: Request, onAnswer: (answer: Answer) => void): void {
+  #ask(request: OrderedRequest, onAnswer: (answer: Answer) => void): void {
     this.#waiting = true;
     ask(this.#options, pick(this.#prng, this.#options.replicas()), request, TIMEOUT_MS, (answer) => {
       this.#waiting = false;

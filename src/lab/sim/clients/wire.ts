@@ -12,7 +12,7 @@ import { ClientNetwork, guarded } from './client-network.js';
 import type { History } from './history.js';
 
 /** A client request to a leader-based keyspace. */
-export type Request =
+export type OrderedRequest =
   | {
       readonly type: 'write';
       readonly command: Command;
@@ -78,11 +78,11 @@ export class ClientWire {
   }
 
   /** Sends a request and returns a function that stops listening. `onAnswer` is called asynchronously, at most once. */
-  send(to: SimProcess, request: Request, onAnswer: (answer: Answer, from: ReplicaId) => void): () => void {
+  send(to: SimProcess, request: OrderedRequest, onAnswer: (answer: Answer, from: ReplicaId) => void): () => void {
     return this.#clientNetwork.send<Answer>(to, (reply) => this.#enter(to, request, reply), onAnswer);
   }
 
-  #enter(process: SimProcess, request: Request, reply: (answer: Answer) => void): boolean {
+  #enter(process: SimProcess, request: OrderedRequest, reply: (answer: Answer) => void): boolean {
     return process.request((keyspace) => {
       // Only locally served requests are checked here. A request may still be forwarded once the leader is known.
       const isHere = (): boolean => isServedHere(process, keyspace, keyOf(request));
@@ -124,7 +124,7 @@ export class ClientWire {
   #readWaiter(
     process: SimProcess,
     isHere: () => boolean,
-    read: Extract<Request, { type: 'read' }>,
+    read: Extract<OrderedRequest, { type: 'read' }>,
     reply: (answer: Answer) => void,
   ): ReadWaiter {
     const floor = this.#acknowledged;
@@ -152,7 +152,7 @@ export function isServedHere({ served }: SimProcess, keyspace: Keyspace, key: st
   return served?.isRelaying() !== true && (partitions?.groups[partitions.of(key)] ?? keyspace).isRemote !== true;
 }
 
-export function keyOf(request: Request): string {
+export function keyOf(request: OrderedRequest): string {
   if (request.type === 'read') return request.key;
   const { command } = request;
   return assertDefined(command.operations[0]?.key ?? keysOfCommand(command)[0], 'a command names keys');

@@ -2,7 +2,7 @@ import { certaintyOf, placeOf, type Answer } from '../clients/answer.js';
 import type { History } from '../clients/history.js';
 import { keysWithTag, tagOf } from '../clients/transactions/client.js';
 import { journalKeyOf } from '../clients/transactions/collections.js';
-import type { Request, Sender } from '../clients/wire.js';
+import type { OrderedRequest, Sender } from '../clients/wire.js';
 import type { Plan } from '../plan/plan.js';
 import type { WatchingClient } from '../clients/watching/client.js';
 import { Violation, type SimProcess } from '../world/types.js';
@@ -51,7 +51,7 @@ export function stopOthers(healing: Healing): void {
 /** The client name of the final reads. */
 const LAST = 'last';
 
-export type OrderedProbeOptions = ProbeOptions<Request, Answer>;
+export type OrderedProbeOptions = ProbeOptions<OrderedRequest, Answer>;
 
 export function probeOptionsOf({
   plan,
@@ -72,7 +72,7 @@ export interface LastReads extends LivenessWait {
   readonly probeOptions: OrderedProbeOptions;
   readonly history: History;
   readonly keys: readonly string[];
-  readonly consistency: Extract<Request, { type: 'read' }>['consistency'];
+  readonly consistency: Extract<OrderedRequest, { type: 'read' }>['consistency'];
   /** If set, the reads get this long, and need not succeed. */
   readonly optionalForMs?: number;
   choose(): SimProcess;

@@ -75,7 +75,7 @@ export class Process implements SimProcess {
   #topology: Topology;
   #installed = CURRENT_RELEASE;
   /** The id of the data directory that the last wipe removed. */
-  #formerFolder: string | null = null;
+  #formerDirectoryId: string | null = null;
   #run: ProcessRun | null = null;
   /** The replica while it is still starting and replaying its log. */
   #starting: Replica | null = null;
@@ -325,7 +325,7 @@ export class Process implements SimProcess {
   wipe(): void {
     assert(this.machine.runId === 0, 'a disk is replaced while its machine is down');
     this.disk.wipe();
-    this.#formerFolder = this.folder;
+    this.#formerDirectoryId = this.folder;
     this.#useDirectory(null);
     this.#options.dispatcher.onWiped(this);
   }
@@ -333,7 +333,7 @@ export class Process implements SimProcess {
   giveBack(): boolean {
     assert(this.machine.runId === 0, 'a disk is replaced while its machine is down');
     if (!this.disk.giveBack()) return false;
-    this.#useDirectory(this.#formerFolder);
+    this.#useDirectory(this.#formerDirectoryId);
     this.#options.dispatcher.onRolledBack(this);
     return true;
   }

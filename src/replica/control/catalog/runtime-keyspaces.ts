@@ -3,7 +3,7 @@ import type { ReplicaId } from '../../../base/brand.js';
 import { systemClock, type Clock } from '../../../base/clock.js';
 import { parseDatabaseName } from '../../../base/databases.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
-import { CAPABILITY, type Capability } from '../../../base/releases.js';
+import { PEER_CAPABILITY, type Capability } from '../../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../../base/scheduler.js';
 import { beforeSwitch, isMerging } from '../../../config/conflicts.js';
 import { keyspaceFrom } from '../../../config/keyspace.js';
@@ -122,7 +122,7 @@ export class RuntimeKeyspaces implements SystemControl {
       submit,
       until,
       catchUp: () => this.#catchUp(),
-      older: () => this.#absent(CAPABILITY.partitionRecovery).filter((id) => options.group.isUp(id)),
+      older: () => this.#absent(PEER_CAPABILITY.partitionRecovery).filter((id) => options.group.isUp(id)),
     });
     this.scripts = new LoadedScripts({
       store: options.store,
@@ -161,7 +161,7 @@ export class RuntimeKeyspaces implements SystemControl {
   async create(name: string, options: Readonly<Record<string, Json>>): Promise<Keyspace> {
     if (this.#options.keyspace(name) !== undefined) throw exists(name);
     const config = keyspaceFrom(this.#options.topology, name, options);
-    if (config.hashSeed !== undefined) this.#requireAll(CAPABILITY.hashSeed); // Older replicas would ignore the seed.
+    if (config.hashSeed !== undefined) this.#requireAll(PEER_CAPABILITY.hashSeed); // Older replicas would ignore the seed.
     if (isMerging(config)) await this.#requireLevel('conflicts: merge', MERGE_LEVEL);
     if (config.maxBytes !== undefined) await this.#requireLevel('maxBytes', EVICTION_LEVEL);
     if (config.boundScripts === true) await this.#requireLevel('boundScripts', ALTERATIONS_LEVEL);
@@ -369,7 +369,7 @@ export class RuntimeKeyspaces implements SystemControl {
 
   #beginning(config: KeyspaceConfig, record: PlacedRecord | undefined): readonly Operation[] {
     this.#refuseSplit(config, record);
-    const mayRollBack = this.#absent(CAPABILITY.splitRollback).length === 0;
+    const mayRollBack = this.#absent(PEER_CAPABILITY.splitRollback).length === 0;
     const begun = splitBegun(record ?? this.#adopted(config), mayRollBack);
     return [...(record === undefined ? creation(begun) : replacement(record, begun)), ...this.#admit(begun)];
   }
@@ -434,7 +434,7 @@ export class RuntimeKeyspaces implements SystemControl {
     }
     const leaving = this.#options.group.reconciler.intents.list.find(isFenced);
     if (leaving !== undefined) throw new KvorumError('busy', `${leaving.id} is being removed: kvorum member list`);
-    this.#requireAll(record !== undefined && attemptOf(record) > 0 ? CAPABILITY.splitRollback : undefined);
+    this.#requireAll(record !== undefined && attemptOf(record) > 0 ? PEER_CAPABILITY.splitRollback : undefined);
   }
 
   lacking(capability: Capability): readonly ReplicaId[] {

@@ -172,7 +172,7 @@ export class Bootstrap {
     const prepared = this.prepared.map((named) => {
       const state = this.#reported.get(named.id);
       if (named.folder !== null || state?.formed !== true) return named;
-      return { ...named, folder: this.#reportedFolderOf(named.id) };
+      return { ...named, folder: this.#reportedDirectoryIdOf(named.id) };
     });
     const changed = prepared.some(({ folder }, at) => folder !== record.prepared[at]?.folder);
     return changed || record.prepared.length === 0 ? { ...record, prepared } : null;
@@ -242,10 +242,10 @@ export class Bootstrap {
   /** The initial replicas with their data directories, each as reported by its owner. */
   #known(): readonly FirstReplica[] {
     const { first, folder, self } = this.#options;
-    return first.map((id) => ({ id, folder: id === self ? folder : this.#reportedFolderOf(id) }));
+    return first.map((id) => ({ id, folder: id === self ? folder : this.#reportedDirectoryIdOf(id) }));
   }
 
-  #reportedFolderOf(peer: ReplicaId): string | null {
+  #reportedDirectoryIdOf(peer: ReplicaId): string | null {
     return this.#reported.get(peer)?.replicas.find(({ id }) => id === peer)?.folder ?? null;
   }
 
@@ -277,7 +277,7 @@ export class Bootstrap {
     return others.filter((id) => {
       const state = this.#reported.get(id);
       if (id === self) return false;
-      if (list.length === 0) return state === undefined || this.#reportedFolderOf(id) === null;
+      if (list.length === 0) return state === undefined || this.#reportedDirectoryIdOf(id) === null;
       return state === undefined || !state.prepared || !sameList(state.replicas, list);
     });
   }
@@ -343,7 +343,7 @@ export class Bootstrap {
     if (!sameIds(state.replicas, first)) {
       return `The topologies differ: ${peer} is to form the cluster of ${ids}, ${self} of ${first.join(', ')}. ${AFTER_LOSS}`;
     }
-    const theirs = this.#reportedFolderOf(peer);
+    const theirs = this.#reportedDirectoryIdOf(peer);
     const prepared = this.prepared.find(({ id }) => id === peer)?.folder ?? theirs;
     if (theirs !== prepared) return this.#foreignText(peer);
     if (!decided || sameList(state.replicas, this.prepared.length > 0 ? this.prepared : this.#known())) return null;

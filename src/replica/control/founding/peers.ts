@@ -6,7 +6,7 @@ import type { FirstReplica } from '../../../storage/storage.js';
 import type { AdmissionRefusal, PeerAddress, IntroducedMember } from '../../../transport/transport.js';
 import type { Introduction } from './introductions.js';
 import type { IncarnationTable } from '../../../engines/messages.js';
-import { currentFolder } from '../repair/incarnations.js';
+import { currentDirectoryId } from '../repair/incarnations.js';
 
 /** A replica's knowledge of the cluster's members. */
 export interface KnownPeers {
@@ -101,7 +101,7 @@ function introducedAs(id: ReplicaId, known: KnownPeers): IntroducedMember[] {
 
 /** The data directories under which a member is known; empty if it is bound to none. */
 export function foldersOf(id: ReplicaId, { folders, incarnations, memberships }: KnownPeers): readonly string[] {
-  const current = incarnations === undefined ? null : currentFolder(incarnations, id);
+  const current = incarnations === undefined ? null : currentDirectoryId(incarnations, id);
   if (current !== null) return [current];
   const infos = [...folders, ...memberships.flatMap(({ members }) => members)];
   return named(infos.filter((info) => info.id === id));

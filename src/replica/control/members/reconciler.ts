@@ -5,7 +5,7 @@ import type { Logger } from '../../../base/logger.js';
 import type { Candidate } from '../../../cluster/planner/types.js';
 import { UNKNOWN_MEMBERSHIP, type Membership } from '../../../engines/raft/membership.js';
 import { ownerOf } from '../../../engines/semisync/ballot.js';
-import { CAPABILITIES } from '../../capabilities.js';
+import { ENGINE_CAPABILITIES } from '../../capabilities.js';
 import type { Departure, Removals } from '../../departure.js';
 import type { DiskRooms } from '../../disks/disk-rooms.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
@@ -139,7 +139,9 @@ export class Reconciler {
     const { clock, isOlder, isUp, members, self, system } = options;
     const records = options.records();
     const drained = readDrained(system.reader);
-    const leaderless = new Set(records.flatMap(({ config }) => (CAPABILITIES[config.engine].order ? [] : config.name)));
+    const leaderless = new Set(
+      records.flatMap(({ config }) => (ENGINE_CAPABILITIES[config.engine].order ? [] : config.name)),
+    );
     const groups: GroupState[] = [];
     for (const member of members.values()) {
       if (options.isUnrecorded(member.group)) continue;

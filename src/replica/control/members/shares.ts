@@ -1,7 +1,7 @@
 /** The pure rules for the placed partitions of replicas that join or leave. */
 import type { ReplicaId } from '../../../base/brand.js';
 import type { Candidate, Plan } from '../../../cluster/planner/types.js';
-import { CAPABILITIES } from '../../capabilities.js';
+import { ENGINE_CAPABILITIES } from '../../capabilities.js';
 import { planOf, shortageOf } from '../placement/first-placement.js';
 import { assignmentAfter, retargeted, sameReplicas } from '../placement/moves.js';
 import { participantsOf, type PlacedRecord } from '../metadata/records.js';
@@ -12,7 +12,7 @@ import type { Situation } from './situation.js';
 export function heldBy({ isUp }: Situation, record: PlacedRecord, id: ReplicaId): number {
   const after = assignmentAfter(record);
   // The source of a leaderless move takes part until it has handed over its writes, which an unreachable one never does.
-  const countsSources = CAPABILITIES[record.config.engine].order || isUp(id);
+  const countsSources = ENGINE_CAPABILITIES[record.config.engine].order || isUp(id);
   return (record.assignment ?? []).filter((holders, partition) =>
     [
       ...(countsSources ? participantsOf(record, partition) : holders),

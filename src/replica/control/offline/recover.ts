@@ -329,7 +329,7 @@ export async function recoverAlone(
   const before = identity.formation?.removed ?? [];
   const others = [...(identity.formation?.prepared ?? []).map(({ id }) => id), ...plans.flatMap((plan) => plan.others)];
   const removed = [...new Set([...before, ...others])].filter((id) => id !== self);
-  const repair = withFolder(identity.repair ?? NO_REPAIR, self, folder);
+  const repair = withDirectoryId(identity.repair ?? NO_REPAIR, self, folder);
   const formation = { prepared: [{ id: self, folder }], formed: true, joining: false, removed };
   writeIdentity(fs, dir, { ...identity, folder, formation, repair });
   const records = plans.flatMap((plan) => plan.records(folder));
@@ -344,7 +344,7 @@ const EPOCH_STEP = 1000;
  * Enters the new id of the data directory into the incarnation table, which later members adopt before any entry. They
  * would otherwise refuse the survivor while they replay a membership that names its former directory.
  */
-function withFolder({ incarnations }: RepairRecord, id: ReplicaId, folder: string): RepairRecord {
+function withDirectoryId({ incarnations }: RepairRecord, id: ReplicaId, folder: string): RepairRecord {
   const retired = incarnations.replicas.find((each) => each.id === id)?.retired ?? [];
   const replicas = [...incarnations.replicas.filter((each) => each.id !== id), { id, folder, retired }];
   return { ...NO_REPAIR, incarnations: { epoch: incarnations.epoch + EPOCH_STEP, replicas } };

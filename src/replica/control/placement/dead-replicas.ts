@@ -12,7 +12,7 @@ import { RELEASE_0_4 } from '../../../base/releases.js';
 import type { Candidate } from '../../../cluster/planner/types.js';
 import type { Topology } from '../../../config/topology.js';
 import type { Operation } from '../../../kv/types.js';
-import { CAPABILITIES } from '../../capabilities.js';
+import { ENGINE_CAPABILITIES } from '../../capabilities.js';
 import type { AnyMember } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { DeadReplica, Downtime, StayReason } from '../../system-control.js';
@@ -248,7 +248,7 @@ export class DeadReplicas {
   /** Takes the dead sources of leaderless moves out of their groups. Older releases would delete such a copy. */
   #strand(record: PlacedRecord): Promise<unknown> | null {
     const { store, system } = this.#options;
-    if (CAPABILITIES[record.config.engine].order || (system.reader.level ?? 0) < RELEASE_0_4.level) return null;
+    if (ENGINE_CAPABILITIES[record.config.engine].order || (system.reader.level ?? 0) < RELEASE_0_4.level) return null;
     const moves = (record.moves ?? []).filter(
       ({ from, partition, to }) =>
         from !== null && this.excused(record, partition).includes(from) && (to === null || this.#options.isUp(to)),

@@ -6,18 +6,18 @@ import { Buffer } from 'node:buffer';
 import { logIndex, term, type ReplicaId, type Revision } from '../../../base/brand.js';
 import { substitute } from '../../../cluster/planner/substitute.js';
 import type { Candidate } from '../../../cluster/planner/types.js';
-import { isBefore, type Position } from '../../../engines/log/log.js';
+import { isBefore, type LogPosition } from '../../../engines/log/log.js';
 import type { KvReader, Operation } from '../../../kv/types.js';
-import { CAPABILITIES } from '../../capabilities.js';
+import { ENGINE_CAPABILITIES } from '../../capabilities.js';
 import type { UnavailablePartition } from '../../system-control.js';
 import { assignmentAfter, sameReplicas } from './moves.js';
 import { parse, participantsOf, strandedOf, tenureOf, type KeyspaceRecord, type PlacedRecord, type Recovery } from '../metadata/records.js'; // prettier-ignore
 
 const REPORT_PREFIX = 'stalled/';
-const NO_FLOOR: Position = { index: logIndex(0), term: term(0) };
+const NO_FLOOR: LogPosition = { index: logIndex(0), term: term(0) };
 
 /** The members of one replica that wait for their peers, by `stallKey`: the end of the log, or null for a lost copy. */
-export type StallReport = Readonly<Record<string, Position | null>>;
+export type StallReport = Readonly<Record<string, LogPosition | null>>;
 
 export function stallKey({ config, created }: PlacedRecord, partition: number): string {
   return `${created}x${config.partitions}/${partition}`;
@@ -50,7 +50,7 @@ export function diagnose(
   const key = stallKey(record, partition);
   const holders = holdersIn(record, partition);
   const [down, lost, working]: [ReplicaId[], ReplicaId[], ReplicaId[]] = [[], [], []];
-  const ends: (readonly [ReplicaId, Position])[] = [];
+  const ends: (readonly [ReplicaId, LogPosition])[] = [];
   for (const id of holders) {
     const presence = presenceOf(id);
     const end = typeof presence === 'string' ? null : presence[key];
@@ -61,7 +61,7 @@ export function diagnose(
   }
   const isOrphaned = holders.every((id) => presenceOf(id) === 'removed');
   const found = { keyspace: record.config.name, partition, down, lost, isOrphaned };
-  if (!CAPABILITIES[record.config.engine].order) {
+  if (!ENGINE_CAPABILITIES[record.config.engine].order) {
     // A leaderless partition serves with any sound copy, but a rebuild also waits for absent holders.
     const absent = holders.filter((id) => typeof presenceOf(id) === 'string');
     const isAwaited = absent.length > 0 && lost.some((id) => !absent.includes(id));
@@ -159,7 +159,7 @@ export function refilled(
   record: KeyspaceRecord,
   partition: number,
   refill: readonly ReplicaId[],
-  floor: Position = NO_FLOOR,
+  floor: LogPosition = NO_FLOOR,
 ): KeyspaceRecord {
   const planned = assignmentAfter(record);
   const target = (record.target ?? planned).map((holders, at) => (at === partition ? refill : holders));

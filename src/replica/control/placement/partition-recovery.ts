@@ -8,7 +8,7 @@
 import type { GroupId, ReplicaId, Revision } from '../../../base/brand.js';
 import type { Logger } from '../../../base/logger.js';
 import type { Topology } from '../../../config/topology.js';
-import type { Position } from '../../../engines/log/log.js';
+import type { LogPosition } from '../../../engines/log/log.js';
 import type { Membership } from '../../../engines/raft/membership.js';
 import { isDamage } from '../../damage-errors.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
@@ -122,9 +122,9 @@ export class PartitionRecovery {
     }
   }
 
-  #stalledIn(record: PlacedRecord): readonly (readonly [string, Position | null])[] {
+  #stalledIn(record: PlacedRecord): readonly (readonly [string, LogPosition | null])[] {
     const { lost, members, self } = this.#options;
-    const stalled: (readonly [string, Position | null])[] = [];
+    const stalled: (readonly [string, LogPosition | null])[] = [];
     for (let partition = 0; partition < (record.assignment?.length ?? 0); partition++) {
       const member = members.get(groupBetween(record, partition, self));
       if (member === undefined) continue;

@@ -6,7 +6,7 @@ import { estimate } from '../../../cluster/planner/schedule.js';
 import type { Candidate, Move, Plan } from '../../../cluster/planner/types.js';
 import type { Topology } from '../../../config/topology.js';
 import type { CommandResult, Operation } from '../../../kv/types.js';
-import { CAPABILITIES } from '../../capabilities.js';
+import { ENGINE_CAPABILITIES } from '../../capabilities.js';
 import type { Keyspace } from '../../router.js';
 import type {
   DeadReplica,
@@ -205,7 +205,7 @@ function isSplitting({ config }: KeyspaceRecord): KvorumError {
 function bytesOf(group: Keyspace): Promise<number> {
   const dataBytes = group.admin?.status().dataBytes;
   if (dataBytes !== undefined) return Promise.resolve(dataBytes);
-  const here = CAPABILITIES[group.engine].aliases.get('one') ?? 'one';
+  const here = ENGINE_CAPABILITIES[group.engine].aliases.get('one') ?? 'one';
   return new Promise((resolve) => {
     const onReadable = (_token: number, reader: { readonly dataBytes?: number }): void =>
       resolve(reader.dataBytes ?? 0);

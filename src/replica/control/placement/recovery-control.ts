@@ -2,7 +2,7 @@ import type { ReplicaId, Revision } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Topology } from '../../../config/topology.js';
 import type { CommandResult, Operation } from '../../../kv/types.js';
-import { CAPABILITIES } from '../../capabilities.js';
+import { ENGINE_CAPABILITIES } from '../../capabilities.js';
 import type { PartitionRecoveryPlan, RecoveryControl as Control, RecoveryRequest, UnavailablePartition } from '../../system-control.js'; // prettier-ignore
 import type { ClusterMembers } from '../members/cluster-members.js';
 import { candidatesOf } from './first-placement.js';
@@ -81,7 +81,7 @@ export class RecoveryControl implements Control {
     const isPresent = (id: ReplicaId): boolean => typeof this.#options.group.recovery.presenceOf(id) !== 'string';
     return found.map((each) => {
       const { down, partition, survivors } = each;
-      const keeps = survivors.length > 0 && !CAPABILITIES[engine].order;
+      const keeps = survivors.length > 0 && !ENGINE_CAPABILITIES[engine].order;
       const kept = keeps ? holdersIn(record, partition).filter(isPresent) : survivors;
       const givenUp = holdersIn(record, partition).filter((id) => !kept.includes(id));
       const holders = refillOf(record, { partition, survivors: kept }, receivers);
@@ -142,7 +142,7 @@ export class RecoveryControl implements Control {
     const { group } = this.#options;
     const { engine, givenUp, holders, partition, survivors } = plan;
     const revision = (group.member.revision + 1) as Revision;
-    const hasLeader = CAPABILITIES[engine].order;
+    const hasLeader = ENGINE_CAPABILITIES[engine].order;
     const [survivor] = survivors;
     if (survivor !== undefined) {
       if (hasLeader) return withRecovery(record, partition, { partition, survivor, refill: holders, isAlone: false });

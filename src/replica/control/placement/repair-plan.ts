@@ -2,7 +2,7 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import { substitute } from '../../../cluster/planner/substitute.js';
 import type { Candidate } from '../../../cluster/planner/types.js';
-import { CAPABILITIES } from '../../capabilities.js';
+import { ENGINE_CAPABILITIES } from '../../capabilities.js';
 import type { StayReason } from '../../system-control.js';
 import { partitionKey } from './absences.js';
 import { assignmentAfter, sameReplicas } from './moves.js';
@@ -35,7 +35,7 @@ export function hasQuorum(record: PlacedRecord, partition: number, liveness: Pic
   const up = holders.filter((id) => liveness.isUp(id)).length;
   if (up === holders.length) return true;
   if (config.engine === 'semisync') return liveness.led.has(partitionKey(record, partition));
-  return CAPABILITIES[config.engine].order ? 2 * up > holders.length : 2 * up >= holders.length;
+  return ENGINE_CAPABILITIES[config.engine].order ? 2 * up > holders.length : 2 * up >= holders.length;
 }
 
 /** Replaces the dead replicas in a keyspace's target, and changes nothing else in it. */

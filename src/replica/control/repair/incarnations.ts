@@ -39,7 +39,7 @@ export function replacementsPut({ revision, ...record }: Replacements): Operatio
 }
 
 /** The data directory that replaced the first one of replica `id`; null if that has not happened. */
-export function currentFolder({ replicas }: IncarnationTable, id: string): string | null {
+export function currentDirectoryId({ replicas }: IncarnationTable, id: string): string | null {
   return replicas.find((each) => each.id === id)?.folder ?? null;
 }
 
@@ -50,7 +50,7 @@ export function isRetired({ replicas }: IncarnationTable, id: string, folder: st
 /** True if `next` continues `known`. Otherwise it is older, or belongs to another cluster of the same name. */
 export function continues(next: IncarnationTable, known: IncarnationTable): boolean {
   const isKept = ({ folder, id }: IncarnationTable['replicas'][number]): boolean =>
-    currentFolder(next, id) === folder ||
+    currentDirectoryId(next, id) === folder ||
     isRetired(next, id, folder) ||
     next.replicas.some((each) => each.id === id && each.retired.length >= RETIRED_MAX);
   return next.epoch > known.epoch && known.replicas.every(isKept);

@@ -4,7 +4,7 @@
  */
 import type { GroupId, LogIndex, ReplicaId } from '../../../base/brand.js';
 import type { Prng } from '../../../base/prng.js';
-import { CAPABILITY, peerSupports } from '../../../base/releases.js';
+import { PEER_CAPABILITY, peerSupports } from '../../../base/releases.js';
 import type { RebuildMessage, RebuildRequest, RebuildResponse } from '../../../engines/messages.js';
 import { UNKNOWN_MEMBERSHIP } from '../../../engines/raft/membership.js';
 import { membershipCodec } from '../../../wire/membership-codec.js';
@@ -84,7 +84,7 @@ export class LoneWrites {
   #witnessesOf(id: ReplicaId): readonly ReplicaId[] {
     const { links, self } = this.#options;
     const canAnswer = (peer: ReplicaId): boolean =>
-      peer !== id && links.connected.has(peer) && peerSupports(links, peer, CAPABILITY.surveys);
+      peer !== id && links.connected.has(peer) && peerSupports(links, peer, PEER_CAPABILITY.surveys);
     return id === self ? [] : this.#options.voters().filter(canAnswer);
   }
 

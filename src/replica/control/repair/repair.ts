@@ -2,7 +2,7 @@ import { groupLabel, type GroupId, type ReplicaId } from '../../../base/brand.js
 import type { Clock } from '../../../base/clock.js';
 import { isKvorumError, type KvorumError } from '../../../base/errors/error.js';
 import type { Prng } from '../../../base/prng.js';
-import { CAPABILITY, peerSupports } from '../../../base/releases.js';
+import { PEER_CAPABILITY, peerSupports } from '../../../base/releases.js';
 import type { KeyspaceConfig } from '../../../config/topology.js';
 import {
   isDigestMessage,
@@ -197,7 +197,7 @@ export class Repair {
       prune: (bytes) => this.#pruneSetAside(bytes),
       ask: (group, fields) => {
         for (const to of this.links.connected) {
-          if (peerSupports(this.links, to, CAPABILITY.surveys))
+          if (peerSupports(this.links, to, PEER_CAPABILITY.surveys))
             this.#host.send(group, { type: 'rebuildRequest', from: self, to, ...fields });
         }
       },
@@ -250,7 +250,7 @@ export class Repair {
       members: this.#host.members,
       rateBytes: topology.repair.scrubRateBytes,
       isSound: (group) => this.isSound(group),
-      canAsk: (peer) => this.links.connected.has(peer) && peerSupports(this.links, peer, CAPABILITY.repair),
+      canAsk: (peer) => this.links.connected.has(peer) && peerSupports(this.links, peer, PEER_CAPABILITY.repair),
       send: (local, message) => {
         const group = this.#host.nameFor(message.to, local);
         if (group !== null) this.links.send(message.to, [{ group, message }]);

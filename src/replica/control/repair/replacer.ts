@@ -10,7 +10,7 @@ import { submitTo } from '../metadata/record-store.js';
 import type { IncarnationLinks } from './incarnation-links.js';
 import {
   continues,
-  currentFolder,
+  currentDirectoryId,
   isRetired,
   obstacleTo,
   readReplacements,
@@ -73,7 +73,7 @@ export class Replacer {
   /** True if this directory has replaced an earlier one of the replica. */
   get isReplacement(): boolean {
     const { self, storage } = this.#options;
-    return storage.folder !== null && currentFolder(this.#table, self) === storage.folder;
+    return storage.folder !== null && currentDirectoryId(this.#table, self) === storage.folder;
   }
 
   get #mayClaim(): boolean {
@@ -121,7 +121,7 @@ export class Replacer {
   #isCredible(table: IncarnationTable, from: ReplicaId): boolean {
     const { links, self, storage } = this.#options;
     const admission = this.#options.admission();
-    if (currentFolder(table, self) === storage.folder || isRetired(table, self, storage.folder)) return true;
+    if (currentDirectoryId(table, self) === storage.folder || isRetired(table, self, storage.folder)) return true;
     if (!links.isQuarantined(from)) return admission.open;
     // A replica that was down during a replacement hears of it from the new incarnation, if from no other peer.
     return admission.foldersOf(from).some((folder) => isRetired(table, from, folder));
@@ -131,7 +131,7 @@ export class Replacer {
     const { logger, self, storage } = this.#options;
     const known = this.#table;
     if (!continues(table, known)) return;
-    const changed = table.replicas.filter(({ id, folder }) => currentFolder(known, id) !== folder);
+    const changed = table.replicas.filter(({ id, folder }) => currentDirectoryId(known, id) !== folder);
     const isAdmitted = changed.some(({ id, folder }) => id === self && folder === storage.folder);
     if (isAdmitted) this.#options.onAdmitting();
     const isLeaving = isRetired(table, self, storage.folder);

@@ -1,7 +1,7 @@
 import { split as doubled } from '../../../cluster/planner/split.js';
 import { logIndex, term, type ReplicaId } from '../../../base/brand.js';
 import type { Operation } from '../../../kv/types.js';
-import { CAPABILITIES } from '../../capabilities.js';
+import { ENGINE_CAPABILITIES } from '../../capabilities.js';
 import {
   attemptOf,
   cancelledSplitOf,
@@ -98,7 +98,7 @@ export function holdersOf(
 ): readonly ReplicaId[] {
   const placed = record.assignment?.[partition];
   if (placed !== undefined) return placed;
-  return CAPABILITIES[record.config.engine].order ? voters : [...voters, ...learners];
+  return ENGINE_CAPABILITIES[record.config.engine].order ? voters : [...voters, ...learners];
 }
 
 /**
@@ -112,7 +112,7 @@ export function toleratesMinority(record: KeyspaceRecord): boolean {
 
 /** Whether the children of a partition can take its place. */
 export function isReady(record: KeyspaceRecord, reports: SplitReports, partition: number, replicas: Replicas): boolean {
-  if (CAPABILITIES[record.config.engine].order) return reports.closed.includes(partition);
+  if (ENGINE_CAPABILITIES[record.config.engine].order) return reports.closed.includes(partition);
   return holdersOf(record, partition, replicas).every((id) => reports.prepared[partition]?.includes(id));
 }
 

@@ -4,7 +4,7 @@ import { KvorumError } from '../../../base/errors/error.js';
 import type { MembershipPair } from '../../../engines/raft/membership.js';
 import type { Command, KvReader, ValueRef } from '../../../kv/types.js';
 import { acceptsDeletes } from '../../../storage/disk-space.js';
-import { CAPABILITIES } from '../../capabilities.js';
+import { ENGINE_CAPABILITIES } from '../../capabilities.js';
 import type {
   Capabilities,
   Consistency,
@@ -61,7 +61,7 @@ export abstract class GroupKeyspace implements Keyspace, GroupAdmin {
   }
 
   get can(): Capabilities {
-    return (this.#can ??= CAPABILITIES[this.engine]);
+    return (this.#can ??= ENGINE_CAPABILITIES[this.engine]);
   }
 
   get epoch(): Term | undefined {

@@ -18,7 +18,7 @@ import type { TimeEntries } from '../ordered/time-entries.js';
 import { admitStaged } from './disk-admission.js';
 import { Projection } from './projection.js';
 import { withReceipt, type Receipt } from './receipt.js';
-import { decodeRequest, isRequest, type Request } from './request.js';
+import { decodeRequest, isRequest, type ExecutionRequest } from './request.js';
 import { Slice, type AdmitStaged } from './slice.js';
 import { beginTurn, EXECUTED, SLOW_MS, type FairShare, type IsTurnOver } from '../../fair-share.js';
 import { isDamage } from '../../damage-errors.js';
@@ -104,7 +104,7 @@ export interface ExecutorOptions {
 interface Job {
   readonly proposal: Proposal;
   /** The request, decoded when its turn comes: its objects take up to 80 times its bytes. Null for a plain batch. */
-  request: Request | null;
+  request: ExecutionRequest | null;
   /** The number of commands that are appended. */
   done: number;
   /** True once the engine has been given the job's first entry, and so reports an outcome to the proposer. */
@@ -267,7 +267,7 @@ export class Executor {
     return true;
   }
 
-  #decode(payload: Uint8Array): Request | null {
+  #decode(payload: Uint8Array): ExecutionRequest | null {
     const { keepAlive, limits } = this.#options;
     return decodeRequest(payload, (limits().heapBytes ?? Infinity) / ARGUMENT_HEAP_BYTES, keepAlive);
   }
@@ -298,7 +298,7 @@ export class Executor {
   }
 
   /** Leaves a job that meets a damaged block in the queue. The next leader gets it from its proposer. */
-  #executeUnlessDamaged(job: Job, request: Request, log: LeaderLog, isTurnOver: IsTurnOver): Output | null {
+  #executeUnlessDamaged(job: Job, request: ExecutionRequest, log: LeaderLog, isTurnOver: IsTurnOver): Output | null {
     if (this.#damage !== null && this.#options.expectsHandover?.(this.#damage) === true) return null;
     try {
       return this.#execute(job, request, log, isTurnOver);
@@ -313,7 +313,7 @@ export class Executor {
   }
 
   /** Executes the job's next commands. Returns null if none can run now. */
-  #execute(job: Job, request: Request, log: LeaderLog, isTurnOver: IsTurnOver): Output | null {
+  #execute(job: Job, request: ExecutionRequest, log: LeaderLog, isTurnOver: IsTurnOver): Output | null {
     const projection = this.#project(log);
     if (projection === null) return null;
     const { compressor, keepAlive, limits, self, time } = this.#options;
@@ -349,7 +349,7 @@ export class Executor {
     return { receipt, payloads, timeMs, isPredicted, after: log.lastIndex };
   }
 
-  #fill(slice: Slice, job: Job, { commands, source }: Request, isOver: (nowMs: number) => boolean): void {
+  #fill(slice: Slice, job: Job, { commands, source }: ExecutionRequest, isOver: (nowMs: number) => boolean): void {
     const { clock, limits, share } = this.#options;
     const hasWaited = this.#hasWaitedForSlow(job);
     let startMs = clock.monotonicMs();

@@ -26,7 +26,7 @@ export interface RequestCommand {
   readonly precedesRead: boolean;
 }
 
-export interface Request {
+export interface ExecutionRequest {
   /** Identifies one attempt to propose the batch. */
   readonly ticket: number;
   readonly source: Uint8Array;
@@ -117,7 +117,11 @@ export function encodeRequest(
  * Decodes a request and restores its omitted sources. Returns null if it is malformed. A command whose calls have more
  * than `fieldsMax` names and arguments stays undecoded.
  */
-export function decodeRequest(payload: Uint8Array, fieldsMax = Infinity, onProgress?: () => void): Request | null {
+export function decodeRequest(
+  payload: Uint8Array,
+  fieldsMax = Infinity,
+  onProgress?: () => void,
+): ExecutionRequest | null {
   try {
     const outer = new ByteReader(payload, 1);
     const head = new ByteReader(payload, outer.take(outer.varint()), outer.at);

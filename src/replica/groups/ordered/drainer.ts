@@ -12,7 +12,7 @@ export interface DrainerOptions {
   readonly self: ReplicaId;
   readonly clock: Clock;
   readonly leaderWaitMs: number;
-  /** Whether the peer is connected and has `CAPABILITY.drains`. */
+  /** Whether the peer is connected and has `PEER_CAPABILITY.drains`. */
   canAsk(peer: ReplicaId): boolean;
   send(message: DrainMessage): void;
   /** The epoch that this member leads in a semisync group; otherwise null. */

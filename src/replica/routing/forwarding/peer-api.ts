@@ -1,5 +1,5 @@
 import { groupId, type ReplicaId } from '../../../base/brand.js';
-import { CAPABILITY, peerSupports, versionSupports } from '../../../base/releases.js';
+import { PEER_CAPABILITY, peerSupports, versionSupports } from '../../../base/releases.js';
 import type { Transport } from '../../../transport/transport.js';
 import type { ApiFailure, ApiHandler, ApiRequest, ApiResponse, PeerApi } from '../../router.js';
 import type { AttemptOutcome } from './attempts.js';
@@ -40,11 +40,13 @@ export class PeerLinkApi implements PeerApi {
   isSupportedBy(replica: ReplicaId): boolean {
     if (this.#isConnected(replica)) return true;
     const link = this.#options.transport.status().find(({ peer }) => peer === replica);
-    return versionSupports(link?.version, CAPABILITY.apiRequests);
+    return versionSupports(link?.version, PEER_CAPABILITY.apiRequests);
   }
 
   #isConnected(replica: ReplicaId): boolean {
-    return replica === this.#options.self || peerSupports(this.#options.transport, replica, CAPABILITY.apiRequests);
+    return (
+      replica === this.#options.self || peerSupports(this.#options.transport, replica, PEER_CAPABILITY.apiRequests)
+    );
   }
 
   ask(to: ReplicaId, request: ApiRequest, timeoutMs: number, done: (outcome: ApiResponse | ApiFailure) => void): void {

@@ -14,7 +14,7 @@ import { BatchBuilder } from '../../../state-machine/index.js';
 import type { Command, ValueRef } from '../../../kv/types.js';
 import { FRAME_BODY_BYTES_MAX } from '../../../wire/protocol.js';
 import { WireError } from '../../../wire/wire-error.js';
-import { CAPABILITIES } from '../../capabilities.js';
+import { ENGINE_CAPABILITIES } from '../../capabilities.js';
 import { withoutSentSources } from '../../groups/execution/request.js';
 import type {
   Capabilities,
@@ -117,7 +117,7 @@ export class RemotePartition implements Keyspace {
   }
 
   get can(): Capabilities {
-    return CAPABILITIES[this.engine];
+    return ENGINE_CAPABILITIES[this.engine];
   }
 
   /** The floor: what the answers have shown, and before them the local member. */

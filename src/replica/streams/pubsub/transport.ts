@@ -1,5 +1,5 @@
 import { groupId, type ReplicaId } from '../../../base/brand.js';
-import { CAPABILITY, peerSupports } from '../../../base/releases.js';
+import { PEER_CAPABILITY, peerSupports } from '../../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../../base/scheduler.js';
 import { isPubSubMessage, type PubSubMessage, type Subscribed } from '../../../engines/messages.js';
 import type { Envelope, Transport, TransportHandlers } from '../../../transport/transport.js';
@@ -93,7 +93,7 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
         else handlers.onMessages(from, envelopes);
       },
       onPeerUp: (peer) => {
-        if (peerSupports(this.inner, peer, CAPABILITY.pubsub)) this.#onPeerUp(peer);
+        if (peerSupports(this.inner, peer, PEER_CAPABILITY.pubsub)) this.#onPeerUp(peer);
         handlers.onPeerUp(peer);
       },
       onPeerDown: (peer, reason) => {
@@ -112,7 +112,7 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
     this.#lanes.set(peer, {
       envelopes: [],
       bytes: 0,
-      acknowledges: peerSupports(this.inner, peer, CAPABILITY.subscriptionAcks),
+      acknowledges: peerSupports(this.inner, peer, PEER_CAPABILITY.subscriptionAcks),
       sent: 0,
       acknowledged: 0,
       isLate: false,

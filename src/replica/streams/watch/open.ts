@@ -5,10 +5,10 @@ import type { ChangeFeed } from '../../change-feed.js';
 import type { Keyspace, Seen } from '../../router.js';
 
 /** The position of a watch in one group: it has all changes up to the revision. */
-export type Position = Seen & { readonly revision: Revision };
+export type WatchPosition = Seen & { readonly revision: Revision };
 
 /** The position at a revision, with the semisync epoch that reveals whether a forced promotion discards it later. */
-export function positionAt(revision: Revision, { epoch }: Pick<Keyspace, 'epoch'>): Position {
+export function positionAt(revision: Revision, { epoch }: Pick<Keyspace, 'epoch'>): WatchPosition {
   return epoch === undefined ? { revision } : { revision, epoch };
 }
 
@@ -20,12 +20,12 @@ export interface Opened {
 }
 
 /** Opens a group just after the position `after`, or if that is null at its current revision. */
-export function openedAt(group: Keyspace, after: Position | null, feed = feedOf(group)): Opened {
+export function openedAt(group: Keyspace, after: WatchPosition | null, feed = feedOf(group)): Opened {
   return { group, feed, next: ((after?.revision ?? feed.last) + 1) as Revision };
 }
 
 /** The refusal of a position that another feed of a merging group has issued; null for any other position. */
-export function foreignPosition({ feed, name }: Keyspace, after: Position | null): KvorumError | null {
+export function foreignPosition({ feed, name }: Keyspace, after: WatchPosition | null): KvorumError | null {
   if (feed?.identity === undefined || after === null) return null;
   if (after.revision === 0 || (after.epoch === feed.identity && after.revision <= feed.last)) return null;
   const detail = `Each replica applies the writes of ${name} in its own order, so a watch resumes only at the same replica, and not after a restart, a repair or a split. Start over with state=true`;
@@ -43,7 +43,7 @@ function feedOf({ feed }: Keyspace): ChangeFeed {
  */
 export function openGroup(
   group: Keyspace,
-  after: Position | null,
+  after: WatchPosition | null,
   onOpened: (opened: Opened) => void,
   onError: (error: KvorumError) => void,
 ): void {

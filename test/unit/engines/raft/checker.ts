@@ -1,5 +1,5 @@
 import type { LogIndex, ReplicaId, Term } from '../../../../src/base/brand.js';
-import type { Position } from '../../../../src/engines/log/log.js';
+import type { LogPosition } from '../../../../src/engines/log/log.js';
 import type { Raft } from '../../../../src/engines/raft/index.js';
 import type { Membership } from '../../../../src/engines/raft/membership.js';
 import type { Entry, RaftMessage } from '../../../../src/engines/raft/messages.js';
@@ -65,7 +65,7 @@ export class Checker {
   }
 
   /** The last committed membership, when `id` is not in it and can come into none that was written; null otherwise. */
-  leftAt(id: ReplicaId): Position | null {
+  leftAt(id: ReplicaId): LogPosition | null {
     const last = this.committed.at(-1);
     const entry = this.committed.findLast(({ kind }) => kind === 'membership');
     if (last === undefined || entry === undefined) return null;

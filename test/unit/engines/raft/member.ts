@@ -1,5 +1,5 @@
 import type { LogIndex, ReplicaId } from '../../../../src/base/brand.js';
-import type { Position } from '../../../../src/engines/log/log.js';
+import type { LogPosition } from '../../../../src/engines/log/log.js';
 import type { MembershipOutcome, ProposalOutcome, ReadOutcome } from '../../../../src/engines/raft/events.js';
 import type { Raft } from '../../../../src/engines/raft/index.js';
 import type { SnapshotChunk } from '../../../../src/engines/raft/messages.js';
@@ -15,7 +15,7 @@ export class TestMember {
   alive = true;
   /** False for one that was in the bootstrap of the group, and still has what it had. */
   readonly joined: boolean;
-  floor: Position | undefined;
+  floor: LogPosition | undefined;
   /** Writes handed to the disk and not yet durable, oldest first. */
   writes: Write[] = [];
   applied: LogIndex;
@@ -27,7 +27,7 @@ export class TestMember {
   incoming: { streamId: number; next: number } | null = null;
   finishing: SnapshotChunk | null = null;
 
-  constructor(id: ReplicaId, disk: FakeDisk, raft: Raft, joined = false, floor?: Position) {
+  constructor(id: ReplicaId, disk: FakeDisk, raft: Raft, joined = false, floor?: LogPosition) {
     this.id = id;
     this.joined = joined;
     this.floor = floor;

@@ -1,7 +1,7 @@
 import type { LogIndex, ReplicaId, Term } from '../../../../src/base/brand.js';
 import { createPrng, type Prng } from '../../../../src/base/prng.js';
 import type { RaftEffects, RaftEvent, ReadOutcome } from '../../../../src/engines/raft/events.js';
-import type { Position } from '../../../../src/engines/log/log.js';
+import type { LogPosition } from '../../../../src/engines/log/log.js';
 import { createRaft, type Raft } from '../../../../src/engines/raft/index.js';
 import type { Entry, RaftMessage, SnapshotChunk } from '../../../../src/engines/raft/messages.js';
 import { Checker } from './checker.js';
@@ -54,14 +54,14 @@ export class Network {
   }
 
   /** A replica starts with nothing: it was not in the bootstrap of the group, or has left it and deleted all that it had. */
-  join(name: string, floor?: Position): void {
+  join(name: string, floor?: LogPosition): void {
     const id = name as ReplicaId;
     const disk = new FakeDisk();
     this.checker.onJoining(id, disk);
     this.members.set(id, new TestMember(id, disk, this.#create(id, disk, true, floor), true, floor));
   }
 
-  #create(id: ReplicaId, disk: FakeDisk, joined = false, floor?: Position): Raft {
+  #create(id: ReplicaId, disk: FakeDisk, joined = false, floor?: LogPosition): Raft {
     const { limits, ...rest } = this.#options;
     return createRaft({
       self: id,

@@ -5,7 +5,7 @@ import { createPrng } from '../../../../src/base/prng.js';
 import { RecordingClient } from '../../../../src/lab/live/client.js';
 import type { ClusterDocument, ProofDocument, ReplicaState } from '../../../../src/lab/live/documents.js';
 import { LabClock } from '../../../../src/lab/live/history.js';
-import type { Reply, Request } from '../../../../src/lab/live/requests.js';
+import type { Reply, LabRequest } from '../../../../src/lab/live/requests.js';
 import {
   CONVERGENCE_MS,
   FINISHED_ROUNDS_MAX,
@@ -40,12 +40,12 @@ class Bench {
   readonly #clients: Readonly<Record<Name, RecordingClient>>;
 
   constructor() {
-    const send = async (replica: string, request: Request): Promise<Reply> => this.#serve(replica as Name, request);
+    const send = async (replica: string, request: LabRequest): Promise<Reply> => this.#serve(replica as Name, request);
     this.rounds = new Rounds({ engine: 'raft', clock: this.clock, send, onProof: () => undefined });
     this.#clients = { a: new RecordingClient('a', 'raft', send), b: new RecordingClient('b', 'raft', send) };
   }
 
-  #serve(replica: Name, { body, method, path }: Request): Reply {
+  #serve(replica: Name, { body, method, path }: LabRequest): Reply {
     const key = decodeURIComponent(/kv\/([^?]+)/.exec(path)?.[1] ?? '');
     const stores = this.isPartitioned ? [this.stores[replica]] : Object.values(this.stores);
     const execute = (): void => {

@@ -32,7 +32,7 @@ async function start(id: string, options: Partial<TcpTransportOptions>) {
     onStatements: () => undefined,
     statedBy: () => null,
     isQuarantined: () => false,
-    obstacleToMove: () => null,
+    obstacleToAddressChange: () => null,
     isRemoved: (peer) => peer === 'n9',
     seeks: () => true,
     onSought: (by) => void known.add(by),

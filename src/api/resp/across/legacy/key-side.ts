@@ -1,18 +1,18 @@
 /** One side of a MOVE below feature level 5, whose record and value are ordinary keys. Frozen. */
 import { MOVE_KEYS_OF_05 } from '../../../../base/legacy-move-keys.js';
-import type { Move, State } from '../../../../kv/move-record.js';
+import type { KeyMove, State } from '../../../../kv/move-record.js';
 import type { Command, CommandResult, Guard, KeyString, KvReader } from '../../../../kv/types.js';
 import type { Keyspace, Router } from '../../../../replica/router.js';
-import { absent, MoveSide, type Call } from '../move-side.js';
+import { absent, KeyMoveSide, type Call } from '../move-side.js';
 
 function present(key: KeyString): Guard {
   return { key, condition: { kind: 'present' } };
 }
 
-export class KeySide extends MoveSide {
+export class KeySide extends KeyMoveSide {
   readonly isPrivate = false;
 
-  constructor(router: Router, keyspace: Keyspace, move: Move) {
+  constructor(router: Router, keyspace: Keyspace, move: KeyMove) {
     super(router, keyspace, move, MOVE_KEYS_OF_05);
   }
 

@@ -4,7 +4,7 @@ import { hasTime, TIME_BYTES } from '../../../../kv/batch-time.js';
 import { Violation, type Observer, type SimProcess } from '../../world/types.js';
 import type { Facts } from './facts.js';
 import { keyOf, type Node } from './histories.js';
-import type { Position } from './image.js';
+import type { ImagePosition } from './image.js';
 
 /**
  * Checks that a member reports each durable entry before it leaves the log, unless the replacing state contains it, and
@@ -57,7 +57,7 @@ export class DiscardChecks implements Observer {
     return reported;
   }
 
-  #onLeft(id: ReplicaId, gone: readonly Position[]): void {
+  #onLeft(id: ReplicaId, gone: readonly ImagePosition[]): void {
     const { histories, options } = this.#facts;
     if (options.isDamaged(id)) return;
     const { image } = this.#facts.of(id);
@@ -91,7 +91,7 @@ export class DiscardChecks implements Observer {
   }
 
   /** Checks that `saved`, the entries in the lost-writes files of `id`, include all that left its log. */
-  checkFiles(id: ReplicaId, saved: readonly Position[]): void {
+  checkFiles(id: ReplicaId, saved: readonly ImagePosition[]): void {
     const keys = new Set(saved.map(keyOf));
     for (const [key, { index, term }] of this.#left.get(id) ?? []) {
       if (keys.has(key)) continue;

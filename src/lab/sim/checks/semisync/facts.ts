@@ -8,7 +8,7 @@ import type { CheckpointMark, RecoveredGroup } from '../../../../storage/storage
 import type { StoredRecord } from '../../../../storage/wal/unit-encoder.js';
 import type { Observer, SimProcess } from '../../world/types.js';
 import { Histories, keyOf, type Node } from './histories.js';
-import { SemisyncImage, type Position } from './image.js';
+import { SemisyncImage, type ImagePosition } from './image.js';
 import { Orders } from './orders.js';
 
 /** The observable state of one process's engine after a turn. */
@@ -25,7 +25,7 @@ export interface EngineState {
 export interface Known {
   image: SemisyncImage;
   /** The positions of all checkpoints that the disk ever held. */
-  readonly checkpoints: Position[];
+  readonly checkpoints: ImagePosition[];
   /** Images of the replica's wiped data directories. */
   readonly lost: SemisyncImage[];
   /** The ballot of the member's rejoin floor, which is durable outside its log; 0 without one. */
@@ -89,7 +89,7 @@ export class Facts implements Observer {
   /** The keys of committed entries that a later history lacks. */
   readonly lost = new Set<number>();
   /** Called with entries that were removed from a disk's log. */
-  onLeft: (process: SimProcess, gone: readonly Position[]) => void = () => undefined;
+  onLeft: (process: SimProcess, gone: readonly ImagePosition[]) => void = () => undefined;
   readonly options: FactsOptions;
   readonly #processes = new Map<ReplicaId, Known>();
 
@@ -145,7 +145,7 @@ export class Facts implements Observer {
   }
 
   /** True if the entry is on the replica's disk, or was on a disk that it has since lost. */
-  isDurable(id: ReplicaId, { index, term }: Position): boolean {
+  isDurable(id: ReplicaId, { index, term }: ImagePosition): boolean {
     const { image, lost } = this.of(id);
     if (image.termOf(index) === term) return true;
     const { checkpoint } = image;
@@ -241,7 +241,7 @@ export class Facts implements Observer {
     this.#onCheckpointAt(this.of(process.id), { index, term });
   }
 
-  #onCheckpointAt({ checkpoints, image }: Known, at: Position): void {
+  #onCheckpointAt({ checkpoints, image }: Known, at: ImagePosition): void {
     image.checkpoint = at;
     if (!checkpoints.some(({ index, term }) => index === at.index && term === at.term)) checkpoints.push(at);
   }

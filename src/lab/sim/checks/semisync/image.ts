@@ -4,7 +4,7 @@ import type { RecoveredGroup } from '../../../../storage/storage.js';
 import type { StoredRecord } from '../../../../storage/wal/unit-encoder.js';
 import { keyOf } from './histories.js';
 
-export interface Position {
+export interface ImagePosition {
   readonly index: LogIndex;
   readonly term: Term;
 }
@@ -20,8 +20,8 @@ export class SemisyncImage {
    */
   vote: ReplicaId | null = null;
   /** The position of the newest checkpoint, which covers all entries up to it. */
-  checkpoint: Position = { index: 0 as LogIndex, term: 0 as Term };
-  #base: Position = { index: 0 as LogIndex, term: 0 as Term };
+  checkpoint: ImagePosition = { index: 0 as LogIndex, term: 0 as Term };
+  #base: ImagePosition = { index: 0 as LogIndex, term: 0 as Term };
   /** Epochs of the entries after the base. */
   #terms: Term[] = [];
   readonly #everHeld = new Set<number>();
@@ -46,12 +46,12 @@ export class SemisyncImage {
     return this.#terms[index - this.#base.index - 1] ?? null;
   }
 
-  everHeld(at: Position): boolean {
+  everHeld(at: ImagePosition): boolean {
     return this.#everHeld.has(keyOf(at));
   }
 
   /** Applies a durable record and returns the entries that it discards, not counting compacted ones. */
-  apply(record: StoredRecord): readonly Position[] {
+  apply(record: StoredRecord): readonly ImagePosition[] {
     switch (record.kind) {
       case 'hardState':
         this.term = record.hardState.term;
@@ -69,7 +69,7 @@ export class SemisyncImage {
   }
 
   /** Adopts the recovered log, which may exceed the known durable state if unsynced writes survived. */
-  recover({ hardState, baseIndex, baseTerm, entries }: RecoveredGroup): readonly Position[] {
+  recover({ hardState, baseIndex, baseTerm, entries }: RecoveredGroup): readonly ImagePosition[] {
     this.term = hardState?.term ?? (0 as Term);
     this.vote = hardState?.vote ?? null;
     const before = this.#positions();
@@ -79,13 +79,13 @@ export class SemisyncImage {
     return before.filter(({ index, term }) => index > baseIndex && this.termOf(index) !== term);
   }
 
-  #positions(from: number = this.#base.index + 1): Position[] {
+  #positions(from: number = this.#base.index + 1): ImagePosition[] {
     return this.#terms
       .map((term, at) => ({ index: (this.#base.index + at + 1) as LogIndex, term }))
       .filter(({ index }) => index >= from);
   }
 
-  #append({ index, term }: Position): readonly Position[] {
+  #append({ index, term }: ImagePosition): readonly ImagePosition[] {
     if (this.termOf(index) === term && index > this.#base.index) return [];
     const gone = this.#positions(index);
     this.#terms.length = Math.max(0, Math.min(this.#terms.length, index - this.#base.index - 1));
@@ -96,13 +96,13 @@ export class SemisyncImage {
   }
 
   /** A checkpoint record voids the log only if it lies beyond it or conflicts with it, as in recovery (rule S5). */
-  #checkpoint(position: Position): readonly Position[] {
+  #checkpoint(position: ImagePosition): readonly ImagePosition[] {
     const known = this.termOf(position.index);
     const agrees = position.index <= this.lastIndex && (known === null || known === position.term);
     return agrees || position.index < this.#base.index ? [] : this.#restart(position);
   }
 
-  #cut(position: Position): readonly Position[] {
+  #cut(position: ImagePosition): readonly ImagePosition[] {
     if (position.index <= this.#base.index) return [];
     if (this.termOf(position.index) !== position.term) return this.#restart(position);
     this.#terms = this.#terms.slice(position.index - this.#base.index);
@@ -110,7 +110,7 @@ export class SemisyncImage {
     return [];
   }
 
-  #restart({ index, term }: Position): readonly Position[] {
+  #restart({ index, term }: ImagePosition): readonly ImagePosition[] {
     const gone = this.#positions();
     this.#base = { index, term };
     this.#terms = [];

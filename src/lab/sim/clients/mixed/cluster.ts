@@ -17,7 +17,7 @@ import type { Served } from '../../world/served.js';
 import { Violation, type Observer, type SimProcess, type World } from '../../world/types.js';
 import { ClientNetwork, type NoAnswer } from '../client-network.js';
 import { ApiFrontend } from './front.js';
-import type { Done, Failed, Request, WatchMessage, WatchRequest } from './messages.js';
+import type { Done, Failed, MixedRequest, WatchMessage, WatchRequest } from './messages.js';
 import type { WriteStream } from '../../checks/mixed/stream.js';
 
 /** An upper bound on nearly all message delays between replicas. */
@@ -41,7 +41,7 @@ export interface ClusterOptions {
   /** The group of which every copy was damaged, so that a request may fail with the damage; null if none. */
   readonly beyondRepair: () => GroupId | null;
   /** Called when a request reaches a replica. The returned function sees the response as the replica sends it. */
-  readonly onRequest?: (at: SimProcess, request: Request) => (answer: Done | Failed) => void;
+  readonly onRequest?: (at: SimProcess, request: MixedRequest) => (answer: Done | Failed) => void;
   readonly trace: ((client: string, line: string) => void) | undefined;
 }
 
@@ -208,7 +208,7 @@ export class Cluster {
   }
 
   /** Sends one attempt. Without a response within `timeoutMs` its outcome is unknown. */
-  send(to: SimProcess, request: Request, token: string | null, timeoutMs: number): Promise<Done | Failed> {
+  send(to: SimProcess, request: MixedRequest, token: string | null, timeoutMs: number): Promise<Done | Failed> {
     return new Promise((resolve) => {
       const end = (answer: Done | Failed | NoAnswer): void => {
         stop();

@@ -10,7 +10,7 @@ import { Violation, type SimProcess } from '../../world/types.js';
 import type { Words } from '../collection-calls.js';
 import { callsOf } from '../transactions/requests.js';
 import type { Cluster } from './cluster.js';
-import type { Done, Failed, ReadLevel, Request, WriteTraits } from './messages.js';
+import type { Done, Failed, ReadLevel, MixedRequest, WriteTraits } from './messages.js';
 
 const PAUSE_MS = 20;
 const PAUSE_MS_MAX = 200;
@@ -23,7 +23,7 @@ const LOYALTY = 0.3;
 /** The non-retryable errors that a valid request may get. */
 const EXPECTED: ReadonlySet<string> = new Set(['causal_history_lost', 'unknown_keyspace', 'compacted']);
 
-type Write = Extract<Request, { readonly type: 'write' }>;
+type Write = Extract<MixedRequest, { readonly type: 'write' }>;
 
 export interface CallOptions {
   /** The deadline for all attempts together. */
@@ -120,7 +120,7 @@ export class Connection {
     return { clientId, seq: seq + 1 };
   }
 
-  async #call(request: Request, { at, timeoutMs = CALL_MS }: CallOptions): Promise<Done> {
+  async #call(request: MixedRequest, { at, timeoutMs = CALL_MS }: CallOptions): Promise<Done> {
     const cluster = this.#cluster;
     const { clients } = cluster.statistics;
     const calledMs = cluster.nowMs;
@@ -158,7 +158,7 @@ export class Connection {
     return this.#last !== null && chance(this.#prng, LOYALTY) ? this.#last : pick(this.#prng, this.#cluster.replicas);
   }
 
-  async #attempt(to: SimProcess, request: Request, timeoutMs: number, calledMs: number): Promise<Done | Failed> {
+  async #attempt(to: SimProcess, request: MixedRequest, timeoutMs: number, calledMs: number): Promise<Done | Failed> {
     const cluster = this.#cluster;
     if (this.isCutOff) {
       await cluster.sleep(timeoutMs);
@@ -224,7 +224,7 @@ export class Connection {
 }
 
 /** False for a command with calls: its replies are not stored, so it has no client id and a retry would apply twice. */
-function isRepeatable(request: Request): boolean {
+function isRepeatable(request: MixedRequest): boolean {
   return request.type !== 'write' || request.command.calls === undefined;
 }
 
@@ -234,7 +234,7 @@ function checkOrder(keys: readonly string[], reverse: boolean): void {
   throw new Violation('listing-order', `a ${reverse ? 'reverse' : 'forward'} listing has the keys ${keys.join(' ')}`);
 }
 
-function keysOf(request: Request): readonly string[] {
+function keysOf(request: MixedRequest): readonly string[] {
   if (request.type === 'list') return [];
   if (request.type === 'query') return keysOfCall(request.call);
   return request.type === 'read' ? request.keys : [...new Set(keysOfCommand(request.command))];

@@ -18,7 +18,7 @@ import type { HistoryId, Shown } from '../../checks/mixed/ledger.js';
 import type { WatchedChange } from '../../checks/mixed/watch.js';
 import { MIXED_KEYSPACE } from '../../world/options.js';
 import type { Served } from '../../world/served.js';
-import type { Done, Failed, ReadLevel, Request, WatchMessage, WatchRequest } from './messages.js';
+import type { Done, Failed, ReadLevel, MixedRequest, WatchMessage, WatchRequest } from './messages.js';
 
 /** Interval of watch progress messages; shorter than in production because runs are short. */
 const PROGRESS_MS = 500;
@@ -55,7 +55,7 @@ export class ApiFrontend {
     return isCreated ? served.createdAt(MIXED_KEYSPACE) : 0;
   }
 
-  serve(request: Request, token: string | null, reply: (answer: Done | Failed) => void): void {
+  serve(request: MixedRequest, token: string | null, reply: (answer: Done | Failed) => void): void {
     const fail = (error: unknown): void => reply({ type: 'failed', error: toKvorumError(error) });
     const keyspace = this.#options.served.keyspace(MIXED_KEYSPACE);
     const { history } = this;
@@ -99,7 +99,7 @@ export class ApiFrontend {
   }
 }
 
-function callsIn(request: Request): readonly CallRequest[] {
+function callsIn(request: MixedRequest): readonly CallRequest[] {
   if (request.type === 'query') return [request.call];
   return request.type === 'write' ? (request.command.calls?.list ?? []) : [];
 }
@@ -174,7 +174,7 @@ function forEngine({ leaderless }: Keyspace, command: Command): Command {
 
 function read(
   { done, fail, keyspace, options, session }: Call,
-  request: Extract<Request, { type: 'read' | 'list' }>,
+  request: Extract<MixedRequest, { type: 'read' | 'list' }>,
 ): void {
   const asked =
     request.type === 'read'

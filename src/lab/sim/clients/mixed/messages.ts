@@ -14,7 +14,7 @@ export interface WriteTraits {
 }
 
 /** A request of a client of the mixed workload. */
-export type Request =
+export type MixedRequest =
   | ({ readonly type: 'write'; readonly command: Command } & WriteTraits)
   | { readonly type: 'query'; readonly call: CallRequest }
   | { readonly type: 'read'; readonly level: ReadLevel; readonly keys: readonly string[] }

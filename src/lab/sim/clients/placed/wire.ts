@@ -8,7 +8,7 @@ import type { SimulatedEngine } from '../../plan/plan.js';
 import type { Observer, SimProcess, World } from '../../world/types.js';
 import type { Answer } from '../answer.js';
 import type { History } from '../history.js';
-import { ClientWire, keyOf, type ClientWireOptions, type Request, type Sender } from '../wire.js';
+import { ClientWire, keyOf, type ClientWireOptions, type OrderedRequest, type Sender } from '../wire.js';
 
 export interface PlacedWireOptions extends ClientWireOptions {
   readonly engine: SimulatedEngine;
@@ -72,7 +72,7 @@ export class PlacedWire implements Sender {
     for (const wire of this.#wires) wire.links = links;
   }
 
-  send(to: SimProcess, request: Request, onAnswer: (answer: Answer, from: ReplicaId) => void): () => void {
+  send(to: SimProcess, request: OrderedRequest, onAnswer: (answer: Answer, from: ReplicaId) => void): () => void {
     const wire = assertDefined(
       this.#wires[partitionOf(keyOf(request), this.#wires.length)],
       'each key has a partition',

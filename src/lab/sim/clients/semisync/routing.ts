@@ -3,7 +3,7 @@ import type { Seen } from '../../../../replica/router.js';
 import type { SemisyncClient } from '../../plan/plan.js';
 import type { SimProcess } from '../../world/types.js';
 import type { Answer } from '../answer.js';
-import type { Request } from '../wire.js';
+import type { OrderedRequest } from '../wire.js';
 
 /** The semisync-specific state of a client: the known leader and the last position seen. */
 export class SemisyncRouting {
@@ -16,23 +16,23 @@ export class SemisyncRouting {
   }
 
   /** Adds the session position and the staleness bound to a read. */
-  withReadOptions(request: Extract<Request, { type: 'read' }>): Request {
+  withReadOptions(request: Extract<OrderedRequest, { type: 'read' }>): OrderedRequest {
     const { boundMs, tokens } = this.#plan;
     const bound = request.consistency === 'bounded' ? { maxStalenessMs: boundMs } : {};
     return { ...request, ...bound, ...(tokens && this.#seen !== null ? { seen: tokenOf(this.#seen) } : {}) };
   }
 
   /** True if any member may serve the request, so that sessions move between replicas. */
-  isFollowerRead(request: Request): boolean {
+  isFollowerRead(request: OrderedRequest): boolean {
     return request.type === 'read' && (request.consistency === 'follower' || request.consistency === 'bounded');
   }
 
   /** Picks the leader, if the request needs it and it is known. */
-  choose(request: Request, among: readonly SimProcess[]): SimProcess | undefined {
+  choose(request: OrderedRequest, among: readonly SimProcess[]): SimProcess | undefined {
     return this.isFollowerRead(request) ? undefined : among.find(({ id }) => id === this.#leader);
   }
 
-  onAnswer(request: Request, answer: Answer, from: ReplicaId | null): void {
+  onAnswer(request: OrderedRequest, answer: Answer, from: ReplicaId | null): void {
     if (!this.isFollowerRead(request)) {
       if (answer.type === 'read' || answer.type === 'written') this.#leader = from;
       else this.#leader = answer.type === 'error' && answer.leader !== from ? (answer.leader ?? null) : null;

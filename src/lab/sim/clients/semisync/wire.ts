@@ -8,7 +8,7 @@ import type { Observer, SimProcess, World } from '../../world/types.js';
 import { answerOfError, answerOfResult, type Answer } from '../answer.js';
 import { ClientNetwork, guarded } from '../client-network.js';
 import type { History } from '../history.js';
-import { hasChanged, readAnswer, type Request } from '../wire.js';
+import { hasChanged, readAnswer, type OrderedRequest } from '../wire.js';
 
 export interface SemisyncWireOptions {
   readonly world: World;
@@ -23,7 +23,7 @@ export interface SemisyncWireOptions {
   onRefused(code: string): void;
 }
 
-type Read = Extract<Request, { type: 'read' }>;
+type Read = Extract<OrderedRequest, { type: 'read' }>;
 
 /** Connects clients to a semisync group. As in the API, a follower's error names the leader. */
 export class SemisyncWire {
@@ -44,11 +44,11 @@ export class SemisyncWire {
     this.#clientNetwork.links = links;
   }
 
-  send(to: SimProcess, request: Request, onAnswer: (answer: Answer, from: ReplicaId) => void): () => void {
+  send(to: SimProcess, request: OrderedRequest, onAnswer: (answer: Answer, from: ReplicaId) => void): () => void {
     return this.#clientNetwork.send<Answer>(to, (reply) => this.#enter(to, request, reply), onAnswer);
   }
 
-  #enter(process: SimProcess, request: Request, reply: (answer: Answer) => void): boolean {
+  #enter(process: SimProcess, request: OrderedRequest, reply: (answer: Answer) => void): boolean {
     return process.request((keyspace) => {
       const { seen } = request;
       const session = seen === undefined ? {} : { seen };

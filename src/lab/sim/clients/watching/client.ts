@@ -5,7 +5,7 @@ import { createPrng, type Prng } from '../../../../base/prng.js';
 import type { Keyspace } from '../../../../replica/router.js';
 import type { Filter } from '../../../../replica/streams/watch/filter.js';
 import { hubOf, type Watch } from '../../../../replica/streams/watch/hub.js';
-import { openGroup, positionAt, type Opened, type Position } from '../../../../replica/streams/watch/open.js';
+import { openGroup, positionAt, type Opened, type WatchPosition } from '../../../../replica/streams/watch/open.js';
 import { chance, pick } from '../../plan/random.js';
 import type { TransactingClients } from '../../plan/plan.js';
 import { exponential } from '../../world/chance.js';
@@ -52,7 +52,7 @@ interface Connection {
 
 /** A message to the client. With a null `event` it only reports progress up to `position`. */
 interface Sent {
-  readonly position: Position;
+  readonly position: WatchPosition;
   readonly event: Event | null;
 }
 
@@ -64,7 +64,7 @@ export class WatchingClient {
   readonly #filter: Filter;
   readonly #keys: readonly string[];
   #verifier: WatchVerifier;
-  #position: Position | null = null;
+  #position: WatchPosition | null = null;
   #last: Event | null = null;
   #connection: Connection | null = null;
   #compacted = 0;

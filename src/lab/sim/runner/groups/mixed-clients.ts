@@ -4,7 +4,7 @@ import { keysOfCommand } from '../../../../commands/command-keys.js';
 import { Cluster } from '../../clients/mixed/cluster.js';
 import { Connection } from '../../clients/mixed/connection.js';
 import { MixedWorkload } from '../../clients/mixed/index.js';
-import type { Done, Failed, Request } from '../../clients/mixed/messages.js';
+import type { Done, Failed, MixedRequest } from '../../clients/mixed/messages.js';
 import { hasChanged, isServedHere } from '../../clients/wire.js';
 import { HEALED_CLIENT_LINKS, HEALED_LINKS } from '../../plan/healed.js';
 import type { MixedPlan } from '../../plan/plan.js';
@@ -94,7 +94,11 @@ function healLinks({ network }: World, { clientNetwork }: Cluster): () => void {
 }
 
 /** Returns a listener for the response, which reports an acknowledged write to the checks of its group. */
-function acknowledging({ checks }: ClientsOptions, at: SimProcess, request: Request): (answer: Done | Failed) => void {
+function acknowledging(
+  { checks }: ClientsOptions,
+  at: SimProcess,
+  request: MixedRequest,
+): (answer: Done | Failed) => void {
   const keyspace = at.served?.keyspace(MIXED_KEYSPACE);
   if (request.type !== 'write' || keyspace === undefined) return () => undefined;
   const [key = ''] = keysOfCommand(request.command);

@@ -3,7 +3,7 @@ import type { Answer } from '../../clients/answer.js';
 import { History } from '../../clients/history.js';
 import { commandOf, keysOf } from '../../clients/intent.js';
 import { PlacedWire } from '../../clients/placed/wire.js';
-import type { Request } from '../../clients/wire.js';
+import type { OrderedRequest } from '../../clients/wire.js';
 import {
   clientsOf,
   expiringClientsOf,
@@ -82,7 +82,11 @@ export function registerClients(parts: ClientsOptions): Clients {
   };
 }
 
-function probeRequestsOf(partition: number, partitions: number, isOrdered: boolean): ProbeRequests<Request, Answer> {
+function probeRequestsOf(
+  partition: number,
+  partitions: number,
+  isOrdered: boolean,
+): ProbeRequests<OrderedRequest, Answer> {
   const keyOf = (name: string, at = 0): string =>
     partitionOf(`${name}/${at}`, partitions) === partition ? `${name}/${at}` : keyOf(name, at + 1);
   return {

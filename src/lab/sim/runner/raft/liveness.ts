@@ -2,7 +2,7 @@ import type { Prng } from '../../../../base/prng.js';
 import type { Answer } from '../../clients/answer.js';
 import type { History } from '../../clients/history.js';
 import { commandOf, keysOf } from '../../clients/intent.js';
-import type { ClientWire, Request } from '../../clients/wire.js';
+import type { ClientWire, OrderedRequest } from '../../clients/wire.js';
 import type { Workload } from '../../clients/workload.js';
 import { chance, pick } from '../../plan/random.js';
 import { HEALED_CLIENT_LINKS } from '../../plan/healed.js';
@@ -28,7 +28,7 @@ export interface RaftLivenessOptions {
   readonly run: RunUntil;
 }
 
-const PROBE_REQUESTS: ProbeRequests<Request, Answer> = {
+const PROBE_REQUESTS: ProbeRequests<OrderedRequest, Answer> = {
   write: (key, value) => ({
     type: 'write',
     command: commandOf({ kind: 'put', key, value }, { clientId: key, seq: 1 }),
@@ -67,7 +67,8 @@ export class RaftLiveness {
     workload.drain();
     const probeOptions = probeOptionsOf(this.#options);
     const services = this.#core.map((process) => new Service(probeOptions, process, PROBE_REQUESTS));
-    const isServed = ({ process, served }: Service<Request, Answer>): boolean => served || !this.#isMember(process);
+    const isServed = ({ process, served }: Service<OrderedRequest, Answer>): boolean =>
+      served || !this.#isMember(process);
     await mustServe(this.#options, 'a healed quorum does', services, isServed);
   }
 

@@ -2,7 +2,7 @@ import type { Term } from '../../../../base/brand.js';
 import type { Prng } from '../../../../base/prng.js';
 import type { SemisyncControl } from '../../../../replica/router.js';
 import type { SemisyncChecks } from '../../checks/semisync/index.js';
-import type { Position } from '../../checks/semisync/image.js';
+import type { ImagePosition } from '../../checks/semisync/image.js';
 import type { History } from '../../clients/history.js';
 import { keysOf } from '../../clients/intent.js';
 import type { SemisyncWire } from '../../clients/semisync/wire.js';
@@ -126,7 +126,7 @@ export class SemisyncLiveness {
   async readFiles(): Promise<void> {
     const { checks, plan, world } = this.#options;
     let waiting = 0;
-    const found = new Map<SimProcess, readonly Position[]>();
+    const found = new Map<SimProcess, readonly ImagePosition[]>();
     for (const id of checks.discards.expected) {
       const process = world.processes.get(id);
       if (process?.state !== 'running') continue;
@@ -143,8 +143,8 @@ export class SemisyncLiveness {
   }
 }
 
-async function savedIn(control: SemisyncControl): Promise<Position[]> {
-  const saved: Position[] = [];
+async function savedIn(control: SemisyncControl): Promise<ImagePosition[]> {
+  const saved: ImagePosition[] = [];
   for (const { discarded } of await control.failovers()) {
     if (discarded === null) continue;
     const file = await control.lostWrites(discarded.file);

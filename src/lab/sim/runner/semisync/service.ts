@@ -2,7 +2,7 @@ import type { Revision, Term } from '../../../../base/brand.js';
 import { certaintyOf, type Answer } from '../../clients/answer.js';
 import { commandOf } from '../../clients/intent.js';
 import { Violation, type SimProcess } from '../../world/types.js';
-import type { Request } from '../../clients/wire.js';
+import type { OrderedRequest } from '../../clients/wire.js';
 import type { OrderedProbeOptions } from '../ordered.js';
 import type { Serving } from '../phases.js';
 import { Probe } from '../probe.js';
@@ -14,7 +14,7 @@ function isShownOrLost(answer: Answer): boolean {
   return certaintyOf(answer) === 'done' || (answer.type === 'error' && answer.code === 'causal_history_lost');
 }
 
-type OrderedProbe = Probe<Request, Answer>;
+type OrderedProbe = Probe<OrderedRequest, Answer>;
 
 export interface ServiceOptions extends OrderedProbeOptions {
   readonly core: readonly SimProcess[];

@@ -42,7 +42,7 @@ export interface Declarations {
 export interface Report {
   readonly self: ReplicaId;
   /** The id of its data directory, if that has replaced an earlier one; otherwise null. */
-  readonly rebuiltFolder: string | null;
+  readonly rebuiltDirectoryId: string | null;
   /** The unplaced keyspaces of its topology. */
   readonly listed: readonly KeyspaceConfig[];
   /** The keyspaces that it stores or runs. */
@@ -90,7 +90,7 @@ export function fits({ config: recorded }: Declaration, config: KeyspaceConfig):
 
 /** The record with a replica's report; null if that changes nothing. */
 export function withReport(before: Declarations, report: Report): Declarations | null {
-  const { begun, cluster, isAsFounded, listed, rebuiltFolder, self } = report;
+  const { begun, cluster, isAsFounded, listed, rebuiltDirectoryId, self } = report;
   if (!cluster.members.some(({ id }) => id === self)) return null;
   const reported = remaining([...before.reported, self], cluster);
   const list = before.list.filter(({ keptBy }) => keptBy === undefined || remaining(keptBy, cluster).length > 0);
@@ -105,8 +105,8 @@ export function withReport(before: Declarations, report: Report): Declarations |
   const voters = { ...cluster, learners: [], members: cluster.members.filter(({ id }) => cluster.voters.includes(id)) };
   if (mayFound) for (const { name } of listed) enter(name, voters);
   // A rebuilt host may have got its topology from elsewhere, so its first report shows no edit.
-  const isRebuilt = rebuiltFolder !== null && before.folders?.[self] !== rebuiltFolder;
-  const folders = isRebuilt ? { ...before.folders, [self]: rebuiltFolder } : before.folders;
+  const isRebuilt = rebuiltDirectoryId !== null && before.folders?.[self] !== rebuiltDirectoryId;
+  const folders = isRebuilt ? { ...before.folders, [self]: rebuiltDirectoryId } : before.folders;
   const after = { ...before, list: list.map((each) => relisted(each, report, isRebuilt)), reported, folders };
   return JSON.stringify(after) === JSON.stringify(before) ? null : after;
 }

@@ -315,7 +315,7 @@ export class DeclaredGroups {
     const cluster = foundingMembership(reconciler.cluster, intents);
     const next = withReport(this.#applied, {
       self,
-      rebuiltFolder: this.#options.isReplacement() ? this.#options.storage.folder : null,
+      rebuiltDirectoryId: this.#options.isReplacement() ? this.#options.storage.folder : null,
       cluster,
       listed: this.#listed,
       begun: this.#begun(),

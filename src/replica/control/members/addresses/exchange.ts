@@ -2,13 +2,13 @@ import type { AddressExchange } from '../../../../transport/transport.js';
 import type { ClusterAdmission } from '../../founding/admission.js';
 import type { IncarnationLinks } from '../../repair/incarnation-links.js';
 import type { AddressBook } from './address-book.js';
-import type { MoveGuard } from './move-guard.js';
+import type { AddressChangeGuard } from './change-guard.js';
 
 export interface ExchangeParts {
   readonly addresses: AddressBook;
   readonly admission: Pick<ClusterAdmission, 'onMembership' | 'onSought' | 'seeks'>;
   readonly links: Pick<IncarnationLinks, 'isQuarantined'>;
-  readonly guard: MoveGuard;
+  readonly guard: AddressChangeGuard;
 }
 
 /** States this replica's addresses, and connects the address book to the transport. Call it before the transport starts. */
@@ -24,7 +24,7 @@ export function openExchange({ addresses, admission, guard, links }: ExchangePar
     statedBy: (peer) => addresses.statementOf(peer)?.current.peer ?? null,
     isQuarantined: (peer) => links.isQuarantined(peer),
     isRemoved: (peer) => addresses.isRemoved(peer),
-    obstacleToMove: (peer, incarnation, address) => guard.obstacleTo(peer, incarnation, address),
+    obstacleToAddressChange: (peer, incarnation, address) => guard.obstacleTo(peer, incarnation, address),
     seeks: (peer) => admission.seeks(peer),
     onSought: (by, address, toFolder) => admission.onSought(by, address, toFolder),
   };

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import t, { type Test } from 'tap';
 import { bareProbeResponse } from '../../../../../src/api/http/bare-probe.js';
-import { CAPABILITY } from '../../../../../src/base/releases.js';
+import { PEER_CAPABILITY } from '../../../../../src/base/releases.js';
 import { drainReplica, handOver } from '../../../../../src/host/shutdown.js';
 import type { RoutedKeyspace } from '../../../../../src/replica/routing/routed-keyspace.js';
 import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
@@ -30,7 +30,7 @@ async function start(
   const keyspaces = name === 'all' ? KEYSPACES : { default: {}, [name]: KEYSPACES[name] };
   const cluster = await VirtualCluster.start(t, {
     topology: { api, replicas, keyspaces },
-    setup: (id) => (id === older ? { release: { protocol: CAPABILITY.yieldsSlots - 1 } } : {}),
+    setup: (id) => (id === older ? { release: { protocol: PEER_CAPABILITY.yieldsSlots - 1 } } : {}),
   });
   await cluster.lead('n1');
   return cluster;

@@ -2,7 +2,7 @@ import t from 'tap';
 import { replicaId } from '../../../../../src/base/brand.js';
 import {
   continues,
-  currentFolder,
+  currentDirectoryId,
   HELD_MS,
   isRetired,
   obstacleTo,
@@ -23,12 +23,12 @@ function replacedTimes(count: number, prefix = 'f'): Replacements {
 
 t.test('only directories that were replaced count as retired', async (t) => {
   const { table } = replacedTimes(2);
-  t.equal(currentFolder(table, 'n1'), 'f2');
+  t.equal(currentDirectoryId(table, 'n1'), 'f2');
   t.strictSame(
     ['f0', 'f1', 'f2', 'other', null].map((folder) => isRetired(table, 'n1', folder)),
     [true, true, false, false, false],
   );
-  t.strictSame([currentFolder(table, 'n2'), isRetired(table, 'n2', 'f0')], [null, false]);
+  t.strictSame([currentDirectoryId(table, 'n2'), isRetired(table, 'n2', 'f0')], [null, false]);
 });
 
 t.test('a table is adopted only if it continues the known one', async (t) => {

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { CAPABILITY } from '../../../../../src/base/releases.js';
+import { PEER_CAPABILITY } from '../../../../../src/base/releases.js';
 import type { Operation } from '../../../../../src/state-machine/index.js';
 import type { Consistency } from '../../../../../src/replica/router.js';
 import { Caller } from '../../../../fixtures/replica/caller.js';
@@ -11,7 +11,7 @@ import { bytes } from '../../../kv/support.js';
 
 /** A release from before expiry and transactions. */
 const OLDER = {
-  release: { protocol: CAPABILITY.transactions - 1, level: 0 },
+  release: { protocol: PEER_CAPABILITY.transactions - 1, level: 0 },
   without: { systemGroup: true, addressExchange: true },
 };
 

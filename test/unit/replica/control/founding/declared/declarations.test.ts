@@ -9,7 +9,7 @@ const ORDERS: KeyspaceConfig = { name: 'orders', engine: 'raft', partitions: 1, 
 interface Step {
   readonly by: string;
   readonly lists?: boolean;
-  readonly rebuiltFolder?: string;
+  readonly rebuiltDirectoryId?: string;
   readonly cluster?: ReturnType<typeof members>;
 }
 
@@ -17,8 +17,8 @@ interface Step {
 function isRetiredAfter(...steps: readonly Step[]): boolean {
   let record: Declarations = { list: [], reported: [], revision: null };
   const listing = ['n1', 'n2', 'n3'].map((by): Step => ({ by, lists: true }));
-  for (const { by, cluster = members('123'), lists = false, rebuiltFolder = null } of [...listing, ...steps]) {
-    const report = { self: replicaId(by), cluster, rebuiltFolder, listed: lists ? [ORDERS] : [] };
+  for (const { by, cluster = members('123'), lists = false, rebuiltDirectoryId = null } of [...listing, ...steps]) {
+    const report = { self: replicaId(by), cluster, rebuiltDirectoryId, listed: lists ? [ORDERS] : [] };
     record = withReport(record, { ...report, begun: ['orders'], isAsFounded: true, statesOptions: false }) ?? record;
   }
   return record.list[0]?.keptBy !== undefined;
@@ -27,7 +27,7 @@ function isRetiredAfter(...steps: readonly Step[]): boolean {
 t.test('a keyspace is retired when it was deleted from every topology', async (t) => {
   t.equal(isRetiredAfter({ by: 'n1' }, { by: 'n2' }), false);
   t.equal(isRetiredAfter({ by: 'n1' }, { by: 'n2' }, { by: 'n3' }), true);
-  const rebuilt = { by: 'n3', rebuiltFolder: 'a' };
+  const rebuilt = { by: 'n3', rebuiltDirectoryId: 'a' };
   t.equal(
     isRetiredAfter({ ...rebuilt, lists: true }, { by: 'n1' }, { by: 'n2' }, rebuilt),
     true,
@@ -36,13 +36,13 @@ t.test('a keyspace is retired when it was deleted from every topology', async (t
 });
 
 t.test('the topology with which a rebuilt replica starts is no edit', async (t) => {
-  const rebuilds = ['n1', 'n2', 'n3'].map((by) => ({ by, rebuiltFolder: by }));
+  const rebuilds = ['n1', 'n2', 'n3'].map((by) => ({ by, rebuiltDirectoryId: by }));
   t.equal(isRetiredAfter(...rebuilds, ...rebuilds), false);
   const again = [
-    { by: 'n3', rebuiltFolder: 'a', lists: true },
+    { by: 'n3', rebuiltDirectoryId: 'a', lists: true },
     { by: 'n1' },
     { by: 'n2' },
-    { by: 'n3', rebuiltFolder: 'b' },
+    { by: 'n3', rebuiltDirectoryId: 'b' },
   ];
   t.equal(isRetiredAfter(...again), false, 'nor that of a second rebuild');
 });
@@ -55,7 +55,13 @@ t.test('the removal of the last member that lists a keyspace completes no withdr
 t.test('a report clears the mark by which a replica of 0.6 would let a removal retire a keyspace', async (t) => {
   const listedBy = ['n2', 'n3'].map(replicaId);
   const list = [{ name: 'orders', config: ORDERS, founders: null, listedBy, isWithdrawn: true as const }];
-  const report = { cluster: members('123'), rebuiltFolder: null, begun: [], isAsFounded: true, statesOptions: false };
+  const report = {
+    cluster: members('123'),
+    rebuiltDirectoryId: null,
+    begun: [],
+    isAsFounded: true,
+    statesOptions: false,
+  };
   for (const listed of [[ORDERS], []]) {
     const after = withReport(
       { list, reported: listedBy, revision: null },

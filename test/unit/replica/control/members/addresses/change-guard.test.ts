@@ -1,7 +1,7 @@
 import t from 'tap';
 import { replicaId } from '../../../../../../src/base/brand.js';
 import { createPrng } from '../../../../../../src/base/prng.js';
-import { MoveGuard } from '../../../../../../src/replica/control/members/addresses/move-guard.js';
+import { AddressChangeGuard } from '../../../../../../src/replica/control/members/addresses/change-guard.js';
 import { Leadership } from '../../../../../../src/replica/control/leaders/leadership.js';
 import type { VirtualCluster } from '../../../../../fixtures/virtual-cluster.js';
 import { controlOf, found, put } from '../support.js';
@@ -15,7 +15,7 @@ function guardAt(cluster: VirtualCluster, id: string, monotonicMs = (): number =
   const alone = { voters: () => [self, MOVER], records: () => [], send() {} };
   const parts = { members, self, transport, clock: { monotonicMs } };
   const leadership = new Leadership({ ...parts, departing: () => [] });
-  const guard = new MoveGuard({ ...alone, ...parts, leadership, prng: createPrng(1) });
+  const guard = new AddressChangeGuard({ ...alone, ...parts, leadership, prng: createPrng(1) });
   return { guard, obstacle: () => guard.obstacleTo(MOVER, 1, 'db6:7101') };
 }
 
@@ -30,7 +30,7 @@ function starveSecond(cluster: VirtualCluster): () => void {
   return () => void (transport.send = send);
 }
 
-t.test('a leader objects until its followers have the entries that the mover has acknowledged', async (t) => {
+t.test('a leader objects until its followers have the entries that the claimant has acknowledged', async (t) => {
   const cluster = await found(t, { feed: FEED });
   const heal = starveSecond(cluster);
   t.equal(await put(cluster, 'n1', 'feed', 'k'), 'ok');
@@ -44,7 +44,7 @@ t.test('a leader objects until its followers have the entries that the mover has
   obstacle();
   t.strictSame(guard.refused, [['n3', 'db6:7101']], 'a lasting refusal is reported');
   nowMs += 5000;
-  t.strictSame(guard.refused, [], 'until the mover stops dialling');
+  t.strictSame(guard.refused, [], 'until the claimant stops dialling');
   heal();
   await cluster.until('the end of the objection', () => obstacle() === null);
 });

@@ -5,12 +5,12 @@
 import { groupLabel, type GroupId, type LogIndex, type ReplicaId } from '../../../../base/brand.js';
 import type { Clock } from '../../../../base/clock.js';
 import type { Prng } from '../../../../base/prng.js';
-import { CAPABILITY, peerSupports } from '../../../../base/releases.js';
+import { PEER_CAPABILITY, peerSupports } from '../../../../base/releases.js';
 import { parseAddress } from '../../../../config/address.js';
-import type { Position } from '../../../../engines/log/log.js';
+import type { LogPosition } from '../../../../engines/log/log.js';
 import type { RebuildMessage } from '../../../../engines/messages.js';
 import type { Transport } from '../../../../transport/transport.js';
-import { CAPABILITIES } from '../../../capabilities.js';
+import { ENGINE_CAPABILITIES } from '../../../capabilities.js';
 import { isLeaderless, type AnyMember } from '../../../groups/any-member.js';
 import type { RaftMember } from '../../../groups/raft/member.js';
 import type { SemisyncMember } from '../../../groups/semisync/member.js';
@@ -26,7 +26,7 @@ const LASTING_MS = 5000;
 
 type Ordered = RaftMember | SemisyncMember;
 
-export interface MoveGuardOptions {
+export interface AddressChangeGuardOptions {
   readonly self: ReplicaId;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly prng: Prng;
@@ -50,37 +50,38 @@ interface Inquiry {
   readonly lastMs: number;
 }
 
-export class MoveGuard {
-  readonly #options: MoveGuardOptions;
+export class AddressChangeGuard {
+  readonly #options: AddressChangeGuardOptions;
   readonly #inquiries = new Map<ReplicaId, Inquiry>();
-  /** Per mover, the ends of the logs that this replica leads, as of the first inquiry about that mover. */
-  readonly #logEnds = new Map<ReplicaId, WeakMap<Ordered, Position>>();
+  /** Per claimant, the ends of the logs that this replica leads, as of the first inquiry about that claimant. */
+  readonly #logEnds = new Map<ReplicaId, WeakMap<Ordered, LogPosition>>();
 
-  constructor(options: MoveGuardOptions) {
+  constructor(options: AddressChangeGuardOptions) {
     this.#options = options;
   }
 
   /**
-   * Why the process of `mover` is not followed yet; null if it may connect. Each call asks the connected voters anew, because
+   * Why the process of `claimant` is not followed yet; null if it may connect. Each call asks the connected voters anew, because
    * they all adopt the address that one of them has accepted.
    */
-  obstacleTo(mover: ReplicaId, incarnation: number, address: string): string | null {
+  obstacleTo(claimant: ReplicaId, incarnation: number, address: string): string | null {
     const { clock, prng, self } = this.#options;
     const voters = this.#options.voters();
-    if (!voters.includes(mover)) return null;
-    const known = this.#inquiries.get(mover);
+    if (!voters.includes(claimant)) return null;
+    const known = this.#inquiries.get(claimant);
     const lastMs = clock.monotonicMs();
     const inquiry: Inquiry =
       known?.incarnation === incarnation
         ? { ...known, lastMs }
         : { id: requestId(prng), incarnation, address, answers: new Map(), firstMs: lastMs, lastMs };
-    this.#inquiries.set(mover, inquiry);
-    const witnesses = this.#witnesses(voters, mover).filter((id) => id !== self);
-    for (const to of witnesses) this.#options.send({ ...inquiryAbout(mover, self, to, inquiry.id), handsOver: true });
+    this.#inquiries.set(claimant, inquiry);
+    const witnesses = this.#witnesses(voters, claimant).filter((id) => id !== self);
+    for (const to of witnesses)
+      this.#options.send({ ...inquiryAbout(claimant, self, to, inquiry.id), handsOver: true });
     const objections = witnesses.flatMap((id) =>
       inquiry.answers.has(id) ? (inquiry.answers.get(id) ?? []) : `${id} has not answered yet`,
     );
-    return this.#examine(mover) ?? this.#unwitnessed(mover) ?? objections[0] ?? null;
+    return this.#examine(claimant) ?? this.#unwitnessed(claimant) ?? objections[0] ?? null;
   }
 
   /** The replicas that keep dialling from a new address in vain, with that address. */
@@ -111,22 +112,22 @@ export class MoveGuard {
   }
 
   /**
-   * Describes a local group that still depends on the log of `mover`. Also asks for the leadership of the semisync
-   * groups that `mover` has led.
+   * Describes a local group that still depends on the log of `claimant`. Also asks for the leadership of the semisync
+   * groups that `claimant` has led.
    */
-  #examine(mover: ReplicaId): string | undefined {
+  #examine(claimant: ReplicaId): string | undefined {
     const { members, self } = this.#options;
     let objection: string | undefined;
     for (const member of members.values()) {
-      if (isLeaderless(member) || !isExposedTo(member, mover)) continue;
+      if (isLeaderless(member) || !isExposedTo(member, claimant)) continue;
       const { voters } = member.memberships.latest.membership;
-      const running = this.#running(voters, mover);
+      const running = this.#running(voters, claimant);
       if (!voters.includes(self)) continue;
-      if (member.engine === 'semisync') this.#takeOver(member, mover, running.length);
-      const leader = coreOf(member)?.leader ?? mover;
+      if (member.engine === 'semisync') this.#takeOver(member, claimant, running.length);
+      const leader = coreOf(member)?.leader ?? claimant;
       // The links show the loss of a majority before an election timeout does.
       const isLed = 2 * running.length > voters.length && running.includes(leader) && member.caughtUp;
-      const lagging = !isLed ? self : leader === self ? this.#laggard(member, mover, running) : undefined;
+      const lagging = !isLed ? self : leader === self ? this.#laggard(member, claimant, running) : undefined;
       if (lagging === undefined) continue;
       const name = member.group === SYSTEM_GROUP ? 'the system group' : groupLabel(member.group);
       objection ??= `${lagging} has caught up with no other leader of ${name}`;
@@ -134,52 +135,55 @@ export class MoveGuard {
     return objection;
   }
 
-  /** A follower that may lack an entry which `mover` has acknowledged. Only the leader can tell, since a follower's view trails. */
-  #laggard(leader: Ordered, mover: ReplicaId, running: readonly ReplicaId[]): ReplicaId | undefined {
-    const ends = this.#logEnds.get(mover) ?? new WeakMap<Ordered, Position>();
+  /** A follower that may lack an entry which `claimant` has acknowledged. Only the leader can tell, since a follower's view trails. */
+  #laggard(leader: Ordered, claimant: ReplicaId, running: readonly ReplicaId[]): ReplicaId | undefined {
+    const ends = this.#logEnds.get(claimant) ?? new WeakMap<Ordered, LogPosition>();
     const known = ends.get(leader);
     const end = known?.term === leader.logEnd.term ? known : leader.logEnd;
-    this.#logEnds.set(mover, ends.set(leader, end));
+    this.#logEnds.set(claimant, ends.set(leader, end));
     return running.find((id) => id !== this.#options.self && !leader.countsBeyond(id, (end.index - 1) as LogIndex));
   }
 
-  /** Describes a placed partition of `mover` for which no other holder runs to object. */
-  #unwitnessed(mover: ReplicaId): string | undefined {
+  /** Describes a placed partition of `claimant` for which no other holder runs to object. */
+  #unwitnessed(claimant: ReplicaId): string | undefined {
     for (const { assignment = [], config } of this.#options.records()) {
       const partition = assignment.findIndex(
-        (holders) => holders.length > 2 && holders.includes(mover) && this.#witnesses(holders, mover).length === 0,
+        (holders) =>
+          holders.length > 2 && holders.includes(claimant) && this.#witnesses(holders, claimant).length === 0,
       );
-      if (partition >= 0 && CAPABILITIES[config.engine].order)
+      if (partition >= 0 && ENGINE_CAPABILITIES[config.engine].order)
         return `the other holders of ${config.name}/${partition} are down, or run an older release`;
     }
     return undefined;
   }
 
-  #running(ids: readonly ReplicaId[], mover: ReplicaId): readonly ReplicaId[] {
+  #running(ids: readonly ReplicaId[], claimant: ReplicaId): readonly ReplicaId[] {
     const { self, transport } = this.#options;
-    return ids.filter((id) => id !== mover && (id === self || transport.isUp(id)));
+    return ids.filter((id) => id !== claimant && (id === self || transport.isUp(id)));
   }
 
-  #witnesses(ids: readonly ReplicaId[], mover: ReplicaId): readonly ReplicaId[] {
+  #witnesses(ids: readonly ReplicaId[], claimant: ReplicaId): readonly ReplicaId[] {
     const { self, transport } = this.#options;
-    return this.#running(ids, mover).filter((id) => id === self || peerSupports(transport, id, CAPABILITY.addresses));
+    return this.#running(ids, claimant).filter(
+      (id) => id === self || peerSupports(transport, id, PEER_CAPABILITY.addresses),
+    );
   }
 
-  #takeOver(member: SemisyncMember, mover: ReplicaId, rivals: number): void {
+  #takeOver(member: SemisyncMember, claimant: ReplicaId, rivals: number): void {
     const { leadership, prng, self, transport } = this.#options;
-    if ((incumbentOf(member) ?? mover) !== mover || transport.isUp(mover)) return;
+    if ((incumbentOf(member) ?? claimant) !== claimant || transport.isUp(claimant)) return;
     // Any voter may be the only one that knows the incumbent. Chance keeps them from all campaigning at once.
     if (prng.between(1, rivals) === 1) leadership.wish(member, 'addressChange', self);
   }
 }
 
 /**
- * Whether an outdated vote of `mover` could cost the group an acknowledged write. It cannot if every voter has each write, or if
+ * Whether an outdated vote of `claimant` could cost the group an acknowledged write. It cannot if every voter has each write, or if
  * every promotion needs all voters, as with the write quorum 0.
  */
-function isExposedTo(member: Ordered, mover: ReplicaId): boolean {
+function isExposedTo(member: Ordered, claimant: ReplicaId): boolean {
   const { voters } = member.memberships.latest.membership;
-  if (!voters.includes(mover) || voters.length <= 2) return false;
+  if (!voters.includes(claimant) || voters.length <= 2) return false;
   if (member.engine === 'raft') return true;
   const writeQuorum = member.core?.status().writeQuorum ?? 0;
   return writeQuorum > 0 && writeQuorum < voters.length - 1;
