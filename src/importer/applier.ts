@@ -13,7 +13,7 @@ import { includedPart } from './included-part.js';
 import { writeJournal } from './journal.js';
 import { cannotApply, keyBytes, type Lane, type Origin, type Write } from './lane.js';
 import { flushAll, type Lanes } from './lanes.js';
-import { databaseOf, keysOfUnknown, WITHOUT_EFFECT, withoutTrimLimit } from './propagated.js';
+import { databaseOf, keysOfUnknown, WITHOUT_EFFECT, replayedArguments } from './propagated.js';
 import { StartOver, type CommandStream, type Position, type StreamCommand } from './stream.js';
 
 /** A batch ends at the first boundary of a transaction beyond these. */
@@ -194,7 +194,7 @@ export class Applier {
     const { databases, master, storedTime } = this.#context;
     const database = databases.open.get(this.#selected) ?? (await databases.get(this.#selected));
     if (CARRYING.has(name)) return await this.#carry(database, name, args, { master, offset });
-    const given = name === 'xadd' || name === 'xtrim' ? withoutTrimLimit(args) : args;
+    const given = replayedArguments(name, args);
     route(database, ...withAbsoluteExpiry(name, given, arrivalMs, storedTime), { master, offset });
   }
 

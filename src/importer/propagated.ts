@@ -19,7 +19,7 @@ export function keysOfUnknown(name: string, args: Words): Words {
  * Drops the LIMIT of XADD or XTRIM. Redis logs an approximate trim as the exact one that it came to, yet keeps the
  * LIMIT, which clients may give only with `~`, and which it ignores when it loads the file.
  */
-export function withoutTrimLimit(args: Words): Words {
+function withoutTrimLimit(args: Words): Words {
   for (let at = 1; at < args.length; at++) {
     const option = wordOf(args[at]);
     if (option === 'limit') return args.toSpliced(at, 2);
@@ -27,6 +27,24 @@ export function withoutTrimLimit(args: Words): Words {
     else if (option !== 'nomkstream' && !isReferencePolicy(option)) break;
   }
   return args;
+}
+
+/** Drops IFDEQ or IFDNE with its digest. Redis propagates a conditional write only if the condition held. */
+function withoutDigest(args: Words, optionsAt: number): Words {
+  let kept = args;
+  for (let at = optionsAt; at < kept.length - 1;) {
+    const option = wordOf(kept[at]);
+    if (option === 'ifdeq' || option === 'ifdne') kept = kept.toSpliced(at, 2);
+    else at += option === 'ifeq' || option === 'ifne' ? 2 : 1;
+  }
+  return kept;
+}
+
+/** The arguments with which a propagated command has the same effect in Kvorum. */
+export function replayedArguments(name: string, args: Words): Words {
+  if (name === 'xadd' || name === 'xtrim') return withoutTrimLimit(args);
+  if (name === 'set') return withoutDigest(args, 2);
+  return name === 'delex' ? withoutDigest(args, 1) : args;
 }
 
 export function databaseOf(word: Uint8Array | undefined): number {

@@ -23,13 +23,18 @@ async function replicatedSource(t: Test) {
     '127.0.0.1',
     new URL(url).port,
   ]);
-  await say(master, 'SET n 1; WAIT 1 0');
+  await master.set('n', 1);
+  await retryUntil('the replica has the key', async () => (await replica.get('n')) === '1');
+  await master.set('streams', 1);
+  await retryUntil('the replica has the stream', async () => (await replica.get('streams')) === '1');
   return { master, replica, replicaUrl, ...(await moveFrom(t, url)) };
 }
 
 t.test('WAIT and FAILOVER pass the importer over, and it continues at the new master', async (t) => {
   const { client, followAt, follow, master, replica, replicaUrl } = await replicatedSource(t);
   const first = await inSync(follow());
+  // A writable replica is no relay, so the importer stays at the master.
+  await say(replica, 'CONFIG SET replica-read-only no');
   await say(master, 'INCR n; SET seen 1; WAIT 1 0');
   await arrived(client, 'seen');
   t.ok((await master.wait(2, 500)) < 2);
@@ -100,9 +105,14 @@ t.test('a promotion before the import prevents every finish, until the master ta
   await finish(await inSync(follow()));
 });
 
-t.test('a rehearsal does not make an idle master look deposed', async (t) => {
+t.test('neither a backup nor a rehearsal makes an idle master look deposed', async (t) => {
   const [redis, url] = await sourceOf(t, startReferenceRedis, AT_ONCE);
   await redis.set('n', 1);
+  const backup = connect(Number(redis.options.port), '127.0.0.1').resume();
+  backup.write('AUTH p@ss\r\nREPLCONF rdb-only 1\r\n');
+  await once(backup, 'data');
+  backup.write('SYNC\r\n');
+  await once(backup, 'close');
   const { cli, finish, follow } = await moveFrom(t, url);
   await (await inSync(follow())).kill();
   t.hasStrict(await cli('import', '--finish'), { exit: 0 });

@@ -27,15 +27,19 @@ t.test('after writes of others the importer neither continues nor deletes, excep
   t.matchStrict(await failure(last), /^9[^]*changed by another client[^]*--verify/);
 });
 
-t.test('--verify tells a delivery count that Redis has not replicated from another value', async (t) => {
+t.test('--verify tells a delivery count or an idle consumer from another value', async (t) => {
   const [redis, url] = await sourceOf(t, startReferenceRedis, AT_ONCE);
   const { cli } = await moveFrom(t, url);
-  await say(redis, 'XADD w 1-1 a 1; XGROUP CREATE w g 0; XREADGROUP GROUP g c STREAMS w >; COPY w v');
+  await say(
+    redis,
+    'XADD w 1-1 a 1; XGROUP CREATE w g 0; XREADGROUP GROUP g c STREAMS w >; COPY w v; COPY w i; COPY w o',
+  );
   await cli('import', url);
   await say(redis, 'XREADGROUP GROUP g c STREAMS w 0; XACK v g 1-1');
+  await say(redis, 'XREADGROUP GROUP g idle STREAMS i 0; XCLAIM o g owner 0 1-1 JUSTID');
   t.matchStrict(await cli('import', url, '--verify'), {
     exit: 9,
-    stdout: /another value \(v\)[^]*counters only.*\(w\)/,
+    stdout: /idle consumers.*counters only.*\(i, w\)[^]*another value \(o, v\)/,
   });
 });
 

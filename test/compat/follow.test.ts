@@ -15,9 +15,9 @@ import type { connect as connectClient, KvorumClient } from '../../src/client/cl
 import { withTime } from '../../src/kv/batch-time.js';
 import { ChunkBuilder } from '../../src/kv/collections/chunk.js';
 import { KvStateMachine } from '../../src/state-machine/index.js';
-import { run } from '../cli/program.js';
+import { run, Server } from '../cli/program.js';
 import { TestCluster } from '../cluster/test-cluster.js';
-import { arrived, AT_ONCE, failure, moveFrom, say, sourceOf } from '../cluster/following.js';
+import { arrived, AT_ONCE, failure, inSync, moveFrom, say, sourceOf } from '../cluster/following.js';
 import { startReferenceRedis } from '../fixtures/redis-server.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { retryUntil } from '../fixtures/until.js';
@@ -112,6 +112,32 @@ t.test(
     }
   },
 );
+
+t.test('a cluster of 0.5 refuses --follow, and takes a plain import, or --follow after its upgrade', async (t) => {
+  const [redis, url] = await sourceOf(t, startReferenceRedis, AT_ONCE);
+  await say(redis, 'SET a 1 EX 900; HSET h f 1');
+  const [cluster, ids] = [await TestCluster.of(t, {}), ['n1', 'n2', 'n3']];
+  await Promise.all(ids.map((id) => cluster.start(id, { cli: id === 'n1' ? releasedCli(folder) : CURRENT_CLI })));
+  await cluster.ready(ids);
+  const args = [url, '--node', cluster.url('n1')];
+  await retryUntil('level 4', async () => (await cluster.client('n1').status()).feature_level?.current === 4);
+  t.matchStrict(await run(['import', ...args, '--follow', '--dry-run']), {
+    exit: 2,
+    stderr: /needs feature level 5, and the cluster has 4. Upgrade all replicas.*without --follow/,
+  });
+  t.matchStrict(await run(['import', ...args]), { exit: 0, stdout: /^2 keys imported/ });
+  await cluster.kill('n1');
+  await cluster.start('n1', { cli: CURRENT_CLI });
+  await cluster.ready(ids);
+  await retryUntil(
+    'the level rises',
+    async () => Number((await cluster.client('n1').status()).feature_level?.current) > 4,
+  );
+  const importer = new Server([...args, '--follow', '--overwrite'], {}, undefined, 'import');
+  t.teardown(() => importer.kill());
+  (await inSync(importer)).signal('SIGINT');
+  t.matchStrict(await failure(importer), /^0/);
+});
 
 t.test('a load that 0.5 has staged is completed at feature level 5', async (t) => {
   const cutter = new ChunkCutter('k', 'list');

@@ -53,6 +53,7 @@ export const LONG_FILES: readonly string[] = [
   'cluster/follow-finish',
   'cluster/follow-harmless',
   'cluster/follow-others',
+  'cluster/follow-relay',
   'cluster/follow-sources',
   'cluster/follow-stops',
   'cluster/full-disk',

@@ -32,7 +32,7 @@ const SUM_MODULUS = 2 ** 48;
 const HYPERLOGLOG_MAGIC = 0x48594c4c;
 
 type Side = 's' | 't';
-/** The type, the digest, the expiry, and the time at which the key or field is gone at the latest; 0 for never. Last is the digest with a stream's counters. */
+/** The type, the digest, the expiry, and the time at which the key or field is gone at the latest; 0 for never. Last is the digest with a stream's counters and consumers. */
 type Facts = readonly [type: string, digest: string, expiresAtMs: number, goneAtMs: number, counters?: number];
 
 const KINDS = {
@@ -40,7 +40,7 @@ const KINDS = {
   extra: 'only in the cluster',
   type: 'of another type',
   value: 'with another value',
-  counters: 'with other stream counters only, which Redis may not replicate',
+  counters: 'with other idle consumers or other stream counters only, which Redis may not replicate',
   expiry: 'with another expiry',
   fields: 'with other expiring fields',
 } as const;
@@ -77,7 +77,9 @@ function digestOf({ end, source, start }: BackupValue): string {
   return hash('sha1', isHyperLogLog ? Buffer.from(bytes).fill(0, 8, 16) : bytes, 'base64');
 }
 
-function withoutCounters(element: Element): Element {
+/** The part of an element that Redis always replicates. A consumer that owns entries is compared through those. */
+function replicatedPart(element: Element): Element | null {
+  if (element.kind === 'consumer') return null;
   if (element.kind === 'counters') return { ...element, entriesAdded: 0, maxDeletedId: element.lastId };
   if (element.kind === 'group') return { ...element, entriesRead: null };
   return element.kind === 'pending' ? { ...element, deliveries: 0 } : element;
@@ -137,12 +139,13 @@ class Recorder {
     // A running Redis does not list the owner of entries that XNACK has released.
     if (element.kind === 'consumer' && element.consumer.length === 0) return;
     const comparable = this.#comparable(element);
-    const plain = withoutCounters(comparable);
+    const plain = replicatedPart(comparable);
     if (plain !== comparable) {
       this.#builder.add(comparable);
       open.counters =
         (open.counters + Number.parseInt(hash('sha1', this.#builder.take()).slice(0, 12), 16)) % SUM_MODULUS;
     }
+    if (plain === null) return;
     this.#builder.add(plain);
     if (isOrdered) this.#builder.add({ kind: 'scored', member: new Uint8Array(0), score: open.count });
     const digest = hash('sha1', this.#builder.take());

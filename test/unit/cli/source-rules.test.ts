@@ -4,12 +4,14 @@ import {
   ACKNOWLEDGEMENT,
   afterReading,
   afterSync,
+  canRelay,
   continuationOf,
   hasWritten,
   isSuspect,
   replicasIn,
   snapshotPauseMs,
   standingOf,
+  usesWait,
   type Standing,
 } from '../../../src/cli/transfer/follow/source-rules.js';
 import { parseInfo, type Info } from '../../../src/cli/transfer/redis.js';
@@ -109,6 +111,26 @@ t.test('a master is confirmed only if none of its replicas can have been promote
   t.strictSame(Object.fromEntries(listed), { 'r:1': true, 'r:2': false });
 });
 
+t.test('only a read-only replica with the stream of its master is a relay', async (t) => {
+  const master = info('run_id:m master_replid:a sync_full:1 slave0:ip=h,port=1,lag=0');
+  const healthy = 'run_id:r master_replid:a master_link_status:up slave_read_only:1';
+  const from = { replicationId: 'a', offset: 50 };
+  t.equal(canRelay(master, info(healthy), from), true);
+  for (const fault of [
+    'master_replid:b',
+    'master_link_status:down',
+    'slave_read_only:0',
+    'shutdown_in_milliseconds:9',
+    'repl_backlog_first_byte_offset:52',
+  ])
+    t.equal(canRelay(master, info(`${healthy} ${fault}`), from), false, fault);
+  t.strictSame(afterSync({}, master, info(healthy)), { ownSyncs: { r: 1 }, suspects: { m: null } });
+  t.strictSame(
+    ['wait', 'waitaof', 'get'].map((name) => usesWait(info(`cmdstat_${name}:calls=1`))),
+    [true, true, false],
+  );
+});
+
 t.test('a save does not hide a writer', async (t) => {
   const at = (changes: number, saved: number): Info =>
     info(`rdb_changes_since_last_save:${changes} rdb_last_save_time:${saved}`);
@@ -123,6 +145,9 @@ t.test('a master whose replicas left before the import is a suspect until it tak
     ['sync_full:0', {}, false],
     ['sync_full:1', {}, true],
     ['sync_full:1 slave0:ip=h,port=1,lag=0', {}, false],
+    ['sync_full:2 cmdstat_sync:calls=2', {}, false],
+    ['sync_full:2 cmdstat_sync:calls=1 cmdstat_psync:calls=1,usec=1', {}, true],
+    ['sync_full:2 cmdstat_sync:calls=1 cmdstat_psync:calls=3,rejected_calls=0,failed_calls=2', { a: 1 }, false],
     ['sync_full:1', { a: 1 }, false],
     ['sync_full:1', { b: 1 }, true],
     ['sync_full:1 sync_partial_ok:1', { a: 1 }, true],

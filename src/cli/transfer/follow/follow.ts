@@ -34,6 +34,7 @@ import { changeLibraries, functionRunner } from './libraries.js';
 import { MasterLink } from './master-link.js';
 import { MasterWatch } from './master-watch.js';
 import { checkCluster, checkSnapshots, checkTarget, warnOfHabits } from './obstacles.js';
+import { Relays } from './relay.js';
 import { afterSync, hasWritten, snapshotPauseMs } from './source-rules.js';
 import { ask, askOnce, checkPatience, checkSuspension, infoOf, isMigrating, settledSlots, slotsOf } from './source.js';
 import { HttpTarget } from './target.js';
@@ -49,6 +50,7 @@ interface RunHistory {
   hasStreamed: boolean;
   /** The time at which the present attempt has reached it. */
   streamsSinceMs: number;
+  readonly relays: Relays;
 }
 
 /** Follows until `finish` is signalled and the cluster has caught up. Returns the commands since the snapshot or restart. */
@@ -72,7 +74,7 @@ export async function follow(address: RedisAddress, context: FollowContext): Pro
       `An earlier --follow cannot be continued${excludesAlike ? '' : ' with another --exclude'}. ${CHOICES}`,
     );
   if (!resumes && !checkpoint.isNew) progress.line('starting over: the last run left no offset for this source');
-  const history: RunHistory = { hasStreamed: false, streamsSinceMs: Infinity };
+  const history: RunHistory = { hasStreamed: false, streamsSinceMs: Infinity, relays: new Relays() };
   for (let pauseMs = 0; ; resumes = false) {
     history.streamsSinceMs = Infinity;
     try {
@@ -143,7 +145,9 @@ class Attempt implements Disposable {
   async run(resumes: boolean, history: RunHistory): Promise<number> {
     const [checkpoint, databases] = [this.#checkpoint, this.#databases];
     await databases.reopen();
-    await (resumes ? this.#resume() : this.#load(this.#context.overwrite && !history.hasStreamed));
+    await (resumes
+      ? this.#resume(history.relays)
+      : this.#load(history.relays, this.#context.overwrite && !history.hasStreamed));
     const appliers = this.#links.map(({ stream }, master) =>
       this.#applierOf(assertDefined(stream, 'the link is synchronized'), master),
     );
@@ -172,10 +176,11 @@ class Attempt implements Disposable {
     return appliers.reduce((sum, { commands }) => sum + commands, 0);
   }
 
-  async #connect(positions: readonly Position[] | null): Promise<void> {
+  async #connect(relays: Relays, positions: readonly Position[] | null): Promise<void> {
     const masters = this.#slots === null ? [this.#address] : mastersOf(this.#slots);
-    const onSync = (info: Info): void => this.#checkpoint.note(afterSync(this.#checkpoint.state, info));
-    this.#links = masters.map((master, at) => new MasterLink(master, positions?.[at], this.#context, onSync));
+    const onSync = (master: Info, server: Info): void =>
+      this.#checkpoint.note(afterSync(this.#checkpoint.state, master, server));
+    this.#links = masters.map((master, at) => new MasterLink(master, positions?.[at], this.#context, relays, onSync));
     this.#watches = this.#links.map((link) => new MasterWatch(link, this.#checkpoint, this.#context));
     let [bytes, sinceMs] = [0, performance.now()];
     while (this.#links.some(({ stream }) => stream === null)) {
@@ -194,13 +199,13 @@ class Attempt implements Disposable {
     return change;
   }
 
-  async #resume(): Promise<void> {
+  async #resume(relays: Relays): Promise<void> {
     const change = await this.#discardableChange();
     if (change !== null) throw new StartOver(change);
     const journal = await readJournal(this.#cluster, this.#checkpoint);
     if (journal !== null) await this.#applierOf(journal, journal.master).redo();
     const { positions } = this.#checkpoint.state;
-    await this.#connect(positions);
+    await this.#connect(relays, positions);
     this.#context.progress.line(`continuing from offset ${(positions ?? []).map(({ offset }) => offset).join(', ')}`);
   }
 
@@ -244,8 +249,8 @@ class Attempt implements Disposable {
   }
 
   /** `--overwrite` does not accept a history that began during this run: Redis may have restarted empty. */
-  async #load(acceptsOtherHistory: boolean): Promise<void> {
-    await this.#connect(null);
+  async #load(relays: Relays, acceptsOtherHistory: boolean): Promise<void> {
+    await this.#connect(relays, null);
     if (await isMigrating(this.#slots, this.#context)) throw new StartOver('slots of the Redis Cluster are moving');
     await this.#checkLayout();
     const { client, findings, overwrite, progress } = this.#context;

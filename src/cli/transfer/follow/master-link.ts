@@ -1,16 +1,25 @@
 /** The replica's side of Redis replication: the handshake, the snapshot, and the stream, across broken connections. */
-import { Buffer } from 'node:buffer';
-import { closeSync, writeFileSync } from 'node:fs';
-import { connect, type Socket } from 'node:net';
+import { closeSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect as connectTls } from 'node:tls';
-import { KvorumError } from '../../../base/errors/error.js';
+import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
 import { visible } from '../../output/visible.js';
-import type { OpenFile } from '../redis-files/file-reader.js';
-import { endpointOf, parseInfo, tlsOptionsOf, type Info, type RedisAddress } from '../redis.js';
+import { FileReader, type OpenFile } from '../redis-files/file-reader.js';
+import { streamDatabaseOf } from '../redis-files/rdb-file.js';
+import type { Info, RedisAddress } from '../redis.js';
+import { numberIn } from '../source-memory.js';
 import { otherHistory, StartOver, type FollowContext, type Position } from './context.js';
-import { checkBacklog, WITHOUT_PSYNC } from './obstacles.js';
-import { ACKNOWLEDGEMENT, continuationOf } from './source-rules.js';
+import { Connection, LinkBroken } from './link-connection.js';
+import { checkBacklog } from './obstacles.js';
+import { relayNotice, waitWarning, type Relays } from './relay.js';
+import {
+  ACKNOWLEDGEMENT,
+  canRelay,
+  continuationOf,
+  usesWait,
+  VERSION_ANNOUNCEMENT,
+  VERSION_WITHDRAWAL,
+} from './source-rules.js';
+import { PROBE_MS, WITHOUT_PSYNC } from './source.js';
 import { openUnlinked, Spool } from './spool.js';
 
 /** After a diskless snapshot, the master sends nothing until an acknowledgement follows the end of its child. */
@@ -18,99 +27,10 @@ const ACK_MS = 100;
 const RECONNECT_MS = { min: 50, max: 2000 } as const;
 /** The default `repl-timeout` of Redis. An idle master pings every 10 s. */
 const SILENCE_MS_MIN = 60_000;
-const LINE_BYTES_MAX = 64 * 1024;
+/** The pause between two searches for a relay. */
+const SEARCH_MS = 5000;
 const TRANSIENT_REPLY = /^-(?:LOADING|BUSY|NOMASTERLINK|MASTERDOWN|ERR max number of clients)/;
 const NEEDS_NO_PASSWORD = /^-ERR .*(?:without any password configured|no password is set)/;
-
-class LinkBroken extends Error {}
-
-class Connection {
-  readonly #socket: Socket;
-  readonly #chunks: AsyncIterator<Buffer, undefined>;
-  readonly #silence: NodeJS.Timeout;
-  #rest: Buffer = Buffer.alloc(0);
-
-  constructor(address: RedisAddress, silenceMs: number) {
-    const [endpoint, tls] = [endpointOf(address.url), tlsOptionsOf(address)];
-    this.#socket = tls === null ? connect(endpoint) : connectTls({ ...endpoint, ...tls });
-    // The iterator reports errors.
-    this.#socket.on('error', () => undefined);
-    this.#chunks = this.#socket[Symbol.asyncIterator]();
-    this.#silence = setTimeout(() => this.#socket.destroy(new Error(`no data within ${silenceMs} ms`)), silenceMs);
-  }
-
-  send(...words: readonly string[]): void {
-    this.#socket.write(
-      `*${words.length}\r\n${words.map((word) => `$${Buffer.byteLength(word)}\r\n${word}\r\n`).join('')}`,
-    );
-  }
-
-  async #receive(): Promise<void> {
-    const { value } = await this.#chunks.next().catch((error: unknown) => {
-      throw new LinkBroken((error as Error).message);
-    });
-    if (value === undefined) throw new LinkBroken('the connection was closed');
-    this.#silence.refresh();
-    this.#rest = this.#rest.length === 0 ? value : Buffer.concat([this.#rest, value]);
-  }
-
-  #take(count: number): Buffer {
-    const bytes = this.#rest.subarray(0, count);
-    this.#rest = this.#rest.subarray(count);
-    return bytes;
-  }
-
-  async bytes(countMax = Infinity): Promise<Buffer> {
-    if (this.#rest.length === 0) await this.#receive();
-    return this.#take(countMax);
-  }
-
-  /** Skips the empty lines that a master sends while it prepares a snapshot. */
-  async line(): Promise<string> {
-    for (;;) {
-      const end = this.#rest.indexOf('\n');
-      const line = this.#take(end + 1)
-        .toString()
-        .trim();
-      if (line !== '') return line;
-      if (end === -1 && this.#rest.length > LINE_BYTES_MAX) throw new LinkBroken('a reply does not end');
-      if (end === -1) await this.#receive();
-    }
-  }
-
-  async info(): Promise<Info> {
-    this.send('INFO');
-    const head = await this.line();
-    if (!/^\$\d{1,7}$/.test(head)) throw new LinkBroken(head);
-    const length = Number(head.slice(1));
-    while (this.#rest.length < length) await this.#receive();
-    return parseInfo(this.#take(length).toString());
-  }
-
-  /** Copies a snapshot, which has either a length before it or, if diskless, a random mark on both sides. */
-  async copySnapshot(fd: number): Promise<void> {
-    const head = await this.line();
-    const [, length, mark] = /^\$(?:(\d+)|EOF:(.{40}))$/.exec(head) ?? [];
-    if (mark !== undefined) {
-      while (!this.#rest.includes(mark)) {
-        writeFileSync(fd, this.#take(Math.max(0, this.#rest.length - mark.length)));
-        await this.#receive();
-      }
-      writeFileSync(fd, this.#take(this.#rest.indexOf(mark)));
-      this.#take(mark.length);
-    } else if (length === undefined) throw new LinkBroken(head);
-    for (let left = Number(length ?? 0); left > 0;) {
-      const bytes = await this.bytes(left);
-      writeFileSync(fd, bytes);
-      left -= bytes.length;
-    }
-  }
-
-  close(): void {
-    clearTimeout(this.#silence);
-    this.#socket.destroy();
-  }
-}
 
 /** The beginning of a stream, and its buffer. */
 export interface Stream {
@@ -118,6 +38,11 @@ export interface Stream {
   start: Position;
   readonly spool: Spool;
 }
+
+/** Gets the INFO that has preceded an accepted PSYNC: the master's, and that of the server which has taken it. */
+type SyncListener = (master: Info, server: Info) => void;
+/** Sends PSYNC, and returns the words of the reply. */
+type Psync = (replicationId: string, offset: number) => Promise<string[]>;
 
 export class MasterLink {
   readonly address: RedisAddress;
@@ -128,16 +53,30 @@ export class MasterLink {
   isUp = false;
   readonly #context: FollowContext;
   readonly #from: Position | undefined;
-  readonly #onSync: (info: Info) => void;
+  readonly #relays: Relays;
+  readonly #onSync: SyncListener;
+  /** Null while the stream comes from the master itself. */
+  #relay: RedisAddress | null = null;
+  #serverName = '';
+  #lastNotice = '';
+  #nextReviewMs = 0;
+  #receivedAtReview = -1;
   #connection: Connection | null = null;
   #failure: unknown = null;
   #isClosed = false;
 
-  /** Starts to replicate at `from`, or else with a snapshot. `onSync` gets the INFO that has preceded each accepted PSYNC. */
-  constructor(address: RedisAddress, from: Position | undefined, context: FollowContext, onSync: (info: Info) => void) {
+  /** Starts to replicate at `from`, or else with a snapshot. */
+  constructor(
+    address: RedisAddress,
+    from: Position | undefined,
+    context: FollowContext,
+    relays: Relays,
+    onSync: SyncListener,
+  ) {
     this.address = address;
     this.name = `Redis at ${address.url.host}`;
     this.#from = from;
+    this.#relays = relays;
     this.#onSync = onSync;
     this.#context = context;
     this.#run().catch((error: unknown) => (this.#failure = error));
@@ -150,20 +89,19 @@ export class MasterLink {
 
   async #run(): Promise<void> {
     for (let pauseMs: number = RECONNECT_MS.min; !this.#isClosed; pauseMs = Math.min(2 * pauseMs, RECONNECT_MS.max)) {
-      const connection = new Connection(this.address, Math.max(SILENCE_MS_MIN, this.#context.silenceMs));
-      this.#connection = connection;
       try {
-        this.stream = await this.#synchronize(connection);
+        const [connection, stream] = await this.#synchronize();
+        this.stream = stream;
         pauseMs = RECONNECT_MS.min;
-        await this.#receive(connection, this.stream.spool);
+        await this.#receive(connection, stream.spool);
       } catch (error) {
         if (this.#isClosed || !(error instanceof LinkBroken)) throw error;
         // Starting over backs off, as reconnecting would not.
         if (this.stream === null && this.snapshot !== null)
           throw new StartOver(`${this.snapshot.name} broke off: ${visible(error.message)}`);
-        this.#context.progress.line(`${this.name}: ${visible(error.message)}; reconnecting`);
+        this.#context.progress.line(`${this.#serverName}: ${visible(error.message)}; reconnecting`);
       } finally {
-        connection.close();
+        this.#connection?.close();
       }
       await sleep(pauseMs);
     }
@@ -175,48 +113,128 @@ export class MasterLink {
     if (reply.startsWith('+') || NEEDS_NO_PASSWORD.test(reply)) return reply;
     if (TRANSIENT_REPLY.test(reply)) throw new LinkBroken(reply.slice(1));
     const detail = name === 'AUTH' ? 'the password' : `${name}: ${reply.slice(1)}. ${WITHOUT_PSYNC}`;
-    throw new KvorumError('external_refused', `${this.name} refuses ${detail}`);
+    throw new KvorumError('external_refused', `${this.#serverName} refuses ${detail}`);
   }
 
-  async #synchronize(connection: Connection): Promise<Stream> {
-    const { password, username } = this.address.url;
+  /** The position behind the last received byte; undefined before the first snapshot. */
+  get #position(): Position | undefined {
+    return this.stream === null ? this.#from : { ...this.stream.start, offset: this.stream.spool.received };
+  }
+
+  async #open(address: RedisAddress): Promise<Connection> {
+    if (this.#isClosed) throw new LinkBroken('the link was closed');
+    this.#connection?.close();
+    const connection = new Connection(address, Math.max(SILENCE_MS_MIN, this.#context.silenceMs));
+    [this.#connection, this.#serverName] = [connection, `Redis at ${address.url.host}`];
+    const { password, username } = address.url;
     const login = (username === '' ? [password] : [username, password]).map(decodeURIComponent);
     if (login[0] !== '') await this.#ask(connection, 'AUTH', ...login);
     await this.#ask(connection, 'REPLCONF', 'capa', 'eof', 'capa', 'psync2');
-    // Valkey withholds expiring hash fields from a replica of unknown version. Redis refuses the option.
-    connection.send('REPLCONF', 'version', '9.0.0');
-    await connection.line();
+    return connection;
+  }
+
+  async #synchronize(): Promise<[Connection, Stream]> {
+    const connection = await this.#open(this.address);
     const info = await connection.info();
     if (info.has('shutdown_in_milliseconds')) throw new LinkBroken('it is shutting down');
     if (info.get('role') !== 'master')
       throw info.get('cluster_enabled') === '1'
         ? new StartOver(`${this.name} has become a replica`)
         : new LinkBroken('it is a replica');
-    const from = this.stream?.start ?? this.#from;
-    if (from !== undefined) return await this.#continue(connection, info, from);
-    checkBacklog(this.address, info, this.#context.findings);
-    this.snapshot = { fd: openUnlinked(), name: `the snapshot of ${this.name}` };
-    const [, replicationId = '', offset] = (await this.#ask(connection, 'PSYNC', '?', '-1')).split(' ');
-    this.#onSync(info);
-    await connection.copySnapshot(this.snapshot.fd);
-    return { start: { replicationId, offset: Number(offset), database: 0 }, spool: new Spool(Number(offset)) };
+    if (this.#position === undefined) checkBacklog(this.address, info, this.#context.findings);
+    // A direct link reconnects without a search, during which its offset could leave the backlog.
+    if (this.#relay !== null || (this.stream === null && usesWait(info)))
+      this.#choose(await this.#relays.find(this.address, info, this.#position));
+    if (this.#relay !== null) return await this.#synchronizeWithRelay(this.#relay, info);
+    return [connection, await this.#request(connection, info, info)];
   }
 
-  /** No partition is beyond the requested offset, so a master that continues has every write of the cluster's copy. */
-  async #continue(connection: Connection, info: Info, from: Position): Promise<Stream> {
-    const offset = this.stream?.spool.received ?? from.offset;
-    let continuation = continuationOf(info, { ...from, offset });
+  async #synchronizeWithRelay(relay: RedisAddress, master: Info): Promise<[Connection, Stream]> {
+    try {
+      const connection = await this.#open(relay);
+      for (const endMs = performance.now() + PROBE_MS; performance.now() < endMs; await sleep(RECONNECT_MS.min)) {
+        const info = await connection.info();
+        if (!canRelay(master, info, this.#position)) break;
+        // A replica that is behind the importer would answer PSYNC with a snapshot.
+        if (numberIn(info, 'master_repl_offset') >= (this.#position?.offset ?? 0))
+          return [connection, await this.#request(connection, master, info)];
+      }
+      throw new LinkBroken('it does not keep up with its master');
+    } catch (error) {
+      if (!this.#isClosed) this.#relays.exclude(relay);
+      // The master may still serve what a relay refuses.
+      throw isKvorumError(error) || error instanceof StartOver ? new LinkBroken(error.message) : error;
+    }
+  }
+
+  /** Requests the stream from `server`, which is the master or its relay. */
+  async #request(connection: Connection, master: Info, server: Info): Promise<Stream> {
+    const psync = async (replicationId: string, offset: number): Promise<string[]> => {
+      const reply = (await this.#ask(connection, 'PSYNC', replicationId, String(offset))).split(' ');
+      this.#onSync(master, server);
+      if (server !== master && reply[1] !== master.get('master_replid')) throw new LinkBroken('it has left its master');
+      return reply;
+    };
+    const from = this.#position;
+    return await (from === undefined ? this.#receiveSnapshot(connection, psync) : this.#continue(psync, server, from));
+  }
+
+  async #receiveSnapshot(connection: Connection, psync: Psync): Promise<Stream> {
+    connection.send(...VERSION_ANNOUNCEMENT);
+    const hasVersion = (await connection.line()) === '+OK';
+    const snapshot = (this.snapshot = { fd: openUnlinked(), name: `the snapshot of ${this.#serverName}` });
+    const [, replicationId = '', offset] = await psync('?', -1);
+    if (hasVersion) connection.send(...VERSION_WITHDRAWAL);
+    await connection.copySnapshot(snapshot.fd);
+    // A master begins its stream with SELECT, which a relay cannot insert.
+    const database = this.#relay === null ? 0 : streamDatabaseOf(new FileReader(snapshot));
+    if (database === null) throw new LinkBroken('it does not name the database of the stream');
+    return { start: { replicationId, offset: Number(offset), database }, spool: new Spool(Number(offset)) };
+  }
+
+  /** No partition is beyond the requested offset, so a server that continues has every write of the cluster's copy. */
+  async #continue(psync: Psync, info: Info, from: Position): Promise<Stream> {
+    let continuation = continuationOf(info, from);
     if (continuation === 'continues') {
-      const reply = await this.#ask(connection, 'PSYNC', from.replicationId, String(offset + 1));
-      this.#onSync(info);
-      const [status, replicationId = from.replicationId] = reply.split(' ');
-      if (status === '+CONTINUE')
-        return Object.assign(this.stream ?? { spool: new Spool(offset) }, { start: { ...from, replicationId } });
+      const [status, replicationId = from.replicationId] = await psync(from.replicationId, from.offset + 1);
+      const start = { ...(this.stream?.start ?? from), replicationId };
+      if (status === '+CONTINUE') return Object.assign(this.stream ?? { spool: new Spool(from.offset) }, { start });
       if (replicationId !== from.replicationId) continuation = 'other history';
     }
     if (continuation === 'other history')
       throw otherHistory(this.name, this.#context.overwrite && this.stream === null);
-    throw new StartOver(`the backlog of ${this.name} no longer has the offset`);
+    throw new StartOver(`the backlog of ${this.#serverName} no longer has the offset`);
+  }
+
+  #choose(relay: RedisAddress | null): void {
+    const notice = relay === null ? `warning: ${waitWarning(this.name)}` : relayNotice(this.name, relay);
+    if (notice !== this.#lastNotice && !this.#isClosed) this.#context.progress.line(notice);
+    [this.#relay, this.#lastNotice] = [relay, notice];
+  }
+
+  /** Moves the link to a relay, or away from a failing one, in the background. `master` is null if the master is unreachable. */
+  review(master: Info | null, needsRelay: boolean): void {
+    if (!this.isUp || performance.now() < this.#nextReviewMs || (this.#relay === null && !needsRelay)) return;
+    this.#nextReviewMs = Infinity;
+    this.#review(master).then(
+      () => (this.#nextReviewMs = this.#relay === null ? performance.now() + SEARCH_MS : 0),
+      (error: unknown) => (this.#failure ??= error),
+    );
+  }
+
+  async #review(master: Info | null): Promise<void> {
+    const [connection, before] = [this.#connection, this.#receivedAtReview];
+    this.#receivedAtReview = this.#position?.offset ?? -1;
+    if (master === null) {
+      // The relay may still be sending the master's last writes.
+      if (this.#receivedAtReview === before) connection?.close('its master does not answer');
+    } else if (this.#relay === null) {
+      const relay = await this.#relays.find(this.address, master, this.#position);
+      if (connection !== this.#connection) return;
+      this.#choose(relay);
+      if (relay !== null) connection?.close('leaving for its replica');
+    } else if (!(await this.#relays.isHealthy(this.#relay, master)))
+      connection?.close('it no longer relays its master');
   }
 
   /** Leaves a master that is shutting down once `offset` has arrived. It would wait for an acknowledgement otherwise. */

@@ -6,12 +6,10 @@ import { kvorumLine } from '../../pasted-command.js';
 import { atHost, RedisConnection, type Info, type RedisAddress } from '../redis.js';
 import { OtherHistory, type FollowContext } from './context.js';
 import type { MasterLink } from './master-link.js';
-import { afterReading, isSuspect, replicasIn, standingOf, type Standing } from './source-rules.js';
-import { adviseMaster, ask, askOnce, checkSuspension, infoOf } from './source.js';
+import { afterReading, isSuspect, replicasIn, standingOf, usesWait, type Standing } from './source-rules.js';
+import { adviseMaster, ask, askOnce, checkSuspension, infoOf, PROBE_MS } from './source.js';
 
 const POLL_MS = 1000;
-/** The time that a replica gets to answer. */
-const PROBE_MS = 3000;
 /** The replicas of one master that are remembered. */
 const REPLICAS_MAX = 64;
 /** The longest wait for a failover at the finish. */
@@ -85,11 +83,13 @@ export class MasterWatch implements Disposable {
         if (standing.kind !== this.#standing.kind && standing.kind !== 'master' && standing.kind !== 'demoted')
           this.#context.progress.line(`warning: ${this.#textOf(standing)}`);
         [this.#standing, this.#isLost] = [standing, false];
+        this.#link.review(this.#info, usesWait(await redis.info('commandstats')));
       } catch (error) {
         // The link reports an outage.
         if (!isKvorumError(error)) throw error;
         redis?.close();
         redis = null;
+        this.#link.review(null, false);
         if (this.#info !== null && !signal.aborted)
           [this.#standing, this.#isLost] = [await this.#judge(this.#info, new Map(), false), true];
       }

@@ -16,22 +16,27 @@ import type { Info, RedisAddress, RedisConnection } from '../redis.js';
 import { backlogAdviceOf, numberIn } from '../source-memory.js';
 import type { FollowContext } from './context.js';
 import { keyspacesMarkedBy05, UNFINISHED_05 } from './legacy/marks.js';
-import { askOnce, slotsOf } from './source.js';
+import { relayNotice, Relays, waitWarning } from './relay.js';
+import { usesWait } from './source-rules.js';
+import { askOnce, checkPsync, slotsOf } from './source.js';
 import { checkLeader, HttpTarget } from './target.js';
 
-export const WITHOUT_PSYNC: string =
-  '--follow needs PSYNC and REPLCONF: allow them (ACL SETUSER name +psync +replconf), or ask the provider to. ' +
-  'Otherwise stop the writers, and import the server or its RDB file without --follow';
 /** Writes that are no data commands of Kvorum, and that the applier handles or never receives. */
 const APPLIED = /^(?:flushall|flushdb|swapdb|move|migrate|restore-asking)$/;
 /** Commands with several keys that the applier cannot split by partition. */
 const UNSPLIT = /store$|^(?:b?lmove|b?rpoplpush|smove|bitop|pfmerge|msetex)$/;
 
 export async function checkCluster({ client, targets }: FollowContext): Promise<void> {
-  if (!targets.chosen(0).hasLeader || (await CollectionSupport.of(client)).level < PRIVATE_RECORDS_LEVEL)
+  if (!targets.chosen(0).hasLeader)
     throw new KvorumError(
       'follow_stopped',
-      '--follow needs a raft or semisync default keyspace, and 0.6 or later on every replica: with replicas of 0.5, use the command of that version',
+      '--follow needs a raft or semisync default keyspace. Stop the writers, and import without --follow',
+    );
+  const { level } = await CollectionSupport.of(client);
+  if (level < PRIVATE_RECORDS_LEVEL)
+    throw new KvorumError(
+      'follow_stopped',
+      `--follow needs feature level ${PRIVATE_RECORDS_LEVEL}, and the cluster has ${level}. Upgrade all replicas to 0.6 or later and start them, or stop the writers and import without --follow. With replicas of 0.5, the kvorum command of 0.5 can also follow`,
     );
   if ((await keyspacesMarkedBy05(client, targets.connect)).length > 0)
     throw new KvorumError('follow_stopped', UNFINISHED_05);
@@ -60,18 +65,6 @@ export function checkBacklog(address: RedisAddress, info: Info, findings: Findin
   );
   if (advice.kind === 'harmful')
     throw new KvorumError('follow_stopped', `The ${backlog} would make it evict keys or refuse writes`);
-}
-
-/** Sends a malformed PSYNC, which starts no snapshot. Before 7.0 a bad offset would, so the arguments are left out. */
-async function checkPsync(redis: RedisConnection): Promise<void> {
-  const args = Number.parseInt((await redis.info()).get('redis_version') ?? '', 10) >= 7 ? ['?', 'none'] : [];
-  try {
-    await redis.ask((each) => each.call('REPLCONF', 'capa', 'eof'));
-    await redis.pipeline((each) => void each.call('PSYNC', ...args), /not an integer|wrong number/);
-  } catch (error) {
-    if (!isKvorumError(error) || error.code !== 'external_refused') throw error;
-    throw new KvorumError(error.code, `${error.message}. ${WITHOUT_PSYNC}`);
-  }
 }
 
 /** Warns of the habits of a master's clients that would stop the stream, and of a guarantee that the importer weakens. */
@@ -121,7 +114,13 @@ export async function obstaclesOf(
     await askOnce(master, silenceMs, async (redis) => {
       await warnOfHabits(redis, targets, findings);
       await checkPsync(redis).catch(note);
-      checkBacklog(master, await redis.info(), findings);
+      const info = await redis.info();
+      if (usesWait(await redis.info('commandstats'))) {
+        const relay = await new Relays().find(master, info);
+        if (relay === null) findings.warn(waitWarning(redis.name));
+        else context.progress.line(relayNotice(redis.name, relay));
+      }
+      checkBacklog(master, info, findings);
     }).catch(note);
   }
   if ((await checkCluster(context).catch(note)) === null) return obstacles;

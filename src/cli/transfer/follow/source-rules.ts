@@ -6,6 +6,13 @@ import type { Position } from './context.js';
 
 /** The heartbeat of a link. It confirms no byte, so neither WAIT nor FAILOVER finds the importer up to date. */
 export const ACKNOWLEDGEMENT = ['REPLCONF', 'ACK', '0'] as const;
+/** Valkey withholds a snapshot with expiring hash fields from a replica of unknown version. Redis refuses the option. */
+export const VERSION_ANNOUNCEMENT = ['REPLCONF', 'version', '9.0.0'] as const;
+/**
+ * Sent once the snapshot has begun, because Valkey's CLUSTER SETSLOT waits for each replica of version 8 or later. The final ACK
+ * suppresses the reply, for which the master would close the link.
+ */
+export const VERSION_WITHDRAWAL = ['REPLCONF', 'version', '7.2.0', 'ACK', '0'] as const;
 
 const SNAPSHOT_PAUSE_MS = { min: 2000, max: 300_000 } as const;
 /** Sentinel reads INFO every 10 s, and demotes a former master 8 s after it has seen one. */
@@ -31,6 +38,29 @@ export function continuationOf(
   const isInherited = info.get('master_replid2') === replicationId && offset < numberIn(info, 'second_repl_offset');
   if (info.get('master_replid') !== replicationId && !isInherited) return 'other history';
   return offset + 1 < numberIn(info, 'repl_backlog_first_byte_offset') ? 'beyond backlog' : 'continues';
+}
+
+/** The successful calls of a command, according to INFO commandstats. */
+function callsOf(stats: Info, command: string): number {
+  const [, calls = 0, failed = 0] =
+    /^calls=(\d+)(?:.*,failed_calls=(\d+))?/.exec(stats.get(`cmdstat_${command}`) ?? '') ?? [];
+  return Number(calls) - Number(failed);
+}
+
+/** Whether clients wait for replicas. Some take the number from `connected_slaves`, which includes a direct link. */
+export function usesWait(stats: Info): boolean {
+  return callsOf(stats, 'wait') + callsOf(stats, 'waitaof') > 0;
+}
+
+/** Whether a replica has its master's data and stream. A writable one may have keys of its own. */
+export function canRelay(master: Info, replica: Info, from?: Omit<Position, 'database'>): boolean {
+  return (
+    replica.get('master_link_status') === 'up' &&
+    replica.get('master_replid') === master.get('master_replid') &&
+    replica.get('slave_read_only') === '1' &&
+    !replica.has('shutdown_in_milliseconds') &&
+    (from === undefined || continuationOf(replica, from) === 'continues')
+  );
 }
 
 function hostOf(name = '', port = ''): string {
@@ -87,18 +117,27 @@ export function standingOf({ departed, hasSentinel, info, watchedMs }: Observati
 
 type Evidence = Pick<CheckpointState, 'ownSyncs' | 'suspects'>;
 
+/** The synchronizations that may have served a replica. Replicas send PSYNC, whereas tools such as `redis-cli --rdb` send SYNC. */
+function syncsOf(info: Info): number {
+  const all = numberIn(info, 'sync_full') + numberIn(info, 'sync_partial_ok');
+  return info.has('cmdstat_sync') ? Math.min(all, callsOf(info, 'psync')) : all;
+}
+
 /**
  * Accounts for a PSYNC of the importer, which `info` precedes. At an import's first one, a master becomes a suspect if it has
  * served replicas other than importers and has none left: it names no former replica, so none can be asked.
+ * `server` is the INFO of the relay, if one has taken the PSYNC.
  */
-export function afterSync({ ownSyncs = {}, suspects = {} }: Evidence, info: Info): Evidence {
-  const id = info.get('run_id') ?? '';
-  const syncs = numberIn(info, 'sync_full') + numberIn(info, 'sync_partial_ok');
-  const { [id]: own = 0, ...others } = ownSyncs;
-  const isAbandoned = syncs > own && replicasIn(info).size === 0;
+export function afterSync({ ownSyncs = {}, suspects = {} }: Evidence, info: Info, server = info): Evidence {
+  const [id, serverId] = [info.get('run_id') ?? '', server.get('run_id') ?? ''];
+  const { [serverId]: own = 0, ...others } = ownSyncs;
+  const isAbandoned = syncsOf(info) > (ownSyncs[id] ?? 0) && replicasIn(info).size === 0;
   return {
     // CONFIG RESETSTAT lowers the server's count.
-    ownSyncs: { ...Object.fromEntries(Object.entries(others).slice(-SERVERS_MAX)), [id]: Math.min(own, syncs) + 1 },
+    ownSyncs: {
+      ...Object.fromEntries(Object.entries(others).slice(-SERVERS_MAX)),
+      [serverId]: Math.min(own, syncsOf(server)) + 1,
+    },
     suspects: { [id]: isAbandoned ? numberIn(info, CHANGES) : null, ...suspects },
   };
 }

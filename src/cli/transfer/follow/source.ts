@@ -12,6 +12,11 @@ import { masterIn } from './source-rules.js';
 /** The time for which the importer waits for the source after Ctrl-C. */
 const PATIENCE_MS = 10_000;
 const POLL_MS = 250;
+/** The time that a replica gets to answer. */
+export const PROBE_MS = 3000;
+export const WITHOUT_PSYNC: string =
+  '--follow needs PSYNC and REPLCONF: allow them (ACL SETUSER name +psync +replconf), or ask the provider to. ' +
+  'Otherwise stop the writers, and import the server or its RDB file without --follow';
 
 type Question<Result> = (redis: RedisConnection) => Promise<Result>;
 
@@ -59,6 +64,18 @@ export async function ask<Result>(
       const limitMs = context.finish.aborted ? PATIENCE_MS : RETRY_MS;
       if (!isKvorumError(error) || error.spec.retry === 'never' || performance.now() - startMs > limitMs) throw error;
     }
+  }
+}
+
+/** Sends a malformed PSYNC, which starts no snapshot. Before 7.0 a bad offset would, so the arguments are left out. */
+export async function checkPsync(redis: RedisConnection): Promise<void> {
+  const args = Number.parseInt((await redis.info()).get('redis_version') ?? '', 10) >= 7 ? ['?', 'none'] : [];
+  try {
+    await redis.ask((each) => each.call('REPLCONF', 'capa', 'eof'));
+    await redis.pipeline((each) => void each.call('PSYNC', ...args), /not an integer|wrong number/);
+  } catch (error) {
+    if (!isKvorumError(error) || error.code !== 'external_refused') throw error;
+    throw new KvorumError(error.code, `${error.message}. ${WITHOUT_PSYNC}`);
   }
 }
 

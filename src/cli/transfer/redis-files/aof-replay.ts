@@ -8,7 +8,7 @@ import { check } from '../../../commands/algorithms/rdb.js';
 import { decodeLibraries } from '../../../commands/function-dump.js';
 import { isError } from '../../../commands/replies.js';
 import { CALLS, hasArity, keysOf } from '../../../commands/table.js';
-import { databaseOf, keysOfUnknown, WITHOUT_EFFECT, withoutTrimLimit } from '../../../importer/propagated.js';
+import { databaseOf, keysOfUnknown, WITHOUT_EFFECT, replayedArguments } from '../../../importer/propagated.js';
 import { UNMETERED } from '../../../kv/collections/meter.js';
 import { DEFAULT_CALLER } from '../../../kv/script-caller.js';
 import type { KeyString } from '../../../kv/types.js';
@@ -149,10 +149,9 @@ export class AofReplay {
     else if (copiesTo > 0 && databaseOf(args[copiesTo]) !== this.#selected)
       await this.#copy(args, databaseOf(args[copiesTo]));
     else if (copiesTo > 0) this.#runCall(name, args.toSpliced(copiesTo - 1, 2));
-    else if (name === 'xadd' || name === 'xtrim') this.#runCall(name, withoutTrimLimit(args));
     else if (name === 'function') this.#runFunction(wordOf(args[0]), args.slice(1));
     else if (name === 'eval' || name === 'evalsha' || name === 'script') this.#runScript(name, args);
-    else if (!WITHOUT_EFFECT.has(name)) this.#runCall(name, args);
+    else if (!WITHOUT_EFFECT.has(name)) this.#runCall(name, replayedArguments(name, args));
     await this.#step(onTurn);
   }
 

@@ -122,6 +122,20 @@ export function readRdb(reader: FileReader, expiries: MemberExpiries = new Map()
   return new RdbParser(reader, expiries).records();
 }
 
+/** The database that is selected in the replication stream at the time of a snapshot; null if its header names none. */
+export function streamDatabaseOf(reader: FileReader): number | null {
+  try {
+    reader.skip(HEADER_BYTES);
+    while (reader.byte() === OPCODE.aux) {
+      const [name, value] = [textOf(reader.string()), textOf(reader.string())];
+      if (name === 'repl-stream-db' && /^\d{1,9}$/.test(value)) return Number(value);
+    }
+    return null;
+  } catch (error) {
+    throw reader.failureOf(error, '');
+  }
+}
+
 /** A version, opcode or type that another server may have defined. */
 class Unknown extends DecodeError {
   readonly what: string;
