@@ -6,7 +6,7 @@ import { HEAP, mapMetered } from '../kv/collections/meter.js';
 import type { KeyString, ScanOptions, ScanPage } from '../kv/types.js';
 import { stringOf } from './arguments.js';
 import type { Run } from './definition.js';
-import { compiledPattern, KEYS_BYTES_MAX, matchingKeys, parseScan, typeOf, type ScanRequest } from './matching.js';
+import { compiledPattern, KEYS_BYTES_MAX, matchingKeys, matchWork, parseScan, typeOf, type ScanRequest } from './matching.js';
 import { isError, limitError, type ErrorReply } from './replies.js';
 import { ScanPositions, type ScanPosition } from './scan-positions.js';
 import type { Reply, Transaction } from './types.js';
@@ -33,12 +33,12 @@ function viewsOf(tx: Transaction, keys: readonly string[]): Uint8Array[] {
   });
 }
 
-/** Scans a page and charges for matching its keys: one step per byte of a key for every 32 bytes of the pattern. */
+/** Scans a page and charges for matching its keys. */
 function meteredScan(tx: Transaction, options: ScanOptions, glob: string): ScanPage {
   const isCut = tx.budget.isLimited && options.limit > METERED_PAGE_KEYS;
   const page = tx.scan(isCut ? { ...options, limit: METERED_PAGE_KEYS } : options);
   for (const [{ length }] of page.items) {
-    tx.budget.charge(length * (1 + (Math.min(glob.length, length) >> 5)));
+    tx.budget.charge(matchWork(glob, length));
     tx.budget.chargeLocal(KEY_SURCHARGE);
   }
   return page;
@@ -106,14 +106,15 @@ function startOf(tx: Transaction, cursor: number, range: ScanOptions): KeyString
 /** Visits COUNT keys among those with the literal prefix of the pattern. */
 function scanPage(tx: Transaction, { count, cursor, pattern, type }: ScanRequest): Reply {
   const glob = pattern ?? '*';
-  const { matches, range } = compiledPattern(glob);
+  const compiled = compiledPattern(glob);
+  const { matches, range } = compiled;
   const { end, maxBytes } = range;
   let start = startOf(tx, cursor, range);
   if (start === null) return UNKNOWN_CURSOR;
   tx.budget.charge(PATTERN_BYTE_WORK * glob.length);
   const found: KeyString[] = [];
   for (let left = Math.min(Number(count), LIMITS.scanKeys); left > 0 && start !== null;) {
-    const page = meteredScan(tx, { start, end, limit: left, maxBytes, keysOnly: true, readsAhead: true }, glob);
+    const page = meteredScan(tx, { start, end, limit: left, maxBytes, keysOnly: true, readsAhead: compiled }, glob);
     for (const [key, item] of page.items) if (matches(key) && (type === null || typeOf(item) === type)) found.push(key);
     left -= Math.max(1, page.items.length);
     start = page.next;

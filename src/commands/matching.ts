@@ -42,6 +42,11 @@ export function candidates(pattern: string, isLogged = false): ScanOptions {
   };
 }
 
+/** The work of matching a key: one step per byte for every 32 bytes of the pattern. */
+export function matchWork(glob: string, keyBytes: number): number {
+  return keyBytes * (1 + (Math.min(glob.length, keyBytes) >> 5));
+}
+
 export interface CompiledPattern {
   readonly glob: string;
   readonly range: ScanOptions;

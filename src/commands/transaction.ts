@@ -36,7 +36,7 @@ import type { Reply } from '../lua/reply.js';
 import { valueOf } from './arguments.js';
 import { STAGED_CHANGE_HEAP_BYTES, SURCHARGE, WORK, type Budget } from './budget.js';
 import { StagedElements } from './metered-elements.js';
-import { ReadAhead } from './read-ahead.js';
+import { ReadAhead, sieveOf } from './read-ahead.js';
 import { WrongType } from './replies.js';
 import { EVENT, expiryTimeOf } from './values.js';
 import type { Sketch } from '../kv/hyperloglog.js';
@@ -185,10 +185,14 @@ export abstract class MeteredReads {
 
   /** Scans one page, and charges for it afterwards, since the options bound its size. */
   protected meteredScan(options: ScanOptions, scan: (options: ScanOptions) => ScanPage): ScanPage {
-    const read = (limit: number): ScanPage =>
-      scan({ ...options, limit, onSkipped: (keys) => this.budget.chargeLocal(WORK.scannedKey * keys) });
-    const ahead = options.readsAhead === true ? (this.readAhead ??= new ReadAhead()) : null;
-    const page = ahead?.page(options, read) ?? read(options.limit);
+    const onSkipped = (keys: number): void => this.budget.chargeLocal(WORK.scannedKey * keys);
+    const pattern = options.readsAhead;
+    const ahead =
+      pattern &&
+      (this.readAhead ??= new ReadAhead()).page(options, (limit) =>
+        scan({ ...options, limit, onSkipped, mayOmit: sieveOf(pattern, this.budget) }),
+      );
+    const page = ahead ?? scan({ ...options, onSkipped });
     let bytes = 0;
     for (const [key, { end, start }] of page.items) bytes += key.length + end - start;
     this.budget.charge(WORK.scan + WORK.scannedKey * page.items.length);
@@ -526,6 +530,17 @@ export class StagedTransaction extends KeyWrites implements Transaction {
   override put(key: KeyString, value: Uint8Array, expiresAtMs: number | null, isRaw = false): void {
     this.#editable?.delete(value.buffer);
     super.put(key, value, expiresAtMs, isRaw);
+  }
+
+  /** A key that SCAN has just returned needs no lookup. */
+  override delete(key: KeyString): boolean {
+    const scanned = this.readAhead?.recent(key);
+    if (scanned === undefined || this.#changes.has(key)) return super.delete(key);
+    // Every replica looks the key up when it applies the delete.
+    this.budget.chargeStep(WORK.lookup, SURCHARGE.lookup);
+    this.budget.chargeBytes(lengthOf(scanned));
+    this.stage(key, scanned, null);
+    return true;
   }
 
   setExpiry(key: KeyString, expiresAtMs: number | null): void {

@@ -7,6 +7,8 @@ export interface Span {
   readonly end: KeyString | null;
   readonly reverse: boolean;
   readonly loan?: Loan | undefined;
+  /** As in ScanOptions. */
+  readonly mayOmit?: ((key: KeyString) => boolean) | undefined;
 }
 
 /** A position in an ordered sequence of keys. */

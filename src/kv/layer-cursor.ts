@@ -136,6 +136,7 @@ export function memtableChanges<T>(memtables: readonly Memtable<T>[], span: Span
   return {
     cursors,
     get(key) {
+      if (span.mayOmit?.(key) === true) return null;
       for (const memtable of memtables) {
         const value = memtable.get(probe.setText(key));
         if (value !== undefined) return value;
@@ -162,9 +163,10 @@ class RecordCursor implements KeyCursor {
   readonly #prefix: string;
   readonly #iterator: Iterator<readonly [string, Uint8Array]>;
 
-  constructor(base: KvBase, prefix: string, prefixEnd: string, { end, loan, reverse, start }: Span) {
+  constructor(base: KvBase, prefix: string, prefixEnd: string, { end, loan, mayOmit, reverse, start }: Span) {
     this.#prefix = prefix;
-    const records = base.range(prefix + start, end === null ? prefixEnd : prefix + end, reverse, loan);
+    const sieved = loan && mayOmit ? { ...loan, mayOmit: (key: string) => mayOmit(key.slice(prefix.length)) } : loan;
+    const records = base.range(prefix + start, end === null ? prefixEnd : prefix + end, reverse, sieved);
     this.#iterator = records[Symbol.iterator]();
     this.advance();
   }

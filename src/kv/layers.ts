@@ -170,8 +170,9 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
     reverse = false,
     above: readonly Overlay<T>[] = [],
     keysOnly = false,
+    mayOmit?: Span['mayOmit'],
   ): LayerCursor<T> {
-    const span = { start, end, reverse, loan: keysOnly ? (this.#codec.metadata ?? WHOLE_RECORDS) : undefined };
+    const span = { start, end, reverse, mayOmit, loan: keysOnly ? (this.#codec.metadata ?? WHOLE_RECORDS) : undefined };
     if (above.length === 0) return this.#seek(span);
     const last = above.findIndex(({ hidesBelow }) => hidesBelow);
     const overlays = overlayChanges(last < 0 ? above : above.slice(0, last + 1), span);
@@ -184,7 +185,8 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
    */
   #seek(span: Span): LayerCursor<T> {
     const cursor = this.#cursorOver(this.#frozen === null ? [this.#active] : [this.#active, this.#frozen], span);
-    if (cursor.skipped < SEEK_TOMBSTONES_MAX) return cursor;
+    // A cursor that omits keys may have passed live ones, which the dropped range would delete.
+    if (cursor.skipped < SEEK_TOMBSTONES_MAX || span.mayOmit !== undefined) return cursor;
     const { key } = cursor;
     if (key === null) this.#active.drop(span.start, span.end);
     else if (span.reverse) this.#active.drop(`${key}\0`, span.end);

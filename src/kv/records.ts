@@ -46,6 +46,8 @@ export interface Loan {
   readonly headBytes: number;
   /** Tells from its head whether a record is needed whole. If not, its length is right but its other bytes are arbitrary. */
   needsTail(record: Uint8Array): boolean;
+  /** Lets the store leave a record out of the scan. */
+  readonly mayOmit?: (key: string) => boolean;
 }
 
 export const WHOLE_RECORDS: Loan = { headBytes: 0, needsTail: () => true };

@@ -19,7 +19,7 @@ export function scanLayers<T>(
   assert(limit >= 1, 'a page has at least one item');
   assert(maxBytes >= 0, 'a page has a bound in bytes');
   if (end !== null && end <= start) return { items: [], next: null };
-  const cursor = layers.cursor(start, end, reverse, [], options.keysOnly);
+  const cursor = layers.cursor(start, end, reverse, [], options.keysOnly, options.mayOmit);
   try {
     const page = readPage(cursor, options, liveItem);
     options.onSkipped?.(cursor.skipped);

@@ -455,7 +455,7 @@ export class KvState implements KvReader {
   scanAt(options: ScanOptions, above: readonly Overlay<Item>[], timeMs: number): ScanPage {
     const layers = this.#layers;
     const cursor: Layers<Item>['cursor'] = (start, end, reverse) =>
-      layers.cursor(start, end, reverse, above, options.keysOnly);
+      layers.cursor(start, end, reverse, above, options.keysOnly, options.mayOmit);
     try {
       return scanLayers({ cursor }, options, (item, key) => {
         return liveAt(timeMs, item.version < 0 ? this.#settledItem(key) : item);

@@ -297,8 +297,10 @@ export interface ScanOptions {
   readonly expiredMax?: number;
   /** True if the bytes of strings are not needed. Their items may then have an empty `source`, but keep their size. */
   readonly keysOnly?: boolean;
-  /** True for a page of SCAN, after which a transaction expects the next one (commands/read-ahead.ts). */
-  readonly readsAhead?: boolean;
+  /** The pattern of a page of SCAN, after which a transaction expects the next page (commands/read-ahead.ts). */
+  readonly readsAhead?: { readonly glob: string; matches(key: KeyString): boolean };
+  /** Lets a scan of keys only leave a key out, before its record is decoded. */
+  readonly mayOmit?: (key: KeyString) => boolean;
   /** Reports skipped tombstones and expired keys. Their number differs between replicas. */
   readonly onSkipped?: (keys: number) => void;
 }

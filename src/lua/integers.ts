@@ -16,6 +16,8 @@ const INT32_LIMIT = 2 ** 31;
 const POSITION_MAX = 2 ** 30;
 /** LUAI_MAXCSTACK: the most values that a C function may have on its stack. */
 const C_STACK_MAX = 8000;
+/** A double holds every integer of this many digits. */
+const EXACT_DIGITS_MAX = 15;
 const UINT64_MAX = 2n ** 64n - 1n;
 /** Steps for formatting or parsing one 64-bit integer. */
 const BIGINT_STEPS = 200;
@@ -55,7 +57,7 @@ export function widenIntegers(lua: FueledLua): void {
     return original(l);
   });
   lua.wrap('_G', 'unpack', (original) => (l) => unpack(lua, l, original));
-  lua.wrap('_G', 'tonumber', (original) => (l) => (lua.top(l) < 2 ? original(l) : parseInBase(lua, l, original)));
+  lua.wrap('_G', 'tonumber', (original) => (l) => (lua.top(l) < 2 ? parseDecimal(lua, l, original) : parseInBase(lua, l, original)));
   lua.wrap('string', 'format', (original) => (l) => {
     if (lua.typeAt(l, 1) === TYPE.string) formatWideIntegers(lua, l);
     return original(l);
@@ -85,6 +87,24 @@ function unpack(lua: FueledLua, l: LuaState, original: LuaFunction): number {
   const last = lua.typeAt(l, 3) > TYPE.nil ? numericAt(lua, l, 3) : lua.exports.lua_objlen(l, 1);
   if (last - first > 2 * C_STACK_MAX) throw new LuaError('too many results to unpack');
   return original(l);
+}
+
+/** `tonumber(value)`. Plain digits, such as a cursor or a timestamp, skip `strtod`, which emulates 128-bit floats. */
+function parseDecimal(lua: FueledLua, l: LuaState, original: LuaFunction): number {
+  if (lua.top(l) === 0 || lua.typeAt(l, 1) !== TYPE.string) return original(l);
+  const string = lua.addressAt(l, 1);
+  const start = lua.startOf(string);
+  const length = lua.lengthOf(string);
+  if (length === 0 || length > EXACT_DIGITS_MAX) return original(l);
+  let value = 0;
+  for (let at = start; at < start + length; at++) {
+    const digit = (lua.memory[at] as number) - 0x30;
+    if (digit < 0 || digit > 9) return original(l);
+    value = 10 * value + digit;
+  }
+  lua.charge(length);
+  lua.exports.lua_pushnumber(l, value);
+  return 1;
 }
 
 /** `tonumber(text, base)`. The original checks the syntax; its value comes from a 32-bit `strtoul`. */

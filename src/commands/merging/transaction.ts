@@ -85,7 +85,8 @@ export class RecordingTransaction extends StagedTransaction {
 
   override delete(key: KeyString): boolean {
     const before = this.get(key);
-    if (before !== null) this.#recorder.delete(key, before);
+    if (before === null) return false;
+    this.#recorder.delete(key, before);
     return super.delete(key);
   }
 

@@ -20,7 +20,7 @@ export interface RecordRange {
   readonly reverse?: boolean;
   /** The largest number of records to return, at least 1. */
   readonly limit: number;
-  /** As in ScanOptions. The range must ascend, and hold no tree nodes, which are edited in place. */
+  /** Announces further pages (commands/read-ahead.ts). The range must ascend, and hold no tree nodes, which are edited in place. */
   readonly readsAhead?: boolean;
 }
 

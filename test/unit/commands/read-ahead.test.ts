@@ -68,3 +68,23 @@ for (const { add, remove, scan, step } of KINDS) {
     t.equal(runAtLeader(filled(), loop(`if n == 500 then ${allButOne} end`)), 500);
   });
 }
+
+t.test('loops with patterns find exactly their keys, and the keys that they pass stay', async (t) => {
+  const { state } = new CollectionState();
+  const fill = `for i = 1, ${COUNT} do redis.call('SET', 'm' .. i, 1) if i % 2 == 0 then redis.call('DEL', 'm' .. i) end end`;
+  runAtLeader(state, script(fill));
+  const purge = `
+    local at, n = 0, 0
+    repeat
+      redis.call('SCAN', at, 'MATCH', ARGV[2], 'COUNT', 1)
+      for _ = 1, 4 do
+        local page = redis.call('SCAN', at, 'MATCH', ARGV[1], 'COUNT', 2)
+        at = tonumber(page[1])
+        for _, key in ipairs(page[2]) do n = n + redis.call('DEL', key, key) end
+        if at == 0 then break end
+      end
+    until at == 0
+    return {n, #redis.call('KEYS', '*')}`;
+  t.strictSame(runAtLeader(state, script(purge, 'm*77', 'm*x')), [20, 980]);
+  t.strictSame(runAtLeader(state, script(purge, 'm*3', 'm*3')), [200, 780]);
+});
