@@ -16,12 +16,17 @@ interface Offsets {
   readonly wall: number;
   readonly agreed: number | null;
   readonly floor: number;
+  /** Absent in a file of 0.6 or older, whose offsets refer to `awakeMs`. */
+  readonly countsSleep?: true;
+}
+
+function awakeMs(): number {
+  return Number(process.hrtime.bigint()) / 1e6;
 }
 
 const elapsedMs = elapsedMsOf(systemClock);
 /** On Linux, only the uptime counts the suspensions before this process began. */
-const BOOT_OFFSET_MS =
-  (process.platform === 'linux' ? uptime() * 1000 : Number(process.hrtime.bigint()) / 1e6) - elapsedMs();
+const BOOT_OFFSET_MS = (process.platform === 'linux' ? uptime() * 1000 : awakeMs()) - elapsedMs();
 
 /** The time since the machine booted, which runs on while the process is down or the machine is suspended. */
 function bootMs(): number {
@@ -48,8 +53,8 @@ export class ClockFile implements ClockMemory {
     try {
       const [text = '', checksum] = readFileSync(this.#path, 'utf8').split('\n');
       if (checksum !== String(crc32(text))) return null; // A flipped digit would expire keys early.
-      const { agreed, floor, wall } = JSON.parse(text) as Offsets;
-      const nowMs = bootMs();
+      const { agreed, countsSleep, floor, wall } = JSON.parse(text) as Offsets;
+      const nowMs = countsSleep ? bootMs() : awakeMs();
       if (Math.abs(this.#clock.wallMs() - nowMs - wall) > SAME_BOOT_MS) return null;
       return { agreedMs: agreed === null ? 0 : nowMs + agreed, floorMs: nowMs + floor };
     } catch {
@@ -62,7 +67,7 @@ export class ClockFile implements ClockMemory {
     const nowMs = bootMs();
     if (this.#pending === null) this.#writing = this.#writing.then(() => this.#write()).catch(() => undefined);
     const agreed = agreedMs === 0 ? null : agreedMs - nowMs;
-    this.#pending = { wall: this.#clock.wallMs() - nowMs, agreed, floor: floorMs - nowMs };
+    this.#pending = { wall: this.#clock.wallMs() - nowMs, agreed, floor: floorMs - nowMs, countsSleep: true };
   }
 
   /** Waits for the last write, so that nothing touches the data directory after the replica has closed. */
