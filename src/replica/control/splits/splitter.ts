@@ -117,7 +117,7 @@ interface Work {
   /** The number of reports seen; `reportedMs` is when it last changed. */
   reports: number;
   reportedMs: number;
-  /** The last time at which all voters were connected. */
+  /** The last time at which all replicas that the split may need were connected. */
   allUpMs: number;
   /** Whether the children of cancelled splits have been deleted. */
   isDiscarded: boolean;
@@ -274,14 +274,15 @@ export class Splitter {
       work.reports = reports.keys.length;
       work.reportedMs = nowMs;
     }
-    if (this.#replicas?.voters.every((id) => this.#options.isUp(id)) === true) work.allUpMs = nowMs;
+    const learners = toleratesMinority(record) ? [] : (this.#replicas?.learners ?? []);
+    if (this.#replicas?.voters.concat(learners).every((id) => this.#options.isUp(id)) === true) work.allUpMs = nowMs;
     const stalledMs = nowMs - work.reportedMs;
     const limitMs = toleratesMinority(record) ? Math.max(ROLLBACK_ELECTING_MS, 2 * electionMs) : ROLLBACK_MS;
     if (!store.leads || !mayCancel(record) || stalledMs < limitMs) return false;
     const awaited = this.awaited(record);
     const down = awaited.filter((id) => !this.#options.isUp(id));
-    // A split that tolerates a minority proceeds only once the link is down, so it gets the full limit from then on.
-    const isLost = down.length > 0 && (!toleratesMinority(record) || nowMs - work.allUpMs >= limitMs);
+    // The limit also counts from the loss of the link, which may come back, and which a Raft split proceeds without.
+    const isLost = down.length > 0 && nowMs - work.allUpMs >= limitMs;
     if (!isLost && stalledMs < ROLLBACK_CONNECTED_MS) return false;
     const missing =
       down.length > 0

@@ -68,6 +68,15 @@ t.test('a hold is rolled back 0.5 s after its last step when a replica that it n
   t.matchStrict(at(2500, later), /^n3 could not be reached/);
 });
 
+t.test('a link that reconnects during a long final copy cancels no split', async (t) => {
+  const { at, down } = splitterOf();
+  const record = recordOf('lww', true);
+  at(0, record);
+  at(5000, record);
+  down.add('n3');
+  t.equal(at(5400, record), '');
+});
+
 t.test('it is rolled back after a minute when all are connected', async (t) => {
   const { at } = splitterOf();
   const record = recordOf('semisync', true, { prepared: { 0: VOTERS.slice(0, 2) } });
