@@ -6,7 +6,15 @@ import { HEAP, mapMetered } from '../kv/collections/meter.js';
 import type { KeyString, ScanOptions, ScanPage } from '../kv/types.js';
 import { stringOf } from './arguments.js';
 import type { Run } from './definition.js';
-import { compiledPattern, KEYS_BYTES_MAX, matchingKeys, matchWork, parseScan, typeOf, type ScanRequest } from './matching.js';
+import {
+  compiledPattern,
+  KEYS_BYTES_MAX,
+  matchingKeys,
+  matchWork,
+  parseScan,
+  typeOf,
+  type ScanRequest,
+} from './matching.js';
 import { isError, limitError, type ErrorReply } from './replies.js';
 import { ScanPositions, type ScanPosition } from './scan-positions.js';
 import type { Reply, Transaction } from './types.js';

@@ -59,8 +59,7 @@ export class ReadAhead<T> {
     const continues = last?.end === end && last.readsAhead === range.readsAhead && start > last.start;
     const isStale = this.#written !== null && start <= this.#written;
     this.#range = range;
-    if (!continues || isStale || limit > BATCH_ENTRIES_MAX / 2)
-      return this.#restart(range);
+    if (!continues || isStale || limit > BATCH_ENTRIES_MAX / 2) return this.#restart(range);
     const kept = this.#take(range);
     if (kept !== null) return kept;
     this.#batchLimit = Math.min(2 * Math.max(limit, this.#batchLimit), BATCH_ENTRIES_MAX);

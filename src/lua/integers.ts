@@ -57,7 +57,11 @@ export function widenIntegers(lua: FueledLua): void {
     return original(l);
   });
   lua.wrap('_G', 'unpack', (original) => (l) => unpack(lua, l, original));
-  lua.wrap('_G', 'tonumber', (original) => (l) => (lua.top(l) < 2 ? parseDecimal(lua, l, original) : parseInBase(lua, l, original)));
+  lua.wrap(
+    '_G',
+    'tonumber',
+    (original) => (l) => (lua.top(l) < 2 ? parseDecimal(lua, l, original) : parseInBase(lua, l, original)),
+  );
   lua.wrap('string', 'format', (original) => (l) => {
     if (lua.typeAt(l, 1) === TYPE.string) formatWideIntegers(lua, l);
     return original(l);

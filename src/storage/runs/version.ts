@@ -78,7 +78,8 @@ export class Version implements VersionContent {
       }
       for (let record = cursor.skipTombstones(); record !== null; record = cursor.skipTombstones()) {
         const { key } = record;
-        if (loan?.mayOmit?.(key) !== true) yield [key, loan === undefined ? record.copyValue() : record.lendValue(loan)];
+        if (loan?.mayOmit?.(key) !== true)
+          yield [key, loan === undefined ? record.copyValue() : record.lendValue(loan)];
         cursor.advance();
       }
     } finally {

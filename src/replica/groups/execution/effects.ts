@@ -9,6 +9,8 @@ import type { CallRequest, Calls, Command, Item } from '../../../kv/types.js';
 const GROWTH_MAX = 2;
 /** A command beyond these bounds is logged as write commands, whose encoding and applying report their progress. */
 const JOINS = { changesMax: 1024, bytesMax: 64 * 1024 } as const;
+/** The keys from which a joined DEL takes no more. */
+const JOINED_KEYS = 256;
 /** The least framing of a command, of its limits, of a call and of an argument in the log. */
 const FRAMING = { command: 8, limits: 8, call: 4, argument: 2 } as const;
 
@@ -29,7 +31,22 @@ export function emptyCommand({ level = 0 }: Pick<Calls, 'level'>): Pick<Command,
  */
 export function effectsCommand(list: readonly CallRequest[], { keyBytes, level = 0, valueBytes }: Limits): Command {
   if (list.length === 0) return emptyCommand({ level });
-  return { operations: [], calls: { list, keyBytes, valueBytes, level, isEffects: true } };
+  const logged = list.length > JOINS.changesMax ? withJoinedDeletes(list) : list;
+  return { operations: [], calls: { list: logged, keyBytes, valueBytes, level, isEffects: true } };
+}
+
+/** Joins the consecutive DELs of a loop, so that the replicas decode and dispatch one call for many keys. */
+function withJoinedDeletes(list: readonly CallRequest[]): CallRequest[] {
+  const joined: CallRequest[] = [];
+  let keys: Uint8Array[] | null = null;
+  for (const call of list) {
+    if ((call.name !== 'del' && call.name !== 'unlink') || call.args.length > JOINED_KEYS) {
+      keys = null;
+      joined.push(call);
+    } else if (keys !== null && keys.length < JOINED_KEYS) keys.push(...call.args);
+    else joined.push({ name: 'del', args: (keys = [...call.args]) });
+  }
+  return joined;
 }
 
 function bytesOf(list: readonly CallRequest[]): number {
