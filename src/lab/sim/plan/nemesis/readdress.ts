@@ -1,5 +1,5 @@
 import { parseGroupId } from '../../../../base/brand.js';
-import { CURRENT_RELEASE } from '../../../../base/releases.js';
+import { RELEASE_0_6 } from '../../../../base/releases.js';
 import { formatAddress } from '../../../../config/address.js';
 import { withLater, withPeerPort } from '../../world/topology.js';
 import type { SimProcess } from '../../world/types.js';
@@ -21,7 +21,7 @@ function mayMove(stage: Stage, process: SimProcess): boolean {
     .members()
     .every(
       (other) =>
-        other.release === CURRENT_RELEASE &&
+        other.release.protocol >= RELEASE_0_6.protocol &&
         knowsAddress(process, other) &&
         (other.served === null || knowsAddress(other, process)),
     );
