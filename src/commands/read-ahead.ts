@@ -1,3 +1,4 @@
+import { keyHash } from '../../native-like/key-hash/index.js';
 import { lowerBound } from '../kv/key-cursor.js';
 import type { KeyString, ScanOptions } from '../kv/types.js';
 import { WORK, type Budget } from './budget.js';
@@ -7,6 +8,7 @@ import { matchWork } from './matching.js';
 const BATCH_ENTRIES_MAX = 1000;
 /** A batch keeps one in so many keys that do not match, which bounds the keys that a page of COUNT entries covers. */
 const UNMATCHED_KEYS_PER_ENTRY = 32;
+const SIEVE_SEED = 3;
 /** The entries that `recent` compares, beyond which a lookup in the state is cheaper. */
 const RECENT_STEPS_MAX = 10;
 
@@ -26,10 +28,10 @@ interface PageRange {
 
 /** Thins a batch at its source, where a key that the pattern rejects costs a fraction of an entry. */
 export function sieveOf(pattern: NonNullable<ScanOptions['readsAhead']>, budget: Budget): (key: KeyString) => boolean {
-  let unmatched = 0;
   return (key) => {
     budget.chargeLocal(WORK.scannedKey + matchWork(pattern.glob, key.length));
-    return !pattern.matches(key) && ++unmatched % UNMATCHED_KEYS_PER_ENTRY !== 0;
+    // The verdict depends on the key alone, because every layer that has the key asks, and a page may be read twice.
+    return !pattern.matches(key) && keyHash(key, SIEVE_SEED) % UNMATCHED_KEYS_PER_ENTRY !== 0;
   };
 }
 

@@ -1,6 +1,8 @@
 import t from 'tap';
 import { createPrng } from '../../../src/base/prng.js';
-import { ReadAhead } from '../../../src/commands/read-ahead.js';
+import { Budget, UNLIMITED } from '../../../src/commands/budget.js';
+import { compiledPattern } from '../../../src/commands/matching.js';
+import { ReadAhead, sieveOf } from '../../../src/commands/read-ahead.js';
 import type { KvState } from '../../../src/kv/state.js';
 import { CollectionState } from '../../fixtures/collection-state.js';
 import { effort } from '../../fixtures/effort.js';
@@ -87,4 +89,15 @@ t.test('loops with patterns find exactly their keys, and the keys that they pass
     return {n, #redis.call('KEYS', '*')}`;
   t.strictSame(runAtLeader(state, script(purge, 'm*77', 'm*x')), [20, 980]);
   t.strictSame(runAtLeader(state, script(purge, 'm*3', 'm*3')), [200, 780]);
+});
+
+t.test('all layers that have a key agree on keeping it, so a page without matches ends', async (t) => {
+  const mayOmit = sieveOf(compiledPattern('*x'), new Budget(UNLIMITED));
+  const keys = Array.from({ length: 3200 }, (_, at) => `m${at}`);
+  const kept = keys.filter((key) => !mayOmit(key));
+  t.ok(kept.length > 50 && kept.length < 200);
+  t.strictSame(
+    keys.filter((key) => ![key, key].map(mayOmit).includes(true)),
+    kept,
+  );
 });
