@@ -21,6 +21,8 @@ export class OwnWrites {
   /** The reply slot of each recent write, by its stamp: those since the last tick, and those of the tick before. */
   #slots = new Map<string, number>();
   #olderSlots = new Map<string, number>();
+  /** The revision of the last write to each group. */
+  readonly #revisions = new Map<string, number>();
   readonly #held: Held[] = [];
   #heldBytes = 0;
   #started = 0;
@@ -33,6 +35,12 @@ export class OwnWrites {
   add(stamp: WriteStamp, slot: number): void {
     if (this.#slots.size >= STAMPS_MAX) this.#age();
     this.#slots.set(textOf(stamp), slot);
+    this.#revisions.set(groupOf(stamp), stamp.revision);
+  }
+
+  /** A lagging copy may show the value that an own write has replaced. The report of that write must then reach the client. */
+  onRead(shown: Omit<WriteStamp, 'origin'>): void {
+    if (shown.revision < (this.#revisions.get(groupOf(shown)) ?? 0)) this.forget();
   }
 
   onAnswered(): void {
@@ -56,10 +64,11 @@ export class OwnWrites {
     this.#releaseWhile(() => this.#heldBytes > HELD_BYTES_MAX);
   }
 
-  /** Forgets the stamps after a gap, since a rollback or a split may reuse their revisions. */
+  /** Lets the client be told of its writes so far. A gap needs this, since a rollback or a split may reuse their revisions. */
   forget(): void {
     this.#slots.clear();
     this.#olderSlots.clear();
+    this.#revisions.clear();
   }
 
   tick(): void {
@@ -80,6 +89,10 @@ export class OwnWrites {
       held.deliver();
     }
   }
+}
+
+function groupOf({ keyspace, partition }: Pick<WriteStamp, 'keyspace' | 'partition'>): string {
+  return `${partition} ${keyspace}`;
 }
 
 function textOf({ keyspace, origin, partition, revision }: WriteStamp): string {

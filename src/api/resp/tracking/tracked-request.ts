@@ -186,13 +186,22 @@ class TrackedRequest implements ReplyObserver {
     tracker.requests--;
   }
 
+  /** A leaderless read has no revision to compare, and may have come from another holder than the one that took the write. */
+  #compareWithOwnWrites(key: KeyString, revision: number): void {
+    const { can, isRemote, name, partitions } = this.#keyspace;
+    if (!can.order && isRemote !== true && partitions?.arePlaced !== true) return;
+    this.#tracker.own.onRead({ keyspace: name, partition: this.#partitionOf(key), revision: can.order ? revision : 0 });
+  }
+
   /** `isCurrent` means that the reply shows the applied state, so that all reported changes precede it. */
   #enter(keys: readonly KeyString[], slot: number, isCurrent: boolean, shown: number): void {
     const [{ keepAlive, recent, ticks: tick }, keyspace] = [this.#tracking, this.#keyspace.name];
     const hasGap = recent.hasGap(keyspace, this.#startedAt);
+    const mayLackOwnWrite = this.#tracker.options?.noLoop === true && !this.needsFootprint;
     let count = 0;
     for (const key of keys) {
       const revision = this.#revisions?.get(this.#partitionOf(key)) ?? shown;
+      if (mayLackOwnWrite) this.#compareWithOwnWrites(key, revision);
       const isOutdated = hasGap || (!isCurrent && recent.hasChanged(keyspace, key, this.#startedAt));
       this.#tracker.onRead(key, { keyspace, slot, revision, tick }, isOutdated);
       if (++count % PROGRESS_ARGUMENTS === 0) keepAlive();

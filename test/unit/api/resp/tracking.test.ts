@@ -133,6 +133,29 @@ t.test('under NOLOOP, a key that is read after its own write stays tracked', asy
   }
 });
 
+t.test('under NOLOOP, an own write invalidates the older value that a lagging copy has shown after it', async (t) => {
+  const { open, sleep } = await start(t, {
+    replicas: 3,
+    keyspaces: { default: { engine: 'semisync', partitions: 4 } },
+  });
+  for (const mode of [`${ON} NOLOOP`, `${ON} NOLOOP BCAST`]) {
+    for (const read of ['GET @', 'MGET {0} {1} {2} @', "EVAL_RO return(redis.call('GET',KEYS[1])) 1 @"]) {
+      let lagged = 0;
+      for (const key of ['a', 'b', 'c']) {
+        await open(`SET ${key} old`);
+        await sleep(300);
+        const client = await open(mode, 'READONLY');
+        const replies = await client(`SET ${key} new`, read.replace('@', key));
+        if (!replies.includes('old')) continue;
+        lagged++;
+        await sleep(300);
+        t.matchStrict(replies + (await client()), new RegExp(`old.*!${key}`), `${mode}, ${read}`);
+      }
+      t.ok(lagged > 0, 'a read has lacked the write');
+    }
+  }
+});
+
 t.test('expiry and eviction invalidate, also under NOLOOP', async (t) => {
   const { open, sleep } = await start(t, { keyspaces: { default: { maxBytes: 2000, eviction: 'volatile-ttl' } } });
   const client = await open(
