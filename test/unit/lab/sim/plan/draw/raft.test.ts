@@ -11,6 +11,7 @@ import { NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/index.js';
 import { LEADERLESS_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/leaderless.js';
 import { MEMBER_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/members.js';
 import { MIXED_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/mixed.js';
+import { PLANNED } from '../../../../../../src/lab/sim/plan/nemesis/planned.js';
 import { READDRESS } from '../../../../../../src/lab/sim/plan/nemesis/readdress.js';
 import { REGION_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/region.js';
 import { REPAIR_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/repair.js';
@@ -70,6 +71,7 @@ t.test('the swarm is varied: every class, every nemesis and every size of group 
     ...SPLIT_NEMESES,
     ...MIXED_NEMESES,
     ...MEMBER_NEMESES,
+    PLANNED,
     ...REPAIR_NEMESES,
     READDRESS,
   ];
