@@ -1,9 +1,10 @@
 /** What the commands of hashes, sets and sorted sets share: whole reads, iteration with a cursor, random members. */
-import { latin1Slice, latin1ToBytes } from '../../native-like/bytes/index.js';
+import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import type { Prng } from '../base/prng.js';
 import type { EntryPage } from '../kv/collections/member-table.js';
 import { ALLOCATION_WORK } from '../kv/collections/meter.js';
 import { CommandAborted } from '../kv/containment.js';
+import { recentString } from '../kv/recent-strings.js';
 import type { Reply } from '../lua/reply.js';
 import { integerOf, LLONG_MAX, wordOf } from './arguments.js';
 import type { Arguments } from './definition.js';
@@ -136,7 +137,7 @@ function meteredMatcher(tx: Transaction, glob: string | null): (member: Uint8Arr
   return (member) => {
     tx.budget.charge(stepsPerByte * member.length);
     // In Redis only the pattern `*`, which is not matched at all, and the empty pattern accept the empty string.
-    return member.length === 0 ? glob === '' : matches(latin1Slice(member, 0, member.length));
+    return member.length === 0 ? glob === '' : matches(recentString(member, 0, member.length));
   };
 }
 

@@ -10,9 +10,9 @@
  * From feature level 4, a set that Redis keeps in a listpack stays in the order of insertion: the later members move down
  * to fill a slot. They keep their tags, so a tag is the highest slot in which its member can be.
  */
-import { latin1Slice, latin1ToBytes } from '../../../native-like/bytes/index.js';
+import { byteAt, latin1Slice, latin1ToBytes } from '../../../native-like/bytes/index.js';
 import { keyHash } from '../../../native-like/key-hash/index.js';
-import { assertDefined } from '../../base/assert.js';
+import { assert, assertDefined } from '../../base/assert.js';
 import { createPrng, type Prng } from '../../base/prng.js';
 import { addNew, SegmentedMap } from '../../base/segmented-map.js';
 import { REDIS_7_4_LEVEL } from '../feature-level.js';
@@ -58,10 +58,24 @@ const EMPTY = new Uint8Array(0);
 
 export type MemberPages = Generator<readonly Uint8Array[]>;
 
+/** A chunk's record as a byte string, which is edited whole: most calls touch one or two of its slots. */
+interface Chunk {
+  text: string;
+  count: number;
+}
+
+/** The offset of a slot's length byte in its chunk. */
+function offsetOf({ count, text }: Chunk, slot: number): number {
+  if (slot % CHUNK_SLOTS >= count) return text.length;
+  let at = 0;
+  for (let left = slot % CHUNK_SLOTS; left > 0; left--) at += 1 + byteAt(text, at);
+  return at;
+}
+
 /** The slots of a set during one method call, which reads and writes each chunk at most once. */
 class Slots {
   readonly #collection: Collection;
-  readonly #chunks = new Map<number, SubKey[]>();
+  readonly #chunks = new Map<number, Chunk>();
   readonly #changed = new Set<number>();
 
   constructor(collection: Collection) {
@@ -69,38 +83,47 @@ class Slots {
   }
 
   at(slot: number): SubKey {
-    return assertDefined(this.#chunkOf(slot)[slot % CHUNK_SLOTS], 'each slot below the length has a member');
+    const chunk = this.#chunkOf(slot);
+    assert(slot >= 0 && slot % CHUNK_SLOTS < chunk.count, 'each slot below the length has a member');
+    const at = offsetOf(chunk, slot);
+    return chunk.text.slice(at + 1, at + 1 + byteAt(chunk.text, at));
   }
 
   /** Fills a slot, or the one after the last. */
   set(slot: number, subKey: SubKey): void {
-    this.#chunkOf(slot)[slot % CHUNK_SLOTS] = subKey;
+    const chunk = this.#chunkOf(slot);
+    const { text } = chunk;
+    const at = offsetOf(chunk, slot);
+    const entry = String.fromCharCode(subKey.length) + subKey;
+    if (at === text.length) chunk.count++;
+    chunk.text = at === text.length ? text + entry : text.slice(0, at) + entry + text.slice(at + 1 + byteAt(text, at));
     this.#changed.add(Math.floor(slot / CHUNK_SLOTS));
   }
 
   /** Removes the last slot, and returns its sub-key. */
   pop(last: number): SubKey {
     const subKey = this.at(last);
-    this.#chunkOf(last).pop();
+    const chunk = this.#chunkOf(last);
+    chunk.text = chunk.text.slice(0, -1 - subKey.length);
+    chunk.count--;
     this.#changed.add(Math.floor(last / CHUNK_SLOTS));
     return subKey;
   }
 
   flush(): void {
     for (const number of this.#changed) {
-      let text = '';
-      for (const subKey of this.#chunks.get(number) ?? []) text += String.fromCharCode(subKey.length) + subKey;
+      const text = this.#chunks.get(number)?.text ?? '';
       if (text === '') this.#collection.delete(chunkKey(number));
       else this.#collection.set(chunkKey(number), latin1ToBytes(text));
     }
   }
 
-  #chunkOf(slot: number): SubKey[] {
+  #chunkOf(slot: number): Chunk {
     const number = Math.floor(slot / CHUNK_SLOTS);
     let chunk = this.#chunks.get(number);
     if (chunk !== undefined) return chunk;
     chunk = readChunk(this.#collection, number);
-    this.#collection.hold(chunk.reduce((sum, { length }) => sum + length, CHUNK_HEAP_BYTES));
+    this.#collection.hold(CHUNK_HEAP_BYTES + chunk.text.length);
     this.#chunks.set(number, chunk);
     return chunk;
   }
@@ -110,17 +133,18 @@ function chunkKey(number: number): SubKey {
   return String.fromCharCode(SLOTS_PREFIX, number >>> 24, (number >>> 16) & 0xff, (number >>> 8) & 0xff, number & 0xff);
 }
 
-function readChunk(collection: Collection, number: number): SubKey[] {
+function readChunk(collection: Collection, number: number): Chunk {
   const record = collection.get(chunkKey(number)) ?? EMPTY;
-  const text = latin1Slice(record, 0, record.length);
+  let count = 0;
+  for (let at = 0; at < record.length; at += 1 + (record[at] as number)) count++;
+  collection.charge(SLOT_WORK * count);
+  collection.chargeLocal(SURCHARGE.slot * count);
+  return { text: latin1Slice(record, 0, record.length), count };
+}
+
+function subKeysOf({ text }: Chunk): SubKey[] {
   const subKeys: SubKey[] = [];
-  for (let at = 0; at < text.length;) {
-    const end = at + 1 + text.charCodeAt(at);
-    subKeys.push(text.slice(at + 1, end));
-    at = end;
-  }
-  collection.charge(SLOT_WORK * subKeys.length);
-  collection.chargeLocal(SURCHARGE.slot * subKeys.length);
+  for (let at = 0; at < text.length;) subKeys.push(text.slice(at + 1, (at += 1 + byteAt(text, at))));
   return subKeys;
 }
 
@@ -303,7 +327,8 @@ export class MemberSet {
   }
 
   *#subKeys(): Generator<SubKey> {
-    for (let number = 0; number * CHUNK_SLOTS < this.length; number++) yield* readChunk(this.collection, number);
+    for (let number = 0; number * CHUNK_SLOTS < this.length; number++)
+      yield* subKeysOf(readChunk(this.collection, number));
   }
 
   *#members(accepts: (subKey: SubKey) => boolean): Generator<Uint8Array> {
@@ -324,7 +349,7 @@ export class MemberSet {
     for (const set of sets) {
       yield* set.#members((subKey) => {
         set.collection.charge(REMEMBER_WORK);
-        return remember(set.collection, seen, subKey);
+        return sets.length === 1 || remember(set.collection, seen, subKey);
       });
     }
   }
