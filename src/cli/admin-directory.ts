@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
 import { KvorumError } from '../base/errors/error.js';
 import { decodeText } from '../base/text-encoding.js';
-import { hasLeft, isCurrent } from '../client/member-progress.js';
+import { awaitedSuccessors, hasLeft, isCurrent } from '../client/member-progress.js';
 import type { MembersView } from '../client/members.js';
 import { loadTopology } from '../config/load.js';
 import type { Validity } from '../tls/issue.js';
@@ -58,6 +58,8 @@ export interface HostRequest {
 export interface PreparedHost {
   readonly folder: string;
   readonly entries: readonly Entry[];
+  /** The former successors of the replaced replicas, which the request withdraws. */
+  readonly superseded: readonly string[];
 }
 
 /** Writes the folder of a joining host. The topology lists its replicas first, so a repetition finds their ids. */
@@ -89,6 +91,9 @@ export function prepareHost(
     listed = [...listed.filter((entry) => !added.some((each) => sharesAddress(each, entry))), ...added];
   }
   const entries = listed.filter(({ id }) => folderOf(id) === folder);
+  // A successor that has never started leaves no trace in the cluster, so no later view would unlist it.
+  const superseded = awaitedSuccessors(view, replaces).filter((id) => folderOf(id) !== folder);
+  listed = listed.filter(({ id }) => !superseded.includes(id));
   if (replaces.length > 0 && entries.length !== replaces.length)
     throw new KvorumError(
       'usage',
@@ -105,7 +110,7 @@ export function prepareHost(
     ],
     true,
   );
-  return { folder, entries };
+  return { folder, entries, superseded };
 }
 
 /** The folder that an earlier run of the same command chose. */

@@ -29,6 +29,13 @@ export function hasLeft(view: MembersView, id: string | undefined): boolean {
   return role === 'removed' || (role === 'member' && isRemovedSomewhere(view, id));
 }
 
+/** The recorded successors of `ids` that are no members yet. */
+export function awaitedSuccessors({ changes = [], members }: MembersView, ids: readonly string[]): readonly string[] {
+  return changes
+    .flatMap(({ id, replaced_by: successor }) => (ids.includes(id) ? (successor ?? []) : []))
+    .filter((successor) => !members.some(({ id }) => id === successor));
+}
+
 function isRemovedSomewhere({ keyspaces }: MembersView, id: string | undefined): boolean {
   return keyspaces.some(({ removed }) => removed.some((each) => each === id));
 }

@@ -108,6 +108,11 @@ t.test('hosts with two replicas are added, withdrawn, replaced and removed', { t
   await servers[1]?.kill();
   t.hasStrict(await kvorum('get greeting'), { exit: 0, stdout: 'hello\n' });
 
+  await kvorum('member replace n4 --host db7');
+  t.matchStrict(await kvorum('member replace n4 --host db8'), { exit: 0, stderr: /successor n5-2 is withdrawn/ });
+  for (const folder of ['.', 'n6']) t.equal(listedIn(folder), 'n4-1 n4-2 n6-1 n6-2');
+  await kvorum('member cancel n6');
+
   const byHand = await kvorum('member replace n4-2 other --peer db5:7101 --detach');
   t.matchStrict(byHand, { exit: 0, stdout: /^n4-2 is leaving: it waits for its replacement other/m });
   await kvorum('member cancel other');

@@ -21,7 +21,7 @@ export async function admitHost(command: Command, request: HostRequest): Promise
   const unknown = replaces.find((old) => ![...members, ...before].some(({ id }) => id === old));
   if (unknown !== undefined) throw new KvorumError('unknown_member', `There is no member ${unknown}`);
 
-  const { entries, folder } = prepareHost(command, view, { ...request, host }, validFor(CERTIFICATE_DAYS));
+  const { entries, folder, superseded } = prepareHost(command, view, { ...request, host }, validFor(CERTIFICATE_DAYS));
   let changes = before;
   for (const [at, entry] of entries.entries()) {
     const old = replaces[at];
@@ -41,6 +41,7 @@ export async function admitHost(command: Command, request: HostRequest): Promise
     return;
   }
   process.stdout.write(`${folder}  for ${host}\n`);
+  for (const id of superseded) process.stderr.write(`the former successor ${id} is withdrawn\n`);
   const isJoining = changes.some(({ id }) => replicas.includes(id));
   process.stderr.write(isJoining ? nextSteps(folder, host, replaces) : `${folder} is a member already\n`);
 }

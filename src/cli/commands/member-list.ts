@@ -1,5 +1,7 @@
 import { Command, Option } from 'commander';
-import { describeProgress, type MembersView, type MemberView } from '../../client/members.js';
+import { toKvorumError } from '../../base/errors/error.js';
+import { hasLeft } from '../../client/member-progress.js';
+import { describeProgress, type MembersView, type MemberView, type MemberWaitOptions } from '../../client/members.js';
 import { printJson } from '../output/json.js';
 import { progressPrinter } from '../output/member-changes.js';
 import { printTable } from '../output/table.js';
@@ -28,13 +30,33 @@ export function listCommand(): Command {
       '\nExamples:\n  $ kvorum member list\n  $ kvorum member list --wait\n  $ kvorum member list -o json',
     )
     .action(async ({ all = false, timeout, wait = false }: Flags, command: Command) => {
-      const client = clientOf(command);
       const waiting = { onProgress: progressPrinter(), ...(timeout !== undefined && { timeoutMs: timeout }) };
-      const view = await withProgress(await (wait ? client.waitForMembers(waiting) : client.members()), command);
+      const view = await withProgress(
+        await (wait ? settledView(command, waiting) : clientOf(command).members()),
+        command,
+      );
       await learnMembers(command, view);
       if (wantsJson(command)) printJson(view);
       else printMembers(view, all);
     });
+}
+
+/** Waits for the end of all changes. If the contacted replica is removed, the wait goes on at the members that it knew. */
+async function settledView(command: Command, options: MemberWaitOptions): Promise<MembersView> {
+  const startMs = performance.now();
+  const client = clientOf(command);
+  try {
+    return await client.waitForMembers(options);
+  } catch (error) {
+    if (toKvorumError(error).code !== 'not_member') throw error;
+    const view = await client.members();
+    const nodes = view.members.flatMap(({ http, id }) => (hasLeft(view, id) ? [] : (http ?? [])));
+    const timeoutMs = Math.floor(startMs + (options.timeoutMs ?? Infinity) - performance.now());
+    if (nodes.length === 0 || timeoutMs <= 0) throw error;
+    process.stderr.write(`${view.id} was removed: asking the other members\n`);
+    const others = clientOf(command, undefined, nodes.join(','));
+    return await others.waitForMembers({ ...options, ...(Number.isFinite(timeoutMs) && { timeoutMs }) });
+  }
 }
 
 /** Adds replication progress to the view by querying the leaders, which alone know it. */
@@ -90,6 +112,8 @@ function printMembers(view: MembersView, all: boolean): void {
       member.connected ? 'yes' : 'no',
     ]),
   );
+  if (hasLeft(view, view.id))
+    process.stderr.write(`${view.id} was removed, so this list is outdated: name another replica with --node\n`);
   for (const line of describeProgress(view.changes ?? [], view.moves ?? 0)) process.stderr.write(`${line}\n`);
   if (!all && removed.length > 0) process.stderr.write(`removed, never to be used again: ${removed.join(', ')}\n`);
   for (const { joint, keyspace } of view.keyspaces) {

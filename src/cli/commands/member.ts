@@ -1,7 +1,7 @@
 import { Command, Option } from 'commander';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import type { KvorumClient } from '../../client/client.js';
-import { hasLeft } from '../../client/member-progress.js';
+import { awaitedSuccessors, hasLeft } from '../../client/member-progress.js';
 import {
   describeChange,
   type MemberIntentOptions,
@@ -176,13 +176,13 @@ Examples:
         return;
       }
       const member = await newMember(id, flags);
-      await confirmRemoval(command, client, old);
+      const { successors } = await confirmRemoval(command, client, old);
       const changed = await client
         .replaceMember(old, member, changeOptions(flags))
         .catch(withReasonOf(command, client, member.id, member.http));
       show(command, changed, 'is a voter already');
       if (!wantsJson(command) && flags.detach !== true) process.stdout.write(`${old} removed\n`);
-      await learnMembers(command);
+      await learnMembers(command, undefined, successors);
     });
 }
 
@@ -197,6 +197,8 @@ function replicasNamed({ changes = [], members }: MembersView, name: string): re
 
 interface Removal {
   readonly ids: readonly string[];
+  /** Their recorded successors that have yet to start. */
+  readonly successors: readonly string[];
   /** For each unreachable replica, the keyspaces in which it may have the only copy of a write. */
   readonly atRisk: ReadonlyMap<string, readonly string[]>;
 }
@@ -214,7 +216,7 @@ async function confirmRemoval(command: Command, client: KvorumClient, name: stri
   const atRisk = new Map(silent.map(({ id }) => [id, leaderless]));
   process.stderr.write(lossesOf(atRisk, 'before'));
   await confirm(command, `${name} leaves the cluster for ever: it cannot come back, and its id cannot be used again.`);
-  return { ids, atRisk };
+  return { ids, atRisk, successors: awaitedSuccessors(view, ids) };
 }
 
 /** Names the `semisync` keyspaces that keep the write quorum 0 with which a cluster of one replica begins. */

@@ -5,6 +5,7 @@ import t, { type Test } from 'tap';
 import { connect } from '../../../src/client/client.js';
 import { settled } from '../../../src/client/member-progress.js';
 import type { MemberChange, MembersView } from '../../../src/client/members.js';
+import { run } from '../../cli/program.js';
 import { memberView, membersView } from './members-view.js';
 
 const LEAVING: MemberChange = {
@@ -90,4 +91,14 @@ t.test('a wait for all members lasts until the partitions have moved', async (t)
     },
   });
   t.strictSame(seen, [2, 0]);
+});
+
+t.test('member list --wait goes on at the other members when its replica is removed', async (t) => {
+  const staying = await replica(t, AFTER);
+  const members = [memberView('n1', { http: staying.node }), memberView('n2', { role: 'removed' })];
+  const { node } = await replica(t, membersView({ id: 'n2', members }));
+  t.matchStrict(await run(['member', 'list', '--wait', '--node', node]), {
+    exit: 0,
+    stderr: /^n2 was removed: asking the other members\nremoved, never/,
+  });
 });

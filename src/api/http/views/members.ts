@@ -73,7 +73,11 @@ function memberIds(router: Router): ReplicaId[] {
 
 function memberDocument(router: Router, id: ReplicaId): Record<string, unknown> {
   const shown = new Set([...router.keyspaces.filter(isUnplaced), ...withLeader(router)]);
-  const keyspaces = [...shown].flatMap((keyspace) => memberIn(keyspace, id, router.self) ?? []);
+  // A replica may learn of its removal from a refused handshake, while its logs still list it.
+  const hasLeft = id === router.self && router.departure?.stage === 'removed';
+  const keyspaces = [...shown]
+    .flatMap((keyspace) => memberIn(keyspace, id, router.self) ?? [])
+    .map((there) => (hasLeft ? { ...there, role: 'removed' } : there));
   const infos = withLeader(router).flatMap((keyspace) => infoIn(keyspace, id) ?? []);
   const replica = router.replicas.find((candidate) => candidate.id === id);
   const link = router.links().find(({ peer }) => peer === id);
