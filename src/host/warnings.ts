@@ -1,4 +1,4 @@
-import { groupLabel } from '../base/brand.js';
+import { groupLabel, type ReplicaId } from '../base/brand.js';
 import { systemClock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import { backgroundScheduler, type Scheduler } from '../base/scheduler.js';
@@ -60,8 +60,8 @@ export class Warnings {
       ({ name }) =>
         !/^(certificate_|copy_|copies_|partitions_|keyspace_|replica_empty$|import_|founder_|address_not_)/.test(name),
     );
-    const linked = this.#sources.transport.status().flatMap(({ connected, peer }) => (connected ? String(peer) : []));
-    const lasting = others.filter(({ name, peer = '' }) => name !== 'peer_unreachable' || !linked.includes(peer));
+    const down = this.#expectedLinks().flatMap(({ connected, peer }) => (connected ? [] : peer));
+    const lasting = others.filter(({ name, peer = '' }) => name !== 'peer_unreachable' || down.includes(peer));
     const certificates = certificateWarnings({ certificates: this.#certificates() });
     return [...lasting, ...certificates, ...this.#ofGroups()];
   }
@@ -103,7 +103,7 @@ export class Warnings {
   }
 
   #vitals(): Vitals {
-    const { heap, metrics, replica, restarts, space, transport } = this.#sources;
+    const { heap, metrics, replica, restarts, space } = this.#sources;
     return {
       nowMs: performance.now(),
       slowDisk: replica.disk.trouble,
@@ -111,14 +111,25 @@ export class Warnings {
       heapShare: heap?.share ?? null,
       blockedMs: metrics.blockedMs(),
       slowRequests: metrics.slowRequests(),
-      links: transport
-        .status()
-        .filter(({ lastError, peer }) => replica.system?.isAwaited(peer) !== true || !isAbsence(lastError ?? '')),
+      links: this.#expectedLinks(),
       followers: [...ofRaft(replica), ...ofSemisync(replica)],
       restarts,
       certificates: this.#certificates(),
       uptimeMs: replica.uptimeMs(),
     };
+  }
+
+  /** The links that should be up: none from or to a removed replica, and none to an absent one that is no member. */
+  #expectedLinks(): Vitals['links'] {
+    const { replica, transport } = this.#sources;
+    if (replica.departure.stage === 'removed') return [];
+    const { cluster, system } = replica;
+    const mayBeAbsent = (peer: ReplicaId): boolean =>
+      system !== null && (system.isAwaited(peer) || (cluster.ownStatus !== 'unknown' && !cluster.ids.includes(peer)));
+    return transport
+      .status()
+      .filter(({ peer }) => !replica.addresses.isRemoved(peer))
+      .filter(({ lastError, peer }) => !mayBeAbsent(peer) || !isAbsence(lastError ?? ''));
   }
 
   #certificates(): NonNullable<Vitals['certificates']> {

@@ -129,9 +129,13 @@ export class SentinelMonitor {
     return new Map([[DEFAULT_MASTER_NAME, defaultKeyspace], ...byName]);
   }
 
-  /** All replicas with a known Redis address. */
+  /** The replicas with a known Redis address, except absent ones that only the topology lists. */
   instances(): readonly Instance[] {
-    return this.#host.router.replicas.flatMap(({ id }) => this.#instance(id) ?? []);
+    const { router } = this.#host;
+    const members = router.system === undefined ? [] : membershipsOf(router.system.group).latest.membership.members;
+    const exists = (id: ReplicaId): boolean =>
+      members.length === 0 || isUp(router, id) || members.some((member) => member.id === id);
+    return router.replicas.filter(({ id }) => exists(id)).flatMap(({ id }) => this.#instance(id) ?? []);
   }
 
   /** The keyspace's master at the last check. */
@@ -259,7 +263,8 @@ export class SentinelMonitor {
     }
     if (before.hasDisconnected || this.#isElecting(before)) return before;
     const detail = `No leader for ${this.downAfterMs} ms: the clients are to ask the sentinels again`;
-    this.#host.warn('clients_disconnected', { keyspace: keyspace.name, detail });
+    if (this.#host.router.departure?.stage !== 'removed')
+      this.#host.warn('clients_disconnected', { keyspace: keyspace.name, detail });
     for (const client of this.#clientsOf(keyspace)) client.kill();
     return { ...before, hasDisconnected: true };
   }

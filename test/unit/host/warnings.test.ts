@@ -4,6 +4,7 @@ import { Warnings } from '../../../src/host/warnings.js';
 import { createMetrics } from '../../../src/observe/metrics.js';
 import { startRaft } from '../../fixtures/replica/engine-clusters.js';
 import { VirtualCluster } from '../../fixtures/virtual-cluster.js';
+import { change, found, remove } from '../replica/control/members/support.js';
 
 t.test('a warning is logged when it begins and when it ends, and is a metric meanwhile', async (t) => {
   const cluster = await startRaft(t);
@@ -48,7 +49,7 @@ t.test('only a replica whose topology lacks a keyspace warns of it', async (t) =
   await cluster.until('that n3 holds orders', () => router.keyspace('orders'));
   const metrics = createMetrics({ replica: 'n1' });
   t.teardown(() => metrics.close());
-  const found = cluster.running.flatMap(({ id, replica }) => {
+  const shown = cluster.running.flatMap(({ id, replica }) => {
     const warnings = new Warnings({
       replica,
       metrics,
@@ -59,5 +60,40 @@ t.test('only a replica whose topology lacks a keyspace warns of it', async (t) =
     warnings.close();
     return warnings.all.map(({ detail, name }) => `${id} ${name}: ${detail.split(',')[0]}`);
   });
-  t.strictSame(found, ['n3 keyspace_undeclared: the topology lacks keyspace orders']);
+  t.strictSame(shown, ['n3 keyspace_undeclared: the topology lacks keyspace orders']);
+});
+
+t.test('only members warn of unreachable peers, and only of members', async (t) => {
+  const cluster = await found(t);
+  const metrics = createMetrics({ replica: 'n1' });
+  t.teardown(() => metrics.close());
+  const polls: (() => void)[] = [];
+  const every = (_intervalMs: number, poll: () => void): (() => void) => {
+    polls.push(poll);
+    return () => undefined;
+  };
+  const all = ['n1', 'n3'].map((id) => {
+    const { replica } = cluster.node(id);
+    return new Warnings({
+      replica,
+      metrics,
+      transport: replica.transport,
+      logger: silentLogger,
+      restarts: 0,
+      scheduler: { every },
+    });
+  });
+  const peers = (): string[] => all.map((warnings) => warnings.all.flatMap(({ peer }) => peer ?? []).join());
+  cluster.isolate('n3');
+  await cluster.sleep(1000);
+  for (const nowMs of [0, 20_000]) {
+    const now = t.capture(performance, 'now', () => nowMs);
+    for (const poll of polls) poll();
+    now.restore();
+  }
+  t.strictSame(peers(), ['n3', 'n1,n2'], 'n4 and n5 are only listed');
+  t.equal(await change(cluster, 'n1', remove('n3')), 'ok');
+  cluster.isolate('n3', false);
+  await cluster.until('the refusal', () => cluster.node('n3').replica.departure.stage === 'removed');
+  t.strictSame(peers(), ['', '']);
 });

@@ -193,7 +193,12 @@ export class ClusterAdmission {
     this.#refusals.set(by, { code, text });
     // Not an error: this replica may be waiting to be added.
     if (code === 'unknown_replica') return;
-    this.#options.logger.error('refused_by_peer', { peer: by, code, detail: text });
+    // A refusal is the usual way for a replica to learn that its removal is complete.
+    this.#options.logger[code === 'removed_replica' ? 'warn' : 'error']('refused_by_peer', {
+      peer: by,
+      code,
+      detail: text,
+    });
     if (code !== 'foreign_folder' && code !== 'removed_replica') return;
     this.#bootstrap?.onRefused(text);
     this.#advance(this.#nowMs);
