@@ -177,6 +177,8 @@ export const PEER_CAPABILITY = {
   yieldsSlots: since(RELEASE_0_7),
   /** Stops forwarding to a peer that announces its shutdown (`stopping` of `ClientRequestBody` in peer.proto). */
   stopNotices: since(RELEASE_0_7),
+  /** Tells whether it has caught up (replica/routing/forwarding/returning-peers.ts). */
+  catchUpProbes: since(RELEASE_0_7),
 } as const;
 
 /** The part of a transport that knows the protocol version of each peer: 0 while the peer is disconnected. */

@@ -36,6 +36,8 @@ import { RELEASE_0_6 } from '../base/releases.js';
 
 /** The server's default time limit for a membership change. */
 const CHANGE_MS = 8000;
+/** The server's default time limit for a removal. */
+const REMOVAL_MS = 16_000;
 /** The server's default time limit for a learner to catch up. */
 const CATCH_UP_MS = 60_000;
 /** The timeout for creating a keyspace, which waits for its first leaders. */
@@ -612,7 +614,7 @@ export class AdminClient {
     { detach = false, onProgress, signal, timeoutMs }: MemberIntentOptions,
     catchesUp: boolean,
   ): Promise<MembersChanged> {
-    const takesMs = timeoutMs ?? (catchesUp ? CATCH_UP_MS : null);
+    const takesMs = timeoutMs ?? (catchesUp ? CATCH_UP_MS : goal.step === 'removed' && !detach ? REMOVAL_MS : null);
     const options = { ...(takesMs !== null && { timeoutMs: takesMs + ANSWER_SLACK_MS }), ...(signal && { signal }) };
     const reply = this.#change(method, path, body, options) as Promise<unknown> as Promise<MembersChanged>;
     if (detach || onProgress === undefined) return await reply;

@@ -223,6 +223,9 @@ export class NodeRouter implements Router {
   /** The Redis databases in the order of their numbers, for the banner. */
   describeDatabases(): readonly DatabaseSummary[] {
     const { table } = this.#keyspaces;
+    const isNew = this.#options.topology.replicas.some(({ id, joining }) => id === this.self && joining);
+    // A new replica knows the created keyspaces only once it has the cluster metadata.
+    if (isNew && this.system?.members.isCurrent === false) return [];
     return Array.from({ length: Math.max(DATABASES, table.databases.length) }).flatMap((_, database) => {
       const keyspace = table.databases[database];
       if (keyspace === undefined && (database >= DATABASES || table.refusalOf(database) !== null)) return [];
@@ -312,7 +315,7 @@ export class NodeRouter implements Router {
       ...repairChecks(this.#options.replica.repair.status()),
       ...(names === undefined ? groupChecks(sources) : [...new Set(names)].map(ofKeyspace)),
     ];
-    const draining = this.departure.stage === 'staying' ? null : this.leaving ? 'shutting down' : 'leaving the cluster';
+    const draining = !this.departure.isUnready ? null : this.leaving ? 'shutting down' : 'leaving the cluster';
     return [
       ...this.liveness(),
       { name: 'draining', ok: draining === null, detail: draining ?? 'taking requests' },

@@ -5,7 +5,7 @@ import type { Clock } from '../base/clock.js';
 export const ARRIVAL_MS = 2000;
 /** The longest interval between the probes of a load balancer that a removal waits for. */
 const PROBE_INTERVAL_MS_MAX = 2500;
-/** The longest wait for clients to be sent elsewhere: two failed probes, and well below the default timeout of a removal. */
+/** The longest wait for clients to be sent elsewhere: two failed probes. */
 const NOTICE_MS_MAX = 2 * PROBE_INTERVAL_MS_MAX;
 /** The time for requests that were received before the dismissal. ioredis fails a pipeline that is answered in part. */
 const DISMISSAL_MS = { min: 500, max: 5000 } as const;
@@ -26,8 +26,12 @@ export interface Removals {
   readonly departing: readonly ReplicaId[];
   /** This replica's fence. The cluster waits for one that is `due`, and relies on one that is `binding`. */
   readonly fence: 'none' | 'due' | 'binding';
+  /** Limits the sum of the waits for clients, so that the removal ends within its request's timeout. */
+  readonly graceMs?: number | undefined;
   /** Whether this replica has yet to hand over a leadership. */
   readonly isLeading: boolean;
+  /** Whether this replica's removal only waits for its turn. */
+  readonly isQueued?: boolean;
   readonly isRemoved: boolean;
 }
 
@@ -44,6 +48,10 @@ export class Departure {
   /** The stage of the removal; null until the metadata is known. */
   #ofRemoval: DepartureStage | null = null;
   #stageSinceMs = 0;
+  /** When the removal made this replica unready; null if it has not. */
+  #unreadySinceMs: number | null = null;
+  /** The time that the removal has waited for its turn. */
+  #queuedMs = 0;
   #lastLedMs = -Infinity;
   #lastProbedMs = -Infinity;
 
@@ -55,6 +63,11 @@ export class Departure {
   get stage(): DepartureStage {
     const stage = this.#ofRemoval ?? 'staying';
     return stage === 'staying' && this.isStopping ? 'leaving' : stage;
+  }
+
+  /** True already while the removal is queued, so that a load balancer drops all leavers at once. */
+  get isUnready(): boolean {
+    return this.isStopping || this.#unreadySinceMs !== null;
   }
 
   /** The replicas whose removal has begun. Unlike a shutdown, a removal is known to all replicas. */
@@ -88,33 +101,44 @@ export class Departure {
     this.#departing = removals.departing;
     if (removals.isLeading) this.#lastLedMs = nowMs;
     const stage = this.#nextStage(removals, nowMs);
+    this.#unreadySinceMs = stage !== 'staying' || removals.isQueued === true ? (this.#unreadySinceMs ?? nowMs) : null;
     if (stage === this.#ofRemoval) return;
+    if (stage === 'leaving') this.#queuedMs = nowMs - (this.#unreadySinceMs ?? nowMs);
     this.#ofRemoval = stage;
     this.#stageSinceMs = nowMs;
     this.isFenced = stage === 'fenced' || stage === 'removed';
     if (stage !== 'staying' && stage !== 'leaving') for (const dismiss of this.#listeners.keys()) dismiss();
   }
 
-  #nextStage({ departing, fence, isRemoved }: Removals, nowMs: number): DepartureStage {
+  #nextStage({ departing, fence, graceMs = Infinity, isRemoved }: Removals, nowMs: number): DepartureStage {
     if (isRemoved) return 'removed';
     if (fence === 'none') return departing.includes(this.#self) ? 'leaving' : 'staying';
     // A replica that starts with a due fence may have reported its handover before the restart.
     if (fence === 'binding' || this.isFenced || this.#ofRemoval === null) return 'fenced';
+    if (graceMs < DISMISSAL_MS.min) return 'fenced';
+    // The time in the queue counts only against a short timeout.
+    const leftMs = graceMs < NOTICE_MS_MAX + DISMISSAL_MS.max ? graceMs - this.#queuedMs : Infinity;
+    const noticeMs = Math.min(NOTICE_MS_MAX, leftMs - DISMISSAL_MS.min);
     if (this.#ofRemoval === 'dismissing')
-      return this.#isAnswering(nowMs - this.#stageSinceMs) ? 'dismissing' : 'fenced';
-    return this.#ofRemoval === 'staying' || this.#expectsClients(nowMs) ? 'leaving' : 'dismissing';
+      return this.#isAnswering(nowMs - this.#stageSinceMs, leftMs - noticeMs) ? 'dismissing' : 'fenced';
+    return this.#ofRemoval === 'staying' || this.#expectsClients(nowMs, noticeMs) ? 'leaving' : 'dismissing';
   }
 
   /** Whether dismissed clients may have requests left, which a split or an election can hold for seconds. */
-  #isAnswering(dismissedMs: number): boolean {
+  #isAnswering(dismissedMs: number, limitMs: number): boolean {
     if (dismissedMs < DISMISSAL_MS.min) return true;
-    return dismissedMs < DISMISSAL_MS.max && [...this.#listeners.values()].some((isAnswering) => isAnswering());
+    return (
+      dismissedMs < Math.min(DISMISSAL_MS.max, limitMs) &&
+      [...this.#listeners.values()].some((isAnswering) => isAnswering())
+    );
   }
 
   /** Whether discovery or a load balancer may still send clients to this leaving replica. */
-  #expectsClients(nowMs: number): boolean {
-    if (nowMs - this.#stageSinceMs >= NOTICE_MS_MAX) return false;
+  #expectsClients(nowMs: number, noticeMs: number): boolean {
+    if (nowMs - this.#stageSinceMs >= noticeMs) return false;
     const lastNamedMs = Math.max(this.#stageSinceMs, this.#lastLedMs);
-    return nowMs - lastNamedMs < ARRIVAL_MS || nowMs - this.#lastProbedMs < PROBE_INTERVAL_MS_MAX;
+    if (nowMs - lastNamedMs < ARRIVAL_MS) return true;
+    const unreadyMs = nowMs - this.#stageSinceMs + this.#queuedMs;
+    return unreadyMs < NOTICE_MS_MAX && nowMs - this.#lastProbedMs < PROBE_INTERVAL_MS_MAX;
   }
 }

@@ -30,7 +30,8 @@ export type MemberRequest =
     }
   /** Without `wait`, a learner that lags is refused. */
   | { readonly op: 'promote'; readonly id: ReplicaId; readonly wait: boolean }
-  | { readonly op: 'remove'; readonly id: ReplicaId };
+  /** `blockedTimeoutMs` is a shorter timeout, for a removal that is blocked or finds no leader. */
+  | { readonly op: 'remove'; readonly id: ReplicaId; readonly blockedTimeoutMs?: number };
 
 export interface MemberChange {
   readonly id: ReplicaId;

@@ -506,8 +506,15 @@ export class ControlPlane {
   #followDeparture(): void {
     if (this.system === null) return;
     const { member, reconciler } = this.system;
-    const { departing, fence, isLeading } = reconciler;
-    this.departure.follow({ departing, fence, isLeading, isRemoved: member.membershipStatus === 'removed' });
+    const { departing, fence, graceMs, isLeading, isQueued } = reconciler;
+    this.departure.follow({
+      departing,
+      fence,
+      graceMs,
+      isLeading,
+      isQueued,
+      isRemoved: member.membershipStatus === 'removed',
+    });
   }
 
   #keepNote(): void {

@@ -88,7 +88,7 @@ function metadataTasks(parts: TaskParts, system: SystemGroup): readonly ControlT
   return [
     { name: 'coordination', everyMs: 500, when: () => system.store.leads, tick: () => system.coordinate() },
     // The interval is longer than an election or a leadership transfer.
-    { name: 'preferred leaders', everyMs: 5000, tick: () => preferLeaders(parts, system.records) },
+    { name: 'preferred leaders', everyMs: 5000, tick: () => preferLeaders(parts, system.records, system.isReturning) },
     { name: 'database leaders', tick: (nowMs) => system.databaseLeaders.check(nowMs) },
     { name: 'partition moves', everyMs: 50, tick: () => system.moves.check(system.records) },
     { name: 'dead replicas', everyMs: 200, tick: (nowMs) => system.dead.check(system.records, nowMs) },

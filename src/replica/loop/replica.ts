@@ -372,12 +372,13 @@ export class Replica implements ReplicaView {
       onPeerUp: (peer) => {
         control.onLinkChanged(peer, true);
         this.#factory.onPeerUp(peer);
+        this.#forwarding?.onPeerUp(peer);
         for (const member of this.members.values()) member.onPeerUp(peer);
         this.#guarded(() => control.checkLevel());
       },
       onPeerDown: (peer) => {
         control.onLinkChanged(peer, false);
-        this.#forwarding?.forwarder.onPeerDown(peer);
+        this.#forwarding?.onPeerDown(peer);
         for (const member of this.members.values()) member.onPeerDown(peer);
         this.#readRounds.onPeerDown(peer);
         this.heldRequests.wake();
@@ -415,7 +416,7 @@ export class Replica implements ReplicaView {
     const { isSettled } = this.#control;
     const isWaiting = !isSettled || (this.#forwarding?.forwarder.pending ?? 0) > 0;
     this.#idleTicks.tick(all, suspended, isWaiting || !this.#turns.areAllQuiescent);
-    this.#forwarding?.forwarder.tick(this.#deadlines.dueMs(nowMs));
+    this.#forwarding?.tick(nowMs, this.#deadlines.dueMs(nowMs));
     this.heldRequests.wake();
     // The control plane follows the system group, and the forwarder retries, at ticks.
     const isPolling = !this.#turns.areAllQuiescent && (isWaiting || this.system?.isFollowed === false);

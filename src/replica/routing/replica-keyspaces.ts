@@ -23,6 +23,10 @@ import { KeyspaceTable } from './keyspace-table.js';
 import { Lineages } from './lineages.js';
 import { RuntimeKeyspaces } from '../control/catalog/runtime-keyspaces.js';
 import type { ReplicaView } from './replica-view.js';
+import { isLeaderless } from '../groups/any-member.js';
+
+/** The uptime after which a group without a leader or a peer counts as unavailable, and no longer as catching up. */
+const CONTACT_MS = 30_000;
 
 export interface ReplicaKeyspacesOptions {
   readonly topology: Topology;
@@ -69,12 +73,16 @@ export class ReplicaKeyspaces {
       draining: () => options.draining(),
       joining: () => this.joining,
       admissionError: () => this.admissionError(),
-      full: () => this.#writeRefusal(),
+      full: () => this.#fenceRefusal() ?? options.full(),
     });
     const forwarder = replica.forwardWith({
       holders: (group) => this.#nearestFirst(this.table.holders(group)),
       ownGroup: (group) => (group === SYSTEM_GROUP ? this.system?.group : this.table.ownGroup(group)) ?? null,
       refusesWrites: (group) => this.table.refusesWrites(group),
+      isCatchingUp: () => this.#isCatchingUp(),
+      probes: (peer) =>
+        peerSupports(transport, peer, PEER_CAPABILITY.catchUpProbes) &&
+        replica.system?.records.some(({ config }) => config.placement !== undefined) === true,
     });
     this.lineages = new Lineages(options);
     this.table = new KeyspaceTable({
@@ -101,6 +109,7 @@ export class ReplicaKeyspaces {
           ...('conflicts' in config && {
             conflicts: () => (replica.merges(config.name) ? 'merge' : plainRuleOf(config)),
           }),
+          writeRefusal: () => this.#fenceRefusal(),
           refusal: () => {
             if (replica.failure !== null) return refusalAfter(replica.failure);
             return options.draining() ? new KvorumError('draining') : this.admissionError();
@@ -113,10 +122,25 @@ export class ReplicaKeyspaces {
       this.system = this.#followSystem(replica.system, groups.createSystem(replica.system), forwarder);
   }
 
-  #writeRefusal(): KvorumError | null {
+  #fenceRefusal(): KvorumError | null {
     const { departure, self } = this.#options.replica;
-    if (departure.isFenced) return new KvorumError('draining', `${self} is leaving the cluster, and takes no writes`);
-    return this.#options.full();
+    return departure.isFenced
+      ? new KvorumError('draining', `${self} is leaving the cluster, and takes no writes`)
+      : null;
+  }
+
+  #isCatchingUp(): boolean {
+    const { replica } = this.#options;
+    const awaitsContact = replica.uptimeMs() < CONTACT_MS;
+    return [...replica.members.values()].some((member) => {
+      if (isLeaderless(member)) return !member.isServing && (awaitsContact || member.status().state !== 'starting');
+      const leader = (member.engine === 'raft' ? member.raft : member.core)?.leader ?? null;
+      return !member.caughtUp && (awaitsContact || leader !== null || member.group === SYSTEM_GROUP);
+    });
+  }
+
+  #isReturning(peer: ReplicaId): boolean {
+    return this.#options.replica.forwarding?.returning.has(peer) === true;
   }
 
   #followSystem(group: SystemGroup, store: Keyspace, forwarder: Forwarder): SystemControl {
@@ -162,6 +186,8 @@ export class ReplicaKeyspaces {
       control.bounds.follow();
       this.table.follow();
     };
+    group.isReturning = (peer) => this.#isReturning(peer);
+    group.isForwardingWrites = () => this.table.all.some(({ name }) => this.table.isRoutingWrites(name));
     group.isOpening = (keyspace) => this.table.isOpening(keyspace);
     group.isRoutingWrites = (keyspace) => this.table.isRoutingWrites(keyspace);
     group.onCaughtUp = () => {
@@ -182,13 +208,13 @@ export class ReplicaKeyspaces {
   }
 
   /**
-   * Orders the holders of a partition for forwarding: connected ones first, then by whether they are in this region.
+   * Orders the holders of a partition for forwarding: connected ones first, then those that have caught up, then those in this region.
    */
   #nearestFirst(holders: readonly ReplicaId[]): readonly ReplicaId[] {
     const { replica, transport } = this.#options;
     const own = replica.addresses.regionOf(replica.self);
     const distance = (id: ReplicaId): number =>
-      (transport.isUp(id) ? 0 : 2) + (replica.addresses.regionOf(id) === own ? 0 : 1);
+      (transport.isUp(id) ? 0 : 4) + (this.#isReturning(id) ? 2 : 0) + (replica.addresses.regionOf(id) === own ? 0 : 1);
     return holders.toSorted((one, other) => distance(one) - distance(other));
   }
 

@@ -11,7 +11,7 @@ import type { LeaderlessMember } from '../groups/leaderless/member.js';
 import type { RaftMember } from '../groups/raft/member.js';
 import type { SemisyncMember } from '../groups/semisync/member.js';
 import type { ClusterLevelView } from '../router.js';
-import type { Forwarder, HeldGroups } from './forwarding/index.js';
+import type { Forwarder, Forwarding, HeldGroups } from './forwarding/index.js';
 import type { Repair } from '../control/repair/repair.js';
 import type { FairShare } from '../fair-share.js';
 import type { HeldRequests } from '../held-requests.js';
@@ -52,6 +52,9 @@ export interface ReplicaView {
   raftMember(group: GroupId): RaftMember;
   semisyncMember(group: GroupId): SemisyncMember;
   leaderlessMember(group: GroupId): LeaderlessMember;
+  uptimeMs(): number;
+  /** Null until `forwardWith` is called. */
+  readonly forwarding: Pick<Forwarding, 'returning'> | null;
   /** Starts serving forwarded requests on `groups`. Returns the forwarder for this replica's own requests. */
   forwardWith(groups: HeldGroups): Forwarder;
 }

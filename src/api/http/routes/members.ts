@@ -16,6 +16,8 @@ import * as part from '../schema/json-schema.js';
 
 /** The default timeout of a membership change: shorter than the client's default. */
 const CHANGE_MS = 8000;
+/** The default timeout of a removal that is not blocked. The leaver may spend half of it on its clients. */
+const REMOVAL_MS = 2 * CHANGE_MS;
 /** The default timeout when waiting for a learner, which may need a full snapshot. */
 const CATCH_UP_MS = 60_000;
 const TIMEOUT_MS_MAX = 600_000;
@@ -329,13 +331,15 @@ export const MEMBER_ROUTES: readonly RouteSpec[] = [
     description: `${REPEATABLE} Its id is never used again. It first hands over its leaderships, its partitions and the writes that only it has.`,
     fields: {
       id: ID_IN_PATH,
-      timeoutMs: inQueryToo(timeout()),
+      timeoutMs: inQueryToo(timeout('Timeout of the whole change; 16000 by default unless the removal is blocked')),
       keyspace: inQueryToo(ONLY_KEYSPACE),
       detach: inQueryToo(DETACH),
     },
     bodyIs: 'optional',
     response: part.responses(PROBLEMS, { 200: part.document('The replica is removed', CHANGED), 202: RECORDED }),
-    handle: (exchange, { detach, id, keyspace, timeoutMs = CHANGE_MS }) =>
-      change(exchange, { op: 'remove', id }, { detach, keyspace, timeoutMs }),
+    handle: (exchange, { detach, id, keyspace, timeoutMs }) => {
+      const request = { op: 'remove', id, blockedTimeoutMs: timeoutMs ?? CHANGE_MS } as const;
+      change(exchange, request, { detach, keyspace, timeoutMs: timeoutMs ?? REMOVAL_MS });
+    },
   }),
 ];

@@ -11,7 +11,7 @@ import { SYSTEM_GROUP } from '../metadata/records.js';
 import type { SystemGroup } from '../metadata/system-group.js';
 import { lateGroups } from './group-steps.js';
 import { intentOf, intentsPut, withIntent, type Intent, type Intents } from './intents.js';
-import { requested, withdrawn } from './requests.js';
+import { requested, withdrawn, withGrace } from './requests.js';
 import { desiredRole, RANK, type Situation } from './situation.js';
 import { verdictOn, type Wait } from './stages.js';
 
@@ -94,7 +94,7 @@ export class MemberRequests implements MemberControl {
 
   async change(request: MemberRequest, timeoutMs: number | null): Promise<readonly KeyspaceOutcome[]> {
     const { clock, replica } = this.#options;
-    const endMs = clock.monotonicMs() + (timeoutMs ?? 0);
+    const startMs = clock.monotonicMs();
     const before = this.#observe();
     const leaver = request.op === 'remove' ? request.id : request.op === 'add' ? request.replaces : undefined;
     const hasLeft = (): boolean => leaver === replica.self && this.#isRemoved;
@@ -104,6 +104,7 @@ export class MemberRequests implements MemberControl {
       const ids = [...new Set([request.id, leaver ?? request.id])];
       const isOver = (): boolean => {
         const wait = this.#isRemoved ? null : this.#pending(ids);
+        const endMs = startMs + (wait?.isBlocked === true ? blockedTimeoutOf(request, timeoutMs) : timeoutMs);
         // A keyspace without its write quorum needs an operator, who should not have to wait for the advice.
         return wait === null || clock.monotonicMs() >= endMs || wait.obstacle?.code === 'change_pending';
       };
@@ -116,10 +117,13 @@ export class MemberRequests implements MemberControl {
   }
 
   async #record(request: MemberRequest, timeoutMs: number | null): Promise<void> {
-    const endMs = this.#leaderDeadline(timeoutMs);
+    const endMs = this.#leaderDeadline(timeoutMs === null ? null : blockedTimeoutOf(request, timeoutMs));
     if (request.op !== 'promote' || request.wait) {
       const awaitsStart = timeoutMs === null || (request.op === 'add' && request.replaces !== undefined);
-      return await this.#update((situation) => requested(situation, request, awaitsStart), endMs);
+      return await this.#update(
+        (situation) => withGrace(situation.intents, requested(situation, request, awaitsStart), timeoutMs),
+        endMs,
+      );
     }
     // Only a leader can tell at once whether a learner lags, so the first promotion precedes the intent.
     const { id } = request;
@@ -241,6 +245,10 @@ export class MemberRequests implements MemberControl {
     if (error !== null) throw error;
     return [{ keyspace: parseGroupId(this.#deciding.group).keyspace, ok: true, done: [] }];
   }
+}
+
+function blockedTimeoutOf(request: MemberRequest, timeoutMs: number): number {
+  return request.op === 'remove' ? (request.blockedTimeoutMs ?? timeoutMs) : timeoutMs;
 }
 
 /** The lowest role of a replica in the partitions of a keyspace. */

@@ -22,6 +22,8 @@ export interface Leaving {
   readonly stage: 'waiting' | 'draining' | 'fenced' | 'handedOver' | 'removed';
   /** Set if the removal undoes an addition. */
   readonly isWithdrawal?: true;
+  /** As `Removals.graceMs`. */
+  readonly graceMs?: number | undefined;
   readonly replacedBy?: ReplicaId | undefined;
   /** Set if the replica was unreachable when its removal was ordered: the absence after which it leaves without a handover. */
   readonly givesUpAfterMs?: number | undefined;

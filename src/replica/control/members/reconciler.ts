@@ -33,7 +33,7 @@ import {
   type Intents,
 } from './intents.js';
 import { joinMemberships, type GroupState, type Situation } from './situation.js';
-import { verdictOn, type Advance } from './stages.js';
+import { isQueued, verdictOn, type Advance } from './stages.js';
 
 /** The timeout of one change, after which the group tries another unless this one progresses. A semisync addition includes the catch-up. */
 const CHANGE_MS = { raft: 2000, semisync: 10_000 } as const;
@@ -66,6 +66,8 @@ export interface ReconcilerOptions {
   isPlaced(group: GroupId): boolean;
   /** Whether only this replica's topology knows the group. */
   isUnrecorded(group: GroupId): boolean;
+  /** Whether a write of this replica's clients awaits a peer's answer, which the removal would cut off. */
+  isForwardingWrites(): boolean;
   /** False for a member under repair. */
   serves?(group: GroupId): boolean;
 }
@@ -75,6 +77,8 @@ export class Reconciler {
   intents: Intents;
   /** Whether this replica is departing, and led a group at the last check. */
   isLeading = false;
+  /** As `Removals.isQueued`, at the last check. */
+  isQueued = false;
   readonly #options: ReconcilerOptions;
   readonly #steps: Steps;
   /** The change that each group has tried last, until it succeeds. */
@@ -106,6 +110,11 @@ export class Reconciler {
     const own = intentOf(this.intents, this.#options.self);
     if (!isFenced(own)) return 'none';
     return own?.stage === 'fenced' ? 'due' : 'binding';
+  }
+
+  get graceMs(): Removals['graceMs'] {
+    const own = intentOf(this.intents, this.#options.self);
+    return own?.state === 'leaving' ? own.graceMs : undefined;
   }
 
   /** The joining replicas as learners, so that their links are admitted before any group lists them. */
@@ -171,6 +180,7 @@ export class Reconciler {
     const absent = system.caughtUp ? leaversOf(this.intents).filter(({ id }) => !isUp(id)) : [];
     this.#absentSinceMs = new Map(absent.map(({ id }) => [id, this.#absentSinceMs.get(id) ?? nowMs]));
     const situation = this.observe();
+    this.isQueued = isQueued(situation);
     this.isLeading = situation.groups.some(
       (state) => state.leader === situation.self && successorIn(situation, state) !== null,
     );
@@ -262,7 +272,7 @@ export class Reconciler {
       this.#handovers.set(member, handover);
       return handover.advance(member.core.members.filter((id) => !isUp(id) || !staying.includes(id)));
     });
-    return done.every(Boolean);
+    return done.every(Boolean) && !this.#options.isForwardingWrites();
   }
 
   async #store(

@@ -15,6 +15,9 @@ import { desiredRole, type Situation } from './situation.js';
  */
 export const GIVE_UP_MS = { first: 3000, repeated: 30_000 } as const;
 
+/** The part of a timeout that is always left for the steps of a removal. */
+const STEPS_MS = 4000;
+
 /** With `awaitsStart`, a new replica becomes a learner, and so counts in leaderless quorums, only once it runs. */
 export function requested(before: Situation, request: MemberRequest, awaitsStart: boolean): Intents {
   const { id } = request;
@@ -35,6 +38,16 @@ export function requested(before: Situation, request: MemberRequest, awaitsStart
   const former = leaversOf(intents).find((each) => each.id === replaces)?.replacedBy;
   const replaced = removal({ ...situation, intents }, replaces, id);
   return former === undefined || former === id ? replaced : superseded({ ...situation, intents: replaced }, former);
+}
+
+/** Lets each removal that a request begins spend at most half of the request's timeout on the leaver's clients. */
+export function withGrace(before: Intents, intents: Intents, timeoutMs: number | null): Intents {
+  if (timeoutMs === null) return intents;
+  const graceMs = Math.max(0, Math.min(Math.floor(timeoutMs / 2), timeoutMs - STEPS_MS));
+  const list = intents.list.map((intent) =>
+    intent.state === 'leaving' && intentOf(before, intent.id)?.state !== 'leaving' ? { ...intent, graceMs } : intent,
+  );
+  return { ...intents, list };
 }
 
 /** Withdraws a successor that no replacement names any more, unless it votes already. */
@@ -90,6 +103,7 @@ function removal(situation: Situation, id: ReplicaId, replacedBy?: ReplicaId): I
     stage: begun?.stage ?? 'waiting',
     replacedBy: replacedBy ?? begun?.replacedBy,
     givesUpAfterMs: situation.isUp(id) ? undefined : absenceMs,
+    ...(begun?.graceMs !== undefined && { graceMs: begun.graceMs }),
   };
   intents = withIntent({ ...intents, exempt: intents.exempt.filter((each) => each !== id) }, id, leaving);
   if (begun === undefined && replacedBy === undefined) refuseUnsafe({ ...situation, intents }, id);

@@ -14,6 +14,8 @@ import type { GroupState, Situation } from './situation.js';
 const NAMES_MAX = 5;
 
 export interface Wait {
+  /** Set if only the removal of another replica comes first. */
+  readonly isQueued?: true;
   readonly waitsFor: string;
   /** True if a member must start again, or an operator must act. */
   readonly isBlocked?: boolean;
@@ -103,7 +105,8 @@ function leave(situation: Situation, intent: Leaving): Advance | Wait {
   if ((stage === 'handedOver' && !isSource) || membershipStatusOf(id, cluster) === 'unknown') return to('removed');
   // Such a replica cannot report, and gets here only without leaderless keyspaces.
   if (isOlder(id) || isFull(id)) return to('removed');
-  if (isUp(id)) return { waitsFor: `${id} to answer its writes in flight, and to hand over those that only it has` };
+  if (isUp(id))
+    return { waitsFor: `${id} to send its clients elsewhere, and to hand over the writes that only it has` };
   return waitForReturn(situation, intent) ?? to('removed');
 }
 
@@ -111,6 +114,14 @@ function leave(situation: Situation, intent: Leaving): Advance | Wait {
 function splitsStalledBy(situation: Situation, { givesUpAfterMs = Infinity, id }: Leaving): readonly PlacedRecord[] {
   if (situation.absentMs(id) < givesUpAfterMs) return [];
   return plannedOn(situation, id).filter((record) => mayCancel(record) && !toleratesMinority(record));
+}
+
+/** Whether this replica's removal only waits for its turn. */
+export function isQueued(situation: Situation): boolean {
+  const own = intentOf(situation.intents, situation.self);
+  if (own?.stage !== 'waiting') return false;
+  const wait = waitToLeave(situation, own);
+  return wait === null || wait.isQueued === true;
 }
 
 /** Keeps the replica in service while its removal could not be completed. */
@@ -133,7 +144,7 @@ function waitToLeave(situation: Situation, intent: Leaving): Wait | null {
     return { waitsFor: `the cluster to do without ${id}. ${obstacle.message}`, isBlocked: true, obstacle };
   if (stage !== 'waiting' || !isUp(id)) return null;
   const other = leaversOf(intents).find((each) => each.stage !== 'waiting' && isUp(each.id));
-  if (other !== undefined) return { waitsFor: `the removal of ${other.id}` };
+  if (other !== undefined) return { waitsFor: `the removal of ${other.id}`, isQueued: true };
   // A group that lacks some voters would be left with fewer copies than the operator expects.
   return waitForGroups(
     situation,

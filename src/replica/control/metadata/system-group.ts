@@ -104,6 +104,10 @@ export class SystemGroup {
   onChanged: () => void = () => undefined;
   /** As `SplitterOptions.isOpening`; set by the routing. */
   isOpening: (keyspace: string) => boolean = () => false;
+  /** Whether a peer has yet to catch up after its return; set by the routing. */
+  isReturning: (peer: ReplicaId) => boolean = () => false;
+  /** As `ReconcilerOptions.isForwardingWrites`; set by the routing. */
+  isForwardingWrites: () => boolean = () => false;
   /** As `SplitterOptions.isRoutingWrites`; set by the routing. */
   isRoutingWrites: (keyspace: string) => boolean = () => false;
   /** Called periodically while this replica leads the system group. */
@@ -180,6 +184,7 @@ export class SystemGroup {
       records: () => this.#records,
       isPlaced: (group) => this.isPlaced(group),
       isUnrecorded: (group) => options.declared.isUnrecorded(group),
+      isForwardingWrites: () => this.isForwardingWrites(),
     });
     this.#follow();
   }

@@ -142,6 +142,11 @@ export class Forwarder {
     return this.#queues.get(group)?.members.leader ?? null;
   }
 
+  /** Drops the hints that name a peer as a leader, since the peer may have restarted. */
+  forgetLeader(peer: ReplicaId): void {
+    for (const { members } of this.#queues.values()) if (members.leader === peer) members.leader = null;
+  }
+
   /** Forwards a read. `body` comes from encodeRequest, and `waitMs` from the request's options. */
   read(
     group: GroupId,

@@ -3,9 +3,9 @@ import { KvorumError } from '../../../base/errors/error.js';
 import type { ClientMessage } from '../../../engines/messages.js';
 import type { AttemptOutcome, ForwardingHost } from './attempts.js';
 import { Forwarder } from './forwarder.js';
-import { NO_GROUP } from './peer-api.js';
 import { ForwardedRequests, type ReceiverHost } from './receiver.js';
-import { encodeStopNotice } from './request.js';
+import { encodeStopNotice, NO_GROUP } from './request.js';
+import { ReturningPeers } from './returning-peers.js';
 
 export type { AttemptOutcome } from './attempts.js';
 export { Forwarder, isRefusal } from './forwarder.js';
@@ -16,17 +16,22 @@ export { encodeRequest } from './request.js';
 const DRAIN_POLL_MS = 2;
 
 /** The routing information that forwarding needs: the groups held here, and the holders of the others. */
-export type HeldGroups = Pick<ForwardingHost, 'holders'> & Pick<ReceiverHost, 'ownGroup' | 'refusesWrites'>;
+export type HeldGroups = Pick<ForwardingHost, 'holders'> &
+  Pick<ReceiverHost, 'isCatchingUp' | 'ownGroup' | 'refusesWrites'> & {
+    /** Whether a peer that connects must confirm that it has caught up; never, if absent. */
+    probes?(peer: ReplicaId): boolean;
+  };
 
 /** Both sides of forwarding in one replica: sending its own requests, and serving those of its peers. */
 export class Forwarding {
   readonly forwarder: Forwarder;
   readonly requests: ForwardedRequests;
-  readonly #host: ReceiverHost;
+  readonly returning: ReturningPeers;
+  readonly #host: HeldGroups & ReceiverHost;
   /** The queue of messages from this replica to itself that are being delivered. */
   readonly #own: (readonly [GroupId, ClientMessage])[] = [];
 
-  constructor(host: ForwardingHost & ReceiverHost) {
+  constructor(host: ForwardingHost & HeldGroups & ReceiverHost) {
     const withSelf: typeof host = {
       ...host,
       leads: (group) => host.ownGroup(group)?.leader()?.isSelf === true,
@@ -36,7 +41,25 @@ export class Forwarding {
     this.forwarder = new Forwarder(withSelf);
     this.requests = new ForwardedRequests(withSelf);
     this.requests.onPeerStopping = (peer) => this.forwarder.onPeerStopping(peer);
+    this.returning = new ReturningPeers(this.forwarder, host.clock);
     this.#host = host;
+  }
+
+  onPeerUp(peer: ReplicaId): void {
+    if (this.#host.probes?.(peer) !== true) return;
+    this.returning.add(peer);
+    this.forwarder.forgetLeader(peer);
+  }
+
+  onPeerDown(peer: ReplicaId): void {
+    this.returning.delete(peer);
+    this.forwarder.onPeerDown(peer);
+  }
+
+  /** `dueMs` is as in `Forwarder.tick`. */
+  tick(nowMs: number, dueMs: number): void {
+    this.forwarder.tick(dueMs);
+    this.returning.tick(nowMs);
   }
 
   /**

@@ -1,14 +1,11 @@
-import { groupId, type ReplicaId } from '../../../base/brand.js';
+import type { ReplicaId } from '../../../base/brand.js';
 import { PEER_CAPABILITY, peerSupports, versionSupports } from '../../../base/releases.js';
 import type { Transport } from '../../../transport/transport.js';
 import type { ApiFailure, ApiHandler, ApiRequest, ApiResponse, PeerApi } from '../../router.js';
 import type { AttemptOutcome } from './attempts.js';
 import type { Forwarder } from './forwarder.js';
 import type { ForwardedRequests } from './receiver.js';
-import { encodeApiRequest } from './request.js';
-
-/** The placeholder group id in the envelopes of API requests and stop notices; no keyspace can have this name. */
-export const NO_GROUP = groupId('~api', 0);
+import { encodeApiRequest, NO_GROUP } from './request.js';
 
 export interface PeerLinkApiOptions {
   readonly self: ReplicaId;

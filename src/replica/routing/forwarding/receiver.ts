@@ -37,7 +37,7 @@ import { encodeAnswer, type EncodableAnswer } from './answer.js';
 import { HeldReads } from './held-reads.js';
 import { stateOf } from './partial-state.js';
 import { encodePlainPutAnswer } from './plain-write.js';
-import { decodeRequest, type ForwardedRead, type ForwardedWrite } from './request.js';
+import { decodeRequest, NO_GROUP, type ForwardedRead, type ForwardedWrite } from './request.js';
 import { asReadError } from '../../damage-errors.js';
 import type { FairShare } from '../../fair-share.js';
 import { withoutUses } from '../../../kv/eviction/no-touch.js';
@@ -54,6 +54,8 @@ export interface ReceiverHost {
   ownGroup(group: GroupId): Keyspace | null;
   /** Whether a split or a handover is holding the group's writes; never, if absent. */
   refusesWrites?(group: GroupId): boolean;
+  /** Whether peers should prefer other holders (returning-peers.ts); never, if absent. */
+  isCatchingUp?(): boolean;
   /** The replicas that hold a group, as far as known here. */
   holders(group: GroupId): readonly ReplicaId[];
   send(group: GroupId, message: ClientMessage): void;
@@ -117,6 +119,8 @@ export class ForwardedRequests {
       isWrite = request.kind === 'write';
       if (isWrite) this.openWrites++;
       if (request.kind === 'api') return this.#serveApi(from, request, answer);
+      if (group === NO_GROUP)
+        return answer.fail(new KvorumError(this.#host.isCatchingUp?.() === true ? 'starting' : 'not_member'));
       const keyspace = this.#host.ownGroup(group);
       if (keyspace === null) return answer.fail(this.#notHeld(group));
       answer.keyspace = keyspace;

@@ -56,6 +56,8 @@ export interface RemotePartitionOptions {
   expiryMs?(ttlMs: number): number;
   /** The error with which this replica currently refuses requests, or null. */
   refusal?(): KvorumError | null;
+  /** The same for writes alone. */
+  writeRefusal?(): KvorumError | null;
   /** The feature level of the cluster; 0 by default. */
   level?(): number;
 }
@@ -187,7 +189,7 @@ export class RemotePartition implements Keyspace {
   /** Forwards the command in the batch builder. */
   #write(waiter: WriteWaiter, token: number, options: WriteOptions | undefined): void {
     const body = this.#takeRequest(options);
-    const error = this.#options.refusal?.() ?? tooLarge(body);
+    const error = this.#options.refusal?.() ?? this.#options.writeRefusal?.() ?? tooLarge(body);
     if (error !== null) return waiter.onError(token, error);
     const onAcknowledged = options?.onAcknowledged;
     this.isUsed = true;

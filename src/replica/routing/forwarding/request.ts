@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import type { ReplicaId, Revision, Term } from '../../../base/brand.js';
+import { groupId, type ReplicaId, type Revision, type Term } from '../../../base/brand.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { Dot } from '../../../base/dot.js';
 import { decodeReplies, encodeReplies } from '../../../commands/reply-codec.js';
@@ -39,6 +39,9 @@ export interface ForwardedRead {
   readonly consistency: Consistency;
   readonly options: ReadOptions;
 }
+
+/** The placeholder group id in the envelopes of API requests, stop notices and probes; no keyspace can have this name. */
+export const NO_GROUP = groupId('~api', 0);
 
 const RequestType = messageType('peer.ClientRequestBody');
 

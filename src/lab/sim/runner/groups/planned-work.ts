@@ -18,6 +18,8 @@ const POLL_MS = 20;
 const RETRY_MS = 300;
 /** The time after which the operator repeats a membership change, at any replica. */
 const COMMAND_MS = 2000;
+/** The timeout of `kvorum member remove` and `replace`. A short one would cut the leaver's wait for its clients. */
+const REMOVAL_MS = 60_000;
 /** The fewest replicas of which a majority runs during a restart. */
 const STAYING_MIN = 3;
 /** A removed replica runs on for this many times the order's `waitMs`, which can outlast the patience of a subscriber. */
@@ -90,7 +92,7 @@ export class PlannedWork {
       case 'remove': {
         const old = await this.#takeSpare(operation);
         await this.#insist(operation, `removes ${old.id}`, (system) =>
-          changeMembers(system, { op: 'remove', id: old.id }, COMMAND_MS),
+          changeMembers(system, { op: 'remove', id: old.id }, REMOVAL_MS),
         );
         return this.#retire(operation, old);
       }
@@ -149,7 +151,9 @@ export class PlannedWork {
     const request = { op: 'add', id, member: world.infoOf(id), promote: true, replaces } as const;
     const [process] = await Promise.all([
       this.#sleep(operation.waitMs).then(() => this.#startHost(id)),
-      this.#insist(operation, `adds ${id}`, (system) => changeMembers(system, request, COMMAND_MS)),
+      this.#insist(operation, `adds ${id}`, (system) =>
+        changeMembers(system, request, request.replaces === undefined ? COMMAND_MS : REMOVAL_MS),
+      ),
     ]);
     await this.#untilReady(operation, process);
     this.#changing.delete(id);

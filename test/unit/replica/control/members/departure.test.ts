@@ -3,11 +3,15 @@ import assert from 'node:assert/strict';
 import t, { type Test } from 'tap';
 import { bareProbeResponse } from '../../../../../src/api/http/bare-probe.js';
 import { PEER_CAPABILITY } from '../../../../../src/base/releases.js';
+import { membersDocument } from '../../../../../src/api/http/views/members.js';
+import { hasLeft } from '../../../../../src/client/member-progress.js';
+import type { MembersView } from '../../../../../src/client/members.js';
 import { drainReplica, handOver } from '../../../../../src/host/shutdown.js';
+import { SYSTEM_GROUP } from '../../../../../src/replica/control/metadata/records.js';
 import type { RoutedKeyspace } from '../../../../../src/replica/routing/routed-keyspace.js';
 import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
 import { connectTo, type VirtualSocket } from '../../../../fixtures/virtual-redis.js';
-import { change, remove } from './support.js';
+import { change, holders, put, remove } from './support.js';
 
 const IDS = ['n1', 'n2', 'n3'];
 const KEYSPACES = {
@@ -266,3 +270,66 @@ for (const [leaver, stayer] of [
     t.strictSame([await removal, member.raft.leader, member.raft.term], ['ok', stayer, term + 1]);
   });
 }
+
+for (const timeoutMs of [2000, 5000, 8000]) {
+  t.test(`a removal ends within ${timeoutMs} ms despite probes and a busy client`, async (t) => {
+    const cluster = await start(t);
+    const { departure } = cluster.node('n1').replica;
+    t.teardown(cluster.time.scheduler.every(500, () => departure.onProbe()));
+    departure.onDismissal(
+      () => undefined,
+      () => true,
+    );
+    t.equal(await change(cluster, 'n2', remove('n1'), timeoutMs), 'ok');
+  });
+}
+
+t.test('the fence refuses forwarded writes, and the removal waits for those in flight', async (t) => {
+  const keyspaces = { default: {}, placed: { engine: 'lww', replicationFactor: 1 } };
+  const cluster = await VirtualCluster.start(t, { topology: { replicas: 5, keyspaces } });
+  const holder = holders(cluster, 'n1');
+  const [leaver = '', leader = ''] = cluster.ids.filter((id) => id !== holder);
+  for (const group of [cluster.group, SYSTEM_GROUP]) await cluster.lead(leader, group);
+  const { departure } = cluster.node(leaver).replica;
+  const removal = change(cluster, leader, remove(leaver));
+  await cluster.until('the dismissal', () => departure.stage === 'dismissing');
+  cluster.network.pause(holder, true);
+  const early = put(cluster, leaver, 'placed', 'early');
+  await cluster.sleep(2500);
+  const late = put(cluster, leaver, 'placed', 'late');
+  cluster.network.pause(holder, false);
+  t.strictSame(await Promise.all([early, late, removal]), ['ok', 'draining', 'ok']);
+});
+
+t.test('a replica that learns of its removal from a refusal lists itself as removed', async (t) => {
+  const cluster = await start(t, 'default');
+  const { router } = cluster.node('n3');
+  cluster.isolate('n3');
+  t.equal(await change(cluster, 'n1', remove('n3')), 'ok');
+  await cluster.sleep(1000);
+  cluster.isolate('n3', false);
+  await cluster.until('the refusal', () => router.departure.stage === 'removed');
+  t.equal(hasLeft(membersDocument(router) as unknown as MembersView, 'n3'), true);
+});
+
+t.test('two leavers turn unready together, and are gone within the 10 s that a client of 0.6 waits', async (t) => {
+  const cluster = await VirtualCluster.start(t, { topology: { replicas: 5 } });
+  const leavers = ['n4', 'n5'];
+  const probe = (): unknown[] =>
+    leavers.map((id) => bareProbeResponse('GET /readyz HTTP/1.1\r\n', cluster.node(id).router)?.endsWith('ok'));
+  t.teardown(cluster.time.scheduler.every(1000, probe));
+  const startMs = cluster.nowMs;
+  const removals = Promise.all(leavers.map((id) => change(cluster, 'n1', remove(id), 16_000)));
+  await cluster.sleep(1000);
+  t.strictSame(probe(), [false, false]);
+  t.strictSame(await removals, ['ok', 'ok']);
+  t.ok(cluster.nowMs - startMs < 10_000, `${cluster.nowMs - startMs} virtual ms`);
+});
+
+t.test('a replica that is only listed is no sentinel, and names no databases at its start', async (t) => {
+  const replicas = [1, 2, 3].map((number) => ({ redis: `127.0.0.1:610${number}`, joining: number === 3 }));
+  const cluster = await VirtualCluster.start(t, { topology: { replicas } });
+  const reply = await ask(cluster, connectTo(cluster.node('n1')), 'SENTINEL SENTINELS default');
+  t.strictSame([reply?.includes('6102'), reply?.includes('6103')], [true, false]);
+  t.strictSame((await cluster.start('n3')).router.describeDatabases(), []);
+});
