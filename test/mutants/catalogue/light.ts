@@ -119,4 +119,11 @@ export const LIGHT_MUTANTS: readonly Mutant[] = [
       },
     ],
   },
+  {
+    name: 'sieved-seek-drops-live-keys',
+    title: "a seek takes the keys that a script's SCAN omits for tombstones, and drops their range",
+    rule: 'none',
+    test: 'test/unit/commands/read-ahead.test.ts',
+    edits: [{ file: 'src/kv/layers.js', find: ' || span.mayOmit !== undefined', replace: '' }],
+  },
 ];
