@@ -1,6 +1,13 @@
-import { PerformanceObserver } from 'node:perf_hooks';
+import { performance, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
+import type { BusyPart } from './gc-modes.js';
 import { tenuredBytes } from './heap.js';
+
+/** The milliseconds that the event loop has spent working and waiting. */
+interface LoopTimes {
+  readonly active: number;
+  readonly idle: number;
+}
 
 const MIB = 1024 * 1024;
 /** The allocation rates up to which a small heap is cheap: some 30 scavenges a second, or a full collection in 10 s. */
@@ -10,16 +17,22 @@ const RETAINED_BYTES_PER_MS = (2 * MIB) / 1000;
 const BURST_MS = 4000;
 /** The least interval between two reports. */
 const REPORT_MS = 1000;
+/** The event loop's utilization from which optimized code pays, and the least time over which it is measured. */
+const WORKING = { share: 0.2, overMs: 5000 } as const;
 
-/** Reports that this thread is busy: that it allocates too fast for the small heap of `GcModes`. It is a leaky bucket. */
+/**
+ * Reports that this thread is busy: that it allocates too fast for the small heap of `GcModes` (a leaky bucket), or
+ * works too much for unoptimized code. Both are checked after collections, so an idle thread is never woken.
+ */
 export class AllocationWatch {
-  readonly #onBusy: () => void;
+  readonly #onBusy: (part: BusyPart) => void;
   #retainedBytes = Number.POSITIVE_INFINITY;
   /** The time at which the bucket is empty. */
   #drainedMs = 0;
+  #loopTimes: LoopTimes | null = null;
   #reportedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(onBusy: () => void) {
+  constructor(onBusy: (part: BusyPart) => void) {
     this.#onBusy = onBusy;
   }
 
@@ -31,7 +44,17 @@ export class AllocationWatch {
       const semiSpaceBytes = young === undefined ? 0 : young.space_used_size + young.space_available_size;
       const retainedBytes = tenuredBytes(spaces) + getHeapStatistics().external_memory;
       this.onCollected(list.getEntries().length * semiSpaceBytes, retainedBytes);
+      this.onLoopTimes(performance.eventLoopUtilization());
     }).observe({ entryTypes: ['gc'] });
+  }
+
+  onLoopTimes(times: LoopTimes): void {
+    const last = (this.#loopTimes ??= times);
+    const activeMs = times.active - last.active;
+    const passedMs = activeMs + times.idle - last.idle;
+    if (passedMs < WORKING.overMs) return;
+    this.#loopTimes = times;
+    if (activeMs >= WORKING.share * passedMs) this.#onBusy('compiler');
   }
 
   /** `youngBytes` were allocated since the last call; `retainedBytes` is the size of the old space and the buffers. */
@@ -48,6 +71,6 @@ export class AllocationWatch {
   report(nowMs: number = performance.now()): void {
     if (nowMs - this.#reportedMs < REPORT_MS) return;
     this.#reportedMs = nowMs;
-    this.#onBusy();
+    this.#onBusy('collector');
   }
 }

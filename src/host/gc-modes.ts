@@ -17,7 +17,7 @@ const MODE_FLAGS = [
 ] as const;
 
 /**
- * At a trickle, optimizing code takes a third of the CPU time for minutes, and saves less. The quiet mode therefore waits
+ * At a trickle, optimizing code takes a third of the CPU time for minutes, and saves less. The quiet compiler therefore waits
  * until a function has run about 16 times as much. A larger --interrupt-budget would do that too, but each function keeps
  * its budget into the busy mode, which costs 15 % of the throughput. Later versions of Node.js lack these flags.
  */
@@ -34,14 +34,18 @@ export interface GcModesOptions {
   readonly nodeVersion?: string;
 }
 
+/** The part of V8 that a busy replica needs tuned. A lone client keeps a thread working, but allocates little. */
+export type BusyPart = 'collector' | 'compiler';
+
 /**
  * Tunes V8 for throughput while any replica is busy, and for little memory and compiling otherwise. V8's flags apply to
  * the whole process, so the main thread sets them from the reports of each thread's `AllocationWatch`.
  */
 export class GcModes {
   readonly #options: Required<GcModesOptions>;
-  #mode: 'busy' | 'quiet' | null = null;
-  #cancelQuiet: () => void = () => undefined;
+  #isStarted = false;
+  /** The busy parts, each with the function that cancels its return to the quiet mode. */
+  readonly #busy = new Map<BusyPart, () => void>();
 
   constructor({
     scheduler = backgroundScheduler,
@@ -68,20 +72,28 @@ export class GcModes {
     this.#set('--heap-growing-percent=300');
     // Without a spare core, a scavenge would wait for helper threads that compete with the other replicas.
     if (cores <= replicas) this.#set('--no-parallel-scavenge');
-    this.#enter('quiet');
+    this.#isStarted = true;
+    this.#enter('collector', 'quiet');
+    this.#enter('compiler', 'quiet');
   }
 
-  onBusy(): void {
-    if (this.#mode === null) return;
-    if (this.#mode === 'quiet') this.#enter('busy');
-    this.#cancelQuiet();
-    this.#cancelQuiet = this.#options.scheduler.after(QUIET_MS, () => this.#enter('quiet'));
+  /** A thread that keeps the collector busy also needs the compiler. */
+  onBusy(part: BusyPart = 'collector'): void {
+    if (!this.#isStarted) return;
+    const cancelQuiet = this.#busy.get(part);
+    if (cancelQuiet === undefined) this.#enter(part, 'busy');
+    else cancelQuiet();
+    const quiet = (): void => {
+      this.#busy.delete(part);
+      this.#enter(part, 'quiet');
+    };
+    this.#busy.set(part, this.#options.scheduler.after(QUIET_MS, quiet));
+    if (part === 'collector') this.onBusy('compiler');
   }
 
-  #enter(mode: 'busy' | 'quiet'): void {
-    this.#mode = mode;
+  #enter(part: BusyPart, mode: 'busy' | 'quiet'): void {
     const compilerFlags = this.#options.nodeVersion.startsWith('20.') ? NODE_20_FLAGS : [];
-    for (const flags of [...MODE_FLAGS, ...compilerFlags]) this.#set(flags[mode]);
+    for (const flags of part === 'collector' ? MODE_FLAGS : compilerFlags) this.#set(flags[mode]);
   }
 
   #set(flag: string): void {

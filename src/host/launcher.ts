@@ -68,7 +68,7 @@ export class Launcher {
           logger,
           heap,
           events: {
-            onBusy: () => this.gcModes.onBusy(),
+            onBusy: (part) => this.gcModes.onBusy(part),
             onChanged: () => {
               for (const watcher of this.#watchers) watcher();
             },

@@ -1,3 +1,4 @@
+import type { BusyPart } from './gc-modes.js';
 import type { ReplicaId } from '../base/brand.js';
 import type { ErrorCode } from '../base/errors/catalogue.js';
 import type { Topology } from '../config/topology.js';
@@ -52,8 +53,8 @@ export type HostToReplica =
 
 export type ReplicaToHost =
   | { readonly type: 'pong' }
-  /** The thread allocates fast, and needs the garbage collector tuned for throughput. */
-  | { readonly type: 'busy' }
+  /** The thread needs a part of V8 tuned for throughput. */
+  | { readonly type: 'busy'; readonly part: BusyPart }
   /** The replica is listening; its groups may not have leaders yet. */
   | { readonly type: 'ready'; readonly endpoints: ReplicaEndpoints; readonly recovered: RecoverySummary | null }
   /** The Redis databases, as far as the replica knows them when it starts and when it begins to serve. */

@@ -48,7 +48,7 @@ class ReplicaThread {
       this.#fail(error);
     });
     expectTransfers();
-    const allocation = new AllocationWatch(() => this.#send({ type: 'busy' }));
+    const allocation = new AllocationWatch((part) => this.#send({ type: 'busy', part }));
     allocation.start();
     this.#standIn = new StandIn(logger);
     this.#starting = startNode({

@@ -1,3 +1,4 @@
+import type { BusyPart } from './gc-modes.js';
 import { Worker } from 'node:worker_threads';
 import type { ReplicaId } from '../base/brand.js';
 import type { Clock } from '../base/clock.js';
@@ -33,8 +34,8 @@ export type ReplicaState = 'starting' | 'ready' | 'backing-off' | 'draining' | '
 export interface SupervisorEvents {
   /** Called when the state, endpoints or roles of the replica change. */
   onChanged(replica: SupervisedReplica): void;
-  /** Called about once a second while the replica is under heavy load. */
-  onBusy?(): void;
+  /** Called repeatedly while the replica is under load. */
+  onBusy?(part: BusyPart): void;
 }
 
 export interface SupervisorOptions {
@@ -144,7 +145,7 @@ export class SupervisedReplica {
         this.#watch.answered();
         return;
       case 'busy':
-        this.#options.events.onBusy?.();
+        this.#options.events.onBusy?.(message.part);
         return;
       case 'ready':
         this.endpoints = message.endpoints;

@@ -65,6 +65,22 @@ t.test('Node.js 20 optimizes later in the quiet mode', async (t) => {
   t.strictSame(flags.slice(-2), ['--ticks-before-optimization=3', '--max-bytecode-size-for-early-opt=81']);
 });
 
+t.test('a thread that works but allocates little gets the compiler, and keeps its small heap', async (t) => {
+  const flags: string[] = [];
+  const { modes, pass } = stage({ setFlag: (flag) => flags.push(flag), nodeVersion: '20.15.0' });
+  const watch = new AllocationWatch((part) => modes.onBusy(part));
+  modes.start(1, 2);
+  const quiet = flags.splice(0).slice(-2);
+  watch.onLoopTimes({ active: 900, idle: 0 });
+  watch.onLoopTimes({ active: 1200, idle: 100 });
+  watch.onLoopTimes({ active: 1400, idle: 9000 });
+  t.strictSame(flags, [], 'neither a burst nor a trickle counts');
+  watch.onLoopTimes({ active: 3400, idle: 12_000 });
+  t.strictSame(flags.splice(0), ['--ticks-before-optimization=3', '--max-bytecode-size-for-early-opt=81']);
+  pass(QUIET_MS);
+  t.strictSame(flags, quiet);
+});
+
 /** The times of the reports within 10 s, with a collection every 100 ms. */
 function reportsOf(youngMiBPerSecond: number, retainedMiBAt: (seconds: number) => number): number[] {
   const reports: number[] = [];
@@ -126,6 +142,6 @@ t.test("V8's young generation follows the modes, and the watch sees real collect
   await allocateUntil(() => youngMiB() <= 4);
   setFlagsFromString('--no-optimize-for-size');
   t.notOk(await allocateUntil(isLarge, 50), 'it stays small');
-  new AllocationWatch(() => modes.onBusy()).start();
+  new AllocationWatch((part) => modes.onBusy(part)).start();
   t.ok(await allocateUntil(isLarge), 'it grows');
 });
