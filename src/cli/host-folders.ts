@@ -61,20 +61,25 @@ export function filesOfCluster(
   hosts: readonly Host[],
   authority: Issued,
   validity: Validity,
+  hasLeaseReads: boolean,
 ): NewFile[] {
+  const keyspace = keyspaceOf(hosts.length, hosts.flatMap(idsOf).length, hasLeaseReads);
   const operator = { cert: `clients/${OPERATOR}.crt`, key: `clients/${OPERATOR}.key`, ca: 'clients/ca.crt' };
   const intro = '# For the commands that are typed in this directory. No replica runs here.\n';
   return [
     { path: join(out, 'ca', 'ca.crt'), text: authority.cert },
     { path: join(out, 'ca', 'ca.key'), text: authority.key, secret: true },
     ...certificateFiles(join(out, 'clients'), OPERATOR, [], authority, validity),
-    { path: join(out, OWN_TOPOLOGY), text: topologyOf(intro, cluster, [], operator, hosts) },
+    { path: join(out, OWN_TOPOLOGY), text: topologyOf(intro, cluster, [], operator, hosts) + keyspace },
     ...hosts.flatMap((host) => {
       const [{ id }, local] = [host, idsOf(host)];
       const intro = `# The replica${local.length > 1 ? 's' : ''} of this host. Start ${local.length > 1 ? 'them' : 'it'} in this folder: kvorum start\n`;
       return [
         ...certificateOfHost(out, host, authority, validity),
-        { path: join(out, id, OWN_TOPOLOGY), text: topologyOf(intro, cluster, local, tlsFilesOf(id), hosts) },
+        {
+          path: join(out, id, OWN_TOPOLOGY),
+          text: topologyOf(intro, cluster, local, tlsFilesOf(id), hosts) + keyspace,
+        },
       ];
     }),
   ];
@@ -310,6 +315,7 @@ function tlsFilesOf(id: string): TlsFiles {
   return { cert: `${id}.crt`, key: `${id}.key`, ca: 'ca.crt' };
 }
 
+/** The text of a topology file, up to its first keyspace. */
 function topologyOf(
   intro: string,
   cluster: string,
@@ -346,17 +352,18 @@ api: { redisStandalone: true }
 replicas:
 ${lines.join('')}
 keyspaces:
-${keyspaceOf(hosts.length, replicas.length)}`;
+`;
 }
 
 /** More replicas than hosts share the work only if each holds a part of the keyspace. */
-function keyspaceOf(hosts: number, replicas: number): string {
-  if (replicas === hosts) return '  default: { engine: raft, boundScripts: true }\n';
+function keyspaceOf(hosts: number, replicas: number, hasLeaseReads: boolean): string {
+  const shared = `boundScripts: true${hasLeaseReads ? ', reads: lease' : ''}`;
+  if (replicas === hosts) return `  default: { engine: raft, ${shared} }\n`;
   // Each replica leads a partition. More would only shrink the batches, and a split adds them later.
   const partitions = 2 ** Math.ceil(Math.log2(replicas));
   return `  # The copies of a partition lie in different racks, which are the hosts. Give other keyspaces a replicationFactor too.
   # The keys of one script or transaction, such as those of a job queue, need a common hash tag (docs/partitions.md).
-  default: { engine: raft, partitions: ${partitions}, replicationFactor: ${Math.min(COPIES, hosts)}, boundScripts: true }
+  default: { engine: raft, partitions: ${partitions}, replicationFactor: ${Math.min(COPIES, hosts)}, ${shared} }
 `;
 }
 

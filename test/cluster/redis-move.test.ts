@@ -355,6 +355,7 @@ t.test('a dry run lists what the import then leaves out', async (t) => {
     return { exit, keys, libraries, leftOut: (leftOut as string[]).sort() };
   });
   t.strictSame(foreseen, found);
+  t.matchStrict(dry.stderr, /`reads: lease`.*clocks/);
   t.matchStrict(found, {
     exit: 2,
     keys: 3,

@@ -270,6 +270,10 @@ async function* importedPages(source: ImportSource, findings: Findings): AsyncGe
   }
 }
 
+const LEASE_NOTE =
+  'by default each read of a raft keyspace asks a majority. With `reads: lease` its leader answers alone, as Redis does; ' +
+  'all clocks must then run at one rate, within a tenth (docs/guarantees.md)';
+
 async function dryRun(source: ImportSource, flags: ImportFlags, run: Run, adviser?: Adviser): Promise<void> {
   const { client, findings, progress, targets } = run;
   // Imported lazily: the module loads the Lua runtime.
@@ -292,6 +296,7 @@ async function dryRun(source: ImportSource, flags: ImportFlags, run: Run, advise
   await reportRefusals(client, source.targets, findings);
   bounds.warn(run, flags.follow !== true);
   await adviser?.advise();
+  if (source.targets.some(({ view }) => view.engine === 'raft')) progress.line(LEASE_NOTE);
   const kinds = Object.entries(types).map(([type, count]) => `${count} ${type}`);
   const text = `${keys} keys would be imported${keys > 0 ? ` (${kinds.join(', ')})` : ''}, ${findings.expired} have expired`;
   report(run, source, `${text}${librariesText(libraries)}`, { keys, expired: findings.expired, libraries, types });

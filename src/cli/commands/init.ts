@@ -19,10 +19,13 @@ import { positiveNumber, wantsJson } from './client-command.js';
 
 /** The directory to which `--anew` moves the directories of lost hosts. */
 const LOST = 'lost';
+const LEASE_OFFER =
+  'reads  each asks a majority; --lease-reads (reads: lease) is several times faster, if all clocks run at one rate, within a tenth\n';
 
 interface Flags {
   readonly hosts: string[];
   readonly replicasPerHost?: number;
+  readonly leaseReads?: boolean;
   readonly add?: boolean;
   readonly anew?: boolean;
   readonly cluster: string;
@@ -39,6 +42,12 @@ export function initCommand(): Command {
       new Option('--replicas-per-host <n>', 'use more cores: run this many replicas on each host (default: 1)')
         .argParser(replicasPerHostOf)
         .conflicts(['add', 'anew']),
+    )
+    .addOption(
+      new Option(
+        '--lease-reads',
+        'let the leader serve reads alone; all clocks must run at one rate, within a tenth',
+      ).conflicts(['add', 'anew']),
     )
     .option('--add', 'only write the folders of further hosts; kvorum member add --host also admits them')
     .addOption(
@@ -70,7 +79,7 @@ export function initCommand(): Command {
       }
       process.stdout.write(`${hosts.map(({ host, id }) => `${join(out, id)}  for ${host}`).join('\n')}\n`);
       if (flags.anew === true) process.stderr.write(nextOfSuccessor(out, hosts));
-      else process.stderr.write(isNew ? nextOfNew(out, hosts) : nextOfAdded(hosts));
+      else process.stderr.write(isNew ? nextOfNew(flags, out, hosts) : nextOfAdded(hosts));
     });
 }
 
@@ -80,7 +89,7 @@ function replicasPerHostOf(text: string): number {
 }
 
 function create(
-  { cluster, days, force = false, hosts: names, replicasPerHost = 1 }: Flags,
+  { cluster, days, force = false, hosts: names, leaseReads = false, replicasPerHost = 1 }: Flags,
   out: string,
 ): readonly Host[] {
   if (!/^[A-Za-z0-9_-]{1,64}$/.test(cluster)) {
@@ -88,7 +97,7 @@ function create(
   }
   const hosts = hostsOfCluster(names, replicasPerHost);
   const authority = createAuthority(`${cluster} authority`, validFor(AUTHORITY_DAYS));
-  writeNew(filesOfCluster(cluster, out, hosts, authority, validFor(days)), force);
+  writeNew(filesOfCluster(cluster, out, hosts, authority, validFor(days), leaseReads), force);
   return hosts;
 }
 
@@ -121,7 +130,7 @@ function hasSeveral(hosts: readonly Host[]): boolean {
   return hosts.some(({ replicas }) => replicas.length > 1);
 }
 
-function nextOfNew(out: string, hosts: readonly Host[]): string {
+function nextOfNew({ leaseReads }: Flags, out: string, hosts: readonly Host[]): string {
   const count = hosts.length;
   // With several replicas per host a partition has three copies, on any greater number of hosts too.
   const isEven = hasSeveral(hosts) ? count === 2 : count % 2 === 0;
@@ -134,6 +143,7 @@ function nextOfNew(out: string, hosts: readonly Host[]): string {
     `       then here:  cd ${out} && kvorum status\n` +
     `users  kvorum user create <name>, on one of the hosts: until then every client with a certificate may do everything\n` +
     `apps   ${join(out, 'clients')} has the certificate of a client; kvorum certs issue --dir ${join(out, 'ca')} makes others\n` +
+    (leaseReads === true ? '' : LEASE_OFFER) +
     `keep   ${join(out, 'ca', 'ca.key')}: who has it can become any replica. It belongs on none of the hosts\n`
   );
 }
