@@ -70,13 +70,13 @@ export interface DispatchedConnection extends Client, ReadWaiter, Omit<ReadingCo
 export class DataCommands {
   readonly heavy = new HeavyWindow();
   readonly reads: ReadOrder;
-  /** A read waits for the blocked clients that the connection's writes have woken, or a transaction for its lane. */
+  /** A read or barrier waits for the clients that the connection's writes have woken, or a transaction for its lane. */
   isHeld = false;
   readonly #connection: DispatchedConnection;
   readonly #key: MutableRef = { source: NO_BYTES, start: 0, end: 0 };
   readonly #value: MutableRef & { ttlMs: number } = { source: NO_BYTES, start: 0, end: 0, ttlMs: 0 };
   #blocking: BlockingCall | null = null;
-  /** A write since the last read has named a key for which a client of this replica waits. */
+  /** A write since the last read or barrier has named a key for which a client of this replica waits. */
   #mayHaveWoken = false;
   /** The slot of the last read of a range of keys. */
   #rangeSlot = -1;
@@ -122,7 +122,7 @@ export class DataCommands {
       // A WATCH that is retried would otherwise guard a newer state than the reads behind it have seen.
       if (pending > 0 && this.#watchSlot >= replies.slots.head && command.name !== 'watch') return false;
       if (command.name === 'watch') this.#watchSlot = replies.slots.tail;
-      if (this.#mayHaveWoken && this.#awaitsWakeUps()) return false;
+      if (this.#mayHaveWoken && this.awaitsWakeUps()) return false;
       if (command.work !== undefined && !this.heavy.admit(command.work, true, pending)) return false;
       const coversAll =
         keyspace.partitions !== undefined && command.keys[0] === 0 && !command.queuedKeys && command.work === undefined;
@@ -216,10 +216,11 @@ export class DataCommands {
   }
 
   /**
-   * True if a read has to wait for the pops that the connection's writes have caused. In Redis, the next command after
-   * a push sees the blocked clients served.
+   * True if a read or barrier has to wait for the pops that the connection's writes have caused. In Redis, the next
+   * command after a push sees the blocked clients served.
    */
-  #awaitsWakeUps(): boolean {
+  awaitsWakeUps(): boolean {
+    if (!this.#mayHaveWoken) return false;
     const connection = this.#connection;
     if (connection.replies.pendingWrites > 0) return true;
     this.#mayHaveWoken = false;

@@ -48,7 +48,8 @@ export interface Subcommand extends Description {
 }
 
 /**
- * A command that uses no keyspace. A `barrier` runs only after all earlier commands of its connection were answered.
+ * A command that uses no keyspace. A `barrier` runs only after all earlier commands of its connection were answered,
+ * and the blocked clients that those have woken.
  */
 export interface LocalCommand extends CommandFacts {
   readonly kind: 'local' | 'barrier';

@@ -1,0 +1,56 @@
+/** As in Redis, a pusher's next command sees the blocked clients served, although their pops are a later commit. */
+import { once } from 'node:events';
+import t from 'tap';
+import { connectTo, startVirtualRedis } from '../../../fixtures/virtual-redis.js';
+
+const PLACES = [
+  ['a raft leader', { engine: 'raft' }, true],
+  ['a raft follower', { engine: 'raft' }, false],
+  ['a semisync leader', { engine: 'semisync', leader: 'n1', writeQuorum: 1 }, true],
+] as const;
+const PUSHES = [['RPUSH k job'], ["EVAL redis.call('RPUSH',KEYS[1],'job') 1 k"], ['MULTI', 'RPUSH k job', 'EXEC']];
+const NEXT = [
+  ['TYPE k', /none/],
+  ['INFO clients', /blocked_clients:0\b/],
+] as const;
+
+for (const [place, keyspace, isLeader] of PLACES) {
+  t.test(`at ${place}, the replies go to the pusher, the worker, and the pusher's next command`, async (t) => {
+    const { cluster } = await startVirtualRedis(t, { replicas: 3, keyspaces: { default: keyspace } });
+    const node = await (isLeader ? cluster.leader() : cluster.follower());
+    const [pusher, worker] = [connectTo(node), connectTo(node)];
+    for (const push of PUSHES) {
+      for (const [next, served] of NEXT) {
+        worker.send('BLPOP k 0');
+        await cluster.sleep(100);
+        const replies: string[] = [];
+        const popped = once(worker, 'written').then(() => replies.length);
+        pusher.send(...push, next);
+        while (replies.length <= push.length) {
+          await once(pusher, 'written');
+          replies.push(...pusher.take());
+        }
+        const name = [...push, next].join('; ');
+        t.equal(await popped, push.length, `${name}: replies before the pop`);
+        t.matchStrict(replies.at(-1), served, name);
+      }
+    }
+  });
+}
+
+t.test('INFO of another client does not wait for a pop that cannot commit', async (t) => {
+  const { cluster } = await startVirtualRedis(t, { replicas: 3 });
+  const node = await cluster.leader();
+  const [pusher, worker, monitor] = [connectTo(node), connectTo(node), connectTo(node)];
+  worker.send('BLPOP k 0');
+  await cluster.sleep(100);
+  pusher.once('written', () => cluster.isolate(node.id));
+  pusher.send('RPUSH k job', 'INFO clients');
+  await cluster.sleep(100);
+  t.equal(pusher.take().length, 1);
+  monitor.send('INFO clients');
+  await cluster.sleep(100);
+  t.matchStrict(monitor.take(), [/blocked_clients:1\b/]);
+  await cluster.sleep(15_000);
+  t.matchStrict(pusher.take(), [/blocked_clients/], "the pusher's INFO is answered when the pop has failed");
+});
