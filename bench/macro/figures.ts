@@ -1,7 +1,8 @@
 // Runs the benchmarks that bench/README.md names in its `<!-- figures: program arguments -->` blocks, one after another,
 // and replaces the content of each block with the command and the tables that it printed. Then it writes the block
-// `run`, and the table and picture of the project's README. `--all` also runs the page's other benchmarks, whose tables go
-// only into the report in .out/figures/. Exits with 1 if equal workloads disagree.
+// `run`, and the tables and picture of the project's README. `--all` also runs the page's other benchmarks, whose tables go
+// only into the report in .out/figures/. Exits with 1 if equal workloads disagree, or if a figure of the README has a mark
+// or too wide a spread.
 //
 // Results are kept per commit in .out/figures/, so a second call measures only the missing programs and those that it
 // names. The pages are written once every chosen block has a result.
@@ -18,17 +19,24 @@ import {
   commandsOf,
   figuresOf,
   fillBlocks,
+  MICRO_SUMMARY,
   otherCommandsOf,
-  PICTURE,
   programOf,
+  refusalOf,
   tablesOf,
   wordsOf,
   type Result,
 } from './blocks.js';
 import { OUTPUT } from './engine-load.js';
+import { PICTURE } from './headline.js';
 import { userUs } from './processes.js';
 
 const named = checkUsage('[--all] [programs such as peers/main or idle …]');
+const refusal = refusalOf(process.versions.node);
+if (refusal !== null) {
+  process.stderr.write(`${refusal}\n`);
+  process.exit(2);
+}
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const PAGES = ['bench/README.md', 'README.md'];
@@ -61,7 +69,7 @@ mkdirSync(join(OUTPUT, 'figures'), { recursive: true });
 const results = new Map(existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as [string, Result][]) : []);
 
 const listing = readFileSync(join(ROOT, 'bench/README.md'), 'utf8');
-const commands = [...commandsOf(listing), ...(hasFlag('all') ? otherCommandsOf(listing) : [])];
+const commands = [...commandsOf(listing), MICRO_SUMMARY, ...(hasFlag('all') ? otherCommandsOf(listing) : [])];
 const unknown = named.find((program) => !commands.some((command) => programOf(command) === program));
 if (unknown !== undefined) throw new Error(`No chosen command runs ${unknown}; --all adds the other benchmarks`);
 const failed: string[] = [];
@@ -75,7 +83,7 @@ if (failed.length > 0)
   throw new Error(`No page was written, because these failed: ${failed.join('; ')}. Call again to repeat only those.`);
 
 const { cores, cpu, date, memoryGiB, node } = describeMachine();
-const { contents, differing, picture, report } = figuresOf({
+const { contents, differing, doubts, picture, report } = figuresOf({
   commit,
   date: date.slice(0, 10),
   machine: `${cpu}, ${cores} cores, ${memoryGiB} GiB, Node ${node}`,
@@ -86,6 +94,12 @@ for (const page of PAGES.map((name) => join(ROOT, name)))
 writeFileSync(join(ROOT, PICTURE), picture);
 writeFileSync(join(OUTPUT, 'figures', `${commit}.md`), report);
 spawnSync(join(ROOT, 'node_modules/.bin/oxfmt'), PAGES, { cwd: ROOT, stdio: 'ignore' });
+if (doubts.length > 0) {
+  const advice =
+    'The pages were written, but these figures are unfit to publish. Call again with the names of their programs.';
+  process.stderr.write(`${[advice, ...doubts].join('\n  ')}\n`);
+  process.exitCode = 1;
+}
 if (differing.length > 0) {
   process.stderr.write(`These workloads differ by more than their spreads: ${differing.join('; ')}\n`);
   process.exitCode = 1;

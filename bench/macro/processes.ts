@@ -3,14 +3,44 @@ import { join } from 'node:path';
 import { TICK_US } from '../../src/lab/workload/disturbance.js';
 import type { ServerClock } from '../../src/lab/workload/meter.js';
 
+interface ProcessTime {
+  readonly pid: number;
+  readonly parent: number;
+  readonly userUs: number;
+  readonly systemUs: number;
+  /** The part of `userUs` that ended children took. */
+  readonly endedUserUs: number;
+}
+
 /** The CPU time of a process, with all its threads and its ended children. */
-function timeOf(pid: number): { readonly userUs: number; readonly systemUs: number } {
-  const [user = 0, system = 0, childrenUser = 0, childrenSystem = 0] = readFileSync(`/proc/${pid}/stat`, 'utf8')
+function timeOf(pid: number): ProcessTime {
+  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8')
     .replace(/^.*\) /s, '')
     .split(' ')
+    .map(Number);
+  const [user = 0, system = 0, endedUserUs = 0, endedSystemUs = 0] = fields
     .slice(11, 15)
-    .map((ticks) => Number(ticks) * TICK_US);
-  return { userUs: user + childrenUser, systemUs: system + childrenSystem };
+    .map((ticks) => ticks * TICK_US);
+  return { pid, parent: fields[1] ?? 0, userUs: user + endedUserUs, systemUs: system + endedSystemUs, endedUserUs };
+}
+
+/** The running descendants of these processes. */
+function descendantsOf(pids: readonly number[]): ProcessTime[] {
+  const all = readdirSync('/proc').flatMap((name) => {
+    try {
+      return /^\d+$/.test(name) ? [timeOf(Number(name))] : [];
+    } catch {
+      return []; // The process has just ended.
+    }
+  });
+  const below = (pid: number): ProcessTime[] =>
+    all.filter(({ parent }) => parent === pid).flatMap((child) => [child, ...below(child.pid)]);
+  return pids.flatMap(below);
+}
+
+/** The CPU time of servers and their children, such as the one that rewrites Valkey's log. */
+export function serversUs(pids: readonly number[]): number {
+  return [...pids.map(timeOf), ...descendantsOf(pids)].reduce((sum, time) => sum + time.userUs + time.systemUs, 0);
 }
 
 /** User and system CPU time of a process. */
@@ -23,10 +53,15 @@ export function userUs(pid: number): number {
   return timeOf(pid).userUs;
 }
 
-/** The clock of local servers. Unlike `INFO`, it works for etcd too, and costs the servers nothing. */
+/**
+ * The clock of servers that this program started. Unlike `INFO`, it works for etcd too, and costs the servers nothing.
+ * No process of the benchmark is a disturbance, so the user time includes the contenders that wait for their turn.
+ */
 export function processClock(pids: readonly number[]): ServerClock {
-  const sum = (of: (pid: number) => number): number => pids.reduce((total, pid) => total + of(pid), 0);
-  return async () => ({ totalUs: sum(processorUs), localUserUs: sum(userUs) });
+  return async () => ({
+    totalUs: serversUs(pids),
+    localUserUs: descendantsOf([process.pid]).reduce((sum, time) => sum + time.userUs, timeOf(process.pid).endedUserUs),
+  });
 }
 
 export function residentMiB(pid: number): number {

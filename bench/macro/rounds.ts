@@ -7,7 +7,7 @@ import type { LoadGenerator } from '../../src/lab/workload/run.js';
 import { hasWrites, type Endpoint, type WorkloadSettings } from '../../src/lab/workload/settings.js';
 import { WARM_UP_STEP_SECONDS, warmUp } from '../../src/lab/workload/warm-up.js';
 import { numberArgument } from '../arguments.js';
-import { processClock, processorUs } from './processes.js';
+import { processClock, serversUs } from './processes.js';
 import type { Series } from './series.js';
 
 /** The usage of a program that warms up: the limit of a warm-up, in seconds. */
@@ -134,11 +134,10 @@ export async function alternate<T extends Sample>(
 }
 
 /** Waits for the flushes and merges that a run left behind, which would slow the next contender. */
-async function quiet(pids: readonly number[]): Promise<void> {
-  const totalUs = (): number => pids.reduce((sum, pid) => sum + processorUs(pid), 0);
+export async function quiet(pids: readonly number[]): Promise<void> {
   for (let poll = 0; poll < QUIET.pollsMax; poll++) {
-    const beforeUs = totalUs();
+    const beforeUs = serversUs(pids);
     await sleep(QUIET.pollMs);
-    if (totalUs() - beforeUs <= QUIET.usMax) return;
+    if (serversUs(pids) - beforeUs <= QUIET.usMax) return;
   }
 }

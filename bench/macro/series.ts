@@ -12,6 +12,8 @@ export interface Series<T extends Sample = Sample> {
   readonly samples: readonly Metered<T>[];
   /** True if the warm-up ended at its time limit. */
   readonly isCold: boolean;
+  /** The cell that describes the slices, if the rounds consist of them (steady.ts). */
+  readonly slices?: string;
 }
 
 export type Figure = (sample: Metered<Sample>) => number | null;

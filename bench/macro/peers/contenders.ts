@@ -10,7 +10,7 @@ import { settingsOf } from '../engine-load.js';
 import { processClock } from '../processes.js';
 import { generated, SECONDS, type Contender } from '../rounds.js';
 import { JobLoad } from './jobs.js';
-import { PIPELINED, type Shape, type Work } from './loads.js';
+import { PIPELINED, SERIAL, type Shape, type Work } from './loads.js';
 import type { RunningSystem, SystemSpec } from './systems.js';
 
 const ETCD_DRIVER = new URL('./etcd-driver.js', import.meta.url);
@@ -19,6 +19,8 @@ const GATEWAY_DRIVER = new URL('./gateway-driver.js', import.meta.url);
 const WARM_UP_JOBS = 10_000;
 /** Native servers compile nothing. Their warm-up is for the generator and the caches. */
 const WARM_UP_OPERATIONS_NATIVE = 10_000;
+/** Code that runs once per batch is still cold after a pipelined warm-up, and a lone client runs it for each request. */
+const WARM_UP_SERIAL = { kvorum: 8000, native: 500 } as const;
 const FOLLOWERS = 2;
 
 export interface PeerSample
@@ -73,10 +75,14 @@ export class Entrant {
   contender(work: Work, shape: Shape, rate: number | null = null): Contender<PeerSample> {
     const { name, protocol } = this.spec;
     const { nodes, pids } = this.#running;
+    const warmUp =
+      shape.shape === SERIAL.shape
+        ? WARM_UP_SERIAL
+        : { kvorum: work.warmUp?.operations, native: WARM_UP_OPERATIONS_NATIVE };
     const servers = {
       pids,
       checkpoint: nodes && (() => writeCheckpoints(nodes)),
-      warmUpOperations: protocol === 'kvorum' ? work.warmUp?.operations : WARM_UP_OPERATIONS_NATIVE,
+      warmUpOperations: protocol === 'kvorum' ? warmUp.kvorum : warmUp.native,
     };
     const contender: Contender<PeerSample> =
       work.request === undefined

@@ -37,7 +37,7 @@ export interface Load extends Shape {
   readonly phase?: 'cold' | 'aged';
 }
 
-const SERIAL = { shape: 'serial', clients: 1, pipeline: 1 } as const;
+export const SERIAL = { shape: 'serial', clients: 1, pipeline: 1 } as const;
 const CLIENTS = { shape: '50 clients', clients: 50, pipeline: 1 } as const;
 export const PIPELINED = { shape: '800 in flight', clients: 50, pipeline: 16 } as const;
 const HTTP = { shape: '64 clients', clients: 64, pipeline: 1 } as const;
@@ -146,7 +146,7 @@ const READS = 'hgetall hgetall-large lrange zrange smembers scan pfcount'.split(
 const SETS: Readonly<Record<string, readonly string[]>> = {
   core: 'set-50 set-800 get-50 get-800 get-lease hset lpush zadd script jobs-1 jobs-100 cold-script'.split(' '),
   collections: 'set-800 hset hset-small lpush incr zadd leaderboard leaderboard-script script jobs-100'.split(' '),
-  headline: 'set-1 set-50 set-800 set-expiry get-800 hset zadd script jobs-100'.split(' '),
+  headline: 'set-1 set-800 get-1 get-800 get-lease script jobs-100'.split(' '),
   reads: READS,
   page: LOADS.filter(({ id, phase, work }) => work !== JOB && phase !== 'aged' && !READS.includes(id)).map(
     ({ id }) => id,

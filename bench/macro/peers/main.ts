@@ -1,13 +1,14 @@
 // Kvorum beside other builds of it, Valkey, Redis and etcd on one machine: three replicas each, fsync before the reply.
 // `--rows` takes ids and sets of loads.ts; `--minutes` is for `large`. With `--start-once`, all kinds of request share
-// their systems, which saves the time of starting and compiling.
+// their systems, which saves the time of starting and compiling. `--steady` measures the warm rows by the method of
+// steady.ts, and gives the seconds that all of them together may spend on repeats and longer rounds.
 
 import type { Metered } from '../../../src/lab/workload/meter.js';
 import { LoadGenerator } from '../../../src/lab/workload/run.js';
 import { spreadOf } from '../../../src/lab/workload/spread.js';
-import { argument, checkUsage, numberArgument } from '../../arguments.js';
+import { argument, checkUsage, hasFlag, numberArgument } from '../../arguments.js';
 import { print, type Rates, type Row } from '../output.js';
-import { alternate, inTurn, ROUND_OPTIONS, ROUNDS, SECONDS, warm, type Contender } from '../rounds.js';
+import { alternate, inTurn, quiet, ROUND_OPTIONS, ROUNDS, SECONDS, warm, type Contender } from '../rounds.js';
 import {
   CPU,
   cpuCell,
@@ -20,12 +21,13 @@ import {
   spreadIn,
   type Series,
 } from '../series.js';
+import { slicesCell, steadyRounds, type Slice } from '../steady.js';
 import { canRun, Entrant, type PeerSample } from './contenders.js';
-import { chosenLoads, PIPELINED, warmUpShapeOf, WRITE, type Load, type Work } from './loads.js';
+import { chosenLoads, PIPELINED, SERIAL, warmUpShapeOf, WRITE, type Load, type Work } from './loads.js';
 import { chosenSystems, SYSTEM_OPTIONS, withSystem } from './selection.js';
 import { etcd, valkey, type SystemSpec } from './systems.js';
 
-checkUsage(`[--rows core] [--minutes 5] [--start-once] ${SYSTEM_OPTIONS} ${ROUND_OPTIONS}`);
+checkUsage(`[--rows core] [--minutes 5] [--start-once] [--steady <seconds>] ${SYSTEM_OPTIONS} ${ROUND_OPTIONS}`);
 
 const LOADS = chosenLoads(argument('rows') ?? 'core');
 const SYSTEMS = chosenSystems([valkey, etcd]);
@@ -33,7 +35,10 @@ const STARTS_ONCE = process.argv.includes('--start-once');
 const COLD_SECONDS = Math.min(2, SECONDS);
 /** The row `large` compares the last of these intervals with the first. */
 const AGED = { intervals: 5, seconds: (60 * numberArgument('minutes', 5)) / 5 } as const;
+/** Requests that are in flight at the end of a slice do not count, so a deep queue needs long slices. */
+const SLICE = { seconds: 0.5, deepSeconds: 1.5, deepInFlight: 100 } as const;
 
+let extraSecondsLeft = numberArgument('steady', 1);
 const generator = new LoadGenerator(1);
 const results = new Map<Load, Series<PeerSample>[]>();
 /** The first interval of the row `large`, by system. */
@@ -63,6 +68,35 @@ async function contenderOf(entrant: Entrant, load: Load): Promise<Contender<Peer
   return entrant.contender(load.work, load, Math.max(1, Math.ceil(operationsPerSecond / 2)));
 }
 
+async function measureSteadily(
+  load: Load,
+  contenders: readonly Contender<PeerSample>[],
+  cold: readonly string[],
+): Promise<Series<PeerSample>[]> {
+  const isDeep = load.clients * load.pipeline >= SLICE.deepInFlight;
+  const count = Math.max(1, Math.floor(SECONDS / (isDeep ? SLICE.deepSeconds : SLICE.seconds)));
+  const runs = contenders.map(({ pids, run }) => async (): Promise<Slice> => {
+    const slice = await run(SECONDS / count);
+    await quiet(pids);
+    return slice;
+  });
+  for (const run of runs) await run(); // Discarded, because each concurrency takes paths of its own.
+  // One restless row must leave time for the later ones.
+  const allowed = extraSecondsLeft / Math.min(2, inPhase(undefined).length - results.size);
+  const { extraSeconds, measured, repeats } = await steadyRounds(runs, {
+    rounds: ROUNDS,
+    slices: count,
+    extraSeconds: allowed,
+  });
+  extraSecondsLeft -= extraSeconds;
+  return measured.map(({ samples, slices }, at) => {
+    const name = contenders[at]?.name ?? '';
+    const series = { name, samples, isCold: cold.includes(name), slices: slicesCell(slices, repeats) };
+    process.stderr.write(`  ${name}: ${rateCell(series)} (slices ${series.slices}) ${marksCell(series)}\n`);
+    return series;
+  });
+}
+
 /** Measures the warm rows of one kind of request. All systems run throughout, and only one has load at a time. */
 async function measureWork(work: Work, loads: readonly Load[], running: readonly Entrant[]): Promise<void> {
   process.stderr.write(`${work.name}\n`);
@@ -75,7 +109,12 @@ async function measureWork(work: Work, loads: readonly Load[], running: readonly
     for (const entrant of entrants) {
       if (canRun(entrant.spec, work, load)) contenders.push(await contenderOf(entrant, load));
     }
-    results.set(load, await alternate(contenders, cold));
+    const serial = load.shape === SERIAL.shape ? contenders.map((each) => ({ ...each, checkpoint: undefined })) : [];
+    const stillCold = [...cold, ...(await warm(serial))];
+    results.set(
+      load,
+      await (hasFlag('steady') ? measureSteadily(load, contenders, stillCold) : alternate(contenders, stillCold)),
+    );
   }
 }
 
@@ -143,6 +182,7 @@ function rowsOf(load: Load, extra: (series: Series) => Row = () => ({})): Row[] 
       p50: latencyCell(series, 'p50Us'),
       p99: latencyCell(series, 'p99Us'),
       'log B': medianOf(({ logBytes }) => logBytes ?? null, 0),
+      ...(series.slices !== undefined && { slices: series.slices }),
       marks: marksCell(series),
     };
   });

@@ -2,17 +2,20 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { argument } from '../../arguments.js';
 import { OUTPUT } from '../engine-load.js';
-import { etcd, kvorum, otherKvorum, redis, valkey, type RunningSystem, type SystemSpec } from './systems.js';
+import { etcd, kvorum, kvorumOn, otherKvorum, redis, valkey, type RunningSystem, type SystemSpec } from './systems.js';
 
 /** The usage of a program that calls `chosenSystems`. */
-export const SYSTEM_OPTIONS = '[--only kvorum,valkey] [--other <directories of builds>]';
+export const SYSTEM_OPTIONS = '[--only kvorum,valkey] [--other <directories of builds>] [--node <executables>]';
 
 /**
- * The builds of `--other`, and the installed systems that `--only` names. Without that option: this build and `peers`,
- * with Redis in place of a missing Valkey.
+ * The builds of `--other`, this build on each Node.js of `--node`, and the installed systems that `--only` names.
+ * Without `--only`: this build and `peers`, with Redis in place of a missing Valkey.
  */
 export function chosenSystems(peers: readonly SystemSpec[]): SystemSpec[] {
-  const others = argument('other')?.split(',').map(otherKvorum) ?? [];
+  const others = [
+    ...(argument('other')?.split(',').map(otherKvorum) ?? []),
+    ...(argument('node')?.split(',').map(kvorumOn) ?? []),
+  ];
   const defaults = [kvorum(1), ...peers.map((spec) => (spec === valkey && spec.version() === null ? redis : spec))];
   const names = [
     ...(argument('only')?.split(',') ?? defaults.map(({ name }) => name)),

@@ -75,8 +75,8 @@ async function stopAll(children: readonly ChildProcess[]): Promise<void> {
 }
 
 /** Starts Node.js, and shows the end of its stderr only if it fails. */
-function spawnQuietly(args: readonly string[]): ChildProcess {
-  const child = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'pipe'] });
+function spawnQuietly(node: string, args: readonly string[]): ChildProcess {
+  const child = spawn(node, args, { stdio: ['ignore', 'ignore', 'pipe'] });
   let stderr = '';
   child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr = (stderr + text).slice(-4000)));
   return child.on('close', (code) => code !== 0 && process.stderr.write(stderr));
@@ -85,11 +85,16 @@ function spawnQuietly(args: readonly string[]): ChildProcess {
 interface KvorumOptions {
   /** The command line to start; this build's by default. */
   readonly executable?: string;
+  /** The executable of Node.js; that of this process by default. */
+  readonly node?: string;
   readonly nodeFlags?: readonly string[];
 }
 
 /** Three Kvorum replicas, either as threads of one process (the default of `kvorum start`) or a process each. */
-export function kvorum(processes: 1 | 3, { executable = EXECUTABLE, nodeFlags = [] }: KvorumOptions = {}): SystemSpec {
+export function kvorum(
+  processes: 1 | 3,
+  { executable = EXECUTABLE, node = process.execPath, nodeFlags = [] }: KvorumOptions = {},
+): SystemSpec {
   return {
     name: processes === 1 ? 'kvorum' : 'kvorum-processes',
     promise: 'fsync on a majority',
@@ -107,7 +112,7 @@ export function kvorum(processes: 1 | 3, { executable = EXECUTABLE, nodeFlags = 
       const file = join(folder, 'topology.yaml');
       writeFileSync(file, JSON.stringify({ cluster: 'bench', dataDir: join(folder, 'data'), replicas, ...options }));
       const which = processes === 1 ? [[]] : replicas.map(({ id }) => ['--replica', id]);
-      const children = which.map((args) => spawnQuietly([...nodeFlags, executable, 'start', file, ...args]));
+      const children = which.map((args) => spawnQuietly(node, [...nodeFlags, executable, 'start', file, ...args]));
       const running = processesOf(children);
       const leader = async (): Promise<{ port: number; httpPort: number }> => {
         const [httpPort = 0, port = 0] = ports.slice((await kvorumLeader(ports)) * 3 + 1);
@@ -134,6 +139,13 @@ export function otherKvorum(folder: string): SystemSpec {
     (existsSync(join(folder, '.git')) ? commitOf(folder) : null) ??
     versionOf(process.execPath, [executable, '--version'], /(\d[\d.]+)/);
   return { ...kvorum(1, { executable }), name: `kvorum ${basename(folder)}`, version };
+}
+
+/** This build on another executable of Node.js, whose version gives it its name. */
+export function kvorumOn(node: string): SystemSpec {
+  const version = versionOf(node, ['--version'], /^(v\d[\d.]+)/);
+  if (version === null) throw new Error(`--node: ${node} is no executable of Node.js`);
+  return { ...kvorum(1, { node }), name: `kvorum on Node ${version}` };
 }
 
 export async function kvorumLeader(ports: readonly number[]): Promise<number> {

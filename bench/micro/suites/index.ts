@@ -3,6 +3,8 @@ import { bytesSuite } from './bytes.js';
 import { callsSuite } from './calls.js';
 import { crc32cSuite } from './crc32c.js';
 import { dottedSuite } from './dotted.js';
+import { enginesSuite } from './engines.js';
+import { formatsSuite } from './formats.js';
 import { frameScanSuite } from './frame-scan.js';
 import { keyHashSuite } from './key-hash.js';
 import { keyTableSuite } from './key-table.js';
@@ -24,6 +26,7 @@ export const SUITES: readonly BenchSuite[] = [
   keyTableSuite,
   bytesSuite,
   wireSuite,
+  formatsSuite,
   kvSuite,
   callsSuite,
   listsSuite,
@@ -32,5 +35,6 @@ export const SUITES: readonly BenchSuite[] = [
   raftSuite,
   ...logSuites,
   runsSuite,
+  enginesSuite,
   ...replicationSuites,
 ];

@@ -12,7 +12,7 @@ import { membershipCodec } from '../../../src/wire/membership-codec.js';
 
 const IDS = ['n1', 'n2', 'n3'] as ReplicaId[];
 /** Applied entries between two cuts of the log, so that memory stays level. */
-const CUT_EVERY = 4096;
+export const CUT_EVERY = 4096;
 
 /** Three members whose messages and disks are function calls: what is left is the cost of the core. */
 class Group {
@@ -21,7 +21,7 @@ class Group {
   applied = 0;
 
   constructor() {
-    for (const [at, self] of IDS.entries()) this.#members.set(self, member(self, at));
+    for (const [at, self] of IDS.entries()) this.#members.set(self, raftMember(self, at));
     while (this.leader === undefined) {
       for (const raft of this.#members.values()) raft.step({ type: 'tick' });
       this.settle();
@@ -80,7 +80,7 @@ class Group {
   }
 }
 
-function member(self: ReplicaId, seed: number): Raft {
+export function raftMember(self: ReplicaId, seed: number): Raft {
   const zero = 0 as LogIndex;
   return createRaft({
     self,

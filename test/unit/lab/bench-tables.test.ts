@@ -6,10 +6,12 @@ import {
   figuresOf,
   fillBlocks,
   isHeadline,
+  MICRO_SUMMARY,
   otherCommandsOf,
+  refusalOf,
   type Figures,
 } from '../../../bench/macro/blocks.js';
-import { headlineOf } from '../../../bench/macro/headline.js';
+import { doubtsOf, headlineOf } from '../../../bench/macro/headline.js';
 import { formatRows, type Row } from '../../../bench/macro/output.js';
 import { chosenLoads } from '../../../bench/macro/peers/loads.js';
 import { marksCell, RATE, rateCell, ratioCell, type Series } from '../../../bench/macro/series.js';
@@ -52,27 +54,43 @@ t.test("the README's table quotes rows that the page measures, with their marks"
       shape,
       system: 'kvorum',
       'per second': id,
-      p50: id,
       marks: id === 'script' ? 'disturbed 1/5' : '',
     };
   });
   t.strictSame(
     headlineOf(rows).map((row) => Object.values(row).slice(1).join()),
-    ['set-800', 'set-expiry', 'set-50', 'set-1', 'get-800', 'hset', 'zadd', 'script (disturbed)', 'jobs-100'],
+    ['set-1', 'get-1', 'get-lease', 'set-800', 'get-800', 'script (disturbed)', 'jobs-100'],
   );
   t.throws(() => chosenLoads('core,hste'), /hste is none of/);
+});
+
+t.test('a figure is unfit to publish with a mark, or from a spread of 15 %', async (t) => {
+  const doubts = (rate: string, marks = ''): string[] =>
+    doubtsOf([{ work: 'read', shape: 'serial', system: 'kvorum', 'per second': rate, marks }]);
+  t.strictSame(doubts('900 ± 14 %', 'generator busy'), []);
+  t.strictSame(doubts('900 ± 15 %'), ['reads per second, one client; Kvorum: 900 ± 15 %']);
+  for (const marks of ['cold', 'disturbed 1/3', '2 errors']) t.equal(doubts('900 ± 1 %', marks).length, 1, marks);
+});
+
+t.test('figures are published only from Node 24 on', async (t) => {
+  t.matchStrict(refusalOf('23.11.0'), /^Published figures need Node 24 or newer, and this is Node 23\.11\.0\./);
+  t.strictSame(['24.0.0', '100.1.0'].map(refusalOf), [null, null]);
 });
 
 const pageOf = (name: string): string => readFileSync(new URL(`../../../../${name}`, import.meta.url), 'utf8');
 
 /** The figures of a run in which each command prints a few fixed rows. */
 function figuresAt(commit: string, commands: readonly string[]): Figures {
-  const light = { work: 'write', shape: '200 per second', p50: '1.25 ms', p99: '7.50 ms' };
+  const light = { work: 'write', shape: '200 per second' };
   const rowsOf = (command: string): Row[] => {
+    if (command === MICRO_SUMMARY)
+      return [
+        { microbenchmark: 'raft', 'entries per second': '800 ± 2 %', 'µs per batch': '2.5', marks: 'disturbed 1/3' },
+      ];
     if (command !== 'peers/light-load') {
       return [
         {
-          work: 'HSET',
+          work: 'script',
           shape: '800 in flight',
           system: 'kvorum',
           'per second': isHeadline(command) ? '41,300 ± 5 %' : '1',
@@ -105,17 +123,21 @@ t.test('the pages have the figures of one commit, and other benchmarks go only i
 t.test(
   "the README's table and picture quote the headline's blocks, and the last interval of the light load",
   async (t) => {
-    const { contents, picture } = figuresAt('aaaaaaaa', commandsOf(pageOf('bench/README.md')));
+    const { contents, doubts, picture } = figuresAt('aaaaaaaa', [
+      ...commandsOf(pageOf('bench/README.md')),
+      MICRO_SUMMARY,
+    ]);
     const readme = fillBlocks(pageOf('README.md'), contents);
-    t.matchStrict(readme, /^\| `HSET` .* \| 41,300 ± 5 % \| {2}\|$/m);
-    t.matchStrict(readme, /^\| p99 latency .* \| 7\.50 ms \| 7\.50 ms \(disturbed\) \|$/m);
+    t.matchStrict(readme, /^\| rate-limiter .* \| 41,300 ± 5 % \| {2}\|$/m);
+    t.matchStrict(readme, /^\| the leader's memory .* \| 217 MiB \| 13 MiB \|$/m);
     t.matchStrict(
       readme,
-      /resident memory .* \| 217 MiB \| 13 MiB \(disturbed\) \|\n\nMeasured at commit `aaaaaaaa` on 2026-01-02/,
+      /^\| raft \| 800 ± 2 % \(disturbed\) \| 2\.5 \|\n\nMeasured at commit `aaaaaaaa` on 2026-01-02/m,
     );
+    t.strictSame(doubts, ['micro/summary: raft; entries per second: 800 ± 2 % (disturbed)']);
     const labels = new Set(picture.match(/(?<=>)[^<]+/g));
     t.strictSame(
-      ['Commit aaaaaaaa; a machine', '41,300', '1.25', '217', 'disturbed'].filter((label) => !labels.has(label)),
+      ['Commit aaaaaaaa; a machine', '41,300', 'Scripts, 800 in flight', '217'].filter((label) => !labels.has(label)),
       [],
     );
   },
