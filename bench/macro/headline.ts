@@ -37,8 +37,9 @@ const QUOTES: readonly Quote[] = [
 const PANELS_PER_ROW = 3;
 
 const HEADLINE_TEXT = `Three replicas of each system share one machine, and every write is fsynced before its reply. Reads of Kvorum and etcd are
-linearizable; Valkey's reads and jobs wait for no replica. Valkey's writes use \`WAITAOF 1 1\`, or \`WAIT 1\` for one client. etcd's rates with 800 in flight
-are limited by the benchmark's client. A rate is the median of interleaved rounds, and "±" is half of their range.
+linearizable; Valkey's reads and jobs wait for no replica. Valkey's writes use \`WAITAOF 1 1\`, or \`WAIT 1\` for one client. The benchmark's gRPC client
+costs more than its Redis client, which lowers etcd's rates, most of all with 800 in flight.
+A rate is the median of interleaved rounds, and "±" is half of their range.
 `;
 const MICRO_TEXT = `The microbenchmarks use one thread, and batches of 16 entries of 256 bytes. An engine replicates each batch to all three members
 through protobuf frames, without sockets, disks or a store. JSON carries the entries as base64.
