@@ -151,6 +151,11 @@ export class Checkpointer implements Flushable {
   #order: ReclaimOrder | null = null;
   /** The bytes of the next flush, as the replica's disk space counts them. */
   #reportedFlushBytes = 0;
+  /** The memtables' size when they were last measured, with which all thresholds are compared. */
+  #changes = 0;
+  #valueBytes = 0;
+  /** False once an entry, a freeze or the lock may have changed what `#report` would find. */
+  #isReported = false;
   #locked = false;
   /** True while the holder of the lock writes a checkpoint, or waits for its turn to. */
   #isWriting = false;
@@ -183,7 +188,7 @@ export class Checkpointer implements Flushable {
 
   /** The log size at which a checkpoint is due. */
   get #dueBytes(): number {
-    const forChanges = Math.min(this.#options.kv().changes, DUE_CHANGES) * DUE_BYTES_PER_CHANGE;
+    const forChanges = Math.min(this.#changes, DUE_CHANGES) * DUE_BYTES_PER_CHANGE;
     const bytes = Math.max(DUE_BYTES_MIN, this.#stateBytes * DUE_OF_STATE, forChanges);
     return Math.min(this.#options.member.checkpointBytes, bytes);
   }
@@ -200,6 +205,7 @@ export class Checkpointer implements Flushable {
   /** Records that the log is applied up to `position`, whose entry has `bytes`. */
   onApplied(position: LogPosition, bytes: number): void {
     this.#retention.onApplied(position, bytes);
+    this.#isReported = false;
   }
 
   /** Resets the counters after a snapshot, which is already on disk, has replaced the applied state. */
@@ -228,24 +234,23 @@ export class Checkpointer implements Flushable {
   }
 
   get due(): boolean {
+    if (!this.#isReported) this.#takeSize();
     return this.#fills(1, this.#dueBytes, DUE_CHANGES) && this.mayStart;
   }
 
   /** True if the changes since the last durable checkpoint fill `count` memtables, each of the given size. */
   #fills(count: number, logBytes: number, keys: number): boolean {
     if (this.#retention.bytesApplied - this.#bytesAtCheckpoint >= count * logBytes) return true;
-    const { changes, valueBytes = 0 } = this.#options.kv();
     const valueBytesMax = Math.max(logBytes, this.#options.member.checkpointBytes);
     // One command can freeze any number of changes. They are one memtable, and the budget bounds their memory.
     const surplus = Math.max(0, (this.#frozen?.changes ?? 0) - keys);
-    return changes - surplus >= count * keys || valueBytes >= count * valueBytesMax;
+    return this.#changes - surplus >= count * keys || this.#valueBytes >= count * valueBytesMax;
   }
 
   /** An estimate of the memory that the next checkpoint releases. */
   get #unflushedBytes(): number {
-    const { changes, valueBytes = 0 } = this.#options.kv();
     const logBytes = this.#retention.bytesApplied - this.#bytesAtCheckpoint;
-    return logBytes + valueBytes + (this.#frozen?.valueBytes ?? 0) + changes * CHANGE_OVERHEAD_BYTES;
+    return logBytes + this.#valueBytes + (this.#frozen?.valueBytes ?? 0) + this.#changes * CHANGE_OVERHEAD_BYTES;
   }
 
   /** True while a task other than a checkpoint holds the lock. */
@@ -255,6 +260,7 @@ export class Checkpointer implements Flushable {
 
   /** True while the member must take no new writes, from clients or from peers: its backpressure. */
   get isStalled(): boolean {
+    if (!this.#isReported) this.#takeSize();
     const count = this.#isHeld ? STALL_MEMTABLES_WHILE_HELD : STALL_MEMTABLES;
     if (this.#fills(count, Math.max(this.#dueBytes, STALL_BYTES_MIN), STALL_CHANGES)) return true;
     if (this.#options.member.memtables?.isExhausted(this.#isHeld) !== true) return false;
@@ -271,26 +277,35 @@ export class Checkpointer implements Flushable {
    * every group, so all of them flush. Neither a flush nor a task that holds the lock waits for an entry to be applied.
    */
   mustWaitForFlush(): boolean {
-    this.#report();
+    if (!this.#isReported) this.#report();
     return this.#isMemoryFull;
   }
 
   /** Starts the checkpoints that this group or the replica's budget needs. Called after entries were applied. */
   startIfDue(): void {
-    if (this.due) this.start();
     this.#report();
+    if (this.due) this.start();
     this.#options.member.memtables?.enforce();
     const { isStalled } = this;
     if (isStalled && !this.#wasStalled) this.#options.stats.writeStalls++;
     this.#wasStalled = isStalled;
   }
 
+  #takeSize(): void {
+    const { changes, valueBytes = 0 } = this.#options.kv();
+    this.#changes = changes;
+    this.#valueBytes = valueBytes;
+  }
+
+  /** Measures the memtables, and updates the replica's totals of memory and disk space. May read the checkpoint. */
   #report(): void {
+    this.#takeSize();
+    this.#isReported = true;
     const bytes = this.#isClosed ? 0 : this.#unflushedBytes;
     this.#options.member.memtables?.set(this, bytes, this.#options.kv().heapBytes, this.#isHeld);
     const { disks } = this.#options.member;
     const change = disks === undefined ? 0 : this.#takeFlushChange();
-    if (change !== 0) disks?.space.addUnflushed(change);
+    if (change !== 0) disks?.space.addUnflushed(change, !disks.areAmple);
   }
 
   #takeFlushChange(): number {
@@ -307,7 +322,7 @@ export class Checkpointer implements Flushable {
 
   #isReclaimDue(nowMs: number): boolean {
     if (this.#stateBytes < RECLAIM_STATE_BYTES_MIN || !this.#options.kv().hasDeletes) return false;
-    const waitMs = this.#options.kv().changes <= CHEAP_RECLAIM.changesMax ? CHEAP_RECLAIM.waitMs : RECLAIM_MS;
+    const waitMs = this.#changes <= CHEAP_RECLAIM.changesMax ? CHEAP_RECLAIM.waitMs : RECLAIM_MS;
     return nowMs >= (this.#deletesSinceMs ??= nowMs) + waitMs;
   }
 
@@ -378,12 +393,13 @@ export class Checkpointer implements Flushable {
     this.#setPaced(false);
     if (this.#locked) return false;
     this.#locked = true;
+    this.#isReported = false;
     return true;
   }
 
   unlock(): void {
     assert(this.#locked, 'only a held lock is released');
-    this.#locked = false;
+    this.#locked = this.#isReported = false;
   }
 
   /** Starts a checkpoint of the applied state, unless the maintenance lock is held. */
@@ -467,7 +483,7 @@ export class Checkpointer implements Flushable {
       if (mark === null) isNeeded = this.#order !== null || this.#retention.blocksCompaction;
       else await this.#writeState(mark);
     } finally {
-      this.#isWriting = false;
+      this.#isWriting = this.#isReported = false;
       member.checkpoints?.leave(); // Releasing the slot here lets the following append share an fsync with the next group's.
     }
     if (!isNeeded) return;
@@ -483,6 +499,7 @@ export class Checkpointer implements Flushable {
     this.#frozen = { changes: kv.changes, valueBytes: kv.valueBytes ?? 0 };
     const endFlush = member.disks?.space.beginFlush(kv.flushBytes);
     const frozen = kv.freeze();
+    this.#isReported = false;
     this.#deletesSinceMs = null;
     try {
       await (appliesAhead ? this.append([]) : Promise.resolve());
@@ -495,6 +512,7 @@ export class Checkpointer implements Flushable {
       throw error;
     } finally {
       this.#frozen = null;
+      this.#isReported = false;
     }
     kv.thaw();
     endFlush?.(this.#takeFlushChange());
