@@ -57,14 +57,17 @@ class TermStarts {
  * Entries are whole batches, a few thousand a second at most, and immutable, so slices share them.
  */
 export class RaftLog<E extends LogEntry = Entry> {
+  /** The position of the last entry, or the base of an empty log. Only the log itself changes these fields. */
+  lastIndex: LogIndex;
+  lastTerm: Term;
   #baseIndex: LogIndex;
   #baseTerm: Term;
   #entries: E[];
   readonly #terms = new TermStarts();
 
   constructor(baseIndex: LogIndex, baseTerm: Term, entries: readonly E[]) {
-    this.#baseIndex = baseIndex;
-    this.#baseTerm = baseTerm;
+    this.#baseIndex = this.lastIndex = baseIndex;
+    this.#baseTerm = this.lastTerm = baseTerm;
     this.#entries = [];
     this.#terms.reset(baseIndex, baseTerm);
     for (const entry of entries) this.append(entry);
@@ -80,14 +83,6 @@ export class RaftLog<E extends LogEntry = Entry> {
 
   get firstIndex(): LogIndex {
     return indexAfter(this.#baseIndex);
-  }
-
-  get lastIndex(): LogIndex {
-    return indexAfter(this.#baseIndex, this.#entries.length);
-  }
-
-  get lastTerm(): Term {
-    return this.#entries.at(-1)?.term ?? this.#baseTerm;
   }
 
   /** The term of the entry at `index`; null if the entry is compacted or does not exist yet. */
@@ -106,6 +101,8 @@ export class RaftLog<E extends LogEntry = Entry> {
     assert(entry.term >= this.lastTerm, () => `terms never decrease along the log (entry ${entry.index})`);
     if (entry.term > this.lastTerm) this.#terms.begin(entry.index, entry.term);
     this.#entries.push(entry);
+    this.lastIndex = entry.index;
+    this.lastTerm = entry.term;
   }
 
   /** Removes the entries from `index` on. Allowed only for a conflict with the leader's log (rule A1). */
@@ -114,6 +111,8 @@ export class RaftLog<E extends LogEntry = Entry> {
     assert(index <= this.lastIndex, 'the truncation index is within the log');
     this.#entries.length = index - this.#baseIndex - 1;
     this.#terms.truncateFrom(index);
+    this.lastIndex = indexAfter(index, -1);
+    this.lastTerm = this.#entries.at(-1)?.term ?? this.#baseTerm;
   }
 
   /** Returns up to `countMax` entries starting at `from`, within `bytesMax` of payload; the first entry always fits. */
@@ -147,8 +146,8 @@ export class RaftLog<E extends LogEntry = Entry> {
   /** Empties the log and restarts it after a snapshot at (index, term). */
   reset(index: LogIndex, term: Term): void {
     this.#entries = [];
-    this.#baseIndex = index;
-    this.#baseTerm = term;
+    this.#baseIndex = this.lastIndex = index;
+    this.#baseTerm = this.lastTerm = term;
     this.#terms.reset(index, term);
   }
 

@@ -15,7 +15,7 @@ export function commitTo(state: RaftState, index: LogIndex): void {
  * own persisted index (rule R2), and only while it is a voter (rule M7).
  */
 export function advanceCommit(state: RaftState): void {
-  if (state.role !== 'leader') return;
+  if (state.role !== 'leader' || state.commit === state.log.lastIndex) return;
   const reached = reachedByMajority(membershipOf(state), (voter) =>
     voter === state.self ? state.persistence.persistedIndex : (state.progress.get(voter)?.match ?? 0),
   ) as LogIndex;

@@ -44,11 +44,12 @@ function reachedIn(voters: readonly ReplicaId[], valueOf: (voter: ReplicaId) => 
   assert(voters.length > 0, 'a group has voters');
   const values = voters.map(valueOf);
   // For a few voters, counting is several times as fast as sorting.
+  const majority = majorityOf(voters);
   let reached = 0;
   for (const value of values) {
     let count = 0;
     for (const other of values) if (other >= value) count++;
-    if (value > reached && count >= majorityOf(voters)) reached = value;
+    if (value > reached && count >= majority) reached = value;
   }
   return reached;
 }

@@ -24,13 +24,18 @@ const NONE: readonly Progress[] = [];
  * proposals of a turn share one append per follower.
  */
 export function replicate(state: RaftState): void {
-  for (const progress of state.progress.values()) replicateTo(state, progress);
+  for (const progress of state.progress.values()) if (isOwed(state, progress)) replicateTo(state, progress);
+}
+
+/** False for a follower that has been sent all entries, and the commit index that it waits for. */
+function isOwed({ log }: RaftState, { commitSent, commitToSend, next, wantsEmpty }: Progress): boolean {
+  return next <= log.lastIndex || wantsEmpty || commitSent < commitToSend;
 }
 
 /** True when `replicate` would send something. */
 export function hasToReplicate(state: RaftState): boolean {
   for (const progress of state.progress.values()) {
-    if (awaitsRelay(state, progress)) continue;
+    if (!isOwed(state, progress) || awaitsRelay(state, progress)) continue;
     if (progress.wantsEmpty || wantsCommit(state, progress)) return true;
     if (progress.next <= state.log.lastIndex && maySendEntries(state, progress)) return true;
   }
