@@ -1,4 +1,5 @@
 import { uptime } from 'node:os';
+import { performance } from 'node:perf_hooks';
 
 /** The time source, injected so that the simulator controls time. Pure layers get ticks instead. */
 export interface Clock {

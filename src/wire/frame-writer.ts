@@ -45,7 +45,8 @@ export class FrameWriter {
   }
 
   flush(): void {
-    if (this.at > this.flushedAt) this.buffers.push(this.meta.subarray(this.flushedAt, this.at));
+    if (this.at - this.flushedAt === this.meta.length) this.buffers.push(this.meta);
+    else if (this.at > this.flushedAt) this.buffers.push(this.meta.subarray(this.flushedAt, this.at));
     this.flushedAt = this.at;
   }
 }

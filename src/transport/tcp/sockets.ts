@@ -77,6 +77,7 @@ export class SocketStream implements ByteStream {
 
   write(buffers: readonly Uint8Array[]): void {
     const socket = this.#socket;
+    if (buffers.length === 1) return void socket.write(buffers[0] as Uint8Array);
     socket.cork();
     for (const buffer of buffers) socket.write(buffer);
     socket.uncork();
