@@ -31,7 +31,7 @@ import { confirmsLeader, isQuorumWith, unconfirmedReadIndex } from './shared-rea
 import { onSnapshotAborted, onSnapshotInstalled, onSnapshotSent } from './snapshot.js';
 import { activeSinceTick, createState, emptyOutbox, membershipOf, type RaftState } from './state.js';
 import { sendToAll } from './deferred-replication.js';
-import { dueTicks, hasQuorum, onTick } from './tick.js';
+import { awaitsAnswers, dueTicks, hasQuorum, onTick } from './tick.js';
 import { startTransfer } from './transfer.js';
 import { continueAlone } from './alone.js';
 import { forgetPeer, isInEveryQuorum } from './rejoin.js';
@@ -119,6 +119,10 @@ class RaftCore implements Raft {
 
   get dueTicks(): number {
     return dueTicks(this.#state);
+  }
+
+  get awaitsAnswers(): boolean {
+    return awaitsAnswers(this.#state);
   }
 
   get hasEffects(): boolean {

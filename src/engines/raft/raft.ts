@@ -9,6 +9,8 @@ import type { PlacedMembership } from './membership.js';
 export interface Raft extends Engine<RaftEvent, RaftEffects, RaftStatus> {
   /** The ticks until the next heartbeat or timeout; 1 while any tick may have an effect. */
   readonly dueTicks: number;
+  /** True while requests are in flight or messages are deferred. The engine then needs every tick, whatever `dueTicks` is. */
+  readonly awaitsAnswers: boolean;
   readonly role: RaftStatus['role'];
   readonly term: Term;
   /** The known leader of the current term, possibly this member; null if none is known. */

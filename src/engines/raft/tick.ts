@@ -31,16 +31,26 @@ export function onTick(state: RaftState): void {
 
 /** The ticks until a steady member's next heartbeat or election timeout; 1 in any other state. */
 export function dueTicks(state: RaftState): number {
-  const { commit, log, memberships, options, reads } = state;
-  if (state.leader === null || state.installing !== null || reads.count > 0) return 1;
+  const { memberships, options } = state;
+  if (state.leader === null || state.installing !== null) return 1;
   if (state.role !== 'leader') return Math.max(1, Math.floor(effectiveElectionTimeout(state) - state.electionElapsed));
   const isChanging =
     state.transfer !== null || memberships.latest !== memberships.committed || isJoint(membershipOf(state));
-  if (isChanging || commit < log.lastIndex || reads.rounds.at(-1)?.isPartial === true) return 1;
-  // Deferred entries are sent at the next tick.
+  if (isChanging) return 1;
+  const ticks = options.heartbeatTicks - state.heartbeatElapsed;
+  // While appends replace the heartbeat, `awaitsAnswers` asks for the tick that resumes it.
+  return ticks > 0 ? ticks : awaitsAnswers(state) ? options.heartbeatTicks : 1;
+}
+
+/** True while a tick may repeat a request, or send a deferred message. */
+export function awaitsAnswers(state: RaftState): boolean {
+  const { commit, forwards, log, reads } = state;
+  if (reads.count > 0 || forwards.pending.size > 0) return true;
+  if (state.role !== 'leader') return false;
+  if (commit < log.lastIndex || reads.rounds.at(-1)?.isPartial === true) return true;
   for (const { next, state: phase } of state.progress.values())
-    if (phase === 'replicate' && next <= log.lastIndex) return 1;
-  return Math.max(1, options.heartbeatTicks - state.heartbeatElapsed);
+    if (phase === 'replicate' && next <= log.lastIndex) return true;
+  return false;
 }
 
 function tickLeader(state: RaftState): void {

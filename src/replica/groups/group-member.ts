@@ -62,6 +62,8 @@ export interface GroupMember {
   tick(ticks: number, nowMs: number): void;
   /** The ticks until the member needs `tick`, at least 1. It gets one per heartbeat interval in any case. */
   readonly dueTicks: number;
+  /** True while the engine needs `advance` at each tick, to notice a peer that does not answer a request. */
+  readonly awaitsAnswers?: boolean;
   /** Advances only the engine, by ticks that precede `dueTicks`. */
   advance(ticks: number): void;
   /** Seals the open batches and takes the engine's effects; null if there are none. */

@@ -253,6 +253,7 @@ export class Replica implements ReplicaView {
       scheduler: this.#scheduler,
       timing: topology.timing,
       onFired: (lagMs) => this.onTimer(lagMs),
+      needs: () => this.#turns,
       onSlept: (ticks) => this.#turns.advance(ticks),
       onDue: (ticks, all, nowMs) => this.#tick(ticks, all, nowMs),
     });

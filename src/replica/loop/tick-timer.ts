@@ -9,6 +9,8 @@ export interface TickTimerOptions {
   readonly timing: Pick<Topology['timing'], 'tickMs'>;
   /** Delivers ticks that precede the deadline, and so only advance the engines' clocks. */
   onSlept(ticks: number): void;
+  /** The members' needs, as in GroupMember. They are read only while requests are in flight, and at deadlines. */
+  needs(): { readonly dueTicks: number; readonly awaitsAnswers: boolean };
   /** Reports by how much a firing of the timer was late. */
   onFired(lagMs: number): void;
   /** Delivers the ticks from the deadline on; `all` includes the slept ones. Returns the ticks until the next deadline. */
@@ -17,7 +19,8 @@ export interface TickTimerOptions {
 
 /**
  * The tick timer of a replica. Each wake-up of the thread costs CPU time, so it fires only at the next deadline. The ticks
- * before that are delivered when an event wakes the thread anyway.
+ * before that are delivered when an event wakes the thread anyway. While requests are in flight, the timer **pulses**: it fires at
+ * every tick, but before the deadline it only advances the engines.
  *
  * Invariant: a message finds the engines' clocks as a timer that fires at every tick would have left them. Election
  * timeouts, leases and promises therefore keep their lengths (rules L6, L10).
@@ -29,6 +32,11 @@ export class TickTimer {
   #running = false;
   /** The ticks that `onSlept` has delivered since the last deadline. */
   #slept = 0;
+  #isPulsing = false;
+  /** The monotonic time for which the timer is set. */
+  #firesAtMs = 0;
+  /** True from a firing until its ticks are delivered, which sets the timer again. */
+  #hasFired = false;
 
   constructor(options: TickTimerOptions) {
     this.#options = options;
@@ -46,16 +54,16 @@ export class TickTimer {
     this.#cancel();
   }
 
-  /** True if the deadline lies beyond the next tick. */
+  /** True if the timer does not fire at the next tick, and so has to be told of new work. */
   get isSleeping(): boolean {
-    return this.counter.dueTicks > 1 && this.#running;
+    return this.counter.dueTicks > 1 && this.#running && !this.#isPulsing;
   }
 
   /** Delivers the elapsed ticks that precede the deadline. Must not be called while an active member runs. */
-  catchUp(): void {
-    if (!this.isSleeping) return;
+  catchUp(nowMs?: number): void {
     const { counter } = this;
-    const ticks = counter.take(this.#options.clock.monotonicMs(), counter.dueTicks - 1);
+    if (counter.dueTicks <= 1 || !this.#running) return;
+    const ticks = counter.take(nowMs ?? this.#options.clock.monotonicMs(), counter.dueTicks - 1);
     if (ticks === 0) return;
     counter.dueTicks -= ticks;
     this.#slept += ticks;
@@ -72,33 +80,53 @@ export class TickTimer {
     this.#arm(dueTicks);
   }
 
+  /** Makes a sleeping timer fire at each tick, until no member awaits answers. */
+  pulse(): void {
+    if (!this.isSleeping ) return;
+    this.#isPulsing = true;
+    this.#cancel();
+    this.#arm(this.counter.dueTicks);
+  }
+
   #arm(ticks: number): void {
     if (!this.#running) return;
     this.counter.dueTicks = ticks;
-    this.#cancel = this.#options.scheduler.after(Math.max(1, Math.ceil(this.#leftMs)), this.#onTimer);
-  }
-
-  /** The time until the deadline. */
-  get #leftMs(): number {
-    const { clock, timing } = this.#options;
-    return this.counter.lastMs + this.counter.dueTicks * timing.tickMs - clock.monotonicMs();
+    if (this.#hasFired) return;
+    const { clock, scheduler, timing } = this.#options;
+    this.#firesAtMs = this.counter.lastMs + (this.#isPulsing ? 1 : ticks) * timing.tickMs;
+    this.#cancel = scheduler.after(Math.max(1, Math.ceil(this.#firesAtMs - clock.monotonicMs())), this.#onTimer);
   }
 
   /** After a stall the sockets are read first, as they may hold a leader's heartbeat. */
   readonly #onTimer = (): void => {
-    this.#options.onFired(-this.#leftMs);
-    if (this.counter.late) this.#options.scheduler.nextTurn(() => this.#tick());
+    const { clock, scheduler } = this.#options;
+    const nowMs = clock.monotonicMs();
+    this.#hasFired = true;
+    this.#options.onFired(nowMs - this.#firesAtMs);
+    if (this.counter.isLateAt(nowMs)) scheduler.nextTurn(() => this.#tick());
     else this.#tick();
   };
 
   #tick(): void {
-    this.catchUp();
     if (!this.#running) return;
+    const { counter } = this;
+    const needs = this.#options.needs();
     const nowMs = this.#options.clock.monotonicMs();
-    const ticks = this.isSleeping ? 0 : this.counter.take(nowMs);
-    if (ticks === 0) return this.#arm(this.counter.dueTicks); // The timer has fired early.
-    const all = ticks + this.#slept;
-    this.#slept = 0;
-    this.#arm(this.#options.onDue(ticks, all, nowMs));
+    if (this.#isPulsing) counter.dueTicks = Math.min(counter.dueTicks, needs.dueTicks);
+    this.catchUp(nowMs);
+    const ticks = counter.dueTicks > 1 ? 0 : counter.take(nowMs);
+    let { dueTicks } = counter;
+    if (ticks > 0) {
+      const all = ticks + this.#slept;
+      this.#slept = 0;
+      dueTicks = this.#options.onDue(ticks, all, nowMs);
+    }
+    const wasPulsing = this.#isPulsing;
+    this.#isPulsing = dueTicks > 1 && needs.awaitsAnswers;
+    // Only the ticks of a deadline are capped after a slow turn (`countedTicks`), so an overloaded replica gets no others.
+    if (this.#isPulsing && ticks > 1) dueTicks = 1;
+    else if (wasPulsing && !this.#isPulsing && ticks === 0) dueTicks = Math.min(dueTicks, needs.dueTicks);
+    this.#hasFired = false;
+    this.#arm(dueTicks);
   }
 }

@@ -56,7 +56,7 @@ export interface TurnsOptions {
   readonly outbox: Outbox;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  readonly timer: Pick<TickTimer, 'catchUp' | 'counter' | 'isSleeping' | 'wakeIn'>;
+  readonly timer: Pick<TickTimer, 'catchUp' | 'counter' | 'isSleeping' | 'pulse' | 'wakeIn'>;
   readonly stats: ReplicaStats;
   /** Called when a member requests a turn while all members are quiescent. */
   readonly onWoken: () => void;
@@ -86,7 +86,7 @@ export interface TurnsOptions {
  */
 export class Turns {
   readonly #options: TurnsOptions;
-  readonly #turnEnd = new Set<() => void>();
+  #turnEnd = new Set<() => void>();
   #slots: Slot[] = [];
   /** The rank that the next group gets. */
   #position = 0;
@@ -233,6 +233,13 @@ export class Turns {
     return ticks;
   }
 
+  /** True if a member has requests in flight. */
+  get awaitsAnswers(): boolean {
+    if (this.#quiescentCount === this.#slots.length) return false;
+    const members: ReadonlyMap<GroupId, GroupMember> = this.#options.members;
+    return this.#slots.some(({ group, isQuiescent }) => !isQuiescent && members.get(group)?.awaitsAnswers === true);
+  }
+
   /** The peers with which the first active member exchanges heartbeats. Asking all members would cost more than pings do. */
   get heartbeatPeers(): readonly ReplicaId[] {
     const slot = this.#areAllQuiescent ? undefined : this.#slots.find(({ isQuiescent }) => !isQuiescent);
@@ -255,7 +262,7 @@ export class Turns {
   atEnd(flush: () => void): void {
     this.#turnEnd.add(flush);
     if (this.#stopped) this.#options.scheduler.nextTurn(() => this.flush());
-    else this.wake();
+    else if (!this.#inTurn) this.wake();
   }
 
   /** Prevents all further turns. */
@@ -271,9 +278,10 @@ export class Turns {
     if (this.#areAllQuiescent) this.#options.onIdleTurn();
     this.#inTurn = true;
     try {
-      timer.catchUp();
-      if (timer.counter.late) for (const member of members.values()) member.onStalled();
-      const endMs = clock.monotonicMs() + TURN_MS;
+      const nowMs = clock.monotonicMs();
+      timer.catchUp(nowMs);
+      if (timer.counter.isLateAt(nowMs)) for (const member of members.values()) member.onStalled();
+      const endMs = nowMs + TURN_MS;
       for (let round = 0; this.#awake && round < ROUNDS_PER_TURN; round++) {
         this.#awake = false;
         this.#round();
@@ -287,13 +295,14 @@ export class Turns {
     } finally {
       this.#inTurn = false;
     }
-    if (this.#awake) this.wake();
+    if (this.#awake || this.#turnEnd.size > 0) this.wake();
   }
 
   /** Runs the callbacks that wait for the end of a turn. */
   flush(): void {
-    const flushes = [...this.#turnEnd];
-    this.#turnEnd.clear();
+    const flushes = this.#turnEnd;
+    if (flushes.size === 0) return;
+    this.#turnEnd = new Set();
     for (const flush of flushes) flush();
   }
 
@@ -331,7 +340,11 @@ export class Turns {
     if (records.length > 0 || held.length > 0) this.#append(records, mustSync || held.length > 0, persisted, held);
     if (woken.length > 1) endMs = clock.monotonicMs() + SLOW_MS;
     for (let at = 0; at < woken.length && !this.#leaves(woken, at, endMs); at++) this.#apply(woken[at] as AnyMember);
-    for (let at = 0; at < woken.length && timer.isSleeping; at++) timer.wakeIn((woken[at] as AnyMember).dueTicks);
+    for (let at = 0; at < woken.length && timer.isSleeping; at++) {
+      const member: GroupMember = woken[at] as AnyMember;
+      if (member.awaitsAnswers === true) timer.pulse();
+      else timer.wakeIn(member.dueTicks);
+    }
   }
 
   #drain(member: AnyMember): MemberOutput | null {
@@ -367,8 +380,18 @@ export class Turns {
       for (const { member, persist } of persisted) member.onPersisted(persist.batch);
       // A member that a repair has stopped meanwhile must not acknowledge a log that is being set aside.
       for (const { group, member, message } of held) if (!member.closed) outbox.add(group, message);
-      this.wake();
+      if (held.length > 0) this.#sendAcknowledgements();
     });
+  }
+
+  /** Needs no turn, unless the messages can share their frames with those of one, or of the next append. */
+  #sendAcknowledgements(): void {
+    if (this.#scheduled || this.#inTurn || this.#stopped || this.#appendsInFlight > 0) return this.wake();
+    try {
+      this.#options.outbox.flush();
+    } catch (error) {
+      this.#options.onFailed(error);
+    }
   }
 }
 

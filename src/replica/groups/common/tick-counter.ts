@@ -32,8 +32,8 @@ export class TickCounter {
    * True if the event loop has missed several ticks, through a process pause, a long garbage collection or an
    * overloaded machine.
    */
-  get late(): boolean {
-    return this.#clock.monotonicMs() - this.#lastMs > (this.dueTicks - 1 + LATE_TICKS) * this.#tickMs;
+  isLateAt(nowMs: number): boolean {
+    return nowMs - this.#lastMs > (this.dueTicks - 1 + LATE_TICKS) * this.#tickMs;
   }
 
   /** The ticks that have passed and were not taken yet; Infinity after a suspension that was not taken yet. */

@@ -162,6 +162,8 @@ export abstract class OrderedMember<
   #installing = false;
   /** True while an entry is applied before the member has caught up for the first time. */
   #isReplaying = false;
+  /** True while `drain` seals the open batches. It takes the effects of those steps itself, so they need no further round. */
+  #isSealing = false;
 
   protected constructor(options: OrderedMemberOptions, stats: MemberStats) {
     this.#options = options;
@@ -482,12 +484,12 @@ export abstract class OrderedMember<
   }
 
   get quiescent(): boolean {
-    return this.core?.quiescent === true && this.#isIdle;
+    return this.core?.quiescent === true && this.#isIdle && !this.hasRequests;
   }
 
   get dueTicks(): number {
     const hasWork = !this.#isIdle || !this.drainer.isIdle || this.transfers.isStalled || this.time.hasBacklog;
-    return hasWork ? 1 : (this.core?.dueTicks ?? 1);
+    return hasWork || this.pollsRequests ? 1 : (this.core?.dueTicks ?? 1);
   }
 
   advance(ticks: number): void {
@@ -497,12 +499,21 @@ export abstract class OrderedMember<
     if (core.hasEffects) this.#options.wake();
   }
 
-  /** True if no request and no background work is pending. */
+  /** True if no background work is pending, and no request besides those of `hasRequests`. */
   get #isIdle(): boolean {
     if (this.levels.waiting > 0 || !this.applied.kv.isSettled) return false;
     if (!this.executor.isIdle || !this.#replays.isIdle || this.applied.damage !== null) return false;
-    if (this.evictor?.isIdle === false) return false;
-    return this.writes.pendingBatches === 0 && this.reads.pendingBatches === 0 && this.sessions.waiting === 0;
+    return this.evictor?.isIdle !== false && this.sessions.waiting === 0;
+  }
+
+  /** True while the write path or the read path has a batch. */
+  protected get hasRequests(): boolean {
+    return this.writes.pendingBatches > 0 || this.reads.pendingBatches > 0;
+  }
+
+  /** True if such a batch needs `tick` for more than its deadline. */
+  protected get pollsRequests(): boolean {
+    return this.hasRequests;
   }
 
   get waitsForTime(): boolean {
@@ -513,7 +524,7 @@ export abstract class OrderedMember<
     const { core } = this;
     if (this.closed || core === null || (isAppendOfWrites(event) && !this.#receives(event.message))) return;
     core.step(event);
-    this.#options.wake();
+    if (!this.#isSealing) this.#options.wake();
   }
 
   #receives({ entries, from }: AppendRequest): boolean {
@@ -639,13 +650,7 @@ export abstract class OrderedMember<
   /** Seals the open batches, runs the execution queue, and takes the engine's effects. */
   drain(): MemberOutput | null {
     if (this.closed) return null;
-    this.executor.checkLeadership();
-    if (this.evictor?.hasAnswer === true) this.#runEvictor(false);
-    this.writes.sealIfDue();
-    this.executor.run();
-    this.reads.serveBacklog();
-    this.reads.seal();
-    this.levels.check();
+    this.#seal();
     const { core } = this;
     if (core === null || !core.hasEffects) return null;
     const effects = core.drain();
@@ -661,6 +666,21 @@ export abstract class OrderedMember<
       afterPersist,
       persist: persist === null ? null : recordsOf(this.group, this.recordedMemberships, persist),
     };
+  }
+
+  #seal(): void {
+    this.#isSealing = true;
+    try {
+      this.executor.checkLeadership();
+      if (this.evictor?.hasAnswer === true) this.#runEvictor(false);
+      this.writes.sealIfDue();
+      this.executor.run();
+      this.reads.serveBacklog();
+      this.reads.seal();
+      this.levels.check();
+    } finally {
+      this.#isSealing = false;
+    }
   }
 
   #onChanged(status: NonNullable<Effects['changed']>, core: OrderedEngine<Event, Effects>): void {

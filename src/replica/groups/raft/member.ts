@@ -404,6 +404,16 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
     return super.quiescent && !this.#membership.hasPending;
   }
 
+  protected override get pollsRequests(): boolean {
+    const { reads, writes } = this;
+    if (writes.hasParked || writes.deferredEntries > 0 || writes.hasReadsToHandOver || reads.hasRetries) return true;
+    return this.#isSaturated && (this.hasRequests || this.awaitsAnswers);
+  }
+
+  get awaitsAnswers(): boolean {
+    return this.#raft.awaitsAnswers;
+  }
+
   protected expire(): void {
     this.#membership.check();
   }

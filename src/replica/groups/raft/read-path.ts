@@ -64,6 +64,11 @@ export class ReadPath extends OrderedReads<ReadBatch> {
     return this.rounds + this.#retry.length + open;
   }
 
+  /** True if a batch waits for `retry`. */
+  get hasRetries(): boolean {
+    return this.#retry.length > 0;
+  }
+
   read(waiter: ReadWaiter, token: number, lease: boolean): void {
     if (lease && this.#needsNoRound()) {
       this.#options.onLeaseRead();

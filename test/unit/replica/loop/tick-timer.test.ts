@@ -6,6 +6,7 @@ import * as fc from '../../../fixtures/fast-check.js';
 /** A timer with ticks of 10 ms, which has fired at 10 ms and has a deadline every fifth tick from then on. */
 function sleeping() {
   const state = { nowMs: 0, fire: (): void => undefined, firesAtMs: 0, next: [] as (() => void)[], delivered: 0 };
+  const needs = { dueTicks: 5, awaitsAnswers: false };
   const calls: string[] = [];
   const scheduler: Partial<Scheduler> = {
     after: (delayMs, task) => {
@@ -19,6 +20,7 @@ function sleeping() {
     clock: { monotonicMs: () => state.nowMs, wallMs: () => 0 },
     scheduler: scheduler as Scheduler,
     timing: { tickMs: 10 },
+    needs: () => needs,
     onFired: () => undefined,
     onSlept: (ticks) => {
       state.delivered += ticks;
@@ -37,7 +39,7 @@ function sleeping() {
   };
   timer.start();
   at(10);
-  return { at, state, timer };
+  return { at, needs, state, timer };
 }
 
 t.test('the timer fires at the deadline, which an event can bring forward', async (t) => {
@@ -52,6 +54,30 @@ t.test('the timer fires at the deadline, which an event can bring forward', asyn
   timer.stop();
   timer.wakeIn(1);
   t.equal(state.firesAtMs, Infinity);
+});
+
+t.test('while a request is in flight, each tick reaches the engines, and the deadline stays', async (t) => {
+  const { at, needs, state, timer } = sleeping();
+  needs.awaitsAnswers = true;
+  at(12, () => timer.pulse());
+  const fired = Array.from({ length: 6 }, () => at(state.firesAtMs));
+  t.strictSame(fired, ['slept 1', 'slept 1', 'slept 1', 'slept 1', 'due 1 of 5', 'slept 1']);
+  needs.awaitsAnswers = false;
+  t.strictSame([at(80), state.firesAtMs], ['slept 1', 110]);
+});
+
+t.test('a pulse finds work that has arisen since the last one', async (t) => {
+  const { at, needs, timer } = sleeping();
+  at(12, () => timer.pulse());
+  needs.dueTicks = 1;
+  t.equal(at(20), 'due 1 of 1');
+});
+
+t.test('an overloaded replica gets only the ticks of deadlines, which members cap', async (t) => {
+  const { at, needs, timer } = sleeping();
+  needs.awaitsAnswers = true;
+  at(12, () => timer.pulse());
+  t.strictSame([at(70), at(90), at(100), at(110)], ['slept 4, due 2 of 6', 'due 2 of 2', 'due 1 of 1', 'slept 1']);
 });
 
 t.test('an event finds every elapsed tick delivered once', async (t) => {
@@ -72,13 +98,13 @@ t.test('an event finds every elapsed tick delivered once', async (t) => {
 t.test('a pause of the process beyond the deadline is noticed by the next turn', async (t) => {
   const { at, state, timer } = sleeping();
   state.nowMs = 70;
-  t.equal(timer.counter.late, false, 'the timer may fire a little late');
+  t.equal(timer.counter.isLateAt(state.nowMs), false, 'the timer may fire a little late');
   t.equal(
     at(270, () => timer.catchUp()),
     'slept 4',
   );
   timer.wakeIn(1);
-  t.strictSame([timer.counter.late, timer.counter.uncounted], [true, 22]);
+  t.strictSame([timer.counter.isLateAt(state.nowMs), timer.counter.uncounted], [true, 22]);
   t.equal(at(280), '', 'the sockets are read first');
   t.equal(at(280, state.next.shift()), 'due 23 of 27');
 });

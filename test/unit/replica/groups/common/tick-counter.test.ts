@@ -13,7 +13,7 @@ t.test('ticks are counted whole, and what is missing is known', (t) => {
   t.equal(ticks.take(nowMs), 2);
   t.equal(ticks.lastMs, 1020);
   nowMs += 30;
-  t.equal(ticks.late, true);
+  t.equal(ticks.isLateAt(nowMs), true);
   t.equal(ticks.takeSuspension(), false, 'a clock that does not know says nothing');
   t.end();
 });
