@@ -226,8 +226,8 @@ export const SERVER_OPTIONS: readonly OptionSpec[] = [
     default: true,
     doc:
       'Let a busy leader replicate immediately only to the followers of its last majority, and to the others ' +
-      'once per `timing.tickMs`. This saves messages and fsyncs; if a member of that majority stalls, requests ' +
-      'wait up to one tick longer. With false, and always in multi-region clusters, every follower receives ' +
+      'within `timing.heartbeatMs`. This saves messages and fsyncs; if a member of that majority stalls, requests ' +
+      'wait up to two ticks longer. With false, and always in multi-region clusters, every follower receives ' +
       'entries immediately.',
   },
   {

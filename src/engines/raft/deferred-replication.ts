@@ -5,8 +5,9 @@ import { membershipOf, type RaftState } from './state.js';
 
 /**
  * Deferred replication (option `raft.thrifty`): the leader sends immediately only to the followers that formed its last
- * quorum. The others get entries and heartbeats once per tick, which saves most of their fsyncs. If a quorum member
- * stalls, the others catch up on the next tick, answer first, and become the quorum.
+ * quorum. The other, **spare** followers get entries once per tick, and once per heartbeat interval while the leader is
+ * streaming, which saves most of their fsyncs. If a quorum member stalls for a whole tick, the spare followers catch up,
+ * answer first, and become the quorum.
  *
  * This only delays messages, as a network may, so no safety rule depends on it.
  */
@@ -18,8 +19,18 @@ function isThrifty({ options, tick, toAllUntilTick, transfer }: RaftState): bool
 /** True if new entries for this follower are deferred to a later tick. */
 export function defersEntries(state: RaftState, progress: Progress): boolean {
   if (state.isSaturated) return defersWhenSaturated(state, progress);
-  if (progress.inCommitQuorum || progress.entriesTick !== state.tick) return false;
-  return !hasClientWaiting(progress) && isThrifty(state);
+  if (progress.inCommitQuorum || hasClientWaiting(progress)) return false;
+  const { isStreaming, options, tick } = state;
+  // A follower whose clients watch changes asks for a commit index once per heartbeat interval.
+  const isWatched = tick - progress.expeditedTick <= 2 * options.heartbeatTicks;
+  return tick - progress.entriesTick < (isStreaming && !isWatched ? options.heartbeatTicks : 1) && isThrifty(state);
+}
+
+/** Leader: notes at a tick how far the log has grown, and whether the quorum has kept up. */
+export function tickDeferral(state: RaftState): void {
+  state.overdueIndex = state.tickedIndex;
+  state.tickedIndex = state.log.lastIndex;
+  state.isStreaming = state.tickedIndex > state.overdueIndex && state.commit >= state.overdueIndex && isThrifty(state);
 }
 
 function hasClientWaiting(progress: Progress): boolean {
@@ -45,11 +56,11 @@ function isServed({ log }: RaftState, progress: Progress | undefined): boolean {
 }
 
 /**
- * True if a saturated leader may skip the heartbeat that is due: every follower gets and acknowledges an append per
+ * True if a saturated or streaming leader may skip the heartbeat that is due: every follower acknowledges an append per
  * heartbeat interval, which resets its election timer and counts for check-quorum. Only heartbeats renew a lease.
  */
-export function appendsReplaceHeartbeat({ isSaturated, log, options, progress, tick }: RaftState): boolean {
-  if (!isSaturated || options.leaseReads || areSeveral(options.regions) || progress.size === 0) return false;
+export function appendsReplaceHeartbeat({ isSaturated, isStreaming, log, options, progress, tick }: RaftState): boolean {
+  if (!(isSaturated || isStreaming) || options.leaseReads || areSeveral(options.regions) || progress.size === 0) return false;
   for (const { activeTick, entriesTick, inflight, next, state } of progress.values()) {
     if (state !== 'replicate' || inflight.full || tick - activeTick > options.heartbeatTicks + 1) return false;
     if (tick - entriesTick >= options.heartbeatTicks && next > log.lastIndex) return false;
@@ -57,9 +68,15 @@ export function appendsReplaceHeartbeat({ isSaturated, log, options, progress, t
   return true;
 }
 
-/** True if the current heartbeat round skips this follower. */
+/** True if a round for reads skips this follower. A round that is due as the heartbeat skips none. */
 export function skipsRound(state: RaftState, progress: Progress): boolean {
-  return !progress.inRoundQuorum && progress.roundTick === state.tick && isThrifty(state);
+  return !progress.inRoundQuorum && state.heartbeatElapsed < state.options.heartbeatTicks && isThrifty(state);
+}
+
+/** True if a round that skipped followers has stayed unconfirmed for a whole tick. */
+export function isRoundOverdue({ reads, tick }: RaftState): boolean {
+  const round = reads.rounds.at(-1);
+  return round?.isPartial === true && tick - round.sentTick > 1;
 }
 
 /** Suspends deferral for a heartbeat interval: a client waits for more than a quorum, and probably will again. */

@@ -36,8 +36,8 @@ export class Progress extends LogProgress<'snapshot'> {
   inRoundQuorum = true;
   /** Tick at which the follower was last sent the log up to its end. */
   entriesTick = -1;
-  /** Tick at which the follower was last sent a heartbeat. */
-  roundTick = -1;
+  /** Tick at which the follower last asked for a commit index on behalf of its clients. */
+  expeditedTick = Number.NEGATIVE_INFINITY;
 
   noteReceived(tick: number): void {
     this.activeTick = tick;

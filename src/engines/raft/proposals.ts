@@ -86,5 +86,7 @@ function appendForwarded(
 /** A client of `peer` waits for the last entry, so its commit index must not wait for the next heartbeat. */
 export function expedite(state: RaftState, peer: ReplicaId): void {
   const progress = state.progress.get(peer);
-  if (progress !== undefined) progress.commitToSend = state.log.lastIndex;
+  if (progress === undefined) return;
+  progress.commitToSend = state.log.lastIndex;
+  progress.expeditedTick = state.tick;
 }

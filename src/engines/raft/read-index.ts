@@ -63,7 +63,7 @@ export function hasReadsToFlush(state: RaftState): boolean {
 /** Batches the waiting reads into one heartbeat round, or one request to the leader. Called once per drain. */
 export function flushReads(state: RaftState): void {
   if (!hasReadsToFlush(state)) return;
-  if (state.role === 'leader') startRound(state);
+  if (state.role === 'leader') startRound(state, false);
   else sendRequest(state);
 }
 
@@ -72,7 +72,7 @@ export function flushReads(state: RaftState): void {
  * other leader committed anything before the round began, so its reads may be served at the commit index of that
  * moment. Until the term's first commit that index may be stale, and reads wait (rules L1, L8).
  */
-export function startRound(state: RaftState): void {
+export function startRound(state: RaftState, isToAll: boolean): void {
   const { reads } = state;
   assert(state.role === 'leader', 'only a leader starts a round');
   const ready = termStartCommitted(state);
@@ -82,11 +82,10 @@ export function startRound(state: RaftState): void {
   const quiesce = offersQuiescence(state);
   let isPartial = false;
   for (const progress of state.progress.values()) {
-    if (skipsRound(state, progress)) {
+    if (!isToAll && skipsRound(state, progress)) {
       isPartial = true;
       continue;
     }
-    progress.roundTick = state.tick;
     const commit = acknowledgedCommit(state, progress); // Rule C3: never beyond the follower's match index.
     const { self: from, term } = state;
     send(state, { type: 'heartbeat', from, to: progress.peer, term, commit, readRound: round, quiesce });
@@ -94,7 +93,7 @@ export function startRound(state: RaftState): void {
   }
   reads.rounds.push({ round, sentTick: state.tick, index: state.commit, reads: ready ? reads.waiting : [], isPartial });
   if (ready) reads.waiting = [];
-  state.heartbeatElapsed = 0;
+  if (!isPartial) state.heartbeatElapsed = 0;
   confirmRounds(state);
   if (quiesce) quiesceIfAgreed(state); // A group without followers quiesces at once.
 }
@@ -128,6 +127,7 @@ function quiesceIfAgreed(state: RaftState): void {
 
 function confirmRounds(state: RaftState): void {
   const { reads } = state;
+  if (reads.rounds.length === 0) return;
   const confirmed = reachedByMajority(membershipOf(state), (voter) =>
     voter === state.self ? reads.lastRound : (state.progress.get(voter)?.ackedRound ?? 0),
   );

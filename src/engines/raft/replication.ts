@@ -27,9 +27,10 @@ export function replicate(state: RaftState): void {
   for (const progress of state.progress.values()) if (isOwed(state, progress)) replicateTo(state, progress);
 }
 
-/** False for a follower that has been sent all entries, and the commit index that it waits for. */
-function isOwed({ log }: RaftState, { commitSent, commitToSend, next, wantsEmpty }: Progress): boolean {
-  return next <= log.lastIndex || wantsEmpty || commitSent < commitToSend;
+/** False for a follower that has been sent the commit index that it waits for, and all entries that are not deferred. */
+function isOwed(state: RaftState, progress: Progress): boolean {
+  if (progress.wantsEmpty || progress.commitSent < progress.commitToSend) return true;
+  return progress.next <= state.log.lastIndex && (progress.state !== 'replicate' || !defersEntries(state, progress));
 }
 
 /** True when `replicate` would send something. */

@@ -181,6 +181,8 @@ export interface RaftState {
   tickedIndex: LogIndex;
   /** Leader: the last log index one tick earlier. A saturated leader defers no entries until that is committed. */
   overdueIndex: LogIndex;
+  /** Leader: true if the log grew during the last tick, and no entry is overdue (deferred-replication.ts). */
+  isStreaming: boolean;
   readonly reads: ReadState;
   readonly forwards: ForwardState;
   readonly quiescence: Quiescence;
@@ -257,6 +259,7 @@ export function createState(options: RaftOptions): RaftState {
     isSaturated: false,
     tickedIndex: ZERO,
     overdueIndex: ZERO,
+    isStreaming: false,
     reads: createReadState(prng.uint32()),
     forwards: { pending: new Map(), nextId: firstRequestId(prng.uint32()), seenTerm: ZERO, seen: new Map() },
     quiescence: { active: false, eventTick: 0, fromRound: 1 },

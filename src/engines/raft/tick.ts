@@ -1,5 +1,5 @@
 import { completeChange } from './change.js';
-import { appendsReplaceHeartbeat } from './deferred-replication.js';
+import { appendsReplaceHeartbeat, isRoundOverdue, tickDeferral } from './deferred-replication.js';
 import { mayCampaign, preCampaign } from './election.js';
 import { tickForwards } from './forwards.js';
 import { delaysCampaign } from './lease-promise.js';
@@ -25,7 +25,7 @@ export function onTick(state: RaftState): void {
     state.log,
     state.commit,
     state.tick,
-    state.isSaturated ? electionTicks[1] : heartbeatTicks,
+    state.isSaturated || (state.role === 'leader' && state.isStreaming) ? electionTicks[1] : heartbeatTicks,
   );
 }
 
@@ -48,6 +48,7 @@ export function awaitsAnswers(state: RaftState): boolean {
   if (reads.count > 0 || forwards.pending.size > 0) return true;
   if (state.role !== 'leader') return false;
   if (commit < log.lastIndex || reads.rounds.at(-1)?.isPartial === true) return true;
+  if (state.isStreaming && state.heartbeatElapsed >= state.options.heartbeatTicks) return true;
   for (const { next, state: phase } of state.progress.values())
     if (phase === 'replicate' && next <= log.lastIndex) return true;
   return false;
@@ -63,13 +64,10 @@ function tickLeader(state: RaftState): void {
   tickTransfer(state);
   completeChange(state);
   if (!leads(state)) return; // Rule M7: a removed leader has just stepped down.
-  state.overdueIndex = state.tickedIndex;
-  state.tickedIndex = state.log.lastIndex;
+  tickDeferral(state);
   state.heartbeatElapsed++;
-  // An unconfirmed round that skipped followers is followed by a full one, which they can confirm.
-  const lacksAnswers = state.reads.rounds.at(-1)?.isPartial === true;
   const isDue = state.heartbeatElapsed >= state.options.heartbeatTicks && !appendsReplaceHeartbeat(state);
-  if (lacksAnswers || isDue) startRound(state);
+  if (isDue || isRoundOverdue(state)) startRound(state, true);
 }
 
 function leads({ role }: RaftState): boolean {

@@ -70,6 +70,10 @@ export class AppliedChanges implements ChangeFeed {
     };
   }
 
+  get hasListeners(): boolean {
+    return this.#listeners.size > 0;
+  }
+
   /** True if a listener wants each change as soon as it is committed. */
   get isUrgent(): boolean {
     return this.#urgentListeners > 0 || this.keys.isObserved;

@@ -77,6 +77,7 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
   readonly #lostHistory: LostHistoryWatch;
   /** The saturation that the engine was last told of. */
   #isSaturated = false;
+  #isCommitWanted = false;
   /** The persists in flight, and those of them that a replaced engine has issued, which complete first. */
   #persists = 0;
   #formerPersists = 0;
@@ -277,6 +278,7 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
   }
 
   protected override onTicked(): void {
+    this.#isCommitWanted = this.feed.hasListeners;
     const isSaturated = this.#options.pacer?.isSaturated === true;
     if (isSaturated !== this.#isSaturated) this.#raft.step({ type: 'saturated', isSaturated });
     this.#isSaturated = isSaturated;
@@ -372,11 +374,15 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
     this.step({ type: 'unreachable', peer, directoryReplaced: true });
   }
 
-  /** While clients wait for changes at a follower, its acknowledgements ask for a commit notice. */
+  /**
+   * While clients wait for changes at a follower, its acknowledgements ask for a commit notice. For listeners that are not
+   * urgent, only the first one after a tick asks, so that the leader defers no entry for longer than a tick.
+   */
   override drain(): MemberOutput | null {
     const output = super.drain();
     if (output !== null && output.persist !== null) this.#persists++;
-    if (output === null || !this.feed.isUrgent) return output;
+    if (output === null || output.afterPersist.length === 0 || !(this.#isCommitWanted || this.feed.isUrgent)) return output;
+    this.#isCommitWanted = false;
     const afterPersist = output.afterPersist.map((message) =>
       message.type === 'appendResponse' ? { ...message, wantsCommit: true } : message,
     );

@@ -87,7 +87,7 @@ t.test('when the follower of the quorum stalls, a write waits for two ticks', as
 t.test('all followers are served while a client waits for all, and once saturation ends', async (t) => {
   for (const event of [{ type: 'sendToAll' }, { type: 'saturated', isSaturated: false }] as const) {
     const network = saturated();
-    network.run(1);
+    network.run(2);
     network.step('a', event);
     network.propose('a');
     t.strictSame(sent(network), ['ab appendRequest', 'ac appendRequest']);

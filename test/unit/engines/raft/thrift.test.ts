@@ -19,7 +19,7 @@ function receivers({ wire }: Network): readonly string[] {
   return wire.map(({ to }) => to);
 }
 
-t.test('a follower outside of the quorum gets the entries of a tick in one append', (t) => {
+t.test('a follower outside of the quorum gets the entries of a burst in one append', (t) => {
   const network = busy();
   const before = network.raft('a').commitIndex;
   for (let count = 0; count < 3; count++) {
@@ -29,16 +29,55 @@ t.test('a follower outside of the quorum gets the entries of a tick in one appen
   }
   t.equal(network.raft('a').commitIndex, before + 3);
   network.tick('a');
+  network.tick('a');
   t.hasStrict(network.wire, [{ type: 'appendRequest', to: 'c', entries: arrayWith({ length: 3 }) }]);
   t.end();
 });
 
-t.test('the first entry and the first round of a tick go to all', (t) => {
+t.test('the first entry after a pause goes to all', (t) => {
   const network = busy();
-  network.tick('a');
+  network.run(2);
   network.propose('a');
-  network.read('a');
-  t.strictSame(receivers(network), ['b', 'c', 'b', 'c']);
+  t.strictSame(receivers(network), ['b', 'c']);
+  t.end();
+});
+
+/** Makes one request in each of 20 ticks, and returns the types of the messages that `c` gets. */
+function stream(network: Network, request: 'propose' | 'read', atTick = (): void => undefined): readonly string[] {
+  const types: string[] = [];
+  for (let step = 0; step < 40; step++) {
+    if (step % 2 > 0) network[request]('a');
+    else {
+      network.tick('a');
+      atTick();
+    }
+    types.push(...network.wire.filter(({ to }) => to === 'c').map(({ type }) => type));
+    network.settle();
+  }
+  return types;
+}
+
+t.test('a stream of requests costs a spare follower one message per heartbeat interval', (t) => {
+  t.strictSame(stream(busy(), 'propose'), Array(4).fill('appendRequest'));
+  t.strictSame(stream(busy(), 'read'), Array(4).fill('heartbeat'));
+  t.end();
+});
+
+t.test('two ticks after a stream, all followers know the last commit', (t) => {
+  const network = busy();
+  stream(network, 'propose');
+  network.run(2);
+  for (const id of ['b', 'c']) t.equal(network.raft(id).commitIndex, network.raft('a').lastIndex, id);
+  t.end();
+});
+
+t.test('a spare follower with watchers gets an append at every tick', (t) => {
+  const network = busy();
+  let ticks = 0;
+  const ask = (): void => {
+    if (ticks++ % 5 === 0) network.step('a', { type: 'expedite', peer: 'c' as ReplicaId });
+  };
+  t.equal(stream(network, 'propose', ask).length, 20);
   t.end();
 });
 
@@ -50,14 +89,14 @@ t.test('without the option everything goes to all', (t) => {
   t.end();
 });
 
-t.test('when the follower of the quorum stalls, one write waits for one tick', (t) => {
+t.test('when the follower of the quorum stalls, one write waits for at most two ticks', (t) => {
   const network = busy();
   const leader = network.raft('a');
   network.isolate('b');
   network.propose('a');
   network.settle();
   t.equal(leader.commitIndex, leader.lastIndex - 1);
-  network.run(1);
+  network.run(2);
   t.equal(leader.commitIndex, leader.lastIndex);
   network.propose('a');
   network.settle();
@@ -72,7 +111,7 @@ t.test('the same for reads', (t) => {
   network.read('a');
   network.settle();
   t.equal(readsAsked.size, 1);
-  network.run(1);
+  network.run(2);
   t.equal(readsAsked.size, 0);
   network.read('a');
   network.settle();
