@@ -27,8 +27,6 @@ const RECLAIM_SHARE = 1 / 4;
 
 /** Room above this size is not counted: no request is that large. */
 const AMPLE_BYTES = 1024 * MIB;
-/** The growth of the memtables after which ample room is computed anew before the next check. */
-const AMPLE_STEP_BYTES = MIB;
 
 /** The bytes that a disk has for each kind of request. */
 export interface Room {
@@ -97,8 +95,6 @@ export class DiskSpace {
   /** The resource that the disk lacks besides bytes, with its limit; null if there is none. */
   #lack: readonly [left: string, limit: string] | null = null;
   #unflushedBytes = 0;
-  /** `#unflushedBytes` when the room was last computed. */
-  #updatedBytes = 0;
   /** The part of `#unflushedBytes` that is being written, and `#freeWithoutLogBytes` before that began. */
   #flushing = { bytes: 0, freeBeforeBytes: 0 };
   #isStarted = false;
@@ -148,13 +144,10 @@ export class DiskSpace {
     return reserveBytesOf(this.#left?.totalBytes ?? 0);
   }
 
-  /**
-   * Accounts for a change of the bytes that a flush of all memtables writes. `isUrgent` tells that some replica is short of
-   * room, so that every change matters.
-   */
-  addUnflushed(bytes: number, isUrgent = true): void {
+  /** Accounts for a change of the bytes that a flush of all memtables writes. */
+  addUnflushed(bytes: number): void {
     this.#unflushedBytes += bytes;
-    if (isUrgent || this.#unflushedBytes - this.#updatedBytes >= AMPLE_STEP_BYTES) this.#update();
+    this.#update();
   }
 
   /**
@@ -231,7 +224,6 @@ export class DiskSpace {
   }
 
   #update(): void {
-    this.#updatedBytes = this.#unflushedBytes;
     const accepted = this.#acceptedNow();
     const hasChanged = accepted !== this.#accepted;
     this.#accepted = accepted;

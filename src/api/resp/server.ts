@@ -1,6 +1,7 @@
 import { createServer, type AddressInfo, type Server } from 'node:net';
 import { createServer as createSecureServer } from 'node:tls';
 import { drainAcceptQueue } from '../../base/accept-drain.js';
+import { readDirectly } from '../../base/direct-reads.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { silentLogger } from '../../base/logger.js';
 import { sizeReadsFor } from '../../commands/reply-limit.js';
@@ -39,7 +40,7 @@ class RespListener implements RespServer {
     const settings = { allowHalfOpen: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_SECONDS * 1000 };
     const { tls = null } = options;
     if (tls === null) {
-      this.#server = createServer(settings, (socket) => service.accept(socket.setNoDelay(true)));
+      this.#server = createServer(settings, (socket) => service.accept(readDirectly(socket).setNoDelay(true)));
       this.#arrivals = null;
     } else {
       const server = createSecureServer({ ...settings, ...serverOptions(tls) });

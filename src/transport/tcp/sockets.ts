@@ -1,6 +1,7 @@
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { drainAcceptQueue } from '../../base/accept-drain.js';
 import { assert } from '../../base/assert.js';
+import { readDirectly } from '../../base/direct-reads.js';
 import { KvorumError } from '../../base/errors/error.js';
 import type { TcpAddress } from './options.js';
 import type { ByteStream, Listener, ListenerHandlers, StreamHandlers, StreamNetwork } from './streams.js';
@@ -52,7 +53,7 @@ export class SocketStream implements ByteStream {
 
   /** Wraps a socket. `connected` is the event after which a dialled socket is writable. */
   constructor(socket: Socket, connected = 'connect') {
-    this.#socket = socket;
+    this.#socket = readDirectly(socket);
     this.#connected = connected;
   }
 
