@@ -85,7 +85,8 @@ export function bodyCrcOf(buffer: Uint8Array, start: number): number {
   return readUint32(buffer, start + 8);
 }
 
-function readUint32(buffer: Uint8Array, at: number): number {
+/** Reads 32 bits, little endian. The caller has checked the bounds. */
+export function readUint32(buffer: Uint8Array, at: number): number {
   return (
     ((buffer[at] as number) |
       ((buffer[at + 1] as number) << 8) |
@@ -95,7 +96,8 @@ function readUint32(buffer: Uint8Array, at: number): number {
   );
 }
 
-function writeUint32(buffer: Uint8Array, at: number, value: number): void {
+/** Writes the low 32 bits of `value`, little endian. The caller has checked the bounds. */
+export function writeUint32(buffer: Uint8Array, at: number, value: number): void {
   buffer[at] = value;
   buffer[at + 1] = value >>> 8;
   buffer[at + 2] = value >>> 16;

@@ -7,23 +7,21 @@ import type { EngineMessage } from '../engines/messages.js';
 import { isFrequent, MESSAGE_FIELDS, type FrequentMessage, type WireEnvelope } from './envelope.js';
 import { FrameWriter, standalone, type MessageSize } from './frame-writer.js';
 import { frequentSize, writeFrequent } from './frequent-encode.js';
-import { groupIdBytes, writeGroupId } from './group-ids.js';
+import { groupField } from './group-ids.js';
 import { messageType, type Messages } from './protobuf.js';
 import {
   FRAME_BODY_BYTES_MAX,
   FRAME_BODY_BYTES_TARGET,
   FRAME_ENTRIES_MAX,
   FRAME_HEADER_BYTES,
-  GROUP_ID_BYTES_MAX,
 } from './protocol.js';
 import { encodeRare } from './rare-messages.js';
 import { WireError } from './wire-error.js';
 
 export { INLINE_PAYLOAD_BYTES } from './frame-writer.js';
 
-/** Tags of fields 1 of PeerFrame and of Envelope, both length-delimited. */
+/** The tag of field 1 of PeerFrame, which is length-delimited. */
 const ENVELOPE_TAG = (1 << 3) | 2;
-const GROUP_TAG = (1 << 3) | 2;
 
 /** The buffers to write to the socket, in order. Payloads are the caller's own buffers and must never change. */
 export interface EncodedFrames {
@@ -32,34 +30,38 @@ export interface EncodedFrames {
   readonly frames: number;
 }
 
-function envelopeBodyBytes(groupLength: number, messageTag: number, messageLength: number): number {
-  const groupBytes = 1 + varintSize(groupLength) + groupLength;
-  return groupBytes + varintSize(messageTag) + varintSize(messageLength) + messageLength;
+/** An envelope with the sizes that the lengths on the wire need. */
+interface Part {
+  readonly message: EngineMessage;
+  readonly group: Uint8Array;
+  readonly tag: number;
+  /** The size of the message, plus its bytes if protobufjs had to encode it to measure it. */
+  readonly size: MessageSize & { readonly encoded?: Uint8Array };
+  readonly bodyBytes: number;
+  /** `bodyBytes` plus the envelope's tag and length. */
+  readonly bytes: number;
 }
 
-function tagOf(message: EngineMessage): number {
-  return (MESSAGE_FIELDS[message.type] << 3) | 2;
-}
-
-/** The size of a message, plus its bytes if protobufjs had to encode it to measure it. */
-interface Part extends MessageSize {
-  readonly encoded?: Uint8Array;
-}
-
-function measure(message: EngineMessage): Part {
+function measure(message: EngineMessage): Part['size'] {
   if (isFrequent(message)) return frequentSize(message);
   const { bytes: encoded, elements } = encodeRare(message);
   return { bytes: encoded.length, standalone: standalone(encoded), elements, encoded };
 }
 
-/** The encoded size of an envelope, by which send queues are bounded. */
-export function envelopeBytes(envelope: WireEnvelope): number {
-  const { group, message } = envelope;
-  const body = envelopeBodyBytes(groupIdBytes(group), tagOf(message), measure(message).bytes);
-  return 1 + varintSize(body) + body;
+function partOf({ group: id, message }: WireEnvelope): Part {
+  const group = groupField(id);
+  const tag = (MESSAGE_FIELDS[message.type] << 3) | 2;
+  const size = measure(message);
+  const bodyBytes = group.length + varintSize(tag) + varintSize(size.bytes) + size.bytes;
+  return { message, group, tag, size, bodyBytes, bytes: 1 + varintSize(bodyBytes) + bodyBytes };
 }
 
-/** One frame's worth of envelopes: [from, to) of the list, with the sizes that the lengths on the wire need. */
+/** The encoded size of an envelope, by which send queues are bounded. */
+export function envelopeBytes(envelope: WireEnvelope): number {
+  return partOf(envelope).bytes;
+}
+
+/** One frame's worth of envelopes: [from, to) of the list. */
 interface FramePlan {
   readonly to: number;
   readonly bodyBytes: number;
@@ -74,12 +76,8 @@ function plan(envelopes: readonly WireEnvelope[], from: number): FramePlan {
   const parts: Part[] = [];
   let to = from;
   for (; to < envelopes.length && to - from < LIMITS.frameEnvelopes; to++) {
-    const { group, message } = assertDefined(envelopes[to], 'the list has no holes');
-    const groupLength = groupIdBytes(group);
-    assert(groupLength > 0 && groupLength <= GROUP_ID_BYTES_MAX, 'a group id has 1 to 512 bytes');
-    const size = measure(message);
-    const body = envelopeBodyBytes(groupLength, tagOf(message), size.bytes);
-    const bytes = 1 + varintSize(body) + body;
+    const part = partOf(assertDefined(envelopes[to], 'the list has no holes'));
+    const { bytes, message, size } = part;
     if (bytes > FRAME_BODY_BYTES_MAX) throw new WireError('frame_too_large', `${message.type} of ${bytes} bytes`);
     if (size.elements > FRAME_ENTRIES_MAX) throw new WireError('too_many_elements', `${message.type} is too long`);
     entries += size.elements;
@@ -87,27 +85,20 @@ function plan(envelopes: readonly WireEnvelope[], from: number): FramePlan {
     if (full && to > from) break;
     bodyBytes += bytes;
     standaloneTotal += size.standalone;
-    parts.push(size);
+    parts.push(part);
   }
   return { to, bodyBytes, standaloneBytes: standaloneTotal, parts };
 }
 
-/** Encodes envelopes [from, plan.to) as one frame. */
-function writeFrame(envelopes: readonly WireEnvelope[], from: number, frame: FramePlan): readonly Uint8Array[] {
+function writeFrame(frame: FramePlan): readonly Uint8Array[] {
   const writer = new FrameWriter(FRAME_HEADER_BYTES + frame.bodyBytes - frame.standaloneBytes);
-  for (let at = from; at < frame.to; at++) {
-    const { group, message } = assertDefined(envelopes[at], 'the list has no holes');
-    const tag = tagOf(message);
-    const { bytes, encoded } = assertDefined(frame.parts[at - from], 'every planned message has a size');
-    const groupLength = groupIdBytes(group);
+  for (const { bodyBytes, group, message, size, tag } of frame.parts) {
     writer.meta[writer.at++] = ENVELOPE_TAG;
-    writer.varint(envelopeBodyBytes(groupLength, tag, bytes));
-    writer.meta[writer.at++] = GROUP_TAG;
-    writer.varint(groupLength);
-    writeGroupId(writer, group, groupLength);
+    writer.varint(bodyBytes);
+    writer.bytes(group);
     writer.varint(tag);
-    writer.varint(bytes);
-    if (encoded !== undefined) writer.bytes(encoded);
+    writer.varint(size.bytes);
+    if (size.encoded !== undefined) writer.bytes(size.encoded);
     else writeFrequent(writer, message as FrequentMessage);
   }
   writer.flush();
@@ -119,8 +110,8 @@ function writeFrame(envelopes: readonly WireEnvelope[], from: number, frame: Fra
 /** Fills in the header, which is the first 12 bytes of the first buffer. */
 function finishFrame(buffers: readonly Uint8Array[], head: Buffer, bodyBytes: number): void {
   let crc = 0;
-  for (const [at, buffer] of buffers.entries()) {
-    crc = crc32(at === 0 ? buffer.subarray(FRAME_HEADER_BYTES) : buffer, crc);
+  for (const buffer of buffers) {
+    crc = crc32(buffer === buffers[0] ? buffer.subarray(FRAME_HEADER_BYTES) : buffer, crc);
   }
   writeFrameHeader(head, 0, bodyBytes, crc);
 }
@@ -137,7 +128,7 @@ export function encodeFrames(envelopes: readonly WireEnvelope[]): EncodedFrames 
   let frames = 0;
   for (let from = 0; from < envelopes.length; frames++) {
     const frame = plan(envelopes, from);
-    for (const buffer of writeFrame(envelopes, from, frame)) buffers.push(buffer);
+    for (const buffer of writeFrame(frame)) buffers.push(buffer);
     bytes += FRAME_HEADER_BYTES + frame.bodyBytes;
     from = frame.to;
   }

@@ -1,5 +1,5 @@
 import type { GroupId } from '../base/brand.js';
-import { PEER_CAPABILITY, RELEASE_0_2, versionSupports } from '../base/releases.js';
+import { PEER_CAPABILITY, PROTOCOL_VERSIONS, RELEASE_0_2, versionSupports } from '../base/releases.js';
 import type { Entry, EntryKind } from '../engines/entry.js';
 import { isReadRoundMessage, isRelayed, type EngineMessage } from '../engines/messages.js';
 import type { ForwardProposalResponse } from '../engines/raft/messages.js';
@@ -70,6 +70,7 @@ const FORWARDING_FIELD_FIRST = 34;
 
 /** True when a peer that speaks `version` understands the message: an unknown one would cost the connection. */
 export function isSupportedIn(version: number, { message }: WireEnvelope): boolean {
+  if (version >= PROTOCOL_VERSIONS.max) return true;
   if (!versionSupports(version, PEER_CAPABILITY.drains) && message.type === 'drain') return false;
   if (
     !versionSupports(version, PEER_CAPABILITY.sizeReports) &&

@@ -279,8 +279,9 @@ class Measure implements Fields {
   elements = 0;
 
   number(field: number, value: number | boolean): void {
+    if (value === 0 || value === false) return;
     const bytes = numberBytes(Number(value));
-    this.bytes += bytes > 0 && field >= TWO_BYTE_TAGS ? bytes + 1 : bytes;
+    this.bytes += field >= TWO_BYTE_TAGS ? bytes + 1 : bytes;
   }
 
   text(_field: number, text: string): void {

@@ -1,4 +1,5 @@
 import { crc32 } from 'node:zlib';
+import { readUint32, writeUint32 } from '../../../native-like/frame-scan/index.js';
 import { assert } from '../../base/assert.js';
 import { RELEASE_0_1, RELEASE_0_2 } from '../../base/releases.js';
 
@@ -47,46 +48,47 @@ export function writeRecordHeader(
     fields.length >= 0 && fields.length <= RECORD_BYTES_MAX,
     () => `a record has at most ${RECORD_BYTES_MAX} bytes`,
   );
+  assert(at + RECORD_HEADER_BYTES <= target.length, 'the header fits its buffer');
   assert(fields.durableSeq < fields.seq, 'a record is not durable before it is written');
-  target.writeUInt32LE(RECORD_MAGIC, at);
-  target.writeUInt32LE(fields.length, at + 4);
+  writeUint32(target, at, RECORD_MAGIC);
+  writeUint32(target, at + 4, fields.length);
   writeUInt53LE(target, fields.seq, at + 8);
   writeUInt53LE(target, fields.durableSeq, at + 16);
   const headerCrc = crc32(target.subarray(at, at + CHECKED_HEADER_BYTES), salt);
-  target.writeUInt32LE(headerCrc, at + 24);
+  writeUint32(target, at + 24, headerCrc);
   return headerCrc;
 }
 
 export function writePayloadCrc(target: Buffer, at: number, payloadCrc: number): void {
-  target.writeUInt32LE(payloadCrc, at + 28);
+  writeUint32(target, at + 28, payloadCrc);
 }
 
 /** Parses the record header at `at`, or returns why it is invalid. Does not check the payload. */
 export function readRecordHeader(bytes: Buffer, at: number, salt: number): RecordHeader | string {
   if (at + RECORD_HEADER_BYTES > bytes.length) return 'the header is cut short';
-  if (bytes.readUInt32LE(at) !== RECORD_MAGIC) return 'no record begins here';
+  if (readUint32(bytes, at) !== RECORD_MAGIC) return 'no record begins here';
   const headerCrc = crc32(bytes.subarray(at, at + CHECKED_HEADER_BYTES), salt);
-  if (headerCrc !== bytes.readUInt32LE(at + 24)) return 'the header checksum is wrong';
+  if (headerCrc !== readUint32(bytes, at + 24)) return 'the header checksum is wrong';
   const seq = readUInt53LE(bytes, at + 8);
   const durableSeq = readUInt53LE(bytes, at + 16);
   if (seq === null || durableSeq === null) return 'a sequence number is out of range';
   return {
-    length: bytes.readUInt32LE(at + 4),
+    length: readUint32(bytes, at + 4),
     seq,
     durableSeq,
     headerCrc,
-    payloadCrc: bytes.readUInt32LE(at + 28),
+    payloadCrc: readUint32(bytes, at + 28),
   };
 }
 
 function writeUInt53LE(target: Buffer, value: number, at: number): void {
   assert(Number.isSafeInteger(value) && value >= 0, 'sequence numbers are safe integers');
-  target.writeUInt32LE(value % WORD, at);
-  target.writeUInt32LE(Math.floor(value / WORD), at + 4);
+  writeUint32(target, at, value % WORD);
+  writeUint32(target, at + 4, Math.floor(value / WORD));
 }
 
 function readUInt53LE(bytes: Buffer, at: number): number | null {
-  const value = bytes.readUInt32LE(at + 4) * WORD + bytes.readUInt32LE(at);
+  const value = readUint32(bytes, at + 4) * WORD + readUint32(bytes, at);
   return Number.isSafeInteger(value) ? value : null;
 }
 

@@ -171,7 +171,7 @@ export class UnitEncoder {
     const recordLength = groupField.length + 1 + varintSize(entryLength) + entryLength;
     this.#reserve(32 + recordLength - payload.length);
     this.#tagged(TAG.unitRecords, recordLength);
-    this.#length += groupField.copy(this.#staging, this.#length);
+    this.#copy(groupField);
     this.#tagged(TAG.recordEntry, entryLength);
     this.#tagged(TAG.entryIndex, entry.index);
     this.#tagged(TAG.entryTerm, entry.term);
