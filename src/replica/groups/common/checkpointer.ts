@@ -74,6 +74,12 @@ const RECLAIM_MS = 15_000;
 const CHEAP_RECLAIM = { waitMs: 5000, changesMax: 1000 } as const;
 const RECLAIM_STATE_BYTES_MIN = 1024 * 1024;
 
+/**
+ * The growth of the memtables after which the thresholds are compared again before the next tick: `bytesMax`, or a share of
+ * a small `checkpointBytes`. A lone small write then pays only for two counters.
+ */
+const REPORT_STEP = { bytesMax: 16 * 1024, share: 1 / 16 } as const;
+
 /** The pause between attempts to write a checkpoint on a full disk. */
 const FULL_PAUSE_MS = 10_000;
 
@@ -154,8 +160,12 @@ export class Checkpointer implements Flushable {
   /** The memtables' size when they were last measured, with which all thresholds are compared. */
   #changes = 0;
   #valueBytes = 0;
-  /** False once an entry, a freeze or the lock may have changed what `#report` would find. */
+  /** `#unflushedBytes` at the last report, plus the step. */
+  #reportAtBytes = 0;
+  /** False once the growth of the memtables, a freeze or the lock calls for a report. */
   #isReported = false;
+  /** True if `startIfDue` has seen the last report. */
+  #isCompared = false;
   #locked = false;
   /** True while the holder of the lock writes a checkpoint, or waits for its turn to. */
   #isWriting = false;
@@ -205,7 +215,9 @@ export class Checkpointer implements Flushable {
   /** Records that the log is applied up to `position`, whose entry has `bytes`. */
   onApplied(position: LogPosition, bytes: number): void {
     this.#retention.onApplied(position, bytes);
-    this.#isReported = false;
+    if (!this.#isReported) return;
+    this.#takeSize();
+    this.#isReported = this.#unflushedBytes < this.#reportAtBytes;
   }
 
   /** Resets the counters after a snapshot, which is already on disk, has replaced the applied state. */
@@ -261,9 +273,10 @@ export class Checkpointer implements Flushable {
   /** True while the member must take no new writes, from clients or from peers: its backpressure. */
   get isStalled(): boolean {
     if (!this.#isReported) this.#takeSize();
-    const count = this.#isHeld ? STALL_MEMTABLES_WHILE_HELD : STALL_MEMTABLES;
+    const isHeld = this.#isHeld;
+    const count = isHeld ? STALL_MEMTABLES_WHILE_HELD : STALL_MEMTABLES;
     if (this.#fills(count, Math.max(this.#dueBytes, STALL_BYTES_MIN), STALL_CHANGES)) return true;
-    if (this.#options.member.memtables?.isExhausted(this.#isHeld) !== true) return false;
+    if (this.#options.member.memtables?.isExhausted(isHeld) !== true) return false;
     return this.#unflushedBytes >= SMALL_GROUP_BYTES || this.#isMemoryFull;
   }
 
@@ -281,9 +294,15 @@ export class Checkpointer implements Flushable {
     return this.#isMemoryFull;
   }
 
+  /** Like `startIfDue`, for a member whose memtables grow only by the entries that `onApplied` reports. */
+  startIfGrown(): void {
+    if (!this.#isReported || !this.#isCompared) this.startIfDue();
+  }
+
   /** Starts the checkpoints that this group or the replica's budget needs. Called after entries were applied. */
   startIfDue(): void {
     this.#report();
+    this.#isCompared = true;
     if (this.due) this.start();
     this.#options.member.memtables?.enforce();
     const { isStalled } = this;
@@ -301,11 +320,16 @@ export class Checkpointer implements Flushable {
   #report(): void {
     this.#takeSize();
     this.#isReported = true;
+    this.#isCompared = false;
     const bytes = this.#isClosed ? 0 : this.#unflushedBytes;
     this.#options.member.memtables?.set(this, bytes, this.#options.kv().heapBytes, this.#isHeld);
-    const { disks } = this.#options.member;
+    const { checkpointBytes, disks } = this.#options.member;
+    const stepBytes = disks?.areAmple === false ? 0 : Math.min(REPORT_STEP.bytesMax, checkpointBytes * REPORT_STEP.share);
+    // The step ends where a checkpoint falls due by the size of the log, which `bytes` includes.
+    const logBytes = this.#retention.bytesApplied - this.#bytesAtCheckpoint;
+    this.#reportAtBytes = bytes + Math.min(stepBytes, checkpointBytes - logBytes);
     const change = disks === undefined ? 0 : this.#takeFlushChange();
-    if (change !== 0) disks?.space.addUnflushed(change, !disks.areAmple);
+    if (change !== 0) disks?.space.addUnflushed(change);
   }
 
   #takeFlushChange(): number {

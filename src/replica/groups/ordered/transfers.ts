@@ -177,6 +177,10 @@ export class Transfers<Extra extends object> extends StateTransfers {
     return kind === 'commands' && !isTimeBatch(payload) && this.checkpointer.mustWaitForFlush();
   }
 
+  override checkpointIfDue(): void {
+    this.checkpointer.startIfGrown();
+  }
+
   onApplied(entry: Entry): void {
     const { index, term } = entry;
     const log = this.#options.member.group;
