@@ -9,9 +9,9 @@ export interface Clock {
   wallMs(): number;
   /**
    * Total time that the machine was suspended, which `monotonicMs` does not count. Absent on platforms that cannot
-   * tell; accurate to a few milliseconds.
+   * tell; accurate to a few milliseconds. A caller that has just read `monotonicMs` may pass it, to save a reading.
    */
-  asleepMs?(): number;
+  asleepMs?(nowMs?: number): number;
   /** The real time since an arbitrary start, on a clock whose `monotonicMs` omits more than `asleepMs` reports. */
   readonly elapsedMs?: () => number;
   /** The processor time that this process has used. Reading it takes a system call. */
@@ -52,12 +52,11 @@ function readAsleepMs(): number {
  * Measures suspended time on Linux as CLOCK_BOOTTIME minus the monotonic clock. Reading the uptime opens a file, too
  * costly for every tick of an idle replica, so the cheap wall clock decides when to read it.
  */
-function createAsleepMs(): () => number {
+function createAsleepMs(): (nowMs?: number) => number {
   let asleepMs = 0;
   let readMs = Number.NEGATIVE_INFINITY;
   let aheadMs = 0;
-  return () => {
-    const nowMs = performance.now();
+  return (nowMs = performance.now()) => {
     const wallAheadMs = Date.now() - nowMs;
     if (nowMs - readMs >= READ_EVERY_MS || Math.abs(wallAheadMs - aheadMs) >= JUMP_MS) {
       asleepMs = readAsleepMs();

@@ -26,8 +26,8 @@ export class Suspensions {
   }
 
   /** True when the machine was suspended since the last call. */
-  take(): boolean {
-    const asleepMs = this.#clock.asleepMs?.() ?? 0;
+  take(nowMs?: number): boolean {
+    const asleepMs = this.#clock.asleepMs?.(nowMs) ?? 0;
     const suspended = asleepMs - this.#asleepMs >= SUSPENDED_MS_MIN;
     if (suspended) this.#asleepMs = asleepMs;
     return suspended;
@@ -43,7 +43,8 @@ export function elapsedMsOf(clock: Clock): () => number {
   const suspensions = new Suspensions(clock);
   const beforeMs = suspensions.takenMs;
   return () => {
-    suspensions.take();
-    return clock.monotonicMs() + (suspensions.takenMs - beforeMs);
+    const nowMs = clock.monotonicMs();
+    suspensions.take(nowMs);
+    return nowMs + (suspensions.takenMs - beforeMs);
   };
 }

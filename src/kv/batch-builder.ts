@@ -143,8 +143,7 @@ export class BatchBuilder {
 
   /** Ends the batch with a number that distinguishes it from other batches with the same commands. */
   addTag(tag: number): void {
-    this.#writer.byte(BATCH.tag);
-    this.#writer.varint(tag);
+    this.#writer.head(BATCH.tag, tag);
   }
 
   /**

@@ -2,7 +2,7 @@
  * Converts short names to byte strings: keys, fields and commands. The calls of a script or a queue repeat a few names,
  * and a cached string needs no call into C++ and keeps the hash that V8 has computed for it.
  */
-import { byteAt, latin1Slice } from '../../native-like/bytes/index.js';
+import { latin1Slice } from '../../native-like/bytes/index.js';
 
 export const RECENT_BYTES_MAX = 64;
 /** The slots of the direct-mapped cache; a power of two. */
@@ -21,7 +21,7 @@ export function recentString(bytes: Uint8Array, start: number, end: number): str
   const slot = (hash ^ (hash >>> 9)) & (SLOTS - 1);
   const cached = strings[slot] as string;
   let same = 0;
-  if (cached.length === length) while (same < length && byteAt(cached, same) === bytes[start + same]) same++;
+  if (cached.length === length) while (same < length && cached.charCodeAt(same) === bytes[start + same]) same++;
   if (same === length && cached.length === length) return cached;
   for (let at = 0; at < length; at++) scratch[at] = bytes[start + at] as number;
   return (strings[slot] = latin1Slice(scratch, 0, length));

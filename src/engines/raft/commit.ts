@@ -21,6 +21,8 @@ export function advanceCommit(state: RaftState): void {
   ) as LogIndex;
   if (reached <= state.commit || state.log.termOf(reached) !== state.term) return;
   for (const progress of state.progress.values()) progress.inCommitQuorum = progress.match >= reached;
+  const { pair } = state.memberships;
+  const isFirstOfTerm = state.commit < state.termStartIndex;
   commitTo(state, reached);
-  completeChange(state);
+  if (isFirstOfTerm || state.memberships.pair !== pair) completeChange(state);
 }

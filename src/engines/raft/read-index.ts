@@ -94,7 +94,7 @@ export function startRound(state: RaftState, isToAll: boolean): void {
   reads.rounds.push({ round, sentTick: state.tick, index: state.commit, reads: ready ? reads.waiting : [], isPartial });
   if (ready) reads.waiting = [];
   if (!isPartial) state.heartbeatElapsed = 0;
-  confirmRounds(state);
+  if (isToAll || membershipOf(state).voters.length === 1) confirmRounds(state); // A sole voter is its own quorum.
   if (quiesce) quiesceIfAgreed(state); // A group without followers quiesces at once.
 }
 
@@ -115,7 +115,7 @@ export function onHeartbeatResponse(state: RaftState, message: HeartbeatResponse
   }
   if (state.options.quiesces !== true) return;
   noteAnswer(state, progress, message);
-  quiesceIfAgreed(state);
+  if (message.quiesce === true) quiesceIfAgreed(state);
 }
 
 /** Quiesces the leader once all followers accept, and voids its lease, which is measured in ticks. */

@@ -121,11 +121,10 @@ export class TickTimer {
       this.#slept = 0;
       dueTicks = this.#options.onDue(ticks, all, nowMs);
     }
-    const wasPulsing = this.#isPulsing;
     this.#isPulsing = dueTicks > 1 && needs.awaitsAnswers;
     // Only the ticks of a deadline are capped after a slow turn (`countedTicks`), so an overloaded replica gets no others.
     if (this.#isPulsing && ticks > 1) dueTicks = 1;
-    else if (wasPulsing && !this.#isPulsing && ticks === 0) dueTicks = Math.min(dueTicks, needs.dueTicks);
+    else if (!this.#isPulsing && ticks === 0) dueTicks = Math.min(dueTicks, needs.dueTicks);
     this.#hasFired = false;
     this.#arm(dueTicks);
   }

@@ -219,7 +219,7 @@ export abstract class Writes implements ResultSink {
 
   /** Seals the open batch at a turn, unless the pacer holds it. */
   sealIfDue(): void {
-    if (!this.#isHeld || this.#builder.count === 0) this.seal();
+    if (this.#builder.count > 0 ? !this.#isHeld : this.#reads !== null) this.seal();
   }
 
   /** Closes the open batch and proposes it. Called at a turn, and whenever the batch is full. */

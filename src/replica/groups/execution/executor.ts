@@ -99,6 +99,8 @@ export interface ExecutorOptions {
   /** Without it, no request waits for a pause, and none is hurried. */
   readonly share?: FairShare | undefined;
   readonly wake: () => void;
+  /** True if `run` is about to be called, so that a proposal need not ask for a turn. */
+  readonly isRunDue?: () => boolean;
 }
 
 interface Job {
@@ -183,7 +185,7 @@ export class Executor {
       const before = { queuedMs, slicesBefore: this.#slices, slowBeforeMs: this.#options.share?.slowMs ?? 0 };
       this.#jobs.push({ proposal, request: null, done: 0, isSubmitted: false, ...before });
       this.#queuedBytes += payload.length;
-      this.#options.wake();
+      if (this.#options.isRunDue?.() !== true) this.#options.wake();
     }
   }
 

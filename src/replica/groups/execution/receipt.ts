@@ -59,16 +59,11 @@ export function withReceipt({ answers, ticket }: Receipt, commands: Uint8Array, 
 }
 
 function writeChunk(writer: ByteWriter, { bytes, isLast, offset, ticket }: ReceiptChunk): void {
-  writer.byte(BATCH.receipt);
-  writer.varint(5 + varintSize(ticket) + varintSize(offset) + varintSize(bytes.length) + bytes.length);
-  writer.byte(RECEIPT.ticket);
-  writer.varint(ticket);
-  writer.byte(RECEIPT.offset);
-  writer.varint(offset);
-  writer.byte(RECEIPT.isLast);
-  writer.byte(Number(isLast));
-  writer.byte(RECEIPT.answers);
-  writer.varint(bytes.length);
+  writer.head(BATCH.receipt, 5 + varintSize(ticket) + varintSize(offset) + varintSize(bytes.length) + bytes.length);
+  writer.head(RECEIPT.ticket, ticket);
+  writer.head(RECEIPT.offset, offset);
+  writer.head(RECEIPT.isLast, Number(isLast));
+  writer.head(RECEIPT.answers, bytes.length);
   writer.bytes(bytes, 0, bytes.length);
 }
 

@@ -100,8 +100,7 @@ export class Slice {
     }
     if (needsLeader(command.calls)) return this.#execute(command, command.calls);
     this.end();
-    this.#writer.byte(BATCH.commands);
-    this.#writer.varint(end - start);
+    this.#writer.head(BATCH.commands, end - start);
     this.#writer.bytes(source, start, end);
     this.isPredicted = this.#projection.addCommand(command);
     this.answers.push(null);

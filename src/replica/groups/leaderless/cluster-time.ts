@@ -107,7 +107,11 @@ export class ClusterTime implements AgreedTime {
 
   /** The cluster time as Unix time in milliseconds; values that expire up to it are hidden. */
   nowMs(): number {
-    const nowMs = Math.floor(this.#elapsedMs() + this.#earliest);
+    return this.#timeAt(this.#elapsedMs());
+  }
+
+  #timeAt(elapsedMs: number): number {
+    const nowMs = Math.floor(elapsedMs + this.#earliest);
     if (nowMs < this.#shownMs && this.#shownMs - nowMs <= PAUSE_MS) return this.#shownMs;
     this.#shownMs = nowMs;
     return nowMs;
@@ -115,7 +119,8 @@ export class ClusterTime implements AgreedTime {
 
   /** The expiry time of a value written now with `ttlMs`. */
   expiryMs(ttlMs: number): number {
-    return Math.max(this.nowMs(), Math.floor(this.#elapsedMs() + this.#latest)) + ttlMs;
+    const elapsedMs = this.#elapsedMs();
+    return Math.max(this.#timeAt(elapsedMs), Math.floor(elapsedMs + this.#latest)) + ttlMs;
   }
 
   /**

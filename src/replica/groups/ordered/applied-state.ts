@@ -105,11 +105,13 @@ export class AppliedState {
     return this.#skipped > this.index ? this.#skipped : this.index;
   }
 
-  /** Applies one turn's share of the queued entries. `apply` must call `reached` or `skipped` for each. */
-  run(stats: MemberStats, apply: (entry: Entry) => void, mustWait: (entry: Entry) => boolean): void {
+  /** Applies one turn's share of the queued entries, and returns their number. `apply` must call `reached` or `skipped` for each. */
+  run(stats: MemberStats, apply: (entry: Entry) => void, mustWait: (entry: Entry) => boolean): number {
     const revisionBefore = this.revision;
-    stats.entriesApplied += this.#queue.run(this.passedIndex, apply, () => this.kv.work, mustWait);
+    const count = this.#queue.run(this.passedIndex, apply, () => this.kv.work, mustWait);
+    stats.entriesApplied += count;
     stats.commandsApplied += this.revision - revisionBefore;
+    return count;
   }
 
   /**

@@ -162,8 +162,8 @@ export abstract class OrderedMember<
   #installing = false;
   /** True while an entry is applied before the member has caught up for the first time. */
   #isReplaying = false;
-  /** True while `drain` seals the open batches. It takes the effects of those steps itself, so they need no further round. */
-  #isSealing = false;
+  /** The step of `drain` before it takes the engine's effects. Work that a later step does needs no further round. */
+  #phase: 'sealing' | 'serving' | null = null;
 
   protected constructor(options: OrderedMemberOptions, stats: MemberStats) {
     this.#options = options;
@@ -257,6 +257,7 @@ export abstract class OrderedMember<
         }),
       keepAlive,
       share: options.share,
+      isRunDue: () => this.#phase === 'sealing',
       wake: () => options.wake(),
     });
   }
@@ -524,7 +525,7 @@ export abstract class OrderedMember<
     const { core } = this;
     if (this.closed || core === null || (isAppendOfWrites(event) && !this.#receives(event.message))) return;
     core.step(event);
-    if (!this.#isSealing) this.#options.wake();
+    if (this.#phase === null) this.#options.wake();
   }
 
   #receives({ entries, from }: AppendRequest): boolean {
@@ -657,7 +658,7 @@ export abstract class OrderedMember<
     this.beforePersist(effects);
     for (const chunk of effects.snapshotChunks) this.transfers.onChunk(chunk);
     for (const order of effects.sendSnapshots) this.transfers.start(order.to, order.term, this.extraOf(order));
-    this.applied.add(effects.committed);
+    if (effects.committed.length > 0) this.applied.add(effects.committed);
     this.takeOutcomes(effects);
     if (effects.changed !== null) this.#onChanged(effects.changed, core);
     const { messages, afterPersist, persist } = effects;
@@ -669,17 +670,18 @@ export abstract class OrderedMember<
   }
 
   #seal(): void {
-    this.#isSealing = true;
+    this.#phase = 'sealing';
     try {
       this.executor.checkLeadership();
       if (this.evictor?.hasAnswer === true) this.#runEvictor(false);
       this.writes.sealIfDue();
+      this.#phase = 'serving';
       this.executor.run();
       this.reads.serveBacklog();
       this.reads.seal();
       this.levels.check();
     } finally {
-      this.#isSealing = false;
+      this.#phase = null;
     }
   }
 
@@ -733,8 +735,8 @@ export abstract class OrderedMember<
   apply(): void {
     const { applied, core } = this;
     this.#replays.work();
-    if (this.closed || core === null || !this.#canApply) return;
-    atKnownLevel(this.group, () => applied.run(this.stats, this.#applyEntry, this.#mustWait));
+    if (this.closed || core === null || applied.isIdle || this.transfers.installs) return;
+    if (atKnownLevel(this.group, () => applied.run(this.stats, this.#applyEntry, this.#mustWait)) === 0) return;
     if (!this.#installing) core.step({ type: 'applied', index: applied.index });
     this.executor.onApplied();
     this.groupLevel.check();

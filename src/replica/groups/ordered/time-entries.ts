@@ -172,7 +172,7 @@ export class TimeEntries {
 
   /** True if the applied state still shows a key that had expired at the monotonic time `atMs`, by default now. */
   showsExpired(atMs?: number): boolean {
-    const nextMs = this.#options.state.kv.nextExpiryMs;
+    const nextMs = this.isUsed ? this.#options.state.kv.nextExpiryMs : null;
     if (nextMs === null) return false;
     return nextMs <= this.#time.nowMs() - (atMs === undefined ? 0 : this.#options.clock.monotonicMs() - atMs);
   }

@@ -456,7 +456,7 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
 
   protected takeOutcomes(effects: RaftEffects): void {
     const { index } = this.applied;
-    this.writes.onOutcomes(effects.proposals, this.passedIndex);
+    if (effects.proposals.length > 0) this.writes.onOutcomes(effects.proposals, this.passedIndex);
     for (const outcome of effects.reads) this.reads.onOutcome(outcome, index);
     this.#membership.take(effects);
   }

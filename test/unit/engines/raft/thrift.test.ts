@@ -77,7 +77,7 @@ t.test('a spare follower with watchers gets an append at every tick', (t) => {
   const ask = (): void => {
     if (ticks++ % 5 === 0) network.step('a', { type: 'expedite', peer: 'c' as ReplicaId });
   };
-  t.equal(stream(network, 'propose', ask).length, 20);
+  t.equal(stream(network, 'propose', ask).filter((type) => type === 'appendRequest').length, 20);
   t.end();
 });
 
