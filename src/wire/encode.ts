@@ -9,12 +9,7 @@ import { FrameWriter, standalone, type MessageSize } from './frame-writer.js';
 import { frequentSize, writeFrequent } from './frequent-encode.js';
 import { groupField } from './group-ids.js';
 import { messageType, type Messages } from './protobuf.js';
-import {
-  FRAME_BODY_BYTES_MAX,
-  FRAME_BODY_BYTES_TARGET,
-  FRAME_ENTRIES_MAX,
-  FRAME_HEADER_BYTES,
-} from './protocol.js';
+import { FRAME_BODY_BYTES_MAX, FRAME_BODY_BYTES_TARGET, FRAME_ENTRIES_MAX, FRAME_HEADER_BYTES } from './protocol.js';
 import { encodeRare } from './rare-messages.js';
 import { WireError } from './wire-error.js';
 

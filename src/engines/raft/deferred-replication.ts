@@ -59,8 +59,16 @@ function isServed({ log }: RaftState, progress: Progress | undefined): boolean {
  * True if a saturated or streaming leader may skip the heartbeat that is due: every follower acknowledges an append per
  * heartbeat interval, which resets its election timer and counts for check-quorum. Only heartbeats renew a lease.
  */
-export function appendsReplaceHeartbeat({ isSaturated, isStreaming, log, options, progress, tick }: RaftState): boolean {
-  if (!(isSaturated || isStreaming) || options.leaseReads || areSeveral(options.regions) || progress.size === 0) return false;
+export function appendsReplaceHeartbeat({
+  isSaturated,
+  isStreaming,
+  log,
+  options,
+  progress,
+  tick,
+}: RaftState): boolean {
+  if (!(isSaturated || isStreaming) || options.leaseReads || areSeveral(options.regions) || progress.size === 0)
+    return false;
   for (const { activeTick, entriesTick, inflight, next, state } of progress.values()) {
     if (state !== 'replicate' || inflight.full || tick - activeTick > options.heartbeatTicks + 1) return false;
     if (tick - entriesTick >= options.heartbeatTicks && next > log.lastIndex) return false;

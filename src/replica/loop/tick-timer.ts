@@ -82,7 +82,7 @@ export class TickTimer {
 
   /** Makes a sleeping timer fire at each tick, until no member awaits answers. */
   pulse(): void {
-    if (!this.isSleeping ) return;
+    if (!this.isSleeping) return;
     this.#isPulsing = true;
     this.#cancel();
     this.#arm(this.counter.dueTicks);

@@ -324,7 +324,8 @@ export class Checkpointer implements Flushable {
     const bytes = this.#isClosed ? 0 : this.#unflushedBytes;
     this.#options.member.memtables?.set(this, bytes, this.#options.kv().heapBytes, this.#isHeld);
     const { checkpointBytes, disks } = this.#options.member;
-    const stepBytes = disks?.areAmple === false ? 0 : Math.min(REPORT_STEP.bytesMax, checkpointBytes * REPORT_STEP.share);
+    const stepBytes =
+      disks?.areAmple === false ? 0 : Math.min(REPORT_STEP.bytesMax, checkpointBytes * REPORT_STEP.share);
     // The step ends where a checkpoint falls due by the size of the log, which `bytes` includes.
     const logBytes = this.#retention.bytesApplied - this.#bytesAtCheckpoint;
     this.#reportAtBytes = bytes + Math.min(stepBytes, checkpointBytes - logBytes);

@@ -381,7 +381,8 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
   override drain(): MemberOutput | null {
     const output = super.drain();
     if (output !== null && output.persist !== null) this.#persists++;
-    if (output === null || output.afterPersist.length === 0 || !(this.#isCommitWanted || this.feed.isUrgent)) return output;
+    if (output === null || output.afterPersist.length === 0 || !(this.#isCommitWanted || this.feed.isUrgent))
+      return output;
     this.#isCommitWanted = false;
     const afterPersist = output.afterPersist.map((message) =>
       message.type === 'appendResponse' ? { ...message, wantsCommit: true } : message,

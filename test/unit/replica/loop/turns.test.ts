@@ -22,7 +22,7 @@ function noted(names: readonly string[]) {
     outbox: { add: (group) => void calls.push(`send ${group}`), flush: () => undefined } as Partial<Outbox> as Outbox,
     clock,
     scheduler: { nextTurn: (task) => next.push(task) } as Partial<Scheduler> as Scheduler,
-    timer: { counter: new TickCounter(clock, 10), isSleeping: false, catchUp() {}, wakeIn() {} },
+    timer: { counter: new TickCounter(clock, 10), isSleeping: false, catchUp() {}, pulse() {}, wakeIn() {} },
     stats,
     onWoken: () => calls.push('woken'),
     onIdleTurn: () => undefined,
