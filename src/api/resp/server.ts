@@ -1,7 +1,7 @@
 import { createServer, type AddressInfo, type Server } from 'node:net';
 import { createServer as createSecureServer } from 'node:tls';
 import { drainAcceptQueue } from '../../base/accept-drain.js';
-import { readDirectly } from '../../base/direct-reads.js';
+import { DirectReads } from '../../base/direct-reads.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { silentLogger } from '../../base/logger.js';
 import { sizeReadsFor } from '../../commands/reply-limit.js';
@@ -39,15 +39,16 @@ class RespListener implements RespServer {
     // A client that has closed its half of the connection still waits for the answers.
     const settings = { allowHalfOpen: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_SECONDS * 1000 };
     const { tls = null } = options;
+    const reads = new DirectReads();
     if (tls === null) {
-      this.#server = createServer(settings, (socket) => service.accept(readDirectly(socket).setNoDelay(true)));
+      this.#server = createServer(settings, (socket) => service.accept(reads.attach(socket).setNoDelay(true)));
       this.#arrivals = null;
     } else {
       const server = createSecureServer({ ...settings, ...serverOptions(tls) });
       server.maxConnections = service.limits.connections + HANDSHAKES_MAX;
       this.#server = server;
       this.#arrivals = new PendingHandshakes(server, tls, {
-        accept: (socket) => service.accept(socket.setNoDelay(true)),
+        accept: (socket) => service.accept(reads.attach(socket).setNoDelay(true)),
         refuse: (socket, why) => service.refuse(socket, `ERR ${why}`),
       });
     }

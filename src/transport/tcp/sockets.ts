@@ -1,10 +1,12 @@
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { drainAcceptQueue } from '../../base/accept-drain.js';
 import { assert } from '../../base/assert.js';
-import { readDirectly } from '../../base/direct-reads.js';
+import { DirectReads } from '../../base/direct-reads.js';
 import { KvorumError } from '../../base/errors/error.js';
 import type { TcpAddress } from './options.js';
 import type { ByteStream, Listener, ListenerHandlers, StreamHandlers, StreamNetwork } from './streams.js';
+
+const reads = new DirectReads();
 
 /** The StreamNetwork over Node's plain TCP sockets. */
 export const sockets: StreamNetwork = {
@@ -53,7 +55,7 @@ export class SocketStream implements ByteStream {
 
   /** Wraps a socket. `connected` is the event after which a dialled socket is writable. */
   constructor(socket: Socket, connected = 'connect') {
-    this.#socket = readDirectly(socket);
+    this.#socket = reads.attach(socket);
     this.#connected = connected;
   }
 

@@ -42,7 +42,7 @@ t.test('the first entry after a pause goes to all', (t) => {
   t.end();
 });
 
-/** Makes one request in each of 20 ticks, and returns the types of the messages that `c` gets. */
+/** Makes one request in each of 20 ticks, and returns the types of the messages that `c` has to answer. */
 function stream(network: Network, request: 'propose' | 'read', atTick = (): void => undefined): readonly string[] {
   const types: string[] = [];
   for (let step = 0; step < 40; step++) {
@@ -51,7 +51,9 @@ function stream(network: Network, request: 'propose' | 'read', atTick = (): void
       network.tick('a');
       atTick();
     }
-    types.push(...network.wire.filter(({ to }) => to === 'c').map(({ type }) => type));
+    types.push(
+      ...network.wire.filter((message) => message.to === 'c' && !('isNotice' in message)).map(({ type }) => type),
+    );
     network.settle();
   }
   return types;
@@ -77,7 +79,7 @@ t.test('a spare follower with watchers gets an append at every tick', (t) => {
   const ask = (): void => {
     if (ticks++ % 5 === 0) network.step('a', { type: 'expedite', peer: 'c' as ReplicaId });
   };
-  t.equal(stream(network, 'propose', ask).filter((type) => type === 'appendRequest').length, 20);
+  t.equal(stream(network, 'propose', ask).length, 20);
   t.end();
 });
 

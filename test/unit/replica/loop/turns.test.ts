@@ -68,6 +68,22 @@ function noted(names: readonly string[]) {
   return { run, tick, turns, members, syncs, onDrain, quiescent, expiring, wake: (name: string) => wake.get(name)?.() };
 }
 
+t.test('a reply of a turn is flushed in that turn, and one of a flush in the next', (t) => {
+  const { onDrain, run, turns, wake } = noted(['a']);
+  const flushed: string[] = [];
+  const first = (): void => {
+    flushed.push('first');
+    turns.atEnd(() => flushed.push('second'));
+  };
+  onDrain.set('a', () => turns.atEnd(first));
+  wake('a');
+  run();
+  t.strictSame(flushed, ['first']);
+  run();
+  t.strictSame(flushed, ['first', 'second']);
+  t.end();
+});
+
 t.test('a turn touches the members that asked for it, in the order of all members', (t) => {
   const { run, wake } = noted(['a', 'b', 'c', 'd']);
   for (const name of ['d', 'b', 'd']) wake(name);
