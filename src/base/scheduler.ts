@@ -24,10 +24,14 @@ export function withTurnAtOnce(handle: () => void): void {
   const tasks: (() => void)[] = (promptTasks = []);
   try {
     handle();
-  } finally {
+  } catch (error) {
+    // The replica must get to stop before it sends or writes anything.
     promptTasks = null;
-    for (const task of tasks) turnHold.run(task);
+    for (const task of tasks) systemScheduler.nextTurn(task);
+    throw error;
   }
+  promptTasks = null;
+  for (const task of tasks) turnHold.run(task);
 }
 
 export const systemScheduler: Scheduler = {

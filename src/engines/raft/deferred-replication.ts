@@ -3,6 +3,9 @@ import type { Progress } from './progress.js';
 import { majorityHolds } from './quorum.js';
 import { membershipOf, type RaftState } from './state.js';
 
+/** The backlog that ends a deferral at the next tick: half of the lag at which a learner cannot be promoted (change.ts). */
+const DEFERRED_ENTRIES_MAX = 128;
+
 /**
  * Deferred replication (option `raft.thrifty`): the leader sends immediately only to the followers that formed its last
  * quorum. The other, **spare** followers get entries once per tick, and once per heartbeat interval while the leader is
@@ -20,10 +23,11 @@ function isThrifty({ options, tick, toAllUntilTick, transfer }: RaftState): bool
 export function defersEntries(state: RaftState, progress: Progress): boolean {
   if (state.isSaturated) return defersWhenSaturated(state, progress);
   if (progress.inCommitQuorum || hasClientWaiting(progress)) return false;
-  const { isStreaming, options, tick } = state;
+  const { isStreaming, log, options, tick } = state;
   // A follower whose clients watch changes asks for a commit index once per heartbeat interval.
   const isWatched = tick - progress.expeditedTick <= 2 * options.heartbeatTicks;
-  return tick - progress.entriesTick < (isStreaming && !isWatched ? options.heartbeatTicks : 1) && isThrifty(state);
+  const canWait = isStreaming && !isWatched && log.lastIndex - progress.next < DEFERRED_ENTRIES_MAX;
+  return tick - progress.entriesTick < (canWait ? options.heartbeatTicks : 1) && isThrifty(state);
 }
 
 /** Leader: notes at a tick how far the log has grown, and whether the quorum has kept up. */

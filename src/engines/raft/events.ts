@@ -44,7 +44,7 @@ export interface RaftOptions {
   readonly volatile?: boolean;
   /** Lets an idle group quiesce (quiescence.ts); the driver must then step `silent` events. Default: false. */
   readonly quiesces?: boolean;
-  /** Serves followers outside the last quorum only once per tick (deferred-replication.ts). Default: false. */
+  /** Serves followers outside the last quorum less often (deferred-replication.ts). Default: false. */
   readonly thrifty?: boolean;
   /**
    * Lets a removed member rejoin under the same id once it has deleted its state (rejoin.ts). Must be equal on all

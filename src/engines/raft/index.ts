@@ -32,7 +32,7 @@ import { onSnapshotAborted, onSnapshotInstalled, onSnapshotSent } from './snapsh
 import { activeSinceTick, createState, emptyOutbox, membershipOf, type RaftState } from './state.js';
 import { sendToAll } from './deferred-replication.js';
 import { awaitsAnswers, dueTicks, hasQuorum, onTick } from './tick.js';
-import { startTransfer } from './transfer.js';
+import { keepsUp, startTransfer } from './transfer.js';
 import { continueAlone } from './alone.js';
 import { forgetPeer, isInEveryQuorum } from './rejoin.js';
 
@@ -111,6 +111,10 @@ class RaftCore implements Raft {
 
   isQuorumWith(others: readonly ReplicaId[]): boolean {
     return isQuorumWith(this.#state, others);
+  }
+
+  keepsUp(peer: ReplicaId): boolean {
+    return keepsUp(this.#state, peer);
   }
 
   hasQuorumContact(): boolean {

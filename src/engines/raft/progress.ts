@@ -39,6 +39,20 @@ export class Progress extends LogProgress<'snapshot'> {
   /** Tick at which the follower last asked for a commit index on behalf of its clients. */
   expeditedTick = Number.NEGATIVE_INFINITY;
 
+  /** The follower holds every entry that the leader had at this tick. */
+  currentAtTick = Number.NEGATIVE_INFINITY;
+  /** The leader's last index at `#markTick`, whose acknowledgement advances `currentAtTick`. */
+  #markIndex = 0;
+  #markTick = Number.NEGATIVE_INFINITY;
+
+  /** Measures the follower's lag in ticks, after its match index has advanced. */
+  noteAdvanced(lastIndex: LogIndex, tick: number): void {
+    if (this.match < this.#markIndex) return;
+    this.currentAtTick = this.#markTick;
+    this.#markIndex = lastIndex;
+    this.#markTick = tick;
+  }
+
   noteReceived(tick: number): void {
     this.activeTick = tick;
     this.hasResponded = true;

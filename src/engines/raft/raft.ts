@@ -11,6 +11,8 @@ export interface Raft extends Engine<RaftEvent, RaftEffects, RaftStatus> {
   readonly dueTicks: number;
   /** True while requests are in flight or messages are deferred. The engine then needs every tick, whatever `dueTicks` is. */
   readonly awaitsAnswers: boolean;
+  /** True if this member leads, and `peer` is close enough to the end of the log for a leadership transfer. */
+  keepsUp(peer: ReplicaId): boolean;
   readonly role: RaftStatus['role'];
   readonly term: Term;
   /** The known leader of the current term, possibly this member; null if none is known. */

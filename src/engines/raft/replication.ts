@@ -183,6 +183,7 @@ function onAccepted(state: RaftState, progress: Progress, index: LogIndex): void
   // Rule S1: any acknowledgement that reconnects the logs ends the snapshot state, even before the stream ends.
   else if (progress.state === 'snapshot' && progress.match >= state.log.baseIndex) progress.becomeReplicate();
   if (!advanced) return;
+  progress.noteAdvanced(state.log.lastIndex, state.tick);
   advanceCommit(state);
   continueTransfer(state);
 }

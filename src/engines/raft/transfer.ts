@@ -19,6 +19,19 @@ export function startTransfer(state: RaftState, wanted: ReplicaId | null): void 
   continueTransfer(state);
 }
 
+/**
+ * True if a transfer to `peer` would hold up writes only briefly. Under steady writes a follower beyond the quorum never
+ * has the commit index, so the lag of two deferred appends is accepted (deferred-replication.ts).
+ */
+export function keepsUp(state: RaftState, peer: ReplicaId): boolean {
+  const progress = state.progress.get(peer);
+  if (progress?.leaving !== null || !recentlyActive(state, peer)) return false;
+  if (progress.match >= state.commit) return true;
+  return (
+    progress.state === 'replicate' && state.tick - progress.currentAtTick <= 2 * (state.options.heartbeatTicks + 1)
+  );
+}
+
 function isTarget(state: RaftState, target: ReplicaId): boolean {
   return state.progress.has(target) && membershipOf(state).voters.includes(target);
 }

@@ -4,7 +4,7 @@ import { Readable } from 'node:stream';
 import { setImmediate as afterPoll } from 'node:timers/promises';
 import t from 'tap';
 import { DirectReads } from '../../../src/base/direct-reads.js';
-import { systemScheduler } from '../../../src/base/scheduler.js';
+import { systemScheduler, withTurnAtOnce } from '../../../src/base/scheduler.js';
 import { until } from '../../fixtures/until.js';
 
 t.test('only a small chunk of a lone sender gets its turn at once', async (t) => {
@@ -25,6 +25,18 @@ t.test('only a small chunk of a lone sender gets its turn at once', async (t) =>
   t.equal(await turnsAtOnce(10, a), 1);
   t.equal(await turnsAtOnce(1000, a), 0);
   t.equal(await turnsAtOnce(10, b, b), 0, 'no turn overtakes one that waits');
+});
+
+t.test('an exception reaches its handler before the turn runs', async (t) => {
+  let turns = 0;
+  const fail = (): void => {
+    systemScheduler.nextTurn(() => turns++);
+    throw new Error('violation');
+  };
+  t.throws(() => withTurnAtOnce(fail), /violation/);
+  t.equal(turns, 0);
+  await afterPoll();
+  t.equal(turns, 1);
 });
 
 t.test('a paused socket stops reading, and later delivers all bytes in order before its end', async (t) => {

@@ -69,12 +69,9 @@ export class Leadership {
   }
 }
 
-/** Transfers the leadership of a Raft group, if the member has it and the target is active and caught up; returns whether it began. */
+/** Transfers the leadership of a Raft group, if the member has it and the target keeps up; returns whether it began. */
 export function transferLeadership(member: RaftMember, target: ReplicaId): boolean {
-  if (member.raft.role !== 'leader') return false;
-  const { commitIndex, progress } = member.raft.status();
-  const follower = progress.find(({ peer }) => peer === target);
-  if (follower?.recentlyActive !== true || follower.matchIndex < commitIndex) return false;
+  if (!member.raft.keepsUp(target)) return false;
   member.step({ type: 'transfer', target });
   return true;
 }

@@ -83,6 +83,30 @@ t.test('a spare follower with watchers gets an append at every tick', (t) => {
   t.end();
 });
 
+t.test('a spare follower may take over the leadership during a stream, unless it has stalled', (t) => {
+  const network = busy();
+  const keepsUp = (): boolean => network.raft('a').keepsUp('c' as ReplicaId);
+  stream(network, 'propose');
+  const seen = new Set<boolean>();
+  stream(network, 'propose', () => void seen.add(keepsUp()));
+  t.strictSame([...seen], [true]);
+  network.isolate('c');
+  stream(network, 'propose');
+  t.equal(keepsUp(), false);
+  t.end();
+});
+
+t.test('at most 128 entries stay deferred after a tick', (t) => {
+  const network = busy();
+  for (let count = 0; count < 200; count++) {
+    network.propose('a');
+    network.settle();
+  }
+  network.run(1);
+  t.ok(network.raft('a').lastIndex - network.raft('c').lastIndex <= 128);
+  t.end();
+});
+
 t.test('without the option everything goes to all', (t) => {
   const network = busy(false);
   network.propose('a');
