@@ -113,7 +113,8 @@ t.test('one that is drained then ends as well', async (t) => {
 t.test('a thread under a heavy load reports that it is busy', async (t) => {
   const { busy, ended, redisPort, stop } = await start(t);
   writeMuch(redisPort, () => undefined);
-  t.strictSame(await busy(), { type: 'busy' });
+  // On a slow machine, the thread's CPU time may be reported before its allocation.
+  t.matchOnlyStrict(await busy(), { type: 'busy', part: /^(collector|compiler)$/ });
   stop();
   t.equal(await ended, 0);
 });
