@@ -1,11 +1,15 @@
-import type { GroupId, ReplicaId } from '../../../base/brand.js';
+import type { GroupId, ReplicaId, Term } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
+import { ownerOf } from '../../../engines/semisync/ballot.js';
 import type { AnyMember } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
 import { RULES, wantedLeader, type Reason, type Rule, type Wish } from './wishes.js';
 
 type Ordered = RaftMember | SemisyncMember;
+
+/** The time that a semisync candidate gets to take over after this replica's promise. */
+const RIVAL_MS = 500;
 
 export interface LeadershipOptions {
   readonly self: ReplicaId;
@@ -26,6 +30,8 @@ interface Attempts {
   /** The end of the last attempt for each reason. */
   readonly endedMs: Map<Reason, number>;
   isPromoting: boolean;
+  /** The last ballot of another candidate that a wish has met, and when. */
+  rival?: { readonly ballot: Term; readonly sinceMs: number };
 }
 
 /**
@@ -59,13 +65,25 @@ export class Leadership {
 
   /** Promotes the member also under manual promotion: without force, no write can be lost. */
   #promote(member: SemisyncMember, reason: Reason, attempts: Attempts): void {
-    if (attempts.isPromoting || member.core?.role === 'leader') return;
+    if (attempts.isPromoting || member.core?.role === 'leader' || this.#awaitsRival(member, attempts)) return;
     attempts.isPromoting = true;
     const end = (): void => {
       attempts.isPromoting = false;
       attempts.endedMs.set(reason, this.#options.clock.monotonicMs());
     };
     member.operators.promote(false).then(end, end);
+  }
+
+  /**
+   * True shortly after the member has promised to a candidate that it does not follow yet. A promotion could not drain that
+   * leader, and would leave its first writes with an unknown outcome.
+   */
+  #awaitsRival({ core, logEnd: { ballot, term } }: SemisyncMember, attempts: Attempts): boolean {
+    const { clock, self } = this.#options;
+    if (core?.leader !== null || ballot <= term) return false;
+    if (ownerOf(core.members().latest.members?.slots ?? [], ballot) === self) return false;
+    if (attempts.rival?.ballot !== ballot) attempts.rival = { ballot, sinceMs: clock.monotonicMs() };
+    return clock.monotonicMs() - attempts.rival.sinceMs < RIVAL_MS;
   }
 }
 

@@ -46,3 +46,23 @@ t.test('a semisync member promotes only itself, once at a time', async (t) => {
   await cluster.until('the promotion', () => member.core?.role === 'leader');
   t.equal(promotions().length, 1);
 });
+
+t.test('a semisync member gives a rival that has its promise the time to take over', async (t) => {
+  const keyspaces = { default: {}, feed: { engine: 'semisync', leader: 'n1', promotion: 'manual', writeQuorum: 1 } };
+  const cluster = await VirtualCluster.start(t, { topology: { keyspaces } });
+  const memberAt = (name: string) => cluster.node(name).replica.semisyncMember(groupId('feed', 0));
+  const member = memberAt('n2');
+  const promotions = t.capture(member.operators, 'promote', () => new Promise(() => undefined));
+  const leadership = new Leadership({ self: N2, clock: cluster.time.clock, departing: () => [] });
+  await cluster.stop('n1');
+  memberAt('n3')
+    .operators.promote(false)
+    .catch(() => undefined);
+  await cluster.until('the promise', () => member.logEnd.ballot > member.logEnd.term);
+  cluster.isolate('n3');
+  leadership.wish(member, 'addressChange', N2);
+  t.equal(promotions().length, 0);
+  await cluster.sleep(500);
+  leadership.wish(member, 'addressChange', N2);
+  t.equal(promotions().length, 1, 'but does not wait for one that has failed');
+});
