@@ -114,7 +114,7 @@ t.test('a thread under a heavy load reports that it is busy', async (t) => {
   const { busy, ended, redisPort, stop } = await start(t);
   writeMuch(redisPort, () => undefined);
   // On a slow machine, the thread's CPU time may be reported before its allocation.
-  t.matchOnlyStrict(await busy(), { type: 'busy', part: /^(collector|compiler)$/ });
+  t.matchOnlyStrict(await busy(), { type: /^busy$/, part: /^(collector|compiler)$/ });
   stop();
   t.equal(await ended, 0);
 });
