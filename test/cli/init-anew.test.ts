@@ -43,8 +43,8 @@ t.test('kvorum init offers lease reads, and the folders of later hosts keep them
   const readsOf = (folder: string): unknown =>
     loadTopology({ file: join(parent, folder, 'kvorum.yaml') }).topology.keyspaces[0]?.reads;
   const init = (...args: string[]) => run(['init', '--hosts', 'db1,db2,db3', '--cluster', ...args], { cwd: parent });
-  t.matchStrict(await init('plain'), { exit: 0, stderr: /--lease-reads.*clocks/ });
-  await init('fast', '--lease-reads');
+  t.matchStrict(await init('plain'), { exit: 0, stderr: /--lease-reads.*\n.*clocks.*paused/ });
+  t.matchStrict(await init('fast', '--lease-reads'), { exit: 0, stderr: /under a lease.*\n.*clocks.*paused/ });
   await init('wide', '--lease-reads', '--replicas-per-host', '2');
   await run(['init', '--hosts', 'db4', '--add'], { cwd: join(parent, 'fast') });
   t.strictSame(['plain/n1', 'fast/n1', 'fast/n4', 'wide/n1'].map(readsOf), ['linearizable', 'lease', 'lease', 'lease']);

@@ -272,7 +272,7 @@ async function* importedPages(source: ImportSource, findings: Findings): AsyncGe
 
 const LEASE_NOTE =
   'by default each read of a raft keyspace asks a majority. With `reads: lease` its leader answers alone, as Redis does; ' +
-  'all clocks must then run at one rate, within a tenth (docs/guarantees.md)';
+  'all clocks must then run at one rate, within a tenth, and no virtual machine may be paused (docs/guarantees.md)';
 
 async function dryRun(source: ImportSource, flags: ImportFlags, run: Run, adviser?: Adviser): Promise<void> {
   const { client, findings, progress, targets } = run;

@@ -19,8 +19,7 @@ import { positiveNumber, wantsJson } from './client-command.js';
 
 /** The directory to which `--anew` moves the directories of lost hosts. */
 const LOST = 'lost';
-const LEASE_OFFER =
-  'reads  each asks a majority; --lease-reads (reads: lease) is several times faster, if all clocks run at one rate, within a tenth\n';
+const LEASE_TERMS = 'all clocks must run at one rate, within a tenth, and no virtual machine may be paused';
 
 interface Flags {
   readonly hosts: string[];
@@ -44,10 +43,7 @@ export function initCommand(): Command {
         .conflicts(['add', 'anew']),
     )
     .addOption(
-      new Option(
-        '--lease-reads',
-        'let the leader serve reads alone; all clocks must run at one rate, within a tenth',
-      ).conflicts(['add', 'anew']),
+      new Option('--lease-reads', `let the leader serve reads alone; ${LEASE_TERMS}`).conflicts(['add', 'anew']),
     )
     .option('--add', 'only write the folders of further hosts; kvorum member add --host also admits them')
     .addOption(
@@ -143,7 +139,8 @@ function nextOfNew({ leaseReads }: Flags, out: string, hosts: readonly Host[]): 
     `       then here:  cd ${out} && kvorum status\n` +
     `users  kvorum user create <name>, on one of the hosts: until then every client with a certificate may do everything\n` +
     `apps   ${join(out, 'clients')} has the certificate of a client; kvorum certs issue --dir ${join(out, 'ca')} makes others\n` +
-    (leaseReads === true ? '' : LEASE_OFFER) +
+    `reads  ${leaseReads === true ? 'the leader serves them under a lease' : 'each asks a majority; --lease-reads (reads: lease) is several times faster'}:\n` +
+    `       for a lease, ${LEASE_TERMS}\n` +
     `keep   ${join(out, 'ca', 'ca.key')}: who has it can become any replica. It belongs on none of the hosts\n`
   );
 }
