@@ -27,6 +27,9 @@ const COPIED_SKETCH = 'HYLL';
 type Rule = (view: View, key: string, args: Words) => void;
 
 const RULES: Readonly<Record<string, Rule>> = {
+  // A transaction that only reads can share its batch with writes.
+  get: () => undefined,
+  exists: () => undefined,
   set: (view, key, [value = '', option, time]) => set(view, key, value, deadlineIn(view, option, time)),
   del: (view, key, others) => [key, ...others].forEach((each) => del(view, each)),
   incrby: (view, key, [amount = '']) => increment(view, key, ['string', WHOLE], amount, Number.isInteger),
