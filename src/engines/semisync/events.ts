@@ -83,9 +83,15 @@ export type SemisyncEvent =
   /**
    * An operator's request that this member lead; yields exactly one promotion outcome with the same id. With `force` it
    * proceeds with the members that answer in time, even if that may lose acknowledged writes. A forced promotion may
-   * set a new write quorum, also on the current leader.
+   * set a new write quorum, also on the current leader. With `yields`, the promotion ends if another candidate is faster.
    */
-  | { readonly type: 'promote'; readonly id: number; readonly force: boolean; readonly writeQuorum?: number }
+  | {
+      readonly type: 'promote';
+      readonly id: number;
+      readonly force: boolean;
+      readonly writeQuorum?: number;
+      readonly yields?: boolean;
+    }
   /** Makes this member the only one, with all entries of its log committed (alone.ts). */
   | { readonly type: 'continueAlone' }
   /** All writes up to and including number `batch` are durable. */

@@ -207,7 +207,12 @@ function step(state: SemisyncState, event: SemisyncEvent): void {
     case 'readIndex':
       return requestRead(state, event.id);
     case 'promote':
-      return promote(state, { id: event.id, force: event.force, writeQuorum: event.writeQuorum ?? null });
+      return promote(state, {
+        id: event.id,
+        force: event.force,
+        writeQuorum: event.writeQuorum ?? null,
+        yields: event.yields === true,
+      });
     case 'continueAlone':
       return continueAlone(state);
     case 'persisted':

@@ -25,6 +25,7 @@ export function becomeFollower(state: SemisyncState, term: Term, leader: Replica
   assert(term >= state.term, 'epochs never go back');
   const led = state.role === 'leader';
   const { candidacy } = state;
+  const yields = term > state.term && candidacy?.request?.yields === true;
   if (term > state.term) {
     state.term = term;
     state.backoff.noteTerm(state.tick);
@@ -33,7 +34,7 @@ export function becomeFollower(state: SemisyncState, term: Term, leader: Replica
     state.persistence.markHardState();
     state.outbox.changed = true;
   }
-  if (candidacy !== null && candidacy.request !== null && state.role === 'pre-candidate') {
+  if (candidacy !== null && candidacy.request !== null && state.role === 'pre-candidate' && !yields) {
     // An operator's pre-vote restarts with a ballot above the term just learned.
     candidacy.ballot = nextBallot(state.term, slotOf(membersOf(state), state.self));
     candidacy.answers.clear();

@@ -35,6 +35,8 @@ export interface PromotionRequest {
   readonly force: boolean;
   /** The write quorum with which a forced epoch starts; null keeps the current one. */
   readonly writeQuorum: number | null;
+  /** True to give up on learning of a higher ballot, instead of outbidding a leader that nobody has drained. */
+  readonly yields: boolean;
 }
 
 /** An attempt to become leader: a pre-vote (role pre-candidate), then the collection of promises. */

@@ -71,7 +71,7 @@ export class Leadership {
       attempts.isPromoting = false;
       attempts.endedMs.set(reason, this.#options.clock.monotonicMs());
     };
-    member.operators.promote(false).then(end, end);
+    member.operators.promote(false, undefined, true).then(end, end);
   }
 
   /**

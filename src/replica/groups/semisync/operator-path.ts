@@ -111,13 +111,14 @@ export class OperatorPath {
     }
   }
 
-  promote(force: boolean, writeQuorum?: number): Promise<Promotion> {
+  /** `yields` is for the control plane, which can wish again: the promotion fails if another candidate is faster. */
+  promote(force: boolean, writeQuorum?: number, yields = false): Promise<Promotion> {
     const refusal = this.#promotionRefusal(force, writeQuorum);
     if (refusal !== null) return Promise.reject(refusal);
     return new Promise((resolve, reject) => {
       const id = this.#nextId++;
       this.#promotions.set(id, { resolve, reject });
-      const request = { type: 'promote', id, force } as const;
+      const request = { type: 'promote', id, force, yields } as const;
       const campaign = (): void => {
         if (this.#promotions.has(id))
           this.#options.step(writeQuorum === undefined ? request : { ...request, writeQuorum });

@@ -1,5 +1,6 @@
 import t from 'tap';
 import { groupId, replicaId } from '../../../../../src/base/brand.js';
+import { nextBallot } from '../../../../../src/engines/semisync/ballot.js';
 import { Leadership } from '../../../../../src/replica/control/leaders/leadership.js';
 import { wantedLeader, type Reason, type Wish } from '../../../../../src/replica/control/leaders/wishes.js';
 import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
@@ -65,4 +66,17 @@ t.test('a semisync member gives a rival that has its promise the time to take ov
   await cluster.sleep(500);
   leadership.wish(member, 'addressChange', N2);
   t.equal(promotions().length, 1, 'but does not wait for one that has failed');
+});
+
+t.test('a wished promotion ends when a rival gets its promise during the pre-vote', async (t) => {
+  const keyspaces = { default: {}, feed: { engine: 'semisync', leader: 'n1', promotion: 'manual', writeQuorum: 1 } };
+  const cluster = await VirtualCluster.start(t, { topology: { keyspaces } });
+  const member = cluster.node('n2').replica.semisyncMember(groupId('feed', 0));
+  cluster.isolate('n2');
+  new Leadership({ self: N2, clock: cluster.time.clock, departing: () => [] }).wish(member, 'addressChange', N2);
+  await cluster.until('the pre-vote', () => member.core?.role === 'pre-candidate');
+  const { ballot, term: lastTerm } = member.logEnd;
+  const term = nextBallot(ballot, 2);
+  member.onMessage({ type: 'promiseRequest', from: N3, to: N2, term, ask: false, wanted: true, lastTerm });
+  t.strictSame([member.core?.role, member.core?.term], ['follower', term]);
 });
