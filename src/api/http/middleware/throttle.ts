@@ -10,6 +10,7 @@ export function throttleStream(response: ServerResponse, quota: Quota, client: (
   const write = response.write.bind(response) as (piece: string | Uint8Array, ...rest: unknown[]) => boolean;
   let timer: NodeJS.Timeout | undefined;
   const release = (): void => {
+    clearTimeout(timer);
     timer = undefined;
     if (!response.writableEnded) response.uncork();
   };
@@ -25,6 +26,12 @@ export function throttleStream(response: ServerResponse, quota: Quota, client: (
       quota.transferred(name, Buffer.byteLength(piece), nowMs);
     }
     return write(piece, ...rest);
+  };
+  const end = response.end.bind(response) as (...args: unknown[]) => ServerResponse;
+  // Node 24 would send the end of a corked response before the chunks that it holds back.
+  response.end = (...args: unknown[]): ServerResponse => {
+    if (timer !== undefined) release();
+    return end(...args);
   };
   response.once('close', () => clearTimeout(timer));
 }
