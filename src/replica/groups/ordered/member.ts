@@ -7,51 +7,44 @@ import {
   type Term,
 } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
-import { DEFAULT_POLICY, limitsOf } from '../../../commands/budget.js';
 import type { Entry } from '../../../engines/entry.js';
 import type { EngineMessage, ReplayRequest, ReplayResponse } from '../../../engines/messages.js';
 import type { Membership, MembershipPair } from '../../../engines/raft/membership.js';
-import { ADMISSION_LEVEL, EVICTION_LEVEL } from '../../../kv/feature-level.js';
-import { appliedBytes, BatchCompressor } from '../../../kv/compressed-batch.js';
+import { appliedBytes, type BatchCompressor } from '../../../kv/compressed-batch.js';
 import type { PageDigest } from '../../../kv/page-digest.js';
 import type { Command, KvReader } from '../../../kv/types.js';
 import type { KvStateMachine } from '../../../state-machine/index.js';
 import type { CheckpointMark, LogRecord } from '../../../storage/storage.js';
 import type { StateCopy } from '../../group-admin.js';
-import type { BatchPacer } from '../common/batch-pacer.js';
 import type { TransferRoom } from '../common/transfer-room.js';
-import type { MemberOptions } from '../common/options.js';
 import type { CheckpointTask } from '../common/state-transfers.js';
 import { copyOfOrdered } from '../common/state-copy.js';
-import { Executor } from '../execution/executor.js';
+import type { Executor } from '../execution/executor.js';
 import type { GroupMember, MemberOutput, MemberRecords } from '../group-member.js';
 import type { MemberStats } from '../common/stats.js';
 import { countedTicks } from '../common/tick-counter.js';
-import { ownTime } from '../common/agreed-time.js';
-import { AppliedState } from './applied-state.js';
-import { CatchUp } from './catch-up.js';
-import { AppliedChanges } from './changes.js';
+import type { AppliedState } from './applied-state.js';
+import type { CatchUp } from './catch-up.js';
+import type { AppliedChanges } from './changes.js';
 import type { OrderedEffects, OrderedEngine, OrderedEvent, OrderedPersist } from './engine.js';
-import { atKnownLevel, GroupLevel } from './group-level.js';
+import { atKnownLevel, type GroupLevel } from './group-level.js';
 import type { HaltableMember } from './ordered-writes.js';
-import { Replays } from './replays.js';
-import { RevisionWaits } from './revision-waits.js';
+import { MemberParts, type MemberHooks, type OrderedMemberOptions } from './parts.js';
+import type { Replays } from './replays.js';
+import type { RevisionWaits } from './revision-waits.js';
 import type { ReceivedChunk } from './snapshot-receiver.js';
-import { TimeEntries } from './time-entries.js';
-import { Transfers } from './transfers.js';
-import { WriteLevels, type LogHolders } from './write-levels.js';
-import { GroupDisks } from '../../disks/group-disks.js';
+import type { TimeEntries } from './time-entries.js';
+import type { Transfers } from './transfers.js';
+import type { LogHolders, WriteLevels } from './write-levels.js';
+import type { GroupDisks } from '../../disks/group-disks.js';
 import type { ReclaimOrder } from '../common/log-retention.js';
 import type { Rejoin } from '../groups.js';
 import type { RejoinFloor } from '../../../storage/repair-record.js';
-import type { Holder, PartitionAccount } from '../../accounts/account.js';
+import type { PartitionAccount } from '../../accounts/account.js';
 import type { ReadWaiter } from '../../router.js';
-import { Evictor } from './evictor.js';
-import { PARKED_MS_MAX } from '../common/parked.js';
-import { Drainer } from './drainer.js';
+import type { Evictor } from './evictor.js';
+import type { Drainer } from './drainer.js';
 
-/** The proposal id of entries that no client waits for. Client batches are numbered from 1. */
-const OWN_PROPOSAL = 0;
 /** The interval at which the members of a saturated replica check deadlines and retry, which costs more than a tick. */
 const SATURATED_CHECK_MS = 50;
 
@@ -85,21 +78,6 @@ interface MemberReads {
   onApplied(appliedIndex: LogIndex): void;
   expire(nowMs: number): void;
   failAll(error: KvorumError): void;
-}
-
-export interface OrderedMemberOptions extends MemberOptions {
-  /** The pacer of the replica's partitions; absent for an unpartitioned keyspace. */
-  readonly pacer?: BatchPacer | undefined;
-  /** See ExecutorOptions.expectsHandover. */
-  readonly expectsHandover?: (damage: KvorumError) => boolean;
-  /** See DrainerOptions.canAsk; false if absent. */
-  readonly canDrain?: (peer: ReplicaId) => boolean;
-  /** Registers the member with the account of its keyspace; absent for the system group. */
-  readonly openAccount?: ((holder: Holder) => PartitionAccount) | undefined;
-  /** Set for a member that is being rebuilt. */
-  readonly rejoin?: Rejoin | undefined;
-  /** Reports each applied entry to tests and to the simulator's checkers. */
-  onApplied?(entry: Entry): void;
 }
 
 /**
@@ -154,7 +132,7 @@ export abstract class OrderedMember<
   protected abstract readonly logLostAdvice: string;
   readonly #options: OrderedMemberOptions;
   readonly #replays: Replays;
-  readonly #catchUp = new CatchUp();
+  readonly #catchUp: CatchUp;
   #nextCheckMs = 0;
   #role = 'follower';
   #leader: ReplicaId | null = null;
@@ -169,168 +147,46 @@ export abstract class OrderedMember<
     this.#options = options;
     this.group = options.group;
     this.stats = stats;
-    this.applied = atKnownLevel(this.group, () => new AppliedState(options.store, 0 as Term, options.cacheBudget));
-    this.groupLevel = this.#createLevel(options);
-    this.feed = new AppliedChanges(this.applied, options.historyBytes ?? options.retainBytes);
-    this.time = this.#createTime(options);
-    const members = (): ReplicaId[] => this.memberships.latest.membership.members.map(({ id }) => id);
-    this.compressor = new BatchCompressor(stats, () => options.compresses?.(members()) === true);
-    this.disks = this.#createDisks(options);
-    this.executor = this.#createExecutor(options);
-    this.account = this.#openAccount(options);
-    this.evictor = this.account && this.#createEvictor(options, this.account);
-    this.haltable = {
-      state: this.applied,
-      halts: (error) => options.halts?.(error) === true,
-      peers: () => this.peers,
-      send: (request) => options.send(request),
-    };
-    this.#replays = new Replays({ member: options, log: () => (this.withholdsState ? null : this.core) });
-    this.drainer = this.#createDrainer(options);
-    this.sessions = new RevisionWaits(options.clock, options.sessionWaitMs);
-    this.levels = new WriteLevels({
-      clock: options.clock,
-      requestTimeoutMs: options.requestTimeoutMs,
-      holders: () => this.holders(),
-      leader: () => this.core?.leader ?? null,
-      committedAt: () => this.committedAt(),
-      applying: () => this.writes.answeredIndex ?? indexAfter(this.applied.index),
-    });
-    this.transfers = new Transfers<Extra>({
-      member: options,
-      stats,
-      state: this.applied,
-      step: (event) => this.step(event),
-      term: () => (this.withholdsState ? null : this.snapshotTerm()),
-      termOf: (index) => this.core?.termOf(index) ?? null,
-      inForceAt: (index) => this.inForceAt(index),
-      ...(this.readyToInstall !== undefined && { readyToInstall: this.readyToInstall.bind(this) }),
-      isAwaited: (index) => this.#isAwaited(index),
-      onCheckpointed: (index) => this.onCheckpointed(index),
-      onInstalled: (mark, chunk) => this.#onInstalled(mark, chunk),
-    });
-  }
-
-  #isAwaited(index: LogIndex): boolean {
-    const holders = this.holders();
-    const having = holders?.at(index) ?? [];
-    return holders?.alive.some((id) => !having.includes(id) && this.disks?.rooms.isLagging(id) !== true) === true;
-  }
-
-  #createDisks({ disks }: OrderedMemberOptions): GroupDisks | null {
-    if (disks === undefined) return null;
-    return new GroupDisks(disks, () => ({
-      leader: this.core?.leader ?? null,
-      voters: this.memberships.latest.membership.voters,
-      count: this.committedAt(),
-    }));
-  }
-
-  #createExecutor(options: OrderedMemberOptions): Executor {
-    const keepAlive = (): void => options.keepAlive?.();
+    const parts = new MemberParts<Extra>(options, this, this.#hooks());
+    this.applied = parts.applied;
+    this.groupLevel = parts.groupLevel;
+    this.feed = parts.feed;
+    this.time = parts.time;
+    this.compressor = parts.compressor;
+    this.disks = parts.disks;
+    this.executor = parts.executor;
+    this.account = parts.account;
+    this.evictor = parts.evictor;
+    this.haltable = parts.haltable;
+    this.drainer = parts.drainer;
+    this.sessions = parts.sessions;
+    this.levels = parts.levels;
+    this.transfers = parts.transfers;
+    this.#replays = parts.replays;
+    this.#catchUp = parts.catchUp;
     this.applied.onProgress = () => {
-      keepAlive();
+      options.keepAlive?.();
       if (this.#isReplaying) options.onReplayProgress?.();
     };
-    return new Executor({
-      self: options.self,
-      clock: options.clock,
-      requestTimeoutMs: options.requestTimeoutMs,
-      applied: this.applied,
-      time: this.time,
-      compressor: this.compressor,
-      log: () => (this.closed ? null : this.core),
-      append: (payload) => this.step({ type: 'propose', id: OWN_PROPOSAL, payload }),
-      isStalled: () =>
-        this.transfers.isStalled || this.disks?.isCongested === true || this.evictor?.holdsWrites === true,
-      account: () => this.account?.keyspace,
-      disks: this.disks,
-      expectsHandover: options.expectsHandover,
-      isOutvoted: () => this.withholdsState,
-      logsChangeSets: () => this.logsChangeSets,
-      libraries: options.libraries,
-      limits: () =>
-        limitsOf({
-          timeMs: options.commandTimeMs ?? DEFAULT_POLICY.timeMs,
-          heapBytes: options.smallestHeapBytes?.() ?? DEFAULT_POLICY.heapBytes,
-          clock: options.clock,
-        }),
-      keepAlive,
-      share: options.share,
-      isRunDue: () => this.#phase === 'sealing',
-      wake: () => options.wake(),
-    });
   }
 
-  #openAccount(options: OrderedMemberOptions): PartitionAccount | null {
-    const holder: Holder = {
-      leads: () => this.#leadsAppliedLog(),
-      wake: () => options.wake(),
-      confirm: (onReadable) => this.reads.strong({ onReadable, onError: () => undefined }, 0),
-    };
-    return options.openAccount?.(holder) ?? null;
-  }
-
-  #createEvictor(options: OrderedMemberOptions, account: PartitionAccount): Evictor {
-    return new Evictor({
-      account,
-      self: options.self,
-      state: this.applied,
-      isCurrent: () => this.hasCaughtUp && !(this.#catchUp.isOutdated && account.keyspace.evicts),
-      ledLog: () => (this.#leadsAppliedLog() ? this.core : null),
-      level: () => this.featureLevel,
-      mayAppend: () => this.featureLevel >= EVICTION_LEVEL && !this.executor.holdsEffects && !this.transfers.isStalled,
-      append: (batch) => this.time.stamp(batch, (payload) => this.step({ type: 'propose', id: OWN_PROPOSAL, payload })),
+  #hooks(): MemberHooks {
+    return {
+      core: () => this.core,
+      holders: () => this.holders(),
+      committedAt: () => this.committedAt(),
       peers: () => this.peers,
-      send: (message) => options.send(message),
-      wake: () => options.wake(),
-    });
-  }
-
-  #runEvictor(isTick: boolean): void {
-    if (this.evictor?.isActive !== true || this.closed || this.transfers.installs) return;
-    this.#unlessHalted(() => this.evictor?.run(isTick));
-  }
-
-  #createLevel({ clusterLevel }: OrderedMemberOptions): GroupLevel {
-    return new GroupLevel({
-      cluster: clusterLevel,
-      reader: () => this.reader,
-      leads: () => this.#leadsAppliedLog(),
-      append: (payload) => {
-        const before = this.core?.lastIndex;
-        this.step({ type: 'propose', id: OWN_PROPOSAL, payload });
-        return this.core?.lastIndex !== before;
+      ledEpoch: () => this.ledEpoch,
+      logsChangeSets: () => this.logsChangeSets,
+      isSealing: () => this.#phase === 'sealing',
+      snapshots: {
+        term: () => (this.withholdsState ? null : this.snapshotTerm()),
+        inForceAt: (index) => this.inForceAt(index),
+        ...(this.readyToInstall !== undefined && { readyToInstall: this.readyToInstall.bind(this) }),
+        onCheckpointed: (index) => this.onCheckpointed(index),
+        onInstalled: (mark, chunk) => this.#onInstalled(mark, chunk),
       },
-    });
-  }
-
-  /** True for a leader that has applied all entries of its predecessors. */
-  #leadsAppliedLog(): boolean {
-    const { core } = this;
-    return core?.role === 'leader' && this.applied.term === core.termOf(core.lastIndex);
-  }
-
-  #createTime(options: OrderedMemberOptions): TimeEntries {
-    const { agreedTime, clock, self } = options;
-    const time = new TimeEntries({
-      self,
-      clock,
-      agreed: agreedTime ?? ownTime(clock),
-      state: this.applied,
-      leads: () => this.core?.role === 'leader',
-      append: (payload) => {
-        if (!this.executor.holdsEffects) this.step({ type: 'propose', id: OWN_PROPOSAL, payload });
-      },
-      hasAppliedLog: () => this.#leadsAppliedLog(),
-      isStalled: () => this.transfers.isStalled,
-      logsLag: () => this.groupLevel.current >= ADMISSION_LEVEL,
-      lastIndex: () => this.core?.lastIndex ?? 0,
-      peers: () => this.memberships.latest.membership.voters,
-      send: (message) => options.send(message),
-    });
-    this.applied.clock = () => time.nowMs();
-    return time;
+    };
   }
 
   abstract get memberships(): MembershipPair;
@@ -539,18 +395,6 @@ export abstract class OrderedMember<
     );
   }
 
-  #createDrainer(options: OrderedMemberOptions): Drainer {
-    return new Drainer({
-      self: options.self,
-      clock: options.clock,
-      leaderWaitMs: options.leaderWaitMs ?? PARKED_MS_MAX,
-      canAsk: (peer) => options.canDrain?.(peer) === true,
-      send: (message) => options.send(message),
-      ledEpoch: () => this.ledEpoch,
-      isIdle: () => this.writes.pendingBatches === 0,
-    });
-  }
-
   /** See DrainerOptions.ledEpoch. */
   protected get ledEpoch(): Term | null {
     return null;
@@ -620,6 +464,11 @@ export abstract class OrderedMember<
     const hasLeader = (core?.leader ?? null) !== null;
     this.#catchUp.checkContact(hasLeader, nowMs);
     if (hasLeader) this.#retryPostponed();
+  }
+
+  #runEvictor(isTick: boolean): void {
+    if (this.evictor?.isActive !== true || this.closed || this.transfers.installs) return;
+    this.#unlessHalted(() => this.evictor?.run(isTick));
   }
 
   /** Runs background work on the state, and halts the member if it meets damage. */

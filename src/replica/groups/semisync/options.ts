@@ -6,7 +6,7 @@ import type { Membership } from '../../../engines/raft/membership.js';
 import type { Discarded, SemisyncOptions } from '../../../engines/semisync/events.js';
 import type { SemisyncStatus } from '../../../engines/semisync/semisync.js';
 import type { LostWritesStore } from '../../../storage/storage.js';
-import type { OrderedMemberOptions } from '../ordered/member.js';
+import type { OrderedMemberOptions } from '../ordered/parts.js';
 
 /** The engine options that come from the topology, without the members and the recovered state. */
 export type SemisyncSettings = Omit<SemisyncOptions, 'self' | 'members' | 'writeQuorum' | 'recovered'>;
