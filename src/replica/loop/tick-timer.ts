@@ -3,14 +3,20 @@ import type { Scheduler } from '../../base/scheduler.js';
 import type { Topology } from '../../config/topology.js';
 import { TickCounter } from '../groups/common/tick-counter.js';
 
+/** A live view of the members' needs, as in GroupMember. */
+interface Needs {
+  readonly dueTicks: number;
+  readonly awaitsAnswers: boolean;
+}
+
 export interface TickTimerOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly timing: Pick<Topology['timing'], 'tickMs'>;
   /** Delivers ticks that precede the deadline, and so only advance the engines' clocks. */
   onSlept(ticks: number): void;
-  /** The members' needs, as in GroupMember. They are read only while requests are in flight, and at deadlines. */
-  needs(): { readonly dueTicks: number; readonly awaitsAnswers: boolean };
+  /** Read only while requests are in flight, and at deadlines. */
+  needs(): Needs;
   /** Reports by how much a firing of the timer was late. */
   onFired(lagMs: number): void;
   /** Delivers the ticks from the deadline on; `all` includes the slept ones. Returns the ticks until the next deadline. */
@@ -112,20 +118,29 @@ export class TickTimer {
     const { counter } = this;
     const needs = this.#options.needs();
     const nowMs = this.#options.clock.monotonicMs();
+    // Turns do not report new deadlines to a pulsing timer.
     if (this.#isPulsing) counter.dueTicks = Math.min(counter.dueTicks, needs.dueTicks);
     this.catchUp(nowMs);
     const ticks = counter.dueTicks > 1 ? 0 : counter.take(nowMs);
-    let { dueTicks } = counter;
-    if (ticks > 0) {
-      const all = ticks + this.#slept;
-      this.#slept = 0;
-      dueTicks = this.#options.onDue(ticks, all, nowMs);
-    }
-    this.#isPulsing = dueTicks > 1 && needs.awaitsAnswers;
-    // Only the ticks of a deadline are capped after a slow turn (`countedTicks`), so an overloaded replica gets no others.
-    if (this.#isPulsing && ticks > 1) dueTicks = 1;
-    else if (!this.#isPulsing && ticks === 0) dueTicks = Math.min(dueTicks, needs.dueTicks);
+    const dueTicks = ticks > 0 ? this.#deliver(ticks, nowMs, needs) : this.#keepWaiting(needs);
     this.#hasFired = false;
     this.#arm(dueTicks);
+  }
+
+  /** Delivers the ticks from the deadline on, and returns the ticks until the next deadline. */
+  #deliver(ticks: number, nowMs: number, needs: Needs): number {
+    const all = ticks + this.#slept;
+    this.#slept = 0;
+    const dueTicks = this.#options.onDue(ticks, all, nowMs);
+    this.#isPulsing = dueTicks > 1 && needs.awaitsAnswers;
+    // Several ticks at once mean overload. Every tick is then a deadline, because only those are capped (`countedTicks`).
+    return this.#isPulsing && ticks > 1 ? 1 : dueTicks;
+  }
+
+  /** Handles a firing before the deadline, and returns the ticks that remain. */
+  #keepWaiting(needs: Needs): number {
+    const { dueTicks } = this.counter;
+    this.#isPulsing = dueTicks > 1 && needs.awaitsAnswers;
+    return this.#isPulsing ? dueTicks : Math.min(dueTicks, needs.dueTicks);
   }
 }
