@@ -26,7 +26,7 @@ import { isBoundByPromise, onTicksOverdue } from './lease-promise.js';
 import { flushReads, hasReadsToFlush, holdReads, leaseValid, requestRead, voidLease } from './read-index.js';
 import { replicateByRelays } from './relays.js';
 import { receive } from './receive.js';
-import { hasToReplicate, onUnreachable, replicate } from './replication.js';
+import { hasToReplicate, onUnreachable, replicate, replicateBeforeCompaction } from './replication.js';
 import { confirmsLeader, isQuorumWith, unconfirmedReadIndex } from './shared-reads.js';
 import { onSnapshotAborted, onSnapshotInstalled, onSnapshotSent } from './snapshot.js';
 import { activeSinceTick, createState, emptyOutbox, membershipOf, type RaftState } from './state.js';
@@ -271,6 +271,7 @@ function onApplied(state: RaftState, index: LogIndex): void {
 
 function onCheckpointed(state: RaftState, index: LogIndex, cutIndex: LogIndex): void {
   assert(cutIndex <= index && index <= state.applied, 'compaction index <= checkpoint index <= applied index');
+  replicateBeforeCompaction(state, cutIndex);
   state.log.cutPrefix(cutIndex);
   state.memberships.prune(index);
 }

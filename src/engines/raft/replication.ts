@@ -27,6 +27,15 @@ export function replicate(state: RaftState): void {
   for (const progress of state.progress.values()) if (isOwed(state, progress)) replicateTo(state, progress);
 }
 
+/** Leader: sends the deferred entries up to `cutIndex`, whose compaction would otherwise cost a healthy follower a snapshot. */
+export function replicateBeforeCompaction(state: RaftState, cutIndex: LogIndex): void {
+  for (const progress of state.progress.values()) {
+    if (progress.state !== 'replicate' || progress.next > cutIndex || !defersEntries(state, progress)) continue;
+    progress.entriesTick = Number.NEGATIVE_INFINITY; // Ends the deferral.
+    replicateTo(state, progress);
+  }
+}
+
 /** False for a follower that has been sent the commit index that it waits for, and all entries that are not deferred. */
 function isOwed(state: RaftState, progress: Progress): boolean {
   if (progress.wantsEmpty || progress.commitSent < progress.commitToSend) return true;

@@ -107,6 +107,17 @@ t.test('at most 128 entries stay deferred after a tick', (t) => {
   t.end();
 });
 
+t.test('a spare follower gets its deferred entries before they are compacted', (t) => {
+  const network = busy();
+  network.propose('a');
+  network.settle();
+  const { lastIndex } = network.raft('a');
+  t.equal(network.raft('c').lastIndex, lastIndex - 1);
+  network.step('a', { type: 'checkpointed', index: lastIndex, cutIndex: lastIndex });
+  t.hasStrict(network.wire, [{ type: 'appendRequest', to: 'c', entries: [{ index: lastIndex }] }]);
+  t.end();
+});
+
 t.test('without the option everything goes to all', (t) => {
   const network = busy(false);
   network.propose('a');
