@@ -57,21 +57,25 @@ export class Leadership {
     const { campaigns = false, pauseMs }: Rule = RULES[reason];
     if (nowMs - (attempts.endedMs.get(reason) ?? Number.NEGATIVE_INFINITY) < pauseMs) return;
     if (member.engine === 'semisync') {
-      if (leader === self) this.#promote(member, reason, attempts);
+      if (leader === self) this.#promote(member, reason, attempts, !campaigns);
     } else if (leader !== self) {
       if (transferLeadership(member, leader)) attempts.endedMs.set(reason, nowMs);
     } else if (campaigns) member.step({ type: 'stand' });
   }
 
-  /** Promotes the member also under manual promotion: without force, no write can be lost. */
-  #promote(member: SemisyncMember, reason: Reason, attempts: Attempts): void {
-    if (attempts.isPromoting || member.core?.role === 'leader' || this.#awaitsRival(member, attempts)) return;
+  /**
+   * Promotes the member also under manual promotion: without force, no write can be lost. In a group without a leader the
+   * member never `yields` to a rival, because nothing would repeat the promotion if that rival failed.
+   */
+  #promote(member: SemisyncMember, reason: Reason, attempts: Attempts, yields: boolean): void {
+    if (attempts.isPromoting || member.core?.role === 'leader') return;
+    if (yields && this.#awaitsRival(member, attempts)) return;
     attempts.isPromoting = true;
     const end = (): void => {
       attempts.isPromoting = false;
       attempts.endedMs.set(reason, this.#options.clock.monotonicMs());
     };
-    member.operators.promote(false, undefined, true).then(end, end);
+    member.operators.promote(false, undefined, yields).then(end, end);
   }
 
   /**

@@ -119,9 +119,13 @@ export class OperatorPath {
       const id = this.#nextId++;
       this.#promotions.set(id, { resolve, reject });
       const request = { type: 'promote', id, force, yields } as const;
+      const drainedTerm = this.#options.core()?.term;
       const campaign = (): void => {
-        if (this.#promotions.has(id))
-          this.#options.step(writeQuorum === undefined ? request : { ...request, writeQuorum });
+        if (!this.#promotions.has(id)) return;
+        if (yields && this.#options.core()?.term !== drainedTerm) {
+          this.#promotions.delete(id);
+          reject(promotionError('replaced', [], 0));
+        } else this.#options.step(writeQuorum === undefined ? request : { ...request, writeQuorum });
       };
       if (force) campaign();
       else this.#options.drainLeader(campaign);

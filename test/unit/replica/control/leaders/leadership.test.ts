@@ -80,3 +80,30 @@ t.test('a wished promotion ends when a rival gets its promise during the pre-vot
   member.onMessage({ type: 'promiseRequest', from: N3, to: N2, term, ask: false, wanted: true, lastTerm });
   t.strictSame([member.core?.role, member.core?.term], ['follower', term]);
 });
+
+t.test('a first election, which nobody repeats, outbids a rival that has failed', async (t) => {
+  const keyspaces = { default: {}, feed: { engine: 'semisync', leader: 'n1', promotion: 'manual', writeQuorum: 1 } };
+  const cluster = await VirtualCluster.start(t, { topology: { keyspaces } });
+  const member = cluster.node('n2').replica.semisyncMember(groupId('feed', 0));
+  await cluster.stop('n1');
+  const { ballot, term: lastTerm } = member.logEnd;
+  const term = nextBallot(ballot, 0);
+  member.onMessage({ type: 'promiseRequest', from: N1, to: N2, term, ask: false, wanted: true, lastTerm });
+  new Leadership({ self: N2, clock: cluster.time.clock, departing: () => [] }).wish(member, 'firstElection', N2);
+  await cluster.sleep(2000);
+  t.equal(member.core?.role, 'leader');
+});
+
+t.test('a wished promotion ends when a rival takes over during the drain', async (t) => {
+  const keyspaces = { default: {}, feed: { engine: 'semisync', leader: 'n1', promotion: 'manual', writeQuorum: 1 } };
+  const cluster = await VirtualCluster.start(t, { topology: { keyspaces } });
+  const memberAt = (name: string) => cluster.node(name).replica.semisyncMember(groupId('feed', 0));
+  const member = memberAt('n2');
+  const drains = t.capture(member.drainer, 'drain');
+  const promotion = member.operators.promote(false, undefined, true);
+  await memberAt('n3').operators.promote(false);
+  await cluster.until('the new leader', () => member.core?.leader === N3);
+  for (const [, onEnd] of drains.args()) (onEnd as () => void)();
+  await t.rejects(promotion, { code: 'transfer_failed' });
+  t.equal(member.core?.leader, N3);
+});
