@@ -137,6 +137,7 @@ export class DataCommands {
       return true;
     }
     if (command.isReady?.(this.#connection, pending) === false) return false;
+    if ((this.#connection.transaction?.serverCommands ?? 0) > 0 && this.awaitsWakeUps()) return false;
     if (pending > pendingWrites && !this.#pinsReads()) return false;
     if (this.#connection.account.bound !== null && !this.#fitsBound()) return false;
     const isExecuted = command.group === 'scripting' || this.#connection.transaction !== null;

@@ -292,6 +292,7 @@ export class Dispatcher {
         else this.#answerLater({ ...command, kind: 'later', run: command.runLater }, nowMs);
         return true;
       case 'local': {
+        if (command.followsWakeUps === true && this.data.awaitsWakeUps()) return false;
         const read = command.readFor?.(this.#connection.request);
         if (read !== undefined) return this.#inOrder(read, nowMs);
         const later = command.laterFor?.(this.#connection, this.#connection.request) ?? null;

@@ -363,6 +363,7 @@ const SUBCOMMANDS: readonly Subcommand[] = [
 export const CLIENT: RespCommand = container(
   {
     name: 'client',
+    followsWakeUps: true,
     arity: -2,
     flags: [],
     group: 'connection',

@@ -55,6 +55,8 @@ export interface LocalCommand extends CommandFacts {
   readonly kind: 'local' | 'barrier';
   /** The command replies with pub/sub messages, which are sent even after CLIENT REPLY OFF. */
   readonly sendsMessages?: boolean;
+  /** The command waits for woken clients like a barrier, because it shows their state or leaves their keyspace. */
+  readonly followsWakeUps?: boolean;
   run(client: Client, request: Request, out: ReplyWriter): void;
   /** Replaces `run` of a barrier outside transactions, where the reply may wait for other replicas. */
   readonly runLater?: LaterCommand['run'];

@@ -153,6 +153,7 @@ export const CONNECTION_COMMANDS: readonly RespCommand[] = [
     ...FACTS,
     name: 'select',
     kind: 'local',
+    followsWakeUps: true,
     arity: 2,
     arguments: [integer('index')],
     isCheap: true,

@@ -13,7 +13,7 @@ export type { Subcommand };
 
 /** Builds a command that dispatches to subcommands, and adds HELP. `alone` handles a call without a subcommand. */
 export function container(
-  facts: Omit<CommandFacts, 'keys' | 'subcommands'>,
+  facts: Omit<CommandFacts, 'keys' | 'subcommands'> & Pick<LocalCommand, 'followsWakeUps'>,
   subcommands: readonly Subcommand[],
   alone?: LocalCommand['run'],
 ): LocalCommand {

@@ -10,8 +10,11 @@ const PLACES = [
 ] as const;
 const PUSHES = [['RPUSH k job'], ["EVAL redis.call('RPUSH',KEYS[1],'job') 1 k"], ['MULTI', 'RPUSH k job', 'EXEC']];
 const NEXT = [
-  ['TYPE k', /none/],
-  ['INFO clients', /blocked_clients:0\b/],
+  [['TYPE k'], /none/],
+  [['INFO clients'], /blocked_clients:0\b/],
+  [['MULTI', 'INFO clients', 'EXEC'], /blocked_clients:0\b/],
+  [['SELECT 1', 'INFO clients', 'SELECT 0'], /blocked_clients:0\b/],
+  [['CLIENT LIST'], /flags=N .*cmd=blpop/],
 ] as const;
 
 for (const [place, keyspace, isLeader] of PLACES) {
@@ -25,14 +28,14 @@ for (const [place, keyspace, isLeader] of PLACES) {
         await cluster.sleep(100);
         const replies: string[] = [];
         const popped = once(worker, 'written').then(() => replies.length);
-        pusher.send(...push, next);
-        while (replies.length <= push.length) {
+        pusher.send(...push, ...next);
+        while (replies.length < push.length + next.length) {
           await once(pusher, 'written');
           replies.push(...pusher.take());
         }
-        const name = [...push, next].join('; ');
-        t.equal(await popped, push.length, `${name}: replies before the pop`);
-        t.matchStrict(replies.at(-1), served, name);
+        const name = [...push, ...next].join('; ');
+        t.equal(await popped, push.length + (next[0] === 'MULTI' ? 2 : 0), `${name}: replies before the pop`);
+        t.matchStrict(replies.slice(push.length).join(), served, name);
       }
     }
   });
