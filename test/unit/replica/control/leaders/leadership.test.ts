@@ -103,7 +103,7 @@ t.test('a wished promotion ends when a rival takes over during the drain', async
   const promotion = member.operators.promote(false, undefined, true);
   await memberAt('n3').operators.promote(false);
   await cluster.until('the new leader', () => member.core?.leader === N3);
-  for (const [, onEnd] of drains.args()) (onEnd as () => void)();
-  await t.rejects(promotion, { code: 'transfer_failed' });
+  for (const [, onEnd] of drains.args()) onEnd();
+  await t.rejects(promotion, { code: /^transfer_failed$/ });
   t.equal(member.core?.leader, N3);
 });
