@@ -27,11 +27,11 @@ export function replicate(state: RaftState): void {
   for (const progress of state.progress.values()) if (isOwed(state, progress)) replicateTo(state, progress);
 }
 
-/** Leader: sends the deferred entries up to `cutIndex`, whose compaction would otherwise cost a healthy follower a snapshot. */
+/** Leader: sends the unsent entries up to `cutIndex`, whose compaction would otherwise cost a healthy follower a snapshot. */
 export function replicateBeforeCompaction(state: RaftState, cutIndex: LogIndex): void {
   for (const progress of state.progress.values()) {
-    if (progress.state !== 'replicate' || progress.next > cutIndex || !defersEntries(state, progress)) continue;
-    progress.entriesTick = Number.NEGATIVE_INFINITY; // Ends the deferral.
+    if (progress.state !== 'replicate' || progress.next > cutIndex) continue;
+    progress.entriesTick = Number.NEGATIVE_INFINITY; // Ends a deferral.
     replicateTo(state, progress);
   }
 }

@@ -108,13 +108,16 @@ t.test('at most 128 entries stay deferred after a tick', (t) => {
 });
 
 t.test('a spare follower gets its deferred entries before they are compacted', (t) => {
-  const network = busy();
-  network.propose('a');
-  network.settle();
-  const { lastIndex } = network.raft('a');
-  t.equal(network.raft('c').lastIndex, lastIndex - 1);
-  network.step('a', { type: 'checkpointed', index: lastIndex, cutIndex: lastIndex });
-  t.hasStrict(network.wire, [{ type: 'appendRequest', to: 'c', entries: [{ index: lastIndex }] }]);
+  for (const hasDeferralEnded of [false, true]) {
+    const network = busy();
+    network.propose('a');
+    network.settle();
+    const { lastIndex } = network.raft('a');
+    t.equal(network.raft('c').lastIndex, lastIndex - 1);
+    if (hasDeferralEnded) network.raft('a').step({ type: 'sendToAll' }); // No drain follows.
+    network.step('a', { type: 'checkpointed', index: lastIndex, cutIndex: lastIndex });
+    t.hasStrict(network.wire, [{ type: 'appendRequest', to: 'c', entries: [{ index: lastIndex }] }]);
+  }
   t.end();
 });
 
