@@ -83,7 +83,7 @@ export type SemisyncEvent =
   /**
    * An operator's request that this member lead; yields exactly one promotion outcome with the same id. With `force` it
    * proceeds with the members that answer in time, even if that may lose acknowledged writes. A forced promotion may
-   * set a new write quorum, also on the current leader. With `yields`, the promotion ends if another candidate is faster.
+   * set a new write quorum, also on the current leader. With `yields`, a pre-vote that learns of a higher ballot ends as `yielded`.
    */
   | {
       readonly type: 'promote';
@@ -190,6 +190,7 @@ export interface PromotionOutcome {
     | 'not_enough_promises'
     | 'diverged'
     | 'replaced'
+    | 'yielded'
     | 'busy'
     | 'already_leader'
     | 'invalid'

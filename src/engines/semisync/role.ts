@@ -25,7 +25,7 @@ export function becomeFollower(state: SemisyncState, term: Term, leader: Replica
   assert(term >= state.term, 'epochs never go back');
   const led = state.role === 'leader';
   const { candidacy } = state;
-  const yields = term > state.term && candidacy?.request?.yields === true;
+  const yields = term > state.term && state.role === 'pre-candidate' && candidacy?.request?.yields === true;
   if (term > state.term) {
     state.term = term;
     state.backoff.noteTerm(state.tick);
@@ -40,7 +40,7 @@ export function becomeFollower(state: SemisyncState, term: Term, leader: Replica
     candidacy.answers.clear();
     candidacy.askedTick = Number.NEGATIVE_INFINITY;
   } else {
-    if (candidacy !== null) concludeCandidacy(state, 'replaced');
+    if (candidacy !== null) concludeCandidacy(state, yields ? 'yielded' : 'replaced');
     if (state.role !== 'follower') state.outbox.changed = true;
     state.role = 'follower';
   }

@@ -1,15 +1,11 @@
-import type { GroupId, ReplicaId, Term } from '../../../base/brand.js';
+import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
-import { ownerOf } from '../../../engines/semisync/ballot.js';
 import type { AnyMember } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
 import { RULES, wantedLeader, type Reason, type Rule, type Wish } from './wishes.js';
 
 type Ordered = RaftMember | SemisyncMember;
-
-/** The time that a semisync candidate gets to take over after this replica's promise. */
-const RIVAL_MS = 500;
 
 export interface LeadershipOptions {
   readonly self: ReplicaId;
@@ -30,8 +26,6 @@ interface Attempts {
   /** The end of the last attempt for each reason. */
   readonly endedMs: Map<Reason, number>;
   isPromoting: boolean;
-  /** The last ballot of another candidate that a wish has met, and when. */
-  rival?: { readonly ballot: Term; readonly sinceMs: number };
 }
 
 /**
@@ -65,29 +59,16 @@ export class Leadership {
 
   /**
    * Promotes the member also under manual promotion: without force, no write can be lost. In a group without a leader the
-   * member never `yields` to a rival, because nothing would repeat the promotion if that rival failed.
+   * member never `givesUp` to a rival, because nothing would repeat the promotion if that rival failed.
    */
-  #promote(member: SemisyncMember, reason: Reason, attempts: Attempts, yields: boolean): void {
+  #promote(member: SemisyncMember, reason: Reason, attempts: Attempts, givesUp: boolean): void {
     if (attempts.isPromoting || member.core?.role === 'leader') return;
-    if (yields && this.#awaitsRival(member, attempts)) return;
     attempts.isPromoting = true;
     const end = (): void => {
       attempts.isPromoting = false;
       attempts.endedMs.set(reason, this.#options.clock.monotonicMs());
     };
-    member.operators.promote(false, undefined, yields).then(end, end);
-  }
-
-  /**
-   * True shortly after the member has promised to a candidate that it does not follow yet. A promotion could not drain that
-   * leader, and would leave its first writes with an unknown outcome.
-   */
-  #awaitsRival({ core, logEnd: { ballot, term } }: SemisyncMember, attempts: Attempts): boolean {
-    const { clock, self } = this.#options;
-    if (core?.leader !== null || ballot <= term) return false;
-    if (ownerOf(core.members().latest.members?.slots ?? [], ballot) === self) return false;
-    if (attempts.rival?.ballot !== ballot) attempts.rival = { ballot, sinceMs: clock.monotonicMs() };
-    return clock.monotonicMs() - attempts.rival.sinceMs < RIVAL_MS;
+    member.operators.promote(false, undefined, givesUp).then(end, end);
   }
 }
 

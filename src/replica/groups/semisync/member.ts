@@ -316,7 +316,7 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
 
   protected expire(nowMs: number): void {
     this.#members.check(nowMs);
-    this.operators.expire(nowMs);
+    this.operators.check(nowMs);
     this.#digests.expire(nowMs);
   }
 

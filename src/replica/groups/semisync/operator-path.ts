@@ -3,6 +3,7 @@ import type { GroupId, LogIndex, ReplicaId, Term } from '../../../base/brand.js'
 import type { Clock } from '../../../base/clock.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Logger } from '../../../base/logger.js';
+import { ownerOf } from '../../../engines/semisync/ballot.js';
 import type { PromotionOutcome, QuorumOutcome, SemisyncEvent } from '../../../engines/semisync/events.js';
 import type { Semisync } from '../../../engines/semisync/semisync.js';
 import type { Promotion, QuorumChange } from '../../router.js';
@@ -12,6 +13,10 @@ import type { SemisyncStats } from './stats.js';
 
 /** The number of operator requests of each kind that may be pending. */
 const PENDING_MAX = 16;
+/** The time that a rival candidate gets to take over after this member's promise. */
+const RIVAL_MS = 500;
+/** The time after which a promotion outbids its rivals, so that they cannot starve it. */
+const YIELDING_MS = 3000;
 
 export interface OperatorPathOptions {
   readonly group: GroupId;
@@ -46,11 +51,21 @@ interface PendingChange extends Waiting<QuorumChange> {
   readonly placed: { readonly index: LogIndex; readonly term: Term; readonly before: number } | null;
 }
 
+interface PendingPromotion extends Waiting<Promotion> {
+  readonly request: Extract<SemisyncEvent, { readonly type: 'promote' }>;
+  readonly givesUp: boolean;
+  readonly yieldsUntilMs: number;
+  /** True if the next tick repeats the attempt. */
+  hasYielded: boolean;
+}
+
 /** Drives an operator's requests to one semisync member: write quorum changes and promotions. */
 export class OperatorPath {
   readonly #options: OperatorPathOptions;
   readonly #changes = new Map<number, PendingChange>();
-  readonly #promotions = new Map<number, Waiting<Promotion>>();
+  readonly #promotions = new Map<number, PendingPromotion>();
+  /** The last ballot of another candidate that a promotion has met, and when. */
+  #rival: { readonly ballot: Term; readonly sinceMs: number } | null = null;
   #nextId = 1;
   #stopped: KvorumError | null = null;
 
@@ -111,25 +126,51 @@ export class OperatorPath {
     }
   }
 
-  /** `yields` is for the control plane, which can wish again: the promotion fails if another candidate is faster. */
-  promote(force: boolean, writeQuorum?: number, yields = false): Promise<Promotion> {
+  /**
+   * An unforced promotion yields to a faster candidate, and then starts over by draining the new leader: outbidding it
+   * would leave its first writes with an unknown outcome. With `givesUp` the promotion fails instead of starting over.
+   */
+  promote(force: boolean, writeQuorum?: number, givesUp = false): Promise<Promotion> {
     const refusal = this.#promotionRefusal(force, writeQuorum);
     if (refusal !== null) return Promise.reject(refusal);
     return new Promise((resolve, reject) => {
       const id = this.#nextId++;
-      this.#promotions.set(id, { resolve, reject });
-      const request = { type: 'promote', id, force, yields } as const;
-      const drainedTerm = this.#options.core()?.term;
-      const campaign = (): void => {
-        if (!this.#promotions.has(id)) return;
-        if (yields && this.#options.core()?.term !== drainedTerm) {
-          this.#promotions.delete(id);
-          reject(promotionError('replaced', [], 0));
-        } else this.#options.step(writeQuorum === undefined ? request : { ...request, writeQuorum });
-      };
-      if (force) campaign();
-      else this.#options.drainLeader(campaign);
+      const request = { type: 'promote', id, force, ...(writeQuorum !== undefined && { writeQuorum }) } as const;
+      const yieldsUntilMs = this.#options.clock.monotonicMs() + YIELDING_MS;
+      const promotion = { resolve, reject, request, givesUp, yieldsUntilMs, hasYielded: false };
+      this.#promotions.set(id, promotion);
+      if (force) this.#options.step(request);
+      else this.#attempt(promotion);
     });
+  }
+
+  #attempt(promotion: PendingPromotion): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    const yields = nowMs < promotion.yieldsUntilMs;
+    promotion.hasYielded = false;
+    if (yields && this.#hasRival(nowMs)) return this.#yield(promotion);
+    const drainedTerm = this.#options.core()?.term;
+    this.#options.drainLeader(() => {
+      if (!this.#promotions.has(promotion.request.id)) return;
+      if (yields && this.#options.core()?.term !== drainedTerm) this.#yield(promotion);
+      else this.#options.step({ ...promotion.request, yields });
+    });
+  }
+
+  /** True shortly after the member has promised to another candidate, which it does not follow yet and so cannot drain. */
+  #hasRival(nowMs: number): boolean {
+    const core = this.#options.core();
+    if (core?.leader !== null || core.termOf(core.lastIndex) === core.term) return false;
+    if (ownerOf(core.members().latest.members?.slots ?? [], core.term) === this.#options.self) return false;
+    if (this.#rival?.ballot !== core.term) this.#rival = { ballot: core.term, sinceMs: nowMs };
+    return nowMs - this.#rival.sinceMs < RIVAL_MS;
+  }
+
+  #yield(promotion: PendingPromotion): void {
+    promotion.hasYielded = true;
+    if (!promotion.givesUp) return;
+    this.#promotions.delete(promotion.request.id);
+    promotion.reject(promotionError('yielded', [], 0));
   }
 
   #promotionRefusal(force: boolean, writeQuorum: number | undefined): KvorumError | null {
@@ -147,6 +188,10 @@ export class OperatorPath {
     const { group, logger, self, stats } = this.#options;
     for (const { accepted, id, lossPossible, promised, refused, required } of outcomes) {
       const waiting = this.#promotions.get(id);
+      if (refused === 'yielded' && waiting !== undefined) {
+        this.#yield(waiting);
+        continue;
+      }
       this.#promotions.delete(id);
       const epoch = accepted?.term ?? this.#options.core()?.term;
       if (epoch !== undefined && (refused === null || refused === 'already_leader')) {
@@ -172,7 +217,9 @@ export class OperatorPath {
     );
   }
 
-  expire(nowMs: number): void {
+  /** Repeats the promotions that have yielded, and fails the changes that are late. */
+  check(nowMs: number): void {
+    for (const promotion of this.#promotions.values()) if (promotion.hasYielded) this.#attempt(promotion);
     if (this.#changes.size === 0) return;
     const late = ({ deadlineMs }: PendingChange): boolean => deadlineMs <= nowMs;
     this.#failChanges(late, new KvorumError('outcome_unknown', 'Too few followers have confirmed the change in time'));
@@ -219,6 +266,7 @@ function promotionError(
     case 'diverged':
       return new KvorumError('diverged');
     case 'replaced':
+    case 'yielded':
       return new KvorumError('transfer_failed', 'Another replica took the lead meanwhile');
     case 'invalid':
       return new KvorumError('bad_request', 'The keyspace cannot have such a write quorum');

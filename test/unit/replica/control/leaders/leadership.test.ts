@@ -53,7 +53,6 @@ t.test('a semisync member gives a rival that has its promise the time to take ov
   const cluster = await VirtualCluster.start(t, { topology: { keyspaces } });
   const memberAt = (name: string) => cluster.node(name).replica.semisyncMember(groupId('feed', 0));
   const member = memberAt('n2');
-  const promotions = t.capture(member.operators, 'promote', () => new Promise(() => undefined));
   const leadership = new Leadership({ self: N2, clock: cluster.time.clock, departing: () => [] });
   await cluster.stop('n1');
   memberAt('n3')
@@ -62,10 +61,10 @@ t.test('a semisync member gives a rival that has its promise the time to take ov
   await cluster.until('the promise', () => member.logEnd.ballot > member.logEnd.term);
   cluster.isolate('n3');
   leadership.wish(member, 'addressChange', N2);
-  t.equal(promotions().length, 0);
+  t.equal(member.core?.role, 'follower');
   await cluster.sleep(500);
   leadership.wish(member, 'addressChange', N2);
-  t.equal(promotions().length, 1, 'but does not wait for one that has failed');
+  t.equal(member.core?.role, 'pre-candidate', 'but does not wait for one that has failed');
 });
 
 t.test('a wished promotion ends when a rival gets its promise during the pre-vote', async (t) => {
@@ -106,4 +105,19 @@ t.test('a wished promotion ends when a rival takes over during the drain', async
   for (const [, onEnd] of drains.args()) onEnd();
   await t.rejects(promotion, { code: /^transfer_failed$/ });
   t.equal(member.core?.leader, N3);
+});
+
+t.test("an operator's promotion drains a rival that has taken over meanwhile", async (t) => {
+  const keyspaces = { default: {}, feed: { engine: 'semisync', leader: 'n1', promotion: 'manual', writeQuorum: 1 } };
+  const cluster = await VirtualCluster.start(t, { topology: { keyspaces } });
+  const memberAt = (name: string) => cluster.node(name).replica.semisyncMember(groupId('feed', 0));
+  const { drainer, operators } = memberAt('n2');
+  const drain = drainer.drain.bind(drainer);
+  const rival = memberAt('n3').operators.promote(false);
+  const drains = t.capture(drainer, 'drain', (peer, onEnd) => void rival.then(() => drain(peer, onEnd)));
+  t.hasStrict(await operators.promote(false), { leader: N2 });
+  t.strictSame(
+    drains.args().map(([peer]) => peer),
+    [N1, N3],
+  );
 });
