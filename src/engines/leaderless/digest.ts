@@ -155,6 +155,8 @@ function resetIncarnation(state: LeaderlessState, peer: Peer, digest: GossipDige
   peer.forget();
   peer.row = null;
   peer.origin = digest.origin;
+  // The owner was missing from an earlier membership, because it had not been added yet.
+  state.retired.delete(digest.origin);
   peer.boot = digest.boot;
   peer.answered = 0;
   peer.acked.clear();

@@ -344,6 +344,10 @@ export class DottedKv implements DottedStateMachine {
     this.#seen.forget(origin);
   }
 
+  reinstate(origin: OriginId): void {
+    this.#retired.delete(origin);
+  }
+
   openItems(have: Vector): ItemSource {
     this.#state.checkComplete();
     return new PinnedItems(this.#state, this, have, this.#seen.copy());

@@ -79,6 +79,8 @@ export interface DottedStateMachine {
   readonly hasGarbage: boolean;
   /** Marks an origin that writes no more and whose batches every member has. */
   retire(origin: OriginId): void;
+  /** Undoes `retire`, for an origin whose owner has become a member since. */
+  reinstate(origin: OriginId): void;
 
   /** Opens a stream of the items that `have` does not cover, in key order. The state must not change meanwhile. */
   openItems(have: Vector): ItemSource;

@@ -95,6 +95,8 @@ export class ControlPlane {
   readonly #sizeReports: SizeReports;
   readonly #merging: ReadonlySet<string>;
   #tasks: TaskList | null = null;
+  /** The peers that leaderless groups keep until the cluster's membership is current (`#keepOmitted`). */
+  readonly #omitted = new Set<ReplicaId>();
   /** True from `#checkPeers` until its pass over all groups, so that the changes of hundreds of groups share one pass. */
   #arePeersStale = false;
 
@@ -385,6 +387,7 @@ export class ControlPlane {
   tick(nowMs: number): void {
     this.accounts.nowMs = nowMs;
     this.#tasks?.tick(nowMs);
+    for (const id of this.#omitted) if (!this.cluster.mayOmit(id)) this.#checkPeers();
   }
 
   /** Returns whether the message is for the control plane. */
@@ -398,7 +401,7 @@ export class ControlPlane {
 
   /** False while the replica must keep ticking although its groups are quiescent. */
   get isSettled(): boolean {
-    return this.admission.open && !this.repair.isBusy;
+    return this.admission.open && !this.repair.isBusy && this.#omitted.size === 0;
   }
 
   /** The number of regions that have a member. */
@@ -488,6 +491,7 @@ export class ControlPlane {
   #onMembership(): void {
     const { self } = this.#options;
     this.#arePeersStale = false;
+    this.#omitted.clear();
     this.#keepNote();
     this.admission.onMembership();
     const members = this.cluster.ids;
@@ -496,11 +500,23 @@ export class ControlPlane {
     if (!members.includes(self) && this.cluster.ownStatus === 'unknown') return;
     for (const member of this.#leaderless) {
       if (!members.includes(self)) member.onRemoved();
-      else if (this.system?.isPlaced(member.group) !== true) member.onMembers(members);
+      else if (this.system?.isPlaced(member.group) !== true)
+        member.onMembers([...members, ...this.#keepOmitted(member)]);
       // An engine ignores the link of a replica that is not its member yet, and would never gossip over it.
       for (const peer of member.core.members)
         if (this.transport.isUp(peer) && !member.core.isConnected(peer)) member.onPeerUp(peer);
     }
+  }
+
+  /**
+   * Returns the peers that the member has heard from, and that an outdated membership omits. Without them it would
+   * retire their origins, and collect tombstones that their writes have yet to meet.
+   */
+  #keepOmitted({ core }: LeaderlessMember): readonly ReplicaId[] {
+    const { members } = core.status();
+    const kept = members.flatMap(({ id, origin }) => (origin !== null && this.cluster.mayOmit(id) ? id : []));
+    for (const id of kept) this.#omitted.add(id);
+    return kept;
   }
 
   #followDeparture(): void {

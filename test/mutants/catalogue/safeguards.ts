@@ -66,6 +66,20 @@ export const SAFEGUARD_MUTANTS: readonly Mutant[] = [
     edits: [edit('replica/control/repair/only-copies', 'Math.ceil(holders / 2)', 'Math.floor(holders / 2)')],
   },
   {
+    name: 'member-retired-during-replay',
+    title: 'a replica that replays an old membership treats a later member as removed',
+    rule: 'G1',
+    test: 'test/unit/replica/control/members/outdated-membership.test.ts',
+    edits: [edit('replica/control/control-plane', ', ...this.#keepOmitted(member)', '')],
+  },
+  {
+    name: 'member-stays-retired',
+    title: 'the origin of a replica that has gossiped before its addition stays retired',
+    rule: 'G1',
+    test: 'test/unit/engines/leaderless/stability.test.ts',
+    edits: [edit('engines/leaderless/digest', 'state.retired.delete(digest.origin);', '')],
+  },
+  {
     name: 'settled-despite-abandoned-origin',
     title: 'a barrier passes while batches of an abandoned origin may be in flight',
     rule: 'none',

@@ -99,6 +99,13 @@ export class ClusterMembers {
     return agreed.length > 0 ? agreed : this.#topology.replicas.map(({ id }) => id);
   }
 
+  /** True if `ids` may lack a member only because this replica replays a membership from before that member's addition. */
+  mayOmit(id: ReplicaId): boolean {
+    const first = this.#first;
+    if (first === undefined || first.caughtUp || this.ids.includes(id)) return false;
+    return !first.memberships.latest.membership.removed.includes(id);
+  }
+
   /** The cluster's committed membership; null if no group votes. */
   get committed(): Membership | null {
     return this.#first?.memberships.committed.membership ?? null;

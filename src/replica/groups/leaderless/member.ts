@@ -362,6 +362,7 @@ export class LeaderlessMember implements GroupMember {
         this.#digests.received(message);
         this.#settler.onDigest(message);
         this.step({ type: 'message', message });
+        if (!this.#core.isRetired(message.origin)) this.#kv.reinstate(message.origin);
         return;
       case 'gossipAck':
       case 'needFullSync':

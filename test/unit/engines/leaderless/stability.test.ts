@@ -195,6 +195,25 @@ t.test('rule G1: a member that learns late of a new member does not take its ori
   t.end();
 });
 
+t.test('rule G1: the origin of a replica that has gossiped before its addition is reinstated', (t) => {
+  const net = new Network(['a', 'b', 'c'], 8, { engine: 'lww' });
+  const C = incarnationOf('c', 3);
+  net.run(50);
+  for (const id of ['a', 'b']) net.step(id, { type: 'members', members: ['a', 'b'] as ReplicaId[] });
+  net.run(100);
+  t.equal(net.engine('a').isRetired(C), true);
+  for (const id of ['a', 'b']) {
+    net.step(id, { type: 'members', members: ['a', 'b', 'c'] as ReplicaId[] });
+    net.step(id, { type: 'peerUp', peer: 'c' as ReplicaId });
+  }
+  net.run(50);
+  net.write('c', 'k=1');
+  net.write('c', 'k');
+  net.run(200);
+  for (const { engine, machine } of net.members.values()) t.strictSame([engine.retired, machine.tombstones], [[], 0]);
+  t.end();
+});
+
 t.test('rule G1: it is not retired while a member lacks what another has of it', (t) => {
   const net = new Network(['a', 'b', 'c'], 8, { engine: 'causal' });
   net.run(5);
