@@ -55,8 +55,8 @@ interface PendingPromotion extends Waiting<Promotion> {
   readonly request: Extract<SemisyncEvent, { readonly type: 'promote' }>;
   readonly givesUp: boolean;
   readonly yieldsUntilMs: number;
-  /** True if the next tick repeats the attempt. */
-  hasYielded: boolean;
+  /** `yielded` lasts until the next tick, which repeats the attempt. */
+  stage: 'first' | 'yielded' | 'repeated';
 }
 
 /** Drives an operator's requests to one semisync member: write quorum changes and promotions. */
@@ -137,7 +137,7 @@ export class OperatorPath {
       const id = this.#nextId++;
       const request = { type: 'promote', id, force, ...(writeQuorum !== undefined && { writeQuorum }) } as const;
       const yieldsUntilMs = this.#options.clock.monotonicMs() + YIELDING_MS;
-      const promotion = { resolve, reject, request, givesUp, yieldsUntilMs, hasYielded: false };
+      const promotion = { resolve, reject, request, givesUp, yieldsUntilMs, stage: 'first' as const };
       this.#promotions.set(id, promotion);
       if (force) this.#options.step(request);
       else this.#attempt(promotion);
@@ -147,7 +147,7 @@ export class OperatorPath {
   #attempt(promotion: PendingPromotion): void {
     const nowMs = this.#options.clock.monotonicMs();
     const yields = nowMs < promotion.yieldsUntilMs;
-    promotion.hasYielded = false;
+    if (promotion.stage === 'yielded') promotion.stage = 'repeated';
     if (yields && this.#hasRival(nowMs)) return this.#yield(promotion);
     const drainedTerm = this.#options.core()?.term;
     this.#options.drainLeader(() => {
@@ -167,7 +167,7 @@ export class OperatorPath {
   }
 
   #yield(promotion: PendingPromotion): void {
-    promotion.hasYielded = true;
+    promotion.stage = 'yielded';
     if (!promotion.givesUp) return;
     this.#promotions.delete(promotion.request.id);
     promotion.reject(promotionError('yielded', [], 0));
@@ -185,10 +185,13 @@ export class OperatorPath {
   }
 
   onPromotions(outcomes: readonly PromotionOutcome[]): void {
-    const { group, logger, self, stats } = this.#options;
+    const { clock, group, logger, self, stats } = this.#options;
     for (const { accepted, id, lossPossible, promised, refused, required } of outcomes) {
       const waiting = this.#promotions.get(id);
-      if (refused === 'yielded' && waiting !== undefined) {
+      // A member that has yielded follows the new leader, and is busy while it installs that leader's snapshot.
+      const isDelayed =
+        refused === 'busy' && waiting?.stage === 'repeated' && clock.monotonicMs() < waiting.yieldsUntilMs;
+      if (waiting !== undefined && (refused === 'yielded' || isDelayed)) {
         this.#yield(waiting);
         continue;
       }
@@ -219,7 +222,7 @@ export class OperatorPath {
 
   /** Repeats the promotions that have yielded, and fails the changes that are late. */
   check(nowMs: number): void {
-    for (const promotion of this.#promotions.values()) if (promotion.hasYielded) this.#attempt(promotion);
+    for (const promotion of this.#promotions.values()) if (promotion.stage === 'yielded') this.#attempt(promotion);
     if (this.#changes.size === 0) return;
     const late = ({ deadlineMs }: PendingChange): boolean => deadlineMs <= nowMs;
     this.#failChanges(late, new KvorumError('outcome_unknown', 'Too few followers have confirmed the change in time'));

@@ -121,3 +121,17 @@ t.test("an operator's promotion drains a rival that has taken over meanwhile", a
     [N1, N3],
   );
 });
+
+t.test('a promotion that has yielded outlasts a busy engine', async (t) => {
+  const keyspaces = { default: {}, feed: { engine: 'semisync', leader: 'n1', promotion: 'manual', writeQuorum: 1 } };
+  const cluster = await VirtualCluster.start(t, { topology: { keyspaces } });
+  const member = cluster.node('n2').replica.semisyncMember(groupId('feed', 0));
+  const step = member.step.bind(member);
+  const refusals: ('yielded' | 'busy')[] = ['yielded', 'busy'];
+  t.capture(member, 'step', (event) => {
+    if (event.type !== 'promote' || refusals.length === 0) return step(event);
+    const outcome = { id: event.id, accepted: null, promised: [], required: 2, lossPossible: false };
+    member.operators.onPromotions([{ ...outcome, refused: refusals.shift() ?? null }]);
+  });
+  t.hasStrict(await member.operators.promote(false), { leader: N2 });
+});
