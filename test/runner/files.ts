@@ -84,9 +84,9 @@ export function isSimulated(name: string): boolean {
   return /^(sim|mutants)\b/.test(name);
 }
 
-/** These tests fail on an overloaded machine, as `kvorum doctor` or an election should: only simulated tests run beside them. */
+/** These tests fail on an overloaded machine, as `doctor`, `bench` or an election should: only simulated tests run beside them. */
 export function needsIdleMachine(name: string): boolean {
-  return /^cluster\/(procedures|long-commands|faults\/bytes|repair\/(secured|damage\.))/.test(name);
+  return /^(cli\/bench\.|cluster\/(procedures|long-commands|faults\/bytes|repair\/(secured|damage\.)))/.test(name);
 }
 
 /** Mutants are searched with fixed seeds, so a second pass on the same content proves nothing new. */
