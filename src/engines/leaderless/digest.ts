@@ -3,7 +3,7 @@ import { isOrigin } from './batch-codec.js';
 import { checkOwn } from './incarnation.js';
 import type { DigestReport, GossipDigest, OriginCounter, OriginState } from './messages.js';
 import type { Peer } from './peer.js';
-import { isAbandoned, isAnnounced, isLater, isQuiet, addWatermark, rowOf } from './stability.js';
+import { isAbandoned, isAnnounced, isLater, isQuiet, addWatermark, reinstate, rowOf } from './stability.js';
 import { lowerCatchUpTarget, onDigestForStart } from './start.js';
 import { isSyncing, trackOrigin, type LeaderlessState } from './state.js';
 import type { Dot } from './types.js';
@@ -155,8 +155,7 @@ function resetIncarnation(state: LeaderlessState, peer: Peer, digest: GossipDige
   peer.forget();
   peer.row = null;
   peer.origin = digest.origin;
-  // The owner was missing from an earlier membership, because it had not been added yet.
-  state.retired.delete(digest.origin);
+  reinstate(state, digest.origin);
   peer.boot = digest.boot;
   peer.answered = 0;
   peer.acked.clear();

@@ -153,6 +153,8 @@ export type LeaderlessEvent =
     }
   /** A full sync failed. `whole` means that the next attempt must fetch the whole state. */
   | { readonly type: 'fullSyncFailed'; readonly from: ReplicaId; readonly whole?: boolean }
+  /** The state machine treats the local origin as ended, so this replica needs a new one. */
+  | { readonly type: 'originEnded' }
   /** The driver has persisted the new incarnation requested by `renew`; this replica now writes as `origin`. */
   | { readonly type: 'renewed'; readonly origin: OriginId };
 

@@ -33,6 +33,10 @@ export function onForeignOwnBatch(state: LeaderlessState, batch: Dot & { readonl
   checkOwn(state, batch, batch.boot);
 }
 
+export function onOriginEnded(state: LeaderlessState): void {
+  if (state.renewing === null) renew(state, `another member has retired ${state.origin}`, []);
+}
+
 function renew(state: LeaderlessState, reason: string, above: readonly OriginId[]): void {
   state.renewing = { reason, above, requested: false };
   state.outbox.changed = true;

@@ -11,7 +11,7 @@ import { drain, hasEffects } from './drain.js';
 import { awaitDots } from './replication-waits.js';
 import type { LeaderlessEffects, LeaderlessEvent, LeaderlessOptions, LeaderlessStatus } from './events.js';
 import { onFullSynced, onFullSyncFailed, onFullSyncInstalling, onFullSyncReceived } from './full-sync.js';
-import { checkOwn, onRenewed } from './incarnation.js';
+import { checkOwn, onOriginEnded, onRenewed } from './incarnation.js';
 import { checkAlways, checkInvariants, createInvariantMemory } from './invariants.js';
 import type { Leaderless } from './leaderless.js';
 import { onDigest } from './digest.js';
@@ -274,6 +274,8 @@ function step(state: LeaderlessState, event: LeaderlessEvent): void {
       return onFullSynced(state, event);
     case 'fullSyncFailed':
       return onFullSyncFailed(state, event);
+    case 'originEnded':
+      return onOriginEnded(state);
     case 'renewed':
       return onRenewed(state, event.origin);
     default:

@@ -144,6 +144,15 @@ function retireOrigins(state: LeaderlessState): void {
 }
 
 /**
+ * Undoes the retirement of an origin under which a member gossips: an earlier membership has lacked that member. An
+ * origin with a successor stays retired, because its owner runs on a rolled back data directory.
+ */
+export function reinstate({ origins, retired }: LeaderlessState, origin: OriginId): void {
+  const isSuccessor = (other: OriginId): boolean => replicaOf(other) === replicaOf(origin) && isLater(other, origin);
+  if (retired.has(origin) && ![...origins.keys(), ...retired].some(isSuccessor)) retired.delete(origin);
+}
+
+/**
  * True if no batch of the origin in memory can still become durable. Batches after a gap do not count: when all members
  * are quiet at one position, none has the missing batch.
  */

@@ -77,7 +77,7 @@ export const SAFEGUARD_MUTANTS: readonly Mutant[] = [
     title: 'the origin of a replica that has gossiped before its addition stays retired',
     rule: 'G1',
     test: 'test/unit/engines/leaderless/stability.test.ts',
-    edits: [edit('engines/leaderless/digest', 'state.retired.delete(digest.origin);', '')],
+    edits: [edit('engines/leaderless/digest', 'reinstate(state, digest.origin);', '')],
   },
   {
     name: 'settled-despite-abandoned-origin',

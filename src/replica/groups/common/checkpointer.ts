@@ -464,7 +464,7 @@ export class Checkpointer implements Flushable {
   /** Writes a checkpoint even if none is due. Resolves when it is durable, or was not needed. */
   async now(): Promise<void> {
     await this.idle();
-    this.start();
+    if (!this.#isClosed) this.start();
     await this.#running;
   }
 

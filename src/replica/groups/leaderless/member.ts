@@ -1,4 +1,4 @@
-import { originOf, type GroupId, type LogIndex, type ReplicaId } from '../../../base/brand.js';
+import { originOf, type GroupId, type LogIndex, type OriginId, type ReplicaId } from '../../../base/brand.js';
 import { assert, unreachable } from '../../../base/assert.js';
 import { covers, type Dot } from '../../../base/dot.js';
 import { KvorumError } from '../../../base/errors/error.js';
@@ -362,7 +362,7 @@ export class LeaderlessMember implements GroupMember {
         this.#digests.received(message);
         this.#settler.onDigest(message);
         this.step({ type: 'message', message });
-        if (!this.#core.isRetired(message.origin)) this.#kv.reinstate(message.origin);
+        this.#reinstate(message.origin);
         return;
       case 'gossipAck':
       case 'needFullSync':
@@ -520,6 +520,7 @@ export class LeaderlessMember implements GroupMember {
       this.#collector.run(nowMs);
       this.feed.announce();
       if (this.#kv.merged.isUsed) this.#settler.check(nowMs);
+      if (this.#kv.merged.settledOrigins.has(this.#core.origin)) this.step({ type: 'originEnded' });
     } catch (error) {
       if (this.#options.halts?.(error) !== true) throw error;
     }
@@ -649,6 +650,13 @@ export class LeaderlessMember implements GroupMember {
 
   #retire(): void {
     for (const origin of this.#core.retired) this.#kv.retire(origin);
+  }
+
+  /** Follows the engine's reinstatement of an origin, with a checkpoint: a restart would otherwise retire it again. */
+  #reinstate(origin: OriginId): void {
+    if (!this.#kv.retired.has(origin) || this.#core.isRetired(origin)) return;
+    this.#kv.reinstate(origin);
+    void this.checkpointNow();
   }
 
   #renew({ reason, above }: LeaderlessRenewal): void {

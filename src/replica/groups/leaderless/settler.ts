@@ -69,6 +69,8 @@ export class Settler {
   check(nowMs: number): void {
     const { core, self, time } = this.#options;
     if (this.#isWriting || !core.ready || core.members.some((id) => id < self) || !this.#options.mayWrite()) return;
+    // An origin may have been reinstated since the barrier began.
+    if (this.#barrier?.settled.origins.every((origin) => core.isRetired(origin)) === false) this.#barrier = null;
     if (this.#barrier !== null) {
       if (this.#isPassed(this.#barrier)) this.#settle(this.#barrier);
     } else if (nowMs >= this.#nextMs) {

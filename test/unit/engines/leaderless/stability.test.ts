@@ -214,6 +214,31 @@ t.test('rule G1: the origin of a replica that has gossiped before its addition i
   t.end();
 });
 
+t.test('rule G1: a rolled back data directory does not reinstate an origin that has a successor', (t) => {
+  const net = new Network(['a', 'b', 'c'], 8, { engine: 'lww' });
+  net.write('c', 'k=1');
+  net.run(50);
+  net.isolate('c');
+  net.write('c', 'k=lost');
+  net.run(5);
+  const old = copyDisk(net.member('c').disk);
+  net.crash('c');
+  net.heal();
+  net.wipe('c');
+  net.run(100);
+  net.write('c', 'k=2');
+  net.run(200);
+  net.crash('c');
+  net.checkpoint('a');
+  net.crash('a');
+  net.restart('a');
+  net.run(50);
+  net.restart('c', old);
+  net.run(300);
+  t.equal(net.engine('a').isRetired(incarnationOf('c', 3)), true);
+  t.end();
+});
+
 t.test('rule G1: it is not retired while a member lacks what another has of it', (t) => {
   const net = new Network(['a', 'b', 'c'], 8, { engine: 'causal' });
   net.run(5);
