@@ -65,6 +65,10 @@ t.test('conditions, WITHSCORE and the last entry of a stream behave as in Valkey
   }),
 );
 
+/** `appendonly` is always `yes` here, so the error names the options that do disable fsync. */
+const withOurSetting = (reply: string): string =>
+  reply.replace('appendonly is disabled', 'fsync is disabled (options memory and storage.fsync)');
+
 t.test('WAITAOF has the replies and errors of Valkey', async (t) => {
   const valkey = await startValkeyServer();
   if (valkey === null) return t.plan(0, 'there is no valkey-server on this machine');
@@ -79,7 +83,8 @@ t.test('WAITAOF has the replies and errors of Valkey', async (t) => {
     const requests = [call, ['MULTI'], call, ['EXEC']];
     // A script cannot know whether the replica has a disk.
     if (!['1 0 0', '0 0'].includes(line)) requests.push(['EVAL', 'return redis.pcall(unpack(ARGV))', '0', ...call]);
-    for (const words of requests) t.equal(await client.ask(...words), await theirs.ask(...words), words.join(' '));
+    for (const words of requests)
+      t.equal(await client.ask(...words), withOurSetting(await theirs.ask(...words)), words.join(' '));
   }
 });
 
