@@ -17,6 +17,10 @@ interface Groups {
   readonly counting: readonly VotingMember[];
 }
 
+function keyspaceOf(group: GroupId): string {
+  return parseGroupId(group).keyspace;
+}
+
 /** The cluster's membership, as agreed by its voting groups. */
 export class ClusterMembers {
   readonly #members: MemberMap;
@@ -77,11 +81,12 @@ export class ClusterMembers {
     // A member that is being rebuilt replays old memberships. The system group follows the cluster's, and stands in.
     const raft = all.filter(({ group }) => group === SYSTEM_GROUP || !this.#isRebuilding(group));
     // Match by keyspace name, since a split renames the groups.
-    const ofTopology = raft.filter(
-      ({ group }) => this.#unplaced.has(parseGroupId(group).keyspace) && !this.#isLate(group),
-    );
-    if (ofTopology.length > 0) return ofTopology;
+    const declared = all.filter(({ group }) => this.#unplaced.has(keyspaceOf(group)) && !this.#isLate(group));
+    const ofTopology = declared.filter(({ group }) => !this.#isRebuilding(group));
     const system = raft.filter(({ group }) => group === SYSTEM_GROUP);
+    const [first, firstSound] = [declared[0], ofTopology[0]].map((member) => member && keyspaceOf(member.group));
+    // A later keyspace is no stand-in for the first, since a replica may be exempt from it.
+    if (ofTopology.length > 0 && (first === firstSound || system.length === 0)) return ofTopology;
     if (system.length > 0) return system;
     if (raft.length > 0) return raft.slice(0, 1);
     return [...this.#members.values()]
