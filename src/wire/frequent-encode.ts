@@ -215,6 +215,7 @@ function describeDigest(message: GossipDigest, to: Fields): void {
   for (const origin of message.pending) to.text(14, origin);
   to.number(15, message.wallMs ?? 0);
   to.number(16, message.timeMs ?? 0);
+  to.number(17, message.membersHash ?? 0);
 }
 
 const NO_PAYLOAD = new Uint8Array(0);

@@ -86,7 +86,7 @@ function readDot(frame: Frame, reader: FieldReader): Dot {
 }
 
 export function readGossipDigest(frame: Frame, reader: FieldReader): GossipDigest {
-  const numbers = Array.from({ length: 17 }, () => 0);
+  const numbers = Array.from({ length: 18 }, () => 0);
   const vector: OriginState[] = [];
   const watermarks: OriginCounter[] = [];
   const pull: Dot[] = [];
@@ -142,6 +142,7 @@ export function readGossipDigest(frame: Frame, reader: FieldReader): GossipDiges
     pending,
     ...(at(15) === 0 ? {} : { wallMs: at(15) }),
     ...(at(16) === 0 ? {} : { timeMs: at(16) }),
+    ...(at(17) === 0 ? {} : { membersHash: at(17) }),
   };
 }
 

@@ -56,6 +56,7 @@ export function reportFor(state: LeaderlessState, peer: Peer): DigestReport {
     syncing: isSyncing(state),
     clock: state.clock.value,
     pending,
+    membersHash: state.membersHash,
     root: isAtVector(state) ? state.options.root() : null,
   };
 }
@@ -63,6 +64,7 @@ export function reportFor(state: LeaderlessState, peer: Peer): DigestReport {
 export function isSameReport(a: DigestReport, b: DigestReport): boolean {
   if (a.counter !== b.counter || a.clock !== b.clock || a.origin !== b.origin || a.syncing !== b.syncing) return false;
   return (
+    a.membersHash === b.membersHash &&
     a.root?.hash === b.root?.hash &&
     a.root?.collectedTo === b.root?.collectedTo &&
     isSameList(a.vector, b.vector, (x, y) => x.origin === y.origin && x.seq === y.seq && x.first === y.first) &&
@@ -76,8 +78,8 @@ function isSameList<T>(a: readonly T[], b: readonly T[], isSame: (x: T, y: T) =>
 }
 
 /**
- * True if a third member writes under `origin` and `peer` has not heard from it. A peer unaware of that member would
- * consider the origin abandoned, retire it for good, and refuse sessions that saw its later writes.
+ * True if a third member writes under `origin` and `peer` has not heard from it. A peer of 0.6 or older compares no
+ * memberships. If unaware of that member, the peer would retire the origin, and refuse sessions that saw its later writes.
  */
 function isOwnerUnknownTo(state: LeaderlessState, peer: Peer, origin: OriginId): boolean {
   if (origin === state.origin || peer.owns(origin) || isAbandoned(state, origin)) return false;
@@ -109,6 +111,7 @@ export function onDigest(state: LeaderlessState, peer: Peer, digest: GossipDiges
   if (answers > state.roundsFrom && answers <= state.round) peer.answered = Math.max(peer.answered, answers);
   peer.syncing = digest.syncing;
   peer.pending = new Set(digest.pending);
+  peer.membersHash = digest.membersHash ?? null;
   peer.collectedTo = digest.root?.collectedTo ?? null;
   peer.rootHash = digest.root?.hash ?? null;
   learnPositions(state, peer, digest);

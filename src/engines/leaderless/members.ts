@@ -1,4 +1,5 @@
 import type { ReplicaId } from '../../base/brand.js';
+import { crc32 } from '../../base/crc32.js';
 import { Peer } from './peer.js';
 import { abandonPull } from './pulls.js';
 import { placePeers } from './relays.js';
@@ -8,6 +9,7 @@ import type { LeaderlessState } from './state.js';
 /** Applies a new membership, discarding the state of removed peers. */
 export function setMembers(state: LeaderlessState, members: readonly ReplicaId[]): void {
   state.members = [...members];
+  state.membersHash = hashOf(members);
   const others = new Set(members.filter((id) => id !== state.self));
   for (const id of state.peers.keys()) {
     if (others.has(id)) continue;
@@ -23,6 +25,11 @@ export function setMembers(state: LeaderlessState, members: readonly ReplicaId[]
   state.pullsDirty = true;
   state.stabilityDirty = true;
   state.outbox.changed = true;
+}
+
+/** The hash that digests carry (peer.proto). It is never 0, which the wire omits. */
+function hashOf(members: readonly ReplicaId[]): number {
+  return crc32(new TextEncoder().encode(members.toSorted().join(' '))) + 1;
 }
 
 /** Expected interval between a peer's messages in an idle group, where each round on either side picks one member. */

@@ -67,6 +67,8 @@ export interface GossipDigest extends Base {
    * heard from.
    */
   readonly pending: readonly OriginId[];
+  /** The hash of the sender's membership; absent before peer protocol 12. */
+  readonly membersHash?: number;
   /** Range hash of the sender's state at exactly `vector` (rule G7); null if it is not available now. */
   readonly root: { readonly hash: string; readonly collectedTo: number } | null;
   /** The sender's wall clock in Unix milliseconds. Set and read by the driver, since the engine has no clock. */
@@ -78,7 +80,7 @@ export interface GossipDigest extends Base {
 /** The fields of a digest that describe its sender's state, as opposed to one exchange. */
 export type DigestReport = Pick<
   GossipDigest,
-  'origin' | 'vector' | 'counter' | 'watermarks' | 'syncing' | 'clock' | 'pending' | 'root'
+  'origin' | 'vector' | 'counter' | 'watermarks' | 'syncing' | 'clock' | 'pending' | 'membersHash' | 'root'
 >;
 
 /** A message of batches, contiguous within each origin; the origins share the byte budget round-robin. */

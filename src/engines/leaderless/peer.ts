@@ -54,6 +54,8 @@ export class Peer {
   rootHash: string | null = null;
   /** Origins that may have more batches than `has` shows, in the peer's memory or at a member not heard from here. */
   pending: ReadonlySet<OriginId> = new Set();
+  /** The membership hash in the peer's last digest; null if unknown, as for an older release. */
+  membersHash: number | null = null;
   /** Number of the peer's last digest, for detecting duplicates and reordering. */
   round = 0;
   /** Number of the latest local digest that the peer is known to have received. */

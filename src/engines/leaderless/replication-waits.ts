@@ -1,8 +1,7 @@
-import { replicaOf, type OriginId } from '../../base/brand.js';
+import { replicaOf } from '../../base/brand.js';
 import { stream } from './deltas.js';
 import type { ReplicationWaitOutcome, LeaderlessEvent, Requirement } from './events.js';
-import type { Peer } from './peer.js';
-import { hasReceivedFromCurrent, isAbandoned } from './stability.js';
+import { hasReportedAll, isAbandoned } from './stability.js';
 import { acceptedOf, type ReplicationWait, type LeaderlessState } from './state.js';
 import type { Dot, Vector } from './types.js';
 import { coversAll, notCovered, positionOf } from './vector.js';
@@ -89,11 +88,12 @@ function supply(state: LeaderlessState, dots: readonly Dot[], need: Requirement)
 
 /**
  * True if no member can ever supply `dot` (rule D4): each has answered a digest sent after the request began, and
- * reported less. Three kinds of report do not count, because `dot` may still turn up:
+ * reported less. Four kinds of report do not count, because `dot` may still turn up:
  *
  * - from an owner, including this member, that may have been rolled back and has not yet heard from every member;
  * - from a member without a digest of the owner's current origin, to which older messages may be in flight;
- * - from a member that holds more of the origin in memory than on disk.
+ * - from a member that holds more of the origin in memory than on disk;
+ * - from a member with another membership, which may list the owner.
  */
 function isLost(state: LeaderlessState, { origin, seq }: Dot, { sinceRound }: ReplicationWait): boolean {
   if (state.retired.has(origin)) return true;
@@ -108,8 +108,4 @@ function isLost(state: LeaderlessState, { origin, seq }: Dot, { sinceRound }: Re
       return peer.up && peer.known && peer.answered > sinceRound && hasReportedAll(state, peer, origin);
     })
   );
-}
-
-function hasReportedAll(state: LeaderlessState, peer: Peer, origin: OriginId): boolean {
-  return hasReceivedFromCurrent(state, peer, origin) && !peer.pending.has(origin);
 }

@@ -41,8 +41,16 @@ export function rowOf(state: LeaderlessState, here: TrackedOrigin): number {
 /** The counter up to which every write is applied here and no further write can arrive. */
 export function closedTo(state: LeaderlessState): number {
   for (const peer of state.peers.values())
-    if (peer.row === null || isWritingUnknown(state, peer)) return state.collectedTo;
+    if (peer.row === null || hasOtherMembers(state, peer) || isWritingUnknown(state, peer)) return state.collectedTo;
   return leastOf(state, (here) => rowOf(state, here));
+}
+
+/**
+ * True if the peer has reported another membership. The local one may then lack a live member, whose origin is missing from
+ * the matrix or looks abandoned.
+ */
+function hasOtherMembers(state: LeaderlessState, { membersHash }: Peer): boolean {
+  return membersHash !== null && membersHash !== state.membersHash;
 }
 
 /** True if the peer may be writing the first batches of an origin that is in no vector, and so not in the matrix. */
@@ -94,7 +102,7 @@ export function lacksOnlyAbove(state: LeaderlessState, vector: Vector, counter: 
 
 /**
  * The members that hold the stable counter below the local durable counter: those with the lowest matrix entry, or only
- * the origin's owner if it has announced nothing higher.
+ * the origin's owner if it has announced nothing higher, and those with another membership.
  */
 export function blockers(state: LeaderlessState): ReplicaId[] {
   if (state.stable >= state.clock.durable) return [];
@@ -112,6 +120,7 @@ export function blockers(state: LeaderlessState): ReplicaId[] {
     if (announced <= lowest) blocking.add(owner);
     else for (const [id, entry] of entries) if (entry === lowest) blocking.add(id);
   }
+  for (const peer of state.peers.values()) if (hasOtherMembers(state, peer)) blocking.add(peer.id);
   return [...blocking];
 }
 
@@ -134,7 +143,7 @@ function retireOrigins(state: LeaderlessState): void {
     if (state.retired.has(origin) || !isAbandoned(state, origin) || !isQuiet(state, here)) continue;
     const isAtAllPeers = [...state.peers.values()].every((peer) => {
       const isSame = positionOf(peer.has, origin) === log.durable;
-      return isSame && hasReceivedFromCurrent(state, peer, origin) && !peer.pending.has(origin);
+      return isSame && hasReportedAll(state, peer, origin);
     });
     if (!isAtAllPeers) continue;
     state.retired.add(origin);
@@ -171,8 +180,13 @@ function dropUndeliverable(state: LeaderlessState, here: TrackedOrigin): void {
   here.salvaged = null;
 }
 
+/** True if no batch of the origin beyond the peer's reported position can still turn up at that peer. */
+export function hasReportedAll(state: LeaderlessState, peer: Peer, origin: OriginId): boolean {
+  return hasReceivedFromCurrent(state, peer, origin) && !peer.pending.has(origin) && !hasOtherMembers(state, peer);
+}
+
 /** True if the peer has a digest of the owner's current origin, so that the owner's older messages cannot reach it. */
-export function hasReceivedFromCurrent(state: LeaderlessState, { row }: Peer, origin: OriginId): boolean {
+function hasReceivedFromCurrent(state: LeaderlessState, { row }: Peer, origin: OriginId): boolean {
   const current = currentOriginOf(state, replicaOf(origin));
   return row !== null && (current === null || row.has(current));
 }

@@ -74,6 +74,7 @@ export interface LeaderlessState {
   readonly self: ReplicaId;
   origin: OriginId;
   members: readonly ReplicaId[];
+  membersHash: number;
   readonly peers: Map<ReplicaId, Peer>;
   /** All known origins in order of discovery, which is also their order in messages. */
   readonly origins: Map<OriginId, TrackedOrigin>;
@@ -179,6 +180,7 @@ export function createState(options: LeaderlessOptions, policy: DeliveryPolicy):
     self: options.self,
     origin: options.origin,
     members: [],
+    membersHash: 0,
     peers: new Map(),
     origins: new Map(),
     vector: new Map(),

@@ -73,6 +73,20 @@ export const SAFEGUARD_MUTANTS: readonly Mutant[] = [
     edits: [edit('replica/control/control-plane', ', ...this.#keepOmitted(member)', '')],
   },
   {
+    name: 'retired-under-other-membership',
+    title: 'a member retires the origin of a replica that a peer still lists',
+    rule: 'G1',
+    test: 'test/unit/engines/leaderless/stability.test.ts',
+    edits: [edit('engines/leaderless/stability', ' && !hasOtherMembers(state, peer)', '')],
+  },
+  {
+    name: 'collected-under-other-membership',
+    title: 'a member collects tombstones without the watermark of a replica that only its peers list',
+    rule: 'G6',
+    test: 'test/unit/engines/leaderless/stability.test.ts',
+    edits: [edit('engines/leaderless/stability', ' || hasOtherMembers(state, peer)', '')],
+  },
+  {
     name: 'member-stays-retired',
     title: 'the origin of a replica that has gossiped before its addition stays retired',
     rule: 'G1',

@@ -250,6 +250,7 @@ const anyLeaderless: fc.Arbitrary<LeaderlessMessage> = fc.oneof(
       round: number,
       answers: number,
       pending: fc.array(origin, { maxLength: 4 }),
+      membersHash: fc.integer({ min: 1, max: 2 ** 32 }),
       wallMs: fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }),
       timeMs: fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }),
     }),

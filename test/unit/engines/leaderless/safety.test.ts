@@ -274,6 +274,30 @@ t.test('rule G11: faults that hit quiescent members are repaired, and the group 
   t.end();
 });
 
+t.test('rule G6: a member that falls back to an older membership loses no write', (t) => {
+  let omissions = 0;
+  for (let each = seed; each < seed + runs; each++) {
+    const run = new Run(each, each % 2 === 0 ? 'lww' : 'causal', { quiesces: each % 3 === 0 });
+    const { net } = run;
+    if (net.ids.length < 3) continue;
+    const restore = (): void => net.step('a', { type: 'members', members: net.ids });
+    t.doesNotThrow(() => {
+      for (let at = 0; at < steps; at++) {
+        run.step();
+        if (at % 50 === 0) net.run(30);
+        if (at % 200 === 199) restore();
+        if (at % 200 !== 50 || !net.member('a').alive) continue;
+        net.step('a', { type: 'members', members: net.ids.slice(0, run.prng.between(2, net.ids.length - 1)) });
+        omissions++;
+      }
+      restore();
+      run.finish();
+    }, `seed ${each}`);
+  }
+  t.ok(omissions > runs, `${omissions} times a membership was outdated`);
+  t.end();
+});
+
 t.test('rule G6: dropping tombstones once all members have them brings keys back', (t) => {
   let resurrections = 0;
   for (let each = 1; each <= 100; each++) {

@@ -172,8 +172,13 @@ t.test('rule G1: the origin of a lost data directory is retired when all members
   t.end();
 });
 
-t.test('rule G1: a member that learns late of a new member does not take its origin for abandoned', (t) => {
+t.test('rule G1: a member of 0.6 that learns late of a new member does not take its origin for abandoned', (t) => {
   const net = new Network(['a', 'b', 'c'], 8, { engine: 'lww' });
+  const deliver = net.deliver.bind(net);
+  net.deliver = (message) => {
+    Reflect.deleteProperty(message, 'membersHash');
+    deliver(message);
+  };
   const C = incarnationOf('c', 3);
   net.step('a', { type: 'members', members: ['a', 'b'] as ReplicaId[] });
   net.run(100);
@@ -192,6 +197,40 @@ t.test('rule G1: a member that learns late of a new member does not take its ori
   net.heal();
   net.run(100);
   t.equal(net.member('a').waitOutcomes.get(session)?.result, 'covered');
+  t.end();
+});
+
+t.test('rule G6: a member retires and collects nothing while a peer reports another membership', (t) => {
+  const net = new Network(['a', 'b', 'x'], 8, { engine: 'lww' });
+  net.write('a', 'k=0');
+  net.run(100);
+  net.isolate('x');
+  net.write('x', 'k=1');
+  net.step('a', { type: 'members', members: ['a', 'b'] as ReplicaId[] });
+  const session = net.awaitDots('a', [{ origin: X, seq: 1 }]);
+  for (const write of ['k=2', 'k=3', 'k']) net.write('a', write);
+  net.run(100);
+  t.strictSame(net.engine('a').retired, []);
+  t.equal(net.member('a').waitOutcomes.get(session), undefined, 'the write of x does not count as lost');
+  for (const id of ['a', 'b']) {
+    net.crash(id);
+    net.restart(id);
+  }
+  net.step('a', { type: 'members', members: ['a', 'b'] as ReplicaId[] });
+  net.run(100);
+  t.equal(net.member('a').machine.tombstones, 1, 'also once both have forgotten the origin of x');
+  t.equal(
+    net
+      .engine('a')
+      .status()
+      .stableBlockedBy.includes('b' as ReplicaId),
+    true,
+  );
+  net.step('a', { type: 'members', members: ['x', 'b', 'a'] as ReplicaId[] });
+  net.heal();
+  net.run(200);
+  for (const { engine, machine } of net.members.values())
+    t.strictSame([engine.vector.get(X), machine.live.size, machine.tombstones], [1, 0, 0]);
   t.end();
 });
 

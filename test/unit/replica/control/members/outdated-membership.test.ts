@@ -1,9 +1,65 @@
 import t from 'tap';
-import { assertDefined } from '../../../../../src/base/assert.js';
-import { groupId, replicaId } from '../../../../../src/base/brand.js';
-import { changeMembers } from '../../../../../src/lab/sim/runner/groups/member-changes.js';
+import { groupId, type LogIndex } from '../../../../../src/base/brand.js';
 import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
 import { connectTo } from '../../../../fixtures/virtual-redis.js';
+import { add, change, remove, REPLICAS } from './support.js';
+
+function askerOf(cluster: VirtualCluster) {
+  return async (id: string, command: string): Promise<readonly string[]> => {
+    const client = connectTo(cluster.node(id));
+    client.send(command);
+    await cluster.sleep(1000);
+    return client.take();
+  };
+}
+
+t.test('a joiner that learns late of another joiner takes all writes of that replica', async (t) => {
+  const keyspaces = { default: { engine: 'lww' }, orders: { engine: 'raft' } };
+  const cluster = await VirtualCluster.start(t, { hasDisks: true, topology: { keyspaces } });
+  const ask = askerOf(cluster);
+  const raftAt = (id: string) =>
+    [...cluster.node(id).replica.members.values()].filter((each) => each.engine === 'raft');
+  await ask('n1', 'SET a 1');
+  for (const id of ['n4', 'n5']) await cluster.start(id, { topology: { keyspaces, replicas: REPLICAS } });
+  /** The last index of each Raft group that reaches n4; null lets all entries pass. */
+  let bounds: Map<string, LogIndex> | null = new Map();
+  for (const member of raftAt('n4')) {
+    const deliver = member.onMessage.bind(member);
+    member.onMessage = (message) => {
+      if (bounds === null || message.type !== 'appendRequest') return deliver(message);
+      const commit = bounds.get(member.group);
+      if (commit === undefined || message.prevIndex > commit) return;
+      deliver({ ...message, commit, entries: message.entries.filter(({ index }) => index <= commit) });
+    };
+  }
+  await change(cluster, 'n1', add('n4'), null);
+  await cluster.sleep(3000);
+  const withoutN5 = new Map(raftAt('n1').map(({ appliedIndex, group }) => [group, appliedIndex]));
+  await change(cluster, 'n1', add('n5'), null);
+  await cluster.sleep(12_000);
+  bounds = withoutN5;
+  await cluster.sleep(6000);
+  t.strictSame(cluster.node('n4').replica.cluster.ids, ['n1', 'n2', 'n3', 'n4']);
+  cluster.isolate('n5');
+  t.strictSame(await ask('n5', 'SET x 5'), ['+OK']);
+  for (const command of ['SET k 1', 'SET k 2', 'DEL k']) await ask('n1', command);
+  await cluster.sleep(15_000); // The time in which n4 could collect beyond the counter of that write.
+  bounds = null;
+  cluster.isolate('n5', false);
+  await cluster.sleep(10_000);
+  t.strictSame(await ask('n4', 'GET x'), ['5']);
+});
+
+t.test('a joiner counts for quorum writes while it still copies the first raft keyspace', async (t) => {
+  const keyspaces = { default: { engine: 'lww', writes: 'quorum' }, orders: { engine: 'raft' } };
+  const cluster = await VirtualCluster.start(t, { topology: { replicas: 1, keyspaces } });
+  const { replica } = await cluster.start('n2', { topology: { replicas: [{}, { joining: true }] } });
+  replica.raftMember(groupId('orders', 0)).onMessage = () => undefined;
+  await change(cluster, 'n1', add('n2'), null);
+  await cluster.sleep(8000);
+  t.strictSame(cluster.node('n1').replica.cluster.ids, ['n1', 'n2']);
+  t.strictSame(await askerOf(cluster)('n1', 'SET a 1'), ['+OK']);
+});
 
 t.test(
   'a leaderless group keeps a peer that a replayed membership omits, until the replica has caught up',
@@ -16,11 +72,7 @@ t.test(
     await cluster.sleep(3000);
     t.intercept(replica.cluster, 'ids', { value: ['n1', 'n2'] });
     const replay = t.intercept(deciding, 'caughtUp', { value: false });
-    await changeMembers(
-      assertDefined(cluster.node('n2').router.system, 'a system group'),
-      { op: 'remove', id: replicaId('n4') },
-      60_000,
-    );
+    t.equal(await change(cluster, 'n2', remove('n4')), 'ok');
     await cluster.sleep(1000);
     t.strictSame(core.members, ['n1', 'n2', 'n3'], 'only the removed replica is dropped');
     replay.restore();
@@ -35,11 +87,11 @@ for (const conflicts of ['lww', 'merge']) {
     const cluster = await VirtualCluster.start(t, { hasDisks: true, topology });
     const ids = cluster.running.map(({ id }) => id);
     const first = () => cluster.node('n1').replica.leaderlessMember(groupId('default', 0));
-    const ask = async (id: string, command: string): Promise<readonly string[]> => {
-      const client = connectTo(cluster.node(id));
-      client.send(command);
-      await cluster.sleep(1000);
-      return client.take();
+    const ask = askerOf(cluster);
+    const deliver = first().onMessage.bind(first());
+    first().onMessage = (message) => {
+      Reflect.deleteProperty(message, 'membersHash'); // As 0.6, which compares no memberships.
+      deliver(message);
     };
     for (const id of ids) await ask(id, conflicts === 'merge' ? 'INCR w' : 'SET w 1');
     first().onMembers(ids.slice(0, 2));
