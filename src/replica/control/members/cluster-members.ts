@@ -17,16 +17,12 @@ interface Groups {
   readonly counting: readonly VotingMember[];
 }
 
-function keyspaceOf(group: GroupId): string {
-  return parseGroupId(group).keyspace;
-}
-
 /** The cluster's membership, as agreed by its voting groups. */
 export class ClusterMembers {
   readonly #members: MemberMap;
   readonly #topology: Topology;
   /** Names of the topology's Raft keyspaces that every replica holds. */
-  readonly #unplaced: ReadonlySet<string>;
+  readonly #unplaced: readonly string[];
   readonly #isRebuilding: (group: GroupId) => boolean;
   readonly #isLate: (group: GroupId) => boolean;
   #found: Groups | null = null;
@@ -42,7 +38,7 @@ export class ClusterMembers {
     this.#members = members;
     this.#topology = topology;
     const unplaced = topology.keyspaces.filter(({ engine, placement }) => engine === 'raft' && placement === undefined);
-    this.#unplaced = new Set(unplaced.map(({ name }) => name));
+    this.#unplaced = unplaced.map(({ name }) => name);
   }
 
   /**
@@ -80,14 +76,17 @@ export class ClusterMembers {
     const all = [...this.#members.values()].filter((member) => member.engine === 'raft');
     // A member that is being rebuilt replays old memberships. The system group follows the cluster's, and stands in.
     const raft = all.filter(({ group }) => group === SYSTEM_GROUP || !this.#isRebuilding(group));
-    // Match by keyspace name, since a split renames the groups.
-    const declared = all.filter(({ group }) => this.#unplaced.has(keyspaceOf(group)) && !this.#isLate(group));
-    const ofTopology = declared.filter(({ group }) => !this.#isRebuilding(group));
+    // Match and order by keyspace name, since a split renames the groups and opens them last.
+    const declared = this.#unplaced
+      .map((name) => all.filter(({ group }) => parseGroupId(group).keyspace === name && !this.#isLate(group)))
+      .filter((groups) => groups.length > 0)
+      .map((groups) => groups.filter(({ group }) => !this.#isRebuilding(group)));
     const system = raft.filter(({ group }) => group === SYSTEM_GROUP);
-    const [first, firstSound] = [declared[0], ofTopology[0]].map((member) => member && keyspaceOf(member.group));
     // A later keyspace is no stand-in for the first, since a replica may be exempt from it.
-    if (ofTopology.length > 0 && (first === firstSound || system.length === 0)) return ofTopology;
-    if (system.length > 0) return system;
+    const [first = []] = declared;
+    if (first.length === 0 && system.length > 0) return system;
+    const ofTopology = declared.flat();
+    if (ofTopology.length > 0) return ofTopology;
     if (raft.length > 0) return raft.slice(0, 1);
     return [...this.#members.values()]
       .filter((member) => member.engine === 'semisync')

@@ -54,10 +54,15 @@ t.test('the voting groups follow those that come and go', async (t) => {
 t.test('the system group stands in for the first keyspace, and a later keyspace does not', async (t) => {
   const keyspaces = ['orders', 'carts'].map((name) => ({ name, engine: 'raft' }));
   const members = new MemberMap();
-  for (const group of ['orders/0', 'orders/1', 'carts/0', SYSTEM_GROUP]) add(members, group, { engine: 'raft' });
+  for (const group of ['carts/0', 'orders/0', 'orders/1', SYSTEM_GROUP]) add(members, group, { engine: 'raft' });
   const topology = { keyspaces, replicas: [] } as unknown as Topology;
   const votingWithout = (...rebuilt: string[]): string[] =>
     new ClusterMembers(members, topology, (group) => rebuilt.includes(group)).voting.map(({ group }) => group);
+  t.strictSame(
+    votingWithout(),
+    ['orders/0', 'orders/1', 'carts/0'],
+    'the topology gives the order, also after a split',
+  );
   t.strictSame(votingWithout('carts/0'), ['orders/0', 'orders/1']);
   t.strictSame(votingWithout('orders/0'), ['orders/1', 'carts/0']);
   t.strictSame(votingWithout('orders/0', 'orders/1'), [SYSTEM_GROUP]);
