@@ -27,6 +27,8 @@ export interface LeaderlessOptions {
    * is new.
    */
   readonly fresh: boolean;
+  /** True while this replica is joining its cluster. A majority without writes then does not show that the group is new. */
+  readonly isJoining?: (() => boolean) | undefined;
   /** All members, including this one. Changed only by `members` events, never by failure detection. */
   readonly members: readonly ReplicaId[];
   /** The regions of the members, for relaying; absent if all are in one region. */

@@ -59,9 +59,10 @@ function isNew({ row, origin, has }: Peer): boolean {
 
 /**
  * True if a majority has never written, which counts as a new group although some members have not started. In an old
- * group it would mean that most members lost their data directories, and data with them.
+ * group it would mean that most members lost their data directories, and data with them, or that most are still joining.
  */
-function groupSeemsNew({ peers }: LeaderlessState): boolean {
+function groupSeemsNew({ options, peers }: LeaderlessState): boolean {
+  if (options.isJoining?.() === true) return false;
   const reported = [...peers.values()].filter(({ known }) => known);
   return reported.every(isNew) && (reported.length + 1) * 2 > peers.size + 1;
 }

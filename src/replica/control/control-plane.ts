@@ -348,6 +348,7 @@ export class ControlPlane {
       onMembership: () => this.#checkPeers(),
       regions: this.addresses,
       clusterMembers: () => this.cluster.ids,
+      isVoter: () => this.cluster.ownStatus === 'voter',
       smallestHeapBytes: (group) => this.#smallestHeapBytesIn(group),
       accounts: this.accounts,
       libraries: () => this.system?.libraries.current ?? NO_LIBRARIES,

@@ -70,6 +70,8 @@ export interface ControlHost {
   onMembership(): void;
   /** The members of the cluster, which are also the members of its unplaced leaderless groups. */
   clusterMembers(): readonly ReplicaId[];
+  /** Whether this replica is a voter of the cluster. */
+  isVoter(): boolean;
   readonly regions: KnownRegions;
   smallestHeapBytes(group: GroupId): number;
   libraries(): Libraries;
@@ -315,6 +317,7 @@ export class MemberFactory {
       protocol: {
         ...protocolOptions(topology, prng.fork(group), leaderlessLimits),
         regions: this.#regions,
+        isJoining: () => !this.#host.isVoter(),
       },
       regionOf: (member) => this.#regions.of(member),
       mayLackWrites: () => this.#host.mayLackWrites(group),

@@ -87,6 +87,13 @@ export const SAFEGUARD_MUTANTS: readonly Mutant[] = [
     edits: [edit('engines/leaderless/stability', ' || hasOtherMembers(state, peer)', '')],
   },
   {
+    name: 'joiners-take-group-for-new',
+    title: 'a majority of joining replicas writes below the collection point of the founder',
+    rule: 'G6',
+    test: 'test/unit/replica/control/members/outdated-membership.test.ts',
+    edits: [edit('engines/leaderless/start', 'options.isJoining?.() === true', 'false')],
+  },
+  {
     name: 'member-stays-retired',
     title: 'the origin of a replica that has gossiped before its addition stays retired',
     rule: 'G1',

@@ -39,7 +39,7 @@ export interface LeaderlessMemberOptions extends MemberOptions {
   readonly state: DottedOptions;
   readonly protocol: Pick<
     LeaderlessOptions,
-    'tickMs' | 'gossipTicks' | 'startGraceTicks' | 'volatile' | 'prng' | 'limits' | 'regions'
+    'tickMs' | 'gossipTicks' | 'startGraceTicks' | 'volatile' | 'prng' | 'limits' | 'regions' | 'isJoining'
   >;
   readonly regionOf: (member: ReplicaId) => string | null;
   /** The batches of the member's logs from before it was set aside, by ascending position. */

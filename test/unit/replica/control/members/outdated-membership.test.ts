@@ -50,6 +50,25 @@ t.test('a joiner that learns late of another joiner takes all writes of that rep
   t.strictSame(await ask('n4', 'GET x'), ['5']);
 });
 
+t.test('two joiners that outnumber the founder write only above its collection point', async (t) => {
+  const topology = { replicas: 1, keyspaces: { default: { engine: 'lww' }, orders: { engine: 'raft' } } };
+  const cluster = await VirtualCluster.start(t, { hasDisks: true, topology });
+  const ask = askerOf(cluster);
+  for (const command of ['SET k 1', 'SET k 2', 'DEL k']) await ask('n1', command);
+  const replicas = [{}, { joining: true }, { joining: true }];
+  for (const id of ['n2', 'n3']) await cluster.start(id, { topology: { replicas } });
+  await cluster.sleep(30_000);
+  const delayed = t.capture(cluster.node('n2').replica.leaderlessMember(groupId('default', 0)), 'onMessage');
+  await change(cluster, 'n1', add('n2'), null);
+  await cluster.sleep(3000);
+  const client = connectTo(cluster.node('n2'));
+  client.send('SET x 2');
+  await cluster.sleep(100);
+  delayed.restore();
+  await cluster.sleep(5000);
+  t.strictSame([client.take(), await ask('n1', 'GET x')], [['+OK'], ['2']]);
+});
+
 t.test('a joiner counts for quorum writes while it still copies the first raft keyspace', async (t) => {
   const keyspaces = { default: { engine: 'lww', writes: 'quorum' }, orders: { engine: 'raft' } };
   const cluster = await VirtualCluster.start(t, { topology: { replicas: 1, keyspaces } });
