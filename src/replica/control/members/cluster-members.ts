@@ -77,8 +77,10 @@ export class ClusterMembers {
     // A member that is being rebuilt replays old memberships. The system group follows the cluster's, and stands in.
     const raft = all.filter(({ group }) => group === SYSTEM_GROUP || !this.#isRebuilding(group));
     // Match and order by keyspace name, since a split renames the groups and opens them last.
-    const declared = this.#unplaced
-      .map((name) => all.filter(({ group }) => parseGroupId(group).keyspace === name && !this.#isLate(group)))
+    const byKeyspace = new Map(this.#unplaced.map((name): [string, RaftMember[]] => [name, []]));
+    for (const member of all)
+      if (!this.#isLate(member.group)) byKeyspace.get(parseGroupId(member.group).keyspace)?.push(member);
+    const declared = [...byKeyspace.values()]
       .filter((groups) => groups.length > 0)
       .map((groups) => groups.filter(({ group }) => !this.#isRebuilding(group)));
     const system = raft.filter(({ group }) => group === SYSTEM_GROUP);
