@@ -1,5 +1,6 @@
 import { InvariantViolation } from '../base/assert.js';
 import { createPrng, type Prng } from '../base/prng.js';
+import { countSeed } from '../base/seed-counter.js';
 import type { Collection } from '../kv/collections/collection.js';
 import type { ElementReader } from '../kv/collections/elements.js';
 import type { ElementAccess } from '../kv/collections/open-collection.js';
@@ -20,9 +21,6 @@ const NOT_LOCAL: ElementReader = { get: refuseRemote, scan: refuseRemote };
 function refuseRemote(): never {
   throw new CommandAborted("CROSSSLOT Keys in request don't hash to the same slot");
 }
-
-/** The number of reads that have drawn random numbers, so that two in one millisecond differ. */
-let randomReads = 0;
 
 let readLimits = DEFAULT_LIMITS;
 
@@ -57,7 +55,7 @@ export class ReadTransaction extends MeteredReads implements Transaction {
   }
 
   get random(): Prng {
-    return (this.#random ??= createPrng(this.nowMs + ++randomReads));
+    return (this.#random ??= createPrng(this.nowMs + countSeed()));
   }
 
   get size(): number {

@@ -1,4 +1,5 @@
 import { latin1Slice, latin1ToBytes } from '../../native-like/bytes/index.js';
+import { countSeed } from '../base/seed-counter.js';
 import type { FueledLua } from './fueled-lua.js';
 import type { LuaState } from './lua-exports.js';
 import { LuaError } from './lua.js';
@@ -32,9 +33,6 @@ export class MathRandom {
   #source: SeedSource | null = null;
   /** The script's first key, mixed into the seed because the seeds and times of two partitions may coincide. */
   #key: Uint8Array | undefined;
-  /** The time of the last derived seed, and the number of seeds derived at that time. */
-  #lastMs = 0;
-  #runs = 0;
 
   constructor(lua: FueledLua) {
     this.#lua = lua;
@@ -54,10 +52,8 @@ export class MathRandom {
 
   #derive({ nowMs, seed }: SeedSource): void {
     this.#lua.charge(SEED_STEPS);
-    this.#runs = nowMs === this.#lastMs ? this.#runs + 1 : 1;
-    this.#lastMs = nowMs;
     const key = this.#key === undefined ? '' : latin1Slice(this.#key, 0, Math.min(this.#key.length, KEY_BYTES_MAX));
-    this.#generator.seedFromHash(sha1(latin1ToBytes(`${seed} ${nowMs} ${this.#runs} ${key}`)));
+    this.#generator.seedFromHash(sha1(latin1ToBytes(`${seed} ${nowMs} ${countSeed()} ${key}`)));
     this.#source = null;
   }
 

@@ -2,6 +2,7 @@ import t from 'tap';
 import { ScriptAborted } from '../../../src/lua/aborts.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { createPrng } from '../../../src/base/prng.js';
+import { resetSeedCount } from '../../../src/base/seed-counter.js';
 import { BUDGET, Budget, BudgetExceeded } from '../../../src/commands/budget.js';
 import { scriptLog, scriptRuntime } from '../../../src/lua/index.js';
 import { COMPILED_BYTES_MAX } from '../../../src/lua/runtime.js';
@@ -117,7 +118,10 @@ t.test('random numbers repeat only after math.randomseed, and only in that scrip
   t.equal(run(`math.randomseed(5) ${draw}`), seeded);
   const draws = Array.from({ length: 100 }, () => run('math.randomseed(5)') ?? run(draw));
   t.equal(new Set([seeded, ...draws]).size, 101);
-  const history = (): unknown => [5, 5, 6].map((nowMs) => run(draw, { nowMs }));
+  const history = (): unknown => {
+    resetSeedCount();
+    return [5, 5, 6].map((nowMs) => run(draw, { nowMs }));
+  };
   t.strictSame(history(), history(), 'the same history gives the same numbers');
 });
 

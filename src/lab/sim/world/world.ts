@@ -1,6 +1,7 @@
 import { assert } from '../../../base/assert.js';
 import { replicaId, type ReplicaId } from '../../../base/brand.js';
 import type { Prng } from '../../../base/prng.js';
+import { resetSeedCount } from '../../../base/seed-counter.js';
 import type { Topology } from '../../../config/topology.js';
 import type { MemberInfo } from '../../../engines/raft/membership.js';
 import { Network } from './network/network.js';
@@ -25,6 +26,7 @@ export class SimulatedWorld implements World {
 
   constructor(options: WorldOptions) {
     assert(options.replicas > 0, 'a world has a replica');
+    resetSeedCount();
     this.#options = options;
     const { knobs, leaderless, mixed, observers, placed, prng, semisync } = options;
     this.#prng = prng.fork('processes');

@@ -1,7 +1,9 @@
 import t from 'tap';
 import { createPrng } from '../../../../../src/base/prng.js';
+import { ReadTransaction } from '../../../../../src/commands/read.js';
 import type { CrashLoss, SimProcess, World } from '../../../../../src/lab/sim/world/types.js';
 import { effort } from '../../../../fixtures/effort.js';
+import { run } from '../../../lua/support.js';
 import { CALM, KNOBS, worldOf } from './fixture.js';
 
 const LOSSES: readonly CrashLoss[] = ['nothing', 'unsynced', 'sectors', 'bytes'];
@@ -89,6 +91,17 @@ t.test('two runs of a seed agree in every event (rule T1)', async (t) => {
     hashes.add(outcome[1]);
   }
   t.equal(hashes.size, effort(6, 20), 'and two seeds do not');
+});
+
+t.test('the random numbers of scripts and reads do not depend on earlier worlds (rule T1)', async (t) => {
+  const reader = { nowMs: 1 } as ConstructorParameters<typeof ReadTransaction>[0];
+  const drawInNewWorld = (): readonly unknown[] => {
+    const world = worldOf(1);
+    const drawn = [run('return math.random(2^30)'), new ReadTransaction(reader).random.float()];
+    world.close();
+    return drawn;
+  };
+  t.strictSame(drawInNewWorld(), drawInNewWorld());
 });
 
 t.test('nothing in a world asks the machine that it runs on (rule T1)', async (t) => {
