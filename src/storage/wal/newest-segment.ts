@@ -5,7 +5,7 @@ import { segmentName } from './format.js';
 
 /**
  * The empty file `newest-<seq>` names the newest segment, whose loss the chain of segments cannot show. It is only a
- * lower bound: it follows the segment's durable name without an fsync of its own, and older releases leave it behind.
+ * lower bound: it follows the segment's durable name, and older releases leave it behind.
  */
 const MARKER_NAME = /^newest-(\d{16})$/;
 
@@ -13,7 +13,10 @@ function markersIn(fs: FileSystem, dir: string): readonly string[] {
   return fs.listSync(dir).filter((name) => MARKER_NAME.test(name));
 }
 
-/** Records that the segment that begins at `firstSeq` has its durable name. */
+/**
+ * Records that the segment that begins at `firstSeq` has its durable name. The caller must sync the directory before it
+ * appends to that segment: a power loss would otherwise undo the marker, and keep the acknowledged records.
+ */
 export function markNewestSegment(fs: FileSystem, dir: string, firstSeq: number): void {
   const name = `newest-${String(firstSeq).padStart(16, '0')}`;
   const known = markersIn(fs, dir).at(-1);

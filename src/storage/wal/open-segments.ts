@@ -69,6 +69,7 @@ export function openSegments(options: LogOptions): OpenedSegments {
   file.syncSync();
   fs.syncDirSync(dir);
   markNewestSegment(fs, dir, last.firstSeq);
+  fs.syncDirSync(dir);
   return {
     current: new SegmentWriter({ ...last, file, ...sizesOf(options) }),
     old: replay.segments.slice(0, -1).map((segment) => ({ ...segment, bytes: segment.fileBytes })),

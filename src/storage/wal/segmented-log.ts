@@ -14,7 +14,7 @@ import { formatOf, PendingUnits, sizeOf, type PendingUnit } from './pending-unit
 import { createSegmentFile, type NewSegment, type SegmentWriter } from './segment-writer.js';
 import { deleteLogsOf, isReset, resetRecord, UnitEncoder, type StoredRecord } from './unit-encoder.js';
 
-/** Minimum segment size, unless the option is lower: each rollover costs three fsyncs. */
+/** Minimum segment size, unless the option is lower: each rollover costs four fsyncs. */
 const SEGMENT_BYTES_MIN = 16 * 1024 * 1024;
 /** Target number of segments for a long log. */
 const SEGMENTS_WANTED = 4;
@@ -333,7 +333,7 @@ export class SegmentedLog implements Log {
 
   /**
    * Rolls over to a new segment, in this order (rule W4): the old one is durable before the new one gets its name, and
-   * the name is durable before the first record is written.
+   * the name and then its marker are durable before the first record is written.
    */
   async #roll(formatVersion: number): Promise<void> {
     const { fs, dir, identity } = this.#options;
@@ -358,10 +358,9 @@ export class SegmentedLog implements Log {
     }
     await this.#sync(created.file);
     fs.renameSync(created.temporaryPath, created.path);
-    this.#syncStartedMs = this.#clock.monotonicMs();
-    await syncDir(fs, dir);
-    this.#syncStartedMs = null;
+    await this.#syncDir();
     markNewestSegment(fs, dir, firstSeq);
+    await this.#syncDir();
     old.file.closeSync();
     const { endBytes, path, salt } = old;
     this.#old.push({ path, firstSeq: old.firstSeq, salt, endBytes, bytes: old.fileBytes, highest: this.#highest });
@@ -372,6 +371,12 @@ export class SegmentedLog implements Log {
     this.#durableSeq = firstSeq;
     this.#options.logger?.('log_segment_begun', { file: created.path, firstSeq });
     if (this.#old.damaged.has(path)) void this.#removeSegments();
+  }
+
+  async #syncDir(): Promise<void> {
+    this.#syncStartedMs = this.#clock.monotonicMs();
+    await syncDir(this.#options.fs, this.#options.dir);
+    this.#syncStartedMs = null;
   }
 
   #sync(file: File): Promise<void> {

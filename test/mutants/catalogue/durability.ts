@@ -146,7 +146,7 @@ export const DURABILITY_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/storage/wal/segmented-log.js',
-        find: '        await syncDir(fs, dir);',
+        find: '        await syncDir(this.#options.fs, this.#options.dir);',
         replace: '        await Promise.resolve();',
       },
     ],

@@ -7,6 +7,7 @@ import { containing, exactly } from '../../fixtures/patterns.js';
 import {
   append,
   DIR,
+  entryAt,
   FILES,
   filledDisk,
   flip,
@@ -76,6 +77,19 @@ t.test('a missing IDENTITY, WAL or segment is damage', async (t) => {
   t.equal(await outcomeOf(onlyCheckpoints), 'damage');
   const [marker = ''] = pathsIn(good, `${DIR}/log`, /^newest-/);
   t.equal(await outcomeOf((fs) => fs.replace(marker, null)), WHOLE, 'the marker holds no data');
+});
+
+t.test('the loss of the newest segment is damage also after a power loss', async (t) => {
+  const fs = good.clone();
+  for (const marker of pathsIn(fs, `${DIR}/log`, /^newest-/)) fs.replace(marker, null); // The start must write it.
+  const storage = await openStorage(optionsOn(fs));
+  for (let index = LAST + 1; segmentsOf(fs).length < segmentsOf(good).length + 2; index++) {
+    await append(storage, entryAt(GROUP, index));
+    const crashed = fs.crash({ survives: () => false });
+    crashed.replace(segmentsOf(crashed).at(-1) ?? '', null);
+    await t.rejects(openStorage(optionsOn(crashed)), { message: /the newest segment is missing/ }, `entry ${index}`);
+  }
+  await storage.close();
 });
 
 t.test('a flipped byte of a cleanly stopped WAL is damage, except in the final sync mark', async (t) => {
