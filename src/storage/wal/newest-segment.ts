@@ -16,17 +16,20 @@ function markersIn(fs: FileSystem, dir: string): readonly string[] {
 /**
  * Records that the segment that begins at `firstSeq` has its durable name. The caller must sync the directory before it
  * appends to that segment: a power loss would otherwise undo the marker, and keep the acknowledged records.
+ * Returns false if the disk has no room for the marker.
  */
-export function markNewestSegment(fs: FileSystem, dir: string, firstSeq: number): void {
+export function markNewestSegment(fs: FileSystem, dir: string, firstSeq: number): boolean {
   const name = `newest-${String(firstSeq).padStart(16, '0')}`;
   const known = markersIn(fs, dir).at(-1);
   // Without its first segment a log is empty, which needs no marker to be noticed.
-  if (firstSeq === 1 || known === name) return;
+  if (firstSeq === 1 || known === name) return true;
   try {
     if (known === undefined) fs.openSync(`${dir}/${name}`, 'create').closeSync();
     else fs.renameSync(`${dir}/${known}`, `${dir}/${name}`);
+    return true;
   } catch (error) {
     if (!isOutOfSpace(error)) throw error;
+    return false;
   }
 }
 

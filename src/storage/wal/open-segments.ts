@@ -38,6 +38,8 @@ const REWRITE_BYTES = 1024 * 1024;
 /** The state in which a log resumes: the active segment and the recovered groups. */
 export interface OpenedSegments {
   readonly current: SegmentWriter;
+  /** False if a full disk has refused the marker of the active segment. */
+  readonly isMarked: boolean;
   readonly old: SealedSegment[];
   readonly lastSeq: number;
   readonly lastCrc: number;
@@ -61,17 +63,18 @@ export function openSegments(options: LogOptions): OpenedSegments {
     fs.syncDirSync(dir);
     const current = writerFor(options, created, 1);
     const nothing = { old: [], highest: new Map<GroupId, number>(), recovered: new Map<GroupId, RecoveredGroup>() };
-    return { ...nothing, current, lastSeq: 1, lastCrc: created.salt, groups, report };
+    return { ...nothing, current, isMarked: true, lastSeq: 1, lastCrc: created.salt, groups, report };
   }
   const file = fs.openSync(last.path, 'write');
   // After kill -9 the recovered tail may be only in the page cache; engines may count it durable only after this.
   rewrite(file, last.provenBytes, last.endBytes);
   file.syncSync();
   fs.syncDirSync(dir);
-  markNewestSegment(fs, dir, last.firstSeq);
+  const isMarked = markNewestSegment(fs, dir, last.firstSeq);
   fs.syncDirSync(dir);
   return {
     current: new SegmentWriter({ ...last, file, ...sizesOf(options) }),
+    isMarked,
     old: replay.segments.slice(0, -1).map((segment) => ({ ...segment, bytes: segment.fileBytes })),
     lastSeq: last.lastSeq,
     lastCrc: last.lastCrc,

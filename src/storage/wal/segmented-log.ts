@@ -43,6 +43,8 @@ export class SegmentedLog implements Log {
   readonly #encoder = new UnitEncoder();
   readonly #old: SealedSegments;
   #current: SegmentWriter;
+  /** False while a full disk refuses the marker of the active segment. Appends go on, since they may free space. */
+  #isMarked: boolean;
   #highest: Map<GroupId, number>;
   readonly #queue = new PendingUnits();
   /** True while an fsync or a segment rollover is in progress. */
@@ -75,6 +77,7 @@ export class SegmentedLog implements Log {
     this.#scheduler = options.scheduler ?? backgroundScheduler;
     this.report = opened.report;
     this.#current = opened.current;
+    this.#isMarked = opened.isMarked;
     this.#lastSeq = opened.lastSeq;
     this.#lastCrc = opened.lastCrc;
     this.#durableSeq = opened.lastSeq;
@@ -217,7 +220,12 @@ export class SegmentedLog implements Log {
     this.#busy = true;
     const units = this.#queue.take();
     if (this.#mustRoll(units)) this.#rollFor(units);
-    else this.#write(units);
+    else if (this.#isMarked) this.#write(units);
+    else
+      this.#markNewest(this.#current.firstSeq).then(
+        () => this.#write(units),
+        (error: unknown) => this.#fail(error),
+      );
   }
 
   /**
@@ -333,7 +341,7 @@ export class SegmentedLog implements Log {
 
   /**
    * Rolls over to a new segment, in this order (rule W4): the old one is durable before the new one gets its name, and
-   * the name and then its marker are durable before the first record is written.
+   * the name is durable before the first record is written.
    */
   async #roll(formatVersion: number): Promise<void> {
     const { fs, dir, identity } = this.#options;
@@ -359,8 +367,7 @@ export class SegmentedLog implements Log {
     await this.#sync(created.file);
     fs.renameSync(created.temporaryPath, created.path);
     await this.#syncDir();
-    markNewestSegment(fs, dir, firstSeq);
-    await this.#syncDir();
+    await this.#markNewest(firstSeq);
     old.file.closeSync();
     const { endBytes, path, salt } = old;
     this.#old.push({ path, firstSeq: old.firstSeq, salt, endBytes, bytes: old.fileBytes, highest: this.#highest });
@@ -371,6 +378,11 @@ export class SegmentedLog implements Log {
     this.#durableSeq = firstSeq;
     this.#options.logger?.('log_segment_begun', { file: created.path, firstSeq });
     if (this.#old.damaged.has(path)) void this.#removeSegments();
+  }
+
+  async #markNewest(firstSeq: number): Promise<void> {
+    this.#isMarked = markNewestSegment(this.#options.fs, this.#options.dir, firstSeq);
+    if (this.#isMarked) await this.#syncDir();
   }
 
   async #syncDir(): Promise<void> {

@@ -92,6 +92,31 @@ t.test('the loss of the newest segment is damage also after a power loss', async
   await storage.close();
 });
 
+t.test('a marker that a full disk has refused is written before a later append', async (t) => {
+  for (const restarts of [false, true]) {
+    const fs = good.clone();
+    const rename = fs.renameSync.bind(fs);
+    fs.renameSync = (from, to) => {
+      if (to.includes('newest-')) throw Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' });
+      rename(from, to);
+    };
+    let storage = await openStorage(optionsOn(fs));
+    let index = LAST;
+    while (segmentsOf(fs).length === segmentsOf(good).length) await append(storage, entryAt(GROUP, ++index));
+    if (restarts) {
+      await storage.close();
+      storage = await openStorage(optionsOn(fs));
+    }
+    await append(storage, entryAt(GROUP, ++index));
+    fs.renameSync = rename;
+    await append(storage, entryAt(GROUP, index + 1));
+    const crashed = fs.crash({ survives: () => false });
+    crashed.replace(segmentsOf(crashed).at(-1) ?? '', null);
+    await t.rejects(openStorage(optionsOn(crashed)), { message: /the newest segment is missing/ });
+    await storage.close();
+  }
+});
+
 t.test('a flipped byte of a cleanly stopped WAL is damage, except in the final sync mark', async (t) => {
   const segments = segmentsOf(good);
   for (const path of segments) {
