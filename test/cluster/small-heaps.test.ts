@@ -6,6 +6,7 @@ import { FIRST_SEED } from '../fixtures/effort.js';
 import { startRaft } from '../fixtures/replica/engine-clusters.js';
 import { call, calls, submit } from '../fixtures/replica/scripts.js';
 import { encodeRequest, RawClient } from '../fixtures/resp-wire.js';
+import { until } from '../fixtures/until.js';
 import { HEAVY_KINDS, heaviestOf, LightClient, type HeavyRequest, type Ports } from './heavy-requests.js';
 import { TestCluster, type StartOptions } from './test-cluster.js';
 
@@ -79,24 +80,29 @@ t.test('a replica that cannot replay an entry names a heap with which it can', a
   t.equal(await sizeOf(cluster, 'copy49'), ':20000\r\n');
 });
 
-/** Lets CLIENTS clients repeat each request in turn, spread over the replicas. Returns the number of successes. */
-async function load(ports: readonly Ports[], requests: readonly HeavyRequest[], durationMs: number): Promise<number> {
+/** Lets CLIENTS clients, spread over the replicas, repeat each request in turn. One round of all requests takes LOAD_MS. */
+function startLoad(ports: readonly Ports[], requests: readonly HeavyRequest[]) {
   const clients = Array.from({ length: CLIENTS }, (_, at) => new LightClient(ports[at % ports.length] as Ports));
   const startMs = performance.now();
-  const current = (): HeavyRequest | undefined =>
-    requests[Math.floor(((performance.now() - startMs) / durationMs) * requests.length)];
-  let successes = 0;
+  let isStopped = false;
+  let hasSucceeded = false;
+  const current = (): HeavyRequest | undefined => {
+    const turn = Math.floor(((performance.now() - startMs) / LOAD_MS) * requests.length);
+    return isStopped ? undefined : requests[turn % requests.length];
+  };
   const repeat = async (client: LightClient): Promise<void> => {
     for (let request = current(); request !== undefined; request = current()) {
-      if ((await request(client)) === 'ok') successes++;
+      if ((await request(client)) === 'ok') hasSucceeded = true;
       else await sleep(100);
     }
   };
   const running = clients.map(repeat);
-  await sleep(durationMs);
-  for (const client of clients) client.close();
-  await Promise.all(running);
-  return successes;
+  const stop = async (): Promise<void> => {
+    isStopped = true;
+    for (const client of clients) client.close();
+    await Promise.all(running);
+  };
+  return { hasSucceeded: () => hasSucceeded, stop };
 }
 
 for (const [turn, heapsMiB] of [
@@ -122,11 +128,15 @@ for (const [turn, heapsMiB] of [
       requests.push(request);
     }
 
-    const loaded = load(ports, requests, LOAD_MS);
-    await sleep(LOAD_MS / 2);
-    await cluster.stopAll('kill');
-    await start();
-    t.ok((await loaded) > 0, 'requests succeed');
+    const load = startLoad(ports, requests);
+    try {
+      await sleep(LOAD_MS / 2);
+      await until('a request that succeeds', load.hasSucceeded, { timeoutMs: PATIENCE_MS });
+      await cluster.stopAll('kill');
+      await Promise.all([start(), sleep(LOAD_MS / 2)]);
+    } finally {
+      await load.stop();
+    }
     await cluster.ready(cluster.ids, PATIENCE_MS);
     t.equal(await client.insist((each) => each.send(encodeRequest('SET', 'after', '1'))), 'ok');
     for (const { process } of cluster.members)
