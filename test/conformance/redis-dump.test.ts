@@ -3,7 +3,7 @@ import { Buffer } from 'node:buffer';
 import t from 'tap';
 import { createPrng } from '../../src/base/prng.js';
 import { compareWithRedis, type Words } from '../fixtures/compare-types.js';
-import { drawMutant, SAMPLES, sealed } from '../fixtures/dump-payloads.js';
+import { drawMutant, SAMPLES, sealed, STREAM_PARTS } from '../fixtures/dump-payloads.js';
 import { effort, FIRST_SEED } from '../fixtures/effort.js';
 import { startReferenceRedis, startValkeyServer } from '../fixtures/redis-server.js';
 import { openRespSession } from '../fixtures/resp-session.js';
@@ -126,7 +126,12 @@ t.test('payloads are exchanged with redis-server', async (t) => {
   const prng = createPrng(FIRST_SEED);
   const lost: string[] = [];
   const expiredHash = sealed('16 01 10 0166 0176');
-  for (const payload of [expiredHash, ...Array.from({ length: effort(300, 1500) }, () => drawMutant(prng))]) {
+  const deletedBeyondLast = sealed(Object.values({ ...STREAM_PARTS, counters: '0501 0602 03' }).join(''));
+  for (const payload of [
+    expiredHash,
+    deletedBeyondLast,
+    ...Array.from({ length: effort(300, 1500) }, () => drawMutant(prng)),
+  ]) {
     if ((await restore(ours, payload)) !== OK) continue;
     const isKept = (await ours.ask('EXISTS', 'k')) === ':1\r\n' ? arrives(ours, theirs) : hasNoField(payload);
     if (!(await isKept)) lost.push(payload.toString('hex'));

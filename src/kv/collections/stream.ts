@@ -294,6 +294,8 @@ export class Stream {
     if (this.collection.level >= REDIS_7_4_LEVEL) {
       const precedesAll = (id: StreamId): boolean => compareIds(id, this.firstId) < 0;
       if (this.length === 0 || (precedesAll(lastDeliveredId) && precedesAll(this.maxDeletedId))) return this.length;
+      // This holds also for a group at the last id, beyond which a restored stream may claim a deletion.
+      if (compareIds(lastDeliveredId, this.maxDeletedId) < 0) return null;
     }
     const isExact = entriesRead !== null && !this.#hasGapFrom(lastDeliveredId);
     const read = isExact ? entriesRead : this.#addedUpTo(lastDeliveredId);
