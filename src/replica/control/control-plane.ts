@@ -190,6 +190,7 @@ export class ControlPlane {
       leadership: this.#leadership,
       voters: () => this.system?.member.memberships.latest.membership.voters ?? [],
       records: () => this.system?.records ?? [],
+      isUndeclared: (group) => this.declared?.isUndeclared(group) === true,
       send: (message) => this.#loop.send(SYSTEM_GROUP, message),
     });
   }

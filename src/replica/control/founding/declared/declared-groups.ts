@@ -157,6 +157,12 @@ export class DeclaredGroups {
     return declaration === undefined || !fits(declaration, config);
   }
 
+  /** Whether this topology lists the group's keyspace, and no declaration makes the peers open it, as during an upgrade from 0.5. */
+  isUndeclared(group: GroupId): boolean {
+    const { keyspace } = parseGroupId(group);
+    return this.#listed.some(({ name }) => name === keyspace) && declarationOf(this.#applied, keyspace) === undefined;
+  }
+
   /** Whether the group is younger than the cluster, and so must not decide its membership. */
   isLate(group: GroupId): boolean {
     const founders = declarationOf(this.#applied, parseGroupId(group).keyspace)?.founders ?? null;

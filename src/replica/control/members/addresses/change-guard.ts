@@ -35,6 +35,8 @@ export interface AddressChangeGuardOptions {
   readonly transport: Pick<Transport, 'isUp' | 'versionOf'>;
   /** The cluster's voters; none without a system group. */
   voters(): readonly ReplicaId[];
+  /** See DeclaredGroups.isUndeclared. */
+  isUndeclared(group: GroupId): boolean;
   records(): readonly KeyspaceRecord[];
   /** Sends a message of the system group. */
   send(message: RebuildMessage): void;
@@ -122,7 +124,7 @@ export class AddressChangeGuard {
       if (isLeaderless(member) || !isExposedTo(member, claimant)) continue;
       const { voters } = member.memberships.latest.membership;
       const running = this.#running(voters, claimant);
-      if (!voters.includes(self)) continue;
+      if (!voters.includes(self) || this.#defersToPeers(member, claimant)) continue;
       if (member.engine === 'semisync') this.#takeOver(member, claimant, running.length);
       const leader = coreOf(member)?.leader ?? claimant;
       // The links show the loss of a majority before an election timeout does.
@@ -133,6 +135,16 @@ export class AddressChangeGuard {
       objection ??= `${lagging} has caught up with no other leader of ${name}`;
     }
     return objection;
+  }
+
+  /**
+   * True for an empty member of a keyspace that only this replica's topology may list, so that it never gets a leader. All other
+   * voters must answer, because each acknowledged write is then at one that objects instead.
+   */
+  #defersToPeers(member: Ordered, claimant: ReplicaId): boolean {
+    const { voters } = member.memberships.latest.membership;
+    if (member.logEnd.index > 0 || !this.#options.isUndeclared(member.group)) return false;
+    return this.#witnesses(voters, claimant).length === voters.length - 1;
   }
 
   /** A follower that may lack an entry which `claimant` has acknowledged. Only the leader can tell, since a follower's view trails. */

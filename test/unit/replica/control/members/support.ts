@@ -40,9 +40,14 @@ export const REPLICAS = [1, 2, 3, 4, 5].map((port) => ({
 }));
 
 /** Starts the founders; n3 stands for the release `third`. */
-export function found(t: Test, keyspaces: object = {}, third: ReplicaSetup = {}): Promise<VirtualCluster> {
+export function found(
+  t: Test,
+  keyspaces: object = {},
+  third: ReplicaSetup = {},
+  hasDisks = false,
+): Promise<VirtualCluster> {
   const topology = { replicas: REPLICAS, keyspaces: { default: {}, ...keyspaces } };
-  return VirtualCluster.start(t, { topology, setup: (id) => (id === 'n3' ? third : {}) });
+  return VirtualCluster.start(t, { hasDisks, topology, setup: (id) => (id === 'n3' ? third : {}) });
 }
 
 /** The setup of a replica of 0.5. */

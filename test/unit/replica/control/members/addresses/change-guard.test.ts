@@ -1,19 +1,21 @@
 import t from 'tap';
-import { replicaId } from '../../../../../../src/base/brand.js';
+import { replicaId, type GroupId } from '../../../../../../src/base/brand.js';
 import { createPrng } from '../../../../../../src/base/prng.js';
+import { RELEASE_0_5 } from '../../../../../../src/base/releases.js';
 import { AddressChangeGuard } from '../../../../../../src/replica/control/members/addresses/change-guard.js';
 import { Leadership } from '../../../../../../src/replica/control/leaders/leadership.js';
 import type { VirtualCluster } from '../../../../../fixtures/virtual-cluster.js';
-import { controlOf, found, put } from '../support.js';
+import { controlOf, found, OF_0_5, put } from '../support.js';
 
 const MOVER = replicaId('n3');
 const FEED = { engine: 'semisync', leader: 'n1', promotion: 'manual', writeQuorum: 1 };
 
 /** A guard that judges by the groups of one replica, and asks no peer. */
 function guardAt(cluster: VirtualCluster, id: string, monotonicMs = (): number => 0) {
-  const { members, self, transport } = controlOf(cluster, id).replica;
+  const { declared, members, self, transport } = controlOf(cluster, id).replica;
   const alone = { voters: () => [self, MOVER], records: () => [], send() {} };
-  const parts = { members, self, transport, clock: { monotonicMs } };
+  const isUndeclared = (group: GroupId): boolean => declared?.isUndeclared(group) === true;
+  const parts = { isUndeclared, members, self, transport, clock: { monotonicMs } };
   const leadership = new Leadership({ ...parts, departing: () => [] });
   const guard = new AddressChangeGuard({ ...alone, ...parts, leadership, prng: createPrng(1) });
   return { guard, obstacle: () => guard.obstacleTo(MOVER, 1, 'db6:7101') };
@@ -58,3 +60,20 @@ t.test('a holder whose log is still empty objects', async (t) => {
   await cluster.sleep(4000);
   t.matchStrict(guardAt(cluster, 'n2').obstacle(), /^n2 has caught up with no other leader of feed/);
 });
+
+for (const late of [{ engine: 'raft' }, FEED, { ...FEED, leader: 'n2' }, { ...FEED, leader: 'n3' }]) {
+  t.test(
+    `during an upgrade, ${JSON.stringify(late)} in one topology is no obstacle while all voters answer`,
+    async (t) => {
+      const cluster = await found(t, {}, OF_0_5, true);
+      await cluster.restart('n2', { topology: { keyspaces: { late, default: {} } } });
+      await cluster.stop('n3');
+      await cluster.sleep(4000);
+      const { obstacle } = guardAt(cluster, 'n2');
+      t.equal(obstacle(), null);
+      // An older n1 cannot answer, although it may have writes of the keyspace.
+      t.capture(cluster.node('n2').replica.transport, 'versionOf', () => RELEASE_0_5.protocol);
+      t.matchStrict(obstacle(), /^n2 has caught up with no other leader of late/);
+    },
+  );
+}
