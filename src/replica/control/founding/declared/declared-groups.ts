@@ -340,9 +340,18 @@ export class DeclaredGroups {
 
   #begun(): readonly string[] {
     const running = this.#listed.filter((config) => groupsOf(config).some((group) => !this.#waiting.has(group)));
+    return [...running.map(({ name }) => name), ...this.#stored.map((group) => parseGroupId(group).keyspace)];
+  }
+
+  /** The leader-based groups of present or former topologies that had a log at this start. */
+  get #stored(): readonly GroupId[] {
     const logs = [...this.#options.storage.log.recovered.keys()];
-    const stored = logs.filter((group) => !/[~@]/.test(group) && this.#isStored(group));
-    return [...running.map(({ name }) => name), ...stored.map((group) => parseGroupId(group).keyspace)];
+    return logs.filter((group) => !/[~@]/.test(group) && this.#isStored(group));
+  }
+
+  /** Whether this replica stores the log of a group that it has not opened, as after an edit of its topology. */
+  get hasClosedLog(): boolean {
+    return this.#stored.some((group) => !this.#options.members.has(group));
   }
 
   /** Closes the keyspaces that were deleted from all topologies. Their data stays. */

@@ -37,6 +37,8 @@ export interface AddressChangeGuardOptions {
   voters(): readonly ReplicaId[];
   /** See DeclaredGroups.isUndeclared. */
   isUndeclared(group: GroupId): boolean;
+  /** See DeclaredGroups.hasClosedLog. */
+  hasClosedLog(): boolean;
   records(): readonly KeyspaceRecord[];
   /** Sends a message of the system group. */
   send(message: RebuildMessage): void;
@@ -54,6 +56,8 @@ interface Inquiry {
 
 export class AddressChangeGuard {
   readonly #options: AddressChangeGuardOptions;
+  /** The connected peers that have confirmed that their answers cover all of their logs. */
+  readonly #fullyOpen = new Set<ReplicaId>();
   readonly #inquiries = new Map<ReplicaId, Inquiry>();
   /** Per claimant, the ends of the logs that this replica leads, as of the first inquiry about that claimant. */
   readonly #logEnds = new Map<ReplicaId, WeakMap<Ordered, LogPosition>>();
@@ -99,17 +103,21 @@ export class AddressChangeGuard {
   onLinkChanged(peer: ReplicaId): void {
     this.#inquiries.delete(peer);
     this.#logEnds.delete(peer);
+    this.#fullyOpen.delete(peer);
   }
 
   /** Takes the message if it belongs to an inquiry about an address change, and returns whether it does. */
   onMessage(message: RebuildMessage): boolean {
     if (message.type === 'rebuildResponse') {
       const inquiry = [...this.#inquiries.values()].find(({ id }) => id === message.id);
-      inquiry?.answers.set(message.from, message.loneWrites ?? null);
-      return inquiry !== undefined;
+      if (inquiry === undefined) return false;
+      inquiry.answers.set(message.from, message.loneWrites ?? null);
+      if (message.isSound) this.#fullyOpen.add(message.from);
+      else this.#fullyOpen.delete(message.from);
+      return true;
     }
     if (typeof message.about !== 'string' || !message.handsOver) return false;
-    this.#options.send(answerTo(message, this.#examine(message.about)));
+    this.#options.send({ ...answerTo(message, this.#examine(message.about)), isSound: !this.#options.hasClosedLog() });
     return true;
   }
 
@@ -139,12 +147,12 @@ export class AddressChangeGuard {
 
   /**
    * True for an empty member of a keyspace that only this replica's topology may list, so that it never gets a leader. All other
-   * voters must answer, because each acknowledged write is then at one that objects instead.
+   * voters must answer for all their logs, because each acknowledged write is then at one that objects instead.
    */
   #defersToPeers(member: Ordered, claimant: ReplicaId): boolean {
     const { voters } = member.memberships.latest.membership;
     if (member.logEnd.index > 0 || !this.#options.isUndeclared(member.group)) return false;
-    return this.#witnesses(voters, claimant).length === voters.length - 1;
+    return voters.every((id) => id === claimant || id === this.#options.self || this.#fullyOpen.has(id));
   }
 
   /** A follower that may lack an entry which `claimant` has acknowledged. Only the leader can tell, since a follower's view trails. */

@@ -1,7 +1,6 @@
 import t from 'tap';
-import { replicaId, type GroupId } from '../../../../../../src/base/brand.js';
+import { replicaId } from '../../../../../../src/base/brand.js';
 import { createPrng } from '../../../../../../src/base/prng.js';
-import { RELEASE_0_5 } from '../../../../../../src/base/releases.js';
 import { AddressChangeGuard } from '../../../../../../src/replica/control/members/addresses/change-guard.js';
 import { Leadership } from '../../../../../../src/replica/control/leaders/leadership.js';
 import type { VirtualCluster } from '../../../../../fixtures/virtual-cluster.js';
@@ -12,10 +11,15 @@ const FEED = { engine: 'semisync', leader: 'n1', promotion: 'manual', writeQuoru
 
 /** A guard that judges by the groups of one replica, and asks no peer. */
 function guardAt(cluster: VirtualCluster, id: string, monotonicMs = (): number => 0) {
-  const { declared, members, self, transport } = controlOf(cluster, id).replica;
-  const alone = { voters: () => [self, MOVER], records: () => [], send() {} };
-  const isUndeclared = (group: GroupId): boolean => declared?.isUndeclared(group) === true;
-  const parts = { isUndeclared, members, self, transport, clock: { monotonicMs } };
+  const { members, self, transport } = controlOf(cluster, id).replica;
+  const alone = {
+    voters: () => [self, MOVER],
+    records: () => [],
+    isUndeclared: () => false,
+    hasClosedLog: () => false,
+    send() {},
+  };
+  const parts = { members, self, transport, clock: { monotonicMs } };
   const leadership = new Leadership({ ...parts, departing: () => [] });
   const guard = new AddressChangeGuard({ ...alone, ...parts, leadership, prng: createPrng(1) });
   return { guard, obstacle: () => guard.obstacleTo(MOVER, 1, 'db6:7101') };
@@ -61,19 +65,33 @@ t.test('a holder whose log is still empty objects', async (t) => {
   t.matchStrict(guardAt(cluster, 'n2').obstacle(), /^n2 has caught up with no other leader of feed/);
 });
 
-for (const late of [{ engine: 'raft' }, FEED, { ...FEED, leader: 'n2' }, { ...FEED, leader: 'n3' }]) {
-  t.test(
-    `during an upgrade, ${JSON.stringify(late)} in one topology is no obstacle while all voters answer`,
-    async (t) => {
-      const cluster = await found(t, {}, OF_0_5, true);
-      await cluster.restart('n2', { topology: { keyspaces: { late, default: {} } } });
-      await cluster.stop('n3');
-      await cluster.sleep(4000);
-      const { obstacle } = guardAt(cluster, 'n2');
-      t.equal(obstacle(), null);
-      // An older n1 cannot answer, although it may have writes of the keyspace.
-      t.capture(cluster.node('n2').replica.transport, 'versionOf', () => RELEASE_0_5.protocol);
-      t.matchStrict(obstacle(), /^n2 has caught up with no other leader of late/);
-    },
-  );
+/** The verdict of the real guard of n2, once its peers have answered. */
+async function verdictOfSecond(cluster: VirtualCluster): Promise<string | null | undefined> {
+  const ask = () => cluster.node('n2').replica.moveGuard?.obstacleTo(MOVER, 1, 'db6:7101');
+  await cluster.sleep(4000);
+  ask();
+  await cluster.sleep(100);
+  return ask();
 }
+
+for (const late of [{ engine: 'raft' }, FEED, { ...FEED, leader: 'n2' }, { ...FEED, leader: 'n3' }]) {
+  t.test(`during an upgrade, ${JSON.stringify(late)} in one topology is no obstacle`, async (t) => {
+    const cluster = await found(t, {}, OF_0_5, true);
+    await cluster.restart('n2', { topology: { keyspaces: { default: {}, late } } });
+    await cluster.stop('n3');
+    t.equal(await verdictOfSecond(cluster), null);
+  });
+}
+
+t.test('an empty member of an undeclared keyspace objects while a peer stores an unopened log', async (t) => {
+  const cluster = await found(t, {}, OF_0_5, true);
+  const topology = { keyspaces: { default: {}, late: {} } };
+  await cluster.restart('n1', { topology });
+  await cluster.restart('n3', { ...OF_0_5, topology });
+  await cluster.sleep(4000);
+  t.equal(await put(cluster, 'n1', 'late', 'k'), 'ok');
+  await cluster.stop('n3');
+  await cluster.restart('n1', { topology: { keyspaces: { default: {} } } });
+  await cluster.restart('n2', { topology });
+  t.equal(await verdictOfSecond(cluster), 'n2 has caught up with no other leader of late/0');
+});
