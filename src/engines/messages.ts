@@ -131,7 +131,7 @@ export interface RebuildResponse {
   readonly from: ReplicaId;
   readonly to: ReplicaId;
   readonly id: number;
-  /** False if the sender's own copy is damaged or being rebuilt. About an address change: true if it stores no unopened log. */
+  /** False if the sender's own copy is damaged or being rebuilt. About an address change: true if none of its logs is unopened or lost. */
   readonly isSound: boolean;
   /** For a damaged requester or a survey: the sender has read all tables of its copy since the request first arrived. */
   readonly isVerified: boolean;

@@ -191,7 +191,7 @@ export class ControlPlane {
       voters: () => this.system?.member.memberships.latest.membership.voters ?? [],
       records: () => this.system?.records ?? [],
       isUndeclared: (group) => this.declared?.isUndeclared(group) === true,
-      hasClosedLog: () => this.declared?.hasClosedLog !== false,
+      mayLackLog: () => this.declared?.mayLackLog !== false,
       send: (message) => this.#loop.send(SYSTEM_GROUP, message),
     });
   }

@@ -349,9 +349,10 @@ export class DeclaredGroups {
     return logs.filter((group) => !/[~@]/.test(group) && this.#isStored(group));
   }
 
-  /** Whether this replica stores the log of a group that it has not opened, as after an edit of its topology. */
-  get hasClosedLog(): boolean {
-    return this.#stored.some((group) => !this.#options.members.has(group));
+  /** Whether a log that this replica has written may be missing from its open groups, after a lost disk or an edit of its topology. */
+  get mayLackLog(): boolean {
+    const { members } = this.#options;
+    return this.#options.isReplacement() || this.#stored.some((group) => !members.has(group));
   }
 
   /** Closes the keyspaces that were deleted from all topologies. Their data stays. */

@@ -37,8 +37,8 @@ export interface AddressChangeGuardOptions {
   voters(): readonly ReplicaId[];
   /** See DeclaredGroups.isUndeclared. */
   isUndeclared(group: GroupId): boolean;
-  /** See DeclaredGroups.hasClosedLog. */
-  hasClosedLog(): boolean;
+  /** See DeclaredGroups.mayLackLog. */
+  mayLackLog(): boolean;
   records(): readonly KeyspaceRecord[];
   /** Sends a message of the system group. */
   send(message: RebuildMessage): void;
@@ -104,6 +104,7 @@ export class AddressChangeGuard {
     this.#inquiries.delete(peer);
     this.#logEnds.delete(peer);
     this.#fullyOpen.delete(peer);
+    for (const { answers } of this.#inquiries.values()) answers.delete(peer);
   }
 
   /** Takes the message if it belongs to an inquiry about an address change, and returns whether it does. */
@@ -117,7 +118,7 @@ export class AddressChangeGuard {
       return true;
     }
     if (typeof message.about !== 'string' || !message.handsOver) return false;
-    this.#options.send({ ...answerTo(message, this.#examine(message.about)), isSound: !this.#options.hasClosedLog() });
+    this.#options.send({ ...answerTo(message, this.#examine(message.about)), isSound: !this.#options.mayLackLog() });
     return true;
   }
 
@@ -151,7 +152,8 @@ export class AddressChangeGuard {
    */
   #defersToPeers(member: Ordered, claimant: ReplicaId): boolean {
     const { voters } = member.memberships.latest.membership;
-    if (member.logEnd.index > 0 || !this.#options.isUndeclared(member.group)) return false;
+    if (member.logEnd.index > 0 || !this.#options.isUndeclared(member.group) || this.#options.mayLackLog())
+      return false;
     return voters.every((id) => id === claimant || id === this.#options.self || this.#fullyOpen.has(id));
   }
 

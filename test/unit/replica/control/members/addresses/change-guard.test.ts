@@ -16,7 +16,7 @@ function guardAt(cluster: VirtualCluster, id: string, monotonicMs = (): number =
     voters: () => [self, MOVER],
     records: () => [],
     isUndeclared: () => false,
-    hasClosedLog: () => false,
+    mayLackLog: () => false,
     send() {},
   };
   const parts = { members, self, transport, clock: { monotonicMs } };
@@ -94,4 +94,23 @@ t.test('an empty member of an undeclared keyspace objects while a peer stores an
   await cluster.restart('n1', { topology: { keyspaces: { default: {} } } });
   await cluster.restart('n2', { topology });
   t.equal(await verdictOfSecond(cluster), 'n2 has caught up with no other leader of late/0');
+});
+
+for (const id of ['n1', 'n2']) {
+  t.test(`an empty member of an undeclared keyspace objects if ${id} has lost a disk`, async (t) => {
+    const cluster = await found(t, {}, OF_0_5, true);
+    await cluster.restart('n2', { topology: { keyspaces: { default: {}, late: {} } } });
+    await cluster.stop('n3');
+    t.intercept(cluster.node(id).replica.repair, 'isReplacement', { value: true });
+    t.equal(await verdictOfSecond(cluster), 'n2 has caught up with no other leader of late/0');
+  });
+}
+
+t.test('the answer of a witness ends with its link', async (t) => {
+  const cluster = await found(t);
+  await cluster.stop('n3');
+  t.equal(await verdictOfSecond(cluster), null);
+  const { moveGuard } = cluster.node('n2').replica;
+  moveGuard?.onLinkChanged(replicaId('n1'));
+  t.equal(moveGuard?.obstacleTo(MOVER, 1, 'db6:7101'), 'n1 has not answered yet');
 });
