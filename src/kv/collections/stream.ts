@@ -294,7 +294,7 @@ export class Stream {
     if (this.collection.level >= REDIS_7_4_LEVEL) {
       const precedesAll = (id: StreamId): boolean => compareIds(id, this.firstId) < 0;
       if (this.length === 0 || (precedesAll(lastDeliveredId) && precedesAll(this.maxDeletedId))) return this.length;
-      // This holds also for a group at the last id, beyond which a restored stream may claim a deletion.
+      // A deletion ahead of the group makes its lag unknown. A restored stream may claim one even beyond its last id.
       if (compareIds(lastDeliveredId, this.maxDeletedId) < 0) return null;
     }
     const isExact = entriesRead !== null && !this.#hasGapFrom(lastDeliveredId);
