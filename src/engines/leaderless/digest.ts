@@ -1,5 +1,6 @@
 import { replicaOf, type OriginId } from '../../base/brand.js';
 import { isOrigin } from './batch-codec.js';
+import { noteClocks } from './first-counter.js';
 import { checkOwn } from './incarnation.js';
 import type { DigestReport, GossipDigest, OriginCounter, OriginState } from './messages.js';
 import type { Peer } from './peer.js';
@@ -189,6 +190,7 @@ function learnCounters(state: LeaderlessState, peer: Peer, digest: GossipDigest)
     state.counters.rejectedCounters++;
     return false;
   }
+  noteClocks(state, digest);
   peer.row ??= new Map();
   for (const { origin, counter } of digest.watermarks) {
     raise(peer.row, origin, counter);

@@ -40,6 +40,8 @@ export class Peer {
   origin: OriginId | null = null;
   boot = 0;
   syncing = false;
+  /** True if the peer's Lamport clock was reported as 0 in this run, by the peer or by another member. */
+  hadClockZero = false;
   /** Tick of the peer's last message. */
   lastReceivedTick = 0;
   /** The peer's durable version vector. Never decreases within one run of its process. */

@@ -59,7 +59,7 @@ function isNew({ row, origin, has }: Peer): boolean {
 
 /**
  * True if a majority has never written, which counts as a new group although some members have not started. In an old
- * group it would mean that most members lost their data directories, and data with them, or that most are still joining.
+ * group, most members have then lost their data directories or were just added; first-counter.ts allows for that.
  */
 function groupSeemsNew({ options, peers }: LeaderlessState): boolean {
   if (options.isJoining?.() === true) return false;

@@ -1,6 +1,7 @@
 import { assert, assertDefined } from '../../base/assert.js';
 import { encodeBatch } from './batch-codec.js';
 import type { WriteOutcome } from './events.js';
+import { firstCounterFloor } from './first-counter.js';
 import type { LeaderlessState, WriteEvent } from './state.js';
 import { raise, risenSince } from './vector.js';
 
@@ -42,7 +43,8 @@ function append(state: LeaderlessState, event: WriteEvent): void {
   const { log, buffer } = assertDefined(state.origins.get(origin), 'the local origin is tracked');
   const bytes = persistence.bytes + event.payload.length;
   if (persistence.bytes > 0 && bytes > state.options.limits.unpersistedBytes) return refuse(state, event.id, 'busy');
-  const counter = state.clock.issue(event.commands, event.seenCounter);
+  const floor = state.clock.value === 0 ? firstCounterFloor(state, event.wallMs) : 0;
+  const counter = state.clock.issue(event.commands, Math.max(floor, event.seenCounter));
   if (counter === null) return refuse(state, event.id, 'clock_exhausted');
   assert(counter > state.announced, 'rule G6: no local write is at or below the announced watermark');
   const seq = log.accepted + 1;

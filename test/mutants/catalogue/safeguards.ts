@@ -88,10 +88,17 @@ export const SAFEGUARD_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'joiners-take-group-for-new',
-    title: 'a majority of joining replicas writes below the collection point of the founder',
+    title: 'a majority of joining replicas writes without the clock of the founder',
     rule: 'G6',
     test: 'test/unit/replica/control/members/outdated-membership.test.ts',
     edits: [edit('engines/leaderless/start', 'options.isJoining?.() === true', 'false')],
+  },
+  {
+    name: 'empty-majority-counts-from-one',
+    title: 'a majority that starts empty writes below the collection point of an absent member',
+    rule: 'G6',
+    test: 'test/unit/replica/control/members/empty-majority.test.ts',
+    edits: [edit('engines/leaderless/writes', 'state.clock.value === 0', 'false')],
   },
   {
     name: 'member-stays-retired',

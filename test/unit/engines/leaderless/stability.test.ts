@@ -128,6 +128,17 @@ t.test('a group that is new begins when all have met, or a majority after the gr
   t.end();
 });
 
+t.test('the first write has counter 1 if another member vouches for the one that has not reported', (t) => {
+  const net = new Network(['a', 'b', 'c'], 6, { engine: 'lww', silentStart: true });
+  net.lost = ({ from, to }) => from === 'c' && to === 'a';
+  net.connect();
+  net.run(5);
+  net.write('a', 'k=1');
+  net.settle();
+  t.equal(net.member('b').machine.items.get('k')?.ts.counter, 1);
+  t.end();
+});
+
 t.test('a data directory without data counts as new, however often a replica was started with it', (t) => {
   const net = new Network(['a', 'b', 'c'], 6, { engine: 'lww' });
   for (let at = 0; at < 5; at++) net.write('a', `k=${at}`);

@@ -67,6 +67,8 @@ t.test('two joiners that outnumber the founder write only above its collection p
   delayed.restore();
   await cluster.sleep(5000);
   t.strictSame([client.take(), await ask('n1', 'GET x')], [['+OK'], ['2']]);
+  const { kv } = cluster.node('n1').replica.leaderlessMember(groupId('default', 0));
+  t.equal(kv.counter, 4, 'the joiner has waited for the clock of the founder');
 });
 
 t.test('a joiner counts for quorum writes while it still copies the first raft keyspace', async (t) => {

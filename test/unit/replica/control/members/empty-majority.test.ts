@@ -1,0 +1,47 @@
+import t from 'tap';
+import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
+import { connectTo } from '../../../../fixtures/virtual-redis.js';
+
+async function ask(cluster: VirtualCluster, id: string, ...commands: string[]): Promise<readonly string[]> {
+  const client = connectTo(cluster.node(id));
+  for (const command of commands) client.send(command);
+  await cluster.sleep(1000);
+  return client.take();
+}
+
+/** Each step starts `empty` without data in a topology of `replicas`, while all other replicas are down. */
+const STEPS = [
+  { name: 'grown-to-3', replicas: 3, empty: ['n2', 'n3'] },
+  { name: 'two-disks-lost', replicas: 3, empty: ['n2', 'n3'] },
+  { name: 'grown-to-7', replicas: 7, empty: ['n4', 'n5', 'n6', 'n7'] },
+] as const;
+
+for (const keyspace of [{ engine: 'lww' }, { engine: 'causal' }, { engine: 'causal', conflicts: 'merge' }]) {
+  t.test(
+    `${Object.values(keyspace).join(', ')}: returning replicas take the writes of an empty majority`,
+    async (t) => {
+      const topology = { replicas: 1, keyspaces: { default: keyspace } };
+      const cluster = await VirtualCluster.start(t, { hasDisks: true, topology });
+      for (const { empty, name, replicas } of STEPS) {
+        await ask(cluster, 'n1', `SET kept ${name}`, 'SET overwritten old', 'SET deleted old', 'DEL deleted');
+        await cluster.sleep(15_000);
+        for (const member of cluster.node('n1').replica.leaderlessMembers) {
+          t.equal(member.kv.collectedTo, member.kv.counter, 'n1 has collected its whole history');
+          await member.checkpointNow();
+        }
+        const returning = cluster.running.map(({ id }) => id).filter((id) => !empty.some((each) => each === id));
+        await cluster.stopAll();
+        await cluster.wipe(...empty);
+        for (const id of empty) await cluster.start(id, { topology: { replicas } });
+        await cluster.sleep(10_000);
+        t.strictSame(await ask(cluster, empty[0], 'SET overwritten new', 'SET deleted new'), ['+OK', '+OK']);
+        for (const id of returning) await cluster.start(id, { topology: { replicas } });
+        await cluster.sleep(10_000);
+        for (const { id } of cluster.running) {
+          const values = await ask(cluster, id, 'GET kept', 'GET overwritten', 'GET deleted');
+          t.strictSame(values, [name, 'new', 'new'], `${name}: ${id}`);
+        }
+      }
+    },
+  );
+}
