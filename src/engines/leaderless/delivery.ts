@@ -106,7 +106,9 @@ function acceptNext(state: LeaderlessState, here: TrackedOrigin): boolean {
 
 function admissible(state: LeaderlessState, here: TrackedOrigin, batch: OriginBatch): boolean {
   // A batch at or below the tombstone collection point would resurrect deleted keys (rule G6).
-  if (here.log.faultOf(batch) !== null || batch.counter <= state.collecting) {
+  const isFaulty = here.log.faultOf(batch) !== null;
+  if (isFaulty || batch.counter <= state.collecting) {
+    if (!isFaulty && here.late?.seq !== batch.seq) here.late = { seq: batch.seq, syncs: 0 };
     state.counters.rejectedBatches++;
     here.salvaged = null;
     return false;

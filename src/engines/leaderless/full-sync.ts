@@ -11,7 +11,15 @@ import { positionOf } from './vector.js';
 /** Cap on the exponential backoff after failed full syncs from one peer, in gossip intervals. */
 const BACKOFF_ROUNDS_MAX = 32;
 
-/** Starts a full sync from one of `holders`, whose logs no longer hold the missing batches of this origin. */
+/** Cap on the backoff between the full syncs for one late batch, in gossip intervals. */
+const LATE_ROUNDS_MAX = 1024;
+
+/** True if the origin's next batch lies below the collection point, so that only a full sync can bring its writes. */
+export function isNextLate({ late, log }: TrackedOrigin): boolean {
+  return late !== null && late.seq > log.accepted;
+}
+
+/** Starts a full sync from one of `holders`, whose logs cannot supply the missing batches of this origin. */
 export function wantFullSync(state: LeaderlessState, { origin }: TrackedOrigin, holders: readonly Peer[]): void {
   if (state.sync !== null || state.renewing !== null) return;
   // A link can stay open after its host failed, so suspected peers are skipped.
@@ -87,10 +95,19 @@ export function onFullSynced(
   state.stable = Math.max(state.stable, event.collectedTo);
   state.counters.fullSyncsDone++;
   state.syncWhole = false;
+  backOffLateOrigins(state);
   end(state);
   for (const peer of state.peers.values()) {
     peer.syncFailures = 0;
     if (peer.up) peer.wantDigest(true);
+  }
+}
+
+/** A sender of 0.6 or older sends its last checkpoint again and again, although that checkpoint predates the late batch. */
+function backOffLateOrigins({ options, origins, tick }: LeaderlessState): void {
+  for (const here of origins.values()) {
+    if (here.late === null || !isNextLate(here)) continue;
+    here.refusedUntilTick = tick + options.gossipTicks * Math.min(2 ** here.late.syncs++, LATE_ROUNDS_MAX);
   }
 }
 

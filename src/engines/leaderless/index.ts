@@ -10,7 +10,7 @@ import { acceptAllReady, onPersisted, receiveBatches } from './delivery.js';
 import { drain, hasEffects } from './drain.js';
 import { awaitDots } from './replication-waits.js';
 import type { LeaderlessEffects, LeaderlessEvent, LeaderlessOptions, LeaderlessStatus } from './events.js';
-import { onFullSynced, onFullSyncFailed, onFullSyncInstalling, onFullSyncReceived } from './full-sync.js';
+import { isNextLate, onFullSynced, onFullSyncFailed, onFullSyncInstalling, onFullSyncReceived } from './full-sync.js';
 import { checkOwn, onOriginEnded, onRenewed } from './incarnation.js';
 import { checkAlways, checkInvariants, createInvariantMemory } from './invariants.js';
 import type { Leaderless } from './leaderless.js';
@@ -155,6 +155,10 @@ class Member implements Leaderless {
 
   get collectedTo(): number {
     return this.#state.collectedTo;
+  }
+
+  get lacksLateBatch(): boolean {
+    return [...this.#state.origins.values()].some(isNextLate);
   }
 
   get closedTo(): number {

@@ -44,6 +44,8 @@ export interface Leaderless extends Engine<LeaderlessEvent, LeaderlessEffects, L
   readonly collectedTo: number;
   /** Counter up to which every write is applied here and no further write can arrive. */
   readonly closedTo: number;
+  /** True while a batch below the collection point is missing. Neither side can then prove that a difference is enough. */
+  readonly lacksLateBatch: boolean;
   /** Retired origins, which have no writer and are fully replicated. The checkpoint stores the list. */
   readonly retired: readonly OriginId[];
   isRetired(origin: OriginId): boolean;

@@ -1,5 +1,5 @@
 import { replicaOf, type OriginId } from '../../base/brand.js';
-import { wantFullSync } from './full-sync.js';
+import { isNextLate, wantFullSync } from './full-sync.js';
 import type { Peer } from './peer.js';
 import { isRelayedFrom } from './relays.js';
 import type { LeaderlessState, TrackedOrigin } from './state.js';
@@ -81,7 +81,7 @@ function chooseSource(
   const owner = state.peers.get(replicaOf(origin));
   const candidates = holders.filter((peer) => (peer.pullBackoff.get(origin) ?? 0) <= state.tick);
   const sources = candidates.filter((peer) => peer.canServe(origin, buffer.received));
-  if (sources.length === 0) {
+  if (sources.length === 0 || isNextLate(here)) {
     if (candidates.length > 0) wantFullSync(state, here, candidates);
     return null;
   }

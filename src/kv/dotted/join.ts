@@ -3,15 +3,7 @@ import { covers, type Vector } from '../../base/dot.js';
 import type { KeyString } from '../types.js';
 import { collect } from './collector.js';
 import type { ConflictLog } from './conflict-log.js';
-import {
-  compareVersions,
-  isSameWrite,
-  isTombstone,
-  itemOf,
-  versionsOf,
-  type DottedItem,
-  type Version,
-} from './item.js';
+import { compareVersions, isSameWrite, itemOf, versionsOf, type DottedItem, type Version } from './item.js';
 import { unmet } from './merge.js';
 import { decodePiece } from './pieces.js';
 import type { SeenRows } from './seen-rows.js';
@@ -126,14 +118,9 @@ export class Join {
     return itemOf([...kept, ...fresh], pending);
   }
 
-  /**
-   * True for a version that this member has not seen. Tombstones up to `collectedTo` reached every member and were
-   * collected.
-   */
+  /** True for a version that this member has not seen. That includes a late tombstone below `collectedTo`. */
   #isFresh(version: Version): boolean {
-    const { vector, state } = this.#target;
-    if (covers(vector, version.write)) return false;
-    return !isTombstone(version) || version.counter > state.collectedTo;
+    return !covers(this.#target.vector, version.write);
   }
 
   #newer(key: KeyString, mine: DottedItem | null, theirs: DottedItem, theirVector: Vector): DottedItem | null {

@@ -29,8 +29,8 @@ export const ORIGIN_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/kv/dotted/join.js',
-        find: '        if (covers(vector, version.write))\n            return false;\n',
-        replace: '        if (covers(new Map(), version.write))\n            return false;\n',
+        find: 'return !covers(this.#target.vector, version.write);',
+        replace: 'return true;',
       },
     ],
   },

@@ -101,6 +101,13 @@ export const SAFEGUARD_MUTANTS: readonly Mutant[] = [
     edits: [edit('engines/leaderless/writes', 'state.clock.value === 0', 'false')],
   },
   {
+    name: 'late-batch-blocks-origin',
+    title: 'a batch below the collection point is pulled and refused for ever',
+    rule: 'G6',
+    test: 'test/unit/replica/control/members/empty-majority.test.ts',
+    edits: [edit('engines/leaderless/pulls', ' || isNextLate(here)', '')],
+  },
+  {
     name: 'member-stays-retired',
     title: 'the origin of a replica that has gossiped before its addition stays retired',
     rule: 'G1',

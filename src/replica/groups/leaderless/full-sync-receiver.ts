@@ -140,7 +140,7 @@ export class FullSyncReceiver {
   onEnd(message: FullSyncEnd): void {
     const incoming = this.#expect(message);
     if (incoming === null) return;
-    if (!incoming.whole && message.coversCollected !== true && !this.#options.hasCollected(message)) {
+    if (!incoming.whole && !this.#options.hasCollected(message)) {
       this.#fail('the sender has collected tombstones that this replica may lack', true);
       return;
     }

@@ -65,7 +65,8 @@ export interface FullSyncSenderOptions {
   readonly self: ReplicaId;
   readonly logger: Logger;
   readonly stats: LeaderlessStats;
-  openItems(have: Vector): ItemSource;
+  /** Returns null if the request is to be refused for now. */
+  openItems(have: Vector): ItemSource | null;
   /** Whether `have` is known to cover every write that this member may have collected. */
   coversCollected?(have: Vector): boolean;
   readonly pieceBytes?: number;
@@ -127,6 +128,7 @@ export class FullSyncSender {
     this.#streams.close(from);
     if (this.#streams.size >= STREAMS_MAX) return this.#abort(from, id);
     const items = this.#options.openItems(vectorOf(have));
+    if (items === null) return this.#abort(from, id);
     this.#options.logger.info('full_sync_send_started', { to: from, id });
     const { pieceBytes = LIMITS.snapshotChunkBytes, self } = this.#options;
     const coversCollected = this.#options.coversCollected?.(vectorOf(have)) === true;

@@ -80,7 +80,7 @@ export class Transfers extends StateTransfers {
     const shared = { ...member, stats: options.stats, send: (message: LeaderlessMessage) => member.send(message) };
     this.sender = new FullSyncSender({
       ...shared,
-      openItems: (have) => this.#openItems(have),
+      openItems: (have) => this.#openUsefulItems(have),
       coversCollected: (have) => coversAll(have, dotsOf(core.stableVector)),
       pieceBytes: member.slices.tuning.pieceBytes,
       defer: (task) => this.#defer(task),
@@ -92,7 +92,8 @@ export class Transfers extends StateTransfers {
       room: this.room,
       checkRoom: (bytes, totalBytes) => this.#checkRoom(bytes, totalBytes),
       have: () => dotsOf(kv.vector),
-      hasCollected: ({ collectedTo, vector }) => core.lacksOnlyAbove(vectorOf(vector), collectedTo),
+      hasCollected: ({ collectedTo, coversCollected, vector }) =>
+        !core.lacksLateBatch && (coversCollected === true || core.lacksOnlyAbove(vectorOf(vector), collectedTo)),
       isAlive: (peer) => core.aliveMembers().includes(peer),
       onReceived: ({ from, vector }) => options.step({ type: 'fullSyncReceived', from, vector: vectorOf(vector) }),
       install: (end, pieces, whole) => this.#install(end, pieces, whole),
@@ -123,6 +124,15 @@ export class Transfers extends StateTransfers {
 
   get #nextMark(): Omit<CheckpointMark, 'meta'> {
     return { index: indexAfter(this.checkpointCount), ...UNUSED };
+  }
+
+  /** A receiver that has refused a late batch needs a checkpoint with that batch, and asks again after a backoff. */
+  #openUsefulItems(have: Vector): ItemSource | null {
+    const items = this.#openItems(have);
+    if (!coversAll(have, dotsOf(items.vector)) || coversAll(have, dotsOf(this.#options.kv.vector))) return items;
+    items.close();
+    this.checkpointer.start();
+    return null;
   }
 
   /** Streams the last checkpoint, which later writes do not touch. The logs have all batches after it. */

@@ -45,3 +45,36 @@ for (const keyspace of [{ engine: 'lww' }, { engine: 'causal' }, { engine: 'caus
     },
   );
 }
+
+for (const engine of ['lww', 'causal']) {
+  for (const isCollected of [false, true]) {
+    t.test(
+      `${engine}: an old disk returns to a new history, ${isCollected ? 'after' : 'before'} its collection`,
+      async (t) => {
+        const cluster = await VirtualCluster.start(t, {
+          hasDisks: true,
+          topology: { keyspaces: { default: { engine } } },
+        });
+        await ask(cluster, 'n1', 'SET deleted old', ...Array.from({ length: 9 }, () => 'SET old 1'));
+        await cluster.sleep(15_000);
+        for (const member of cluster.node('n1').replica.leaderlessMembers) await member.checkpointNow();
+        const oldDisk = cluster.diskOf('n1');
+        await cluster.wipe('n1', 'n2', 'n3');
+        await cluster.startAll();
+        await cluster.sleep(5000);
+        if (!isCollected) await cluster.stop('n1');
+        await ask(cluster, 'n2', 'SET new 1', 'SET deleted new', 'DEL deleted');
+        await cluster.sleep(15_000);
+        await cluster.wipe('n1');
+        cluster.disks.set('n1', oldDisk);
+        await cluster.start('n1');
+        await cluster.sleep(30_000);
+        await ask(cluster, 'n2', 'SET later 1');
+        for (const { id } of cluster.running) {
+          const values = await ask(cluster, id, 'GET old', 'GET new', 'GET later', 'EXISTS deleted');
+          t.strictSame(values, ['1', '1', '1', isCollected ? ':1' : ':0'], id);
+        }
+      },
+    );
+  }
+}
