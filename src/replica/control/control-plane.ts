@@ -192,6 +192,7 @@ export class ControlPlane {
       records: () => this.system?.records ?? [],
       isUndeclared: (group) => this.declared?.isUndeclared(group) === true,
       mayLackLog: () => this.declared?.mayLackLog !== false,
+      droppedGroup: () => this.declared?.droppedGroup,
       send: (message) => this.#loop.send(SYSTEM_GROUP, message),
     });
   }

@@ -355,6 +355,19 @@ export class DeclaredGroups {
     return this.#options.isReplacement() || this.#stored.some((group) => !members.has(group));
   }
 
+  /** A group with stored entries that this topology has dropped, while no declaration can tell whether peers still run it. */
+  get droppedGroup(): GroupId | undefined {
+    const { level, members, storage, system } = this.#options;
+    if (level.current >= DECLARATIONS_LEVEL) return undefined;
+    return this.#stored.find((group) => {
+      const log = storage.log.recovered.get(group);
+      const hasEntries = log !== undefined && log.baseIndex + log.entries.length > 0;
+      const { keyspace } = parseGroupId(group);
+      const isListed = this.#options.topology.keyspaces.some(({ name }) => name === keyspace);
+      return hasEntries && !members.has(group) && !isListed && !isSplit(system.reader, keyspace);
+    });
+  }
+
   /** Closes the keyspaces that were deleted from all topologies. Their data stays. */
   #closeRetired(): boolean {
     const { members } = this.#options;

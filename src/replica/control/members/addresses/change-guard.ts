@@ -39,6 +39,8 @@ export interface AddressChangeGuardOptions {
   isUndeclared(group: GroupId): boolean;
   /** See DeclaredGroups.mayLackLog. */
   mayLackLog(): boolean;
+  /** See DeclaredGroups.droppedGroup. */
+  droppedGroup(): GroupId | undefined;
   records(): readonly KeyspaceRecord[];
   /** Sends a message of the system group. */
   send(message: RebuildMessage): void;
@@ -143,6 +145,8 @@ export class AddressChangeGuard {
       const name = member.group === SYSTEM_GROUP ? 'the system group' : groupLabel(member.group);
       objection ??= `${lagging} has caught up with no other leader of ${name}`;
     }
+    const dropped = this.#options.voters().length > 2 ? this.#options.droppedGroup() : undefined;
+    if (dropped !== undefined) objection ??= `${self} stores ${groupLabel(dropped)}, which its topology does not list`;
     return objection;
   }
 

@@ -17,6 +17,7 @@ function guardAt(cluster: VirtualCluster, id: string, monotonicMs = (): number =
     records: () => [],
     isUndeclared: () => false,
     mayLackLog: () => false,
+    droppedGroup: () => undefined,
     send() {},
   };
   const parts = { members, self, transport, clock: { monotonicMs } };
@@ -92,6 +93,7 @@ t.test('an empty member of an undeclared keyspace objects while a peer stores an
   t.equal(await put(cluster, 'n1', 'late', 'k'), 'ok');
   await cluster.stop('n3');
   await cluster.restart('n1', { topology: { keyspaces: { default: {} } } });
+  t.equal(await verdictOfSecond(cluster), 'n1 stores late/0, which its topology does not list');
   await cluster.restart('n2', { topology });
   t.equal(await verdictOfSecond(cluster), 'n2 has caught up with no other leader of late/0');
 });
