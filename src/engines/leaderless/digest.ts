@@ -158,6 +158,7 @@ function compareIncarnations(peer: Peer, digest: GossipDigest): number {
 function resetIncarnation(state: LeaderlessState, peer: Peer, digest: GossipDigest): void {
   peer.forget();
   peer.row = null;
+  peer.mismatch = null;
   peer.origin = digest.origin;
   reinstate(state, digest.origin);
   peer.boot = digest.boot;
@@ -204,15 +205,25 @@ function learnCounters(state: LeaderlessState, peer: Peer, digest: GossipDigest)
   return true;
 }
 
-/** Reports a range hash mismatch once per vector and peer. With equal vectors it means bit rot or a bug (rule G7). */
+/** Gossip rounds after which an unchanged mismatch is reported again, since a message of its scrub may have been lost. */
+const MISMATCH_ROUNDS = 30;
+
+/** Reports a range hash mismatch. With equal vectors it means bit rot, a bug, or a late batch (rule G7). */
 function compareRoots(state: LeaderlessState, peer: Peer, digest: GossipDigest): void {
   if (digest.root === null || state.outbox.deliver.length > 0 || state.sync !== null) return;
   if (!sameVector(state.vector, vectorOf(digest.vector))) return;
   const ours = state.options.root();
-  if (ours === null || ours.collectedTo !== digest.root.collectedTo || ours.hash === digest.root.hash) return;
-  const mismatch = `${peer.id} ${ours.hash} ${digest.root.hash}`;
-  if (mismatch === state.lastMismatch) return;
-  state.lastMismatch = mismatch;
+  if (ours === null || ours.collectedTo !== digest.root.collectedTo) return;
+  if (ours.hash === digest.root.hash) {
+    peer.mismatch = null;
+    return;
+  }
+  const hashes = `${ours.hash} ${digest.root.hash}`;
+  const { mismatch: last } = peer;
+  const isUnchanged = last?.hashes === hashes;
+  if (isUnchanged && state.tick < last.tick + MISMATCH_ROUNDS * state.options.gossipTicks) return;
+  if (state.outbox.mismatch !== null) return;
+  peer.mismatch = { hashes, tick: state.tick, lasts: isUnchanged || last?.lasts === true };
   state.counters.mismatches++;
   state.outbox.mismatch = peer.id;
 }

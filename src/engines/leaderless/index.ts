@@ -161,6 +161,10 @@ class Member implements Leaderless {
     return [...this.#state.origins.values()].some(isNextLate);
   }
 
+  get differing(): readonly ReplicaId[] {
+    return [...this.#state.peers.values()].flatMap(({ id, mismatch }) => (mismatch?.lasts === true ? id : []));
+  }
+
   get closedTo(): number {
     return closedTo(this.#state);
   }

@@ -46,6 +46,8 @@ export interface Leaderless extends Engine<LeaderlessEvent, LeaderlessEffects, L
   readonly closedTo: number;
   /** True while a batch below the collection point is missing. Neither side can then prove that a difference is enough. */
   readonly lacksLateBatch: boolean;
+  /** The peers whose range hash differs at the same vector, although a scrub has run. */
+  readonly differing: readonly ReplicaId[];
   /** Retired origins, which have no writer and are fully replicated. The checkpoint stores the list. */
   readonly retired: readonly OriginId[];
   isRetired(origin: OriginId): boolean;

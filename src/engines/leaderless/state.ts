@@ -141,7 +141,6 @@ export interface LeaderlessState {
   /** Signature of the last status reported in `changed`; every tick marks it for rechecking. */
   lastSignature: string;
   signatureStale: boolean;
-  lastMismatch: string;
   outbox: Outbox;
 }
 
@@ -220,7 +219,6 @@ export function createState(options: LeaderlessOptions, policy: DeliveryPolicy):
     syncWhole: false,
     lastSignature: '',
     signatureStale: true,
-    lastMismatch: '',
     outbox: emptyOutbox(),
   };
 }

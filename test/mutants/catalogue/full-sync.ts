@@ -28,7 +28,7 @@ export const FULL_SYNC_MUTANTS: readonly Mutant[] = [
     ...JOIN_TEST,
     name: 'restart-fetches-whole',
     title: 'a restarted member fetches the whole partition',
-    edits: [edit('replica/groups/leaderless/full-sync-receiver', 'message.coversCollected !== true', 'true')],
+    edits: [edit('replica/groups/leaderless/transfers', 'coversCollected === true', 'false')],
   },
   {
     rule: 'G6',

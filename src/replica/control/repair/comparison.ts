@@ -78,9 +78,11 @@ export class Comparison {
 
   get ties(): RepairStatus['differing'] {
     return [...this.#options.members.values()].flatMap((member) => {
-      const peers = this.#copies
-        .tieOf(member)
-        .filter((id) => id !== this.#options.self && votersOf(member).includes(id));
+      const differing = new Set([
+        ...this.#copies.tieOf(member),
+        ...(isLeaderless(member) ? member.core.differing : []),
+      ]);
+      const peers = [...differing].filter((id) => id !== this.#options.self && votersOf(member).includes(id));
       return peers.length === 0 ? [] : [{ group: member.group, peers }];
     });
   }

@@ -131,7 +131,7 @@ export class Transfers extends StateTransfers {
     const items = this.#openItems(have);
     if (!coversAll(have, dotsOf(items.vector)) || coversAll(have, dotsOf(this.#options.kv.vector))) return items;
     items.close();
-    this.checkpointer.start();
+    if (this.checkpointer.mayStart) this.checkpointer.start();
     return null;
   }
 

@@ -78,3 +78,31 @@ for (const engine of ['lww', 'causal']) {
     );
   }
 }
+
+t.test(
+  'a key that one history has deleted and the other has written is reported until it is written again',
+  async (t) => {
+    const topology = { keyspaces: { default: { engine: 'lww' } } };
+    const cluster = await VirtualCluster.start(t, { hasDisks: true, topology });
+    const members = () => cluster.running.flatMap(({ replica }) => replica.leaderlessMembers);
+    await ask(cluster, 'n1', 'SET k 1', 'SET k 2', 'DEL k');
+    await cluster.sleep(15_000);
+    for (const member of members()) await member.checkpointNow();
+    const oldDisk = cluster.diskOf('n1');
+    await cluster.wipe('n1', 'n2', 'n3');
+    await cluster.startAll();
+    await cluster.sleep(5000);
+    await cluster.wipe('n1');
+    await ask(cluster, 'n2', 'SET k new');
+    for (const member of members()) await member.checkpointNow();
+    cluster.disks.set('n1', oldDisk);
+    const { replica } = await cluster.start('n1');
+    await cluster.sleep(60_000);
+    t.strictSame(replica.repair.status().differing, [{ group: 'default/0', peers: ['n2', 'n3'] }]);
+    const rounds = 60_000 / cluster.topology.timing.gossipMs;
+    for (const { core } of members()) t.ok(core.status().counters.mismatches < rounds / 10, 'the scrubs are paced');
+    await ask(cluster, 'n2', 'SET k again');
+    await cluster.sleep(10_000);
+    t.strictSame(replica.repair.status().differing, []);
+  },
+);
