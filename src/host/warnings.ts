@@ -79,7 +79,7 @@ export class Warnings {
       ...(replica.moveGuard?.refused ?? []).map(([id, address]): Warning => ({
         name: 'address_not_followed',
         detail:
-          `${id} runs at the new address ${address}, but one of its groups has no leader without it. Start the members that are down. ` +
+          `${id} runs at the new address ${address}, but one of its groups has no leader without it, or is missing from a peer's topology. Start the members that are down. ` +
           `Otherwise, if this is the latest data directory of ${id}, put the address into one running member's topology, and restart that member`,
       })),
       ...repairWarnings(replica.repair.status()),

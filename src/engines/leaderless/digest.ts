@@ -208,6 +208,11 @@ function learnCounters(state: LeaderlessState, peer: Peer, digest: GossipDigest)
 /** Gossip rounds after which an unchanged mismatch is reported again, since a message of its scrub may have been lost. */
 const MISMATCH_ROUNDS = 30;
 
+/** True if the peer's range hash has kept differing for longer than a scrub takes. */
+export function hasLastingMismatch({ options }: LeaderlessState, { mismatch }: Peer): boolean {
+  return mismatch !== null && mismatch.tick - mismatch.firstTick >= MISMATCH_ROUNDS * options.gossipTicks;
+}
+
 /** Reports a range hash mismatch. With equal vectors it means bit rot, a bug, or a late batch (rule G7). */
 function compareRoots(state: LeaderlessState, peer: Peer, digest: GossipDigest): void {
   if (digest.root === null || state.outbox.deliver.length > 0 || state.sync !== null) return;
@@ -220,10 +225,9 @@ function compareRoots(state: LeaderlessState, peer: Peer, digest: GossipDigest):
   }
   const hashes = `${ours.hash} ${digest.root.hash}`;
   const { mismatch: last } = peer;
-  const isUnchanged = last?.hashes === hashes;
-  if (isUnchanged && state.tick < last.tick + MISMATCH_ROUNDS * state.options.gossipTicks) return;
+  if (last?.hashes === hashes && state.tick < last.tick + MISMATCH_ROUNDS * state.options.gossipTicks) return;
   if (state.outbox.mismatch !== null) return;
-  peer.mismatch = { hashes, tick: state.tick, lasts: isUnchanged || last?.lasts === true };
+  peer.mismatch = { hashes, tick: state.tick, firstTick: last?.firstTick ?? state.tick };
   state.counters.mismatches++;
   state.outbox.mismatch = peer.id;
 }

@@ -14,7 +14,7 @@ import { isNextLate, onFullSynced, onFullSyncFailed, onFullSyncInstalling, onFul
 import { checkOwn, onOriginEnded, onRenewed } from './incarnation.js';
 import { checkAlways, checkInvariants, createInvariantMemory } from './invariants.js';
 import type { Leaderless } from './leaderless.js';
-import { onDigest } from './digest.js';
+import { hasLastingMismatch, onDigest } from './digest.js';
 import { onDropped, onPeerDown, onPeerUp, onStalled, setMembers } from './members.js';
 import type { LeaderlessMessage } from './messages.js';
 import type { Peer } from './peer.js';
@@ -162,7 +162,7 @@ class Member implements Leaderless {
   }
 
   get differing(): readonly ReplicaId[] {
-    return [...this.#state.peers.values()].flatMap(({ id, mismatch }) => (mismatch?.lasts === true ? id : []));
+    return [...this.#state.peers.values()].flatMap((peer) => (hasLastingMismatch(this.#state, peer) ? peer.id : []));
   }
 
   get closedTo(): number {

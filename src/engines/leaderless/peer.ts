@@ -54,8 +54,8 @@ export class Peer {
   collectedTo: number | null = null;
   /** The range hash in the peer's last digest; null if unknown. */
   rootHash: string | null = null;
-  /** The last reported mismatch of the range hashes; `lasts` once a scrub has left both unchanged. Null after they were equal. */
-  mismatch: { readonly hashes: string; readonly tick: number; readonly lasts: boolean } | null = null;
+  /** The last reported mismatch of the range hashes, and the tick of the first since they were equal; null while they are. */
+  mismatch: { readonly hashes: string; readonly tick: number; readonly firstTick: number } | null = null;
   /** Origins that may have more batches than `has` shows, in the peer's memory or at a member not heard from here. */
   pending: ReadonlySet<OriginId> = new Set();
   /** The membership hash in the peer's last digest; null if unknown, as for an older release. */

@@ -97,10 +97,14 @@ t.test(
     for (const member of members()) await member.checkpointNow();
     cluster.disks.set('n1', oldDisk);
     const { replica } = await cluster.start('n1');
-    await cluster.sleep(60_000);
+    await cluster.sleep(3000);
+    for (let second = 0; second < 20; second++) await ask(cluster, 'n2', `SET other ${second}`);
     t.strictSame(replica.repair.status().differing, [{ group: 'default/0', peers: ['n2', 'n3'] }]);
+    const mismatches = () => members().reduce((sum, { core }) => sum + core.status().counters.mismatches, 0);
+    const before = mismatches();
+    await cluster.sleep(60_000);
     const rounds = 60_000 / cluster.topology.timing.gossipMs;
-    for (const { core } of members()) t.ok(core.status().counters.mismatches < rounds / 10, 'the scrubs are paced');
+    t.ok(mismatches() - before < rounds / 5, 'the scrubs are paced');
     await ask(cluster, 'n2', 'SET k again');
     await cluster.sleep(10_000);
     t.strictSame(replica.repair.status().differing, []);
