@@ -19,6 +19,8 @@ export interface DrainerOptions {
   ledEpoch(): Term | null;
   /** Whether the member has no unanswered write. */
   isIdle(): boolean;
+  /** Resumes the ticks of a quiescent member. */
+  wake(): void;
 }
 
 interface Wait {
@@ -40,8 +42,8 @@ export class Drainer {
   readonly #options: DrainerOptions;
   #pause: { readonly epoch: Term; readonly sinceMs: number } | null = null;
   #waits: Wait[] = [];
-  /** The replicas that wait for this member to drain. */
-  readonly #requesters = new Set<ReplicaId>();
+  /** The replicas that wait for this member to drain, each with the end of its wait. */
+  readonly #requesters = new Map<ReplicaId, number>();
 
   constructor(options: DrainerOptions) {
     this.#options = options;
@@ -49,9 +51,9 @@ export class Drainer {
 
   /** Calls `onEnd` when the member at `peer` has drained, or cannot be asked, or has not answered in time. */
   drain(peer: ReplicaId, onEnd: () => void): void {
-    const { clock, leaderWaitMs, self } = this.#options;
-    if (peer !== self && !this.#options.canAsk(peer)) return onEnd();
-    this.#waits.push({ peer, onEnd, untilMs: clock.monotonicMs() + leaderWaitMs * WAIT_SHARE });
+    if (peer !== this.#options.self && !this.#options.canAsk(peer)) return onEnd();
+    this.#waits.push({ peer, onEnd, untilMs: this.#endOfWaitMs });
+    this.#options.wake();
     this.#send(peer, false);
   }
 
@@ -63,8 +65,14 @@ export class Drainer {
       this.#pause = { epoch, sinceMs: this.#options.clock.monotonicMs() };
       this.isPaused = true;
     }
-    this.#requesters.add(from);
+    this.#requesters.set(from, this.#endOfWaitMs);
+    this.#options.wake();
     this.check();
+  }
+
+  get #endOfWaitMs(): number {
+    const { clock, leaderWaitMs } = this.#options;
+    return clock.monotonicMs() + leaderWaitMs * WAIT_SHARE;
   }
 
   get #pausesElapsed(): number {
@@ -78,12 +86,17 @@ export class Drainer {
 
   /** Answers the requesters once the member has drained, and expires the pause and the waits. Called at each tick. */
   check(): void {
-    if (this.#requesters.size > 0 && (this.isPaused || this.isUnrouted) && this.#options.isIdle()) {
-      for (const peer of this.#requesters) this.#send(peer, true);
-      this.#requesters.clear();
-    }
+    if (this.#requesters.size > 0) this.#answerRequesters();
     if (this.isPaused) this.isPaused = this.#options.ledEpoch() === this.#pause?.epoch && this.#pausesElapsed < 1;
     if (this.#waits.length > 0) this.#endWaits(({ untilMs }) => untilMs <= this.#options.clock.monotonicMs());
+  }
+
+  #answerRequesters(): void {
+    const isDrained = (this.isPaused || this.isUnrouted) && this.#options.isIdle();
+    for (const [peer, untilMs] of this.#requesters) {
+      if (isDrained) this.#send(peer, true);
+      if (isDrained || untilMs <= this.#options.clock.monotonicMs()) this.#requesters.delete(peer);
+    }
   }
 
   /** Ends all waits, because the member gets no further tick. */

@@ -345,7 +345,7 @@ export abstract class OrderedMember<
   }
 
   get dueTicks(): number {
-    const hasWork = !this.#isIdle || !this.drainer.isIdle || this.transfers.isStalled || this.time.hasBacklog;
+    const hasWork = !this.#isIdle || this.transfers.isStalled || this.time.hasBacklog;
     return hasWork || this.pollsRequests ? 1 : (this.core?.dueTicks ?? 1);
   }
 
@@ -358,7 +358,7 @@ export abstract class OrderedMember<
 
   /** True if no background work is pending, and no request besides those of `hasRequests`. */
   get #isIdle(): boolean {
-    if (this.levels.waiting > 0 || !this.applied.kv.isSettled) return false;
+    if (this.levels.waiting > 0 || !this.applied.kv.isSettled || !this.drainer.isIdle) return false;
     if (!this.executor.isIdle || !this.#replays.isIdle || this.applied.damage !== null) return false;
     return this.evictor?.isIdle !== false && this.sessions.waiting === 0;
   }

@@ -263,6 +263,7 @@ export class MemberParts<Extra extends object> {
       send: (message) => options.send(message),
       ledEpoch: this.#hooks.ledEpoch,
       isIdle: () => this.#member.writes.pendingBatches === 0,
+      wake: () => options.wake(),
     });
   }
 }

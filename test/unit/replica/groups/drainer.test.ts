@@ -1,6 +1,8 @@
 import t from 'tap';
 import { replicaId, term } from '../../../../src/base/brand.js';
+import { leaderWaitMsOf } from '../../../../src/replica/groups/common/parked.js';
 import { Drainer } from '../../../../src/replica/groups/ordered/drainer.js';
+import { VirtualCluster } from '../../../fixtures/virtual-cluster.js';
 
 const [LEADER, CANDIDATE] = [replicaId('n1'), replicaId('n2')];
 
@@ -11,6 +13,7 @@ function pair(leads = true) {
     leaderWaitMs: 2000,
     canAsk: () => state.canAsk,
     isIdle: () => state.isIdle,
+    wake() {},
   };
   const ledEpoch = () => (leads ? term(64) : null);
   const asked: Drainer = new Drainer({ ...shared, self: LEADER, ledEpoch, send: (sent) => asking.onMessage(sent) });
@@ -56,4 +59,20 @@ t.test('an older or disconnected peer is not waited for', async (t) => {
   state.canAsk = false;
   drain();
   t.equal(state.drains, 1);
+});
+
+t.test('in a quiescent group, an unanswered drain ends in time, and the group quiesces again', async (t) => {
+  const cluster = await VirtualCluster.start(t, { topology: { keyspaces: { default: { partitions: 4 } } } });
+  const quiescence = () => cluster.running.map(({ member }) => member.quiescent);
+  await cluster.sleep(40_000);
+  t.strictSame(quiescence(), [true, true, true]);
+  const [leader, follower] = [await cluster.leader(), await cluster.follower()];
+  for (let round = 0; round < 3; round++) {
+    const onEnd = t.captureFn(() => undefined);
+    leader.member.drainer.drain(follower.id, onEnd);
+    await cluster.sleep(leaderWaitMsOf(cluster.topology.timing) / 2 + 100);
+    t.equal(onEnd.calls.length, 1);
+    await cluster.sleep(7300);
+  }
+  t.strictSame(quiescence(), [true, true, true]);
 });
