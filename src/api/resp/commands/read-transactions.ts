@@ -22,6 +22,9 @@ import { readCommand, type AnyReadCommand } from './command.js';
 
 const NEEDS_CALLS = needsCalls('A transaction that does more than read keys runs its commands with nothing in between');
 
+/** The reads of level 0 that may need a collection's elements, which a read of a remote partition does not fetch. */
+const READ_ELEMENTS: ReadonlySet<string> = new Set(['dump', 'object', 'sort_ro']);
+
 function readsNamedKeys({ name }: CommandMetadata): boolean {
   const spec = CALLS.get(name);
   if (spec === undefined || spec.writes || spec.readsUndeclaredKeys === true) return false;
@@ -40,12 +43,22 @@ function maySpanPartitions({ queued }: Transaction): boolean {
   return queued.every(({ command }, at) => command.name === (at < queued.length - 1 ? 'pttl' : 'mget'));
 }
 
+/** True for reads that a plain leaderless keyspace serves too. During a switch to merging, some partitions still refuse calls. */
+function readsWithoutMerging(client: Client, { queued }: Transaction): boolean {
+  if (keyspaceOf(client).can.order) return false;
+  return queued.every(
+    ({ command }) =>
+      readsNamedKeys(command) && CALLS.get(command.name)?.level === 0 && !READ_ELEMENTS.has(command.name),
+  );
+}
+
 /** Whether a transaction only reads keys, and may be refused as a log command. */
 export function runsAsRead(client: Client, transaction: Transaction): boolean {
   const { queued, writes } = transaction;
   if (writes || queued.length === 0) return false;
   const keyspace = keyspaceOf(client);
   if (keyspace.partitions !== undefined && maySpanPartitions(transaction)) return true;
+  if (readsWithoutMerging(client, transaction)) return true;
   const isAtFollower = writeRefusal(client) !== null && !(readAs(client) instanceof Refusal);
   return (isAtFollower || !runsCalls(keyspace)) && queued.every(({ command }) => readsNamedKeys(command));
 }
@@ -59,7 +72,8 @@ export function readOfTransaction(
   const [keyspace, calls, { keepAlive }] = [keyspaceOf(client), transaction.calls(), client.server];
   const queuedKeys = keysOfCommand({ operations: [], calls: callsOf(calls, keyspace.limits) }, keepAlive);
   const partitions = partitionCount(keyspace, queuedKeys, keepAlive);
-  if (partitions === 1 && keyspace.partitions !== undefined && runsCalls(keyspace)) return null;
+  const runsAsCalls = runsCalls(keyspace) && !readsWithoutMerging(client, transaction);
+  if (partitions === 1 && keyspace.partitions !== undefined && runsAsCalls) return null;
   const refusal = partitions > 1 && !maySpanPartitions(transaction) ? crossing(keyspace.name, partitions) : null;
   const { arity, flags, group, keys, name, since, summary } = exec;
   return readCommand<null, readonly Reply[]>({
