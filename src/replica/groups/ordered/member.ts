@@ -341,7 +341,7 @@ export abstract class OrderedMember<
   }
 
   get quiescent(): boolean {
-    return this.core?.quiescent === true && this.#isIdle && !this.hasRequests;
+    return this.core?.quiescent === true && this.#isIdle && !this.hasRequests && !this.#catchUp.isOutdated;
   }
 
   get dueTicks(): number {
@@ -462,7 +462,9 @@ export abstract class OrderedMember<
     this.sessions.expire(dueMs, this.revision);
     this.#catchUp.check(this.applied.index, core?.groupCommitIndex ?? null, nowMs);
     const hasLeader = (core?.leader ?? null) !== null;
+    const { isOutdated } = this.#catchUp;
     this.#catchUp.checkContact(hasLeader, nowMs);
+    if (isOutdated && !this.#catchUp.isOutdated) this.#runEvictor(false); // The member may quiesce after this tick.
     if (hasLeader) this.#retryPostponed();
   }
 

@@ -4,7 +4,7 @@ import { replicaId } from '../../../../src/base/brand.js';
 import type { BoundOptions } from '../../../../src/base/eviction.js';
 import { RaftMember } from '../../../../src/replica/groups/raft/member.js';
 import { SemisyncMember } from '../../../../src/replica/groups/semisync/member.js';
-import type { VirtualCluster } from '../../../fixtures/virtual-cluster.js';
+import { VirtualCluster } from '../../../fixtures/virtual-cluster.js';
 import { controlOf, found, put } from '../control/members/support.js';
 
 const IDS = ['n1', 'n2', 'n3'];
@@ -130,3 +130,15 @@ for (const replicationFactor of [1, 3]) {
     },
   );
 }
+
+t.test('a member that is back in contact counts again, although its group has gone idle', async (t) => {
+  const timing = { tickMs: 10, heartbeatMs: 50, electionTimeoutMs: [150, 300] };
+  const cluster = await VirtualCluster.start(t, { topology: { timing, keyspaces: { pages: CACHE } } });
+  const { id } = await cluster.follower();
+  await keptOf(cluster, id, keysOf('a', 10));
+  cluster.isolate(id);
+  await cluster.sleep(8000);
+  cluster.isolate(id, false);
+  await cluster.sleep(8000);
+  t.equal(storedAt(cluster, id), 10 * KEY_BYTES);
+});
