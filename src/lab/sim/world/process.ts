@@ -76,6 +76,8 @@ export class Process implements SimProcess {
   #installed = CURRENT_RELEASE;
   /** The id of the data directory that the last wipe removed. */
   #formerDirectoryId: string | null = null;
+  /** False until a data directory exists on the disk. A full disk may refuse its creation, which has no reserve to draw on. */
+  #hasDirectory = false;
   #run: ProcessRun | null = null;
   /** The replica while it is still starting and replaying its log. */
   #starting: Replica | null = null;
@@ -217,6 +219,7 @@ export class Process implements SimProcess {
   #onOpened({ folder, log, repair }: Pick<Storage, 'folder' | 'log' | 'repair'>): void {
     const { dispatcher } = this.#options;
     const repairs = this.#topology.repair.auto;
+    this.#hasDirectory = true;
     if (this.folder !== null && this.folder !== folder) {
       // The replica has set its directory aside.
       this.disk.forgetLog();
@@ -325,6 +328,7 @@ export class Process implements SimProcess {
   wipe(): void {
     assert(this.machine.runId === 0, 'a disk is replaced while its machine is down');
     this.disk.wipe();
+    this.#hasDirectory = false;
     this.#formerDirectoryId = this.folder;
     this.#useDirectory(null);
     this.#options.dispatcher.onWiped(this);
@@ -333,6 +337,7 @@ export class Process implements SimProcess {
   giveBack(): boolean {
     assert(this.machine.runId === 0, 'a disk is replaced while its machine is down');
     if (!this.disk.giveBack()) return false;
+    this.#hasDirectory = true;
     this.#useDirectory(this.#formerDirectoryId);
     this.#options.dispatcher.onRolledBack(this);
     return true;
@@ -379,7 +384,7 @@ export class Process implements SimProcess {
   #failureOf(error: KvorumError): Failure {
     if (error.code === 'internal') this.#violate('internal-error', stackOf(error.cause ?? error));
     const isFull = this.#options.knobs.smallDisks === true && ['disk_full', 'storage_failed'].includes(error.code);
-    if (isFull && this.disk.faultsInjected === 0 && !(error instanceof RestartToRepair))
+    if (isFull && this.#hasDirectory && this.disk.faultsInjected === 0 && !(error instanceof RestartToRepair))
       this.#violate('full-disk-survived', error.message);
     return { code: error.code, detail: error.message };
   }

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { replicaId } from '../../../../../src/base/brand.js';
-import { get, leader, put, started, worldOf } from './fixture.js';
+import { get, KNOBS, leader, put, runUntil, started, worldOf } from './fixture.js';
 
 t.test('three replicas form a cluster, elect a leader, and serve a write and a read', async (t) => {
   const world = started(1);
@@ -31,4 +31,20 @@ t.test('clocks are right to within 2 s, also those of replicas that are added', 
   const shown = [...world.processes.values()].map(({ wallMs }) => wallMs);
   t.equal(shown.length, 12);
   t.equal(Math.max(...shown) - Math.min(...shown), 2000);
+});
+
+t.test('a full disk refuses a new data directory, whose creation is completed once there is room', async (t) => {
+  const world = worldOf(3, { knobs: { ...KNOBS, smallDisks: true } });
+  const processes = [...world.processes.values()];
+  for (const process of processes) {
+    process.disk.fill(0);
+    process.start();
+  }
+  await runUntil(world, () => processes.every(({ failure }) => failure !== null) || null);
+  for (const process of processes) {
+    t.matchStrict(process.failure, { code: /^storage_failed$/, detail: /cannot be opened: ENOSPC/ });
+    process.disk.fill(Number.POSITIVE_INFINITY);
+    process.start();
+  }
+  t.equal(await put(world, await leader(world), 'a', '1'), null);
 });
