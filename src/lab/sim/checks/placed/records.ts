@@ -107,6 +107,9 @@ export class RecordChecks implements Observer {
     // The turn that removes a member also completes the reads whose read index it requested as a voter.
     if (member?.engine === 'raft' && this.#voters.has(member)) return;
     if (member?.engine === 'semisync' && this.#isRemovedUnawares(process, group)) return;
+    // A semisync leader adds a move's destination once that has nearly caught up, so its own log may still lack the addition.
+    const hasArrived = member?.group !== group && this.holders(group).includes(process.id);
+    if (member?.engine === 'semisync' && status === 'unknown' && hasArrived) return;
     throw new Violation('read-by-member', `${process.id} answers a read of ${group}: it is ${status}`);
   }
 

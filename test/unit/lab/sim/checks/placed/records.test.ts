@@ -49,3 +49,17 @@ t.test('the turn that removes a raft member may complete its reads, and no later
   sendAndEndTurn();
   t.throws(() => checks.onServed(process, GROUP), /read-by-member/);
 });
+
+t.test(
+  'the destination of a semisync move may answer before it has read its addition, once it has arrived',
+  async (t) => {
+    const member = { engine: 'semisync', group: LATER_STAY, membershipStatus: 'unknown' };
+    const process = { id: 'n3', memberOf: () => member } as unknown as SimProcess;
+    const checks = new RecordChecks();
+    t.throws(() => checks.onServed(process, GROUP), /read-by-member/, 'before the arrival');
+    t.capture(checks, 'holders', () => ['n3']);
+    t.doesNotThrow(() => checks.onServed(process, GROUP));
+    member.group = GROUP;
+    t.throws(() => checks.onServed(process, GROUP), /read-by-member/, 'without a move');
+  },
+);
