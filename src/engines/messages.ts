@@ -124,6 +124,8 @@ export interface RebuildRequest {
   readonly isSurvey?: boolean;
   /** In the system group: asks only whether this replica may have the only sound copy of an acknowledged write. */
   readonly about?: ReplicaId;
+  /** With `about` and `handsOver`: repeats this field of that replica's Hello. */
+  readonly declarationsRevision?: number;
 }
 
 export interface RebuildResponse {

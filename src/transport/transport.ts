@@ -1,7 +1,7 @@
 import type { AddressStatement } from '../base/addresses.js';
 import type { GroupId, ReplicaId } from '../base/brand.js';
 import type { EngineMessage } from '../engines/messages.js';
-import type { Admission, FeatureLevels } from '../wire/handshake.js';
+import type { Admission, FeatureLevels, Hello } from '../wire/handshake.js';
 
 /** A message on its way between two members of one group. */
 export interface Envelope {
@@ -59,7 +59,9 @@ export interface AddressExchange {
   isQuarantined(peer: ReplicaId): boolean;
   isRemoved(peer: ReplicaId): boolean;
   /** Why this process of `peer` may not connect from a new address yet; null if it may. */
-  obstacleToAddressChange(peer: ReplicaId, incarnation: number, address: string): string | null;
+  obstacleToAddressChange(peer: ReplicaId, address: string, hello: Hello): string | null;
+  /** Decides `Hello.declarationsRevision`. */
+  declarationsRevision(): number | undefined;
   /** Decides `Hello.toMember`. */
   seeks(peer: ReplicaId): boolean;
   /** Reports a Hello with `toMember`, and its `toFolder`, before `admits` is asked. */

@@ -39,6 +39,8 @@ export interface Hello {
   readonly toFolder?: string;
   /** Set if the sender is a member, and knows the recipient as a member or as joining. */
   readonly toMember?: boolean;
+  /** The revision of the sender's record of declared keyspaces. Older versions omit it. */
+  readonly declarationsRevision?: number;
 }
 
 /**
@@ -143,6 +145,7 @@ export function decodeHello(body: Buffer): Hello {
     ...(hello.heapMib > 0 && { heapMib: hello.heapMib }),
     ...(hello.toFolder !== '' && { toFolder: hello.toFolder }),
     ...(hello.toMember && { toMember: true }),
+    ...(typeof hello.declarationsRevision === 'number' && { declarationsRevision: hello.declarationsRevision }),
   };
 }
 

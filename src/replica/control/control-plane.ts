@@ -193,6 +193,7 @@ export class ControlPlane {
       isUndeclared: (group) => this.declared?.isUndeclared(group) === true,
       mayLackLog: () => this.declared?.mayLackLog !== false,
       droppedGroup: () => this.declared?.droppedGroup,
+      retiredSince: (revision) => this.declared?.retiredSince(revision),
       send: (message) => this.#loop.send(SYSTEM_GROUP, message),
     });
   }
@@ -360,12 +361,12 @@ export class ControlPlane {
 
   /** The transport's handlers that decide which peers connect. Call it once, just before the transport starts. */
   handshake(): Handshake {
-    const { addresses, admission, addressGuard: guard } = this;
+    const { addresses, admission, addressGuard: guard, declared } = this;
     const loop = this.#loop;
     return {
       levels: this.level,
       heaps: this.#heaps,
-      addresses: guard === null ? undefined : openExchange({ addresses, admission, links: this.repair.links, guard }),
+      addresses: guard === null ? undefined : openExchange({ addresses, admission, declared, links: this.repair.links, guard }),
       onBootstrap: (message) => loop.guarded(() => admission.onBootstrap(message, loop.clock.monotonicMs())),
       admits: (peer, folder) => admission.admits(peer, folder),
       isAwaited: (peer) => this.system?.isAwaited(peer) === true,

@@ -256,7 +256,8 @@ class TcpLinks implements TcpTransport {
     return problemAt(isShared && typeof address !== 'string' ? address.host : null);
   }
 
-  private cloneProblem({ address, from, incarnation }: Hello): AddressRefusal | null {
+  private cloneProblem(hello: Hello): AddressRefusal | null {
+    const { address, from, incarnation } = hello;
     const peer = from as ReplicaId;
     const link = this.outbound.get(peer);
     const exchange = this.running?.context.handlers.addresses;
@@ -268,7 +269,7 @@ class TcpLinks implements TcpTransport {
     if (duplicate !== null) return { code: 'duplicate_replica', text: duplicate };
     // A process that answers at the dialled address, as behind a proxy, has no new address for this replica.
     if (link.isUp && link.incarnation === incarnation) return null;
-    const obstacle = exchange.obstacleToAddressChange(peer, incarnation, address);
+    const obstacle = exchange.obstacleToAddressChange(peer, address, hello);
     if (obstacle === null) return null;
     const { self } = this.options;
     const text =

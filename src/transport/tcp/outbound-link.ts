@@ -266,7 +266,9 @@ export class OutboundLink {
     const heapMib = handlers.heaps?.ownMiB ?? 0;
     const hello = helloOf(identity, this.peer.id, this.nonce);
     const toFolder = handlers.knownDirectoryIdOf?.(this.peer.id) ?? null;
+    const declarationsRevision = handlers.addresses?.declarationsRevision();
     const optional = {
+      ...(declarationsRevision !== undefined && { declarationsRevision }),
       ...(levels && { levels }),
       ...(heapMib > 0 && { heapMib }),
       ...(toFolder !== null && { toFolder }),

@@ -33,6 +33,7 @@ async function start(id: string, options: Partial<TcpTransportOptions>) {
     statedBy: () => null,
     isQuarantined: () => false,
     obstacleToAddressChange: () => null,
+    declarationsRevision: () => undefined,
     isRemoved: (peer) => peer === 'n9',
     seeks: () => true,
     onSought: (by) => void known.add(by),

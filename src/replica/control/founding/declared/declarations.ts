@@ -34,6 +34,8 @@ export interface Declarations {
   readonly reported: readonly ReplicaId[];
   /** The rebuilt data directory that has made a member's last report. Release 0.6 drops this field. */
   readonly folders?: Readonly<Record<string, string>> | undefined;
+  /** A revision of this record that already had the last retirement. If absent, as after a write by 0.6, `revision` stands in. */
+  readonly retiredAt?: Revision | undefined;
   /** Null before the first report. */
   readonly revision: Revision | null;
 }
@@ -62,9 +64,9 @@ export function readDeclarations(reader: KvReader): Declarations {
 }
 
 /** Builds the operation that stores the record, provided that its revision is unchanged. */
-export function declarationsPut({ folders, list, reported, revision }: Declarations): Operation {
+export function declarationsPut({ folders, list, reported, retiredAt, revision }: Declarations): Operation {
   const condition = revision === null ? ({ kind: 'absent' } as const) : ({ kind: 'revision', revision } as const);
-  return { op: 'put', key: KEY, value: Buffer.from(JSON.stringify({ list, reported, folders })), condition };
+  return { op: 'put', key: KEY, value: Buffer.from(JSON.stringify({ list, reported, folders, retiredAt })), condition };
 }
 
 export function declarationOf({ list }: Declarations, keyspace: string): Declaration | undefined {
@@ -108,7 +110,14 @@ export function withReport(before: Declarations, report: Report): Declarations |
   const isRebuilt = rebuiltDirectoryId !== null && before.folders?.[self] !== rebuiltDirectoryId;
   const folders = isRebuilt ? { ...before.folders, [self]: rebuiltDirectoryId } : before.folders;
   const after = { ...before, list: list.map((each) => relisted(each, report, isRebuilt)), reported, folders };
-  return JSON.stringify(after) === JSON.stringify(before) ? null : after;
+  if (JSON.stringify(after) === JSON.stringify(before)) return null;
+  const retires = after.list.some(({ keptBy, name }) => keptBy && declarationOf(before, name)?.keptBy === undefined);
+  return { ...after, retiredAt: retires ? undefined : lastRetirement(before) };
+}
+
+/** The revision from which the record has all retirements so far; undefined if it has none. */
+export function lastRetirement({ list, retiredAt, revision }: Declarations): Revision | undefined {
+  return list.some(({ wasRetired }) => wasRetired) ? (retiredAt ?? revision ?? undefined) : undefined;
 }
 
 function relisted(before: Declaration, report: Report, isRebuilt: boolean): Declaration {

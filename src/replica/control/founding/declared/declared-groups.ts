@@ -24,6 +24,7 @@ import {
   fits,
   foundersOf,
   hasLeader,
+  lastRetirement,
   readDeclarations,
   withReport,
   type Declarations,
@@ -209,7 +210,7 @@ export class DeclaredGroups {
 
   /**
    * Reloads the record, and opens the keyspaces that only other topologies declare. Call it between turns.
-   * Returns how many of the applied changes need no checkpoint: the first reports, unless they have such a keyspace.
+   * Returns how many of the applied changes need no checkpoint: the first reports, unless a keyspace is adopted or was retired.
    */
   follow(): number {
     const { members, self, system, topology } = this.#options;
@@ -227,7 +228,8 @@ export class DeclaredGroups {
       for (const group of groupsOf(config)) if (!members.has(group)) this.#options.connected(this.#open(group, config));
     }
     if (revision !== this.#applied.revision) this.#options.onChanged();
-    return this.adopted.size > 0 ? 0 : this.#applied.reported.length - reported.length;
+    const mustBeDurable = this.adopted.size > 0 || lastRetirement(this.#applied) !== undefined;
+    return mustBeDurable ? 0 : this.#applied.reported.length - reported.length;
   }
 
   #hasSplitRecord(name: string): boolean {
@@ -357,8 +359,8 @@ export class DeclaredGroups {
 
   /** A group with stored entries that this topology has dropped, while no declaration can tell whether peers still run it. */
   get droppedGroup(): GroupId | undefined {
-    const { level, members, storage, system } = this.#options;
-    if (level.current >= DECLARATIONS_LEVEL) return undefined;
+    const { members, self, storage, system } = this.#options;
+    if (this.#applied.reported.includes(self)) return undefined;
     return this.#stored.find((group) => {
       const log = storage.log.recovered.get(group);
       const hasEntries = log !== undefined && log.baseIndex + log.entries.length > 0;
@@ -366,6 +368,24 @@ export class DeclaredGroups {
       const isListed = this.#options.topology.keyspaces.some(({ name }) => name === keyspace);
       return hasEntries && !members.has(group) && !isListed && !isSplit(system.reader, keyspace);
     });
+  }
+
+  /** The revision of the applied record; 0 before the first report. */
+  get revision(): number {
+    return this.#applied.revision ?? 0;
+  }
+
+  /**
+   * A closed leader-based keyspace that may have taken writes after the record had `revision`. A data directory at that
+   * revision may lack entries that its replica has acknowledged.
+   */
+  retiredSince(revision: number): string | undefined {
+    const { members, system } = this.#options;
+    if (revision >= (lastRetirement(this.#applied) ?? 0)) return undefined;
+    return this.#applied.list.find(({ config, name, wasRetired }) => {
+      const isOpen = members.has(groupId(name, 0)) || isSplit(system.reader, name);
+      return wasRetired === true && !isOpen && (config === null || hasLeader(config));
+    })?.name;
   }
 
   /** Closes the keyspaces that were deleted from all topologies. Their data stays. */

@@ -41,6 +41,8 @@ export interface AddressChangeGuardOptions {
   mayLackLog(): boolean;
   /** See DeclaredGroups.droppedGroup. */
   droppedGroup(): GroupId | undefined;
+  /** See DeclaredGroups.retiredSince. */
+  retiredSince(declarationsRevision: number): string | undefined;
   records(): readonly KeyspaceRecord[];
   /** Sends a message of the system group. */
   send(message: RebuildMessage): void;
@@ -70,9 +72,9 @@ export class AddressChangeGuard {
 
   /**
    * Why the process of `claimant` is not followed yet; null if it may connect. Each call asks the connected voters anew, because
-   * they all adopt the address that one of them has accepted.
+   * they all adopt the address that one of them has accepted. `declarationsRevision` is that of the claimant's Hello.
    */
-  obstacleTo(claimant: ReplicaId, incarnation: number, address: string): string | null {
+  obstacleTo(claimant: ReplicaId, incarnation: number, address: string, declarationsRevision?: number): string | null {
     const { clock, prng, self } = this.#options;
     const voters = this.#options.voters();
     if (!voters.includes(claimant)) return null;
@@ -84,12 +86,13 @@ export class AddressChangeGuard {
         : { id: requestId(prng), incarnation, address, answers: new Map(), firstMs: lastMs, lastMs };
     this.#inquiries.set(claimant, inquiry);
     const witnesses = this.#witnesses(voters, claimant).filter((id) => id !== self);
+    const claim = { handsOver: true, ...(declarationsRevision !== undefined && { declarationsRevision }) };
     for (const to of witnesses)
-      this.#options.send({ ...inquiryAbout(claimant, self, to, inquiry.id), handsOver: true });
+      this.#options.send({ ...inquiryAbout(claimant, self, to, inquiry.id), ...claim });
     const objections = witnesses.flatMap((id) =>
       inquiry.answers.has(id) ? (inquiry.answers.get(id) ?? []) : `${id} has not answered yet`,
     );
-    return this.#examine(claimant) ?? this.#unwitnessed(claimant) ?? objections[0] ?? null;
+    return this.#examine(claimant, declarationsRevision) ?? this.#unwitnessed(claimant) ?? objections[0] ?? null;
   }
 
   /** The replicas that keep dialling from a new address in vain, with that address. */
@@ -120,7 +123,8 @@ export class AddressChangeGuard {
       return true;
     }
     if (typeof message.about !== 'string' || !message.handsOver) return false;
-    this.#options.send({ ...answerTo(message, this.#examine(message.about)), isSound: !this.#options.mayLackLog() });
+    const objection = this.#examine(message.about, message.declarationsRevision ?? undefined);
+    this.#options.send({ ...answerTo(message, objection), isSound: !this.#options.mayLackLog() });
     return true;
   }
 
@@ -128,7 +132,7 @@ export class AddressChangeGuard {
    * Describes a local group that still depends on the log of `claimant`. Also asks for the leadership of the semisync
    * groups that `claimant` has led.
    */
-  #examine(claimant: ReplicaId): string | undefined {
+  #examine(claimant: ReplicaId, declarationsRevision: number | undefined): string | undefined {
     const { members, self } = this.#options;
     let objection: string | undefined;
     for (const member of members.values()) {
@@ -147,6 +151,8 @@ export class AddressChangeGuard {
     }
     const dropped = this.#options.voters().length > 2 ? this.#options.droppedGroup() : undefined;
     if (dropped !== undefined) objection ??= `${self} stores ${groupLabel(dropped)}, which its topology does not list`;
+    const retired = declarationsRevision === undefined ? undefined : this.#options.retiredSince(declarationsRevision);
+    if (retired !== undefined) objection ??= `its data directory predates the deletion of keyspace ${retired} from all topologies`;
     return objection;
   }
 

@@ -1,18 +1,21 @@
 import type { AddressExchange } from '../../../../transport/transport.js';
 import type { ClusterAdmission } from '../../founding/admission.js';
+import type { DeclaredGroups } from '../../founding/declared/declared-groups.js';
 import type { IncarnationLinks } from '../../repair/incarnation-links.js';
 import type { AddressBook } from './address-book.js';
 import type { AddressChangeGuard } from './change-guard.js';
 
 export interface ExchangeParts {
   readonly addresses: AddressBook;
-  readonly admission: Pick<ClusterAdmission, 'onMembership' | 'onSought' | 'seeks'>;
+  readonly admission: Pick<ClusterAdmission, 'foldersOf' | 'onMembership' | 'onSought' | 'seeks'>;
   readonly links: Pick<IncarnationLinks, 'isQuarantined'>;
+  /** Null without a system group. */
+  readonly declared: Pick<DeclaredGroups, 'revision'> | null;
   readonly guard: AddressChangeGuard;
 }
 
 /** States this replica's addresses, and connects the address book to the transport. Call it before the transport starts. */
-export function openExchange({ addresses, admission, guard, links }: ExchangeParts): AddressExchange {
+export function openExchange({ addresses, admission, declared, guard, links }: ExchangeParts): AddressExchange {
   addresses.stateOwn();
   admission.onMembership(); // The first attempts to connect must not go to addresses that the peers have left.
   return {
@@ -24,7 +27,13 @@ export function openExchange({ addresses, admission, guard, links }: ExchangePar
     statedBy: (peer) => addresses.statementOf(peer)?.current.peer ?? null,
     isQuarantined: (peer) => links.isQuarantined(peer),
     isRemoved: (peer) => addresses.isRemoved(peer),
-    obstacleToAddressChange: (peer, incarnation, address) => guard.obstacleTo(peer, incarnation, address),
+    obstacleToAddressChange: (peer, address, { declarationsRevision, folder, incarnation }) => {
+      // A directory that replaces the member's is rebuilt before it votes, so its age does not matter.
+      const known = admission.foldersOf(peer);
+      const isReplacing = known.length > 0 && !known.some((each) => each === folder);
+      return guard.obstacleTo(peer, incarnation, address, isReplacing ? undefined : declarationsRevision);
+    },
+    declarationsRevision: () => declared?.revision,
     seeks: (peer) => admission.seeks(peer),
     onSought: (by, address, toFolder) => admission.onSought(by, address, toFolder),
   };

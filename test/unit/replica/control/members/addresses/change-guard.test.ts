@@ -18,6 +18,7 @@ function guardAt(cluster: VirtualCluster, id: string, monotonicMs = (): number =
     isUndeclared: () => false,
     mayLackLog: () => false,
     droppedGroup: () => undefined,
+    retiredSince: () => undefined,
     send() {},
   };
   const parts = { members, self, transport, clock: { monotonicMs } };
