@@ -366,7 +366,8 @@ export class ControlPlane {
     return {
       levels: this.level,
       heaps: this.#heaps,
-      addresses: guard === null ? undefined : openExchange({ addresses, admission, declared, links: this.repair.links, guard }),
+      addresses:
+        guard === null ? undefined : openExchange({ addresses, admission, declared, links: this.repair.links, guard }),
       onBootstrap: (message) => loop.guarded(() => admission.onBootstrap(message, loop.clock.monotonicMs())),
       admits: (peer, folder) => admission.admits(peer, folder),
       isAwaited: (peer) => this.system?.isAwaited(peer) === true,

@@ -31,6 +31,20 @@ export const SAFEGUARD_MUTANTS: readonly Mutant[] = [
     edits: [edit('state-machine/operations', 'state.marksLocks === true && ', '')],
   },
   {
+    name: 'copy-from-before-retirement-followed',
+    title: 'an outdated copy at a new address votes in a keyspace that is declared again',
+    rule: 'none',
+    test: 'test/unit/replica/control/founding/declared/retired-keyspaces.test.ts',
+    edits: [edit('replica/control/founding/declared/declarations', 'retires ? undefined : ', '')],
+  },
+  {
+    name: 'retirement-ends-rebuild',
+    title: 'an incomplete member votes in a keyspace that is declared again',
+    rule: 'none',
+    test: 'test/unit/replica/control/founding/declared/retired-keyspaces.test.ts',
+    edits: [edit('replica/control/repair/rebuilds', ' && !mayReturn(group)', '')],
+  },
+  {
     name: 'handover-with-pending-writes',
     title: 'the source of a leaderless move leaves while it has pending writes',
     rule: 'none',

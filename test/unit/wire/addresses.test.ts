@@ -28,6 +28,15 @@ t.test('the bytes of version 11', async (t) => {
   t.equal(decodeHello(hello.subarray(FRAME_HEADER_BYTES)).toMember, true);
 });
 
+t.test('a Hello tells the revision 0 of the declarations from none', async (t) => {
+  const names = { cluster: 'c', from: 'n1', to: 'n2', folder: null, versions: { min: 3, max: 12 } };
+  const decoded = [{}, { declarationsRevision: 0 }, { declarationsRevision: 2 ** 40 }].map((fields) => {
+    const frame = encodeHello({ ...names, incarnation: 1, nonce: new Uint8Array(16), ...fields });
+    return decodeHello(frame.subarray(FRAME_HEADER_BYTES)).declarationsRevision;
+  });
+  t.strictSame(decoded, [undefined, 0, 2 ** 40]);
+});
+
 t.test('statements are complete and bounded', async (t) => {
   const refuses = (reason: string, body: Buffer): unknown =>
     t.throws(() => decodeFrame(body, ROUTE), { name: exactly('WireError'), reason: exactly(reason) });

@@ -69,14 +69,20 @@ export interface GroupPlan {
 /** Plans the recovery of every leader-based group. Throws not_member if this replica does not belong to one of them. */
 export function planRecovery(stopped: StoppedDirectory): readonly GroupPlan[] {
   const { groups = {}, rebuildsAll = false } = stopped.identity.repair ?? {};
-  const [lacking = rebuildsAll ? 'its data' : null] = Object.keys(groups).map(groupLabel);
+  const metadata = rebuildsAll ? null : metadataIn(stopped);
+  const declarations = metadata && readDeclarations(metadata);
+  // The rebuild of a retired keyspace stays recorded, and must not prevent the recovery of the keyspaces in use.
+  const isRetired = (group: GroupId): boolean =>
+    declarations !== null &&
+    !isOfRecord(group) &&
+    declarationOf(declarations, parseGroupId(group).keyspace)?.keptBy !== undefined;
+  const incomplete = (Object.keys(groups) as GroupId[]).filter((group) => !isRetired(group));
+  const [lacking = rebuildsAll ? 'its data' : null] = incomplete.map(groupLabel);
   if (lacking !== null) {
     const detail = `${stopped.self} was rebuilding ${lacking} from other replicas, so its copy is incomplete`;
     throw new KvorumError('not_member', `${detail}: recover another survivor, or save its data with kvorum export`);
   }
   const records = recordsIn(stopped);
-  const metadata = metadataIn(stopped);
-  const declarations = metadata && readDeclarations(metadata);
   return stopped.groups.flatMap((group) => {
     const record = records.find(({ config }) => config.name === group.keyspace);
     if (group.engine === 'leaderless' || wasDeleted(stopped.self, group, record)) return [];

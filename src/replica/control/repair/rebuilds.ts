@@ -11,11 +11,11 @@ import type { GroupRebuild, RejoinFloor } from '../../../storage/repair-record.j
 import type { Storage } from '../../../storage/storage.js';
 import { membershipCodec } from '../../../wire/membership-codec.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
-import type { MemberStart, Rejoin } from '../../groups/groups.js';
+import { isOfRecord, type MemberStart, type Rejoin } from '../../groups/groups.js';
 import type { LeaderlessMember } from '../../groups/leaderless/member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
-import { preparedGroups, SYSTEM_GROUP } from '../metadata/records.js';
+import { isSplit, preparedGroups, SYSTEM_GROUP } from '../metadata/records.js';
 import type { SystemGroup } from '../metadata/system-group.js';
 import { coreOf } from '../placement/move-driver.js';
 
@@ -272,13 +272,18 @@ export class Rebuilds {
   }
 
   /**
-   * Drops the groups that no longer exist here. With `addsAll`, lists every group in which the old directory may have
+   * Drops the groups that are gone for good. With `addsAll`, lists every group in which the old directory may have
    * taken part; later groups start as at any replica.
    */
   #list(groups: Record<GroupId, GroupRebuild>, addsAll: boolean): void {
-    const children = this.#options.system()?.records.flatMap(preparedGroups) ?? [];
+    const system = this.#options.system();
+    const children = system?.records.flatMap(preparedGroups) ?? [];
     const existing = new Set([...this.#options.members.keys(), ...children]);
-    for (const group of Object.keys(groups) as GroupId[]) if (!existing.has(group)) delete groups[group];
+    // A keyspace that topologies have dropped may be declared again, and its incomplete member must not vote then.
+    const mayReturn = (group: GroupId): boolean =>
+      !isOfRecord(group) && (system === null || !isSplit(system.member.reader, parseGroupId(group).keyspace));
+    for (const group of Object.keys(groups) as GroupId[])
+      if (!existing.has(group) && !mayReturn(group)) delete groups[group];
     if (addsAll) for (const group of existing) groups[group] ??= {};
   }
 

@@ -87,8 +87,7 @@ export class AddressChangeGuard {
     this.#inquiries.set(claimant, inquiry);
     const witnesses = this.#witnesses(voters, claimant).filter((id) => id !== self);
     const claim = { handsOver: true, ...(declarationsRevision !== undefined && { declarationsRevision }) };
-    for (const to of witnesses)
-      this.#options.send({ ...inquiryAbout(claimant, self, to, inquiry.id), ...claim });
+    for (const to of witnesses) this.#options.send({ ...inquiryAbout(claimant, self, to, inquiry.id), ...claim });
     const objections = witnesses.flatMap((id) =>
       inquiry.answers.has(id) ? (inquiry.answers.get(id) ?? []) : `${id} has not answered yet`,
     );
@@ -152,7 +151,8 @@ export class AddressChangeGuard {
     const dropped = this.#options.voters().length > 2 ? this.#options.droppedGroup() : undefined;
     if (dropped !== undefined) objection ??= `${self} stores ${groupLabel(dropped)}, which its topology does not list`;
     const retired = declarationsRevision === undefined ? undefined : this.#options.retiredSince(declarationsRevision);
-    if (retired !== undefined) objection ??= `its data directory predates the deletion of keyspace ${retired} from all topologies`;
+    if (retired !== undefined)
+      objection ??= `its data directory predates the deletion of keyspace ${retired} from all topologies`;
     return objection;
   }
 

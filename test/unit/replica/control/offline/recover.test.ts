@@ -3,8 +3,11 @@ import { logIndex, replicaId, term, type GroupId } from '../../../../../src/base
 import { describeLoss, mostComplete } from '../../../../../src/cli/commands/recover.js';
 import { votersOnly, type Membership } from '../../../../../src/engines/raft/membership.js';
 import { faultOf, mayFollow } from '../../../../../src/engines/raft/membership-rules.js';
+import { declarationsPut } from '../../../../../src/replica/control/founding/declared/declarations.js';
+import { SYSTEM_GROUP } from '../../../../../src/replica/control/metadata/records.js';
 import type { StoppedDirectory, StoppedGroup } from '../../../../../src/replica/control/offline/directory.js';
 import { planRecovery, stepsTo, type GroupPlan } from '../../../../../src/replica/control/offline/recover.js';
+import { BatchBuilder } from '../../../../../src/state-machine/index.js';
 import { EMPTY, exactly } from '../../../../fixtures/patterns.js';
 
 const [N1, N2, N3, N4, N5] = ['n1', 'n2', 'n3', 'n4', 'n5'].map(replicaId) as [never, never, never, never, never];
@@ -63,6 +66,21 @@ t.test('the loss names the current members, and earlier ones stay removed', asyn
 t.test('a partition without a checkpoint begins with its own holders, not with all replicas', async (t) => {
   const [plan] = plansWith(votersOnly([N1, N2]));
   t.strictSame([plan?.voters, plan?.others, plan?.formedWith?.voters], [[N1, N2], [N2], [N1, N2]]);
+});
+
+t.test('an unfinished rebuild prevents a recovery, unless its keyspace is retired', async (t) => {
+  const plan = (keptBy?: readonly never[]): readonly GroupId[] => {
+    const builder = new BatchBuilder();
+    const list = [{ name: 'late', config: null, founders: null, listedBy: [], keptBy }];
+    builder.addCommand({ operations: [declarationsPut({ list, reported: [], revision: null })] });
+    const entries = [{ index: 1, term: 1, kind: 'commands', payload: builder.take() }];
+    const log = { hardState: { term: 1, vote: N1, commit: 1 }, baseIndex: 0, baseTerm: 0, entries };
+    const groups = [{ group: SYSTEM_GROUP, engine: 'raft', log, store: null, mark: null }];
+    const identity = { formation: { prepared: [{ id: N1 }] }, repair: { groups: { 'late/0': {} } } };
+    return planRecovery({ self: N1, identity, groups } as unknown as StoppedDirectory).map(({ group }) => group);
+  };
+  t.throws(() => plan(), { code: exactly('not_member'), message: /was rebuilding late/ });
+  t.strictSame(plan([N1]), [SYSTEM_GROUP]);
 });
 
 t.test('the most complete log is the one that raft would vote for', async (t) => {

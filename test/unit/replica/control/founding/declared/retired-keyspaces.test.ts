@@ -1,0 +1,117 @@
+import t, { type Test } from 'tap';
+import { assertDefined } from '../../../../../../src/base/assert.js';
+import { groupId } from '../../../../../../src/base/brand.js';
+import { KvorumError } from '../../../../../../src/base/errors/error.js';
+import { submit } from '../../../../../fixtures/replica/scripts.js';
+import { VirtualCluster } from '../../../../../fixtures/virtual-cluster.js';
+import { put } from '../../members/support.js';
+
+const GROUP = groupId('late', 0);
+const MOVED = 9;
+const RAFT = { engine: 'raft' };
+const SEMISYNC = { engine: 'semisync', leader: 'n1', promotion: 'auto', writeQuorum: 1 };
+
+/** Starts three replicas with the keyspace `late`. A restart may delete that keyspace from a topology, and move n3. */
+async function withLate(t: Test, late: object) {
+  const fileOf = (keyspaces: object, portOfThird = 3) => ({
+    keyspaces: { default: {}, ...keyspaces },
+    replicas: [1, 2, portOfThird].map((port, index) => ({ id: `n${index + 1}`, peer: `127.0.0.1:${port}` })),
+    repair: { auto: true },
+  });
+  const cluster = await VirtualCluster.start(t, { hasDisks: true, topology: fileOf({ late }) });
+  const restart = async (id: string, keyspaces: object, portOfThird?: number): Promise<void> => {
+    await cluster.restart(id, { topology: fileOf(keyspaces, portOfThird) });
+    await cluster.sleep(8000);
+  };
+  const retire = async (): Promise<void> => {
+    for (const id of ['n1', 'n3', 'n2']) await restart(id, {});
+    await cluster.until('the retirement', () => cluster.running.every(({ replica }) => !replica.members.has(GROUP)));
+  };
+  const leader = (): string => cluster.node('n3').router.keyspace('late')?.leader()?.id ?? 'n3';
+  const read = async (key: string): Promise<string | undefined> => {
+    const keyspace = assertDefined(cluster.node(leader()).router.keyspace('late'), 'the keyspace is open');
+    const outcome = await submit(keyspace, { operations: [{ op: 'get', key }] });
+    return outcome instanceof Error ? outcome.code : outcome?.operations[0]?.status;
+  };
+  const refusal = () =>
+    cluster
+      .node('n3')
+      .router.links()
+      .find(({ peer }) => peer === 'n2')?.lastError;
+  const isFollowed = (): boolean =>
+    cluster
+      .node('n3')
+      .router.links()
+      .every(({ connected }) => connected);
+  await cluster.sleep(5000);
+  return { cluster, isFollowed, leader, read, refusal, restart, retire };
+}
+
+for (const late of [RAFT, SEMISYNC]) {
+  t.test(`a copy from before a ${late.engine} keyspace's retirement is not followed to a new address`, async (t) => {
+    const { cluster, isFollowed, leader, read, refusal, restart, retire } = await withLate(t, late);
+    await cluster.stop('n2');
+    const outdated = cluster.diskOf('n3').clone();
+    await cluster.sleep(5000);
+    t.equal(await put(cluster, leader(), 'late', 'k'), 'ok');
+    await retire();
+    await cluster.stop('n3');
+    const latest = cluster.diskOf('n3');
+    cluster.disks.set('n3', outdated);
+    await restart('n3', {}, MOVED);
+    t.matchStrict(refusal(), /its data directory predates the deletion of keyspace late/);
+
+    await cluster.stop('n3');
+    cluster.disks.set('n3', latest);
+    await restart('n1', { other: {} });
+    await restart('n3', {}, MOVED);
+    t.equal(isFollowed(), true, 'the latest directory is, although it has missed a later declaration');
+    await cluster.stop('n1');
+    await restart('n2', { late });
+    await restart('n3', { late }, MOVED);
+    t.equal(await read('k'), 'found');
+  });
+
+  t.test(`the rebuild of a ${late.engine} member resumes when its retired keyspace returns`, async (t) => {
+    const { cluster, leader, read, restart } = await withLate(t, late);
+    for (const id of ['n1', 'n2']) await restart(id, {});
+    await cluster.stop('n2');
+    await cluster.sleep(5000);
+    t.equal(await put(cluster, leader(), 'late', 'k'), 'ok');
+    const { repair } = cluster.node('n3').replica;
+    repair.onDamaged(GROUP, new KvorumError('checkpoint_corrupt', 'a wrong checksum'));
+    await cluster.until('the rebuild', () => repair.isRebuilding(GROUP));
+    await restart('n3', {});
+    t.equal(cluster.node('n1').replica.members.has(GROUP), false, 'the keyspace is retired');
+    await cluster.stop('n1');
+    for (const id of ['n2', 'n3', 'n1']) await restart(id, { late });
+    t.equal(await read('k'), 'found');
+    t.equal(cluster.node('n3').replica.repair.isRebuilding(GROUP), false);
+  });
+}
+
+t.test('a copy from between two retirements is not followed, but an empty directory is', async (t) => {
+  const { cluster, isFollowed, refusal, restart, retire } = await withLate(t, RAFT);
+  await retire();
+  const outdated = cluster.diskOf('n3').clone();
+  for (const id of ['n1', 'n2', 'n3']) await restart(id, { late: RAFT });
+  await retire();
+  await cluster.stop('n3');
+  cluster.disks.set('n3', outdated);
+  await restart('n3', {}, MOVED);
+  t.matchStrict(refusal(), /predates the deletion of keyspace late/);
+  await cluster.stop('n3');
+  cluster.disks.delete('n3');
+  await restart('n3', {}, MOVED);
+  t.equal(isFollowed(), true);
+});
+
+t.test('a retired leaderless keyspace, which has no elections, is no obstacle', async (t) => {
+  const { cluster, isFollowed, restart, retire } = await withLate(t, { engine: 'lww' });
+  const outdated = cluster.diskOf('n3').clone();
+  await retire();
+  await cluster.stop('n3');
+  cluster.disks.set('n3', outdated);
+  await restart('n3', {}, MOVED);
+  t.equal(isFollowed(), true);
+});
