@@ -91,9 +91,11 @@ function acceptNext(state: LeaderlessState, here: TrackedOrigin): boolean {
   const missing = state.policy.waitsFor(batch, (origin) => acceptedOf(state, origin));
   waitFor(state, here, missing);
   if (missing !== null) return false;
+  const wasLate = here.late?.seq === batch.seq;
   if (!admissible(state, here, batch)) {
     buffer.refuse(batch.seq);
-    here.refusedUntilTick = state.tick + REFUSED_ROUNDS * state.options.gossipTicks;
+    // A peer that keeps pushing a late batch must not postpone the full sync that fetches it.
+    if (!wasLate) here.refusedUntilTick = state.tick + REFUSED_ROUNDS * state.options.gossipTicks;
     return false;
   }
   here.isDeferred = state.options.admits?.(batch) === false;

@@ -1,6 +1,7 @@
 import t from 'tap';
 import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
 import { connectTo } from '../../../../fixtures/virtual-redis.js';
+import { controlOf } from './support.js';
 
 async function ask(cluster: VirtualCluster, id: string, ...commands: string[]): Promise<readonly string[]> {
   const client = connectTo(cluster.node(id));
@@ -110,3 +111,26 @@ t.test(
     t.strictSame(replica.repair.status().differing, []);
   },
 );
+
+t.test('a split, which pushes a late batch again and again, does not postpone the full sync', async (t) => {
+  const keyspaces = { default: { engine: 'lww' } };
+  const cluster = await VirtualCluster.start(t, { hasDisks: true, topology: { keyspaces } });
+  await ask(cluster, 'n1', ...Array.from({ length: 9 }, () => 'SET old 1'));
+  await cluster.sleep(15_000);
+  for (const member of cluster.node('n1').replica.leaderlessMembers) await member.checkpointNow();
+  const oldDisk = cluster.diskOf('n1');
+  await cluster.wipe('n1', 'n2', 'n3');
+  await cluster.startAll();
+  await cluster.sleep(5000);
+  await cluster.wipe('n1');
+  await ask(cluster, 'n2', 'SET new 1', 'SET deleted 1', 'DEL deleted');
+  cluster.disks.set('n1', oldDisk);
+  // A split needs the system group, which comes with a Raft keyspace.
+  const topology = { keyspaces: { ...keyspaces, ordered: {} } };
+  for (const id of ['n2', 'n3', 'n1']) await cluster.restart(id, { topology });
+  const { replica, system } = controlOf(cluster, 'n2');
+  await cluster.until('the system group', () => replica.system?.member.caughtUp === true);
+  await system.split('default');
+  for (const { id } of cluster.running)
+    t.strictSame(await ask(cluster, id, 'GET old', 'GET new', 'EXISTS deleted'), ['1', '1', ':0'], id);
+});
