@@ -165,18 +165,32 @@ function importWarnings({ members }: Replica): Warning[] {
 }
 
 function ofRaft({ raftMembers }: Replica): FollowerPosition[] {
-  return raftMembers.flatMap(({ group, raft }) => {
+  return raftMembers.flatMap((member) => {
+    const { group, raft } = member;
     if (raft.role !== 'leader') return [];
     const { lastIndex: last, progress } = raft.status();
-    return progress.map(({ matchIndex: has, peer }) => ({ group, peer, has, last }));
+    return progress.map(({ matchIndex: has, peer }) => ({
+      group,
+      peer,
+      has,
+      last,
+      chunks: member.chunksAckedBy(peer),
+    }));
   });
 }
 
 function ofSemisync({ semisyncMembers }: Replica): FollowerPosition[] {
-  return semisyncMembers.flatMap(({ core, group }) => {
+  return semisyncMembers.flatMap((member) => {
+    const { core, group } = member;
     if (core?.role !== 'leader') return [];
     const { followers, lastIndex: last } = core.status();
-    return followers.map(({ durableIndex: has, peer }) => ({ group, peer, has, last }));
+    return followers.map(({ durableIndex: has, peer }) => ({
+      group,
+      peer,
+      has,
+      last,
+      chunks: member.chunksAckedBy(peer),
+    }));
   });
 }
 

@@ -42,6 +42,8 @@ export interface FollowerPosition {
   readonly peer: string;
   readonly has: number;
   readonly last: number;
+  /** The chunks of a running snapshot that the follower has acknowledged. */
+  readonly chunks?: number;
 }
 
 /** A sample of the measurements from which warnings are derived. */
@@ -97,6 +99,7 @@ const EXPIRES_MS = 30 * DAY_MS;
 
 interface Since {
   readonly has: number;
+  readonly chunks: number;
   readonly sinceMs: number;
 }
 
@@ -163,10 +166,11 @@ export class WarningJudge {
     for (const follower of followers.filter(
       ({ has, last, peer }) => has < last && !this.#disconnectedSince.has(peer),
     )) {
-      const { group, has, peer } = follower;
+      const { chunks = 0, group, has, peer } = follower;
       const name = `${group} ${peer}`;
       const before = this.#positions.get(name);
-      const since = before?.has === has ? before : { has, sinceMs: nowMs };
+      // A snapshot that starts over makes progress only beyond its earlier attempts.
+      const since = before?.has === has && chunks <= before.chunks ? before : { has, chunks, sinceMs: nowMs };
       positions.set(name, since);
       const lastsMs = nowMs - since.sinceMs;
       const known = stuck.get(peer);

@@ -82,6 +82,15 @@ t.test('a follower that does not go on is stuck; one that is only behind is not'
   t.strictSame(at(65_000, 100), []);
 });
 
+t.test('a follower is not stuck during a long snapshot, unless that snapshot keeps starting over', async (t) => {
+  const judge = new WarningJudge();
+  const counts = [1, 50, 100, 150, 10, 120].map((chunks, at) => {
+    const followers = [{ group: 'default/0', peer: 'n2', has: 0, last: 100, chunks }];
+    return judge.judge({ ...HEALTHY, nowMs: 20_000 * at, followers }).length;
+  });
+  t.strictSame(counts, [0, 0, 0, 0, 0, 1]);
+});
+
 t.test('a certificate file that several ports have is refused in one warning', async (t) => {
   const leftMs = 365 * 24 * 3_600_000;
   const certificates = ['http', 'redis', 'peer'].map((port) => {

@@ -326,6 +326,11 @@ export abstract class OrderedMember<
     return this.#catchUp.target;
   }
 
+  /** The progress of the outgoing snapshot to `peer`; 0 without one. */
+  chunksAckedBy(peer: ReplicaId): number {
+    return this.transfers.chunksAckedBy(peer);
+  }
+
   /** The reason why the last incoming snapshot could not be stored; null if none has failed. */
   get snapshotTrouble(): string | null {
     return this.transfers.trouble;

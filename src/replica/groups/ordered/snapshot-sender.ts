@@ -105,6 +105,11 @@ export class SnapshotSender<Extra extends object = object> {
     return this.#streams.to(peer) !== undefined;
   }
 
+  /** The number of chunks of the open stream that the member has acknowledged; 0 without a stream. */
+  chunksAckedBy(peer: ReplicaId): number {
+    return (this.#streams.to(peer)?.acked ?? -1) + 1;
+  }
+
   start(to: ReplicaId, term: Term, extra: Extra): void {
     this.#close(to);
     if (this.#backOff.paused(to, this.#options.nowMs())) this.#postponed.set(to, { term, extra });

@@ -146,6 +146,10 @@ export class Transfers<Extra extends object> extends StateTransfers {
     else this.#options.step({ type: 'snapshotSent', peer: to, index: 0 as LogIndex, ok: false });
   }
 
+  chunksAckedBy(peer: ReplicaId): number {
+    return this.sender.chunksAckedBy(peer);
+  }
+
   isSendingTo(peer: ReplicaId): boolean {
     return this.sender.isSendingTo(peer);
   }
