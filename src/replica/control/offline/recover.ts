@@ -37,7 +37,7 @@ import { identityPut } from '../founding/cluster-identity.js';
 import { reconcile } from '../../groups/raft/recover.js';
 import { groupBetween, participantsOf, startOf, SYSTEM_GROUP, type PlacedRecord } from '../metadata/records.js';
 import type { StoppedDirectory, StoppedGroup } from './directory.js';
-import { declarationOf, foundersOf, readDeclarations } from '../founding/declared/declarations.js';
+import { declarationOf, foundersOf, readDeclarations, type Declarations } from '../founding/declared/declarations.js';
 import { metadataIn, recordsIn } from './state.js';
 import { NO_REPAIR, type RepairRecord } from '../../../storage/repair-record.js';
 import { INTENTS_DELETE } from '../members/intents.js';
@@ -71,12 +71,7 @@ export function planRecovery(stopped: StoppedDirectory): readonly GroupPlan[] {
   const { groups = {}, rebuildsAll = false } = stopped.identity.repair ?? {};
   const metadata = rebuildsAll ? null : metadataIn(stopped);
   const declarations = metadata && readDeclarations(metadata);
-  // The rebuild of a retired keyspace stays recorded, and must not prevent the recovery of the keyspaces in use.
-  const isRetired = (group: GroupId): boolean =>
-    declarations !== null &&
-    !isOfRecord(group) &&
-    declarationOf(declarations, parseGroupId(group).keyspace)?.keptBy !== undefined;
-  const incomplete = (Object.keys(groups) as GroupId[]).filter((group) => !isRetired(group));
+  const incomplete = (Object.keys(groups) as GroupId[]).filter((group) => isInUse(stopped.self, group, declarations));
   const [lacking = rebuildsAll ? 'its data' : null] = incomplete.map(groupLabel);
   if (lacking !== null) {
     const detail = `${stopped.self} was rebuilding ${lacking} from other replicas, so its copy is incomplete`;
@@ -94,6 +89,14 @@ export function planRecovery(stopped: StoppedDirectory): readonly GroupPlan[] {
         foundersOf(declarationOf(declarations, group.keyspace), stopped.identity.formation?.removed ?? []);
     return planSemisync(stopped, group, founders ?? null);
   });
+}
+
+/** False for a group that no topology declares any more. Its rebuild stays recorded, and must not prevent a recovery. */
+function isInUse(self: ReplicaId, group: GroupId, declarations: Declarations | null): boolean {
+  if (group === SYSTEM_GROUP || isOfRecord(group) || declarations?.reported.includes(self) !== true) return true;
+  const { keyspace, partition } = parseGroupId(group);
+  const declaration = declarationOf(declarations, keyspace);
+  return declaration?.keptBy === undefined && partition < (declaration?.config?.partitions ?? 0);
 }
 
 /** A placed partition of which the replica holds no copy. */

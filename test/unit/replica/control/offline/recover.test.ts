@@ -68,19 +68,20 @@ t.test('a partition without a checkpoint begins with its own holders, not with a
   t.strictSame([plan?.voters, plan?.others, plan?.formedWith?.voters], [[N1, N2], [N2], [N1, N2]]);
 });
 
-t.test('an unfinished rebuild prevents a recovery, unless its keyspace is retired', async (t) => {
-  const plan = (keptBy?: readonly never[]): readonly GroupId[] => {
+t.test('an unfinished rebuild prevents a recovery, unless no topology declares its group', async (t) => {
+  const plan = (rebuilt: string, keptBy?: readonly never[]): readonly GroupId[] => {
     const builder = new BatchBuilder();
-    const list = [{ name: 'late', config: null, founders: null, listedBy: [], keptBy }];
-    builder.addCommand({ operations: [declarationsPut({ list, reported: [], revision: null })] });
+    const config = { name: 'late', engine: 'raft', partitions: 1, reads: 'linearizable' } as const;
+    const list = [{ name: 'late', config, founders: null, listedBy: [], keptBy }];
+    builder.addCommand({ operations: [declarationsPut({ list, reported: [N1], revision: null })] });
     const entries = [{ index: 1, term: 1, kind: 'commands', payload: builder.take() }];
     const log = { hardState: { term: 1, vote: N1, commit: 1 }, baseIndex: 0, baseTerm: 0, entries };
     const groups = [{ group: SYSTEM_GROUP, engine: 'raft', log, store: null, mark: null }];
-    const identity = { formation: { prepared: [{ id: N1 }] }, repair: { groups: { 'late/0': {} } } };
+    const identity = { formation: { prepared: [{ id: N1 }] }, repair: { groups: { [rebuilt]: {} } } };
     return planRecovery({ self: N1, identity, groups } as unknown as StoppedDirectory).map(({ group }) => group);
   };
-  t.throws(() => plan(), { code: exactly('not_member'), message: /was rebuilding late/ });
-  t.strictSame(plan([N1]), [SYSTEM_GROUP]);
+  t.throws(() => plan('late/0'), { code: exactly('not_member'), message: /was rebuilding late/ });
+  for (const groups of [plan('late/0', [N1]), plan('late/1'), plan('other/0')]) t.strictSame(groups, [SYSTEM_GROUP]);
 });
 
 t.test('the most complete log is the one that raft would vote for', async (t) => {
