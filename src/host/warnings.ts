@@ -75,12 +75,19 @@ export class Warnings {
         name: 'copies_missing',
         detail: `Keyspace ${keyspace} was declared again: restart ${replica.self} to open its copy`,
       })),
+      ...(replica.declared?.depleted ?? []).map((keyspace): Warning => ({
+        name: 'copies_missing',
+        detail:
+          `Keyspace ${keyspace} was declared again, and needs a quorum of the copies from before its deletion. ` +
+          'If it has had no leader since, although all members run, delete it from every topology, and use another name',
+      })),
       ...undeclaredWarnings(replica),
       ...(replica.moveGuard?.refused ?? []).map(([id, address]): Warning => ({
         name: 'address_not_followed',
         detail:
-          `${id} runs at the new address ${address}, but one of its groups has no leader without it, or is missing from a peer's topology. Start the members that are down. ` +
-          `Otherwise, if this is the latest data directory of ${id}, put the address into one running member's topology, and restart that member`,
+          `${id} runs at the new address ${address}, but one of its groups has no leader without it, or was deleted from a topology. Start any member that is down. ` +
+          `Otherwise, only if this is the latest data directory of ${id}, put the address into one running member's topology, and restart that member. ` +
+          `If the latest data directory is lost, rebuild ${id} (docs/repair.md)`,
       })),
       ...repairWarnings(replica.repair.status()),
       ...partitionWarnings(replica),

@@ -282,7 +282,8 @@ function addresses(answered: readonly Answered[]): Finding[] {
   return [...known].flatMap(([replica, byAddress]) => {
     if (byAddress.size < 2) return [];
     const rows = [...byAddress].map(([address, ids]) => `${address} for ${ids.join(', ')}`);
-    const detail = `its peer address is ${rows.join('; ')}: make the topologies the same`;
+    // An edited topology vouches for the data directory at the new address, which may be an outdated copy.
+    const detail = `its peer address is ${rows.join('; ')}: make the topologies the same. If ${replica} has moved, first make sure that it runs on its latest data directory`;
     return [{ replica, finding: 'addresses_differ', detail }];
   });
 }

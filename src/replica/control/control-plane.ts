@@ -193,6 +193,7 @@ export class ControlPlane {
       isUndeclared: (group) => this.declared?.isUndeclared(group) === true,
       mayLackLog: () => this.declared?.mayLackLog !== false,
       droppedGroup: () => this.declared?.droppedGroup,
+      unjoinedGroup: () => this.declared?.unjoinedGroup,
       retiredSince: (revision) => this.declared?.retiredSince(revision),
       send: (message) => this.#loop.send(SYSTEM_GROUP, message),
     });

@@ -273,8 +273,8 @@ class TcpLinks implements TcpTransport {
     if (obstacle === null) return null;
     const { self } = this.options;
     const text =
-      `${peer} is followed to a new address once its groups have other leaders, but ${obstacle}. If this lasts, start the members that are down. If that is impossible, ` +
-      `and this is the latest data directory of ${peer}, put its address into the topology of ${self}, and restart ${self}`;
+      `${peer} is followed to a new address once its groups have other leaders, but ${obstacle}. If this lasts, start any member that is down. Otherwise, only ` +
+      `if this is the latest data directory of ${peer}, put its address into the topology of ${self}, and restart ${self}`;
     return { code: 'wrong_recipient', text };
   }
 

@@ -119,7 +119,11 @@ t.test('replicas are compared', async (t) => {
   t.matchStrict(found, [
     { replica: exactly('cluster'), finding: exactly('versions_differ'), detail: /^n1: 0\.1\.0; n2, n3: 0\.2\.0\./ },
     { replica: exactly('n2'), finding: exactly('clock_differs'), detail: /^its clock is 3\.1 s ahead of the others/ },
-    { replica: exactly('n2'), finding: exactly('addresses_differ'), detail: /n2:7101 for n1, n2; old:7101 for n3/ },
+    {
+      replica: exactly('n2'),
+      finding: exactly('addresses_differ'),
+      detail: /n2:7101 for n1, n2; old:7101 for n3.*latest data directory/,
+    },
     { replica: exactly('cluster'), finding: exactly('even_voters'), detail: /has 2 voters, and stops when 1 are lost/ },
   ]);
 });

@@ -111,13 +111,20 @@ export function withReport(before: Declarations, report: Report): Declarations |
   const folders = isRebuilt ? { ...before.folders, [self]: rebuiltDirectoryId } : before.folders;
   const after = { ...before, list: list.map((each) => relisted(each, report, isRebuilt)), reported, folders };
   if (JSON.stringify(after) === JSON.stringify(before)) return null;
-  const retires = after.list.some(({ keptBy, name }) => keptBy && declarationOf(before, name)?.keptBy === undefined);
+  const retires = onceRetired(after).some(
+    ({ keptBy, name }) => keptBy && declarationOf(before, name)?.keptBy === undefined,
+  );
   return { ...after, retiredAt: retires ? undefined : lastRetirement(before) };
 }
 
-/** The revision from which the record has all retirements so far; undefined if it has none. */
-export function lastRetirement({ list, retiredAt, revision }: Declarations): Revision | undefined {
-  return list.some(({ wasRetired }) => wasRetired) ? (retiredAt ?? revision ?? undefined) : undefined;
+/** The leader-based keyspaces that are retired, or were declared again. An entry without options stems from a leader-based log. */
+export function onceRetired({ list }: Declarations): readonly Declaration[] {
+  return list.filter(({ config, wasRetired }) => wasRetired === true && (config === null || hasLeader(config)));
+}
+
+/** The revision from which the record has all retirements of leader-based keyspaces; undefined if it has none. */
+export function lastRetirement(record: Declarations): Revision | undefined {
+  return onceRetired(record).length > 0 ? (record.retiredAt ?? record.revision ?? undefined) : undefined;
 }
 
 function relisted(before: Declaration, report: Report, isRebuilt: boolean): Declaration {

@@ -25,8 +25,10 @@ import {
   foundersOf,
   hasLeader,
   lastRetirement,
+  onceRetired,
   readDeclarations,
   withReport,
+  type Declaration,
   type Declarations,
 } from './declarations.js';
 
@@ -380,12 +382,41 @@ export class DeclaredGroups {
    * revision may lack entries that its replica has acknowledged.
    */
   retiredSince(revision: number): string | undefined {
-    const { members, system } = this.#options;
     if (revision >= (lastRetirement(this.#applied) ?? 0)) return undefined;
-    return this.#applied.list.find(({ config, name, wasRetired }) => {
-      const isOpen = members.has(groupId(name, 0)) || isSplit(system.reader, name);
-      return wasRetired === true && !isOpen && (config === null || hasLeader(config));
-    })?.name;
+    return this.#onceRetired.find(({ name }) => !this.#options.members.has(groupId(name, 0)))?.name;
+  }
+
+  /** A group of a keyspace that was declared again, whose writes this replica cannot see yet. */
+  get unjoinedGroup(): GroupId | undefined {
+    const { members } = this.#options;
+    return this.#returned.find((group) => !members.has(group) || isBlank(members.get(group)));
+  }
+
+  /** The keyspaces that were declared again and have no leader, after a removal or a rebuild has cost them a copy. */
+  get depleted(): readonly string[] {
+    const { members, system } = this.#options;
+    const { removed } = system.memberships.committed.membership;
+    const groups = this.#returned.filter((group) => {
+      const member = members.get(group);
+      if (member === undefined || isLeaderless(member) || (coreOf(member)?.leader ?? null) !== null) return false;
+      return (
+        this.#options.isRebuilding(group) ||
+        member.memberships.latest.membership.voters.some((id) => removed.includes(id))
+      );
+    });
+    return system.caughtUp ? [...new Set(groups.map((group) => parseGroupId(group).keyspace))] : [];
+  }
+
+  /** Omits split keyspaces, whose groups the record of the split keeps open. */
+  get #onceRetired(): readonly Declaration[] {
+    return onceRetired(this.#applied).filter(({ name }) => !isSplit(this.#options.system.reader, name));
+  }
+
+  /** The leader-based groups of the keyspaces that were declared again. */
+  get #returned(): readonly GroupId[] {
+    return this.#onceRetired.flatMap(({ config, keptBy }) =>
+      config !== null && keptBy === undefined ? groupsOf(config) : [],
+    );
   }
 
   /** Closes the keyspaces that were deleted from all topologies. Their data stays. */

@@ -43,6 +43,8 @@ export interface AddressChangeGuardOptions {
   droppedGroup(): GroupId | undefined;
   /** See DeclaredGroups.retiredSince. */
   retiredSince(declarationsRevision: number): string | undefined;
+  /** See DeclaredGroups.unjoinedGroup. */
+  unjoinedGroup(): GroupId | undefined;
   records(): readonly KeyspaceRecord[];
   /** Sends a message of the system group. */
   send(message: RebuildMessage): void;
@@ -148,12 +150,20 @@ export class AddressChangeGuard {
       const name = member.group === SYSTEM_GROUP ? 'the system group' : groupLabel(member.group);
       objection ??= `${lagging} has caught up with no other leader of ${name}`;
     }
-    const dropped = this.#options.voters().length > 2 ? this.#options.droppedGroup() : undefined;
-    if (dropped !== undefined) objection ??= `${self} stores ${groupLabel(dropped)}, which its topology does not list`;
+    return objection ?? this.#examineClosed(declarationsRevision);
+  }
+
+  /** Describes a group that may depend on the claimant's log, and has no local member to tell. */
+  #examineClosed(declarationsRevision: number | undefined): string | undefined {
+    const { self } = this.#options;
     const retired = declarationsRevision === undefined ? undefined : this.#options.retiredSince(declarationsRevision);
     if (retired !== undefined)
-      objection ??= `its data directory predates the deletion of keyspace ${retired} from all topologies`;
-    return objection;
+      return `its data directory predates the deletion of keyspace ${retired} from all topologies`;
+    if (this.#options.voters().length <= 2) return undefined;
+    const dropped = this.#options.droppedGroup();
+    if (dropped !== undefined) return `${self} stores ${groupLabel(dropped)}, which its topology does not list`;
+    const unjoined = this.#options.unjoinedGroup();
+    return unjoined && `${self} has yet to join ${groupLabel(unjoined)}, which was declared again`;
   }
 
   /**

@@ -17,6 +17,7 @@ async function withLate(t: Test, late: object) {
     keyspaces: { default: {}, ...keyspaces },
     replicas: [1, 2, portOfThird].map((port, index) => ({ id: `n${index + 1}`, peer: `127.0.0.1:${port}` })),
     repair: { auto: true },
+    timing: { tickMs: 100 },
   });
   const cluster = await VirtualCluster.start(t, { hasDisks: true, topology: fileOf({ late }) });
   const restart = async (id: string, keyspaces: object, portOfThird?: number): Promise<void> => {
@@ -106,12 +107,38 @@ t.test('a copy from between two retirements is not followed, but an empty direct
   t.equal(isFollowed(), true);
 });
 
-t.test('a retired leaderless keyspace, which has no elections, is no obstacle', async (t) => {
-  const { cluster, isFollowed, restart, retire } = await withLate(t, { engine: 'lww' });
-  const outdated = cluster.diskOf('n3').clone();
+t.test('nobody is followed while a keyspace that was declared again is still closed at a peer', async (t) => {
+  const { cluster, isFollowed, refusal, restart } = await withLate(t, RAFT);
+  for (const id of ['n1', 'n2', 'n3']) await restart(id, {});
+  await restart('n3', { late: RAFT });
+  await restart('n3', { late: RAFT }, MOVED);
+  t.matchStrict(refusal(), /n2 has yet to join late\/0, which was declared again/);
+  for (const id of ['n1', 'n2']) await restart(id, {});
+  await cluster.until('the move', isFollowed);
+});
+
+t.test('a keyspace that has lost its quorum while it was retired is reported, and can be deleted again', async (t) => {
+  const { cluster, restart, retire } = await withLate(t, RAFT);
   await retire();
+  for (const id of ['n2', 'n3']) {
+    await cluster.wipe(id);
+    await restart(id, {});
+  }
+  for (const id of ['n1', 'n2', 'n3']) await restart(id, { late: RAFT });
+  t.strictSame(cluster.node('n2').replica.declared?.depleted, ['late']);
+  await retire();
+  t.strictSame(
+    cluster.running.flatMap(({ router }) => router.readiness().filter(({ ok }) => !ok)),
+    [],
+  );
+});
+
+t.test('a missed retirement of a leaderless keyspace, which has no elections, is no obstacle', async (t) => {
+  const { cluster, isFollowed, restart } = await withLate(t, RAFT);
+  for (const id of ['n2', 'n3']) await restart(id, {});
+  await restart('n1', { gossiped: { engine: 'lww' } });
   await cluster.stop('n3');
-  cluster.disks.set('n3', outdated);
+  await restart('n1', {});
   await restart('n3', {}, MOVED);
   t.equal(isFollowed(), true);
 });

@@ -19,6 +19,7 @@ function guardAt(cluster: VirtualCluster, id: string, monotonicMs = (): number =
     mayLackLog: () => false,
     droppedGroup: () => undefined,
     retiredSince: () => undefined,
+    unjoinedGroup: () => undefined,
     send() {},
   };
   const parts = { members, self, transport, clock: { monotonicMs } };
