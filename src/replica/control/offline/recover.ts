@@ -35,9 +35,17 @@ import { isOfRecord } from '../../groups/groups.js';
 import { recoverLog } from '../../groups/ordered/recover.js';
 import { identityPut } from '../founding/cluster-identity.js';
 import { reconcile } from '../../groups/raft/recover.js';
-import { groupBetween, participantsOf, startOf, SYSTEM_GROUP, type PlacedRecord } from '../metadata/records.js';
+import {
+  groupBetween,
+  participantsOf,
+  recordOf,
+  startOf,
+  SYSTEM_GROUP,
+  type PlacedRecord,
+} from '../metadata/records.js';
 import type { StoppedDirectory, StoppedGroup } from './directory.js';
-import { declarationOf, foundersOf, readDeclarations, type Declarations } from '../founding/declared/declarations.js';
+import { declarationOf, foundersOf, readDeclarations } from '../founding/declared/declarations.js';
+import type { KvReader } from '../../../kv/types.js';
 import { metadataIn, recordsIn } from './state.js';
 import { NO_REPAIR, type RepairRecord } from '../../../storage/repair-record.js';
 import { INTENTS_DELETE } from '../members/intents.js';
@@ -71,7 +79,7 @@ export function planRecovery(stopped: StoppedDirectory): readonly GroupPlan[] {
   const { groups = {}, rebuildsAll = false } = stopped.identity.repair ?? {};
   const metadata = rebuildsAll ? null : metadataIn(stopped);
   const declarations = metadata && readDeclarations(metadata);
-  const incomplete = (Object.keys(groups) as GroupId[]).filter((group) => isInUse(stopped.self, group, declarations));
+  const incomplete = (Object.keys(groups) as GroupId[]).filter((group) => isInUse(stopped.self, group, metadata));
   const [lacking = rebuildsAll ? 'its data' : null] = incomplete.map(groupLabel);
   if (lacking !== null) {
     const detail = `${stopped.self} was rebuilding ${lacking} from other replicas, so its copy is incomplete`;
@@ -92,9 +100,12 @@ export function planRecovery(stopped: StoppedDirectory): readonly GroupPlan[] {
 }
 
 /** False for a group that no topology declares any more. Its rebuild stays recorded, and must not prevent a recovery. */
-function isInUse(self: ReplicaId, group: GroupId, declarations: Declarations | null): boolean {
-  if (group === SYSTEM_GROUP || isOfRecord(group) || declarations?.reported.includes(self) !== true) return true;
+function isInUse(self: ReplicaId, group: GroupId, metadata: KvReader | null): boolean {
+  if (metadata === null || group === SYSTEM_GROUP || isOfRecord(group)) return true;
   const { keyspace, partition } = parseGroupId(group);
+  const declarations = readDeclarations(metadata);
+  // The record of a cancelled split keeps the groups of a retired keyspace open.
+  if (!declarations.reported.includes(self) || recordOf(metadata, keyspace)?.isOfTopology === true) return true;
   const declaration = declarationOf(declarations, keyspace);
   return declaration?.keptBy === undefined && partition < (declaration?.config?.partitions ?? 0);
 }

@@ -1,3 +1,4 @@
+import { Buffer } from 'node:buffer';
 import t, { type Test } from 'tap';
 import { logIndex, replicaId, term, type GroupId } from '../../../../../src/base/brand.js';
 import { describeLoss, mostComplete } from '../../../../../src/cli/commands/recover.js';
@@ -69,11 +70,13 @@ t.test('a partition without a checkpoint begins with its own holders, not with a
 });
 
 t.test('an unfinished rebuild prevents a recovery, unless no topology declares its group', async (t) => {
-  const plan = (rebuilt: string, keptBy?: readonly never[]): readonly GroupId[] => {
+  const plan = (rebuilt: string, keptBy?: readonly never[], hasSplitRecord = false): readonly GroupId[] => {
     const builder = new BatchBuilder();
     const config = { name: 'late', engine: 'raft', partitions: 1, reads: 'linearizable' } as const;
     const list = [{ name: 'late', config, founders: null, listedBy: [], keptBy }];
     builder.addCommand({ operations: [declarationsPut({ list, reported: [N1], revision: null })] });
+    const value = Buffer.from(JSON.stringify({ config, isOfTopology: true }));
+    if (hasSplitRecord) builder.addCommand({ operations: [{ op: 'put', key: 'keyspace/late', value }] });
     const entries = [{ index: 1, term: 1, kind: 'commands', payload: builder.take() }];
     const log = { hardState: { term: 1, vote: N1, commit: 1 }, baseIndex: 0, baseTerm: 0, entries };
     const groups = [{ group: SYSTEM_GROUP, engine: 'raft', log, store: null, mark: null }];
@@ -81,6 +84,7 @@ t.test('an unfinished rebuild prevents a recovery, unless no topology declares i
     return planRecovery({ self: N1, identity, groups } as unknown as StoppedDirectory).map(({ group }) => group);
   };
   t.throws(() => plan('late/0'), { code: exactly('not_member'), message: /was rebuilding late/ });
+  t.throws(() => plan('late/0', [N1], true), { code: exactly('not_member') }, 'a cancelled split keeps the group open');
   for (const groups of [plan('late/0', [N1]), plan('late/1'), plan('other/0')]) t.strictSame(groups, [SYSTEM_GROUP]);
 });
 
