@@ -163,14 +163,19 @@ export class WarningJudge {
   #followers({ followers, nowMs }: Vitals): Warning[] {
     const positions = new Map<string, Since>();
     const stuck = new Map<string, { readonly follower: FollowerPosition; readonly lastsMs: number; groups: number }>();
+    // A snapshot that starts over advances only beyond its earlier attempts. The peer's other groups may be waiting for its bandwidth.
+    const advancing = followers.filter(
+      ({ chunks = 0, group, peer }) => chunks > (this.#positions.get(`${group} ${peer}`)?.chunks ?? 0),
+    );
+    const receiving = new Set(advancing.map(({ peer }) => peer));
     for (const follower of followers.filter(
       ({ has, last, peer }) => has < last && !this.#disconnectedSince.has(peer),
     )) {
       const { chunks = 0, group, has, peer } = follower;
       const name = `${group} ${peer}`;
       const before = this.#positions.get(name);
-      // A snapshot that starts over makes progress only beyond its earlier attempts.
-      const since = before?.has === has && chunks <= before.chunks ? before : { has, chunks, sinceMs: nowMs };
+      const kept = before?.has === has ? before : { has, chunks, sinceMs: nowMs };
+      const since = receiving.has(peer) ? { has, chunks: Math.max(chunks, kept.chunks), sinceMs: nowMs } : kept;
       positions.set(name, since);
       const lastsMs = nowMs - since.sinceMs;
       const known = stuck.get(peer);

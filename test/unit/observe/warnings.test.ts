@@ -85,7 +85,8 @@ t.test('a follower that does not go on is stuck; one that is only behind is not'
 t.test('a follower is not stuck during a long snapshot, unless that snapshot keeps starting over', async (t) => {
   const judge = new WarningJudge();
   const counts = [1, 50, 100, 150, 10, 120].map((chunks, at) => {
-    const followers = [{ group: 'default/0', peer: 'n2', has: 0, last: 100, chunks }];
+    const waiting = { group: 'default/0', peer: 'n2', has: 0, last: 100, chunks: 0 };
+    const followers = [waiting, { ...waiting, group: 'default/1', chunks }];
     return judge.judge({ ...HEALTHY, nowMs: 20_000 * at, followers }).length;
   });
   t.strictSame(counts, [0, 0, 0, 0, 0, 1]);
