@@ -412,11 +412,16 @@ export class DeclaredGroups {
     return onceRetired(this.#applied).filter(({ name }) => !isSplit(this.#options.system.reader, name));
   }
 
-  /** The leader-based groups of the keyspaces that were declared again. */
+  /** The leader-based groups of the keyspaces that were declared again, unless an operator has left this replica out. */
   get #returned(): readonly GroupId[] {
-    return this.#onceRetired.flatMap(({ config, keptBy }) =>
-      config !== null && keptBy === undefined ? groupsOf(config) : [],
-    );
+    const { members, self } = this.#options;
+    const isLeftOut = (member: AnyMember | undefined): boolean =>
+      member?.engine === 'raft' &&
+      this.#exempt.includes(self) &&
+      !member.memberships.latest.membership.voters.includes(self);
+    return this.#onceRetired
+      .flatMap(({ config, keptBy }) => (config !== null && keptBy === undefined ? groupsOf(config) : []))
+      .filter((group) => !isLeftOut(members.get(group)));
   }
 
   /** Closes the keyspaces that were deleted from all topologies. Their data stays. */

@@ -2,9 +2,10 @@ import t, { type Test } from 'tap';
 import { assertDefined } from '../../../../../../src/base/assert.js';
 import { groupId } from '../../../../../../src/base/brand.js';
 import { KvorumError } from '../../../../../../src/base/errors/error.js';
+import { changeMembers } from '../../../../../../src/replica/routing/keyspace-members.js';
 import { submit } from '../../../../../fixtures/replica/scripts.js';
 import { VirtualCluster } from '../../../../../fixtures/virtual-cluster.js';
-import { put } from '../../members/support.js';
+import { add, found, put } from '../../members/support.js';
 
 const GROUP = groupId('late', 0);
 const MOVED = 9;
@@ -115,6 +116,21 @@ t.test('nobody is followed while a keyspace that was declared again is still clo
   t.matchStrict(refusal(), /n2 has yet to join late\/0, which was declared again/);
   for (const id of ['n1', 'n2']) await restart(id, {});
   await cluster.until('the move', isFollowed);
+});
+
+t.test('a replica that was added to another keyspace only does not wait to join the returned one', async (t) => {
+  const cluster = await found(t, { late: RAFT }, {}, true);
+  await cluster.sleep(2000);
+  for (const keyspaces of [{ default: {} }, { default: {}, late: RAFT }]) {
+    for (const id of ['n1', 'n2', 'n3']) await cluster.restart(id, { topology: { keyspaces } });
+    await cluster.sleep(4000);
+  }
+  await cluster.start('n4');
+  const { router } = cluster.node('n1');
+  await changeMembers(router, add('n4'), 20_000, router.keyspace('default'));
+  await cluster.sleep(2000);
+  const { declared, members } = cluster.node('n4').replica;
+  t.strictSame([members.has(GROUP), declared?.unjoinedGroup], [true, undefined]);
 });
 
 t.test('a keyspace that has lost its quorum while it was retired is reported, and can be deleted again', async (t) => {
