@@ -1,4 +1,4 @@
-import type { GroupId } from '../../../../base/brand.js';
+import type { GroupId, ReplicaId } from '../../../../base/brand.js';
 import type { EngineMessage } from '../../../../engines/messages.js';
 import { Violation, type Observer, type SimProcess } from '../../world/types.js';
 
@@ -7,14 +7,15 @@ import { Violation, type Observer, type SimProcess } from '../../world/types.js'
  * writes rests. The sender is checked, because the simulated network reorders Raft messages and TCP does not.
  */
 export class ForwardChecks implements Observer {
-  /** The last id of each engine. A new engine begins at a random id. */
-  readonly #lastIds = new WeakMap<object, number>();
+  /** The last id that each engine has sent to each leader, since only a link has an order. A new engine begins at a random id. */
+  readonly #lastIds = new WeakMap<object, Map<ReplicaId, number>>();
 
   onMessage({ id, member }: SimProcess, _group: GroupId, message: EngineMessage): void {
     if (message.type !== 'forwardProposal' || member === null) return;
-    const lastId = this.#lastIds.get(member.raft) ?? 0;
+    const lastIds = this.#lastIds.get(member.raft) ?? new Map<ReplicaId, number>();
+    const lastId = lastIds.get(message.to) ?? 0;
     if (message.id <= lastId)
       throw new Violation('forward-order', `${id} forwards proposal ${message.id} after proposal ${lastId}`);
-    this.#lastIds.set(member.raft, message.id);
+    this.#lastIds.set(member.raft, lastIds.set(message.to, message.id));
   }
 }
