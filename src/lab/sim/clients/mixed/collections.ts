@@ -1,7 +1,8 @@
 import { Buffer } from 'node:buffer';
 import { isKvorumError } from '../../../../base/errors/error.js';
+import { isError } from '../../../../commands/replies.js';
 import { STREAM_REFERENCES_LEVEL } from '../../../../kv/feature-level.js';
-import type { CollectionType, Condition } from '../../../../kv/types.js';
+import type { CollectionType, CommandResult, Condition } from '../../../../kv/types.js';
 import type { HistoryId } from '../../checks/mixed/ledger.js';
 import { chance, pick, weighted } from '../../plan/random.js';
 import { Violation, type SimProcess } from '../../world/types.js';
@@ -200,9 +201,12 @@ export class CollectionsClient implements MixedClient {
     ];
     const command = { ...commandOf(chance(prng, 0.4) ? [script] : all), guards: [{ key: stepKey, condition }] };
     try {
-      // Only the step key is certain to change if the collection may be absent, as it is in a recreated keyspace.
-      const changes = (_result: unknown, history: HistoryId): Words =>
-        calls[0]?.[0] === 'del' || history !== (this.#history ?? history) ? [stepKey] : keys;
+      const changes = ({ replies = [] }: CommandResult, history: HistoryId): Words => {
+        // Only the step key is certain to change if the collection may be absent, as it is in a recreated keyspace.
+        if (history === (this.#history ?? history)) return calls[0]?.[0] === 'del' ? [stepKey] : keys;
+        // A script that fails on the absent collection does not reach its last call, which sets the step key.
+        return isError(replies.at(-1)) ? [] : [stepKey];
+      };
       const { history, result } = await connection.write(command, { changes });
       if (!this.#isCurrent(history)) return;
       if (result.held === false) throw new Violation('acknowledged-present', `${stepKey} is no longer ${known}`);
