@@ -128,6 +128,16 @@ export interface RebuildRequest {
   readonly declarationsRevision?: number;
 }
 
+/** The durable log of a `semisync` member without a leader (replica/control/repair/joint-floor.ts). */
+export interface SurvivingLog {
+  readonly index: LogIndex;
+  readonly term: Term;
+  /** The highest ballot that the member has promised. */
+  readonly ballot: Term;
+  /** The members that together have every acknowledged write, by this log; empty if only a leader can state the floor. */
+  readonly witnesses: readonly ReplicaId[];
+}
+
 export interface RebuildResponse {
   readonly type: 'rebuildResponse';
   readonly from: ReplicaId;
@@ -150,6 +160,7 @@ export interface RebuildResponse {
   readonly bytes?: number;
   /** For a request with `about`: why that replica's old directory must not be retired. */
   readonly loneWrites?: string;
+  readonly survivingLog?: SurvivingLog;
   /** Leaderless groups: the sender's version vector. */
   readonly vector: readonly Dot[];
 }

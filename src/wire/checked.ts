@@ -57,6 +57,7 @@ const BYTES_MAX: Readonly<Record<string, number>> = {
   agreed: REPLICA_ID_BYTES_MAX,
   majority: REPLICA_ID_BYTES_MAX,
   differing: REPLICA_ID_BYTES_MAX,
+  witnesses: REPLICA_ID_BYTES_MAX,
   key: LIMITS.keyBytesCeiling,
   keys: LIMITS.keyBytesCeiling,
 };

@@ -45,6 +45,13 @@ export const SAFEGUARD_MUTANTS: readonly Mutant[] = [
     edits: [edit('replica/control/repair/rebuilds', ' && !mayReturn(group)', '')],
   },
   {
+    name: 'changing-pair-gets-no-floor',
+    title: 'a semisync pair that loses a disk during an addition is never rebuilt',
+    rule: 'M10',
+    test: 'test/unit/replica/control/repair/joint-floor.test.ts',
+    edits: [edit('replica/control/repair/rebuilds', 'isInEveryQuorum || joint', 'isInEveryQuorum')],
+  },
+  {
     name: 'handover-with-pending-writes',
     title: 'the source of a leaderless move leaves while it has pending writes',
     rule: 'none',

@@ -8,6 +8,7 @@ import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
 import type { Leadership } from '../leaders/leadership.js';
 import { coreOf } from '../placement/move-driver.js';
+import { survivingLogOf } from './joint-floor.js';
 import { incumbentOf } from './only-copies.js';
 
 type StatedFloor = Pick<RebuildResponse, 'ballot' | 'index' | 'isInEveryQuorum' | 'term'>;
@@ -70,7 +71,16 @@ export class Donor {
       this.#options.leadership.wish(member, 'damage', this.#options.self);
     if (id === 0 || member.memberships.committed.membership.voters.length === 0) return;
     const founders = membershipCodec.encode(member.founders);
-    this.#options.send(member.group, { ...head, ...this.#floorFor(member, request), founders, vector: [] });
+    const floor = this.#floorFor(member, request);
+    const mayWitness = request.needsFloor && isSound && !floor.isInEveryQuorum && member.engine === 'semisync';
+    const survivingLog = mayWitness ? survivingLogOf(member, from) : undefined;
+    this.#options.send(member.group, {
+      ...head,
+      ...floor,
+      founders,
+      vector: [],
+      ...(survivingLog && { survivingLog }),
+    });
   }
 
   /** Answers a peer that would delete its damaged files for room. A copy that is not scrubbed is not vouched for. */

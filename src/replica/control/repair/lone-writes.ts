@@ -13,6 +13,7 @@ import { coreOf } from '../placement/move-driver.js';
 import { SYSTEM_GROUP } from '../metadata/records.js';
 import { NO_FLOOR } from './donor.js';
 import type { IncarnationLinks } from './incarnation-links.js';
+import { canWitness } from './joint-floor.js';
 import { damagedHolderObstacle, hasLoneWrites, loneWritesObstacle } from './only-copies.js';
 import { requestId } from './rebuilds.js';
 
@@ -73,8 +74,11 @@ export class LoneWrites {
         return damagedHolderObstacle(id, this.#options.nameOf(member), self);
       if (member.engine !== 'semisync') continue;
       const down = voters.filter((voter) => voter !== id && voter !== self && !links.isUp(voter));
-      const runs = (voter: ReplicaId): boolean =>
-        voter === self ? member.core?.isIntact === true : !down.includes(voter);
+      // A joiner is intact only once its addition commits, which in a group of two needs `id` to be rebuilt first.
+      const counts =
+        member.core?.isIntact === true ||
+        (down.length === 0 && canWitness(member) && !this.#options.isDamaged(member.group));
+      const runs = (voter: ReplicaId): boolean => (voter === self ? counts : !down.includes(voter));
       if (hasLoneWrites(member, id, runs)) return loneWritesObstacle(id, this.#options.nameOf(member), down);
     }
     return undefined;

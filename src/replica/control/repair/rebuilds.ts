@@ -5,7 +5,7 @@ import type { Logger } from '../../../base/logger.js';
 import type { Prng } from '../../../base/prng.js';
 import type { KeyspaceConfig } from '../../../config/topology.js';
 import { isBefore } from '../../../engines/log/log.js';
-import type { RebuildRequest, RebuildResponse } from '../../../engines/messages.js';
+import type { RebuildRequest, RebuildResponse, SurvivingLog } from '../../../engines/messages.js';
 import { UNKNOWN_MEMBERSHIP } from '../../../engines/raft/membership.js';
 import type { GroupRebuild, RejoinFloor } from '../../../storage/repair-record.js';
 import type { Storage } from '../../../storage/storage.js';
@@ -18,6 +18,7 @@ import type { SemisyncMember } from '../../groups/semisync/member.js';
 import { isSplit, preparedGroups, SYSTEM_GROUP } from '../metadata/records.js';
 import type { SystemGroup } from '../metadata/system-group.js';
 import { coreOf } from '../placement/move-driver.js';
+import { jointFloor } from './joint-floor.js';
 
 /** How long one peer is asked to take over. A second one would depose it, but the first may be unable to. */
 export const SUCCESSOR_MS = 3000;
@@ -55,6 +56,8 @@ interface Attempt {
   successorUntilMs: number;
   /** Leaderless groups: the first version vector that each peer has reported. */
   readonly vectors: Map<ReplicaId, readonly Dot[]>;
+  /** Semisync groups without a leader: the log that each peer has reported. */
+  readonly logs: Map<ReplicaId, SurvivingLog>;
   /** The applied index that the checkpoint must reach; null until the member has caught up. */
   wholeAt: LogIndex | null;
   isCheckpointing: boolean;
@@ -187,6 +190,7 @@ export class Rebuilds {
       successor: null,
       successorUntilMs: 0,
       vectors: new Map(),
+      logs: new Map(),
       wholeAt: null,
       isCheckpointing: false,
     };
@@ -201,7 +205,7 @@ export class Rebuilds {
   }
 
   onResponse(member: AnyMember, response: RebuildResponse): void {
-    const { ballot, from, id, index, isInEveryQuorum, isSound, term, vector } = response;
+    const { ballot, from, id, index, isInEveryQuorum, isSound, survivingLog, term, vector } = response;
     const attempt = this.#attempts.get(member);
     if (attempt?.id !== id) return;
     const nowMs = this.#options.clock.monotonicMs();
@@ -215,8 +219,9 @@ export class Rebuilds {
     }
     const founders = membershipCodec.decode(response.founders);
     const floor = { index, term, ballot };
+    const joint = survivingLog && jointFloor(attempt.logs.set(from, survivingLog));
     // Without this member's vote, a group of two would elect no leader to catch up from.
-    if (isInEveryQuorum) attempt.stated = { founders, floor, keepsVote: true };
+    if (isInEveryQuorum || joint) attempt.stated = { founders, floor: joint ?? floor, keepsVote: true };
     else attempt.stated = index > 0 ? { founders, floor } : { ...attempt.stated, founders };
   }
 

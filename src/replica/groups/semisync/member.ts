@@ -191,6 +191,10 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
     return this.#memberships.formed.latest.membership;
   }
 
+  get allowsAsync(): boolean {
+    return this.#options.semisync.allowAsync;
+  }
+
   /** The engine; null until the bootstrap is complete. */
   get core(): Semisync | null {
     return this.#core;

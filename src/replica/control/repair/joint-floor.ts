@@ -1,0 +1,35 @@
+/**
+ * The rejoin floor of a `semisync` group that loses a disk while it changes between two and three members. Such a group can elect
+ * no leader, and no survivor is in every quorum, but the survivors together have every acknowledged write (DESIGN.md, "Groups of two").
+ */
+import type { ReplicaId, Term } from '../../../base/brand.js';
+import { isBefore } from '../../../engines/log/log.js';
+import type { SurvivingLog } from '../../../engines/messages.js';
+import { idsBefore, idsOf, idsOfBoth } from '../../../engines/semisync/members.js';
+import type { RejoinFloor } from '../../../storage/repair-record.js';
+import type { SemisyncMember } from '../../groups/semisync/member.js';
+
+/** Whether the member has every entry that it has acknowledged, and no leader can have acknowledged a write alone. */
+export function canWitness({ allowsAsync, core }: SemisyncMember): boolean {
+  if (core === null || allowsAsync || core.logLost || core.status().diverged) return false;
+  return [core.commitIndex, core.lastIndex].every((at) => core.quorumAt(at).writeQuorum > 0);
+}
+
+/** The member's contribution to the floor of `lost`; undefined if it has none now. */
+export function survivingLogOf(member: SemisyncMember, lost: ReplicaId): SurvivingLog | undefined {
+  const { core, logEnd } = member;
+  if (core?.leader !== null || core.persistedIndex < core.lastIndex || !canWitness(member)) return undefined;
+  const { members } = core.members().latest;
+  const sides = members === null ? [] : [idsBefore(members), idsOf(members)];
+  const needsLost = sides.some((ids) => ids.length === 2 && ids.includes(lost)) && sides.every((ids) => ids.length > 1);
+  return { ...logEnd, witnesses: members !== null && needsLost ? idsOfBoth(members).filter((id) => id !== lost) : [] };
+}
+
+/** The floor, once all witnesses that the most complete log names have answered. */
+export function jointFloor(logs: ReadonlyMap<ReplicaId, SurvivingLog>): RejoinFloor | undefined {
+  const all = [...logs.values()];
+  const best = all.find((log) => !all.some((other) => isBefore(log, other)));
+  if (best === undefined || best.witnesses.length === 0 || !best.witnesses.every((id) => logs.has(id)))
+    return undefined;
+  return { index: best.index, term: best.term, ballot: Math.max(...all.map(({ ballot }) => ballot)) as Term };
+}
