@@ -136,6 +136,10 @@ export interface SurvivingLog {
   readonly ballot: Term;
   /** The members that together have every acknowledged write, by this log; empty if only a leader can state the floor. */
   readonly witnesses: readonly ReplicaId[];
+  /** The number of slots in the log's latest membership. */
+  readonly slots: number;
+  /** The lowest slot that the member can have if it is joining; otherwise 0. */
+  readonly slotMin: number;
 }
 
 export interface RebuildResponse {

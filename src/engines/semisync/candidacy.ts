@@ -8,7 +8,7 @@ import type { ReplicaId } from '../../base/brand.js';
 import { diskStalled, effectiveElectionTimeout } from '../log/election-timeout.js';
 import { nextBallot } from './ballot.js';
 import { followerCount, mayBecomeLeader, membersOf } from './active-members.js';
-import { idsOf, isMember, slotOf, type Members } from './members.js';
+import { idsOf, idsOfBoth, isMember, slotOf, type Members } from './members.js';
 import { declareRebuilt, endOf, isGreater, isWellFormed, lastPosition, mergeEntries } from './merge.js';
 import type { FetchResponse, PromiseResponse, Tail } from './messages.js';
 import type { PromotionOutcome } from './events.js';
@@ -89,13 +89,16 @@ export function startCandidacy(state: SemisyncState, request: Candidacy['request
   tally(state);
 }
 
-/** All replicas whose promise may count, according to the local log and the answers so far. */
+/**
+ * All replicas whose promise may count, according to the local log and the answers so far. A member that is being removed is
+ * asked too, because only its log may reach a rebuilt member's floor.
+ */
 function electorate(state: SemisyncState): ReadonlySet<ReplicaId> {
   const ids = new Set<ReplicaId>();
   const formed = assertDefined(state.quorums.formed, 'a candidate knows the membership');
   for (const { members, quorums } of [tailOf(state), ...logsOf(open(state).answers)]) {
     const changes = quorums.flatMap((placed) => placed.members ?? []);
-    for (const id of [members ?? formed, ...changes].flatMap(idsOf)) ids.add(id);
+    for (const id of [members ?? formed, ...changes].flatMap(idsOfBoth)) ids.add(id);
   }
   return ids;
 }

@@ -125,6 +125,10 @@ class SemisyncCore implements Semisync {
     return isConfirmedWithout(this.#state, peer, round);
   }
 
+  get slotMin(): number | null {
+    return this.#state.slotMin;
+  }
+
   get isIntact(): boolean {
     return isIntact(this.#state);
   }

@@ -81,6 +81,8 @@ export interface Semisync extends Engine<SemisyncEvent, SemisyncEffects, Semisyn
   isConfirmedWithout(peer: ReplicaId, round: number): boolean;
   /** True if this member knows its slot, and its log holds every entry that it has acknowledged. */
   readonly isIntact: boolean;
+  /** The lowest slot that a joiner can have; null once its addition is committed. */
+  readonly slotMin: number | null;
   /** True if no write can have been acknowledged, and no epoch begun, without this member. */
   readonly isInEveryQuorum: boolean;
   /** The staleness bound: all that was committed this many ticks ago is applied here. Infinity if unknown. */

@@ -119,7 +119,11 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
     by: ['liveness'],
     plan: repairing([['lose-disk', { target: 'leader', loss: 'nothing', restartMs: 2 }]], PAIR),
     edits: [
-      { file: `${REPAIR}/rebuilds.js`, find: '{ founders, floor, keepsVote: true }', replace: '{ founders, floor }' },
+      {
+        file: `${REPAIR}/rebuilds.js`,
+        find: '{ founders, floor: joint ?? floor, keepsVote: true }',
+        replace: '{ founders, floor: joint ?? floor }',
+      },
     ],
   },
   {

@@ -22,14 +22,16 @@ export function survivingLogOf(member: SemisyncMember, lost: ReplicaId): Survivi
   const { members } = core.members().latest;
   const sides = members === null ? [] : [idsBefore(members), idsOf(members)];
   const needsLost = sides.some((ids) => ids.length === 2 && ids.includes(lost)) && sides.every((ids) => ids.length > 1);
-  return { ...logEnd, witnesses: members !== null && needsLost ? idsOfBoth(members).filter((id) => id !== lost) : [] };
+  const witnesses = members !== null && needsLost ? idsOfBoth(members).filter((id) => id !== lost) : [];
+  return { ...logEnd, witnesses, slots: members?.slots.length ?? 0, slotMin: core.slotMin ?? 0 };
 }
 
 /** The floor, once all witnesses that the most complete log names have answered. */
 export function jointFloor(logs: ReadonlyMap<ReplicaId, SurvivingLog>): RejoinFloor | undefined {
   const all = [...logs.values()];
   const best = all.find((log) => !all.some((other) => isBefore(log, other)));
-  if (best === undefined || best.witnesses.length === 0 || !best.witnesses.every((id) => logs.has(id)))
-    return undefined;
+  if (best === undefined || best.witnesses.length === 0) return undefined;
+  // A witness that is rejoining in a later slot has deleted the log of its earlier one.
+  if (best.witnesses.some((id) => (logs.get(id)?.slotMin ?? Infinity) >= best.slots)) return undefined;
   return { index: best.index, term: best.term, ballot: Math.max(...all.map(({ ballot }) => ballot)) as Term };
 }

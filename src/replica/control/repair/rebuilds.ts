@@ -201,7 +201,11 @@ export class Rebuilds {
 
   /** Discards what a peer has reported, since it has lost that data. */
   forget(peer: ReplicaId): void {
-    for (const member of this.pending) this.#attempts.get(member)?.vectors.delete(peer);
+    for (const member of this.pending) {
+      const attempt = this.#attempts.get(member);
+      attempt?.vectors.delete(peer);
+      attempt?.logs.delete(peer);
+    }
   }
 
   onResponse(member: AnyMember, response: RebuildResponse): void {
@@ -209,7 +213,8 @@ export class Rebuilds {
     const attempt = this.#attempts.get(member);
     if (attempt?.id !== id) return;
     const nowMs = this.#options.clock.monotonicMs();
-    if (isSound && nowMs >= attempt.successorUntilMs) {
+    // The last successor may be a joiner, which cannot lead, so the other peers come first.
+    if (isSound && nowMs >= attempt.successorUntilMs + (from === attempt.successor ? SUCCESSOR_MS : 0)) {
       attempt.successor = from;
       attempt.successorUntilMs = nowMs + SUCCESSOR_MS;
     }

@@ -1,4 +1,5 @@
 import t from 'tap';
+import { replicaId } from '../../../../src/base/brand.js';
 import { Network } from './network.js';
 import type { NetworkOptions } from './options.js';
 
@@ -51,4 +52,20 @@ t.test('rule M10: a member states a floor without a quorum only if no write was 
   const damaged = group('ab');
   damaged.setAside('b');
   t.equal(stating(damaged), 'a');
+});
+
+t.test('rule M10: the log of a member that is being removed can back a floor', async (t) => {
+  const network = group('abc');
+  // The second entry of the removal reaches only the leaving member c.
+  const second = network.engine('a').lastIndex + 2;
+  network.lost = (message) =>
+    message.type === 'appendRequest' && message.to === 'b' && message.entries.some(({ index }) => index >= second);
+  network.changeMembers('a', { op: 'remove', replica: replicaId('c') });
+  network.run(5);
+  t.strictSame([network.engine('b').commitIndex, network.engine('c').lastIndex], [second - 1, second]);
+  network.setAside('a');
+  network.heal();
+  network.promote('b');
+  network.run(40);
+  t.matchStrict(network.member('b').promotions, [{ refused: null, lossPossible: false }]);
 });
