@@ -4,7 +4,7 @@ import { partitionOf } from '../../../src/base/hash-slot.js';
 import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
-import { CALM } from '../../fixtures/calm.js';
+import { CALM, untilReady } from '../../fixtures/calm.js';
 import { RawClient } from '../../fixtures/resp-wire.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
@@ -42,10 +42,13 @@ t.test('every replica gives the same replies, from the first command of a new cl
   }));
   const keyspaces = { default: { engine: 'raft', partitions: PARTITIONS, replicationFactor: 1 } };
   const text = JSON.stringify({ cluster: 'remote', dataDir: testDirectory(t), replicas, keyspaces, timing: CALM });
-  await using _cluster = await createCluster({ topology: loadTopology({ text }).topology });
+  await using cluster = await createCluster({ topology: loadTopology({ text }).topology });
   const clients = await Promise.all(ports.slice(2).map((port) => RawClient.open(port)));
   t.teardown(() => clients.forEach((client) => client.close()));
-  t.equal(await clients[0]?.ask('SADD', '{a}large', '7', ...MEMBERS), ':101\r\n');
+  const first = clients[0]?.ask('SADD', '{a}large', '7', ...MEMBERS);
+  // Two election timeouts in a row, of the system group and of the partition, can outlast a request's wait for a leader.
+  await untilReady(cluster.nodes);
+  t.equal(await first, ':101\r\n');
   t.equal(await clients[1]?.ask('SADD', '{a}small', '7', '8'), ':2\r\n');
   for (const [at, client] of clients.entries()) {
     for (const [line, reply] of EXPECTED)
