@@ -16,11 +16,12 @@ t.test('a follower may skip a proposal, but neither reorders nor repeats one', (
   t.end();
 });
 
-t.test('the proposals for two leaders leave in any order', (t) => {
+t.test('the proposals for two leaders leave in any order, but none goes to both', (t) => {
   const stage = new Stage();
   stage.durable('n2', hardState(1, null));
   stage.message('n2', 1, 'forwardProposal', { to: 'n3', id: 9, kind: 'commands', payload: new Uint8Array(0) });
   t.equal(forward(stage, 5), null);
+  t.equal(forward(stage, 9), 'forward-order');
   t.end();
 });
 
