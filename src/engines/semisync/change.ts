@@ -38,6 +38,7 @@ function begin(state: SemisyncState, change: MemberChange): MembersRefusal | nul
   if (next === null) return 'too_many_members';
   if (change.op === 'add' && !hasCaughtUp(state, change.replica)) return 'not_caught_up';
   if (!staysWritable(state, change.replica, next)) return 'would_lose_quorum';
+  if (change.op === 'remove' && !keepsSuccessor(state, next)) return 'change_pending';
   append(state, next);
   return null;
 }
@@ -48,6 +49,16 @@ function staysWritable(state: SemisyncState, replica: ReplicaId, next: Members):
   // The last follower acknowledges its own removal.
   const others = followersIn(state).filter(({ peer }) => peer !== replica || idsOf(next).length === 1);
   return others.filter((each) => each.isAvailable(tick, options.maxLagTicks)).length >= quorums.latest.writeQuorum;
+}
+
+/**
+ * False while the only remaining follower lacks the latest configuration. That follower may not know of its own addition, and
+ * the leaving member cannot lead, so the loss of the leader's disk would leave no candidate.
+ */
+function keepsSuccessor({ progress, quorums: { latest }, self }: SemisyncState, next: Members): boolean {
+  const followers = idsOf(next).filter((id) => id !== self);
+  if (followers.length !== 1 || latest.writeQuorum === 0) return true;
+  return followers.every((id) => (progress.get(id)?.match ?? 0) >= latest.index);
 }
 
 /** The write quorum after a change: the same, except 0 without followers and at least 1 with any (unless async). */

@@ -7,6 +7,7 @@ import type { Prng } from '../../../base/prng.js';
 import { PEER_CAPABILITY, peerSupports } from '../../../base/releases.js';
 import type { RebuildMessage, RebuildRequest, RebuildResponse } from '../../../engines/messages.js';
 import { UNKNOWN_MEMBERSHIP } from '../../../engines/raft/membership.js';
+import { JOINT_FLOOR_LEVEL } from '../../../kv/feature-level.js';
 import { membershipCodec } from '../../../wire/membership-codec.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import { coreOf } from '../placement/move-driver.js';
@@ -24,6 +25,8 @@ export interface LoneWritesOptions {
   readonly links: IncarnationLinks;
   /** The cluster's voters. */
   voters(): readonly ReplicaId[];
+  /** The cluster's feature level. */
+  level(): number;
   /** Whether the metadata gives `peer` a copy. A member whose data was set aside has lost the group's membership. */
   isSharedWith(group: GroupId, peer: ReplicaId): boolean;
   /** Whether the local copy is damaged, or is being rebuilt after damage. */
@@ -66,20 +69,23 @@ export class LoneWrites {
     const { links, members, self } = this.#options;
     for (const member of members.values()) {
       if (isLeaderless(member) || member.group === SYSTEM_GROUP) continue;
-      const { voters } = member.memberships.latest.membership;
+      const { outgoing, voters } = member.memberships.latest.membership;
       const isShared = id !== self && (voters.includes(id) || this.#options.isSharedWith(member.group, id));
       // Another leader has every acknowledged write, and objects itself if it is damaged too.
       const leader = coreOf(member)?.leader ?? self;
       if (isShared && this.#options.isDamaged(member.group) && (leader === self || !links.isUp(leader)))
         return damagedHolderObstacle(id, this.#options.nameOf(member), self);
       if (member.engine !== 'semisync') continue;
-      const down = voters.filter((voter) => voter !== id && voter !== self && !links.isUp(voter));
+      const down = [...new Set([...voters, ...outgoing])].filter(
+        (each) => each !== id && each !== self && !links.isUp(each),
+      );
+      const isWitness = down.length === 0 && canWitness(member) && !this.#options.isDamaged(member.group);
       // A joiner is intact only once its addition commits, which in a group of two needs `id` to be rebuilt first.
-      const counts =
-        member.core?.isIntact === true ||
-        (down.length === 0 && canWitness(member) && !this.#options.isDamaged(member.group));
+      const counts = member.core?.isIntact === true || isWitness;
       const runs = (voter: ReplicaId): boolean => (voter === self ? counts : !down.includes(voter));
-      if (hasLoneWrites(member, id, runs)) return loneWritesObstacle(id, this.#options.nameOf(member), down);
+      const hasJointFloor = isWitness && this.#options.level() >= JOINT_FLOOR_LEVEL;
+      if (hasLoneWrites(member, id, runs, hasJointFloor))
+        return loneWritesObstacle(id, this.#options.nameOf(member), down);
     }
     return undefined;
   }

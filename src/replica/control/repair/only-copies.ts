@@ -69,15 +69,22 @@ export function incumbentOf({ core, logEnd }: SemisyncMember): ReplicaId | null 
 /**
  * Whether, in this member's view, `id` may have an acknowledged write that all running members lack. With N members and the
  * write quorum W, any N - W have every such write. So has the latest leader, which one of any W + 1 members knows.
+ * The leader of a pair also needs a survivor that states the rejoin floor, alone or with the leaving member (`hasJointFloor`).
  */
-export function hasLoneWrites(member: SemisyncMember, id: ReplicaId, runs: (voter: ReplicaId) => boolean): boolean {
+export function hasLoneWrites(
+  member: SemisyncMember,
+  id: ReplicaId,
+  runs: (voter: ReplicaId) => boolean,
+  hasJointFloor: boolean,
+): boolean {
   const { core, memberships } = member;
   const { voters } = memberships.latest.membership;
   if (core === null || !voters.includes(id)) return false;
   // A change of the write quorum may have committed without this member's knowledge.
   const writeQuorum = Math.min(...[core.commitIndex, core.lastIndex].map((at) => core.quorumAt(at).writeQuorum));
-  const mayActAlone = writeQuorum === 0 || (voters.length === 2 && core.isIntact && !core.isInEveryQuorum);
-  if (mayActAlone && incumbentOf(member) === id) return true;
+  // A joiner's log may still show the pair that it joins.
+  const lacksFloor = voters.length === 2 && core.slotMin === null && !core.isInEveryQuorum && !hasJointFloor;
+  if ((writeQuorum === 0 || lacksFloor) && incumbentOf(member) === id) return true;
   const running = voters.filter((voter) => voter !== id && runs(voter));
   if (core.leader !== null && running.includes(core.leader) && running.length > writeQuorum) return false;
   return running.length < voters.length - Math.max(1, writeQuorum);

@@ -229,6 +229,7 @@ export class Repair {
       members: this.#host.members,
       links: this.links,
       voters: () => this.#host.system()?.member.memberships.committed.membership.voters ?? [],
+      level: () => this.#options.storage.featureLevel,
       isSharedWith: (group, peer) => this.#host.system()?.isSharedWith(group, peer) ?? true,
       isDamaged: (group) =>
         this.isDamaged(group) ||

@@ -102,6 +102,19 @@ t.test('a change is refused where it would do harm', async (t) => {
   t.equal(refusal(remove('b')), 'change_pending');
 });
 
+t.test('a removal that leaves one follower waits until that follower may lead', async (t) => {
+  const network = group('ab');
+  network.join('c');
+  network.lost = ({ to }) => to === 'c' && network.engine('a').members().latest.index > 0;
+  change(t, network, add('c'));
+  t.strictSame(committed(network, 'a'), { slots: ids('abc'), formed: 2, left: [], changing: [] });
+  network.checkpoint('a', 10);
+  t.equal(network.changeMembers('a', remove('b'))?.refused, 'change_pending');
+  network.heal();
+  network.run(15);
+  t.equal(network.changeMembers('a', remove('b'))?.refused, null);
+});
+
 t.test('a change is done once the group has committed that it is committed', async (t) => {
   const network = group('abc');
   network.changeMembers('a', remove('c'));

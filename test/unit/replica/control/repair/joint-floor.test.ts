@@ -34,6 +34,8 @@ const CASES = [
   ['follower', 'auto', 3],
   ['leader', 'manual', 3],
   ['joiner', 'auto', 2],
+  ['leader', 'auto', 2],
+  ['leader', 'manual', 2],
 ] as const;
 
 for (const [lostRole, promotion, voters] of CASES) {

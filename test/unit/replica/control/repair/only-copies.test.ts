@@ -65,7 +65,7 @@ function isLone(leader: string, running: string, ...quorums: readonly [number, n
     members: () => ({ latest: {} }),
   };
   const member = { core, memberships: { latest: { membership: { voters: idsOf(5) } } } } as unknown as SemisyncMember;
-  return hasLoneWrites(member, N1, (voter) => running.includes(voter));
+  return hasLoneWrites(member, N1, (voter) => running.includes(voter), false);
 }
 
 t.test('a semisync member has no lone writes if N - W others run, or a leader with W followers', async (t) => {
