@@ -179,6 +179,8 @@ export const PEER_CAPABILITY = {
   stopNotices: since(RELEASE_0_7),
   /** Tells whether it has caught up (replica/routing/forwarding/returning-peers.ts). */
   catchUpProbes: since(RELEASE_0_7),
+  /** Forms a rejoin floor from several surviving logs (replica/control/repair/joint-floor.ts). */
+  jointFloors: since(RELEASE_0_7),
 } as const;
 
 /** The part of a transport that knows the protocol version of each peer: 0 while the peer is disconnected. */

@@ -64,7 +64,7 @@ export const ALTERATIONS_LEVEL = 5;
 /** The level from which `key.evict` names a revision, and spares the keys that were written after it. */
 export const EVICTION_FENCE_LEVEL = 5;
 
-/** The feature level from which every `semisync` member reports its log for a joint floor, and a removal keeps a successor. */
+/** The feature level from which the leader of a `semisync` pair is rebuilt during a removal: the remaining follower can then lead. */
 export const JOINT_FLOOR_LEVEL = 6;
 
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */

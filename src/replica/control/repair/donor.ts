@@ -29,6 +29,7 @@ export interface DonorOptions {
   verify(group: GroupId): Promise<void> | null;
   /** The size of the group's checkpoint. */
   storedBytes(group: GroupId): number;
+  formsJointFloors(peer: ReplicaId): boolean;
   send(group: GroupId, response: RebuildResponse): void;
 }
 
@@ -69,11 +70,13 @@ export class Donor {
     if (!isDamaged && (restarts || leader === from || member.countsBeyond(from, lastIndex))) member.forget(from);
     if (request.handsOver && member.engine === 'semisync' && incumbentOf(member) === from)
       this.#options.leadership.wish(member, 'damage', this.#options.self);
-    if (id === 0 || member.memberships.committed.membership.voters.length === 0) return;
-    const founders = membershipCodec.encode(member.founders);
+    if (id === 0) return;
     const floor = this.#floorFor(member, request);
-    const mayWitness = request.needsFloor && isSound && !floor.isInEveryQuorum && member.engine === 'semisync';
-    const survivingLog = mayWitness ? survivingLogOf(member, from) : undefined;
+    const mayWitness = request.needsFloor && isSound && !floor.isInEveryQuorum && this.#options.formsJointFloors(from);
+    const survivingLog = mayWitness && member.engine === 'semisync' ? survivingLogOf(member, from) : undefined;
+    // A joiner that knows no members answers only as a witness: another log may already have its addition.
+    if (survivingLog === undefined && member.memberships.committed.membership.voters.length === 0) return;
+    const founders = membershipCodec.encode(member.founders);
     this.#options.send(member.group, {
       ...head,
       ...floor,

@@ -6,23 +6,33 @@ import type { ReplicaId, Term } from '../../../base/brand.js';
 import { isBefore } from '../../../engines/log/log.js';
 import type { SurvivingLog } from '../../../engines/messages.js';
 import { idsBefore, idsOf, idsOfBoth } from '../../../engines/semisync/members.js';
+import type { Semisync } from '../../../engines/semisync/semisync.js';
 import type { RejoinFloor } from '../../../storage/repair-record.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
 
+/** Whether the member's log has every entry that it has acknowledged. An uninvited joiner may have deleted an earlier log. */
+function hasOwnEntries(core: Semisync): boolean {
+  const isInvited = core.slotMin !== null || core.members().latest.members !== null;
+  return isInvited && !core.logLost && !core.status().diverged;
+}
+
 /** Whether the member has every entry that it has acknowledged, and no leader can have acknowledged a write alone. */
 export function canWitness({ allowsAsync, core }: SemisyncMember): boolean {
-  if (core === null || allowsAsync || core.logLost || core.status().diverged) return false;
+  if (core === null || allowsAsync || !hasOwnEntries(core)) return false;
   return [core.commitIndex, core.lastIndex].every((at) => core.quorumAt(at).writeQuorum > 0);
 }
 
 /** The member's contribution to the floor of `lost`; undefined if it has none now. */
 export function survivingLogOf(member: SemisyncMember, lost: ReplicaId): SurvivingLog | undefined {
   const { core, logEnd } = member;
-  if (core?.leader !== null || core.persistedIndex < core.lastIndex || !canWitness(member)) return undefined;
+  if (core?.leader !== null || core.persistedIndex < core.lastIndex || member.allowsAsync || !hasOwnEntries(core))
+    return undefined;
   const { members } = core.members().latest;
   const sides = members === null ? [] : [idsBefore(members), idsOf(members)];
   const needsLost = sides.some((ids) => ids.length === 2 && ids.includes(lost)) && sides.every((ids) => ids.length > 1);
-  const witnesses = members !== null && needsLost ? idsOfBoth(members).filter((id) => id !== lost) : [];
+  // Only the most complete log must show a write quorum. A joiner's may end where the group had one member.
+  const witnesses =
+    members !== null && needsLost && canWitness(member) ? idsOfBoth(members).filter((id) => id !== lost) : [];
   return { ...logEnd, witnesses, slots: members?.slots.length ?? 0, slotMin: core.slotMin ?? 0 };
 }
 

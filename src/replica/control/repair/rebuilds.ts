@@ -214,7 +214,8 @@ export class Rebuilds {
     if (attempt?.id !== id) return;
     const nowMs = this.#options.clock.monotonicMs();
     // The last successor may be a joiner, which cannot lead, so the other peers come first.
-    if (isSound && nowMs >= attempt.successorUntilMs + (from === attempt.successor ? SUCCESSOR_MS : 0)) {
+    const mayLead = isSound && survivingLog?.slots !== 0;
+    if (mayLead && nowMs >= attempt.successorUntilMs + (from === attempt.successor ? SUCCESSOR_MS : 0)) {
       attempt.successor = from;
       attempt.successorUntilMs = nowMs + SUCCESSOR_MS;
     }
@@ -222,7 +223,9 @@ export class Rebuilds {
       if (!attempt.vectors.has(from)) attempt.vectors.set(from, vector);
       return;
     }
-    const founders = membershipCodec.decode(response.founders);
+    const named = membershipCodec.decode(response.founders);
+    // A joiner does not know the founders, and the log names them only if its addition survives.
+    const founders = named.voters.length > 0 ? named : (attempt.stated.founders ?? named);
     const floor = { index, term, ballot };
     const joint = survivingLog && jointFloor(attempt.logs.set(from, survivingLog));
     // Without this member's vote, a group of two would elect no leader to catch up from.

@@ -153,6 +153,7 @@ export class Repair {
       isSound: (group) => this.isSound(group),
       verify: (group) => storage.scrubber?.verify(group).catch((error: unknown) => host.onFailed(error)) ?? null,
       storedBytes: (group) => storage.checkpoint(group, 'none').bytes,
+      formsJointFloors: (peer) => peerSupports(this.links, peer, PEER_CAPABILITY.jointFloors),
       send: (...sent) => host.send(...sent),
     });
     this.#room = this.#createRoom(prng);
