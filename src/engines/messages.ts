@@ -140,6 +140,8 @@ export interface SurvivingLog {
   readonly slots: number;
   /** The lowest slot that the member can have if it is joining; otherwise 0. */
   readonly slotMin: number;
+  /** Whether, by this log, a promotion needs the member that is being rebuilt. */
+  readonly needsRequester: boolean;
 }
 
 export interface RebuildResponse {

@@ -9,7 +9,7 @@ import type { SemisyncMember } from '../../groups/semisync/member.js';
 import type { Leadership } from '../leaders/leadership.js';
 import { coreOf } from '../placement/move-driver.js';
 import { survivingLogOf } from './joint-floor.js';
-import { incumbentOf } from './only-copies.js';
+import { mayHaveLed } from './only-copies.js';
 
 type StatedFloor = Pick<RebuildResponse, 'ballot' | 'index' | 'isInEveryQuorum' | 'term'>;
 
@@ -68,7 +68,7 @@ export class Donor {
     // A silent member drops the chunks of a snapshot, whose stream would otherwise stall until its timeout.
     const restarts = this.#hasRejoined(member, request) && leader === this.#options.self;
     if (!isDamaged && (restarts || leader === from || member.countsBeyond(from, lastIndex))) member.forget(from);
-    if (request.handsOver && member.engine === 'semisync' && incumbentOf(member) === from)
+    if (request.handsOver && member.engine === 'semisync' && mayHaveLed(member, from))
       this.#options.leadership.wish(member, 'damage', this.#options.self);
     if (id === 0) return;
     const floor = this.#floorFor(member, request);

@@ -10,13 +10,13 @@ import type { Semisync } from '../../../engines/semisync/semisync.js';
 import type { RejoinFloor } from '../../../storage/repair-record.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
 
-/** Whether the member's log has every entry that it has acknowledged. An uninvited joiner may have deleted an earlier log. */
+/** Whether a member that is not being rebuilt has every entry that it has acknowledged. An uninvited joiner may have deleted an earlier log. */
 function hasOwnEntries(core: Semisync): boolean {
   const isInvited = core.slotMin !== null || core.members().latest.members !== null;
   return isInvited && !core.logLost && !core.status().diverged;
 }
 
-/** Whether the member has every entry that it has acknowledged, and no leader can have acknowledged a write alone. */
+/** Whether the member `hasOwnEntries`, and no leader can have acknowledged a write alone. */
 export function canWitness({ allowsAsync, core }: SemisyncMember): boolean {
   if (core === null || allowsAsync || !hasOwnEntries(core)) return false;
   return [core.commitIndex, core.lastIndex].every((at) => core.quorumAt(at).writeQuorum > 0);
@@ -29,16 +29,18 @@ export function survivingLogOf(member: SemisyncMember, lost: ReplicaId): Survivi
     return undefined;
   const { members } = core.members().latest;
   const sides = members === null ? [] : [idsBefore(members), idsOf(members)];
-  const needsLost = sides.some((ids) => ids.length === 2 && ids.includes(lost)) && sides.every((ids) => ids.length > 1);
+  const needsRequester = sides.some((ids) => ids.length === 2 && ids.includes(lost));
   // Only the most complete log must show a write quorum. A joiner's may end where the group had one member.
-  const witnesses =
-    members !== null && needsLost && canWitness(member) ? idsOfBoth(members).filter((id) => id !== lost) : [];
-  return { ...logEnd, witnesses, slots: members?.slots.length ?? 0, slotMin: core.slotMin ?? 0 };
+  const hasSecondCopies = canWitness(member) && sides.every((ids) => ids.length > 1);
+  const witnesses = members !== null && hasSecondCopies ? idsOfBoth(members).filter((id) => id !== lost) : [];
+  return { ...logEnd, witnesses, slots: members?.slots.length ?? 0, slotMin: core.slotMin ?? 0, needsRequester };
 }
 
 /** The floor, once all witnesses that the most complete log names have answered. */
 export function jointFloor(logs: ReadonlyMap<ReplicaId, SurvivingLog>): RejoinFloor | undefined {
   const all = [...logs.values()];
+  // A promotion respects the uncommitted changes in every log, so a less complete log can block it too.
+  if (!all.some(({ needsRequester }) => needsRequester)) return undefined;
   const best = all.find((log) => !all.some((other) => isBefore(log, other)));
   if (best === undefined || best.witnesses.length === 0) return undefined;
   // A witness that is rejoining in a later slot has deleted the log of its earlier one.

@@ -66,6 +66,12 @@ export function incumbentOf({ core, logEnd }: SemisyncMember): ReplicaId | null 
   return core?.leader ?? (logEnd.term === 0 ? null : ownerOf(slots, logEnd.term));
 }
 
+/** Whether `id` is the incumbent, or may have begun an epoch on this member's promise. */
+export function mayHaveLed(member: SemisyncMember, id: ReplicaId): boolean {
+  const slots = member.core?.members().latest.members?.slots ?? [];
+  return incumbentOf(member) === id || ownerOf(slots, member.logEnd.ballot) === id;
+}
+
 /**
  * Whether, in this member's view, `id` may have an acknowledged write that all running members lack. With N members and the
  * write quorum W, any N - W have every such write. So has the latest leader, which one of any W + 1 members knows.
@@ -83,8 +89,8 @@ export function hasLoneWrites(
   // A change of the write quorum may have committed without this member's knowledge.
   const writeQuorum = Math.min(...[core.commitIndex, core.lastIndex].map((at) => core.quorumAt(at).writeQuorum));
   // A joiner's log may still show the pair that it joins.
-  const lacksFloor = voters.length === 2 && core.slotMin === null && !core.isInEveryQuorum && !hasJointFloor;
-  if ((writeQuorum === 0 || lacksFloor) && incumbentOf(member) === id) return true;
+  const statesNoFloor = voters.length === 2 && core.slotMin === null && !core.isInEveryQuorum && !hasJointFloor;
+  if ((writeQuorum === 0 || statesNoFloor) && incumbentOf(member) === id) return true;
   const running = voters.filter((voter) => voter !== id && runs(voter));
   if (core.leader !== null && running.includes(core.leader) && running.length > writeQuorum) return false;
   return running.length < voters.length - Math.max(1, writeQuorum);

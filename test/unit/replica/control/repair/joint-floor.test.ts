@@ -8,7 +8,7 @@ import { controlOf, put, settle } from '../members/support.js';
 
 function logOf(id: string, index: number, ballot: number, ...witnesses: string[]) {
   const log = { index: logIndex(index), term: term(1), ballot: term(ballot), witnesses: witnesses.map(replicaId) };
-  return [replicaId(id), { ...log, slots: 3, slotMin: 0 as number }] as const;
+  return [replicaId(id), { ...log, slots: 3, slotMin: 0 as number, needsRequester: true as boolean }] as const;
 }
 
 t.test(
