@@ -661,7 +661,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   dismissIfMisled(): boolean {
-    const isMisled = this.server.sentinel.wasMasterOf(this.keyspace);
+    const isMisled = this.server.sentinel.hasMisled(this);
     if (isMisled) this.dismiss();
     return isMisled;
   }

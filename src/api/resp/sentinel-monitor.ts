@@ -48,8 +48,8 @@ interface MonitoredMaster extends Master {
   readonly hasDisconnected: boolean;
   /** The time of the last check before `instance` became the master. */
   readonly sinceMs: number;
-  /** The master before `instance`, if any. */
-  readonly former?: ReplicaId | undefined;
+  /** The time of the last check before this replica ceased to be the master; undefined if it never has. */
+  readonly deposedMs?: number | undefined;
 }
 
 /** A connection, as the monitor uses it. */
@@ -111,6 +111,8 @@ export class SentinelMonitor {
   #checkedMs = -Infinity;
   /** The time at which each leaving replica was first found to lead. */
   readonly #leavingSinceMs = new Map<ReplicaId, number>();
+  /** The clients of a deposed semisync leader. Their last requests may wait through several elections. */
+  readonly #released = new WeakSet<MonitoredClient>();
   #isAnnounced = false;
   #stopTimer: (() => void) | null = null;
   #isStopped = false;
@@ -143,14 +145,15 @@ export class SentinelMonitor {
     return this.#masters.get(keyspace.name) ?? this.#observe(keyspace);
   }
 
-  /** Whether the sentinels have named this replica so recently that a client may still take it for the keyspace's master. */
-  wasMasterOf(keyspace: Keyspace): boolean {
+  /** Whether the client may take this replica for the master, because it connected while or just after the sentinels named it. */
+  hasMisled(client: MonitoredClient): boolean {
+    if (this.#released.has(client)) return true;
+    const { keyspace } = client;
     const { self } = this.#host.router;
     const nowMs = this.#options.clock.monotonicMs();
     return [...this.#masters].some(
-      ([name, { former, instance, sinceMs }]) =>
-        isKeyspaceOrLike(keyspace.name, name) &&
-        (instance.id === self || (former === self && nowMs - sinceMs < ARRIVAL_MS)),
+      ([name, { deposedMs = -Infinity, instance }]) =>
+        isKeyspaceOrLike(keyspace.name, name) && (instance.id === self || nowMs - deposedMs < ARRIVAL_MS),
     );
   }
 
@@ -244,8 +247,8 @@ export class SentinelMonitor {
     const instance = this.#currentMaster(keyspace);
     if (instance !== null) {
       if (before !== undefined) this.#onMaster(keyspace, before, instance);
-      const tenure =
-        before?.instance.id === instance.id ? before : { sinceMs: this.#checkedMs, former: before?.instance.id };
+      const deposedMs = before?.instance.id === this.#host.router.self ? this.#checkedMs : before?.deposedMs;
+      const tenure = before?.instance.id === instance.id ? before : { sinceMs: this.#checkedMs, deposedMs };
       return { ...tenure, instance, downSinceMs: null, hasDisconnected: false };
     }
     if (before === undefined || before.downSinceMs === null) {
@@ -290,7 +293,10 @@ export class SentinelMonitor {
     this.#publish(keyspace, '+slave', (name) => slaveText(old, name, master));
     if (old.id !== this.#host.router.self) return;
     if (writesOnlyAtLeader(keyspace)) {
-      for (const client of this.#clientsOf(keyspace)) client.release();
+      for (const client of this.#clientsOf(keyspace)) {
+        this.#released.add(client);
+        client.release();
+      }
     } else if (hasDisconnected || isLeaving(this.#host.router, old.id)) {
       this.#dismissNamedClients(keyspace);
     } else {
