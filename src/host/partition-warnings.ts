@@ -26,9 +26,10 @@ export function unavailableText(partitions: readonly UnavailablePartition[]): st
     ...(empty.length > 0 ? [`starts ${namesOf(empty)} empty, for a restore or an import`] : []),
   ];
   const command = `kvorum keyspace recover${down.length > 0 ? ` --lost ${down.join(',')}` : ''}`;
+  const mount = lost.length > 0 ? `, and mount the disk of ${lost.join(', ')} if it still exists` : '';
   const first =
     down.length > 0
-      ? `Start ${down.join(', ')}. If that is impossible`
+      ? `Start ${down.join(', ')}${mount}. If that is impossible`
       : 'If a disk is only not mounted, mount it. If the data is gone for good';
   const has = partitions.length > 1 ? 'have' : 'has';
   return `${namesOf(partitions)} ${has} too few copies to go on: ${causes.join(', and ')}. ${first}, \`${command}\` ${prices.join(', and ')}`;
