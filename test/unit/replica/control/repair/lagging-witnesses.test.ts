@@ -9,7 +9,11 @@ import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
 import { controlOf, put, settle } from '../members/support.js';
 
 /** One partition with `copies` holders. */
-async function start(t: Test, copies: number, { level = CURRENT_RELEASE.level, replicas = copies + 1 } = {}) {
+async function start(
+  t: Test,
+  copies: number,
+  { level = CURRENT_RELEASE.level, promotion = 'auto', replicas = copies + 1 } = {},
+) {
   const faults = { drops: (_message: EngineMessage): boolean => false, install: () => Promise.resolve() };
   const prototype = SemisyncMember.prototype as unknown as {
     onEngineMessage: (message: EngineMessage) => void;
@@ -22,7 +26,7 @@ async function start(t: Test, copies: number, { level = CURRENT_RELEASE.level, r
   prototype.readyToInstall = () => faults.install();
   t.teardown(() => void Object.assign(prototype, { onEngineMessage, readyToInstall }));
 
-  const keyspace = { engine: 'semisync', replicationFactor: copies, writeQuorum: 1, promotion: 'auto' };
+  const keyspace = { engine: 'semisync', replicationFactor: copies, writeQuorum: 1, promotion };
   const topology = { replicas, keyspaces: { default: keyspace }, repair: { auto: true } };
   const cluster = await VirtualCluster.start(t, { hasDisks: true, topology, setup: () => ({ release: { level } }) });
   await cluster.sleep(3000);
@@ -96,6 +100,47 @@ for (const obstacle of ['the leaving member is down', 'the feature level is that
     t.strictSame(await stage.healed('k'), [true, true]);
   });
 }
+
+t.test('a removal that only a deposed leader has does not block the rebuild of its successor', async (t) => {
+  const { cluster, drain, faults, healed, inRole, leader, memberOf, spare } = await start(t, 2);
+  const hasRemoval = () => memberOf(leader).memberships.latest.membership.outgoing.length === 3;
+  t.equal(await put(cluster, leader, 'default', 'k'), 'ok');
+  faults.drops = ({ from, to }) => (from === leader || to === leader) && hasRemoval();
+  await drain(inRole('follower'));
+  await cluster.until('the removal', hasRemoval);
+  // The successor's epoch reaches the third log, but no commit index passes the removal.
+  faults.drops = (message) =>
+    message.from === leader || message.to === leader || (message.type === 'appendResponse' && !message.rejected);
+  memberOf(spare)
+    .control.promote(false)
+    .catch(() => undefined);
+  await cluster.until('the promotion', () => memberOf(spare).core?.role === 'leader');
+  await cluster.sleep(50);
+  await cluster.wipe(spare);
+  faults.drops = () => false;
+  await cluster.start(spare);
+  t.strictSame(await healed('k'), [true, true]);
+});
+
+t.test('under manual promotion, a member takes over from a lost leader of which it has no entry', async (t) => {
+  const stage = await start(t, 2, { promotion: 'manual' });
+  const { cluster, faults, leader, memberOf, spare } = stage;
+  const leaving = stage.inRole('follower');
+  const hasRemoval = (id: ReplicaId) => memberOf(id).memberships.latest.membership.outgoing.length === 3;
+  t.equal(await put(cluster, leader, 'default', 'k'), 'ok');
+  faults.drops = ({ to, type }) => to === leader && type.startsWith('append') && hasRemoval(leader);
+  await stage.drain(leaving);
+  await cluster.until('the removal', () => hasRemoval(leaving) && hasRemoval(spare));
+  memberOf(spare)
+    .control.promote(false)
+    .catch(() => undefined);
+  await cluster.until('the epoch', () => memberOf(leaving).logEnd.term > memberOf(leader).logEnd.term);
+  await cluster.wipe(spare);
+  faults.drops = () => false;
+  await cluster.restart(leader);
+  await cluster.start(spare);
+  t.strictSame(await stage.healed('k'), [true, true]);
+});
 
 for (const outcome of ['succeeds', 'fails'] as const) {
   t.test(`a witness may be installing a snapshot, which then ${outcome}`, async (t) => {
