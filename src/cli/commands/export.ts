@@ -11,7 +11,7 @@ import type { Collection } from '../../kv/collections/collection.js';
 import { chunksOf } from '../../kv/collections/chunk-copy.js';
 import type { Item, KeyString, KvReader } from '../../kv/types.js';
 import { StoppedDirectory, type StoppedGroup } from '../../replica/control/offline/directory.js';
-import { itemsOf, recordsIn, stateOf } from '../../replica/control/offline/state.js';
+import { itemsOf, recordsIn, stateOf, wasDeleted } from '../../replica/control/offline/state.js';
 import { SYSTEM_GROUP } from '../../replica/control/metadata/records.js';
 import { exportBackup, exportCluster, type ExportedPage } from '../transfer/export-source.js';
 import { exportedGroups } from '../transfer/exported-groups.js';
@@ -107,7 +107,12 @@ async function exportAll(dir: string, { committed = false, keyspace }: ExportFla
       throw new KvorumError('unknown_keyspace', `${dir} holds nothing of keyspace ${keyspace}; it has: ${known}`);
     }
     const ids = stopped.groups.map(({ group }) => group);
-    const { current, leftOut } = exportedGroups(ids, recordsIn(stopped), stopped.identity.layouts ?? []);
+    const records = recordsIn(stopped);
+    // Without the metadata, a group whose checkpoint is missing must be reported as damaged.
+    const deleted = ids.includes(SYSTEM_GROUP)
+      ? stopped.groups.filter((group) => wasDeleted(stopped, group, records)).map(({ group }) => group)
+      : [];
+    const { current, leftOut } = exportedGroups(ids, records, stopped.identity.layouts ?? [], deleted);
     for (const group of groups) {
       const isSystemByName = keyspace !== undefined && group.group === SYSTEM_GROUP;
       if (current.has(group.group) || isSystemByName) await exportGroup(stopped, group, committed);

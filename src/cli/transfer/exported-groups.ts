@@ -11,12 +11,14 @@ export interface ExportedGroups {
 
 /**
  * Selects the groups of a data directory to export. Excludes the system group, which no import accepts, and the parents
- * of a finished split or children of an unfinished one, whose stale keys would overwrite current ones.
+ * of a finished split or children of an unfinished one, whose stale keys would overwrite current ones. Of the `deleted` groups,
+ * only a compacted log is left.
  */
 export function exportedGroups(
   groups: readonly GroupId[],
   records: readonly PlacedRecord[],
   layouts: readonly KeyspaceLayout[],
+  deleted: readonly GroupId[] = [],
 ): ExportedGroups {
   const partitionsOf = new Map(
     [...layouts, ...records.map(({ config }) => config)].map((each) => [each.name, each.partitions]),
@@ -38,10 +40,12 @@ export function exportedGroups(
       const created = Number(/~(\d+)/.exec(group)?.[1] ?? 0);
       return created !== 0 && created !== record?.created && groups.includes(SYSTEM_GROUP);
     };
-    const kept = named.length > 0 ? named : stored.filter((group) => !wasDropped(group));
+    const candidates = named.length > 0 ? named : stored.filter((group) => !wasDropped(group));
+    const kept = candidates.filter((group) => !deleted.includes(group));
     for (const group of stored) {
       if (kept.includes(group)) current.add(group);
-      else leftOut.push({ keyspace, text: `${group}, which is left over from a split or a drop` });
+      else if (!named.includes(group))
+        leftOut.push({ keyspace, text: `${group}, which is left over from a split or a drop` });
     }
     const held = new Set(kept.map((group) => parseGroupId(group).partition));
     const partitions = partitionsOf.get(keyspace) ?? 0;

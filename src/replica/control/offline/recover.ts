@@ -35,18 +35,11 @@ import { isOfRecord } from '../../groups/groups.js';
 import { recoverLog } from '../../groups/ordered/recover.js';
 import { identityPut } from '../founding/cluster-identity.js';
 import { reconcile } from '../../groups/raft/recover.js';
-import {
-  groupBetween,
-  participantsOf,
-  recordOf,
-  startOf,
-  SYSTEM_GROUP,
-  type PlacedRecord,
-} from '../metadata/records.js';
+import { recordOf, startOf, SYSTEM_GROUP } from '../metadata/records.js';
 import type { StoppedDirectory, StoppedGroup } from './directory.js';
 import { declarationOf, foundersOf, readDeclarations } from '../founding/declared/declarations.js';
 import type { KvReader } from '../../../kv/types.js';
-import { metadataIn, recordsIn } from './state.js';
+import { metadataIn, recordsIn, wasDeleted } from './state.js';
 import { NO_REPAIR, type RepairRecord } from '../../../storage/repair-record.js';
 import { INTENTS_DELETE } from '../members/intents.js';
 
@@ -88,7 +81,7 @@ export function planRecovery(stopped: StoppedDirectory): readonly GroupPlan[] {
   const records = recordsIn(stopped);
   return stopped.groups.flatMap((group) => {
     const record = records.find(({ config }) => config.name === group.keyspace);
-    if (group.engine === 'leaderless' || wasDeleted(stopped.self, group, record)) return [];
+    if (group.engine === 'leaderless' || wasDeleted(stopped, group, records)) return [];
     if (group.engine === 'raft') return planRaft(stopped, group);
     // A group that was created or declared later began with the members of that time.
     const founders = isOfRecord(group.group)
@@ -124,18 +117,6 @@ export function missingPartitions(stopped: StoppedDirectory): readonly MissingPa
       holders.includes(stopped.self) ? [] : { keyspace: config.name, partition, holders },
     ),
   );
-}
-
-/**
- * Whether the replica has deleted the group after a split, a move or a drop. The WAL keeps its compacted log for a while,
- * which only the cluster metadata tells from that of a live group with a missing checkpoint.
- */
-function wasDeleted(self: ReplicaId, { group, log, mark }: StoppedGroup, record: PlacedRecord | undefined): boolean {
-  if (mark !== null || (log?.baseIndex ?? 0) === 0 || group === SYSTEM_GROUP) return false;
-  if (record === undefined) return isOfRecord(group);
-  const { partition } = parseGroupId(group);
-  const isHere = record.assignment === undefined || participantsOf(record, partition).includes(self);
-  return partition >= record.config.partitions || !isHere || groupBetween(record, partition, self) !== group;
 }
 
 function planRaft({ identity, self }: StoppedDirectory, group: StoppedGroup): GroupPlan {

@@ -1,4 +1,4 @@
-import { parseOriginLog, type GroupId, type LogIndex } from '../../../base/brand.js';
+import { parseGroupId, parseOriginLog, type GroupId, type LogIndex } from '../../../base/brand.js';
 import type { Dot } from '../../../base/dot.js';
 import { plainRuleOf } from '../../../config/conflicts.js';
 import { PLAIN_RULES, type PlainRule } from '../../../config/topology.js';
@@ -12,9 +12,10 @@ import type { KvBase } from '../../../kv/records.js';
 import type { Item, KeyString, KvReader } from '../../../kv/types.js';
 import { ruleOf } from '../../../storage/layouts.js';
 import type { Replay } from '../../../storage/wal/replay.js';
+import { isOfRecord } from '../../groups/groups.js';
 import { recoverLogs } from '../../groups/leaderless/recover.js';
 import { recoverLog } from '../../groups/ordered/recover.js';
-import { readRecords, SYSTEM_GROUP, type PlacedRecord } from '../metadata/records.js';
+import { groupBetween, participantsOf, readRecords, SYSTEM_GROUP, type PlacedRecord } from '../metadata/records.js';
 import type { StoppedDirectory, StoppedGroup } from './directory.js';
 
 /** The keys and values of one group, read from a stopped replica. */
@@ -48,6 +49,28 @@ export function metadataIn(stopped: StoppedDirectory): KvReader | null {
 export function recordsIn(stopped: StoppedDirectory): readonly PlacedRecord[] {
   const metadata = metadataIn(stopped);
   return metadata === null ? [] : readRecords(metadata);
+}
+
+/**
+ * Whether the replica has deleted the group after a split, a move or a drop. The WAL keeps its compacted logs for a while,
+ * which only the cluster metadata tells from those of a live group with a missing checkpoint.
+ */
+export function wasDeleted(
+  { replay, self }: StoppedDirectory,
+  { group, keyspace, log, mark }: StoppedGroup,
+  records: readonly PlacedRecord[],
+): boolean {
+  if (mark !== null || group === SYSTEM_GROUP) return false;
+  const logs =
+    log === undefined
+      ? [...replay.groups].flatMap(([id, each]) => (parseOriginLog(id)?.group === group ? each : []))
+      : [log];
+  if (logs.every(({ baseIndex }) => baseIndex === 0)) return false;
+  const record = records.find(({ config }) => config.name === keyspace);
+  if (record === undefined) return isOfRecord(group);
+  const { partition } = parseGroupId(group);
+  const isHere = record.assignment === undefined || participantsOf(record, partition).includes(self);
+  return partition >= record.config.partitions || !isHere || groupBetween(record, partition, self) !== group;
 }
 
 function orderedState({ group, log, mark, store }: StoppedGroup, { committedOnly, nowMs }: StateOptions): StoppedState {
