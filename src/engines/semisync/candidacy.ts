@@ -43,7 +43,7 @@ export function promote(state: SemisyncState, request: PromotionRequest): void {
   const { id } = request;
   const refused = refusal(state, request);
   if (refused === null) {
-    if (state.candidacy !== null) concludeCandidacy(state, 'replaced'); // The operator's request replaces an automatic candidacy.
+    if (state.candidacy !== null) concludeCandidacy(state, 'replaced');
     // A leader steps down and campaigns again to start an epoch with the new write quorum.
     if (state.role === 'leader') becomeFollower(state, state.term, null);
     startCandidacy(state, request);
@@ -62,7 +62,9 @@ function refusal(state: SemisyncState, { force, writeQuorum }: PromotionRequest)
   if (role === 'leader' && writeQuorum === null) return 'already_leader';
   if (mayLackEntries(state) && !force) return 'diverged';
   const unable = state.installing !== null || state.logLost || diskStalled(state);
-  return unable || (state.candidacy?.request ?? null) !== null ? 'busy' : null;
+  // Force replaces an unforced request, because a rebuild that cannot finish repeats its request without a pause.
+  const running = state.candidacy?.request ?? null;
+  return unable || (running !== null && (running.force || !force)) ? 'busy' : null;
 }
 
 /**

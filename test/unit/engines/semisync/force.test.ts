@@ -211,3 +211,16 @@ t.test('a member that joins after a forced promotion reports no lost writes', as
   t.ok(network.engine('e').isMember);
   t.strictSame(discarded, []);
 });
+
+t.test('force replaces a running unforced promotion, and nothing replaces force', async (t) => {
+  const network = new Network(['a', 'b', 'c'], 1, { writeQuorum: 1 });
+  network.run(6);
+  network.isolate('b');
+  const ids = [false, true, false, true].map((force) => network.promote('b', force));
+  const outcomeOf = (id: number) => network.member('b').promotions.find((each) => each.id === id);
+  network.run(200);
+  t.strictSame(
+    ids.map((id) => outcomeOf(id)?.refused),
+    ['replaced', null, 'busy', 'busy'],
+  );
+});
