@@ -30,20 +30,29 @@ export function survivingLogOf(member: SemisyncMember, lost: ReplicaId): Survivi
   const { members } = core.members().latest;
   const sides = members === null ? [] : [idsBefore(members), idsOf(members)];
   const needsRequester = sides.some((ids) => ids.length === 2 && ids.includes(lost));
-  // Only the most complete log must show a write quorum. A joiner's may end where the group had one member.
+  // Only a log that names witnesses must show a write quorum. A joiner's may end where the group had one member.
   const hasSecondCopies = canWitness(member) && sides.every((ids) => ids.length > 1);
   const witnesses = members !== null && hasSecondCopies ? idsOfBoth(members).filter((id) => id !== lost) : [];
   return { ...logEnd, witnesses, slots: members?.slots.length ?? 0, slotMin: core.slotMin ?? 0, needsRequester };
 }
 
-/** The floor, once all witnesses that the most complete log names have answered. */
+/**
+ * The floor: the shortest log that reaches those of all its witnesses. A longer one may belong to a joiner, which no candidate
+ * asks, so no promised log would reach such a floor.
+ */
 export function jointFloor(logs: ReadonlyMap<ReplicaId, SurvivingLog>): RejoinFloor | undefined {
   const all = [...logs.values()];
   // A promotion respects the uncommitted changes in every log, so a less complete log can block it too.
   if (!all.some(({ needsRequester }) => needsRequester)) return undefined;
-  const best = all.find((log) => !all.some((other) => isBefore(log, other)));
-  if (best === undefined || best.witnesses.length === 0) return undefined;
+  const complete = all.filter(
+    (log) => log.witnesses.length > 0 && log.witnesses.every((id) => reaches(log, logs.get(id))),
+  );
+  const end = complete.find((log) => !complete.some((other) => isBefore(other, log)));
+  if (end === undefined) return undefined;
+  return { index: end.index, term: end.term, ballot: Math.max(...all.map(({ ballot }) => ballot)) as Term };
+}
+
+function reaches(log: SurvivingLog, witness: SurvivingLog | undefined): boolean {
   // A witness that is rejoining in a later slot has deleted the log of its earlier one.
-  if (best.witnesses.some((id) => (logs.get(id)?.slotMin ?? Infinity) >= best.slots)) return undefined;
-  return { index: best.index, term: best.term, ballot: Math.max(...all.map(({ ballot }) => ballot)) as Term };
+  return witness !== undefined && witness.slotMin < log.slots && !isBefore(log, witness);
 }

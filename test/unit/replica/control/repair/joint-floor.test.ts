@@ -11,22 +11,20 @@ function logOf(id: string, index: number, ballot: number, ...witnesses: string[]
   return [replicaId(id), { ...log, slots: 3, slotMin: 0 as number, needsRequester: true as boolean }] as const;
 }
 
-t.test(
-  'the floor is the most complete log and the highest ballot, once all witnesses of that log have answered',
-  async (t) => {
-    const holder = logOf('n1', 9, 1, 'n1', 'n3');
-    t.equal(jointFloor(new Map([holder])), undefined);
-    const [id, log] = logOf('n3', 2, 1);
-    t.equal(jointFloor(new Map([holder, [id, { ...log, slotMin: 3 }]])), undefined, 'a witness has left and returned');
-    t.strictSame(jointFloor(new Map([logOf('n3', 2, 7, 'n5'), holder])), { index: 9, term: 1, ballot: 7 });
-    t.strictSame(jointFloor(new Map([holder, logOf('n3', 12, 1, 'n1', 'n3')])), { index: 12, term: 1, ballot: 1 });
-    t.equal(
-      jointFloor(new Map([holder, logOf('n3', 12, 1)])),
-      undefined,
-      'a later membership may have other witnesses',
-    );
-  },
-);
+t.test('the floor is the shortest log that reaches those of all its witnesses, with the highest ballot', async (t) => {
+  const holder = logOf('n1', 9, 1, 'n1', 'n3');
+  t.equal(jointFloor(new Map([holder])), undefined);
+  const [id, log] = logOf('n3', 2, 1);
+  t.equal(jointFloor(new Map([holder, [id, { ...log, slotMin: 3 }]])), undefined, 'a witness has left and returned');
+  t.strictSame(jointFloor(new Map([logOf('n3', 2, 7, 'n5'), holder])), { index: 9, term: 1, ballot: 7 });
+  t.strictSame(jointFloor(new Map([holder, logOf('n3', 12, 1, 'n1', 'n3')])), { index: 12, term: 1, ballot: 1 });
+  t.strictSame(
+    jointFloor(new Map([logOf('n4', 12, 1, 'n1', 'n4'), logOf('n1', 9, 1, 'n1')])),
+    { index: 9, term: 1, ballot: 1 },
+    'no candidate would ask a joiner that is ahead',
+  );
+  t.equal(jointFloor(new Map([holder, logOf('n3', 12, 1)])), undefined, 'a later membership may have other witnesses');
+});
 
 /** The member that loses its disk, the mode of promotion, and the number of voters after the interrupted change. */
 const CASES = [
