@@ -114,6 +114,8 @@ export interface SemisyncControl {
   readonly followers: number;
   /** The epoch of the last entry applied here, which session tokens carry. */
   readonly epoch: Term;
+  /** The newest epoch that this replica has led since its start; null if there is none, and while it leads. */
+  readonly endedEpoch: Term | null;
   /** The duration of a tick, the unit of the times in the engine's status. */
   readonly tickMs: number;
   /**

@@ -2,7 +2,7 @@
 // a sentinel. Sentinels here only observe; the keyspace's engine elects the leader.
 
 import { Buffer } from 'node:buffer';
-import type { ReplicaId } from '../../base/brand.js';
+import type { ReplicaId, Term } from '../../base/brand.js';
 import type { Clock } from '../../base/clock.js';
 import { isKeyspaceOrLike } from '../../base/databases.js';
 import type { Scheduler } from '../../base/scheduler.js';
@@ -50,6 +50,8 @@ interface MonitoredMaster extends Master {
   readonly sinceMs: number;
   /** The time of the last check before this replica ceased to be the master; undefined if it never has. */
   readonly deposedMs?: number | undefined;
+  /** `endedEpochOf` the keyspace at the last check. */
+  readonly endedEpoch?: Term | null;
 }
 
 /** A connection, as the monitor uses it. */
@@ -85,6 +87,11 @@ function hasWorkingLeader(router: Router, group: Keyspace): boolean {
   // With manual promotion, a semisync leader that is cut off does not step down.
   const status = leader.isSelf && group.can.writeQuorum ? group.admin?.status().engine : undefined;
   return status?.engine !== 'semisync' || status.available >= status.writeQuorum;
+}
+
+/** The last epoch that this replica has led and lost, if the keyspace's followers refuse writes. */
+function endedEpochOf(keyspace: Keyspace): Term | null {
+  return writesOnlyAtLeader(keyspace) ? (keyspace.admin?.semisync?.endedEpoch ?? null) : null;
 }
 
 function isSentinelClient({ lastCommand, subscriber }: MonitoredClient): boolean {
@@ -147,8 +154,8 @@ export class SentinelMonitor {
 
   /** Whether the client may take this replica for the master, because it connected while or just after the sentinels named it. */
   hasMisled(client: MonitoredClient): boolean {
-    if (this.#released.has(client)) return true;
     const { keyspace } = client;
+    if (this.#released.has(client) || this.#hasLedUnobserved(keyspace)) return true;
     const { self } = this.#host.router;
     const nowMs = this.#options.clock.monotonicMs();
     return [...this.#masters].some(
@@ -204,7 +211,7 @@ export class SentinelMonitor {
     const { router } = this.#host;
     const { keyspaces } = router;
     for (const id of this.#leavingSinceMs.keys()) if (!isLeaving(router, id)) this.#leavingSinceMs.delete(id);
-    this.#masters = new Map(keyspaces.map((keyspace) => [keyspace.name, this.#observe(keyspace)]));
+    this.#masters = new Map(keyspaces.map((keyspace) => [keyspace.name, this.#checkMaster(keyspace)]));
     this.#checkLinks();
     this.#checkedMs = this.#options.clock.monotonicMs();
     this.#switches.check(
@@ -215,6 +222,27 @@ export class SentinelMonitor {
       if (awaited.some(({ name }) => this.#isElecting(this.#masters.get(name)))) continue;
       this.#waiting.delete(resolve);
       resolve();
+    }
+  }
+
+  #checkMaster(keyspace: Keyspace): MonitoredMaster {
+    const master = { ...this.#observe(keyspace), endedEpoch: endedEpochOf(keyspace) };
+    if (!this.#hasLedUnobserved(keyspace)) return master;
+    this.#releaseClients(keyspace);
+    return { ...master, deposedMs: this.#checkedMs };
+  }
+
+  /** Whether this replica has just lost a leadership that no check has seen. Another sentinel may still have named it. */
+  #hasLedUnobserved(keyspace: Keyspace): boolean {
+    const [before, epoch] = [this.#masters.get(keyspace.name), endedEpochOf(keyspace)];
+    if (before === undefined || before.instance.id === this.#host.router.self) return false;
+    return epoch !== null && epoch !== before.endedEpoch;
+  }
+
+  #releaseClients(keyspace: Keyspace): void {
+    for (const client of this.#clientsOf(keyspace)) {
+      this.#released.add(client);
+      client.release();
     }
   }
 
@@ -293,10 +321,7 @@ export class SentinelMonitor {
     this.#publish(keyspace, '+slave', (name) => slaveText(old, name, master));
     if (old.id !== this.#host.router.self) return;
     if (writesOnlyAtLeader(keyspace)) {
-      for (const client of this.#clientsOf(keyspace)) {
-        this.#released.add(client);
-        client.release();
-      }
+      this.#releaseClients(keyspace);
     } else if (hasDisconnected || isLeaving(this.#host.router, old.id)) {
       this.#dismissNamedClients(keyspace);
     } else {

@@ -5,7 +5,7 @@ import type { Failover, LostWrites, Promotion, QuorumChange, SemisyncControl, St
 import type { OperatorPath } from './operator-path.js';
 
 /** The part of a SemisyncMember that MemberControl uses. */
-interface ControlledMember extends Pick<SemisyncControl, 'digestAt' | 'stalenessMs' | 'tickMs'> {
+interface ControlledMember extends Pick<SemisyncControl, 'digestAt' | 'endedEpoch' | 'stalenessMs' | 'tickMs'> {
   readonly memberships: MembershipPair;
   readonly appliedTerm: Term;
   readonly operators: Pick<OperatorPath, 'promote' | 'setQuorum'>;
@@ -33,6 +33,10 @@ export class MemberControl implements SemisyncControl {
 
   get epoch(): Term {
     return this.#member.appliedTerm;
+  }
+
+  get endedEpoch(): Term | null {
+    return this.#member.endedEpoch;
   }
 
   #asked<T>(ask: () => Promise<T>): Promise<T> {

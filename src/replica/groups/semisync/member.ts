@@ -181,6 +181,10 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
     return this.#led;
   }
 
+  get endedEpoch(): Term | null {
+    return this.#core?.role === 'leader' ? null : this.#newestLed;
+  }
+
   rejoin(rejoin: Rejoin): void {
     this.#memberships = new Memberships(rejoin.founders);
     this.#core = createCore(this.#options, rejoin.founders, this.applied, rejoin);
