@@ -15,6 +15,9 @@ import { GroupRoute } from './route/group-route.js';
 import { RoutedKeyspace } from './routed-keyspace.js';
 import { UnwrittenDatabase } from './unwritten-database.js';
 
+/** The longest wait after a start for the cluster metadata. A partition must also work while the system group has no leader. */
+const METADATA_WAIT_MS = 1000;
+
 export interface KeyspaceTableOptions extends Omit<PlacedPartitionsOptions, 'onSwitched' | 'switching'> {
   readonly topology: Topology;
   readonly scheduler: Scheduler;
@@ -35,7 +38,7 @@ interface Entry {
   /** The number of partitions in the last applied record. */
   partitions: number;
   created: Revision | null;
-  /** Whether the record says that a split is holding writes. */
+  /** Whether a split is holding writes, or may have ended without this replica. */
   isHeld: boolean;
   /** The groups of a keyspace that every replica holds, by partition; empty if it is placed. */
   groups: readonly GroupRoute[];
@@ -50,6 +53,7 @@ export class KeyspaceTable {
   readonly #options: KeyspaceTableOptions & PlacedPartitionsOptions;
   /** True while `follow` runs, whose listeners must not see a half-updated table. */
   #isFollowing = false;
+  #awaitsMetadata = false;
   readonly #ofTopology = new Map<string, Entry>();
   readonly #created = new Map<string, Entry>();
   /** The unwritten databases that clients have asked for, by name. The first write gives the same object its groups. */
@@ -191,7 +195,9 @@ export class KeyspaceTable {
     if (entry.partitions !== partitions) entry.keyspace.retireGroups();
     entry.placed?.follow(record);
     const { isHeld: wasHeld, keyspace } = entry;
-    entry.isHeld = record.splitting?.isHeld === true;
+    const mayBeSplit = (entry.placed !== null || record.splitting !== undefined) && this.#lacksMetadata;
+    if (mayBeSplit) this.#awaitMetadata();
+    entry.isHeld = mayBeSplit || record.splitting?.isHeld === true;
     if (entry.partitions !== partitions) {
       entry.partitions = partitions;
       for (const { remote } of entry.groups) remote.retire();
@@ -199,17 +205,42 @@ export class KeyspaceTable {
       const target = entry.placed?.keyspace ?? this.#ofGroups(config, entry.groups);
       release(entry, target, takesRequests);
     } else if (wasHeld && !entry.isHeld) {
-      // The split was cancelled.
-      release(
-        entry,
-        keyspace.target,
-        (_, partition) => this.#options.replica.system?.isReopened(record, partition) !== false,
-      );
+      this.#endHold(entry, record); // The split was cancelled, or there was none.
     }
     // Hold last: a lagging replica may learn of the end of one split and the hold of the next at once.
     if (!entry.isHeld) return;
     keyspace.hold();
     for (const route of routesOf(entry)) route.keepHolding();
+  }
+
+  #endHold(entry: Entry, record: PlacedRecord): void {
+    const { system } = this.#options.replica;
+    entry.isHeld = false;
+    release(entry, entry.keyspace.target, (_, partition) => system?.isReopened(record, partition) !== false);
+  }
+
+  /** True just after a start. A split can end while a replica is down, and a write that is routed to a parent then fails. */
+  get #lacksMetadata(): boolean {
+    const { replica } = this.#options;
+    const { system } = replica;
+    return (
+      system !== null && replica.uptimeMs() < METADATA_WAIT_MS && !(system.member.hasCaughtUp && system.isFollowed)
+    );
+  }
+
+  #awaitMetadata(): void {
+    if (this.#awaitsMetadata) return;
+    this.#awaitsMetadata = true;
+    this.#options.replica.heldRequests.when(
+      () => !this.#lacksMetadata,
+      () => {
+        this.#awaitsMetadata = false;
+        for (const record of this.#records) {
+          const entry = this.#ofTopology.get(record.config.name) ?? this.#created.get(record.config.name);
+          if (entry?.isHeld === true && record.splitting?.isHeld !== true) this.#endHold(entry, record);
+        }
+      },
+    );
   }
 
   /** Whether a partition of the keyspace still holds requests from its creation, or from the last split. */
