@@ -86,6 +86,7 @@ t.test('one who stops leading, or the replica, answers what is open', async (t) 
   members.turn('n1');
   members.tick('n1', 0, 2 * LONG_MS);
   await t.rejects(waits, { code: exactly('not_caught_up') }, 'it does not run');
+  members.runUntil(() => member.core?.matchOf('n2' as ReplicaId) === member.logEnd.index);
   for (const id of ['n2', 'n3']) members.cut.add(id);
   const begun = member.changeMembership(removing('n3'), LONG_MS);
   members.turn('n1');
