@@ -120,6 +120,9 @@ t.test('a thread is busy while it allocates or retains fast, and says so once a 
   );
 });
 
+// The hook also gives this file a process of its own: after other files, Node 24 may not shrink the young generation.
+t.teardown(() => setFlagsFromString('--no-optimize-for-size'));
+
 t.test("V8's young generation follows the modes, and the watch sees real collections", async (t) => {
   const youngMiB = (): number =>
     (getHeapSpaceStatistics().find(({ space_name: name }) => name === 'new_space')?.space_size ?? 0) / MIB;
