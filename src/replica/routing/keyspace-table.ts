@@ -38,7 +38,7 @@ interface Entry {
   /** The number of partitions in the last applied record. */
   partitions: number;
   created: Revision | null;
-  /** Whether a split is holding writes, or may have ended without this replica. */
+  /** Whether a split or the replica's start is holding writes. */
   isHeld: boolean;
   /** The groups of a keyspace that every replica holds, by partition; empty if it is placed. */
   groups: readonly GroupRoute[];
@@ -53,7 +53,10 @@ export class KeyspaceTable {
   readonly #options: KeyspaceTableOptions & PlacedPartitionsOptions;
   /** True while `follow` runs, whose listeners must not see a half-updated table. */
   #isFollowing = false;
-  #awaitsMetadata = false;
+  /** The replica's uptime at which its groups were open. */
+  readonly #startedMs: number;
+  /** The keyspaces that hold their writes while `#lacksMetadata`. */
+  readonly #starting = new Set<Entry>();
   readonly #ofTopology = new Map<string, Entry>();
   readonly #created = new Map<string, Entry>();
   /** The unwritten databases that clients have asked for, by name. The first write gives the same object its groups. */
@@ -64,6 +67,7 @@ export class KeyspaceTable {
       if (!this.#isFollowing) options.lineages.follow();
     };
     this.#options = { ...options, onSwitched, switching: new Set() };
+    this.#startedMs = options.replica.uptimeMs();
     for (const config of options.topology.keyspaces) this.#ofTopology.set(config.name, this.#open(config));
     this.follow();
   }
@@ -195,9 +199,9 @@ export class KeyspaceTable {
     if (entry.partitions !== partitions) entry.keyspace.retireGroups();
     entry.placed?.follow(record);
     const { isHeld: wasHeld, keyspace } = entry;
-    const mayBeSplit = (entry.placed !== null || record.splitting !== undefined) && this.#lacksMetadata;
-    if (mayBeSplit) this.#awaitMetadata();
-    entry.isHeld = mayBeSplit || record.splitting?.isHeld === true;
+    // A split can end while a replica is down, and a write that is routed to a parent then fails.
+    if (entry.placed !== null || record.splitting !== undefined) this.#holdAtStart(entry);
+    entry.isHeld = this.#starting.has(entry) || record.splitting?.isHeld === true;
     if (entry.partitions !== partitions) {
       entry.partitions = partitions;
       for (const { remote } of entry.groups) remote.retire();
@@ -205,7 +209,7 @@ export class KeyspaceTable {
       const target = entry.placed?.keyspace ?? this.#ofGroups(config, entry.groups);
       release(entry, target, takesRequests);
     } else if (wasHeld && !entry.isHeld) {
-      this.#endHold(entry, record); // The split was cancelled, or there was none.
+      this.#endHold(entry, record); // The split was cancelled.
     }
     // Hold last: a lagging replica may learn of the end of one split and the hold of the next at once.
     if (!entry.isHeld) return;
@@ -213,34 +217,50 @@ export class KeyspaceTable {
     for (const route of routesOf(entry)) route.keepHolding();
   }
 
-  #endHold(entry: Entry, record: PlacedRecord): void {
+  #endHold(entry: Entry, record: PlacedRecord | undefined): void {
     const { system } = this.#options.replica;
     entry.isHeld = false;
-    release(entry, entry.keyspace.target, (_, partition) => system?.isReopened(record, partition) !== false);
+    release(
+      entry,
+      entry.keyspace.target,
+      (_, partition) => record === undefined || system?.isReopened(record, partition) !== false,
+    );
   }
 
-  /** True just after a start. A split can end while a replica is down, and a write that is routed to a parent then fails. */
+  /** True from the start until the replica has caught up with the system group, or has waited long enough. */
   get #lacksMetadata(): boolean {
     const { replica } = this.#options;
     const { system } = replica;
-    return (
-      system !== null && replica.uptimeMs() < METADATA_WAIT_MS && !(system.member.hasCaughtUp && system.isFollowed)
-    );
+    if (system === null || system.member.closed || replica.uptimeMs() >= this.#startedMs + METADATA_WAIT_MS)
+      return false;
+    return !system.member.hasCaughtUp || !system.isFollowed;
   }
 
-  #awaitMetadata(): void {
-    if (this.#awaitsMetadata) return;
-    this.#awaitsMetadata = true;
-    this.#options.replica.heldRequests.when(
-      () => !this.#lacksMetadata,
-      () => {
-        this.#awaitsMetadata = false;
-        for (const record of this.#records) {
-          const entry = this.#ofTopology.get(record.config.name) ?? this.#created.get(record.config.name);
-          if (entry?.isHeld === true && record.splitting?.isHeld !== true) this.#endHold(entry, record);
-        }
-      },
-    );
+  /** A peer takes a replica at a new address for a duplicate until it has tried the old one, so requests wait for a moment. */
+  onDuplicated(): void {
+    for (const entry of [...this.#ofTopology.values(), ...this.#created.values()]) this.#holdAtStart(entry);
+  }
+
+  #holdAtStart(entry: Entry): void {
+    if (!this.#lacksMetadata) return;
+    if (this.#starting.size === 0)
+      this.#options.replica.heldRequests.when(
+        () => !this.#lacksMetadata,
+        () => this.#endStart(),
+      );
+    this.#starting.add(entry);
+    entry.isHeld = true;
+    entry.keyspace.hold();
+  }
+
+  #endStart(): void {
+    for (const entry of this.#starting) {
+      const record = this.#records.find(
+        ({ config, created }) => created === entry.created && config.name === entry.keyspace.name,
+      );
+      if (record?.splitting?.isHeld !== true) this.#endHold(entry, record);
+    }
+    this.#starting.clear();
   }
 
   /** Whether a partition of the keyspace still holds requests from its creation, or from the last split. */
@@ -265,7 +285,7 @@ export class KeyspaceTable {
     return this.#ofTopology.get(keyspace) ?? this.#created.get(keyspace);
   }
 
-  /** Whether forwarded writes must be refused: while the member drains, and during the hold of a leaderless split. */
+  /** Whether forwarded writes must be refused: while the member drains, and while a leaderless keyspace is held. */
   refusesWrites(group: GroupId): boolean {
     const entry = this.#entryOf(group);
     if (entry?.keyspace.can.writeQuorum === true) return this.#heldGroup(entry, group)?.refusesWrites === true;

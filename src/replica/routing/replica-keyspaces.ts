@@ -118,6 +118,7 @@ export class ReplicaKeyspaces {
       },
     });
     replica.onRepairChanged = () => this.table.followRepair();
+    replica.admission.onDuplicated = () => this.table.onDuplicated();
     if (replica.system !== null)
       this.system = this.#followSystem(replica.system, groups.createSystem(replica.system), forwarder);
   }

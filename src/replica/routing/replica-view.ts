@@ -35,7 +35,7 @@ export interface ReplicaView {
   /** The system group; null if the replica knows only the keyspaces of its topology. */
   readonly system: SystemGroup | null;
   readonly declared: Pick<DeclaredGroups, 'adopted' | 'isWaiting' | 'waitsBecause' | 'writeRefusal'> | null;
-  readonly admission: Pick<ClusterAdmission, 'duplicated' | 'notBootstrapped' | 'open'>;
+  readonly admission: Pick<ClusterAdmission, 'duplicated' | 'notBootstrapped' | 'onDuplicated' | 'open'>;
   readonly repair: Pick<
     Repair,
     'damageOfLastCopy' | 'expectsHandover' | 'isDamaged' | 'isHalted' | 'isReplacement' | 'isStopped' | 'serves'

@@ -51,6 +51,8 @@ const CONTACT_GRACE_MS = 30_000;
  * connect to it. No group message passes while admission is closed (rules M4, M5).
  */
 export class ClusterAdmission {
+  /** Called when a peer has refused this process as a duplicate. */
+  onDuplicated: () => void = () => undefined;
   readonly #options: ClusterAdmissionOptions;
   /**
    * The bootstrap protocol. Null for a replica without storage, which has no earlier votes to contradict, and if no
@@ -191,6 +193,7 @@ export class ClusterAdmission {
     if (by === this.#soughtBy) this.#soughtBy = null; // The addition may have been cancelled.
     if (this.#refusals.get(by)?.text === text) return;
     this.#refusals.set(by, { code, text });
+    if (code === 'duplicate_replica') this.onDuplicated();
     // Not an error: this replica may be waiting to be added.
     if (code === 'unknown_replica') return;
     // A refusal is the usual way for a replica to learn that its removal is complete.

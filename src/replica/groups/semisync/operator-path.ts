@@ -270,7 +270,7 @@ function promotionError(
       return new KvorumError('diverged');
     case 'replaced':
     case 'yielded':
-      return new KvorumError('transfer_failed', 'Another replica took the lead meanwhile');
+      return new KvorumError('transfer_failed', 'Another promotion has overtaken this one');
     case 'invalid':
       return new KvorumError('bad_request', 'The keyspace cannot have such a write quorum');
     case 'not_member':

@@ -43,3 +43,31 @@ t.test('the holders take writes although the system group has no leader', async 
   await cluster.sleep(500);
   t.equal(await put(cluster, holder, 'app', 'k'), 'ok');
 });
+
+t.test('a shutdown ends the hold', async (t) => {
+  const { cluster, other } = await start(t, 'raft');
+  cluster.isolate(other);
+  await cluster.restart(other);
+  await cluster.sleep(100);
+  const written = put(cluster, other, 'app', 'k');
+  await cluster.stop(other);
+  t.equal(await written, 'draining');
+});
+
+for (const [isAccepted, outcome] of [
+  [true, 'ok'],
+  [false, 'not_member'],
+] as const) {
+  t.test(`a write waits while a peer takes the starting replica for a duplicate (${outcome})`, async (t) => {
+    const topology = { keyspaces: { default: {}, app: { engine: 'lww' } } };
+    const cluster = await VirtualCluster.start(t, { hasDisks: true, topology });
+    await cluster.sleep(3000);
+    cluster.isolate('n1');
+    const { replica } = await cluster.restart('n1');
+    replica.admission.onRefused(cluster.node('n2').id, 'duplicate_replica', 'replica n1 may still run');
+    const written = put(cluster, 'n1', 'app', 'k');
+    await cluster.sleep(100);
+    cluster.isolate('n1', !isAccepted);
+    t.equal(await written, outcome);
+  });
+}
