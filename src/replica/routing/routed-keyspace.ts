@@ -7,7 +7,8 @@
  * only if a closed parent refuses them. When the split is done or cancelled, `release` passes the queue in arrival
  * order to the routes of the child groups or the reopened parents. A partition that does not serve yet then holds its
  * own requests (`GroupRoute.holdUntil`). A request that has waited for `holdMs` fails with `no_leader`, and one that
- * finds the queue full with `busy`; neither has taken effect.
+ * finds the queue full with `busy`; neither has taken effect. A starting replica uses the same hold until it has the
+ * cluster metadata (keyspace-table.ts).
  *
  * Invariant: a write is submitted to the groups of one layout only, and its session position is translated for that
  * layout at the moment when it runs. So no write is applied twice, and writes keep their order across the split.
