@@ -250,7 +250,7 @@ export class KeyspaceTable {
       );
     this.#starting.add(entry);
     entry.isHeld = true;
-    entry.keyspace.hold();
+    entry.keyspace.hold('the cluster metadata');
   }
 
   #endStart(): void {

@@ -87,10 +87,10 @@ export class RoutedKeyspace implements Keyspace {
     return this.#held !== null;
   }
 
-  /** Holds back new writes until `release`. */
-  hold(): void {
+  /** Holds back new writes until `release`. A timeout names `awaited`. */
+  hold(awaited = 'the split'): void {
     this.#stopWaiting();
-    this.#held ??= this.#options.heldRequests.hold(this.#options.holdMs, 'the split');
+    this.#held ??= this.#options.heldRequests.hold(this.#options.holdMs, awaited);
   }
 
   /** Hands the current groups to the lineage as parents, before their children replace them. */

@@ -127,7 +127,9 @@ export class ForwardedRequests {
       if (request.kind === 'read') this.#read(keyspace, request, answer);
       else if (request.kind === 'keys') this.#pollKeys(group, keyspace, request, answer);
       else if (this.#host.refusesWrites?.(group) === true)
-        answer.fail(new KvorumError('not_member', `${groupLabel(group)} is being split or handed over`));
+        answer.fail(
+          new KvorumError('not_member', `${groupLabel(group)} is starting, or is being split or handed over`),
+        );
       else write(this.#host, keyspace, request, answer);
     } catch (error) {
       if (!(error instanceof WireError || error instanceof DecodeError)) throw error;
