@@ -2,6 +2,7 @@ import { parseGroupId, type GroupId, type ReplicaId } from '../../../base/brand.
 import type { Topology } from '../../../config/topology.js';
 import type { Membership } from '../../../engines/raft/membership.js';
 import type { MemberMap } from '../../groups/any-member.js';
+import { isOfRecord } from '../../groups/groups.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { MembershipStatus } from '../../groups/raft/membership-effect.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
@@ -57,8 +58,12 @@ export class ClusterMembers {
     return this.#groups.counting;
   }
 
+  /** The deciding group. After a missed split it is an empty child until its snapshot arrives, and the system group stands in. */
   get #first(): VotingMember | undefined {
-    return this.#groups.voting[0];
+    const first = this.#groups.voting[0];
+    if (first?.membershipStatus !== 'unknown' || !isOfRecord(first.group)) return first;
+    const system = this.#members.get(SYSTEM_GROUP);
+    return system?.engine === 'raft' && system.membershipStatus === 'voter' ? system : first;
   }
 
   /** The group lists, cached because every leaderless request needs them and a replica may have hundreds of groups. */

@@ -35,6 +35,28 @@ for (const engine of ['raft', 'semisync', 'lww']) {
   });
 }
 
+t.test('a replica that has missed a split of the first keyspace stays a member', async (t) => {
+  const { cluster, holder, other } = await start(t, 'raft');
+  await cluster.lead(holder, SYSTEM_GROUP);
+  await cluster.lead(holder);
+  const { system } = controlOf(cluster, holder);
+  const split = system.split('default');
+  await cluster.until('the split', () => system.splits.length > 0);
+  await cluster.stop(other);
+  await split;
+  await cluster.sleep(1000);
+  const { replica } = await cluster.start(other);
+  const written = put(cluster, other, 'app', 'k');
+  const statuses = new Set<string>();
+  await cluster.until('the children', () => {
+    const { ownStatus, voting } = replica.cluster;
+    statuses.add(ownStatus);
+    return voting.length === 2 && voting.every(({ caughtUp }) => caughtUp);
+  });
+  t.strictSame([...statuses], ['voter']);
+  t.equal(await written, 'ok');
+});
+
 t.test('the holders take writes although the system group has no leader', async (t) => {
   const { cluster, holder } = await start(t, 'raft');
   const ids = holders(cluster, holder).split(',');
