@@ -353,6 +353,7 @@ export class ControlPlane {
       onMembership: () => this.#checkPeers(),
       regions: this.addresses,
       clusterMembers: () => this.cluster.ids,
+      boundFoldersOf: (peer) => this.admission.foldersOf(peer),
       isVoter: () => this.cluster.ownStatus === 'voter',
       smallestHeapBytes: (group) => this.#smallestHeapBytesIn(group),
       accounts: this.accounts,

@@ -70,6 +70,8 @@ export interface ControlHost {
   onMembership(): void;
   /** The members of the cluster, which are also the members of its unplaced leaderless groups. */
   clusterMembers(): readonly ReplicaId[];
+  /** The data directories under which any group knows a peer. */
+  boundFoldersOf(peer: ReplicaId): readonly string[];
   /** Whether this replica is a voter of the cluster. */
   isVoter(): boolean;
   readonly regions: KnownRegions;
@@ -229,6 +231,7 @@ export class MemberFactory {
       uncountedTicks: () => this.#host.ticks.uncounted,
       assumesPromises: (peer) => peerLacks(transport, peer, PEER_CAPABILITY.leasePromises),
       folderOf: (peer) => transport.folderOf(peer),
+      boundFoldersOf: (peer) => this.#host.boundFoldersOf(peer),
       onFailedAfterNotice: (error) => this.#host.onFailedAfterNotice(error),
       ...(onApplied === undefined ? {} : { onApplied: (entry: Entry) => onApplied(group, entry) }),
       ...this.#memberOptions(group, config),

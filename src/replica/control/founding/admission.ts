@@ -292,8 +292,11 @@ export class ClusterAdmission {
 
   get #known(): KnownPeers {
     const memberships = this.#options.memberships();
-    const voters = new Set(memberships.flatMap((of) => [...of.voters, ...of.outgoing]));
-    const seen = [...this.#directories].flatMap(([id, folder]) => (voters.has(id) ? [{ id, folder }] : []));
+    const unbound = new Set(memberships.flatMap((of) => [...of.voters, ...of.outgoing]));
+    // A recorded directory overrides a seen one: this replica may have met a wiped voter while it still took it for a learner.
+    for (const { members } of memberships)
+      for (const { folder, id } of members) if (folder !== null) unbound.delete(id);
+    const seen = [...this.#directories].flatMap(([id, folder]) => (unbound.has(id) ? [{ id, folder }] : []));
     const folders = [...(this.#bootstrap?.prepared ?? []), ...seen];
     const former = this.#bootstrap?.removed ?? [];
     return {

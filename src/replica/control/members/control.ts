@@ -129,10 +129,12 @@ export class MemberRequests implements MemberControl {
     const { id } = request;
     await this.#catchUp(endMs);
     const intent = intentOf(requested(this.#observe(), request, false), id);
-    await this.#deciding.changeMembership({ op: 'promote', replica: id, untilCaughtUp: false }, timeoutMs ?? undefined);
+    const promotion = { op: 'promote', replica: id, untilCaughtUp: false } as const;
+    const { membership } = await this.#deciding.changeMembership(promotion, timeoutMs ?? undefined);
+    const folder = membership.members.find((member) => member.id === id)?.folder ?? null;
     await this.#update((situation) => {
       const intents = requested(situation, request, false);
-      return intent?.state === 'joining' ? withIntent(intents, id, { ...intent, stage: 'voter' }) : intents;
+      return intent?.state === 'joining' ? withIntent(intents, id, { ...intent, stage: 'voter', folder }) : intents;
     }, endMs);
   }
 

@@ -14,6 +14,8 @@ export interface Joining {
   readonly member: MemberInfo;
   /** False if the replica is to stay a learner. */
   readonly votes: boolean;
+  /** The replica's data directory, if a keyspace has promoted the replica before the system group (rule M4). */
+  readonly folder?: string | null;
 }
 
 export interface Leaving {

@@ -119,12 +119,10 @@ export class Reconciler {
 
   /** The joining replicas as learners, so that their links are admitted before any group lists them. */
   get awaited(): Membership {
-    const members = this.intents.list.flatMap((intent) => (intent.state === 'joining' ? intent.member : []));
-    return {
-      ...UNKNOWN_MEMBERSHIP,
-      learners: members.map(({ id }) => id),
-      members: members.map((info) => ({ ...info, folder: null })),
-    };
+    const members = this.intents.list.flatMap((intent) =>
+      intent.state === 'joining' ? { ...intent.member, folder: intent.folder ?? null } : [],
+    );
+    return { ...UNKNOWN_MEMBERSHIP, learners: members.map(({ id }) => id), members };
   }
 
   get cluster(): Membership {

@@ -114,6 +114,9 @@ export class Repair {
       onTable: (message) => host.guarded(() => this.#replacer.onTable(message)),
       onQuarantined: () => host.wake(),
     });
+    const hadNoLog = storage.log.recovered.size === 0;
+    const votesIn = (member: AnyMember): boolean =>
+      !isLeaderless(member) && member.memberships.committed.membership.voters.includes(self);
     this.#replacer = new Replacer({
       ...shared,
       isAuto: topology.repair.auto,
@@ -123,9 +126,11 @@ export class Repair {
       admission: () => host.admission(),
       system: () => host.system()?.member ?? null,
       isEmpty: () => [...members.values()].every((member) => isLeaderless(member) || member.logEnd.index === 0),
+      isNewLearner: () => hadNoLog && ![...members.values()].some(votesIn),
       isRebuilt: () => this.#lacking.every((member) => this.#copiesOf(member) === 1) && !storage.repair.rebuildsAll,
       holdsOnlyCopy: (peer) => this.#whyKept(peer),
       onAdmitting: () => host.level().raiseTo(REPAIR_LEVEL),
+      onAdmitted: () => this.#onAdmitted(),
       onAdopted: (replaced) => this.#onAdopted(replaced),
       onRetiring: () => topology.repair.auto && this.#returned.keep(),
       onRetired: () => this.#onRetired(),
@@ -181,6 +186,12 @@ export class Repair {
         return config !== undefined && 'conflicts' in config && plainRuleOf(config) === 'siblings' && !member.merges;
       },
     });
+  }
+
+  /** A member rejoins with the log that was recovered at the start, so one that has already followed a leader needs a restart. */
+  #onAdmitted(): void {
+    if ([...this.#host.members.values()].every((member) => isLeaderless(member) || member.logEnd.ballot === 0)) return;
+    this.#host.onFailed(new RestartToRepair(`${this.#options.self} restarts to be rebuilt in its new data directory`));
   }
 
   #onRetired(): void {

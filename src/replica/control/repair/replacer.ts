@@ -32,6 +32,8 @@ export interface ReplacerOptions {
   system(): RaftMember | null;
   /** Whether no leader-based group has an entry here. */
   isEmpty(): boolean;
+  /** Whether the directory had no log at the start, and votes in no group's committed membership. */
+  isNewLearner(): boolean;
   /** Whether this replica has regained every group that has another member. */
   isRebuilt(): boolean;
   /** Whether a partition cannot go on without an operator. */
@@ -40,6 +42,8 @@ export interface ReplacerOptions {
   holdsOnlyCopy(peer: ReplicaId): string | null;
   /** Called before this directory's admission as a new incarnation is recorded. */
   onAdmitting(): void;
+  /** Called when that admission is durable. */
+  onAdmitted(): void;
   /** Called when a new table is durable, with the peers whose earlier votes and acknowledgements are void. */
   onAdopted(replaced: readonly ReplicaId[]): void;
   /** Called before the retirement of this directory is recorded. */
@@ -76,14 +80,19 @@ export class Replacer {
     return storage.folder !== null && currentDirectoryId(this.#table, self) === storage.folder;
   }
 
-  get #mayClaim(): boolean {
-    const { isAuto, storage } = this.#options;
-    return isAuto && !this.isReplacement && (storage.formation?.prepared.length ?? 0) === 0 && this.#options.isEmpty();
+  #mayClaimAt(peer: ReplicaId): boolean {
+    const { isAuto, links, self, storage } = this.#options;
+    if (!isAuto || this.isReplacement || (storage.formation?.prepared.length ?? 0) > 0) return false;
+    if (this.#options.isEmpty()) return true;
+    // A leader that has missed this replica's promotion replicates to any directory. Its entries name the directories of their cluster.
+    const known: readonly (string | null)[] = this.#options.admission().foldersOf(peer);
+    const isSameCluster = known.includes(links.folderOf(peer));
+    return isSameCluster && this.#options.isNewLearner() && !isRetired(this.#table, self, storage.folder);
   }
 
   /** Why the cluster has not admitted this empty directory yet; null unless it waits for that. */
   get waitsBecause(): string | null {
-    if (this.#refusals.size === 0 || !this.#mayClaim) return null;
+    if (![...this.#refusals.keys()].some((peer) => this.#mayClaimAt(peer))) return null;
     const reasons = [...this.#refusals].filter(([peer]) => this.#options.links.isUp(peer)).map(([, text]) => text);
     return reasons[0] ?? 'no member that knows the cluster is connected';
   }
@@ -109,12 +118,12 @@ export class Replacer {
     const isLeaving = this.#options.storage.repair.abandoned !== undefined;
     if (refusal !== '' && !this.isReplacement && !isLeaving) {
       this.#refusals.set(from, refusal);
-      const text = this.#mayClaim
+      const text = this.#mayClaimAt(from)
         ? `replica ${from} knows replica ${self} with another data directory: its disk was wiped or replaced, so it has no vote until the cluster has replaced that directory`
         : admissionText('foreign_folder', from, self);
       this.#options.admission().onRefused(from, 'foreign_folder', text);
     }
-    if (asks) links.sendTable(from, { claims: refusal !== '' && this.#mayClaim });
+    if (asks) links.sendTable(from, { claims: refusal !== '' && this.#mayClaimAt(from) });
   }
 
   /** Whether a peer's table is known to be of this replica's cluster. */
@@ -142,6 +151,7 @@ export class Replacer {
     if (isLeaving) return this.#options.onRetired();
     if (isAdmitted) this.#refusals.clear();
     this.#options.onAdopted(changed.map(({ id }) => id).filter((id) => id !== self));
+    if (isAdmitted) this.#options.onAdmitted();
   }
 
   /** Whether `check` has work to do, which an idle replica must not postpone. */

@@ -59,6 +59,8 @@ export interface MemberOptions extends OrderedMemberOptions {
    * The data directory identity from a peer's handshake (rule M4); null if the peer is not connected or has no storage.
    */
   folderOf?(peer: ReplicaId): string | null;
+  /** The data directories under which any group knows a peer; empty for a replica that has never been a voter. */
+  boundFoldersOf?(peer: ReplicaId): readonly string[];
 }
 
 /** One replica's instance of a raft group. */
@@ -129,6 +131,7 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
       logger: options.logger,
       raft: () => this.#raft,
       folderOf: (peer) => options.folderOf?.(peer) ?? null,
+      boundFoldersOf: (peer) => options.boundFoldersOf?.(peer) ?? [],
       onMembership: (placed) => options.onMembership(placed),
       onRemoved: (error) => {
         this.writes.refuseParked(error);

@@ -29,6 +29,7 @@ export interface MembershipDriverOptions {
   raft(): Omit<Raft, 'step' | 'drain'>;
   step(event: RaftEvent): void;
   folderOf(peer: ReplicaId): string | null;
+  boundFoldersOf(peer: ReplicaId): readonly string[];
   onMembership(placed: PlacedMembership): void;
   /** Called when this replica is removed from the group, after which no leader sends to it. */
   onRemoved(error: KvorumError): void;
@@ -79,14 +80,21 @@ export class MembershipDriver {
 
   /**
    * Adds the learner's data directory identity to a promotion (rule M4). Only the leader is sure to be connected to the
-   * learner, so its driver does this, whichever member got the request.
+   * learner, so its driver does this, whichever member got the request. A replica that votes in another group is bound to a
+   * directory already. A follower names that directory, because the leader may lag in the other group.
    */
   complete(change: MembershipChange): MembershipChange | Refusal {
     const { membership, role } = this.#options.raft();
-    if (change.op !== 'promote' || role !== 'leader') return change;
+    if (change.op !== 'promote') return change;
+    const bound = new Set(this.#options.boundFoldersOf(change.replica));
+    if (role !== 'leader') return { ...change, folder: bound.size === 1 ? ([...bound][0] ?? null) : null };
     const folder = this.#options.folderOf(change.replica);
+    const isExpected =
+      folder === null
+        ? this.#options.volatile
+        : (change.folder ?? folder) === folder && (bound.size === 0 || bound.has(folder));
     const learner = membership.membership.learners.includes(change.replica);
-    return learner && folder === null && !this.#options.volatile ? 'not_caught_up' : { ...change, folder };
+    return learner && !isExpected ? 'not_caught_up' : { ...change, folder };
   }
 
   /** Processes the membership effects of one drain; nearly all drains have none. */

@@ -79,6 +79,8 @@ class Bench {
       admission: () => admission as never,
       system: () => system as never,
       isEmpty: () => true,
+      isNewLearner: () => false,
+      onAdmitted: () => undefined,
       isRebuilt: () => false,
       isRebuildStuck: () => false,
       holdsOnlyCopy: () => null,
@@ -136,6 +138,18 @@ t.test('only an empty directory that is refused claims its name', async (t) => {
   founder.storage.formation.prepared.push({ id: N1 });
   t.strictSame(claims(founder), [false, null], 'not after it has prepared a cluster');
   t.strictSame(new Bench().hear({ asks: true }).sent, [{ to: N2, claims: false }], 'not without a refusal');
+});
+
+t.test('a new learner with entries claims its name only in the cluster of these entries', async (t) => {
+  const claims = (known: string, isNew = true, table = NO_TABLE): unknown => {
+    const bench = new Bench({ isEmpty: () => false, isNewLearner: () => isNew });
+    bench.admission.foldersOf = () => [known];
+    return bench.hear({ ...REFUSAL, ...table }).sent[0]?.claims;
+  };
+  t.equal(claims('new'), true);
+  t.equal(claims('foreign'), false);
+  t.equal(claims('new', false), false, 'not as a voter, or with older data');
+  t.equal(claims('new', true, tableOf(N1, 'other', 'own')), false, 'not once it is retired');
 });
 
 t.test('a table is adopted only if it is known to be of this cluster', async (t) => {
