@@ -86,7 +86,7 @@ for (const missed of [SYSTEM_GROUP, DEFAULT]) {
     await cluster.sleep(1000);
     const promotion = { op: 'promote', replica: N4, untilCaughtUp: false } as const;
     const { member, replica: peer } = cluster.node('n1');
-    if (missed === SYSTEM_GROUP) await t.rejects(member.changeMembership(promotion), { code: 'not_caught_up' });
+    if (missed === SYSTEM_GROUP) await t.rejects(member.changeMembership(promotion), { code: /^not_caught_up$/ });
     t.equal(new Set(peer.admission.foldersOf(N4)).size, 1);
     cluster.isolate('n4', false);
     deaf.clear();
@@ -104,7 +104,7 @@ t.test('a leader does not promote a directory that it is about to quarantine', a
   const promotion = { op: 'promote', replica: N4, untilCaughtUp: false } as const;
   // Links are checked one turn after a membership has changed.
   replica.admission.foldersOf = () => ['another directory'];
-  await t.rejects(member.changeMembership(promotion), { code: 'not_caught_up' });
+  await t.rejects(member.changeMembership(promotion), { code: /^not_caught_up$/ });
   replica.admission.foldersOf = () => [];
   t.equal((await member.changeMembership(promotion)).changed, true);
 });
