@@ -10,7 +10,7 @@ import type { AdmissionRefusal, BootstrapMessage, Transport, IntroducedMember } 
 import type { AddressBook } from '../members/addresses/address-book.js';
 import { AFTER_LOSS, Bootstrap } from './bootstrap.js';
 import type { FoundingNote } from '../../founding-note.js';
-import { checkAdmission, foldersOf, isRemoved, peersToDial, type KnownPeers } from './peers.js';
+import { checkAdmission, foldersOf, isBoundTwice, isRemoved, peersToDial, type KnownPeers } from './peers.js';
 import type { HealthCheck } from '../../router.js';
 import { sameMembers, membersToIntroduce, Introductions } from './introductions.js';
 
@@ -208,7 +208,10 @@ export class ClusterAdmission {
   }
 
   admits(peer: string, folder: string | null): AdmissionRefusal | null {
-    const refusal = checkAdmission(peer, folder, this.#known);
+    const known = this.#known;
+    const refusal =
+      checkAdmission(peer, folder, known) ??
+      (isBoundTwice(peer as ReplicaId, this.#options.self, known) ? 'foreign_folder' : null);
     if (refusal === null && folder !== null && this.#isMember(peer)) this.#noteDirectory(peer as ReplicaId, folder);
     // A successful handshake makes a refusal by an earlier process of that peer obsolete.
     const held = this.#refusals.get(peer as ReplicaId);

@@ -107,6 +107,15 @@ export function foldersOf(id: ReplicaId, { folders, incarnations, memberships }:
   return named(infos.filter((info) => info.id === id));
 }
 
+/**
+ * Whether two groups have promoted a peer with different data directories, so that either one lacks a voter's log.
+ * Memberships from before the addition of `self` do not count, since they may predate `kvorum recover`.
+ */
+export function isBoundTwice(id: ReplicaId, self: ReplicaId, known: KnownPeers): boolean {
+  const memberships = known.memberships.filter(({ members }) => members.some((member) => member.id === self));
+  return new Set(foldersOf(id, { ...known, folders: [], memberships })).size > 1;
+}
+
 function named(infos: readonly { readonly folder: string | null }[]): readonly string[] {
   return infos.flatMap(({ folder }) => (folder === null ? [] : [folder]));
 }

@@ -114,7 +114,6 @@ export class Repair {
       onTable: (message) => host.guarded(() => this.#replacer.onTable(message)),
       onQuarantined: () => host.wake(),
     });
-    const hadNoLog = storage.log.recovered.size === 0;
     const votesIn = (member: AnyMember): boolean =>
       !isLeaderless(member) && member.memberships.committed.membership.voters.includes(self);
     this.#replacer = new Replacer({
@@ -126,7 +125,7 @@ export class Repair {
       admission: () => host.admission(),
       system: () => host.system()?.member ?? null,
       isEmpty: () => [...members.values()].every((member) => isLeaderless(member) || member.logEnd.index === 0),
-      isNewLearner: () => hadNoLog && ![...members.values()].some(votesIn),
+      isLearner: () => ![...members.values()].some(votesIn),
       isRebuilt: () => this.#lacking.every((member) => this.#copiesOf(member) === 1) && !storage.repair.rebuildsAll,
       holdsOnlyCopy: (peer) => this.#whyKept(peer),
       onAdmitting: () => host.level().raiseTo(REPAIR_LEVEL),

@@ -32,8 +32,8 @@ export interface ReplacerOptions {
   system(): RaftMember | null;
   /** Whether no leader-based group has an entry here. */
   isEmpty(): boolean;
-  /** Whether the directory had no log at the start, and votes in no group's committed membership. */
-  isNewLearner(): boolean;
+  /** Whether no group's committed membership gives this replica a vote. */
+  isLearner(): boolean;
   /** Whether this replica has regained every group that has another member. */
   isRebuilt(): boolean;
   /** Whether a partition cannot go on without an operator. */
@@ -87,7 +87,7 @@ export class Replacer {
     // A leader that has missed this replica's promotion replicates to any directory. Its entries name the directories of their cluster.
     const known: readonly (string | null)[] = this.#options.admission().foldersOf(peer);
     const isSameCluster = known.includes(links.folderOf(peer));
-    return isSameCluster && this.#options.isNewLearner() && !isRetired(this.#table, self, storage.folder);
+    return isSameCluster && this.#options.isLearner() && !isRetired(this.#table, self, storage.folder);
   }
 
   /** Why the cluster has not admitted this empty directory yet; null unless it waits for that. */

@@ -145,7 +145,8 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
   #createRaft(membership: Membership, rejoin?: Rejoin): Raft {
     const { group, log, raft, self, store } = this.#options;
     const recovered = reconcile(group, log.recovered.get(group), store.mark);
-    if (store.mark === null) this.applied.term = recovered.baseTerm;
+    // A member that rejoins may have applied its recovered log already.
+    if (store.mark === null && this.applied.index === 0) this.applied.term = recovered.baseTerm;
     const options = { self, membership, recovered, ...raft };
     return createRaft(rejoin === undefined ? options : rejoining(options, rejoin));
   }

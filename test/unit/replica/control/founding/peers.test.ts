@@ -2,7 +2,12 @@ import t from 'tap';
 import { replicaId, type ReplicaId } from '../../../../../src/base/brand.js';
 import { loadTopology } from '../../../../../src/config/load.js';
 import { votersOnly, type Membership } from '../../../../../src/engines/raft/membership.js';
-import { checkAdmission, peersToDial, type KnownPeers } from '../../../../../src/replica/control/founding/peers.js';
+import {
+  checkAdmission,
+  isBoundTwice,
+  peersToDial,
+  type KnownPeers,
+} from '../../../../../src/replica/control/founding/peers.js';
 import {
   membersToIntroduce,
   Introductions,
@@ -52,6 +57,16 @@ t.test('a known id with another folder has lost its disk (rule M4)', async (t) =
   t.equal(checkAdmission('n2', 'n2-2', byIdentity), 'foreign_folder');
   const unknownFolder = { ...fresh, folders: [{ id: N2, folder: null }], memberships: [votersOnly([N1, N2, N3])] };
   t.equal(checkAdmission('n2', 'any', unknownFolder), null, 'formed before folders had names');
+});
+
+t.test('two directories of a voter conflict only in memberships that list this replica', async (t) => {
+  const bound = (folder: string, other: ReplicaId) =>
+    membership({ members: [info(N2, null, folder), info(other, null)] });
+  const conflicts = (folder: string, other: ReplicaId): boolean =>
+    isBoundTwice(N2, N1, { ...fresh, memberships: [bound('n2-2', N1), bound(folder, other)] });
+  t.equal(conflicts('n2-1', N1), true);
+  t.equal(conflicts('n2-2', N1), false);
+  t.equal(conflicts('n2-1', N3), false);
 });
 
 t.test('a removed id is refused as soon as no group counts it any more (rule M5)', async (t) => {

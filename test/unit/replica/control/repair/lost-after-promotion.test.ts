@@ -46,27 +46,31 @@ async function start(t: Test, missed = SYSTEM_GROUP) {
   return { cluster, deaf };
 }
 
-for (const [when, first] of [
-  ['before', ['n1', 'n2']],
-  ['after', ['n3']],
+for (const [when, first, restarts] of [
+  ['before', ['n1', 'n2'], false],
+  ['after', ['n3'], false],
+  ['after a restart with', ['n3'], true],
 ] as const) {
   t.test(`a directory that is quarantined ${when} its first entry is rebuilt`, async (t) => {
     const { cluster, deaf } = await start(t);
     cluster.isolate('n4');
     cluster.isolate('n4', false, first);
-    const { member, replica } = await cluster.start('n4');
+    const { member } = await cluster.start('n4');
     await cluster.sleep(200);
     cluster.isolate('n4', false, ['n3']);
     await cluster.until('the first entry', () => member.appliedIndex > 0);
     t.equal(await put(cluster, 'n3', 'default', 'k'), 'ok');
     await cluster.until('the write', () => member.reader.has('k'));
+    const { replica } = restarts ? await cluster.restart('n4') : cluster.node('n4');
     cluster.isolate('n4', false);
     deaf.clear();
     await cluster.until('the replacement', () => replica.repair.isReplacement);
     await cluster.sleep(1000);
     t.type(cluster.failures.pop(), RestartToRepair);
 
-    await cluster.restart('n4');
+    const rebuilt = await cluster.restart('n4');
+    await cluster.until('the floor', () => !rebuilt.replica.repair.isSilent(rebuilt.member));
+    t.equal(rebuilt.member.appliedTerm, rebuilt.member.raft.termOf(rebuilt.member.appliedIndex));
     await cluster.ready();
     await settle(cluster, 'n1');
     t.strictSame(voters(cluster, 'n1'), ['n1,n2,n3,n4']);
@@ -107,4 +111,21 @@ t.test('a leader does not promote a directory that it is about to quarantine', a
   await t.rejects(member.changeMembership(promotion), { code: /^not_caught_up$/ });
   replica.admission.foldersOf = () => [];
   t.equal((await member.changeMembership(promotion)).changed, true);
+});
+
+t.test('a voter that two groups have promoted with different directories is refused until it is wiped', async (t) => {
+  const { cluster, deaf } = await start(t);
+  cluster.isolate('n4', true, ['n1', 'n2']);
+  await cluster.start('n4');
+  await cluster.node('n3').member.changeMembership({ op: 'promote', replica: N4, untilCaughtUp: true });
+  await cluster.until('the vote', () => cluster.node('n4').member.memberships.committed.membership.voters.includes(N4));
+  cluster.isolate('n4', false);
+  deaf.clear();
+  await cluster.sleep(1000);
+  for (const id of ['n1', 'n2', 'n3']) t.strictSame(cluster.node(id).replica.repair.links.quarantined, [N4], id);
+  await cluster.wipe('n4');
+  await cluster.start('n4');
+  await cluster.ready();
+  t.strictSame(voters(cluster, 'n4'), ['n1,n2,n3,n4']);
+  t.strictSame(cluster.failures, []);
 });

@@ -79,7 +79,7 @@ class Bench {
       admission: () => admission as never,
       system: () => system as never,
       isEmpty: () => true,
-      isNewLearner: () => false,
+      isLearner: () => false,
       onAdmitted: () => undefined,
       isRebuilt: () => false,
       isRebuildStuck: () => false,
@@ -140,15 +140,15 @@ t.test('only an empty directory that is refused claims its name', async (t) => {
   t.strictSame(new Bench().hear({ asks: true }).sent, [{ to: N2, claims: false }], 'not without a refusal');
 });
 
-t.test('a new learner with entries claims its name only in the cluster of these entries', async (t) => {
-  const claims = (known: string, isNew = true, table = NO_TABLE): unknown => {
-    const bench = new Bench({ isEmpty: () => false, isNewLearner: () => isNew });
+t.test('a learner with entries claims its name only in the cluster of these entries', async (t) => {
+  const claims = (known: string, isLearner = true, table = NO_TABLE): unknown => {
+    const bench = new Bench({ isEmpty: () => false, isLearner: () => isLearner });
     bench.admission.foldersOf = () => [known];
     return bench.hear({ ...REFUSAL, ...table }).sent[0]?.claims;
   };
   t.equal(claims('new'), true);
   t.equal(claims('foreign'), false);
-  t.equal(claims('new', false), false, 'not as a voter, or with older data');
+  t.equal(claims('new', false), false, 'not as a voter');
   t.equal(claims('new', true, tableOf(N1, 'other', 'own')), false, 'not once it is retired');
 });
 
