@@ -56,7 +56,9 @@ export function forgetPeer(state: RaftState, peer: ReplicaId): void {
  * True if an acknowledgement up to `index`, attributed to this member, may date from before its removal: the index is
  * within the rejoin floor, which the local log has not reached yet.
  */
-export function predatesRejoin({ commit, log, options }: RaftState, index: LogIndex): boolean {
+export function predatesRejoin({ commit, log, options, term }: RaftState, index: LogIndex): boolean {
+  // An uncommitted floor may be overwritten and never arrive. An entry of this term proves that the log matches the leader's.
+  if (log.termOf(index) === term) return false;
   const floor = rejoinFloorOf(options);
   return index <= floor.index && commit < floor.index && log.termOf(floor.index) !== floor.term;
 }

@@ -30,6 +30,22 @@ t.test('a member that lost only its checkpoint votes as if it held its former lo
   t.equal(grants(solo, 5, [2, 3]), true);
 });
 
+for (const index of [2, 5]) {
+  t.test(`a heartbeat commits the entry that has replaced an uncommitted floor at ${index}`, async (t) => {
+    const solo = new Solo({ options: { floor: { ...floor, index: index as LogIndex } } });
+    solo.append('b', 4, [0, 0], [3, 4]).persist();
+    solo.receive('b', 4, 'heartbeat', { commit: 2, readRound: 1 });
+    t.equal(solo.raft.commitIndex, 2);
+  });
+}
+
+t.test('below the floor, a heartbeat commits no entry of an earlier leader', async (t) => {
+  const solo = new Solo({ options: { floor } });
+  solo.append('b', 4, [0, 0], [3, 4]).persist();
+  solo.receive('c', 5, 'heartbeat', { commit: 2, readRound: 1 });
+  t.equal(solo.raft.commitIndex, 0);
+});
+
 t.test('rule M10: a candidate does not count the vote of a replaced directory', async (t) => {
   const solo = new Solo({ voters: ['a', 'b', 'c', 'd', 'e'] });
   while (solo.raft.role === 'follower') solo.tick();
