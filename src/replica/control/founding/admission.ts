@@ -10,7 +10,7 @@ import type { AdmissionRefusal, BootstrapMessage, Transport, IntroducedMember } 
 import type { AddressBook } from '../members/addresses/address-book.js';
 import { AFTER_LOSS, Bootstrap } from './bootstrap.js';
 import type { FoundingNote } from '../../founding-note.js';
-import { checkAdmission, foldersOf, isBoundTwice, isRemoved, peersToDial, type KnownPeers } from './peers.js';
+import { checkAdmission, foldersOf, isBoundElsewhere, isRemoved, peersToDial, type KnownPeers } from './peers.js';
 import type { HealthCheck } from '../../router.js';
 import { sameMembers, membersToIntroduce, Introductions } from './introductions.js';
 
@@ -207,11 +207,17 @@ export class ClusterAdmission {
     this.#advance(this.#nowMs);
   }
 
+  /** Forgets the refusal of a peer that has ended its quarantine without a new handshake. */
+  onAccepted(by: ReplicaId): void {
+    if (this.#refusals.get(by)?.code === 'foreign_folder') this.#refusals.delete(by);
+  }
+
   admits(peer: string, folder: string | null): AdmissionRefusal | null {
     const known = this.#known;
-    const refusal =
-      checkAdmission(peer, folder, known) ??
-      (isBoundTwice(peer as ReplicaId, this.#options.self, known) ? 'foreign_folder' : null);
+    // An uncommitted promotion must not keep out the leader that would truncate it.
+    const committed = { ...known, memberships: this.#options.committed() };
+    const isForeign = isBoundElsewhere(peer as ReplicaId, folder, this.#options.self, committed);
+    const refusal = checkAdmission(peer, folder, known) ?? (isForeign ? 'foreign_folder' : null);
     if (refusal === null && folder !== null && this.#isMember(peer)) this.#noteDirectory(peer as ReplicaId, folder);
     // A successful handshake makes a refusal by an earlier process of that peer obsolete.
     const held = this.#refusals.get(peer as ReplicaId);

@@ -108,12 +108,12 @@ export function foldersOf(id: ReplicaId, { folders, incarnations, memberships }:
 }
 
 /**
- * Whether two groups have promoted a peer with different data directories, so that either one lacks a voter's log.
- * Memberships from before the addition of `self` do not count, since they may predate `kvorum recover`.
+ * Whether any of the memberships binds a peer to another directory. `folder` then lacks a voter's log, even if another group
+ * has promoted it. Memberships from before the addition of `self` do not count, since they may predate `kvorum recover`.
  */
-export function isBoundTwice(id: ReplicaId, self: ReplicaId, known: KnownPeers): boolean {
+export function isBoundElsewhere(id: ReplicaId, folder: string | null, self: ReplicaId, known: KnownPeers): boolean {
   const memberships = known.memberships.filter(({ members }) => members.some((member) => member.id === self));
-  return new Set(foldersOf(id, { ...known, folders: [], memberships })).size > 1;
+  return foldersOf(id, { ...known, folders: [], memberships }).some((bound) => bound !== folder);
 }
 
 function named(infos: readonly { readonly folder: string | null }[]): readonly string[] {

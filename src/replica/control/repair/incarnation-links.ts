@@ -19,6 +19,8 @@ export interface IncarnationLinksOptions {
   table(): IncarnationTable;
   /** Whether a member that presents an unknown data directory is quarantined, instead of refused. */
   quarantines(): boolean;
+  /** Called for a peer's bootstrap report, which it sends when a link comes up or leaves quarantine. */
+  onAccepted(by: ReplicaId): void;
   /** Handles a peer's table, before any other message of its frame. */
   onTable(message: IncarnationsMessage): void;
   onQuarantined(): void;
@@ -57,6 +59,7 @@ export class IncarnationLinks extends WrappedTransport {
         else if (envelopes.length > 1) handlers.onMessages(from, envelopes.slice(1));
       },
       onBootstrap: (message) => {
+        this.#options.onAccepted(message.from);
         if (!this.isQuarantined(message.from)) handlers.onBootstrap(message);
       },
       onPeerUp: (peer) => {

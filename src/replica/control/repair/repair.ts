@@ -112,6 +112,7 @@ export class Repair {
       table: () => storage.repair.incarnations,
       quarantines: () => this.isOn && host.system() !== null && host.admission().open,
       onTable: (message) => host.guarded(() => this.#replacer.onTable(message)),
+      onAccepted: (by) => this.#replacer.onAccepted(by),
       onQuarantined: () => host.wake(),
     });
     const votesIn = (member: AnyMember): boolean =>

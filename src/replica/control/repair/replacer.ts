@@ -126,6 +126,11 @@ export class Replacer {
     if (asks) links.sendTable(from, { claims: refusal !== '' && this.#mayClaimAt(from) });
   }
 
+  /** Notes that a peer does not quarantine this replica, for example after an uncommitted promotion was truncated. */
+  onAccepted(by: ReplicaId): void {
+    if (this.#refusals.delete(by)) this.#options.admission().onAccepted(by);
+  }
+
   /** Whether a peer's table is known to be of this replica's cluster. */
   #isCredible(table: IncarnationTable, from: ReplicaId): boolean {
     const { links, self, storage } = this.#options;

@@ -4,7 +4,7 @@ import { loadTopology } from '../../../../../src/config/load.js';
 import { votersOnly, type Membership } from '../../../../../src/engines/raft/membership.js';
 import {
   checkAdmission,
-  isBoundTwice,
+  isBoundElsewhere,
   peersToDial,
   type KnownPeers,
 } from '../../../../../src/replica/control/founding/peers.js';
@@ -63,7 +63,7 @@ t.test('two directories of a voter conflict only in memberships that list this r
   const bound = (folder: string, other: ReplicaId) =>
     membership({ members: [info(N2, null, folder), info(other, null)] });
   const conflicts = (folder: string, other: ReplicaId): boolean =>
-    isBoundTwice(N2, N1, { ...fresh, memberships: [bound('n2-2', N1), bound(folder, other)] });
+    isBoundElsewhere(N2, 'n2-2', N1, { ...fresh, memberships: [bound('n2-2', N1), bound(folder, other)] });
   t.equal(conflicts('n2-1', N1), true);
   t.equal(conflicts('n2-2', N1), false);
   t.equal(conflicts('n2-1', N3), false);

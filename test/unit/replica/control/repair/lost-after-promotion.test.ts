@@ -129,3 +129,27 @@ t.test('a voter that two groups have promoted with different directories is refu
   t.strictSame(voters(cluster, 'n4'), ['n1,n2,n3,n4']);
   t.strictSame(cluster.failures, []);
 });
+
+for (const leader of ['n2', 'n4']) {
+  t.test(`an uncommitted promotion of an earlier directory keeps no replica out (${leader} leads)`, async (t) => {
+    const { cluster, deaf } = await withLearner(t, DEFAULT);
+    deaf.add('n2').add('n4');
+    const promotion = { op: 'promote', replica: N4, untilCaughtUp: false } as const;
+    await t.rejects(cluster.node('n1').member.changeMembership(promotion, 100), { code: /^outcome_unknown$/ });
+    await cluster.stop('n1');
+    await cluster.wipe('n4');
+    await cluster.sleep(100);
+    deaf.clear();
+    await cluster.start('n4');
+    t.equal(await change(cluster, 'n2', { op: 'promote', id: N4, wait: true }), 'ok');
+    await cluster.lead(leader);
+    cluster.isolate('n1', true, ['n2', 'n3']);
+    const { replica } = await cluster.start('n1');
+    await cluster.sleep(1000);
+    t.strictSame(replica.repair.links.quarantined, [N4]);
+    cluster.isolate('n1', false);
+    await cluster.ready();
+    t.strictSame(replica.repair.links.quarantined, []);
+    t.strictSame(cluster.failures, []);
+  });
+}
