@@ -62,7 +62,7 @@ function applyToKey(state: MergedState, effect: KeyEffect, stamp: Stamp, host: A
   const { key } = effect;
   if (host.unreadable.size > 0 && host.unreadable.has(key)) return;
   try {
-    const draft = state.draft(key);
+    const draft = state.draft(key, true);
     if (draft.isNew) state.stragglers.beforeCreate(key, stamp);
     draft.apply(effect, stamp, host.hasSeen);
     if (!hasMore) draft.flush();

@@ -25,10 +25,11 @@ import { DeadlineIndex } from './deadline-index.js';
 import { KeyDraft, type DraftHost } from './draft.js';
 import type { Settled } from './effects.js';
 import { NO_BYTES, numberedOrigins } from './fields.js';
-import type { StoredCollection, StringVersion } from './generation.js';
+import { lapsedAt, type StoredCollection, type StringVersion } from './generation.js';
 import { KeyCodec } from './key-codec.js';
 import {
   earlyDeadlineOf,
+  generation0Of,
   lastDeadlineOf,
   latestWrite,
   NO_KEY,
@@ -213,7 +214,7 @@ export class MergedState implements DraftHost {
   }
 
   /** The draft of a key, valid until the next call of a method. */
-  draft(key: KeyString): KeyDraft {
+  draft(key: KeyString, isForBatch = false): KeyDraft {
     const known = this.#drafts.get(key);
     if (known !== undefined) {
       if (!known.isCrowded) return known;
@@ -222,10 +223,22 @@ export class MergedState implements DraftHost {
       this.replace(key, known.before, known.finish());
     }
     if (this.#drafts.size >= DRAFTS_MAX || key.length > LIMITS.hashedChars) this.#writeDrafts();
-    const draft = new KeyDraft(this, key, this.#keys.peek(key));
+    const stored = this.#keys.peek(key);
+    const draft = new KeyDraft(this, key, isForBatch && this.#collectLapsed(key, stored) ? null : stored);
     if (draft.before === null) this.#overlaps.beforeCreate(key);
     this.#drafts.set(key, draft);
     return draft;
+  }
+
+  /**
+   * Collects a settled key that is empty only by a lapsed deadline, and returns whether it did. A writer that has collected
+   * the key sends no clear, and its SET would replace that deadline and so uncover the hidden increments.
+   */
+  #collectLapsed(key: KeyString, stored: MergedKey | null): boolean {
+    if (stored === null || lapsedAt(generation0Of(stored)) === 0) return false;
+    if (lastDeadlineOf(stored) !== null || latestWrite(stored).counter > this.#settledTo) return false;
+    this.replace(key, stored, null);
+    return true;
   }
 
   /** Whether a key has no state, stored or drafted. */

@@ -1,5 +1,6 @@
 /** The cost of generations, their count in DBSIZE, and their events. */
 import t from 'tap';
+import { FORMAT_LEVEL, MERGE_LEVEL } from '../../../../src/kv/feature-level.js';
 import { GenerationDraft } from '../../../../src/kv/merged/generation-draft.js';
 import { Group, Member } from './members.js';
 
@@ -145,3 +146,26 @@ for (const end of ['del k', 'expireat k 1']) {
     t.equal(c.kv.digest(), a.kv.digest());
   });
 }
+
+t.test('a lapsed increment does not return at a member that collects its key later than the writer', async (t) => {
+  const group = new Group(MERGE_LEVEL);
+  const [a, b, c] = group.members;
+  a.run('set k 1');
+  group.heal();
+  a.run('set k 7', 'set k 8', 'set k 9 px 200');
+  b.run('incrby k 3');
+  group.nowMs += 1000;
+  c.run('del k');
+  group.heal();
+  const settled = { counter: a.kv.counter, origins: [] };
+  a.run({ operations: [], upkeep: { settled, expiring: { fromMs: 0, toMs: group.nowMs }, expired: [] } });
+  a.kv.collect(settled.counter, group.nowMs, Infinity);
+  a.level = FORMAT_LEVEL;
+  a.run('set k 4');
+  b.receive();
+  c.syncFrom(a);
+  t.strictSame(
+    group.members.map((member) => member.read('get k')),
+    ['4', '4', '4'],
+  );
+});
