@@ -149,6 +149,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
         find: `    return folders.length === 0 || folders.some((name) => name === folder) ? null : 'foreign_folder';`,
         replace: `    return folders.length === 0 || folders.some((name) => name !== '') ? null : 'foreign_folder';`,
       },
+      { file: 'src/replica/control/founding/peers.js', find: 'bound !== folder', replace: 'false' },
     ],
   },
   {

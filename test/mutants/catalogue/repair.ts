@@ -85,6 +85,7 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
         find: 'return [current];',
         replace: 'return [current, ...incarnations.replicas.flatMap(({ retired }) => retired)];',
       },
+      { file: 'src/replica/control/founding/peers.js', find: 'bound !== folder', replace: 'false' },
       { file: `${REPAIR}/replacer.js`, find: 'return this.#options.onRetired();', replace: 'return;' },
     ],
   },
@@ -246,6 +247,6 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
     title: 'a data directory with log entries asks to replace the known one',
     rule: 'M10',
     test: 'test/unit/replica/control/repair/replacer.test.ts',
-    edits: [{ file: `${REPAIR}/replacer.js`, find: ' && this.#options.isEmpty()', replace: '' }],
+    edits: [{ file: `${REPAIR}/replacer.js`, find: 'this.#options.isEmpty()', replace: 'true' }],
   },
 ];
