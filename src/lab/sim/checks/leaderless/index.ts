@@ -13,6 +13,7 @@ export interface LeaderlessChecks {
   readonly facts: LeaderlessFacts;
   readonly guarantees: GuaranteeChecks;
   readonly merged: MergeStateChecks;
+  readonly stability: StabilityChecks;
   /** The checkers, which the world must call in this order. */
   readonly observers: readonly Observer[];
   readonly stats: LeaderlessCheckStats;
@@ -27,6 +28,8 @@ export interface LeaderlessCheckOptions {
   readonly belongs?: (key: string) => boolean;
   /** The replicas that were removed without a handover. */
   readonly givenUp?: ReadonlySet<ReplicaId>;
+  /** The checker of the partition from which this group was split. */
+  readonly parentStability?: StabilityChecks | undefined;
 }
 
 /**
@@ -37,16 +40,17 @@ export function createLeaderlessChecks(options: LeaderlessCheckOptions): Leaderl
   const facts = new LeaderlessFacts(options.belongs, options.givenUp);
   const guarantees = new GuaranteeChecks(facts, options);
   const merged = new MergeStateChecks(facts, options);
+  const stability = new StabilityChecks(facts, options);
   const observers = [
     facts,
     new MemberChecks(),
     new ClaimChecks(facts),
-    new StabilityChecks(facts, options.members),
+    stability,
     new DeliveryChecks(facts, options.engine),
     merged,
     new ConvergenceChecks(facts),
   ];
-  return { facts, guarantees, merged, observers, stats: facts.stats };
+  return { facts, guarantees, merged, stability, observers, stats: facts.stats };
 }
 
 /**

@@ -19,6 +19,7 @@ export class StabilityChecks implements Observer {
   readonly #facts: LeaderlessFacts;
   readonly #announcements = new Map<OriginId, Announcement[]>();
   readonly #members: LeaderlessCheckOptions['members'];
+  readonly #parent: StabilityChecks | undefined;
   readonly #collected = new Map<ReplicaId, number>();
   #collectedMax = 0;
   /** The highest counter that a member has taken for stable. */
@@ -26,9 +27,10 @@ export class StabilityChecks implements Observer {
   /** All batches up to this counter were checked. A member that joins later starts from the collected state, without them. */
   #checkedTo = 0;
 
-  constructor(facts: LeaderlessFacts, members: LeaderlessCheckOptions['members']) {
+  constructor(facts: LeaderlessFacts, { members, parentStability }: LeaderlessCheckOptions) {
     this.#facts = facts;
     this.#members = members;
+    this.#parent = parentStability;
     facts.onNew((batch) => this.#onNew(batch));
     facts.whenLost((_dot, _batch, by) => this.#forget(by));
   }
@@ -89,9 +91,17 @@ export class StabilityChecks implements Observer {
     this.#checkedTo = claimed;
   }
 
+  /** Whether an ancestor partition has checked this claim for the batch. A split inherits claims that predate later members. */
+  #isInherited(claimed: number, batch: KnownBatch): boolean {
+    const parent = this.#parent;
+    if (parent === undefined || parent.#facts.truth.batch(batch.dot) === undefined) return false;
+    return claimed <= parent.#checkedTo || parent.#isInherited(claimed, batch);
+  }
+
   #checkStable(process: SimProcess, collectedTo: number): void {
     const { truth } = this.#facts;
     for (const batch of truth.upTo(collectedTo)) {
+      if (this.#isInherited(collectedTo, batch)) continue;
       for (const member of this.#members(process)) {
         if (this.#facts.everHeld(member, batch.dot) || this.#facts.isGivenUp(batch.dot)) continue;
         throw new Violation(

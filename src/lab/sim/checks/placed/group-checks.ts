@@ -9,6 +9,7 @@ import type { Partition } from '../../world/group-names.js';
 import { forwardTo } from '../../world/forward.js';
 import { Violation, type Observer, type World } from '../../world/types.js';
 import { createLeaderlessChecks } from '../leaderless/index.js';
+import type { StabilityChecks } from '../leaderless/stability.js';
 import type { GroundTruth, KnownBatch } from '../leaderless/truth.js';
 import { createRaftChecks } from '../raft/index.js';
 import { createSemisyncChecks } from '../semisync/index.js';
@@ -50,6 +51,7 @@ interface Batches {
   readonly each: (listener: (batch: KnownBatch) => void) => void;
   readonly whenLost: (listener: (dot: Dot) => void) => void;
   readonly acknowledged: () => readonly Dot[];
+  readonly stability: StabilityChecks;
 }
 
 export function createGroupChecks(options: GroupChecksOptions): GroupChecks {
@@ -109,6 +111,7 @@ function leaderlessChecksOf(engine: 'lww' | 'causal', options: GroupChecksOption
     engine,
     conflicts: 'lww',
     givenUp: options.givenUp,
+    parentStability: parent?.leaderless?.stability,
     // A joining member does not count, because it starts from the already collected state.
     members: (to) => (to?.leaderless?.core.members ?? holders()).filter((id) => id !== coming()),
     belongs: (key) => partition === null || isIn(partition, key),
@@ -137,7 +140,7 @@ function leaderlessChecksOf(engine: 'lww' | 'causal', options: GroupChecksOption
   });
   return {
     observers: [...checks.observers, noted],
-    leaderless: { each, acknowledged, whenLost },
+    leaderless: { each, acknowledged, whenLost, stability: checks.stability },
     atEnd: (world) => {
       const owed = acknowledged().filter((dot) => !checks.facts.isGivenUp(dot));
       checkAgreement(world, holders(), owed, truth);

@@ -188,3 +188,15 @@ t.test('rule G6: a member that joins after a collection is not expected to have 
     'collected-is-stable',
   );
 });
+
+t.test('rule G6: a split inherits a collection that predates a new member', async (t) => {
+  const inherited = [batch(A, 1), batch(B, 1, { counter: 2 })] as const;
+  const parent = new Stage().has('n1 n2 n3', ...inherited).turn('n1', { stable: 1 });
+  const childOf = (stage: Stage): Stage => new Stage({ parent: stage }).has('n1 n2 n3', ...inherited).join('n4');
+  const collect = (stage: Stage, collectedTo: number): string | null =>
+    Stage.broken(() => stage.turn('n1', { collectedTo }));
+  t.equal(collect(childOf(parent), 1), null);
+  t.equal(collect(childOf(childOf(parent)), 1), null, 'also through two splits');
+  t.equal(collect(childOf(parent), 2), 'collected-is-stable', 'but no higher one');
+  t.equal(collect(childOf(parent).has('n3', batch(C, 1)), 1), 'collected-is-stable', "nor for the child's own writes");
+});

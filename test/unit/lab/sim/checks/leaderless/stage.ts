@@ -69,6 +69,7 @@ export interface FakeProcess {
 export interface StageOptions {
   readonly engine?: 'lww' | 'causal';
   readonly conflicts?: 'lww' | 'siblings';
+  readonly parent?: Stage;
 }
 
 type Shown = readonly (readonly [dot: Dot, value: string])[];
@@ -78,9 +79,9 @@ export class Stage {
   readonly checks: LeaderlessChecks;
   readonly #processes = new Map<string, FakeProcess>();
 
-  constructor({ conflicts = 'lww', engine = 'causal' }: StageOptions = {}) {
+  constructor({ conflicts = 'lww', engine = 'causal', parent }: StageOptions = {}) {
     const members = (): ReplicaId[] => [...this.#processes.values()].map(({ id }) => id);
-    this.checks = createLeaderlessChecks({ engine, conflicts, members });
+    this.checks = createLeaderlessChecks({ engine, conflicts, members, parentStability: parent?.checks.stability });
     for (const id of ['n1', 'n2', 'n3']) this.join(id);
   }
 
