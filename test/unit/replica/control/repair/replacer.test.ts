@@ -128,7 +128,7 @@ class Bench {
   }
 }
 
-t.test('only an empty directory that is refused claims its name', async (t) => {
+t.test('an empty directory claims its name only while it is refused', async (t) => {
   const claims = (bench: Bench): unknown[] => [bench.hear(REFUSAL).sent[0]?.claims, bench.replacer.waitsBecause];
   t.strictSame(claims(new Bench()), [true, 'no majority']);
   t.strictSame(claims(new Bench({ isEmpty: () => false })), [false, null], 'not with log entries');
