@@ -60,7 +60,8 @@ export const SERVER_OPTIONS: readonly OptionSpec[] = [
     doc:
       'The time a starting replica waits to hear from another member before it accepts writes to leaderless ' +
       'keyspaces, so that it can detect a rolled-back data directory. About ten gossip rounds. Afterwards it ' +
-      'accepts writes alone, unless its data directory is new and others have an older one.',
+      'accepts writes alone, except to a partition of which it has never held a write. Such a partition waits for a ' +
+      'writable peer, or for a majority that has not written either.',
   },
   {
     path: 'timing.tickMs',
