@@ -4,13 +4,23 @@ import type { Logger } from '../../../base/logger.js';
 import { votes } from '../../../cluster/placement.js';
 import { formatAddress } from '../../../config/address.js';
 import type { Topology } from '../../../config/topology.js';
+import type { IncarnationTable } from '../../../engines/messages.js';
 import { UNKNOWN_MEMBERSHIP, votersOnly, type Membership } from '../../../engines/raft/membership.js';
 import type { FirstReplica, Storage } from '../../../storage/storage.js';
 import type { AdmissionRefusal, BootstrapMessage, Transport, IntroducedMember } from '../../../transport/transport.js';
 import type { AddressBook } from '../members/addresses/address-book.js';
 import { AFTER_LOSS, Bootstrap } from './bootstrap.js';
 import type { FoundingNote } from '../../founding-note.js';
-import { checkAdmission, foldersOf, isBoundElsewhere, isRemoved, peersToDial, type KnownPeers } from './peers.js';
+import {
+  checkAdmission,
+  foldersOf,
+  isBoundElsewhere,
+  isRemoved,
+  peersToDial,
+  strangersInTable,
+  strangersIntroduced,
+  type KnownPeers,
+} from './peers.js';
 import type { HealthCheck } from '../../router.js';
 import { sameMembers, membersToIntroduce, Introductions } from './introductions.js';
 
@@ -67,6 +77,8 @@ export class ClusterAdmission {
    * another one; the leader then resets the learner's replication progress (rule M6).
    */
   readonly #directories = new Map<ReplicaId, string>();
+  /** The data directories that have proved to be of another history of the cluster; one per known replica. */
+  readonly #strangers = new Map<ReplicaId, string | null>();
   readonly #introductions = new Introductions();
   /** The members that this replica introduces to its peers; `#unsent` holds the peers that lack the current list. */
   #advertised: readonly IntroducedMember[] = [];
@@ -140,16 +152,43 @@ export class ClusterAdmission {
     const bootstrap = this.#bootstrap;
     if (bootstrap === null) return;
     const { self } = this.#options;
-    const own = message.members.find(({ id }) => id === self);
+    const { from: by, members } = message;
+    if (this.#shutOut(by, strangersIntroduced({ by, members }, self, this.#committed))) return;
+    const own = members.find(({ id }) => id === self);
     // Only a learner may join this way: a voter may have voted with another data directory (rule M4).
     if (own?.learner === true) bootstrap.onAdded();
     bootstrap.onMessage(message);
     this.#advance(nowMs);
     // Introductions count only after the bootstrap (rule M4), which this same message may just have completed.
-    const { from: by, members } = message;
     if (this.accepts(by) && this.#introductions.replace({ by, members })) this.#options.onIntroduced();
     const asked = !message.formed && bootstrap.done && !bootstrap.joined;
     if (asked) this.#send(bootstrap, by);
+  }
+
+  /** Disconnects a peer whose incarnation table is of another history of the cluster; returns whether it is. */
+  shutsOut(peer: ReplicaId, table: IncarnationTable): boolean {
+    const { self, storage } = this.#options;
+    if (table.epoch <= storage.repair.incarnations.epoch) return false;
+    return this.#shutOut(peer, strangersInTable(table, self, this.#committed));
+  }
+
+  /** Refuses `peer` and the `strangers` that it has named, if there are any. Their logs may reuse terms and indexes. */
+  #shutOut(peer: ReplicaId, strangers: readonly FirstReplica[]): boolean {
+    if (strangers.length === 0) return false;
+    const { self, topology, transport } = this.#options;
+    for (const { folder, id } of strangers) this.#strangers.set(id, folder);
+    this.#strangers.set(peer, transport.folderOf(peer));
+    this.onMembership();
+    const text =
+      `${peer} and ${self} hold different histories of cluster ${topology.cluster}, as after \`kvorum recover\` or a new bootstrap: ` +
+      `they know ${strangers.map(({ id }) => id).join(', ')} with different data directories. Keep the data directory of the ` +
+      'outdated replica aside, and start it with an empty one';
+    this.onRefused(peer, 'wrong_cluster', text);
+    return true;
+  }
+
+  #isStranger(peer: ReplicaId, folder: string | null): boolean {
+    return this.#strangers.get(peer) === folder;
   }
 
   onPeerUp(peer: ReplicaId): void {
@@ -213,6 +252,8 @@ export class ClusterAdmission {
   }
 
   admits(peer: string, folder: string | null): AdmissionRefusal | null {
+    // Any other refusal would tell the peer that it is at fault, and either side may be the outdated one.
+    if (this.#isStranger(peer as ReplicaId, folder)) return 'unknown_replica';
     const known = this.#known;
     // An uncommitted promotion must not keep out the leader that would truncate it.
     const committed = { ...known, memberships: this.#options.committed() };
@@ -292,11 +333,16 @@ export class ClusterAdmission {
   /** Whether group messages from this peer are processed. */
   accepts(peer: ReplicaId): boolean {
     if (!this.#open) return false;
-    return this.#bootstrap?.accepts(peer, this.#options.transport.folderOf(peer)) ?? true;
+    const folder = this.#options.transport.folderOf(peer);
+    return !this.#isStranger(peer, folder) && (this.#bootstrap?.accepts(peer, folder) ?? true);
   }
 
   #isMember(peer: string): boolean {
     return this.#options.memberships().some(({ members }) => members.some(({ id }) => id === peer));
+  }
+
+  get #committed(): KnownPeers {
+    return { ...this.#known, memberships: this.#options.committed() };
   }
 
   get #known(): KnownPeers {

@@ -6,7 +6,7 @@ import type { FirstReplica } from '../../../storage/storage.js';
 import type { AdmissionRefusal, PeerAddress, IntroducedMember } from '../../../transport/transport.js';
 import type { Introduction } from './introductions.js';
 import type { IncarnationTable } from '../../../engines/messages.js';
-import { currentDirectoryId } from '../repair/incarnations.js';
+import { currentDirectoryId, descendsFrom } from '../repair/incarnations.js';
 
 /** A replica's knowledge of the cluster's members. */
 export interface KnownPeers {
@@ -109,11 +109,44 @@ export function foldersOf(id: ReplicaId, { folders, incarnations, memberships }:
 
 /**
  * Whether any of the memberships binds a peer to another directory. `folder` then lacks a voter's log, even if another group
- * has promoted it. Memberships from before the addition of `self` do not count, since they may predate `kvorum recover`.
+ * has promoted it.
  */
 export function isBoundElsewhere(id: ReplicaId, folder: string | null, self: ReplicaId, known: KnownPeers): boolean {
+  return boundFoldersOf(id, self, known).some((bound) => bound !== folder);
+}
+
+/** Memberships from before the addition of `self` do not count, since they may predate `kvorum recover`. */
+function boundFoldersOf(id: ReplicaId, self: ReplicaId, known: KnownPeers): readonly string[] {
   const memberships = known.memberships.filter(({ members }) => members.some((member) => member.id === self));
-  return foldersOf(id, { ...known, folders: [], memberships }).some((bound) => bound !== folder);
+  return foldersOf(id, { ...known, folders: [], memberships });
+}
+
+/**
+ * The members in an incarnation table whose directories do not descend from those that are known here. A replacement
+ * retires the former directory and `kvorum recover` does not, so a newer table with such members is of another history.
+ */
+export function strangersInTable(table: IncarnationTable, self: ReplicaId, known: KnownPeers): readonly FirstReplica[] {
+  return table.replicas.filter((entry) => {
+    const bound = boundFoldersOf(entry.id, self, known);
+    return bound.length > 0 && !bound.some((folder) => descendsFrom(entry, folder));
+  });
+}
+
+/**
+ * The members that a voter introduces with other directories than those known here, if the two agree on none. The voter
+ * then belongs to another cluster of the same name. Replaced members are left out, since memberships keep former directories.
+ */
+export function strangersIntroduced(
+  { by, members }: Introduction,
+  self: ReplicaId,
+  known: KnownPeers,
+): readonly FirstReplica[] {
+  if (!members.some(({ id, learner }) => id === by && learner !== true)) return [];
+  const bound = (id: ReplicaId): readonly string[] => boundFoldersOf(id, self, known);
+  if (bound(by).length > 0 || members.some(({ folder, id }) => folder !== null && bound(id).includes(folder)))
+    return [];
+  const isReplaced = (id: ReplicaId): boolean => known.incarnations?.replicas.some((each) => each.id === id) === true;
+  return members.filter(({ folder, id }) => folder !== null && bound(id).length > 0 && !isReplaced(id));
 }
 
 function named(infos: readonly { readonly folder: string | null }[]): readonly string[] {

@@ -47,12 +47,15 @@ export function isRetired({ replicas }: IncarnationTable, id: string, folder: st
   return replicas.some((each) => each.id === id && folder !== null && each.retired.includes(folder));
 }
 
+/** True if the entry's directory is `folder`, has replaced it, or has had too many predecessors to tell. */
+export function descendsFrom(entry: IncarnationTable['replicas'][number], folder: string): boolean {
+  return entry.folder === folder || entry.retired.includes(folder) || entry.retired.length >= RETIRED_MAX;
+}
+
 /** True if `next` continues `known`. Otherwise it is older, or belongs to another cluster of the same name. */
 export function continues(next: IncarnationTable, known: IncarnationTable): boolean {
   const isKept = ({ folder, id }: IncarnationTable['replicas'][number]): boolean =>
-    currentDirectoryId(next, id) === folder ||
-    isRetired(next, id, folder) ||
-    next.replicas.some((each) => each.id === id && each.retired.length >= RETIRED_MAX);
+    next.replicas.some((each) => each.id === id && descendsFrom(each, folder));
   return next.epoch > known.epoch && known.replicas.every(isKept);
 }
 

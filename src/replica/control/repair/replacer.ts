@@ -110,11 +110,13 @@ export class Replacer {
 
   /** Handles a peer's table. Throws storage_failed. */
   onTable({ asks, claims, epoch, from, refusal, replicas }: IncarnationsMessage): void {
-    const { links, self } = this.#options;
+    const { links, self, storage } = this.#options;
     const table = { epoch, replicas };
     if (refusal !== '' && this.#options.admission().onDisowned(from)) return; // The table is another cluster's.
+    const namesSelf = currentDirectoryId(table, self) === storage.folder || isRetired(table, self, storage.folder);
+    if (!namesSelf && this.#options.admission().shutsOut(from, table)) return;
     if (claims && links.isQuarantined(from)) this.#claims.set(from, links.folderOf(from));
-    if (this.#isCredible(table, from)) this.#adopt(table);
+    if (namesSelf || this.#isCredible(table, from)) this.#adopt(table);
     const isLeaving = this.#options.storage.repair.abandoned !== undefined;
     if (refusal !== '' && !this.isReplacement && !isLeaving) {
       this.#refusals.set(from, refusal);
@@ -133,9 +135,8 @@ export class Replacer {
 
   /** Whether a peer's table is known to be of this replica's cluster. */
   #isCredible(table: IncarnationTable, from: ReplicaId): boolean {
-    const { links, self, storage } = this.#options;
+    const { links } = this.#options;
     const admission = this.#options.admission();
-    if (currentDirectoryId(table, self) === storage.folder || isRetired(table, self, storage.folder)) return true;
     if (!links.isQuarantined(from)) return admission.open;
     // A replica that was down during a replacement hears of it from the new incarnation, if from no other peer.
     return admission.foldersOf(from).some((folder) => isRetired(table, from, folder));

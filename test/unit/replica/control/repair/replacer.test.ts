@@ -35,6 +35,7 @@ class Bench {
     open: true,
     foldersOf: () => ['old'],
     onDisowned: (): boolean => false,
+    shutsOut: (): boolean => false,
     onRefused: () => this.events.push('refused'),
   };
   readonly links = {
