@@ -5,11 +5,13 @@ import { parseDatabaseName } from '../../../base/databases.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { PEER_CAPABILITY, type Capability } from '../../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../../base/scheduler.js';
+import type { Candidate } from '../../../cluster/planner/types.js';
 import { beforeSwitch, isMerging } from '../../../config/conflicts.js';
-import { keyspaceFrom } from '../../../config/keyspace.js';
+import { keyspaceFrom, type Voter } from '../../../config/keyspace.js';
 import type { Json } from '../../../config/option.js';
 import { KEYSPACES_MAX, PARTITIONS_MAX } from '../../../config/options.js';
 import type { KeyspaceConfig, Topology } from '../../../config/topology.js';
+import type { Membership } from '../../../engines/raft/membership.js';
 import { ALTERATIONS_LEVEL, EVICTION_LEVEL, MERGE_LEVEL } from '../../../kv/feature-level.js';
 import type { Command, CommandResult, Guard, Operation } from '../../../kv/types.js';
 import { scriptCache } from '../../../lua/index.js';
@@ -160,7 +162,7 @@ export class RuntimeKeyspaces implements SystemControl {
 
   async create(name: string, options: Readonly<Record<string, Json>>): Promise<Keyspace> {
     if (this.#options.keyspace(name) !== undefined) throw exists(name);
-    const config = keyspaceFrom(this.#options.topology, name, options);
+    const config = keyspaceFrom(this.#options.topology, name, options, this.#voters);
     if (config.hashSeed !== undefined) this.#requireAll(PEER_CAPABILITY.hashSeed); // Older replicas would ignore the seed.
     if (isMerging(config)) await this.#requireLevel('conflicts: merge', MERGE_LEVEL);
     if (config.maxBytes !== undefined) await this.#requireLevel('maxBytes', EVICTION_LEVEL);
@@ -171,23 +173,38 @@ export class RuntimeKeyspaces implements SystemControl {
     return created;
   }
 
+  /** The membership of a new keyspace, and the voters that may hold its partitions. */
+  get #founders(): { readonly membership: Membership; readonly candidates: readonly Candidate[] } {
+    const { group, topology } = this.#options;
+    const { cluster, intents } = group.reconciler;
+    const membership = foundingMembership(cluster, intents);
+    const candidates = candidatesOf(membership, topology, [...group.drained, ...departing(intents)], group);
+    return { membership, candidates };
+  }
+
+  get #voters(): readonly Voter[] {
+    const { candidates, membership } = this.#founders;
+    const servesHttp = (id: ReplicaId): boolean =>
+      membership.members.some((each) => each.id === id && each.http !== null);
+    return candidates.map(({ id, region }) => ({ id, region, servesHttp: servesHttp(id) }));
+  }
+
   /**
    * Creates the record of a keyspace, and claims its Redis database number unless it is of the topology. Only a keyspace
    * that an operator creates must not exist yet.
    */
   async #record(config: KeyspaceConfig, origin: 'created' | 'database' | 'topology'): Promise<void> {
     const { name } = config;
-    const { group, topology } = this.#options;
+    const { group } = this.#options;
     for (let attempt = 1; ; attempt++) {
       if (origin !== 'topology') await this.databases.prepare();
       if (group.records.some((record) => record.config.name === name)) {
         if (origin === 'created') throw exists(name);
         return;
       }
-      const { cluster, intents } = group.reconciler;
-      const membership = foundingMembership(cluster, intents);
+      const { intents } = group.reconciler;
+      const { candidates, membership } = this.#founders;
       if (membership.voters.length === 0) throw new KvorumError('starting', 'The cluster has no members yet');
-      const candidates = candidatesOf(membership, topology, [...group.drained, ...departing(intents)], group);
       // The founders of a new cluster all run, although some of their links may still be connecting.
       const isUp = (id: ReplicaId): boolean => group.isUp(id) || (origin === 'topology' && group.member.raft.term <= 1);
       const placement = firstPlacement(config, candidates, isUp);
