@@ -31,8 +31,8 @@ export interface GroupKeyspacesOptions {
   older(members: readonly ReplicaId[]): ReplicaId | undefined;
   /** Whether the replica is shutting down and refuses new requests. */
   draining(): boolean;
-  /** Whether this replica joins an existing cluster, or waits to be added to one. */
-  joining(): boolean;
+  /** The error for requests before this replica has joined an existing cluster; null for a founder. */
+  notJoined(): KvorumError | null;
   /** The reason why this replica takes no part in leaderless groups; null if it does. */
   admissionError(): KvorumError | null;
   /** The error with which writes are refused while the disk or heap is full, or null. */
@@ -72,7 +72,7 @@ export class GroupKeyspaces {
       older: (members) => this.#options.older(members),
       scheduler: scheduler ?? systemScheduler,
       transferTimeoutMs: 2 * topology.timing.electionTimeoutMs[1],
-      joining: () => this.#options.joining() && replica.declared?.isWaiting(group) !== true,
+      notJoined: () => (replica.declared?.isWaiting(group) === true ? null : this.#options.notJoined()),
       unformed: () => this.#unformed(group),
       draining: () => this.#options.draining(),
       failure: () => this.#failureOf(member),

@@ -71,7 +71,7 @@ export class ReplicaKeyspaces {
       ...(scheduler && { scheduler }),
       older: (members) => members.find((id) => peerLacks(transport, id, PEER_CAPABILITY.transactions)),
       draining: () => options.draining(),
-      joining: () => this.joining,
+      notJoined: () => this.#notJoined(),
       admissionError: () => this.admissionError(),
       full: () => this.#fenceRefusal() ?? options.full(),
     });
@@ -238,9 +238,20 @@ export class ReplicaKeyspaces {
     if (status === 'removed') return new KvorumError('not_member', `${self} was removed from the cluster`);
     if (replica.repair.isReplacement)
       return new KvorumError('starting', `${self} has lost its data directory, and is being rebuilt from its peers`);
-    if (this.joining) {
-      return new KvorumError('not_member', `${self} waits to be added: kvorum member add ${self} --peer <address>`);
-    }
-    return admission.notBootstrapped ?? new KvorumError('starting', 'The cluster is being bootstrapped');
+    return (
+      this.#notJoined() ?? admission.notBootstrapped ?? new KvorumError('starting', 'The cluster is being bootstrapped')
+    );
+  }
+
+  /** Advises `member add`, unless the peers know this replica as a voter with another data directory. */
+  #notJoined(): KvorumError | null {
+    if (!this.joining) return null;
+    const { repair, self } = this.#options.replica;
+    const { waitsBecause } = repair.status();
+    const detail =
+      waitsBecause === null
+        ? `${self} waits to be added: kvorum member add ${self} --peer <address>`
+        : `${self} has lost its data directory, and the empty one is not admitted: ${waitsBecause}`;
+    return new KvorumError('not_member', detail);
   }
 }

@@ -38,7 +38,14 @@ export interface ReplicaView {
   readonly admission: Pick<ClusterAdmission, 'duplicated' | 'notBootstrapped' | 'onDuplicated' | 'open'>;
   readonly repair: Pick<
     Repair,
-    'damageOfLastCopy' | 'expectsHandover' | 'isDamaged' | 'isHalted' | 'isReplacement' | 'isStopped' | 'serves'
+    | 'damageOfLastCopy'
+    | 'expectsHandover'
+    | 'isDamaged'
+    | 'isHalted'
+    | 'isReplacement'
+    | 'isStopped'
+    | 'serves'
+    | 'status'
   >;
   /** Set by the keyspace table, which must follow when a member is replaced, or begins or ceases to serve. */
   onRepairChanged: () => void;

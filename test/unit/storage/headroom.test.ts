@@ -75,7 +75,6 @@ t.test('within the headroom a keyspace accepts the commands that only delete', a
     replicas: [],
     scheduler: cluster.time.scheduler,
     transferTimeoutMs: 1000,
-    joining: () => false,
     draining: () => false,
     failure: () => null,
     full: () => new KvorumError('disk_full', 'full', { extra: { accepts_deletes: acceptsDeletes } }),

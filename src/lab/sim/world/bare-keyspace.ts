@@ -1,3 +1,4 @@
+import { KvorumError } from '../../../base/errors/error.js';
 import { LeaderlessKeyspace } from '../../../replica/groups/leaderless/keyspace.js';
 import { RaftKeyspace } from '../../../replica/groups/raft/keyspace.js';
 import { SemisyncKeyspace } from '../../../replica/groups/semisync/keyspace.js';
@@ -51,7 +52,8 @@ export function bareKeyspace(
     replicas,
     scheduler: machine.schedulerOf(runId),
     transferTimeoutMs: 2 * topology.timing.electionTimeoutMs[1],
-    joining: () => storage.formation?.joining === true,
+    notJoined: () =>
+      storage.formation?.joining === true ? new KvorumError('not_member', 'The replica waits to be added') : null,
     draining: () => false,
     failure: () => replica.failure,
   });

@@ -22,8 +22,8 @@ export interface KeyspaceOptions extends OrderedKeyspaceOptions {
   readonly member: RaftMember;
   readonly scheduler: Scheduler;
   readonly transferTimeoutMs: number;
-  /** True for a replica that joins an existing cluster; absent for one that took part in the bootstrap. */
-  joining?(): boolean;
+  /** The error of a replica that joins an existing cluster; null for one that took part in the bootstrap. */
+  notJoined?(): KvorumError | null;
 }
 
 /** The polling interval for the end of a leadership transfer. */
@@ -97,8 +97,7 @@ export class RaftKeyspace extends OrderedKeyspace {
     const { membershipStatus: status } = this.#member;
     if (status === 'voter' || status === 'learner') return null;
     if (status === 'removed') return new KvorumError('not_member', `${self} was removed from the cluster`);
-    if (this.#options.joining?.() !== true) return this.unformed;
-    return new KvorumError('not_member', `${self} waits to be added: kvorum member add ${self} --peer <address>`);
+    return this.#options.notJoined?.() ?? this.unformed;
   }
 
   sendToAll(): void {

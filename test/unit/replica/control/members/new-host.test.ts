@@ -1,7 +1,10 @@
 /** The messages between the command that adds a host and the host's first contact. */
 import t from 'tap';
+import { assertDefined } from '../../../../../src/base/assert.js';
 import { silentLogger } from '../../../../../src/base/logger.js';
 import { reasonToWait } from '../../../../../src/host/waiting.js';
+import { exactly } from '../../../../fixtures/patterns.js';
+import { submit } from '../../../../fixtures/replica/scripts.js';
 import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
 import { add, change, controlOf, REPLICAS } from './support.js';
 
@@ -34,4 +37,20 @@ t.test('a replica that the members do not know advises its addition', async (t) 
   const node = await cluster.start('n4', OF_N4);
   await cluster.sleep(1000);
   t.matchStrict(reasonToWait(node), /n4 waits to be added: kvorum member add n4 --peer 127.0.0.1:4;/);
+});
+
+t.test('a wiped voter that waits for a majority does not advise its addition to clients', async (t) => {
+  const topology = { replicas: REPLICAS, repair: { auto: true } };
+  const cluster = await VirtualCluster.start(t, { hasDisks: true, topology });
+  await cluster.start('n4');
+  t.equal(await change(cluster, 'n1', add('n4')), 'ok');
+  await cluster.stop('n3');
+  await cluster.wipe('n4');
+  const { router } = await cluster.start('n4');
+  await cluster.sleep(5000);
+  const keyspace = assertDefined(router.keyspace('default'), 'the keyspace exists');
+  t.matchStrict(await submit(keyspace, { operations: [{ op: 'delete', key: 'k' }] }), {
+    code: exactly('not_member'),
+    message: /n4 has lost its data directory, and the empty one is not admitted: a majority of the members/,
+  });
 });
