@@ -13,6 +13,8 @@ import type { CallOptions } from './options.js';
 
 const POLL_MS = 500;
 const ANSWER_MS = 10_000;
+/** The time for which a replica may not show a committed change: a heartbeat, or an election if the leader has failed. */
+const LAG_MS = 10_000;
 
 type Ask = (options: CallOptions) => Promise<MembersView>;
 
@@ -103,28 +105,45 @@ export async function followed(
   goal: Goal,
   options: MemberWaitOptions & { readonly timeoutMs: number },
 ): Promise<MembersChanged> {
-  const ids = [goal.id, goal.replaces ?? goal.id];
   const endMs = performance.now() + options.timeoutMs;
   const replied = new AbortController();
   const report = async ({ signal }: AbortController): Promise<never> => {
     for (;;) {
       await sleep(POLL_MS, undefined, { signal });
       const view = await ask({ signal }).catch(() => null);
-      if (view !== null && !signal.aborted) options.onProgress?.(changesOf(view, ids), 0);
+      if (view !== null && !signal.aborted) options.onProgress?.(changesOf(view, idsOf(goal)), 0);
     }
   };
   try {
     return await Promise.race([reply, report(replied)]).finally(() => replied.abort());
   } catch (error) {
-    const timeoutMs = Math.floor(endMs - performance.now());
-    if (toKvorumError(error).code !== 'outcome_unknown' || timeoutMs <= 0) throw error;
-    const view = await settled(ask, { ...options, timeoutMs }, ids).catch((later: unknown) => {
-      throw toKvorumError(later).code === 'change_pending' ? later : error;
-    });
-    if (view.changes === undefined || !isReached(view, goal)) throw error;
+    const view = toKvorumError(error).code === 'outcome_unknown' ? await reached(ask, goal, options, endMs) : null;
+    if (view === null) throw error;
     const results = view.keyspaces.map(({ keyspace }) => ({ keyspace, ok: true, done: [goal.step] }));
     return { ...view, id: goal.id, results };
   }
+}
+
+/** Resolves to a view in which a request without a reply has reached its goal; null if its outcome stays unknown. */
+async function reached(ask: Ask, goal: Goal, options: MemberWaitOptions, endMs: number): Promise<MembersView | null> {
+  const lagEndMs = performance.now() + LAG_MS;
+  for (;;) {
+    const timeoutMs = Math.floor(endMs - performance.now());
+    if (timeoutMs <= 0) return null;
+    const view = await settled(ask, { ...options, timeoutMs }, idsOf(goal)).catch((error: unknown) => {
+      if (toKvorumError(error).code === 'change_pending') throw error;
+      return null;
+    });
+    if (view?.changes === undefined) return null;
+    if (isReached(view, goal)) return view;
+    if (performance.now() >= lagEndMs) return null;
+    await sleep(POLL_MS, undefined, { signal: options.signal }).catch(() => undefined);
+    if (options.signal?.aborted === true) return null;
+  }
+}
+
+function idsOf({ id, replaces = id }: Goal): readonly string[] {
+  return [id, replaces];
 }
 
 function isReached(view: MembersView, { id, replaces, step }: Goal): boolean {

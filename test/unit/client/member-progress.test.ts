@@ -49,6 +49,13 @@ t.test('a removal whose reply is lost is followed, and not resent', async (t) =>
   t.strictSame([changed.members, seen, server.removals], [AFTER.members, [LEAVING], 1]);
 });
 
+t.test('a removal whose reply is lost is followed at a replica that has yet to apply it', async (t) => {
+  const server = await replica(t, BEFORE);
+  const onProgress = (): void => void (server.view = AFTER);
+  const changed = await connect({ node: server.node }).removeMember('n2', { onProgress });
+  t.strictSame([changed.members, server.removals], [AFTER.members, 1]);
+});
+
 t.test('a wait does not believe a new replica that has yet to receive the changes', async (t) => {
   const views = [{ ...BEFORE, caught_up: false }, DURING, { ...AFTER, caught_up: true }];
   const last = views.at(-1);
@@ -57,7 +64,9 @@ t.test('a wait does not believe a new replica that has yet to receive the change
 
 t.test('a removal that left no trace has an unknown outcome', async (t) => {
   const { node } = await replica(t, BEFORE);
-  await t.rejects(connect({ node }).removeMember('n2', { onProgress: () => undefined }), { code: /^outcome_unknown$/ });
+  await t.rejects(connect({ node }).removeMember('n2', { onProgress: () => undefined, timeoutMs: 400 }), {
+    code: /^outcome_unknown$/,
+  });
 });
 
 t.test('a wait does not believe a removed replica, which knows of no change', async (t) => {
