@@ -64,10 +64,17 @@ export const RELEASE_0_6: Release = {
 };
 export const RELEASE_0_7: Release = {
   name: '0.7',
-  commit: null,
+  commit: '088b8f38',
   protocol: 12,
   level: 6,
   formats: { ...RELEASE_0_6.formats },
+};
+export const RELEASE_0_8: Release = {
+  name: '0.8',
+  commit: null,
+  protocol: 13,
+  level: 7,
+  formats: { ...RELEASE_0_7.formats },
 };
 
 /** All versions, oldest first. */
@@ -79,10 +86,11 @@ export const RELEASES: readonly Release[] = [
   RELEASE_0_5,
   RELEASE_0_6,
   RELEASE_0_7,
+  RELEASE_0_8,
 ];
 /** The oldest release that upgrades directly: this build opens its files, and shares a cluster with it. */
 export const OLDEST_RELEASE = RELEASE_0_1;
-export const CURRENT_RELEASE = RELEASE_0_7;
+export const CURRENT_RELEASE = RELEASE_0_8;
 
 /** Versions of the peer protocol, both ends included. */
 export interface VersionRange {
@@ -181,6 +189,11 @@ export const PEER_CAPABILITY = {
   catchUpProbes: since(RELEASE_0_7),
   /** Forms a rejoin floor from several surviving logs (replica/control/repair/joint-floor.ts). */
   jointFloors: since(RELEASE_0_7),
+
+  /** States the id of its history in the handshake. */
+  histories: since(RELEASE_0_8),
+  /** Compares the ids of terms, to detect a log that was rolled back. */
+  termIds: since(RELEASE_0_8),
 } as const;
 
 /** The part of a transport that knows the protocol version of each peer: 0 while the peer is disconnected. */

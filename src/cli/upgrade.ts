@@ -34,6 +34,10 @@ const NOTES: Readonly<Record<string, readonly string[]>> = {
     'Replicas of 0.1 to 0.6 work together with 0.7.',
     'Make a backup first. A replica can go back to 0.6 only until the last one has started with 0.7: then the cluster rises to feature level 6, and 0.6 can neither open its data directories nor connect.',
   ],
+  '0.8.0': [
+    'Replicas of 0.1 to 0.7 work together with 0.8.',
+    'Make a backup first. A replica can go back to 0.7 only until the last one has started with 0.8: then the cluster rises to feature level 7, and 0.7 can neither open its data directories nor connect.',
+  ],
 };
 
 export interface UpgradeStep {

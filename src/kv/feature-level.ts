@@ -11,7 +11,8 @@
  * - 4: commands behave as in Redis 7.4, keys may be longer than 1,900 bytes, leaderless keyspaces may merge, and caches evict.
  * - 5: the keys of merging keyspaces have generations, groups have private records, locks are marked,
  *   and streams have the deletions of Redis 8.2.
- * - 6: the formats of 0.7.
+ * - 6: the leader of a `semisync` pair can be rebuilt during a removal.
+ * - 7: the formats of 0.8.
  */
 import { LIMITS } from '../base/limits.js';
 import type { Command } from './types.js';
@@ -68,7 +69,7 @@ export const EVICTION_FENCE_LEVEL = 5;
 export const JOINT_FLOOR_LEVEL = 6;
 
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
-export const FORMAT_LEVEL = 6;
+export const FORMAT_LEVEL = 7;
 
 /** The feature level that `command` was written for. */
 export function levelOf({ calls, level }: Pick<Command, 'calls' | 'level'>): number {

@@ -1,0 +1,3 @@
+import { testRelease } from './released.js';
+
+testRelease('088b8f38');
