@@ -1,0 +1,148 @@
+/** What an operator does on reading a finding. To teach the operator a new text, extend a pattern or add a row. */
+import { isDeepStrictEqual } from 'node:util';
+import { KvorumError } from '../../src/base/errors/error.js';
+import { emptyDisk, type Host } from './host.js';
+import {
+  addMember,
+  editFiles,
+  listKeyspaces,
+  newHost,
+  properFile,
+  recover,
+  removeMember,
+  swapDisk,
+} from './procedures.js';
+import { withPort } from './topologies.js';
+import type { World } from './world.js';
+
+export interface Advice {
+  /** Matches `<replica> <finding>: <detail>`. The group `id` names the member to act on; without it, that is `<replica>`. */
+  readonly pattern: RegExp;
+  /** Set for steps that give up data or an id, which an operator takes only when waiting has not helped. */
+  readonly isLastResort?: true;
+  /** Returns false if the step is impossible, or has been taken already. `name` is the pattern's group of that name. */
+  follow(world: World, host: Host | undefined, name: string | undefined): Promise<boolean>;
+}
+
+/** Builds the step of an advice that concerns one member, and applies only if `isPossible`. */
+function on(
+  isPossible: (host: Host, world: World) => boolean,
+  step: (world: World, host: Host) => Promise<boolean | void>,
+): Advice['follow'] {
+  return async (world, host) => host !== undefined && isPossible(host, world) && (await step(world, host)) !== false;
+}
+
+const always = (): boolean => true;
+const stays = (host: Host, world: World): boolean => !world.leaving.has(host);
+const start = (_world: World, host: Host): Promise<void> => host.start();
+const replace = (world: World, host: Host): Promise<boolean> => addMember(world, newHost(world), 'voter', host);
+
+/** The first row that matches any finding and is possible is followed, so the harmless steps come first. */
+export const ADVICE: readonly Advice[] = [
+  { pattern: /no_answer: .*Does it run/, follow: on(({ exit, node }) => node === null && exit === null, start) },
+  { pattern: /no_answer: .*Does it run/, follow: async (world, host) => host === undefined && alignFiles(world) },
+  { pattern: /topologies the same|same address in all|Add the declaration|topologies differ/, follow: alignFiles },
+  { pattern: /restart (?<id>n\d) to open its copy/, follow: on(always, start) },
+  { pattern: /\b[Ss]top (it|the clone|that process)\b/, follow: stopOutsiders },
+  { pattern: /[Mm]ount (its|the right|the) disk/, follow: on(({ unmounted }) => unmounted !== null, mount) },
+  {
+    pattern: /(not_ready: \w+|exited): .*([Mm]ove|[Kk]eep) (its|this|the) data directory.* (aside|away)/,
+    follow: on(
+      ({ disk }) => disk.keys.size > 0,
+      (world, host) => swapDisk(world, host, emptyDisk('ours')),
+    ),
+  },
+  { pattern: /exited: history_lost/, follow: on(stays, replace) },
+  {
+    pattern: /address_not_followed: (?<id>n\d) runs at the new address/,
+    isLastResort: true,
+    follow: on(always, vouch),
+  },
+  {
+    pattern: /kvorum member add (?<id>n\d) --peer/,
+    isLastResort: true,
+    follow: on(stays, (world, host) => addMember(world, host, world.learners.has(host) ? 'learner' : 'voter')),
+  },
+  { pattern: /Add replicas if there are too few/, isLastResort: true, follow: addCopies },
+  { pattern: /Keyspace (?<name>\w+) was declared again.*delete it from every/, isLastResort: true, follow: unlist },
+  { pattern: /kvorum member replace(?: (?<id>n\d)|`)/, isLastResort: true, follow: on(stays, replace) },
+  { pattern: /kvorum member remove (?<id>n\d)/, isLastResort: true, follow: on(always, removeMember) },
+  { pattern: /kvorum keyspace recover/, isLastResort: true, follow: recoverPartitions },
+  { pattern: /kvorum leader transfer .*--force/, isLastResort: true, follow: forcePromotion },
+  { pattern: /`kvorum recover` on a survivor/, isLastResort: true, follow: recoverFullest },
+];
+
+async function alignFiles(world: World): Promise<boolean> {
+  const wrong = world.staying.filter(({ file, id }) => !isDeepStrictEqual(file, properFile(world, id)));
+  await editFiles(world, wrong, (_file, { id }) => properFile(world, id));
+  return wrong.length > 0;
+}
+
+/** Stops the processes that are no members: clones, former members and the replicas of another cluster. */
+async function stopOutsiders(world: World): Promise<boolean> {
+  const outsiders = world.hosts.filter((host) => host.node !== null && !world.isMember(host));
+  for (const host of outsiders) await host.stop();
+  return outsiders.length > 0;
+}
+
+async function mount(world: World, host: Host): Promise<void> {
+  const { unmounted: own } = host;
+  host.unmounted = null;
+  if (own !== null) await swapDisk(world, host, own);
+}
+
+/** Puts the new address of a replica into the file of one running member. */
+async function vouch(world: World, { id, port }: Host): Promise<boolean> {
+  const unaware = world.contacts.filter(({ file }) => file.ports[id] !== port).slice(0, 1);
+  await editFiles(world, unaware, (file) => withPort(file, id, port));
+  return unaware.length > 0;
+}
+
+async function unlist(world: World, _host: Host | undefined, name: string | undefined): Promise<boolean> {
+  const others = world.keyspaces.filter((each) => each !== name);
+  if (others.length === world.keyspaces.length) return false;
+  await listKeyspaces(world, others);
+  return true;
+}
+
+/** Resolves to false if the cluster refuses a command. */
+async function succeeds(world: World, command: Promise<unknown> | undefined): Promise<boolean> {
+  try {
+    return (await command) !== undefined;
+  } catch (error) {
+    if (!(error instanceof KvorumError)) throw error;
+    world.say(`  refused: ${error.message}`);
+    return false;
+  }
+}
+
+function addCopies(world: World): Promise<boolean> {
+  if (world.voters.length < 2) return addMember(world, newHost(world), 'voter');
+  const placement = world.contacts[0]?.node?.router.system?.placement;
+  return succeeds(world, placement?.rebalance({ drain: [], undrain: [], dryRun: false }));
+}
+
+async function recoverPartitions(world: World): Promise<boolean> {
+  const recovery = world.contacts[0]?.node?.router.system?.recovery;
+  if (recovery === undefined || recovery.unavailable.length === 0) return false;
+  world.ledger.keepOnly(world.disksOf(), 'pairs');
+  return succeeds(world, recovery.recover({ lost: [], dryRun: false }));
+}
+
+/** The member that holds the most writes. */
+function fullest(world: World): Host | undefined {
+  return world.contacts.toSorted((one, other) => other.disk.keys.size - one.disk.keys.size)[0];
+}
+
+async function forcePromotion(world: World): Promise<boolean> {
+  const host = fullest(world);
+  const feed = host?.node?.router.keyspace('feed');
+  if (host === undefined || feed === undefined || feed.leader() !== null) return false;
+  world.ledger.keepOnly([host.disk], 'feed');
+  return succeeds(world, feed.admin?.semisync?.promote(true));
+}
+
+async function recoverFullest(world: World): Promise<boolean> {
+  const survivor = fullest(world);
+  return survivor !== undefined && recover(world, survivor);
+}

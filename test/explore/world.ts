@@ -1,0 +1,166 @@
+/** The machines of one explored sequence, and what their operator knows about them. */
+import { assertDefined } from '../../src/base/assert.js';
+import { silentLogger, type Logger } from '../../src/base/logger.js';
+import { DEFAULT_TIMINGS } from '../../src/transport/tcp/timings.js';
+import { dropTimers } from '../fixtures/replica/test-time.js';
+import { VirtualCluster } from '../fixtures/virtual-cluster.js';
+import { checkAlways } from './checks.js';
+import { Host, type Disk } from './host.js';
+import { Ledger, type Write } from './ledger.js';
+import { SHAPES, type KeyspaceName, type Shape, type TopologyFile } from './topologies.js';
+
+/** Few ticks and few attempts to connect, since they are most of the cost of waiting. */
+const TIMING = { tickMs: 100, heartbeatMs: 200, electionTimeoutMs: [600, 1200] };
+const LINK_TIMINGS = { ...DEFAULT_TIMINGS, reconnectMaxMs: 500, refusedRetryMs: 2000 };
+const POLL_MS = 200;
+
+export interface WorldOptions {
+  /** Receives the events, the doctor's findings and the operator's steps. */
+  readonly trace?: ((line: string) => void) | undefined;
+  /** Whether `trace` also receives the replicas' logs. */
+  readonly hasLogs?: boolean | undefined;
+  readonly seed?: number | undefined;
+}
+
+export class World {
+  readonly shape: Shape;
+  readonly cluster: VirtualCluster;
+  readonly ledger = new Ledger();
+  readonly hosts: Host[] = [];
+  /** The host of each replica that is meant to be in the cluster, or has yet to leave it. */
+  readonly members = new Map<string, Host>();
+  readonly learners = new Set<Host>();
+  readonly leaving = new Set<Host>();
+  /** The keyspaces that the cluster is meant to have. */
+  keyspaces: readonly KeyspaceName[];
+  hasUser = false;
+  /** Whether an old copy has replaced a data directory, which alone justifies `history_lost`. */
+  wasRewound = false;
+  readonly #options: WorldOptions;
+
+  constructor(shape: Shape, options: WorldOptions) {
+    this.shape = shape;
+    this.keyspaces = SHAPES[shape];
+    this.#options = options;
+    this.cluster = new VirtualCluster(
+      { teardown: () => undefined, error: () => undefined },
+      {
+        hasDisks: true,
+        mayFail: true,
+        seed: options.seed ?? 1,
+        linkTimings: LINK_TIMINGS,
+        topology: { timing: TIMING, repair: { auto: true } },
+      },
+    );
+  }
+
+  get writes(): readonly Write[] {
+    return this.ledger.writes;
+  }
+
+  say(line: string): void {
+    this.#options.trace?.(`${(this.cluster.nowMs / 1000).toFixed(2).padStart(7)} ${line}`);
+  }
+
+  loggerOf(name: string): Logger {
+    if (this.#options.hasLogs !== true) return silentLogger;
+    const log: Logger['info'] = (event, fields) => this.say(`      ${name} ${event} ${JSON.stringify(fields ?? {})}`);
+    return { ...silentLogger, info: log, warn: log, error: log };
+  }
+
+  addHost(name: string, id: string, file: TopologyFile, disk: Disk): Host {
+    const host = new Host(this, name, id, file, disk);
+    this.hosts.push(host);
+    return host;
+  }
+
+  host(name: string): Host {
+    return assertDefined(
+      this.hosts.find((each) => each.name === name),
+      `there is a host ${name}`,
+    );
+  }
+
+  isMember(host: Host): boolean {
+    return this.members.get(host.id) === host;
+  }
+
+  get staying(): readonly Host[] {
+    return [...this.members.values()].filter((host) => !this.leaving.has(host));
+  }
+
+  get voters(): readonly Host[] {
+    return [...this.members.values()].filter((host) => !this.learners.has(host));
+  }
+
+  /** The members that run on the cluster's data, the sound ones first. */
+  get contacts(): readonly Host[] {
+    const running = this.staying.filter(({ disk, node }) => node !== null && disk.history === 'ours');
+    return running.toSorted((one, other) => Number(other.isSound) - Number(one.isSound));
+  }
+
+  /** The running voters that no event has harmed, if at most one other voter exists and they are a majority; else none. */
+  get healthyMajority(): readonly Host[] {
+    const { voters } = this;
+    const healthy = this.contacts.filter((host) => host.isSound && voters.includes(host));
+    const harmed = voters.filter(({ isSound, node }) => !isSound || node === null);
+    // A partition with two copies needs both.
+    return harmed.length <= (this.shape === 'placed' ? 0 : 1) && 2 * healthy.length > voters.length ? healthy : [];
+  }
+
+  /** The members' disks that hold the cluster's data, mounted or not, with their present keys. */
+  disksOf(hosts: Iterable<Host> = this.members.values()): readonly Disk[] {
+    return [...hosts].flatMap((host) => {
+      host.look();
+      return [host.disk, host.unmounted].filter((disk): disk is Disk => disk?.history === 'ours');
+    });
+  }
+
+  /** Whether members or partitions are changing. */
+  get isChanging(): boolean {
+    const system = this.contacts[0]?.node?.router.system;
+    return (
+      this.leaving.size + (system?.members.changes.length ?? 0) + (system?.placement.progress.keyspaces.length ?? 0) > 0
+    );
+  }
+
+  /** Lets time pass until `isDone` holds, for `patienceMs` at most; returns whether it does. */
+  async wait(patienceMs: number, isDone: () => boolean = () => false): Promise<boolean> {
+    const endMs = this.cluster.nowMs + patienceMs;
+    do {
+      await this.cluster.sleep(POLL_MS);
+      for (const host of this.hosts) await this.#supervise(host);
+      checkAlways(this);
+      if (isDone()) return true;
+    } while (this.cluster.nowMs < endMs);
+    return false;
+  }
+
+  async #supervise(host: Host): Promise<void> {
+    const { exit } = host;
+    await host.supervise();
+    if (host.exit !== exit && host.exit !== null) this.say(`  ${host.name} exits: ${host.exit.message}`);
+    if (host.exit?.code === 'history_lost') this.ledger.witnesses.add(host.disk);
+    if (!host.isSound && host.disk.history === 'ours' && host.isReady) host.isSound = true;
+    if (this.leaving.has(host) && this.#hasLeft(host)) await this.retire(host);
+  }
+
+  #hasLeft({ id }: Host): boolean {
+    const router = this.contacts[0]?.node?.router;
+    if (router?.system?.members.isCurrent !== true) return false;
+    return ![...router.replicas, ...router.system.members.changes].some((each) => each.id === id);
+  }
+
+  /** Stops a host that is no member any more. */
+  async retire(host: Host): Promise<void> {
+    this.members.delete(host.id);
+    this.leaving.delete(host);
+    this.learners.delete(host);
+    await host.stop();
+  }
+
+  async close(): Promise<void> {
+    await this.cluster.stopAll();
+    dropTimers(this.cluster.time);
+  }
+}
