@@ -32,6 +32,7 @@ const payload = Buffer.from('payload');
 const nonce = Uint8Array.from({ length: 16 }, (_, at) => at);
 const [folder, retired] = ['0123456789abcdef'.repeat(2), 'fedcba9876543210'.repeat(2)];
 const tail = { lastIndex: 90, lastTerm: 66, commit: 70, writeQuorum: 2, quorums: [], forcedTerm: 65, isFloor: true };
+const survivingLog = { index: 290, term: 5, ballot: 6, witnesses: ['n1', 'n3'], slots: 4, slotMin: 3 };
 const sizes = ['isCounted', 'isExhausted', 'isImporting'].map((flag, at) => ({
   partition: 1 + at,
   bytes: 2 ** 35 + at,
@@ -95,6 +96,46 @@ const MESSAGES: Readonly<Record<string, readonly [fields: object, group?: string
       coversCollected: false,
     },
   ],
+  'rebuildRequest about a new address': [
+    { id: 7, lastIndex: 300, about: 'n3', handsOver: true, declarationsRevision: 2 ** 35 },
+  ],
+  ...Object.fromEntries(
+    [false, true].map((needsRequester) => [
+      `rebuildResponse with a surviving log${needsRequester ? ' that needs the requester' : ''}`,
+      [
+        {
+          id: 7,
+          ballot: 9,
+          index: 300,
+          term: 8,
+          founders: payload,
+          vector: [],
+          survivingLog: { ...survivingLog, needsRequester },
+        },
+      ],
+    ]),
+  ),
+  'gossipDigest with the hash of its members': [
+    {
+      origin: 'n1~a',
+      boot: 7,
+      vector: [],
+      counter: 300,
+      watermarks: [],
+      creditBytes: 8,
+      clock: 301,
+      pull: [],
+      round: 9,
+      answers: 6,
+      pending: [],
+      root: null,
+      wallMs: 2 ** 41,
+      timeMs: 2 ** 40,
+      respond: false,
+      syncing: false,
+      membersHash: 2 ** 32,
+    },
+  ],
 };
 
 function envelopeSamples([title, [fields, group = GROUP]]: [string, (typeof MESSAGES)[string]]): Sample[] {
@@ -148,6 +189,12 @@ const LINK_SAMPLES: readonly Sample[] = [
   sample(
     'Hello to a member',
     { ...peer, versions: { min: 4, max: 11 }, to: 'n2', nonce, toMember: true },
+    ({ handshake }, hello) => handshake.encodeHello(hello),
+    ({ handshake }, bytes) => handshake.decodeHello(bytes.subarray(FRAME_HEAD_BYTES)),
+  ),
+  sample(
+    'Hello with the revision of the declarations',
+    { ...peer, versions: { min: 4, max: 12 }, to: 'n2', nonce, declarationsRevision: 2 ** 35 },
     ({ handshake }, hello) => handshake.encodeHello(hello),
     ({ handshake }, bytes) => handshake.decodeHello(bytes.subarray(FRAME_HEAD_BYTES)),
   ),
@@ -252,6 +299,14 @@ const BODY_SAMPLES: readonly Sample[] = [
     ({ forwarded }, poll) => forwarded.encodeKeyPoll(poll),
     ({ forwarded }, bytes) => forwarded.decodeRequest(bytes),
   ),
+  sample(
+    'a stop notice',
+    { kind: 'stopping' },
+    ({ forwarded }) => forwarded.encodeStopNotice(),
+    ({ forwarded }, bytes) => forwarded.decodeRequest(bytes),
+  ),
+  readSample('ClientRead as a catch-up probe', {}),
+  readSample('ClientRead that counts expiries', { call: { name: 'expiry-count', args: [payload] } }),
   ...[false, true].map((isGap) =>
     sample(
       isGap ? 'ChangedKeys isGap' : 'ChangedKeys',
