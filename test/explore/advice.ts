@@ -12,7 +12,7 @@ import {
   removeMember,
   swapDisk,
 } from './procedures.js';
-import { withPort } from './topologies.js';
+import { withPort, type KeyspaceName } from './topologies.js';
 import type { World } from './world.js';
 
 export interface Advice {
@@ -39,10 +39,15 @@ const replace = (world: World, host: Host): Promise<boolean> => addMember(world,
 
 /** The first row that matches any finding and is possible is followed, so the harmless steps come first. */
 export const ADVICE: readonly Advice[] = [
-  { pattern: /no_answer: .*Does it run/, follow: on(({ exit, node }) => node === null && exit === null, start) },
+  {
+    pattern: /no_answer: .*Does it run|it waits for (?<id>n\d) to run/,
+    follow: on(({ exit, node }) => node === null && exit === null, start),
+  },
   { pattern: /no_answer: .*Does it run/, follow: async (world, host) => host === undefined && alignFiles(world) },
   { pattern: /topologies the same|same address in all|Add the declaration|topologies differ/, follow: alignFiles },
+  { pattern: /the topology lacks keyspace (?<name>\w+)/, isLastResort: true, follow: declare },
   { pattern: /restart (?<id>n\d) to open its copy/, follow: on(always, start) },
+  { pattern: /not_ready: admission: this process has run beside/, follow: on(always, yieldToClone) },
   { pattern: /\b[Ss]top (it|the clone|that process)\b/, follow: stopOutsiders },
   { pattern: /[Mm]ount (its|the right|the) disk/, follow: on(({ unmounted }) => unmounted !== null, mount) },
   {
@@ -70,10 +75,12 @@ export const ADVICE: readonly Advice[] = [
   { pattern: /kvorum keyspace recover/, isLastResort: true, follow: recoverPartitions },
   { pattern: /kvorum leader transfer .*--force/, isLastResort: true, follow: forcePromotion },
   { pattern: /`kvorum recover` on a survivor/, isLastResort: true, follow: recoverFullest },
+  // Without a majority, the replacement above is refused with no_leader, for which docs/members.md advises a recovery.
+  { pattern: /exited: history_lost/, isLastResort: true, follow: recoverFullest },
 ];
 
 async function alignFiles(world: World): Promise<boolean> {
-  const wrong = world.staying.filter(({ file, id }) => !isDeepStrictEqual(file, properFile(world, id)));
+  const wrong = [...world.members.values()].filter(({ file, id }) => !isDeepStrictEqual(file, properFile(world, id)));
   await editFiles(world, wrong, (_file, { id }) => properFile(world, id));
   return wrong.length > 0;
 }
@@ -83,6 +90,18 @@ async function stopOutsiders(world: World): Promise<boolean> {
   const outsiders = world.hosts.filter((host) => host.node !== null && !world.isMember(host));
   for (const host of outsiders) await host.stop();
   return outsiders.length > 0;
+}
+
+/** Stops an original whose clone the peers took for the moved replica while it was down. */
+async function yieldToClone(world: World, original: Host): Promise<boolean> {
+  const clone = world.hosts.find(
+    (host) => host.name === `clone-${original.id}` && host !== original && host.node !== null,
+  );
+  if (clone === undefined) return false;
+  await world.retire(original);
+  world.members.set(clone.id, clone);
+  world.ledger.onDiskLost(world.disksOf());
+  return true;
 }
 
 async function mount(world: World, host: Host): Promise<void> {
@@ -96,6 +115,12 @@ async function vouch(world: World, { id, port }: Host): Promise<boolean> {
   const unaware = world.contacts.filter(({ file }) => file.ports[id] !== port).slice(0, 1);
   await editFiles(world, unaware, (file) => withPort(file, id, port));
   return unaware.length > 0;
+}
+
+async function declare(world: World, _host: Host | undefined, name: string | undefined): Promise<boolean> {
+  if (world.keyspaces.some((each) => each === name)) return false;
+  await listKeyspaces(world, [...world.keyspaces, name as KeyspaceName]);
+  return true;
 }
 
 async function unlist(world: World, _host: Host | undefined, name: string | undefined): Promise<boolean> {

@@ -30,8 +30,8 @@ export function checkAlways(world: World): void {
 }
 
 /** A process may end only to refuse its data directory, or to save writes that the others have lost. */
-function checkExit({ wasRewound }: World, { exit, name }: Host): void {
-  if (exit === null || exit.code === 'data_dir_mismatch' || (exit.code === 'history_lost' && wasRewound)) return;
+function checkExit({ rewound }: World, { exit, name }: Host): void {
+  if (exit === null || exit.code === 'data_dir_mismatch' || (exit.code === 'history_lost' && rewound !== null)) return;
   throw new Violation('no-assertion-fails', `${name} ends with ${exit.code}: ${exit.message}`);
 }
 
@@ -73,6 +73,7 @@ export async function writeEverywhere(world: World): Promise<void> {
 
 /** Checks that a member takes writes in its leaderless keyspaces. */
 export async function checkServesLeaderless(world: World, host: Host): Promise<void> {
+  if (host.mayReuseDots) return;
   const names = host.file.keyspaces.filter(isLeaderless);
   let writes: readonly Write[] = [];
   const isServed = (): boolean => {

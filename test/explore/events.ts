@@ -4,7 +4,7 @@ import { emptyDisk } from './host.js';
 import { addUsed, clone, crossAddress, mountForeignDisk, rewind, rewindMajority } from './mistakes.js';
 import { addMember, editFiles, listKeyspaces, newHost, recover, removeMember, swapDisk } from './procedures.js';
 import { advance } from './stages.js';
-import { isLeaderless, SHAPES, withPort, type KeyspaceName, type Shape } from './topologies.js';
+import { DEAD_PORT, isLeaderless, SHAPES, withPort, type KeyspaceName, type Shape } from './topologies.js';
 import type { World } from './world.js';
 
 /** What is known of a world without running it. */
@@ -26,8 +26,6 @@ export interface Event {
   readonly leavesPending?: true;
 }
 
-/** A port on which nothing listens. */
-const DEAD_PORT = 99;
 /** What a move adds to a port. */
 const MOVE_PORTS = 100;
 

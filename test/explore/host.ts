@@ -49,6 +49,11 @@ export class Host {
   unmounted: Disk | null = null;
   /** False from an event that may keep the replica out of service, until it is ready again. */
   isSound = true;
+  /**
+   * True from the return of an old copy until the replica has met all members. Its leaderless writes could reuse dots
+   * meanwhile, a limit that src/engines/leaderless/DESIGN.md states, so it gets none.
+   */
+  mayReuseDots = false;
   /** The error with which the process has ended by itself. */
   exit: KvorumError | null = null;
   node: VirtualNode | null = null;

@@ -23,11 +23,12 @@ export class Ledger {
   readonly witnesses = new Set<Disk>();
 
   /** Sends one write to each keyspace of a running host. With `isOwed`, the cluster must keep those that it acknowledges. */
-  send({ disk, file, name, node }: Host, isOwed: boolean, keyspaces = file.keyspaces): readonly Write[] {
+  send({ disk, file, mayReuseDots, name, node }: Host, isOwed: boolean, keyspaces = file.keyspaces): readonly Write[] {
     return keyspaces.flatMap((keyspace) => {
       const target = node?.router.keyspace(keyspace);
       // The client protocols refuse every request while the users are unknown.
       if (target === undefined || node?.router.access.missing !== null) return [];
+      if (mayReuseDots && isLeaderless(keyspace)) return [];
       const key = `${disk.history}-${keyspace}-${this.writes.length}-at-${name}`;
       const write: Write = { keyspace, key, histories: [disk.history], duty: 'none', outcome: null };
       this.writes.push(write);

@@ -5,7 +5,7 @@ import { foundedDisk, THEIR_PORTS } from './founding.js';
 import { copyOf, emptyDisk, type Host } from './host.js';
 import { addMember, newHost, swapDisk } from './procedures.js';
 import { FOUNDERS, foundingFile, portOf, withPort } from './topologies.js';
-import type { World } from './world.js';
+import { CLONE_PROOF_MS, type World } from './world.js';
 
 /** The ports of clones begin above this one. */
 const CLONE_PORTS = 30;
@@ -21,7 +21,7 @@ export async function clone(world: World, ids: readonly string[], advertised: 'o
     host.port = port;
     await host.start();
   }
-  await world.wait(MEETING_MS);
+  await world.wait(MEETING_MS + (advertised === 'own' ? CLONE_PROOF_MS : 0));
 }
 
 /** Puts the directories of stopped founders back to their state before the world began. */
@@ -30,9 +30,10 @@ async function putBack(world: World, hosts: readonly Host[]): Promise<void> {
   for (const host of hosts) {
     host.disk = await foundedDisk(world, 'ours', host.id);
     host.unmounted = null;
+    host.mayReuseDots = true;
     host.isSound = false;
   }
-  world.wasRewound = true;
+  world.rewound = hosts.length > 1 ? 'majority' : 'one';
   world.ledger.onRewound(world.disksOf(world.voters), before);
   for (const host of hosts) await host.start();
 }

@@ -15,6 +15,21 @@ const RELEVANT: Readonly<Partial<Record<Shape, RegExp>>> = {
   placed: /^(stop|start|wipe|add$|remove|replace|recover|move:n1)/,
 };
 
+/** Events that change different things, and take no replica out of service. Two of different ranks commute. */
+const RANKS: readonly RegExp[] = [
+  /^declare/,
+  /^(unlist|relist)/,
+  /-entry|^misaddress/,
+  /^(clone|twin)/,
+  /^foreign-(empty|running)/,
+];
+
+/** Whether two neighbouring events commute, and are enumerated in the other order. */
+function isSwapped(first: string, second: string): boolean {
+  const [one = -1, other = -1] = [first, second].map((name) => RANKS.findIndex((pattern) => pattern.test(name)));
+  return other >= 0 && other < one;
+}
+
 function sketchAfter(sketch: Sketch, name: string): Sketch | null {
   const after = EVENTS[name]?.after(sketch) ?? null;
   return after && { ...after, past: [...sketch.past, name] };
@@ -33,6 +48,7 @@ function* extensions(sketch: Sketch, left: number): Generator<Sketch> {
   const change = sketch.past.findLast((name) => name !== 'advance') ?? '';
   for (const name of STRIKES[change] ?? Object.keys(EVENTS)) {
     if (name === 'advance' || RELEVANT[sketch.shape]?.test(name) === false) continue;
+    if (isSwapped(change, name)) continue;
     const stages = LATER_STAGES[name];
     if (stages !== undefined && left === 1) continue;
     let next = sketchAfter(sketch, name);

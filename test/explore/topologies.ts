@@ -3,6 +3,9 @@ import type { TopologyFields } from '../fixtures/virtual-cluster.js';
 
 export const FOUNDERS: readonly string[] = ['n1', 'n2', 'n3'];
 
+/** A port on which nothing listens. */
+export const DEAD_PORT = 99;
+
 export const KEYSPACES = {
   default: { engine: 'lww' },
   notes: { engine: 'causal' },

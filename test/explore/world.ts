@@ -7,11 +7,13 @@ import { VirtualCluster } from '../fixtures/virtual-cluster.js';
 import { checkAlways } from './checks.js';
 import { Host, type Disk } from './host.js';
 import { Ledger, type Write } from './ledger.js';
-import { SHAPES, type KeyspaceName, type Shape, type TopologyFile } from './topologies.js';
+import { DEAD_PORT, SHAPES, type KeyspaceName, type Shape, type TopologyFile } from './topologies.js';
 
 /** Few ticks and few attempts to connect, since they are most of the cost of waiting. */
 const TIMING = { tickMs: 100, heartbeatMs: 200, electionTimeoutMs: [600, 1200] };
-const LINK_TIMINGS = { ...DEFAULT_TIMINGS, reconnectMaxMs: 500, refusedRetryMs: 2000 };
+const LINK_TIMINGS = { ...DEFAULT_TIMINGS, silenceTimeoutMs: 2000, reconnectMaxMs: 500, refusedRetryMs: 2000 };
+/** The time for which a process must run beside its original before the peers know it as a clone for good. */
+export const CLONE_PROOF_MS = 3 * LINK_TIMINGS.silenceTimeoutMs;
 const POLL_MS = 200;
 
 export interface WorldOptions {
@@ -34,8 +36,8 @@ export class World {
   /** The keyspaces that the cluster is meant to have. */
   keyspaces: readonly KeyspaceName[];
   hasUser = false;
-  /** Whether an old copy has replaced a data directory, which alone justifies `history_lost`. */
-  wasRewound = false;
+  /** The data directories that old copies have replaced, which alone justifies `history_lost`. */
+  rewound: 'one' | 'majority' | null = null;
   readonly #options: WorldOptions;
 
   constructor(shape: Shape, options: WorldOptions) {
@@ -102,6 +104,8 @@ export class World {
   /** The running voters that no event has harmed, if at most one other voter exists and they are a majority; else none. */
   get healthyMajority(): readonly Host[] {
     const { voters } = this;
+    // A restored majority has forked the history, and a wrong address harms whichever of its two replicas follows.
+    if (this.rewound === 'majority' || voters.some(({ file }) => file.ports['n3'] === DEAD_PORT)) return [];
     const healthy = this.contacts.filter((host) => host.isSound && voters.includes(host));
     const harmed = voters.filter(({ isSound, node }) => !isSound || node === null);
     // A partition with two copies needs both.
@@ -142,7 +146,13 @@ export class World {
     if (host.exit !== exit && host.exit !== null) this.say(`  ${host.name} exits: ${host.exit.message}`);
     if (host.exit?.code === 'history_lost') this.ledger.witnesses.add(host.disk);
     if (!host.isSound && host.disk.history === 'ours' && host.isReady) host.isSound = true;
+    if (host.mayReuseDots && this.#meetsAll(host)) host.mayReuseDots = false;
     if (this.leaving.has(host) && this.#hasLeft(host)) await this.retire(host);
+  }
+
+  #meetsAll({ id, node }: Host): boolean {
+    const linked = node?.router.links().flatMap(({ connected, peer }): string[] => (connected ? [peer] : [])) ?? [];
+    return [...this.members.keys()].every((member) => member === id || linked.includes(member));
   }
 
   #hasLeft({ id }: Host): boolean {
