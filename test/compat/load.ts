@@ -1,3 +1,5 @@
+import type { Test } from 'tap';
+import { assertDefined } from '../../src/base/assert.js';
 import type { TestCluster } from '../cluster/test-cluster.js';
 import { retryUntil } from '../fixtures/until.js';
 import { KEYSPACES, PATIENCE_MS } from './hosts.js';
@@ -7,6 +9,8 @@ const REQUEST_MS = 10_000;
 /** The pause between two writes while the test waits for writes, and while it waits for replicas, which need the processor. */
 const PAUSE_MS = { awaited: 2, background: 100 };
 
+export type Headers = Readonly<Record<string, string>>;
+
 /** Writes new keys to every keyspace, at one replica after another, and remembers which were acknowledged. */
 export class Load {
   /** By keyspace: key and value. */
@@ -14,18 +18,24 @@ export class Load {
   readonly #cluster: TestCluster;
   readonly #stopping = new AbortController();
   readonly #done: Promise<unknown>;
+  readonly headers: Headers;
   #wanted = 0;
 
-  constructor(cluster: TestCluster) {
+  /** `prefix` keeps the keys apart from those of an earlier load. */
+  constructor(cluster: TestCluster, headers: Headers = {}, prefix = '') {
     this.#cluster = cluster;
-    this.#done = Promise.all(KEYSPACES.map((keyspace) => this.#write(keyspace)));
+    this.headers = headers;
+    this.#done = Promise.all(KEYSPACES.map((keyspace) => this.#write(keyspace, prefix)));
   }
 
   /** Some values are long enough to be compressed. */
-  async #write(keyspace: string): Promise<void> {
+  async #write(keyspace: string, prefix: string): Promise<void> {
     for (let count = 0; !this.#stopping.signal.aborted; count++) {
       const id = this.#cluster.ids[count % this.#cluster.ids.length] ?? '';
-      const [key, value] = [`${id}-${count}`, `${keyspace} ${count} ${'x'.repeat(count % 3 === 0 ? 3000 : 200)}`];
+      const [key, value] = [
+        `${prefix}${id}-${count}`,
+        `${keyspace} ${count} ${'x'.repeat(count % 3 === 0 ? 3000 : 200)}`,
+      ];
       if (await this.#put(id, keyspace, key, value)) this.acknowledged.get(keyspace)?.set(key, value);
       await new Promise((resolve) =>
         setTimeout(resolve, this.least < this.#wanted ? PAUSE_MS.awaited : PAUSE_MS.background),
@@ -38,7 +48,7 @@ export class Load {
       const answer = await fetch(`${this.#cluster.url(id)}/keyspaces/${keyspace}/kv/${key}`, {
         method: 'PUT',
         body: value,
-        headers: { 'Content-Type': 'text/plain' },
+        headers: { 'Content-Type': 'text/plain', ...this.headers },
         signal: AbortSignal.timeout(REQUEST_MS),
       });
       await answer.arrayBuffer();
@@ -73,17 +83,41 @@ export class Load {
 }
 
 /** Everything that a replica has of a keyspace, by its own state. */
-export async function everything(url: string, keyspace: string): Promise<Map<string, string | null>> {
+export async function everything(
+  url: string,
+  keyspace: string,
+  headers: Headers = {},
+): Promise<Map<string, string | null>> {
   const found = new Map<string, string | null>();
   const consistency = keyspace === 'default' ? 'stale' : keyspace === 'feed' ? 'follower' : 'one';
   let next = `${url}/keyspaces/${keyspace}/kv?limit=1000&consistency=${consistency}`;
   for (;;) {
-    const page = (await (await fetch(next)).json()) as {
+    const page = (await (await fetch(next, { headers })).json()) as {
       items: { key: string; value: string | null }[];
       next_cursor?: string | null;
     };
     for (const { key, value } of page.items) found.set(key, value);
     if (page.next_cursor === undefined || page.next_cursor === null) return found;
     next = `${url}/keyspaces/${keyspace}/kv?limit=1000&consistency=${consistency}&cursor=${encodeURIComponent(page.next_cursor)}`;
+  }
+}
+
+/** Everything that was acknowledged is on every replica. */
+export async function holdsAll(t: Test, cluster: TestCluster, { acknowledged, headers }: Load): Promise<void> {
+  for (const keyspace of KEYSPACES) {
+    const expected = [...assertDefined(acknowledged.get(keyspace), 'every keyspace was written to')];
+    for (const id of cluster.ids) {
+      const missing = await retryUntil(
+        `${id} has all of ${keyspace}`,
+        async () => {
+          const found = await everything(cluster.url(id), keyspace, headers);
+          const absent = expected.filter(([key, value]) => found.get(key) !== value);
+          if (absent.length > 0) throw new Error(`${absent.length} missing, ${absent[0]?.[0]} the first`);
+          return absent;
+        },
+        { timeoutMs: PATIENCE_MS },
+      );
+      t.equal(missing.length, 0, `${id} has all ${expected.length} writes to ${keyspace}`);
+    }
   }
 }

@@ -13,7 +13,7 @@ import { retryUntil } from '../fixtures/until.js';
 import { digestsOf } from './digests.js';
 import { buildReleased, CURRENT_CLI, RELEASES, type Release, releasedCli } from './build.js';
 import { checkpointFiles, EVERY_ENGINE, KEYSPACES, PATIENCE_MS, restart, SETTINGS } from './hosts.js';
-import { everything, Load } from './load.js';
+import { holdsAll, Load } from './load.js';
 
 interface Released {
   readonly release: Release;
@@ -115,26 +115,6 @@ type Paths = Readonly<Record<string, Readonly<Record<string, unknown>>>>;
 async function pathsOf(url: string): Promise<Paths> {
   const { paths } = (await (await fetch(`${url}/openapi.json`)).json()) as { paths: Paths };
   return paths;
-}
-
-/** Everything that was acknowledged is on every replica. */
-async function holdsAll(t: Test, cluster: TestCluster, { acknowledged }: Load): Promise<void> {
-  for (const keyspace of KEYSPACES) {
-    const expected = [...assertDefined(acknowledged.get(keyspace), 'every keyspace was written to')];
-    for (const id of cluster.ids) {
-      const missing = await retryUntil(
-        `${id} has all of ${keyspace}`,
-        async () => {
-          const found = await everything(cluster.url(id), keyspace);
-          const absent = expected.filter(([key, value]) => found.get(key) !== value);
-          if (absent.length > 0) throw new Error(`${absent.length} missing, ${absent[0]?.[0]} the first`);
-          return absent;
-        },
-        { timeoutMs: PATIENCE_MS },
-      );
-      t.equal(missing.length, 0, `${id} has all ${expected.length} writes to ${keyspace}`);
-    }
-  }
 }
 
 /** Waits until the checkpoint of each keyspace at each replica has a file whose name starts with `prefix`. */

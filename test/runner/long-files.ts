@@ -115,6 +115,7 @@ export const LONG_FILES: readonly string[] = [
   'compat/merging',
   'compat/merging-expiry',
   'compat/number-format',
+  'compat/recovered',
   'compat/replay',
   'compat/scripts',
   'compat/sorted-sets',
