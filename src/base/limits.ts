@@ -50,6 +50,8 @@ export const LIMITS = {
   frameEnvelopes: 4096,
   /** Entries in one append message, counted before decoding. */
   appendEntries: 1024,
+  /** The terms of a group whose starts are remembered. Each takes an election, and 17 bytes in every checkpoint. */
+  termStarts: 4096,
   /** Payload bytes of one append message (a single larger entry goes alone). */
   appendBytes: 1 * MIB,
   /** The replication window per follower, in append messages. */

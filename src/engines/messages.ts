@@ -1,6 +1,7 @@
 import type { GroupId, LogIndex, ReplicaId, Term } from '../base/brand.js';
 import type { Entry } from './entry.js';
 import type { LeaderlessMessage } from './leaderless/messages.js';
+import type { CompareRequest, CompareResponse } from './log/comparison.js';
 import type { RaftMessage } from './raft/messages.js';
 import type { SemisyncMessage } from './semisync/messages.js';
 import type { Dot } from '../base/dot.js';
@@ -326,6 +327,8 @@ export type EngineMessage =
   | SizeReport
   | SizeQuery
   | DrainMessage
+  | CompareRequest
+  | CompareResponse
   | ReplayRequest
   | ReplayResponse;
 
@@ -346,6 +349,8 @@ const PROTOCOLS_OF: Readonly<Record<EngineMessage['type'], readonly Protocol[]>>
   replayResponse: WITH_LOG,
   keyUses: WITH_LOG,
   drain: WITH_LOG,
+  compareRequest: WITH_LOG,
+  compareResponse: WITH_LOG,
   clockReport: [...WITH_LOG, ...LEADERLESS],
   heartbeat: RAFT,
   heartbeatResponse: RAFT,

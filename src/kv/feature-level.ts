@@ -68,6 +68,9 @@ export const EVICTION_FENCE_LEVEL = 5;
 /** The feature level from which the leader of a `semisync` pair is rebuilt during a removal: the remaining follower can then lead. */
 export const JOINT_FLOOR_LEVEL = 6;
 
+/** The feature level from which a `semisync` epoch has a term id. Earlier releases refuse such an entry. */
+export const EPOCH_ID_LEVEL = 7;
+
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = 7;
 

@@ -2,6 +2,7 @@ import type { AddressEntry } from '../base/addresses.js';
 import type { GroupId, LogIndex, OriginId, ReplicaId, Term } from '../base/brand.js';
 import type { KvorumError } from '../base/errors/error.js';
 import type { Entry } from '../engines/entry.js';
+import type { TermStart } from '../engines/log/term-starts.js';
 import type { HardState } from '../engines/raft/events.js';
 import type { MembershipPair, PlacedMembership } from '../engines/raft/membership.js';
 import type { PlacedQuorum } from '../engines/semisync/messages.js';
@@ -107,6 +108,8 @@ export interface CheckpointMark {
   readonly membership: PlacedMembership;
   /** Semisync only: the write quorum that applies after `index` (rule Q3). */
   readonly quorum?: PlacedQuorum;
+  /** The starts of the latest terms up to `index`; absent if no leader-based member of 0.8 or later wrote the mark. */
+  readonly termStarts?: readonly TermStart[];
   readonly meta: Uint8Array;
 }
 

@@ -26,6 +26,7 @@ const ELEMENTS_MAX: ElementsMax = {
   'peer.AddressBook': { statements: STATEMENTS_MAX },
   'peer.AddressStatement': { former: FORMER_ADDRESSES_MAX },
   'peer.Tail': { quorums: TAIL_QUORUMS_MAX },
+  'peer.CompareRequest': { starts: LIMITS.termStarts },
   'peer.FetchResponse': { entries: LIMITS.appendEntries },
   'peer.NeedFullSync': { origins: LIMITS.origins },
   'peer.FullSyncEnd': { vector: LIMITS.origins },

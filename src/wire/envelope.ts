@@ -71,6 +71,11 @@ const FORWARDING_FIELD_FIRST = 34;
 /** True when a peer that speaks `version` understands the message: an unknown one would cost the connection. */
 export function isSupportedIn(version: number, { message }: WireEnvelope): boolean {
   if (version >= PROTOCOL_VERSIONS.max) return true;
+  if (
+    !versionSupports(version, PEER_CAPABILITY.termIds) &&
+    (message.type === 'compareRequest' || message.type === 'compareResponse')
+  )
+    return false;
   if (!versionSupports(version, PEER_CAPABILITY.drains) && message.type === 'drain') return false;
   if (
     !versionSupports(version, PEER_CAPABILITY.sizeReports) &&

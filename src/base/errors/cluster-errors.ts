@@ -156,8 +156,8 @@ export const CLUSTER_ERRORS = {
     exit: 5,
     retry: 'elsewhere',
     help:
-      'Another replica lost acknowledged writes because its data directory was replaced by an older copy, so ' +
-      'this replica stops. Keep a copy of its data directory, which holds the lost writes (`kvorum wal dump` ' +
-      'shows them), then remove this replica and add a new one.',
+      'Another data directory was replaced by an older copy, so this replica stops. Do not delete its directory: ' +
+      '`kvorum export` reads the lost writes from it. Then use `kvorum member replace`, or continue from this ' +
+      'replica alone (docs/recovery.md).',
   },
 } satisfies Record<string, ErrorSpec>;

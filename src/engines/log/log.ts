@@ -1,6 +1,7 @@
 import { assert, assertDefined } from '../../base/assert.js';
 import { indexAfter, type LogIndex, type Term } from '../../base/brand.js';
 import type { Entry } from '../raft/messages.js';
+import { startAt, termIdOf, TermStarts, type TermStart } from './term-starts.js';
 
 /** The index and term of a log entry. */
 export interface LogPosition {
@@ -15,36 +16,8 @@ export function isBefore(end: LogPosition, other: LogPosition): boolean {
 
 /** The fields that the log requires of an entry; each engine adds its own entry kinds. */
 export interface LogEntry extends LogPosition {
+  readonly kind: string;
   readonly payload: Uint8Array;
-}
-
-/** Number of term boundaries remembered; the oldest is dropped first. Each takes an election, so they last long. */
-const TERM_STARTS_MAX = 1024;
-
-/** The first index of each term. Survives compaction, so that compacted entries can still be compared by term. */
-class TermStarts {
-  /** Term boundaries, ascending in index and term. Terms before the first boundary are unknown. */
-  #starts: { readonly index: LogIndex; readonly term: Term }[] = [];
-
-  /** Forgets all terms before `index`. */
-  reset(index: LogIndex, term: Term): void {
-    this.#starts = [{ index, term }];
-  }
-
-  /** Records `index` as the first entry of `term`. */
-  begin(index: LogIndex, term: Term): void {
-    this.#starts.push({ index, term });
-    if (this.#starts.length > TERM_STARTS_MAX) this.#starts.shift();
-  }
-
-  truncateFrom(index: LogIndex): void {
-    while ((this.#starts.at(-1)?.index ?? 0) >= index) this.#starts.pop();
-  }
-
-  /** The term of the retained or compacted entry at `index`; null if it is unknown. */
-  at(index: LogIndex): Term | null {
-    return this.#starts.findLast((start) => start.index <= index)?.term ?? null;
-  }
 }
 
 /**
@@ -65,11 +38,11 @@ export class RaftLog<E extends LogEntry = Entry> {
   #entries: E[];
   readonly #terms = new TermStarts();
 
-  constructor(baseIndex: LogIndex, baseTerm: Term, entries: readonly E[]) {
+  constructor(baseIndex: LogIndex, baseTerm: Term, entries: readonly E[], starts: readonly TermStart[] = []) {
     this.#baseIndex = this.lastIndex = baseIndex;
     this.#baseTerm = this.lastTerm = baseTerm;
     this.#entries = [];
-    this.#terms.reset(baseIndex, baseTerm);
+    this.#terms.reset(baseIndex, baseTerm, starts);
     for (const entry of entries) this.append(entry);
   }
 
@@ -79,6 +52,10 @@ export class RaftLog<E extends LogEntry = Entry> {
 
   get baseTerm(): Term {
     return this.#baseTerm;
+  }
+
+  get termStarts(): readonly TermStart[] {
+    return this.#terms.all;
   }
 
   get firstIndex(): LogIndex {
@@ -99,7 +76,7 @@ export class RaftLog<E extends LogEntry = Entry> {
   append(entry: E): void {
     assert(entry.index === this.lastIndex + 1, () => `A7: entry ${entry.index} does not follow ${this.lastIndex}`);
     assert(entry.term >= this.lastTerm, () => `terms never decrease along the log (entry ${entry.index})`);
-    if (entry.term > this.lastTerm) this.#terms.begin(entry.index, entry.term);
+    if (entry.term > this.lastTerm) this.#terms.begin({ index: entry.index, term: entry.term, id: termIdOf(entry) });
     this.#entries.push(entry);
     this.lastIndex = entry.index;
     this.lastTerm = entry.term;
@@ -143,17 +120,17 @@ export class RaftLog<E extends LogEntry = Entry> {
     this.#baseTerm = term;
   }
 
-  /** Empties the log and restarts it after a snapshot at (index, term). */
-  reset(index: LogIndex, term: Term): void {
+  /** Empties the log and restarts it after a snapshot at (index, term), whose checkpoint has `starts`. */
+  reset(index: LogIndex, term: Term, starts: readonly TermStart[] = []): void {
     this.#entries = [];
     this.#baseIndex = this.lastIndex = index;
     this.#baseTerm = this.lastTerm = term;
-    this.#terms.reset(index, term);
+    this.#terms.reset(index, term, starts);
   }
 
-  /** Like `termOf`, but also covers entries compacted since this process started; null if the term is unknown. */
+  /** Like `termOf`, but also covers compacted entries; null if the term is unknown. */
   rememberedTermOf(index: LogIndex): Term | null {
-    return index > this.lastIndex ? null : this.#terms.at(index);
+    return index > this.lastIndex ? null : (startAt(this.#terms.all, index)?.term ?? null);
   }
 
   /**

@@ -2,6 +2,7 @@ import { assert } from '../../base/assert.js';
 import type { LogIndex, Term } from '../../base/brand.js';
 import type { HardState } from '../raft/events.js';
 import { RaftLog, type LogEntry } from './log.js';
+import type { TermStart } from './term-starts.js';
 
 /** A member's log as recovered from storage. `entries` follow (baseIndex, baseTerm) without a gap. */
 export interface RecoveredLog<E extends LogEntry> {
@@ -17,17 +18,19 @@ export interface RecoveredLog<E extends LogEntry> {
    * installing a snapshot and compacting the log (rules S3, S5). The log then restarts at the checkpoint.
    */
   readonly appliedTerm?: Term;
+  /** The term starts that the checkpoint has stored. */
+  readonly termStarts?: readonly TermStart[] | undefined;
 }
 
 /**
  * Rebuilds the log. A checkpoint ahead of it or in conflict with it wins, being committed and durable (rules S3, S5).
  */
 export function recoverLog<E extends LogEntry>(recovered: RecoveredLog<E>): RaftLog<E> {
-  const { baseIndex, baseTerm, entries, appliedIndex, appliedTerm } = recovered;
+  const { baseIndex, baseTerm, entries, appliedIndex, appliedTerm, termStarts } = recovered;
   assert(appliedIndex >= baseIndex, 'the checkpoint covers all compacted entries');
-  const log = new RaftLog(baseIndex, baseTerm, entries);
+  const log = new RaftLog(baseIndex, baseTerm, entries, termStarts);
   const term = log.termOf(appliedIndex);
   if (appliedTerm === undefined) assert(term !== null, 'a checkpoint ahead of the log needs appliedTerm');
-  else if (term !== appliedTerm) log.reset(appliedIndex, appliedTerm);
+  else if (term !== appliedTerm) log.reset(appliedIndex, appliedTerm, termStarts);
   return log;
 }

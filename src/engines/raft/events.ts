@@ -3,6 +3,7 @@ import type { Prng } from '../../base/prng.js';
 import type { RaftStatus } from '../engine.js';
 import type { LogPosition } from '../log/log.js';
 import type { RecoveredLog } from '../log/recovery.js';
+import type { TermStart } from '../log/term-starts.js';
 import type { Regions } from '../regions.js';
 import type {
   Membership,
@@ -42,6 +43,8 @@ export interface RaftOptions {
    * from the start, instead of being reported as having lost entries (rules C4, M4).
    */
   readonly volatile?: boolean;
+  /** Makes a leader write a term id into its no-op (../log/term-starts.ts). Default: false. */
+  readonly hasTermIds?: boolean;
   /** Lets an idle group quiesce (quiescence.ts); the driver must then step `silent` events. Default: false. */
   readonly quiesces?: boolean;
   /** Serves followers outside the last quorum less often (deferred-replication.ts). Default: false. */
@@ -157,6 +160,8 @@ export type RaftEvent =
       readonly indexTerm: Term;
       /** The membership active at the snapshot's index. */
       readonly membership: PlacedMembership;
+      /** The term starts that the snapshot's checkpoint has stored. */
+      readonly termStarts?: readonly TermStart[] | undefined;
     }
   /** A fully received snapshot could not be installed; the member may accept appends and campaign again. */
   | { readonly type: 'snapshotAborted' };

@@ -10,6 +10,7 @@ import { assert, unreachable } from '../../base/assert.js';
 import type { LogIndex, ReplicaId, Term } from '../../base/brand.js';
 import type { RaftStatus } from '../engine.js';
 import { onLinkLost } from '../log/election-timeout.js';
+import type { TermStart } from '../log/term-starts.js';
 import { advanceCommit } from './commit.js';
 import { requestChange } from './change.js';
 import { mayCampaign, onSelfVotePersisted, preCampaign } from './election.js';
@@ -157,6 +158,10 @@ class RaftCore implements Raft {
     return this.#state.log.lastIndex;
   }
 
+  get termStarts(): readonly TermStart[] {
+    return this.#state.log.termStarts;
+  }
+
   get firstIndex(): LogIndex {
     return this.#state.log.firstIndex;
   }
@@ -248,7 +253,11 @@ function step(state: RaftState, event: RaftEvent): void {
     case 'snapshotSent':
       return onSnapshotSent(state, event.peer, event.index, event.ok);
     case 'snapshotInstalled':
-      return onSnapshotInstalled(state, { index: event.index, term: event.indexTerm }, event.membership);
+      return onSnapshotInstalled(
+        state,
+        { index: event.index, term: event.indexTerm, starts: event.termStarts },
+        event.membership,
+      );
     case 'snapshotAborted':
       return onSnapshotAborted(state);
     default:

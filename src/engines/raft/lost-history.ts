@@ -96,8 +96,12 @@ export function resendAcknowledged(state: RaftState, peer: ReplicaId): void {
   send(state, { type: 'voteResponse', from: state.self, to: peer, term, preVote: true, granted: false, acknowledged });
 }
 
-/** True if a vote response shows that the local log lacks entries which this member once acknowledged. */
+/**
+ * True if a vote response shows that the local log lacks entries which this member once acknowledged. Once the member has
+ * committed an entry of its latest leader, a majority has gone on without these entries, and their holder stops instead.
+ */
 export function hasLostHistory(state: RaftState, { acknowledged = 0 as LogIndex }: VoteResponse): boolean {
   if (state.options.volatile === true || state.installing !== null) return false;
+  if (state.log.termOf(state.commit) === state.ledTerm) return false;
   return acknowledged > state.log.lastIndex && !predatesRejoin(state, acknowledged);
 }

@@ -1,6 +1,7 @@
 import type { LogIndex, ReplicaId, Term } from '../../base/brand.js';
 import type { Engine, RaftStatus } from '../engine.js';
 import type { Entry } from '../entry.js';
+import type { TermStart } from '../log/term-starts.js';
 import type { RaftEffects, RaftEvent } from './events.js';
 import type { LostHistory } from './lost-history.js';
 import type { PlacedMembership } from './membership.js';
@@ -27,6 +28,8 @@ export interface Raft extends Engine<RaftEvent, RaftEffects, RaftStatus> {
   readonly lastIndex: LogIndex;
   /** Index of the first entry that is not compacted. */
   readonly firstIndex: LogIndex;
+  /** The latest term starts of the log, compacted ones included. */
+  readonly termStarts: readonly TermStart[];
   /**
    * Highest index durable on the local disk. A member may apply beyond it, because a quorum holds those entries, but a
    * checkpoint at index i may be written only once `persistedIndex >= i`.

@@ -1,5 +1,6 @@
 import { assert, assertDefined } from '../../base/assert.js';
 import { indexAfter, type LogIndex, type ReplicaId, type Term } from '../../base/brand.js';
+import { withTermId } from '../log/term-starts.js';
 import { rememberAcknowledged } from './lost-history.js';
 import { readMembership } from './membership-rules.js';
 import type { Entry, EntryKind } from './messages.js';
@@ -9,6 +10,7 @@ import { membershipOf, resetElectionTimer, type RaftState } from './state.js';
 
 /** Records the current leader, which the local membership may not list yet (rule M2). */
 export function setLeader(state: RaftState, leader: ReplicaId | null): void {
+  if (leader !== null) state.ledTerm = state.term;
   if (state.leader === leader) return;
   state.leader = leader;
   state.outbox.changed = true;
@@ -72,7 +74,7 @@ export function becomeCandidate(state: RaftState): void {
 export function becomeLeader(state: RaftState): void {
   assert(state.role === 'candidate', 'leaders come from an election');
   assert(state.vote === state.self && state.persistence.durableTerm === state.term, 'a leader has its term on disk');
-  const { log, self } = state;
+  const { log, options, self } = state;
   state.role = 'leader';
   state.outbox.changed = true;
   setLeader(state, self);
@@ -90,7 +92,9 @@ export function becomeLeader(state: RaftState): void {
   state.forwards.seen.clear();
   state.heartbeatElapsed = 0;
   state.termStartIndex = indexAfter(log.lastIndex);
-  appendOwn(state, 'noop', new Uint8Array(0)); // Rule C1: entries of earlier terms commit only with this no-op.
+  const empty = new Uint8Array(0);
+  const payload = options.hasTermIds === true ? withTermId(empty, options.prng) : empty;
+  appendOwn(state, 'noop', payload); // Rule C1: entries of earlier terms commit only with this no-op.
 }
 
 /**

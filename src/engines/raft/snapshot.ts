@@ -4,6 +4,7 @@ import { commitTo } from './commit.js';
 import { followLeader, noteLeaderCommit, sendAppendResponse } from './follower.js';
 import { markForwardsUncertain } from './forwards.js';
 import type { LogPosition } from '../log/log.js';
+import type { TermStart } from '../log/term-starts.js';
 import { contradicts, onContradiction, isQuarantined } from './lost-history.js';
 import type { PlacedMembership } from './membership.js';
 import type { SnapshotChunk } from './messages.js';
@@ -33,8 +34,11 @@ export function onSnapshotChunk(state: RaftState, message: SnapshotChunk): void 
   state.outbox.snapshotChunks.push(message);
 }
 
+/** The position of a snapshot, and the term starts up to it. */
+type SnapshotEnd = LogPosition & { readonly starts: readonly TermStart[] | undefined };
+
 /** Adopts a durably installed snapshot at position `at`, with its membership (rule M9). */
-export function onSnapshotInstalled(state: RaftState, at: LogPosition, membership: PlacedMembership): void {
+export function onSnapshotInstalled(state: RaftState, at: SnapshotEnd, membership: PlacedMembership): void {
   const { index } = at;
   state.installing = null;
   if (index <= state.applied) return; // Log replication overtook the snapshot.
@@ -46,7 +50,7 @@ export function onSnapshotInstalled(state: RaftState, at: LogPosition, membershi
 }
 
 /** Moves the log to a snapshot. Later entries are kept only if the entry at `index` has the same term (rule S5). */
-function restartLog(state: RaftState, { index, term }: LogPosition, membership: PlacedMembership): void {
+function restartLog(state: RaftState, { index, starts, term }: SnapshotEnd, membership: PlacedMembership): void {
   assert(index > state.commit, 'a snapshot moves the log forward only');
   if (state.role !== 'follower') becomeFollower(state, state.term, null);
   const agrees = state.log.termOf(index) === term;
@@ -56,7 +60,7 @@ function restartLog(state: RaftState, { index, term }: LogPosition, membership: 
     state.log.cutPrefix(index);
     state.persistence.onCovered(index);
   } else {
-    state.log.reset(index, term);
+    state.log.reset(index, term, starts);
     state.persistence.onReset(index);
   }
   commitTo(state, index);

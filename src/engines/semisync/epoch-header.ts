@@ -1,4 +1,6 @@
-/** How an epoch began, as recorded in the payload of its first entry. */
+import { withoutTermId } from '../log/term-starts.js';
+
+/** How an epoch began, as recorded in the payload of its first entry, before the term id. */
 export interface EpochHeader {
   /** True if the epoch was forced with too few promises, so that acknowledged writes may be missing. */
   readonly lossPossible: boolean;
@@ -17,9 +19,10 @@ export function encodeEpochHeader({ lossPossible, writeQuorum }: EpochHeader): U
 
 /** Decodes the payload of an epoch's first entry; null if it is invalid. */
 export function decodeEpochHeader(payload: Uint8Array, followers: number): EpochHeader | null {
-  const [flag, writeQuorum] = payload;
+  const header = withoutTermId(payload);
+  const [flag, writeQuorum] = header;
   if (flag === undefined) return ORDINARY;
-  if (flag > 1 || payload.length > 2) return null;
+  if (flag > 1 || header.length > 2) return null;
   if (writeQuorum === undefined) return flag === 1 ? { lossPossible: true, writeQuorum: null } : null;
   return writeQuorum <= followers ? { lossPossible: flag === 1, writeQuorum } : null;
 }

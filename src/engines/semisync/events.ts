@@ -2,6 +2,7 @@ import type { LogIndex, ReplicaId, Term } from '../../base/brand.js';
 import type { Prng } from '../../base/prng.js';
 import type { RecoveredLog } from '../log/recovery.js';
 import type { Persist } from '../raft/events.js';
+import type { TermStart } from '../log/term-starts.js';
 import type { Regions } from '../regions.js';
 import type { MemberChange } from './members.js';
 import type { PlacedQuorum, SemisyncEntry, SemisyncMessage, SnapshotChunk } from './messages.js';
@@ -46,6 +47,8 @@ export interface SemisyncOptions {
    * acknowledged writes do not outlive them.
    */
   readonly volatile?: boolean;
+  /** Whether a new leader writes a term id into its no-op (../log/term-starts.ts). Default: it does not. */
+  readonly hasTermIds?: () => boolean;
   /** The regions of the members, for relaying; absent if all are in one region. */
   readonly regions?: Regions | undefined;
   /**
@@ -94,6 +97,8 @@ export type SemisyncEvent =
     }
   /** Makes this member the only one, with all entries of its log committed (alone.ts). */
   | { readonly type: 'continueAlone' }
+  /** A forced promotion has replaced this member's history by that of `leader`, which reuses one of its epochs. */
+  | { readonly type: 'replaced'; readonly leader: ReplicaId; readonly term: Term }
   /** All writes up to and including number `batch` are durable. */
   | { readonly type: 'persisted'; readonly batch: number }
   /** The state machine has applied all entries up to `index`. */
@@ -118,6 +123,8 @@ export type SemisyncEvent =
       readonly replaces: boolean;
       /** The write quorum active after the snapshot's index. */
       readonly quorum: PlacedQuorum;
+      /** The term starts that the snapshot's checkpoint has stored. */
+      readonly termStarts?: readonly TermStart[] | undefined;
     }
   /** A fully received snapshot could not be installed. */
   | { readonly type: 'snapshotAborted' };

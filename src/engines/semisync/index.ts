@@ -9,6 +9,7 @@ import type { Entry } from '../entry.js';
 import { assert, unreachable } from '../../base/assert.js';
 import { indexAfter, type LogIndex, type ReplicaId, type Term } from '../../base/brand.js';
 import { onLinkLost } from '../log/election-timeout.js';
+import type { TermStart } from '../log/term-starts.js';
 import { ownerOf } from './ballot.js';
 import { continueAlone } from './alone.js';
 import { onBallotPersisted, promote } from './candidacy.js';
@@ -35,7 +36,7 @@ import { receive } from './receive.js';
 import { replicateByRelays } from './relays.js';
 import { hasToReplicate, onUnreachable, replicate } from './replication.js';
 import type { EpochStart, MembersPair, PlacedMembers, Semisync, SemisyncStatus } from './semisync.js';
-import { onSnapshotAborted, onSnapshotInstalled, onSnapshotSent } from './snapshot.js';
+import { onReplaced, onSnapshotAborted, onSnapshotInstalled, onSnapshotSent } from './snapshot.js';
 import { createState, emptyOutbox, type SemisyncState } from './state.js';
 import { dueTicks, onTick } from './tick.js';
 import { writeVote } from './vote.js';
@@ -181,6 +182,10 @@ class SemisyncCore implements Semisync {
     return this.#state.log.lastIndex;
   }
 
+  get termStarts(): readonly TermStart[] {
+    return this.#state.log.termStarts;
+  }
+
   get firstIndex(): LogIndex {
     return this.#state.log.firstIndex;
   }
@@ -219,6 +224,8 @@ function step(state: SemisyncState, event: SemisyncEvent): void {
       });
     case 'continueAlone':
       return continueAlone(state);
+    case 'replaced':
+      return onReplaced(state, event.leader, event.term);
     case 'persisted':
       return onPersisted(state, event.batch);
     case 'applied':

@@ -1,5 +1,6 @@
 import { indexAfter, type LogIndex, type Term } from '../../base/brand.js';
 import { raiseCommit } from '../log/commit.js';
+import type { TermStart } from '../log/term-starts.js';
 import { MEMBERS_MAX } from './ballot.js';
 import { idsOf } from './members.js';
 import type { SemisyncEntry } from './messages.js';
@@ -81,13 +82,19 @@ function withdrawAcknowledgements(state: SemisyncState, index: LogIndex): void {
 }
 
 /** Restarts the log at a snapshot (index, term), keeping later entries only with `keepSuffix`. */
-export function restartLog(state: SemisyncState, index: LogIndex, term: Term, keepSuffix: boolean): void {
+export function restartLog(
+  state: SemisyncState,
+  index: LogIndex,
+  term: Term,
+  keepSuffix: boolean,
+  starts?: readonly TermStart[],
+): void {
   const { log, persistence } = state;
   if (keepSuffix) {
     log.cutPrefix(index);
     persistence.onCovered(index);
   } else {
-    log.reset(index, term);
+    log.reset(index, term, starts);
     persistence.onReset(index);
   }
   persistence.markHardState(); // The stored commit index may belong to another history.

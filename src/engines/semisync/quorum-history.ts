@@ -1,5 +1,6 @@
 import { assert, assertDefined } from '../../base/assert.js';
 import type { LogIndex, ReplicaId } from '../../base/brand.js';
+import { withoutTermId } from '../log/term-starts.js';
 import { MEMBERS_MAX } from './ballot.js';
 import { formedWith, idsOf, readMembers, writeMembers, type Members } from './members.js';
 import type { PlacedQuorum, SemisyncEntry } from './messages.js';
@@ -129,8 +130,10 @@ export class QuorumHistory {
   }
 
   /** Records the configuration that an appended entry sets, if any. */
-  append({ index, kind, payload, term }: SemisyncEntry): void {
-    if (kind === 'commands' || payload.length === 0) return;
+  append({ index, kind, payload: stored, term }: SemisyncEntry): void {
+    if (kind === 'commands') return;
+    const payload = kind === 'noop' ? withoutTermId(stored) : stored;
+    if (payload.length === 0) return;
     const before = this.latest;
     const followers = this.followersAfter(index);
     if (followers === 0 && payload.length <= 2)

@@ -1,5 +1,6 @@
 import { assert, assertDefined } from '../../base/assert.js';
 import { indexAfter, type LogIndex, type ReplicaId, type Term } from '../../base/brand.js';
+import { withTermId } from '../log/term-starts.js';
 import { nextBallot } from './ballot.js';
 import type { PromotionOutcome } from './events.js';
 import { membersOf, receivers } from './active-members.js';
@@ -71,7 +72,8 @@ export function becomeLeader(state: SemisyncState, header: EpochHeader): void {
   }
   state.heartbeatElapsed = options.heartbeatTicks; // The next tick sends a heartbeat to all.
   state.epochStartIndex = indexAfter(log.lastIndex);
-  appendOwn(state, 'noop', encodeEpochHeader(header));
+  const payload = encodeEpochHeader(header);
+  appendOwn(state, 'noop', options.hasTermIds?.() === true ? withTermId(payload, options.prng) : payload);
 }
 
 /** Leader: the initial progress of a follower, to be probed at the end of the log. */

@@ -1,6 +1,7 @@
 import type { LogIndex, ReplicaId, Term } from '../../base/brand.js';
 import type { Engine } from '../engine.js';
 import type { Entry } from '../entry.js';
+import type { TermStart } from '../log/term-starts.js';
 import type { SemisyncEffects, SemisyncEvent, WriteRefusal } from './events.js';
 import type { Members } from './members.js';
 import type { PlacedQuorum } from './messages.js';
@@ -81,6 +82,8 @@ export interface Semisync extends Engine<SemisyncEvent, SemisyncEffects, Semisyn
   isConfirmedWithout(peer: ReplicaId, round: number): boolean;
   /** True if this member knows its slot, and its log holds every entry that it has acknowledged. */
   readonly isIntact: boolean;
+  /** The latest term starts of the log, compacted ones included. */
+  readonly termStarts: readonly TermStart[];
   /** The lowest slot that a joiner can have; null once its addition is committed. */
   readonly slotMin: number | null;
   /** True if no write can have been acknowledged, and no epoch begun, without this member. */

@@ -1,10 +1,12 @@
 import { assert } from '../../base/assert.js';
 import { indexAfter, type LogIndex, type ReplicaId, type Term } from '../../base/brand.js';
+import type { TermStart } from '../log/term-starts.js';
 import { onFetchedSnapshot } from './candidacy.js';
 import { followLeader, reject, sendAppendResponse } from './follower.js';
 import { voidFreshness } from './freshness.js';
 import { beginRebuild, discard, endRebuild, restartLog } from './merge.js';
 import type { PlacedQuorum, SnapshotChunk } from './messages.js';
+import { becomeFollower } from './role.js';
 import type { SemisyncState } from './state.js';
 
 /** Election timeouts after which a snapshot installation without a report from the driver is abandoned. */
@@ -19,12 +21,8 @@ export function onSnapshotChunk(state: SemisyncState, message: SnapshotChunk): v
   if (state.role !== 'candidate') followLeader(state, from);
   if (state.installing !== null || state.logLost) return;
   const { commit, log, tick } = state;
-  if (replaces ? log.lastTerm >= term : index <= commit) return answerNotNeeded(state, message);
-  // Report the entries that the snapshot may lack before they go. A divergence found locally is already reported.
-  if (replaces && !state.diverged) {
-    discard(state, log.firstIndex, false, true);
-    beginRebuild(state);
-  }
+  if (replaces ? log.lastTerm >= term && !state.diverged : index <= commit) return answerNotNeeded(state, message);
+  if (replaces) giveUpLog(state);
   if (last) {
     if (!replaces && log.termOf(index) !== indexTerm) {
       // After a forced promotion even committed entries may be gone, and the sender's log is too short to compare.
@@ -34,6 +32,20 @@ export function onSnapshotChunk(state: SemisyncState, message: SnapshotChunk): v
     state.installing = { index, term, sinceTick: tick };
   }
   state.outbox.snapshotChunks.push(message);
+}
+
+/** Reports the entries that a replacing snapshot may lack before they go. A divergence found locally is already reported. */
+function giveUpLog(state: SemisyncState): void {
+  if (state.diverged) return;
+  discard(state, state.log.firstIndex, false, true);
+  beginRebuild(state);
+}
+
+/** Makes the member ask `leader` for a replacing snapshot, because log matching would not find their divergence. */
+export function onReplaced(state: SemisyncState, leader: ReplicaId, term: Term): void {
+  if (term < state.term) return;
+  if (term > state.term) becomeFollower(state, term, leader);
+  giveUpLog(state);
 }
 
 /** Answers a snapshot that the local log has already passed, so that the leader resumes appends (rule S1). */
@@ -55,6 +67,7 @@ export interface InstalledSnapshot {
   readonly replaces: boolean;
   /** The write quorum active after the snapshot's index. */
   readonly quorum: PlacedQuorum;
+  readonly termStarts?: readonly TermStart[] | undefined;
 }
 
 /** Adopts a durably installed snapshot, and resumes replication or the candidate's fetch. */
@@ -66,7 +79,7 @@ export function onSnapshotInstalled(state: SemisyncState, snapshot: InstalledSna
   const agrees = !replaces && log.termOf(index) === term;
   if (replaces || index > state.commit) {
     quorums.install(index, quorum, agrees);
-    restartLog(state, index, term, agrees);
+    restartLog(state, index, term, agrees, snapshot.termStarts);
     state.commit = index;
     state.handedOut = index;
     state.diverged = false;

@@ -14,6 +14,7 @@ import type { AnyMember } from './any-member.js';
 import type { AgreedTime } from './common/agreed-time.js';
 import { BatchPacer, PACE, REGIONS_PACE } from './common/batch-pacer.js';
 import { CacheBudget } from '../../kv/cache.js';
+import { EPOCH_ID_LEVEL } from '../../kv/feature-level.js';
 import { CheckpointQueue } from './common/checkpoint-queue.js';
 import { STALL_BYTES_MIN } from './common/checkpointer.js';
 import { MemtableBudget } from './common/memtable-budget.js';
@@ -177,6 +178,8 @@ export class MemberFactory {
       libraries: () => this.#host.libraries(),
       knowsRuns: (peer: ReplicaId) => peerSupports(transport, peer, PEER_CAPABILITY.runSnapshots),
       canDrain: (peer: ReplicaId) => peerSupports(transport, peer, PEER_CAPABILITY.drains),
+      // Members without a disk are expected to forget entries and terms.
+      comparesLogs: topology.memory ? undefined : this.#comparesLogs,
       answersProbes: (peer: ReplicaId) => peerSupports(transport, peer, PEER_CAPABILITY.snapshotProbes),
       wake: this.#host.wakerOf(group),
       dueMs: (nowMs: number) => this.#host.dueMs(nowMs),
@@ -191,6 +194,12 @@ export class MemberFactory {
       onMembership: () => this.#host.onMembership(),
     };
   }
+
+  readonly #comparesLogs = (peer: ReplicaId): boolean | null => {
+    const { transport } = this.#options;
+    if (peerSupports(transport, peer, PEER_CAPABILITY.termIds)) return true;
+    return peerLacks(transport, peer, PEER_CAPABILITY.termIds) ? false : null;
+  };
 
   /** A view of the cluster time that creates it on first use. */
   readonly #agreedTime: AgreedTime = {
@@ -258,6 +267,7 @@ export class MemberFactory {
       semisync: {
         ...semisyncOptions(topology, config, prng.fork(group), engineLimits),
         regions: this.#regions,
+        hasTermIds: () => !topology.memory && this.#host.level.current >= EPOCH_ID_LEVEL,
       },
       pacer: this.#shares(config) ? this.#pacer : undefined,
       tickedMs: () => this.#host.ticks.lastMs,

@@ -1,6 +1,7 @@
 import { assert } from '../../base/assert.js';
 import { logIndex, term } from '../../base/brand.js';
 import { KvorumError } from '../../base/errors/error.js';
+import type { TermStart } from '../../engines/log/term-starts.js';
 import { isValidMembership } from '../../engines/semisync/members.js';
 import type { PlacedQuorum } from '../../engines/semisync/messages.js';
 import { placedFromWire } from '../../wire/membership-codec.js';
@@ -23,10 +24,15 @@ export function decodeMark(bytes: Uint8Array): CheckpointMark {
       membership: placedFromWire(mark.membership),
       meta: Uint8Array.from(mark.meta),
       ...(mark.quorum ? { quorum: placedQuorum(mark.quorum) } : {}),
+      ...(mark.termStarts.length > 0 && { termStarts: mark.termStarts.map(termStart) }),
     };
   } catch (error) {
     throw new KvorumError('checkpoint_corrupt', 'The mark of a checkpoint cannot be decoded', { cause: error });
   }
+}
+
+function termStart(start: Messages['log.TermStart']): TermStart {
+  return { index: logIndex(start.index), term: term(start.term), id: start.id };
 }
 
 function placedQuorum({ forcedTerm, index, members, writeQuorum }: Messages['log.PlacedQuorum']): PlacedQuorum {

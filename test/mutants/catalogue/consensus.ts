@@ -210,6 +210,32 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'equal-terms-are-equal-logs',
+    title: 'logs are compared by their terms, whatever the ids of these terms',
+    rule: 'C4',
+    test: 'test/unit/replica/groups/ordered/restored-majority.test.ts',
+    edits: [
+      {
+        file: 'src/engines/log/comparison.js',
+        find: 'return other.id !== start.id || other.index !== start.index;',
+        replace: 'return other.index !== start.index;',
+      },
+    ],
+  },
+  {
+    name: 'deposed-leader-stops-majority',
+    title: 'a member stops on the word of a leader that no quorum has confirmed',
+    rule: 'C4',
+    test: 'test/unit/replica/groups/ordered/log-check.test.ts',
+    edits: [
+      {
+        file: 'src/replica/groups/ordered/log-check.js',
+        find: 'options.confirm(() => this.#onConfirmed(request));',
+        replace: 'this.#onConfirmed(request);',
+      },
+    ],
+  },
+  {
     name: 'rolled-back-member-votes',
     title: 'a member with a rolled back data directory goes on voting, although others remember what it acknowledged',
     rule: 'C4',

@@ -2,6 +2,7 @@ import t, { type Test } from 'tap';
 import { assertDefined, InvariantViolation } from '../../../src/base/assert.js';
 import type { GroupId, LogIndex, ReplicaId, Term } from '../../../src/base/brand.js';
 import { createPrng, type Prng } from '../../../src/base/prng.js';
+import { PROTOCOL_VERSIONS, RELEASE_0_7 } from '../../../src/base/releases.js';
 import {
   isClientMessage,
   isDigestMessage,
@@ -61,12 +62,19 @@ function throughWire(envelope: Envelope): readonly Envelope[] | null {
   }
 }
 
-/** Puts a peer that sends any message in the place of n3. */
+/** Puts a peer that sends any message in the place of n3. Its release compares no logs, so its messages reach the engine. */
 async function rogueIn<Member extends AnyMember>(t: Test, cluster: VirtualCluster<Member>): Promise<Transport> {
   const { folder } = cluster.node(N3).storage;
   await cluster.stop(N3);
   const addresses = { listen: memoryAddress(N3), peers: cluster.ids.map(memoryAddress) };
-  const transport = cluster.network.links(N3, { self: N3, cluster: cluster.topology.cluster, folder, ...addresses });
+  const versions = { ...PROTOCOL_VERSIONS, max: RELEASE_0_7.protocol };
+  const transport = cluster.network.links(N3, {
+    self: N3,
+    cluster: cluster.topology.cluster,
+    folder,
+    versions,
+    ...addresses,
+  });
   t.teardown(() => transport.close());
   await transport.start(new Recorder());
   await cluster.until('a link to n1', () => transport.isUp(N1));

@@ -382,6 +382,15 @@ const anyRepair: fc.Arbitrary<EngineMessage> = fc.oneof(
   fc
     .record({ created: fc.nat(), round: fc.nat(), wanted: fc.array(fc.nat()) })
     .map((fields) => ({ type: 'sizeQuery', ...ROUTE, keyspace: 'pages', partitions: 4, ...fields }) as const),
+  fc
+    .record({ term, commit: index, forcedTerm: term, starts: fc.array(fc.tuple(index, term, fc.nat(0xffff_ffff))) })
+    .map(({ starts, ...fields }) => {
+      const listed = starts.map(([at, of, id]) => ({ index: at, term: of, id }));
+      return { type: 'compareRequest', ...ROUTE, ...fields, starts: listed } as const;
+    }),
+  fc
+    .record({ term, index, isForced: fc.boolean(), isConfirmed: fc.boolean() })
+    .map((fields) => ({ type: 'compareResponse', ...ROUTE, ...fields }) as const),
   fc.uint8Array().map((hashes) => ({ type: 'keyUses', ...ROUTE, hashes }) as const),
   fc.record({ index, term }).map((fields) => ({ type: 'replayRequest', ...ROUTE, ...fields }) as const),
   fc

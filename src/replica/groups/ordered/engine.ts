@@ -1,5 +1,6 @@
 import type { LogIndex, ReplicaId, Term } from '../../../base/brand.js';
 import type { Entry } from '../../../engines/entry.js';
+import type { TermStart } from '../../../engines/log/term-starts.js';
 import type { EngineMessage } from '../../../engines/messages.js';
 import type { HardState } from '../../../engines/raft/events.js';
 import type { MembershipPair } from '../../../engines/raft/membership.js';
@@ -43,7 +44,10 @@ export interface OrderedEngine<Event, Effects extends OrderedEffects> {
   readonly role: string;
   readonly term: Term;
   readonly leader: ReplicaId | null;
+  readonly commitIndex: LogIndex;
   readonly lastIndex: LogIndex;
+  /** The latest term starts of the log, compacted ones included. */
+  readonly termStarts: readonly TermStart[];
   /** The last index that is durable on this member's disk. */
   readonly persistedIndex: LogIndex;
   /** The highest commit index known anywhere in the group; null before contact with a leader. */

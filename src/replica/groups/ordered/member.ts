@@ -8,6 +8,7 @@ import {
 } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Entry } from '../../../engines/entry.js';
+import { startsUpTo } from '../../../engines/log/term-starts.js';
 import type { EngineMessage, ReplayRequest, ReplayResponse } from '../../../engines/messages.js';
 import type { Membership, MembershipPair } from '../../../engines/raft/membership.js';
 import { appliedBytes, type BatchCompressor } from '../../../kv/compressed-batch.js';
@@ -28,6 +29,7 @@ import type { CatchUp } from './catch-up.js';
 import type { AppliedChanges } from './changes.js';
 import type { OrderedEffects, OrderedEngine, OrderedEvent, OrderedPersist } from './engine.js';
 import { atKnownLevel, type GroupLevel } from './group-level.js';
+import { IS_CHECKED, type CheckedMessage, type LogCheck } from './log-check.js';
 import type { HaltableMember } from './ordered-writes.js';
 import { MemberParts, type MemberHooks, type OrderedMemberOptions } from './parts.js';
 import type { Replays } from './replays.js';
@@ -120,6 +122,7 @@ export abstract class OrderedMember<
   protected readonly compressor: BatchCompressor;
   protected readonly executor: Executor;
   protected readonly haltable: HaltableMember;
+  protected readonly logCheck: LogCheck;
   /** True once the member has stopped taking part in its group. */
   closed = false;
   withholdsState = false;
@@ -159,6 +162,7 @@ export abstract class OrderedMember<
     this.evictor = parts.evictor;
     this.haltable = parts.haltable;
     this.drainer = parts.drainer;
+    this.logCheck = parts.logCheck;
     this.sessions = parts.sessions;
     this.levels = parts.levels;
     this.transfers = parts.transfers;
@@ -179,9 +183,17 @@ export abstract class OrderedMember<
       ledEpoch: () => this.ledEpoch,
       logsChangeSets: () => this.logsChangeSets,
       isSealing: () => this.#phase === 'sealing',
+      logCheck: {
+        deliver: (message) => this.onEngineMessage(message),
+        forcedTerm: () => this.newestForcedTerm,
+        onReplaced: (leader, term) => this.onHistoryReplaced(leader, term),
+      },
       snapshots: {
         term: () => (this.withholdsState ? null : this.snapshotTerm()),
-        inForceAt: (index) => this.inForceAt(index),
+        inForceAt: (index) => ({
+          ...this.inForceAt(index),
+          termStarts: startsUpTo(this.core?.termStarts ?? [], index),
+        }),
         ...(this.readyToInstall !== undefined && { readyToInstall: this.readyToInstall.bind(this) }),
         onCheckpointed: (index) => this.onCheckpointed(index),
         onInstalled: (mark, chunk) => this.#onInstalled(mark, chunk),
@@ -235,6 +247,14 @@ export abstract class OrderedMember<
   protected onCheckpointed(_index: LogIndex): void {}
 
   protected onEntryApplied(_entry: Entry): void {}
+
+  /** The latest epoch in the log that began with a forced promotion; 0 if there is none. */
+  protected get newestForcedTerm(): Term {
+    return 0 as Term;
+  }
+
+  /** See LogCheckOptions.onReplaced. */
+  protected onHistoryReplaced(_leader: ReplicaId, _term: Term): void {}
 
   /** True if the snapshot replaces a diverged history, and so is installed even behind the applied index. */
   protected replaces(_chunk: ReceivedChunk): boolean {
@@ -406,7 +426,13 @@ export abstract class OrderedMember<
   }
 
   onMessage(message: EngineMessage): void {
-    if (message.type === 'clockReport') this.time.onReport(message);
+    if (IS_CHECKED[message.type] === true) {
+      const { from, leader = from, term } = message as CheckedMessage;
+      if (leader === this.logCheck.peer && term === this.logCheck.term) this.onEngineMessage(message);
+      else this.logCheck.onMessage(message as CheckedMessage);
+    } else if (message.type === 'compareRequest') this.logCheck.onRequest(message);
+    else if (message.type === 'compareResponse') this.logCheck.onResponse(message);
+    else if (message.type === 'clockReport') this.time.onReport(message);
     else if (message.type === 'drain') this.drainer.onMessage(message);
     else if (message.type === 'keyUses') this.evictor?.onReport(message);
     else if (message.type === 'replayResponse') this.writes.onReplayed(message);
@@ -420,6 +446,7 @@ export abstract class OrderedMember<
   abstract onRemoved(): void;
 
   forget(peer: ReplicaId): void {
+    this.logCheck.onPeerDown(peer);
     this.step({ type: 'forget', peer });
     this.transfers.onUnreachable(peer);
   }

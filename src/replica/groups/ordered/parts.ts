@@ -23,6 +23,7 @@ import type { OrderedEffects, OrderedEngine, OrderedEvent } from './engine.js';
 import { Evictor } from './evictor.js';
 import { atKnownLevel, GroupLevel } from './group-level.js';
 import type { HaltableMember } from './ordered-writes.js';
+import { LogCheck, type LogCheckOptions } from './log-check.js';
 import { Replays } from './replays.js';
 import { RevisionWaits } from './revision-waits.js';
 import { TimeEntries } from './time-entries.js';
@@ -39,6 +40,8 @@ export interface OrderedMemberOptions extends MemberOptions {
   readonly expectsHandover?: (damage: KvorumError) => boolean;
   /** See DrainerOptions.canAsk; false if absent. */
   readonly canDrain?: (peer: ReplicaId) => boolean;
+  /** See LogCheckOptions.compares. Without it no log is compared. */
+  readonly comparesLogs?: ((peer: ReplicaId) => boolean | null) | undefined;
   /** Registers the member with the account of its keyspace; absent for the system group. */
   readonly openAccount?: ((holder: Holder) => PartitionAccount) | undefined;
   /** Set for a member that is being rebuilt. */
@@ -68,6 +71,7 @@ export interface MemberHooks {
   readonly logsChangeSets: () => boolean;
   /** True while the member seals its batches, after which it runs the execution queue. */
   readonly isSealing: () => boolean;
+  readonly logCheck: Pick<LogCheckOptions, 'deliver' | 'forcedTerm' | 'onReplaced'>;
   readonly snapshots: Pick<
     TransfersOptions,
     'term' | 'inForceAt' | 'readyToInstall' | 'onCheckpointed' | 'onInstalled'
@@ -92,6 +96,7 @@ export class MemberParts<Extra extends object> {
   readonly haltable: HaltableMember;
   readonly replays: Replays;
   readonly drainer: Drainer;
+  readonly logCheck: LogCheck;
   readonly sessions: RevisionWaits;
   readonly levels: WriteLevels;
   readonly transfers: Transfers<Extra>;
@@ -119,6 +124,7 @@ export class MemberParts<Extra extends object> {
     };
     this.replays = new Replays({ member: options, log: () => (member.withholdsState ? null : hooks.core()) });
     this.drainer = this.#createDrainer(options);
+    this.logCheck = this.#createLogCheck(options);
     this.sessions = new RevisionWaits(options.clock, options.sessionWaitMs);
     this.levels = new WriteLevels({
       clock: options.clock,
@@ -140,6 +146,10 @@ export class MemberParts<Extra extends object> {
   }
 
   readonly #propose = (payload: Uint8Array): void => this.#member.step({ type: 'propose', id: OWN_PROPOSAL, payload });
+
+  /** Calls back after a linearizable read at the leader, unless that fails. */
+  readonly #confirm = (onReadable: () => void): void =>
+    this.#member.reads.strong({ onReadable, onError: () => undefined }, 0);
 
   #isAwaited(index: LogIndex): boolean {
     const holders = this.#hooks.holders();
@@ -191,7 +201,7 @@ export class MemberParts<Extra extends object> {
     const holder: Holder = {
       leads: () => this.#leadsAppliedLog(),
       wake: () => options.wake(),
-      confirm: (onReadable) => this.#member.reads.strong({ onReadable, onError: () => undefined }, 0),
+      confirm: this.#confirm,
     };
     return options.openAccount?.(holder) ?? null;
   }
@@ -252,6 +262,20 @@ export class MemberParts<Extra extends object> {
     });
     this.applied.clock = () => time.nowMs();
     return time;
+  }
+
+  #createLogCheck(options: OrderedMemberOptions): LogCheck {
+    return new LogCheck({
+      group: options.group,
+      self: options.self,
+      logger: options.logger,
+      log: () => (this.#member.closed ? null : this.#hooks.core()),
+      compares: options.comparesLogs ?? (() => false),
+      send: (message) => options.send(message),
+      confirm: this.#confirm,
+      onFailed: (error) => options.onFailed(error),
+      ...this.#hooks.logCheck,
+    });
   }
 
   #createDrainer(options: OrderedMemberOptions): Drainer {

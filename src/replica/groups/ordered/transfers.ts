@@ -29,8 +29,8 @@ export interface TransfersOptions {
   /** The term in which snapshots may be sent; null if none may be. Streams of other terms are aborted. */
   term(): Term | null;
   termOf(index: LogIndex): Term | null;
-  /** The membership and write quorum that a checkpoint at `index` stores besides the state. */
-  inForceAt(index: LogIndex): Pick<CheckpointMark, 'membership' | 'quorum'>;
+  /** What a checkpoint at `index` stores besides the state. */
+  inForceAt(index: LogIndex): Pick<CheckpointMark, 'membership' | 'quorum' | 'termStarts'>;
   /**
    * Gates the installation of a complete snapshot, which is abandoned if the promise rejects. Without it, the snapshot
    * is installed at once.

@@ -2,6 +2,7 @@ import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Logger } from '../../../base/logger.js';
 import type { LostHistory } from '../../../engines/raft/lost-history.js';
+import { describeLoss } from '../ordered/log-check.js';
 
 export interface LostHistoryWatchOptions {
   readonly group: GroupId;
@@ -11,8 +12,8 @@ export interface LostHistoryWatchOptions {
 }
 
 /**
- * Reports the loss of committed entries to the operator. The replica that holds them stops; the leader logs the loss
- * and shows it in its status.
+ * Reports a loss of committed entries that the engine has found itself, as with a peer that compares no logs. The replica
+ * that holds them stops, and the leader logs the loss.
  */
 export class LostHistoryWatch {
   readonly #options: LostHistoryWatchOptions;
@@ -33,9 +34,8 @@ export class LostHistoryWatch {
 }
 
 function describe(group: GroupId, { acknowledgedBy, holder, index, leader }: LostHistory): string {
-  const what = `Group ${group}: ${holder} has committed entry ${index}, and the leader ${leader} has another one in its place`;
   const [first, ...more] = acknowledgedBy;
-  const who =
-    first === undefined ? 'A replica' : more.length === 0 ? `Replica ${first}` : `One of ${acknowledgedBy.join(', ')}`;
-  return `${what}. ${who} acknowledged it and forgot it: its data directory was replaced by an older copy. Keep the data directory of ${holder}: it holds the lost writes`;
+  if (first === undefined) return describeLoss(group, holder, index, leader);
+  const forgetful = more.length === 0 ? `Replica ${first}` : `One of ${acknowledgedBy.join(', ')}`;
+  return describeLoss(group, holder, index, leader, forgetful);
 }

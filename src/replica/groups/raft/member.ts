@@ -119,7 +119,9 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
       onLeaseRead: () => this.#raft.step(LEASE_READ),
       isCurrent: () => (this.#raft.unconfirmedReadIndex ?? Number.POSITIVE_INFINITY) <= this.applied.index,
       reader: () => this.reader,
-      share: (id) => options.readRounds?.ask(this, id) === true,
+      // The answer to a shared round bypasses the log check, so a follower needs a leader that has passed it.
+      share: (id) =>
+        (this.#raft.role === 'leader' || this.logCheck.peer !== null) && options.readRounds?.ask(this, id) === true,
       ...shared,
     });
     this.#membership = new MembershipDriver({
@@ -364,6 +366,7 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
   }
 
   onPeerDown(peer: ReplicaId): void {
+    this.logCheck.onPeerDown(peer);
     this.writes.onPeerDown(peer);
     this.#membership.onPeerDown(peer);
     this.step({ type: 'unreachable', peer });
@@ -474,9 +477,12 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
     if (!this.#raft.logLost) this.#lostHistory.check(this.#raft.lostHistory);
   }
 
-  protected installed({ index, membership, term: indexTerm }: CheckpointMark, { from }: ReceivedChunk): RaftEvent {
+  protected installed(
+    { index, membership, term: indexTerm, termStarts }: CheckpointMark,
+    { from }: ReceivedChunk,
+  ): RaftEvent {
     this.writes.onSnapshotInstalled(index, indexTerm);
-    return { type: 'snapshotInstalled', from, index, indexTerm, membership };
+    return { type: 'snapshotInstalled', from, index, indexTerm, membership, termStarts };
   }
 
   protected failAll(unknown: KvorumError, certain: KvorumError): void {

@@ -40,6 +40,7 @@ export function raftOptions(
     quiesces,
     thrifty: topology.raft.thrifty,
     volatile: topology.memory,
+    hasTermIds: !topology.memory,
     ...settings,
     codec: membershipCodec,
     // A request's entries never equal the request, so its receipts settle it instead.

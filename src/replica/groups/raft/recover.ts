@@ -13,7 +13,7 @@ export function reconcile(group: GroupId, log: RecoveredGroup | undefined, mark:
   return {
     ...recovered,
     hardState: raiseTerm(log?.hardState ?? null, mark),
-    ...(mark === null ? {} : { membership: mark.membership }),
+    ...(mark === null ? {} : { membership: mark.membership, termStarts: mark.termStarts }),
     // The memberships of a log that restarts at the checkpoint refer to dropped entries.
     ...(log?.memberships && !restarted ? { memberships: log.memberships } : {}),
   };

@@ -267,8 +267,15 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
   failovers(): readonly Failover[] {
     const core = this.#core;
     if (core === null) return [];
-    const newestForced = core.quorumAt(core.lastIndex).forcedTerm;
-    return this.#failovers.list(core.epochs(), core.members().latest.members?.slots ?? [], newestForced);
+    return this.#failovers.list(core.epochs(), core.members().latest.members?.slots ?? [], this.newestForcedTerm);
+  }
+
+  protected override get newestForcedTerm(): Term {
+    return this.#core?.quorumAt(this.#core.lastIndex).forcedTerm ?? (0 as Term);
+  }
+
+  protected override onHistoryReplaced(leader: ReplicaId, term: Term): void {
+    this.step({ type: 'replaced', leader, term });
   }
 
   lostWrites(file: string): LostWrites | null {
@@ -301,6 +308,7 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
   }
 
   onPeerDown(peer: ReplicaId): void {
+    this.logCheck.onPeerDown(peer);
     this.step({ type: 'unreachable', peer });
     this.transfers.onUnreachable(peer);
   }
@@ -435,11 +443,11 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
   }
 
   protected installed(mark: CheckpointMark, { replaces = false }: ReceivedChunk): SemisyncEvent {
-    const { index, term: indexTerm } = mark;
+    const { index, term: indexTerm, termStarts } = mark;
     const quorum = quorumOf(this.group, mark);
     this.#onForced(quorum.forcedTerm);
     this.#digests.onApplied(index);
-    return { type: 'snapshotInstalled', index, indexTerm, replaces, quorum };
+    return { type: 'snapshotInstalled', index, indexTerm, replaces, quorum, termStarts };
   }
 
   protected failAll(unknown: KvorumError, certain: KvorumError): void {

@@ -21,7 +21,7 @@ export function reconcile(group: GroupId, log: RecoveredGroup | undefined, mark:
     ...recovered,
     hardState,
     entries: entries.map((entry) => ownEntry(group, entry)),
-    ...(mark === null ? {} : { appliedTerm: mark.term, quorum: quorumOf(group, mark) }),
+    ...(mark === null ? {} : { appliedTerm: mark.term, quorum: quorumOf(group, mark), termStarts: mark.termStarts }),
   };
 }
 

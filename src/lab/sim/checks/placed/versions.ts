@@ -26,6 +26,8 @@ const MESSAGES_SINCE: Readonly<Partial<Record<EngineMessage['type'], number>>> =
   drain: 11,
   sizeReport: 11,
   sizeQuery: 11,
+  compareRequest: 13,
+  compareResponse: 13,
 };
 
 /** The highest closing level that release 0.2 applies. Higher ones reopen the groups of a cancelled split. */

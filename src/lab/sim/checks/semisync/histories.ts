@@ -1,5 +1,6 @@
 import type { LogIndex, ReplicaId, Term } from '../../../../base/brand.js';
 import type { Entry } from '../../../../engines/entry.js';
+import { withoutTermId } from '../../../../engines/log/term-starts.js';
 import { idsOf, readMembers } from '../../../../engines/semisync/members.js';
 import { Violation } from '../../world/types.js';
 
@@ -26,7 +27,7 @@ export function keyOf({ index, term }: { readonly index: number; readonly term: 
 
 /** The write quorum with which a forced promotion opened an epoch: the second byte of its first entry. */
 function openingQuorum({ kind, payload }: Pick<Node, 'kind' | 'payload'>): number | undefined {
-  return kind === 'noop' ? payload[1] : undefined;
+  return kind === 'noop' ? withoutTermId(payload)[1] : undefined;
 }
 
 /** The membership that an entry sets; null if it changes none. */

@@ -1,4 +1,5 @@
 import type { Term } from '../../../../base/brand.js';
+import { withoutTermId } from '../../../../engines/log/term-starts.js';
 import { Violation } from '../../world/types.js';
 import { keyOf, type Node } from './histories.js';
 
@@ -22,7 +23,7 @@ export function* beyond(node: Node | null, fork: Node | null): Generator<Node> {
 
 /** True for the first entry of an epoch that a forced promotion opened with too few promises. */
 export function isForced({ kind, payload }: Node): boolean {
-  return kind === 'noop' && payload[0] === 1;
+  return kind === 'noop' && withoutTermId(payload)[0] === 1;
 }
 
 /** An entry that an epoch's leader committed or acknowledged, and when. Successive steps have rising indexes. */

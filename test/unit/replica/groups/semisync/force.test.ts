@@ -6,6 +6,7 @@ import { BatchBuilder } from '../../../../../src/state-machine/index.js';
 import { Failovers } from '../../../../../src/replica/groups/semisync/failovers.js';
 import { createSemisyncStats } from '../../../../../src/replica/groups/semisync/stats.js';
 import { exactly } from '../../../../fixtures/patterns.js';
+import { valueOf } from '../../../../fixtures/replica/caller.js';
 import {
   converged,
   FEED,
@@ -94,8 +95,8 @@ t.test('a member that was restarted knows what was acknowledged, and reports it 
   t.matchStrict(await discardedBy(cluster, 'n1'), { acknowledged: 1, maybeAcknowledged: 0 }, 'also later');
 });
 
-t.test('writes that a rolled-back data directory has lost are reported by the former leader (rule Q5)', async (t) => {
-  const cluster = await startSemisync(t, { keyspace: { writeQuorum: 1, promotion: 'manual' } });
+t.test('without force, the former leader keeps the writes that a rolled-back data directory has lost', async (t) => {
+  const cluster = await startSemisync(t, { keyspace: { writeQuorum: 1, promotion: 'manual' }, mayFail: true });
   t.matchStrict(await put(cluster.node('n1').keyspace, 'kept', '1'), { ok: true });
   await converged(cluster);
   await cluster.stop('n2');
@@ -116,12 +117,14 @@ t.test('writes that a rolled-back data directory has lost are reported by the fo
     { lossPossible: false },
     'n2 does not know it',
   );
-  await cluster.restart('n1');
+  const holder = await cluster.restart('n1');
   cluster.isolate('n1', false);
-  await led(cluster, 'n3', 2);
+  t.equal((await cluster.until('that n1 stops', () => holder.replica.failure)).code, 'history_lost');
   t.matchStrict(await put(cluster.node('n3').keyspace, 'a', '1'), { ok: true });
-  await converged(cluster);
-  t.matchStrict(await discardedBy(cluster, 'n1'), { writes: 1, acknowledged: 1, maybeAcknowledged: 0 });
+  t.equal(cluster.failures.length, 1);
+  cluster.isolate('n1');
+  const { member: kept } = await cluster.restart('n1');
+  t.equal(await cluster.until('the replay', () => valueOf(kept.reader, 'lost')), '1');
 });
 
 t.test('a member that does not know what was acknowledged does not deny it (rule Q5)', (t) => {
