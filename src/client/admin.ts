@@ -459,6 +459,12 @@ export class AdminClient {
     return (await this.#change('POST', `${memberPath(id)}/cancel`, {}, options)) as unknown as MembersChanged;
   }
 
+  /** Admits the empty data directory that the warning `peer_refused` names, in place of the member's lost one. */
+  async admitMember(id: string, directory: string, options: CallOptions = {}): Promise<void> {
+    checkOptions('admitMember', options, CALL);
+    await this.#change('POST', `${memberPath(id)}/admit`, { directory }, options);
+  }
+
   /** Makes a learner a voter; with `wait` once it has caught up. */
   async promoteMember(
     id: string,

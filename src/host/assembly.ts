@@ -1,5 +1,5 @@
 import { assertDefined } from '../base/assert.js';
-import { votes } from '../cluster/placement.js';
+import { hasSystemGroup } from '../replica/control/founding/founding.js';
 import { Replica } from '../replica/loop/replica.js';
 import type { ReplicaOptions } from '../replica/replica-options.js';
 import type { Keyspace } from '../replica/router.js';
@@ -107,14 +107,14 @@ function monitorOf(options: AssemblyOptions): FullDisk | null {
 }
 
 function createReplica(options: AssemblyOptions, space: FullDisk | null, pubsub: PubSub): Replica {
-  const { links, topology, without = {} } = options;
+  const { links, storage, topology, without = {} } = options;
   return new Replica({
     ...options,
     transport: space?.reportOver(links) ?? links,
     wrapLinks: (admitted) =>
       without.pubsub === true ? admitted : new PubSubTransport(admitted, { ...options, pubsub }),
     disks: space?.rooms,
-    hasSystemGroup: votes(topology) && without.systemGroup !== true,
+    hasSystemGroup: hasSystemGroup(topology, storage) && without.systemGroup !== true,
     exchangesAddresses: without.addressExchange !== true,
     onPublished: (message) => void pubsub.publish(message),
     onChanged: (group, status) => {

@@ -169,7 +169,7 @@ export class NodeRouter implements Router {
   /** Tells the peers to forward no more requests to this replica, and answers their writes in progress. */
   async drainForwarded(): Promise<void> {
     const { replica, topology, transport } = this.#options;
-    if (!replica.admission.open) return;
+    if (!replica.admission.open && !replica.admission.servesUnfounded) return;
     const peers = this.links().flatMap(({ peer }) =>
       peerSupports(transport, peer, PEER_CAPABILITY.stopNotices) ? peer : [],
     );
@@ -303,7 +303,8 @@ export class NodeRouter implements Router {
   readiness(names?: readonly string[]): readonly HealthCheck[] {
     const stalled = [...this.#options.replica.members.values()].find(({ stallTrouble }) => stallTrouble !== null);
     const full = this.#full()?.message ?? stalled?.stallTrouble ?? null;
-    const unplaced = this.#keyspaces.table.unplaced.filter((name) => names?.includes(name) !== false);
+    const { servesUnfounded } = this.#options.replica.admission;
+    const unplaced = this.#keyspaces.table.unplaced.filter((name) => names?.includes(name) ?? !servesUnfounded);
     const sources: ReadinessSources = {
       replica: this.#options.replica,
       links: () => this.links(),
@@ -325,7 +326,7 @@ export class NodeRouter implements Router {
       ...(unplaced.length > 0
         ? [{ name: 'placement', ok: false, detail: `this replica knows no placement of ${unplaced.join(', ')} yet` }]
         : []),
-      ...(this.#keyspaces.lineages.awaitsIdentity
+      ...(this.#keyspaces.lineages.awaitsIdentity && !servesUnfounded
         ? [{ name: 'identity', ok: false, detail: 'the system group has yet to agree on the identity of the cluster' }]
         : []),
       { name: 'writes', ok: full === null, detail: full ?? 'disk and memory have room' },

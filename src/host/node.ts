@@ -153,6 +153,7 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   });
   await replica.start();
   router.updateUsers();
+  await replica.admission.firstContact.over;
   const reset = topology.memory ? null : new AdminReset(dir, router.system?.users ?? null, logger);
   closers.push(async () => reset?.close());
   const http = await startHttp(router, config, topology, logger, { journal, requests: () => metrics.requestTotals() });

@@ -1,5 +1,6 @@
 import { groupLabel, parseGroupId, type GroupId, type ReplicaId } from '../base/brand.js';
 import type { KvorumError } from '../base/errors/error.js';
+import { isLeaderless } from '../replica/groups/any-member.js';
 import type { LeaderlessMember } from '../replica/groups/leaderless/member.js';
 import type { RaftMember } from '../replica/groups/raft/member.js';
 import type { Replica } from '../replica/loop/replica.js';
@@ -38,6 +39,8 @@ export function groupChecks(sources: ReadinessSources, only?: ReadonlySet<GroupI
   const asked = { ...sources, links: () => links };
   // Partitions that are moving to or from this replica, or are under repair, are served by other replicas, and are not checked.
   const isHeld = (member: Ordered | LeaderlessMember): boolean =>
+    // The first voting keyspace waits for a rolling restart, which in turn waits for this replica.
+    (isLeaderless(member) || only !== undefined || !sources.replica.admission.servesUnfounded) &&
     // A new database must not take the others out of service, so only a probe that names it waits for it.
     (only?.has(member.group) ?? sources.replica.system?.isBeginning(member) !== true) &&
     sources.replica.system?.holds(member.group) !== false &&

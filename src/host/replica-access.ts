@@ -2,7 +2,7 @@ import { AccessControl, type AccessControlOptions } from '../access/access-contr
 import type { User } from '../access/users.js';
 import { systemClock } from '../base/clock.js';
 import { systemScheduler } from '../base/scheduler.js';
-import type { KvorumError } from '../base/errors/error.js';
+import { KvorumError } from '../base/errors/error.js';
 import { PEER_CAPABILITY, peerLacks } from '../base/releases.js';
 import type { Topology } from '../config/topology.js';
 import type { Replica } from '../replica/loop/replica.js';
@@ -55,6 +55,10 @@ export class ReplicaAccess {
     this.onBootstrapped();
     // An empty replica may turn out to be a member of a cluster with users, and must not have let anonymous clients in.
     if (topology.repair.auto && !replica.admission.open) this.control.wait(() => this.#options.admissionError());
+    // Its topology may also lack the voting keyspaces that a cluster with users once had.
+    const { firstContact } = replica.admission;
+    if (replica.system === null && !firstContact.isOver)
+      this.control.wait(() => (firstContact.isOver ? replica.failure : new KvorumError('starting')));
   }
 
   /** Called once the bootstrap is decided. A joining replica has no users yet, so it holds back its clients. */

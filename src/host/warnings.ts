@@ -58,7 +58,9 @@ export class Warnings {
   get all(): readonly Warning[] {
     const others = this.#all.filter(
       ({ name }) =>
-        !/^(certificate_|copy_|copies_|partitions_|keyspace_|replica_empty$|import_|founder_|address_not_)/.test(name),
+        !/^(certificate_|copy_|copies_|partitions_|keyspace_|replica_empty$|import_|founder_|address_not_|peer_refused$)/.test(
+          name,
+        ),
     );
     const down = this.#expectedLinks().flatMap(({ connected, peer }) => (connected ? [] : peer));
     const lasting = others.filter(({ name, peer = '' }) => name !== 'peer_unreachable' || down.includes(peer));
@@ -82,6 +84,7 @@ export class Warnings {
           'If it has had no leader since, although all members run, delete it from every topology, and use another name',
       })),
       ...undeclaredWarnings(replica),
+      ...admissionWarnings(replica),
       ...(replica.moveGuard?.refused ?? []).map(([id, address]): Warning => ({
         name: 'address_not_followed',
         detail:
@@ -151,6 +154,13 @@ export class Warnings {
   close(): void {
     this.#stop();
   }
+}
+
+function admissionWarnings({ admission: { refusedPeers, unfoundedBecause } }: Replica): Warning[] {
+  return [
+    ...refusedPeers.map((refused): Warning => ({ name: 'peer_refused', ...refused })),
+    ...(unfoundedBecause === null ? [] : [{ name: 'keyspace_undeclared', detail: unfoundedBecause } as const]),
+  ];
 }
 
 function undeclaredWarnings({ declared }: Replica): Warning[] {

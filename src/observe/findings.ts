@@ -96,7 +96,12 @@ function statusesOf(examined: readonly Examined[]): readonly ExaminedStatus[] {
 }
 
 /** The findings about the cluster that one replica gives for all. The remedy of each may end the later ones. */
-const OF_CLUSTER: readonly string[] = ['address_not_followed', 'partitions_unavailable', 'copies_missing'];
+const OF_CLUSTER: readonly string[] = [
+  'peer_refused',
+  'address_not_followed',
+  'partitions_unavailable',
+  'copies_missing',
+];
 const OF_CHANGES: readonly string[] = ['member_change_blocked', 'member_joining', 'member_leaving'];
 
 /** Puts the findings about the whole cluster and the membership changes before their symptoms, and drops repetitions of them. */
@@ -145,7 +150,7 @@ function ofReplica({ id, node, status }: Examined, down: ReadonlySet<string>): F
     return [{ replica: id, finding: 'no_answer', detail: `${status}. ${question}` }];
   }
   const { not_ready: failed = [], warnings = [] } = status;
-  const own = warnings.filter(({ peer }) => peer === undefined || !down.has(peer));
+  const own = warnings.filter(({ name, peer }) => peer === undefined || !down.has(peer) || OF_CLUSTER.includes(name));
   return [
     ...failed.map(({ detail, name }) => ({ replica: id, finding: `not_ready: ${name}`, detail })),
     ...own.map(({ detail, name }) => ({ replica: id, finding: name, detail })),

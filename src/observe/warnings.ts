@@ -31,6 +31,7 @@ export const WARNING_NAMES = [
   'founder_unguarded',
   'address_not_followed',
   'keyspace_undeclared',
+  'peer_refused',
 ] as const;
 export type WarningName = (typeof WARNING_NAMES)[number];
 

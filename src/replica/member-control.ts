@@ -15,6 +15,8 @@ export interface MemberControl {
   change(request: MemberRequest, timeoutMs: number | null): Promise<readonly KeyspaceOutcome[]>;
   /** Withdraws the intent for a replica, if it has one. Rejects with id_removed once its removal is final. */
   cancel(id: ReplicaId): Promise<void>;
+  /** Lets the empty data directory `folder` claim the name of a member. Rejects with unknown_member. */
+  admit(id: ReplicaId, folder: string): Promise<void>;
   /** Leaves a replica's roles in raft keyspaces to the operator, until its next `change`. */
   exempt(id: ReplicaId): Promise<void>;
 }

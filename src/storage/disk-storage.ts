@@ -370,6 +370,15 @@ class DiskStorage implements Storage {
     this.#record({ ...this.#file, formation }, 'the bootstrap');
   }
 
+  get history(): string | null {
+    return this.#file.history ?? null;
+  }
+
+  recordHistory(history: string): void {
+    assert(!this.#closed, 'a closed storage records nothing');
+    this.#record({ ...this.#file, history }, 'the id of the history');
+  }
+
   get featureLevel(): number {
     return this.#file.featureLevel ?? 0;
   }

@@ -32,6 +32,8 @@ export interface IdentityFile {
   /** The unique id of the data directory; null if it was created before such ids existed. */
   readonly folder: string | null;
   readonly formation: BootstrapRecord | null;
+  /** The id of the cluster's history; absent until it is known. Older versions drop it, and it is then learned again. */
+  readonly history?: string;
   /** The replica's writer identity; null until a leaderless group first writes. */
   readonly writing: WritingRecord | null;
   /** Layouts of the topology's keyspaces; absent in files of older versions. */
@@ -63,7 +65,7 @@ export function readIdentity(fs: FileSystem, dir: string): IdentityFile | null {
   const isNewer = typeof parsed['formatVersion'] === 'number' && parsed['formatVersion'] > RUNS_FORMAT_VERSION;
   const Invalid = isNewer ? KvorumError : DirectoryDamage;
   const { formatVersion, cluster, replica, createdBy, folder = null, formation = null, writing = null } = parsed;
-  const { addresses, featureLevel, promiseMs } = parsed;
+  const { addresses, featureLevel, history, promiseMs } = parsed;
   const layouts = readLayouts(parsed['layouts'] ?? []);
   const record = readBootstrap(formation);
   const writer = readWriting(writing);
@@ -95,6 +97,7 @@ export function readIdentity(fs: FileSystem, dir: string): IdentityFile | null {
     createdBy: by,
     folder,
     formation: record,
+    ...(typeof history === 'string' && history !== '' && { history }),
     writing: writer,
     ...(layouts.length > 0 && { layouts }),
     ...(typeof featureLevel === 'number' && { featureLevel }),

@@ -351,6 +351,10 @@ export interface Storage {
   readonly formation: BootstrapRecord | null;
   /** Durably stores the bootstrap record. Throws storage_failed, after which the replica must stop. */
   recordBootstrap(record: BootstrapRecord): void;
+  /** The id of the history that the data belongs to; null until it is known, and for in-memory storage. */
+  readonly history: string | null;
+  /** Durably stores the history id. Throws storage_failed. */
+  recordHistory(history: string): void;
   /** The feature level that the log and the checkpoints may use. */
   readonly featureLevel: number;
   /** Durably raises the feature level, after which older versions refuse the directory. Throws storage_failed. */

@@ -1,7 +1,7 @@
 import type { AddressStatement } from '../base/addresses.js';
 import type { GroupId, ReplicaId } from '../base/brand.js';
 import type { EngineMessage } from '../engines/messages.js';
-import type { Admission, FeatureLevels, Hello } from '../wire/handshake.js';
+import type { Admission, Credentials, FeatureLevels, Hello } from '../wire/handshake.js';
 
 /** A message on its way between two members of one group. */
 export interface Envelope {
@@ -64,8 +64,16 @@ export interface AddressExchange {
   declarationsRevision(): number | undefined;
   /** Decides `Hello.toMember`. */
   seeks(peer: ReplicaId): boolean;
-  /** Reports a Hello with `toMember`, and its `toFolder`, before `admits` is asked. */
-  onSought(by: ReplicaId, address: string, toFolder?: string): void;
+  /** Reports a Hello with `toMember`, with its `toFolder` and `history`, before `admits` is asked. */
+  onSought(by: ReplicaId, address: string, toFolder?: string, history?: string | null): void;
+}
+
+/** The exchange of history ids (replica/control/admission/DESIGN.md). */
+export interface HistoryExchange {
+  /** This replica's id; null until it has one. */
+  own(): string | null;
+  /** Reports the id that a connected peer has got after its handshake. */
+  onNotice(peer: ReplicaId, history: string): void;
 }
 
 /** The notice of a replica whose event loop a long command blocks. All fields are whole milliseconds. */
@@ -81,6 +89,7 @@ export interface TransportHandlers {
   readonly levels?: LevelHandshake | undefined;
   readonly heaps?: HeapHandshake | undefined;
   readonly addresses?: AddressExchange | undefined;
+  readonly histories?: HistoryExchange | undefined;
   /** Messages of one frame, in the order they were sent. `Entry.payload` and `data` may be retained. */
   onMessages(from: ReplicaId, envelopes: readonly Envelope[]): void;
   onBootstrap(message: BootstrapMessage): void;
@@ -90,9 +99,11 @@ export interface TransportHandlers {
   onPeerBlocked?(blockedMs: number): void;
   /**
    * Decides on both sides of every handshake whether a replica with this id and data directory (null for in-memory
-   * storage) may take part. Null admits it (rules M4, M5).
+   * storage) may take part. Null admits it (rules M4, M5). An open link is checked again without `credentials`.
    */
-  admits(peer: string, folder: string | null): AdmissionRefusal | null;
+  admits(peer: string, folder: string | null, credentials?: Credentials): AdmissionRefusal | null;
+  /** Reports a handshake, accepted or not, once `admits` has decided it. A second process of a peer is not reported. */
+  onHandshake?(peer: ReplicaId, folder: string | null, credentials: Credentials): void;
   /** Reports that peer `by` refuses this replica for a reason, given in `text`, that only an operator can resolve. */
   onRefused(by: ReplicaId, code: string, text: string): void;
   /**

@@ -21,7 +21,7 @@ type ElementsMax = { readonly [Name in MessageName]?: { readonly [Field in keyof
 
 /** Maximum lengths of repeated fields. Unlisted fields have the limit of a whole frame. */
 const ELEMENTS_MAX: ElementsMax = {
-  'peer.Hello': { layouts: LAYOUTS_MAX },
+  'peer.Hello': { layouts: LAYOUTS_MAX, listed: FIRST_REPLICAS_MAX },
   'peer.Formation': { replicas: FIRST_REPLICAS_MAX, members: INTRODUCED_MEMBERS_MAX },
   'peer.AddressBook': { statements: STATEMENTS_MAX },
   'peer.AddressStatement': { former: FORMER_ADDRESSES_MAX },
@@ -44,6 +44,7 @@ const ELEMENTS_MAX_OF = new Map<protobuf.Type, Readonly<Record<string, number>>>
 const BYTES_MAX: Readonly<Record<string, number>> = {
   id: REPLICA_ID_BYTES_MAX,
   folder: DIRECTORY_ID_CHARS_MAX,
+  history: DIRECTORY_ID_CHARS_MAX,
   retired: DIRECTORY_ID_CHARS_MAX,
   address: PEER_ADDRESS_BYTES_MAX,
   dials: PEER_ADDRESS_BYTES_MAX,

@@ -46,11 +46,14 @@ export interface DecodedFrame {
   /** The frame's last Formation message, or null. */
   readonly formation: WireFormation | null;
   readonly statements?: readonly AddressStatement[];
+  /** The id in a HistoryNotice. */
+  readonly history?: string;
 }
 
 const PingType = messageType('peer.Ping');
 const BlockedType = messageType('peer.Blocked');
 const PongType = messageType('peer.Pong');
+const HistoryType = messageType('peer.HistoryNotice');
 const NO_ENVELOPES: readonly WireEnvelope[] = [];
 
 /**
@@ -69,11 +72,12 @@ export function decodeFrame(body: Buffer, route: Route, ownsBody = false): Decod
   let pong: number | null = null;
   let formation: WireFormation | null = null;
   let statements: readonly AddressStatement[] | null = null;
+  let history = '';
   const reader = new FieldReader(body);
   while (reader.at < body.length) {
     const tag = reader.tag();
     const field = tag >>> 3;
-    if (field < 1 || field > 6 || (tag & 7) !== LENGTH_DELIMITED) {
+    if (field < 1 || field > 7 || (tag & 7) !== LENGTH_DELIMITED) {
       reader.skip(tag & 7);
     } else if (field === 1) {
       envelopes ??= [];
@@ -87,11 +91,13 @@ export function decodeFrame(body: Buffer, route: Route, ownsBody = false): Decod
       else if (field === 3) pong = decodeChecked(PongType, bytes).receivedBytes;
       else if (field === 5) blocked = decodeChecked(BlockedType, bytes);
       else if (field === 6) statements = readStatements(bytes);
+      else if (field === 7) history = decodeChecked(HistoryType, bytes).id;
       else formation = readFormation(bytes);
     }
   }
   const decoded = { envelopes: envelopes ?? NO_ENVELOPES, ping: ping?.sequence ?? null, pong, formation };
   if (statements !== null) return { ...decoded, statements };
+  if (history !== '') return { ...decoded, history };
   if (blocked !== null) return { ...decoded, blocked };
   return ping?.busy === true ? { ...decoded, busy: true } : decoded;
 }

@@ -2,7 +2,7 @@ import { keyHash } from '../../native-like/key-hash/index.js';
 import { assert } from '../base/assert.js';
 import type { ReplicaId } from '../base/brand.js';
 import { describeLayout, isSameLayout, type KeyspaceLayout } from '../base/layout.js';
-import type { VersionRange } from '../base/releases.js';
+import { PEER_CAPABILITY, versionSupports, type VersionRange } from '../base/releases.js';
 import { decodeChecked } from './checked.js';
 import { frameOf } from './encode.js';
 import { enumNames, messageType, type Messages } from './protobuf.js';
@@ -41,13 +41,29 @@ export interface Hello {
   readonly toMember?: boolean;
   /** The revision of the sender's record of declared keyspaces. Older versions omit it. */
   readonly declarationsRevision?: number;
+  /** The id of the sender's history. Absent if it has none yet, and in older versions. */
+  readonly history?: string;
+  /** Sent without `history`: the `listingOf` each peer in the sender's topology. */
+  readonly listed?: readonly number[];
 }
 
-/**
- * The reason for refusing a peer (rules M4, M5), or null to admit it. `other_history` marks a replica that `kvorum
- * recover` left out of the cluster.
- */
-export type Admission = 'unknown_replica' | 'removed_replica' | 'foreign_folder' | 'other_history' | null;
+/** The evidence, besides its id and data directory, with which a peer asks to connect. */
+export interface Credentials {
+  /** Null if the peer has no history yet, or runs an older version. */
+  readonly history: string | null;
+  /** Set for a dialling peer without a history. A peer that answers has proved its address, and an older one states no topology. */
+  readonly claim?: { readonly address: string | null; readonly listed: readonly number[] };
+}
+
+/** The reason for refusing a peer (rules M4, M5), or null to admit it. `left_out` marks an id that `kvorum recover` gave up. */
+export type Admission =
+  | 'left_out'
+  | 'other_history'
+  | 'removed_replica'
+  | 'unknown_replica'
+  | 'unproven_claim'
+  | 'foreign_folder'
+  | null;
 export type RefusalCode =
   | 'wrong_cluster'
   | 'wrong_version'
@@ -68,6 +84,8 @@ export interface HelloAccepted {
   readonly levels?: FeatureLevels;
   /** The acceptor's heap limit. Older versions omit it. */
   readonly heapMib?: number;
+  /** As `Hello.history`. */
+  readonly history?: string;
 }
 
 export interface HelloRefused {
@@ -96,6 +114,7 @@ export interface Identity {
 
 const HelloType = messageType('peer.Hello');
 const AnswerType = messageType('peer.HelloAnswer');
+const FrameType = messageType('peer.PeerFrame');
 const CODES = enumNames('peer.HelloRefused.Code');
 
 /** Maximum length of a refusal text, which leaves room in the frame for ids and the cluster name. */
@@ -117,6 +136,24 @@ export function helloOf({ keyspaces, self: from, ...identity }: Identity, to: st
     protocol: protocolOf(engine),
   }));
   return { ...identity, from, to, nonce, ...(layouts !== undefined && { layouts }) };
+}
+
+/** A topology's entry as it stands in `Hello.listed`. The entries themselves would not fit into a Hello. */
+export function listingOf(id: string, address: string): number {
+  return keyHash(`${id} ${address}`, 0);
+}
+
+/** The credentials in a Hello or an acceptance. A replica that offers only older `versions` reads none. */
+export function credentialsIn(stated: Hello | HelloAccepted, { versions }: Identity): Credentials {
+  const version = Math.min(versions.max, 'version' in stated ? stated.version : stated.versions.max);
+  if (!versionSupports(version, PEER_CAPABILITY.histories)) return { history: null };
+  if ('version' in stated || stated.history !== undefined) return { history: stated.history ?? null };
+  return { history: null, claim: { address: stated.address ?? null, listed: stated.listed ?? [] } };
+}
+
+/** Encodes a HistoryNotice as a complete frame. */
+export function encodeHistory(id: string): Buffer {
+  return frameOf(FrameType.encode({ history: { id } }).finish());
 }
 
 /** Encodes a Hello as a complete frame. */
@@ -146,6 +183,8 @@ export function decodeHello(body: Buffer): Hello {
     ...(hello.toFolder !== '' && { toFolder: hello.toFolder }),
     ...(hello.toMember && { toMember: true }),
     ...(typeof hello.declarationsRevision === 'number' && { declarationsRevision: hello.declarationsRevision }),
+    ...(hello.history !== '' && { history: hello.history }),
+    ...(hello.listed.length > 0 && { listed: hello.listed }),
   };
 }
 
@@ -158,8 +197,8 @@ export function encodeAnswer(answer: HelloAnswer, nonce: Uint8Array): Buffer {
   const head = { magic: HELLO_MAGIC, nonce };
   if (answer.outcome === 'accepted') return frameOf(AnswerType.encode({ ...head, accepted: answer }).finish());
   const { cluster, from, versions } = answer;
-  // Send `other_history` as `wrong_cluster`, which every version understands; the text has the details.
-  const code = CODES.indexOf(answer.code === 'other_history' ? 'wrong_cluster' : answer.code);
+  // Send `left_out` as `wrong_cluster`, which every version understands; the text has the details.
+  const code = CODES.indexOf(answer.code === 'left_out' ? 'wrong_cluster' : answer.code);
   const text = answer.text.slice(0, TEXT_CHARS_MAX);
   const refused = { code, text, from, cluster, versionMin: versions.min, versionMax: versions.max };
   return frameOf(AnswerType.encode({ ...head, refused }).finish());
@@ -173,7 +212,7 @@ export function decodeAnswer(body: Buffer, nonce: Uint8Array): HelloAnswer {
     throw new WireError('protocol_violation', 'the answer to another Hello');
   }
   if (answer.accepted) {
-    const { dials, folder, heapMib, levels, ...fields } = answer.accepted;
+    const { dials, folder, heapMib, history, levels, ...fields } = answer.accepted;
     return {
       outcome: 'accepted',
       ...fields,
@@ -181,6 +220,7 @@ export function decodeAnswer(body: Buffer, nonce: Uint8Array): HelloAnswer {
       ...(dials === '' ? {} : { dials }),
       ...levelsOf(levels),
       ...(heapMib > 0 && { heapMib }),
+      ...(history !== '' && { history }),
     };
   }
   if (answer.refused) return readRefused(answer.refused);
@@ -254,7 +294,11 @@ export function admissionText(refusal: Exclude<Admission, null>, self: string, p
   if (refusal === 'removed_replica') {
     return `replica ${self} knows that replica ${peer} was removed from the cluster: its id is never used again`;
   }
-  if (refusal === 'other_history') {
+  // Neither text advises: the refused replica may be the one that belongs here (replica/control/admission/refusals.ts).
+  if (refusal === 'other_history') return `replicas ${self} and ${peer} hold different histories of the cluster`;
+  if (refusal === 'unproven_claim')
+    return `replica ${self} knows replica ${peer} at another address, and the topology of ${peer} has the addresses of no majority of the members`;
+  if (refusal === 'left_out') {
     return (
       `replica ${self} goes on without ${peer} since \`kvorum recover\`: what ${peer} holds is of the cluster before. ` +
       'Keep its data directory aside, and add a replica under a new id with an empty one'

@@ -45,6 +45,7 @@ export function memberCommand(): Command {
     .addCommand(replaceCommand())
     .addCommand(removeCommand())
     .addCommand(cancelCommand())
+    .addCommand(admitCommand())
     .addCommand(downtimeCommand())
     .addHelpText(
       'after',
@@ -334,6 +335,24 @@ function cancelCommand(): Command {
       const stays = view.members.some(({ id }) => ids.includes(id));
       show(command, { ...view, id: name, results: [] }, stays ? 'stays a member' : 'is not joining');
       await learnMembers(command, undefined, ids);
+    });
+}
+
+function admitCommand(): Command {
+  return clientCommand('admit', 'Admit an empty data directory at a new address in place of a lost disk')
+    .argument('<id>', 'the member whose disk is lost')
+    .argument('<directory>', 'the id of the empty data directory, as kvorum doctor names it')
+    .addOption(yesOption())
+    .addHelpText(
+      'after',
+      '\nThe replica gets all data of the cluster, so make sure that it is not meant for another one.\n\n' +
+        'Examples:\n  $ kvorum member admit n3 5f0c1d9e7a3b4c2d8e6f10a2b3c4d5e6',
+    )
+    .action(async (id: string, directory: string, _flags: unknown, command: Command) => {
+      await confirm(command, `The present data directory of ${id} is retired, and the empty one gets all data.`);
+      await clientOf(command).admitMember(id, directory);
+      if (wantsJson(command)) printJson({ id, directory });
+      else process.stdout.write(`${id} is admitted with that data directory; kvorum doctor shows its rebuild\n`);
     });
 }
 

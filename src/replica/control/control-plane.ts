@@ -23,9 +23,12 @@ import { AddressBook } from './members/addresses/address-book.js';
 import { openExchange } from './members/addresses/exchange.js';
 import { AddressChangeGuard } from './members/addresses/change-guard.js';
 import { AddressRecords } from './members/addresses/records.js';
-import { ClusterAdmission } from './founding/admission.js';
+import { ClusterAdmission } from './admission/admission.js';
+import { readAdmitted } from './admission/claims.js';
+import { History } from './admission/history.js';
+import { FirstKeyspace } from './legacy/first-keyspace.js';
 import { ClusterLevel } from './metadata/cluster-level.js';
-import { ClusterMembers } from './members/cluster-members.js';
+import { Roster } from './members/roster.js';
 import { DeclaredGroups } from './founding/declared/declared-groups.js';
 import { Leadership } from './leaders/leadership.js';
 import { MemberHeaps } from './members/member-heaps.js';
@@ -74,7 +77,7 @@ type Handshake = Omit<TransportHandlers, 'onMessages' | 'onPeerBlocked' | 'onPee
 export class ControlPlane {
   /** The peer links, without those to replicas that the cluster has not admitted. */
   readonly transport: Transport;
-  readonly cluster: ClusterMembers;
+  readonly cluster: Roster;
   readonly addresses: AddressBook;
   /** Null for a replica that exchanges no addresses. */
   readonly addressGuard: AddressChangeGuard | null;
@@ -95,8 +98,10 @@ export class ControlPlane {
   readonly #sizeReports: SizeReports;
   readonly #merging: ReadonlySet<string>;
   #tasks: TaskList | null = null;
-  /** The peers that leaderless groups keep until the cluster's membership is current (`#keepOmitted`). */
-  readonly #omitted = new Set<ReplicaId>();
+  readonly #firstKeyspace: FirstKeyspace;
+  readonly #history: History;
+  /** The members that the leaderless groups have last been given. */
+  #followed: readonly ReplicaId[] = [];
   /** True from `#checkPeers` until its pass over all groups, so that the changes of hundreds of groups share one pass. */
   #arePeersStale = false;
 
@@ -112,12 +117,17 @@ export class ControlPlane {
     this.repair = this.#createRepair(given);
     this.transport = given.wrapLinks?.(this.repair.links) ?? this.repair.links;
     const options = (this.#options = { ...given, transport: this.transport });
-    this.cluster = new ClusterMembers(
-      loop.members,
+    const groups = { members: loop.members, isRebuilding: (group: GroupId) => this.repair.isRebuilding(group) };
+    const isLate = (group: GroupId): boolean => this.declared?.isLate(group) === true;
+    this.#firstKeyspace = new FirstKeyspace({ ...groups, topology, isLate });
+    this.cluster = new Roster({
+      ...groups,
       topology,
-      (group) => this.repair.isRebuilding(group),
-      (group) => this.declared?.isLate(group) === true,
-    );
+      firstKeyspace: this.#firstKeyspace,
+      level: () => this.level.highestKnown,
+      isUnfounded: () => this.admission.servesUnfounded,
+    });
+    this.#history = new History({ ...options, ...groups, roster: this.cluster, onChanged: () => this.#checkPeers() });
     this.note = new NoteKeeper(self, topology, options.note);
     this.#merging = mergingIn(topology);
     this.level = this.#createLevel();
@@ -167,6 +177,8 @@ export class ControlPlane {
     return new ClusterAdmission({
       ...this.#options,
       addresses: this.addresses,
+      history: this.#history,
+      roster: this.cluster,
       memberships: () => [
         ...this.cluster.counting.flatMap(membershipsOf),
         ...(this.system ? [this.system.reconciler.awaited] : []),
@@ -174,8 +186,9 @@ export class ControlPlane {
       committed: () => this.cluster.counting.map(({ memberships }) => memberships.committed.membership),
       isCurrent: () => this.system?.member.caughtUp ?? this.cluster.caughtUpRole(this.#options.self) !== null,
       onBootstrapped: (membership) => this.#form(membership),
-      onIntroduced: () => this.#checkPeers(),
-      onSecondCluster: (error) => this.#loop.onFailed(error),
+      admittedFor: (id) => (this.system?.member.closed === false ? readAdmitted(this.system.member.reader, id) : null),
+      onPeersChanged: () => this.#checkPeers(),
+      onFailed: (error) => this.#loop.onFailed(error),
       onDirectoryReplaced: (peer) => {
         for (const member of this.raftMembers) member.onDirectoryReplaced(peer);
       },
@@ -236,6 +249,7 @@ export class ControlPlane {
     const start = { membership: this.admission.membership, isUnformed: !this.admission.open };
     if (hasSystemGroup) {
       const system = this.repair.open(SYSTEM_GROUP, SYSTEM_CONFIG, start) as RaftMember;
+      this.cluster.system = system;
       this.declared = this.#createDeclared(system);
       this.declared.open();
       members.set(SYSTEM_GROUP, system);
@@ -245,6 +259,7 @@ export class ControlPlane {
       for (const { config, group } of groupsOfTopology(topology, () => true))
         members.set(group, this.repair.open(group, config, start));
     }
+    this.#history.open();
     storage.onDamaged(({ error, foundBy, group }) => {
       // A store that no longer compacts would stall its writes.
       if (!this.repair.onDamaged(group, error) && foundBy === 'compaction') loop.onFailed(error);
@@ -255,6 +270,7 @@ export class ControlPlane {
       members,
       guarded,
       admission: this.admission,
+      history: this.#history,
       level: this.level,
       repair: this.repair,
       system: this.system,
@@ -318,6 +334,7 @@ export class ControlPlane {
       isLost: (child) => this.repair.isLost(child),
       onPrepared: (children) => this.repair.onPrepared(children),
       clusterMembership: () => this.cluster.committed,
+      firstKeyspace: () => this.#firstKeyspace.member?.memberships.committed.membership ?? null,
       isUp: (replica) => this.transport.isUp(replica),
       isOlder: (replica) => peerLacks(this.transport, replica, PEER_CAPABILITY.intents),
       departure: this.departure,
@@ -370,8 +387,13 @@ export class ControlPlane {
       heaps: this.#heaps,
       addresses:
         guard === null ? undefined : openExchange({ addresses, admission, declared, links: this.repair.links, guard }),
-      onBootstrap: (message) => loop.guarded(() => admission.onBootstrap(message, loop.clock.monotonicMs())),
-      admits: (peer, folder) => admission.admits(peer, folder),
+      onBootstrap: (message) => loop.guarded(() => admission.onBootstrap(message)),
+      histories: {
+        own: () => this.#history.id,
+        onNotice: (peer, id) => loop.guarded(() => admission.onHistory(peer, id)),
+      },
+      admits: (peer, folder, credentials) => admission.admits(peer, folder, credentials),
+      onHandshake: (...handshake) => loop.guarded(() => admission.onHandshake(...handshake)),
       isAwaited: (peer) => this.system?.isAwaited(peer) === true,
       knownDirectoryIdOf: (peer) => admission.foldersOf(peer)[0] ?? null,
       onDisowned: (by) => loop.guarded(() => admission.onDisowned(by)),
@@ -387,7 +409,7 @@ export class ControlPlane {
   start(): void {
     const { clock } = this.#loop;
     this.#onMembership(); // The memberships in the log may be newer than the topology.
-    if (this.repair.isReplacement) this.admission.onReplacement(clock.monotonicMs());
+    if (this.repair.isReplacement) this.admission.onReplacement();
     this.admission.start(clock.monotonicMs());
     this.checkLevel();
   }
@@ -395,7 +417,7 @@ export class ControlPlane {
   tick(nowMs: number): void {
     this.accounts.nowMs = nowMs;
     this.#tasks?.tick(nowMs);
-    for (const id of this.#omitted) if (!this.cluster.mayOmit(id)) this.#checkPeers();
+    if (this.cluster.ids !== this.#followed) this.#checkPeers();
   }
 
   /** Returns whether the message is for the control plane. */
@@ -409,7 +431,8 @@ export class ControlPlane {
 
   /** False while the replica must keep ticking although its groups are quiescent. */
   get isSettled(): boolean {
-    return this.admission.open && !this.repair.isBusy && this.#omitted.size === 0;
+    const { firstContact, open } = this.admission;
+    return open && firstContact.isOver && !this.repair.isBusy && !this.cluster.keepsAbsent;
   }
 
   /** The number of regions that have a member. */
@@ -451,6 +474,7 @@ export class ControlPlane {
   activeMemberNamed(name: GroupId, peer: ReplicaId): AnyMember | undefined {
     const member = this.#memberNamed(name, peer);
     if (member === undefined || this.declared?.isWaiting(member.group) === true) return undefined;
+    if (!this.admission.open && !isLeaderless(member)) return undefined;
     return this.repair.isSilent(member) || this.repair.isStopped(member.group) ? undefined : member;
   }
 
@@ -474,6 +498,7 @@ export class ControlPlane {
   #form(membership: Membership): void {
     const { members } = this.#loop;
     this.level.onBootstrapped(membership.voters);
+    if (membership.voters.length > 0) this.cluster.onFounded();
     this.#loop.onBootstrapped();
     const raft = this.raftMembers;
     for (const member of [...raft, ...[...members.values()].filter((each) => each.engine === 'semisync')]) {
@@ -499,32 +524,19 @@ export class ControlPlane {
   #onMembership(): void {
     const { self } = this.#options;
     this.#arePeersStale = false;
-    this.#omitted.clear();
     this.#keepNote();
     this.admission.onMembership();
-    const members = this.cluster.ids;
+    const members = (this.#followed = this.cluster.ids);
     this.#loop.onClusterMembers(members);
     // A joining replica replays memberships from before its addition, which do not mean its removal.
     if (!members.includes(self) && this.cluster.ownStatus === 'unknown') return;
     for (const member of this.#leaderless) {
       if (!members.includes(self)) member.onRemoved();
-      else if (this.system?.isPlaced(member.group) !== true)
-        member.onMembers([...members, ...this.#keepOmitted(member)]);
+      else if (this.system?.isPlaced(member.group) !== true) member.onMembers(members);
       // An engine ignores the link of a replica that is not its member yet, and would never gossip over it.
       for (const peer of member.core.members)
         if (this.transport.isUp(peer) && !member.core.isConnected(peer)) member.onPeerUp(peer);
     }
-  }
-
-  /**
-   * Returns the peers that the member has heard from, and that an outdated membership omits. Without them it would
-   * retire their origins, and collect tombstones that their writes have yet to meet.
-   */
-  #keepOmitted({ core }: LeaderlessMember): readonly ReplicaId[] {
-    const { members } = core.status();
-    const kept = members.flatMap(({ id, origin }) => (origin !== null && this.cluster.mayOmit(id) ? id : []));
-    for (const id of kept) this.#omitted.add(id);
-    return kept;
   }
 
   #followDeparture(): void {
@@ -543,7 +555,9 @@ export class ControlPlane {
 
   #keepNote(): void {
     const system = this.system?.member;
-    const members = [system?.memberships.latest.membership, this.cluster.committed].flatMap((of) => of?.members ?? []);
+    const members = [system, this.#firstKeyspace.member].flatMap(
+      (of) => of?.memberships.latest.membership.members ?? [],
+    );
     const isCurrent = system?.caughtUp === true && !this.repair.isRebuilding(SYSTEM_GROUP);
     this.note.follow(
       members.map(({ id }) => id),

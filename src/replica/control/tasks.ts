@@ -6,7 +6,8 @@ import { SIZES_GROUP, type SizeReports } from '../accounts/size-reports.js';
 import type { AnyMember } from '../groups/any-member.js';
 import type { AddressChangeGuard } from './members/addresses/change-guard.js';
 import type { AddressRecords } from './members/addresses/records.js';
-import type { ClusterAdmission } from './founding/admission.js';
+import type { ClusterAdmission } from './admission/admission.js';
+import type { History } from './admission/history.js';
 import type { ClusterLevel } from './metadata/cluster-level.js';
 import type { Wisher } from './leaders/leadership.js';
 import type { Repair } from './repair/repair.js';
@@ -17,6 +18,7 @@ import type { ControlTask } from './task-list.js';
 
 export interface TaskParts extends Wisher {
   readonly admission: ClusterAdmission;
+  readonly history: History;
   readonly level: ClusterLevel;
   readonly sizeReports: SizeReports;
   readonly repair: Repair;
@@ -48,6 +50,7 @@ export function controlTasks(parts: TaskParts): readonly ControlTask[] {
         level.tick(nowMs);
       },
     },
+    { name: 'history id', tick: () => parts.history.check() },
     {
       name: 'size reports',
       tick: (nowMs) => sizeReports.tick(nowMs),
@@ -67,7 +70,7 @@ export function controlTasks(parts: TaskParts): readonly ControlTask[] {
     {
       name: 'repair',
       everyMs: 50,
-      when: () => admission.open,
+      when: () => admission.open || admission.servesUnfounded,
       tick: (nowMs) => repair.tick(nowMs),
       messages: ['rebuildRequest', 'rebuildResponse', 'digestRequest', 'digestResponse', 'digestVerdict'],
       onMessage: (from, name, message) => {

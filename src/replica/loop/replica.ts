@@ -17,9 +17,9 @@ import type { Envelope, Transport } from '../../transport/transport.js';
 import type { Accounts } from '../accounts/accounts.js';
 import type { AddressBook } from '../control/members/addresses/address-book.js';
 import type { AddressChangeGuard } from '../control/members/addresses/change-guard.js';
-import type { ClusterAdmission } from '../control/founding/admission.js';
+import type { ClusterAdmission } from '../control/admission/admission.js';
 import type { ClusterLevel } from '../control/metadata/cluster-level.js';
-import type { ClusterMembers } from '../control/members/cluster-members.js';
+import type { Roster } from '../control/members/roster.js';
 import { ControlPlane } from '../control/control-plane.js';
 import type { DeclaredGroups } from '../control/founding/declared/declared-groups.js';
 import type { NoteKeeper } from '../control/founding/note-keeper.js';
@@ -64,7 +64,7 @@ export class Replica implements ReplicaView {
   readonly self: ReplicaId;
   readonly members: ReadonlyMap<GroupId, AnyMember>;
   /** The cluster's membership. */
-  readonly cluster: ClusterMembers;
+  readonly cluster: Roster;
   readonly addresses: AddressBook;
   /** Null for a replica that exchanges no addresses. */
   readonly moveGuard: AddressChangeGuard | null;
@@ -340,7 +340,8 @@ export class Replica implements ReplicaView {
         this.#turns.wake();
       },
     }));
-    this.peerApi = new PeerLinkApi({ self, transport, forwarder, requests, isAdmitted: () => this.admission.open });
+    const isAdmitted = (): boolean => this.admission.open || this.admission.servesUnfounded;
+    this.peerApi = new PeerLinkApi({ self, transport, forwarder, requests, isAdmitted });
     return forwarder;
   }
 
@@ -409,8 +410,8 @@ export class Replica implements ReplicaView {
     if (!this.#deadlines.isActive) this.disk.check(nowMs);
     this.#readRounds.expire(nowMs);
     this.#keepAlive.tick(nowMs);
-    // While admission is closed, engines get no ticks; only client deadlines advance.
-    this.#turns.tick(this.admission.open ? ticks : 0, nowMs, this.#idleTicks.isIdle);
+    // Before the bootstrap, engines get no ticks; only client deadlines advance.
+    this.#turns.tick(this.admission.open || this.admission.servesUnfounded ? ticks : 0, nowMs, this.#idleTicks.isIdle);
     this.#probes.tick(nowMs);
     this.#guarded(() => this.#factory.promises.tick(nowMs));
     this.#control.tick(nowMs);
@@ -572,6 +573,7 @@ export class Replica implements ReplicaView {
     this.#closed = true;
     this.#turns.stop();
     this.#timer.stop();
+    this.admission.firstContact.end();
     const certain = new KvorumError('draining', 'The replica stopped before it processed the request');
     for (const member of this.members.values()) member.stop(unknown, certain);
     this.#forwarding?.stop();

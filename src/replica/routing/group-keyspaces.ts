@@ -134,13 +134,14 @@ export class GroupKeyspaces {
   }
 
   /**
-   * The error for requests to a failed replica, to a member that a repair has halted, or to a group that was split, moved
+   * The error for requests to a failed or refused replica, to a member that a repair has halted, or to a group that was split, moved
    * or dropped while a request was held or a connection had selected it.
    */
   #failureOf(member: AnyMember): KvorumError | null {
     const { replica } = this.#options;
     const { group } = member;
     if (replica.failure !== null) return refusalAfter(replica.failure);
+    if (replica.admission.outcast !== null) return replica.admission.outcast;
     const current = replica.members.get(group);
     if (current !== undefined) return current === member && !replica.repair.isHalted(group) ? null : new UnderRepair();
     if (replica.system?.records.some((record) => isGroupOf(record, group)) === true)

@@ -12,7 +12,7 @@ import type { Transport } from '../../transport/transport.js';
 import { cachedAtPeers } from './cached-scripts.js';
 import { MetadataBarrier } from './metadata-barrier.js';
 import { RemotePartition, type Forwarder } from './forwarding/index.js';
-import { IdentityProposer } from '../control/founding/cluster-identity.js';
+import { identityFrom, IdentityProposer } from '../control/founding/cluster-identity.js';
 import { refusalAfter } from '../damage-errors.js';
 import type { Keyspace, ReplicaInfo } from '../router.js';
 import type { SystemControl } from '../system-control.js';
@@ -175,7 +175,9 @@ export class ReplicaKeyspaces {
       ...(scheduler && { scheduler }),
       ...(mintClientId && { mintClientId }),
     });
-    const identity = new IdentityProposer(group.member, mintClientId ?? randomUUID);
+    // A cluster that gets its system group late keeps the history id that it had without one.
+    const mint = (): string => replica.admission.history.id ?? identityFrom((mintClientId ?? randomUUID)());
+    const identity = new IdentityProposer(group.member, mint);
     control.bounds.follow();
     group.onApplied = () => {
       control.scripts.follow();
@@ -230,9 +232,10 @@ export class ReplicaKeyspaces {
   admissionError(): KvorumError | null {
     const { replica } = this.#options;
     const { cluster, admission, self } = replica;
+    if (admission.outcast !== null) return admission.outcast;
     const { ownStatus: status } = cluster;
     if (status === 'voter' || status === 'learner') {
-      if (this.#options.knowsUsers?.() !== false) return admission.duplicated;
+      if (this.#options.knowsUsers?.() !== false) return null;
       return new KvorumError('starting', `${self} has just joined the cluster, and does not know its users yet`);
     }
     if (status === 'removed') return new KvorumError('not_member', `${self} was removed from the cluster`);

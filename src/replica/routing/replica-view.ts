@@ -1,8 +1,8 @@
 import type { GroupId, ReplicaId } from '../../base/brand.js';
 import type { KvorumError } from '../../base/errors/error.js';
 import type { AddressBook } from '../control/members/addresses/address-book.js';
-import type { ClusterMembers } from '../control/members/cluster-members.js';
-import type { ClusterAdmission } from '../control/founding/admission.js';
+import type { Roster } from '../control/members/roster.js';
+import type { ClusterAdmission } from '../control/admission/admission.js';
 import type { DeclaredGroups } from '../control/founding/declared/declared-groups.js';
 import type { SystemGroup } from '../control/metadata/system-group.js';
 import type { Departure } from '../departure.js';
@@ -21,7 +21,7 @@ import type { Accounts } from '../accounts/accounts.js';
 export interface ReplicaView {
   readonly self: ReplicaId;
   readonly members: ReadonlyMap<GroupId, AnyMember>;
-  readonly cluster: ClusterMembers;
+  readonly cluster: Roster;
   readonly addresses: Pick<AddressBook, 'of' | 'regionOf'>;
   readonly departure: Pick<Departure, 'isFenced'>;
   readonly level: ClusterLevelView;
@@ -35,7 +35,7 @@ export interface ReplicaView {
   /** The system group; null if the replica knows only the keyspaces of its topology. */
   readonly system: SystemGroup | null;
   readonly declared: Pick<DeclaredGroups, 'adopted' | 'isWaiting' | 'waitsBecause' | 'writeRefusal'> | null;
-  readonly admission: Pick<ClusterAdmission, 'duplicated' | 'notBootstrapped' | 'onDuplicated' | 'open'>;
+  readonly admission: Pick<ClusterAdmission, 'history' | 'notBootstrapped' | 'onDuplicated' | 'open' | 'outcast'>;
   readonly repair: Pick<
     Repair,
     | 'damageOfLastCopy'

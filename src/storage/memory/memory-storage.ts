@@ -27,6 +27,7 @@ class MemoryStorage implements Storage {
   readonly folder = null;
   readonly formation = null;
   readonly setAsideBytes = 0;
+  readonly history = null;
   featureLevel = 0;
   repair = NO_REPAIR;
   promiseMs = 0;
@@ -102,6 +103,10 @@ class MemoryStorage implements Storage {
 
   recordRepair(record: RepairRecord): void {
     this.repair = record;
+  }
+
+  recordHistory(): void {
+    assert(false, 'only a data directory has a history');
   }
 
   recordPromise(promiseMs: number): void {

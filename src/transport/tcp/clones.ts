@@ -11,7 +11,7 @@ export const DISPUTED = 'a peer is connected to another process of this replica'
 /** The process that holds a replica's links: its incarnation, or `unasked` until the first attempt to connect has ended. */
 export type Holder = number | 'unasked' | null;
 
-/** The answer to a process that states a new address. Only a duplicate gives up its other links. */
+/** The answer to a process that may be a clone. Only a duplicate gives up its other links. */
 export interface AddressRefusal {
   readonly code: 'duplicate_replica' | 'wrong_recipient';
   readonly text: string;
@@ -24,7 +24,7 @@ interface Suspect {
   ticksLeft: number;
 }
 
-/** Tells a replica at a new address from a clone: a second process with its id, at another address. */
+/** Tells a replica that has restarted or moved from a clone: a second process with its id, beside the original. */
 export class Clones {
   readonly #proofTicks: number;
   readonly #holderOf: (peer: ReplicaId) => Holder;
@@ -35,14 +35,13 @@ export class Clones {
     this.#holderOf = holderOf;
   }
 
-  /** Why a process that states a new address for `peer` is refused; null if the address change is genuine. */
-  refusalOf(peer: ReplicaId, incarnation: number, dialled: string): string | null {
+  /** Why a process of `peer` is refused while `original` holds the links; null if it counts as that replica. */
+  refusalOf(peer: ReplicaId, incarnation: number, original: Holder, dialled: string): string | null {
     const suspects = this.#suspects.get(peer) ?? [];
     const suspect = suspects.find((each) => each.incarnation === incarnation);
     // A clone lacks what the original has acknowledged since, so it must not take over when the original restarts.
     if (suspect?.ticksLeft === 0)
       return `this process has run beside replica ${peer} at ${dialled}: stop it. To change the address of ${peer}, stop it before copying its data directory`;
-    const original = this.#holderOf(peer);
     if (original === null || original === incarnation) return null;
     if (original === 'unasked') return `replica ${peer} may still run at ${dialled}`;
     if (suspect === undefined) {

@@ -4,11 +4,13 @@ import { PEER_CAPABILITY, versionSupports } from '../../base/releases.js';
 import { decodeFrame, encodeBlocked, encodeFrames, encodePong, type DecodedFrame } from '../../wire/codec.js';
 import {
   admissionText,
+  credentialsIn,
   decodeHello,
   encodeAnswer,
   judgeHello,
   NO_LEVELS,
   type Admission,
+  type Credentials,
   type FeatureLevels,
   type Hello,
   type HelloAnswer,
@@ -164,6 +166,13 @@ export class InboundLinks {
     if (inbound !== undefined && inbound.folder !== folder) inbound.connection.close('replaced', OTHER_DIRECTORY);
   }
 
+  /** Closes the peer's inbound connection unless it comes from the process that answers at the peer's address. */
+  cutClone(peer: ReplicaId, answering: number): void {
+    const inbound = this.byPeer.get(peer);
+    if (inbound !== undefined && inbound.incarnation !== answering)
+      inbound.connection.close('replaced', 'another process answers at the address of the peer');
+  }
+
   withdraw(): void {
     for (const { connection } of this.byPeer.values()) connection.close('duplicate_replica', DISPUTED);
   }
@@ -194,7 +203,7 @@ export class InboundLinks {
       this.refuse(inbound, hello, answer.code, answer.text, frame);
       const { handlers, identity } = this.context;
       const isDisowned = hello.toFolder !== undefined && hello.toFolder !== identity.folder;
-      if (answer.code === 'unknown_replica' && isDisowned) handlers.onDisowned?.(hello.from);
+      if (['unknown_replica', 'other_history'].includes(answer.code) && isDisowned) handlers.onDisowned?.(hello.from);
       return;
     }
     const peer = hello.from as ReplicaId;
@@ -227,10 +236,17 @@ export class InboundLinks {
       handlers.admits(hello.from, hello.folder) !== null;
     const wrong = isRemoved ? null : this.context.certificateProblem(stream, hello.from, hello.address);
     if (wrong !== null) return { ...refusal, code: WRONG_CERTIFICATE, text: `${from} refuses ${hello.from}: ${wrong}` };
-    // Clones are refused before `admits`, which records the sender's data directory.
-    const clone = hello.cluster === cluster && hello.to === from ? this.context.cloneProblem(hello) : null;
+    const credentials = credentialsIn(hello, identity);
+    let isJudged = false;
+    const answer = judgeHello(hello, identity, () => {
+      isJudged = true;
+      return this.admits(hello, credentials);
+    });
+    // A process that is not the peer must start no inquiry about a new address, nor count as the peer's clone.
+    const isOther = answer.outcome === 'refused' && ['other_history', 'unproven_claim'].includes(answer.code);
+    const clone = isJudged && !isOther ? this.context.cloneProblem(hello) : null;
     if (clone !== null) return { ...refusal, ...clone };
-    const answer = judgeHello(hello, identity, () => this.admits(hello));
+    if (isJudged) handlers.onHandshake?.(hello.from as ReplicaId, hello.folder, credentials);
     // A replica that waits to be added is unknown, and must learn that adding it would not help.
     const isOfCluster = answer.outcome === 'accepted' || answer.code === 'unknown_replica';
     const { levels } = handlers;
@@ -241,21 +257,26 @@ export class InboundLinks {
     if (current === undefined || hello.incarnation >= current.incarnation) {
       const dials = this.context.addressOf(hello.from);
       const heapMib = handlers.heaps?.ownMiB ?? 0;
+      const history = handlers.histories?.own() ?? null;
       return {
         ...answer,
         ...(dials !== null && { dials }),
         ...(levels && { levels }),
         ...(heapMib > 0 && { heapMib }),
+        ...(history !== null && { history }),
       };
     }
-    const text = `replica ${hello.from} is connected from ${current.remote} with a newer incarnation`;
-    return { ...refusal, code: 'duplicate_replica', text };
+    // The process that started later may be the clone, so the sender keeps its links until a dial has decided.
+    this.context.onPeerSeen(hello.from as ReplicaId);
+    const text = `a process of replica ${hello.from} that started later is connected from ${current.remote}`;
+    return { ...refusal, code: 'wrong_recipient', text };
   }
 
-  private admits({ address, folder, from, toFolder, toMember }: Hello): Admission {
+  private admits({ address, folder, from, toFolder, toMember }: Hello, credentials: Credentials): Admission {
     const { handlers } = this.context;
-    if (toMember === true && address !== undefined) handlers.addresses?.onSought(from as ReplicaId, address, toFolder);
-    return handlers.admits(from, folder);
+    if (toMember === true && address !== undefined)
+      handlers.addresses?.onSought(from as ReplicaId, address, toFolder, credentials.history);
+    return handlers.admits(from, folder, credentials);
   }
 
   /** Refuses a handshake, and counts that under the claimed peer if it is a known one. */
@@ -285,6 +306,7 @@ export class InboundLinks {
     const { handlers, identity } = this.context;
     if (frame.formation !== null) handlers.onBootstrap({ from: peer, to: identity.self, ...frame.formation });
     if (frame.statements !== undefined) handlers.addresses?.onStatements(peer, frame.statements, (id) => this.has(id));
+    if (frame.history !== undefined) handlers.histories?.onNotice(peer, frame.history);
     if (frame.busy === true) handlers.onPeerBusy?.();
     if (frame.envelopes.length > 0) handlers.onMessages(peer, frame.envelopes);
   }

@@ -6,7 +6,7 @@ import { PROTOCOL_VERSIONS } from '../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { formatAddress, parseAddress } from '../../config/address.js';
 import { identityProblem } from '../../tls/identity.js';
-import type { Hello } from '../../wire/handshake.js';
+import { listingOf, type Hello } from '../../wire/handshake.js';
 import { LinkCounters } from '../link-counters.js';
 import type {
   AddressConflict,
@@ -216,6 +216,7 @@ class TcpLinks implements TcpTransport {
     const names = { self, cluster, folder, ...(address === null ? {} : { address }), ...(keyspaces && { keyspaces }) };
     return {
       identity: { ...names, incarnation, versions: this.options.versions ?? PROTOCOL_VERSIONS },
+      listed: this.options.peers.map((peer) => listingOf(peer.id, formatAddress(peer))),
       timings: this.timings,
       prng: prng.fork('links'),
       scheduler: this.scheduler,
@@ -236,6 +237,7 @@ class TcpLinks implements TcpTransport {
         return peer === undefined ? null : (this.outbound.get(peer.id)?.address ?? formatAddress(peer));
       },
       onPeerSeen: (peer) => this.outbound.get(peer)?.nudge(),
+      onAnswered: (peer, answering) => this.running?.inbound.cutClone(peer, answering),
       onPeerBlocked: (peer) => this.running?.inbound.noteAlive(peer),
       onDirectoryId: (peer, name) => this.onDirectoryId(peer, name),
     };
@@ -261,14 +263,20 @@ class TcpLinks implements TcpTransport {
     const peer = from as ReplicaId;
     const link = this.outbound.get(peer);
     const exchange = this.running?.context.handlers.addresses;
-    if (exchange === undefined || link === undefined || address === undefined) return null;
-    const stated = exchange.statedBy(peer) ?? this.running?.inbound.addressOf(peer) ?? null;
+    if (link === undefined) return null;
+    const stated = exchange?.statedBy(peer) ?? this.running?.inbound.addressOf(peer) ?? null;
     // At a first contact, an address that differs from the dialled one is no change: the link may run through a proxy.
-    if (address === stated || address === link.address || (stated === null && !link.isUp)) return null;
-    const duplicate = this.clones.refusalOf(peer, incarnation, link.address);
-    if (duplicate !== null) return { code: 'duplicate_replica', text: duplicate };
+    const isKnown = address === stated || address === link.address || (stated === null && !link.isUp);
+    const hasMoved = exchange !== undefined && address !== undefined && !isKnown;
+    // A cloned machine states its original's address, so only the dialled link can tell the two apart.
+    const holder = hasMoved ? this.holderOf(peer) : link.isUp ? link.incarnation : null;
+    const duplicate = this.clones.refusalOf(peer, incarnation, holder, link.address);
+    if (duplicate !== null) {
+      link.ping(); // A host that has restarted resets the link to its former process.
+      return { code: 'duplicate_replica', text: duplicate };
+    }
     // A process that answers at the dialled address, as behind a proxy, has no new address for this replica.
-    if (link.isUp && link.incarnation === incarnation) return null;
+    if (!hasMoved || (link.isUp && link.incarnation === incarnation)) return null;
     const obstacle = exchange.obstacleToAddressChange(peer, address, hello);
     if (obstacle === null) return null;
     const { self } = this.options;

@@ -11,6 +11,8 @@ import type { AddressRefusal } from './clones.js';
 /** The configuration and callbacks that all links of one transport share. */
 export interface LinkContext {
   readonly identity: Identity;
+  /** The value of `Hello.listed`. */
+  readonly listed: readonly number[];
   readonly timings: LinkTimings;
   readonly prng: Prng;
   readonly scheduler: Scheduler;
@@ -31,6 +33,8 @@ export interface LinkContext {
   addressOf(peer: string): string | null;
   /** Reports an admitted inbound connection, so that the peer is dialled back at once. */
   onPeerSeen(peer: ReplicaId): void;
+  /** Reports the process that answers at the peer's address. */
+  onAnswered(peer: ReplicaId, incarnation: number): void;
   /** Reports a peer that is blocked, and so may send nothing on its own connection. */
   onPeerBlocked(peer: ReplicaId): void;
   /** A handshake was accepted; `folder` names the peer's data directory. */

@@ -22,7 +22,7 @@ export interface TcpTransportOptions {
   readonly cluster: string;
   /**
    * A safe integer that should grow with every start of this replica (a counter on disk, or the wall clock). Of two
-   * live processes with one id, the one with the larger incarnation keeps its connections.
+   * live processes with one id that do not answer at its address, the one with the larger number keeps its connections.
    */
   readonly incarnation: number;
   /** The id of this replica's data directory, sent to peers; null for in-memory storage. */

@@ -17,8 +17,10 @@ import {
 } from '../../wire/codec.js';
 import {
   admissionText,
+  credentialsIn,
   decodeAnswer,
   encodeHello,
+  encodeHistory,
   helloOf,
   NO_LEVELS,
   judgeAcceptance,
@@ -44,7 +46,10 @@ const LASTING_REFUSALS: ReadonlySet<string> = new Set([
   'unknown_replica',
   'removed_replica',
   'foreign_folder',
+  'other_history',
 ]);
+/** Refusals that may end at any moment, and so are reported but retried at the usual pace. */
+const PASSING_REFUSALS: ReadonlySet<string> = new Set(['duplicate_replica', 'unproven_claim']);
 
 /** The ping intervals after which address statements are repeated: the peer ignores those of a replica that still seems connected. */
 const RESTATE_TICKS = 30;
@@ -83,6 +88,8 @@ export class OutboundLink {
   isDisputed = false;
   /** The address statements that were last sent on this connection. */
   private stated: readonly AddressStatement[] | null = null;
+  /** The history id that the peer has got on this connection. */
+  private statedHistory: string | null = null;
   private ticks = 0;
   private stopped = false;
   private everUp = false;
@@ -149,11 +156,19 @@ export class OutboundLink {
     return this.isUp && this.sendFrame(encodeFormation(formation));
   }
 
-  /** Sends the address statements if they have changed, or `again`. */
+  /** Sends the history id if it is new, and the address statements if they have changed, or `again`. */
   sendStatements(again = false): void {
+    this.sendHistory();
     const statements = this.context.handlers.addresses?.statements();
     if (statements === undefined || !this.isUp || !versionSupports(this.version, PEER_CAPABILITY.addresses)) return;
     if ((again || statements !== this.stated) && this.sendFrame(encodeStatements(statements))) this.stated = statements;
+  }
+
+  private sendHistory(): void {
+    const history = this.context.handlers.histories?.own() ?? null;
+    if (history === null || history === this.statedHistory || !this.isUp) return;
+    if (!versionSupports(this.version, PEER_CAPABILITY.histories) || this.sendFrame(encodeHistory(history)))
+      this.statedHistory = history;
   }
 
   private sendFrame(frame: Buffer): boolean {
@@ -267,7 +282,9 @@ export class OutboundLink {
     const hello = helloOf(identity, this.peer.id, this.nonce);
     const toFolder = handlers.knownDirectoryIdOf?.(this.peer.id) ?? null;
     const declarationsRevision = handlers.addresses?.declarationsRevision();
+    const history = (this.statedHistory = handlers.histories?.own() ?? null);
     const optional = {
+      ...(history === null ? { listed: this.context.listed } : { history }),
       ...(declarationsRevision !== undefined && { declarationsRevision }),
       ...(levels && { levels }),
       ...(heapMib > 0 && { heapMib }),
@@ -291,13 +308,17 @@ export class OutboundLink {
       // A clone must not form a quorum with a peer that is cut off from the original.
       this.isDisputed = answer.code === 'duplicate_replica' && !this.everUp && handlers.addresses !== undefined;
       if (this.isDisputed) this.context.onDisputed();
-      if (this.isDisputed || LASTING_REFUSALS.has(answer.code))
+      if (PASSING_REFUSALS.has(answer.code) || LASTING_REFUSALS.has(answer.code))
         handlers.onRefused(this.peer.id, answer.code, answer.text);
       return;
     }
     if (this.context.isDisputed(this.peer.id)) return connection.close('duplicate_replica', DISPUTED);
-    const admits = (peer: string, folder: string | null) => handlers.admits(peer, folder);
-    const wrong = judgeAcceptance(answer, identity, this.peer.id, admits);
+    const credentials = credentialsIn(answer, identity);
+    const wrong = judgeAcceptance(answer, identity, this.peer.id, (peer, folder) => {
+      const refusal = handlers.admits(peer, folder, credentials);
+      handlers.onHandshake?.(this.peer.id, folder, credentials);
+      return refusal;
+    });
     if (wrong !== null) {
       connection.close(wrong.code, wrong.text);
       return;
@@ -320,6 +341,7 @@ export class OutboundLink {
     this.dialsUs = answer.dials ?? null;
     this.version = answer.version;
     this.context.onDirectoryId(this.peer.id, answer.folder);
+    this.context.onAnswered(this.peer.id, answer.incarnation);
     if (this.everUp) this.counters.reconnects++;
     this.everUp = true;
     this.context.log.info('peer_connected', { peer: this.peer.id, address: this.address, version: answer.version });

@@ -81,11 +81,11 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
     plan: repairing([['return-directory', { target: 'follower', when: 'whole', elects: true }]], { everyMs: 2000 }),
     edits: [
       {
-        file: 'src/replica/control/founding/peers.js',
+        file: 'src/replica/control/admission/peers.js',
         find: 'return [current];',
         replace: 'return [current, ...incarnations.replicas.flatMap(({ retired }) => retired)];',
       },
-      { file: 'src/replica/control/founding/peers.js', find: 'bound !== folder', replace: 'false' },
+      { file: 'src/replica/control/admission/peers.js', find: 'bound !== folder', replace: 'false' },
       { file: `${REPAIR}/replacer.js`, find: 'return this.#options.onRetired();', replace: 'return;' },
     ],
   },

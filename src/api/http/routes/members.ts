@@ -2,6 +2,7 @@ import { replicaId, type ReplicaId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { parseAddress, formatAddress, isWildcard } from '../../../config/address.js';
 import type { MemberInfo } from '../../../engines/raft/membership.js';
+import { DIRECTORY_ID } from '../../../replica/control/admission/claims.js';
 import type { Keyspace, ReplicaInfo } from '../../../replica/router.js';
 import type { KeyspaceOutcome, MemberRequest } from '../../../replica/member-control.js';
 import { changeMembers } from '../../../replica/routing/keyspace-members.js';
@@ -33,6 +34,11 @@ function idNamed(text: string | null | undefined): ReplicaId {
   if (text !== null && ID.test(text)) return replicaId(text);
   const shown = text === null ? 'The id' : printable(text);
   throw new KvorumError('bad_request', `${shown} is no id: letters, digits, - and _, at most 64 of them`);
+}
+
+function directoryNamed(text: string | undefined): string {
+  if (text !== undefined && DIRECTORY_ID.test(text)) return text;
+  throw new KvorumError('bad_request', '"directory" must be the 32 hexadecimal digits that kvorum doctor names');
 }
 
 function addressOf(name: 'peer' | 'http' | 'redis', given: string | undefined): string | null {
@@ -293,6 +299,35 @@ export const MEMBER_ROUTES: readonly RouteSpec[] = [
     handle: (exchange, { id }) => {
       exchange.extendTimeout(CHANGE_MS + SOCKET_SLACK_MS);
       exchange.later(exchange.router.system?.members.cancel(id) ?? Promise.resolve(), () => answer(exchange, id, []));
+    },
+  }),
+  route('POST', '/admin/members/:id/admit', {
+    id: 'admitMember',
+    needs: 'admin',
+    tag: 'admin',
+    summary: 'Admit an empty data directory under the name of a member',
+    description:
+      'Needed only if the directory is at another address, and its topology has the addresses of no majority of the members. ' +
+      'The warning `peer_refused` names it. With `repair.auto`, it then replaces the directory of the member.',
+    fields: {
+      id: ID_IN_PATH,
+      directory: {
+        ...converted(text('directory', { description: 'The id of the empty data directory' }), directoryNamed),
+        isNeeded: true,
+      },
+    },
+    response: part.responses([...PROBLEMS, 415], {
+      200: part.json('Admitted', { id: part.TEXT, directory: part.TEXT }),
+    }),
+    handle: (exchange, { directory, id }) => {
+      const { system } = exchange.router;
+      if (system === undefined)
+        throw new KvorumError(
+          'unsupported_operation',
+          `No keyspace votes: put the address of ${id} into the topologies`,
+        );
+      exchange.extendTimeout(CHANGE_MS + SOCKET_SLACK_MS);
+      exchange.later(system.members.admit(id, directory), () => exchange.json(200, { id, directory }));
     },
   }),
   route('POST', '/admin/members/:id/downtime', {

@@ -17,7 +17,7 @@ import type { Command, CommandResult, Guard, Operation } from '../../../kv/types
 import { scriptCache } from '../../../lua/index.js';
 import type { ClusterLevelView, Keyspace } from '../../router.js';
 import type { SplitProgress, SystemControl } from '../../system-control.js';
-import type { ClusterMembers } from '../members/cluster-members.js';
+import type { Roster } from '../members/roster.js';
 import { Databases } from './databases.js';
 import { StoredSettings } from './stored-settings.js';
 import { conflictsChange, withoutConflicts } from './conflicts-change.js';
@@ -63,7 +63,7 @@ export interface RuntimeKeyspacesOptions {
   readonly topology: Topology;
   readonly replica: {
     readonly self: ReplicaId;
-    readonly cluster: Pick<ClusterMembers, 'committed' | 'ids' | 'voting'>;
+    readonly cluster: Pick<Roster, 'committed' | 'ids' | 'voting'>;
     readonly level: ClusterLevelView;
     readonly smallestHeapBytes: number;
     readonly accounts: Accounts;

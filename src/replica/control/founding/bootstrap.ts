@@ -19,7 +19,7 @@ export interface BootstrapOptions {
   readonly record: BootstrapRecord | null;
 }
 
-/** A bootstrap message without its introductions, which admission.ts adds. */
+/** A bootstrap message without its introductions, which founding.ts adds. */
 export type BootstrapReport = Omit<BootstrapMessage, 'members'>;
 type PeerState = Omit<BootstrapMessage, 'from' | 'to'>;
 
@@ -128,12 +128,11 @@ export class Bootstrap {
     if (this.prepared.length === 0) this.#reported.delete(peer);
   }
 
-  /** Checks a handshake: returns false if the data directory of `peer` differs from the one in the prepared list. */
-  checkDirectory(peer: ReplicaId, folder: string | null): boolean {
+  /** Notes a handshake, whose data directory blocks the bootstrap if it differs from the one in the prepared list. */
+  noteDirectory(peer: ReplicaId, folder: string | null): void {
     const known = this.prepared.find(({ id }) => id === peer)?.folder ?? null;
     if (known === null || known === folder) this.#otherDirectories.delete(peer);
     else this.#otherDirectories.add(peer);
-    return known === null || known === folder;
   }
 
   /**

@@ -11,15 +11,19 @@ const IDENTITY_DIGITS = 10;
 
 /**
  * Reads the random identity that tells this cluster from others with the same topology; null until it is applied here.
+ * It is also the history id of the members' data directories (../admission/history.ts).
  */
 export function readIdentity(reader: KvReader): string | null {
   const item = reader.get(IDENTITY_KEY);
   return item === undefined ? null : Buffer.from(item.source.subarray(item.start, item.end)).toString();
 }
 
-/** Builds the put that sets the cluster identity, derived from `unique`, a text that no other cluster has. */
-export function identityPut(unique: string): Extract<Operation, { readonly op: 'put' }> {
-  const identity = createHash('sha256').update(unique).digest('hex').slice(0, IDENTITY_DIGITS);
+/** Derives an identity from `unique`, a text that no other cluster has. */
+export function identityFrom(unique: string): string {
+  return createHash('sha256').update(unique).digest('hex').slice(0, IDENTITY_DIGITS);
+}
+
+export function identityPut(identity: string): Extract<Operation, { readonly op: 'put' }> {
   return { op: 'put', key: IDENTITY_KEY, value: Buffer.from(identity) };
 }
 

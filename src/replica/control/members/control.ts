@@ -2,10 +2,16 @@ import { parseGroupId, type GroupId, type ReplicaId } from '../../../base/brand.
 import type { Clock } from '../../../base/clock.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import type { AnyMember } from '../../groups/any-member.js';
-import { membershipStatusOf, notCaughtUp, type MembershipStatus } from '../../groups/raft/membership-effect.js';
+import {
+  idRemoved,
+  membershipStatusOf,
+  notCaughtUp,
+  type MembershipStatus,
+} from '../../groups/raft/membership-effect.js';
 import type { KeyspaceOutcome, MemberChange, MemberControl, MemberRequest, MemberStep } from '../../member-control.js';
 import type { ClusterLevelView } from '../../router.js';
-import type { ClusterMembers } from './cluster-members.js';
+import { admittedPut } from '../admission/claims.js';
+import type { Roster } from './roster.js';
 import { submitTo } from '../metadata/record-store.js';
 import { SYSTEM_GROUP } from '../metadata/records.js';
 import type { SystemGroup } from '../metadata/system-group.js';
@@ -27,7 +33,7 @@ export interface MemberRequestsOptions {
   readonly group: SystemGroup;
   readonly replica: {
     readonly self: ReplicaId;
-    readonly cluster: Pick<ClusterMembers, 'voting'>;
+    readonly cluster: Pick<Roster, 'voting'>;
     readonly level: Pick<ClusterLevelView, 'refusalOf'>;
   };
   readonly clock: Pick<Clock, 'monotonicMs'>;
@@ -165,6 +171,16 @@ export class MemberRequests implements MemberControl {
 
   cancel(id: ReplicaId): Promise<void> {
     return this.#update((situation) => withdrawn(situation, id));
+  }
+
+  async admit(id: ReplicaId, folder: string): Promise<void> {
+    await this.#catchUp(this.#leaderDeadline(null));
+    const situation = this.#observe();
+    const role = desiredRole(situation, id);
+    if (role === 'removed') throw idRemoved(id);
+    if (role === 'unknown' && intentOf(situation.intents, id) === undefined)
+      throw new KvorumError('unknown_member', `There is no member ${id}`);
+    await submitTo(this.#options.group.member, { operations: [admittedPut(id, folder)] });
   }
 
   exempt(id: ReplicaId): Promise<void> {

@@ -59,8 +59,8 @@ export interface ReconcilerOptions {
   readonly isUp: Situation['isUp'];
   readonly isOlder: Situation['isOlder'];
   readonly disks?: Pick<DiskRooms, 'bytesOf'> | undefined;
-  /** The membership of the group that older releases change first. */
-  clusterMembership(): Membership | null;
+  /** The committed membership of the group that older releases change first (../legacy/first-keyspace.ts). */
+  readonly firstKeyspace: () => Membership | null;
   records(): readonly PlacedRecord[];
   candidates(): readonly Candidate[];
   isPlaced(group: GroupId): boolean;
@@ -127,7 +127,7 @@ export class Reconciler {
 
   get cluster(): Membership {
     const { membership } = this.#options.system.memberships.committed;
-    return joinMemberships(membership, this.#options.clusterMembership() ?? membership);
+    return joinMemberships(membership, this.#options.firstKeyspace() ?? membership);
   }
 
   /** The groups whose members differ from the cluster's. */
@@ -249,7 +249,7 @@ export class Reconciler {
   /** A raft group without a leader, which may be unknown to the cluster, delays only its own promotion. */
   #hasCaughtUp(): boolean {
     const { members, self } = this.#options;
-    if (this.#options.clusterMembership()?.members.some(({ id }) => id === self) === false) return false;
+    if (this.#options.firstKeyspace()?.members.some(({ id }) => id === self) === false) return false;
     return [...members.values()].every((member) =>
       isLeaderless(member)
         ? member.isServing

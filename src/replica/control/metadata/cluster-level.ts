@@ -71,6 +71,11 @@ export class ClusterLevel implements ClusterLevelView, LevelHandshake {
     this.#onSettled();
   }
 
+  /** The highest level that this replica or one of its peers has reached. */
+  get highestKnown(): number {
+    return Math.max(this.current, ...[...this.#peers.values()].map(({ current }) => current));
+  }
+
   get waitsFor(): readonly ReplicaId[] {
     if (this.current === this.supported) return [];
     return this.#others.filter((id) => !this.#options.transport.isUp(id) || this.#supportedBy(id) < this.supported);

@@ -72,8 +72,9 @@ export interface SystemGroupOptions extends Pick<SplitterOptions, 'isLost' | 'on
   readonly storage: Pick<Storage, 'checkpoint' | 'forget' | 'groups' | 'log'>;
   readonly scheduler: Scheduler;
   onFailed(error: unknown): void;
-  /** The cluster's membership as agreed in a topology group; null if there is no such group. */
+  /** The roster's committed membership. */
   clusterMembership(): Membership | null;
+  readonly firstKeyspace: ReconcilerOptions['firstKeyspace'];
   isUp(replica: ReplicaId): boolean;
   regionOf(replica: ReplicaId): string | null;
   /** Whether the replica is connected, and runs a release that knows no intents. */

@@ -33,7 +33,7 @@ import { SegmentedLog } from '../../../storage/wal/segmented-log.js';
 import { membershipCodec } from '../../../wire/membership-codec.js';
 import { isOfRecord } from '../../groups/groups.js';
 import { recoverLog } from '../../groups/ordered/recover.js';
-import { identityPut } from '../founding/cluster-identity.js';
+import { identityFrom, identityPut } from '../founding/cluster-identity.js';
 import { reconcile } from '../../groups/raft/recover.js';
 import { recordOf, startOf, SYSTEM_GROUP } from '../metadata/records.js';
 import type { StoppedDirectory, StoppedGroup } from './directory.js';
@@ -170,7 +170,7 @@ function planRaft({ identity, self }: StoppedDirectory, group: StoppedGroup): Gr
 /** A recovery may use revisions a second time, so the cluster begins a new history: earlier positions are refused. */
 function newIdentity(index: LogIndex, entryTerm: Term, folder: string): Entry {
   const builder = new BatchBuilder();
-  builder.addCommand({ operations: [identityPut(folder)] });
+  builder.addCommand({ operations: [identityPut(identityFrom(folder))] });
   builder.addCommand({ operations: [INTENTS_DELETE] }); // The survivor stays, even if it was leaving.
   return { index, term: entryTerm, kind: 'commands', payload: builder.take() };
 }
@@ -313,7 +313,7 @@ async function keepFirstMembers(stopped: StoppedDirectory, { formedWith: first, 
 
 /**
  * Makes this replica the only voter of all its groups, and returns the path of the saved IDENTITY file. `folder` gives
- * the data directory a new identity, so that it and the former members refuse each other.
+ * the data directory a new id and a new history, so that it and the former members refuse each other.
  *
  * There are two atomic steps: the IDENTITY file, then one WAL append for all groups. A crash between them leaves a
  * replica without a majority, as before, and the command can be repeated.
@@ -332,7 +332,7 @@ export async function recoverAlone(
   const removed = [...new Set([...before, ...others])].filter((id) => id !== self);
   const repair = withDirectoryId(identity.repair ?? NO_REPAIR, self, folder);
   const formation = { prepared: [{ id: self, folder }], formed: true, joining: false, removed };
-  writeIdentity(fs, dir, { ...identity, folder, formation, repair });
+  writeIdentity(fs, dir, { ...identity, folder, formation, history: identityFrom(folder), repair });
   const records = plans.flatMap((plan) => plan.records(folder));
   await append(stopped, records);
   return copy;

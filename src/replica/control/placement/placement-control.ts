@@ -17,7 +17,7 @@ import type {
   RebalanceProgress,
   RebalanceRequest,
 } from '../../system-control.js';
-import type { ClusterMembers } from '../members/cluster-members.js';
+import type { Roster } from '../members/roster.js';
 import { downtimeAnnounced, downtimeEnded } from './absences.js';
 import { candidatesOf, planOf, shortageOf } from './first-placement.js';
 import { assignmentAfter, retargeted } from './moves.js';
@@ -30,7 +30,7 @@ const ATTEMPTS_MAX = 64;
 
 export interface PlacementControlOptions {
   readonly topology: Topology;
-  readonly replica: { readonly cluster: Pick<ClusterMembers, 'committed'> };
+  readonly replica: { readonly cluster: Pick<Roster, 'committed'> };
   readonly group: SystemGroup;
   readonly clock: Pick<Clock, 'wallMs'>;
   keyspace(name: string): Keyspace | undefined;

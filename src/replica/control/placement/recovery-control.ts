@@ -4,7 +4,7 @@ import type { Topology } from '../../../config/topology.js';
 import type { CommandResult, Operation } from '../../../kv/types.js';
 import { ENGINE_CAPABILITIES } from '../../capabilities.js';
 import type { PartitionRecoveryPlan, RecoveryControl as Control, RecoveryRequest, UnavailablePartition } from '../../system-control.js'; // prettier-ignore
-import type { ClusterMembers } from '../members/cluster-members.js';
+import type { Roster } from '../members/roster.js';
 import { candidatesOf } from './first-placement.js';
 import { emptied, holdersIn, narrowed, recoveryOf, refilled, refillOf, withRecovery, type Receivers } from './lost-majorities.js'; // prettier-ignore
 import { replacement, type KeyspaceRecord, type PlacedRecord } from '../metadata/records.js';
@@ -15,7 +15,7 @@ const ATTEMPTS_MAX = 64;
 
 export interface RecoveryControlOptions {
   readonly topology: Topology;
-  readonly replica: { readonly cluster: Pick<ClusterMembers, 'committed'> };
+  readonly replica: { readonly cluster: Pick<Roster, 'committed'> };
   readonly group: SystemGroup;
   /** Submits a change of the cluster metadata to the system group. */
   submit(operations: readonly Operation[]): Promise<CommandResult>;

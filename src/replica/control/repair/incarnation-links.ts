@@ -50,7 +50,8 @@ export class IncarnationLinks extends WrappedTransport {
     this.#handlers = handlers;
     return this.inner.start({
       ...handlers,
-      admits: (peer, folder) => this.#admits(peer as ReplicaId, folder, handlers.admits(peer, folder)),
+      admits: (peer, folder, credentials) =>
+        this.#admits(peer as ReplicaId, folder, handlers.admits(peer, folder, credentials)),
       onMessages: (from, envelopes) => {
         const first = envelopes[0]?.message;
         if (first?.type === 'incarnations') this.#onTable(first);

@@ -19,7 +19,7 @@ import { isLeaderless, type AnyMember, type MemberMap } from '../../groups/any-m
 import type { MemberStart } from '../../groups/groups.js';
 import type { RepairStatus } from '../../repair-status.js';
 import type { ReplicaOptions } from '../../replica-options.js';
-import type { ClusterAdmission } from '../founding/admission.js';
+import type { ClusterAdmission } from '../admission/admission.js';
 import type { ClusterLevel } from '../metadata/cluster-level.js';
 import type { Leadership } from '../leaders/leadership.js';
 import { readStallReport, stallKey } from '../placement/lost-majorities.js';
@@ -582,7 +582,7 @@ export class Repair {
       this.#rebuilds.forget(peer);
     }
     const admission = this.#host.admission();
-    if (this.isReplacement) admission.onReplacement(this.#host.clock.monotonicMs());
+    if (this.isReplacement) admission.onReplacement();
     admission.onMembership();
     this.#host.onChanged();
     this.#host.wake();

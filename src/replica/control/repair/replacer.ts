@@ -5,7 +5,7 @@ import type { IncarnationsMessage, IncarnationTable } from '../../../engines/mes
 import type { Storage } from '../../../storage/storage.js';
 import { admissionText } from '../../../wire/handshake.js';
 import type { RaftMember } from '../../groups/raft/member.js';
-import type { ClusterAdmission } from '../founding/admission.js';
+import type { ClusterAdmission } from '../admission/admission.js';
 import { submitTo } from '../metadata/record-store.js';
 import type { IncarnationLinks } from './incarnation-links.js';
 import {

@@ -9,7 +9,7 @@ import type { Transport } from '../../../../transport/transport.js';
 import { isLeaderless, type AnyMember } from '../../../groups/any-member.js';
 import { groupsOfTopology, type MemberStart } from '../../../groups/groups.js';
 import type { RaftMember } from '../../../groups/raft/member.js';
-import type { ClusterAdmission } from '../admission.js';
+import type { ClusterAdmission } from '../../admission/admission.js';
 import type { ClusterLevel } from '../../metadata/cluster-level.js';
 import { intentsGuard, leaversOf, readIntents, type Intents } from '../../members/intents.js';
 import type { Reconciler } from '../../members/reconciler.js';

@@ -11,7 +11,7 @@ import { formatAddress, parseAddress } from '../../../../config/address.js';
 import type { Topology } from '../../../../config/topology.js';
 import type { Storage } from '../../../../storage/storage.js';
 import type { PeerAddress } from '../../../../transport/transport.js';
-import { isRemoved, knownIds, type KnownPeers } from '../../founding/peers.js';
+import { isRemoved, knownIds, type KnownPeers } from '../../admission/peers.js';
 import {
   addressesIn,
   afterEdits,

@@ -1,5 +1,5 @@
 import type { AddressExchange } from '../../../../transport/transport.js';
-import type { ClusterAdmission } from '../../founding/admission.js';
+import type { ClusterAdmission } from '../../admission/admission.js';
 import type { DeclaredGroups } from '../../founding/declared/declared-groups.js';
 import type { IncarnationLinks } from '../../repair/incarnation-links.js';
 import type { AddressBook } from './address-book.js';
@@ -35,6 +35,6 @@ export function openExchange({ addresses, admission, declared, guard, links }: E
     },
     declarationsRevision: () => declared?.revision,
     seeks: (peer) => admission.seeks(peer),
-    onSought: (by, address, toFolder) => admission.onSought(by, address, toFolder),
+    onSought: (...sought) => admission.onSought(...sought),
   };
 }

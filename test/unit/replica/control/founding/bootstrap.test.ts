@@ -113,14 +113,13 @@ t.test(
     t.equal(settle(old), 1, 'the list is written down, so that a later topology does not change it');
     const unknown = LIST.map(({ id, folder }) => ({ id, folder: id === N1 ? folder : null }));
     t.strictSame(old.prepared, unknown);
-    t.ok(old.checkDirectory(N2, 'anything'));
     t.notOk(old.accepts(N2, 'n2-1'), 'nothing counts that comes from a disk that may be another');
     t.ok(old.accepts(N2, null), 'an older version cannot say');
     settle(other);
     old.onMessage(other.report(N1));
     t.equal(settle(old), 1, 'its name is known from now on, and durable');
     t.ok(old.accepts(N2, 'n2-1'));
-    t.notOk(old.checkDirectory(N2, 'n2-2'));
+    t.strictSame(old.prepared[1], { id: N2, folder: 'n2-1' });
     for (const wiped of [formation(N3, { folder: 'n3-2' }), formation(N3, { folder: 'n3-2', joining: true })]) {
       settle(wiped);
       old.onMessage(wiped.report(N1));
@@ -185,13 +184,15 @@ t.test('a disk that is wiped during the bootstrap stops it, and both sides say s
   const prepared = formation(N2, { record: record(LIST, false) });
   const wiped = formation(N1, { folder: 'n1-2' });
   const third = formation(N3);
-  t.notOk(prepared.checkDirectory(N1, 'n1-2'));
+  prepared.noteDirectory(N1, 'n1-2');
   t.matchStrict(prepared.blocker, /n1 came with another data directory.*first start of the cluster/);
   exchange(wiped, prepared, third);
   t.equal(settle(wiped) + settle(prepared) + settle(third), 0, 'a prepared list is never changed');
   t.matchStrict(wiped.blocker, /n2 has prepared to form the cluster with another data directory of n1/);
   t.matchStrict(third.blocker, /n2 has prepared to form the cluster with another data directory of n1/);
-  t.ok(prepared.checkDirectory(N1, 'n1-1'), 'the old disk is back');
+  prepared.noteDirectory(N1, 'n1-1');
+  prepared.onMessage(formation(N1).report(N2));
+  t.equal(prepared.blocker, null, 'the old disk is back');
 });
 
 t.test('before anything is prepared a wiped disk does no harm', async (t) => {

@@ -69,7 +69,7 @@ t.test('a member without a leader refuses another cluster of the same name that 
   const stranger = await cluster.start('n9', { topology: { replicas: [{ id: 'n9', peer: '127.0.0.1:9' }] } });
   await cluster.sleep(5000);
   t.equal(await change(cluster, 'n9', add('n3'), null), 'ok');
-  t.matchStrict(await cluster.until('a refusal', () => stranger.router.links()[0]?.lastError), /^unknown_replica/);
+  t.matchStrict(await cluster.until('a refusal', () => stranger.router.links()[0]?.lastError), /^other_history/);
   const { addresses, admission } = cluster.node('n3').replica;
   admission.onSought(replicaId('n9'), '127.0.0.1:9', 'another directory');
   t.strictSame(addresses.contacts, []);

@@ -9,7 +9,7 @@ import { replicaId } from '../../../../../../src/base/brand.js';
 import { silentLogger } from '../../../../../../src/base/logger.js';
 import { loadTopology } from '../../../../../../src/config/load.js';
 import { AddressBook } from '../../../../../../src/replica/control/members/addresses/address-book.js';
-import { peersToDial } from '../../../../../../src/replica/control/founding/peers.js';
+import { peersToDial } from '../../../../../../src/replica/control/admission/peers.js';
 
 const [N1, N2, N3] = [replicaId('n1'), replicaId('n2'), replicaId('n3')];
 

@@ -2,17 +2,14 @@ import t from 'tap';
 import { replicaId, type ReplicaId } from '../../../../../src/base/brand.js';
 import { loadTopology } from '../../../../../src/config/load.js';
 import { votersOnly, type Membership } from '../../../../../src/engines/raft/membership.js';
-import {
-  checkAdmission,
-  isBoundElsewhere,
-  peersToDial,
-  type KnownPeers,
-} from '../../../../../src/replica/control/founding/peers.js';
+import { peersToDial, type KnownPeers } from '../../../../../src/replica/control/admission/peers.js';
 import {
   membersToIntroduce,
   Introductions,
   type Introduction,
-} from '../../../../../src/replica/control/founding/introductions.js';
+} from '../../../../../src/replica/control/admission/introductions.js';
+
+import { verdictOn } from '../../../../../src/replica/control/admission/verdict.js';
 
 const [N1, N2, N3, N4, N5] = ['n1', 'n2', 'n3', 'n4', 'n5'].map(replicaId) as [
   ReplicaId,
@@ -39,6 +36,13 @@ function info(id: ReplicaId, peer: string | null, folder: string | null = null):
   return { id, folder, peer, http: null, redis: null, region: null };
 }
 
+/** The verdict of n1 on a peer, where neither has a history id. */
+function checkAdmission(id: string, folder: string | null, known: KnownPeers, committed: readonly Membership[] = []) {
+  const addresses = { addressesOf: () => [], formerAddressesOf: () => [], isVouchedFor: () => false };
+  const own = { self: N1, history: null, roster: [N1, N2, N3], committed };
+  return verdictOn({ id: replicaId(id), folder, history: null }, { ...known, ...own, ...addresses });
+}
+
 const fresh: KnownPeers = { topology, folders: [], memberships: [], introductions: [] };
 const formed: KnownPeers = { ...fresh, memberships: [membership()] };
 
@@ -62,8 +66,10 @@ t.test('a known id with another folder has lost its disk (rule M4)', async (t) =
 t.test('two directories of a voter conflict only in memberships that list this replica', async (t) => {
   const bound = (folder: string, other: ReplicaId) =>
     membership({ members: [info(N2, null, folder), info(other, null)] });
-  const conflicts = (folder: string, other: ReplicaId): boolean =>
-    isBoundElsewhere(N2, 'n2-2', N1, { ...fresh, memberships: [bound('n2-2', N1), bound(folder, other)] });
+  const conflicts = (folder: string, other: ReplicaId): boolean => {
+    const memberships = [bound('n2-2', N1), bound(folder, other)];
+    return checkAdmission('n2', 'n2-2', { ...fresh, memberships }, memberships) === 'foreign_folder';
+  };
   t.equal(conflicts('n2-1', N1), true);
   t.equal(conflicts('n2-2', N1), false);
   t.equal(conflicts('n2-1', N3), false);
@@ -87,8 +93,8 @@ t.test(
     const { members } = membership();
     const alone = membership({ voters: [N1], removed: [N2, N3], members: members.slice(0, 1) });
     const known = { ...formed, memberships: [alone], former: [N2, N3] };
-    t.equal(checkAdmission('n2', 'n2-1', known), 'other_history');
-    t.equal(checkAdmission('n3', 'n3-9', known), 'other_history');
+    t.equal(checkAdmission('n2', 'n2-1', known), 'left_out');
+    t.equal(checkAdmission('n3', 'n3-9', known), 'left_out');
     t.equal(checkAdmission('n3', 'n3-9', { ...known, former: [N2] }), 'removed_replica', 'one that was removed since');
     t.strictSame(ids(peersToDial(N1, known)), []);
   },

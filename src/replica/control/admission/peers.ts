@@ -3,10 +3,10 @@ import { parseAddress } from '../../../config/address.js';
 import type { Topology } from '../../../config/topology.js';
 import type { Membership } from '../../../engines/raft/membership.js';
 import type { FirstReplica } from '../../../storage/storage.js';
-import type { AdmissionRefusal, PeerAddress, IntroducedMember } from '../../../transport/transport.js';
+import type { PeerAddress, IntroducedMember } from '../../../transport/transport.js';
 import type { Introduction } from './introductions.js';
 import type { IncarnationTable } from '../../../engines/messages.js';
-import { currentDirectoryId, descendsFrom } from '../repair/incarnations.js';
+import { currentDirectoryId } from '../repair/incarnations.js';
 
 /** A replica's knowledge of the cluster's members. */
 export interface KnownPeers {
@@ -23,19 +23,6 @@ export interface KnownPeers {
   readonly former?: readonly ReplicaId[];
   /** The replaced data directories, which override those of all other sources. */
   readonly incarnations?: IncarnationTable;
-}
-
-/** Decides whether a peer may connect: returns the refusal, or null. Implements TransportHandlers.admits. */
-export function checkAdmission(peer: string, folder: string | null, known: KnownPeers): AdmissionRefusal | null {
-  const id = peer as ReplicaId;
-  // Answering removed_replica would stop the serving replicas if this replica was recovered by mistake.
-  if (known.former?.includes(id) === true) return 'other_history';
-  if (isRemoved(id, known)) return 'removed_replica';
-  const introduced = introducedAs(id, known);
-  if (!isKnown(id, known) && introduced.length === 0) return 'unknown_replica';
-  const own = foldersOf(id, known);
-  const folders = own.length > 0 ? own : named(introduced);
-  return folders.length === 0 || folders.some((name) => name === folder) ? null : 'foreign_folder';
 }
 
 /**
@@ -67,7 +54,18 @@ export function knownIds(known: KnownPeers): readonly ReplicaId[] {
   const { contacts = [], introductions, memberships, topology } = known;
   const infos = [topology.replicas, ...[...memberships, ...introductions].map(({ members }) => members)].flat();
   const ids = new Set([...infos.map(({ id }) => id), ...contacts]);
-  return [...ids].filter((id) => isKnown(id, known) || introducedAs(id, known).length > 0);
+  return [...ids].filter((id) => isNamed(id, known));
+}
+
+/** Whether a membership, the topology, a contact or an introduction names the replica. */
+export function isNamed(id: ReplicaId, known: KnownPeers): boolean {
+  return isKnown(id, known) || introducedAs(id, known).length > 0;
+}
+
+/** The data directories with which a replica may connect; empty if it may come with any. */
+export function expectedFoldersOf(id: ReplicaId, known: KnownPeers): readonly string[] {
+  const own = foldersOf(id, known);
+  return own.length > 0 ? own : named(introducedAs(id, known));
 }
 
 /** Whether a membership or the topology names the peer, without relying on introductions. */
@@ -78,7 +76,7 @@ function isKnown(id: ReplicaId, known: KnownPeers): boolean {
   return isListed && !isRemoved(id, known);
 }
 
-function isMember(id: ReplicaId, { memberships }: KnownPeers): boolean {
+export function isMember(id: ReplicaId, { memberships }: Pick<KnownPeers, 'memberships'>): boolean {
   return memberships.some(
     ({ voters, outgoing, learners }) => voters.includes(id) || outgoing.includes(id) || learners.includes(id),
   );
@@ -108,45 +106,12 @@ export function foldersOf(id: ReplicaId, { folders, incarnations, memberships }:
 }
 
 /**
- * Whether any of the memberships binds a peer to another directory. `folder` then lacks a voter's log, even if another group
- * has promoted it.
+ * The directories to which the memberships bind a voter. Those from before the addition of `self` do not count, since they may
+ * predate `kvorum recover`.
  */
-export function isBoundElsewhere(id: ReplicaId, folder: string | null, self: ReplicaId, known: KnownPeers): boolean {
-  return boundFoldersOf(id, self, known).some((bound) => bound !== folder);
-}
-
-/** Memberships from before the addition of `self` do not count, since they may predate `kvorum recover`. */
-function boundFoldersOf(id: ReplicaId, self: ReplicaId, known: KnownPeers): readonly string[] {
+export function boundFoldersOf(id: ReplicaId, self: ReplicaId, known: KnownPeers): readonly string[] {
   const memberships = known.memberships.filter(({ members }) => members.some((member) => member.id === self));
   return foldersOf(id, { ...known, folders: [], memberships });
-}
-
-/**
- * The members in an incarnation table whose directories do not descend from those that are known here. A replacement
- * retires the former directory and `kvorum recover` does not, so a newer table with such members is of another history.
- */
-export function strangersInTable(table: IncarnationTable, self: ReplicaId, known: KnownPeers): readonly FirstReplica[] {
-  return table.replicas.filter((entry) => {
-    const bound = boundFoldersOf(entry.id, self, known);
-    return bound.length > 0 && !bound.some((folder) => descendsFrom(entry, folder));
-  });
-}
-
-/**
- * The members that a voter introduces with other directories than those known here, if the two agree on none. The voter
- * then belongs to another cluster of the same name. Replaced members are left out, since memberships keep former directories.
- */
-export function strangersIntroduced(
-  { by, members }: Introduction,
-  self: ReplicaId,
-  known: KnownPeers,
-): readonly FirstReplica[] {
-  if (!members.some(({ id, learner }) => id === by && learner !== true)) return [];
-  const bound = (id: ReplicaId): readonly string[] => boundFoldersOf(id, self, known);
-  if (bound(by).length > 0 || members.some(({ folder, id }) => folder !== null && bound(id).includes(folder)))
-    return [];
-  const isReplaced = (id: ReplicaId): boolean => known.incarnations?.replicas.some((each) => each.id === id) === true;
-  return members.filter(({ folder, id }) => folder !== null && bound(id).length > 0 && !isReplaced(id));
 }
 
 function named(infos: readonly { readonly folder: string | null }[]): readonly string[] {

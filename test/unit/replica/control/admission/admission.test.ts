@@ -5,7 +5,7 @@ import { loadTopology } from '../../../../../src/config/load.js';
 import type { Topology } from '../../../../../src/config/topology.js';
 import { votersOnly, type Membership } from '../../../../../src/engines/raft/membership.js';
 import { AddressBook } from '../../../../../src/replica/control/members/addresses/address-book.js';
-import { ClusterAdmission } from '../../../../../src/replica/control/founding/admission.js';
+import { ClusterAdmission } from '../../../../../src/replica/control/admission/admission.js';
 import type { BootstrapRecord, Storage } from '../../../../../src/storage/storage.js';
 import { LinkCounters } from '../../../../../src/transport/link-counters.js';
 import type {
@@ -65,6 +65,7 @@ class GateBench {
   /** Set where no group has a membership. */
   #memberships: readonly Membership[] | null = null;
   formed = 0;
+  readonly failures: string[] = [];
   readonly forgot: ReplicaId[] = [];
   /** How often it asked for another look at the peers. */
   asked = 0;
@@ -84,9 +85,12 @@ class GateBench {
       memberships: () => this.#memberships ?? [this.committed, this.latest],
       committed: () => this.#memberships ?? [this.committed],
       onBootstrapped: () => void this.formed++,
-      onSecondCluster: () => undefined,
+      onFailed: (error) => void this.failures.push(error.message),
+      history: { id: null, of: () => null, onStated: () => undefined, adoptFrom: () => undefined },
+      roster: { ids: FIRST, committed: null },
+      admittedFor: () => null,
       isCurrent: () => false,
-      onIntroduced: () => void this.asked++,
+      onPeersChanged: () => void this.asked++,
       onDirectoryReplaced: (peer) => void this.forgot.push(peer),
     });
     this.gate.onMembership();
@@ -114,6 +118,13 @@ class GateBench {
     };
   }
 
+  /** A handshake, as the links report it. */
+  meet(peer: ReplicaId, folder: string): string | null {
+    const refusal = this.gate.admits(peer, folder, { history: null });
+    this.gate.onHandshake(peer, folder, { history: null });
+    return refusal;
+  }
+
   /** What a peer that is formed says. */
   introduce(from: ReplicaId, ...members: readonly IntroducedMember[]): void {
     this.gate.onBootstrap({ from, to: N3, replicas: PREPARED, prepared: true, formed: true, members }, 0);
@@ -134,6 +145,8 @@ function storageOf(record: BootstrapRecord | null, folder: string | null): Stora
     folder,
     formation: record,
     recordBootstrap: () => undefined,
+    history: null,
+    recordHistory: () => undefined,
     featureLevel: 0,
     recordFeatureLevel: () => undefined,
     promiseMs: 0,
@@ -151,7 +164,7 @@ function storageOf(record: BootstrapRecord | null, folder: string | null): Stora
     setAsideBytes: 0,
     beginWriting: () => undefined as never,
     renewIncarnation: () => undefined as never,
-    log: undefined as never,
+    log: { recovered: new Map() } as never,
     reserve: null,
     lostWrites: undefined as never,
     checkpoint: () => undefined as never,
@@ -182,10 +195,11 @@ t.test('a learner may come with another data directory, a voter may not (rules M
   const { members } = membership();
   const info = { ...N4_INFO, folder: null, http: null, redis: null, region: null };
   bench.latest = bench.committed = membership({ learners: [N4], members: [...members, info] });
-  t.equal(bench.gate.admits('n4', 'n4-1'), null);
-  t.equal(bench.gate.admits('n4', 'n4-1'), null);
-  t.strictSame(bench.forgot, []);
+  t.equal(bench.meet(N4, 'n4-1'), null);
+  t.equal(bench.meet(N4, 'n4-1'), null);
   t.equal(bench.gate.admits('n4', 'n4-2'), null);
+  t.strictSame(bench.forgot, [], 'the question alone changes nothing');
+  t.equal(bench.meet(N4, 'n4-2'), null);
   t.strictSame(bench.forgot, [N4], 'what it acknowledged before counts no more');
   bench.latest = withN4('n4-2');
   t.equal(bench.gate.admits('n4', 'n4-1'), 'foreign_folder', 'with its vote it is bound');
@@ -202,12 +216,12 @@ t.test('a refusal that only one of two can be right about, and one of an earlier
   t.matchStrict(admitted(), { ok: true, detail: /cluster other/ }, 'n2 understands this replica: n1 is the odd one');
   bench.up.clear();
   t.matchStrict(admitted(), { ok: false, detail: /cluster other/ });
-  t.equal(bench.gate.admits('n1', 'n1-2'), 'foreign_folder');
+  t.equal(bench.meet(N1, 'n1-2'), 'foreign_folder');
   t.matchStrict(admitted(), { ok: false });
-  t.equal(bench.gate.admits('n1', 'n1-1'), null, 'its next process speaks with this replica');
+  t.equal(bench.meet(N1, 'n1-1'), null, 'its next process speaks with this replica');
   t.hasStrict(admitted(), { ok: true, detail: 'no peer refuses this replica' });
   bench.gate.onRefused(N1, 'foreign_folder', 'wiped');
-  t.equal(bench.gate.admits('n1', 'n1-1'), null);
+  t.equal(bench.meet(N1, 'n1-1'), null);
   t.hasStrict(admitted(), { ok: false, detail: 'wiped' }, 'that it knows this replica better stays true');
 });
 
@@ -219,7 +233,7 @@ t.test('a replica that joins is to be added, unless a member refuses it', async 
   t.matchStrict(failed(), [{ name: exactly('formation'), detail: /n3 waits for a member to connect$/ }]);
   bench.gate.onTick(60_000);
   t.matchStrict(failed(), [{ name: exactly('formation'), detail: /kvorum member add n3.*init --anew/ }]);
-  bench.gate.onRefused(N1, 'foreign_folder', 'wiped');
+  for (const peer of [N1, N2]) bench.gate.onRefused(peer, 'foreign_folder', 'wiped');
   t.strictSame(failed(), [{ name: 'admission', ok: false, detail: 'wiped' }], 'it is a member whose disk was wiped');
 });
 
@@ -331,6 +345,7 @@ t.test('where no keyspace votes, any replica serves alone, and a wiped disk is l
     'unknown_replica',
     'nor introduced: there is no membership to be a member of',
   );
+  t.strictSame(bench.failures, ['n3 restarts to join the system group of n1'], 'that cluster may have users');
 });
 
 t.test('one keyspace that votes shuts the gate for all of them until the cluster is formed', async (t) => {

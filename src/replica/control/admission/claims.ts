@@ -1,0 +1,57 @@
+/** Empty data directories whose claim to a member's name is unproven, and the record by which an operator admits one. */
+import { Buffer } from 'node:buffer';
+import type { ReplicaId } from '../../../base/brand.js';
+import { parseAddress } from '../../../config/address.js';
+import type { KvReader, Operation } from '../../../kv/types.js';
+import { parse } from '../metadata/records.js';
+import type { Applicant } from './verdict.js';
+
+const PREFIX = 'admitted/';
+/** A refused process that still runs dials again within this time. */
+const LASTS_MS = 10_000;
+
+/** The syntax of a directory id. Only such ids enter a command that an operator may paste. */
+export const DIRECTORY_ID = /^[0-9a-f]{32}$/;
+
+export function admittedPut(id: ReplicaId, folder: string): Operation {
+  return { op: 'put', key: PREFIX + id, value: Buffer.from(JSON.stringify({ folder })) };
+}
+
+/** The directory that an operator has last admitted for a member; null if none. */
+export function readAdmitted(reader: KvReader, id: ReplicaId): string | null {
+  const item = reader.get(PREFIX + id);
+  return item === undefined ? null : (parse(item) as { readonly folder: string }).folder;
+}
+
+/** The remedy for an unproven claim. Without a system group, only the topologies can vouch for a directory. */
+export function adviceOnClaim(id: ReplicaId, folder: string | null, hasSystemGroup: boolean): string {
+  const command =
+    hasSystemGroup && DIRECTORY_ID.test(folder ?? '')
+      ? `kvorum member admit ${id} ${folder}`
+      : 'put its address into the topologies of the other members, and restart them';
+  return `If it belongs to another cluster, correct the addresses in its topology. Only if it replaces the lost disk of ${id}: ${command}`;
+}
+
+/** The latest unproven claim to each name. */
+export class UnprovenClaims {
+  readonly #byName = new Map<ReplicaId, { readonly applicant: Applicant; readonly atMs: number }>();
+
+  add(applicant: Applicant, atMs: number): void {
+    this.#byName.set(applicant.id, { applicant, atMs });
+  }
+
+  /** Forgets the claim of a directory that was admitted. */
+  end({ folder, id }: Applicant): void {
+    if (this.#byName.get(id)?.applicant.folder === folder) this.#byName.delete(id);
+  }
+
+  describe(nowMs: number, hasSystemGroup: boolean): readonly { readonly peer: ReplicaId; readonly detail: string }[] {
+    return [...this.#byName].flatMap(([peer, { applicant, atMs }]) => {
+      if (nowMs - atMs >= LASTS_MS) return [];
+      const address = applicant.claim?.address ?? '';
+      const at = typeof parseAddress(address) === 'string' ? 'an unknown address' : address;
+      const advice = adviceOnClaim(peer, applicant.folder, hasSystemGroup);
+      return { peer, detail: `an empty data directory at ${at} claims to be ${peer}, and is not admitted. ${advice}` };
+    });
+  }
+}
