@@ -110,8 +110,10 @@ async function mount(world: World, host: Host): Promise<void> {
   if (own !== null) await swapDisk(world, host, own);
 }
 
-/** Puts the new address of a replica into the file of one running member. */
-async function vouch(world: World, { id, port }: Host): Promise<boolean> {
+/** Puts the new address of a replica into the file of one running member, or rebuilds the replica if its directory is an old copy. */
+async function vouch(world: World, host: Host): Promise<boolean> {
+  const { id, mayReuseDots: isOutdated, port } = host;
+  if (isOutdated) return swapDisk(world, host, emptyDisk('ours')).then(() => true);
   const unaware = world.contacts.filter(({ file }) => file.ports[id] !== port).slice(0, 1);
   await editFiles(world, unaware, (file) => withPort(file, id, port));
   return unaware.length > 0;

@@ -1,6 +1,6 @@
 /** The actions and mistakes of an operator: when each makes sense, and what it does to a world. */
 import { checkServesLeaderless, MEETING_MS } from './checks.js';
-import { emptyDisk } from './host.js';
+import { emptyDisk, type Host } from './host.js';
 import { addUsed, clone, crossAddress, mountForeignDisk, rewind, rewindMajority } from './mistakes.js';
 import { addMember, editFiles, listKeyspaces, newHost, recover, removeMember, swapDisk } from './procedures.js';
 import { advance } from './stages.js';
@@ -53,6 +53,13 @@ function each(verb: string, ids: readonly string[], eventOf: (id: string) => Eve
   return Object.fromEntries(ids.map((id) => [`${verb}:${id}`, eventOf(id)]));
 }
 
+async function readdress(host: Host): Promise<void> {
+  await host.stop();
+  host.port += MOVE_PORTS;
+  host.file = withPort(host.file, host.id, host.port);
+  host.isSound = false;
+}
+
 const MACHINES: Record<string, Event> = {
   ...each('stop', ['n1', 'n3', 'n4'], (id) => ({
     after: (sketch) => (has(sketch, id) && sketch.down === null ? { ...sketch, down: id } : null),
@@ -66,14 +73,29 @@ const MACHINES: Record<string, Event> = {
     after: (sketch) => (has(sketch, id) && sketch.members.length > 1 ? started(sketch, id) : null),
     run: (world) => swapDisk(world, world.host(id), emptyDisk('ours')),
   })),
+  'wipe:majority': {
+    after: (sketch) =>
+      has(sketch, 'n1', 'n2', 'n3') && !had(sketch, /^(wipe|rewind|foreign-disk)/) ? started(sketch, 'n1') : null,
+    run: async (world) => {
+      const hosts = [world.host('n1'), world.host('n2')];
+      for (const host of hosts) await host.stop();
+      for (const host of hosts) await swapDisk(world, host, emptyDisk('ours'));
+    },
+  },
+  // The manual allows an outdated topology on a new disk.
+  'reinstall:n1': {
+    after: (sketch) => (has(sketch, 'n1', 'n2') && had(sketch, /^declare/) ? started(sketch, 'n1') : null),
+    run: (world) => {
+      const host = world.host('n1');
+      host.file = { ...host.file, keyspaces: host.file.keyspaces.filter((name) => name !== 'late') };
+      return swapDisk(world, host, emptyDisk('ours'));
+    },
+  },
   ...each('move', ['n1', 'n3'], (id) => ({
-    after: (sketch) => (has(sketch, id) && !had(sketch, /^move/) ? started(sketch, id) : null),
+    after: (sketch) => (has(sketch, id) && !had(sketch, /^(move|rewind-moved)/) ? started(sketch, id) : null),
     run: async (world) => {
       const host = world.host(id);
-      await host.stop();
-      host.port += MOVE_PORTS;
-      host.file = withPort(host.file, id, host.port);
-      host.isSound = false;
+      await readdress(host);
       await host.start();
     },
   })),
@@ -124,13 +146,14 @@ const MEMBERS: Record<string, Event> = {
     run: (world) => recover(world, world.host('n1')),
   },
   'begin-add': begun(ADD),
-  'begin-remove:n1': begun(removal('n1')),
+  ...each('begin-remove', ['n1', 'n3'], (id) => begun(removal(id))),
   'begin-replace:n3': begun(REPLACE),
   advance: { ...when(({ past }) => /^(begin-|advance)/.test(past.at(-1) ?? ''), advance), leavesPending: true },
 };
 
 const mayDeclare = (sketch: Sketch): boolean => sketch.shape !== 'leaderless' && !had(sketch, /^declare/);
-const mayUnlist = (sketch: Sketch): boolean => sketch.shape === 'mixed' && !had(sketch, /^unlist/);
+const lastListing = ({ past }: Sketch): string => past.findLast((name) => /^(un|re)list/.test(name)) ?? '';
+const mayUnlist = (sketch: Sketch): boolean => sketch.shape === 'mixed' && !lastListing(sketch).startsWith('unlist');
 const mayEditEntry = (sketch: Sketch): boolean => has(sketch, 'n1', 'n3') && !had(sketch, /-entry|^misaddress/);
 const withLate = (names: readonly KeyspaceName[]): readonly KeyspaceName[] => [...names, 'late'];
 const exceptOrders = (names: readonly KeyspaceName[]): readonly KeyspaceName[] =>
@@ -161,8 +184,11 @@ const FILES: Record<string, Event> = {
   'unlist:all': when(mayUnlist, (world) => listKeyspaces(world, exceptOrders(world.keyspaces))),
   'unlist-voting': when(mayUnlist, (world) => listKeyspaces(world, world.keyspaces.filter(isLeaderless))),
   relist: when(
-    (sketch) => had(sketch, /^unlist(:all|-voting)/) && !had(sketch, /^relist/),
-    (world) => listKeyspaces(world, [...new Set([...SHAPES[world.shape], ...world.keyspaces])]),
+    (sketch) => /^unlist(:all|-voting)/.test(lastListing(sketch)),
+    (world) => {
+      world.isRelisted = true;
+      return listKeyspaces(world, [...new Set([...SHAPES[world.shape], ...world.keyspaces])]);
+    },
   ),
   'first-vote': when(
     (sketch) => !hasSystem(sketch),
@@ -212,6 +238,13 @@ const STRANGERS: Record<string, Event> = {
   'rewind:n3': {
     after: (sketch) => (mayRewind(sketch) && has(sketch, 'n3') ? started(sketch, 'n3') : null),
     run: (world) => rewind(world, world.host('n3')),
+  },
+  'rewind-moved:n3': {
+    after: (sketch) => (mayRewind(sketch) && has(sketch, 'n3') && !had(sketch, /^move/) ? started(sketch, 'n3') : null),
+    run: async (world) => {
+      await readdress(world.host('n3'));
+      await rewind(world, world.host('n3'));
+    },
   },
   'rewind:majority': {
     after: (sketch) => (mayRewind(sketch) && has(sketch, 'n1', 'n2') ? started(sketch, 'n1') : null),

@@ -16,6 +16,7 @@ export interface Verdict {
   readonly sequence: string;
   /** `passed`, the violated invariant, or `cut-short` if an event was refused and those before it have passed. */
   readonly outcome: string;
+  /** The violation, the refused event, or after a pass the findings whose advice the operator had to follow. */
   readonly detail: string;
 }
 
@@ -34,10 +35,10 @@ export async function explore(sequence: string, options: WorldOptions = {}): Pro
     await begin(world);
     await writeEverywhere(world);
     const refused = await play(world, events);
-    await followAdvice(world);
+    const steps = await followAdvice(world);
     await checkContent(world);
     checkAlways(world);
-    return { sequence, outcome: refused === null ? 'passed' : 'cut-short', detail: refused ?? '' };
+    return { sequence, outcome: refused === null ? 'passed' : 'cut-short', detail: refused ?? steps.join(', ') };
   } catch (error) {
     if (error instanceof Violation)
       return { sequence, outcome: error.invariant, detail: error.message.slice(`${error.invariant}: `.length) };

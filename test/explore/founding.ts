@@ -2,6 +2,7 @@
 import { assert, assertDefined } from '../../src/base/assert.js';
 import { groupId } from '../../src/base/brand.js';
 import { SYSTEM_GROUP } from '../../src/replica/control/metadata/records.js';
+import { del, put } from '../fixtures/replica/leaderless-caller.js';
 import { userWith } from '../fixtures/users.js';
 import { copyOf, emptyDisk, type Disk, type History } from './host.js';
 import type { Write } from './ledger.js';
@@ -35,6 +36,12 @@ async function found(shape: Shape, history: keyof typeof SEEDS): Promise<Founded
   await world.cluster.ready();
   await world.host('n1').node?.router.system?.users.ensureAdmin(userWith('ann', { role: 'admin' }), false);
   await world.wait(2000);
+  if (shape === 'mixed') await world.cluster.lead('n1', groupId('feed', 0));
+  // A collected tombstone gives the leaderless groups a collection point, below which they refuse batches.
+  for (const keyspace of world.host('n1').node?.router.keyspaces ?? []) {
+    await put(keyspace, 'deleted', 'v');
+    await del(keyspace, 'deleted');
+  }
   world.ledger.send(world.host('n1'), true);
   await world.wait(2000);
   assert(

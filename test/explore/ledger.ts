@@ -49,11 +49,10 @@ export class Ledger {
     }
   }
 
-  /** Called when old copies have replaced some of the voters' disks; `before` are the disks that they replace. */
-  onRewound(disks: readonly Disk[], before: readonly Disk[]): void {
+  /** Called when old copies have replaced some of the voters' disks. */
+  onRewound(disks: readonly Disk[]): void {
     for (const write of this.writes) {
-      const isAffected = write.duty === 'kept' && holdersOf(write, before) > 0;
-      if (isAffected && 2 * holdersOf(write, disks) <= disks.length) write.duty = 'endangered';
+      if (write.duty === 'kept' && 2 * holdersOf(write, disks) <= disks.length) write.duty = 'endangered';
     }
     this.onDiskLost(disks);
   }

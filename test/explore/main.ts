@@ -15,6 +15,7 @@ npm run explore -- [--logs] <events>     replays one sequence, such as: mixed st
   --seconds <n>     begins no sequence after this time
   --jobs <n>        divides the slice among n processes
   --seed <n>        other timeouts and ids (default: 1)
+  --all             also prints the sequences that pass, with the advice that they needed
   --list            prints the sequences, and runs none
   --logs            adds the replicas' logs to a replay
 `;
@@ -33,6 +34,7 @@ const { positionals, values } = parseArgs({
     jobs: text,
     seed: text,
     list: flag,
+    all: flag,
     logs: flag,
     help: flag,
   },
@@ -69,6 +71,7 @@ async function sweep(): Promise<boolean> {
   const sequences = chosen();
   const endMs = performance.now() + 1000 * integerOf('seconds', values.seconds, Infinity);
   const verdicts: Verdict[] = [];
+  Error.stackTraceLimit = 0; // Replicas create many errors, and a replay shows the stack of the one that matters.
   // An error in a replica's timer ends the process.
   process.on('uncaughtExceptionMonitor', () =>
     print(`CRASH ${sequences[verdicts.length]} (offset ${verdicts.length})`),
@@ -77,6 +80,7 @@ async function sweep(): Promise<boolean> {
     if (performance.now() > endMs) break;
     const verdict = await explore(sequence, { seed });
     verdicts.push(verdict);
+    if (values.all === true && !isFailure(verdict)) print(`ok ${sequence} => ${verdict.outcome}: ${verdict.detail}`);
     if (isFailure(verdict))
       print(`FAIL ${sequence} => ${verdict.outcome}: ${verdict.detail.slice(0, DETAIL_CHARS_MAX)}`);
   }

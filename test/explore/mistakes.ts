@@ -26,7 +26,6 @@ export async function clone(world: World, ids: readonly string[], advertised: 'o
 
 /** Puts the directories of stopped founders back to their state before the world began. */
 async function putBack(world: World, hosts: readonly Host[]): Promise<void> {
-  const before = world.disksOf(hosts);
   for (const host of hosts) {
     host.disk = await foundedDisk(world, 'ours', host.id);
     host.unmounted = null;
@@ -34,7 +33,7 @@ async function putBack(world: World, hosts: readonly Host[]): Promise<void> {
     host.isSound = false;
   }
   world.rewound = hosts.length > 1 ? 'majority' : 'one';
-  world.ledger.onRewound(world.disksOf(world.voters), before);
+  world.ledger.onRewound(world.disksOf(world.voters));
   for (const host of hosts) await host.start();
 }
 

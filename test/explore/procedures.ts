@@ -4,6 +4,7 @@ import { KvorumError } from '../../src/base/errors/error.js';
 import type { MemberRequest } from '../../src/replica/member-control.js';
 import { emptyDisk, type Disk, type Host } from './host.js';
 import { recovered } from './recovery.js';
+import { intentsOf } from './stages.js';
 import { addressOf, foundingFile, portOf, type KeyspaceName, type TopologyFile } from './topologies.js';
 import type { World } from './world.js';
 
@@ -14,6 +15,8 @@ const RESTART_MS = 4000;
 export async function swapDisk(world: World, host: Host, disk: Disk): Promise<void> {
   await host.stop();
   host.disk = disk;
+  host.mayReuseDots = false;
+  world.lostCopies++;
   host.isSound = false;
   world.ledger.onDiskLost(world.disksOf());
   await host.start();
@@ -61,18 +64,33 @@ export function newHost(world: World): Host {
   return world.addHost(id, id, properFile(world, id), emptyDisk('ours'));
 }
 
-/** Sends a `kvorum member` command with `--detach`; returns whether a member has recorded it. */
+/**
+ * Sends a `kvorum member` command with `--detach`; returns whether a member has recorded it. It returns in the turn that
+ * commits the intent, since the response comes some stages later.
+ */
 async function order(world: World, request: MemberRequest): Promise<boolean> {
-  for (const { name, node } of world.contacts.filter(({ id }) => id !== request.id)) {
-    const outcomes = await node?.router.system?.members.change(request, null).catch((error: unknown) => {
-      if (error instanceof KvorumError) return [{ error }];
-      throw error;
-    });
-    const error = outcomes?.find((outcome) => outcome.error !== undefined)?.error;
-    if (outcomes !== undefined && error === undefined) return true;
-    world.say(`  ${name} refuses to ${request.op} ${request.id}: ${error?.message ?? 'it has no system group'}`);
+  const state = request.op === 'remove' ? 'leaving' : 'joining';
+  const isRecorded = (): boolean => intentsOf(world).some((each) => each.id === request.id && each.state === state);
+  const wasRecorded = isRecorded();
+  for (const host of world.contacts.filter(({ id }) => id !== request.id)) {
+    const answer: { refusal?: string | null } = {};
+    const asked = refusalAt(host, request).then((refusal) => (answer.refusal = refusal));
+    const isAnswered = (): boolean => answer.refusal !== undefined || (!wasRecorded && isRecorded());
+    await Promise.race([asked, world.cluster.until('the intent', isAnswered)]);
+    if (typeof answer.refusal !== 'string') return true;
+    world.say(`  ${host.name} refuses to ${request.op} ${request.id}: ${answer.refusal}`);
   }
   return false;
+}
+
+async function refusalAt({ node }: Host, request: MemberRequest): Promise<string | null> {
+  try {
+    const outcomes = await node?.router.system?.members.change(request, null);
+    return outcomes === undefined ? 'it has no system group' : (outcomes.find(({ ok }) => !ok)?.error?.message ?? null);
+  } catch (error) {
+    if (error instanceof KvorumError) return error.message;
+    throw error;
+  }
 }
 
 /** `kvorum member add` or `member replace`, and the start of the new host. */
@@ -109,6 +127,7 @@ export async function removeMember(world: World, host: Host): Promise<boolean> {
 /** A replica that cannot be reached leaves without handing over the writes that only it has. */
 function onLeaving(world: World, host: Host): void {
   world.leaving.add(host);
+  world.lostCopies++;
   if (!host.isSound || host.node === null) world.ledger.onDiskLost(world.disksOf(world.staying));
 }
 
@@ -133,6 +152,8 @@ export async function recover(world: World, survivor: Host): Promise<boolean> {
     if (world.isMember(host)) await world.retire(host);
     if (host.disk.history === 'ours') host.disk.history = 'former';
   }
+  // The survivor may never have heard of a keyspace that only a lost file declared.
+  world.keyspaces = world.keyspaces.filter((name) => name !== 'late' || survivor.file.keyspaces.includes(name));
   world.leaving.clear();
   world.learners.clear();
   survivor.isSound = true;

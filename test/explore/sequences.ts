@@ -3,16 +3,22 @@ import { EVENTS, type Sketch } from './events.js';
 import { FOUNDERS, SHAPES, type Shape } from './topologies.js';
 
 /** The stages that follow the first one in each change. */
-const LATER_STAGES: Readonly<Record<string, number>> = { 'begin-add': 3, 'begin-remove:n1': 4, 'begin-replace:n3': 7 };
+const LATER_STAGES: Readonly<Record<string, number>> = {
+  'begin-add': 5,
+  'begin-remove:n1': 5,
+  'begin-remove:n3': 5,
+  'begin-replace:n3': 11,
+};
 /** The events that strike in the middle of each change: at the leader, or at the replica that comes or goes. */
 const STRIKES: Readonly<Record<string, readonly string[]>> = {
   'begin-add': ['stop:n1', 'wipe:n1', 'stop:n4', 'wipe:n4', 'recover:n1'],
   'begin-remove:n1': ['stop:n1', 'wipe:n1', 'wipe:n3', 'recover:n1'],
-  'begin-replace:n3': ['wipe:n1', 'stop:n3', 'wipe:n4'],
+  'begin-remove:n3': ['stop:n3', 'wipe:n1'],
+  'begin-replace:n3': ['wipe:n1', 'wipe:n4'],
 };
 /** The events that a shape is explored with, if not all. The other events do nothing there that `mixed` does not show. */
 const RELEVANT: Readonly<Partial<Record<Shape, RegExp>>> = {
-  placed: /^(stop|start|wipe|add$|remove|replace|recover|move:n1)/,
+  placed: /^(stop|start|wipe:n|add$|remove|replace|recover|move:n1)/,
 };
 
 /** Events that change different things, and take no replica out of service. Two of different ranks commute. */
@@ -28,6 +34,17 @@ const RANKS: readonly RegExp[] = [
 function isSwapped(first: string, second: string): boolean {
   const [one = -1, other = -1] = [first, second].map((name) => RANKS.findIndex((pattern) => pattern.test(name)));
   return other >= 0 && other < one;
+}
+
+/** The events that may accompany a change with a strike: those that alter the members, or which of them run. */
+const BESIDE_STRIKE = /^(begin-|advance|stop|start|wipe:n|add$|add-learner|remove|replace|recover)/;
+const STRANGER = /^(clone|twin|rewind|foreign|add-used)/;
+
+/** Bounds the sequences longer than pairs, so that all triples take under an hour. */
+function isAffordable({ past }: Sketch, length: number): boolean {
+  if (length <= 2) return true;
+  if (past.some((name) => name.startsWith('begin-'))) return past.every((name) => BESIDE_STRIKE.test(name));
+  return past.filter((name) => STRANGER.test(name)).length <= 1;
 }
 
 function sketchAfter(sketch: Sketch, name: string): Sketch | null {
@@ -60,7 +77,9 @@ function* extensions(sketch: Sketch, left: number): Generator<Sketch> {
 /** All sequences of `length` events, in a fixed order. */
 export function sequencesOf(length: number): readonly string[] {
   return (Object.keys(SHAPES) as Shape[]).flatMap((shape) =>
-    [...extensions(firstSketch(shape), length)].map(({ past }) => [shape, ...past].join(' ')),
+    [...extensions(firstSketch(shape), length)]
+      .filter((sketch) => isAffordable(sketch, length))
+      .map(({ past }) => [shape, ...past].join(' ')),
   );
 }
 

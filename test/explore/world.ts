@@ -10,7 +10,7 @@ import { Ledger, type Write } from './ledger.js';
 import { DEAD_PORT, SHAPES, type KeyspaceName, type Shape, type TopologyFile } from './topologies.js';
 
 /** Few ticks and few attempts to connect, since they are most of the cost of waiting. */
-const TIMING = { tickMs: 100, heartbeatMs: 200, electionTimeoutMs: [600, 1200] };
+const TIMING = { tickMs: 200, heartbeatMs: 200, electionTimeoutMs: [800, 1600] };
 const LINK_TIMINGS = { ...DEFAULT_TIMINGS, silenceTimeoutMs: 2000, reconnectMaxMs: 500, refusedRetryMs: 2000 };
 /** The time for which a process must run beside its original before the peers know it as a clone for good. */
 export const CLONE_PROOF_MS = 3 * LINK_TIMINGS.silenceTimeoutMs;
@@ -36,6 +36,10 @@ export class World {
   /** The keyspaces that the cluster is meant to have. */
   keyspaces: readonly KeyspaceName[];
   hasUser = false;
+  /** The disks that were lost, and the members that were removed. */
+  lostCopies = 0;
+  /** Whether a deleted keyspace was declared again, which needs a quorum of its old copies (docs/partitions.md). */
+  isRelisted = false;
   /** The data directories that old copies have replaced, which alone justifies `history_lost`. */
   rewound: 'one' | 'majority' | null = null;
   readonly #options: WorldOptions;
@@ -50,6 +54,8 @@ export class World {
         hasDisks: true,
         mayFail: true,
         seed: options.seed ?? 1,
+        // No disk fills up here, and the monitor of free space would write a reserve file that is costly to copy.
+        setup: () => ({ disk: undefined }),
         linkTimings: LINK_TIMINGS,
         topology: { timing: TIMING, repair: { auto: true } },
       },
@@ -108,6 +114,7 @@ export class World {
     if (this.rewound === 'majority' || voters.some(({ file }) => file.ports['n3'] === DEAD_PORT)) return [];
     const healthy = this.contacts.filter((host) => host.isSound && voters.includes(host));
     const harmed = voters.filter(({ isSound, node }) => !isSound || node === null);
+    if (this.isRelisted && this.lostCopies + harmed.length > 1) return [];
     // A partition with two copies needs both.
     return harmed.length <= (this.shape === 'placed' ? 0 : 1) && 2 * healthy.length > voters.length ? healthy : [];
   }
