@@ -145,11 +145,15 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     plan: directed([['grow', { times: 1 }], 'wipe-joined-voter'], { replicas: 2, everyMs: 3000, clients: 1 }),
     edits: [
       {
-        file: 'src/replica/control/admission/peers.js',
-        find: `    return folders.length === 0 || folders.some((name) => name === folder) ? null : 'foreign_folder';`,
-        replace: `    return folders.length === 0 || folders.some((name) => name !== '') ? null : 'foreign_folder';`,
+        file: 'src/replica/control/admission/verdict.js',
+        find: '!isExpected && expected.length > 0',
+        replace: 'false',
       },
-      { file: 'src/replica/control/admission/peers.js', find: 'bound !== folder', replace: 'false' },
+      {
+        file: 'src/replica/control/admission/verdict.js',
+        find: 'bound.every((each) => each === folder)',
+        replace: 'true',
+      },
     ],
   },
   {

@@ -85,7 +85,11 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
         find: 'return [current];',
         replace: 'return [current, ...incarnations.replicas.flatMap(({ retired }) => retired)];',
       },
-      { file: 'src/replica/control/admission/peers.js', find: 'bound !== folder', replace: 'false' },
+      {
+        file: 'src/replica/control/admission/verdict.js',
+        find: 'bound.every((each) => each === folder)',
+        replace: 'true',
+      },
       { file: `${REPAIR}/replacer.js`, find: 'return this.#options.onRetired();', replace: 'return;' },
     ],
   },
