@@ -14,8 +14,8 @@ export type ReplicaId = Brand<string, 'ReplicaId'>;
 /** A group's id: `<keyspace>/<partition>`, for example `default/0`. The same on every replica. */
 export type GroupId = Brand<string, 'GroupId'>;
 /**
- * The writer of a batch in a leaderless group: `<replica>~<incarnation>`. A replica that has lost its writes returns
- * with a new incarnation, so that no position of an origin log is used twice (rule G1).
+ * The writer of a batch in a leaderless group: `<replica>~<writer id>`. A replica that has lost its writes returns
+ * with a new writer id, so that no position of an origin log is used twice (rule G1).
  */
 export type OriginId = Brand<string, 'OriginId'>;
 
@@ -36,18 +36,18 @@ export function replicaId(value: string): ReplicaId {
   assert(value.length > 0, 'a replica id is not empty');
   return value as ReplicaId;
 }
-/** Whether `value` is `<replica>~<incarnation>`. */
+/** Whether `value` is `<replica>~<writer id>`. */
 export function isOrigin(value: string): value is OriginId {
   const at = value.lastIndexOf('~');
   return at > 0 && at < value.length - 1;
 }
-/** An origin as written on disks and wires. Throws InvariantViolation unless it is `<replica>~<incarnation>`. */
+/** An origin as written on disks and wires. Throws InvariantViolation unless it is `<replica>~<writer id>`. */
 export function originId(value: string): OriginId {
   assert(isOrigin(value), () => `not an origin: ${value}`);
   return value;
 }
-export function originOf(replica: ReplicaId, incarnation: string): OriginId {
-  return originId(`${replica}~${incarnation}`);
+export function originOf(replica: ReplicaId, writerId: string): OriginId {
+  return originId(`${replica}~${writerId}`);
 }
 /** The replica that an origin belongs (or belonged) to. */
 export function replicaOf(origin: OriginId): ReplicaId {

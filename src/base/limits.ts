@@ -80,7 +80,7 @@ export const LIMITS = {
    */
   bufferedBatches: 4096,
   bufferedBytes: 8 * MIB,
-  /** Origins that a group knows: members, and their previous incarnations until every member has all of their batches. */
+  /** Origins that a group knows: members, and their previous writer ids until every member has all of their batches. */
   origins: 1024,
   /** Requests per group that wait for writes to reach this or other members; further ones are answered `busy`. */
   replicationWaits: 10_000,
@@ -120,7 +120,7 @@ export const LIMITS = {
   scanKeys: 10_000,
   /** Bytes of keys and values in one scan page. */
   scanBytes: 4 * MIB,
-  /** Length of an origin id: replica id (64), `~`, incarnation (16). */
+  /** Length of an origin id: replica id (64), `~`, writer id (16). */
   originBytes: 96,
   /** Dots in the causal context of one write: the maximum number of siblings, with headroom. */
   contextDots: 256,

@@ -8,7 +8,7 @@ import type { Layout } from './layout.js';
  * The contents of a session token, as replicas and the client read them. Only replicas write and verify tokens
  * (src/replica/routing/session/token.ts):
  *
- *   version | key id | entries: [name, flags, revision?, counter?, epoch?, dots: [replica, incarnation, seq]] | mac
+ *   version | key id | entries: [name, flags, revision?, counter?, epoch?, dots: [replica, writer id, seq]] | mac
  *
  * Numbers are varints, texts carry their length. An entry's name is one of:
  *
@@ -121,10 +121,10 @@ export function readEntries(body: Uint8Array): Map<string, TokenEntry> | null {
 function readDot(reader: TokenReader): Dot {
   const replica = reader.text();
   const length = reader.number();
-  const incarnation =
+  const writerId =
     length === 0 ? Buffer.from(reader.bytes(8)).toString('hex') : Buffer.from(reader.bytes(length)).toString();
-  if (replica === '' || incarnation === '') throw new RangeError('token origin has an empty name');
-  return { origin: originId(`${replica}~${incarnation}`), seq: reader.number() };
+  if (replica === '' || writerId === '') throw new RangeError('token origin has an empty name');
+  return { origin: originId(`${replica}~${writerId}`), seq: reader.number() };
 }
 
 /** A cursor over the bytes of a token. Throws RangeError past the end, which callers catch. */

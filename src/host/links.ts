@@ -13,7 +13,7 @@ import type { Transport } from '../transport/transport.js';
 export interface LinksOptions {
   readonly topology: Topology;
   readonly config: ReplicaConfig;
-  readonly incarnation: number;
+  readonly startNumber: number;
   readonly storage: Storage;
   /** The replica's TLS certificates; null without TLS. */
   readonly certificates: Certificates | null;
@@ -26,14 +26,14 @@ export interface LinksOptions {
 
 /** Creates the peer links of a replica from its topology. */
 export function createLinks(options: LinksOptions): Transport {
-  const { certificates, config, incarnation, logger, prng, storage, topology } = options;
+  const { certificates, config, startNumber, logger, prng, storage, topology } = options;
   const { id: self, peer: own } = config;
   const tls = certificates?.peer ?? null;
   const network = tls === null ? options.network : createTlsNetwork(tls, logger);
   const transport = createTcpTransport({
     self,
     cluster: topology.cluster,
-    incarnation,
+    startNumber,
     folder: storage.folder,
     keyspaces: topology.keyspaces,
     listen: own.listen,

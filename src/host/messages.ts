@@ -12,7 +12,7 @@ import type { Topology } from '../config/topology.js';
 export interface ReplicaStart {
   readonly topology: Topology;
   readonly replica: ReplicaId;
-  /** The replica's incarnation, which increases with every start (rule F4). */
+  /** The replica's start number, which increases with every start (rule F4). */
   readonly incarnation: number;
   /** Number of times the supervisor has restarted this replica after a crash. */
   readonly restarts: number;

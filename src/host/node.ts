@@ -49,7 +49,7 @@ import { Sweeper } from '../api/resp/across/sweeper.js';
 export interface NodeOptions extends Pick<LinksOptions, 'network'>, Pick<StorageOptions, 'runTuning'> {
   readonly topology: Topology;
   readonly replica: ReplicaId;
-  /** The replica's incarnation, which must increase with every start. */
+  /** The replica's start number, which must increase with every start. */
   readonly incarnation: number;
   /** Number of restarts after a crash, reported as a metric. */
   readonly restarts?: number;
@@ -111,7 +111,14 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
 
   const prng = createPrng(randomBytes(4).readUInt32LE(0));
   const dir = join(topology.dataDir, config.id);
-  const links = createLinks({ ...options, config, storage, certificates, prng: prng.fork('transport') });
+  const links = createLinks({
+    ...options,
+    startNumber: options.incarnation,
+    config,
+    storage,
+    certificates,
+    prng: prng.fork('transport'),
+  });
   const clockFile = topology.memory ? undefined : new ClockFile(dir, options.clock ?? systemClock);
   closers.push(async () => clockFile?.close());
   const metrics = createMetrics({ replica: config.id });

@@ -71,7 +71,7 @@ export class SupervisedReplica {
   readonly #watch: ThreadWatch;
   #state: ReplicaState = 'stopped';
   #worker: Worker | null = null;
-  #incarnation = 0;
+  #startNumber = 0;
   #crashesMs: number[] = [];
   /** Number of consecutive failures caused by the machine, such as a full disk. */
   #machineFailures = 0;
@@ -99,12 +99,12 @@ export class SupervisedReplica {
   }
 
   start(): void {
-    // The incarnation must increase with every start, even if the wall clock jumps back while this process runs.
-    this.#incarnation = Math.max(this.#incarnation + 1, Math.floor(this.#options.clock.wallMs()) * 1000);
+    // The start number must increase with every start, even if the wall clock jumps back while this process runs.
+    this.#startNumber = Math.max(this.#startNumber + 1, Math.floor(this.#options.clock.wallMs()) * 1000);
     const worker = this.#createWorker({
       topology: this.#options.topology,
       replica: this.id,
-      incarnation: this.#incarnation,
+      incarnation: this.#startNumber,
       restarts: this.restarts,
     });
     this.#worker = worker;

@@ -209,7 +209,7 @@ export const METRICS = {
   kvorum_gossip_bytes_total: counter('Bytes of batches sent to other members', ['keyspace']),
   kvorum_full_syncs_total: counter('Full syncs. `event` is sent, received or failed', ['keyspace', 'event']),
   kvorum_incarnations_total: counter(
-    'New incarnations that this replica began because its data directory had been rolled back',
+    'New writer ids that this replica began because its data directory had been rolled back',
     ['keyspace'],
   ),
   kvorum_integrity_mismatch_total: counter(

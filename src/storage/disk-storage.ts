@@ -81,8 +81,8 @@ export interface StorageOptions {
   readonly logger?: StorageLogger;
   /** Generates the unique id of a new data directory, as 32 hex digits. Random by default. */
   readonly mintDirectoryId?: () => string;
-  /** Generates an incarnation id in the format of WritingIdentity. By default from the clock and random digits. */
-  readonly mintIncarnation?: () => string;
+  /** Generates a writer id in the format of WritingIdentity. By default from the clock and random digits. */
+  readonly mintWriterId?: () => string;
 }
 
 export { DATA_DIR };
@@ -155,7 +155,7 @@ async function openLocked(options: StorageOptions, fs: FileSystem, lock: Directo
   try {
     const file = settleIdentity(options, fs, found, log);
     const checkpoints = await openCheckpoints(options, file, log, { damage, failures }, stores);
-    const mint = options.mintIncarnation ?? mintedBy(clock ?? systemClock);
+    const mint = options.mintWriterId ?? mintedBy(clock ?? systemClock);
     const { wrapCheckpoint } = options;
     const opened = { fs, dir, file, fsync, mint, log, lock, reserve, failures, checkpoints, wrapCheckpoint };
     const area = new SetAsideArea(fs, dir, clock);
@@ -434,8 +434,8 @@ class DiskStorage implements Storage {
     return this.#writeAs(record, record.incarnation !== before?.incarnation);
   }
 
-  renewIncarnation(above: readonly OriginId[] = []): WritingIdentity {
-    assert(this.#writing !== null && this.#file.writing !== null, 'a new incarnation replaces an existing one');
+  renewWriterId(above: readonly OriginId[] = []): WritingIdentity {
+    assert(this.#writing !== null && this.#file.writing !== null, 'a new writer id replaces an existing one');
     return this.#writeAs(renewed(this.#file.writing, replicaId(this.#file.replica), above, this.#opened.mint), true);
   }
 
@@ -592,7 +592,7 @@ class DiskStorage implements Storage {
     }
   }
 
-  /** Records a clean shutdown after the log's final fsync, so that the next run can keep the incarnation. */
+  /** Records a clean shutdown after the log's final fsync, so that the next run can keep the writer id. */
   #endWriting(): void {
     const { writing } = this.#file;
     if (this.#writing === null || writing === null || writing.whole || this.log.failed !== null) return;

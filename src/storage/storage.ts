@@ -381,15 +381,15 @@ export interface Storage {
   recordAddresses(addresses: readonly AddressEntry[]): void;
   /**
    * Returns the identity under which this replica writes in leaderless groups. The first call durably increments the
-   * boot count; later calls return the same identity. A new incarnation is generated for a new data directory, and
+   * boot count; later calls return the same identity. A new writer id is generated for a new data directory, and
    * whenever the log's tail may be lost: after an unclean exit without fsync (rule G1).
    */
   beginWriting(): WritingIdentity;
   /**
-   * Durably starts a new incarnation, because this data directory lacks writes of the old one. It is greater than the
+   * Durably starts a new writer id, because this data directory lacks writes of the old one. It is greater than the
    * old one and than this replica's origins in `above`. Like `beginWriting`, throws storage_failed.
    */
-  renewIncarnation(above?: readonly OriginId[]): WritingIdentity;
+  renewWriterId(above?: readonly OriginId[]): WritingIdentity;
   /**
    * Opens or creates a group's checkpoint store. Throws checkpoint_corrupt or storage_failed. Pass `none` for a
    * leaderless group, which has one log per origin and none of its own to reconcile with the checkpoint.
@@ -430,11 +430,11 @@ export interface Storage {
 }
 
 export interface WritingIdentity {
-  /** The incarnation id: 12 hex digits of its creation time in Unix milliseconds and 4 random ones. Increases. */
+  /** The writer id: 12 hex digits of its creation time in Unix milliseconds and 4 random ones. Increases. */
   readonly incarnation: string;
   readonly boot: number;
   /**
-   * True if the incarnation was created in this run, and so has no writes yet. An older incarnation can also be new to
+   * True if the writer id was created in this run, and so has no writes yet. An older writer id can also be new to
    * one group, if its origin has no position there.
    */
   readonly fresh: boolean;

@@ -23,7 +23,7 @@ import { WireError } from './wire-error.js';
 
 const ORIGIN = /^[\x21-\x7e]+~[\x21-\x7d]+$/;
 
-/** Validates an origin id, `<replica>~<incarnation>`. Throws WireError. */
+/** Validates an origin id, `<replica>~<writer id>`. Throws WireError. */
 export function checkedOrigin(text: string): OriginId {
   if (!ORIGIN.test(text)) throw new WireError('protocol_violation', 'not an origin');
   return text as OriginId;

@@ -24,7 +24,7 @@ export interface Hello {
   readonly cluster: string;
   readonly from: string;
   readonly to: string;
-  readonly incarnation: number;
+  readonly startNumber: number;
   readonly nonce: Uint8Array;
   /** The identity of the sender's data directory; null for an in-memory replica. */
   readonly folder: string | null;
@@ -77,7 +77,7 @@ export interface HelloAccepted {
   readonly version: number;
   readonly cluster: string;
   readonly from: string;
-  readonly incarnation: number;
+  readonly startNumber: number;
   readonly folder: string | null;
   /** The address at which the acceptor dials the sender of the Hello. Older versions omit it. */
   readonly dials?: string;
@@ -105,7 +105,7 @@ export interface Identity {
   readonly cluster: string;
   readonly self: ReplicaId;
   readonly versions: VersionRange;
-  readonly incarnation: number;
+  readonly startNumber: number;
   readonly folder: string | null;
   /** This replica's advertised peer address. */
   readonly address?: string;
@@ -159,7 +159,7 @@ export function encodeHistory(id: string): Buffer {
 /** Encodes a Hello as a complete frame. */
 export function encodeHello({ versions, ...fields }: Hello): Buffer {
   assert(fields.nonce.length === NONCE_BYTES, 'a nonce has 16 bytes');
-  assert(Number.isSafeInteger(fields.incarnation) && fields.incarnation >= 0, 'an incarnation is a safe integer');
+  assert(Number.isSafeInteger(fields.startNumber) && fields.startNumber >= 0, 'a start number is a safe integer');
   const hello = { ...fields, magic: HELLO_MAGIC, versionMin: versions.min, versionMax: versions.max };
   return frameOf(HelloType.encode(hello).finish());
 }
@@ -168,13 +168,13 @@ export function encodeHello({ versions, ...fields }: Hello): Buffer {
 export function decodeHello(body: Buffer): Hello {
   const hello = decodeChecked(HelloType, body);
   if (hello.magic !== HELLO_MAGIC) throw new WireError('bad_magic', 'the first frame is not a Hello');
-  const { address, cluster, folder, from, incarnation, layouts, to, versionMax: max, versionMin: min } = hello;
+  const { address, cluster, folder, from, startNumber, layouts, to, versionMax: max, versionMin: min } = hello;
   if (min === 0 || min > max) throw new WireError('protocol_violation', `versions ${min} to ${max}`);
   if (cluster === '' || from === '' || to === '') throw new WireError('protocol_violation', 'a Hello without names');
   const names = { cluster, from, to, folder: folder || null, ...(address === '' ? {} : { address }) };
   return {
     versions: { min, max },
-    incarnation,
+    startNumber,
     nonce: checkedNonce(hello.nonce),
     ...names,
     ...(layouts.length > 0 && { layouts }),
@@ -252,7 +252,7 @@ function readRefused({
  * directory. Cluster and version are checked first, because no other field is meaningful if they differ.
  */
 export function judgeHello(hello: Hello, own: Identity, admits: AdmissionCheck): HelloAnswer {
-  const { cluster, self: from, versions, incarnation, folder } = own;
+  const { cluster, self: from, versions, startNumber, folder } = own;
   const refuse = (code: RefusalCode, text: string): HelloRefused => {
     return { outcome: 'refused', code, text, from, cluster, versions };
   };
@@ -269,7 +269,7 @@ export function judgeHello(hello: Hello, own: Identity, admits: AdmissionCheck):
   if (difference !== null) return refuse('wrong_cluster', difference);
   const refusal = hello.from === from ? 'unknown_replica' : admits(hello.from, hello.folder);
   if (refusal !== null) return refuse(refusal, admissionText(refusal, from, hello.from));
-  return { outcome: 'accepted', version, cluster, from, incarnation, folder };
+  return { outcome: 'accepted', version, cluster, from, startNumber, folder };
 }
 
 /** Describes the first keyspace whose layout differs between the two topologies; null if all agree. */

@@ -12,7 +12,7 @@ export const HANDSHAKE_BODY_BYTES_MAX = LIMITS.handshakeFrameBytes - FRAME_HEADE
 /** Maximum length of a group id, `<keyspace>/<partition>`, in UTF-8. */
 export const GROUP_ID_BYTES_MAX = 512;
 export const REPLICA_ID_BYTES_MAX = 64;
-/** Maximum length of an origin id, `<replica>~<incarnation>`. Generated ones have at most 81 bytes. */
+/** Maximum length of an origin id, `<replica>~<writer id>`. Generated ones have at most 81 bytes. */
 export const ORIGIN_BYTES_MAX = 128;
 /** The largest write quorum: the followers of a group with 64 members. */
 export const WRITE_QUORUM_MAX = 63;

@@ -282,12 +282,12 @@ function writingContract(t: Test, open: (t: Test) => Promise<StorageUnderTest>):
   t.test('writing: a renewed incarnation is above all that are known of (rule G1)', async (t) => {
     const { storage, reopen } = await open(t);
     const first = storage.beginWriting();
-    const second = storage.renewIncarnation();
+    const second = storage.renewWriterId();
     t.ok(second.incarnation > first.incarnation);
     t.matchStrict(second, { boot: 1, fresh: true });
     t.strictSame(storage.beginWriting(), second);
     const above = ['n1~fffffffffff0fff0', 'n1~fffffffffff00000', 'n2~fffffffffffffffe', 'n1~strange'].map(originId);
-    const third = storage.renewIncarnation(above);
+    const third = storage.renewWriterId(above);
     t.matchStrict(
       third.incarnation,
       /^fffffffffff1[0-9a-f]{4}$/,

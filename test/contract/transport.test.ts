@@ -27,7 +27,7 @@ transportContract('memory, delayed', () => {
 transportContract('tcp', () => {
   const ports = new Map<ReplicaId, number>();
   const running = new Set<TcpTransport>();
-  let incarnation = 0;
+  let startNumber = 0;
   const peersOf = (self: ReplicaId) => {
     // Port 1 for those that do not run: no process listens there.
     return IDS.filter((id) => id !== self).map(addressOf);
@@ -36,12 +36,12 @@ transportContract('tcp', () => {
     const transport = createTcpTransport({
       self,
       cluster: 'contract',
-      incarnation: ++incarnation,
+      startNumber: ++startNumber,
       folder,
       listen: { host: '127.0.0.1', port: 0 },
       peers: peersOf(self),
       logger: silentLogger,
-      prng: createPrng(incarnation),
+      prng: createPrng(startNumber),
       queueBytesMax,
     });
     const start = transport.start.bind(transport);

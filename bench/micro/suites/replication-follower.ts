@@ -29,7 +29,7 @@ const { log } = temporary;
 const transport = createTcpTransport({
   self,
   cluster: 'bench',
-  incarnation: 1,
+  startNumber: 1,
   listen: { host: '127.0.0.1', port: 0 },
   peers: [{ id: LEADER, host: '127.0.0.1', port: leaderPort }],
   logger: silentLogger,

@@ -37,7 +37,7 @@ export class ReplicationLeader {
     const transport = createTcpTransport({
       self: LEADER,
       cluster: 'bench',
-      incarnation: 1,
+      startNumber: 1,
       listen: { host: '127.0.0.1', port: 0 },
       peers: FOLLOWERS.map((id) => ({ id, host: '127.0.0.1', port: 1 })),
       logger: silentLogger,

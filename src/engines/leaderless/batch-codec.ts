@@ -8,7 +8,7 @@ import type { BatchHeader, Dot, OriginBatch } from './types.js';
  * only copied:
  *
  *     message OriginBatch {
- *       string origin = 1;            // <replica>~<incarnation>, ASCII
+ *       string origin = 1;            // <replica>~<writer id>, ASCII
  *       uint64 seq = 2;               // 1, 2, 3, … per origin
  *       uint64 boot = 3;              // never decreases along one origin's log
  *       uint64 counter = 4;           // Lamport counter of the first command
@@ -33,7 +33,7 @@ const WALL_MS = 0x38;
 const PAYLOAD = 0x7a;
 
 const ORIGIN_BYTES_MAX = 128;
-/** Limit on a batch's dependencies; exceeds the origins of any group, former incarnations included. */
+/** Limit on a batch's dependencies; exceeds the origins of any group, former writer ids included. */
 const DEPENDENCIES_MAX = 1024;
 
 /** Encodes a batch; `payload` is copied into `encoded`, and the result's `payload` is a view of that. */
@@ -114,7 +114,7 @@ function isAscii(text: string): boolean {
   return true;
 }
 
-/** True if `text` is a valid origin id: `<replica>~<incarnation>`. */
+/** True if `text` is a valid origin id: `<replica>~<writer id>`. */
 export function isOrigin(text: string): text is OriginId {
   const at = text.lastIndexOf('~');
   return at > 0 && at < text.length - 1 && text.length <= ORIGIN_BYTES_MAX && isAscii(text);

@@ -1,6 +1,6 @@
 import { replicaOf } from '../../base/brand.js';
 import { decodeBatch } from './batch-codec.js';
-import { onForeignOwnBatch } from './incarnation.js';
+import { onForeignOwnBatch } from './writer-id.js';
 import { lastCounter } from './origin-log.js';
 import type { Peer } from './peer.js';
 import { ownerToNotify } from './relays.js';

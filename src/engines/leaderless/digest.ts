@@ -1,7 +1,7 @@
 import { replicaOf, type OriginId } from '../../base/brand.js';
 import { isOrigin } from './batch-codec.js';
 import { noteClocks } from './first-counter.js';
-import { checkOwn } from './incarnation.js';
+import { checkOwn } from './writer-id.js';
 import type { DigestReport, GossipDigest, OriginCounter, OriginState } from './messages.js';
 import type { Peer } from './peer.js';
 import { isAbandoned, isAnnounced, isLater, isQuiet, addWatermark, reinstate, rowOf } from './stability.js';
@@ -101,12 +101,12 @@ export function onDigest(state: LeaderlessState, peer: Peer, digest: GossipDiges
     return;
   }
   const { round } = digest;
-  const age = compareIncarnations(peer, digest);
+  const age = compareWriters(peer, digest);
   if (age < 0 || (age === 0 && round > 0 && round <= peer.round)) {
-    if (age < 0 && digest.respond) peer.wantDigest(false); // The reply tells the peer that its incarnation is outdated.
+    if (age < 0 && digest.respond) peer.wantDigest(false); // The reply tells the peer that its writer id is outdated.
     return;
   }
-  if (age > 0) resetIncarnation(state, peer, digest);
+  if (age > 0) resetWriter(state, peer, digest);
   peer.round = round;
   const { answers } = digest;
   if (answers > state.roundsFrom && answers <= state.round) peer.answered = Math.max(peer.answered, answers);
@@ -145,17 +145,17 @@ function isCount(value: number): boolean {
 }
 
 /**
- * Compares a digest's incarnation and boot with the peer's last known ones: negative if earlier, positive if later. The
+ * Compares a digest's writer id and boot with the peer's last known ones: negative if earlier, positive if later. The
  * first digest on a new link counts as later, because a rolled back data directory may repeat a boot number.
  */
-function compareIncarnations(peer: Peer, digest: GossipDigest): number {
+function compareWriters(peer: Peer, digest: GossipDigest): number {
   if (peer.origin === null) return 1;
   if (peer.origin === digest.origin) return peer.known ? digest.boot - peer.boot : 1;
   return isLater(digest.origin, peer.origin) ? 1 : -1;
 }
 
-/** Discards the reports of a peer's previous incarnation or boot, since it may have lost some of that data. */
-function resetIncarnation(state: LeaderlessState, peer: Peer, digest: GossipDigest): void {
+/** Discards the reports of a peer's previous writer id or boot, since it may have lost some of that data. */
+function resetWriter(state: LeaderlessState, peer: Peer, digest: GossipDigest): void {
   peer.forget();
   peer.row = null;
   peer.mismatch = null;
@@ -195,7 +195,7 @@ function learnCounters(state: LeaderlessState, peer: Peer, digest: GossipDigest)
   peer.row ??= new Map();
   for (const { origin, counter } of digest.watermarks) {
     raise(peer.row, origin, counter);
-    // An earlier incarnation of this replica that never wrote appears only in watermarks. After a clock jump its origin
+    // An earlier writer id of this replica that never wrote appears only in watermarks. After a clock jump its origin
     // may sort after the current one, which must then be renewed.
     if (origin !== state.origin) checkOwn(state, { origin, seq: 0 }, 0);
   }

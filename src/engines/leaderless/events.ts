@@ -22,7 +22,7 @@ export interface LeaderlessOptions {
   /** The boot count, which increases at each start with the same data directory. */
   readonly boot: number;
   /**
-   * True if the origin has never written: a new data directory or incarnation. Before its first write it needs a
+   * True if the origin has never written: a new data directory or writer id. Before its first write it needs a
    * member's digest, so that its clock is not below the stable counter (rule G6), unless it is alone or the whole group
    * is new.
    */
@@ -80,7 +80,7 @@ export interface LeaderlessLimits {
   readonly unpersistedBytes: number;
   /** Maximum number of waiting `awaitDots` requests. */
   readonly ensures: number;
-  /** Maximum number of origins in a vector, counting members and their former incarnations. */
+  /** Maximum number of origins in a vector, counting members and their former writer ids. */
   readonly origins: number;
   /** Maximum advance of the local clock by one received counter, and by one member per hour (rule G2). */
   readonly clockJump: number;
@@ -157,7 +157,7 @@ export type LeaderlessEvent =
   | { readonly type: 'fullSyncFailed'; readonly from: ReplicaId; readonly whole?: boolean }
   /** The state machine treats the local origin as ended, so this replica needs a new one. */
   | { readonly type: 'originEnded' }
-  /** The driver has persisted the new incarnation requested by `renew`; this replica now writes as `origin`. */
+  /** The driver has persisted the new writer id requested by `renew`; this replica now writes as `origin`. */
   | { readonly type: 'renewed'; readonly origin: OriginId };
 
 export interface WriteOutcome {
@@ -198,7 +198,7 @@ export interface LeaderlessEffects {
   /** Tells the driver to collect tombstones and expired items up to this counter, which is stable. */
   readonly collect: number | null;
   /**
-   * Tells the driver to persist a new incarnation and step `renewed`, because peers hold batches of the local origin
+   * Tells the driver to persist a new writer id and step `renewed`, because peers hold batches of the local origin
    * that a rollback of the data directory lost. Writes wait until then (rule G1).
    */
   readonly renew: { readonly reason: string; readonly above: readonly OriginId[] } | null;

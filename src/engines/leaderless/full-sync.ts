@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.js';
 import type { LeaderlessEvent } from './events.js';
-import { checkOwn } from './incarnation.js';
+import { checkOwn } from './writer-id.js';
 import { forgetWaiters, acceptAllReady } from './delivery.js';
 import type { Peer } from './peer.js';
 import { closedTo, advanceWatermark } from './stability.js';

@@ -11,7 +11,7 @@ import { drain, hasEffects } from './drain.js';
 import { awaitDots } from './replication-waits.js';
 import type { LeaderlessEffects, LeaderlessEvent, LeaderlessOptions, LeaderlessStatus } from './events.js';
 import { isNextLate, onFullSynced, onFullSyncFailed, onFullSyncInstalling, onFullSyncReceived } from './full-sync.js';
-import { checkOwn, onOriginEnded, onRenewed } from './incarnation.js';
+import { checkOwn, onOriginEnded, onRenewed } from './writer-id.js';
 import { checkAlways, checkInvariants, createInvariantMemory } from './invariants.js';
 import type { Leaderless } from './leaderless.js';
 import { hasLastingMismatch, onDigest } from './digest.js';

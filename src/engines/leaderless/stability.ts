@@ -201,7 +201,7 @@ export function isAnnounced(state: LeaderlessState, { watermark, origin }: Track
   return watermark > 0 || currentOriginOf(state, replicaOf(origin)) === origin;
 }
 
-/** True if no replica writes under `origin` any more: its owner was removed or has a later incarnation. */
+/** True if no replica writes under `origin` any more: its owner was removed or has a later writer id. */
 export function isAbandoned(state: LeaderlessState, origin: OriginId): boolean {
   const owner = replicaOf(origin);
   if (owner === state.self) return origin !== state.origin;
@@ -210,7 +210,7 @@ export function isAbandoned(state: LeaderlessState, origin: OriginId): boolean {
   return peer.origin !== null && peer.origin !== origin && isLater(peer.origin, origin);
 }
 
-/** True if origin `a` of a replica was created after its origin `b`; incarnation ids start with a timestamp. */
+/** True if origin `a` of a replica was created after its origin `b`; writer ids start with a timestamp. */
 export function isLater(a: OriginId, b: OriginId): boolean {
   return a > b;
 }

@@ -25,7 +25,7 @@ export function onDigestForStart(state: LeaderlessState, syncing: boolean): void
 /**
  * Confirms the local origin's position, which a rolled back replica may not know even after `expireStart`. It is
  * certain once every member has answered a digest of this run, since no earlier message can follow on that link
- * (transport.ts). By then any member with more batches has reported them, and caused a new incarnation.
+ * (transport.ts). By then any member with more batches has reported them, and caused a new writer id.
  */
 function confirmOwnOrigin(state: LeaderlessState): void {
   state.ownOriginConfirmed ||=

@@ -6,7 +6,7 @@ export type { Dot, Timestamp, Vector } from '../../base/dot.js';
 /**
  * Terms of the leaderless engines (`lww`, `causal`).
  *
- * Every replica of a group accepts writes under an *origin*: its id and incarnation. The writes of one turn form a
+ * Every replica of a group accepts writes under an *origin*: its id and writer id. The writes of one turn form a
  * *batch*, the next position of its *origin log*. Every member keeps the logs of all origins without gaps (the prefix
  * property: a member that has (o, n) has (o, 1..n)). A version *vector*, one position per origin, therefore describes
  * all that a member has.

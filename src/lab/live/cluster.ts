@@ -61,7 +61,7 @@ export class LabCluster {
   readonly #topology: Topology;
   /** The tail of the queue that applies faults one at a time. */
   #applied: Promise<unknown> = Promise.resolve();
-  #incarnation = Math.floor(systemClock.wallMs()) * 1000;
+  #startNumber = Math.floor(systemClock.wallMs()) * 1000;
   #writeQuorum = INITIAL_WRITE_QUORUM;
 
   constructor(options: ClusterOptions) {
@@ -226,7 +226,7 @@ export class LabCluster {
     const topology = { ...this.#topology, local: [replica] };
     slot.detail = null;
     slot.process = new ReplicaProcess(
-      { topology, replica, incarnation: ++this.#incarnation, restarts: 0 },
+      { topology, replica, incarnation: ++this.#startNumber, restarts: 0 },
       this.#conditionsOf(slot),
       {
         onChanged: () => this.#announceLeaders(),

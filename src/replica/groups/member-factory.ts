@@ -317,8 +317,8 @@ export class MemberFactory {
     const identity = storage.beginWriting();
     return new LeaderlessMember({
       engine: config.engine,
-      // A returning member needs a new incarnation, because its earlier writes still exist and no dot may be reused.
-      identity: comes ? storage.renewIncarnation() : identity,
+      // A returning member needs a new writer id, because its earlier writes still exist and no dot may be reused.
+      identity: comes ? storage.renewWriterId() : identity,
       members: config.placement === undefined ? this.#host.clusterMembers() : membership.voters,
       salvaged,
       slices: this.#syncSlices,
@@ -339,7 +339,7 @@ export class MemberFactory {
       onMergeData: (level) => this.#host.onMergeData(level),
       featureLevel: () => this.#host.level.current,
       maySettle: () => this.#host.maySettle(group),
-      renew: (above) => storage.renewIncarnation(above),
+      renew: (above) => storage.renewWriterId(above),
       ...(onDelivered === undefined ? {} : { onApplied: (batch: OriginBatch) => onDelivered(group, batch) }),
       ...(onExecuted && { onExecuted: onExecuted.bind(null, group) }),
       ...this.#memberOptions(group, config),

@@ -11,8 +11,8 @@ import { NO_REPAIR, type RepairRecord } from '../repair-record.js';
 
 export interface MemoryStorageOptions {
   readonly identity: StorageIdentity;
-  /** Generates an incarnation id, like StorageOptions.mintIncarnation. */
-  readonly mintIncarnation?: () => string;
+  /** Generates a writer id, like StorageOptions.mintWriterId. */
+  readonly mintWriterId?: () => string;
 }
 
 /** Opens a storage without a disk, for `memory: true` and for tests. It cannot fail. */
@@ -41,17 +41,17 @@ class MemoryStorage implements Storage {
 
   constructor(options: MemoryStorageOptions) {
     this.#options = options;
-    this.#mint = options.mintIncarnation ?? mintedBy(systemClock);
+    this.#mint = options.mintWriterId ?? mintedBy(systemClock);
   }
 
-  /** Starts a new incarnation in every run, because the previous run's writes are lost. */
+  /** Starts a new writer id in every run, because the previous run's writes are lost. */
   beginWriting(): WritingIdentity {
     this.#writing ??= nextBoot(null, false, this.#mint);
     return identityOf(this.#writing, true);
   }
 
-  renewIncarnation(above: readonly OriginId[] = []): WritingIdentity {
-    assert(this.#writing !== null, 'a new incarnation replaces an existing one');
+  renewWriterId(above: readonly OriginId[] = []): WritingIdentity {
+    assert(this.#writing !== null, 'a new writer id replaces an existing one');
     this.#writing = renewed(this.#writing, this.#options.identity.replica, above, this.#mint);
     return identityOf(this.#writing, true);
   }

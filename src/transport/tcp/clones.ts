@@ -8,7 +8,7 @@ const CLONES_MAX = 8;
 
 export const DISPUTED = 'a peer is connected to another process of this replica';
 
-/** The process that holds a replica's links: its incarnation, or `unasked` until the first attempt to connect has ended. */
+/** The process that holds a replica's links: its start number, or `unasked` until the first attempt to connect has ended. */
 export type Holder = number | 'unasked' | null;
 
 /** The answer to a process that may be a clone. Only a duplicate gives up its other links. */
@@ -18,7 +18,7 @@ export interface AddressRefusal {
 }
 
 interface Suspect {
-  readonly incarnation: number;
+  readonly startNumber: number;
   readonly original: number;
   /** The ticks for which the original must stay connected to prove that both processes run. */
   ticksLeft: number;
@@ -36,16 +36,16 @@ export class Clones {
   }
 
   /** Why a process of `peer` is refused while `original` holds the links; null if it counts as that replica. */
-  refusalOf(peer: ReplicaId, incarnation: number, original: Holder, dialled: string): string | null {
+  refusalOf(peer: ReplicaId, startNumber: number, original: Holder, dialled: string): string | null {
     const suspects = this.#suspects.get(peer) ?? [];
-    const suspect = suspects.find((each) => each.incarnation === incarnation);
+    const suspect = suspects.find((each) => each.startNumber === startNumber);
     // A clone lacks what the original has acknowledged since, so it must not take over when the original restarts.
     if (suspect?.ticksLeft === 0)
       return `this process has run beside replica ${peer} at ${dialled}: stop it. To change the address of ${peer}, stop it before copying its data directory`;
-    if (original === null || original === incarnation) return null;
+    if (original === null || original === startNumber) return null;
     if (original === 'unasked') return `replica ${peer} may still run at ${dialled}`;
     if (suspect === undefined) {
-      const added = { incarnation, original, ticksLeft: this.#proofTicks };
+      const added = { startNumber, original, ticksLeft: this.#proofTicks };
       this.#suspects.set(peer, [...suspects, added].slice(-CLONES_MAX));
     }
     return `replica ${peer} runs at ${dialled}`;

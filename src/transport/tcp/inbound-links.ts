@@ -34,14 +34,14 @@ const LINGER_INTERVALS = 8;
 
 export const OTHER_DIRECTORY = 'the peer came back with another data directory';
 
-const UNIDENTIFIED = { incarnation: 0, folder: null, address: null, levels: NO_LEVELS, version: 0 } as const;
+const UNIDENTIFIED = { startNumber: 0, folder: null, address: null, levels: NO_LEVELS, version: 0 } as const;
 
 interface Inbound {
   readonly connection: Connection;
   readonly remote: string;
   /** The connected peer; null until the handshake is done. */
   peer: ReplicaId | null;
-  incarnation: number;
+  startNumber: number;
   folder: string | null;
   /** The address that the peer's own topology names. */
   address: string | null;
@@ -145,8 +145,8 @@ export class InboundLinks {
     return this.byPeer.get(peer)?.address ?? null;
   }
 
-  incarnationOf(peer: ReplicaId): number | null {
-    return this.byPeer.get(peer)?.incarnation ?? null;
+  startNumberOf(peer: ReplicaId): number | null {
+    return this.byPeer.get(peer)?.startNumber ?? null;
   }
 
   /** Closes connections of peers that would be refused now. */
@@ -169,7 +169,7 @@ export class InboundLinks {
   /** Closes the peer's inbound connection unless it comes from the process that answers at the peer's address. */
   cutClone(peer: ReplicaId, answering: number): void {
     const inbound = this.byPeer.get(peer);
-    if (inbound !== undefined && inbound.incarnation !== answering)
+    if (inbound !== undefined && inbound.startNumber !== answering)
       inbound.connection.close('replaced', 'another process answers at the address of the peer');
   }
 
@@ -213,7 +213,7 @@ export class InboundLinks {
     this.byPeer.set(peer, inbound);
     inbound.peer = peer;
     inbound.version = answer.version;
-    inbound.incarnation = hello.incarnation;
+    inbound.startNumber = hello.startNumber;
     inbound.folder = hello.folder;
     inbound.address = hello.address ?? null;
     inbound.levels = hello.levels ?? NO_LEVELS;
@@ -254,7 +254,7 @@ export class InboundLinks {
     if (conflict !== null) return { ...refusal, code: 'wrong_version', text: conflict };
     if (answer.outcome === 'refused') return answer;
     const current = this.byPeer.get(hello.from as ReplicaId);
-    if (current === undefined || hello.incarnation >= current.incarnation) {
+    if (current === undefined || hello.startNumber >= current.startNumber) {
       const dials = this.context.addressOf(hello.from);
       const heapMib = handlers.heaps?.ownMiB ?? 0;
       const history = handlers.histories?.own() ?? null;

@@ -62,8 +62,8 @@ class TcpLinks implements TcpTransport {
   } | null = null;
 
   constructor(options: TcpTransportOptions) {
-    const { incarnation } = options;
-    assert(Number.isSafeInteger(incarnation) && incarnation >= 0, 'an incarnation is a safe non-negative integer');
+    const { startNumber } = options;
+    assert(Number.isSafeInteger(startNumber) && startNumber >= 0, 'a start number is a safe non-negative integer');
     this.options = options;
     this.timings = { ...DEFAULT_TIMINGS, ...options.timings };
     this.scheduler = options.scheduler ?? systemScheduler;
@@ -211,11 +211,11 @@ class TcpLinks implements TcpTransport {
   }
 
   private contextFor(handlers: TransportHandlers): LinkContext {
-    const { self, cluster, incarnation, folder = null, keyspaces, prng, logger } = this.options;
+    const { self, cluster, startNumber, folder = null, keyspaces, prng, logger } = this.options;
     const address = this.ownAddress;
     const names = { self, cluster, folder, ...(address === null ? {} : { address }), ...(keyspaces && { keyspaces }) };
     return {
-      identity: { ...names, incarnation, versions: this.options.versions ?? PROTOCOL_VERSIONS },
+      identity: { ...names, startNumber, versions: this.options.versions ?? PROTOCOL_VERSIONS },
       listed: this.options.peers.map((peer) => listingOf(peer.id, formatAddress(peer))),
       timings: this.timings,
       prng: prng.fork('links'),
@@ -259,7 +259,7 @@ class TcpLinks implements TcpTransport {
   }
 
   private cloneProblem(hello: Hello): AddressRefusal | null {
-    const { address, from, incarnation } = hello;
+    const { address, from, startNumber } = hello;
     const peer = from as ReplicaId;
     const link = this.outbound.get(peer);
     const exchange = this.running?.context.handlers.addresses;
@@ -269,14 +269,14 @@ class TcpLinks implements TcpTransport {
     const isKnown = address === stated || address === link.address || (stated === null && !link.isUp);
     const hasMoved = exchange !== undefined && address !== undefined && !isKnown;
     // A cloned machine states its original's address, so only the dialled link can tell the two apart.
-    const holder = hasMoved ? this.holderOf(peer) : link.isUp ? link.incarnation : null;
-    const duplicate = this.clones.refusalOf(peer, incarnation, holder, link.address);
+    const holder = hasMoved ? this.holderOf(peer) : link.isUp ? link.startNumber : null;
+    const duplicate = this.clones.refusalOf(peer, startNumber, holder, link.address);
     if (duplicate !== null) {
       link.ping(); // A host that has restarted resets the link to its former process.
       return { code: 'duplicate_replica', text: duplicate };
     }
     // A process that answers at the dialled address, as behind a proxy, has no new address for this replica.
-    if (!hasMoved || (link.isUp && link.incarnation === incarnation)) return null;
+    if (!hasMoved || (link.isUp && link.startNumber === startNumber)) return null;
     const obstacle = exchange.obstacleToAddressChange(peer, address, hello);
     if (obstacle === null) return null;
     const { self } = this.options;
@@ -289,8 +289,8 @@ class TcpLinks implements TcpTransport {
   private holderOf(peer: ReplicaId): Holder {
     const link = this.outbound.get(peer);
     if (link === undefined || this.running?.context.handlers.addresses?.isQuarantined(peer) === true) return null;
-    if (link.isUp) return link.incarnation;
-    return this.running?.inbound.incarnationOf(peer) ?? (link.hasFailed ? null : 'unasked');
+    if (link.isUp) return link.startNumber;
+    return this.running?.inbound.startNumberOf(peer) ?? (link.hasFailed ? null : 'unasked');
   }
 
   /** Records a peer's data directory. If it changed, closes the old links, whose messages must not arrive any more. */

@@ -34,7 +34,7 @@ export interface LinkContext {
   /** Reports an admitted inbound connection, so that the peer is dialled back at once. */
   onPeerSeen(peer: ReplicaId): void;
   /** Reports the process that answers at the peer's address. */
-  onAnswered(peer: ReplicaId, incarnation: number): void;
+  onAnswered(peer: ReplicaId, startNumber: number): void;
   /** Reports a peer that is blocked, and so may send nothing on its own connection. */
   onPeerBlocked(peer: ReplicaId): void;
   /** A handshake was accepted; `folder` names the peer's data directory. */

@@ -24,7 +24,7 @@ export interface TcpTransportOptions {
    * A safe integer that should grow with every start of this replica (a counter on disk, or the wall clock). Of two
    * live processes with one id that do not answer at its address, the one with the larger number keeps its connections.
    */
-  readonly incarnation: number;
+  readonly startNumber: number;
   /** The id of this replica's data directory, sent to peers; null for in-memory storage. */
   readonly folder?: string | null;
   /** The topology's keyspace layouts; a peer that partitions one of them differently is refused. */

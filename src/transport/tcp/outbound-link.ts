@@ -80,8 +80,8 @@ export class OutboundLink {
   private folder: string | null = null;
   /** The address at which the peer dials this replica, from its HelloAnswer. */
   dialsUs: string | null = null;
-  /** The peer's incarnation, from its HelloAnswer. */
-  incarnation = 0;
+  /** The peer's start number, from its HelloAnswer. */
+  startNumber = 0;
   /** True if the last attempt to connect has failed. */
   hasFailed = false;
   /** True if the peer has refused the last attempt as a duplicate, and has never accepted this process. */
@@ -336,12 +336,12 @@ export class OutboundLink {
     this.refused = false;
     this.nudged = false;
     this.folder = answer.folder;
-    this.incarnation = answer.incarnation;
+    this.startNumber = answer.startNumber;
     this.hasFailed = this.isDisputed = false;
     this.dialsUs = answer.dials ?? null;
     this.version = answer.version;
     this.context.onDirectoryId(this.peer.id, answer.folder);
-    this.context.onAnswered(this.peer.id, answer.incarnation);
+    this.context.onAnswered(this.peer.id, answer.startNumber);
     if (this.everUp) this.counters.reconnects++;
     this.everUp = true;
     this.context.log.info('peer_connected', { peer: this.peer.id, address: this.address, version: answer.version });

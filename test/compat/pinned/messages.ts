@@ -154,11 +154,16 @@ function envelopeSamples([title, [fields, group = GROUP]]: [string, (typeof MESS
 const peer = {
   cluster: 'demo',
   from: 'n1',
-  incarnation: 5,
+  startNumber: 5,
   folder,
   levels: { current: 2, supported: 3 },
   heapMib: 128,
 };
+
+/** The encoders of releases up to 0.7 read the start number from the field `incarnation`. */
+function forAnyRelease<T extends { readonly startNumber: number }>(message: T): T {
+  return { ...message, incarnation: message.startNumber };
+}
 
 const LINK_SAMPLES: readonly Sample[] = [
   sample(
@@ -170,7 +175,7 @@ const LINK_SAMPLES: readonly Sample[] = [
   sample(
     'Hello',
     { ...peer, versions: { min: 4, max: 9 }, to: 'n2', nonce },
-    ({ handshake }, hello) => handshake.encodeHello(hello),
+    ({ handshake }, hello) => handshake.encodeHello(forAnyRelease(hello)),
     ({ handshake }, bytes) => handshake.decodeHello(bytes.subarray(FRAME_HEAD_BYTES)),
   ),
   sample(
@@ -183,19 +188,19 @@ const LINK_SAMPLES: readonly Sample[] = [
       toFolder: retired,
       layouts: [{ nameHash: 77, partitions: 8, hashSeed: 9, protocol: 1 }],
     },
-    ({ handshake }, hello) => handshake.encodeHello(hello),
+    ({ handshake }, hello) => handshake.encodeHello(forAnyRelease(hello)),
     ({ handshake }, bytes) => handshake.decodeHello(bytes.subarray(FRAME_HEAD_BYTES)),
   ),
   sample(
     'Hello to a member',
     { ...peer, versions: { min: 4, max: 11 }, to: 'n2', nonce, toMember: true },
-    ({ handshake }, hello) => handshake.encodeHello(hello),
+    ({ handshake }, hello) => handshake.encodeHello(forAnyRelease(hello)),
     ({ handshake }, bytes) => handshake.decodeHello(bytes.subarray(FRAME_HEAD_BYTES)),
   ),
   sample(
     'Hello with the revision of the declarations',
     { ...peer, versions: { min: 4, max: 12 }, to: 'n2', nonce, declarationsRevision: 2 ** 35 },
-    ({ handshake }, hello) => handshake.encodeHello(hello),
+    ({ handshake }, hello) => handshake.encodeHello(forAnyRelease(hello)),
     ({ handshake }, bytes) => handshake.decodeHello(bytes.subarray(FRAME_HEAD_BYTES)),
   ),
   sample(
@@ -214,7 +219,7 @@ const LINK_SAMPLES: readonly Sample[] = [
   sample(
     'HelloAccepted',
     { ...peer, outcome: 'accepted', version: 9 } as const,
-    ({ handshake }, answer) => handshake.encodeAnswer(answer, nonce),
+    ({ handshake }, answer) => handshake.encodeAnswer(forAnyRelease(answer), nonce),
     ({ handshake }, bytes) => handshake.decodeAnswer(bytes.subarray(FRAME_HEAD_BYTES), nonce),
   ),
 ];

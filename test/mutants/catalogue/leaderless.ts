@@ -172,13 +172,13 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
-    name: 'incarnation-kept-after-rollback',
-    title: 'a data directory that was rolled back keeps its old incarnation',
+    name: 'writer-id-kept-after-rollback',
+    title: 'a data directory that was rolled back keeps its old writer id',
     rule: 'G1',
     plan: directed([['roll-back', { target: 'any', ageMs: 400, loss: 'nothing', restartMs: 20 }]], LEADERLESS),
     edits: [
       {
-        file: 'src/engines/leaderless/incarnation.js',
+        file: 'src/engines/leaderless/writer-id.js',
         find: 'if (seq > log.durable)\n        return renew(state, `others have ${seq} batches of ${origin}, we ${log.durable}`, []);',
         replace: 'if (seq > log.durable)\n        return;',
       },

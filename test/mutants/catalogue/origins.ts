@@ -49,8 +49,8 @@ export const ORIGIN_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
-    name: 'new-incarnation-writes-at-once',
-    title: 'a new incarnation writes before it has a digest of a member, at stable counters',
+    name: 'new-writer-writes-at-once',
+    title: 'a new writer id writes before it has a digest of a member, at stable counters',
     rule: 'G1',
     engine: 'lww',
     test: 'test/unit/engines/leaderless/stability.test.ts',

@@ -83,7 +83,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'forged-digest-to-an-empty-replica',
-    title: 'a digest with a rejected clock lets a new incarnation begin to write',
+    title: 'a digest with a rejected clock lets a new writer id begin to write',
     rule: 'G6',
     plan: 'test/regressions/forged-digest-to-an-empty-replica.json',
     by: ['above-what-was-collected'],

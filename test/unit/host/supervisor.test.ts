@@ -92,7 +92,7 @@ function supervise(
   return { replica, time, reach };
 }
 
-t.test('a killed thread comes back, each time later and as a newer incarnation', async (t) => {
+t.test('a killed thread comes back, each time later and as a newer start number', async (t) => {
   const { replica, time, reach } = supervise(t, 'n1');
   replica.start();
   await reach('ready');

@@ -3,7 +3,7 @@ import { originId, replicaId } from '../../../src/base/brand.js';
 import { renewed, type WritingRecord } from '../../../src/storage/writer-identity.js';
 
 t.test(
-  'rule G1: a data directory that is lost twice under a clock that jumped back is not given one incarnation twice',
+  'rule G1: a data directory that is lost twice under a clock that jumped back is not given one writer id twice',
   (t) => {
     const first: WritingRecord = { incarnation: '0000000000100001', boot: 1, whole: true };
     const second: WritingRecord = { incarnation: '0000000000110002', boot: 1, whole: true };

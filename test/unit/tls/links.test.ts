@@ -56,7 +56,7 @@ t.test('a cluster moves to TLS replica by replica', async (t) => {
   t.equal(both.transport.status()[0]?.encrypted, undefined);
   await plain.transport.close();
 
-  const moved = await node(t, N1, { network: await network(authority, 'n1'), timings, incarnation: 11 });
+  const moved = await node(t, N1, { network: await network(authority, 'n1'), timings, startNumber: 11 });
   link(moved, both);
   await until('the second one has', () => moved.transport.isUp(N2) && both.transport.isUp(N1));
   t.equal(both.transport.status()[0]?.encrypted, true);

@@ -71,7 +71,7 @@ t.test('each port treats each client as docs/security.md says', async (t) => {
   const askPeer = async (client: ConnectionOptions | null): Promise<string> => {
     const nonce = Buffer.alloc(16, 7);
     const names = { cluster: 'shop', from: 'n2', to: 'n1', folder: null };
-    const hello = encodeHello({ ...names, versions: { min: 3, max: 4 }, incarnation: 1, nonce });
+    const hello = encodeHello({ ...names, versions: { min: 3, max: 4 }, startNumber: 1, nonce });
     let found = 'closed';
     await ask(peer, client, hello, (bytes) => {
       const decoder = new FrameDecoder();

@@ -23,7 +23,7 @@ t.test('the bytes of version 11', async (t) => {
   t.equal(bodyOf(STATEMENT).toString('hex'), hex);
   t.strictSame(decodeFrame(Buffer.from(hex, 'hex'), ROUTE).statements, [STATEMENT]);
   const names = { cluster: 'c', from: 'n1', to: 'n2', folder: null, versions: { min: 3, max: 11 } };
-  const hello = encodeHello({ ...names, incarnation: 1, nonce: new Uint8Array(16), toMember: true });
+  const hello = encodeHello({ ...names, startNumber: 1, nonce: new Uint8Array(16), toMember: true });
   t.equal(hello.subarray(-2).toString('hex'), '7801');
   t.equal(decodeHello(hello.subarray(FRAME_HEADER_BYTES)).toMember, true);
 });
@@ -31,7 +31,7 @@ t.test('the bytes of version 11', async (t) => {
 t.test('a Hello tells the revision 0 of the declarations from none', async (t) => {
   const names = { cluster: 'c', from: 'n1', to: 'n2', folder: null, versions: { min: 3, max: 12 } };
   const decoded = [{}, { declarationsRevision: 0 }, { declarationsRevision: 2 ** 40 }].map((fields) => {
-    const frame = encodeHello({ ...names, incarnation: 1, nonce: new Uint8Array(16), ...fields });
+    const frame = encodeHello({ ...names, startNumber: 1, nonce: new Uint8Array(16), ...fields });
     return decodeHello(frame.subarray(FRAME_HEADER_BYTES)).declarationsRevision;
   });
   t.strictSame(decoded, [undefined, 0, 2 ** 40]);

@@ -36,8 +36,8 @@ const corpus: Buffer[] = [
   encodeFormation({ replicas: formation(3), prepared: true, formed: false, members: [] }),
   encodeFormation({ replicas: formation(12), prepared: true, formed: true, members: [] }),
   encodeFormation({ replicas: formation(3), prepared: true, formed: true, members: introduced(5) }),
-  encodeHello({ versions, cluster: 'demo', from: 'n1', to: 'n2', incarnation: 1, nonce, folder: 'f1' }),
-  encodeAnswer({ outcome: 'accepted', version: 1, cluster: 'demo', from: 'n2', incarnation: 1, folder: 'f2' }, nonce),
+  encodeHello({ versions, cluster: 'demo', from: 'n1', to: 'n2', startNumber: 1, nonce, folder: 'f1' }),
+  encodeAnswer({ outcome: 'accepted', version: 1, cluster: 'demo', from: 'n2', startNumber: 1, folder: 'f2' }, nonce),
   encodeAnswer({ outcome: 'refused', code: 'wrong_cluster', text: 'no', from: 'n2', cluster: 'x', versions }, nonce),
 ].filter((frame) => frame.length < 600);
 

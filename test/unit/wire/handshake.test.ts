@@ -25,7 +25,7 @@ const hello: Hello = {
   cluster: 'demo',
   from: 'n1',
   to: 'n2',
-  incarnation: Number.MAX_SAFE_INTEGER,
+  startNumber: Number.MAX_SAFE_INTEGER,
   nonce,
   folder: '0123456789abcdef0123456789abcdef',
 };
@@ -33,7 +33,7 @@ const own: Identity = {
   cluster: 'demo',
   self: 'n2' as ReplicaId,
   versions: { min: 2, max: 4 },
-  incarnation: 9,
+  startNumber: 9,
   folder: 'ours',
 };
 const admits: AdmissionCheck = (id, folder) => {
@@ -54,7 +54,7 @@ t.test('both answers come back as they were sent', async (t) => {
     version: 3,
     cluster: 'demo',
     from: 'n2',
-    incarnation: 0,
+    startNumber: 0,
     folder: 'ours',
   };
   t.strictSame(decodeAnswer(encodeAnswer(accepted, nonce).subarray(12), nonce), accepted);
@@ -133,7 +133,7 @@ t.test('the dialler checks who has answered', async (t) => {
     version: 2,
     cluster: 'demo',
     from: 'n1',
-    incarnation: 1,
+    startNumber: 1,
     folder: hello.folder,
   } as const;
   const n1 = 'n1' as ReplicaId;
@@ -155,7 +155,7 @@ t.test('bad first frames', async (t) => {
   t.ok(decodeHello(bytes({})));
   t.throws(() => decodeHello(bytes({ magic: 1 })), { name: exactly('WireError'), reason: exactly('bad_magic') });
   t.throws(() => decodeHello(Buffer.alloc(0)), { name: exactly('WireError'), reason: exactly('bad_magic') });
-  t.throws(() => decodeHello(bytes({ incarnation: 2 ** 53 })), {
+  t.throws(() => decodeHello(bytes({ startNumber: 2 ** 53 })), {
     name: exactly('WireError'),
     reason: exactly('out_of_range'),
   });
@@ -179,7 +179,7 @@ t.test('bad first frames', async (t) => {
   t.throws(() => decodeHello(whole.subarray(0, -1)), { name: exactly('WireError'), reason: exactly('malformed') });
 
   const answer = encodeAnswer(
-    { outcome: 'accepted', version: 1, cluster: 'd', from: 'n2', incarnation: 1, folder: null },
+    { outcome: 'accepted', version: 1, cluster: 'd', from: 'n2', startNumber: 1, folder: null },
     nonce,
   );
   const other = Uint8Array.from(nonce, (byte) => byte + 1);

@@ -242,7 +242,7 @@ t.test('what comes before them, and keeps the connection alive', async (t) => {
     cluster: 'demo',
     from: 'n1',
     to: 'n2',
-    incarnation: 2 ** 52,
+    startNumber: 2 ** 52,
     nonce,
     folder,
     address: 'h:1',
@@ -253,7 +253,7 @@ t.test('what comes before them, and keeps the connection alive', async (t) => {
     version: 3,
     cluster: 'demo',
     from: 'n2',
-    incarnation: 4,
+    startNumber: 4,
     folder,
     dials: 'h:1',
   } as const;

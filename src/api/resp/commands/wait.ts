@@ -32,7 +32,7 @@ function holdersOf(keyspace: Keyspace): () => number {
   const target = engine.vector.get(origin) ?? 0;
   return () => {
     const now = statusOf(keyspace).engine;
-    if (!('origin' in now) || now.origin !== origin) return 0; // The writes belong to an earlier incarnation.
+    if (!('origin' in now) || now.origin !== origin) return 0; // The writes belong to an earlier writer id.
     const since = (now.vector.get(origin) ?? 0) - target;
     return now.members.filter((member) => member.origin !== null && member.lag <= since).length;
   };

@@ -102,7 +102,7 @@ export interface LeaderlessStatistics {
   /** The number of batches and counters rejected as invalid. */
   rejected: number;
   fullSyncs: number;
-  /** New incarnations of replicas whose disks were rolled back. */
+  /** New writer ids of replicas whose disks were rolled back. */
   renewals: number;
   /** The number of values overwritten by a concurrent write. */
   conflicts: number;

@@ -131,10 +131,10 @@ function describeValue(value: unknown): string {
   return typeof hash === 'string' ? hash.slice(0, 8) : JSON.stringify(value);
 }
 
-/** The number of trailing digits that distinguish the incarnations of one run. */
-const INCARNATION_SHOWN = 6;
+/** The number of trailing digits that distinguish the writer ids of one run. */
+const WRITER_ID_SHOWN = 6;
 
 function shortOrigin(origin: string): string {
   const at = origin.lastIndexOf('~');
-  return `${origin.slice(0, at)}~${origin.slice(-INCARNATION_SHOWN)}`;
+  return `${origin.slice(0, at)}~${origin.slice(-WRITER_ID_SHOWN)}`;
 }

@@ -25,7 +25,7 @@ import type { FileSystem } from '../../../storage/file-system.js';
 import type { RepairRecord } from '../../../storage/repair-record.js';
 import { TINY_TUNING } from '../../../storage/runs/index.js';
 import type { CheckpointMark, Storage } from '../../../storage/storage.js';
-import { incarnationAt } from '../../../storage/writer-identity.js';
+import { writerIdAt } from '../../../storage/writer-identity.js';
 import { createDelayedTransport } from '../../../transport/delayed.js';
 import type { Transport } from '../../../transport/transport.js';
 import { bareKeyspace } from './bare-keyspace.js';
@@ -218,7 +218,7 @@ export function openDirectory(options: DirectoryOptions): Promise<Storage> {
     scheduler,
     preallocateBytes: PREALLOCATE_BYTES,
     mintDirectoryId: () => newDirectoryId(prng),
-    mintIncarnation: () => incarnationAt(machine.clock.wallMs(), prng.uint32()),
+    mintWriterId: () => writerIdAt(machine.clock.wallMs(), prng.uint32()),
     runTuning: TINY_TUNING,
     hidesDamage: () => {
       if (isCheckerReading()) return true;

@@ -57,7 +57,7 @@ export interface LeaderlessMemberOptions extends MemberOptions {
   readonly expectsHandover?: MergeQueueOptions['expectsHandover'];
   /** Called when an empty member meets a peer that had writes before they were connected. */
   onJoinsLate?(): void;
-  /** Takes a new incarnation, which is durable when the call returns. */
+  /** Takes a new writer id, which is durable when the call returns. */
   renew(above: LeaderlessRenewal['above']): WritingIdentity;
   onChanged(status: LeaderlessStatus): void;
   /** A hook for invariant checks: a batch was applied. */

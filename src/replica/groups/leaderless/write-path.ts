@@ -52,7 +52,7 @@ export class WritePath extends Writes {
   readonly #options: WritePathOptions;
   /** Whether batches are parked instead of proposed in this turn. */
   #holding = false;
-  /** Number of times this replica has taken a new incarnation, and with it a new log. */
+  /** Number of times this replica has taken a new writer id, and with it a new log. */
   #renewals = 0;
   #applied: Dot | null = null;
   readonly #held = new Map<Level, Held[]>();
@@ -266,11 +266,11 @@ export class WritePath extends Writes {
     return tooFewHave(level, need, this.#options.holders(dot), regionOf, why);
   }
 
-  /** Fails the pending batches after a new incarnation: whether writes of the previous log survive is unknown. */
+  /** Fails the pending batches after a new writer id: whether writes of the previous log survive is unknown. */
   onRenewed(): void {
     this.#renewals++;
     for (const batch of this.table.takeOlderThan(term(this.#renewals))) {
-      this.unknown(batch, 'The replica took another incarnation meanwhile');
+      this.unknown(batch, 'The replica took another writer id meanwhile');
     }
   }
 

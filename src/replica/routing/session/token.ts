@@ -20,8 +20,8 @@ export const TOKEN_CHARACTERS_MAX = 4096;
 /** Maximum number of keyspaces and origins in one token, combined (rule D3). */
 export const TOKEN_ENTRIES_MAX = 64;
 
-/** The usual form of an incarnation, which is stored as eight bytes; any other is stored as text. */
-const SHORT_INCARNATION = /^[0-9a-f]{16}$/;
+/** The usual form of a writer id, which is stored as eight bytes; any other is stored as text. */
+const SHORT_WRITER_ID = /^[0-9a-f]{16}$/;
 const BASE64URL = /^[A-Za-z0-9_-]+$/;
 
 /** Signs and verifies tokens, as base64url. src/base/session-format.ts describes their contents. */
@@ -132,13 +132,13 @@ function flagsOf({ counter, epoch, revision: seenRevision }: Seen): number {
 
 function writeDot(out: number[], { origin, seq }: Dot): void {
   const at = origin.lastIndexOf('~');
-  const incarnation = origin.slice(at + 1);
+  const writerId = origin.slice(at + 1);
   text(out, origin.slice(0, at));
-  if (SHORT_INCARNATION.test(incarnation)) {
+  if (SHORT_WRITER_ID.test(writerId)) {
     number(out, 0);
-    out.push(...Buffer.from(incarnation, 'hex'));
+    out.push(...Buffer.from(writerId, 'hex'));
   } else {
-    text(out, incarnation); // Never empty, so length 0 can mark the short form.
+    text(out, writerId); // Never empty, so length 0 can mark the short form.
   }
   number(out, seq);
 }

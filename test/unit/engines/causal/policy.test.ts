@@ -3,7 +3,7 @@ import type { OriginId } from '../../../../src/base/brand.js';
 import { causalPolicy } from '../../../../src/engines/causal/index.js';
 import type { OriginBatch } from '../../../../src/engines/leaderless/types.js';
 import { risenSince } from '../../../../src/engines/leaderless/vector.js';
-import { incarnationOf, Network } from '../leaderless/network.js';
+import { originAt, Network } from '../leaderless/network.js';
 import * as fc from '../../../fixtures/fast-check.js';
 
 const origin = fc.constantFrom('a~1', 'b~1', 'c~1').map((text) => text as OriginId);
@@ -39,7 +39,7 @@ t.test('rule D1: a batch is delivered when all it depends on is', (t) => {
 
 t.test('the first batch of a start states everything, the next ones only what is new', (t) => {
   const net = new Network(['a', 'b', 'c'], 1, { engine: 'causal' });
-  const [a, b, c] = [incarnationOf('a', 1), incarnationOf('b', 2), incarnationOf('c', 3)];
+  const [a, b, c] = [originAt('a', 1), originAt('b', 2), originAt('c', 3)];
   net.write('b', 'k=1');
   net.run(2);
   net.write('a', 'k=2');

@@ -3,10 +3,10 @@ import type { OriginId, ReplicaId } from '../../../../src/base/brand.js';
 import { encodeBatch } from '../../../../src/engines/leaderless/batch-codec.js';
 import type { BatchHeader, OriginBatch } from '../../../../src/engines/leaderless/types.js';
 import { payloadOf } from './machine.js';
-import { incarnationOf, LIMITS, Network } from './network.js';
+import { originAt, LIMITS, Network } from './network.js';
 
-const A = incarnationOf('a', 1);
-const B = incarnationOf('b', 2);
+const A = originAt('a', 1);
+const B = originAt('b', 2);
 
 /** Hands `to` batches as if `from` had sent them; what becomes durable is not checked against the truth. */
 function feed(net: Network, from: string, to: string, batches: readonly OriginBatch[]): OriginBatch[] {

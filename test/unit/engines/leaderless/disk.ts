@@ -4,7 +4,7 @@ import { ToyMachine, type Snapshot } from './machine.js';
 
 /** The state of a member that survives a crash. */
 export interface Disk {
-  incarnation: number;
+  writerId: number;
   boot: number;
   fresh: boolean;
   checkpoint: Snapshot;
@@ -12,9 +12,9 @@ export interface Disk {
   retired: readonly OriginId[];
 }
 
-export function emptyDisk(incarnation: number): Disk {
+export function emptyDisk(writerId: number): Disk {
   return {
-    incarnation,
+    writerId,
     boot: 0,
     fresh: true,
     checkpoint: new ToyMachine().snapshot,

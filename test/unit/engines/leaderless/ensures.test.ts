@@ -2,10 +2,10 @@ import t from 'tap';
 import type { OriginId, ReplicaId } from '../../../../src/base/brand.js';
 import type { Requirement } from '../../../../src/engines/leaderless/events.js';
 import { copyDisk, emptyDisk } from './disk.js';
-import { incarnationOf, Network } from './network.js';
+import { originAt, Network } from './network.js';
 
-const A = incarnationOf('a', 1);
-const B = incarnationOf('b', 2);
+const A = originAt('a', 1);
+const B = originAt('b', 2);
 
 function at(count: number, ...members: string[]): Requirement {
   return [{ members: members as ReplicaId[], count }];
@@ -121,7 +121,7 @@ t.test(
   },
 );
 
-t.test("rule D4: batches of an owner's previous incarnation may still arrive", (t) => {
+t.test("rule D4: batches of an owner's previous writerId may still arrive", (t) => {
   const net = new Network(['a', 'b', 'c'], 13, { engine: 'lww', startGraceTicks: 10 });
   net.write('a', 'k=1');
   net.run(20);

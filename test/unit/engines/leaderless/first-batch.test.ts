@@ -1,5 +1,5 @@
 import t from 'tap';
-import { incarnationOf, Network } from './network.js';
+import { originAt, Network } from './network.js';
 
 t.test('rule G6: nothing is collected while a peer writes the first batch of an unknown origin', async (t) => {
   const net = new Network(['a', 'b'], 1, { engine: 'lww' });
@@ -18,8 +18,8 @@ t.test('rule G6: nothing is collected while a peer writes the first batch of an 
     net.deliverAll();
     net.persist('a');
   }
-  t.notOk(net.engine('b').vector.has(incarnationOf('a', 1)), "the batch is still on its way to b's disk");
+  t.notOk(net.engine('b').vector.has(originAt('a', 1)), "the batch is still on its way to b's disk");
   t.equal(net.engine('a').collectedTo, 0);
   net.run(100);
-  t.equal(net.engine('a').vector.get(incarnationOf('a', 1)), 1, 'a takes the batch of its previous incarnation');
+  t.equal(net.engine('a').vector.get(originAt('a', 1)), 1, 'a takes the batch of its previous writerId');
 });

@@ -1,9 +1,9 @@
 import t from 'tap';
 import type { GossipDigest } from '../../../../src/engines/leaderless/messages.js';
 import { emptyDisk } from './disk.js';
-import { incarnationOf, Network } from './network.js';
+import { originAt, Network } from './network.js';
 
-const A = incarnationOf('a', 1);
+const A = originAt('a', 1);
 
 function behind(seed: number, engine: 'lww' | 'causal' = 'causal', ids = ['a', 'b', 'c']): Network {
   const net = new Network(ids, seed, { engine });

@@ -1,10 +1,10 @@
 import t from 'tap';
 import type { OriginId, ReplicaId } from '../../../../src/base/brand.js';
 import type { GossipDelta, LeaderlessMessage } from '../../../../src/engines/leaderless/messages.js';
-import { incarnationOf, Network } from './network.js';
+import { originAt, Network } from './network.js';
 
-const A = incarnationOf('a', 1);
-const B = incarnationOf('b', 2);
+const A = originAt('a', 1);
+const B = originAt('b', 2);
 
 function deltas(log: readonly LeaderlessMessage[]): GossipDelta[] {
   return log.filter((message) => message.type === 'gossipDelta');

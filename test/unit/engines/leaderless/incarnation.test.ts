@@ -1,9 +1,9 @@
 import t from 'tap';
 import type { ReplicaId } from '../../../../src/base/brand.js';
 import { copyDisk, emptyDisk } from './disk.js';
-import { incarnationOf, Network } from './network.js';
+import { originAt, Network } from './network.js';
 
-const A = incarnationOf('a', 1);
+const A = originAt('a', 1);
 
 /** Writes of `a` until its data directory is copied, and later ones that the others have. */
 function rolledBack(seed: number, options: { readonly others?: boolean } = {}): Network {
@@ -132,7 +132,7 @@ t.test('rule G1: a data directory that was rolled back before its last renewal d
   net.run(20);
   const renewed = net.engine('a').origin;
   net.crash('a');
-  older.incarnation = 1;
+  older.writerId = 1;
   net.restart('a', older);
   net.run(40);
   t.equal(net.member('a').renewals.length, 2);

@@ -79,7 +79,7 @@ export class Network {
   lost: (message: LeaderlessMessage) => boolean = () => false;
   ids: ReplicaId[];
   readonly #options: NetworkOptions;
-  #incarnations = 1;
+  #writerIds = 1;
   #nextId = 1;
 
   constructor(ids: readonly string[], seed: number, options: NetworkOptions) {
@@ -87,7 +87,7 @@ export class Network {
     this.#options = options;
     this.ids = [...ids] as ReplicaId[];
     this.checker = new Checker(options.engine);
-    for (const id of this.ids) this.start(id, emptyDisk(this.#incarnations++));
+    for (const id of this.ids) this.start(id, emptyDisk(this.#writerIds++));
     if (options.silentStart !== true) this.connect();
   }
 
@@ -96,7 +96,7 @@ export class Network {
     const options: LeaderlessOptions = {
       engine: this.#options.engine,
       self: id,
-      origin: incarnationOf(id, disk.incarnation),
+      origin: originAt(id, disk.writerId),
       boot: disk.boot,
       fresh: disk.fresh,
       members: this.ids.includes(id) ? this.ids : [...this.ids, id],
@@ -156,7 +156,7 @@ export class Network {
     member.writes = [];
     this.wire = this.wire.filter(({ from, to }) => from !== id && to !== id);
     for (const other of this.members.values()) if (other.sync?.from === id) this.finishSync(other.id, false);
-    const origin = incarnationOf(member.id, member.disk.incarnation);
+    const origin = originAt(member.id, member.disk.writerId);
     // Others may have more of it than its own data directory, if that was rolled back.
     const known = [...this.members.values()].map(({ engine }) => engine.vector.get(origin) ?? 0);
     this.checker.onCrash(origin, Math.max(...known));
@@ -170,9 +170,9 @@ export class Network {
     return member;
   }
 
-  /** The disk is lost: a new data directory, and a new incarnation. */
+  /** The disk is lost: a new data directory, and a new writer id. */
   wipe(id: string): TestMember {
-    return this.restart(id, emptyDisk(++this.#incarnations));
+    return this.restart(id, emptyDisk(++this.#writerIds));
   }
 
   /** Reports to both ends of all links (of `id`) that they are up. */
@@ -256,8 +256,8 @@ export class Network {
     }
     if (effects.renew !== null) {
       member.renewals.push(effects.renew.reason);
-      member.disk.incarnation = ++this.#incarnations;
-      const origin = incarnationOf(member.id, member.disk.incarnation);
+      member.disk.writerId = ++this.#writerIds;
+      const origin = originAt(member.id, member.disk.writerId);
       for (const above of effects.renew.above) if (above >= origin) throw new Error('not above');
       member.engine.step({ type: 'renewed', origin });
     }
@@ -400,6 +400,6 @@ function stateOf({ vector, live }: ToyMachine): string {
   return JSON.stringify([positions, [...live]]);
 }
 
-export function incarnationOf(id: string, incarnation: number): OriginId {
-  return originOf(id as ReplicaId, incarnation.toString(16).padStart(16, '0'));
+export function originAt(id: string, writerId: number): OriginId {
+  return originOf(id as ReplicaId, writerId.toString(16).padStart(16, '0'));
 }

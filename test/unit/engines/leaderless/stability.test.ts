@@ -5,10 +5,10 @@ import type { LeaderlessMessage } from '../../../../src/engines/leaderless/messa
 import { createLww } from '../../../../src/engines/lww/index.js';
 import { ToyMachine } from './machine.js';
 import { copyDisk, emptyDisk } from './disk.js';
-import { LIMITS, incarnationOf, Network } from './network.js';
+import { LIMITS, originAt, Network } from './network.js';
 
-const A = incarnationOf('a', 1);
-const X = incarnationOf('x', 3);
+const A = originAt('a', 1);
+const X = originAt('x', 3);
 
 t.test('rule G6: the naive rule brings a deleted key back, the stability rule does not', (t) => {
   const net = new Network(['a', 'b', 'x'], 1, { engine: 'lww' });
@@ -53,7 +53,7 @@ t.test('rule G6: a member that is down holds back collection, and is named', (t)
     net.run(100);
     t.equal(net.member('a').machine.tombstones, 0);
     t.strictSame(net.engine('a').status().stableBlockedBy, []);
-    t.ok(net.engine('a').isRetired(incarnationOf('c', 3)), 'its origin is retired: all have the same of it');
+    t.ok(net.engine('a').isRetired(originAt('c', 3)), 'its origin is retired: all have the same of it');
     t.end();
   });
   t.end();
@@ -69,7 +69,7 @@ t.test('rule G6: a write at or below what was collected is refused and counted',
   forged.run(30);
   forged.write('a', 'old=1');
   forged.settle();
-  const [issued] = forged.checker.issued.get(incarnationOf('a', 2)) ?? [];
+  const [issued] = forged.checker.issued.get(originAt('a', 2)) ?? [];
   t.equal(issued?.batch.counter, 1);
   const { encoded, origin, seq, boot } = issued!.batch;
   const batches = [{ origin, seq, boot, encoded }];
@@ -176,7 +176,7 @@ t.test('rule G1: the origin of a lost data directory is retired when all members
   net.write('a', 'k');
   net.run(200);
   for (const { engine, machine } of net.members.values()) {
-    t.ok(engine.isRetired(incarnationOf('c', 3)), engine.origin);
+    t.ok(engine.isRetired(originAt('c', 3)), engine.origin);
     t.notOk(engine.isRetired(engine.origin));
     t.equal(machine.tombstones, 0);
   }
@@ -190,7 +190,7 @@ t.test('rule G1: a member of 0.6 that learns late of a new member does not take 
     Reflect.deleteProperty(message, 'membersHash');
     deliver(message);
   };
-  const C = incarnationOf('c', 3);
+  const C = originAt('c', 3);
   net.step('a', { type: 'members', members: ['a', 'b'] as ReplicaId[] });
   net.run(100);
   net.write('c', 'k=1');
@@ -247,7 +247,7 @@ t.test('rule G6: a member retires and collects nothing while a peer reports anot
 
 t.test('rule G1: the origin of a replica that has gossiped before its addition is reinstated', (t) => {
   const net = new Network(['a', 'b', 'c'], 8, { engine: 'lww' });
-  const C = incarnationOf('c', 3);
+  const C = originAt('c', 3);
   net.run(50);
   for (const id of ['a', 'b']) net.step(id, { type: 'members', members: ['a', 'b'] as ReplicaId[] });
   net.run(100);
@@ -285,7 +285,7 @@ t.test('rule G1: a rolled back data directory does not reinstate an origin that 
   net.run(50);
   net.restart('c', old);
   net.run(300);
-  t.equal(net.engine('a').isRetired(incarnationOf('c', 3)), true);
+  t.equal(net.engine('a').isRetired(originAt('c', 3)), true);
   t.end();
 });
 
@@ -298,16 +298,16 @@ t.test('rule G1: it is not retired while a member lacks what another has of it',
   net.crash('c');
   net.wipe('c');
   net.run(100);
-  t.not(net.engine('c').origin, incarnationOf('c', 3));
-  t.equal(net.engine('b').vector.get(incarnationOf('c', 3)), 1);
+  t.not(net.engine('c').origin, originAt('c', 3));
+  t.equal(net.engine('b').vector.get(originAt('c', 3)), 1);
   for (const { engine } of net.members.values()) {
-    t.notOk(engine.isRetired(incarnationOf('c', 3)), `${engine.origin}: a has nothing of it yet`);
+    t.notOk(engine.isRetired(originAt('c', 3)), `${engine.origin}: a has nothing of it yet`);
   }
   net.heal();
   net.converge(50);
   net.run(20);
   for (const { engine, machine } of net.members.values()) {
-    t.ok(engine.isRetired(incarnationOf('c', 3)), engine.origin);
+    t.ok(engine.isRetired(originAt('c', 3)), engine.origin);
     t.equal(machine.live.get('k'), '1');
   }
   t.end();
@@ -340,7 +340,7 @@ t.test('what became stable during a collection is collected next, also when noth
   const engine = createLww({
     engine: 'lww',
     self: 'a' as ReplicaId,
-    origin: incarnationOf('a', 1),
+    origin: originAt('a', 1),
     boot: 1,
     fresh: true,
     members: ['a' as ReplicaId],

@@ -6,8 +6,8 @@ import { DEFAULT_TIMINGS } from '../../../../src/transport/tcp/timings.js';
 t.test('a second process takes over from a dead original, but not from one that ran beside it', async (t) => {
   let holder: Holder = 'unasked';
   const clones = new Clones(DEFAULT_TIMINGS, () => holder);
-  const refusalOf = (incarnation: number): string | null =>
-    clones.refusalOf(replicaId('n2'), incarnation, holder, 'db2:7101');
+  const refusalOf = (startNumber: number): string | null =>
+    clones.refusalOf(replicaId('n2'), startNumber, holder, 'db2:7101');
   const endOriginalAfter = (ticks: number): void => {
     for (let tick = 0; tick < 30; tick++) {
       if (tick === ticks) holder = null;

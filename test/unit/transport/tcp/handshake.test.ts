@@ -165,25 +165,25 @@ t.test('no answer to the Hello', async (t) => {
 
 t.test('a second connection of one replica', async (t) => {
   const a = await node(t, N1, { peers: [at(1, N2)], timings: { ...FAST, silenceTimeoutMs: 60_000 } });
-  const first = await RawPeer.greet(t, a.port, { incarnation: 10 });
+  const first = await RawPeer.greet(t, a.port, { startNumber: 10 });
   t.equal(first.answer.outcome, 'accepted');
 
-  const older = await RawPeer.greet(t, a.port, { incarnation: 9 });
+  const older = await RawPeer.greet(t, a.port, { startNumber: 9 });
   t.matchStrict(older.answer, {
     outcome: exactly('refused'),
     code: exactly('duplicate_replica'),
-    text: /newer incarnation/,
+    text: /newer startNumber/,
   });
   await older.peer.closed;
   t.equal(a.transport.status()[0]?.closedBy['duplicate_replica'], 1, 'two processes with one id: counted');
-  t.notOk(first.peer.isClosed, 'the newer incarnation keeps its connection');
+  t.notOk(first.peer.isClosed, 'the newer start number keeps its connection');
 
-  const reconnected = await RawPeer.greet(t, a.port, { incarnation: 10 });
+  const reconnected = await RawPeer.greet(t, a.port, { startNumber: 10 });
   t.equal(reconnected.answer.outcome, 'accepted');
   await first.peer.closed;
   t.equal(a.transport.status()[0]?.closedBy['replaced'], 1);
 
-  const restarted = await RawPeer.greet(t, a.port, { incarnation: 11 });
+  const restarted = await RawPeer.greet(t, a.port, { startNumber: 11 });
   t.equal(restarted.answer.outcome, 'accepted');
   await reconnected.peer.closed;
   restarted.peer.socket.write(Buffer.concat(encodeFrames([heartbeat(N2, N1, 1)]).buffers));
@@ -196,8 +196,8 @@ t.test('a second connection of one replica', async (t) => {
     const { closed_by_peer = 0, connection_lost = 0 } = a.transport.status()[0]?.closedBy ?? {};
     return closed_by_peer + connection_lost > 0;
   });
-  const random = await RawPeer.greet(t, a.port, { incarnation: 3 });
-  t.equal(random.answer.outcome, 'accepted', 'without a live rival any incarnation is fine');
+  const random = await RawPeer.greet(t, a.port, { startNumber: 3 });
+  t.equal(random.answer.outcome, 'accepted', 'without a live rival any startNumber is fine');
 });
 
 t.test('what a replaced connection still had in flight does not arrive after the new one', async (t) => {

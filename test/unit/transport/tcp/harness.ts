@@ -57,7 +57,7 @@ export async function node(
   const transport = createTcpTransport({
     self,
     cluster: 'demo',
-    incarnation: 10,
+    startNumber: 10,
     listen: { host: '127.0.0.1', port: 0 },
     peers: [],
     logger,
@@ -83,7 +83,7 @@ export const HELLO: Hello = {
   cluster: 'demo',
   from: 'n2',
   to: 'n1',
-  incarnation: 10,
+  startNumber: 10,
   nonce: NONCE,
   folder: null,
 };
@@ -175,7 +175,7 @@ export const ACCEPTED: HelloAccepted = {
   version: 3,
   cluster: 'demo',
   from: 'n2',
-  incarnation: 1,
+  startNumber: 1,
   folder: null,
 };
 

@@ -93,7 +93,7 @@ t.test('peers can move, leave and join', async (t) => {
 
 t.test('a taken address is an error that says so', async (t) => {
   const a = await node(t, N1);
-  const options = { self: N2, cluster: 'demo', incarnation: 1, peers: [], logger: silentLogger, prng: createPrng(1) };
+  const options = { self: N2, cluster: 'demo', startNumber: 1, peers: [], logger: silentLogger, prng: createPrng(1) };
   const taken = createTcpTransport({ ...options, listen: { host: '127.0.0.1', port: a.port } });
   await t.rejects(taken.start(new Recorder()), {
     code: exactly('address_in_use'),

@@ -18,7 +18,7 @@ async function start(id: string, options: Partial<TcpTransportOptions>) {
   const transport = createTcpTransport({
     self: replicaId(id),
     cluster: 'demo',
-    incarnation: 1,
+    startNumber: 1,
     listen: { host: '127.0.0.1', port: 0 },
     advertise: { host: `${id}.kv.test`, port: 1 },
     peers: [],

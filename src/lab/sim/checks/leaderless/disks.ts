@@ -41,7 +41,7 @@ export class ClaimChecks implements Observer {
     throw new Violation('durable-before-ack', `${id} announces counter ${counter}; its disk has ${image.counter}`);
   }
 
-  /** Batches must be durable before they are pushed; otherwise every crash would force a new incarnation. */
+  /** Batches must be durable before they are pushed; otherwise every crash would force a new writer id. */
   #checkPassedOn({ id }: SimProcess, image: LeaderlessImage, { batches, to }: GossipDelta): void {
     const next = new Map<string, number>();
     for (const { origin, seq } of batches) {

@@ -75,7 +75,7 @@ export class LeaderlessLiveness {
   }
 
   /**
-   * Chooses the replicas to heal. One must have kept its incarnation, because new incarnations must reach it before
+   * Chooses the replicas to heal. One must have kept its writer id, because new writer ids must reach it before
    * they write (rule G6). It must also serve reads, which a member with an empty disk refuses until it has caught up.
    */
   #chooseCore(): SimProcess[] {

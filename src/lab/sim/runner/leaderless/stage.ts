@@ -14,7 +14,7 @@ import { Supervisor } from '../supervisor.js';
 
 /**
  * The stage of a leaderless group. The membership is fixed, the target "leader" means any member, and a replica with a
- * destroyed disk returns under its own id as a new incarnation.
+ * destroyed disk returns under its own id as a new writer id.
  */
 export class LeaderlessStage extends FaultStage implements Stage {
   /** Tracks damaged disks until they are replaced. */

@@ -40,7 +40,7 @@ export function createLinks(options: LinkOptions): Transport {
   const links = createTcpTransport({
     self,
     cluster: topology.cluster,
-    incarnation: runId,
+    startNumber: runId,
     folder,
     ...(options.statesLayouts && { keyspaces: topology.keyspaces }),
     listen: address,

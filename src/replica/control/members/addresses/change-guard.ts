@@ -53,7 +53,7 @@ export interface AddressChangeGuardOptions {
 /** The answers about one process at a new address: each peer's objection, or null. */
 interface Inquiry {
   readonly id: number;
-  readonly incarnation: number;
+  readonly startNumber: number;
   readonly address: string;
   readonly answers: Map<ReplicaId, string | null>;
   readonly firstMs: number;
@@ -76,16 +76,16 @@ export class AddressChangeGuard {
    * Why the process of `claimant` is not followed yet; null if it may connect. Each call asks the connected voters anew, because
    * they all adopt the address that one of them has accepted. `declarationsRevision` is that of the claimant's Hello.
    */
-  obstacleTo(claimant: ReplicaId, incarnation: number, address: string, declarationsRevision?: number): string | null {
+  obstacleTo(claimant: ReplicaId, startNumber: number, address: string, declarationsRevision?: number): string | null {
     const { clock, prng, self } = this.#options;
     const voters = this.#options.voters();
     if (!voters.includes(claimant)) return null;
     const known = this.#inquiries.get(claimant);
     const lastMs = clock.monotonicMs();
     const inquiry: Inquiry =
-      known?.incarnation === incarnation
+      known?.startNumber === startNumber
         ? { ...known, lastMs }
-        : { id: requestId(prng), incarnation, address, answers: new Map(), firstMs: lastMs, lastMs };
+        : { id: requestId(prng), startNumber, address, answers: new Map(), firstMs: lastMs, lastMs };
     this.#inquiries.set(claimant, inquiry);
     const witnesses = this.#witnesses(voters, claimant).filter((id) => id !== self);
     const claim = { handsOver: true, ...(declarationsRevision !== undefined && { declarationsRevision }) };

@@ -27,11 +27,11 @@ export function openExchange({ addresses, admission, declared, guard, links }: E
     statedBy: (peer) => addresses.statementOf(peer)?.current.peer ?? null,
     isQuarantined: (peer) => links.isQuarantined(peer),
     isRemoved: (peer) => addresses.isRemoved(peer),
-    obstacleToAddressChange: (peer, address, { declarationsRevision, folder, incarnation }) => {
+    obstacleToAddressChange: (peer, address, { declarationsRevision, folder, startNumber }) => {
       // A directory that replaces the member's is rebuilt before it votes, so its age does not matter.
       const known = admission.foldersOf(peer);
       const isReplacing = known.length > 0 && !known.some((each) => each === folder);
-      return guard.obstacleTo(peer, incarnation, address, isReplacing ? undefined : declarationsRevision);
+      return guard.obstacleTo(peer, startNumber, address, isReplacing ? undefined : declarationsRevision);
     },
     declarationsRevision: () => declared?.revision,
     seeks: (peer) => admission.seeks(peer),

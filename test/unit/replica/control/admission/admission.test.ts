@@ -163,7 +163,7 @@ function storageOf(record: BootstrapRecord | null, folder: string | null): Stora
     pruneSetAside: () => undefined,
     setAsideBytes: 0,
     beginWriting: () => undefined as never,
-    renewIncarnation: () => undefined as never,
+    renewWriterId: () => undefined as never,
     log: { recovered: new Map() } as never,
     reserve: null,
     lostWrites: undefined as never,

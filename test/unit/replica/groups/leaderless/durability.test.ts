@@ -185,7 +185,7 @@ t.test('a replica that keeps nothing is filled again by the others, and brings n
     t.hasStrict(await read(n3.keyspace, 'round'), { value: `${round}` });
     await put(n1.keyspace, 'gone', `${round}`, { level: 'all' });
   }
-  await cluster.until('origins of previous incarnations are folded', () => {
+  await cluster.until('origins of previous writer ids are folded', () => {
     const { retired } = n1.member.core;
     return retired.length >= 3;
   });

@@ -183,7 +183,7 @@ t.test('rule D4: 503 where it is missing here; 410 only where it is missing ever
   t.equal(
     refused(new Stage().has('n2 n3', B1).wipe('n2').start('n2').turn('n2'), 'causal_history_lost'),
     'refused-with-reason',
-    'also when its own replica is another incarnation by now: a third one has it',
+    'also when its own replica is another writer id by now: a third one has it',
   );
   t.end();
 });

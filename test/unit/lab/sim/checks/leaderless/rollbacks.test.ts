@@ -134,7 +134,7 @@ t.test('rule G1: no other reuse of positions is inconclusive', (t) => {
         .has('n1', batch(A, 1, { wallMs: 9 })),
     ),
     'dot-names-one-batch',
-    'who has an empty disk: it must take another incarnation',
+    'who has an empty disk: it must take another writer id',
   );
   t.end();
 });

@@ -42,7 +42,7 @@ function renew(state: LeaderlessState, reason: string, above: readonly OriginId[
   state.outbox.changed = true;
 }
 
-/** Switches to the new incarnation that the driver persisted. Its writes wait for a clock above the stable counter. */
+/** Switches to the new writer id that the driver persisted. Its writes wait for a clock above the stable counter. */
 export function onRenewed(state: LeaderlessState, origin: OriginId): void {
   assert(state.renewing !== null, 'an origin is renewed only on request');
   assert(

@@ -3,7 +3,7 @@ import { groupId, logIndex, replicaId, term } from '../../../src/base/brand.js';
 import { openStorage } from '../../../src/storage/index.js';
 import { SimulatedFileSystem } from '../../../src/storage/memory/simulated-file-system.js';
 import type { Storage } from '../../../src/storage/storage.js';
-import { incarnationAt } from '../../../src/storage/writer-identity.js';
+import { writerIdAt } from '../../../src/storage/writer-identity.js';
 import { exactly } from '../../fixtures/patterns.js';
 
 const GROUP = groupId('default', 0);
@@ -14,15 +14,15 @@ const SIMULATED = {
   segmentBytes: 1_000_000,
 };
 
-/** Incarnations 1, 2, 3, … of ever later times. */
+/** Writer ids 1, 2, 3, … of ever later times. */
 function minting(): () => string {
   let minted = 0;
-  return () => incarnationAt(++minted, 0);
+  return () => writerIdAt(++minted, 0);
 }
 
 t.test('a process that did not end in order writes under another name when its log was not synced', async (t) => {
   for (const fsync of [true, false]) {
-    const wanted = { ...SIMULATED, fsync, mintIncarnation: minting() };
+    const wanted = { ...SIMULATED, fsync, mintWriterId: minting() };
     const fs = new SimulatedFileSystem();
     const first = (await openStorage({ ...wanted, fs })).beginWriting();
     const killed = fs.release();
@@ -41,7 +41,7 @@ t.test('a process that did not end in order writes under another name when its l
 });
 
 t.test('a log that failed without fsync is not called whole at the end', async (t) => {
-  const wanted = { ...SIMULATED, fsync: false, mintIncarnation: minting() };
+  const wanted = { ...SIMULATED, fsync: false, mintWriterId: minting() };
   let broken = false;
   const hooks = {
     fault: (operation: string, path: string) =>
@@ -63,16 +63,16 @@ t.test('a log that failed without fsync is not called whole at the end', async (
   await again.close();
 });
 
-t.test('a clock that jumped back does not make a new incarnation look older', async (t) => {
+t.test('a clock that jumped back does not make a new writer id look older', async (t) => {
   const times = [5000, 4000, 3000];
-  const mintIncarnation = (): string => incarnationAt(times.shift() ?? 0, 7);
+  const mintWriterId = (): string => writerIdAt(times.shift() ?? 0, 7);
   const fs = new SimulatedFileSystem();
-  const wanted = { ...SIMULATED, fsync: false, mintIncarnation };
+  const wanted = { ...SIMULATED, fsync: false, mintWriterId };
   const first = (await openStorage({ ...wanted, fs })).beginWriting().incarnation;
   const storage = await openStorage({ ...wanted, fs: fs.release() });
   const second = storage.beginWriting().incarnation;
   t.ok(second > first);
-  t.ok(storage.renewIncarnation().incarnation > second);
+  t.ok(storage.renewWriterId().incarnation > second);
   await storage.close();
 });
 
@@ -80,11 +80,11 @@ t.test('a boot is recorded whole or not at all: no boot is used twice, whenever 
   const seen = new Set<string>();
   for (const renew of [false, true]) {
     const opened = async (fs: SimulatedFileSystem): Promise<Storage> => {
-      const storage = await openStorage({ ...SIMULATED, fsync: true, mintIncarnation: minting(), fs });
+      const storage = await openStorage({ ...SIMULATED, fsync: true, mintWriterId: minting(), fs });
       if (renew) storage.beginWriting();
       return storage;
     };
-    const change = (storage: Storage): unknown => (renew ? storage.renewIncarnation() : storage.beginWriting());
+    const change = (storage: Storage): unknown => (renew ? storage.renewWriterId() : storage.beginWriting());
     const probe = new SimulatedFileSystem();
     const probed = await opened(probe);
     const first = probe.operations + 1;
@@ -98,7 +98,7 @@ t.test('a boot is recorded whole or not at all: no boot is used twice, whenever 
           const after = await openStorage({
             ...SIMULATED,
             fsync: true,
-            mintIncarnation: minting(),
+            mintWriterId: minting(),
             fs: fs.crash({ survives }),
           });
           const { boot, fresh } = after.beginWriting();
