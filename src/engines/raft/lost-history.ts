@@ -98,10 +98,10 @@ export function resendAcknowledged(state: RaftState, peer: ReplicaId): void {
 
 /**
  * True if a vote response shows that the local log lacks entries which this member once acknowledged. Once the member has
- * committed an entry of its latest leader, a majority has gone on without these entries, and their holder stops instead.
+ * committed an entry of a leader that it has met, a majority has gone on without them, and their holder stops instead.
  */
 export function hasLostHistory(state: RaftState, { acknowledged = 0 as LogIndex }: VoteResponse): boolean {
   if (state.options.volatile === true || state.installing !== null) return false;
-  if (state.log.termOf(state.commit) === state.ledTerm) return false;
+  if ((state.log.termOf(state.commit) ?? 0) >= (state.firstLedTerm ?? Infinity)) return false;
   return acknowledged > state.log.lastIndex && !predatesRejoin(state, acknowledged);
 }

@@ -10,8 +10,8 @@ import { membershipOf, resetElectionTimer, type RaftState } from './state.js';
 
 /** Records the current leader, which the local membership may not list yet (rule M2). */
 export function setLeader(state: RaftState, leader: ReplicaId | null): void {
-  if (leader !== null) state.ledTerm = state.term;
   if (state.leader === leader) return;
+  state.firstLedTerm ??= state.term;
   state.leader = leader;
   state.outbox.changed = true;
   if (leader === null) state.leaderlessSinceTick = state.tick;

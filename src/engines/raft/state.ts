@@ -136,8 +136,8 @@ export interface RaftState {
   term: Term;
   vote: ReplicaId | null;
   leader: ReplicaId | null;
-  /** The latest term in which a leader was known since the start; null before the first. */
-  ledTerm: Term | null;
+  /** The first term since the start in which a leader was known; null before it. */
+  firstLedTerm: Term | null;
 
   readonly log: RaftLog;
   readonly persistence: Persistence;
@@ -234,7 +234,7 @@ export function createState(options: RaftOptions): RaftState {
     term,
     vote: behind ? null : hard.vote,
     leader: null,
-    ledTerm: null,
+    firstLedTerm: null,
     log,
     persistence: new Persistence(log.lastIndex, hard.term, hard.commit),
     commit,

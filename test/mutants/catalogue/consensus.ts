@@ -213,7 +213,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     name: 'equal-terms-are-equal-logs',
     title: 'logs are compared by their terms, whatever the ids of these terms',
     rule: 'C4',
-    test: 'test/unit/replica/groups/ordered/restored-majority.test.ts',
+    test: 'test/unit/engines/log/comparison.test.ts',
     edits: [
       {
         file: 'src/engines/log/comparison.js',

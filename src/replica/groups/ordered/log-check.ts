@@ -24,6 +24,7 @@ const CHECKED_TYPES = [
   'heartbeat',
   'epochHeartbeat',
   'timeoutNow',
+  'voteRequest',
   'readIndexResponse',
   'forwardProposalResponse',
   'promiseResponse',
@@ -68,7 +69,6 @@ export interface LogCheckOptions {
 interface Inquiry {
   readonly term: Term;
   waiting: CheckedMessage[];
-  isDisputed: boolean;
 }
 
 export class LogCheck {
@@ -77,6 +77,8 @@ export class LogCheck {
   term = 0 as Term;
   readonly #options: LogCheckOptions;
   readonly #inquiries = new Map<ReplicaId, Inquiry>();
+  /** The peers whose last answer was a conflict, until their links close. */
+  readonly #disputed = new Set<ReplicaId>();
   /** The peers whose lost entries this leader has logged, until their links close. */
   readonly #reported = new Set<ReplicaId>();
 
@@ -87,10 +89,10 @@ export class LogCheck {
   /** Delivers a message that does not belong to `peer` and `term`, at once or after a comparison. */
   onMessage(message: CheckedMessage): void {
     const log = this.#options.log();
-    if (log === null || !reliesOnSender(message, log)) return this.#options.deliver(message);
     const { from, leader: peer = from, term } = message;
+    if (log === null || !reliesOnSender(message, log, this.#disputed.has(peer))) return this.#options.deliver(message);
     let inquiry = this.#inquiries.get(peer);
-    if (inquiry?.term !== term) this.#inquiries.set(peer, (inquiry = { term, waiting: [], isDisputed: false }));
+    if (inquiry?.term !== term) this.#inquiries.set(peer, (inquiry = { term, waiting: [] }));
     if (inquiry.waiting.length < WAITING_MAX) inquiry.waiting.push(message);
     this.#ask(peer, inquiry, log); // Each message repeats the request, which may have been lost.
   }
@@ -106,6 +108,7 @@ export class LogCheck {
 
   #admit(peer: ReplicaId, { term, waiting }: Inquiry): void {
     this.#inquiries.delete(peer);
+    this.#disputed.delete(peer);
     this.peer = peer;
     this.term = term;
     for (const message of waiting) this.#options.deliver(message);
@@ -155,8 +158,8 @@ export class LogCheck {
     }
     inquiry.waiting = [];
     if (isConfirmed) return options.onFailed(new KvorumError('history_lost', describeLoss(group, self, index, from)));
-    if (inquiry.isDisputed) return;
-    inquiry.isDisputed = true;
+    if (this.#disputed.has(from)) return;
+    this.#disputed.add(from);
     const detail = `${from} lacks entry ${index} of ${self}, and is not followed. Was a data directory replaced by an older copy?`;
     logger.warn('history_disputed', { group, index, peer: from, detail });
   }
@@ -164,14 +167,17 @@ export class LogCheck {
   /** Forgets what the peer has shown: it may return with another log, and lead the same term again. */
   onPeerDown(peer: ReplicaId): void {
     this.#inquiries.delete(peer);
+    this.#disputed.delete(peer);
     this.#reported.delete(peer);
     if (this.peer === peer) this.peer = null;
   }
 }
 
 /** False for what the engine refuses anyway, for a refusal, and for the promise of a log that no candidate would adopt. */
-function reliesOnSender(message: CheckedMessage, log: ComparedLog): boolean {
+function reliesOnSender(message: CheckedMessage, log: ComparedLog, isDisputed: boolean): boolean {
   if (message.term < log.term) return false;
+  // A vote is harmless, but a survivor with the higher term would win every election, and be followed by nobody.
+  if (message.type === 'voteRequest') return isDisputed;
   if (message.type === 'readIndexResponse') return message.ok;
   if (message.type === 'forwardProposalResponse') return message.refused === null;
   if (message.type !== 'promiseResponse') return true;

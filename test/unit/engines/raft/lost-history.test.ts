@@ -238,7 +238,7 @@ t.test('a member that takes no part resends nothing, and one without storage exp
     const solo = new Solo({ options: { volatile } }).lead('b');
     solo.ack('b', 1);
     solo.receive('c', solo.raft.term + 1, 'heartbeat', { commit: 0, readRound: 1 });
-    if (!volatile) solo.receive('c', 0, 'voteResponse', { preVote: true, granted: false, acknowledged: 9 as LogIndex });
+    if (!volatile) solo.receive('c', solo.raft.term, 'heartbeat', { commit: 9, readRound: 2 });
     t.equal(solo.raft.logLost, !volatile);
     solo.raft.step({ type: 'reachable', peer: 'b' as never });
     solo.drain();
@@ -265,5 +265,14 @@ t.test('a follower knows how far the group is by what leaders say, whether or no
   const piece = { streamId: 1, sequence: 0, last: false, data: new Uint8Array(1) };
   solo.receive('b', 1, 'snapshotChunk', { index: 9, indexTerm: 1, ...piece });
   t.equal(solo.raft.groupCommitIndex, 9);
+  t.end();
+});
+
+t.test('a member that has committed an entry of a leader since its start ignores the reminder of a minority', (t) => {
+  const solo = new Solo().lead('b');
+  solo.ack('b', 1);
+  solo.receive('b', solo.raft.term + 1, 'heartbeat', { commit: 0, readRound: 1 });
+  solo.receive('c', 0, 'voteResponse', { preVote: true, granted: false, acknowledged: 9 as LogIndex });
+  t.strictSame([solo.raft.role, solo.raft.logLost], ['follower', false]);
   t.end();
 });

@@ -82,6 +82,18 @@ t.test('a member stops only once a quorum has confirmed the leader that lacks it
   t.end();
 });
 
+t.test('a peer gets no further vote once its log has conflicted', (t) => {
+  const { b, exchange } = meet({ id: 8 });
+  const end = { lastIndex: logIndex(3), lastTerm: term(2) };
+  const request = { type: 'voteRequest', ...ROUTE, term: term(3), ...end, preVote: true, transfer: false } as const;
+  for (const message of [request, heartbeat(1), request]) {
+    b.check.onMessage(message);
+    exchange();
+  }
+  t.strictSame(b.delivered, [request]);
+  t.end();
+});
+
 t.test('a forced epoch that uses a term again replaces the log', (t) => {
   const { a, b, exchange } = meet({ id: 8, forcedTerm: 2 });
   b.check.onMessage(heartbeat(1));
