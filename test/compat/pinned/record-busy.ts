@@ -37,6 +37,7 @@ import {
 import { converse, FAR_MS } from './content.js';
 
 const KILLS_MAX = 10;
+const CENTURY_MS = 100 * 365 * 86_400_000;
 /** Suspends the timers of 5 s, among them the sweep of unfinished moves, which would race with the backup of one side. */
 const NO_SWEEP =
   '--import=data:text/javascript,{const[every]=[setInterval];globalThis.setInterval=(run,ms)=>every(run,ms===5000&&2**30||ms)}';
@@ -73,6 +74,17 @@ async function writeMerged(cluster: TestCluster): Promise<void> {
       return new Set(replies.map(String)).size === 1;
     });
   }
+}
+
+/** Renews a lease for a century, since the client's longest one lasts 24 days. PEXPIREAT would let a cache evict it. */
+async function prolong(cluster: TestCluster, keyspace: string, key: string, token: number): Promise<void> {
+  const url = `${cluster.url('n1')}/keyspaces/${keyspace}/kv/${encodeURIComponent(key)}?ttl_ms=${CENTURY_MS}`;
+  const answer = await fetch(url, {
+    method: 'PUT',
+    headers: { 'if-match': `"${token}"`, 'x-kvorum-lock': 'true' },
+    body: '',
+  });
+  assert(answer.ok, `the lease is renewed, unlike in ${await answer.text()}`);
 }
 
 /** Kills an importer that is in sync, and whose records are in a checkpoint and in the WAL. Returns the expiry of `near`. */
@@ -159,7 +171,7 @@ export async function recordBusyCluster(build: string, scratch: string, out: str
     const locks = await Promise.all(
       holders.map(async ({ client, keyspace }) => {
         const { key, token } = await client.lock('held', { ttlMs: 2 ** 31 - 1 });
-        await send(cluster, keyspace, `PEXPIREAT ${key} ${FAR_MS}`); // The longest lease would end after 24 days.
+        await prolong(cluster, keyspace, key, token);
         return { keyspace, key, token };
       }),
     );
