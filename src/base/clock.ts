@@ -9,11 +9,11 @@ export interface Clock {
   wallMs(): number;
   /**
    * Total time that the machine was suspended, which `monotonicMs` does not count. Absent on platforms that cannot
-   * tell; accurate to a few milliseconds. A caller that has just read `monotonicMs` may pass it, to save a reading.
+   * tell. It derives from the uptime, which can jump either way in a container. A caller that has just read `monotonicMs` may pass it, to save a reading.
    */
   asleepMs?(nowMs?: number): number;
-  /** The real time since an arbitrary start, on a clock whose `monotonicMs` omits more than `asleepMs` reports. */
-  readonly elapsedMs?: () => number;
+  /** The machine's clock, if `monotonicMs` omits more than `asleepMs` reports. Keys age by that one. */
+  readonly machine?: Clock;
   /** The processor time that this process has used. Reading it takes a system call. */
   cpuMs?(): number;
 }
@@ -22,6 +22,8 @@ export interface Clock {
 export interface RememberedTime {
   readonly agreedMs: number;
   readonly floorMs: number;
+  /** For how long the machine seems to have slept since the times were saved. They do not include that sleep. */
+  readonly sleptMs?: number;
 }
 
 /** Keeps the cluster time across restarts of the process, by the monotonic clock of the machine. */

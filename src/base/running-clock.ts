@@ -1,5 +1,4 @@
 import { systemClock, type Clock } from './clock.js';
-import { elapsedMsOf } from './suspensions.js';
 
 /**
  * A clock that ignores thread stalls, for replicas that share one thread. It advances by at most `stepMs` between
@@ -15,5 +14,5 @@ export function runningClock(stepMs: number): Clock {
     readMs = nowMs;
     return passedMs;
   };
-  return { monotonicMs, elapsedMs: elapsedMsOf(systemClock), wallMs: () => systemClock.wallMs() };
+  return { monotonicMs, machine: systemClock, wallMs: () => systemClock.wallMs() };
 }

@@ -4,7 +4,7 @@ import { uptime } from 'node:os';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { systemClock, type Clock, type ClockMemory, type RememberedTime } from '../base/clock.js';
-import { elapsedMsOf } from '../base/suspensions.js';
+import { elapsedMsOf, sleepMsOf } from '../base/suspensions.js';
 import { unexchanged } from '../storage/pinned-directory.js';
 
 const CLOCK_FILE = 'CLOCK';
@@ -18,6 +18,8 @@ interface Offsets {
   readonly floor: number;
   /** Absent in a file of 0.6 or older, whose offsets refer to `awakeMs`. */
   readonly countsSleep?: true;
+  /** The boot clock minus `awakeMs`. Absent in a file of 0.7 or older. */
+  readonly asleep?: number;
 }
 
 function awakeMs(): number {
@@ -53,10 +55,14 @@ export class ClockFile implements ClockMemory {
     try {
       const [text = '', checksum] = readFileSync(this.#path, 'utf8').split('\n');
       if (checksum !== String(crc32(text))) return null; // A flipped digit would expire keys early.
-      const { agreed, countsSleep, floor, wall } = JSON.parse(text) as Offsets;
+      const { agreed, asleep, countsSleep, floor, wall } = JSON.parse(text) as Offsets;
       const nowMs = countsSleep ? bootMs() : awakeMs();
-      if (Math.abs(this.#clock.wallMs() - nowMs - wall) > SAME_BOOT_MS) return null;
-      return { agreedMs: agreed === null ? 0 : nowMs + agreed, floorMs: nowMs + floor };
+      const steppedMs = this.#clock.wallMs() - nowMs - wall;
+      if (Math.abs(steppedMs) > SAME_BOOT_MS) return null;
+      // The uptime may have jumped since the save, so its gain is reported as a sleep, which the peers must confirm.
+      const gainMs = asleep === undefined ? 0 : nowMs - awakeMs() - asleep;
+      const [baseMs, sleptMs] = [nowMs - gainMs, sleepMsOf(gainMs, gainMs + steppedMs)];
+      return { agreedMs: agreed === null ? 0 : baseMs + agreed, floorMs: baseMs + floor, sleptMs };
     } catch {
       return null;
     }
@@ -67,7 +73,13 @@ export class ClockFile implements ClockMemory {
     const nowMs = bootMs();
     if (this.#pending === null) this.#writing = this.#writing.then(() => this.#write()).catch(() => undefined);
     const agreed = agreedMs === 0 ? null : agreedMs - nowMs;
-    this.#pending = { wall: this.#clock.wallMs() - nowMs, agreed, floor: floorMs - nowMs, countsSleep: true };
+    this.#pending = {
+      wall: this.#clock.wallMs() - nowMs,
+      agreed,
+      floor: floorMs - nowMs,
+      countsSleep: true,
+      asleep: nowMs - awakeMs(),
+    };
   }
 
   /** Waits for the last write, so that nothing touches the data directory after the replica has closed. */

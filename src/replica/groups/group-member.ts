@@ -53,6 +53,8 @@ export interface GroupMember {
   onRemoved(): void;
   /** Voids leases and other time-based guarantees, because the event loop has stalled. */
   onStalled(): void;
+  /** Sends the clock reports that are due, without waiting for a tick. */
+  exchangeClocks(nowMs: number): void;
   /**
    * Messages that tell the group that this member is alive while the event loop is blocked. They change no state here,
    * and confirm no read and no lease.

@@ -52,6 +52,8 @@ export interface MemberHost extends ControlHost {
   keepAlive(): void;
   /** Called repeatedly while a leaderless member catches up, or sends a full sync. */
   onCatchUp(): void;
+  /** Called when the machine seems to have slept, which the peers must confirm. */
+  onSlept(): void;
   readonly share: FairShare;
   dueMs(nowMs: number): number;
   send(group: GroupId, message: EngineMessage): void;
@@ -203,7 +205,8 @@ export class MemberFactory {
 
   /** A view of the cluster time that creates it on first use. */
   readonly #agreedTime: AgreedTime = {
-    nowMs: () => this.#clusterTime().nowMs(),
+    nowMs: () => this.#clusterTime().confirmedMs(),
+    undecidedMs: () => this.#clusterTime().undecidedMs(),
     agreedMs: () => this.#clusterTime().agreedMs(),
     observe: (...report) => this.#clusterTime().observe(...report),
     floorMs: () => this.#clusterTime().floorMs(),
@@ -279,8 +282,16 @@ export class MemberFactory {
 
   #clusterTime(): ClusterTime {
     if (this.#time !== null) return this.#time;
-    const { clockMemory: memory, logger, self } = this.#options;
-    this.#time = new ClusterTime({ self, clock: this.#host.clock, logger, memory, isNew: this.#isNew });
+    const { clockMemory: memory, logger, self, transport } = this.#options;
+    this.#time = new ClusterTime({
+      self,
+      clock: this.#host.clock,
+      logger,
+      memory,
+      isNew: this.#isNew,
+      isUp: (peer) => transport.isUp(peer),
+      onSlept: () => this.#host.onSlept(),
+    });
     this.#time.onMembers(this.#host.clusterMembers());
     return this.#time;
   }
@@ -288,6 +299,11 @@ export class MemberFactory {
   /** The cluster's time, as far as this replica knows it. */
   get time(): Pick<ClusterTime, 'agreedMs' | 'ahead' | 'disputedMs' | 'expiryMs' | 'nowMs'> {
     return this.#clusterTime();
+  }
+
+  /** As `ClusterTime.awaitsPeers`. */
+  get awaitsPeers(): boolean {
+    return this.#time?.awaitsPeers === true;
   }
 
   onPeerUp(peer: ReplicaId): void {
@@ -325,6 +341,7 @@ export class MemberFactory {
       store: storage.checkpoint(group, 'none'),
       time: this.#clusterTime(),
       rounds: (this.#rounds ??= new GossipRounds(topology.timing.gossipMs, prng.fork('gossip'))),
+      takesClockReports: (peer) => peerSupports(transport, peer, PEER_CAPABILITY.leaderlessQuiescence),
       quiescesWith: quiesces ? (peer) => peerSupports(transport, peer, PEER_CAPABILITY.leaderlessQuiescence) : null,
       state: stateOptions(config),
       protocol: {

@@ -40,6 +40,8 @@ import type { RaftMember } from '../groups/raft/member.js';
 import { READ_ROUNDS_GROUP, SharedReadRounds } from '../groups/raft/shared-read-rounds.js';
 import type { SemisyncMember } from '../groups/semisync/member.js';
 import { HeldRequests } from '../held-requests.js';
+import { ASK_AGAIN_MS } from '../groups/common/agreed-time.js';
+import { SleepGate } from '../sleep-gate.js';
 import type { ReplicaOptions } from '../replica-options.js';
 import { Forwarding, PeerLinkApi, type Forwarder, type HeldGroups } from '../routing/forwarding/index.js';
 import type { ReplicaView } from '../routing/replica-view.js';
@@ -101,6 +103,7 @@ export class Replica implements ReplicaView {
   readonly #keepAlive: KeepAlive;
   readonly share: FairShare;
   readonly heldRequests: HeldRequests;
+  readonly sleepGate: SleepGate;
   readonly #deadlines: DeadlineDelay;
   readonly #outbox: Outbox;
   readonly #turns: Turns;
@@ -121,6 +124,7 @@ export class Replica implements ReplicaView {
     this.#clock = given.clock ?? systemClock;
     this.#scheduler = given.scheduler ?? systemScheduler;
     this.heldRequests = new HeldRequests(this.#scheduler);
+    this.sleepGate = this.#createSleepGate();
     const members = (this.members = new MemberMap());
     this.#startedMs = this.#clock.monotonicMs();
     const control = (this.#control = this.#createControl(given, members));
@@ -193,6 +197,18 @@ export class Replica implements ReplicaView {
     return this.#options.transport;
   }
 
+  #createSleepGate(): SleepGate {
+    return new SleepGate({
+      scheduler: this.#scheduler,
+      askAgainMs: ASK_AGAIN_MS,
+      awaitsPeers: () => !this.#closed && this.#factory.awaitsPeers,
+      exchangeClocks: () =>
+        this.#guarded(() => {
+          for (const member of this.members.values()) member.exchangeClocks(this.#clock.monotonicMs());
+        }),
+    });
+  }
+
   #createFactory(options: ReplicaOptions): MemberFactory {
     return new MemberFactory(options, {
       clock: this.#clock,
@@ -202,6 +218,7 @@ export class Replica implements ReplicaView {
       wakerOf: (group) => this.#turns.wakerOf(group),
       keepAlive: this.keepAlive,
       onCatchUp: () => this.#keepAlive.onCatchUp(),
+      onSlept: () => this.sleepGate.onSlept(),
       share: this.share,
       dueMs: (nowMs) => this.#deadlines.dueMs(nowMs),
       send: (group, message) => this.#send(group, message),
@@ -438,7 +455,10 @@ export class Replica implements ReplicaView {
     this.heldRequests.wake();
     for (const { group, message } of envelopes) {
       if (this.#forwarding !== null && isClientMessage(message)) {
-        this.#forwarding.onMessage(group, message);
+        const forwarding = this.#forwarding;
+        if (message.type === 'clientRequest' && this.sleepGate.holds(true))
+          this.sleepGate.add(() => this.#guarded(() => forwarding.onMessage(group, message)));
+        else forwarding.onMessage(group, message);
         continue;
       }
       if (isReadRoundMessage(message) && (group === READ_ROUNDS_GROUP || group === FRESHNESS_GROUP)) {
@@ -452,6 +472,7 @@ export class Replica implements ReplicaView {
       if (isMessageOf(protocolOf(member.engine), message)) this.#deliver(member, message);
       else this.stats.messagesForeign++;
     }
+    this.sleepGate.check();
   }
 
   #deliver(member: AnyMember, message: EngineMessage): void {

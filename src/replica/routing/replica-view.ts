@@ -15,6 +15,7 @@ import type { Forwarder, Forwarding, HeldGroups } from './forwarding/index.js';
 import type { Repair } from '../control/repair/repair.js';
 import type { FairShare } from '../fair-share.js';
 import type { HeldRequests } from '../held-requests.js';
+import type { SleepGate } from '../sleep-gate.js';
 import type { Accounts } from '../accounts/accounts.js';
 
 /** The part of a replica that routing uses. `Replica` in loop/ implements it. */
@@ -30,6 +31,7 @@ export interface ReplicaView {
   readonly accounts: Accounts;
   readonly share: FairShare;
   readonly heldRequests: HeldRequests;
+  readonly sleepGate: Pick<SleepGate, 'add' | 'holds'>;
   /** Sends heartbeats that are due, from within a long command. */
   readonly keepAlive: () => void;
   /** The system group; null if the replica knows only the keyspaces of its topology. */

@@ -4,6 +4,12 @@ import type { ClockMessage } from '../../../engines/messages.js';
 
 /** Maximum offset between clocks that count as agreeing: a delayed report makes its sender's clock look this late. */
 export const AGREE_MS = 2000;
+/** How long after its start or a sleep a leader holds writes, while it waits for the peers' clocks. */
+export const ALONE_MS_MAX = 5000;
+/** How long after a sleep other requests wait for those clocks. */
+export const CONFIRM_MS_MAX = 1000;
+/** The interval at which a replica that waits requests the missing clock reports. */
+export const ASK_AGAIN_MS = 100;
 
 /** The cluster's time (leaderless/cluster-time.ts), as groups with a leader use it. All times are milliseconds since 1970. */
 export interface AgreedTime {
@@ -15,6 +21,8 @@ export interface AgreedTime {
   floorMs(): number;
   /** The cluster time, or the later of two middle clocks that differ; 0 while only the local clock is known. */
   latestMs(): number;
+  /** For how long the peers have left a sleep of this machine undecided; null without one. `nowMs` omits that sleep. */
+  undecidedMs(): number | null;
   /** Records a peer's clock report: its wall clock, its `agreedMs` and its `floorMs`. */
   observe(from: ReplicaId, wallMs: number, agreedMs: number, floorMs?: number): void;
   /** Detects a jump of this replica's clock. Called at each tick. */
@@ -50,6 +58,7 @@ export function ownTime(clock: Clock): AgreedTime {
     agreedMs: nowMs,
     floorMs: nowMs,
     latestMs: nowMs,
+    undecidedMs: () => null,
     observe: () => undefined,
     check: () => undefined,
     knows: () => true,

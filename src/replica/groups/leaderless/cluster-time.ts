@@ -1,9 +1,10 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import type { Clock, ClockMemory } from '../../../base/clock.js';
-import { elapsedMsOf } from '../../../base/suspensions.js';
+import { SleepMeter } from '../../../base/suspensions.js';
 import { TIME_DRIFT_MAX } from '../../../base/time-drift.js';
 import type { Logger } from '../../../base/logger.js';
-import { AGREE_MS, type AgreedTime } from '../common/agreed-time.js';
+import { AGREE_MS, ALONE_MS_MAX, ASK_AGAIN_MS, CONFIRM_MS_MAX, type AgreedTime } from '../common/agreed-time.js';
+import { UnconfirmedSleep } from './unconfirmed-sleep.js';
 
 /**
  * Largest backward correction that the time absorbs by pausing. For a larger one it goes back: most clocks were wrong.
@@ -45,6 +46,10 @@ export interface ClusterTimeOptions {
   /** True on a new data directory, which may belong to a cluster that has no timestamps yet. */
   readonly isNew?: boolean;
   readonly memory?: ClockMemory | undefined;
+  /** Whether the peer is connected. Default: true. */
+  isUp?(peer: ReplicaId): boolean;
+  /** Called when the machine seems to have slept, which the peers must confirm. */
+  onSlept?(): void;
 }
 
 /**
@@ -57,12 +62,18 @@ export interface ClusterTimeOptions {
  * short.
  *
  * If most clocks jump, as those of replicas on one machine do, the time follows the monotonic clock for a while. That
- * clock includes the suspensions that the kernel reports, so a machine that wakes sees no jump. After an unreported
- * suspension, the others' reports show that their time has advanced.
+ * clock includes the machine's sleep once the peers have confirmed it, so a machine that wakes sees no jump. After an
+ * unreported suspension, the others' reports show that their time has advanced.
  */
 export class ClusterTime implements AgreedTime {
   readonly #options: ClusterTimeOptions;
-  readonly #elapsedMs: () => number;
+  readonly #machine: Clock;
+  readonly #meter: SleepMeter;
+  /** The total of the confirmed sleeps. */
+  #sleptMs = 0;
+  #sleep: UnconfirmedSleep | null = null;
+  /** True once the replica has had no connected peer since that sleep. Leaderless groups then go by the local clock. */
+  #isCutOff = false;
   #members: readonly ReplicaId[];
   /** Each member's recent clock offsets (its wall clock minus the local monotonic clock), newest last. */
   readonly #samples = new Map<ReplicaId, number[]>();
@@ -94,19 +105,83 @@ export class ClusterTime implements AgreedTime {
 
   constructor(options: ClusterTimeOptions) {
     this.#options = options;
-    this.#elapsedMs = elapsedMsOf(options.clock);
+    this.#machine = options.clock.machine ?? options.clock;
+    this.#meter = new SleepMeter(this.#machine);
     this.#members = [options.self];
-    this.#startedMs = this.#evaluatedMs = this.#windowMs = this.#elapsedMs();
+    this.#startedMs = this.#evaluatedMs = this.#windowMs = this.#machine.monotonicMs();
     const remembered = options.memory?.load() ?? null;
-    const agreedMs = remembered?.agreedMs ?? 0;
+    const { agreedMs = 0, sleptMs = 0 } = remembered ?? {};
+    if (agreedMs > 0 && sleptMs > 0) this.#doubtSleep(sleptMs, this.#startedMs);
     this.#agreed = agreedMs === 0 ? null : agreedMs - this.#startedMs;
     this.#doubtMs = options.isNew === true || remembered !== null ? 0 : AGREE_MS;
     this.#earliest = this.#latest = this.#floorMax = this.#agreed ?? this.#own();
     this.#floor = remembered === null ? this.#floorMax - this.#doubtMs : remembered.floorMs - this.#startedMs;
   }
 
-  /** The cluster time as Unix time in milliseconds; values that expire up to it are hidden. */
+  /** The monotonic clock plus the confirmed sleeps, to which all offsets refer. Reading it notices a new sleep. */
+  #elapsedMs(): number {
+    const awakeMs = this.#machine.monotonicMs();
+    const sleptMs = this.#meter.take(awakeMs);
+    if (sleptMs === 0) return awakeMs + this.#sleptMs;
+    const hasOneClock = this.#peers.length === 0 || (this.#agreed === null && this.#samples.size === 0);
+    if (hasOneClock) this.#sleptMs += sleptMs;
+    else {
+      this.#doubtSleep(sleptMs, awakeMs + this.#sleptMs);
+      this.#options.onSlept?.();
+    }
+    return awakeMs + this.#sleptMs;
+  }
+
+  get #peers(): readonly ReplicaId[] {
+    return this.#members.filter((id) => id !== this.#options.self);
+  }
+
+  #doubtSleep(sleptMs: number, nowMs: number): void {
+    this.#sleep = new UnconfirmedSleep(this.#unconfirmedMs + sleptMs, nowMs, this.#options.clock.wallMs() - nowMs);
+    this.#reported.clear();
+  }
+
+  get #unconfirmedMs(): number {
+    return this.#sleep?.lengthMs ?? 0;
+  }
+
+  /** Counts or drops the unconfirmed sleep if it is decided. A dropped one leaves a local wall clock that has jumped. */
+  #decideSleep(): void {
+    const nowMs = this.#elapsedMs();
+    const isReal = this.#sleep?.verdict(1 + this.#peers.length, nowMs, this.#options.clock.wallMs() - nowMs) ?? null;
+    if (isReal === null) return;
+    if (isReal) this.#sleptMs += this.#unconfirmedMs;
+    this.#sleep = null;
+    this.#isCutOff = false;
+  }
+
+  undecidedMs(): number | null {
+    const nowMs = this.#elapsedMs();
+    return this.#sleep === null ? null : nowMs - this.#sleep.noticedMs;
+  }
+
+  /** True while connected peers are about to confirm or refute a sleep of this machine. */
+  get awaitsPeers(): boolean {
+    const undecidedMs = this.undecidedMs();
+    if (undecidedMs === null) return false;
+    if (undecidedMs < CONFIRM_MS_MAX) return !this.#goesByOwnClock();
+    this.#decideSleep();
+    return false;
+  }
+
+  /** A leaderless replica without peers must answer, and has one clock. Its deletions still wait for a confirmation. */
+  #goesByOwnClock(): boolean {
+    return (this.#isCutOff ||= this.#peers.every((peer) => this.#options.isUp?.(peer) === false));
+  }
+
+  /** The cluster time as Unix time in milliseconds; leaderless groups hide the values that expire up to it. */
   nowMs(): number {
+    const confirmedMs = this.confirmedMs();
+    return this.#sleep !== null && this.#goesByOwnClock() ? confirmedMs + Math.floor(this.#unconfirmedMs) : confirmedMs;
+  }
+
+  /** The cluster time without an unconfirmed sleep, for what cannot be undone: timestamps in a log, and deletions. */
+  confirmedMs(): number {
     return this.#timeAt(this.#elapsedMs());
   }
 
@@ -117,10 +192,14 @@ export class ClusterTime implements AgreedTime {
     return nowMs;
   }
 
-  /** The expiry time of a value written now with `ttlMs`. */
+  /** The expiry time of a value written now with `ttlMs`. It includes an unconfirmed sleep, lest the value expire early. */
   expiryMs(ttlMs: number): number {
+    return this.#laterMs() + Math.floor(this.#unconfirmedMs) + ttlMs;
+  }
+
+  #laterMs(): number {
     const elapsedMs = this.#elapsedMs();
-    return Math.max(this.#timeAt(elapsedMs), Math.floor(elapsedMs + this.#latest)) + ttlMs;
+    return Math.max(this.#timeAt(elapsedMs), Math.floor(elapsedMs + this.#latest));
   }
 
   /**
@@ -135,7 +214,7 @@ export class ClusterTime implements AgreedTime {
     return {
       fromMs: isNew ? Math.max(0, Math.floor(this.#startedMs + this.#earliest)) : 0,
       // Only hidden values are deleted, and they stay hidden: `nowMs` does not go back for a small correction.
-      toMs: Math.max(0, Math.min(this.nowMs(), Math.floor(nowMs + lowest))),
+      toMs: Math.max(0, Math.min(this.confirmedMs(), Math.floor(nowMs + lowest))),
     };
   }
 
@@ -152,9 +231,10 @@ export class ClusterTime implements AgreedTime {
     this.#evaluate();
   }
 
-  /** The time that most clocks have agreed on, sent to members that have just started; 0 without an agreement. */
+  /** The time that most clocks have agreed on, sent to members that have just started; 0 without an agreement, or in doubt. */
   agreedMs(): number {
-    return this.#agreed === null ? 0 : Math.max(0, Math.floor(this.#elapsedMs() + this.#agreed));
+    const nowMs = this.#elapsedMs();
+    return this.#agreed === null || this.#sleep !== null ? 0 : Math.max(0, Math.floor(nowMs + this.#agreed));
   }
 
   floorMs(): number {
@@ -162,7 +242,10 @@ export class ClusterTime implements AgreedTime {
   }
 
   latestMs(): number {
-    return this.#agreed === null && this.#samples.size === 0 ? 0 : this.expiryMs(0);
+    if (this.#agreed === null && this.#samples.size === 0) return 0;
+    const laterMs = this.#laterMs();
+    // A leader that has given up waiting starts TTLs, from which a later confirmation must not deduct the sleep.
+    return this.#sleep !== null && (this.undecidedMs() ?? 0) >= ALONE_MS_MAX ? this.expiryMs(0) : laterMs;
   }
 
   /** The later of the two middle clocks while they differ and nothing was agreed, otherwise 0. */
@@ -171,7 +254,7 @@ export class ClusterTime implements AgreedTime {
   }
 
   knows(peer: ReplicaId): boolean {
-    return this.#samples.has(peer) || !this.#members.includes(peer);
+    return (this.#samples.has(peer) && this.#sleep === null) || !this.#members.includes(peer);
   }
 
   /** Restarts the clock reports to a peer that has connected, since it may have restarted and forgotten them. */
@@ -182,6 +265,7 @@ export class ClusterTime implements AgreedTime {
   /** Records a member's wall clock, with its `agreedMs` and `floorMs`. */
   observe(from: ReplicaId, wallMs: number, agreedMs = 0, floorMs = 0): void {
     if (!this.#members.includes(from) || from === this.#options.self || wallMs <= 0) return;
+    if (!this.#passesSleep(from, wallMs)) return;
     if (this.#agreed === null && agreedMs > 0) this.#doubtMs = AGREE_MS;
     this.#observeClock(from, wallMs, agreedMs);
     if (floorMs === 0) return;
@@ -189,6 +273,15 @@ export class ClusterTime implements AgreedTime {
     const theirs = floorMs - this.#elapsedMs();
     this.#floor = Math.max(this.#floor, Math.min(theirs, this.#floorMax));
     this.#save();
+  }
+
+  /** Applies a report to the unconfirmed sleep. Until that is decided, the report's offset is unknown, and false is returned. */
+  #passesSleep(from: ReplicaId, wallMs: number): boolean {
+    const nowMs = this.#elapsedMs();
+    if (this.#sleep === null) return true;
+    this.#sleep.onReport(from, wallMs - nowMs - Math.max(...(this.#samples.get(from) ?? [this.#earliest])), nowMs);
+    this.#decideSleep();
+    return this.#sleep === null;
   }
 
   #observeClock(from: ReplicaId, wallMs: number, agreedMs: number): void {
@@ -216,7 +309,8 @@ export class ClusterTime implements AgreedTime {
   isDue(to: ReplicaId, hasExpiries: boolean): boolean {
     const nowMs = this.#elapsedMs();
     const last = this.#reported.get(to);
-    if (last !== undefined && nowMs - last.atMs < REPORT_MS) return false;
+    const isUrgent = this.#sleep !== null && nowMs - this.#sleep.noticedMs < ALONE_MS_MAX;
+    if (last !== undefined && nowMs - last.atMs < (isUrgent ? ASK_AGAIN_MS / 2 : REPORT_MS)) return false;
     const offsetMs = this.#own();
     if (last === undefined || Math.abs(offsetMs - last.offsetMs) > MOVED_MS || nowMs - last.atMs >= REFRESH_MS) {
       this.#reported.set(to, { atMs: nowMs, offsetMs, owed: SAMPLES - 1 });
@@ -234,7 +328,7 @@ export class ClusterTime implements AgreedTime {
   }
 
   #own(): number {
-    return this.#options.clock.wallMs() - this.#elapsedMs();
+    return this.#options.clock.wallMs() - this.#elapsedMs() - this.#unconfirmedMs;
   }
 
   #offsets(): Map<ReplicaId, number> {
@@ -244,6 +338,7 @@ export class ClusterTime implements AgreedTime {
   }
 
   #evaluate(wasAgreed = this.#agreed !== null): void {
+    if (this.#sleep !== null) this.#decideSleep();
     const nowMs = this.#elapsedMs();
     const passedMs = nowMs - this.#evaluatedMs;
     this.#evaluatedMs = nowMs;
@@ -291,6 +386,7 @@ export class ClusterTime implements AgreedTime {
   #save(): void {
     // A memory without an agreed time stands for a replica that has been free of doubt since it was new.
     if (this.#agreed === null && this.#doubtMs > 0) return;
+    if (this.#sleep !== null) return; // A restart then finds the sleep unconfirmed again.
     const offsets = [this.#own(), this.#agreed ?? 0, this.#floor];
     if (offsets.every((offset, at) => Math.abs(offset - (this.#saved[at] ?? Number.NaN)) < SAVE_MS)) return;
     this.#saved = offsets;

@@ -541,6 +541,14 @@ export class LeaderlessMember implements GroupMember {
     if (!core.quiescent && this.#options.rounds.startsAt(nowMs)) core.step({ type: 'round' });
   }
 
+  exchangeClocks(): void {
+    if (this.closed) return;
+    for (const peer of this.#core.members) {
+      if (this.#core.isConnected(peer) && this.#options.takesClockReports?.(peer) === true)
+        this.#digests.reportClockIfDue(peer, this.#collector.hasGarbage);
+    }
+  }
+
   /** Does the periodic work that gossip rounds and their turns do in an active group. */
   #tickQuiescent(nowMs: number): void {
     const core = this.#core;

@@ -36,6 +36,8 @@ export interface LeaderlessMemberOptions extends MemberOptions {
   readonly slices: SyncSlices;
   /** Whether the group may be quiescent with `peer` as a connected member; null if it never becomes quiescent. */
   readonly quiescesWith: ((peer: ReplicaId) => boolean) | null;
+  /** Whether the peer accepts clock reports in a leaderless group. */
+  takesClockReports?(peer: ReplicaId): boolean;
   readonly state: DottedOptions;
   readonly protocol: Pick<
     LeaderlessOptions,

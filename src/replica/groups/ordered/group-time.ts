@@ -1,11 +1,9 @@
 import type { Clock } from '../../../base/clock.js';
 import { TIME_DRIFT_MAX } from '../../../base/time-drift.js';
 import { lagMsOf } from '../../../kv/batch-time.js';
-import { AGREE_MS, type AgreedTime } from '../common/agreed-time.js';
+import { AGREE_MS, ALONE_MS_MAX, type AgreedTime } from '../common/agreed-time.js';
 import type { AppliedState } from './applied-state.js';
 
-/** How long after its start a replica waits for a peer's clock before it trusts its own. */
-const ALONE_MS_MAX = 5000;
 /** From this interval on, an unnoticed clock step of AGREE_MS is within the permitted drift. */
 const STEP_ABSORBED_MS = AGREE_MS + AGREE_MS / TIME_DRIFT_MAX;
 
@@ -52,6 +50,11 @@ export class GroupTime {
   get awaitsClocks(): boolean {
     const { agreed, clock } = this.#options;
     return clock.monotonicMs() - this.#startedMs < ALONE_MS_MAX && agreed.latestMs() === 0;
+  }
+
+  /** True while the peers may soon confirm a sleep of this machine, which the time omits until then. */
+  get awaitsVerdict(): boolean {
+    return (this.#options.agreed.undecidedMs() ?? ALONE_MS_MAX) < ALONE_MS_MAX;
   }
 
   /** Notes the timestamp of the applied state after an entry was applied. */

@@ -465,6 +465,10 @@ export abstract class OrderedMember<
     else if (message.type === 'replayRequest') this.writes.onReplayDropped(message);
   }
 
+  exchangeClocks(nowMs: number): void {
+    if (!this.closed) this.time.exchangeClocks(nowMs);
+  }
+
   /** Voids leases and freshness bounds after a pause, before anything is served. */
   onStalled(): void {
     if (this.core?.quiescent !== true) this.step({ type: 'stalled' }); // A quiescent engine holds no lease.

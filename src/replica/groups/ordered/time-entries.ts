@@ -2,18 +2,14 @@ import type { ReplicaId } from '../../../base/brand.js';
 import type { ClockMessage } from '../../../engines/messages.js';
 import { BatchBuilder } from '../../../kv/batch-builder.js';
 import { hasTime, lagCodeOf, lagMsOf, timeBatch, withTime, type Stamp } from '../../../kv/batch-time.js';
-import { AGREE_MS, clockReport } from '../common/agreed-time.js';
+import { AGREE_MS, ASK_AGAIN_MS, clockReport } from '../common/agreed-time.js';
 import { GroupTime, type GroupTimeOptions } from './group-time.js';
 
 /** The minimum interval between timestamp-only entries for expired keys that no client reads. */
 const STAMP_MS = 100;
 /** How long the first command that needs a timestamp waits for the peers' clock reports. */
 const ASK_MS_MAX = 500;
-/**
- * The interval and the total time for which a new leader requests missing clock reports. It then relies on its own
- * clock (group-time.ts).
- */
-const ASK_AGAIN_MS = 100;
+/** For how long a new leader requests missing clock reports. It then relies on its own clock (group-time.ts). */
 const LEADER_ASKS_MS_MAX = 5000;
 /** The interval at which a group checks whether a peer is due a clock report. */
 const EXCHANGE_MS = 100;
@@ -105,11 +101,11 @@ export class TimeEntries {
 
   /**
    * False while a new leader must hold the batch back: an entry that it has not applied yet may have a timestamp whose
-   * lag forbids a jump, and downtime that it cannot measure yet would be deducted from the batch's TTLs later.
+   * lag forbids a jump, and downtime or sleep that it cannot measure yet would be deducted from the batch's TTLs later.
    */
   canStamp(payload: Uint8Array): boolean {
-    if (!this.isUsed) return !hasTime(payload) || this.#options.hasAppliedLog();
-    return this.#options.hasAppliedLog() && !this.#time.awaitsClocks;
+    if (!this.isUsed && !hasTime(payload)) return true;
+    return this.#options.hasAppliedLog() && !this.#time.awaitsVerdict && !(this.isUsed && this.#time.awaitsClocks);
   }
 
   /** Passes the batch to `propose`, with a timestamp if this member leads and the group needs one. */
@@ -182,7 +178,7 @@ export class TimeEntries {
    * reads them.
    */
   tick(atMs: number): void {
-    if (atMs >= this.#exchangeAtMs) this.#exchangeClocks(atMs);
+    if (atMs >= this.#exchangeAtMs) this.exchangeClocks(atMs);
     this.#askAsLeader(atMs);
     this.hasBacklog = false;
     if (!this.hasExpiries) return;
@@ -196,6 +192,8 @@ export class TimeEntries {
     // A lag that the log overstates would be deducted from the next downtime.
     const isOverstated = lagMsOf(lag) > AGREE_MS && lagMsOf(lag) > 2 * this.#time.currentLagMs() + AGREE_MS;
     if (!hasExpired && !isDue && !isOverstated) return;
+    // The entry could log an undecided sleep as lag, and the group would then never jump over it.
+    if (!hasExpired && this.#options.agreed.undecidedMs() !== null) return;
     this.#stampAtMs = atMs + STAMP_MS;
     this.#stampAlone();
   }
@@ -216,7 +214,7 @@ export class TimeEntries {
    * Sends the clock reports that are due. They flow before any key expires, so that a replica that is down by then
    * still breaks a tie between two clocks.
    */
-  #exchangeClocks(atMs: number): void {
+  exchangeClocks(atMs: number): void {
     const { agreed } = this.#options;
     const wasPaused = this.#exchangeAtMs > 0 && atMs - this.#exchangeAtMs > PAUSED_MS;
     this.#exchangeAtMs = atMs + EXCHANGE_MS;

@@ -44,7 +44,7 @@ const MAY_LAG: ReadonlySet<Consistency> = new Set(['stale', 'follower', 'leader'
 
 export interface GroupRouteOptions {
   readonly topology: Pick<Topology, 'timing'>;
-  readonly replica: Pick<ReplicaView, 'heldRequests' | 'members' | 'repair' | 'self'>;
+  readonly replica: Pick<ReplicaView, 'heldRequests' | 'members' | 'repair' | 'self' | 'sleepGate'>;
   readonly groups: GroupKeyspaces;
   readonly scheduler: Pick<Scheduler, 'after'>;
   /** The holds of this replica's routes. */
@@ -358,7 +358,15 @@ export class GroupRoute implements PartitionKeyspace {
     return this.can.order ? localConsistency(this) : 'one';
   }
 
+  /** Whether a request must wait until the peers have decided on a sleep. A leader holds the writes of its group itself. */
+  #awaitsTime(isRead: boolean): boolean {
+    const needsTime = !this.can.order || (isRead && this.#serving?.member.waitsForTime === true);
+    return this.#options.replica.sleepGate.holds(needsTime);
+  }
+
   put(key: ValueRef, value: PutValue, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
+    if (this.#options.replica.sleepGate.holds(false))
+      return this.submit({ operations: [putOperation(key, value)] }, waiter, token, options);
     const local = this.#opening === null ? this.#writing() : undefined;
     if (local !== undefined) local.put(key, value, waiter, token, options);
     else if (this.#opening === null && this.#held === null && !this.isUnderRepair)
@@ -367,11 +375,17 @@ export class GroupRoute implements PartitionKeyspace {
   }
 
   call(name: string, words: CallWords, waiter: WriteWaiter, token: number): boolean {
+    if (this.#awaitsTime(false)) return false;
     return this.#opening === null && this.#writing()?.call?.(name, words, waiter, token) === true;
   }
 
   submit(command: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
-    if (this.#opening === null) this.#submit(command, waiter, token, options);
+    if (this.#awaitsTime(false)) {
+      const kept = keptCommand(command, options?.onProgress);
+      this.#options.replica.sleepGate.add(() => {
+        if (isStillAllowed(options, waiter, token)) this.submit(kept, waiter, token, options);
+      });
+    } else if (this.#opening === null) this.#submit(command, waiter, token, options);
     else this.#holdWrite(this.#opening.hold, keptCommand(command, options?.onProgress), waiter, token, options);
   }
 
@@ -401,7 +415,9 @@ export class GroupRoute implements PartitionKeyspace {
 
   read(consistency: Consistency, waiter: ReadWaiter, token: number, options?: ReadOptions): void {
     const serving = this.#serving;
-    if (this.#opening !== null) this.#readWhileOpening(consistency, waiter, token, options);
+    if (this.#awaitsTime(true))
+      this.#options.replica.sleepGate.add(() => this.read(consistency, waiter, token, options));
+    else if (this.#opening !== null) this.#readWhileOpening(consistency, waiter, token, options);
     else if (serving !== null && !this.#forwardsToLeader && options?.avoidsDamage !== true)
       serving.keyspace.read(consistency, waiter, token, options);
     else this.#routeRead(consistency, waiter, token, options);
@@ -488,7 +504,7 @@ export class GroupRoute implements PartitionKeyspace {
 
   /** Refuses at a damaged member: a read that stands between writes cannot be repeated at a peer. */
   readInOrder(consistency: Consistency, waiter: ReadWaiter, token: number, _keys?: readonly KeyString[]): boolean {
-    if (this.#opening !== null) return false;
+    if (this.#opening !== null || this.#awaitsTime(false)) return false;
     const local = this.#writing();
     if (this.#writer === null || this.#options.replica.repair.isDamaged(this.#writer.group)) return false;
     return local?.readInOrder(consistency, waiter, token) === true;

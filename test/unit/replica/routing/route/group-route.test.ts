@@ -77,6 +77,7 @@ function routed(engine: 'raft' | 'semisync', isHeld: boolean) {
     topology: { timing: { requestTimeoutMs: 5000, electionTimeoutMs: [150, 300] } },
     replica: {
       heldRequests,
+      sleepGate: { holds: () => false },
       members: new Map([[GROUP, member]]),
       repair: { serves: () => state.serves, isDamaged: () => false },
     },
