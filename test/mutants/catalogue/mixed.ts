@@ -20,18 +20,29 @@ const RECREATED: Plan = directed(repeated(6, ['recreate', { absentMs: 0 }]), {
   },
 });
 
+/** Clients whose keys expire, under the given actions. */
+function expiring(actions: Parameters<typeof directed>[0]): Plan {
+  return directed(actions, {
+    everyMs: 9000,
+    expected: 0,
+    clients: 0,
+    mixed: {
+      isCreated: false,
+      partitions: 1,
+      clocksAheadMs: [0, 0, 0],
+      clients: [1, 2, 3].map((seed) => ({ kind: 'expiry', seed, fromMs: 0, thinkMeanMs: 40 })),
+    },
+  });
+}
+
 /** All machines sleep for longer than the TTLs of their keys. */
-const SUSPENDED: Plan = directed(repeated(2, ['suspend', { target: 'all', durationMs: 7000 }]), {
-  everyMs: 9000,
-  expected: 0,
-  clients: 0,
-  mixed: {
-    isCreated: false,
-    partitions: 1,
-    clocksAheadMs: [0, 0, 0],
-    clients: [1, 2, 3].map((seed) => ({ kind: 'expiry', seed, fromMs: 0, thinkMeanMs: 40 })),
-  },
-});
+const SUSPENDED = expiring(repeated(2, ['suspend', { target: 'all', durationMs: 7000 }]));
+/** One clock at a time is an hour ahead, and the machine's uptime with it. */
+const FALSE_SLEEPS = expiring(
+  [0, 1, 2].flatMap((replica) =>
+    [3_600_000, -3_600_000].flatMap((jumpMs) => repeated(1, ['false-sleep', { replica, jumpMs }])),
+  ),
+);
 
 /** Mistakes that show only where features meet: in the mixed workload. */
 export const MIXED_MUTANTS: readonly Mutant[] = [
@@ -40,7 +51,14 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     title: 'the cluster time stands still while all machines are suspended',
     rule: 'none',
     plan: SUSPENDED,
-    edits: [{ file: 'src/base/suspensions.js', find: '(suspensions.takenMs - beforeMs)', replace: '0' }],
+    edits: [{ file: 'src/base/suspensions.js', find: 'sleepMsOf(jumpMs, this.#wallAheadMs - beforeMs)', replace: '0' }],
+  },
+  {
+    name: 'sleep-unconfirmed',
+    title: 'one replica whose uptime follows a wrong wall clock moves the time',
+    rule: 'none',
+    plan: FALSE_SLEEPS,
+    edits: [{ file: 'src/replica/groups/leaderless/cluster-time.js', find: 'if (hasOneClock)', replace: 'if (true)' }],
   },
   {
     name: 'lag-not-logged',

@@ -2,6 +2,7 @@ import { assert } from '../../../base/assert.js';
 import type { Clock, ClockMemory, RememberedTime } from '../../../base/clock.js';
 import type { Prng } from '../../../base/prng.js';
 import type { Scheduler } from '../../../base/scheduler.js';
+import { sleepMsOf } from '../../../base/suspensions.js';
 import { EVENT, type EventKind } from './event-kinds.js';
 import type { WorldTime } from './virtual-time.js';
 import { MachineNote } from './machine-note.js';
@@ -134,6 +135,10 @@ export class Machine {
     this.#clock.set(rate, jumpMs);
   }
 
+  jumpUptime(jumpMs: number): void {
+    this.#clock.uptimeErrorMs += jumpMs;
+  }
+
   #execute(task: () => void, isTurn: boolean): void {
     this.onRan();
     try {
@@ -194,9 +199,9 @@ export class Machine {
   #timer(runId: number, delayMs: number, run: () => void): void {
     const lateUs = this.#prng.between(1, TIMER_LATE_MAX_US);
     const atUs = this.#time.nowUs + Math.ceil((delayMs * 1000) / this.#clock.rate) + lateUs;
-    const [dueMs, asleepMs] = [this.#clock.monotonicMs() + delayMs, this.#clock.asleepMs()];
+    const [dueMs, sleptMs] = [this.#clock.monotonicMs() + delayMs, this.#clock.sleptMs()];
     const fire = (): void => {
-      if (this.#clock.asleepMs() === asleepMs) run();
+      if (this.#clock.sleptMs() === sleptMs) run();
       else this.#timer(runId, Math.max(0, dueMs - this.#clock.monotonicMs()), run);
     };
     this.#time.scheduleAt(atUs, this.ordinal, EVENT.timer, () => this.deliver(runId, fire));
@@ -206,7 +211,7 @@ export class Machine {
 /** The clock file of a simulated machine (host/clock-file.ts), which a reboot invalidates. */
 class MachineClockMemory implements ClockMemory {
   readonly #clock: MachineClock;
-  #saved: (RememberedTime & { readonly atMs: number }) | null = null;
+  #saved: (RememberedTime & Record<'asleepMs' | 'atMs' | 'wallMs', number>) | null = null;
 
   constructor(clock: MachineClock) {
     this.#clock = clock;
@@ -214,13 +219,15 @@ class MachineClockMemory implements ClockMemory {
 
   load(): RememberedTime | null {
     if (this.#saved === null) return null;
-    const { agreedMs, atMs, floorMs } = this.#saved;
-    const passedMs = this.#clock.bootMs() - atMs;
-    return { agreedMs: agreedMs === 0 ? 0 : agreedMs + passedMs, floorMs: floorMs + passedMs };
+    const { agreedMs, asleepMs, atMs, floorMs, wallMs } = this.#saved;
+    const passedMs = this.#clock.monotonicMs() - atMs;
+    const sleptMs = sleepMsOf(this.#clock.asleepMs() - asleepMs, this.#clock.wallMs() - wallMs - passedMs);
+    return { agreedMs: agreedMs === 0 ? 0 : agreedMs + passedMs, floorMs: floorMs + passedMs, sleptMs };
   }
 
   save(time: RememberedTime): void {
-    this.#saved = { ...time, atMs: this.#clock.bootMs() };
+    const clock = this.#clock;
+    this.#saved = { ...time, asleepMs: clock.asleepMs(), atMs: clock.monotonicMs(), wallMs: clock.wallMs() };
   }
 
   clear(): void {
@@ -228,9 +235,10 @@ class MachineClockMemory implements ClockMemory {
   }
 }
 
-/** A clock with its own rate. Its wall time can jump; its monotonic time cannot. */
+/** A clock with its own rate. Its wall time and its uptime can jump; its monotonic time cannot. */
 class MachineClock implements Clock {
   rate = 1;
+  uptimeErrorMs = 0;
   readonly #time: WorldTime;
   #sinceUs = 0;
   #bootMs: number;
@@ -247,15 +255,20 @@ class MachineClock implements Clock {
   }
 
   monotonicMs(): number {
-    return this.bootMs() - this.asleepMs();
+    return this.bootMs() - this.sleptMs();
   }
 
   asleepMs(): number {
+    return this.sleptMs() + this.uptimeErrorMs;
+  }
+
+  /** The true length of the suspensions. */
+  sleptMs(): number {
     return this.#sleptMs + (this.#asleepSinceMs === null ? 0 : this.bootMs() - this.#asleepSinceMs);
   }
 
   setAsleep(isAsleep: boolean): void {
-    this.#sleptMs = this.asleepMs();
+    this.#sleptMs = this.sleptMs();
     this.#asleepSinceMs = isAsleep ? this.bootMs() : null;
   }
 

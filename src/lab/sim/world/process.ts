@@ -325,6 +325,10 @@ export class Process implements SimProcess {
     this.machine.setClock(rate, jumpMs);
   }
 
+  jumpUptime(jumpMs: number): void {
+    this.machine.jumpUptime(jumpMs);
+  }
+
   wipe(): void {
     assert(this.machine.runId === 0, 'a disk is replaced while its machine is down');
     this.disk.wipe();

@@ -168,6 +168,8 @@ export interface SimProcess {
   readonly reboots: number;
   /** Sets the clock's rate (1 is correct) and steps the wall clock by `jumpMs`. */
   setClock(rate: number, jumpMs: number): void;
+  /** Steps the machine's uptime alone, although it has not slept. */
+  jumpUptime(jumpMs: number): void;
   /** Runs recovery on a stopped process without starting it, and passes any refusal to `done`. */
   examine(done: (refusal: Failure | null) => void): void;
   /** Replaces the disk by an empty one. The process must be down. */

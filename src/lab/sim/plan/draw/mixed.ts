@@ -68,6 +68,8 @@ export function withMixedWorkload(plan: Plan, seed: number, options: DrawOptions
   for (let left = 2; left > 0; left--) script.add(handovers, 'transfer', handovers.between(0, script.untilMs));
   const sleep = createPrng(seed).fork('suspension');
   if (chance(sleep, 0.4)) script.add(sleep, 'suspend', sleep.between(0, script.untilMs));
+  const uptime = createPrng(seed).fork('uptime');
+  if (chance(uptime, 0.5)) script.add(uptime, 'uptime-jump', uptime.between(0, script.untilMs));
   const mayImport = plan.leaderless === undefined && upgrades.releases === undefined;
   return {
     ...withGroups(plan, replicas, script, AFTERMATH_MS),
@@ -144,7 +146,10 @@ function drawClocks(
   const wrong = prng.between(0, replicas - 1);
   if (chance(prng, 0.55)) {
     if (chance(prng, 0.6)) clocksAheadMs[wrong] = pick(prng, WRONG_CLOCKS_MS);
-    else script.add(prng, 'wrong-clock', prng.between(0, script.untilMs), { replica: wrong });
+    else {
+      const name = pick(prng.fork('uptime'), ['wrong-clock', 'false-sleep']);
+      script.add(prng, name, prng.between(0, script.untilMs), { replica: wrong });
+    }
     return { clocksAheadMs, timeFromMs: 0 };
   }
   // A replica with a correct clock is down when the first TTL key is written.

@@ -20,6 +20,23 @@ export const MIXED_NEMESES: readonly Nemesis[] = [
   nemesis('wrong-clock', ['clock'], { replica: [0], jumpMs: WRONG_CLOCKS_MS }, (stage, { jumpMs, replica }) =>
     stage.members()[replica]?.setClock(1, jumpMs),
   ),
+  // In a container, the uptime switches to that of the host, and perhaps back.
+  nemesis(
+    'uptime-jump',
+    ['clock'],
+    { target: ['leader', 'leader', 'follower'], jumpMs: [HOUR_MS, HOUR_MS, 3000, -HOUR_MS], backMs: [0, 0, 50, 2000] },
+    (stage, { backMs, jumpMs, target }, prng) => {
+      for (const process of stage.pick(prng, target)) {
+        process.jumpUptime(jumpMs);
+        if (backMs > 0) stage.after(backMs, () => process.jumpUptime(-jumpMs));
+      }
+    },
+  ),
+  // In a sandbox, the uptime follows the wall clock, so a wrong clock looks like a sleep.
+  nemesis('false-sleep', ['clock'], { replica: [0], jumpMs: WRONG_CLOCKS_MS }, (stage, { jumpMs, replica }) => {
+    stage.members()[replica]?.setClock(1, jumpMs);
+    stage.members()[replica]?.jumpUptime(jumpMs);
+  }),
   // All machines sleep together where one laptop runs the cluster.
   nemesis(
     'suspend',
