@@ -58,7 +58,7 @@ export class Warnings {
   get all(): readonly Warning[] {
     const others = this.#all.filter(
       ({ name }) =>
-        !/^(certificate_|copy_|copies_|partitions_|keyspace_|replica_empty$|import_|founder_|address_not_|peer_refused$)/.test(
+        !/^(certificate_|copy_|copies_|partitions_|keyspace_|replica_empty$|import_|founder_|address_not_|peer_not_admitted$)/.test(
           name,
         ),
     );
@@ -158,7 +158,7 @@ export class Warnings {
 
 function admissionWarnings({ admission: { refusedPeers, unfoundedBecause } }: Replica): Warning[] {
   return [
-    ...refusedPeers.map((refused): Warning => ({ name: 'peer_refused', ...refused })),
+    ...refusedPeers.map((refused): Warning => ({ name: 'peer_not_admitted', ...refused })),
     ...(unfoundedBecause === null ? [] : [{ name: 'keyspace_undeclared', detail: unfoundedBecause } as const]),
   ];
 }

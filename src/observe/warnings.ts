@@ -31,7 +31,7 @@ export const WARNING_NAMES = [
   'founder_unguarded',
   'address_not_followed',
   'keyspace_undeclared',
-  'peer_refused',
+  'peer_not_admitted',
 ] as const;
 export type WarningName = (typeof WARNING_NAMES)[number];
 

@@ -92,8 +92,8 @@ t.test(
       name: exactly('WireError'),
       reason: exactly('out_of_range'),
     });
-    const refused = judgeHello(hello, own, () => 'other_history');
-    t.matchStrict(refused, { code: exactly('other_history'), text: /n2 goes on without n1 since `kvorum recover`/ });
+    const refused = judgeHello(hello, own, () => 'left_out');
+    t.matchStrict(refused, { code: exactly('left_out'), text: /n2 goes on without n1 since `kvorum recover`/ });
     t.matchStrict(decodeAnswer(encodeAnswer(refused, nonce).subarray(12), nonce), {
       code: exactly('wrong_cluster'),
       text: /kvorum recover/,

@@ -308,7 +308,7 @@ export const MEMBER_ROUTES: readonly RouteSpec[] = [
     summary: 'Admit an empty data directory under the name of a member',
     description:
       'Needed only if the directory is at another address, and its topology has the addresses of no majority of the members. ' +
-      'The warning `peer_refused` names it. With `repair.auto`, it then replaces the directory of the member.',
+      'The warning `peer_not_admitted` names it. With `repair.auto`, it then replaces the directory of the member.',
     fields: {
       id: ID_IN_PATH,
       directory: {

@@ -222,7 +222,8 @@ export class ClusterAdmission {
   }
 
   onPeerUp(peer: ReplicaId): void {
-    this.#forgetRefusals((_, by) => by === peer);
+    // No first link comes up while any peer refuses this process as a duplicate.
+    this.#forgetRefusals(({ code }, by) => by === peer || code === 'duplicate_replica');
     this.#founding.bootstrap?.onAbsent(peer, false);
     // Introductions must be the first message on a link: the peer drops messages from unknown replicas.
     this.#founding.report([peer]);

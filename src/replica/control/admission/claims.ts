@@ -13,8 +13,9 @@ const LASTS_MS = 10_000;
 /** The syntax of a directory id. Only such ids enter a command that an operator may paste. */
 export const DIRECTORY_ID = /^[0-9a-f]{32}$/;
 
+/** `returnPrevious` makes the put answer with a result, which `submitTo` awaits. */
 export function admittedPut(id: ReplicaId, folder: string): Operation {
-  return { op: 'put', key: PREFIX + id, value: Buffer.from(JSON.stringify({ folder })) };
+  return { op: 'put', key: PREFIX + id, value: Buffer.from(JSON.stringify({ folder })), returnPrevious: true };
 }
 
 /** The directory that an operator has last admitted for a member; null if none. */

@@ -49,9 +49,9 @@ export class Refusals {
     for (const [by, refusal] of this.#byPeer) if (isOver(refusal, by)) this.#byPeer.delete(by);
   }
 
-  /** A refusal lapses with its sender, unless it is final. A stranger stays one while its judges are down. */
+  /** A refusal lapses with its sender, unless it is decisive. A stranger stays one while its judges are down. */
   onAbsent(peer: ReplicaId): void {
-    if (this.#majority.length === 0) this.forget(({ code }, by) => by === peer && code !== 'removed_replica');
+    if (this.#majority.length === 0) this.forget(({ code }, by) => by === peer && !DECISIVE.has(code));
   }
 
   /** The refusals that count against this replica. An unknown replica may only have yet to be added. */

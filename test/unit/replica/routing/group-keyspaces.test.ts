@@ -16,7 +16,13 @@ function refusalWith(created: number | null): string {
   const config = { ...topology.keyspaces[0], name: 'app' };
   const records = created === null ? [] : [{ config, created, isCreated: true, isSplit: true }];
   const members = { members: new Map(), leaderlessMember: () => ({ group, engine: 'lww' }) };
-  const replica = { ...members, failure: null, level: { current: 4 }, system: { records } };
+  const replica = {
+    ...members,
+    failure: null,
+    admission: { outcast: null },
+    level: { current: 4 },
+    system: { records },
+  };
   const groups = new GroupKeyspaces({ topology, replica, draining: () => false, admissionError: () => null } as never);
   let code = 'none';
   const waiter = { onReadable: () => undefined, onError: (_: number, error: { code: string }) => (code = error.code) };

@@ -1,8 +1,9 @@
 import t from 'tap';
 import { groupId, type LogIndex } from '../../../../../src/base/brand.js';
+import { SYSTEM_GROUP } from '../../../../../src/replica/control/metadata/records.js';
 import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
 import { connectTo } from '../../../../fixtures/virtual-redis.js';
-import { add, change, remove, REPLICAS } from './support.js';
+import { add, change, REPLICAS } from './support.js';
 
 function askerOf(cluster: VirtualCluster) {
   return async (id: string, command: string): Promise<readonly string[]> => {
@@ -88,15 +89,17 @@ t.test(
     const cluster = await VirtualCluster.start(t, {
       topology: { replicas: 4, keyspaces: { default: {}, likes: { engine: 'lww' } } },
     });
-    const { member: deciding, replica } = cluster.node('n1');
+    const { replica } = cluster.node('n1');
     const { core } = replica.leaderlessMember(groupId('likes', 0));
     await cluster.sleep(3000);
-    t.intercept(replica.cluster, 'ids', { value: ['n1', 'n2'] });
-    const replay = t.intercept(deciding, 'caughtUp', { value: false });
-    t.equal(await change(cluster, 'n2', remove('n4')), 'ok');
+    const { memberships } = replica.raftMember(SYSTEM_GROUP);
+    const membership = { ...memberships.latest.membership, voters: ['n1', 'n2'], removed: ['n4'] };
+    const replaying = { revision: 1, membershipStatus: 'voter', caughtUp: false, raft: { leader: 'n2' } };
+    Object.assign(replaying, { memberships: { ...memberships, latest: { membership } } });
+    Object.assign(replica.cluster, { system: replaying });
     await cluster.sleep(1000);
     t.strictSame(core.members, ['n1', 'n2', 'n3'], 'only the removed replica is dropped');
-    replay.restore();
+    replaying.caughtUp = true;
     await cluster.sleep(1000);
     t.strictSame(core.members, ['n1', 'n2']);
   },
