@@ -171,11 +171,11 @@ t.test('a second connection of one replica', async (t) => {
   const older = await RawPeer.greet(t, a.port, { startNumber: 9 });
   t.matchStrict(older.answer, {
     outcome: exactly('refused'),
-    code: exactly('duplicate_replica'),
-    text: /newer startNumber/,
+    code: exactly('wrong_recipient'),
+    text: /that started later is connected/,
   });
   await older.peer.closed;
-  t.equal(a.transport.status()[0]?.closedBy['duplicate_replica'], 1, 'two processes with one id: counted');
+  t.equal(a.transport.status()[0]?.closedBy['wrong_recipient'], 1, 'two processes with one id: counted');
   t.notOk(first.peer.isClosed, 'the newer start number keeps its connection');
 
   const reconnected = await RawPeer.greet(t, a.port, { startNumber: 10 });
@@ -197,7 +197,7 @@ t.test('a second connection of one replica', async (t) => {
     return closed_by_peer + connection_lost > 0;
   });
   const random = await RawPeer.greet(t, a.port, { startNumber: 3 });
-  t.equal(random.answer.outcome, 'accepted', 'without a live rival any startNumber is fine');
+  t.equal(random.answer.outcome, 'accepted', 'without a live rival any start number is fine');
 });
 
 t.test('what a replaced connection still had in flight does not arrive after the new one', async (t) => {

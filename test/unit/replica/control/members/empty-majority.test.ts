@@ -1,4 +1,5 @@
 import t from 'tap';
+import { RELEASE_0_7 } from '../../../../../src/base/releases.js';
 import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
 import { connectTo } from '../../../../fixtures/virtual-redis.js';
 import { controlOf } from './support.js';
@@ -47,13 +48,16 @@ for (const keyspace of [{ engine: 'lww' }, { engine: 'causal' }, { engine: 'caus
   );
 }
 
+/** Below feature level 7 a cluster without a system group has no history id, so its histories merge. */
+const WITHOUT_IDS = { hasDisks: true, setup: () => ({ release: RELEASE_0_7 }) };
+
 for (const engine of ['lww', 'causal']) {
   for (const isCollected of [false, true]) {
     t.test(
       `${engine}: an old disk returns to a new history, ${isCollected ? 'after' : 'before'} its collection`,
       async (t) => {
         const cluster = await VirtualCluster.start(t, {
-          hasDisks: true,
+          ...WITHOUT_IDS,
           topology: { keyspaces: { default: { engine } } },
         });
         await ask(cluster, 'n1', 'SET deleted old', ...Array.from({ length: 9 }, () => 'SET old 1'));
@@ -84,7 +88,7 @@ t.test(
   'a key that one history has deleted and the other has written is reported until it is written again',
   async (t) => {
     const topology = { keyspaces: { default: { engine: 'lww' } } };
-    const cluster = await VirtualCluster.start(t, { hasDisks: true, topology });
+    const cluster = await VirtualCluster.start(t, { ...WITHOUT_IDS, topology });
     const members = () => cluster.running.flatMap(({ replica }) => replica.leaderlessMembers);
     await ask(cluster, 'n1', 'SET k 1', 'SET k 2', 'DEL k');
     await cluster.sleep(15_000);
@@ -114,7 +118,7 @@ t.test(
 
 t.test('a split, which pushes a late batch again and again, does not postpone the full sync', async (t) => {
   const keyspaces = { default: { engine: 'lww' } };
-  const cluster = await VirtualCluster.start(t, { hasDisks: true, topology: { keyspaces } });
+  const cluster = await VirtualCluster.start(t, { ...WITHOUT_IDS, topology: { keyspaces } });
   await ask(cluster, 'n1', ...Array.from({ length: 9 }, () => 'SET old 1'));
   await cluster.sleep(15_000);
   for (const member of cluster.node('n1').replica.leaderlessMembers) await member.checkpointNow();
