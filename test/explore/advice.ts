@@ -1,6 +1,7 @@
 /** What an operator does on reading a finding. To teach the operator a new text, extend a pattern or add a row. */
 import { isDeepStrictEqual } from 'node:util';
 import { KvorumError } from '../../src/base/errors/error.js';
+import { Violation } from '../../src/lab/sim/world/types.js';
 import { emptyDisk, type Host } from './host.js';
 import {
   addMember,
@@ -12,7 +13,7 @@ import {
   removeMember,
   swapDisk,
 } from './procedures.js';
-import { withPort, type KeyspaceName } from './topologies.js';
+import { portOf, withPort, type KeyspaceName } from './topologies.js';
 import type { World } from './world.js';
 
 export interface Advice {
@@ -35,6 +36,8 @@ function on(
 const always = (): boolean => true;
 const stays = (host: Host, world: World): boolean => !world.leaving.has(host);
 const start = (_world: World, host: Host): Promise<void> => host.start();
+const startEmpty = (world: World, host: Host): Promise<void> => swapDisk(world, host, emptyDisk('ours'));
+const isOldCopyMoved = ({ id, mayReuseDots, port }: Host): boolean => mayReuseDots && port !== portOf(id);
 const replace = (world: World, host: Host): Promise<boolean> => addMember(world, newHost(world), 'voter', host);
 
 /** The first row that matches any finding and is possible is followed, so the harmless steps come first. */
@@ -44,18 +47,24 @@ export const ADVICE: readonly Advice[] = [
     follow: on(({ exit, node }) => node === null && exit === null, start),
   },
   { pattern: /no_answer: .*Does it run/, follow: async (world, host) => host === undefined && alignFiles(world) },
+  { pattern: /(?<id>n\d) has moved, first make sure/, follow: on(isOldCopyMoved, startEmpty) },
   { pattern: /topologies the same|same address in all|Add the declaration|topologies differ/, follow: alignFiles },
-  { pattern: /the topology lacks keyspace (?<name>\w+)/, isLastResort: true, follow: declare },
+  { pattern: /the topology lacks keyspaces? (?<name>.+?), which/, isLastResort: true, follow: declare },
   { pattern: /restart (?<id>n\d) to open its copy/, follow: on(always, start) },
   { pattern: /not_ready: admission: this process has run beside/, follow: on(always, yieldToClone) },
   { pattern: /\b[Ss]top (it|the clone|that process)\b/, follow: stopOutsiders },
-  { pattern: /[Mm]ount (its|the right|the) disk/, follow: on(({ unmounted }) => unmounted !== null, mount) },
   {
-    pattern: /(not_ready: \w+|exited): .*([Mm]ove|[Kk]eep) (its|this|the) data directory.* (aside|away)/,
-    follow: on(
-      ({ disk }) => disk.keys.size > 0,
-      (world, host) => swapDisk(world, host, emptyDisk('ours')),
-    ),
+    pattern: /[Mm]ount (its|the right|the) disk|bring a disk back/,
+    follow: on(({ unmounted }) => unmounted !== null, mount),
+  },
+  {
+    pattern: /If the data of (?<id>n\d) is of another cluster/,
+    follow: on(({ disk }) => disk.history !== 'ours', startEmpty),
+  },
+  {
+    pattern:
+      /(not_ready: \w+|exited): (?!.*If the data of).*([Mm]ove|[Kk]eep) (its|this|the) data directory.* (aside|away)/,
+    follow: on(({ disk }) => disk.keys.size > 0, moveAside),
   },
   { pattern: /exited: history_lost/, follow: on(stays, replace) },
   {
@@ -75,8 +84,12 @@ export const ADVICE: readonly Advice[] = [
   { pattern: /kvorum keyspace recover/, isLastResort: true, follow: recoverPartitions },
   { pattern: /kvorum leader transfer .*--force/, isLastResort: true, follow: forcePromotion },
   { pattern: /`kvorum recover` on a survivor/, isLastResort: true, follow: recoverFullest },
-  // Without a majority, the replacement above is refused with no_leader, for which docs/members.md advises a recovery.
-  { pattern: /exited: history_lost/, isLastResort: true, follow: recoverFullest },
+  // Without a majority, a replacement is refused with no_leader, for which docs/members.md advises a recovery.
+  {
+    pattern: /exited: history_lost|kvorum member replace/,
+    isLastResort: true,
+    follow: async (world) => !hasLeader(world) && recoverFullest(world),
+  },
 ];
 
 async function alignFiles(world: World): Promise<boolean> {
@@ -104,24 +117,30 @@ async function yieldToClone(world: World, original: Host): Promise<boolean> {
   return true;
 }
 
+function moveAside(world: World, host: Host): Promise<void> {
+  if (host.disk.history === 'ours' && world.rewound === null)
+    throw new Violation('advice-ends-trouble', `doctor advises to empty ${host.name}, whose data directory is sound`);
+  return startEmpty(world, host);
+}
+
 async function mount(world: World, host: Host): Promise<void> {
   const { unmounted: own } = host;
   host.unmounted = null;
   if (own !== null) await swapDisk(world, host, own);
 }
 
-/** Puts the new address of a replica into the file of one running member, or rebuilds the replica if its directory is an old copy. */
-async function vouch(world: World, host: Host): Promise<boolean> {
-  const { id, mayReuseDots: isOutdated, port } = host;
-  if (isOutdated) return swapDisk(world, host, emptyDisk('ours')).then(() => true);
+/** Puts the new address of a replica into the file of one running member. */
+async function vouch(world: World, { id, port }: Host): Promise<boolean> {
   const unaware = world.contacts.filter(({ file }) => file.ports[id] !== port).slice(0, 1);
   await editFiles(world, unaware, (file) => withPort(file, id, port));
   return unaware.length > 0;
 }
 
 async function declare(world: World, _host: Host | undefined, name: string | undefined): Promise<boolean> {
-  if (world.keyspaces.some((each) => each === name)) return false;
-  await listKeyspaces(world, [...world.keyspaces, name as KeyspaceName]);
+  const names = ((name?.split(', ') ?? []) as KeyspaceName[]).filter((each) => !world.keyspaces.includes(each));
+  if (names.length === 0) return false;
+  world.isRelisted = true;
+  await listKeyspaces(world, [...world.keyspaces, ...names]);
   return true;
 }
 
@@ -167,6 +186,10 @@ async function forcePromotion(world: World): Promise<boolean> {
   if (host === undefined || feed === undefined || feed.leader() !== null) return false;
   world.ledger.keepOnly([host.disk], 'feed');
   return succeeds(world, feed.admin?.semisync?.promote(true));
+}
+
+function hasLeader({ contacts }: World): boolean {
+  return contacts.some(({ node }) => node?.router.system?.group.leader()?.isSelf);
 }
 
 async function recoverFullest(world: World): Promise<boolean> {

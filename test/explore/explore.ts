@@ -35,6 +35,8 @@ export async function explore(sequence: string, options: WorldOptions = {}): Pro
     await begin(world);
     await writeEverywhere(world);
     const refused = await play(world, events);
+    if (world.disksOf().every(({ keys }) => keys.size === 0))
+      return { sequence, outcome: 'cut-short', detail: 'all disks are lost, and only a backup helps' };
     const steps = await followAdvice(world);
     await checkContent(world);
     checkAlways(world);

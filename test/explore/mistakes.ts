@@ -19,6 +19,7 @@ export async function clone(world: World, ids: readonly string[], advertised: 'o
     const file = advertised === 'own' ? withPort(original.file, id, port) : original.file;
     const host = world.addHost(`clone-${id}`, id, file, copyOf(original.disk));
     host.port = port;
+    host.isSound = false;
     await host.start();
   }
   await world.wait(MEETING_MS + (advertised === 'own' ? CLONE_PROOF_MS : 0));
@@ -82,7 +83,7 @@ export async function crossAddress(world: World, state: 'empty' | 'running'): Pr
   for (const each of state === 'empty' ? ['n3'] : FOUNDERS) {
     const disk = state === 'empty' ? emptyDisk('theirs') : await foundedDisk(world, 'theirs', each);
     const host = world.addHost(`their-${each}`, each, each === 'n3' ? withPort(file, id, port) : file, disk);
-    host.isSound = each !== 'n3';
+    host.isSound = each !== 'n3' && each !== id; // The wrong address costs these two their link.
     await host.start();
   }
   await world.wait(2 * MEETING_MS);

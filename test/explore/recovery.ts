@@ -2,6 +2,7 @@
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { KvorumError } from '../../src/base/errors/error.js';
 import { StoppedDirectory } from '../../src/replica/control/offline/directory.js';
 import { planRecovery, recoverAlone } from '../../src/replica/control/offline/recover.js';
 import { SimulatedFileSystem } from '../../src/storage/memory/simulated-file-system.js';
@@ -16,7 +17,9 @@ export async function recovered(disk: SimulatedFileSystem, dir: string, folder: 
     }
     const stopped = await StoppedDirectory.open(join(root, dir));
     try {
-      await recoverAlone(stopped, planRecovery(stopped), folder);
+      const plans = planRecovery(stopped);
+      if (plans.length === 0) throw new KvorumError('usage', `${dir} has no log of a raft or semisync keyspace`);
+      await recoverAlone(stopped, plans, folder);
     } finally {
       await stopped.close();
     }

@@ -9,6 +9,7 @@ import { DISK_MUTANTS } from './catalogue/disks.js';
 import { DURABILITY_MUTANTS } from './catalogue/durability.js';
 import { INVALIDATION_MUTANTS } from './catalogue/invalidation.js';
 import { LEADERLESS_MUTANTS } from './catalogue/leaderless.js';
+import { LIFE_CYCLE_MUTANTS } from './catalogue/life-cycles.js';
 import { LIGHT_MUTANTS } from './catalogue/light.js';
 import { MEMBERSHIP_MUTANTS } from './catalogue/membership.js';
 import { RECONCILER_MUTANTS } from './catalogue/reconciler.js';
@@ -63,6 +64,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...REPAIR_MUTANTS,
   ...FOUNDING_MUTANTS,
   ...ADDRESS_MUTANTS,
+  ...LIFE_CYCLE_MUTANTS,
   ...SAFEGUARD_MUTANTS,
   ...ORDER_MUTANTS,
   ...REGRESSION_MUTANTS,

@@ -81,7 +81,7 @@ function runsIn(tier: Tier, file: string): boolean {
 
 /** These tests run on virtual time, so they can yield the processor to those that run on real time. */
 export function isSimulated(name: string): boolean {
-  return /^(sim|mutants)\b/.test(name);
+  return /^(sim|mutants|explore)\b/.test(name);
 }
 
 /** These tests fail on an overloaded machine, as `doctor`, `bench` or an election should: only simulated tests run beside them. */

@@ -1,0 +1,28 @@
+/** Sequences that once failed, with the advice that each needs. */
+import t from 'tap';
+import { explore, replayCommand } from './explore.js';
+
+const advances = (stages: number): string => Array.from({ length: stages }, () => 'advance').join(' ');
+/** Leaves `orders` without a quorum of its old copies, and n1 in the middle of rebuilding it. */
+const DEPLETED = 'unlist:all wipe:n1 wipe:n3 relist';
+
+/** The mutant that a sequence notices, the sequence, and the findings that the operator must follow. */
+const NAMED: readonly (readonly [mutant: string, sequence: string, advice: string])[] = [
+  ['no-joint-floor', `remove:n3 begin-add ${advances(5)} wipe:n1`, ''],
+  // The raft groups are pairs by then and need `recover`, but the semisync pair must need no forced promotion before.
+  ['pair-leader-not-admitted', `begin-remove:n3 ${advances(5)} wipe:n1`, 'not_ready: repair'],
+  ['rebuild-counts-as-edit', 'declare:n1 reinstall:n1', 'keyspace_undeclared'],
+  ['move-ignores-retirement', 'unlist:all rewind-moved:n3', 'addresses_differ'],
+  ['depleted-keyspace-unreported', DEPLETED, 'copies_missing'],
+  ['retired-rebuild-blocks-recovery', `${DEPLETED} unlist:all recover:n1`, ''],
+  ['incomplete-topology-unreported', 'unlist:n1', 'keyspace_undeclared'],
+];
+
+t.setTimeout(0);
+
+for (const [mutant, sequence, advice] of NAMED) {
+  t.test(`${sequence} (against ${mutant})`, async (t) => {
+    const { detail, outcome } = await explore(sequence);
+    t.strictSame({ outcome, advice: detail }, { outcome: 'passed', advice }, replayCommand(sequence));
+  });
+}
