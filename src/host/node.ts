@@ -111,14 +111,8 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
 
   const prng = createPrng(randomBytes(4).readUInt32LE(0));
   const dir = join(topology.dataDir, config.id);
-  const links = createLinks({
-    ...options,
-    startNumber: options.incarnation,
-    config,
-    storage,
-    certificates,
-    prng: prng.fork('transport'),
-  });
+  const link = { ...options, startNumber: options.incarnation, config, storage, certificates };
+  const links = createLinks({ ...link, prng: prng.fork('transport') });
   const clockFile = topology.memory ? undefined : new ClockFile(dir, options.clock ?? systemClock);
   closers.push(async () => clockFile?.close());
   const metrics = createMetrics({ replica: config.id });
