@@ -107,14 +107,14 @@ function monitorOf(options: AssemblyOptions): FullDisk | null {
 }
 
 function createReplica(options: AssemblyOptions, space: FullDisk | null, pubsub: PubSub): Replica {
-  const { links, storage, topology, without = {} } = options;
+  const { links, without = {} } = options;
   return new Replica({
     ...options,
     transport: space?.reportOver(links) ?? links,
     wrapLinks: (admitted) =>
       without.pubsub === true ? admitted : new PubSubTransport(admitted, { ...options, pubsub }),
     disks: space?.rooms,
-    hasSystemGroup: hasSystemGroup(topology, storage) && without.systemGroup !== true,
+    hasSystemGroup: hasSystemGroup(options) && without.systemGroup !== true,
     exchangesAddresses: without.addressExchange !== true,
     onPublished: (message) => void pubsub.publish(message),
     onChanged: (group, status) => {

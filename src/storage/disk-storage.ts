@@ -374,9 +374,10 @@ class DiskStorage implements Storage {
     return this.#file.history ?? null;
   }
 
-  recordHistory(history: string): void {
+  recordHistory(history: string | null): void {
     assert(!this.#closed, 'a closed storage records nothing');
-    this.#record({ ...this.#file, history }, 'the id of the history');
+    const { history: _before, ...file } = this.#file;
+    this.#record(history === null ? file : { ...file, history }, 'the id of the history');
   }
 
   get featureLevel(): number {

@@ -353,8 +353,8 @@ export interface Storage {
   recordBootstrap(record: BootstrapRecord): void;
   /** The id of the history that the data belongs to; null until it is known, and for in-memory storage. */
   readonly history: string | null;
-  /** Durably stores the history id. Throws storage_failed. */
-  recordHistory(history: string): void;
+  /** Durably stores or erases the history id. Throws storage_failed. */
+  recordHistory(history: string | null): void;
   /** The feature level that the log and the checkpoints may use. */
   readonly featureLevel: number;
   /** Durably raises the feature level, after which older versions refuse the directory. Throws storage_failed. */

@@ -197,8 +197,7 @@ export function encodeAnswer(answer: HelloAnswer, nonce: Uint8Array): Buffer {
   const head = { magic: HELLO_MAGIC, nonce };
   if (answer.outcome === 'accepted') return frameOf(AnswerType.encode({ ...head, accepted: answer }).finish());
   const { cluster, from, versions } = answer;
-  // Send `left_out` as `wrong_cluster`, which every version understands; the text has the details.
-  const code = CODES.indexOf(answer.code === 'left_out' ? 'wrong_cluster' : answer.code);
+  const code = CODES.indexOf(answer.code);
   const text = answer.text.slice(0, TEXT_CHARS_MAX);
   const refused = { code, text, from, cluster, versionMin: versions.min, versionMax: versions.max };
   return frameOf(AnswerType.encode({ ...head, refused }).finish());
@@ -268,8 +267,10 @@ export function judgeHello(hello: Hello, own: Identity, admits: AdmissionCheck):
   const difference = otherLayout(hello, own);
   if (difference !== null) return refuse('wrong_cluster', difference);
   const refusal = hello.from === from ? 'unknown_replica' : admits(hello.from, hello.folder);
-  if (refusal !== null) return refuse(refusal, admissionText(refusal, from, hello.from));
-  return { outcome: 'accepted', version, cluster, from, startNumber, folder };
+  if (refusal === null) return { outcome: 'accepted', version, cluster, from, startNumber, folder };
+  // Older versions know `left_out` only as `wrong_cluster`; the text has the details.
+  const isTooNew = refusal === 'left_out' && !versionSupports(version, PEER_CAPABILITY.histories);
+  return refuse(isTooNew ? 'wrong_cluster' : refusal, admissionText(refusal, from, hello.from));
 }
 
 /** Describes the first keyspace whose layout differs between the two topologies; null if all agree. */

@@ -47,6 +47,7 @@ const LASTING_REFUSALS: ReadonlySet<string> = new Set([
   'removed_replica',
   'foreign_folder',
   'other_history',
+  'left_out',
 ]);
 /** Refusals that may end at any moment, and so are reported but retried at the usual pace. */
 const PASSING_REFUSALS: ReadonlySet<string> = new Set(['duplicate_replica', 'unproven_claim']);

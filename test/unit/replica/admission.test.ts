@@ -158,9 +158,7 @@ t.test('the hole that the bootstrap closes: one replica that never ran and one t
   await cluster.until('n2 introduces itself to n3', () =>
     /n2 has formed the cluster/.test(check(n3, 'formation').detail),
   );
-  await cluster.until('and refuses n1, whose disk it knows', () =>
-    /^replica n2 knows replica n1 with another data directory/.test(check(n1, 'formation').detail),
-  );
+  await cluster.until('and refuses n1, whose disk it knows', () => !check(n1, 'admission').ok);
   await elections(cluster);
   t.equal(n2.member.raft.role, 'pre-candidate');
   t.equal(leaders(cluster), 0);

@@ -19,9 +19,12 @@ import { foldersOf, isMember, isRemoved, peersToDial, type KnownPeers } from './
 import { Refusals } from './refusals.js';
 import { verdictOn, type Applicant, type Knowledge } from './verdict.js';
 
-export interface ClusterAdmissionOptions extends Omit<FoundingOptions, 'introduced' | 'isMember' | 'refusals'> {
+export interface ClusterAdmissionOptions extends Omit<
+  FoundingOptions,
+  'introduced' | 'isBlank' | 'isMember' | 'refusals'
+> {
   readonly addresses: AddressBook;
-  readonly history: Pick<History, 'adoptFrom' | 'id' | 'of' | 'onStated'>;
+  readonly history: Pick<History, 'adoptFrom' | 'id' | 'isBlank' | 'of' | 'onStated'>;
   readonly roster: { readonly ids: readonly ReplicaId[]; readonly committed: Membership | null };
   /** The latest and the committed membership of every group. */
   memberships(): readonly Membership[];
@@ -38,7 +41,7 @@ export interface ClusterAdmissionOptions extends Omit<FoundingOptions, 'introduc
 }
 
 /** The refusals that a later handshake with the same peer disproves. */
-const OF_A_PROCESS: ReadonlySet<string> = new Set(['wrong_cluster', 'wrong_version', 'other_history']);
+const OF_A_PROCESS: ReadonlySet<string> = new Set(['wrong_cluster', 'wrong_version', 'other_history', 'left_out']);
 
 /**
  * The edge of admission (DESIGN.md): it gathers what this replica knows for `verdictOn`, and acts on handshakes and refusals
@@ -70,12 +73,19 @@ export class ClusterAdmission {
     const { self, topology } = options;
     this.history = options.history;
     this.firstContact = new FirstContact(topology.replicas.flatMap(({ id }) => (id === self ? [] : id)));
-    this.#refusals = new Refusals({ self, judges: () => this.#judges, links: () => options.transport.status() });
+    const isOwnMember = (): boolean => this.#isMember(self);
+    this.#refusals = new Refusals({
+      self,
+      isMember: isOwnMember,
+      judges: () => this.#judges,
+      links: () => options.transport.status(),
+    });
     this.#founding = new Founding({
       ...options,
       refusals: this.#refusals,
       introduced: () => membersToIntroduce(options.committed(), topology),
-      isMember: () => this.#isMember(self),
+      isMember: isOwnMember,
+      isBlank: () => options.history.isBlank,
     });
   }
 
@@ -131,6 +141,7 @@ export class ClusterAdmission {
     if (verdict === 'unproven_claim') this.#claims.add(applicant, this.#nowMs);
     if (verdict !== null && verdict !== 'foreign_folder') return;
     this.#claims.end(applicant);
+    if (folder !== this.#seen.get(id)) this.#founding.foundedPeers.delete(id);
     this.#accepted.delete(id);
     if (!this.open) {
       this.#founding.bootstrap?.noteDirectory(id, folder);
@@ -161,7 +172,9 @@ export class ClusterAdmission {
     if (this.#accepted.has(peer)) return true;
     if (!this.open && !this.servesUnfounded) return false;
     const folder = this.#options.transport.folderOf(peer);
-    if (this.#founding.bootstrap?.accepts(peer, folder) === false || !this.#sharesHistory(peer)) return false;
+    const { bootstrap, foundedPeers } = this.#founding;
+    if (bootstrap?.accepts(peer, folder) === false || foundedPeers.has(peer) || !this.#sharesHistory(peer))
+      return false;
     if (this.open) this.#accepted.add(peer);
     return true;
   }
@@ -186,6 +199,7 @@ export class ClusterAdmission {
   onBootstrap(message: BootstrapMessage, _nowMs?: number): void {
     const { from: by, members } = message;
     const { bootstrap } = this.#founding;
+    this.#accepted.delete(by);
     if (bootstrap === null) return this.#founding.onReport(message);
     this.#shutOut(by, (known) => strangersIntroduced({ by, members }, this.#options.self, known));
     if (!this.#sharesHistory(by)) return;

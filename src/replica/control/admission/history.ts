@@ -32,13 +32,22 @@ export class History {
     this.#options = options;
   }
 
-  /** Call it once the groups are open. A directory without any entry may still be given to another cluster. */
+  /** Call it once the groups are open. A directory without any entry may still be given to another cluster. Throws storage_failed. */
   open(): void {
-    const { members, storage } = this.#options;
+    const { storage } = this.#options;
     const isFounder = (storage.formation?.prepared.length ?? 0) > 0;
-    const hasWrites = [...members.values()].some((member) => isLeaderless(member) && !member.isEmpty);
-    if (isFounder || hasWrites || this.#hasLog) this.id = storage.history;
+    if (isFounder || this.#hasWrites || this.#hasLog) this.id = storage.history;
+    else if (storage.history !== null) storage.recordHistory(null);
     this.check();
+  }
+
+  /** Whether the directory has neither a history nor a leaderless write. */
+  get isBlank(): boolean {
+    return this.id === null && !this.#hasWrites;
+  }
+
+  get #hasWrites(): boolean {
+    return [...this.#options.members.values()].some((member) => isLeaderless(member) && !member.isEmpty);
   }
 
   get #hasLog(): boolean {
@@ -91,7 +100,7 @@ export class History {
   #take(id: string | null): void {
     const { logger, storage } = this.#options;
     if (id === null || storage.folder === null) return;
-    if (id !== storage.history) storage.recordHistory(id);
+    storage.recordHistory(id);
     this.id = id;
     logger.info('history_recorded', { history: id });
     this.#options.onChanged();

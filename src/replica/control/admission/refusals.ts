@@ -9,6 +9,8 @@ export interface Refusal {
 
 export interface RefusalsOptions {
   readonly self: ReplicaId;
+  /** Whether a group lists this replica. */
+  isMember(): boolean;
   /** The replicas of which a majority must refuse. */
   judges(): readonly ReplicaId[];
   links(): readonly Pick<PeerLinkStatus, 'address' | 'connected' | 'peer'>[];
@@ -16,8 +18,8 @@ export interface RefusalsOptions {
 
 /** The refusals that state a fact about the refused process, and so need no majority. */
 const DECISIVE: ReadonlySet<string> = new Set(['duplicate_replica', 'removed_replica']);
-/** The refusals by which a replica may be outside the cluster, and so must acknowledge no write. */
-const OF_STRANGERS: ReadonlySet<string> = new Set(['other_history', 'unproven_claim', 'wrong_cluster']);
+/** The refusals that dispute a replica's history, so that it must acknowledge no write. */
+const OF_STRANGERS: ReadonlySet<string> = new Set(['other_history', 'left_out', 'unproven_claim']);
 /** The remedy for a data directory of another history. Nothing is deleted, since its cluster may have no other copy. */
 const REMEDY = 'mount the right disk, or move its data directory aside and start it empty';
 
@@ -73,7 +75,9 @@ export class Refusals {
    */
   get binding(): Refusal | null {
     const counted = this.#counted;
-    const decisive = counted.find(({ code }) => DECISIVE.has(code));
+    // An empty directory has nothing to set against a member that knows its predecessor.
+    const isEmptied = (code: string): boolean => code === 'foreign_folder' && !this.#options.isMember();
+    const decisive = counted.find(({ code }) => DECISIVE.has(code) || isEmptied(code));
     if (decisive !== undefined || counted.length === 0) return decisive ?? null;
     const { self } = this.#options;
     const majority = this.#majority;
@@ -105,7 +109,8 @@ export class Refusals {
     const { code = '', text = '' } = this.binding ?? {};
     if (code === 'duplicate_replica')
       return new KvorumError('not_member', `The peers refuse this process as a second ${self}: ${text}`);
-    return OF_STRANGERS.has(code) ? new KvorumError('not_member', `The peers refuse ${self}: ${text}`) : null;
+    const isStranger = OF_STRANGERS.has(code) || (code === 'wrong_cluster' && this.#majority.length > 0);
+    return isStranger ? new KvorumError('not_member', `The peers refuse ${self}: ${text}`) : null;
   }
 
   /** Describes the peers of another history, unless this replica may be the stranger. */

@@ -25,6 +25,8 @@ export interface FoundingOptions {
   introduced(): readonly IntroducedMember[];
   /** Whether a group lists this replica. */
   isMember(): boolean;
+  /** Whether the data directory has neither a history nor a write. */
+  isBlank(): boolean;
   /** Called once with the groups' initial membership when the bootstrap completes, unless it did before this start. */
   onBootstrapped(membership: Membership): void;
   /** Called with the error that must stop the replica. */
@@ -36,9 +38,18 @@ const BOOTSTRAP_GRACE_MS = 1000;
 /** Time after the start within which the members reach a joining replica, even on a busy host. */
 const CONTACT_GRACE_MS = 30_000;
 
-/** Whether a replica opens the system group. It holds the users, so no edit of the topology closes it again. */
-export function hasSystemGroup(topology: Topology, { formation }: Pick<Storage, 'formation'>): boolean {
-  return votes(topology) || formation !== null;
+/**
+ * Whether a replica opens the system group. It holds the users, so no edit of the topology closes it again. The founding note
+ * speaks for a data directory that is new.
+ */
+export function hasSystemGroup({
+  note,
+  storage,
+  topology,
+}: Pick<FoundingOptions, 'note' | 'storage' | 'topology'>): boolean {
+  return (
+    votes(topology) || storage.formation !== null || (storage.featureLevel === 0 && (note?.members ?? null) !== null)
+  );
 }
 
 /** Drives the bootstrap (bootstrap.ts): stores its records, sends its reports, and explains what it waits for. */
@@ -52,6 +63,8 @@ export class Founding {
   isDone: boolean;
   /** The last member that has dialled this replica as a member or as joining, which shows that its addition is recorded. */
   soughtBy: ReplicaId | null = null;
+  /** The peers that have a system group while this replica has none. They may have users, so their data is not taken. */
+  readonly foundedPeers = new Set<ReplicaId>();
   readonly #options: FoundingOptions;
   /** Whether the data directory has served before its topology had a voting keyspace. */
   readonly #hasServed: boolean;
@@ -71,7 +84,7 @@ export class Founding {
     const first = initialReplicasOf(topology);
     const later = topology.replicas.flatMap(({ id }) => (first.includes(id) || id === self ? [] : id));
     this.bootstrap =
-      folder === null || !hasSystemGroup(topology, storage)
+      folder === null || !hasSystemGroup(options)
         ? null
         : new Bootstrap({ self, folder, first, later, joining, record, noted: note?.members });
     this.isDone = this.bootstrap?.done ?? true;
@@ -135,10 +148,15 @@ export class Founding {
     this.advance();
   }
 
-  /** Restarts a replica whose topology has no voting keyspace, but whose cluster has a system group, and so may have users. */
+  /**
+   * Restarts a replica whose topology has no voting keyspace, but whose cluster has a system group, and so may have users.
+   * A replica with a history or with data needs most of its peers to say so, because one of them may be the stranger.
+   */
   #joinSystemGroup(peer: ReplicaId): void {
-    const { self, storage } = this.#options;
+    const { self, storage, topology } = this.#options;
     if (storage.folder === null) return;
+    this.foundedPeers.add(peer);
+    if (!this.#options.isBlank() && 2 * this.foundedPeers.size < topology.replicas.length) return;
     storage.recordBootstrap({ prepared: [], formed: false, joining: true });
     this.#options.onFailed(new RestartToRepair(`${self} restarts to join the system group of ${peer}`));
   }

@@ -1,5 +1,6 @@
 /** The evidence, kept outside the data directory, that stops emptied founders from founding a second cluster (FOUNDING.md). */
 import type { ReplicaId } from '../../../base/brand.js';
+import { votes } from '../../../cluster/placement.js';
 import type { Topology } from '../../../config/topology.js';
 import type { FoundingNote } from '../../founding-note.js';
 
@@ -16,11 +17,13 @@ export class NoteKeeper {
   readonly #implied: readonly ReplicaId[];
   #retryAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(self: ReplicaId, { local, replicas }: Pick<Topology, 'local' | 'replicas'>, note?: FoundingNote) {
+  constructor(self: ReplicaId, topology: Pick<Topology, 'keyspaces' | 'local' | 'replicas'>, note?: FoundingNote) {
+    const { local, replicas } = topology;
     const founders = replicas.flatMap(({ id, joining }) => (joining ? [] : id));
     this.#self = self;
     this.#note = founders.includes(self) ? note : undefined;
-    this.#implied = [...founders, ...local];
+    // Without a voting keyspace, only the note tells an emptied founder that its cluster has a system group, and users.
+    this.#implied = votes(topology) ? [...founders, ...local] : local;
   }
 
   /** Unless `isCurrent`, the note only grows: a replica that catches up replays old memberships. */

@@ -43,9 +43,11 @@ export class Roster {
 
   get #source(): VotingMember | undefined {
     const { system } = this;
-    if (system !== null && !this.#isUpgraded && this.#options.level() >= DECLARATIONS_LEVEL)
+    if (system !== null && !this.#isUpgraded && this.#options.level() >= DECLARATIONS_LEVEL) {
+      const isNew = [system, this.#options.firstKeyspace.member].every((each) => each?.membershipStatus === 'unknown');
       // After an upgrade from 0.1, the system group begins with the founders, and has yet to show that they are a majority.
-      this.#isUpgraded = system.revision > 0 || system.membershipStatus === 'unknown';
+      this.#isUpgraded = system.revision > 0 || isNew;
+    }
     return this.#isUpgraded ? (system ?? undefined) : this.#options.firstKeyspace.member;
   }
 

@@ -6,7 +6,7 @@ import type { Topology } from '../../../config/topology.js';
 import { DATA_DIR } from '../../../storage/data-directory.js';
 import type { StorageOptions } from '../../../storage/disk-storage.js';
 import { namesIn } from '../../../storage/file-system.js';
-import { readIdentity } from '../../../storage/identity.js';
+import { readIdentity, type IdentityFile } from '../../../storage/identity.js';
 import { isDirectoryDamage, openStorage, setAsideDirectory } from '../../../storage/index.js';
 import { nodeFileSystem } from '../../../storage/node-file-system.js';
 import { NO_REPAIR } from '../../../storage/repair-record.js';
@@ -51,18 +51,20 @@ async function openOrExplain(options: StorageOptions, topology: Topology): Promi
     return abandoned;
   } catch (error) {
     // With fewer replicas, the others are no majority that could admit a new incarnation.
-    const hasPeers = Math.max(topology.replicas.length, replicasKnownTo(options)) >= (votes(topology) ? 3 : 2);
+    const { addresses = [], formation = null } = identityIn(options) ?? {};
+    const needed = votes(topology) || formation !== null ? 3 : 2;
+    const hasPeers = Math.max(topology.replicas.length, addresses.length) >= needed;
     if (topology.repair.auto && hasPeers && isDirectoryDamage(error)) return error.message;
     throw error;
   }
 }
 
-/** The number of replicas in the directory's address book, which a topology need not list; 0 if it is unreadable. */
-function replicasKnownTo({ dir, fs = nodeFileSystem }: StorageOptions): number {
+/** The directory's identity, whose address book may have replicas that the topology lacks; null if it is unreadable. */
+function identityIn({ dir, fs = nodeFileSystem }: StorageOptions): IdentityFile | null {
   try {
-    return readIdentity(fs, dir)?.addresses?.length ?? 0;
+    return readIdentity(fs, dir);
   } catch {
-    return 0;
+    return null;
   }
 }
 

@@ -86,7 +86,7 @@ class GateBench {
       committed: () => this.#memberships ?? [this.committed],
       onBootstrapped: () => void this.formed++,
       onFailed: (error) => void this.failures.push(error.message),
-      history: { id: null, of: () => null, onStated: () => undefined, adoptFrom: () => undefined },
+      history: { id: null, isBlank: true, of: () => null, onStated: () => undefined, adoptFrom: () => undefined },
       roster: { ids: FIRST, committed: null },
       admittedFor: () => null,
       isCurrent: () => false,
@@ -233,7 +233,7 @@ t.test('a replica that joins is to be added, unless a member refuses it', async 
   t.matchStrict(failed(), [{ name: exactly('formation'), detail: /n3 waits for a member to connect$/ }]);
   bench.gate.onTick(60_000);
   t.matchStrict(failed(), [{ name: exactly('formation'), detail: /kvorum member add n3.*init --anew/ }]);
-  for (const peer of [N1, N2]) bench.gate.onRefused(peer, 'foreign_folder', 'wiped');
+  bench.gate.onRefused(N1, 'foreign_folder', 'wiped');
   t.strictSame(failed(), [{ name: 'admission', ok: false, detail: 'wiped' }], 'it is a member whose disk was wiped');
 });
 

@@ -147,7 +147,13 @@ t.test('the system group stays when its last voting keyspace is deleted, also fo
     await cluster.ready();
   }
   await cluster.wipe('n3');
-  const { router } = await cluster.start('n3', edited);
+  cluster.isolate('n3');
+  const alone = await cluster.start('n3', edited);
+  await cluster.sleep(3000);
+  t.not(alone.router.access.missing, null, 'its founding note keeps clients out');
+  await cluster.wipe('n3');
+  cluster.isolate('n3', false);
+  const { router } = await cluster.start('n3', { ...edited, note: undefined });
   t.equal(router.access.missing?.code, 'starting', 'no client gets in before the peers have answered');
   t.type(await cluster.until('the restart', () => cluster.failures.pop()), RestartToRepair);
   t.not(router.access.missing, null);
@@ -172,4 +178,31 @@ t.test('leaderless keyspaces serve during the rolling restart that adds the firs
   const { member } = assertDefined(cluster.node('n1').replica.system, 'there is a system group');
   t.strictSame([await histories(cluster), [readClusterIdentity(member.reader)]], [before, before]);
   t.strictSame(cluster.failures, []);
+});
+
+t.test('one peer with a system group does not make a leaderless cluster join it', async (t) => {
+  const cluster = await found(t, LEADERLESS);
+  t.equal(await put(cluster, 'n3', 'default', 'k'), 'ok');
+  await histories(cluster);
+  await cluster.restart('n3', { topology: { replicas: [{ id: 'n3', peer: '127.0.0.1:3' }], keyspaces: MIXED } });
+  await cluster.sleep(2000);
+  await cluster.restart('n3');
+  await cluster.sleep(3000);
+  t.strictSame([cluster.failures, failing(cluster, 'n1'), await put(cluster, 'n1', 'default', 'k')], [[], [], 'ok']);
+});
+
+t.test('a directory without data erases its id at a restart', async (t) => {
+  const cluster = await found(t, LEADERLESS);
+  await histories(cluster);
+  await cluster.stopAll();
+  t.equal((await cluster.start('n3')).storage.history, null);
+});
+
+t.test('a replica that one peer of another name refuses takes leaderless writes while the third is down', async (t) => {
+  const cluster = await found(t, MIXED);
+  await cluster.stop('n2');
+  await cluster.wipe('n3');
+  await cluster.start('n3', { topology: { cluster: 'other' } });
+  await cluster.until('the refusal', () => failing(cluster, 'n1').includes('admission'));
+  t.equal(await put(cluster, 'n1', 'default', 'k'), 'ok');
 });

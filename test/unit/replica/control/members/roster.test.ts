@@ -39,6 +39,13 @@ t.test('the system group lists the members, once it is known to work', async (t)
   t.strictSame(idsAt(5, 0), ['n1', 'n4'], 'after 0.1, the founders may be gone');
 });
 
+t.test('a replica that release 0.1 has added keeps its role while the system group does not know it', async (t) => {
+  const members = new MemberMap();
+  add(members, 'orders/0', voting(['n1', 'n4']));
+  add(members, SYSTEM_GROUP, { ...voting([]), membershipStatus: 'unknown', revision: 0 });
+  t.equal(Object.assign(rosterOf(members, { level: 7 }), { system: members.get(SYSTEM_GROUP) }).ownStatus, 'voter');
+});
+
 t.test('absence from a replayed membership is no removal', async (t) => {
   const system = voting(['n1', 'n2', 'n4', 'n5']);
   const roster = Object.assign(rosterOf(new MemberMap(), { level: 7 }), { system });
