@@ -18,23 +18,25 @@ export const UNKNOWN_ID = 0;
 /** The id of a term whose first entry carries none. */
 const NO_ID = 1;
 const ID_BYTES = 4;
+/** A zero precedes the id. Releases up to 0.7 compare a no-op with their batches, and parse the field that its first byte names. */
+const SUFFIX_BYTES = 1 + ID_BYTES;
 
-/** Appends a new term id to the payload of a no-op, which has fewer bytes than an id. */
+/** Appends a new term id to the payload of a no-op, which has at most two bytes. */
 export function withTermId(payload: Uint8Array, prng: Prng): Uint8Array {
-  const marked = new Uint8Array(payload.length + ID_BYTES);
+  const marked = new Uint8Array(payload.length + SUFFIX_BYTES);
   marked.set(payload);
-  new DataView(marked.buffer).setUint32(payload.length, prng.between(NO_ID + 1, 0xffff_ffff), true);
+  new DataView(marked.buffer).setUint32(marked.length - ID_BYTES, prng.between(NO_ID + 1, 0xffff_ffff), true);
   return marked;
 }
 
 /** The payload of a no-op without its term id. */
 export function withoutTermId(payload: Uint8Array): Uint8Array {
-  return payload.length < ID_BYTES ? payload : payload.subarray(0, -ID_BYTES);
+  return payload.length < SUFFIX_BYTES ? payload : payload.subarray(0, -SUFFIX_BYTES);
 }
 
 /** The id that a term gets from its first entry. */
 export function termIdOf({ kind, payload }: { readonly kind: string; readonly payload: Uint8Array }): number {
-  if (kind !== 'noop' || payload.length < ID_BYTES) return NO_ID;
+  if (kind !== 'noop' || payload.length < SUFFIX_BYTES) return NO_ID;
   return new DataView(payload.buffer, payload.byteOffset).getUint32(payload.length - ID_BYTES, true);
 }
 

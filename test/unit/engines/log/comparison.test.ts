@@ -7,6 +7,7 @@ import { RaftLog } from '../../../../src/engines/log/log.js';
 import { recoverLog } from '../../../../src/engines/log/recovery.js';
 import { startsUpTo, termIdOf, withoutTermId, withTermId } from '../../../../src/engines/log/term-starts.js';
 import { decodeEpochHeader, encodeEpochHeader } from '../../../../src/engines/semisync/epoch-header.js';
+import { sameCommands } from '../../../../src/kv/compressed-batch.js';
 
 const EMPTY = new Uint8Array(0);
 
@@ -94,5 +95,12 @@ t.test('an epoch header is read beside a term id', (t) => {
     t.strictSame([decodeEpochHeader(payload, 2), withoutTermId(payload)], [header, plain]);
     t.equal(termIdOf({ kind: 'noop', payload }), termIdOf({ kind: 'noop', payload: withTermId(EMPTY, createPrng(1)) }));
   }
+  t.end();
+});
+
+t.test('no term id makes a no-op look like a batch, with which a raft member compares every entry', (t) => {
+  const prng = createPrng(1);
+  const payloads = Array.from({ length: 5000 }, () => withTermId(EMPTY, prng));
+  t.notOk(payloads.some((payload) => payload[0] !== 0 || sameCommands(payload, EMPTY)));
   t.end();
 });
