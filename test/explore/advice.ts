@@ -67,6 +67,7 @@ export const ADVICE: readonly Advice[] = [
     follow: on(({ disk }) => disk.keys.size > 0, moveAside),
   },
   { pattern: /exited: history_lost/, follow: on(stays, replace) },
+  { pattern: /put back to older copies\. Stop (?<id>n\d)/, follow: on(always, giveUpForgotten) },
   {
     pattern: /address_not_followed: (?<id>n\d) runs at the new address/,
     isLastResort: true,
@@ -81,6 +82,8 @@ export const ADVICE: readonly Advice[] = [
   { pattern: /Keyspace (?<name>\w+) was declared again.*delete it from every/, isLastResort: true, follow: unlist },
   { pattern: /kvorum member replace(?: (?<id>n\d)|`)/, isLastResort: true, follow: on(stays, replace) },
   { pattern: /kvorum member remove (?<id>n\d)/, isLastResort: true, follow: on(always, removeMember) },
+  // A restored majority lists the members of its snapshot, among them hosts that are gone.
+  { pattern: /kvorum member remove (?<name>n\d)/, isLastResort: true, follow: removeRetired },
   { pattern: /kvorum keyspace recover/, isLastResort: true, follow: recoverPartitions },
   { pattern: /kvorum leader transfer .*--force/, isLastResort: true, follow: forcePromotion },
   { pattern: /`kvorum recover` on a survivor/, isLastResort: true, follow: recoverFullest },
@@ -121,6 +124,17 @@ function moveAside(world: World, host: Host): Promise<void> {
   if (host.disk.history === 'ours' && world.rewound === null)
     throw new Violation('advice-ends-trouble', `doctor advises to empty ${host.name}, whose data directory is sound`);
   return startEmpty(world, host);
+}
+
+/** Stops a member that a restored majority does not know, and keeps its disk. */
+async function giveUpForgotten(world: World, host: Host): Promise<void> {
+  world.ledger.witnesses.add(host.disk);
+  await world.retire(host);
+}
+
+async function removeRetired(world: World, _host: Host | undefined, name: string | undefined): Promise<boolean> {
+  const retired = world.hosts.find((host) => host.name === name && !world.members.has(host.id));
+  return retired !== undefined && (await removeMember(world, retired));
 }
 
 async function mount(world: World, host: Host): Promise<void> {

@@ -18,10 +18,24 @@ const NAMED: readonly (readonly [mutant: string, sequence: string, advice: strin
   ['incomplete-topology-unreported', 'unlist:n1', 'keyspace_undeclared'],
 ];
 
+/** Sequences that a fix of admission ends, with the findings that the operator must follow. */
+const OF_ADMISSION: readonly (readonly [sequence: string, advice: string])[] = [
+  ['misaddress:n1 add-used wipe:n1', 'addresses_differ, not_ready: admission'],
+  ['leaderless first-vote rewind:n3', 'not_ready: formation'],
+  ['add rewind:majority', 'exited, not_ready: admission'],
+];
+
 t.setTimeout(0);
 
 for (const [mutant, sequence, advice] of NAMED) {
   t.test(`${sequence} (against ${mutant})`, async (t) => {
+    const { detail, outcome } = await explore(sequence);
+    t.strictSame({ outcome, advice: detail }, { outcome: 'passed', advice }, replayCommand(sequence));
+  });
+}
+
+for (const [sequence, advice] of OF_ADMISSION) {
+  t.test(sequence, async (t) => {
     const { detail, outcome } = await explore(sequence);
     t.strictSame({ outcome, advice: detail }, { outcome: 'passed', advice }, replayCommand(sequence));
   });

@@ -420,8 +420,9 @@ export class ControlPlane {
     if (this.cluster.ids !== this.#followed) this.#checkPeers();
   }
 
-  /** Returns whether the message is for the control plane. */
+  /** Sees each message of a group before its member does. Returns whether the message is for the control plane. */
   onMessage(from: ReplicaId, name: GroupId, message: EngineMessage): boolean {
+    if (this.#history.id === null) this.#loop.guarded(() => this.admission.onCounted(from));
     return this.#tasks?.onMessage(from, name, message) ?? false;
   }
 

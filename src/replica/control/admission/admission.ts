@@ -1,5 +1,5 @@
 import type { ReplicaId } from '../../../base/brand.js';
-import { toKvorumError, type KvorumError } from '../../../base/errors/error.js';
+import type { KvorumError } from '../../../base/errors/error.js';
 import { formatAddress } from '../../../config/address.js';
 import type { IncarnationTable } from '../../../engines/messages.js';
 import type { Membership } from '../../../engines/raft/membership.js';
@@ -13,6 +13,7 @@ import { unboundVoters } from '../legacy/unbound-voters.js';
 import type { AddressBook } from '../members/addresses/address-book.js';
 import { adviceOnClaim, UnprovenClaims } from './claims.js';
 import { FirstContact } from './first-contact.js';
+import { Forgotten } from './forgotten.js';
 import type { History } from './history.js';
 import { Introductions, membersToIntroduce, sameMembers } from './introductions.js';
 import { foldersOf, isMember, isRemoved, peersToDial, type KnownPeers } from './peers.js';
@@ -57,6 +58,7 @@ export class ClusterAdmission {
   readonly #options: ClusterAdmissionOptions;
   readonly #founding: Founding;
   readonly #refusals: Refusals;
+  readonly #forgotten: Forgotten;
   readonly #claims = new UnprovenClaims();
   readonly #introductions = new Introductions();
   /** The data directory of each peer's last admitted handshake. */
@@ -74,11 +76,16 @@ export class ClusterAdmission {
     this.history = options.history;
     this.firstContact = new FirstContact(topology.replicas.flatMap(({ id }) => (id === self ? [] : id)));
     const isOwnMember = (): boolean => this.#isMember(self);
+    this.#forgotten = new Forgotten(self);
     this.#refusals = new Refusals({
       self,
       isMember: isOwnMember,
       judges: () => this.#judges,
       links: () => options.transport.status(),
+      rollback: () =>
+        this.#forgotten.isSuspected && !options.isCurrent()
+          ? this.#forgotten.describe(this.#judges, this.#nowMs)
+          : null,
     });
     this.#founding = new Founding({
       ...options,
@@ -125,6 +132,7 @@ export class ClusterAdmission {
     this.#nowMs = nowMs;
     this.firstContact.tick(nowMs);
     this.#founding.tick(nowMs);
+    if (this.#forgotten.isSuspected) this.outcast = this.#refusals.error;
   }
 
   /** Whether a peer may connect. Without `credentials`, those of its last handshake count. It changes nothing. */
@@ -157,17 +165,17 @@ export class ClusterAdmission {
     if (before !== folder && this.#isMember(id)) this.#options.onDirectoryReplaced(id);
   }
 
-  /** Takes the history id that a connected peer has got after its handshake. */
+  /** Takes the history id that a connected peer has got after its handshake. Throws storage_failed. */
   onHistory(peer: ReplicaId, id: string): void {
     const { history, transport } = this.#options;
     history.onStated(peer, transport.folderOf(peer), id);
     this.#accepted.delete(peer);
     // A cluster without a system group may exchange no further message, so its members adopt the id here.
-    if (this.#founding.bootstrap === null) this.accepts(peer);
+    if (this.#founding.bootstrap === null && this.accepts(peer)) this.onCounted(peer);
     if (history.id !== id) this.#options.onPeersChanged();
   }
 
-  /** Whether group messages from this peer are processed. Before the first one, an empty replica adopts the peer's history. */
+  /** Whether group messages from this peer are processed. */
   accepts(peer: ReplicaId): boolean {
     if (this.#accepted.has(peer)) return true;
     if (!this.open && !this.servesUnfounded) return false;
@@ -183,16 +191,15 @@ export class ClusterAdmission {
   #sharesHistory(id: ReplicaId): boolean {
     const { history, transport } = this.#options;
     const peer = { id, folder: transport.folderOf(id), history: history.of(id) };
-    if (this.#isShutOut(peer)) return false;
-    try {
-      history.adoptFrom(id);
-    } catch (error) {
-      this.#options.onFailed(toKvorumError(error));
-      return false;
-    }
-    if (this.#areStated(peer) && peer.history !== history.id) return false;
+    if (this.#isShutOut(peer) || (this.#areStated(peer) && peer.history !== history.id)) return false;
     this.firstContact.end();
     return true;
+  }
+
+  /** Lets an empty replica adopt the history of a peer that counts it as a member. Throws storage_failed. */
+  onCounted(by: ReplicaId): void {
+    this.#options.history.adoptFrom(by);
+    if (this.history.id !== null) this.#accepted.clear();
   }
 
   /** Handles a peer's bootstrap report and introductions. Throws storage_failed. */
@@ -203,6 +210,8 @@ export class ClusterAdmission {
     if (bootstrap === null) return this.#founding.onReport(message);
     this.#shutOut(by, (known) => strangersIntroduced({ by, members }, this.#options.self, known));
     if (!this.#sharesHistory(by)) return;
+    if ([...members, ...message.replicas].some(({ id }) => id === this.#options.self)) this.onCounted(by);
+    this.#noteForgotten(by, members.length > 0 && !members.some(({ id }) => id === this.#options.self));
     this.#founding.onReport(message);
     // Introductions count only after the bootstrap (rule M4), which this same message may just have completed.
     if (this.open && this.accepts(by) && this.#introductions.replace({ by, members })) this.#options.onPeersChanged();
@@ -251,7 +260,10 @@ export class ClusterAdmission {
   /** Records the outcome of a failed attempt to connect. Throws storage_failed. */
   onDialFailed(peer: ReplicaId, isAbsent: boolean): void {
     this.firstContact.onFailed(peer);
-    if (isAbsent && this.#refusals.by(peer)?.code !== 'unknown_replica') this.#refusals.onAbsent(peer);
+    if (isAbsent && this.#refusals.by(peer)?.code !== 'unknown_replica') {
+      if (this.outcast === null) this.#noteForgotten(peer, false);
+      this.#refusals.onAbsent(peer);
+    }
     this.outcast = this.#refusals.error;
     if (this.open) return;
     this.#founding.bootstrap?.onAbsent(peer, isAbsent);
@@ -275,6 +287,7 @@ export class ClusterAdmission {
     const hasSystemGroup = this.#founding.bootstrap !== null;
     const text =
       code === 'unproven_claim' ? `${stated}. ${adviceOnClaim(self, storage.folder, hasSystemGroup)}` : stated;
+    this.#noteForgotten(by, code === 'unknown_replica');
     if (!this.#refusals.add(by, { code, text })) return;
     this.outcast = this.#refusals.error;
     if (code === 'duplicate_replica') this.onDuplicated();
@@ -283,6 +296,12 @@ export class ClusterAdmission {
     // A refusal is the usual way for a replica to learn that its removal is complete.
     logger[code === 'removed_replica' ? 'warn' : 'error']('refused_by_peer', { peer: by, code, detail: text });
     if (code === 'foreign_folder' || code === 'removed_replica') this.#founding.onRefused(by, code, text);
+  }
+
+  #noteForgotten(by: ReplicaId, isUnknownThere: boolean): void {
+    const isForgotten = isUnknownThere && isMember(this.#options.self, { memberships: this.#options.committed() });
+    this.#forgotten.note(by, isForgotten, this.#nowMs);
+    this.outcast = this.#refusals.error;
   }
 
   /** Forgets the refusal of a peer that has ended its quarantine without a new handshake. */

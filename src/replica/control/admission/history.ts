@@ -66,7 +66,8 @@ export class History {
 
   /** Takes the id of a peer that has admitted this replica, before any of its entries. Throws storage_failed. */
   adoptFrom(peer: ReplicaId): void {
-    if (this.id === null && !this.#hasLog) this.#take(this.of(peer));
+    const stated = this.id === null ? this.of(peer) : null;
+    if (stated !== null && !this.#hasLog) this.#take(stated);
   }
 
   /** Finds an id for a directory that has none: in its own system group, or else by minting it. Throws storage_failed. */

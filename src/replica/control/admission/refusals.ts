@@ -13,6 +13,8 @@ export interface RefusalsOptions {
   isMember(): boolean;
   /** The replicas of which a majority must refuse. */
   judges(): readonly ReplicaId[];
+  /** See Forgotten.describe. */
+  rollback(): string | null;
   links(): readonly Pick<PeerLinkStatus, 'address' | 'connected' | 'peer'>[];
 }
 
@@ -78,11 +80,11 @@ export class Refusals {
     // An empty directory has nothing to set against a member that knows its predecessor.
     const isEmptied = (code: string): boolean => code === 'foreign_folder' && !this.#options.isMember();
     const decisive = counted.find(({ code }) => DECISIVE.has(code) || isEmptied(code));
-    if (decisive !== undefined || counted.length === 0) return decisive ?? null;
+    if (decisive !== undefined || counted.length === 0) return decisive ?? this.#ofRollback;
     const { self } = this.#options;
     const majority = this.#majority;
     const refusal = counted.find(({ by }) => majority.includes(by)) ?? (this.#isAlone ? counted[0] : undefined);
-    if (refusal?.code !== 'other_history') return refusal ?? null;
+    if (refusal?.code !== 'other_history') return refusal ?? this.#ofRollback;
     const text =
       majority.length > 0
         ? `${self} holds another history of the cluster than ${majority.join(', ')}. If its topology has addresses of another ` +
@@ -90,6 +92,11 @@ export class Refusals {
         : `${self} and ${refusal.by} hold different histories of the cluster, and no other member answers: start those that are ` +
           `down. If the data of ${self} is of another cluster, or from before \`kvorum recover\`, ${REMEDY}`;
     return { code: refusal.code, text };
+  }
+
+  get #ofRollback(): Refusal | null {
+    const text = this.#options.rollback();
+    return text === null ? null : { code: 'other_history', text };
   }
 
   get #isAlone(): boolean {

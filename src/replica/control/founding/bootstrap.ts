@@ -337,7 +337,7 @@ export class Bootstrap {
       return `${peer} ${progress} with another data directory of ${self}: its disk was wiped or replaced; ${REMEDY}`;
     }
     if (state.formed && this.prepared.length === 0) {
-      return `${peer} ${progress} with this data directory of ${self}, which has no record of that: it was rolled back to an older copy; ${REMEDY}`;
+      return `${peer} ${progress} with this data directory of ${self}, which has no record of that: it was rolled back to an older copy; mount the right disk, or move its data directory aside and start it empty`;
     }
     if (!sameIds(state.replicas, first)) {
       return `The topologies differ: ${peer} is to form the cluster of ${ids}, ${self} of ${first.join(', ')}. ${AFTER_LOSS}`;
