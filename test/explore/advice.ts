@@ -48,6 +48,7 @@ export const ADVICE: readonly Advice[] = [
   },
   { pattern: /no_answer: .*Does it run/, follow: async (world, host) => host === undefined && alignFiles(world) },
   { pattern: /(?<id>n\d) has moved, first make sure/, follow: on(isOldCopyMoved, startEmpty) },
+  { pattern: /kvorum member admit (?<id>n\d) (?<name>\w+)/, follow: admit },
   { pattern: /topologies the same|same address in all|Add the declaration|topologies differ/, follow: alignFiles },
   { pattern: /the topology lacks keyspaces? (?<name>.+?), which/, isLastResort: true, follow: declare },
   { pattern: /restart (?<id>n\d) to open its copy/, follow: on(always, start) },
@@ -135,6 +136,16 @@ async function giveUpForgotten(world: World, host: Host): Promise<void> {
 async function removeRetired(world: World, _host: Host | undefined, name: string | undefined): Promise<boolean> {
   const retired = world.hosts.find((host) => host.name === name && !world.members.has(host.id));
   return retired !== undefined && (await removeMember(world, retired));
+}
+
+/** Admits a directory only if it is the one that the operator has set up for the member. */
+async function admit(world: World, host: Host | undefined, folder: string | undefined): Promise<boolean> {
+  if (folder === undefined || host?.node?.storage.folder !== folder) return false;
+  const members = world.contacts.find((each) => each !== host)?.node?.router.system?.members;
+  return succeeds(
+    world,
+    members?.admit(host.node.id, folder).then(() => true),
+  );
 }
 
 async function mount(world: World, host: Host): Promise<void> {

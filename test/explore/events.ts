@@ -91,8 +91,19 @@ const MACHINES: Record<string, Event> = {
       return swapDisk(world, host, emptyDisk('ours'));
     },
   },
+  // A new host at another address, with a file that leads to one member only.
+  'rehost:n3': {
+    after: (sketch) =>
+      has(sketch, 'n1', 'n2', 'n3') && !had(sketch, /^(move|rewind-moved|rehost)/) ? started(sketch, 'n3') : null,
+    run: async (world) => {
+      const host = world.host('n3');
+      await readdress(host);
+      host.file = withPort(host.file, 'n2', DEAD_PORT);
+      await swapDisk(world, host, emptyDisk('ours'));
+    },
+  },
   ...each('move', ['n1', 'n3'], (id) => ({
-    after: (sketch) => (has(sketch, id) && !had(sketch, /^(move|rewind-moved)/) ? started(sketch, id) : null),
+    after: (sketch) => (has(sketch, id) && !had(sketch, /^(move|rewind-moved|rehost)/) ? started(sketch, id) : null),
     run: async (world) => {
       const host = world.host(id);
       await readdress(host);

@@ -38,7 +38,7 @@ function isSwapped(first: string, second: string): boolean {
 
 /** The events that may accompany a change with a strike: those that alter the members, or which of them run. */
 const BESIDE_STRIKE = /^(begin-|advance|stop|start|wipe:n|add$|add-learner|remove|replace|recover)/;
-const STRANGER = /^(clone|twin|rewind|foreign|add-used)/;
+const STRANGER = /^(clone|twin|rewind|foreign|add-used|rehost)/;
 
 /** Bounds the sequences longer than pairs, so that all triples take under an hour. */
 function isAffordable({ past }: Sketch, length: number): boolean {

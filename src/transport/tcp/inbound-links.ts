@@ -145,8 +145,10 @@ export class InboundLinks {
     return this.byPeer.get(peer)?.address ?? null;
   }
 
-  startNumberOf(peer: ReplicaId): number | null {
-    return this.byPeer.get(peer)?.startNumber ?? null;
+  /** The remote address of the peer's connection, if that comes from another process than `startNumber`. */
+  remoteOfOther(peer: ReplicaId, startNumber: number): string | null {
+    const inbound = this.byPeer.get(peer);
+    return inbound === undefined || inbound.startNumber === startNumber ? null : inbound.remote;
   }
 
   /** Closes connections of peers that would be refused now. */

@@ -277,6 +277,14 @@ class TcpLinks implements TcpTransport {
     }
     // A process that answers at the dialled address, as behind a proxy, has no new address for this replica.
     if (!hasMoved || (link.isUp && link.startNumber === startNumber)) return null;
+    // A process that only connects may be the original behind a one-way link, or a clone. It proves neither for good.
+    const rival = exchange.isQuarantined(peer)
+      ? null
+      : (this.running?.inbound.remoteOfOther(peer, startNumber) ?? null);
+    if (rival !== null) {
+      const text = `another process of replica ${peer} is connected from ${rival}. If it is a clone, stop that process`;
+      return { code: 'duplicate_replica', text };
+    }
     const obstacle = exchange.obstacleToAddressChange(peer, address, hello);
     if (obstacle === null) return null;
     const { self } = this.options;
@@ -290,7 +298,7 @@ class TcpLinks implements TcpTransport {
     const link = this.outbound.get(peer);
     if (link === undefined || this.running?.context.handlers.addresses?.isQuarantined(peer) === true) return null;
     if (link.isUp) return link.startNumber;
-    return this.running?.inbound.startNumberOf(peer) ?? (link.hasFailed ? null : 'unasked');
+    return link.hasFailed || this.running?.inbound.has(peer) === true ? null : 'unasked';
   }
 
   /** Records a peer's data directory. If it changed, closes the old links, whose messages must not arrive any more. */

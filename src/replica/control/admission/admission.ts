@@ -145,10 +145,8 @@ export class ClusterAdmission {
 
   onHandshake(id: ReplicaId, folder: string | null, credentials: Credentials): void {
     const verdict = this.admits(id, folder, credentials);
-    const applicant = { id, folder, ...credentials };
-    if (verdict === 'unproven_claim') this.#claims.add(applicant, this.#nowMs);
+    if (verdict === 'unproven_claim') this.#claims.add({ id, folder, ...credentials }, this.#nowMs);
     if (verdict !== null && verdict !== 'foreign_folder') return;
-    this.#claims.end(applicant);
     if (folder !== this.#seen.get(id)) this.#founding.foundedPeers.delete(id);
     this.#accepted.delete(id);
     if (!this.open) {
@@ -430,7 +428,8 @@ export class ClusterAdmission {
 
   /** The strangers and the unproven claims that need an operator. */
   get refusedPeers(): readonly { readonly peer: ReplicaId; readonly detail: string }[] {
-    const claims = this.#claims.describe(this.#nowMs, this.#founding.bootstrap !== null);
+    const isUnproven = (applicant: Applicant): boolean => verdictOn(applicant, this.#knowledge) === 'unproven_claim';
+    const claims = this.#claims.describe(this.#nowMs, this.#founding.bootstrap !== null, isUnproven);
     return [...this.#refusals.strangers, ...claims];
   }
 

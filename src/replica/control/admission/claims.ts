@@ -41,14 +41,14 @@ export class UnprovenClaims {
     this.#byName.set(applicant.id, { applicant, atMs });
   }
 
-  /** Forgets the claim of a directory that was admitted. */
-  end({ folder, id }: Applicant): void {
-    if (this.#byName.get(id)?.applicant.folder === folder) this.#byName.delete(id);
-  }
-
-  describe(nowMs: number, hasSystemGroup: boolean): readonly { readonly peer: ReplicaId; readonly detail: string }[] {
+  /** `isUnproven` judges a claim again, since an operator may have admitted it meanwhile. */
+  describe(
+    nowMs: number,
+    hasSystemGroup: boolean,
+    isUnproven: (applicant: Applicant) => boolean,
+  ): readonly { readonly peer: ReplicaId; readonly detail: string }[] {
     return [...this.#byName].flatMap(([peer, { applicant, atMs }]) => {
-      if (nowMs - atMs >= LASTS_MS) return [];
+      if (nowMs - atMs >= LASTS_MS || !isUnproven(applicant)) return [];
       const address = applicant.claim?.address ?? '';
       const at = typeof parseAddress(address) === 'string' ? 'an unknown address' : address;
       const advice = adviceOnClaim(peer, applicant.folder, hasSystemGroup);
