@@ -35,7 +35,7 @@ export async function explore(sequence: string, options: WorldOptions = {}): Pro
     await begin(world);
     await writeEverywhere(world);
     const refused = await play(world, events);
-    if (world.disksOf().every(({ keys }) => keys.size === 0))
+    if (hasLostAll(world))
       return { sequence, outcome: 'cut-short', detail: 'all disks are lost, and only a backup helps' };
     const steps = await followAdvice(world);
     await checkContent(world);
@@ -51,7 +51,11 @@ export async function explore(sequence: string, options: WorldOptions = {}): Pro
   }
 }
 
-/** Returns the event that did not happen, or null. */
+function hasLostAll(world: World): boolean {
+  return world.disksOf().every(({ keys }) => keys.size === 0);
+}
+
+/** Returns the event that did not happen or has left no data, or null. */
 async function play(world: World, events: readonly string[]): Promise<string | null> {
   for (const name of events) {
     const event = assertDefined(EVENTS[name], 'the sequence was parsed');
@@ -59,6 +63,7 @@ async function play(world: World, events: readonly string[]): Promise<string | n
     const target = /^(?:stop|start|wipe|move|recover):(n\d)/.exec(name)?.[1];
     world.say(name);
     if ((target !== undefined && !world.members.has(target)) || (await event.run(world)) === false) return name;
+    if (hasLostAll(world)) return name;
     if (event.leavesPending === true) {
       world.say(`  ${stagesOf(world)}`);
       continue;
