@@ -40,7 +40,7 @@ function isSwapped(first: string, second: string): boolean {
 const BESIDE_STRIKE = /^(begin-|advance|stop|start|wipe:n|add$|add-learner|remove|replace|recover)/;
 const STRANGER = /^(clone|twin|rewind|foreign|add-used|rehost)/;
 
-/** Bounds the sequences longer than pairs, so that all triples take under an hour. */
+/** Bounds the sequences longer than pairs, so that all triples take less than two hours of CPU. */
 function isAffordable({ past }: Sketch, length: number): boolean {
   if (length <= 2) return true;
   if (past.some((name) => name.startsWith('begin-'))) return past.every((name) => BESIDE_STRIKE.test(name));

@@ -5,6 +5,7 @@ export const LONG_FILES: readonly string[] = [
   ...RELEASES.slice(0, -1).map((release) => `compat/released-${release}`),
   'browser/lab',
   'cli/admin-directory',
+  'cli/admit',
   'cli/bench',
   'cli/bench-usage',
   'cli/certs',
