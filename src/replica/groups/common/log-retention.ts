@@ -62,6 +62,8 @@ export interface LogRetentionOptions {
   /** The applied position of each log. */
   positions(): LogPositions;
   termOf(log: GroupId, index: LogIndex): Term;
+  /** The lowest index whose term is known. A snapshot raises it, while the WAL may keep earlier entries. Default: 0. */
+  baseIndex?(): number;
   /** The log positions of the oldest outgoing snapshot; null if none is being sent. */
   pinned(): Limits | null;
   /** True if a connected follower lacks the entry at `position`. Absent for a group without a leader. */
@@ -198,7 +200,9 @@ export class LogRetention {
     let isEmpty = true;
     for (const position of checkpointed.values()) {
       const { log: id } = position;
-      const index = logIndex(Math.min(position.index, wanted(position)));
+      const asked = wanted(position);
+      const lowest = asked === 0 ? 0 : (this.#options.baseIndex?.() ?? 0);
+      const index = logIndex(Math.min(position.index, Math.max(asked, lowest)));
       const behind = cut.get(id)?.index ?? 0;
       if (index > behind) {
         const isAll = index === position.index;

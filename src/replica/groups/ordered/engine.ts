@@ -45,6 +45,8 @@ export interface OrderedEngine<Event, Effects extends OrderedEffects> {
   readonly term: Term;
   readonly leader: ReplicaId | null;
   readonly commitIndex: LogIndex;
+  /** The first entry that is not compacted. */
+  readonly firstIndex: LogIndex;
   readonly lastIndex: LogIndex;
   /** The latest term starts of the log, compacted ones included. */
   readonly termStarts: readonly TermStart[];

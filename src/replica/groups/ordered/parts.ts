@@ -141,6 +141,7 @@ export class MemberParts<Extra extends object> {
       state: this.applied,
       step: (event) => member.step(event),
       termOf: (index) => hooks.core()?.termOf(index) ?? null,
+      baseIndex: () => (hooks.core()?.firstIndex ?? 1) - 1,
       isAwaited: (index) => this.#isAwaited(index),
     });
   }

@@ -29,6 +29,8 @@ export interface TransfersOptions {
   /** The term in which snapshots may be sent; null if none may be. Streams of other terms are aborted. */
   term(): Term | null;
   termOf(index: LogIndex): Term | null;
+  /** The last entry that the engine has compacted. */
+  baseIndex(): number;
   /** What a checkpoint at `index` stores besides the state. */
   inForceAt(index: LogIndex): Pick<CheckpointMark, 'membership' | 'quorum' | 'termStarts'>;
   /**
@@ -112,6 +114,7 @@ export class Transfers<Extra extends object> extends StateTransfers {
       },
       termOf: (_log, index) =>
         assertDefined(this.#options.termOf(index), 'the log holds the entries that are about to be compacted'),
+      baseIndex: () => this.#options.baseIndex(),
       pinned: () => {
         const oldest = this.sender.oldestMark;
         return oldest === null ? null : new Map([[group, oldest]]);
