@@ -164,7 +164,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/engines/raft/role.js',
-        find: `    appendOwn(state, 'noop', new Uint8Array(0));`,
+        find: `    appendOwn(state, 'noop', payload);`,
         replace: '',
       },
     ],
