@@ -12,7 +12,7 @@
  * - 5: the keys of merging keyspaces have generations, groups have private records, locks are marked,
  *   and streams have the deletions of Redis 8.2.
  * - 6: the leader of a `semisync` pair can be rebuilt during a removal.
- * - 7: a cluster without a system group gets a history id.
+ * - 7: a cluster without a system group gets a history id, and each epoch of `semisync` gets an id.
  */
 import { LIMITS } from '../base/limits.js';
 import type { Command } from './types.js';

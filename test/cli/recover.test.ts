@@ -119,8 +119,8 @@ t.test('a majority is lost for good: one survivor goes on, and new replicas join
     return /admission failed: replica n\d goes on without n\d since `kvorum recover`/.test(text);
   });
   t.matchStrict(await ask(old, 'get', 'nothing', '--consistency', 'stale'), {
-    exit: 7,
-    stderr: /may be incomplete: no leader is known/,
+    exit: 5,
+    stderr: /^error: The peers refuse n\d: replica n\d goes on without n\d since `kvorum recover`/,
   });
   t.matchStrict(await ask(id, 'put', 'kept', 'still'), { exit: 0 }, 'which disturbs nobody');
 });

@@ -24,7 +24,7 @@ export function checkAlways(world: World): void {
       throw new Violation('no-foreign-write', `${host.name} (${history}) holds ${keysOf(foreign)}`);
     const { access } = host.node.router;
     const isOpen = access.missing === null && !access.anonymous.isNobody;
-    if (world.hasUser && isOpen && held.some(({ histories }) => histories.includes('ours')))
+    if (isOpen && held.some(({ histories, isPrivate }) => isPrivate && histories.includes('ours')))
       throw new Violation('login-required', `${host.name} serves the cluster's keys without a login`);
   }
 }
@@ -89,6 +89,9 @@ export async function checkServesLeaderless(world: World, host: Host): Promise<v
 export async function checkContent(world: World): Promise<void> {
   const endMs = world.cluster.nowMs + PATIENCE_MS;
   for (const keyspace of world.keyspaces) {
+    // The only file that listed a keyspace may have gone before any replica read it.
+    const isListed = world.staying.some(({ file }) => file.keyspaces.includes(keyspace));
+    if (!isListed && world.writes.every((write) => write.keyspace !== keyspace || write.duty === 'none')) continue;
     for (let found = await violationIn(world, keyspace); found !== null; found = await violationIn(world, keyspace)) {
       if (world.cluster.nowMs > endMs) throw found;
       await world.wait(1000);

@@ -4,6 +4,7 @@ import { Violation } from '../../src/lab/sim/world/types.js';
 import { checkAlways, checkContent, checkMajorityReady, writeEverywhere } from './checks.js';
 import { EVENTS } from './events.js';
 import { begin, createWorld } from './founding.js';
+import type { Host } from './host.js';
 import { followAdvice } from './operator.js';
 import { parseSequence } from './sequences.js';
 import { stagesOf } from './stages.js';
@@ -36,7 +37,7 @@ export async function explore(sequence: string, options: WorldOptions = {}): Pro
     await writeEverywhere(world);
     const refused = await play(world, events);
     if (hasLostAll(world))
-      return { sequence, outcome: 'cut-short', detail: 'all disks are lost, and only a backup helps' };
+      return { sequence, outcome: 'cut-short', detail: 'all listed disks are lost, and a new cluster begins' };
     const steps = await followAdvice(world);
     await checkContent(world);
     checkAlways(world);
@@ -51,8 +52,12 @@ export async function explore(sequence: string, options: WorldOptions = {}): Pro
   }
 }
 
+/** Whether the hosts that run or that their files list have no data, so that they rightly found a new cluster. */
 function hasLostAll(world: World): boolean {
-  return world.disksOf().every(({ keys }) => keys.size === 0);
+  const running = world.staying.filter(({ node }) => node !== null);
+  const isKnown = (host: Host): boolean => host.node !== null || running.some(({ file }) => host.id in file.ports);
+  const known = [...world.members.values()].filter((host) => running.length === 0 || isKnown(host));
+  return world.disksOf(known).every(({ keys }) => keys.size === 0);
 }
 
 /** Returns the event that did not happen or has left no data, or null. */

@@ -77,9 +77,12 @@ export async function begin(world: World): Promise<void> {
     world.members.set(id, host);
     await host.start();
   }
-  world.hasUser = shape !== 'leaderless';
   const isReady = (): boolean => world.hosts.every((host) => host.isReady);
   assert(await world.wait(20_000, isReady), 'the founders become ready');
+  assert(
+    world.writes.every(({ isPrivate }) => isPrivate || shape === 'leaderless'),
+    'a cluster with a system group has a user',
+  );
   const led = SHAPES[shape].filter((name) => !isLeaderless(name) && !('replicationFactor' in KEYSPACES[name]));
   if (led.length > 0)
     for (const group of [SYSTEM_GROUP, ...led.map((name) => groupId(name, 0))]) await cluster.lead('n1', group);

@@ -13,6 +13,8 @@ export interface Write {
    * must then survive, or stay on the disk of a replica that stops with `history_lost`.
    */
   duty: 'none' | 'kept' | 'endangered';
+  /** Whether the host demanded a login when it took the write. */
+  readonly isPrivate: boolean;
   /** `ok`, the code of the error, or null while the write is in flight. */
   outcome: string | null;
 }
@@ -30,7 +32,8 @@ export class Ledger {
       if (target === undefined || node?.router.access.missing !== null) return [];
       if (mayReuseDots && isLeaderless(keyspace)) return [];
       const key = `${disk.history}-${keyspace}-${this.writes.length}-at-${name}`;
-      const write: Write = { keyspace, key, histories: [disk.history], duty: 'none', outcome: null };
+      const isPrivate = node.router.access.anonymous.isNobody;
+      const write: Write = { keyspace, key, histories: [disk.history], duty: 'none', isPrivate, outcome: null };
       this.writes.push(write);
       void put(target, key, 'v').then(({ code }) => {
         write.outcome = code ?? 'ok';

@@ -35,7 +35,6 @@ export class World {
   readonly leaving = new Set<Host>();
   /** The keyspaces that the cluster is meant to have. */
   keyspaces: readonly KeyspaceName[];
-  hasUser = false;
   /** The disks that were lost, and the members that were removed. */
   lostCopies = 0;
   /** Whether a deleted keyspace was declared again, which needs a quorum of its old copies (docs/partitions.md). */

@@ -91,7 +91,7 @@ export const SAFEGUARD_MUTANTS: readonly Mutant[] = [
     title: 'a replica that replays an old membership treats a later member as removed',
     rule: 'G1',
     test: 'test/unit/replica/control/members/outdated-membership.test.ts',
-    edits: [edit('replica/control/control-plane', ', ...this.#keepOmitted(member)', '')],
+    edits: [edit('replica/control/members/roster', '[...agreed, ...absent]', 'agreed')],
   },
   {
     name: 'retired-under-other-membership',
