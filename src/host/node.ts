@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { join } from 'node:path';
 import { getHeapStatistics } from 'node:v8';
 import { randomBytes } from 'node:crypto';
@@ -85,8 +86,15 @@ export async function startNode(options: NodeOptions): Promise<ReplicaNode> {
   const journal = new Journal(options.replica, options.clock ?? systemClock);
   for (;;) {
     const closers: (() => Promise<void>)[] = [];
+    // A replica meets its peers before it listens, and so may fail before the caller has a node to close.
+    const failure = new AbortController();
+    let onFailed = (error: KvorumError): void => failure.abort(error);
     try {
-      return await start({ ...options, logger: journal.tee(options.logger) }, journal, closers);
+      const own = { logger: journal.tee(options.logger), onFailed: (error: KvorumError) => onFailed(error) };
+      const node = await start({ ...options, ...own }, journal, closers, failure.signal);
+      onFailed = (error) => options.onFailed?.(error);
+      failure.signal.throwIfAborted();
+      return node;
     } catch (error) {
       for (const close of closers.reverse()) await close().catch(() => undefined);
       if (!(error instanceof RestartToRepair)) throw error; // Each such attempt has recorded data to set aside.
@@ -94,7 +102,12 @@ export async function startNode(options: NodeOptions): Promise<ReplicaNode> {
   }
 }
 
-async function start(options: NodeOptions, journal: Journal, closers: (() => Promise<void>)[]): Promise<ReplicaNode> {
+async function start(
+  options: NodeOptions,
+  journal: Journal,
+  closers: (() => Promise<void>)[],
+  failed: AbortSignal,
+): Promise<ReplicaNode> {
   const { heap, logger, restarts = 0, topology } = options;
   const config = assertDefined(
     topology.replicas.find(({ id }) => id === options.replica),
@@ -154,7 +167,8 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   });
   await replica.start();
   router.updateUsers();
-  await replica.admission.firstContact.over;
+  if (!failed.aborted) await Promise.race([replica.admission.firstContact.over, once(failed, 'abort')]);
+  failed.throwIfAborted();
   const reset = topology.memory ? null : new AdminReset(dir, router.system?.users ?? null, logger);
   closers.push(async () => reset?.close());
   const http = await startHttp(router, config, topology, logger, { journal, requests: () => metrics.requestTotals() });

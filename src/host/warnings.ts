@@ -58,7 +58,7 @@ export class Warnings {
   get all(): readonly Warning[] {
     const others = this.#all.filter(
       ({ name }) =>
-        !/^(certificate_|copy_|copies_|partitions_|keyspace_|replica_empty$|import_|founder_|address_not_|peer_not_admitted$)/.test(
+        !/^(certificate_|copy_|copies_|partitions_|keyspace_|replica_empty$|import_|founder_|address_not_|peer_not_admitted$|history_lost$)/.test(
           name,
         ),
     );
@@ -85,6 +85,7 @@ export class Warnings {
       })),
       ...undeclaredWarnings(replica),
       ...admissionWarnings(replica),
+      ...this.#losses(),
       ...(replica.moveGuard?.refused ?? []).map(([id, address]): Warning => ({
         name: 'address_not_followed',
         detail:
@@ -97,6 +98,17 @@ export class Warnings {
       ...importWarnings(replica),
       ...boundWarnings(replica),
     ];
+  }
+
+  /** The members that have stopped with `history_lost`. `kvorum doctor` would otherwise only ask whether they run. */
+  #losses(): readonly Warning[] {
+    const { replica } = this.#sources;
+    const losses = [...replica.members.values()].flatMap((member) =>
+      member instanceof OrderedMember ? [...member.logCheck.losses] : [],
+    );
+    return [...new Map(losses)].flatMap(([holder, detail]) =>
+      replica.cluster.ids.includes(holder) && !replica.transport.isUp(holder) ? { name: 'history_lost', detail } : [],
+    );
   }
 
   #poll(): void {

@@ -97,6 +97,7 @@ function statusesOf(examined: readonly Examined[]): readonly ExaminedStatus[] {
 
 /** The findings about the cluster that one replica gives for all. The remedy of each may end the later ones. */
 const OF_CLUSTER: readonly string[] = [
+  'history_lost',
   'peer_not_admitted',
   'address_not_followed',
   'partitions_unavailable',

@@ -32,6 +32,7 @@ export const WARNING_NAMES = [
   'address_not_followed',
   'keyspace_undeclared',
   'peer_not_admitted',
+  'history_lost',
 ] as const;
 export type WarningName = (typeof WARNING_NAMES)[number];
 

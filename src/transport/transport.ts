@@ -185,6 +185,8 @@ export interface PeerLinkStatus {
   readonly encrypted?: true;
   /** Set if the two topologies are known to disagree about an address. */
   readonly addressConflict?: AddressConflict;
+  /** Set while a second process with the peer's id is refused. */
+  readonly hasClone?: true;
 }
 
 /** Two topologies name different addresses of one replica, and no replica answers at the one that is dialled. */

@@ -34,7 +34,7 @@ t.test('doctor names the command that admits an empty replica at another address
   t.matchStrict(await kvorum('get k', 2), { exit: 5 });
   t.matchStrict(await kvorum('member admit n3 abc'), { exit: 2, stderr: /32 hexadecimal digits/ });
   t.matchStrict(await kvorum(command.replace('n3', 'n9')), { exit: 7, stderr: /There is no member n9/ });
-  t.matchStrict(await kvorum(command, 1), { exit: 0, stdout: /^n3 is admitted/ });
+  t.matchStrict(await kvorum(command, 1), { exit: 0, stdout: /^An empty n3 with that data directory may now connect/ });
   await retryUntil('the rebuild', async () => (await kvorum('doctor')).exit === 0);
   t.matchStrict(await kvorum('get k', 2), { exit: 0, stdout: /^v\n$/ });
 });

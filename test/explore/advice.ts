@@ -1,5 +1,6 @@
 /** What an operator does on reading a finding. To teach the operator a new text, extend a pattern or add a row. */
 import { isDeepStrictEqual } from 'node:util';
+import { replicaId } from '../../src/base/brand.js';
 import { KvorumError } from '../../src/base/errors/error.js';
 import { Violation } from '../../src/lab/sim/world/types.js';
 import { emptyDisk, type Host } from './host.js';
@@ -85,7 +86,7 @@ export const ADVICE: readonly Advice[] = [
   { pattern: /kvorum member remove (?<id>n\d)/, isLastResort: true, follow: on(always, removeMember) },
   // A restored majority lists the members of its snapshot, among them hosts that are gone.
   { pattern: /kvorum member remove (?<name>n\d)/, isLastResort: true, follow: removeRetired },
-  { pattern: /kvorum keyspace recover/, isLastResort: true, follow: recoverPartitions },
+  { pattern: /kvorum keyspace recover(?: --lost (?<name>n\d))?/, isLastResort: true, follow: recoverPartitions },
   { pattern: /kvorum leader transfer .*--force/, isLastResort: true, follow: forcePromotion },
   { pattern: /`kvorum recover` on a survivor/, isLastResort: true, follow: recoverFullest },
   // Without a majority, a replacement is refused with no_leader, for which docs/members.md advises a recovery.
@@ -193,11 +194,11 @@ function addCopies(world: World): Promise<boolean> {
   return succeeds(world, placement?.rebalance({ drain: [], undrain: [], dryRun: false }));
 }
 
-async function recoverPartitions(world: World): Promise<boolean> {
+async function recoverPartitions(world: World, _host: Host | undefined, name: string | undefined): Promise<boolean> {
   const recovery = world.contacts[0]?.node?.router.system?.recovery;
   if (recovery === undefined || recovery.unavailable.length === 0) return false;
   world.ledger.keepOnly(world.disksOf(), 'pairs');
-  return succeeds(world, recovery.recover({ lost: [], dryRun: false }));
+  return succeeds(world, recovery.recover({ lost: name === undefined ? [] : [replicaId(name)], dryRun: false }));
 }
 
 /** The member that holds the most writes. */

@@ -24,6 +24,9 @@ const OF_ADMISSION: readonly (readonly [sequence: string, advice: string])[] = [
   ['leaderless first-vote rewind:n3', 'not_ready: formation'],
   ['rehost:n3', 'peer_not_admitted, addresses_differ'],
   ['twin:n3 rehost:n3', 'peer_not_admitted, addresses_differ'],
+  ['clone:n3', 'peer_not_admitted'],
+  ['recover:n1 return:n3', 'peer_not_admitted'],
+  ['placed rewind:majority', 'exited, tombstones_held, partitions_unavailable'],
   ['add rewind:majority', 'exited, not_ready: admission'],
 ];
 

@@ -18,7 +18,7 @@ const STRIKES: Readonly<Record<string, readonly string[]>> = {
 };
 /** The events that a shape is explored with, if not all. The other events do nothing there that `mixed` does not show. */
 const RELEVANT: Readonly<Partial<Record<Shape, RegExp>>> = {
-  placed: /^(stop|start|wipe:n|add$|remove|replace|recover|move:n1)/,
+  placed: /^(stop|start|wipe:n|add$|remove|replace|recover|move:n1|rewind:majority)/,
 };
 
 /** Events that change different things, and take no replica out of service. Two of different ranks commute. */

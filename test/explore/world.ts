@@ -13,7 +13,7 @@ import { DEAD_PORT, SHAPES, type KeyspaceName, type Shape, type TopologyFile } f
 const TIMING = { tickMs: 200, heartbeatMs: 200, electionTimeoutMs: [800, 1600] };
 const LINK_TIMINGS = { ...DEFAULT_TIMINGS, silenceTimeoutMs: 2000, reconnectMaxMs: 500, refusedRetryMs: 2000 };
 /** The time for which a process must run beside its original before the peers know it as a clone for good. */
-export const CLONE_PROOF_MS = 3 * LINK_TIMINGS.silenceTimeoutMs;
+export const CLONE_PROOF_MS = 3 * LINK_TIMINGS.pingIntervalMs;
 const POLL_MS = 200;
 
 export interface WorldOptions {

@@ -352,7 +352,10 @@ function admitCommand(): Command {
       await confirm(command, `The present data directory of ${id} is retired, and the empty one gets all data.`);
       await clientOf(command).admitMember(id, directory);
       if (wantsJson(command)) printJson({ id, directory });
-      else process.stdout.write(`${id} is admitted with that data directory; kvorum doctor shows its rebuild\n`);
+      else
+        process.stdout.write(
+          `An empty ${id} with that data directory may now connect; kvorum doctor shows whether it is rebuilt\n`,
+        );
     });
 }
 

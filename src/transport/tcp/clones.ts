@@ -1,8 +1,8 @@
 import type { ReplicaId } from '../../base/brand.js';
 import type { LinkTimings } from './timings.js';
 
-/** The silence timeouts after which the link to a dead process has certainly closed. */
-const PROOF_TIMEOUTS = 3;
+/** The ping intervals in which the original must answer. The first pongs may have been in flight when it died. */
+const PROOF_TICKS = 3;
 /** The processes remembered per replica. */
 const CLONES_MAX = 8;
 
@@ -20,18 +20,21 @@ export interface AddressRefusal {
 interface Suspect {
   readonly startNumber: number;
   readonly original: number;
-  /** The ticks for which the original must stay connected to prove that both processes run. */
+  /** The ping intervals in which the original has yet to answer, to prove that both processes run. */
   ticksLeft: number;
+  /** The ping intervals since this process was last refused. */
+  idleTicks: number;
 }
 
 /** Tells a replica that has restarted or moved from a clone: a second process with its id, beside the original. */
 export class Clones {
-  readonly #proofTicks: number;
+  /** A refused process that still runs dials again within so many ping intervals. */
+  readonly #retryTicks: number;
   readonly #holderOf: (peer: ReplicaId) => Holder;
   readonly #suspects = new Map<ReplicaId, readonly Suspect[]>();
 
-  constructor({ pingIntervalMs, silenceTimeoutMs }: LinkTimings, holderOf: (peer: ReplicaId) => Holder) {
-    this.#proofTicks = Math.ceil((PROOF_TIMEOUTS * silenceTimeoutMs) / pingIntervalMs);
+  constructor({ pingIntervalMs, reconnectMaxMs }: LinkTimings, holderOf: (peer: ReplicaId) => Holder) {
+    this.#retryTicks = Math.ceil(reconnectMaxMs / pingIntervalMs) + 2;
     this.#holderOf = holderOf;
   }
 
@@ -39,23 +42,33 @@ export class Clones {
   refusalOf(peer: ReplicaId, startNumber: number, original: Holder, dialled: string): string | null {
     const suspects = this.#suspects.get(peer) ?? [];
     const suspect = suspects.find((each) => each.startNumber === startNumber);
+    if (suspect !== undefined) suspect.idleTicks = 0;
     // A clone lacks what the original has acknowledged since, so it must not take over when the original restarts.
     if (suspect?.ticksLeft === 0)
       return `this process has run beside replica ${peer} at ${dialled}: stop it. To change the address of ${peer}, stop it before copying its data directory`;
     if (original === null || original === startNumber) return null;
     if (original === 'unasked') return `replica ${peer} may still run at ${dialled}`;
     if (suspect === undefined) {
-      const added = { startNumber, original, ticksLeft: this.#proofTicks };
+      const added = { startNumber, original, ticksLeft: PROOF_TICKS, idleTicks: 0 };
       this.#suspects.set(peer, [...suspects, added].slice(-CLONES_MAX));
     }
     return `replica ${peer} runs at ${dialled}`;
   }
 
-  /** Called once per ping interval. */
-  tick(): void {
+  /** Whether a proven clone of the peer still tries to connect. */
+  runs(peer: ReplicaId): boolean {
+    const suspects = this.#suspects.get(peer) ?? [];
+    return suspects.some(({ idleTicks, ticksLeft }) => ticksLeft === 0 && idleTicks <= this.#retryTicks);
+  }
+
+  /** Called once per ping interval. `hasAnswered` tells whether the dialled link has brought a pong in that interval. */
+  tick(hasAnswered: (peer: ReplicaId) => boolean): void {
     for (const [peer, suspects] of this.#suspects) {
       const kept = suspects.filter(({ original, ticksLeft }) => ticksLeft === 0 || original === this.#holderOf(peer));
-      for (const suspect of kept) suspect.ticksLeft = Math.max(0, suspect.ticksLeft - 1);
+      for (const suspect of kept) {
+        suspect.idleTicks++;
+        if (suspect.ticksLeft > 0 && hasAnswered(peer)) suspect.ticksLeft--;
+      }
       if (kept.length === 0) this.#suspects.delete(peer);
       else this.#suspects.set(peer, kept);
     }

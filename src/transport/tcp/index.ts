@@ -136,6 +136,7 @@ class TcpLinks implements TcpTransport {
         ...(version > 0 && { version }),
         ...(this.outbound.get(id)?.isEncrypted === true && { encrypted: true as const }),
         ...(addressConflict !== null && { addressConflict }),
+        ...(this.clones.runs(id) && { hasClone: true as const }),
       };
     });
   }
@@ -311,10 +312,10 @@ class TcpLinks implements TcpTransport {
   }
 
   private tick(): void {
+    this.clones.tick((peer) => this.outbound.get(peer)?.hasAnswered === true);
     for (const link of this.outbound.values()) link.tick();
     if (this.running === null) return;
     this.running.inbound.tick();
-    this.clones.tick();
     // A peer that does not dial back may lack this replica's address.
     for (const [id, link] of this.outbound) link.sendStatements(!this.running.inbound.has(id));
     this.warnOfConflicts(this.running.context);

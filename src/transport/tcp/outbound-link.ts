@@ -85,6 +85,8 @@ export class OutboundLink {
   startNumber = 0;
   /** True if the last attempt to connect has failed. */
   hasFailed = false;
+  /** True if the peer has sent a pong since the last tick. */
+  hasAnswered = false;
   /** True if the peer has refused the last attempt as a duplicate, and has never accepted this process. */
   isDisputed = false;
   /** The address statements that were last sent on this connection. */
@@ -184,6 +186,7 @@ export class OutboundLink {
   /** Checks deadlines and pings an idle link. Called once per ping interval. */
   tick(): void {
     const { connection } = this;
+    this.hasAnswered = false;
     if (connection === null) return;
     connection.tick();
     if (++this.ticks % RESTATE_TICKS === 0 && this.stated?.some(({ former }) => former.length > 0) === true)
@@ -362,7 +365,10 @@ export class OutboundLink {
     }
     // Backoff resets only on a frame: a peer that accepts and then closes must not be dialled fifty times a second.
     this.pauseMs = this.context.timings.reconnectMinMs;
-    if (frame.pong !== null) this.blocked.end();
+    if (frame.pong !== null) {
+      this.hasAnswered = true;
+      this.blocked.end();
+    }
     if (frame.blocked !== undefined) this.blocked.onNotice(frame.blocked);
     if (frame.envelopes.length > 0) this.blocked.onKeepAlives(frame.envelopes);
   }

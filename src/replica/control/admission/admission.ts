@@ -44,6 +44,9 @@ export interface ClusterAdmissionOptions extends Omit<
 /** The refusals that a later handshake with the same peer disproves. */
 const OF_A_PROCESS: ReadonlySet<string> = new Set(['wrong_cluster', 'wrong_version', 'other_history', 'left_out']);
 
+/** A process that is refused for good dials again within this time, if it still runs. */
+const REDIAL_MS = 35_000;
+
 /**
  * The edge of admission (DESIGN.md): it gathers what this replica knows for `verdictOn`, and acts on handshakes and refusals
  * (rules M4, M5).
@@ -67,6 +70,8 @@ export class ClusterAdmission {
   readonly #strangers = new Map<ReplicaId, string | null>();
   /** The peers whose messages `accepts` has let pass since the last change. */
   readonly #accepted = new Set<ReplicaId>();
+  /** When each replica that a recovery has left out was last refused. */
+  readonly #leftOutMs = new Map<ReplicaId, number>();
   #introduced: readonly IntroducedMember[] = [];
   #nowMs = 0;
 
@@ -146,6 +151,7 @@ export class ClusterAdmission {
   onHandshake(id: ReplicaId, folder: string | null, credentials: Credentials): void {
     const verdict = this.admits(id, folder, credentials);
     if (verdict === 'unproven_claim') this.#claims.add({ id, folder, ...credentials }, this.#nowMs);
+    if (verdict === 'left_out') this.#leftOutMs.set(id, this.#nowMs);
     if (verdict !== null && verdict !== 'foreign_folder') return;
     if (folder !== this.#seen.get(id)) this.#founding.foundedPeers.delete(id);
     this.#accepted.delete(id);
@@ -245,6 +251,8 @@ export class ClusterAdmission {
   onPeerUp(peer: ReplicaId): void {
     // No first link comes up while any peer refuses this process as a duplicate.
     this.#forgetRefusals(({ code }, by) => by === peer || code === 'duplicate_replica');
+    const { history } = this.#options;
+    if (history.id !== null && history.of(peer) === history.id) this.#refusals.onAgreed(peer);
     this.#founding.bootstrap?.onAbsent(peer, false);
     // Introductions must be the first message on a link: the peer drops messages from unknown replicas.
     this.#founding.report([peer]);
@@ -426,11 +434,19 @@ export class ClusterAdmission {
     ];
   }
 
-  /** The strangers and the unproven claims that need an operator. */
+  /** The strangers, clones and unproven claims that need an operator. */
   get refusedPeers(): readonly { readonly peer: ReplicaId; readonly detail: string }[] {
     const isUnproven = (applicant: Applicant): boolean => verdictOn(applicant, this.#knowledge) === 'unproven_claim';
     const claims = this.#claims.describe(this.#nowMs, this.#founding.bootstrap !== null, isUnproven);
-    return [...this.#refusals.strangers, ...claims];
+    const clones = this.#options.transport.status().flatMap(({ address, hasClone, peer }) => {
+      const detail = `a second process with the id ${peer} tries to connect. Stop the clone: the member is the one at ${address}`;
+      return hasClone ? { peer, detail } : [];
+    });
+    const leftOut = [...this.#leftOutMs].flatMap(([peer, atMs]) => {
+      const detail = `${peer}, which \`kvorum recover\` has left out, has tried to connect within the last minute. Stop it: what clients write there never reaches this cluster`;
+      return this.#nowMs - atMs < REDIAL_MS ? { peer, detail } : [];
+    });
+    return [...this.#refusals.strangers, ...claims, ...clones, ...leftOut];
   }
 
   /** What the first voting keyspace waits for; null unless `servesUnfounded`. */

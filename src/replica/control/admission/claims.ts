@@ -30,7 +30,7 @@ export function adviceOnClaim(id: ReplicaId, folder: string | null, hasSystemGro
     hasSystemGroup && DIRECTORY_ID.test(folder ?? '')
       ? `kvorum member admit ${id} ${folder}`
       : 'put its address into the topologies of the other members, and restart them';
-  return `If it belongs to another cluster, correct the addresses in its topology. Only if it replaces the lost disk of ${id}: ${command}`;
+  return `Correct the addresses in its topology, which may be of another cluster. If it still waits, and only if it replaces the lost disk of ${id}: ${command}`;
 }
 
 /** The latest unproven claim to each name. */

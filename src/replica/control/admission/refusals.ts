@@ -29,6 +29,8 @@ const REMEDY = 'mount the right disk, or move its data directory aside and start
 export class Refusals {
   readonly #options: RefusalsOptions;
   readonly #byPeer = new Map<ReplicaId, Refusal>();
+  /** The peers whose last word was that they share this replica's history. */
+  readonly #agreeing = new Set<ReplicaId>();
 
   constructor(options: RefusalsOptions) {
     this.#options = options;
@@ -46,7 +48,12 @@ export class Refusals {
   add(by: ReplicaId, refusal: Refusal): boolean {
     const isNew = this.#byPeer.get(by)?.text !== refusal.text;
     this.#byPeer.set(by, refusal);
+    this.#agreeing.delete(by);
     return isNew;
+  }
+
+  onAgreed(peer: ReplicaId): void {
+    this.#agreeing.add(peer);
   }
 
   forget(isOver: (refusal: Refusal, by: ReplicaId) => boolean): void {
@@ -83,7 +90,7 @@ export class Refusals {
     if (decisive !== undefined || counted.length === 0) return decisive ?? this.#ofRollback;
     const { self } = this.#options;
     const majority = this.#majority;
-    const refusal = counted.find(({ by }) => majority.includes(by)) ?? (this.#isAlone ? counted[0] : undefined);
+    const refusal = counted.find(({ by }) => majority.includes(by)) ?? (this.#isAlone ? this.#unanswered : undefined);
     if (refusal?.code !== 'other_history') return refusal ?? this.#ofRollback;
     const text =
       majority.length > 0
@@ -92,6 +99,13 @@ export class Refusals {
         : `${self} and ${refusal.by} hold different histories of the cluster, and no other member answers: start those that are ` +
           `down. If the data of ${self} is of another cluster, or from before \`kvorum recover\`, ${REMEDY}`;
     return { code: refusal.code, text };
+  }
+
+  /** The first refusal that still counts without a connected peer. A majority that has agreed on the history need not stay up. */
+  get #unanswered(): (Refusal & { readonly by: ReplicaId }) | undefined {
+    const judges = this.#options.judges();
+    const agreeing = judges.filter((id) => id === this.#options.self || this.#agreeing.has(id));
+    return this.#counted.find(({ code }) => code !== 'other_history' || 2 * agreeing.length <= judges.length);
   }
 
   get #ofRollback(): Refusal | null {

@@ -81,6 +81,8 @@ export class LogCheck {
   readonly #disputed = new Set<ReplicaId>();
   /** The peers whose lost entries this leader has logged, until their links close. */
   readonly #reported = new Set<ReplicaId>();
+  /** The details of those losses. Each outlasts one link, since its holder stops. */
+  readonly losses = new Map<ReplicaId, string>();
 
   constructor(options: LogCheckOptions) {
     this.#options = options;
@@ -143,7 +145,9 @@ export class LogCheck {
     this.#options.send({ ...response, isConfirmed: true });
     if (this.#reported.has(holder)) return;
     this.#reported.add(holder);
-    logger.error('history_lost', { group, index, holder, leader, detail: describeLoss(group, holder, index, leader) });
+    const detail = describeLoss(group, holder, index, leader);
+    this.losses.set(holder, detail);
+    logger.error('history_lost', { group, index, holder, leader, detail });
   }
 
   onResponse({ from, index, isConfirmed, isForced, term }: CompareResponse): void {
@@ -168,7 +172,7 @@ export class LogCheck {
   onPeerDown(peer: ReplicaId): void {
     this.#inquiries.delete(peer);
     this.#disputed.delete(peer);
-    this.#reported.delete(peer);
+    if (!this.#reported.delete(peer)) this.losses.delete(peer);
     if (this.peer === peer) this.peer = null;
   }
 }

@@ -122,7 +122,7 @@ export abstract class OrderedMember<
   protected readonly compressor: BatchCompressor;
   protected readonly executor: Executor;
   protected readonly haltable: HaltableMember;
-  protected readonly logCheck: LogCheck;
+  readonly logCheck: LogCheck;
   /** True once the member has stopped taking part in its group. */
   closed = false;
   withholdsState = false;

@@ -65,6 +65,11 @@ for (const [name, keyspaces] of Object.entries({ mixed: MIXED, leaderless: LEADE
       cluster.node(id).replica.admission.refusedPeers.map(({ peer }) => peer);
     t.strictSame(FOUNDERS.map(named), [['n3'], ['n3'], []]);
 
+    await cluster.stop('n2');
+    await cluster.sleep(3000);
+    t.notOk(failing(cluster, 'n1').includes('admission'), 'the member that has agreed may go down');
+    await cluster.start('n2');
+
     await cluster.stop('n3');
     await cluster.sleep(1000);
     t.strictSame(named('n1'), [], 'a refusal lapses with its sender');
