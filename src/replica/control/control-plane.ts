@@ -27,6 +27,7 @@ import { ClusterAdmission } from './admission/admission.js';
 import { readAdmitted } from './admission/claims.js';
 import { History } from './admission/history.js';
 import { FirstKeyspace } from './legacy/first-keyspace.js';
+import { LapsedPeers } from './legacy/lapsed-peers.js';
 import { ClusterLevel } from './metadata/cluster-level.js';
 import { Roster } from './members/roster.js';
 import { DeclaredGroups } from './founding/declared/declared-groups.js';
@@ -99,6 +100,7 @@ export class ControlPlane {
   readonly #merging: ReadonlySet<string>;
   #tasks: TaskList | null = null;
   readonly #firstKeyspace: FirstKeyspace;
+  readonly #lapsed = new LapsedPeers();
   readonly #history: History;
   /** The members that the leaderless groups have last been given. */
   #followed: readonly ReplicaId[] = [];
@@ -387,7 +389,10 @@ export class ControlPlane {
       heaps: this.#heaps,
       addresses:
         guard === null ? undefined : openExchange({ addresses, admission, declared, links: this.repair.links, guard }),
-      onBootstrap: (message) => loop.guarded(() => admission.onBootstrap(message)),
+      onBootstrap: (message) => {
+        this.#lapsed.onReport(message.from);
+        loop.guarded(() => admission.onBootstrap(message));
+      },
       histories: {
         own: () => this.#history.id,
         onNotice: (peer, id) => loop.guarded(() => admission.onHistory(peer, id)),
@@ -422,6 +427,7 @@ export class ControlPlane {
 
   /** Sees each message of a group before its member does. Returns whether the message is for the control plane. */
   onMessage(from: ReplicaId, name: GroupId, message: EngineMessage): boolean {
+    this.#lapsed.onGroupMessage(from);
     if (this.#history.id === null) this.#loop.guarded(() => this.admission.onCounted(from));
     return this.#tasks?.onMessage(from, name, message) ?? false;
   }
@@ -434,6 +440,17 @@ export class ControlPlane {
   get isSettled(): boolean {
     const { firstContact, open } = this.admission;
     return open && firstContact.isOver && !this.repair.isBusy && !this.cluster.keepsAbsent;
+  }
+
+  /**
+   * Whether the keyspace may be unable to run before further members are upgraded: only the system group names it here, and
+   * a member does not open that group.
+   */
+  awaitsUpgrade(keyspace: string): boolean {
+    const { storage, topology } = this.#options;
+    // Replicas without a data directory send no bootstrap reports.
+    if (storage.folder === null || !this.cluster.ids.some((id) => this.#lapsed.has(id))) return false;
+    return !topology.keyspaces.some(({ name }) => name === keyspace);
   }
 
   /** The number of regions that have a member. */

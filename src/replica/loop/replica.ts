@@ -240,6 +240,10 @@ export class Replica implements ReplicaView {
     return this.#control.merges(keyspace);
   }
 
+  awaitsUpgrade(keyspace: string): boolean {
+    return this.#control.awaitsUpgrade(keyspace);
+  }
+
   #createTurns({ storage }: ReplicaOptions): Turns {
     return new Turns({
       members: this.members,

@@ -12,8 +12,8 @@ const SEMISYNC_TEST = 'test/unit/engines/semisync/lost-state.test.ts';
 const LATE_JOIN_TEST = 'test/unit/replica/control/repair/late-join.test.ts';
 
 const NO_REBUILD: Edit = {
-  file: `${REPAIR}/repair.js`,
-  find: 'storage.recordRepair({ ...storage.repair, rebuildsAll: true });',
+  file: `${REPAIR}/rebuilds.js`,
+  find: 'this.#record(this.#options.storage.repair.groups, true);',
   replace: '',
 };
 const EMPTY_ONLY_AT_FIRST_START: Edit = {

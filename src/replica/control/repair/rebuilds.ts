@@ -154,6 +154,11 @@ export class Rebuilds {
     if (!this.isRebuilding(group)) this.#record({ ...this.#options.storage.repair.groups, [group]: {} });
   }
 
+  /** Records that every group needs a rebuild, also those that are not known yet. No data is set aside. Throws storage_failed. */
+  addAll(): void {
+    this.#record(this.#options.storage.repair.groups, true);
+  }
+
   /** Records that a group needs no rebuild. Throws storage_failed. */
   remove(group: GroupId): void {
     const { [group]: _, ...groups } = this.#options.storage.repair.groups;

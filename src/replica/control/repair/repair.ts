@@ -426,6 +426,7 @@ export class Repair {
     try {
       // The rest of the start reads this small group too, where damage would fail every start alike.
       if (group === SYSTEM_GROUP && this.isOn) Array.from(this.#options.storage.checkpoint(group).range('', null));
+      if (group === SYSTEM_GROUP && this.#hasSkippedSystemGroup) this.#rebuilds.addAll();
       return this.#create(group, config, start);
     } catch (error) {
       if (!isDamage(error) || !this.isOn || this.#host.copiesOf(config) < (group === SYSTEM_GROUP ? 3 : 2)) throw error;
@@ -439,6 +440,16 @@ export class Repair {
       if (this.#hasMark(group)) throw new RestartToRepair(error.message);
       return this.#createEmpty(group, config, start);
     }
+  }
+
+  /**
+   * Whether this directory has ended its rebuild while it did not open the system group, and so without the groups that only
+   * the metadata names. A rebuilt member has a checkpoint, and `kvorum recover` makes the directory a founder.
+   */
+  get #hasSkippedSystemGroup(): boolean {
+    const { storage } = this.#options;
+    if (!this.isReplacement || this.isRebuilding(SYSTEM_GROUP) || storage.formation?.formed === true) return false;
+    return storage.checkpoint(SYSTEM_GROUP).mark === null;
   }
 
   #hasMark(group: GroupId): boolean {
@@ -513,8 +524,7 @@ export class Repair {
   onJoinsLate(group: GroupId): void {
     if (!this.isOn || this.#host.system() !== null || this.isRebuilding(group)) return;
     if ([...this.#host.members.values()].some((member) => isLeaderless(member) && !member.isEmpty)) return;
-    const { storage } = this.#options;
-    storage.recordRepair({ ...storage.repair, rebuildsAll: true });
+    this.#rebuilds.addAll();
     this.#host.onChanged();
     this.#host.wake();
   }
