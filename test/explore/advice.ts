@@ -55,6 +55,7 @@ export const ADVICE: readonly Advice[] = [
   { pattern: /restart (?<id>n\d) to open its copy/, follow: on(always, start) },
   { pattern: /not_ready: admission: this process has run beside/, follow: on(always, yieldToClone) },
   { pattern: /\b[Ss]top (it|the clone|that process)\b/, follow: stopOutsiders },
+  { pattern: /not_ready: admission: .*restart it if that process was the wrong one/, follow: on(always, start) },
   {
     pattern: /[Mm]ount (its|the right|the) disk|bring a disk back/,
     follow: on(({ unmounted }) => unmounted !== null, mount),

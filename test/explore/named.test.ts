@@ -22,6 +22,8 @@ const NAMED: readonly (readonly [mutant: string, sequence: string, advice: strin
 const OF_ADMISSION: readonly (readonly [sequence: string, advice: string])[] = [
   ['misaddress:n1 add-used wipe:n1', 'addresses_differ, not_ready: admission'],
   ['leaderless first-vote rewind:n3', 'not_ready: formation'],
+  ['leaderless first-vote wipe:n1 rewind:n3', 'not_ready: formation'],
+  ['leaderless drop-entry:n1 first-vote move:n1', 'keyspace_undeclared'],
   ['rehost:n3', 'peer_not_admitted, addresses_differ'],
   ['twin:n3 rehost:n3', 'peer_not_admitted, addresses_differ'],
   ['clone:n3', 'peer_not_admitted'],

@@ -19,6 +19,7 @@ export async function swapDisk(world: World, host: Host, disk: Disk): Promise<vo
   world.lostCopies++;
   host.isSound = false;
   world.ledger.onDiskLost(world.disksOf());
+  world.requireSurvivorFor(host);
   await host.start();
 }
 
@@ -32,6 +33,7 @@ export async function editFiles(
   for (const host of hosts) {
     host.file = edit(host.file, host);
     if (host.node === null) continue;
+    world.requireSurvivorFor(host);
     await host.start();
     await world.wait(RESTART_MS, () => host.isReady);
     await afterRestart?.(host);

@@ -24,6 +24,9 @@ export interface WorldOptions {
   readonly seed?: number | undefined;
 }
 
+/** Ends a sequence after which nothing is left to check. */
+export class NoSurvivor extends Error {}
+
 export class World {
   readonly shape: Shape;
   readonly cluster: VirtualCluster;
@@ -110,7 +113,8 @@ export class World {
   get healthyMajority(): readonly Host[] {
     const { voters } = this;
     // A restored majority has forked the history, and a wrong address harms whichever of its two replicas follows.
-    if (this.rewound === 'majority' || voters.some(({ file }) => file.ports['n3'] === DEAD_PORT)) return [];
+    if (this.rewound === 'majority' || voters.some(({ file }) => Object.values(file.ports).includes(DEAD_PORT)))
+      return [];
     const healthy = this.contacts.filter((host) => host.isSound && voters.includes(host));
     const harmed = voters.filter(({ isSound, node }) => !isSound || node === null);
     if (this.isRelisted && this.lostCopies + harmed.length > 1) return [];
@@ -124,6 +128,19 @@ export class World {
       host.look();
       return [host.disk, host.unmounted].filter((disk): disk is Disk => disk?.history === 'ours');
     });
+  }
+
+  /**
+   * Ends the sequence if `host` can reach no disk of the cluster: neither at a host that its file lists, nor at one that runs.
+   * It then rightly founds a new cluster, or joins another. Only an operator's step calls this, so that it hides no loss.
+   */
+  requireSurvivorFor({ file }: Host): void {
+    const isWitness = (host: Host): boolean => {
+      host.look();
+      const { disk, id, node } = host;
+      return (node !== null || id in file.ports) && disk.history === 'ours' && disk.keys.has(this.writes[0]?.key ?? '');
+    };
+    if (![...this.members.values()].some(isWitness)) throw new NoSurvivor('no disk of the cluster is in reach');
   }
 
   /** Whether members or partitions are changing. */

@@ -45,7 +45,7 @@ export class Clones {
     if (suspect !== undefined) suspect.idleTicks = 0;
     // A clone lacks what the original has acknowledged since, so it must not take over when the original restarts.
     if (suspect?.ticksLeft === 0)
-      return `this process has run beside replica ${peer} at ${dialled}: stop it. To change the address of ${peer}, stop it before copying its data directory`;
+      return `this process has run beside replica ${peer} at ${dialled}: stop it, or restart it if that process was the wrong one and has ended. To change the address of ${peer}, stop it before copying its data directory`;
     if (original === null || original === startNumber) return null;
     if (original === 'unasked') return `replica ${peer} may still run at ${dialled}`;
     if (suspect === undefined) {

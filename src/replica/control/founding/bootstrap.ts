@@ -298,7 +298,8 @@ export class Bootstrap {
     if (this.done) return null;
     if (this.#refused !== null) return this.#refused;
     for (const peer of this.#otherDirectories) return this.#foreignText(peer);
-    for (const [peer, state] of this.#reported) {
+    // A peer that has formed the cluster knows the most about this data directory.
+    for (const [peer, state] of [...this.#reported].sort(([, a], [, b]) => Number(b.formed) - Number(a.formed))) {
       const text = this.#blockerFrom(peer, state);
       if (text !== null) return text;
     }
@@ -319,7 +320,8 @@ export class Bootstrap {
 
   #blockerFrom(peer: ReplicaId, state: PeerState): string | null {
     const { first, folder, later, self } = this.#options;
-    if (later.includes(peer) && !state.prepared) {
+    // A founder with a new data directory has joined too, and names no founders.
+    if (!state.prepared && (later.includes(peer) || state.members.length > 0)) {
       const isMember = this.prepared.length === 0 && state.members.some(({ id }) => id === self);
       return isMember ? `${peer} is in a cluster with ${self}, whose data directory is empty: ${REMEDY}` : null;
     }

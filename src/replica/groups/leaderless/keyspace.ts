@@ -161,6 +161,8 @@ export class LeaderlessKeyspace extends GroupKeyspace {
 
   /** Looks keys up before they are written: once a write is logged, a damaged copy cannot tell whether its key existed. */
   #damageAt(keys: readonly KeyString[]): KvorumError | null {
+    // A write that was held may arrive after the checkpoint has closed. The write path refuses it.
+    if (this.#member.closed) return null;
     try {
       for (const key of keys) this.#member.reader.has(key);
       return null;
