@@ -47,7 +47,8 @@ export function partitionWarnings({ cluster, regions, system }: Replica): Warnin
       const copies = holders.filter((id) => !removed.includes(id)).length;
       if (copies === 0 || copies >= copiesOf(config, holders.length, regions)) return [];
       const planned = recoveries.find((each) => each.partition === partition)?.refill ?? target?.[partition];
-      return { name: `${config.name}/${partition}`, isPlanned: (planned?.length ?? 0) > copies };
+      const isPlanned = (planned ?? []).filter((id) => !removed.includes(id)).length > copies;
+      return { name: `${config.name}/${partition}`, isPlanned };
     }),
   );
   if (short.length === 0) return warnings;

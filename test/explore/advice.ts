@@ -50,7 +50,10 @@ export const ADVICE: readonly Advice[] = [
   { pattern: /no_answer: .*Does it run/, follow: async (world, host) => host === undefined && alignFiles(world) },
   { pattern: /(?<id>n\d) has moved, first make sure/, follow: on(isOldCopyMoved, startEmpty) },
   { pattern: /kvorum member admit (?<id>n\d) (?<name>\w+)/, follow: admit },
-  { pattern: /topologies the same|same address in all|Add the declaration|topologies differ/, follow: alignFiles },
+  {
+    pattern: /topologies the same|same address in all|Add the declaration|topologies differ|has it in its topology/,
+    follow: alignFiles,
+  },
   { pattern: /the topology lacks keyspaces? (?<name>.+?), which/, isLastResort: true, follow: declare },
   { pattern: /restart (?<id>n\d) to open its copy/, follow: on(always, start) },
   { pattern: /not_ready: admission: this process has run beside/, follow: on(always, yieldToClone) },
@@ -202,13 +205,13 @@ async function recoverPartitions(world: World, _host: Host | undefined, name: st
   return succeeds(world, recovery.recover({ lost: name === undefined ? [] : [replicaId(name)], dryRun: false }));
 }
 
-/** The member that holds the most writes. */
-function fullest(world: World): Host | undefined {
-  return world.contacts.toSorted((one, other) => other.disk.keys.size - one.disk.keys.size)[0];
+/** The running members, by the number of their writes. */
+function fullestFirst(world: World): readonly Host[] {
+  return world.contacts.toSorted((one, other) => other.disk.keys.size - one.disk.keys.size);
 }
 
 async function forcePromotion(world: World): Promise<boolean> {
-  const host = fullest(world);
+  const [host] = fullestFirst(world);
   const feed = host?.node?.router.keyspace('feed');
   if (host === undefined || feed === undefined || feed.leader() !== null) return false;
   world.ledger.keepOnly([host.disk], 'feed');
@@ -220,6 +223,6 @@ function hasLeader({ contacts }: World): boolean {
 }
 
 async function recoverFullest(world: World): Promise<boolean> {
-  const survivor = fullest(world);
-  return survivor !== undefined && recover(world, survivor);
+  for (const survivor of fullestFirst(world)) if (await recover(world, survivor)) return true;
+  return false;
 }

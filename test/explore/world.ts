@@ -131,16 +131,19 @@ export class World {
   }
 
   /**
-   * Ends the sequence if `host` can reach no disk of the cluster: neither at a host that its file lists, nor at one that runs.
+   * Ends the sequence if a host can reach no disk of the cluster: neither at a host that its file lists, nor at one that runs.
    * It then rightly founds a new cluster, or joins another. Only an operator's step calls this, so that it hides no loss.
    */
-  requireSurvivorFor({ file }: Host): void {
-    const isWitness = (host: Host): boolean => {
+  requireSurvivorFor(starting: Host): void {
+    const isWitness = ({ file }: Host, host: Host): boolean => {
       host.look();
       const { disk, id, node } = host;
       return (node !== null || id in file.ports) && disk.history === 'ours' && disk.keys.has(this.writes[0]?.key ?? '');
     };
-    if (![...this.members.values()].some(isWitness)) throw new NoSurvivor('no disk of the cluster is in reach');
+    const members = [...this.members.values()];
+    const seekers = members.filter((host) => host === starting || host.node !== null);
+    if (!seekers.every((seeker) => members.some((host) => isWitness(seeker, host))))
+      throw new NoSurvivor('no disk of the cluster is in reach');
   }
 
   /** Whether members or partitions are changing. */
@@ -168,7 +171,8 @@ export class World {
     await host.supervise();
     if (host.exit !== exit && host.exit !== null) this.say(`  ${host.name} exits: ${host.exit.message}`);
     if (host.exit?.code === 'history_lost') this.ledger.witnesses.add(host.disk);
-    if (!host.isSound && host.disk.history === 'ours' && host.isReady) host.isSound = true;
+    if (!host.isSound && host.disk.history === 'ours' && host.isReady && host.node?.storage.history !== null)
+      host.isSound = true;
     if (host.mayReuseDots && this.#meetsAll(host)) host.mayReuseDots = false;
     if (this.leaving.has(host) && this.#hasLeft(host)) await this.retire(host);
   }

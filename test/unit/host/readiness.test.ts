@@ -10,40 +10,54 @@ import { VirtualCluster, type VirtualNode } from '../../fixtures/virtual-cluster
 
 const GROUP = `group ${groupId('default', 0)}`;
 
-t.test('a replica that cannot connect to its leader is not ready, and names the address that fails', async (t) => {
-  // The server's default timing. With longer election timeouts, the read ends as `read_timeout` before it is refused.
-  const timing = { tickMs: 10, heartbeatMs: 50, electionTimeoutMs: [150, 300] };
-  const cluster = await VirtualCluster.start(t, { hasDisks: true, topology: { timing } });
-  const checkOf = (node: VirtualNode): HealthCheck | undefined =>
-    node.router.readiness().find(({ name }) => name === GROUP);
-  await cluster.stop('n1');
-  await cluster.leader();
-
-  // The file of n1 has wrong addresses of the others.
+t.test('a replica that cannot compare its log with the leader follows none, and names the addresses', async (t) => {
+  const cluster = await VirtualCluster.start(t, { hasDisks: true });
   const replicas = [{}, { peer: '127.0.0.1:12' }, { peer: '127.0.0.1:13' }];
-  const misled = await cluster.start('n1', { topology: { replicas } });
-  const leader = await cluster.until('it receives from a leader', () => misled.router.defaultKeyspace.leader());
-  const check = await cluster.until('its dials have failed', () => {
-    const found = checkOf(misled);
-    return found?.detail.includes('ECONNREFUSED') ? found : undefined;
-  });
-  t.equal(check.ok, false);
-  const address = `127.0.0.1:${leader.id === 'n2' ? 12 : 13}`;
+  const { router } = await cluster.restart('n1', { topology: { replicas } });
+  await cluster.sleep(5000);
   t.matchStrict(
-    check.detail,
-    containing(
-      `receives from the leader ${leader.id}, but cannot connect to it: no connection to ${leader.id} at ${address}`,
-    ),
+    router.readiness().find(({ name }) => name === GROUP),
+    { ok: false, detail: /^no leader is known: no connection to n2 at 127\.0\.0\.1:12 / },
   );
-  const refused = await new Promise((resolve) => {
-    const onError = (_token: number, error: KvorumError): void => resolve(error);
-    misled.router.defaultKeyspace.read('linearizable', { onError, onReadable: () => resolve(null) }, 0);
-  });
-  t.matchStrict(refused, {
-    code: exactly('no_leader'),
-    message: containing(`n1 cannot reach the leader ${leader.id}. Use another replica`),
-  });
 });
+
+t.test(
+  'a replica in memory that cannot connect to its leader is not ready, and names the address that fails',
+  async (t) => {
+    // The server's default timing. With longer election timeouts, the read ends as `read_timeout` before it is refused.
+    const timing = { tickMs: 10, heartbeatMs: 50, electionTimeoutMs: [150, 300] };
+    const cluster = await VirtualCluster.start(t, { topology: { timing } });
+    const checkOf = (node: VirtualNode): HealthCheck | undefined =>
+      node.router.readiness().find(({ name }) => name === GROUP);
+    await cluster.stop('n1');
+    await cluster.leader();
+
+    // The file of n1 has wrong addresses of the others.
+    const replicas = [{}, { peer: '127.0.0.1:12' }, { peer: '127.0.0.1:13' }];
+    const misled = await cluster.start('n1', { topology: { replicas } });
+    const leader = await cluster.until('it receives from a leader', () => misled.router.defaultKeyspace.leader());
+    const check = await cluster.until('its dials have failed', () => {
+      const found = checkOf(misled);
+      return found?.detail.includes('ECONNREFUSED') ? found : undefined;
+    });
+    t.equal(check.ok, false);
+    const address = `127.0.0.1:${leader.id === 'n2' ? 12 : 13}`;
+    t.matchStrict(
+      check.detail,
+      containing(
+        `receives from the leader ${leader.id}, but cannot connect to it: no connection to ${leader.id} at ${address}`,
+      ),
+    );
+    const refused = await new Promise((resolve) => {
+      const onError = (_token: number, error: KvorumError): void => resolve(error);
+      misled.router.defaultKeyspace.read('linearizable', { onError, onReadable: () => resolve(null) }, 0);
+    });
+    t.matchStrict(refused, {
+      code: exactly('no_leader'),
+      message: containing(`n1 cannot reach the leader ${leader.id}. Use another replica`),
+    });
+  },
+);
 
 t.test('a replica whose snapshot cannot be stored is not ready, and gives the reason', async (t) => {
   const cluster = await startRaft(t, { storage: { checkpointBytes: 256 * 1024, retainBytes: 1024 } });

@@ -56,7 +56,7 @@ export class ClusterAdmission {
   onDuplicated: () => void = () => undefined;
   /** As `Refusals.error`. It is a field, because every request reads it. */
   outcast: KvorumError | null = null;
-  readonly history: Pick<History, 'id'>;
+  readonly history: Pick<History, 'id' | 'of'>;
   readonly firstContact: FirstContact;
   readonly #options: ClusterAdmissionOptions;
   readonly #founding: Founding;
@@ -196,6 +196,9 @@ export class ClusterAdmission {
     const { history, transport } = this.#options;
     const peer = { id, folder: transport.folderOf(id), history: history.of(id) };
     if (this.#isShutOut(peer) || (this.#areStated(peer) && peer.history !== history.id)) return false;
+    // Without memberships, only an answer at the topology's address shows that a history is the one to adopt.
+    if (this.#founding.bootstrap === null && peer.history !== history.id && history.id === null && !transport.isUp(id))
+      return false;
     this.firstContact.end();
     return true;
   }

@@ -7,7 +7,7 @@ import type { AddressChangeGuard } from './change-guard.js';
 
 export interface ExchangeParts {
   readonly addresses: AddressBook;
-  readonly admission: Pick<ClusterAdmission, 'foldersOf' | 'onMembership' | 'onSought' | 'seeks'>;
+  readonly admission: Pick<ClusterAdmission, 'foldersOf' | 'history' | 'onMembership' | 'onSought' | 'seeks'>;
   readonly links: Pick<IncarnationLinks, 'isQuarantined'>;
   /** Null without a system group. */
   readonly declared: Pick<DeclaredGroups, 'revision'> | null;
@@ -27,7 +27,10 @@ export function openExchange({ addresses, admission, declared, guard, links }: E
     statedBy: (peer) => addresses.statementOf(peer)?.current.peer ?? null,
     isQuarantined: (peer) => links.isQuarantined(peer),
     isRemoved: (peer) => addresses.isRemoved(peer),
-    obstacleToAddressChange: (peer, address, { declarationsRevision, folder, startNumber }) => {
+    obstacleToAddressChange: (peer, address, { declarationsRevision, folder, history, startNumber }) => {
+      // An empty replica has no history of its own by which to refuse a namesake from another cluster.
+      const stated = admission.history.of(peer);
+      if (stated !== null && (history ?? stated) !== stated) return 'it has another history than at its old address';
       // A directory that replaces the member's is rebuilt before it votes, so its age does not matter.
       const known = admission.foldersOf(peer);
       const isReplacing = known.length > 0 && !known.some((each) => each === folder);
