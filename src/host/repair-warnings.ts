@@ -36,8 +36,9 @@ export function rebuildText({ isNewIncarnation, rebuilding, rebuilt }: RepairSta
 function wayOutOf({ engine, isPlaced }: RebuildStatus): string {
   const recover = isPlaced ? '`kvorum keyspace recover --plan`' : '`kvorum recover` on a survivor';
   const promote = engine === 'semisync' ? '`kvorum leader transfer --force`, or ' : '';
-  const last = engine === 'raft' || engine === 'semisync' || isPlaced ? promote + recover : '`kvorum member remove`';
-  return `If that lasts, start those that are down; if they are gone for good, see ${last}`;
+  const remove =
+    engine === 'raft' || engine === 'semisync' || isPlaced ? '' : '`kvorum member remove`, or if that is refused ';
+  return `If that lasts, start those that are down; if they are gone for good, see ${promote}${remove}${recover}`;
 }
 
 function differenceWarnings({ differing }: RepairStatus): Warning[] {

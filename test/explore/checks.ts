@@ -50,8 +50,11 @@ function refusedStrangers(world: World): readonly Host[] {
   if (2 * met.length <= world.voters.length) return [];
   return world.hosts.filter((host) => {
     if (host.node === null || host.startedMs > sinceMs) return false;
-    // Nobody dials a former member, so it is refused only where its file still leads.
-    if (host.disk.history === 'former') return met.some(({ id, port }) => host.file.ports[id] === port);
+    // Nobody dials a former member, so it is refused only where its file still leads. Two of them are a majority.
+    const formers = world.hosts.filter(({ disk, node }) => node !== null && disk.history === 'former');
+    if (formers.length > 1 && formers.includes(host)) return false;
+    if (host.disk.history === 'former')
+      return met.some(({ id, port }) => id !== host.id && host.file.ports[id] === port);
     if (host.disk.history !== 'ours') return world.isMember(host);
     // Without its original, a clone cannot be told from a replica that has moved.
     return !world.isMember(host) && met.some(({ id }) => id === host.id);

@@ -5,7 +5,7 @@ import { foundedDisk, THEIR_PORTS } from './founding.js';
 import { copyOf, emptyDisk, type Host } from './host.js';
 import { addMember, newHost, swapDisk } from './procedures.js';
 import { FOUNDERS, foundingFile, portOf, withPort } from './topologies.js';
-import { CLONE_PROOF_MS, type World } from './world.js';
+import { CLONE_PROOF_MS, NoSurvivor, type World } from './world.js';
 
 /** The ports of clones begin above this one. */
 const CLONE_PORTS = 30;
@@ -35,6 +35,10 @@ async function putBack(world: World, hosts: readonly Host[]): Promise<void> {
   }
   world.rewound = hosts.length > 1 ? 'majority' : 'one';
   world.ledger.onRewound(world.disksOf(world.voters));
+  // Copies from before the first voting keyspace know nothing of the cluster that has formed since.
+  const voted = world.writes.filter(({ keyspace, outcome }) => keyspace === 'orders' && outcome === 'ok');
+  const isKnown = world.disksOf().some(({ keys }) => voted.some(({ key }) => keys.has(key)));
+  if (world.shape === 'leaderless' && voted.length > 0 && !isKnown) throw new NoSurvivor('no disk has a system group');
   for (const host of hosts) await host.start();
 }
 

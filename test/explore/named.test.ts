@@ -27,6 +27,7 @@ const OF_ADMISSION: readonly (readonly [sequence: string, advice: string])[] = [
   ['wipe:majority stop:n3 foreign-running:n3', 'no_answer, peer_not_admitted, not_ready: repair'],
   ['leaderless stop:n3 wipe:majority foreign-running:n3', 'no_answer'],
   ['placed stop:n3 remove:n3 recover:n1', 'copies_missing'],
+  ['recover:n1 begin-add advance advance advance advance wipe:n1', 'no_answer, not_ready: repair'],
   ['recover:n1 begin-add advance advance advance stop:n4', 'no_answer'],
   ['rehost:n3', 'peer_not_admitted, addresses_differ'],
   ['twin:n3 rehost:n3', 'peer_not_admitted, addresses_differ'],

@@ -118,8 +118,11 @@ export class World {
     const healthy = this.contacts.filter((host) => host.isSound && voters.includes(host));
     const harmed = voters.filter(({ isSound, node }) => !isSound || node === null);
     if (this.isRelisted && this.lostCopies + harmed.length > 1) return [];
-    // A partition with two copies needs both.
-    return harmed.length <= (this.shape === 'placed' ? 0 : 1) && 2 * healthy.length > voters.length ? healthy : [];
+    // A partition with two copies needs both, and so does a cluster whose third member is still joining.
+    const changes = this.contacts[0]?.node?.router.system?.members.changes ?? [];
+    const hasPair =
+      this.shape === 'placed' || (voters.length === 3 && changes.some(({ state }) => state === 'joining'));
+    return harmed.length <= (hasPair ? 0 : 1) && 2 * healthy.length > voters.length ? healthy : [];
   }
 
   /** The members' disks that hold the cluster's data, mounted or not, with their present keys. */

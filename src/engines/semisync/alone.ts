@@ -44,7 +44,8 @@ export function continueAlone(state: SemisyncState): void {
   declareRebuilt(state);
 }
 
-function withSlot(members: Members | null, self: ReplicaId): Members {
+/** Gives `self` a slot if its addition has not reached this log. */
+export function withSlot(members: Members | null, self: ReplicaId): Members {
   if (members === null) return formedWith([self]);
   return slotOf(members, self) >= 0 ? members : { ...members, slots: [...members.slots, self] };
 }

@@ -36,13 +36,13 @@ t.test('audit lines and other events stay out, and reach the log', async (t) => 
 
 t.test('no event shows a missing field or an internal name', async (t) => {
   for (const fields of [{ role: 'leader' }, { role: 'leader', group: 'default.2~0x2.5/1' }, { group: '~system/0' }]) {
-    const { clock, journal, logger } = open('n1');
-    for (const event of JOURNAL_EVENTS) {
-      clock.nowMs += 10_000;
+    const texts = JOURNAL_EVENTS.flatMap((event) => {
+      const { journal, logger } = open('n1');
       logger.warn(event, fields);
-    }
-    const texts = journal.events.map(({ detail, message }) => `${message}: ${detail ?? ''}`);
-    t.ok(texts.length >= JOURNAL_EVENTS.length);
+      const shown = journal.events.filter(({ message }) => message !== 'started');
+      return shown.map(({ detail, message }) => `${message}: ${detail ?? ''}`);
+    });
+    t.ok(texts.length >= JOURNAL_EVENTS.length - 1, 'the system group has one event less');
     t.strictSame(
       texts.filter((each) => /undefine|null|NaN|~/.test(each)),
       [],

@@ -86,6 +86,7 @@ export class ClusterAdmission {
       self,
       isMember: isOwnMember,
       judges: () => this.#judges,
+      agrees: (peer) => options.history.id !== null && options.history.of(peer) === options.history.id,
       links: () => options.transport.status(),
       rollback: () =>
         this.#forgotten.isSuspected && !options.isCurrent()
@@ -254,8 +255,6 @@ export class ClusterAdmission {
   onPeerUp(peer: ReplicaId): void {
     // No first link comes up while any peer refuses this process as a duplicate.
     this.#forgetRefusals(({ code }, by) => by === peer || code === 'duplicate_replica');
-    const { history } = this.#options;
-    if (history.id !== null && history.of(peer) === history.id) this.#refusals.onAgreed(peer);
     this.#founding.bootstrap?.onAbsent(peer, false);
     // Introductions must be the first message on a link: the peer drops messages from unknown replicas.
     this.#founding.report([peer]);

@@ -13,6 +13,8 @@ export interface RefusalsOptions {
   isMember(): boolean;
   /** The replicas of which a majority must refuse. */
   judges(): readonly ReplicaId[];
+  /** Whether the peer has stated this replica's history since the start. */
+  agrees(peer: ReplicaId): boolean;
   /** See Forgotten.describe. */
   rollback(): string | null;
   links(): readonly Pick<PeerLinkStatus, 'address' | 'connected' | 'peer'>[];
@@ -29,8 +31,6 @@ const REMEDY = 'mount the right disk, or move its data directory aside and start
 export class Refusals {
   readonly #options: RefusalsOptions;
   readonly #byPeer = new Map<ReplicaId, Refusal>();
-  /** The peers whose last word was that they share this replica's history. */
-  readonly #agreeing = new Set<ReplicaId>();
 
   constructor(options: RefusalsOptions) {
     this.#options = options;
@@ -48,12 +48,7 @@ export class Refusals {
   add(by: ReplicaId, refusal: Refusal): boolean {
     const isNew = this.#byPeer.get(by)?.text !== refusal.text;
     this.#byPeer.set(by, refusal);
-    this.#agreeing.delete(by);
     return isNew;
-  }
-
-  onAgreed(peer: ReplicaId): void {
-    this.#agreeing.add(peer);
   }
 
   forget(isOver: (refusal: Refusal, by: ReplicaId) => boolean): void {
@@ -104,7 +99,9 @@ export class Refusals {
   /** The first refusal that still counts without a connected peer. A majority that has agreed on the history need not stay up. */
   get #unanswered(): (Refusal & { readonly by: ReplicaId }) | undefined {
     const judges = this.#options.judges();
-    const agreeing = judges.filter((id) => id === this.#options.self || this.#agreeing.has(id));
+    const agreeing = judges.filter(
+      (id) => id === this.#options.self || (this.#options.agrees(id) && !this.#byPeer.has(id)),
+    );
     return this.#counted.find(({ code }) => code !== 'other_history' || 2 * agreeing.length <= judges.length);
   }
 

@@ -22,7 +22,7 @@ import { stepsToAlone } from '../../../engines/raft/alone.js';
 import type { Raft } from '../../../engines/raft/raft.js';
 import { MEMBERS_MAX, nextBallot, sortedMembers } from '../../../engines/semisync/ballot.js';
 import { formedWith as firstMembers, idsOf, slotOf, type Members } from '../../../engines/semisync/members.js';
-import { forcedOpening, othersLeft } from '../../../engines/semisync/alone.js';
+import { forcedOpening, othersLeft, withSlot } from '../../../engines/semisync/alone.js';
 import { readQuorum } from '../../../engines/semisync/quorum-history.js';
 import { BatchBuilder, KvStateMachine } from '../../../state-machine/index.js';
 import { DATA_DIR } from '../../../storage/disk-storage.js';
@@ -255,14 +255,15 @@ function planSemisync(
   const formed = group.log?.memberships?.committed.membership ?? group.mark?.membership.membership;
   const known = [formed, founders].find((each) => (each?.voters.length ?? 0) > 0);
   const first = known?.voters ?? identity.formation?.prepared.map(({ id }) => id);
-  const members = membersIn(recovered.entries, group.mark) ?? firstMembers(sortedMembers(first ?? []));
+  const before = membersIn(recovered.entries, group.mark) ?? firstMembers(sortedMembers(first ?? []));
+  const members = withSlot(before, self);
   const slot = slotOf(members, self);
-  const next = nextBallot(term(Math.max(hardState?.term ?? 0, last.term)), Math.max(slot, 0));
+  const next = nextBallot(term(Math.max(hardState?.term ?? 0, last.term)), slot);
   const opening = forcedOpening({ index: indexAfter(last.index), term: next });
-  const hasOthers = members.slots.length > 1 && slot >= 0;
+  const hasOthers = members.slots.length > 1;
   const alone = hasOthers ? [othersLeft({ index: indexAfter(opening.index), term: next }, members, slot)] : [];
   const entries: readonly Entry[] = [opening, ...alone];
-  const voters = idsOf(members);
+  const voters = idsOf(before);
   return {
     ...placeOf(group),
     engine: 'semisync',
