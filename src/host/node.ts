@@ -1,4 +1,3 @@
-import { once } from 'node:events';
 import { join } from 'node:path';
 import { getHeapStatistics } from 'node:v8';
 import { randomBytes } from 'node:crypto';
@@ -87,13 +86,12 @@ export async function startNode(options: NodeOptions): Promise<ReplicaNode> {
   for (;;) {
     const closers: (() => Promise<void>)[] = [];
     // A replica meets its peers before it listens, and so may fail before the caller has a node to close.
-    const failure = new AbortController();
-    let onFailed = (error: KvorumError): void => failure.abort(error);
+    let onFailed: NodeOptions['onFailed'];
     try {
-      const own = { logger: journal.tee(options.logger), onFailed: (error: KvorumError) => onFailed(error) };
-      const node = await start({ ...options, ...own }, journal, closers, failure.signal);
+      const own = { logger: journal.tee(options.logger), onFailed: (error: KvorumError) => onFailed?.(error) };
+      const node = await start({ ...options, ...own }, journal, closers);
+      if (node.replica.failure !== null) throw node.replica.failure;
       onFailed = (error) => options.onFailed?.(error);
-      failure.signal.throwIfAborted();
       return node;
     } catch (error) {
       for (const close of closers.reverse()) await close().catch(() => undefined);
@@ -102,12 +100,7 @@ export async function startNode(options: NodeOptions): Promise<ReplicaNode> {
   }
 }
 
-async function start(
-  options: NodeOptions,
-  journal: Journal,
-  closers: (() => Promise<void>)[],
-  failed: AbortSignal,
-): Promise<ReplicaNode> {
+async function start(options: NodeOptions, journal: Journal, closers: (() => Promise<void>)[]): Promise<ReplicaNode> {
   const { heap, logger, restarts = 0, topology } = options;
   const config = assertDefined(
     topology.replicas.find(({ id }) => id === options.replica),
@@ -167,8 +160,8 @@ async function start(
   });
   await replica.start();
   router.updateUsers();
-  if (!failed.aborted) await Promise.race([replica.admission.firstContact.over, once(failed, 'abort')]);
-  failed.throwIfAborted();
+  await replica.admission.firstContact.over;
+  if (replica.failure !== null) throw replica.failure;
   const reset = topology.memory ? null : new AdminReset(dir, router.system?.users ?? null, logger);
   closers.push(async () => reset?.close());
   const http = await startHttp(router, config, topology, logger, { journal, requests: () => metrics.requestTotals() });

@@ -52,3 +52,9 @@ for (const [sequence, advice] of OF_ADMISSION) {
     t.strictSame({ outcome, advice: detail }, { outcome: 'passed', advice }, replayCommand(sequence));
   });
 }
+
+t.test('doctor names the replica that has stopped with history_lost', async (t) => {
+  const lines: string[] = [];
+  await explore('rewind:majority', { trace: (line) => lines.push(line) });
+  t.matchStrict(lines.join('\n'), /cluster history_lost: Group \S+ n3 has entry \d+, .* Keep the data directory of n3/);
+});

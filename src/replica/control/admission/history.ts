@@ -72,7 +72,7 @@ export class History {
 
   /** Finds an id for a directory that has none: in its own system group, or else by minting it. Throws storage_failed. */
   check(): void {
-    if (this.id !== null) return;
+    if (this.id !== null || this.#options.storage.folder === null) return;
     const { system } = this.#options.roster;
     this.#take(system === null ? this.#minted() : this.#appliedIn(system));
   }
