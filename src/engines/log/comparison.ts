@@ -2,7 +2,7 @@
 import type { LogIndex, ReplicaId, Term } from '../../base/brand.js';
 import { startAt, UNKNOWN_ID, type TermStart } from './term-starts.js';
 
-/** What a member must find in the log of its leader. */
+/** The part of a log that a member must find in the log of its leader. */
 export interface LogSummary {
   readonly commit: LogIndex;
   /** The start of the term at `commit`, and all later ones. */

@@ -451,7 +451,7 @@ export class ClusterAdmission {
     return [...this.#refusals.strangers, ...claims, ...clones, ...leftOut];
   }
 
-  /** What the first voting keyspace waits for; null unless `servesUnfounded`. */
+  /** The reason why the first voting keyspace waits; null unless `servesUnfounded`. */
   get unfoundedBecause(): string | null {
     return this.servesUnfounded ? this.#founding.unfoundedText : null;
   }

@@ -31,7 +31,7 @@ export interface TransfersOptions {
   termOf(index: LogIndex): Term | null;
   /** The last entry that the engine has compacted. */
   baseIndex(): number;
-  /** What a checkpoint at `index` stores besides the state. */
+  /** The fields that a checkpoint at `index` stores besides the state. */
   inForceAt(index: LogIndex): Pick<CheckpointMark, 'membership' | 'quorum' | 'termStarts'>;
   /**
    * Gates the installation of a complete snapshot, which is abandoned if the promise rejects. Without it, the snapshot
