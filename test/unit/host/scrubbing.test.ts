@@ -30,6 +30,7 @@ t.test('a running replica replaces its IDENTITY and its whole WAL from memory, i
   const logger = {
     ...silentLogger,
     warn: (event: string, fields?: object) => void events.emit(event, fields),
+    info: (event: string) => void events.emit(event),
     child: () => logger,
   };
   const repaired = async (): Promise<string> => {
@@ -37,8 +38,10 @@ t.test('a running replica replaces its IDENTITY and its whole WAL from memory, i
     return basename(file);
   };
   const clients = Object.keys(KEYSPACES).map((keyspace) => connect({ node: `http://${http}`, keyspace }));
+  const recorded = once(events, 'history_recorded');
   const first = await createCluster({ topology, logger });
   for (const client of clients) await client.put('before', 'kept');
+  await recorded; // Recording the history id writes IDENTITY anew, which would hide the deletion.
   rmSync(join(dataDir, 'n1', 'IDENTITY'));
   t.equal(await repaired(), 'IDENTITY');
   const segments = readdirSync(join(dataDir, 'n1', 'log')).filter((name) => name.startsWith('segment-'));
