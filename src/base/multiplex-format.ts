@@ -7,6 +7,8 @@ import { Buffer } from 'node:buffer';
 /** The path and the Upgrade token of the request that opens a multiplexed connection. */
 export const MULTIPLEX_PATH = '/multiplex';
 export const MULTIPLEX_PROTOCOL = 'kvorum-multiplex/1';
+/** The Upgrade token of a multiplexed connection that also carries watches. */
+export const WATCHES_PROTOCOL = 'kvorum-multiplex/2';
 
 export const MULTIPLEX_LIMITS = {
   /** Unanswered requests per connection, beyond which the server stops reading: four times a client's concurrency. */
@@ -15,6 +17,8 @@ export const MULTIPLEX_LIMITS = {
   headBytes: 16 * 1024,
   /** The body of one frame, which delays the frames behind it by 2 ms at 1 Gbit/s. */
   bodyBytes: 256 * 1024,
+  /** The bytes that a watch may send before its client has granted any. */
+  creditBytes: 64 * 1024,
   /** The highest request id. */
   id: 2 ** 32 - 1,
 } as const;
@@ -22,9 +26,26 @@ export const MULTIPLEX_LIMITS = {
 /** The id of the frame by which the server announces the end. Its head is the id of the last request that it read. */
 export const GOAWAY_ID = 0;
 
+/** The heads of the frames that control watches. */
+export const WATCH_FRAME = {
+  /** From the client, followed by a line with the further bytes that the watch may send. */
+  credit: 'credit',
+  /** From either side: the watch is over. */
+  end: 'end',
+  /** From the client, with GOAWAY_ID. The server sends the frame back. */
+  ping: 'ping',
+} as const;
+
+const WATCH_ROUTE = /^GET\n(?:\/keyspaces\/[^/?\n]+)?\/watch(?:[?\n]|$)/;
+
+/** Whether the head of a frame requests a watch. */
+export function isWatch(head: string): boolean {
+  return WATCH_ROUTE.test(head);
+}
+
 const KEY_ROUTE = /^(?:\/keyspaces\/[^/?]+)?\/(?:kv|txn|range)(?:[/?]|$)/;
 
-/** Whether a request may be multiplexed. Only the key routes may: their responses are bounded, and never streamed. */
+/** Whether a request other than a watch may be multiplexed. Only the key routes may: their responses are bounded. */
 export function isMultiplexable(url: string): boolean {
   return KEY_ROUTE.test(url);
 }
@@ -33,7 +54,7 @@ export interface Frame {
   readonly id: number;
   /**
    * Latin-1 lines: method and URL, or the status, and then each header's name and value. Empty in the frames that carry
-   * the first pieces of a large response.
+   * the first pieces of a large response, or the events of a watch.
    */
   readonly head: string;
   readonly body: Buffer;

@@ -589,9 +589,10 @@ export class KvorumClient extends AdminClient implements Disposable {
       timeoutMs = this.#timeoutMs,
     } = options;
     const keyPrefix = this.#keyPrefix;
-    const asked = query({ ...keyPrefix.filter(key, prefix), partition, partitions, from, state: flag(state) });
+    const filter = keyPrefix.filter(key, prefix);
     return new Watch(this.requests, {
-      path: `${this.#root}/watch${asked}`,
+      pathOf: (range) => `${this.#root}/watch${query({ ...filter, ...range, from, state: flag(state) })}`,
+      named: { partition, partitions },
       keyPrefix,
       after,
       state,

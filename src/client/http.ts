@@ -11,6 +11,7 @@ import type { Socket } from 'node:net';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { KvorumError } from '../base/errors/error.js';
 import { LIMITS } from '../base/limits.js';
+import { MULTIPLEX_LIMITS, NO_BODY } from '../base/multiplex-format.js';
 
 export { percentEncode } from './bytes.js';
 
@@ -20,6 +21,10 @@ export const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 export const IDLE_MS = 20_000;
 /** The chunk size of large request bodies, so that an early error response is noticed. */
 const CHUNK_BYTES = 64 * 1024;
+/** The limit for the head of a multiplexed response, whose session token may be as long as that of the request. */
+export const RESPONSE_HEAD_BYTES_MAX = 4 * MULTIPLEX_LIMITS.headBytes;
+/** The silence after which a stream that cannot be pinged counts as broken. Replicas send a keep-alive every 5 s. */
+export const SILENCE_MS = 15_000;
 export const ABORTED = 'the call was aborted';
 
 /** TLS settings of a client. Certificates and keys are PEM. */
@@ -63,6 +68,25 @@ export interface Answer {
 export interface OpenAnswer extends Omit<Answer, 'body'> {
   readonly location: string | null;
   readonly body: IncomingMessage;
+}
+
+/** The request for an endless stream. Its timeout ends when the response begins. */
+export interface StreamCall extends Call {
+  readonly timeoutMs: number;
+  /** The time without an answer to a ping after which the stream ends. */
+  readonly silenceMs: number;
+}
+
+export interface TextStream {
+  /** The text that has arrived since the last call; null once the stream has ended, broken or been closed. */
+  read(): Promise<string | null>;
+  close(): void;
+}
+
+/** The answer to a StreamCall: a stream with status 200, and otherwise a body. */
+export interface StreamAnswer extends Answer {
+  readonly location: string | null;
+  readonly stream: TextStream | null;
 }
 
 /** A connection that has switched to another protocol. */
@@ -138,13 +162,23 @@ export class HttpCaller {
     });
   }
 
-  /** Sends a request with an Upgrade header. Resolves to null if the server does not switch protocols. */
-  protected upgrade(call: Call): Promise<Upgraded | null> {
-    const refused = (response: IncomingMessage): Promise<null> => {
-      response.destroy();
-      return Promise.resolve(null);
+  /** Opens an endless stream of text. Rejects like `send`. */
+  follow(call: StreamCall): Promise<StreamAnswer> {
+    return this.#ask(call, async (response) => {
+      const { location = null } = response.headers;
+      if (response.statusCode !== 200) return { ...(await readAnswer(response)), location, stream: null };
+      return { ...headOf(response), location, body: NO_BODY, stream: textOf(response) };
+    });
+  }
+
+  /** Sends a request with an Upgrade header. Resolves to the answer if the server does not switch protocols. */
+  protected upgrade(call: Call): Promise<Upgraded | Answer> {
+    const refused = async (response: IncomingMessage): Promise<Answer> => {
+      if (response.headers['content-type']?.includes('problem+json') === true) return await readAnswer(response);
+      response.destroy(); // The body of another server may never end.
+      return { ...headOf(response), body: NO_BODY };
     };
-    return this.#ask<Upgraded | null>(call, refused, (upgraded) => upgraded);
+    return this.#ask<Upgraded | Answer>(call, refused, (upgraded) => upgraded);
   }
 
   #ask<Result>(
@@ -321,7 +355,24 @@ async function readAnswer(response: IncomingMessage): Promise<Answer> {
   return { ...headOf(response), body: Buffer.concat(chunks) };
 }
 
-export function headOf({ headers, statusCode }: Pick<IncomingMessage, 'headers' | 'statusCode'>): Omit<Answer, 'body'> {
+function textOf(response: IncomingMessage): TextStream {
+  response.setTimeout(SILENCE_MS, () => response.destroy());
+  const chunks = response.setEncoding('utf8')[Symbol.asyncIterator]() as AsyncIterator<string, undefined>;
+  return {
+    read: () => chunks.next().then(({ value }) => value ?? null, () => null),
+    close: () => void response.destroy(),
+  };
+}
+
+/** Parses the head of a multiplexed response. */
+export function headOfFrame(head: string): Omit<OpenAnswer, 'body'> {
+  const lines = head.split('\n');
+  const headers: Record<string, string | undefined> = {};
+  for (let at = 1; at < lines.length; at += 2) headers[lines[at] ?? ''] = lines[at + 1];
+  return { ...headOf({ statusCode: Number(lines[0]), headers }), location: headers['location'] ?? null };
+}
+
+function headOf({ headers, statusCode }: Pick<IncomingMessage, 'headers' | 'statusCode'>): Omit<Answer, 'body'> {
   const { 'x-kvorum-served-by': servedBy, 'x-kvorum-session': session } = headers;
   return {
     status: statusCode ?? 0,

@@ -15,20 +15,25 @@ import {
   MULTIPLEX_PATH,
   MULTIPLEX_PROTOCOL,
   NO_BODY,
+  WATCHES_PROTOCOL,
   type Frame,
 } from '../base/multiplex-format.js';
 import {
   ABORTED,
   ANSWER_BYTES_MAX,
   CallError,
-  headOf,
+  headOfFrame,
   HttpCaller,
   IDLE_MS,
+  RESPONSE_HEAD_BYTES_MAX,
   whenOverdue,
   type Answer,
   type Call,
+  type StreamAnswer,
+  type StreamCall,
   type Upgraded,
 } from './http.js';
+import { WatchConnection } from './watch-connection.js';
 
 /** Concurrent calls that get a connection each. A program with no more than these never needs the upgrade. */
 const OWN_CONNECTIONS_MAX = 4;
@@ -36,15 +41,13 @@ const OWN_CONNECTIONS_MAX = 4;
 const REFUSED_MS = 60_000;
 /** The same after an upgrade whose connection broke. */
 const BROKEN_MS = 1000;
-/** The limit for the head of a response, whose session token may be as long as that of the request. */
-const RESPONSE_HEAD_BYTES_MAX = 4 * MULTIPLEX_LIMITS.headBytes;
 
 type TimedCall = Call & { readonly timeoutMs: number };
 
 /** A call that waits for the upgrade. It is resumed with null, or with the failure to report. */
 type Waiting = (failure: CallError | null) => void;
 
-/** An HttpCaller that moves its calls to a multiplexed connection once more than a few are concurrent. */
+/** An HttpCaller that moves its calls to a multiplexed connection once more than a few are concurrent, and carries its watches on another. */
 export class MultiplexingCaller extends HttpCaller {
   /** All open multiplexed connections. Only the last one may take new calls. */
   #connections: MultiplexedConnection[] = [];
@@ -52,9 +55,14 @@ export class MultiplexingCaller extends HttpCaller {
   #ownConnections = 0;
   #upgrading: AbortController | null = null;
   #noUpgradeUntilMs = 0;
+  /** The connections of watches. Only the last one may take new ones. */
+  #watchConnections: WatchConnection[] = [];
+  /** The upgrade for watches that is in progress. It resolves to its refusal or failure, if the watches are to report one. */
+  #watchUpgrade: { readonly controller: AbortController; readonly done: Promise<Answer | CallError | null> } | null = null;
+  #noWatchUpgradeUntilMs = 0;
 
   override async send(call: Call): Promise<Answer> {
-    const head = requestHead(call);
+    const head = isMultiplexable(call.path) ? requestHead(call) : null;
     if (head === null) return await super.send(call);
     const { timeoutMs = this.timeoutMs, totalMs = timeoutMs } = call;
     const untilMs = performance.now() + timeoutMs;
@@ -71,7 +79,79 @@ export class MultiplexingCaller extends HttpCaller {
     }
   }
 
+  override async follow(call: StreamCall): Promise<StreamAnswer> {
+    const head = requestHead(call);
+    const { timeoutMs, totalMs = timeoutMs } = call;
+    const untilMs = performance.now() + timeoutMs;
+    for (let timed = call; ; ) {
+      if (call.signal?.aborted === true) throw notSent(ABORTED, true);
+      const connection = this.#watchConnections.at(-1);
+      if (head !== null && connection?.takesWatches === true) return await connection.open(timed, head);
+      if (head === null || performance.now() < this.#noWatchUpgradeUntilMs) return await super.follow(timed);
+      const refusal = await this.#awaitWatchConnection(timed);
+      if (refusal !== null) return { ...refusal, location: null, stream: null };
+      timed = { ...call, totalMs, timeoutMs: Math.max(1, Math.ceil(untilMs - performance.now())) };
+    }
+  }
+
+  #awaitWatchConnection(call: StreamCall): Promise<Answer | null> {
+    if (this.#watchUpgrade === null) {
+      const controller = new AbortController();
+      this.#watchUpgrade = { controller, done: this.#upgradeForWatches(call, controller.signal) };
+    }
+    const { done } = this.#watchUpgrade;
+    return new Promise((resolve, reject) => {
+      const settle = (outcome: Answer | CallError | null): void => {
+        cancel();
+        if (outcome instanceof CallError) reject(outcome);
+        else resolve(outcome);
+      };
+      const cancel = whenOverdue(call, call.timeoutMs, (reason) =>
+        settle(new CallError({ stage: 'sent', reason, timedOut: true })),
+      );
+      void done.then(settle);
+    });
+  }
+
+  async #upgradeForWatches(call: StreamCall, signal: AbortSignal): Promise<Answer | CallError | null> {
+    const outcome = await this.#askUpgrade(WATCHES_PROTOCOL, call, signal);
+    if (signal.aborted) {
+      if ('socket' in outcome) outcome.socket.destroy();
+      return notSent('the client was closed', false);
+    }
+    this.#watchUpgrade = null;
+    if ('socket' in outcome) {
+      const open = this.#watchConnections.filter(({ isOpen }) => isOpen);
+      this.#watchConnections = [...open, new WatchConnection(outcome, call.silenceMs)];
+      return null;
+    }
+    if (outcome instanceof CallError) {
+      // A proxy may break off every upgrade. A replica that was killed must not get a connection per watch at once.
+      if (outcome.stage === 'sent' && !outcome.timedOut) this.#noWatchUpgradeUntilMs = performance.now() + BROKEN_MS;
+      return outcome;
+    }
+    // A replica that is busy or drains would refuse a connection per watch too.
+    if (outcome.body.length > 0 && (outcome.status === 429 || outcome.status === 503)) return outcome;
+    this.#noWatchUpgradeUntilMs = performance.now() + REFUSED_MS;
+    return null;
+  }
+
+  #askUpgrade(protocol: string, { connectMs }: Call, signal: AbortSignal): Promise<Upgraded | Answer | CallError> {
+    return this.upgrade({
+      method: 'GET',
+      path: MULTIPLEX_PATH,
+      headers: { connection: 'upgrade', upgrade: protocol },
+      body: null,
+      signal,
+      background: true,
+      ...(connectMs !== undefined && { connectMs }),
+    }).catch((error: unknown) => error as CallError);
+  }
+
   override close(): void {
+    this.#watchUpgrade?.controller.abort();
+    this.#watchUpgrade = null;
+    for (const connection of this.#watchConnections.splice(0)) connection.destroy('the client was closed');
     this.#upgrading?.abort();
     this.#upgrading = null;
     this.#resumeAll(notSent('the client was closed', false));
@@ -105,19 +185,11 @@ export class MultiplexingCaller extends HttpCaller {
     });
   }
 
-  async #upgrade({ connectMs }: Call): Promise<void> {
+  async #upgrade(call: Call): Promise<void> {
     const upgrading = new AbortController();
     this.#upgrading = upgrading;
-    const outcome = await this.upgrade({
-      method: 'GET',
-      path: MULTIPLEX_PATH,
-      headers: { connection: 'upgrade', upgrade: MULTIPLEX_PROTOCOL },
-      body: null,
-      signal: upgrading.signal,
-      background: true,
-      ...(connectMs !== undefined && { connectMs }),
-    }).catch((error: unknown) => error as CallError);
-    const isUpgraded = outcome !== null && !(outcome instanceof Error);
+    const outcome = await this.#askUpgrade(MULTIPLEX_PROTOCOL, call, upgrading.signal);
+    const isUpgraded = 'socket' in outcome;
     if (upgrading.signal.aborted) {
       if (isUpgraded) outcome.socket.destroy();
       return;
@@ -125,9 +197,9 @@ export class MultiplexingCaller extends HttpCaller {
     this.#upgrading = null;
     if (isUpgraded) {
       this.#connections = [...this.#connections.filter(({ isOpen }) => isOpen), new MultiplexedConnection(outcome)];
-    } else if (outcome?.stage === 'not-sent') {
+    } else if (outcome instanceof CallError && outcome.stage === 'not-sent') {
       return this.#resumeAll(outcome); // The replica is unreachable, as each call would find by itself.
-    } else this.#noUpgradeUntilMs = performance.now() + (outcome === null ? REFUSED_MS : BROKEN_MS);
+    } else this.#noUpgradeUntilMs = performance.now() + (outcome instanceof CallError ? BROKEN_MS : REFUSED_MS);
     this.#resumeAll(null);
   }
 
@@ -146,7 +218,7 @@ const HTTP_HEAD_BYTES = 1024;
 
 /** Encodes the head of a call's frame; null if the call needs a connection of its own. */
 function requestHead({ body, headers, method, path }: Call): string | null {
-  if (!isMultiplexable(path) || (body?.length ?? 0) > MULTIPLEX_LIMITS.bodyBytes) return null;
+  if ((body?.length ?? 0) > MULTIPLEX_LIMITS.bodyBytes) return null;
   let head = `${method}\n${path}`;
   for (const [name, value] of Object.entries(headers)) {
     if (NOT_IN_HEADER.test(value)) return null;
@@ -284,7 +356,7 @@ class MultiplexedConnection {
     if (pending === undefined) return; // The call was abandoned.
     const { pieces } = pending;
     if (head !== '') {
-      pending.settle(answerOf(head, pieces.length === 0 ? body : Buffer.concat([...pieces, body])));
+      pending.settle({ ...headOfFrame(head), body: pieces.length === 0 ? body : Buffer.concat([...pieces, body]) });
     } else if (pieces.push(body) * MULTIPLEX_LIMITS.bodyBytes > ANSWER_BYTES_MAX) {
       const reason = `the answer is larger than ${ANSWER_BYTES_MAX} bytes`;
       pending.settle(new CallError({ stage: 'sent', reason, timedOut: false }));
@@ -294,11 +366,4 @@ class MultiplexedConnection {
 
 function stageOf({ sentAfter }: Pending): CallError['stage'] {
   return sentAfter === null ? 'not-sent' : 'sent';
-}
-
-function answerOf(head: string, body: Buffer): Answer {
-  const lines = head.split('\n');
-  const headers: Record<string, string | undefined> = {};
-  for (let at = 1; at < lines.length; at += 2) headers[lines[at] ?? ''] = lines[at + 1];
-  return { ...headOf({ statusCode: Number(lines[0]), headers }), body };
 }

@@ -7,7 +7,7 @@ import type { Body } from './answers.js';
 import type { Bytes } from './bytes.js';
 import { Discovery } from './discovery.js';
 import { Endpoint, Endpoints } from './endpoints.js';
-import { CallError, type Answer, type Call, type TlsOptions } from './http.js';
+import { CallError, SILENCE_MS, type Answer, type Call, type StreamAnswer, type TlsOptions } from './http.js';
 import type { CallOptions } from './options.js';
 import { parseObject, refusalOf, withoutAnswer, type Failure } from './problems.js';
 import { RetryPolicy, type RetryRules } from './retry-policy.js';
@@ -21,6 +21,8 @@ const ATTEMPT_MS = 500;
 const ATTEMPTS_SHARE = 5;
 /** The connect timeout. A host that is down does not refuse connections; it stays silent. */
 const CONNECT_MS = 1500;
+/** The least silence after which all watches leave a replica. A pause of its garbage collector is shorter. */
+const PING_MS = 2000;
 
 export interface ClusterRequest {
   /**
@@ -74,11 +76,13 @@ interface PendingCall {
   name: Session | null;
 }
 
-/** A streaming response. */
-export interface OpenStream {
-  readonly response: IncomingMessage;
-  /** Reports that the stream failed, so that other replicas are tried first. */
-  broken(): void;
+/** The state of a watch's failover, from which the timeouts of its next attempt follow. */
+export interface StreamLimits {
+  readonly totalMs: number;
+  readonly untilMs: number;
+  /** The attempts that have timed out. */
+  readonly timeouts: number;
+  readonly hasOthers: boolean;
 }
 
 /** Sends a client's requests, with failover, safe retries and session tokens. */
@@ -90,7 +94,7 @@ export class Requests {
   /** The authentication headers. */
   readonly #identity: Readonly<Record<string, string>>;
   readonly #slots = new CallSlots(CONCURRENT_MAX);
-  /** Endpoints of the leaders named in `not_leader` errors, by address. */
+  /** Endpoints of the replicas named in `not_leader` errors and in redirects, by address. */
   readonly #named = new Map<string, Endpoint>();
   #leaderless = false;
   #hadContact = false;
@@ -126,36 +130,45 @@ export class Requests {
     return this.#discovery === null ? 1 : this.#endpoints.usable.length;
   }
 
-  /**
-   * Opens an endless stream at the current replica, which must send something every `timeoutMs`. Makes one attempt;
-   * after a failure, the next call picks another replica.
-   */
-  async follow(
-    path: string,
-    headers: Call['headers'],
-    { signal, timeoutMs }: Required<CallOptions>,
-  ): Promise<OpenStream> {
-    const endpoint = this.#choose({ kind: 'read', method: 'GET', path });
-    const broken = (): void => {
-      endpoint.failed(performance.now());
-      this.#discovery?.soon();
-    };
-    const call = {
+  /** The endpoints in the order in which a read tries them. */
+  readers(): readonly [Endpoint, ...Endpoint[]] {
+    const first = this.#choose({ kind: 'read' });
+    if (this.#discovery === null) return [first];
+    return [first, ...this.#endpoints.usable.toSorted((one, other) => one.avoidUntilMs - other.avoidUntilMs)];
+  }
+
+  /** The endpoint at an address that a replica has named. */
+  endpointAt(base: string): Endpoint {
+    const known = this.#endpoints.usable.find((endpoint) => endpoint.base === base) ?? this.#named.get(base);
+    const endpoint = known ?? new Endpoint(base, this.#options.timeoutMs, this.#options.tls);
+    if (known === undefined) this.#named.set(base, endpoint);
+    return endpoint;
+  }
+
+  /** Reports that a stream has failed, so that other replicas are tried first. */
+  avoid(endpoint: Endpoint): void {
+    endpoint.failed(performance.now());
+    this.#discovery?.soon();
+  }
+
+  /** Makes one attempt to open an endless stream, with the timeouts of a read. Rejects with a CallError. */
+  follow(
+    { caller }: Endpoint,
+    { headers, path, signal }: Pick<Call, 'headers' | 'path' | 'signal'>,
+    { hasOthers, timeouts, totalMs, untilMs }: StreamLimits,
+  ): Promise<StreamAnswer> {
+    const attemptMs = hasOthers ? Math.max(ATTEMPT_MS, totalMs / ATTEMPTS_SHARE) * 2 ** timeouts : SILENCE_MS;
+    const silenceMs = hasOthers ? Math.max(PING_MS, this.#options.timeoutMs / ATTEMPTS_SHARE) : SILENCE_MS;
+    return caller.follow({
       method: 'GET',
       path,
       headers: { ...this.#identity, ...headers },
       body: null,
-      connectMs: CONNECT_MS,
       signal,
-      timeoutMs,
-    } as const;
-    const answer = await openAt(endpoint, call, this.#options.tls);
-    if (!(answer instanceof KvorumError)) {
-      endpoint.succeeded(null);
-      return { response: answer, broken };
-    }
-    if (answer.spec.retry !== 'never') broken();
-    throw answer;
+      connectMs: CONNECT_MS,
+      timeoutMs: Math.max(1, Math.ceil(Math.min(attemptMs, untilMs - performance.now(), SILENCE_MS))),
+      silenceMs: Math.min(silenceMs, SILENCE_MS),
+    });
   }
 
   close(): void {
@@ -247,7 +260,7 @@ export class Requests {
     }
   }
 
-  #choose({ forLeader = false, kind }: ClusterRequest): Endpoint {
+  #choose({ forLeader = false, kind }: Pick<ClusterRequest, 'forLeader' | 'kind'>): Endpoint {
     if (kind === 'here' || this.#discovery === null) return this.#endpoints.first;
     this.#discovery.look(performance.now());
     return this.#endpoints.choose(forLeader);
@@ -293,9 +306,7 @@ export class Requests {
   #namedLeader(from: Endpoint, { error }: Failure): Endpoint | null {
     const base = error.code === 'not_leader' ? error.extra?.['leader_http'] : null;
     if (typeof base !== 'string' || base === from.base) return null;
-    const named = this.#named.get(base) ?? new Endpoint(base, this.#options.timeoutMs, this.#options.tls);
-    this.#named.set(base, named);
-    return named;
+    return this.endpointAt(base);
   }
 
   /** Backs off before the next attempt, or throws the call's final error. */

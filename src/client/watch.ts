@@ -1,25 +1,18 @@
-import type { IncomingMessage } from 'node:http';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { isKvorumError, KvorumError } from '../base/errors/error.js';
+import { isKvorumError } from '../base/errors/error.js';
+import { onAbort } from '../base/on-abort.js';
 import { toItem, type Body, type GetResult } from './answers.js';
 import type { Bytes } from './bytes.js';
-import { EventParser, type StreamEvent } from './event-stream.js';
+import type { StreamEvent } from './event-stream.js';
 import type { KeyPrefix } from './key-prefix.js';
-import { parseObject, refusalOf } from './problems.js';
-import type { OpenStream, Requests } from './requests.js';
-
-/** The silence after which a stream counts as broken. Replicas send a keep-alive every 5 s. */
-const SILENCE_MS = 15_000;
-const PAUSE_MS = 20;
-const PAUSE_MS_MAX = 1000;
+import type { Requests } from './requests.js';
+import { halvesOf, idOf, isWithinState, partsAfter, rangesIn, type Named, type Part, type Range } from './watch-parts.js';
+import { WatchStream } from './watch-stream.js';
 
 export interface WatchOptions {
   /** One key, or all keys that begin with `prefix` (empty: all keys). */
   readonly key?: Bytes;
   readonly prefix?: Bytes;
-  /**
-   * Limits the watch to one partition, and after a split to its children. For clusters where no replica holds all keys.
-   */
+  /** Limits the watch to one partition, and after a split to its children. */
   readonly partition?: number;
   /**
    * The partition count that `partition` refers to; by default the current one. Setting it makes several watches
@@ -64,7 +57,8 @@ export interface WatchEvent {
 
 /** The parameters of a watch. */
 interface Start {
-  readonly path: string;
+  readonly pathOf: (range: Named) => string;
+  readonly named: Named;
   readonly keyPrefix: KeyPrefix;
   readonly after: string | undefined;
   readonly state: boolean;
@@ -72,79 +66,80 @@ interface Start {
   readonly timeoutMs: number;
 }
 
-interface Connection extends OpenStream {
-  readonly events: AsyncIterable<StreamEvent>;
+/** An event that waits for the consumer. Its part reads no further until `taken` is called. */
+interface Offer {
+  readonly part: Part;
+  readonly event: StreamEvent;
+  readonly taken: () => void;
 }
 
+type Result = IteratorResult<WatchEvent, undefined>;
+
+const DONE: Result = Object.freeze({ done: true, value: undefined });
+
 /**
- * The ordered changes of a key or prefix. If a replica fails or ends the stream, the watch resumes at another without
- * gaps or duplicates.
+ * The changes of a key or prefix, in order within each partition. If a replica fails or ends the stream, or partitions
+ * move or split, the watch resumes without gaps or duplicates.
  */
 export class Watch implements AsyncIterableIterator<WatchEvent>, AsyncDisposable {
   /** Resolves once the watch is established, so that every later write is delivered. Rejects if it cannot start. */
   readonly ready: Promise<void>;
   readonly #requests: Requests;
   readonly #start: Start;
-  readonly #controller = new AbortController();
-  readonly #events: AsyncGenerator<WatchEvent, void, undefined>;
-  readonly #forget: () => void;
-  #id: string | null;
-  /** The number of replicas that answered `compacted` since the last event. */
-  #compacted = 0;
-  /** The number of replicas that were too old for the `state` option. */
-  #older = 0;
+  readonly #parts: Part[];
+  readonly #streams = new Set<WatchStream>();
+  readonly #offers: Offer[] = [];
+  /** The calls of `next` that wait for an event. */
+  readonly #takers: ((result: Result | Promise<Result>) => void)[] = [];
+  readonly #stopListening: readonly ((() => void) | undefined)[];
+  /** No event is delivered before all parts have begun, since its id could not resume the others. */
+  #isReady = false;
+  #isClosed = false;
+  /** The error that `next` has yet to throw. */
+  #failure: { readonly error: unknown } | null = null;
 
   constructor(requests: Requests, start: Start) {
     this.#requests = requests;
     this.#start = start;
-    this.#id = start.after ?? null;
-    const abort = (): void => this.#controller.abort();
-    const ends = [start.signal, requests.closing];
-    for (const signal of ends) signal?.addEventListener('abort', abort, { once: true });
-    this.#forget = () => {
-      for (const signal of ends) signal?.removeEventListener('abort', abort);
-    };
-    if (start.signal?.aborted === true) abort();
-    const first = this.#connect(performance.now() + start.timeoutMs);
-    this.ready = first.then(() => undefined);
+    this.#parts = partsAfter(start.after, start.named);
+    const close = (): void => this.close();
+    this.#stopListening = [start.signal, requests.closing].map((signal) => signal && onAbort(signal, close));
+    if (start.signal?.aborted === true) close();
+    this.ready = this.#begin();
     this.ready.catch(() => undefined); // Avoid an unhandled rejection; `next` reports the same error.
-    this.#events = this.#follow(first);
   }
 
   /**
    * The current position: the `id` of the last event, or a later one if nothing changed since. Null before the start.
    */
   get id(): string | null {
-    return this.#id;
+    return idOf(this.#parts);
   }
 
   [Symbol.asyncIterator](): this {
     return this;
   }
 
-  async next(): Promise<IteratorResult<WatchEvent, undefined>> {
-    try {
-      const { done, value } = await this.#events.next();
-      if (done !== true) return { done: false, value };
-    } catch (error) {
-      this.close();
-      const { signal } = this.#start;
-      signal?.throwIfAborted();
-      if (!this.#controller.signal.aborted || isKvorumError(error)) throw error;
-    }
-    this.#start.signal?.throwIfAborted();
-    return { done: true, value: undefined };
+  next(): Promise<Result> {
+    if (this.#isClosed) return this.#last();
+    return new Promise((resolve) => {
+      this.#takers.push(resolve);
+      this.#deliver();
+    });
   }
 
-  return(): Promise<IteratorResult<WatchEvent, undefined>> {
+  return(): Promise<Result> {
     this.close();
-    return Promise.resolve({ done: true, value: undefined });
+    return Promise.resolve(DONE);
   }
 
   /** Ends the watch, and a loop over it. */
   close(): void {
-    this.#forget();
-    this.#controller.abort();
+    this.#isClosed = true;
+    for (const stop of this.#stopListening) stop?.();
+    for (const stream of this.#streams) stream.close();
+    for (const { taken } of this.#offers.splice(0)) taken();
+    for (const taker of this.#takers.splice(0)) taker(this.#last());
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -152,109 +147,108 @@ export class Watch implements AsyncIterableIterator<WatchEvent>, AsyncDisposable
     return Promise.resolve();
   }
 
-  async *#follow(first: Promise<Connection>): AsyncGenerator<WatchEvent, void, undefined> {
-    const { signal } = this.#controller;
-    for (let answer = await first; !signal.aborted; answer = await this.#connect(Infinity)) {
+  async #last(): Promise<Result> {
+    const failure = this.#failure;
+    this.#failure = null;
+    this.#start.signal?.throwIfAborted();
+    if (failure !== null) throw failure.error;
+    return DONE;
+  }
+
+  #fail(error: unknown): void {
+    if (this.#isClosed) return;
+    this.#failure = { error };
+    this.close();
+  }
+
+  async #begin(): Promise<void> {
+    const untilMs = performance.now() + this.#start.timeoutMs;
+    try {
+      await Promise.all(this.#parts.map((part) => this.#launch(part, untilMs)));
+    } catch (error) {
+      this.#fail(error);
+      this.#start.signal?.throwIfAborted();
+      throw error;
+    }
+    this.#isReady = true;
+    this.#deliver();
+  }
+
+  /** Opens a part, and leaves it running. */
+  async #launch(part: Part, untilMs: number): Promise<void> {
+    const { named, pathOf, state, timeoutMs } = this.#start;
+    const stream = new WatchStream(this.#requests, { path: pathOf(part.range ?? named), state, timeoutMs });
+    this.#streams.add(stream);
+    if (this.#isClosed) stream.close();
+    if (await this.#open(part, stream, untilMs)) this.#follow(part, stream).catch((error) => this.#fail(error));
+  }
+
+  /** Opens the stream of a part. Returns false if smaller parts have taken its place. */
+  async #open(part: Part, stream: WatchStream, untilMs: number): Promise<boolean> {
+    try {
+      part.id = await stream.open(part.id, untilMs);
+      return true;
+    } catch (error) {
+      const parts = this.#smallerRanges(part, stream, error).map((range) => ({ range, id: part.id }));
+      if (parts.length < 2) throw error;
+      this.#streams.delete(stream);
+      this.#parts.splice(this.#parts.indexOf(part), 1, ...parts);
+      await Promise.all(parts.map((one) => this.#launch(one, untilMs)));
+      return false;
+    }
+  }
+
+  /** The ranges of a part that no replica serves as a whole: none holds all its partitions, or has their history. */
+  #smallerRanges(part: Part, stream: WatchStream, error: unknown): readonly Range[] {
+    if (!isKvorumError(error)) return [];
+    if (error.code === 'crosses_partitions') return rangesIn(error.extra) ?? halvesOf(part, this.#start.named);
+    return error.code === 'compacted' ? (stream.ranges ?? []) : [];
+  }
+
+  async #follow(part: Part, stream: WatchStream): Promise<void> {
+    while (!this.#isClosed) {
+      const events = await stream.read();
+      let end: StreamEvent | null = null;
+      for (const event of events ?? []) {
+        if (this.#isClosed) return;
+        if (event.name === 'end') end = event;
+        else if (event.name !== 'message' && event.name !== 'state') part.id = event.id ?? part.id;
+        else await new Promise<void>((taken) => this.#offer({ part, event, taken }));
+      }
+      if (events !== null && end === null) continue;
+      await stream.leave(end);
+      if (!(await this.#open(part, stream, Infinity))) return;
+    }
+  }
+
+  #offer(offer: Offer): void {
+    this.#offers.push(offer);
+    this.#deliver();
+  }
+
+  #deliver(): void {
+    while (this.#isReady && this.#takers.length > 0) {
+      const offer = this.#offers.shift();
+      if (offer === undefined) return;
+      offer.taken();
       try {
-        for await (const event of answer.events) {
-          if (event.name === 'end') throw this.#problem(event);
-          this.#id = event.id ?? this.#id;
-          this.#compacted = 0;
-          if (event.name === 'message' || event.name === 'state') yield toEvent(event, this.#start.keyPrefix);
-        }
-        answer.broken();
+        const value = this.#take(offer);
+        this.#takers.shift()?.({ done: false, value });
       } catch (error) {
-        if (isKvorumError(error)) await this.#pause(error, 0);
-        if (!isKvorumError(error) || error.spec.retry !== 'safe') answer.broken();
-      } finally {
-        answer.response.destroy();
+        this.#fail(error);
       }
     }
   }
 
-  /**
-   * Waits for the stream's first id. Without it, a connection that broke before the first event would be resumed from a
-   * later position.
-   */
-  async #begin(answer: OpenStream): Promise<Connection> {
-    const events = eventsOf(answer.response);
-    if (this.#id !== null) return { ...answer, events };
-    const { value: first } = await events.next().catch(() => ({ value: undefined }));
-    // A replica of an older version ignores `state`, and would send changes only.
-    const isOlder =
-      this.#start.state && first?.name === 'progress' && parseObject(Buffer.from(first.data))?.['synced'] !== false;
-    if (first !== undefined && !isOlder) {
-      if (first.name === 'progress') this.#id = first.id;
-      return { ...answer, events: following(first, events) };
-    }
-    answer.response.destroy();
-    this.#controller.signal.throwIfAborted();
-    answer.broken();
-    if (!isOlder) throw new KvorumError('watch_ended', 'The connection broke before the watch had begun');
-    const code = ++this.#older < this.#requests.replicas ? 'watch_ended' : 'unsupported_operation';
-    throw new KvorumError(code, 'A watch with state needs a newer version of Kvorum: upgrade the replicas');
+  #take({ event, part }: Offer): WatchEvent {
+    const { changes, revision, synced } = JSON.parse(event.data) as Body;
+    const own = (changes as readonly Body[]).map((change) => toChange(this.#start.keyPrefix.strip(change)));
+    part.id = event.id ?? part.id;
+    const taken = { id: this.id ?? '', revision: Number(revision), changes: own };
+    // The initial state lasts until the last part has sent its own.
+    if (part.range !== null && this.#parts.some(isWithinState)) return { ...taken, synced: false };
+    return typeof synced === 'boolean' ? { ...taken, synced } : taken;
   }
-
-  async #connect(untilMs: number): Promise<Connection> {
-    const { signal } = this.#controller;
-    for (let pauses = 0; ; pauses++) {
-      signal.throwIfAborted();
-      const headers = { accept: 'text/event-stream', ...(this.#id !== null && { 'last-event-id': this.#id }) };
-      try {
-        const answer = await this.#requests.follow(this.#start.path, headers, { signal, timeoutMs: SILENCE_MS });
-        return await this.#begin(this.#untilClosed(answer));
-      } catch (error) {
-        if (!isKvorumError(error) || performance.now() >= untilMs) throw error;
-        await this.#pause(error, pauses);
-      }
-    }
-  }
-
-  #untilClosed(answer: OpenStream): OpenStream {
-    const { response } = answer;
-    const { signal } = this.#controller;
-    const destroy = (): void => void response.destroy();
-    signal.addEventListener('abort', destroy, { once: true });
-    response.once('close', () => signal.removeEventListener('abort', destroy));
-    if (signal.aborted) destroy();
-    return answer;
-  }
-
-  /** Backs off before reconnecting, or throws `error` if a retry is pointless. */
-  async #pause(error: KvorumError, pauses: number): Promise<void> {
-    const { signal } = this.#controller;
-    signal.throwIfAborted();
-    if (error.code === 'compacted' && ++this.#compacted >= this.#requests.replicas) throw error;
-    if (error.spec.retry === 'never' || error.code === 'internal') throw error;
-    await sleep(Math.min(PAUSE_MS * 2 ** pauses, PAUSE_MS_MAX), undefined, { signal });
-  }
-
-  #problem({ data }: StreamEvent): KvorumError {
-    const document = parseObject(Buffer.from(data));
-    const status = Number(document?.['status']);
-    const answer = { status, body: Buffer.of(), session: null, servedBy: null };
-    return refusalOf(this.#requests.base, false, answer, document).error;
-  }
-}
-
-async function* eventsOf(response: IncomingMessage): AsyncGenerator<StreamEvent, void, undefined> {
-  const parser = new EventParser();
-  for await (const chunk of response.setEncoding('utf8') as AsyncIterable<string>) yield* parser.push(chunk);
-}
-
-async function* following(
-  first: StreamEvent,
-  rest: AsyncIterable<StreamEvent>,
-): AsyncGenerator<StreamEvent, void, undefined> {
-  yield first;
-  yield* rest;
-}
-
-function toEvent({ data, id }: StreamEvent, keyPrefix: KeyPrefix): WatchEvent {
-  const { changes, revision, synced } = JSON.parse(data) as Body;
-  const own = (changes as readonly Body[]).map((change) => toChange(keyPrefix.strip(change)));
-  const event = { id: id ?? '', revision: Number(revision), changes: own };
-  return typeof synced === 'boolean' ? { ...event, synced } : event;
 }
 
 function toChange(body: Body): Change {

@@ -10,6 +10,7 @@ import type { Router } from '../../replica/router.js';
 import { failedLogins, type FailedLogin } from '../logins.js';
 import { PageFiles, REPLICA_PAGE } from '../page.js';
 import { BufferBudget, requestHeapBytes } from './middleware/buffer-budget.js';
+import { ConnectionRoom } from './middleware/connection-room.js';
 import { TurnBudget } from './middleware/turn-budget.js';
 import { AnonymousLimiter } from './middleware/anonymous-limiter.js';
 
@@ -26,6 +27,7 @@ export interface ServerContext {
   /** The heap of watches, and of reads that wait for many partitions. */
   readonly heap: BufferBudget;
   readonly turn: TurnBudget;
+  readonly room: ConnectionRoom;
   readonly anonymousLimiter: AnonymousLimiter;
   readonly failedLogin: FailedLogin;
   /** The files of the web page; null if it is turned off. */
@@ -69,6 +71,7 @@ export function createContext(
     buffers: new BufferBudget(bufferBytesMax),
     heap: new BufferBudget(requestHeapBytes()),
     turn: new TurnBudget(),
+    room: new ConnectionRoom(),
     anonymousLimiter: new AnonymousLimiter(),
     failedLogin: failedLogins(logger, 'http'),
     page: ui ? new PageFiles(REPLICA_PAGE) : null,

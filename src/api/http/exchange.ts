@@ -296,9 +296,14 @@ export class Exchange {
   /**
    * Starts a streamed response, which the caller writes. Returns null if the client has gone or sent HEAD. The stream
    * counts against the client's byte rate, and is cut off when the client loses its rights. For an open-ended stream,
-   * `end` is called in that case instead, and when the server drains.
+   * `end` is called in that case instead, and when the server drains; near the connection limit it is refused.
    */
   stream(contentType: string, end?: (reason: KvorumError) => void): ServerResponse | null {
+    const refusal = end !== undefined && this.request.raw.socket instanceof Socket ? this.#context.room.refusal : null;
+    if (refusal !== null) {
+      this.fail(refusal, ['connection', 'close']);
+      return null;
+    }
     const begun = this.#begin([]);
     if (begun === null) return null;
     const { head, response } = begun;

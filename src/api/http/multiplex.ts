@@ -13,19 +13,22 @@ import {
   FrameReader,
   GOAWAY_ID,
   isMultiplexable,
+  isWatch,
   MULTIPLEX_LIMITS,
   MULTIPLEX_PATH,
   MULTIPLEX_PROTOCOL,
   NO_BODY,
+  WATCHES_PROTOCOL,
   type Frame,
 } from '../../base/multiplex-format.js';
 import type { ApiRequest } from '../../replica/router.js';
-import { BufferedRequest, CollectedResponse, socketStandIn, type Collected } from './buffered-messages.js';
+import { BufferedRequest, CollectedResponse, socketStandIn } from './buffered-messages.js';
 import { holderOf, UNCOUNTED_BYTES, type BufferBudget } from './middleware/buffer-budget.js';
+import { MultiplexedWatches, responseHead } from './multiplexed-watches.js';
 
 /** The requests that one connection starts before it yields to the others: about ten milliseconds of work. */
 const REQUESTS_PER_TURN = 256;
-const SWITCHED = `HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${MULTIPLEX_PROTOCOL}\r\n\r\n`;
+const PROTOCOLS: readonly unknown[] = [MULTIPLEX_PROTOCOL, WATCHES_PROTOCOL];
 /** The time for the client to close first. Closing with unread requests would reset the connection, responses included. */
 const LINGER_MS = 500;
 /** The headers by which an HTTP proxy shows itself. A tunnel would bypass its balancing and its rules for paths. */
@@ -42,7 +45,7 @@ export class SelectiveUpgrade extends IncomingMessage {
   get upgrade(): boolean {
     if (!this.offersUpgrade || this.method === 'CONNECT') return this.offersUpgrade;
     const { headers, method, url } = this;
-    const isAsked = method === 'GET' && url === MULTIPLEX_PATH && headers.upgrade === MULTIPLEX_PROTOCOL;
+    const isAsked = method === 'GET' && url === MULTIPLEX_PATH && PROTOCOLS.includes(headers.upgrade);
     return isAsked && !PROXY_HEADERS.some((name) => name in headers);
   }
 
@@ -71,6 +74,8 @@ export class MultiplexedConnection {
   readonly #host: MultiplexHost;
   readonly #standIn: Socket;
   readonly #holder: string;
+  /** Null if the client has asked for the protocol without watches. */
+  readonly #watches: MultiplexedWatches | null;
   #reader = new FrameReader(MULTIPLEX_LIMITS.headBytes);
   /** The responses of the requests that were read, until they are written to the socket. */
   readonly #open = new Set<CollectedResponse>();
@@ -85,11 +90,12 @@ export class MultiplexedConnection {
   #isEnding = false;
 
   /** Completes the upgrade. `first` holds the bytes that followed the upgrade request. */
-  constructor(socket: Socket, first: Buffer, host: MultiplexHost) {
+  constructor(socket: Socket, first: Buffer, host: MultiplexHost, protocol: string) {
     this.#socket = socket;
     this.#host = host;
     this.#holder = holderOf(null, socket);
     this.#standIn = socketStandIn(socket.remoteAddress ?? '');
+    this.#watches = protocol === WATCHES_PROTOCOL ? new MultiplexedWatches(socket, () => this.#charge()) : null;
     this.#standIn.once('close', () => socket.destroy());
     socket.on('error', () => socket.destroy());
     socket.on('close', () => this.#onClosed());
@@ -97,16 +103,17 @@ export class MultiplexedConnection {
     socket.on('data', (chunk: Buffer) => this.#onData(chunk));
     socket.on('timeout', () => (this.#open.size === 0 ? this.end() : socket.destroy()));
     socket.setTimeout(host.idleMs);
-    socket.write(SWITCHED);
+    socket.write(`HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${protocol}\r\n\r\n`);
     this.#onData(first);
   }
 
-  /** Reads no further requests, and closes the connection when those in progress are answered. */
+  /** Drops the watches, reads no further requests, and closes the connection when those in progress are answered. */
   end(): void {
     if (this.#isEnding) return;
     this.#isEnding = true;
     this.#reader = new FrameReader(MULTIPLEX_LIMITS.headBytes);
     this.#socket.resume();
+    this.#watches?.close();
     this.#send({ id: GOAWAY_ID, head: String(this.#lastId), body: NO_BODY, response: null });
   }
 
@@ -167,14 +174,18 @@ export class MultiplexedConnection {
     return true;
   }
 
-  /** Serves one request. A malformed frame ends the connection, after the responses to the frames before it. */
+  /** Serves one frame. A malformed frame ends the connection, after the responses to the frames before it. */
   #start(frame: Frame | 'oversized'): void {
-    const parsed = frame === 'oversized' || frame.id <= this.#lastId ? null : parseRequest(frame);
-    if (frame === 'oversized' || parsed === null) return this.end();
-    const { id } = frame;
-    this.#lastId = id;
+    if (frame === 'oversized') return this.end();
+    const { head, id } = frame;
     this.#requestsLeft--;
+    if (id <= this.#lastId) return this.#watches?.control(frame) === true ? undefined : this.end();
+    const parsed = parseRequest(frame);
+    const watches = this.#watches !== null && isWatch(head) ? this.#watches : null;
+    if (parsed === null || (watches === null && !isMultiplexable(parsed.url))) return this.end();
+    this.#lastId = id;
     const request = new BufferedRequest(this.#standIn, parsed);
+    if (watches !== null) return this.#host.serve(request, watches.add(id, request));
     const response: CollectedResponse = new CollectedResponse(request, (collected) => {
       if (collected === null) this.destroy();
       else this.#send({ id, head: responseHead(collected), body: collected.body, response });
@@ -183,11 +194,13 @@ export class MultiplexedConnection {
     this.#host.serve(request, response);
   }
 
-  /** Charges the open requests and the unread input to the buffer budget, as for pipelined requests. */
+  /** Charges the unanswered requests, the unread input and the unsent events to the buffer budget. */
   #charge(): void {
     const { buffers } = this.#host;
     const unread = Math.max(0, this.#reader.pendingBytes - UNCOUNTED_BYTES);
-    const bytes = this.#socket.destroyed ? 0 : unread + this.#open.size * this.#host.buffers.pipelinedBytes;
+    const unsent = this.#watches === null ? 0 : Math.max(0, this.#socket.writableLength - UNCOUNTED_BYTES);
+    const requests = this.#open.size + (this.#watches?.opening ?? 0);
+    const bytes = this.#socket.destroyed ? 0 : unread + unsent + requests * buffers.pipelinedBytes;
     const grows = bytes > this.#chargedBytes;
     buffers.count(this.#holder, bytes - this.#chargedBytes);
     this.#chargedBytes = bytes;
@@ -232,6 +245,7 @@ export class MultiplexedConnection {
   #onClosed(): void {
     for (const response of this.#open) response.release();
     this.#open.clear();
+    this.#watches?.close();
     this.#clearFrameTimer();
     this.#unsent = [];
     this.#standIn.destroy();
@@ -247,7 +261,6 @@ function parseRequest({ body, head }: Frame): Omit<ApiRequest, 'client'> | null 
   if (!REQUEST_HEAD.test(head)) return null;
   const lines = head.split('\n');
   const [method = '', url = ''] = lines;
-  if (!isMultiplexable(url)) return null;
   const headers: Record<string, string> = {};
   for (let at = 2; at < lines.length; at += 2) {
     const name = lines[at] ?? '';
@@ -255,8 +268,4 @@ function parseRequest({ body, head }: Frame): Omit<ApiRequest, 'client'> | null 
     headers[name] = lines[at + 1] ?? '';
   }
   return { method, url, headers, body: body.length === 0 ? null : body };
-}
-
-function responseHead({ headers, status }: Collected): string {
-  return `${status}\n${headers.join('\n')}`;
 }

@@ -7,6 +7,7 @@ import { drainAcceptQueue, requestHold } from '../../base/accept-drain.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { LIMITS } from '../../base/limits.js';
 import { silentLogger, type Logger } from '../../base/logger.js';
+import { WATCHES_PROTOCOL } from '../../base/multiplex-format.js';
 import { isLoopback } from '../../config/address.js';
 import type { Router } from '../../replica/router.js';
 import { NO_CERTIFICATE, PendingHandshakes, serverOptions, type Acceptor } from '../../tls/accept.js';
@@ -122,6 +123,7 @@ function createSocketServer(
   const { server } = sockets;
   if (router.quota !== undefined && tls === null) limitConnections(server, router.quota, router);
   server.maxConnections = options.connectionsMax ?? CONNECTIONS_MAX;
+  context.room.watch(server);
   server.maxHeadersCount = 0; // Headers are bounded by bytes only: beyond a count, Node.js drops them without an error.
   server.timeout = IDLE_TIMEOUT_MS; // Disconnects a client that does not read its response.
   // A client may half-close the connection after its request. Node's types omit this property.
@@ -194,9 +196,11 @@ function serveUpgrades(
   const host = { buffers: context.buffers, idleMs: IDLE_TIMEOUT_MS, frameMs: server.requestTimeout, serve: route };
   server.on('upgrade', (request: IncomingMessage, socket: Socket, first: Buffer) => {
     if (isRefused(socket) || !mayAnswer(socket)) return void socket.destroy();
-    const refusal = context.draining ? new KvorumError('draining') : check(request);
+    const protocol = request.headers.upgrade ?? '';
+    const crowded = protocol === WATCHES_PROTOCOL ? context.room.refusal : null;
+    const refusal = context.draining ? new KvorumError('draining') : (check(request) ?? crowded);
     if (refusal !== null) return refuseConnection(socket, refusal, context.router);
-    const connection = new MultiplexedConnection(socket, first, host);
+    const connection = new MultiplexedConnection(socket, first, host, protocol);
     open.add(connection);
     socket.once('close', () => open.delete(connection));
   });

@@ -1,19 +1,22 @@
 import { Buffer } from 'node:buffer';
 import type { ServerResponse } from 'node:http';
 import type { Quota } from '../../../access/quota.js';
+import { WatchResponse } from '../multiplexed-watches.js';
 
 /**
  * Charges a streamed response to the client's byte rate. Beyond that rate the socket is corked, so its writer sees
  * the backpressure of a slow reader. `client` returns null for an unlimited client.
  *
- * The response itself is never corked: Node 24 would omit its `drain`, and send its end before the held chunks.
+ * A multiplexed watch is corked in place of its shared socket. No other response is: Node 24 would omit its `drain`, and send its end before the held chunks.
  */
 export function throttleStream(response: ServerResponse, quota: Quota, client: () => string | null): void {
   const write = response.write.bind(response) as (piece: string | Uint8Array, ...rest: unknown[]) => boolean;
+  const gate = (): Pick<ServerResponse, 'cork' | 'uncork'> | null =>
+    response instanceof WatchResponse ? response : response.socket;
   let timer: NodeJS.Timeout | undefined;
   const release = (): void => {
     timer = undefined;
-    if (!response.writableEnded) response.socket?.uncork(); // `end` uncorks the socket for the next response.
+    if (!response.writableEnded) gate()?.uncork(); // `end` uncorks the socket for the next response.
   };
   response.write = (piece: string | Uint8Array, ...rest: unknown[]): boolean => {
     const name = client();
@@ -21,7 +24,7 @@ export function throttleStream(response: ServerResponse, quota: Quota, client: (
       const nowMs = performance.now();
       const waitMs = quota.bytesWaitMs(name, nowMs);
       if (waitMs > 0 && timer === undefined) {
-        response.socket?.cork();
+        gate()?.cork();
         timer = setTimeout(release, waitMs);
       }
       quota.transferred(name, Buffer.byteLength(piece), nowMs);

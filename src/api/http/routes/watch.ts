@@ -75,7 +75,7 @@ function watch(
     { ...start, keyspace, filter, after: lastId ?? after, scheduler: systemScheduler },
     {
       onOpened: (opened) => exchange.run(() => stream(exchange, opened)),
-      onElsewhere: (groups) => exchange.run(() => sendToHolder(exchange, groups)),
+      onElsewhere: (groups) => exchange.run(() => sendToHolder(exchange, keyspace, groups)),
       onError: (error) => exchange.fail(error),
     },
   );
@@ -88,17 +88,23 @@ function filterOf(key: KeyString | undefined, prefix: KeyString | undefined): Fi
   throw new KvorumError('bad_request', 'A watch names a key or a prefix; an empty prefix means all keys');
 }
 
-/** Redirects a watch on remote partitions to a replica that holds all of them. */
-function sendToHolder(exchange: Exchange, groups: readonly Keyspace[]): void {
+/**
+ * Redirects a watch on remote partitions to a replica that holds all of them. The response names the other holders and
+ * the partitions, so that a client can fail over, or divide the watch.
+ */
+function sendToHolder(exchange: Exchange, keyspace: Keyspace, groups: readonly Keyspace[]): void {
   const holds = (id: ReplicaId): boolean => groups.every((group) => holdersOf(group).includes(id));
-  const holder = exchange.router.replicas.find(({ http, id }) => http !== null && holds(id));
-  const base = baseUrl(holder?.http ?? null);
-  if (holder === undefined || base === null) {
+  const holders = exchange.router.replicas.filter(({ http, id }) => http !== null && holds(id));
+  const bases = holders.map(({ http }) => baseUrl(http));
+  const all = keyspace.partitions?.groups ?? groups;
+  const first = all.findIndex((group) => group === groups[0]);
+  const extra = { partitions: all.length, watched: groups.map((_, at) => first + at) };
+  if (holders[0] === undefined) {
     const detail = 'No replica holds all partitions of these keys. Watch each partition, or keys with a common {tag}';
-    throw new KvorumError('crosses_partitions', detail);
+    throw new KvorumError('crosses_partitions', detail, { extra });
   }
-  const location = `${base}${exchange.url}`;
-  exchange.json(307, { replica: holder.id, location }, ['location', location]);
+  const location = `${bases[0]}${exchange.url}`;
+  exchange.json(307, { replica: holders[0].id, location, holders_http: bases, ...extra }, ['location', location]);
 }
 
 function stream(exchange: Exchange, opened: OpenedWatch): void {
