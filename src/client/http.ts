@@ -359,7 +359,11 @@ function textOf(response: IncomingMessage): TextStream {
   response.setTimeout(SILENCE_MS, () => response.destroy());
   const chunks = response.setEncoding('utf8')[Symbol.asyncIterator]() as AsyncIterator<string, undefined>;
   return {
-    read: () => chunks.next().then(({ value }) => value ?? null, () => null),
+    read: () =>
+      chunks.next().then(
+        ({ value }) => value ?? null,
+        () => null,
+      ),
     close: () => void response.destroy(),
   };
 }

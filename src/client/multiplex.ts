@@ -58,7 +58,8 @@ export class MultiplexingCaller extends HttpCaller {
   /** The connections of watches. Only the last one may take new ones. */
   #watchConnections: WatchConnection[] = [];
   /** The upgrade for watches that is in progress. It resolves to its refusal or failure, if the watches are to report one. */
-  #watchUpgrade: { readonly controller: AbortController; readonly done: Promise<Answer | CallError | null> } | null = null;
+  #watchUpgrade: { readonly controller: AbortController; readonly done: Promise<Answer | CallError | null> } | null =
+    null;
   #noWatchUpgradeUntilMs = 0;
 
   override async send(call: Call): Promise<Answer> {
@@ -83,7 +84,7 @@ export class MultiplexingCaller extends HttpCaller {
     const head = requestHead(call);
     const { timeoutMs, totalMs = timeoutMs } = call;
     const untilMs = performance.now() + timeoutMs;
-    for (let timed = call; ; ) {
+    for (let timed = call; ;) {
       if (call.signal?.aborted === true) throw notSent(ABORTED, true);
       const connection = this.#watchConnections.at(-1);
       if (head !== null && connection?.takesWatches === true) return await connection.open(timed, head);

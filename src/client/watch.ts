@@ -5,7 +5,16 @@ import type { Bytes } from './bytes.js';
 import type { StreamEvent } from './event-stream.js';
 import type { KeyPrefix } from './key-prefix.js';
 import type { Requests } from './requests.js';
-import { halvesOf, idOf, isWithinState, partsAfter, rangesIn, type Named, type Part, type Range } from './watch-parts.js';
+import {
+  halvesOf,
+  idOf,
+  isWithinState,
+  partsAfter,
+  rangesIn,
+  type Named,
+  type Part,
+  type Range,
+} from './watch-parts.js';
 import { WatchStream } from './watch-stream.js';
 
 export interface WatchOptions {

@@ -364,7 +364,7 @@ export const SERVER_OPTIONS: readonly OptionSpec[] = [
     min: 1,
     max: 1_000_000,
     default: DEFAULT_CONNECTIONS_MAX,
-    doc: 'Client connections per listener (HTTP, Redis) of one replica. Further ones are closed at once.',
+    doc: 'Client connections per listener (HTTP, Redis) of one replica. Further ones are closed; streams are refused earlier.',
   },
   {
     path: 'api.clientRequestsPerSecond',

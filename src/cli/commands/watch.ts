@@ -18,7 +18,7 @@ export function watchCommand(): Command {
     .option('--state', 'begin with the keys as they are now')
     .option('--from <revision>', 'begin at an earlier revision', positiveNumber)
     .option('--after <id>', 'continue behind an event of an earlier watch with -o json')
-    .option('--partition <n>', 'only the keys of this partition, where no replica holds all', wholeNumber)
+    .option('--partition <n>', 'only the keys of this partition', wholeNumber)
     .option('--partitions <n>', 'the partition count that --partition refers to', positiveNumber)
     .option('--count <n>', 'exit after this many events', positiveNumber)
     .addHelpText(

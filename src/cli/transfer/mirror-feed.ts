@@ -10,7 +10,7 @@ import type { MirroredKey } from './mirror-target.js';
 
 /** The time for which changes are gathered into one target transaction. */
 const GATHER_MS = 5;
-/** The batch size at which the watches pause. The changes of one revision always stay together. */
+/** The batch size at which the watch pauses. The changes of one revision always stay together. */
 const BATCH = { changes: 1000, bytes: 4 * 1024 * 1024 };
 /** Without changes the position is refreshed this often: the replicas translate it after a split or an upgrade. */
 const IDLE_MS = 5000;
@@ -18,7 +18,6 @@ const IDLE_MS = 5000;
 /** The operations that a feed needs from the source keyspace. */
 export interface FeedSource {
   watch(options: WatchOptions): AsyncIterable<WatchEvent> & { readonly id: string | null };
-  partitions(): Promise<number>;
   /** Pages of all keys, and the revision of each partition: for replicas of version 0.2.0, whose watches cannot begin with the state. */
   copy(): AsyncGenerator<readonly BackupItem[], readonly number[], undefined>;
 }
@@ -35,7 +34,6 @@ const refuseCollection: OnCollection = (key, type) => {
 export function feedSource(client: KvorumClient, keyspace: string): FeedSource {
   return {
     watch: (options) => client.watch(options),
-    partitions: async () => (await chosenKeyspace(client, keyspace)).partitions,
     async *copy() {
       // For a watch, a key that a MOVE has taken is deleted.
       return yield* copyKeyspace(client, await chosenKeyspace(client, keyspace), { moving: false });
@@ -43,26 +41,17 @@ export function feedSource(client: KvorumClient, keyspace: string): FeedSource {
   };
 }
 
-/** One watch: of the whole keyspace, or of the keys that were partition `partition` of `partitions`. */
-interface Cursor {
-  readonly range: { readonly partition: number; readonly partitions: number } | null;
-  /** Id of the last event that was queued; null: the watch begins with the present state. */
-  id: string | null;
-  /** Whether the whole initial state has been queued. */
-  isSynced: boolean;
-  /** Returns the watch's own position; set only while every event up to it is queued. */
-  latestId: (() => string | null) | null;
-}
-
-/**
- * The changes of a keyspace in batches, from one watch if a replica holds all partitions, otherwise from one per
- * partition. A position lists the watches' event ids: `<id>`, or space-separated `<partition>/<partitions>=<id>`.
- */
+/** The changes of a keyspace in batches. A position is the id of an event of its watch. */
 export class MirrorFeed {
   readonly #source: FeedSource;
   readonly #signal: AbortSignal;
   readonly #onCollection: OnCollection;
-  readonly #cursors: Cursor[];
+  /** The id of the last event that was queued; null if the watch begins with the present state. */
+  #id: string | null;
+  /** Whether the whole initial state has been queued. */
+  #isSynced: boolean;
+  /** Returns the watch's own position; set only while every event up to it is queued. */
+  #latestId: (() => string | null) | null = null;
   #queue: MirroredKey[] = [];
   #bytes = 0;
   #failure: { readonly error: unknown } | null = null;
@@ -70,16 +59,17 @@ export class MirrorFeed {
   #blockedWatches: (() => void)[] = [];
   #position: string;
 
-  /** Starts the watches at `position`, or with the current state if it is null. `signal` ends them. */
+  /** Starts the watch at `position`, or with the current state if it is null. `signal` ends the watch. */
   constructor(source: FeedSource, position: string | null, signal: AbortSignal, onCollection = refuseCollection) {
     this.#source = source;
     this.#onCollection = onCollection;
     this.#signal = signal;
     this.#position = position ?? '';
-    this.#cursors = position === null ? [cursorAt(null, null)] : position.split(' ').map(readCursor);
+    this.#id = position;
+    this.#isSynced = position !== null;
     signal.throwIfAborted();
     signal.addEventListener('abort', () => this.#fail(signal.reason), { once: true });
-    for (const cursor of this.#cursors) this.#start(cursor);
+    this.#start();
   }
 
   /** The position after the last batch taken. */
@@ -93,7 +83,7 @@ export class MirrorFeed {
   async *state(): AsyncGenerator<readonly MirroredKey[], void, undefined> {
     for (let isSynced = false; !isSynced;) {
       await this.#gather();
-      isSynced = this.#cursors.every((cursor) => cursor.isSynced);
+      isSynced = this.#isSynced;
       yield this.#take();
     }
   }
@@ -118,9 +108,9 @@ export class MirrorFeed {
     if (this.#failure !== null) throw this.#failure.error;
   }
 
-  /** Advances idle cursors. It runs from a timer, so no event is between a watch and the queue. */
+  /** Advances an idle position. It runs from a timer, so no event is between the watch and the queue. */
   #onIdle(): void {
-    for (const cursor of this.#cursors) if (cursor.isSynced) cursor.id = cursor.latestId?.() ?? cursor.id;
+    if (this.#isSynced) this.#id = this.#latestId?.() ?? this.#id;
     this.#onQueued?.();
   }
 
@@ -132,40 +122,38 @@ export class MirrorFeed {
     const changes = this.#queue;
     this.#queue = [];
     this.#bytes = 0;
-    this.#position = this.#cursors.map(cursorText).join(' ');
+    this.#position = this.#id ?? '';
     for (const resume of this.#blockedWatches.splice(0)) resume();
     return changes;
   }
 
-  #start(cursor: Cursor): void {
-    this.#pump(cursor)
+  #start(): void {
+    this.#pump()
       .catch((error: unknown) => {
-        const code = isKvorumError(error) ? error.code : null;
-        if (code === 'crosses_partitions') return this.#divide(cursor);
-        if (code === 'unsupported_operation' && cursor.range === null && cursor.id === null) return this.#copy(cursor);
+        if (isKvorumError(error) && error.code === 'unsupported_operation' && this.#id === null) return this.#copy();
         throw error;
       })
       .catch((error: unknown) => this.#fail(error));
   }
 
-  async #pump(cursor: Cursor): Promise<void> {
-    const start = cursor.id === null ? { state: true } : { after: cursor.id };
-    const watch = this.#source.watch({ prefix: '', ...cursor.range, ...start, signal: this.#signal });
-    cursor.latestId = () => watch.id;
+  async #pump(): Promise<void> {
+    const start = this.#id === null ? { state: true } : { after: this.#id };
+    const watch = this.#source.watch({ prefix: '', ...start, signal: this.#signal });
+    this.#latestId = () => watch.id;
     for await (const event of watch) {
-      cursor.latestId = null;
+      this.#latestId = null;
       while (this.#isFull) await this.#waitForCapacity();
       this.#add(event);
-      cursor.id = event.id;
-      cursor.isSynced ||= event.synced === true;
-      cursor.latestId = () => watch.id;
+      this.#id = event.id;
+      this.#isSynced ||= event.synced === true;
+      this.#latestId = () => watch.id;
       this.#onQueued?.();
     }
     throw new KvorumError('watch_ended');
   }
 
-  async #copy(cursor: Cursor): Promise<void> {
-    cursor.latestId = null;
+  async #copy(): Promise<void> {
+    this.#latestId = null;
     const pages = this.#source.copy();
     try {
       let page = await pages.next();
@@ -178,13 +166,13 @@ export class MirrorFeed {
         }
         this.#onQueued?.();
       }
-      cursor.id = page.value.join(',');
+      this.#id = page.value.join(',');
     } finally {
       await pages.return([]);
     }
-    cursor.isSynced = true;
+    this.#isSynced = true;
     this.#onQueued?.();
-    this.#start(cursor);
+    this.#start();
   }
 
   async #waitForCapacity(): Promise<void> {
@@ -210,39 +198,9 @@ export class MirrorFeed {
     for (const key of keys) this.#push(key);
   }
 
-  /** Replaces a cursor whose keys no single replica holds by one watch per current partition. */
-  async #divide(cursor: Cursor): Promise<void> {
-    const { partition, partitions: before } = cursor.range ?? { partition: 0, partitions: 1 };
-    const partitions = await this.#source.partitions();
-    const count = partitions / before;
-    const isMidway = cursor.id !== null && !cursor.isSynced;
-    if (isMidway || count < 2 || !Number.isInteger(count)) {
-      throw new KvorumError('watch_ended', 'Partitions of the keyspace are moving');
-    }
-    const parts = Array.from({ length: count }, (_, at) =>
-      cursorAt({ partition: partition * count + at, partitions }, cursor.id),
-    );
-    this.#cursors.splice(this.#cursors.indexOf(cursor), 1, ...parts);
-    for (const part of parts) this.#start(part);
-  }
-
   #fail(error: unknown): void {
     this.#failure ??= { error };
     this.#onQueued?.();
     for (const resume of this.#blockedWatches.splice(0)) resume();
   }
-}
-
-function cursorAt(range: Cursor['range'], id: string | null): Cursor {
-  return { range, id, isSynced: id !== null, latestId: null };
-}
-
-function readCursor(text: string): Cursor {
-  const [, partition, partitions, id] = /^(\d+)\/(\d+)=(.+)$/.exec(text) ?? [];
-  if (id === undefined) return cursorAt(null, text);
-  return cursorAt({ partition: Number(partition), partitions: Number(partitions) }, id);
-}
-
-function cursorText({ id, range }: Cursor): string {
-  return range === null ? `${id}` : `${range.partition}/${range.partitions}=${id}`;
 }

@@ -15,10 +15,10 @@ function put(id: string, key: string, synced?: boolean): WatchEvent {
   return { id, revision: 1, changes: [{ keyBytes: Buffer.from(key), item }], synced } as unknown as WatchEvent;
 }
 
-/** A keyspace whose watches play a script, by `<partition>/<partitions> <start>`, and then stay silent. */
-function scripted(script: Readonly<Record<string, readonly Step[]>>, layouts: number[] = []): FeedSource {
-  async function* play({ after = 'state', partition, partitions, signal }: WatchOptions): AsyncGenerator<WatchEvent> {
-    for (const step of script[partition === undefined ? after : `${partition}/${partitions} ${after}`] ?? []) {
+/** A keyspace whose watches play a script, by their start, and then stay silent. */
+function scripted(script: Readonly<Record<string, readonly Step[]>>): FeedSource {
+  async function* play({ after = 'state', signal }: WatchOptions): AsyncGenerator<WatchEvent> {
+    for (const step of script[after] ?? []) {
       if (step instanceof KvorumError) throw step;
       yield step;
     }
@@ -26,7 +26,6 @@ function scripted(script: Readonly<Record<string, readonly Step[]>>, layouts: nu
   }
   return {
     watch: (options) => Object.assign(play(options), { id: null }),
-    partitions: () => Promise.resolve(layouts.shift() ?? 1),
     async *copy() {
       yield [
         { key: 'copied', revision: 3, values: [{ source: Buffer.from('v'), start: 0, end: 1, expiresAtMs: null }] },
@@ -47,31 +46,6 @@ async function keysOf(pages: AsyncIterable<readonly MirroredKey[]>): Promise<str
   for await (const page of pages) keys.push(...page.map(({ key }) => key));
   return keys.sort();
 }
-
-const CROSSES = new KvorumError('crosses_partitions');
-
-t.test('a keyspace that no replica holds whole gets a watch for each partition', async (t) => {
-  const source = scripted(
-    {
-      state: [CROSSES],
-      '0/2 state': [put('a1', 'a', false), put('a2', 'b', true)],
-      '1/2 state': [put('b1', 'c', true)],
-      '0/2 a2': [put('a3', 'd')],
-      '1/2 b1': [CROSSES],
-      '3/4 b1': [put('b2', 'e')],
-    },
-    [2, 4],
-  );
-  const first = new MirrorFeed(source, null, endingWith(t).signal);
-  t.strictSame(await keysOf(first.state()), ['a', 'b', 'c']);
-  t.equal(first.position, '0/2=a2 1/2=b1');
-
-  const second = new MirrorFeed(source, first.position, endingWith(t).signal);
-  const keys: string[] = [];
-  while (keys.length < 2) keys.push(...(await second.next()).map(({ key }) => key));
-  t.strictSame(keys.sort(), ['d', 'e']);
-  t.equal(second.position, '0/2=a3 2/4=b1 3/4=b2', 'halves that have moved apart go on from the id of the whole');
-});
 
 t.test('replicas whose watches cannot begin with the state are copied from their backups', async (t) => {
   const source = scripted({ state: [new KvorumError('unsupported_operation')], '3,5': [put('4,5', 'later')] });

@@ -56,7 +56,7 @@ t.test('a watch follows its keys through moves and splits', { timeout: 180_000 }
 
   const watches = [kv.watch({ prefix: 'k:' }), bound.watch({ prefix: 'k:' })];
   await Promise.all(watches.map(({ ready }) => ready));
-  t.matchStrict(kv.watch({ prefix: 'k:', after: watches[0]?.id ?? '' }).id, /^[\d,]+@\S+$/, 'one replica holds all');
+  t.matchStrict(watches[0]?.id, /^[\d,]+@\S+$/, 'one replica holds all');
   const LAST = 1_000_000;
   const following = Promise.all(watches.map((watch) => new Histories().readTo(watch, LAST)));
   await whileWriting(rebalance({ undrain: ['n3'] }));
@@ -90,7 +90,10 @@ t.test('a watch follows its keys through moves and splits', { timeout: 180_000 }
       seen.add((await watch.next()).value as WatchEvent);
     }
     t.strictSame(seen.values, everyKeyHas(round, round));
-    t.strictSame(seen.events.map(({ synced }) => synced), [...Array<boolean>(7).fill(false), true]);
+    t.strictSame(
+      seen.events.map(({ synced }) => synced),
+      [...Array<boolean>(7).fill(false), true],
+    );
   });
 
   await t.test('plain events are refused or redirected as before, with the partitions and all holders', async (t) => {
@@ -98,7 +101,9 @@ t.test('a watch follows its keys through moves and splits', { timeout: 180_000 }
     t.hasStrict(await plain.json(), { code: 'crosses_partitions', partitions: 8, watched: [0, 1, 2, 3, 4, 5, 6, 7] });
     const [view] = await kv.placement('placed');
     const partition = view?.partitions.find(({ replicas }) => !replicas.includes('n3'))?.partition;
-    const moved = await fetch(`${urls[2]}/keyspaces/placed/watch?prefix=&partition=${partition}`, { redirect: 'manual' });
+    const moved = await fetch(`${urls[2]}/keyspaces/placed/watch?prefix=&partition=${partition}`, {
+      redirect: 'manual',
+    });
     t.hasStrict(await moved.json(), { replica: 'n1', holders_http: urls.slice(0, 2), watched: [partition] });
   });
 });
