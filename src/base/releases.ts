@@ -194,6 +194,8 @@ export const PEER_CAPABILITY = {
   histories: since(RELEASE_0_8),
   /** Compares the ids of terms, to detect a log that was rolled back. */
   termIds: since(RELEASE_0_8),
+  /** Accepts tunnels, and forwards their segments (transport/tcp/tunnels.ts). */
+  tunnels: since(RELEASE_0_8),
 } as const;
 
 /** The part of a transport that knows the protocol version of each peer: 0 while the peer is disconnected. */

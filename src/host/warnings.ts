@@ -62,7 +62,9 @@ export class Warnings {
           name,
         ),
     );
-    const down = this.#expectedLinks().flatMap(({ connected, peer }) => (connected ? [] : peer));
+    const down = this.#expectedLinks().flatMap(({ connected, peer, via }) =>
+      connected && via === undefined ? [] : peer,
+    );
     const lasting = others.filter(({ name, peer = '' }) => name !== 'peer_unreachable' || down.includes(peer));
     const certificates = certificateWarnings({ certificates: this.#certificates() });
     return [...lasting, ...certificates, ...this.#ofGroups()];

@@ -65,6 +65,8 @@ export interface Vitals {
     readonly peer: string;
     readonly address: string;
     readonly connected: boolean;
+    /** The replica through which the link is tunnelled. */
+    readonly via?: string;
     readonly lastError: string | null;
   }[];
   readonly followers: readonly FollowerPosition[];
@@ -148,15 +150,18 @@ export class WarningJudge {
   }
 
   #links({ links, nowMs }: Vitals): Warning[] {
-    const disconnected = links.filter(({ connected }) => !connected);
+    const disconnected = links.filter(({ connected, via }) => !connected || via !== undefined);
     this.#disconnectedSince = new Map(
       disconnected.map(({ peer }) => [peer, this.#disconnectedSince.get(peer) ?? nowMs]),
     );
-    return disconnected.flatMap(({ address, lastError, peer }) => {
+    return disconnected.flatMap(({ address, lastError, peer, via }) => {
       const lastsMs = nowMs - (this.#disconnectedSince.get(peer) ?? nowMs);
       if (lastsMs < UNREACHABLE_MS) return [];
       const reason = lastError === null ? '' : `: ${lastError}`;
-      const detail = `no link with ${peer} at ${address} for ${seconds(lastsMs)}${reason}`;
+      const path = via === undefined ? 'link' : 'direct link';
+      const tunnel =
+        via === undefined ? '' : `. ${peer} runs, and is reached through ${via}: check the network and the address`;
+      const detail = `no ${path} with ${peer} at ${address} for ${seconds(lastsMs)}${reason}${tunnel}`;
       return [{ name: 'peer_unreachable' as const, detail, peer }];
     });
   }

@@ -183,6 +183,8 @@ export interface PeerLinkStatus {
   readonly version?: number;
   /** Set while the link is up and uses TLS. */
   readonly encrypted?: true;
+  /** Set while the link is up only through this third replica. */
+  readonly via?: ReplicaId;
   /** Set if the two topologies are known to disagree about an address. */
   readonly addressConflict?: AddressConflict;
   /** Set while a second process with the peer's id is refused. */

@@ -28,6 +28,7 @@ import { readAppendRequest, readLogMessage } from './log-decode.js';
 import { messageType, type Messages } from './protobuf.js';
 import { decodeRare } from './rare-messages.js';
 import { readRoundRequest, readRoundResponse } from './read-round-decode.js';
+import { readSegment, type TunnelSegment } from './tunnel.js';
 import { FieldReader, LENGTH_DELIMITED } from './varint.js';
 import { WireError } from './wire-error.js';
 
@@ -48,6 +49,7 @@ export interface DecodedFrame {
   readonly statements?: readonly AddressStatement[];
   /** The id in a HistoryNotice. */
   readonly history?: string;
+  readonly segment?: TunnelSegment;
 }
 
 const PingType = messageType('peer.Ping');
@@ -73,11 +75,12 @@ export function decodeFrame(body: Buffer, route: Route, ownsBody = false): Decod
   let formation: WireFormation | null = null;
   let statements: readonly AddressStatement[] | null = null;
   let history = '';
+  let segment: TunnelSegment | null = null;
   const reader = new FieldReader(body);
   while (reader.at < body.length) {
     const tag = reader.tag();
     const field = tag >>> 3;
-    if (field < 1 || field > 7 || (tag & 7) !== LENGTH_DELIMITED) {
+    if (field < 1 || field > 8 || (tag & 7) !== LENGTH_DELIMITED) {
       reader.skip(tag & 7);
     } else if (field === 1) {
       envelopes ??= [];
@@ -92,11 +95,13 @@ export function decodeFrame(body: Buffer, route: Route, ownsBody = false): Decod
       else if (field === 5) blocked = decodeChecked(BlockedType, bytes);
       else if (field === 6) statements = readStatements(bytes);
       else if (field === 7) history = decodeChecked(HistoryType, bytes).id;
+      else if (field === 8) segment = readSegment(bytes);
       else formation = readFormation(bytes);
     }
   }
   const decoded = { envelopes: envelopes ?? NO_ENVELOPES, ping: ping?.sequence ?? null, pong, formation };
   if (statements !== null) return { ...decoded, statements };
+  if (segment !== null) return { ...decoded, segment };
   if (history !== '') return { ...decoded, history };
   if (blocked !== null) return { ...decoded, blocked };
   return ping?.busy === true ? { ...decoded, busy: true } : decoded;

@@ -39,6 +39,8 @@ export interface Hello {
   readonly toFolder?: string;
   /** Set if the sender is a member, and knows the recipient as a member or as joining. */
   readonly toMember?: boolean;
+  /** Set if this direct connection continues the sender's tunnel. */
+  readonly endsTunnel?: boolean;
   /** The revision of the sender's record of declared keyspaces. Older versions omit it. */
   readonly declarationsRevision?: number;
   /** The id of the sender's history. Absent if it has none yet, and in older versions. */
@@ -182,6 +184,7 @@ export function decodeHello(body: Buffer): Hello {
     ...(hello.heapMib > 0 && { heapMib: hello.heapMib }),
     ...(hello.toFolder !== '' && { toFolder: hello.toFolder }),
     ...(hello.toMember && { toMember: true }),
+    ...(hello.endsTunnel && { endsTunnel: true }),
     ...(typeof hello.declarationsRevision === 'number' && { declarationsRevision: hello.declarationsRevision }),
     ...(hello.history !== '' && { history: hello.history }),
     ...(hello.listed.length > 0 && { listed: hello.listed }),

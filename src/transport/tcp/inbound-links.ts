@@ -34,7 +34,14 @@ const LINGER_INTERVALS = 8;
 
 export const OTHER_DIRECTORY = 'the peer came back with another data directory';
 
-const UNIDENTIFIED = { startNumber: 0, folder: null, address: null, levels: NO_LEVELS, version: 0 } as const;
+const UNIDENTIFIED = {
+  startNumber: 0,
+  folder: null,
+  address: null,
+  levels: NO_LEVELS,
+  version: 0,
+  held: null,
+} as const;
 
 interface Inbound {
   readonly connection: Connection;
@@ -51,6 +58,10 @@ interface Inbound {
   acknowledgedBytes: number;
   /** Cancels the pong that ends the last Blocked notice. */
   cancelEnd?: (() => void) | null;
+  /** On a tunnel: the direct connection that continues it. */
+  successor?: Inbound;
+  /** On a successor: the frames that wait for the end of the tunnel. */
+  held: Buffer[] | null;
 }
 
 /** The connections that peers have dialled: this replica receives on them, and sends only answers, pongs and Blocked notices. */
@@ -90,12 +101,20 @@ export class InboundLinks {
   /** Checks deadlines, and sends a pong on each connection that received bytes. Called once per ping interval. */
   tick(): void {
     for (const inbound of this.open) {
-      const { connection } = inbound;
-      connection.tick();
-      if (connection.closed || inbound.peer === null) continue;
-      // A pong would end the repetition of keep-alives early, and `endBlock` sends one.
-      if (connection.receivedBytes !== inbound.acknowledgedBytes && !inbound.cancelEnd) this.pong(inbound);
+      inbound.connection.tick();
+      if (!inbound.connection.closed && inbound.peer !== null) this.pongIfDue(inbound);
     }
+  }
+
+  /** Acknowledges the bytes received from `peer` now, instead of at the next tick. */
+  acknowledge(peer: ReplicaId): void {
+    const inbound = this.byPeer.get(peer);
+    if (inbound !== undefined) this.pongIfDue(inbound);
+  }
+
+  private pongIfDue(inbound: Inbound): void {
+    // A pong would end the repetition of keep-alives early, and `endBlock` sends one.
+    if (inbound.connection.receivedBytes !== inbound.acknowledgedBytes && !inbound.cancelEnd) this.pong(inbound);
   }
 
   /** Returns false if bytes are queued: a peer that does not read its pongs will time out anyway. */
@@ -186,7 +205,9 @@ export class InboundLinks {
 
   private onFrame(inbound: Inbound, body: Buffer, ownsBody: boolean): void {
     if (inbound.peer === null) this.onHello(inbound, body);
-    else this.onPeerFrame(inbound, inbound.peer, body, ownsBody);
+    else if (inbound.held === null) this.onPeerFrame(inbound, inbound.peer, body, ownsBody);
+    else if (inbound.connection.receivedBytes <= this.context.queueBytesMax) inbound.held.push(Buffer.from(body));
+    else inbound.connection.close('queue_full', 'the tunnel that this connection continues has not ended');
   }
 
   private onHello(inbound: Inbound, body: Buffer): void {
@@ -210,9 +231,15 @@ export class InboundLinks {
     }
     const peer = hello.from as ReplicaId;
     const older = this.byPeer.get(peer);
-    // The older connection is closed first, so that its messages cannot arrive after the newer one's.
-    older?.connection.close('replaced', `a newer connection came from ${inbound.remote}`);
-    this.byPeer.set(peer, inbound);
+    if (hello.endsTunnel !== true) {
+      // The older connection is closed first, so that its messages cannot arrive after the newer one's.
+      older?.connection.close('replaced', `a newer connection came from ${inbound.remote}`);
+      this.byPeer.set(peer, inbound);
+    } else if (older?.connection.stream.route !== undefined && older.startNumber === hello.startNumber) {
+      older.successor?.connection.close('replaced', `a newer connection came from ${inbound.remote}`);
+      older.successor = inbound;
+      inbound.held = [];
+    } else return connection.close('replaced', 'the tunnel that this connection continues is closed');
     inbound.peer = peer;
     inbound.version = answer.version;
     inbound.startNumber = hello.startNumber;
@@ -309,8 +336,18 @@ export class InboundLinks {
     if (frame.formation !== null) handlers.onBootstrap({ from: peer, to: identity.self, ...frame.formation });
     if (frame.statements !== undefined) handlers.addresses?.onStatements(peer, frame.statements, (id) => this.has(id));
     if (frame.history !== undefined) handlers.histories?.onNotice(peer, frame.history);
+    if (frame.segment !== undefined && connection.stream.route === undefined)
+      this.context.tunnels.onSegment(peer, frame.segment, connection.stream.certificate !== undefined);
     if (frame.busy === true) handlers.onPeerBusy?.();
     if (frame.envelopes.length > 0) handlers.onMessages(peer, frame.envelopes);
+  }
+
+  /** Makes a direct connection the current one, now that the tunnel before it has delivered all its frames. */
+  private promote(inbound: Inbound, peer: ReplicaId): void {
+    const held = assertDefined(inbound.held, 'a successor holds its frames');
+    inbound.held = null;
+    this.byPeer.set(peer, inbound);
+    for (const body of held) if (!inbound.connection.closed) this.onPeerFrame(inbound, peer, body, false);
   }
 
   private onClosed(inbound: Inbound, reason: string, detail: string): void {
@@ -319,6 +356,12 @@ export class InboundLinks {
     const { peer, remote } = inbound;
     if (peer !== null && this.byPeer.get(peer) === inbound) this.byPeer.delete(peer);
     if (this.stopped || reason === 'refused') return;
+    const { successor } = inbound;
+    if (peer !== null && successor?.connection.closed === false) {
+      if (reason === 'closed_by_peer') return this.promote(successor, peer);
+      // The peer must learn that messages may be lost.
+      successor.connection.close(reason, detail);
+    }
     const counters = peer === null ? this.unidentified : this.countersOf(peer);
     counters.closed(reason, detail);
     // Logged as information only: the outbound link to the same peer logs the failure.

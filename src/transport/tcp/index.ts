@@ -2,7 +2,8 @@ import { assert } from '../../base/assert.js';
 import type { ReplicaId } from '../../base/brand.js';
 import { systemClock } from '../../base/clock.js';
 import { LIMITS } from '../../base/limits.js';
-import { PROTOCOL_VERSIONS } from '../../base/releases.js';
+import type { Prng } from '../../base/prng.js';
+import { PEER_CAPABILITY, PROTOCOL_VERSIONS, versionSupports } from '../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { formatAddress, parseAddress } from '../../config/address.js';
 import { identityProblem } from '../../tls/identity.js';
@@ -24,8 +25,9 @@ import { OutboundLink } from './outbound-link.js';
 import { Pulses } from './pulses.js';
 import { RateLimitedLog } from './rate-limited-log.js';
 import { sockets } from './sockets.js';
-import type { ByteStream, Listener } from './streams.js';
+import type { ByteStream, Listener, TunnelRoute } from './streams.js';
 import { DEFAULT_TIMINGS, type LinkTimings } from './timings.js';
+import { Tunnels, type Carrier } from './tunnels.js';
 
 export type { TcpAddress, TcpPeer, TcpTransport, TcpTransportOptions } from './options.js';
 export { DEFAULT_TIMINGS, type LinkTimings } from './timings.js';
@@ -131,10 +133,12 @@ class TcpLinks implements TcpTransport {
       const status = this.countersOf(id).status(id, address, this.isUp(id), this.queuedBytes(id));
       const addressConflict = this.conflictWith(id);
       const version = this.outbound.get(id)?.version ?? 0;
+      const via = this.outbound.get(id)?.via ?? null;
       return {
         ...status,
         ...(version > 0 && { version }),
-        ...(this.outbound.get(id)?.isEncrypted === true && { encrypted: true as const }),
+        ...(this.outbound.get(via ?? id)?.isEncrypted === true && { encrypted: true as const }),
+        ...(via !== null && { via }),
         ...(addressConflict !== null && { addressConflict }),
         ...(this.clones.runs(id) && { hasClone: true as const }),
       };
@@ -147,7 +151,7 @@ class TcpLinks implements TcpTransport {
     const link = this.outbound.get(id);
     const advertised = this.running?.inbound.addressOf(id) ?? null;
     if (link === undefined) return null;
-    if (!link.isUp && advertised !== null && advertised !== link.address) {
+    if (!link.isDirect && advertised !== null && advertised !== link.address) {
       const text = `${self} dials ${id} at ${link.address}, and gets no answer; the topology of ${id} says ${advertised}`;
       return { own: false, text: `${text}: use the same address in all topologies` };
     }
@@ -212,16 +216,18 @@ class TcpLinks implements TcpTransport {
   }
 
   private contextFor(handlers: TransportHandlers): LinkContext {
-    const { self, cluster, startNumber, folder = null, keyspaces, prng, logger } = this.options;
+    const { self, cluster, startNumber, folder = null, keyspaces, logger } = this.options;
+    const prng = this.options.prng.fork('links');
     const address = this.ownAddress;
     const names = { self, cluster, folder, ...(address === null ? {} : { address }), ...(keyspaces && { keyspaces }) };
     return {
       identity: { ...names, startNumber, versions: this.options.versions ?? PROTOCOL_VERSIONS },
       listed: this.options.peers.map((peer) => listingOf(peer.id, formatAddress(peer))),
       timings: this.timings,
-      prng: prng.fork('links'),
+      prng,
       scheduler: this.scheduler,
       network: this.options.network ?? sockets,
+      tunnels: this.createTunnels(prng),
       log: new RateLimitedLog(logger, this.options.clock ?? systemClock),
       queueBytesMax: this.options.queueBytesMax ?? LIMITS.peerQueueBytes,
       handlers,
@@ -244,7 +250,35 @@ class TcpLinks implements TcpTransport {
     };
   }
 
-  private certificateProblem({ certificate }: ByteStream, id: string, stated = ''): string | null {
+  private createTunnels(prng: Prng): Tunnels {
+    return new Tunnels({
+      prng,
+      scheduler: this.scheduler,
+      peers: () => [...this.peers.keys()],
+      carrierTo: (peer) => this.carrierTo(peer),
+      onAccepted: (stream) => this.running?.inbound.accept(stream),
+      // The ping that was sent with the probe may be read later in this turn of the event loop.
+      onProbe: (route) => void this.scheduler.after(0, () => this.answerProbe(route)),
+      onProbeReply: ({ peer, via }) => this.outbound.get(peer)?.detour.onProbeReply(via),
+    });
+  }
+
+  private carrierTo(peer: ReplicaId): Carrier | null {
+    const link = this.outbound.get(peer);
+    if (link === undefined || !link.isDirect || !versionSupports(link.version, PEER_CAPABILITY.tunnels)) return null;
+    return this.running?.context.handlers.addresses?.isQuarantined(peer) === true ? null : link;
+  }
+
+  /** Answers on the direct connection first, so that a peer whose link works does not leave it. */
+  private answerProbe(route: TunnelRoute): void {
+    this.running?.inbound.acknowledge(route.peer);
+    this.running?.context.tunnels.reply(route);
+    this.outbound.get(route.peer)?.detour.probe();
+  }
+
+  private certificateProblem({ certificate, route }: ByteStream, id: string, stated = ''): string | null {
+    // The replica in the middle of a tunnel has checked the certificate of the far end.
+    if (route !== undefined) return route.peer === id ? null : `${route.via} knows the sender as ${route.peer}`;
     if (certificate === undefined) return null;
     if (certificate === null) return 'the connection has no certificate';
     const { self } = this.options;

@@ -6,6 +6,7 @@ import type { TransportHandlers } from '../transport.js';
 import type { RateLimitedLog } from './rate-limited-log.js';
 import type { ByteStream, StreamNetwork } from './streams.js';
 import type { LinkTimings } from './timings.js';
+import type { Tunnels } from './tunnels.js';
 import type { AddressRefusal } from './clones.js';
 
 /** The configuration and callbacks that all links of one transport share. */
@@ -17,6 +18,7 @@ export interface LinkContext {
   readonly prng: Prng;
   readonly scheduler: Scheduler;
   readonly network: StreamNetwork;
+  readonly tunnels: Tunnels;
   readonly log: RateLimitedLog;
   readonly queueBytesMax: number;
   readonly handlers: TransportHandlers;

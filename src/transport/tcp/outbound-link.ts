@@ -1,5 +1,6 @@
 import type { AddressStatement } from '../../base/addresses.js';
 import { assert } from '../../base/assert.js';
+import type { ReplicaId } from '../../base/brand.js';
 import { PEER_CAPABILITY, versionSupports } from '../../base/releases.js';
 import { formatAddress } from '../../config/address.js';
 import {
@@ -32,13 +33,25 @@ import type { Envelope } from '../transport.js';
 import { BlockedPeer } from './blocked-peer.js';
 import { DISPUTED } from './clones.js';
 import { Connection } from './connection.js';
+import { Detour } from './detour.js';
 import { OTHER_DIRECTORY } from './inbound-links.js';
 import type { LinkContext } from './link-context.js';
 import type { TcpAddress, TcpPeer } from './options.js';
-import { WRONG_CERTIFICATE } from './streams.js';
+import { WRONG_CERTIFICATE, type ByteStream } from './streams.js';
 
 /** Close reasons that are normal while a peer restarts. */
 const TRANSIENT_REASONS: ReadonlySet<string> = new Set(['unreachable', 'closed_by_peer', 'connection_lost']);
+/** Close reasons that a broken network path causes. Any other reason is a decision of one side, and would hold on every path. */
+const PATH_REASONS: ReadonlySet<string> = new Set([
+  ...TRANSIENT_REASONS,
+  'handshake_timeout',
+  'silent',
+  'slow_frame',
+  'truncated',
+  'bad_crc',
+  'bad_header',
+  'moved',
+]);
 /** Refusals that only an operator can end: retrying every 2 s would only fill both logs. */
 const LASTING_REFUSALS: ReadonlySet<string> = new Set([
   'wrong_cluster',
@@ -57,7 +70,8 @@ const RESTATE_TICKS = 30;
 
 /**
  * The connection that this replica dials to one peer, and on which it sends. It reconnects for ever, with capped
- * exponential backoff and jitter so that replicas do not retry in lockstep.
+ * exponential backoff and jitter so that replicas do not retry in lockstep. While only the direct path is broken, the
+ * connection runs through a tunnel (detour.ts).
  */
 export class OutboundLink {
   private peer: TcpPeer;
@@ -66,6 +80,10 @@ export class OutboundLink {
   private readonly context: LinkContext;
   private readonly counters: LinkCounters;
   private connection: Connection | null = null;
+  /** A direct attempt beside a tunnel; null if none is in progress. */
+  private trial: Connection | null = null;
+  /** False if the last connection was refused by either side. */
+  private blamesPath = true;
   /** Cancels the backoff timer; null if none is running. */
   private cancelRetry: (() => void) | null = null;
   private pauseMs: number;
@@ -96,10 +114,10 @@ export class OutboundLink {
   private ticks = 0;
   private stopped = false;
   private everUp = false;
-  private nonce: Buffer = Buffer.alloc(0);
   private pings = 0;
   private sentSinceTick = false;
   readonly blocked: BlockedPeer;
+  readonly detour: Detour;
 
   constructor(peer: TcpPeer, context: LinkContext, counters: LinkCounters) {
     this.target = this.peer = peer;
@@ -110,17 +128,41 @@ export class OutboundLink {
       scheduler: context.scheduler,
       onBlocked: (blockedMs) => {
         this.connection?.noteAlive();
+        this.detour.onAnswered();
         context.onPeerBlocked(peer.id);
         counters.receivedFrames++;
         context.handlers.onPeerBlocked?.(blockedMs);
       },
       onMessages: (envelopes) => context.handlers.onMessages(peer.id, envelopes),
     });
+    this.detour = new Detour(context.timings, context.scheduler, {
+      mayDetour: () => this.isUp || (this.blamesPath && this.connection?.stream.route === undefined),
+      isTunnelled: () => this.via !== null,
+      probe: () => {
+        this.ping();
+        context.tunnels.probe(peer.id);
+      },
+      openTunnel: (via) => this.openTunnel(via),
+      tryDirect: () => void (this.trial ??= this.connect(context.network.connect(this.target))),
+    });
     this.dial();
   }
 
   get isUp(): boolean {
     return this.connection !== null && this.connection.established && !this.connection.closed;
+  }
+
+  get isDirect(): boolean {
+    return this.isUp && this.connection?.stream.route === undefined;
+  }
+
+  /** The replica through which the link is up; null if the link is direct or down. */
+  get via(): ReplicaId | null {
+    return this.isUp ? (this.connection?.stream.route?.via ?? null) : null;
+  }
+
+  get sentBytes(): number {
+    return this.counters.sentBytes;
   }
 
   get isEncrypted(): boolean {
@@ -174,7 +216,7 @@ export class OutboundLink {
       this.statedHistory = history;
   }
 
-  private sendFrame(frame: Buffer): boolean {
+  sendFrame(frame: Buffer): boolean {
     const { connection } = this;
     if (connection === null || this.queuedBytes >= this.context.queueBytesMax) return false;
     this.write(connection, [frame]);
@@ -187,8 +229,10 @@ export class OutboundLink {
   tick(): void {
     const { connection } = this;
     this.hasAnswered = false;
+    this.trial?.tick();
+    connection?.tick();
+    this.detour.tick();
     if (connection === null) return;
-    connection.tick();
     if (++this.ticks % RESTATE_TICKS === 0 && this.stated?.some(({ former }) => former.length > 0) === true)
       this.stated = null;
     // A link with traffic needs no ping: the acceptor acknowledges any bytes.
@@ -254,6 +298,7 @@ export class OutboundLink {
     this.stopped = true;
     this.cancelRetry?.();
     this.cancelRetry = null;
+    this.detour.stop();
     const { connection } = this;
     if (connection === null) return;
     const detail = 'the transport was closed';
@@ -264,29 +309,46 @@ export class OutboundLink {
   private dial(): void {
     this.cancelRetry = null;
     this.nudged = false;
-    const stream = this.context.network.connect(this.target);
-    const connection = new Connection(stream, this.context.timings, {
-      onConnected: () => {
-        const wrong = this.context.certificateProblem(stream, this.peer.id);
-        if (wrong === null) stream.write([this.hello()]);
-        else connection.close(WRONG_CERTIFICATE, wrong);
-      },
-      onFrame: (body) =>
-        connection.established ? this.onPeerFrame(connection, body) : this.onAnswer(connection, body),
-      onClosed: (reason, detail) => this.onClosed(connection, reason, detail),
-    });
-    this.connection = connection;
+    this.connection = this.connect(this.context.network.connect(this.target));
   }
 
-  private hello(): Buffer {
-    this.nonce = Buffer.from(Array.from({ length: NONCE_BYTES }, () => this.context.prng.between(0, 255)));
+  private openTunnel(via: ReplicaId): void {
+    const reason = this.isUp ? 'silent' : 'handshake_timeout';
+    this.connection?.close(reason, `the peer answers only through ${via}`);
+    if (this.stopped || this.connection !== null) return; // A handler has stopped or redialled the link.
+    this.cancelRetry?.();
+    this.cancelRetry = null;
+    this.connection = this.connect(this.context.tunnels.open({ peer: this.peer.id, via }));
+  }
+
+  private connect(stream: ByteStream): Connection {
+    let nonce: Buffer = Buffer.alloc(0);
+    const connection: Connection = new Connection(stream, this.context.timings, {
+      onConnected: () => {
+        const wrong = this.context.certificateProblem(stream, this.peer.id);
+        if (wrong !== null) return connection.close(WRONG_CERTIFICATE, wrong);
+        nonce = Buffer.from(Array.from({ length: NONCE_BYTES }, () => this.context.prng.between(0, 255)));
+        stream.write([this.hello(nonce, connection === this.trial)]);
+      },
+      onFrame: (body) =>
+        connection.established ? this.onPeerFrame(connection, body) : this.onAnswer(connection, body, nonce),
+      onClosed: (reason, detail) => {
+        if (connection === this.connection) this.onClosed(connection, reason, detail);
+        else if (connection === this.trial) this.onTrialFailed(reason, detail);
+      },
+    });
+    return connection;
+  }
+
+  private hello(nonce: Buffer, endsTunnel: boolean): Buffer {
     const { handlers, identity } = this.context;
     const { levels } = handlers;
     const heapMib = handlers.heaps?.ownMiB ?? 0;
-    const hello = helloOf(identity, this.peer.id, this.nonce);
+    const hello = helloOf(identity, this.peer.id, nonce);
     const toFolder = handlers.knownDirectoryIdOf?.(this.peer.id) ?? null;
     const declarationsRevision = handlers.addresses?.declarationsRevision();
-    const history = (this.statedHistory = handlers.histories?.own() ?? null);
+    const history = handlers.histories?.own() ?? null;
+    if (!endsTunnel) this.statedHistory = history;
     const optional = {
       ...(history === null ? { listed: this.context.listed } : { history }),
       ...(declarationsRevision !== undefined && { declarationsRevision }),
@@ -294,18 +356,20 @@ export class OutboundLink {
       ...(heapMib > 0 && { heapMib }),
       ...(toFolder !== null && { toFolder }),
       ...(handlers.addresses?.seeks(this.peer.id) === true && { toMember: true }),
+      ...(endsTunnel && { endsTunnel }),
     };
     return encodeHello({ ...hello, ...optional });
   }
 
-  private onAnswer(connection: Connection, body: Buffer): void {
+  private onAnswer(connection: Connection, body: Buffer, nonce: Buffer): void {
     let answer: HelloAnswer;
     try {
-      answer = decodeAnswer(body, this.nonce);
+      answer = decodeAnswer(body, nonce);
     } catch (error) {
       connection.fail(error);
       return;
     }
+    if (connection === this.trial) return this.onTrialAnswer(connection, answer);
     const { handlers, identity } = this.context;
     if (answer.outcome === 'refused') {
       connection.close(answer.code, answer.text);
@@ -337,6 +401,7 @@ export class OutboundLink {
     handlers.heaps?.onAccepted(this.peer.id, answer.heapMib ?? 0);
     connection.established = true;
     connection.decoder.bodyBytesMax = FRAME_BODY_BYTES_MAX; // The keep-alives of many groups share one frame.
+    this.detour.onAnswered();
     this.refused = false;
     this.nudged = false;
     this.folder = answer.folder;
@@ -348,9 +413,40 @@ export class OutboundLink {
     this.context.onAnswered(this.peer.id, answer.startNumber);
     if (this.everUp) this.counters.reconnects++;
     this.everUp = true;
-    this.context.log.info('peer_connected', { peer: this.peer.id, address: this.address, version: answer.version });
+    this.logConnected();
     handlers.onPeerUp(this.peer.id);
     this.sendStatements(true);
+  }
+
+  private logConnected(): void {
+    const { address, peer, version, via } = this;
+    this.context.log.info('peer_connected', { peer: peer.id, address, version, ...(via !== null && { via }) });
+  }
+
+  /** Moves the link from its tunnel to a direct connection. The peer reads the tunnel to its end first, so no message is lost. */
+  private onTrialAnswer(connection: Connection, answer: HelloAnswer): void {
+    if (answer.outcome === 'refused') return connection.close(answer.code, answer.text);
+    if (answer.startNumber !== this.startNumber) return connection.close('replaced', 'another process has answered');
+    const tunnel = this.connection;
+    this.connection = connection;
+    this.trial = null;
+    connection.established = true;
+    connection.decoder.bodyBytesMax = FRAME_BODY_BYTES_MAX;
+    this.blocked.end();
+    this.detour.onAnswered();
+    this.detour.onReturned();
+    void tunnel?.finish(this.context.scheduler, 'replaced', 'the direct path works again');
+    this.logConnected();
+  }
+
+  private onTrialFailed(reason: string, detail: string): void {
+    this.trial = null;
+    this.counters.closed(reason, detail);
+    this.alternateTarget();
+  }
+
+  private alternateTarget(): void {
+    this.target = this.address === formatAddress(this.peer) ? (this.peer.fallback ?? this.peer) : this.peer;
   }
 
   /** Takes a frame from the accepting side, which sends only pongs, and keep-alives while it is blocked. */
@@ -365,6 +461,7 @@ export class OutboundLink {
     }
     // Backoff resets only on a frame: a peer that accepts and then closes must not be dialled fifty times a second.
     this.pauseMs = this.context.timings.reconnectMinMs;
+    this.detour.onAnswered();
     if (frame.pong !== null) {
       this.hasAnswered = true;
       this.blocked.end();
@@ -374,8 +471,10 @@ export class OutboundLink {
   }
 
   private onClosed(connection: Connection, reason: string, detail: string): void {
-    assert(this.connection === connection, 'a link has one connection at a time');
-    this.connection = null;
+    const { trial } = this;
+    this.connection = this.trial = null;
+    trial?.close(reason, detail);
+    this.blamesPath = PATH_REASONS.has(reason);
     this.isDisputed = false;
     this.blocked.end();
     if (this.stopped) {
@@ -394,8 +493,7 @@ export class OutboundLink {
     // After a nudge during the handshake, the refusal may be outdated: retry once without the long pause.
     this.refused = LASTING_REFUSALS.has(reason) && !this.nudged;
     this.hasFailed = !connection.established && reason !== 'moved';
-    if (this.hasFailed)
-      this.target = this.address === formatAddress(this.peer) ? (this.peer.fallback ?? this.peer) : this.peer;
+    if (this.hasFailed) this.alternateTarget();
     this.cancelRetry = this.context.scheduler.after(this.nextPauseMs(), () => this.dial());
     if (connection.established) this.context.handlers.onPeerDown(this.peer.id, reason);
     else this.context.handlers.onDialFailed?.(this.peer.id, connection.foundNoListener || reason === 'unknown_replica');

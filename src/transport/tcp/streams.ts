@@ -1,4 +1,5 @@
 import type { X509Certificate } from 'node:crypto';
+import type { ReplicaId } from '../../base/brand.js';
 import type { TcpAddress } from './options.js';
 
 /** Error codes that end a TLS connection; also used as reasons in `closedBy`. */
@@ -8,6 +9,12 @@ export const WRONG_CERTIFICATE = 'wrong_certificate';
 /** The ALPN protocol of a connection that carries pulses (pulses.ts). */
 export const PULSES = 'kvorum-pulses';
 
+/** The far end of a tunnel, and the replica in its middle (tunnels.ts). */
+export interface TunnelRoute {
+  readonly peer: ReplicaId;
+  readonly via: ReplicaId;
+}
+
 /** One connection, as a stream of bytes. */
 export interface ByteStream {
   /** The address of the other end, for logs. */
@@ -16,6 +23,8 @@ export interface ByteStream {
   readonly queuedBytes: number;
   /** The other end's verified certificate once connected; null if it sent none, absent on a plaintext connection. */
   readonly certificate?: X509Certificate | null | undefined;
+  /** Absent on a direct connection. */
+  readonly route?: TunnelRoute;
   /** Registers the event handlers. Must be called once, in the turn in which the stream was created. */
   attach(handlers: StreamHandlers): void;
   /** Sends all buffers in one system call. The caller must not modify them afterwards. */

@@ -6,6 +6,8 @@ export interface LinkTimings {
   readonly pingIntervalMs: number;
   /** Silence after which a connection is closed (5 s in etcd's rafthttp). */
   readonly silenceTimeoutMs: number;
+  /** Silence after which a peer is probed through other replicas, for a tunnel. Infinity: no tunnels. */
+  readonly probeAfterMs: number;
   /** Time allowed from a frame's first byte to its last, plus one second per MiB. */
   readonly frameDeadlineMs: number;
   /** First pause before the next attempt to connect; doubles, with jitter, up to `reconnectMaxMs`. */
@@ -19,6 +21,7 @@ export const DEFAULT_TIMINGS: LinkTimings = {
   handshakeTimeoutMs: 5_000,
   pingIntervalMs: 1_000,
   silenceTimeoutMs: 5_000,
+  probeAfterMs: 2_000,
   frameDeadlineMs: 10_000,
   reconnectMinMs: 20,
   reconnectMaxMs: 2_000,

@@ -65,6 +65,7 @@ const KNOBS = exact(
     quiesces: { type: 'boolean' },
     thrifty: { type: 'boolean' },
     paced: { type: 'boolean' },
+    tunnels: { type: 'boolean' },
     smallDisks: { type: 'boolean' },
     repairs: { type: 'boolean' },
     founding: { enum: ['grown', 'replaced'] },

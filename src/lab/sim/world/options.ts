@@ -100,6 +100,8 @@ export interface Knobs {
   readonly thrifty?: boolean;
   /** Whether every group shares read rounds, and two writes in flight saturate a replica; false by default. */
   readonly paced?: boolean;
+  /** Whether broken links are tunnelled. Without tunnels, the engines meet every partial partition for as long as it lasts. */
+  readonly tunnels?: boolean;
   /** The heap limit of each replica, which bounds memtables and requests; none by default. */
   readonly heapBytes?: number;
   /** Whether the disks are small, and the replicas monitor them. */

@@ -102,6 +102,7 @@ export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> 
     folder: storage.folder,
     protocol: release.protocol,
     statesLayouts: knobs.asServer === true,
+    tunnels: knobs.tunnels === true,
   });
   const relaying = new Relaying();
   const assembly = assembleReplica({

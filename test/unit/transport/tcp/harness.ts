@@ -21,6 +21,7 @@ export const FAST: LinkTimings = {
   handshakeTimeoutMs: 100,
   pingIntervalMs: 20,
   silenceTimeoutMs: 200,
+  probeAfterMs: 40,
   frameDeadlineMs: 150,
   reconnectMinMs: 5,
   reconnectMaxMs: 40,

@@ -85,6 +85,7 @@ export function calmKnobs(stretch: number, leaseReads: boolean): Knobs {
     retainBytes: 8192,
     engineLimits: {},
     asServer: true,
+    tunnels: true,
   };
 }
 

@@ -41,6 +41,7 @@ export function drawPlan(seed: number, options: DrawOptions = DEFAULT_DRAW): Pla
     withNewAddresses,
     withMemberChanges,
     withDeclaration,
+    withTunnels,
   ];
   const drawn = withMerging(drawWorld(seed, options), seed, options);
   return additions.reduce<Plan>((plan, add) => add(plan, seed), {
@@ -67,6 +68,12 @@ function withPace(plan: Plan, seed: number): Plan {
   const isPaced =
     (plan.engine === 'raft' || plan.engine === 'semisync') && createPrng(seed).fork('pace').between(1, 3) === 1;
   return isPaced ? { ...plan, knobs: { ...plan.knobs, paced: true } } : plan;
+}
+
+/** Sets the knob `tunnels` in half of the plans, from a separate PRNG fork. */
+function withTunnels(plan: Plan, seed: number): Plan {
+  const hasTunnels = createPrng(seed).fork('tunnels').between(1, 2) === 1;
+  return hasTunnels ? { ...plan, knobs: { ...plan.knobs, tunnels: true } } : plan;
 }
 
 const EXPIRY_ROUNDS = 20;

@@ -25,6 +25,8 @@ export interface LinkOptions {
   readonly protocol: number;
   /** Whether the handshake carries the layouts of the keyspaces, as a server's does. */
   readonly statesLayouts: boolean;
+  /** Whether a broken link is tunnelled through a third replica, as a server's is. */
+  readonly tunnels: boolean;
   /** Called for each outgoing message. */
   onMessage(group: GroupId, message: EngineMessage): void;
   /** Called for each incoming message. */
@@ -50,7 +52,7 @@ export function createLinks(options: LinkOptions): Transport {
     prng,
     clock: machine.clock,
     scheduler: machine.schedulerOf(runId),
-    timings: timingsFor(topology),
+    timings: timingsFor(topology, options.tunnels),
     queueBytesMax: network.faults.capacityBytes,
     network: host,
     versions: { ...PROTOCOL_VERSIONS, max: options.protocol },
@@ -99,11 +101,12 @@ function reliesOnOrder(message: EngineMessage): boolean {
 }
 
 /** The default link timings of src/transport/tcp, scaled to election timeouts of tenths of a second. */
-function timingsFor({ timing: { heartbeatMs, electionTimeoutMs } }: Topology): LinkTimings {
+function timingsFor({ timing: { heartbeatMs, electionTimeoutMs } }: Topology, tunnels: boolean): LinkTimings {
   return {
     handshakeTimeoutMs: 2 * electionTimeoutMs[1],
     pingIntervalMs: 2 * heartbeatMs,
     silenceTimeoutMs: 3 * electionTimeoutMs[1],
+    probeAfterMs: tunnels ? 4 * heartbeatMs : Infinity,
     frameDeadlineMs: 10 * electionTimeoutMs[1],
     reconnectMinMs: 2,
     reconnectMaxMs: electionTimeoutMs[1],
