@@ -34,16 +34,13 @@ export async function explore(sequence: string, options: WorldOptions = {}): Pro
   try {
     await begin(world);
     await writeEverywhere(world);
-    const refused = await play(world, events).catch((error: unknown) => {
-      if (error instanceof NoSurvivor) return error;
-      throw error;
-    });
-    if (refused instanceof NoSurvivor) return { sequence, outcome: 'cut-short', detail: refused.message };
+    const refused = await play(world, events);
     const steps = await followAdvice(world);
     await checkContent(world);
     checkAlways(world);
     return { sequence, outcome: refused === null ? 'passed' : 'cut-short', detail: refused ?? steps.join(', ') };
   } catch (error) {
+    if (error instanceof NoSurvivor) return { sequence, outcome: 'cut-short', detail: error.message };
     if (error instanceof Violation)
       return { sequence, outcome: error.invariant, detail: error.message.slice(`${error.invariant}: `.length) };
     return { sequence, outcome: 'uncaught-error', detail: (error as Error).stack ?? String(error) };

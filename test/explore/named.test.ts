@@ -24,6 +24,7 @@ const OF_ADMISSION: readonly (readonly [sequence: string, advice: string])[] = [
   ['leaderless first-vote rewind:n3', 'not_ready: formation'],
   ['leaderless first-vote wipe:n1 rewind:n3', 'not_ready: formation'],
   ['leaderless drop-entry:n1 first-vote move:n1', 'keyspace_undeclared'],
+  ['leaderless first-vote foreign-disk:n3 wipe:n1', 'not_ready: repair'],
   ['wipe:majority stop:n3 foreign-running:n3', 'no_answer, peer_not_admitted, not_ready: repair'],
   ['leaderless stop:n3 wipe:majority foreign-running:n3', 'no_answer'],
   ['placed stop:n3 remove:n3 recover:n1', 'copies_missing'],

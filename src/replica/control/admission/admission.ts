@@ -217,12 +217,24 @@ export class ClusterAdmission {
     this.#accepted.delete(by);
     if (bootstrap === null) return this.#founding.onReport(message);
     this.#shutOut(by, (known) => strangersIntroduced({ by, members }, this.#options.self, known));
-    if (!this.#sharesHistory(by)) return;
+    if (!this.#sharesHistory(by) || this.#isPremature(message)) return;
     if ([...members, ...message.replicas].some(({ id }) => id === this.#options.self)) this.onCounted(by);
     this.#noteForgotten(by, members.length > 0 && !members.some(({ id }) => id === this.#options.self));
     this.#founding.onReport(message);
     // Introductions count only after the bootstrap (rule M4), which this same message may just have completed.
     if (this.open && this.accepts(by) && this.#introductions.replace({ by, members })) this.#options.onPeersChanged();
+  }
+
+  /**
+   * Whether a report offers this replica a history that may be a stranger's. A founder that has formed no cluster speaks only
+   * for itself, and repeats its report, so the report counts once all other founders are connected and state no other id.
+   */
+  #isPremature({ formed, from, members }: BootstrapMessage): boolean {
+    const { history, self, topology, transport } = this.#options;
+    const offered = history.of(from);
+    if (history.id !== null || offered === null || formed || members.length > 0) return false;
+    const agrees = (id: ReplicaId): boolean => transport.isUp(id) && (history.of(id) ?? offered) === offered;
+    return !initialReplicasOf(topology).every((id) => id === self || agrees(id));
   }
 
   /** Disconnects a peer without a history id whose incarnation table is of another history; returns whether it is. */

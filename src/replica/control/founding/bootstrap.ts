@@ -27,7 +27,7 @@ type PeerState = Omit<BootstrapMessage, 'from' | 'to'>;
 export const AFTER_LOSS = 'If all hosts of an earlier cluster were lost, `kvorum init --anew` writes new topologies';
 const REMEDY = 'mount its disk, or, if that is lost, bring its host back under a new id with `kvorum member replace`';
 const START_OVER =
-  'If this is the first start of the cluster, move the data directories of all replicas away and start again';
+  'If this is the first start of the cluster, move the data directories of all replicas away and start again. `kvorum export` reads the keys that they hold';
 
 /**
  * The protocol by which the initial replicas agree that the cluster exists (Formation in peer.proto; src/wire/PROTOCOL.md
