@@ -196,6 +196,10 @@ export const PEER_CAPABILITY = {
   termIds: since(RELEASE_0_8),
   /** Accepts tunnels, and forwards their segments (transport/tcp/tunnels.ts). */
   tunnels: since(RELEASE_0_8),
+  /** Compares its health with that of a peer, and avoids slow disks (`HealthReport` in peer.proto). */
+  healthReports: since(RELEASE_0_8),
+  /** Tells the other members of a raft group how far its followers are (`Progress` in peer.proto). */
+  progressReports: since(RELEASE_0_8),
 } as const;
 
 /** The part of a transport that knows the protocol version of each peer: 0 while the peer is disconnected. */

@@ -6,6 +6,11 @@ import type { KeyspaceStatus, Status } from './status.js';
 const EVERY_MS = 10_000;
 const SOON_MS = 100;
 const TIMEOUT_MS = 2000;
+/** A call that takes this long may have met a slow disk. Such calls cause at most one poll per AFTER_SLOW_MS. */
+const SLOW_CALL_MS = 150;
+const AFTER_SLOW_MS = 500;
+/** The readiness checks that a replica fails while it still answers, to send its clients elsewhere. */
+const SENDING_AWAY: ReadonlySet<string> = new Set(['draining', 'disk']);
 
 /**
  * Discovers the cluster's members and leader in the background. Calls trigger polls but never wait for them; an idle
@@ -52,6 +57,11 @@ export class Discovery {
     this.#nextMs = Math.min(this.#nextMs, this.#lastMs + SOON_MS);
   }
 
+  /** Brings the next poll forward if a call was slow. */
+  onAnswered(tookMs: number): void {
+    if (tookMs >= SLOW_CALL_MS) this.#nextMs = Math.min(this.#nextMs, this.#lastMs + AFTER_SLOW_MS);
+  }
+
   async #ask(endpoint: Endpoint): Promise<void> {
     try {
       const call = {
@@ -67,7 +77,7 @@ export class Discovery {
       const own = document.keyspaces.find(({ keyspace }) => keyspace === (this.#keyspace ?? keyspace));
       this.#engine = own?.engine ?? this.#engine;
       // A removed replica goes on answering, with a list of members that grows outdated.
-      const isLeaving = document.not_ready?.some(({ name }) => name === 'draining') === true;
+      const isLeaving = document.not_ready?.some(({ name }) => SENDING_AWAY.has(name)) === true;
       endpoint.isLeaving = isLeaving && this.#endpoints.hasOtherThan(endpoint);
       if (endpoint.isLeaving) return endpoint.failed(performance.now());
       endpoint.succeeded(servedBy);

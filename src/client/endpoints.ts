@@ -13,7 +13,7 @@ export class Endpoint {
   readonly caller: HttpCaller;
   /** The replica's id; null until known. Behind a load balancer, the id from the last response. */
   id: string | null = null;
-  /** Set while the replica is leaving and others can serve. Its responses then do not end the backoff. */
+  /** Set while the replica is leaving or has a slow disk, and others can serve. Its responses then do not end the backoff. */
   isLeaving = false;
   #failures = 0;
   #avoidUntilMs = 0;

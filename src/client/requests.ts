@@ -251,7 +251,10 @@ export class Requests {
       signal?.throwIfAborted();
       const endpoint: Endpoint = named ?? this.#choose(request);
       const outcome = await this.#attempt(call, endpoint);
-      if ('body' in outcome) return outcome.body;
+      if ('body' in outcome) {
+        this.#discovery?.onAnswered(performance.now() + totalMs - untilMs);
+        return outcome.body;
+      }
       signal?.throwIfAborted();
       if (this.#renamed(call, writer, outcome)) continue;
       named = mayBeNamed ? this.#namedLeader(endpoint, outcome) : null;

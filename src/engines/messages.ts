@@ -80,6 +80,28 @@ export interface DiskReport {
   readonly isCongested: boolean;
 }
 
+/** The health of a replica, as a question or an answer (`HealthReport` in peer.proto). Not seen by engines. */
+export interface HealthReport {
+  readonly type: 'healthReport';
+  readonly from: ReplicaId;
+  readonly to: ReplicaId;
+  readonly asks: boolean;
+  readonly syncMs: number;
+  readonly isSlow: boolean;
+  readonly isReady: boolean;
+  readonly keyspaces: readonly string[];
+}
+
+/** The progress of a Raft leader's followers, as a question or an answer (`Progress` in peer.proto). Not seen by engines. */
+export interface ProgressMessage {
+  readonly type: 'progress';
+  readonly from: ReplicaId;
+  readonly to: ReplicaId;
+  readonly term: Term;
+  readonly asks: boolean;
+  readonly matched: readonly LogIndex[];
+}
+
 /** A replica whose data directory the cluster has replaced. */
 export interface Incarnation {
   readonly id: ReplicaId;
@@ -320,6 +342,8 @@ export type EngineMessage =
   | ReadRoundMessage
   | ClockMessage
   | DiskReport
+  | HealthReport
+  | ProgressMessage
   | IncarnationsMessage
   | RebuildMessage
   | DigestMessage
@@ -357,6 +381,7 @@ const PROTOCOLS_OF: Readonly<Record<EngineMessage['type'], readonly Protocol[]>>
   voteRequest: RAFT,
   voteResponse: RAFT,
   timeoutNow: RAFT,
+  progress: RAFT,
   readIndexRequest: RAFT,
   readIndexResponse: RAFT,
   forwardProposal: RAFT,
@@ -388,6 +413,7 @@ const PROTOCOLS_OF: Readonly<Record<EngineMessage['type'], readonly Protocol[]>>
   readRoundRequest: [],
   readRoundResponse: [],
   diskReport: [],
+  healthReport: [],
   sizeReport: [],
   sizeQuery: [],
   incarnations: [],

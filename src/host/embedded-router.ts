@@ -54,6 +54,7 @@ const ADDED: { readonly [Name in keyof Added]-?: (keyspace: Keyspace) => unknown
   transferLeader: (keyspace) => transferLeader.bind(null, keyspace),
   copy: ({ admin }) => admin?.copy?.bind(admin),
   sendToAll: (keyspace) => () => keyspace.admin?.sendToAll?.(),
+  followerIndexes: ({ admin }) => admin?.followerIndexes?.bind(admin),
   isDurable: ({ admin }) => admin?.isDurable?.bind(admin),
   leaderless: leaderlessControlOf,
   semisync: ({ admin }) => admin?.semisync ?? null,

@@ -13,6 +13,7 @@ import type { Metrics } from '../observe/metrics.js';
 import { membershipsOf } from '../replica/routing/keyspace-admin.js';
 import { ReplicaKeyspaces, type ReplicaKeyspacesOptions } from '../replica/routing/replica-keyspaces.js';
 import { knownReplicas } from '../replica/groups/raft/membership-replicas.js';
+import type { Service } from '../replica/peer-health.js';
 import type { Replica } from '../replica/loop/replica.js';
 import type { HealthCheck, Keyspace, PeerApi, ReplicaInfo, Router, Warning } from '../replica/router.js';
 import type { SystemControl } from '../replica/system-control.js';
@@ -68,6 +69,7 @@ export class NodeRouter implements Router {
   readonly quota?: Quota;
   readonly mintLoadId: (() => number) | undefined;
   readonly departure: Replica['departure'];
+  readonly health: Replica['health'];
   /** Set once the replica refuses new requests during shutdown. */
   draining = false;
   readonly #options: NodeRouterOptions;
@@ -91,6 +93,7 @@ export class NodeRouter implements Router {
     this.cluster = topology.cluster;
     this.self = replica.self;
     this.departure = replica.departure;
+    this.health = replica.health;
     this.#topologyReplicas = topology.replicas.map(({ id, region, peer, http, redis }) => ({
       id,
       region,
@@ -132,6 +135,13 @@ export class NodeRouter implements Router {
       this.keyspace(topology.defaultKeyspace),
       'the topology names a default keyspace',
     );
+    this.health.service = this.#createService();
+  }
+
+  #createService(): Service {
+    const passes = (names?: readonly string[]): boolean =>
+      this.#checks(names).every(({ name, ok }) => ok || name === 'draining');
+    return { isReady: passes, serves: (keyspace) => passes([keyspace]), isLeaving: () => this.departure.isUnready };
   }
 
   /** Set when shutdown begins: readiness fails, so load balancers send no new work, but requests are still served. */
@@ -301,6 +311,15 @@ export class NodeRouter implements Router {
   }
 
   readiness(names?: readonly string[]): readonly HealthCheck[] {
+    const detail = this.#options.replica.disk.unreadyBecause;
+    const checks = this.#checks(names);
+    return detail === null
+      ? checks
+      : checks.map((check) => (check.name === 'disk' ? { ...check, ok: false, detail } : check));
+  }
+
+  /** The readiness checks, without regard to the speed of the disk. */
+  #checks(names?: readonly string[]): readonly HealthCheck[] {
     const stalled = [...this.#options.replica.members.values()].find(({ stallTrouble }) => stallTrouble !== null);
     const full = this.#full()?.message ?? stalled?.stallTrouble ?? null;
     const { servesUnfounded } = this.#options.replica.admission;

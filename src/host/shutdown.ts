@@ -42,13 +42,14 @@ export async function handOver({ timing }: Topology, router: NodeRouter, keyspac
   await handed.then(undefined, () => undefined); // If the handover fails, an election follows.
 }
 
-/** The most advanced Raft voter that stays, since one that is being removed would hand the leadership back. Null lets the engine choose. */
-function stayingFollower({ departure }: NodeRouter, keyspace: Keyspace): ReplicaId | null {
+/** The most advanced Raft voter that stays, since one that is being removed, or has a slow disk, would hand the leadership back. Null lets the engine choose. */
+function stayingFollower({ departure, health: { slow } }: NodeRouter, keyspace: Keyspace): ReplicaId | null {
   const { engine } = statusOf(keyspace);
-  if (engine.engine !== 'raft' || departure.departing.length === 0) return null;
+  if (engine.engine !== 'raft' || departure.departing.length + slow.length === 0) return null;
   const { voters } = membershipsOf(keyspace).latest.membership;
   const able = engine.progress.filter(
-    ({ peer, recentlyActive }) => recentlyActive && voters.includes(peer) && !departure.includes(peer),
+    ({ peer, recentlyActive }) =>
+      recentlyActive && voters.includes(peer) && !departure.includes(peer) && !slow.includes(peer),
   );
   return able.toSorted((one, other) => other.matchIndex - one.matchIndex)[0]?.peer ?? null;
 }

@@ -30,8 +30,11 @@ export interface GroupAdmin {
   copy?(): Promise<StateCopy>;
   /**
    * Replicates to all followers now, for a client that waits for more than a quorum; absent if the engine always does.
+   * A follower asks its leader to do so, and for the answer that `followerIndexes` shows.
    */
   sendToAll?(): void;
+  /** Raft only: the last durable index of each of the leader's voting followers, as far as known here. */
+  followerIndexes?(): readonly LogIndex[];
   /** Raft only: whether this member's log is durable up to a committed index. */
   isDurable?(index: LogIndex): boolean;
   /** The leaderless controls; null unless the engine is `lww` or `causal`. */

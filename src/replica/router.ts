@@ -11,6 +11,7 @@ import type { SessionTokens } from './session-tokens.js';
 import type { SystemControl } from './system-control.js';
 import type { FairShare } from './fair-share.js';
 import type { Accounts } from './accounts/accounts.js';
+import type { PeerHealth } from './peer-health.js';
 import type { HeldRequests } from './held-requests.js';
 import type { Departure } from './departure.js';
 
@@ -139,6 +140,8 @@ export interface Router {
   }[];
   /** How far this replica is on its way out, and which peers are leaving. */
   readonly departure?: Pick<Departure, 'departing' | 'includes' | 'isFenced' | 'onDismissal' | 'onProbe' | 'stage'>;
+  /** Which replicas have slow disks, and which serve a keyspace; absent if there are no peer links. */
+  readonly health?: Pick<PeerHealth, 'peersServing' | 'serves' | 'slow'>;
   readonly draining: boolean;
   readonly heldRequests: Pick<HeldRequests, 'wake' | 'when'>;
   /**

@@ -84,6 +84,10 @@ export interface Log {
   forget(group: GroupId): void;
   /** Milliseconds for which the current fsync has been running; 0 if none is, even while waiting for disk space. */
   stalledMs(): number;
+  /** The number and the total duration of the appends' fsyncs so far; absent without a disk. */
+  readonly syncs?: { readonly count: number; readonly totalMs: number };
+  /** Adds an fsync to `syncs`, unless one is running. */
+  probe?(): void;
   readonly failed: Error | null;
   /** Total size of the log on disk. */
   readonly bytes: number;

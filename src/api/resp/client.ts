@@ -161,6 +161,8 @@ export interface Client extends PushTarget {
   /** The authenticated user, or the anonymous principal. */
   principal: Principal;
   name: string;
+  /** What the connection's first subcommand shows that it takes this replica for (commands/handshake.ts). */
+  takenFor: 'sentinel' | 'server' | null;
   libName: string;
   libVersion: string;
   database: number;

@@ -86,6 +86,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   lastActiveMs: number;
   lastCommand = 'NULL';
   name = '';
+  takenFor: Client['takenFor'] = null;
   libName = '';
   libVersion = '';
   noEvict = false;

@@ -13,8 +13,9 @@ import { heldGroups, membershipsOf } from '../../replica/routing/keyspace-admin.
 import type { PubSub, Subscriber } from '../../replica/streams/pubsub/pubsub.js';
 import { redisAddress, type RedisAddress } from './redis-address.js';
 import { writesOnlyAtLeader } from './semisync.js';
+import { hasSingleLeader, LostPeers, StandIns, successorsOf } from './sentinel-stand-ins.js';
 import { SentinelSwitches, SWITCH_DELAY_MS, type Switch, type SwitchClient } from './sentinel-switches.js';
-import { isLeaving, isUp, masterOf, type ShardedServer } from './shards.js';
+import { isLeaving, isSlow, isUp, masterOf, type ShardedServer } from './shards.js';
 import type { ClientSubscriber } from './subscriber.js';
 
 /** The master name of Redis' examples, which stands for the default keyspace unless a keyspace has that name. */
@@ -115,6 +116,10 @@ export class SentinelMonitor {
   /** Whether each peer was connected at the last check. */
   #links = new Map<ReplicaId, boolean>();
   readonly #switches: SentinelSwitches;
+  readonly #standIns: StandIns;
+  readonly #lostPeers: LostPeers;
+  /** The keyspaces whose clients this replica has sent to a fitter master. */
+  #shed = new Set<string>();
   #checkedMs = -Infinity;
   /** The time at which each leaving replica was first found to lead. */
   readonly #leavingSinceMs = new Map<ReplicaId, number>();
@@ -128,6 +133,8 @@ export class SentinelMonitor {
     this.#host = host;
     this.#options = options;
     this.#switches = new SentinelSwitches(host);
+    this.#standIns = new StandIns(host.router, options.downAfterMs, (id) => this.#instance(id) !== null);
+    this.#lostPeers = new LostPeers(host.router, options.downAfterMs);
     this.downAfterMs = options.downAfterMs;
   }
 
@@ -213,7 +220,10 @@ export class SentinelMonitor {
     for (const id of this.#leavingSinceMs.keys()) if (!isLeaving(router, id)) this.#leavingSinceMs.delete(id);
     this.#masters = new Map(keyspaces.map((keyspace) => [keyspace.name, this.#checkMaster(keyspace)]));
     this.#checkLinks();
+    this.#standIns.forgetAllBut(keyspaces);
+    this.#shed = new Set(keyspaces.filter((keyspace) => this.#sheds(keyspace)).map(({ name }) => name));
     this.#checkedMs = this.#options.clock.monotonicMs();
+    this.#lostPeers.check(this.#checkedMs);
     this.#switches.check(
       this.#checkedMs,
       [...this.#masters.values()].some((master) => this.#isElecting(master)),
@@ -246,6 +256,41 @@ export class SentinelMonitor {
     }
   }
 
+  /**
+   * Whether this replica is unfit and names another master. Its clients are then released: after `+switch-master`, so that
+   * a pool has given up their connections, and again for those that were still on their way.
+   */
+  #sheds(keyspace: Keyspace): boolean {
+    const { isCluster, router } = this.#host;
+    if (isCluster || !(this.#standIns.has(keyspace) || isSlow(router, router.self))) return false;
+    const { downSinceMs, instance } = this.masterOf(keyspace);
+    if (this.#shed.has(keyspace.name)) return instance.id !== router.self;
+    if (downSinceMs !== null || instance.id === router.self) return false;
+    const release = (): void => {
+      if (!this.#shed.has(keyspace.name)) return;
+      // A subscriber would miss messages, and needs neither the disk nor a partition.
+      for (const client of this.#clientsOf(keyspace)) if (!client.subscriber.active) client.release();
+    };
+    for (const delayMs of [SWITCH_DELAY_MS.election + 3 * CHECK_MS, ARRIVAL_MS])
+      this.#options.scheduler.after(delayMs, release);
+    return true;
+  }
+
+  /** Calls over the clients of a lost peer, in the keyspaces for which that peer has named itself. */
+  #onLost(peer: Instance): void {
+    const { isCluster, router } = this.#host;
+    const atMs = this.#options.clock.monotonicMs();
+    for (const { name } of isCluster ? [] : router.keyspaces.filter((each) => !hasSingleLeader(each))) {
+      const publish = this.#switches.onLost(peer.id);
+      const announce = (keyspace: Keyspace): boolean => {
+        const { downSinceMs, instance } = this.masterOf(keyspace);
+        if (downSinceMs === null) publish(this.#switchOf(keyspace, peer, instance));
+        return downSinceMs === null;
+      };
+      this.#lostPeers.add({ peer: peer.id, keyspace: name, atMs, announce });
+    }
+  }
+
   /** Publishes the loss and the return of other replicas, on which node-redis renews its list of sentinels. */
   #checkLinks(): void {
     const { router } = this.#host;
@@ -254,6 +299,7 @@ export class SentinelMonitor {
     for (const [id, isConnected] of this.#links) {
       const slave = before.get(id) === !isConnected ? this.#instance(id) : null;
       if (slave === null) continue;
+      if (!isConnected) this.#onLost(slave);
       for (const keyspace of router.keyspaces) {
         const { instance: master } = this.masterOf(keyspace);
         if (master.id === id) continue;
@@ -338,11 +384,19 @@ export class SentinelMonitor {
   #currentMaster(keyspace: Keyspace): Instance | null {
     const { router } = this.#host;
     if (router.departure?.stage === 'removed') return null;
+    if (!this.#host.isCluster && !hasSingleLeader(keyspace) && !isLeaving(router, router.self)) {
+      const standIn = this.#standIns.choose(keyspace, this.#options.clock.monotonicMs());
+      // A replica that has not been named yet waits for the answers of its peers.
+      if (standIn === undefined && this.#masters.get(keyspace.name)?.downSinceMs !== null) return null;
+      if (standIn !== undefined && standIn !== null) return this.#instance(standIn);
+    }
     const master = this.#servingReplica(keyspace);
     if (master === null || !isLeaving(router, master.id)) return master;
     if (keyspace.partitions === undefined && keyspace.leader()?.id === master.id)
       return this.#awaitsHandover(master.id) ? null : master;
-    return this.#host.isCluster ? master : (this.#standIn() ?? master);
+    return this.#host.isCluster
+      ? master
+      : (successorsOf(router).flatMap((id) => this.#instance(id) ?? [])[0] ?? master);
   }
 
   /** A leader that cannot hand over in time is named again, because it works: an outage would disconnect its clients. */
@@ -351,15 +405,6 @@ export class SentinelMonitor {
     const sinceMs = this.#leavingSinceMs.get(leader) ?? nowMs;
     this.#leavingSinceMs.set(leader, sinceMs);
     return nowMs - sinceMs < this.downAfterMs / 2;
-  }
-
-  /** A replica that stays and can take this one's clients, from the same region if possible. */
-  #standIn(): Instance | null {
-    const { router } = this.#host;
-    const { voters } = membershipsOf(router.system?.group ?? router.defaultKeyspace).latest.membership;
-    const able = router.replicas.filter(({ id }) => voters.includes(id) && isUp(router, id) && !isLeaving(router, id));
-    const nearFirst = [...able.filter(({ region }) => region === router.region), ...able];
-    return nearFirst.flatMap(({ id }) => this.#instance(id) ?? [])[0] ?? null;
   }
 
   /** The keyspace's leader, or this replica if the keyspace has no single leader. */
@@ -391,9 +436,13 @@ export class SentinelMonitor {
     return { id: router.self, host: address.host, port: address.port === '0' ? String(port) : address.port };
   }
 
-  #scheduleSwitch(keyspace: Keyspace, old: Instance, master: Instance, delayMs: number): Switch {
+  #switchOf(keyspace: Keyspace, old: Instance, master: Instance): Switch {
     const texts = this.#namesOf(keyspace).map((name) => `${name} ${addressText(old)} ${addressText(master)}`);
-    const event = { from: old.id, to: master.id, texts };
+    return { from: old.id, to: master.id, texts };
+  }
+
+  #scheduleSwitch(keyspace: Keyspace, old: Instance, master: Instance, delayMs: number): Switch {
+    const event = this.#switchOf(keyspace, old, master);
     this.#switches.schedule(event, this.#options.clock.monotonicMs() + delayMs);
     return event;
   }

@@ -71,6 +71,20 @@ export class SentinelSwitches {
     );
   }
 
+  /**
+   * Returns the function that publishes a switch away from a peer whose link has just been lost. ioredis gets only the first
+   * such event, and only if the peer hangs.
+   */
+  onLost(peer: ReplicaId): (event: Switch) => void {
+    const link = this.#host.router.links().find((each) => each.peer === peer);
+    const hangs = link?.closedBy['silent'] !== this.#lastConnected.get(peer)?.closedBy['silent'];
+    let waiting = hangs ? [...this.#subscribers(isIoredis)] : [];
+    return ({ texts }) => {
+      this.#publish(texts, new Set([...waiting, ...this.#subscribers((client) => !isIoredis(client))]));
+      waiting = [];
+    };
+  }
+
   /** Publishes the events that are due, in their order. A further election postpones them. */
   check(nowMs: number, isElecting: boolean): void {
     const links = this.#host.router.links();

@@ -1,6 +1,6 @@
 import type { ReplicaId } from '../../base/brand.js';
 import { HASH_SLOTS } from '../../base/hash-slot.js';
-import { PEER_CAPABILITY, versionLacks } from '../../base/releases.js';
+import { PEER_CAPABILITY, versionLacks, type Capability } from '../../base/releases.js';
 import type { Keyspace, Router } from '../../replica/router.js';
 import { membershipsOf } from '../../replica/routing/keyspace-admin.js';
 import { nearestFirst } from '../slot-ranges.js';
@@ -40,22 +40,30 @@ export function isLeaving({ departure }: Router, id: ReplicaId): boolean {
   return departure?.includes(id) === true;
 }
 
+/** True if the replica's disk is much slower than those of most others. */
+export function isSlow({ health }: Router, id: ReplicaId): boolean {
+  return health?.slow.includes(id) === true;
+}
+
 /** True if clients may be sent to the replica. */
 export function isOffered(router: Router, id: ReplicaId): boolean {
-  return isUp(router, id) && !isLeaving(router, id);
+  return isUp(router, id) && !isLeaving(router, id) && !isSlow(router, id);
 }
 
 /**
- * The holders that may be masters in cluster mode. A replica that is being removed yields its slots, unless an older peer
+ * The holders that may be masters in cluster mode. A replica that is being removed, or has a slow disk, yields its slots, unless an older peer
  * goes on naming it: the two would redirect a client in a circle.
  */
-function withoutDeparting(router: Router, holders: readonly ReplicaId[]): readonly ReplicaId[] {
-  const departing = router.departure?.departing ?? [];
-  if (departing.length === 0) return holders;
-  const hasOlderPeer = router
-    .links()
-    .some(({ connected, version }) => connected && versionLacks(version, PEER_CAPABILITY.yieldsSlots));
-  return hasOlderPeer ? holders : holders.filter((id) => !departing.includes(id));
+function withoutYielding(router: Router, holders: readonly ReplicaId[]): readonly ReplicaId[] {
+  const [departing, slow] = [router.departure?.departing ?? [], router.health?.slow ?? []];
+  if (departing.length + slow.length === 0) return holders;
+  const allKnow = (capability: Capability): boolean =>
+    !router.links().some(({ connected, version }) => connected && versionLacks(version, capability));
+  const yielding = [
+    ...(allKnow(PEER_CAPABILITY.yieldsSlots) ? departing : []),
+    ...(allKnow(PEER_CAPABILITY.healthReports) ? slow : []),
+  ];
+  return holders.filter((id) => !yielding.includes(id));
 }
 
 function speaksRedis(router: Router, id: ReplicaId): boolean {
@@ -65,7 +73,7 @@ function speaksRedis(router: Router, id: ReplicaId): boolean {
 /**
  * The master for the slots of a partition: its leader, or the nearest holder. In cluster mode all replicas must name
  * the same master, and clients that list keys need it to be stable. The holders of a partitioned keyspace are therefore
- * assigned round-robin, regardless of leadership. That changes only when a holder fails or leaves, and every
+ * assigned round-robin, regardless of leadership. That changes only when a holder fails, leaves or is slow, and every
  * replica can compute it.
  */
 export function masterOf({ isCluster, router }: ShardedServer, keyspace: Keyspace, partition: number): ReplicaId {
@@ -78,15 +86,17 @@ export function masterOf({ isCluster, router }: ShardedServer, keyspace: Keyspac
       keyspace.partitions?.hashSeed === undefined
         ? nearestFirst(router, group)
         : [router.self, ...router.replicas.map(({ id }) => id)];
-    return first(near.filter((id) => !isLeaving(router, id) || id === leader?.id)) ?? first(near) ?? router.self;
+    const keepsClients = (id: ReplicaId): boolean =>
+      id === leader?.id || !(isLeaving(router, id) || isSlow(router, id));
+    return first(near.filter(keepsClients)) ?? first(near) ?? router.self;
   }
-  const holders = withoutDeparting(router, membershipsOf(group).latest.membership.voters).toSorted();
+  const holders = withoutYielding(router, membershipsOf(group).latest.membership.voters).toSorted();
   const turn = partition % Math.max(1, holders.length);
   const preferred = [...(leader === null ? [] : [leader.id]), ...holders.slice(turn), ...holders.slice(0, turn)];
   return (
     first(preferred) ??
     first(
-      withoutDeparting(
+      withoutYielding(
         router,
         router.replicas.map(({ id }) => id),
       ).toSorted(),

@@ -100,7 +100,7 @@ function semisyncRows({ semisync }: Statistics): (readonly [string, number])[] {
 }
 
 function workloadRows(statistics: Statistics): (readonly [string, number])[] {
-  if (statistics.calm.messages > 0) return calmRows(statistics);
+  if (statistics.calm.messages + statistics.calm.lastingFaults > 0) return calmRows(statistics);
   return Object.values(statistics.mixed).some((count) => count > 0) ? mixedRows(statistics) : [];
 }
 
@@ -108,6 +108,7 @@ function calmRows({ calm }: Statistics): (readonly [string, number])[] {
   return [
     ...Object.entries(calm.operations).map(([name, count]) => [`planned: ${name}`, count] as const),
     ['operations begun during another', calm.overlaps],
+    ['lasting faults avoided', calm.lastingFaults],
     ['reconnections', calm.reconnections],
     ['messages heard', calm.messages],
     ['requests that took over a second', calm.pauses],

@@ -18,6 +18,7 @@ import { groupsOfTopology, membershipsOf, type MemberStart } from '../groups/gro
 import type { LeaderlessMember } from '../groups/leaderless/member.js';
 import type { ControlHost } from '../groups/member-factory.js';
 import type { RaftMember } from '../groups/raft/member.js';
+import { HEALTH_GROUP, PeerHealth } from '../peer-health.js';
 import type { ReplicaOptions } from '../replica-options.js';
 import { AddressBook } from './members/addresses/address-book.js';
 import { openExchange } from './members/addresses/exchange.js';
@@ -88,6 +89,7 @@ export class ControlPlane {
   readonly repair: Repair;
   readonly accounts: Accounts;
   readonly departure: Departure;
+  readonly health: PeerHealth;
   /** Null until `openGroups`, and for a replica that knows only the keyspaces of its topology. */
   system: SystemGroup | null = null;
   /** Null without a system group. */
@@ -114,7 +116,14 @@ export class ControlPlane {
     this.#leadership = new Leadership({
       self,
       clock: loop.clock,
-      departing: () => this.system?.reconciler.departing ?? [],
+      avoided: () => [...(this.system?.reconciler.departing ?? []), ...this.health.slow],
+    });
+    this.health = new PeerHealth({
+      self,
+      clock: loop.clock,
+      peers: () =>
+        this.cluster.ids.filter((id) => id !== self && peerSupports(this.transport, id, PEER_CAPABILITY.healthReports)),
+      send: (report) => loop.send(HEALTH_GROUP, report),
     });
     this.repair = this.#createRepair(given);
     this.transport = given.wrapLinks?.(this.repair.links) ?? this.repair.links;
@@ -279,6 +288,9 @@ export class ControlPlane {
       addressGuard: this.addressGuard,
       leadership: this.#leadership,
       sizeReports: this.#sizeReports,
+      health: this.health,
+      isAvailable: (id) => (id === self || this.transport.isUp(id)) && !this.departure.includes(id),
+      isManual: (keyspace) => this.#isManual(keyspace),
       addressRecords: new AddressRecords(self, this.addresses, (peer) => this.transport.isUp(peer)),
       checkLevel: () => this.checkLevel(),
       keepNote: () => this.#keepNote(),
@@ -286,6 +298,13 @@ export class ControlPlane {
       memberNamed: (name, peer) => this.#memberNamed(name, peer),
     });
     this.#tasks = new TaskList(tasks, guarded);
+  }
+
+  #isManual(keyspace: string): boolean {
+    const created = this.system?.records.map(({ config }) => config) ?? [];
+    const known = [...this.#options.topology.keyspaces, ...created].find(({ name }) => name === keyspace);
+    const config = known ?? this.declared?.adopted.get(keyspace);
+    return config?.engine === 'semisync' && config.promotion === 'manual';
   }
 
   /** The callbacks with which the metadata opens and closes members. */

@@ -4,19 +4,21 @@ import { RELEASE_0_6 } from '../../base/releases.js';
 import { isDigestMessage, isRebuildMessage } from '../../engines/messages.js';
 import { SIZES_GROUP, type SizeReports } from '../accounts/size-reports.js';
 import type { AnyMember } from '../groups/any-member.js';
+import { HEALTH_GROUP, type PeerHealth } from '../peer-health.js';
 import type { AddressChangeGuard } from './members/addresses/change-guard.js';
 import type { AddressRecords } from './members/addresses/records.js';
 import type { ClusterAdmission } from './admission/admission.js';
 import type { History } from './admission/history.js';
 import type { ClusterLevel } from './metadata/cluster-level.js';
-import type { Wisher } from './leaders/leadership.js';
+import { relieveSlowLeaders, type SlowLeaderParts } from './leaders/slow-leaders.js';
 import type { Repair } from './repair/repair.js';
 import { preferLeaders } from './leaders/leader-preference.js';
 import { SYSTEM_GROUP } from './metadata/records.js';
 import type { SystemGroup } from './metadata/system-group.js';
 import type { ControlTask } from './task-list.js';
 
-export interface TaskParts extends Wisher {
+export interface TaskParts extends SlowLeaderParts {
+  readonly health: PeerHealth;
   readonly admission: ClusterAdmission;
   readonly history: History;
   readonly level: ClusterLevel;
@@ -35,7 +37,7 @@ export interface TaskParts extends Wisher {
 }
 
 export function controlTasks(parts: TaskParts): readonly ControlTask[] {
-  const { admission, level, addressGuard, repair, sizeReports, system } = parts;
+  const { admission, health, level, addressGuard, repair, sizeReports, system } = parts;
   return [
     {
       name: 'admission',
@@ -60,6 +62,21 @@ export function controlTasks(parts: TaskParts): readonly ControlTask[] {
         sizeReports.onMessage(message);
         return true;
       },
+    },
+    {
+      name: 'health',
+      everyMs: 100,
+      tick: (nowMs) => {
+        health.tick(nowMs);
+        relieveSlowLeaders(parts, health.slow);
+      },
+      messages: ['healthReport'],
+      onMessage: (_from, name, message) => {
+        if (name !== HEALTH_GROUP || message.type !== 'healthReport') return false;
+        parts.guarded(() => health.onReport(message));
+        return true;
+      },
+      onLinkChanged: (peer) => health.onPeerDown(peer),
     },
     {
       name: 'address changes',

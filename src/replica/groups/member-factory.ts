@@ -241,6 +241,7 @@ export class MemberFactory {
       pacer: this.#shares(config) ? this.#pacer : undefined,
       readRounds: this.#shares(config) ? this.#host.readRounds : undefined,
       uncountedTicks: () => this.#host.ticks.uncounted,
+      reportsProgress: (peer) => peerSupports(transport, peer, PEER_CAPABILITY.progressReports),
       assumesPromises: (peer) => peerLacks(transport, peer, PEER_CAPABILITY.leasePromises),
       folderOf: (peer) => transport.folderOf(peer),
       boundFoldersOf: (peer) => this.#host.boundFoldersOf(peer),

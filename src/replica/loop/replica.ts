@@ -42,6 +42,7 @@ import type { SemisyncMember } from '../groups/semisync/member.js';
 import { HeldRequests } from '../held-requests.js';
 import { ASK_AGAIN_MS } from '../groups/common/agreed-time.js';
 import { SleepGate } from '../sleep-gate.js';
+import type { PeerHealth } from '../peer-health.js';
 import type { ReplicaOptions } from '../replica-options.js';
 import { Forwarding, PeerLinkApi, type Forwarder, type HeldGroups } from '../routing/forwarding/index.js';
 import type { ReplicaView } from '../routing/replica-view.js';
@@ -84,8 +85,9 @@ export class Replica implements ReplicaView {
   readonly repair: Repair;
   /** Called when a member was replaced by its repair, or has begun or ceased to serve. */
   onRepairChanged: () => void = () => undefined;
-  /** The monitor that tells whether the disk is fast enough for the configured timing. */
+  /** The monitor that tells whether the disk keeps up with its peers and with the configured timing. */
   readonly disk: FsyncMonitor;
+  readonly health: PeerHealth;
   onBootstrapped: () => void = () => undefined; // Called before the groups receive any message.
   /** Records how long each append to the log took until it was durable, in milliseconds. */
   onLogSynced: (milliseconds: number) => void = () => undefined;
@@ -151,7 +153,9 @@ export class Replica implements ReplicaView {
     });
     const { logger, storage, topology } = options;
     this.#turns = this.#createTurns(options);
-    this.disk = new FsyncMonitor({ timing: topology.timing, logger, stalledMs: () => storage.log.stalledMs() });
+    const health = (this.health = control.health);
+    const size = (): number => control.cluster.ids.length;
+    this.disk = new FsyncMonitor({ timing: topology.timing, logger, log: storage.log, health, members: size });
     this.#deadlines = new DeadlineDelay(this.#clock, topology);
     this.#keepAlive = this.#createKeepAlive(options);
     this.keepAlive = this.#keepAlive.onProgress;
@@ -258,11 +262,7 @@ export class Replica implements ReplicaView {
       onLargeData: () => this.onLargeData(),
       onDrained: () => this.#readRounds.flush(),
       onTurnEnd: () => this.heldRequests.wake(),
-      onAppended: (milliseconds, sync) => {
-        this.onLogSynced(milliseconds);
-        // A long command delays the completion of an fsync, through no fault of the disk.
-        if (sync && !this.#deadlines.isActive) this.disk.observe(milliseconds);
-      },
+      onAppended: (milliseconds) => this.onLogSynced(milliseconds),
       contain: (group, error) => this.repair.contain(group, error),
       onFailed: (error) => this.#fail(toKvorumError(error)),
     });
@@ -273,7 +273,10 @@ export class Replica implements ReplicaView {
       clock: this.#clock,
       scheduler: this.#scheduler,
       timing: topology.timing,
-      onFired: (lagMs) => this.onTimer(lagMs),
+      onFired: (lagMs) => {
+        this.disk.onLag(lagMs);
+        this.onTimer(lagMs);
+      },
       needs: () => this.#turns,
       onSlept: (ticks) => this.#turns.advance(ticks),
       onDue: (ticks, all, nowMs) => this.#tick(ticks, all, nowMs),
@@ -428,7 +431,7 @@ export class Replica implements ReplicaView {
     if (suspended) for (const member of this.members.values()) member.onStalled();
     this.#checkDirectory(nowMs);
     if (this.#closed) return 1;
-    if (!this.#deadlines.isActive) this.disk.check(nowMs);
+    this.disk.check(nowMs, this.#deadlines.isActive);
     this.#readRounds.expire(nowMs);
     this.#keepAlive.tick(nowMs);
     // Before the bootstrap, engines get no ticks; only client deadlines advance.

@@ -68,8 +68,8 @@ export interface TurnsOptions {
   readonly onTurnEnd?: () => void;
   /** Called before an entry with a large value is sent and written. */
   readonly onLargeData?: () => void;
-  /** Called when a WAL append has completed; `sync` tells whether it included an fsync. */
-  readonly onAppended: (milliseconds: number, sync: boolean) => void;
+  /** Called when a WAL append has completed. */
+  readonly onAppended: (milliseconds: number) => void;
   /** Confines a member's exception to its group, by stopping the member. Returns false if the replica must fail. */
   readonly contain?: (group: GroupId, error: unknown) => boolean;
   readonly onFailed: (error: unknown) => void;
@@ -376,7 +376,7 @@ export class Turns {
     log.append(records, sync, () => {
       this.#appendsInFlight--;
       assert(this.#appendsInFlight >= 0, 'an append is done once');
-      onAppended(clock.monotonicMs() - startMs, sync);
+      onAppended(clock.monotonicMs() - startMs);
       for (const { member, persist } of persisted) member.onPersisted(persist.batch);
       // A member that a repair has stopped meanwhile must not acknowledge a log that is being set aside.
       for (const { group, member, message } of held) if (!member.closed) outbox.add(group, message);

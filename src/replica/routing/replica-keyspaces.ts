@@ -211,13 +211,16 @@ export class ReplicaKeyspaces {
   }
 
   /**
-   * Orders the holders of a partition for forwarding: connected ones first, then those that have caught up, then those in this region.
+   * Orders the holders of a partition for forwarding: connected ones first, then those that keep up, then those in this region.
    */
   #nearestFirst(holders: readonly ReplicaId[]): readonly ReplicaId[] {
     const { replica, transport } = this.#options;
     const own = replica.addresses.regionOf(replica.self);
+    const { slow } = replica.health;
     const distance = (id: ReplicaId): number =>
-      (transport.isUp(id) ? 0 : 4) + (this.#isReturning(id) ? 2 : 0) + (replica.addresses.regionOf(id) === own ? 0 : 1);
+      (transport.isUp(id) ? 0 : 4) +
+      (this.#isReturning(id) || slow.includes(id) ? 2 : 0) +
+      (replica.addresses.regionOf(id) === own ? 0 : 1);
     return holders.toSorted((one, other) => distance(one) - distance(other));
   }
 

@@ -14,6 +14,7 @@ import type { ClusterLevelView } from '../router.js';
 import type { Forwarder, Forwarding, HeldGroups } from './forwarding/index.js';
 import type { Repair } from '../control/repair/repair.js';
 import type { FairShare } from '../fair-share.js';
+import type { PeerHealth } from '../peer-health.js';
 import type { HeldRequests } from '../held-requests.js';
 import type { SleepGate } from '../sleep-gate.js';
 import type { Accounts } from '../accounts/accounts.js';
@@ -29,6 +30,7 @@ export interface ReplicaView {
   /** The smallest old-space limit among the members of the cluster; Infinity if none is known. */
   readonly smallestHeapBytes: number;
   readonly accounts: Accounts;
+  readonly health: Pick<PeerHealth, 'slow'>;
   readonly share: FairShare;
   readonly heldRequests: HeldRequests;
   readonly sleepGate: Pick<SleepGate, 'add' | 'holds'>;

@@ -33,6 +33,7 @@ const DISK_FULL_RETRY_MS = 250;
  */
 export class SegmentedLog implements Log {
   readonly report: RecoveryReport;
+  readonly syncs = { count: 0, totalMs: 0 };
   /** Tells whether a deleted directory may be created again. Set by the scrubber, which repairs the missing segments. */
   mayRecreateDirectory: (() => boolean) | null = null;
   readonly #options: LogOptions;
@@ -148,6 +149,19 @@ export class SegmentedLog implements Log {
 
   stalledMs(): number {
     return this.#syncStartedMs === null ? 0 : this.#clock.monotonicMs() - this.#syncStartedMs;
+  }
+
+  /** Writes an empty record first, because the fsync of an unchanged file may not reach the disk. */
+  probe(): void {
+    if (this.#busy || this.#closing || this.#failed !== null || !this.#options.fsync) return;
+    try {
+      this.#endsWithMark = false;
+      this.#writeMark();
+      this.#endsWithMark = false; // The record confirms only what was durable before this fsync.
+    } catch (error) {
+      return this.#fail(error);
+    }
+    this.append([], true, () => undefined);
   }
 
   append(records: readonly LogRecord[], sync: boolean, done: () => void): void {
@@ -290,6 +304,8 @@ export class SegmentedLog implements Log {
   }
 
   #onSynced(error: Error | null, writtenSeq: number, units: readonly PendingUnit[]): void {
+    this.syncs.count++;
+    this.syncs.totalMs += this.#clock.monotonicMs() - (this.#syncStartedMs ?? 0);
     this.#syncStartedMs = null;
     if (error !== null) return this.#fail(error);
     assert(writtenSeq >= this.#durableSeq, 'the durable sequence number never decreases');

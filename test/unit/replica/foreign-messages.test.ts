@@ -17,6 +17,7 @@ import type { AnyMember } from '../../../src/replica/groups/any-member.js';
 import type { SemisyncCore } from '../../../src/replica/groups/semisync/member.js';
 import type { Envelope, Transport } from '../../../src/transport/transport.js';
 import { decodeFrame, encodeFrames, WireError } from '../../../src/wire/codec.js';
+import { isSupportedIn } from '../../../src/wire/envelope.js';
 import { memoryAddress } from '../../fixtures/memory-network.js';
 import {
   FEED,
@@ -40,7 +41,7 @@ function messages(group: GroupId, count: number, wanted: (message: EngineMessage
   const some = anyEnvelope
     .filter(({ message }) => wanted(message))
     .map(({ message }): Envelope => ({ group, message: { ...message, ...ROUTE } }))
-    .filter((envelope) => throughWire(envelope) !== null);
+    .filter((envelope) => isSupportedIn(RELEASE_0_7.protocol, envelope) && throughWire(envelope) !== null);
   return fc.sample(some, { numRuns: count, seed: 7 });
 }
 

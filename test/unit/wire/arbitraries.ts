@@ -391,6 +391,18 @@ const anyRepair: fc.Arbitrary<EngineMessage> = fc.oneof(
   fc
     .record({ term, index, isForced: fc.boolean(), isConfirmed: fc.boolean() })
     .map((fields) => ({ type: 'compareResponse', ...ROUTE, ...fields }) as const),
+  fc
+    .record({
+      asks: fc.boolean(),
+      syncMs: fc.nat(),
+      isSlow: fc.boolean(),
+      isReady: fc.boolean(),
+      keyspaces: fc.subarray(['default', 'pages']),
+    })
+    .map((fields) => ({ type: 'healthReport', ...ROUTE, ...fields }) as const),
+  fc
+    .record({ term, asks: fc.boolean(), matched: fc.array(index) })
+    .map((fields) => ({ type: 'progress', ...ROUTE, ...fields }) as const),
   fc.uint8Array().map((hashes) => ({ type: 'keyUses', ...ROUTE, hashes }) as const),
   fc.record({ index, term }).map((fields) => ({ type: 'replayRequest', ...ROUTE, ...fields }) as const),
   fc

@@ -52,9 +52,12 @@ export function masterFollowed(client: Client): ReplicaId | null {
   return (client.server.isCluster ? ownShard(client.server, keyspace)?.master : keyspace.leader()?.id) ?? null;
 }
 
-/** The server mode that INFO and HELLO report. */
-export function modeOf({ server }: Client): 'cluster' | 'standalone' {
-  return server.redirects ? 'cluster' : 'standalone';
+/**
+ * The server mode that INFO and HELLO report. StackExchange.Redis accepts a sentinel only in the mode `sentinel`. It sends
+ * SENTINEL MASTERS before INFO on all connections, but only on those to a sentinel with neither CLIENT nor CONFIG before.
+ */
+export function modeOf({ server, takenFor }: Client): 'cluster' | 'sentinel' | 'standalone' {
+  return server.redirects ? 'cluster' : takenFor === 'sentinel' ? 'sentinel' : 'standalone';
 }
 
 interface Login {

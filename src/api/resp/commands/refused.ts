@@ -38,7 +38,9 @@ function refused(name: string, reason: string, flags: readonly CommandFlag[]): L
     group: 'server',
     since: '1.0.0',
     summary: 'Refused',
-    run: (client, _request, out) => {
+    run: (client, request, out) => {
+      // Clients and tools detect features by this list.
+      if (name === 'module' && request.count === 2 && request.is(1, 'list')) return out.array(0);
       client.server.router.countRefused('resp', 'unsupported_operation');
       out.error(notOffered(name, reason).error);
     },

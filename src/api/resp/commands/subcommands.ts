@@ -24,6 +24,8 @@ export function container(
     keys: [0, 0, 0],
     subcommands: all,
     run: (client, request, out) => {
+      client.takenFor ??=
+        facts.name === 'sentinel' && request.count === 2 && request.is(1, 'masters') ? 'sentinel' : 'server';
       if (request.count === 1) alone?.(client, request, out);
       else runSubcommand(command, client, request, out);
     },

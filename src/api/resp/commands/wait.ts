@@ -53,7 +53,7 @@ function follows(keyspace: Keyspace): boolean {
 }
 
 /**
- * The number of followers that hold `target` durably. A majority holds a committed entry; only the leader knows more.
+ * The number of followers that hold `target` durably. A majority holds a committed entry; the leader tells of more.
  */
 function followersAt(keyspace: Keyspace, target: number): number {
   const { engine } = statusOf(keyspace);
@@ -61,8 +61,7 @@ function followersAt(keyspace: Keyspace, target: number): number {
   if (engine.engine !== 'raft') return 0;
   const { voters } = engine.membership.membership;
   const certain = Math.floor(voters.length / 2);
-  if (engine.role !== 'leader') return certain;
-  const known = engine.progress.filter(({ matchIndex, peer }) => voters.includes(peer) && matchIndex >= target).length;
+  const known = keyspace.admin?.followerIndexes?.().filter((index) => index >= target).length ?? 0;
   return Math.max(certain, known);
 }
 

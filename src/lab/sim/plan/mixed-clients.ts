@@ -1,7 +1,11 @@
 import type { Knobs } from '../world/options.js';
 
-/** The clients of calm worlds, which tolerate no fault. */
-const CALM_CLIENT_KINDS = ['ioredis', 'redis-py', 'balanced', 'ballast'] as const;
+/** The faults that a calm world may have in place of planned work. Each is a client, which brings it on under its own writes. */
+export const LASTING_FAULTS = ['slow-disk'] as const;
+export type LastingFaultKind = (typeof LASTING_FAULTS)[number];
+
+/** The clients of calm worlds. */
+const CALM_CLIENT_KINDS = ['ioredis', 'redis-py', 'balanced', 'ballast', ...LASTING_FAULTS] as const;
 export type CalmClientKind = (typeof CALM_CLIENT_KINDS)[number];
 
 export const MIXED_CLIENT_KINDS = [

@@ -53,6 +53,8 @@ export interface CalmStatistics {
   readonly operations: Record<PlannedOrder['operation'], number>;
   /** The operations that began while another was running. */
   overlaps: number;
+  /** The lasting faults that all clients have got around. */
+  lastingFaults: number;
   reconnections: number;
   /** The messages that subscribers heard. */
   messages: number;
@@ -232,7 +234,7 @@ export function createStatistics(): Statistics {
 
 function createCalmStatistics(): CalmStatistics {
   const operations = { restart: 0, readdress: 0, add: 0, remove: 0, replace: 0, split: 0, move: 0, transfer: 0 };
-  return { operations, overlaps: 0, reconnections: 0, messages: 0, pauses: 0 };
+  return { operations, overlaps: 0, lastingFaults: 0, reconnections: 0, messages: 0, pauses: 0 };
 }
 
 function createLeaderlessStatistics(): Statistics['leaderless'] {

@@ -10,8 +10,8 @@ type Ordered = RaftMember | SemisyncMember;
 export interface LeadershipOptions {
   readonly self: ReplicaId;
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  /** The replicas that are handing over their work before their removal. */
-  departing(): readonly ReplicaId[];
+  /** The replicas that are handing over their work, before their removal or because of a slow disk. */
+  avoided(): readonly ReplicaId[];
 }
 
 /** The dependencies of a part of the control plane that states wishes about this replica's groups. */
@@ -47,7 +47,7 @@ export class Leadership {
     const attempts = this.#attempts.get(member) ?? { wishes: new Map(), endedMs: new Map(), isPromoting: false };
     this.#attempts.set(member, attempts);
     attempts.wishes.set(reason, { reason, leader, statedMs: nowMs });
-    if (wantedLeader(attempts.wishes.values(), this.#options.departing(), nowMs)?.reason !== reason) return;
+    if (wantedLeader(attempts.wishes.values(), this.#options.avoided(), nowMs)?.reason !== reason) return;
     const { campaigns = false, pauseMs }: Rule = RULES[reason];
     if (nowMs - (attempts.endedMs.get(reason) ?? Number.NEGATIVE_INFINITY) < pauseMs) return;
     if (member.engine === 'semisync') {

@@ -8,7 +8,7 @@ export interface Rule {
   readonly pauseMs: number;
   /** Whether the group has no leader, so that a Raft member campaigns instead of awaiting a leadership transfer. */
   readonly campaigns?: boolean;
-  /** Whether the wish is void if it names a departing replica. */
+  /** Whether the wish is void if it names a departing replica, or one with a slow disk. */
   readonly isOptional?: boolean;
 }
 
@@ -26,6 +26,8 @@ export const RULES = {
   partitionMove: { lastsMs: 500, pauseMs: 0 },
   /** Writes wait for the first leader of a split's child or of a new database. */
   firstElection: { lastsMs: 100, pauseMs: 0, campaigns: true },
+  /** The leader's disk is much slower than those of its peers. */
+  slowDisk: { lastsMs: 500, pauseMs: 1000, isOptional: true },
   /** A Redis client finds one master for all databases. The pause after a failure admits an operator's promotion. */
   database: { lastsMs: 500, pauseMs: 500, isOptional: true },
   /** The placement spreads the leaders of a keyspace's partitions. */
@@ -43,10 +45,10 @@ export interface Wish {
 const RANKS = Object.keys(RULES);
 
 /** The wish that a group follows now; null if its leader may stay. */
-export function wantedLeader(wishes: Iterable<Wish>, departing: readonly ReplicaId[], nowMs: number): Wish | null {
+export function wantedLeader(wishes: Iterable<Wish>, avoided: readonly ReplicaId[], nowMs: number): Wish | null {
   const valid = [...wishes].filter(({ leader, reason, statedMs }) => {
     const rule: Rule = RULES[reason];
-    return nowMs - statedMs < rule.lastsMs && !(rule.isOptional === true && departing.includes(leader));
+    return nowMs - statedMs < rule.lastsMs && !(rule.isOptional === true && avoided.includes(leader));
   });
   return valid.sort((one, other) => RANKS.indexOf(one.reason) - RANKS.indexOf(other.reason))[0] ?? null;
 }

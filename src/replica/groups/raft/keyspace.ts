@@ -102,6 +102,11 @@ export class RaftKeyspace extends OrderedKeyspace {
 
   sendToAll(): void {
     this.#member.sendToAll();
+    if (!this.#member.closed) this.#member.progress.ask();
+  }
+
+  followerIndexes(): readonly LogIndex[] {
+    return this.#member.progress.matched;
   }
 
   isDurable(index: LogIndex): boolean {

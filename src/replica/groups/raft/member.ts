@@ -22,6 +22,7 @@ import type { ReceivedChunk } from '../ordered/snapshot-receiver.js';
 import type { LogHolders } from '../ordered/write-levels.js';
 import type { MembershipRequest, MembershipResult } from '../../router.js';
 import { createMemberStats } from '../common/stats.js';
+import { LeaderProgress } from './leader-progress.js';
 import { LostHistoryWatch } from './lost-history.js';
 import type { MemberOutput } from '../group-member.js';
 import { MembershipDriver } from './membership-driver.js';
@@ -46,6 +47,8 @@ export interface MemberOptions extends OrderedMemberOptions {
   uncountedTicks(): number;
   /** True for a peer of a release whose leaders base a lease on every answer to a heartbeat. */
   assumesPromises(peer: ReplicaId): boolean;
+  /** See LeaderProgressOptions.canAsk; false if absent. */
+  reportsProgress?(peer: ReplicaId): boolean;
   /** Stops the replica like `onFailed`, but first sends this member's pending messages. */
   onFailedAfterNotice(error: KvorumError): void;
   /** Called when the role, term or leader has changed. */
@@ -70,6 +73,7 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
   readonly isPlaced: boolean;
   readonly writes: WritePath;
   readonly reads: ReadPath;
+  readonly progress: LeaderProgress;
   protected readonly heartbeatTicks: number;
   protected readonly logsChangeSets = true;
   protected readonly logLostAdvice =
@@ -91,6 +95,14 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
     this.isPlaced = options.raft.returns === true;
     this.heartbeatTicks = options.raft.heartbeatTicks;
     this.#raft = this.#createRaft(options.membership, options.rejoin);
+    this.progress = new LeaderProgress({
+      self: options.self,
+      clock: options.clock,
+      raft: () => this.#raft,
+      canAsk: (peer) => options.reportsProgress?.(peer) === true,
+      send: (message) => options.send(message),
+      sendToAll: () => this.sendToAll(),
+    });
     const shared = {
       clock: options.clock,
       requestTimeoutMs: options.requestTimeoutMs,
@@ -222,6 +234,7 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
   }
 
   protected onEngineMessage(received: EngineMessage): void {
+    if (received.type === 'progress') return this.progress.onMessage(received);
     const message = received as RaftMessage; // The handshake and the placement ensure that all members of a group run one engine.
     if (message.type === 'forwardProposal') {
       this.#onForward(message);

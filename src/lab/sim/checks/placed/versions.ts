@@ -28,6 +28,8 @@ const MESSAGES_SINCE: Readonly<Partial<Record<EngineMessage['type'], number>>> =
   sizeQuery: 11,
   compareRequest: 13,
   compareResponse: 13,
+  healthReport: 13,
+  progress: 13,
 };
 
 /** The highest closing level that release 0.2 applies. Higher ones reopen the groups of a cancelled split. */

@@ -61,6 +61,44 @@ export function redisPy(parts: ClientParts): Library {
   };
 }
 
+/** The JedisSentinelPool of Jedis. It asks each sentinel once per connection, and otherwise only listens for `+switch-master`. */
+export function jedis(parts: ClientParts): Library {
+  const { cluster, prng } = parts;
+  const listeners = new Map<SimProcess, RedisConnection>();
+  let master: SimProcess | undefined;
+  let onMoved = (): void => undefined;
+  const moveTo = (host: string | undefined): void => {
+    const named = cluster.replicas.find(({ id }) => hostOf(id) === host) ?? master;
+    if (named !== master) onMoved();
+    master = named;
+  };
+  const listen = async (sentinel: SimProcess): Promise<void> => {
+    const connection = new RedisConnection(parts, sentinel);
+    listeners.set(sentinel, connection);
+    connection.onMessage = (_channel, text) => {
+      const [name, , , host] = text.split(' ');
+      if (name === MIXED_KEYSPACE) moveTo(host);
+    };
+    const [address] = await connection.exchange([['sentinel', 'get-master-addr-by-name', MIXED_KEYSPACE]], null);
+    moveTo(shown(address).split(' ')[0]);
+    await connection.exchange([['subscribe', '+switch-master']], null);
+  };
+  return {
+    async find(onSwitch) {
+      await Promise.all(
+        shuffled(prng, cluster.replicas)
+          .filter((each) => listeners.get(each)?.isOpen !== true)
+          .map(listen),
+      );
+      onMoved = onSwitch;
+      return master;
+    },
+    backoffMs: () => null,
+    checksRole: false,
+    retriesReadOnly: false,
+  };
+}
+
 /** ioredis behind a load balancer that polls readiness. Like a Kubernetes Service, the balancer closes no connection. */
 export function balanced({ cluster, prng }: ClientParts): Library {
   const failures = new Map<ReplicaId, number>();

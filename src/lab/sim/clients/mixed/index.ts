@@ -3,6 +3,7 @@ import { createPrng } from '../../../../base/prng.js';
 import type { MixedClientKind, MixedClientPlan } from '../../plan/mixed-clients.js';
 import { exponential } from '../../world/chance.js';
 import { Application } from '../calm/application.js';
+import { LastingFault } from '../calm/lasting-faults.js';
 import { Ballast } from '../calm/ballast.js';
 import { balanced, ioredis, redisPy } from '../calm/discovery.js';
 import { BankClient } from './bank.js';
@@ -55,6 +56,7 @@ const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedCli
   'redis-py': (parts) => new Application(parts, redisPy),
   balanced: (parts) => new Application(parts, balanced),
   ballast: (parts) => new Ballast(parts),
+  'slow-disk': (parts) => new LastingFault(parts, 'slow-disk'),
 };
 
 /** Runs the clients of a plan: their rounds while faults last, then their last checks. */

@@ -1,7 +1,7 @@
 import { createPrng, type Prng } from '../../../../base/prng.js';
 import type { Knobs } from '../../world/options.js';
 import { HEALED_CLIENT_LINKS, HEALED_LINKS } from '../healed.js';
-import type { MixedClientKind } from '../mixed-clients.js';
+import { LASTING_FAULTS, type MixedClientKind } from '../mixed-clients.js';
 import { PLAN_VERSION, type MixedPlan, type Plan, type SimulatedEngine } from '../plan.js';
 import { chance, pick } from '../random.js';
 import { Script } from './groups.js';
@@ -19,9 +19,25 @@ const OPERATION_MS_MAX = 40_000;
 /** One-way delays between replicas. Beyond NEAR_MS, all timeouts are stretched, as an operator would do. */
 const DELAYS_MS = [2, 10, 20, 20, 40];
 const NEAR_MS = 10;
+const LASTING_FAULT_CHANCE = 0.25;
+const LASTING_FAULT_MS_MAX = 80_000;
+
+/** Draws a calm world: mostly with planned work, and otherwise with one lasting fault. */
+export function drawCalmPlan(seed: number, options: DrawOptions): Plan {
+  const plan = drawPlannedWork(seed, options);
+  const prng = createPrng(seed).fork(`lasting ${plan.engine}`);
+  if (!chance(prng, LASTING_FAULT_CHANCE)) return plan;
+  const client = { kind: pick(prng, LASTING_FAULTS), seed: prng.uint32(), fromMs: 0, thinkMeanMs: 1000 };
+  return {
+    ...plan,
+    mixed: { ...plan.mixed, partitions: pick(prng, [1, 2, 4]), calm: { ballastBytes: 0 }, clients: [client] },
+    nemeses: [],
+    livenessMs: (plan.livenessMs * LASTING_FAULT_MS_MAX) / OPERATION_MS_MAX,
+  };
+}
 
 /** Draws a world without faults, in which an operator's planned operations overlap. */
-export function drawCalmPlan(seed: number, options: DrawOptions): Plan {
+function drawPlannedWork(seed: number, options: DrawOptions): Plan & { readonly mixed: MixedPlan } {
   const { engine = 'raft', merge } = options;
   const prng = createPrng(seed).fork(`calm ${engine}`);
   const replicas = Math.max(COPIES, options.replicas ?? pick(prng, [3, 3, 4, 4]));

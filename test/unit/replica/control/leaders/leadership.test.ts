@@ -25,7 +25,7 @@ t.test('a departing replica gets a leadership only where the group needs it', as
 t.test('a Raft leader transfers to the winner, and to no lower wish', async (t) => {
   const cluster = await VirtualCluster.start(t);
   const { member } = await cluster.lead('n1');
-  const leadership = new Leadership({ self: N1, clock: cluster.time.clock, departing: () => [] });
+  const leadership = new Leadership({ self: N1, clock: cluster.time.clock, avoided: () => [] });
   leadership.wish(member, 'departure', N1);
   leadership.wish(member, 'placement', N2);
   await cluster.sleep(2000);
@@ -39,7 +39,7 @@ t.test('a semisync member promotes only itself, once at a time', async (t) => {
   const cluster = await VirtualCluster.start(t, { topology: { keyspaces } });
   const member = cluster.node('n2').replica.semisyncMember(groupId('feed', 0));
   const promotions = t.capture(member.operators, 'promote', member.operators.promote.bind(member.operators));
-  const leadership = new Leadership({ self: N2, clock: cluster.time.clock, departing: () => [] });
+  const leadership = new Leadership({ self: N2, clock: cluster.time.clock, avoided: () => [] });
   leadership.wish(member, 'departure', N3);
   leadership.wish(member, 'database', N2);
   t.equal(promotions().length, 0);
@@ -53,7 +53,7 @@ t.test('a semisync member gives a rival that has its promise the time to take ov
   const cluster = await VirtualCluster.start(t, { topology: { keyspaces } });
   const memberAt = (name: string) => cluster.node(name).replica.semisyncMember(groupId('feed', 0));
   const member = memberAt('n2');
-  const leadership = new Leadership({ self: N2, clock: cluster.time.clock, departing: () => [] });
+  const leadership = new Leadership({ self: N2, clock: cluster.time.clock, avoided: () => [] });
   await cluster.stop('n1');
   memberAt('n3')
     .operators.promote(false)
@@ -72,7 +72,7 @@ t.test('a wished promotion ends when a rival gets its promise during the pre-vot
   const cluster = await VirtualCluster.start(t, { topology: { keyspaces } });
   const member = cluster.node('n2').replica.semisyncMember(groupId('feed', 0));
   cluster.isolate('n2');
-  new Leadership({ self: N2, clock: cluster.time.clock, departing: () => [] }).wish(member, 'addressChange', N2);
+  new Leadership({ self: N2, clock: cluster.time.clock, avoided: () => [] }).wish(member, 'addressChange', N2);
   await cluster.until('the pre-vote', () => member.core?.role === 'pre-candidate');
   const { ballot, term: lastTerm } = member.logEnd;
   const term = nextBallot(ballot, 2);
@@ -88,7 +88,7 @@ t.test('a first election, which nobody repeats, outbids a rival that has failed'
   const { ballot, term: lastTerm } = member.logEnd;
   const term = nextBallot(ballot, 0);
   member.onMessage({ type: 'promiseRequest', from: N1, to: N2, term, ask: false, wanted: true, lastTerm });
-  new Leadership({ self: N2, clock: cluster.time.clock, departing: () => [] }).wish(member, 'firstElection', N2);
+  new Leadership({ self: N2, clock: cluster.time.clock, avoided: () => [] }).wish(member, 'firstElection', N2);
   await cluster.sleep(2000);
   t.equal(member.core?.role, 'leader');
 });

@@ -23,7 +23,7 @@ function guardAt(cluster: VirtualCluster, id: string, monotonicMs = (): number =
     send() {},
   };
   const parts = { members, self, transport, clock: { monotonicMs } };
-  const leadership = new Leadership({ ...parts, departing: () => [] });
+  const leadership = new Leadership({ ...parts, avoided: () => [] });
   const guard = new AddressChangeGuard({ ...alone, ...parts, leadership, prng: createPrng(1) });
   return { guard, obstacle: () => guard.obstacleTo(MOVER, 1, 'db6:7101') };
 }
