@@ -145,8 +145,42 @@ const layers = {
   },
 };
 
+/** The globals that fake timers replace. */
+const FAKED = new Set(
+  'setTimeout clearTimeout setInterval clearInterval setImmediate clearImmediate queueMicrotask performance'.split(' '),
+);
+const FAKED_MEMBERS = new Set(['Date.now', 'process.nextTick', 'process.hrtime', 'AbortSignal.timeout']);
+
+/** Keeps code that an embedded cluster or the client runs independent of the globals of a test runner. */
+const embeddable = {
+  create(context) {
+    const faked = (node) => context.report({ node, message: 'Fake timers replace this. Use src/base/timers.ts.' });
+    const isImported = (node) => {
+      let scope = context.sourceCode.getScope(node);
+      while (scope !== null && !scope.set.has(node.name)) scope = scope.upper;
+      return (scope?.set.get(node.name).defs.length ?? 0) > 0;
+    };
+    return {
+      ImportDeclaration: (node) => /^(node:)?timers(\/|$)/.test(node.source.value) && faked(node),
+      Identifier(node) {
+        if (!FAKED.has(node.name)) return;
+        const { parent } = node;
+        const isName =
+          parent.property === node || parent.imported === node || (parent.key === node && !parent.shorthand);
+        if (isName ? parent.object?.name === 'globalThis' : !isImported(node)) faked(node);
+      },
+      MemberExpression: (node) => FAKED_MEMBERS.has(`${node.object.name}.${node.property.name}`) && faked(node),
+      'NewExpression[callee.name="Date"]': (node) => node.arguments.length === 0 && faked(node),
+      'BinaryExpression[operator="instanceof"]'(node) {
+        if (!/^(Aggregate|Range|Syntax|Type)?Error$/.test(node.right.name)) return;
+        context.report({ node, message: "Node's errors fail this test under Jest. Use src/base/errors/is-error.ts." });
+      },
+    };
+  },
+};
+
 // oxlint-disable-next-line import/no-default-export -- oxlint loads a plugin from its default export.
 export default {
   meta: { name: 'kvorum' },
-  rules: { layers, 'no-loose-assertion': noLooseAssertion, 'no-loose-pattern': noLoosePattern },
+  rules: { embeddable, layers, 'no-loose-assertion': noLooseAssertion, 'no-loose-pattern': noLoosePattern },
 };

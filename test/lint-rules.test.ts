@@ -69,6 +69,28 @@ t.test("the project's lint refuses every form of an upward import", async (t) =>
   checkRule(t, 'layers', REFUSED, ALLOWED);
 });
 
+t.test('it keeps the globals of a test runner from code that can be embedded', async (t) => {
+  const refused = [
+    'setTimeout(a, 1);',
+    'const b = { clearInterval };',
+    'globalThis.setImmediate(a);',
+    'performance.now();',
+    'Date.now();',
+    'new Date();',
+    'process.nextTick(a);',
+    "import { setTimeout as sleep } from 'node:timers/promises';",
+    'a instanceof Error;',
+    'a instanceof RangeError;',
+  ];
+  const allowed = [
+    "import { setTimeout } from '../base/timers.js'; setTimeout(a, 1);",
+    'a.setTimeout(1);',
+    'new Date(a);',
+  ];
+  const inClient = (code: string): Case => ['src/client', code];
+  checkRule(t, 'embeddable', refused.map(inClient), [...allowed.map(inClient), ['src/cli', 'setTimeout(a, 1);']]);
+});
+
 t.test('it refuses loose assertions, and a pass in place of a skip', async (t) => {
   const inTest = (code: string): Case => ['test', `export function f(t, a) { ${code} }`];
   const refused = [

@@ -71,7 +71,7 @@ t.test('forbidden calls stay where they belong', async (t) => {
     'a regression test saves its plan, because a seed draws another world after a change',
   );
   t.strictSame(offenders(/\bMath\.random\(/, inSrc), [], 'randomness is injected');
-  t.strictSame(offenders(/\bDate\.now\(/, inSrc), ['src/base/clock.ts'], 'the wall clock is read in one place');
+  t.strictSame(offenders(/Date\.now\(/, inSrc), ['src/base/clock.ts'], 'the wall clock is read in one place');
   t.strictSame(
     offenders(/\bas any\b|: any\b|@ts-ignore|@ts-nocheck|@ts-expect-error/, inSrc),
     [],

@@ -10,6 +10,7 @@
  */
 import type { EventEmitter } from 'node:events';
 import { systemClock, type Clock } from './clock.js';
+import { setImmediate } from './timers.js';
 
 /** The longest hold of turns, which replicate: a fifth of the default minimum election timeout. */
 const TURN_HOLD_MS_MAX = 30;
@@ -80,7 +81,7 @@ export class AcceptHold {
   };
 }
 
-const afterPoll = (task: () => void): void => void setImmediate(task);
+const afterPoll = (task: () => void): void => setImmediate(task);
 
 /** The holds of this thread's event loop, which all its listeners and replicas share. */
 export const turnHold = new AcceptHold(TURN_HOLD_MS_MAX, systemClock, afterPoll);

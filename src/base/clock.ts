@@ -1,5 +1,5 @@
 import { uptime } from 'node:os';
-import { performance } from 'node:perf_hooks';
+import { performance, realDate } from './timers.js';
 
 /** The time source, injected so that the simulator controls time. Pure layers get ticks instead. */
 export interface Clock {
@@ -59,7 +59,7 @@ function createAsleepMs(): (nowMs?: number) => number {
   let readMs = Number.NEGATIVE_INFINITY;
   let aheadMs = 0;
   return (nowMs = performance.now()) => {
-    const wallAheadMs = Date.now() - nowMs;
+    const wallAheadMs = realDate.now() - nowMs;
     if (nowMs - readMs >= READ_EVERY_MS || Math.abs(wallAheadMs - aheadMs) >= JUMP_MS) {
       asleepMs = readAsleepMs();
       readMs = nowMs;
@@ -71,7 +71,7 @@ function createAsleepMs(): (nowMs?: number) => number {
 
 export const systemClock: Clock = {
   monotonicMs: () => performance.now(),
-  wallMs: () => Date.now(),
+  wallMs: () => realDate.now(),
   cpuMs: () => {
     const { system, user } = process.cpuUsage();
     return (system + user) / 1000;

@@ -1,4 +1,5 @@
 import { turnHold } from './accept-drain.js';
+import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from './timers.js';
 
 /** The source of turns and timers, injected so that the simulator controls them. */
 export interface Scheduler {

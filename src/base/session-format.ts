@@ -2,6 +2,7 @@ import { Buffer } from 'node:buffer';
 import { readVarint } from '../../native-like/bytes/index.js';
 import { originId, revision, term, type Revision, type Term } from './brand.js';
 import type { Dot } from './dot.js';
+import { isError } from './errors/is-error.js';
 import type { Layout } from './layout.js';
 
 /**
@@ -112,7 +113,7 @@ export function readEntries(body: Uint8Array): Map<string, TokenEntry> | null {
       entries.set(name, dots.length === 0 ? entry : { ...entry, dots });
     }
   } catch (error) {
-    if (error instanceof RangeError) return null;
+    if (isError(error, RangeError)) return null;
     throw error;
   }
   return reader.done ? entries : null;

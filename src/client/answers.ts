@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { KvorumError } from '../base/errors/error.js';
+import { messageOf } from '../base/errors/is-error.js';
 
 /** A JSON object that a replica answered with. */
 export type Body = Readonly<Record<string, unknown>>;
@@ -76,7 +77,7 @@ const JSON_METHOD: PropertyDescriptor = {
     try {
       return JSON.parse(this.value ?? '');
     } catch (error) {
-      const reason = this.value === null ? 'it is not UTF-8' : error instanceof Error ? error.message : String(error);
+      const reason = this.value === null ? 'it is not UTF-8' : messageOf(error);
       throw new KvorumError('not_json', `The value of ${JSON.stringify(this.key)} is not JSON: ${reason}`, {
         cause: error,
       });

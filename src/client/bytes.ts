@@ -1,6 +1,7 @@
 import { Buffer, isUtf8 } from 'node:buffer';
 import { inspect, types } from 'node:util';
 import { KvorumError } from '../base/errors/error.js';
+import { isError } from '../base/errors/is-error.js';
 import { LIMITS } from '../base/limits.js';
 
 /** Keys and values are bytes; a string is sent as UTF-8. */
@@ -69,7 +70,7 @@ function jsonText(value: unknown): string {
   try {
     text = JSON.stringify(value);
   } catch (error) {
-    const reason = error instanceof Error ? error.message.split('\n', 1)[0] : String(error);
+    const reason = isError(error) ? error.message.split('\n', 1)[0] : String(error);
     throw new KvorumError('usage', `The value cannot be written as JSON: ${reason}`, { cause: error });
   }
   if (text === undefined) throw new KvorumError('usage', 'The value has no JSON: its toJSON returns nothing');

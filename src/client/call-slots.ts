@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { KvorumError } from '../base/errors/error.js';
+import { clearTimeout, performance, setImmediate, setTimeout } from '../base/timers.js';
 
 /** The identity of a write, which the server applies at most once however often it is sent (WriteOptions.session). */
 export interface Session {
@@ -72,7 +73,7 @@ export class CallSlots {
           );
       };
       // After an event loop stall, responses may already be waiting. Deferring to an immediate lets them be read first.
-      const wake = (): void => void setImmediate(check);
+      const wake = (): void => setImmediate(check);
       const abort = (): void => waiting.fail(signal?.reason);
       const leave = (): void => {
         clearTimeout(timer);

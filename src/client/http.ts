@@ -10,8 +10,10 @@ import { Agent as SecureAgent, request as httpsRequest } from 'node:https';
 import type { Socket } from 'node:net';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { KvorumError } from '../base/errors/error.js';
+import { isError, messageOf } from '../base/errors/is-error.js';
 import { LIMITS } from '../base/limits.js';
 import { MULTIPLEX_LIMITS, NO_BODY } from '../base/multiplex-format.js';
+import { clearTimeout, setImmediate, setTimeout } from '../base/timers.js';
 
 export { percentEncode } from './bytes.js';
 
@@ -328,7 +330,7 @@ function contextOf({ ca, cert, key }: TlsOptions): SecureContext {
       ...(key !== undefined && { key: pem(key) }),
     });
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     throw new KvorumError('usage', `The certificate, its key or the authority cannot be used: ${reason}`, {
       cause: error,
     });
@@ -388,7 +390,7 @@ function headOf({ headers, statusCode }: Pick<IncomingMessage, 'headers' | 'stat
 
 /** The message of an error. Unwraps the message-less AggregateError of a host name with several addresses. */
 function reasonOf(error: Error): string {
-  const first: unknown = error instanceof AggregateError ? error.errors[0] : error;
+  const first: unknown = isError(error, AggregateError) ? (error as AggregateError).errors[0] : error;
   const { code, message } = (first ?? error) as NodeJS.ErrnoException;
   if (message !== '') return message;
   return code ?? 'unknown reason';

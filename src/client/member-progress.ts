@@ -1,6 +1,6 @@
 /** Follows membership changes by polling. A change is never resent: a repeated removal gives up an unreachable replica's writes. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { KvorumError, toKvorumError } from '../base/errors/error.js';
+import { performance, sleep } from '../base/timers.js';
 import {
   describeProgress,
   type KeyspaceResult,
@@ -84,7 +84,7 @@ export async function settled(ask: Ask, options: MemberWaitOptions, ids?: readon
       if (pending.length === 0) throw new KvorumError('no_leader', `${view.id} may not know of every change`);
       throw new KvorumError('change_pending', pending.join('; '), { extra: { changes } });
     }
-    await sleep(POLL_MS, undefined, { signal }).catch(() => signal?.throwIfAborted());
+    await sleep(POLL_MS, signal).catch(() => signal?.throwIfAborted());
     try {
       view = await ask(call);
     } catch (error) {
@@ -109,7 +109,7 @@ export async function followed(
   const replied = new AbortController();
   const report = async ({ signal }: AbortController): Promise<never> => {
     for (;;) {
-      await sleep(POLL_MS, undefined, { signal });
+      await sleep(POLL_MS, signal);
       const view = await ask({ signal }).catch(() => null);
       if (view !== null && !signal.aborted) options.onProgress?.(changesOf(view, idsOf(goal)), 0);
     }
@@ -137,7 +137,7 @@ async function reached(ask: Ask, goal: Goal, options: MemberWaitOptions, endMs: 
     if (view?.changes === undefined) return null;
     if (isReached(view, goal)) return view;
     if (performance.now() >= lagEndMs) return null;
-    await sleep(POLL_MS, undefined, { signal: options.signal }).catch(() => undefined);
+    await sleep(POLL_MS, options.signal).catch(() => undefined);
     if (options.signal?.aborted === true) return null;
   }
 }

@@ -18,6 +18,7 @@ import {
   WATCHES_PROTOCOL,
   type Frame,
 } from '../base/multiplex-format.js';
+import { nextTick, performance } from '../base/timers.js';
 import {
   ABORTED,
   ANSWER_BYTES_MAX,
@@ -295,7 +296,7 @@ class MultiplexedConnection {
       if (isFull || pending.id === MULTIPLEX_LIMITS.id) this.#retire();
       if (this.#isFlushDue) return;
       this.#isFlushDue = true;
-      process.nextTick(() => this.#flush());
+      nextTick(() => this.#flush());
     });
   }
 

@@ -1,8 +1,8 @@
 import { Buffer } from 'node:buffer';
 import { setMaxListeners } from 'node:events';
 import type { IncomingMessage } from 'node:http';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { KvorumError } from '../base/errors/error.js';
+import { performance, sleep } from '../base/timers.js';
 import type { Body } from './answers.js';
 import type { Bytes } from './bytes.js';
 import { Discovery } from './discovery.js';
@@ -328,7 +328,7 @@ export class Requests {
     const pauseMs = retries.pauseAfter(failure, context, nowMs);
     if (pauseMs <= 0) return;
     asked.clear();
-    await sleep(pauseMs, undefined, signal === undefined ? {} : { signal }).catch(() => undefined);
+    await sleep(pauseMs, signal).catch(() => undefined);
     signal?.throwIfAborted();
     retries.resume(failure, performance.now());
   }

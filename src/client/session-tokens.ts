@@ -12,6 +12,7 @@ import {
   type Label,
   type TokenEntry,
 } from '../base/session-format.js';
+import { performance } from '../base/timers.js';
 import { toBytes, type Bytes } from './bytes.js';
 
 /** The server's limit on tokens per request. */

@@ -14,6 +14,7 @@ import {
   WATCH_FRAME,
   type Frame,
 } from '../base/multiplex-format.js';
+import { clearInterval, nextTick, setInterval } from '../base/timers.js';
 import {
   ABORTED,
   CallError,
@@ -107,7 +108,7 @@ export class WatchConnection {
   /** Queues a frame. The frames of one tick are written together. */
   send(id: number, head: string): void {
     if (this.#unsent.push({ id, head, body: NO_BODY }) > 1) return;
-    process.nextTick(() => {
+    nextTick(() => {
       if (this.#socket.writable) this.#socket.write(encodeFrames(this.#unsent));
       this.#unsent = [];
     });

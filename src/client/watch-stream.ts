@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { KvorumError } from '../base/errors/error.js';
 import { NO_BODY } from '../base/multiplex-format.js';
+import { performance, sleep } from '../base/timers.js';
 import type { Endpoint } from './endpoints.js';
 import { EventParser, type StreamEvent } from './event-stream.js';
 import { CallError, type StreamAnswer, type TextStream } from './http.js';
@@ -87,7 +87,7 @@ export class WatchStream {
       if (performance.now() + pauseMs + LAST_ATTEMPT_MS > untilMs) throw compacted ?? error;
       if (!isRoundOver) continue;
       asked.clear();
-      await sleep(pauseMs, undefined, { signal });
+      await sleep(pauseMs, signal);
       endpoint = this.#choose(asked);
     }
   }

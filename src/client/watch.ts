@@ -1,5 +1,6 @@
 import { isKvorumError } from '../base/errors/error.js';
 import { onAbort } from '../base/on-abort.js';
+import { performance } from '../base/timers.js';
 import { toItem, type Body, type GetResult } from './answers.js';
 import type { Bytes } from './bytes.js';
 import type { StreamEvent } from './event-stream.js';

@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { isAlias, isMap, isNode, isScalar, isSeq, LineCounter, parseDocument, type Document, type Node } from 'yaml';
+import { isError, messageOf } from '../base/errors/is-error.js';
 import { decodeText } from '../base/text-encoding.js';
 import { printable, Reporter, type Diagnostic, type Origin } from './diagnostics.js';
 import { ConfigError } from './errors.js';
@@ -52,7 +53,7 @@ function readText(file: string): string {
     return fail(`${file} is ${size} bytes long: a topology has at most ${FILE_BYTES_MAX}`);
   } catch (error) {
     if (error instanceof ConfigError) throw error;
-    const code = error instanceof Error && 'code' in error ? String(error.code) : String(error);
+    const code = isError(error) && 'code' in error ? String(error.code) : String(error);
     if (code === 'EISDIR') return fail(`${file} is a directory: name a topology file in it`);
     if (code !== 'ENOENT') return fail(`cannot read ${file}: ${code}`);
     const near = nearbyFile(file);
@@ -127,7 +128,7 @@ function plainValue(document: Document, start: Place): unknown {
   try {
     return document.toJS({ maxAliasCount: 100 }) as unknown;
   } catch (error) {
-    const message = error instanceof Error ? error.message : String(error);
+    const message = messageOf(error);
     // The name of the alias is left out: it may be a password that begins with a star.
     const shown = message.replace(/^(Unresolved alias.*?\)): .*/s, '$1: a value that begins with * needs quotes');
     throw new ConfigError([{ severity: 'error', ...start, message: printable(shown) }]);

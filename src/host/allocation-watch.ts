@@ -1,5 +1,6 @@
-import { performance, PerformanceObserver } from 'node:perf_hooks';
+import { performance as nodePerformance, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
+import { performance } from '../base/timers.js';
 import type { BusyPart } from './gc-modes.js';
 import { tenuredBytes } from './heap.js';
 
@@ -44,7 +45,7 @@ export class AllocationWatch {
       const semiSpaceBytes = young === undefined ? 0 : young.space_used_size + young.space_available_size;
       const retainedBytes = tenuredBytes(spaces) + getHeapStatistics().external_memory;
       this.onCollected(list.getEntries().length * semiSpaceBytes, retainedBytes);
-      this.onLoopTimes(performance.eventLoopUtilization());
+      this.onLoopTimes(nodePerformance.eventLoopUtilization());
     }).observe({ entryTypes: ['gc'] });
   }
 

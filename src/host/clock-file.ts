@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { systemClock, type Clock, type ClockMemory, type RememberedTime } from '../base/clock.js';
 import { elapsedMsOf, sleepMsOf } from '../base/suspensions.js';
+import { hrtime } from '../base/timers.js';
 import { unexchanged } from '../storage/pinned-directory.js';
 
 const CLOCK_FILE = 'CLOCK';
@@ -23,7 +24,7 @@ interface Offsets {
 }
 
 function awakeMs(): number {
-  return Number(process.hrtime.bigint()) / 1e6;
+  return Number(hrtime.bigint()) / 1e6;
 }
 
 const elapsedMs = elapsedMsOf(systemClock);

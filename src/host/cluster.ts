@@ -1,3 +1,5 @@
+// First, since the imports of a bundle may fail.
+import { checkNotBundled } from './not-bundled.js';
 import { createServer, type AddressInfo } from 'node:net';
 import { silentLogger, type Logger } from '../base/logger.js';
 import { replicaId } from '../base/brand.js';
@@ -46,6 +48,7 @@ const POLL_MS = 5;
  */
 export async function createCluster(options: CreateClusterOptions = {}): Promise<Cluster> {
   checkOptions('createCluster', options, ['replicas', 'dataDir', 'topology', 'logger']);
+  checkNotBundled();
   const topology = options.topology ?? (await makeTopology(options));
   checkRunsHere(topology);
   // The server is imported lazily, so that programs which only use the client load neither it nor a native addon.

@@ -6,6 +6,7 @@ import type { User } from '../access/users.js';
 import { KvorumError, toKvorumError } from '../base/errors/error.js';
 import type { Logger } from '../base/logger.js';
 import { secretIn } from '../base/text-encoding.js';
+import { clearInterval, setInterval } from '../base/timers.js';
 import type { Topology } from '../config/topology.js';
 import type { UserControl } from '../replica/system-control.js';
 

@@ -3,6 +3,7 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { KvorumError } from '../base/errors/error.js';
 import type { Logger } from '../base/logger.js';
+import { performance } from '../base/timers.js';
 import { heapAdvice, oldSpaceBytes, tenuredBytes } from './heap.js';
 
 const MIB = 1024 * 1024;

@@ -8,6 +8,7 @@ import type { KvorumError } from '../base/errors/error.js';
 import type { Logger } from '../base/logger.js';
 import { createPrng } from '../base/prng.js';
 import { systemScheduler } from '../base/scheduler.js';
+import { nextTurn, performance } from '../base/timers.js';
 import { createHttpServer, type HttpServer } from '../api/http/index.js';
 import type { SampleSources } from '../api/http/context.js';
 import { createRespServer, type RespServer } from '../api/resp/index.js';
@@ -375,8 +376,4 @@ class RunningNode implements ReplicaNode {
     const closed = await Promise.allSettled([http?.close(), resp?.close(), clockFile?.close(), stopped]);
     for (const outcome of closed) if (outcome.status === 'rejected') throw outcome.reason;
   }
-}
-
-function nextTurn(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve));
 }

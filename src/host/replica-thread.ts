@@ -2,6 +2,7 @@ import type { MessagePort } from 'node:worker_threads';
 import { toKvorumError, type KvorumError } from '../base/errors/error.js';
 import type { Logger } from '../base/logger.js';
 import { systemScheduler } from '../base/scheduler.js';
+import { setImmediate, setTimeout } from '../base/timers.js';
 import { scriptLog, scriptsFailure } from '../lua/index.js';
 import { createLogger } from '../observe/logger.js';
 import { isMachineCode, withMachineCause } from '../storage/machine-failure.js';
@@ -164,5 +165,5 @@ export function startReplicaThread(port: MessagePort, start: ThreadStart): { rea
 
 /** Waits for `done`, but at most `milliseconds`. */
 function within(milliseconds: number, done: Promise<unknown>): Promise<unknown> {
-  return Promise.race([done, new Promise((resolve) => setTimeout(resolve, milliseconds))]);
+  return Promise.race([done, new Promise<void>((resolve) => setTimeout(resolve, milliseconds))]);
 }

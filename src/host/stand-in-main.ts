@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import { connect as connectTls, createServer as createTlsServer, type SecureContextOptions } from 'node:tls';
+import { performance } from '../base/timers.js';
 import { peekRequest, textResponse } from '../api/http/bare-probe.js';
 import { parseAddress } from '../config/address.js';
 import { allOk, renderChecks } from '../observe/health.js';

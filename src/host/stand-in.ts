@@ -4,6 +4,7 @@ import { Socket } from 'node:net';
 import type { HttpServer } from '../api/http/index.js';
 import type { Logger } from '../base/logger.js';
 import { PEER_CAPABILITY, versionSupports } from '../base/releases.js';
+import { clearTimeout, performance, setImmediate, setTimeout } from '../base/timers.js';
 import type { Router } from '../replica/router.js';
 import type { Beat, Relayed, ToStandIn } from './stand-in-messages.js';
 

@@ -1,5 +1,6 @@
 import { readFileSync, readlinkSync } from 'node:fs';
 import { basename } from 'node:path';
+import { clearInterval, setInterval } from '../base/timers.js';
 
 /** Interval for polling whether the parent process is alive; Node.js has no event for its exit. */
 const POLL_MS = 200;

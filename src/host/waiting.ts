@@ -1,3 +1,4 @@
+import { clearInterval, setInterval } from '../base/timers.js';
 import type { HealthCheck } from '../replica/router.js';
 
 /** Interval at which a starting replica polls its own readiness. */

@@ -2,6 +2,7 @@ import { groupLabel, type ReplicaId } from '../base/brand.js';
 import { systemClock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import { backgroundScheduler, type Scheduler } from '../base/scheduler.js';
+import { performance } from '../base/timers.js';
 import type { Metrics } from '../observe/metrics.js';
 import {
   certificateWarnings,

@@ -1,3 +1,4 @@
+import { messageOf } from '../base/errors/is-error.js';
 import { readVarint, varintSize, writeVarint } from '../../native-like/bytes/index.js';
 import { Attempts, compressWell, uncompress, uncompressedBytes } from '../base/snappy/index.js';
 import { LIMITS } from '../base/limits.js';
@@ -81,7 +82,7 @@ export function uncompressBatch(payload: Uint8Array): Uint8Array {
   try {
     commands = uncompress(block, LIMITS.frameBytes);
   } catch (error) {
-    throw new DecodeError(error instanceof Error ? error.message : String(error), { cause: error });
+    throw new DecodeError(messageOf(error), { cause: error });
   }
   if (isCompressed(commands)) throw new DecodeError('a compressed batch within another');
   if (start === 0) return commands;

@@ -1,4 +1,5 @@
 import { InvariantViolation } from '../base/assert.js';
+import { isError } from '../base/errors/is-error.js';
 import { ScriptAborted } from '../lua/index.js';
 
 /**
@@ -36,7 +37,7 @@ export function contained<T>(stage: () => T): T | CommandFailure {
 /** Converts a command's deterministic exception to a failure, and rethrows a local one. */
 export function failureOf(error: unknown): CommandFailure {
   if (error instanceof ScriptAborted || error instanceof CommandAborted) return new CommandFailure(error.message);
-  if (!(error instanceof Error) || localErrors.has(error) || !isDeterministic(error)) throw error;
+  if (!isError(error) || localErrors.has(error) || !isDeterministic(error)) throw error;
   return new CommandFailure(`ERR A bug in Kvorum ended the command. Its changes are undone: ${error.message}`);
 }
 
@@ -44,7 +45,7 @@ const localErrors = new WeakSet<Error>();
 
 /** Marks an exception from reading the stored state as local: layers and caches differ between replicas. */
 export function localError(error: unknown): unknown {
-  if (error instanceof Error) localErrors.add(error);
+  if (isError(error)) localErrors.add(error);
   return error;
 }
 
@@ -56,6 +57,7 @@ const WRONG_ARGUMENT =
   /is out of range|(?:outside|out of) (?:the |buffer )?bounds|BigInt because|to a BigInt|Invalid (?:DataView|code point|count)|Division by zero/;
 
 function isDeterministic(error: Error): boolean {
-  if (error instanceof InvariantViolation || error instanceof TypeError) return true;
-  return (error instanceof RangeError || error instanceof SyntaxError) && WRONG_ARGUMENT.test(error.message);
+  const is = (kind: new () => Error): boolean => isError(error, kind);
+  if (error instanceof InvariantViolation || is(TypeError)) return true;
+  return (is(RangeError) || is(SyntaxError)) && WRONG_ARGUMENT.test(error.message);
 }

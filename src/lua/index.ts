@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { KvorumError } from '../base/errors/error.js';
+import { messageOf } from '../base/errors/is-error.js';
 import { ScriptCache } from './cache.js';
 import { FunctionRuntime } from './function-runtime.js';
 import { LegacyRuntime } from './legacy/runtime.js';
@@ -25,7 +26,7 @@ function load<T>(file: URL, create: (module: WasmModule) => T): T | KvorumError 
     const { Module } = (globalThis as unknown as { readonly WebAssembly: WasmRuntime }).WebAssembly;
     return create(new Module(readFileSync(file)));
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     return new KvorumError('unsupported_operation', `Scripts cannot run here: Lua was not loaded: ${reason}`, {
       cause: error,
     });

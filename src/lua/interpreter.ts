@@ -1,4 +1,5 @@
 import { systemClock } from '../base/clock.js';
+import { isError } from '../base/errors/is-error.js';
 import { ScriptAborted, ScriptOverMemoryLimit } from './aborts.js';
 import { bitFunctions } from './bits.js';
 import { FueledLua, UNMETERED, type Meter } from './fueled-lua.js';
@@ -176,10 +177,9 @@ export abstract class Interpreter<Code extends Compiled> {
     this.#release();
     this.#restore();
     if (isTrap(error)) return new ScriptAborted('the interpreter failed');
-    if (error instanceof RangeError && error.message.includes('call stack')) return new ScriptAborted('stack overflow');
+    if (isError(error, RangeError) && error.message.includes('call stack')) return new ScriptAborted('stack overflow');
     // Unlike a logged script, this one may fail for a reason of this machine alone.
-    if (error instanceof RangeError && /allocation failed|grow/i.test(error.message))
-      return new ScriptOverMemoryLimit();
+    if (isError(error, RangeError) && /allocation failed|grow/i.test(error.message)) return new ScriptOverMemoryLimit();
     // A LuaError escapes only from an allocation outside of a protected call, or when raising it needs memory.
     return error instanceof LuaError ? new ScriptOverMemoryLimit() : error;
   }

@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import { InvariantViolation } from '../base/assert.js';
+import { isError } from '../base/errors/is-error.js';
 import {
   TYPE,
   TYPE_NAMES,
@@ -37,7 +38,7 @@ export class LuaError extends Error {
 }
 
 export function isTrap(error: unknown): boolean {
-  return error instanceof Error && error.name === 'RuntimeError';
+  return isError(error) && error.name === 'RuntimeError';
 }
 
 /** A host function: takes its arguments from Lua's stack and returns the number of results that it has pushed. */

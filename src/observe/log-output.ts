@@ -1,6 +1,7 @@
 import { constants, openSync, writeSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { isMainThread } from 'node:worker_threads';
+import { clearTimeout, setTimeout } from '../base/timers.js';
 
 /** Log bytes buffered per thread while the reader is stalled: minutes of warnings, or a second of debug output. */
 const WAITING_BYTES_MAX = 1024 * 1024;

@@ -1,5 +1,6 @@
-import { createHistogram, performance, type Histogram } from 'node:perf_hooks';
+import { createHistogram, performance as nodePerformance, type Histogram } from 'node:perf_hooks';
 import type { Scheduler } from '../base/scheduler.js';
+import { clearInterval, performance, setInterval } from '../base/timers.js';
 import type { MetricSink } from './metrics.js';
 
 const MICROSECONDS = 1e6;
@@ -33,13 +34,13 @@ export function observeRuntime(scheduler: Pick<Scheduler, 'every'> = inBackgroun
   let resetMs = Number.NEGATIVE_INFINITY;
   /** The lag of the last complete window; null during the first. */
   let before: Lag | null = null;
-  let olderUse = performance.eventLoopUtilization();
+  let olderUse = nodePerformance.eventLoopUtilization();
   let newerUse = olderUse;
   const stop = scheduler.every(WINDOW_MS, () => {
     before = lagOf(delay);
     delay.reset();
     olderUse = newerUse;
-    newerUse = performance.eventLoopUtilization();
+    newerUse = nodePerformance.eventLoopUtilization();
   });
   const maxSeconds = (): number => Math.max(before?.max ?? 0, lagOf(delay).max);
   return {
@@ -48,7 +49,7 @@ export function observeRuntime(scheduler: Pick<Scheduler, 'every'> = inBackgroun
       for (const [stat, seconds] of Object.entries({ mean, p50, p99, max: maxSeconds() })) {
         sink.set('kvorum_event_loop_lag_seconds', seconds, { stat });
       }
-      sink.set('kvorum_event_loop_utilization_ratio', performance.eventLoopUtilization(olderUse).utilization);
+      sink.set('kvorum_event_loop_utilization_ratio', nodePerformance.eventLoopUtilization(olderUse).utilization);
       collectMemory(sink);
     },
     blockedMs: () => maxSeconds() * MILLISECONDS,

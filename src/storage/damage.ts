@@ -1,5 +1,6 @@
 import type { GroupId } from '../base/brand.js';
 import { KvorumError } from '../base/errors/error.js';
+import { queueMicrotask } from '../base/timers.js';
 import type { Damage } from './storage.js';
 
 /** Damage of the WAL or of IDENTITY, which takes the whole data directory out of service. */

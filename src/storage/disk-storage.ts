@@ -5,6 +5,7 @@ import { assert, InvariantViolation } from '../base/assert.js';
 import { parseOriginLog, replicaId, type GroupId, type OriginId } from '../base/brand.js';
 import { systemClock, type Clock } from '../base/clock.js';
 import { isKvorumError, KvorumError } from '../base/errors/error.js';
+import { messageOf } from '../base/errors/is-error.js';
 import { backgroundScheduler, type Scheduler } from '../base/scheduler.js';
 import { CheckpointDirectory, groupAt, groupsWithCheckpoints } from './checkpoint-directory.js';
 import { DamageNotifier, DirectoryDamage, isDirectoryDamage } from './damage.js';
@@ -50,6 +51,7 @@ import type { StorageLogger } from './wal/recovery.js';
 import { identityOf, mintedBy, nextBoot, renewed, type WritingRecord } from './writer-identity.js';
 import { NO_REPAIR, type RepairRecord } from './repair-record.js';
 import { RELEASE_0_5 } from '../base/releases.js';
+import { queueMicrotask } from '../base/timers.js';
 
 export interface StorageOptions {
   /** The replica's own data directory. Created, with its parents, if it is missing. */
@@ -112,7 +114,7 @@ async function openOnce(options: StorageOptions): Promise<Storage> {
   } catch (error) {
     lock?.release();
     if (isKvorumError(error)) throw error;
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     throw new KvorumError('storage_failed', `${dir} cannot be opened: ${reason}`, { cause: error });
   }
 }
@@ -454,7 +456,7 @@ class DiskStorage implements Storage {
       try {
         this.#fileBytes = writeIdentity(fs, dir, file);
       } catch (error) {
-        const reason = error instanceof Error ? error.message : String(error);
+        const reason = messageOf(error);
         throw new KvorumError('storage_failed', `${dir}: ${what} cannot be recorded: ${reason}`, { cause: error });
       }
     });
@@ -489,7 +491,7 @@ class DiskStorage implements Storage {
       return wrapCheckpoint?.(store, group) ?? store;
     } catch (error) {
       if (isKvorumError(error) || error instanceof InvariantViolation) throw error;
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       const path = checkpoints.pathOf(group);
       throw new KvorumError('storage_failed', `${path} cannot be opened: ${reason}`, { cause: error });
     }

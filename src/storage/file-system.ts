@@ -1,3 +1,5 @@
+import { isError } from '../base/errors/is-error.js';
+
 /**
  * The interface between storage and the disk. The write-ahead log does all I/O through it, so that tests and the
  * simulator can tear, lose, delay and fail writes (rules F2, T5).
@@ -107,6 +109,6 @@ export function syncDir(fs: FileSystem, dir: string): Promise<void> {
 
 /** The operating system's error code (`ENOSPC`), or '' when there is none. */
 export function errorCode(error: unknown): string {
-  if (error instanceof Error && 'code' in error && typeof error.code === 'string') return error.code;
+  if (isError(error) && 'code' in error && typeof error.code === 'string') return error.code;
   return '';
 }

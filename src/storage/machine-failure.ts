@@ -1,6 +1,7 @@
 import { userInfo } from 'node:os';
 import type { ErrorCode } from '../base/errors/catalogue.js';
 import { isKvorumError, KvorumError } from '../base/errors/error.js';
+import { isError, messageOf } from '../base/errors/is-error.js';
 import { errorCode } from './file-system.js';
 
 /**
@@ -56,7 +57,7 @@ export function isMachineCode(code: string): code is MachineCode {
 /** Re-labels an error caused by the machine with its specific code and a remedy; returns other errors unchanged. */
 export function withMachineCause(error: KvorumError): KvorumError {
   if (error.code !== 'storage_failed' && error.code !== 'internal') return error;
-  for (let cause: unknown = error, depth = 0; cause instanceof Error && depth < 8; cause = cause.cause, depth++) {
+  for (let cause: unknown = error, depth = 0; isError(cause) && depth < 8; cause = cause.cause, depth++) {
     const known = CAUSES[errorCode(cause)];
     // A socket error such as EACCES on bind says nothing about the disk.
     if (known === undefined || ('syscall' in cause && ['listen', 'bind', 'connect'].includes(String(cause.syscall))))
@@ -75,7 +76,7 @@ export function isOutOfSpace(error: unknown): boolean {
 /** A failure after the rename that commits a checkpoint. Only a restart can tell which checkpoint is on the disk. */
 export class CommitInDoubt extends KvorumError {
   constructor(path: string, cause: unknown) {
-    super('storage_failed', `${path}: ${cause instanceof Error ? cause.message : String(cause)}`, { cause });
+    super('storage_failed', `${path}: ${messageOf(cause)}`, { cause });
   }
 }
 

@@ -1,6 +1,8 @@
 import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Server, TLSSocket, TlsOptions } from 'node:tls';
+import { isError } from '../base/errors/is-error.js';
+import { clearTimeout, setTimeout } from '../base/timers.js';
 import type { TlsPortConfig } from '../config/topology.js';
 import type { Credentials } from './credentials.js';
 
@@ -53,7 +55,7 @@ const VERIFICATION: Readonly<Record<string, string>> = {
 
 /** Explains a verification error, which is OpenSSL's error name although Node's types declare an Error. */
 export function verificationText(error: unknown): string {
-  const code = error instanceof Error ? ((error as NodeJS.ErrnoException).code ?? error.message) : String(error);
+  const code = isError(error) ? ((error as NodeJS.ErrnoException).code ?? error.message) : String(error);
   return VERIFICATION[code] ?? code;
 }
 

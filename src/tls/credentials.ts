@@ -2,6 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { KvorumError } from '../base/errors/error.js';
+import { messageOf } from '../base/errors/is-error.js';
 import { decodeText } from '../base/text-encoding.js';
 import type { PortKind, TlsPortConfig } from '../config/topology.js';
 import { isForServers, type ExpectedReplica } from './identity.js';
@@ -87,7 +88,7 @@ export class Credentials {
       }
       return new Credentials(port, config, checks, loaded);
     } catch (error) {
-      const detail = `The ${port} port cannot use its certificate: ${reasonOf(error)}`;
+      const detail = `The ${port} port cannot use its certificate: ${messageOf(error)}`;
       throw new KvorumError('certificate_invalid', detail, { cause: error });
     }
   }
@@ -129,7 +130,7 @@ export class Credentials {
       checkSuccessor(this.config, loaded, this.#loaded, nowMs);
       this.#loaded = loaded;
     } catch (error) {
-      const refused = reasonOf(error);
+      const refused = messageOf(error);
       const isKnown = refused === this.#refused;
       this.#refused = refused;
       return isKnown ? 'same' : 'refused';
@@ -259,7 +260,7 @@ export function certificatesIn(text: string, path: string): X509Certificate[] {
     try {
       return new X509Certificate(pem);
     } catch (error) {
-      throw new Error(`${path} holds a certificate that cannot be read: ${reasonOf(error)}`, { cause: error });
+      throw new Error(`${path} holds a certificate that cannot be read: ${messageOf(error)}`, { cause: error });
     }
   });
 }
@@ -275,8 +276,4 @@ function checkPeriod({ validFrom, validTo }: X509Certificate, nowMs: number): vo
 
 function oneLine(name: string): string {
   return name.replaceAll('\n', ', ');
-}
-
-function reasonOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

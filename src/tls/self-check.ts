@@ -1,6 +1,7 @@
 import type { X509Certificate } from 'node:crypto';
 import { Duplex } from 'node:stream';
 import { connect, createServer, type SecureContextOptions, type TLSSocket } from 'node:tls';
+import { setImmediate } from '../base/timers.js';
 import { identityProblem, isForServers, names, type ExpectedReplica } from './identity.js';
 
 /** A reason for which other replicas would refuse a certificate. */

@@ -1,5 +1,6 @@
 import protobuf from 'protobufjs/light.js';
 import { FORMER_ADDRESSES_MAX, STATEMENTS_MAX } from '../base/addresses.js';
+import { isError } from '../base/errors/is-error.js';
 import { LIMITS } from '../base/limits.js';
 import { ElementCount } from './frame.js';
 import { messageType, type MessageName, type Messages, type MessageType } from './protobuf.js';
@@ -77,7 +78,7 @@ export function decodeChecked<Name extends MessageName>(
   try {
     return type.toObject(type.decode(bytes), { defaults: true }) as Messages[Name];
   } catch (error) {
-    throw new WireError('malformed', error instanceof Error ? error.message : 'not protobuf');
+    throw new WireError('malformed', isError(error) ? error.message : 'not protobuf');
   }
 }
 

@@ -1,4 +1,5 @@
 import { replicaId, logIndex, type ReplicaId } from '../base/brand.js';
+import { isError } from '../base/errors/is-error.js';
 import {
   UNKNOWN_MEMBERSHIP,
   type MemberInfo,
@@ -89,6 +90,6 @@ function decoded<T>(decode: () => T): T {
   try {
     return decode();
   } catch (error) {
-    throw new WireError('malformed', error instanceof Error ? error.message : 'not protobuf');
+    throw new WireError('malformed', isError(error) ? error.message : 'not protobuf');
   }
 }

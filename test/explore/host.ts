@@ -2,6 +2,7 @@
 import { groupId, replicaId } from '../../src/base/brand.js';
 import { toKvorumError, type KvorumError } from '../../src/base/errors/error.js';
 import type { Logger } from '../../src/base/logger.js';
+import { performance } from '../../src/base/timers.js';
 import { Warnings } from '../../src/host/warnings.js';
 import type { Metrics } from '../../src/observe/metrics.js';
 import { RestartToRepair } from '../../src/replica/control/repair/directory.js';
@@ -144,11 +145,12 @@ export class Host {
 function warningsOf({ replica, time, transport }: VirtualNode, logger: Logger): Warnings {
   const every = (intervalMs: number, sample: () => void): (() => void) =>
     time.scheduler.every(intervalMs, () => {
+      const { now } = performance;
       performance.now = () => time.clock.monotonicMs();
       try {
         if (replica.failure === null) sample();
       } finally {
-        Reflect.deleteProperty(performance, 'now');
+        performance.now = now;
       }
     });
   return new Warnings({ replica, transport, logger, metrics: IDLE, restarts: 0, scheduler: { every } });

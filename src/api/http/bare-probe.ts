@@ -3,6 +3,7 @@
  * parser or a route, and learns only the status: the details of checks name replicas, keyspaces and paths.
  */
 import type { Socket } from 'node:net';
+import { clearTimeout, setTimeout } from '../../base/timers.js';
 import { allOk, type Check } from '../../observe/health.js';
 
 /** The wait for the first bytes of a connection, after which it is no probe. */

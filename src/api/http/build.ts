@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { fastify, type FastifyInstance } from 'fastify';
 import { isKvorumError, KvorumError, toKvorumError } from '../../base/errors/error.js';
+import { isError } from '../../base/errors/is-error.js';
 import { PAGE_HEADERS } from '../page.js';
 import { identify } from './middleware/authorize.js';
 import { isRefused } from './middleware/closing.js';
@@ -43,6 +44,7 @@ import { USER_ROUTES } from './routes/users.js';
 import { WATCH_ROUTES } from './routes/watch.js';
 import { document } from './schema/json-schema.js';
 import { LIMITS } from '../../base/limits.js';
+import { withRealTicks } from '../../base/timers.js';
 
 const KIB = 1024;
 /** JSON escapes a byte as up to six characters (`\u0000`). */
@@ -58,7 +60,11 @@ export interface Application {
 }
 
 /** Builds the HTTP API as a Fastify application that listens on no socket. */
-export async function buildApplication(context: ServerContext, bodyBytesMax: number): Promise<Application> {
+export function buildApplication(context: ServerContext, bodyBytesMax: number): Promise<Application> {
+  return withRealTicks(() => build(context, bodyBytesMax));
+}
+
+async function build(context: ServerContext, bodyBytesMax: number): Promise<Application> {
   const routes = new RouteTable();
   const app = fastify({
     schemaController: NO_COMPILERS,
@@ -271,7 +277,7 @@ function answerNotFound(exchange: Exchange, routes: RouteTable): void {
 
 /** Maps Fastify's errors to the error catalogue. */
 function translate(error: unknown): KvorumError {
-  const { code, statusCode } = error instanceof Error ? (error as { code?: unknown; statusCode?: unknown }) : {};
+  const { code, statusCode } = isError(error) ? (error as { code?: unknown; statusCode?: unknown }) : {};
   if (isKvorumError(error)) return error;
   switch (code) {
     case 'FST_ERR_CTP_INVALID_MEDIA_TYPE':

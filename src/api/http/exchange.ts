@@ -7,7 +7,9 @@ import type { Principal } from '../../access/principal.js';
 import { quotaName, type Quota } from '../../access/quota.js';
 import { withoutTokens } from '../../access/secrets.js';
 import { KvorumError, isKvorumError, toKvorumError } from '../../base/errors/error.js';
+import { isError } from '../../base/errors/is-error.js';
 import { pinHiddenClass } from '../../base/hidden-class.js';
+import { performance } from '../../base/timers.js';
 import type { Acknowledged, Keyspace, Router } from '../../replica/router.js';
 import { SessionScope } from '../../replica/routing/session/scope.js';
 import { keyspaceOrDatabase } from '../databases.js';
@@ -255,7 +257,7 @@ export class Exchange {
 
   /** Logs an internal error under the request id; its details never reach the client (rule F9). */
   #report(error: KvorumError): void {
-    const cause = error.cause instanceof Error ? error.cause.stack : undefined;
+    const cause = isError(error.cause) ? error.cause.stack : undefined;
     this.#context.logger.error('request_failed', {
       request: this.request.id,
       operation: this.operation,

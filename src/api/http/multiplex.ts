@@ -21,6 +21,7 @@ import {
   WATCHES_PROTOCOL,
   type Frame,
 } from '../../base/multiplex-format.js';
+import { clearTimeout, nextTick, setImmediate, setTimeout } from '../../base/timers.js';
 import type { ApiRequest } from '../../replica/router.js';
 import { BufferedRequest, CollectedResponse, socketStandIn } from './buffered-messages.js';
 import { holderOf, UNCOUNTED_BYTES, type BufferBudget } from './middleware/buffer-budget.js';
@@ -211,7 +212,7 @@ export class MultiplexedConnection {
     this.#unsent.push(unsent);
     if (this.#isWriting) return;
     this.#isWriting = true;
-    process.nextTick(() => this.#write());
+    nextTick(() => this.#write());
   }
 
   /** Writes all small responses and one piece of a large one, so that a large response delays no other. */

@@ -14,6 +14,7 @@ import {
   WATCH_FRAME,
   type Frame,
 } from '../../base/multiplex-format.js';
+import { nextTick, setImmediate } from '../../base/timers.js';
 import { CollectedResponse, type BufferedRequest, type Collected } from './buffered-messages.js';
 
 /** The output that is written at once, so that the client decodes it while further events are encoded. */
@@ -126,7 +127,7 @@ export class MultiplexedWatches {
     if (response.hasBegun || refusal === null) this.send(response.id, WATCH_FRAME.end, NO_BODY);
     else this.send(response.id, responseHead(refusal), refusal.body);
     // The route may still be running, and add its listeners for `close`.
-    process.nextTick(() => this.#release(response));
+    nextTick(() => this.#release(response));
   }
 
   #release(response: WatchResponse): void {

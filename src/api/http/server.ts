@@ -8,6 +8,7 @@ import { KvorumError } from '../../base/errors/error.js';
 import { LIMITS } from '../../base/limits.js';
 import { silentLogger, type Logger } from '../../base/logger.js';
 import { WATCHES_PROTOCOL } from '../../base/multiplex-format.js';
+import { clearInterval, setInterval, withRealTicks } from '../../base/timers.js';
 import { isLoopback } from '../../config/address.js';
 import type { Router } from '../../replica/router.js';
 import { NO_CERTIFICATE, PendingHandshakes, serverOptions, type Acceptor } from '../../tls/accept.js';
@@ -81,7 +82,7 @@ export async function createHttpServer(router: Router, options: HttpServerOption
   try {
     await listen(sockets.server, options);
   } catch (error) {
-    await application.app.close();
+    await withRealTicks(() => application.app.close());
     throw error;
   }
   return new RunningServer(sockets, multiplexed, application, context);
@@ -328,7 +329,7 @@ class RunningServer implements HttpServer {
     this.listener.closeAllConnections();
     for (const connection of this.#multiplexed) connection.destroy();
     await stopped;
-    await this.#application.app.close();
+    await withRealTicks(() => this.#application.app.close());
   }
 
   /** Stops accepting connections; resolves when the last one is closed. */

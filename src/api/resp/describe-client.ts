@@ -1,3 +1,4 @@
+import { performance } from '../../base/timers.js';
 import { trackerOf, type Client } from './client.js';
 
 /** The flags of CLIENT LIST: one letter per property, or N for none. */

@@ -1,4 +1,5 @@
 import { backgroundScheduler } from '../../base/scheduler.js';
+import { performance } from '../../base/timers.js';
 import { writes, type CommandMetadata } from './metadata.js';
 import type { Transaction } from './transaction.js';
 

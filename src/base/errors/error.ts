@@ -1,4 +1,5 @@
 import { ERRORS, type ErrorCode, type ErrorSpec } from './catalogue.js';
+import { messageOf } from './is-error.js';
 
 /** An error from the catalogue. Everything that reaches a user is one of these. */
 export class KvorumError extends Error {
@@ -30,6 +31,6 @@ export function isKvorumError(value: unknown): value is KvorumError {
 /** Wraps anything thrown into the catalogue's `internal`, leaving catalogue errors as they are. */
 export function toKvorumError(value: unknown): KvorumError {
   if (isKvorumError(value)) return value;
-  const message = value instanceof Error ? value.message : String(value);
+  const message = messageOf(value);
   return new KvorumError('internal', message, { cause: value });
 }

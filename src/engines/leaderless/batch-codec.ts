@@ -1,6 +1,7 @@
 import { latin1Slice, latin1Write, readVarint, varintSize, writeVarint } from '../../../native-like/bytes/index.js';
 import { assert } from '../../base/assert.js';
 import type { OriginId } from '../../base/brand.js';
+import { isError } from '../../base/errors/is-error.js';
 import type { BatchHeader, Dot, OriginBatch } from './types.js';
 
 /**
@@ -68,7 +69,7 @@ export function decodeBatch(encoded: Uint8Array): OriginBatch | null {
   try {
     return new BatchReader(encoded).batch();
   } catch (error) {
-    if (error instanceof RangeError) return null;
+    if (isError(error, RangeError)) return null;
     throw error;
   }
 }

@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib';
 import { assert } from '../../base/assert.js';
 import { KvorumError } from '../../base/errors/error.js';
+import { isError } from '../../base/errors/is-error.js';
 import { LIMITS } from '../../base/limits.js';
 import { compressWell, uncompress } from '../../base/snappy/index.js';
 import type { CheckpointMark, SnapshotSource } from '../storage.js';
@@ -124,7 +125,7 @@ function unpacked(block: Buffer): Buffer {
     const body = uncompress(block, LIMITS.frameBytes);
     return Buffer.from(body.buffer, body.byteOffset, body.length);
   } catch (error) {
-    if (!(error instanceof RangeError)) throw error;
+    if (!isError(error, RangeError)) throw error;
     throw wrong(`cannot be read: ${error.message}`);
   }
 }

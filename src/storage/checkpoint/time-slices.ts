@@ -1,3 +1,5 @@
+import { performance, nextTurn } from '../../base/timers.js';
+
 /** Bounds on the time for which one checkpoint slice blocks the event loop; at most a heartbeat interval. */
 const SLICE_MS = { min: 0.25, paced: 1, max: 50 };
 /**
@@ -24,7 +26,7 @@ export async function inSlices<T>(
     const endMs = performance.now();
     if (endMs - startMs < sliceMs) continue;
     const hasRested = (await rest?.(endMs - startMs)) === true;
-    if (!hasRested) await new Promise((resolve) => setImmediate(resolve));
+    if (!hasRested) await nextTurn();
     startMs = performance.now();
     sliceMs = hasRested ? SLICE_MS.paced : Math.min(SLICE_MS.max, Math.max(SLICE_MS.min, SHARE * (startMs - endMs)));
   }

@@ -2,6 +2,7 @@ import { chmodSync, statSync } from 'node:fs';
 import { open, type Database, type RootDatabase, type Transaction } from 'lmdb';
 import { assert, assertDefined } from '../../base/assert.js';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
+import { messageOf } from '../../base/errors/is-error.js';
 import { LIMITS } from '../../base/limits.js';
 import { errorCode } from '../file-system.js';
 import type { CheckpointChange, CheckpointMark, CheckpointReader } from '../storage.js';
@@ -294,7 +295,7 @@ export class Generation {
 
   #damage(error: unknown): KvorumError {
     if (isKvorumError(error)) return error;
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     return new KvorumError('checkpoint_corrupt', `${this.path} cannot be read: ${reason}`, { cause: error });
   }
 

@@ -1,6 +1,7 @@
 import { dirname, join } from 'node:path';
 import { assert, assertDefined } from '../../base/assert.js';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
+import { isError, messageOf } from '../../base/errors/is-error.js';
 import { errorCode, syncDir, type FileSystem } from '../file-system.js';
 import { CommitInDoubt } from '../machine-failure.js';
 import type {
@@ -393,7 +394,7 @@ function openGeneration(path: string): Generation {
     const cause = systemError(path, error);
     // An errno means a system failure, not corruption; LMDB's own errors have negative codes or none.
     const code = errorCode(cause) === '' ? 'checkpoint_corrupt' : 'storage_failed';
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = messageOf(cause);
     throw new KvorumError(code, `${path} cannot be opened: ${reason}`, { cause });
   }
 }
@@ -402,7 +403,7 @@ function openGeneration(path: string): Generation {
 async function storageError(path: string, error: unknown): Promise<KvorumError> {
   if (isKvorumError(error)) return error;
   let cause = error;
-  if (error instanceof Error && 'commitError' in error) {
+  if (isError(error) && 'commitError' in error) {
     cause = await Promise.resolve(error.commitError).catch((reason: unknown) => reason);
   }
   return failed(path, cause);
@@ -410,6 +411,6 @@ async function storageError(path: string, error: unknown): Promise<KvorumError> 
 
 function failed(path: string, error: unknown): KvorumError {
   const cause = systemError(path, error);
-  const reason = cause instanceof Error ? cause.message : String(cause);
+  const reason = messageOf(cause);
   return new KvorumError('storage_failed', `${path}: ${reason}`, { cause });
 }

@@ -1,5 +1,6 @@
 import { basename } from 'node:path';
 import { KvorumError } from '../../base/errors/error.js';
+import { messageOf } from '../../base/errors/is-error.js';
 import { RunStore, type RunHost } from '../runs/index.js';
 import type { CheckpointStore } from '../storage.js';
 import type { StorageLogger } from '../wal/recovery.js';
@@ -105,7 +106,7 @@ export class Migration {
   }
 
   #fail({ dir }: MigratingCheckpoint, error: unknown): void {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     this.#options.onFailed(new KvorumError('storage_failed', `${dir} cannot be migrated: ${reason}`, { cause: error }));
   }
 

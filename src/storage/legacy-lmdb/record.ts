@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { KvorumError } from '../../base/errors/error.js';
+import { isError } from '../../base/errors/is-error.js';
 import { LIMITS } from '../../base/limits.js';
 import { uncompress } from '../../base/snappy/index.js';
 
@@ -66,7 +67,7 @@ function unpacked(path: string, key: string, value: Uint8Array): Buffer {
     const { buffer, byteOffset, length } = uncompress(value, LIMITS.frameBytes);
     return Buffer.from(buffer, byteOffset, length);
   } catch (error) {
-    if (!(error instanceof RangeError)) throw error;
+    if (!isError(error, RangeError)) throw error;
     throw damaged(path, key, `cannot be read: ${error.message}`);
   }
 }

@@ -1,9 +1,10 @@
 import { statfsSync } from 'node:fs';
 import { getSystemErrorMap } from 'node:util';
+import { isError } from '../../base/errors/is-error.js';
 
 /** Converts LMDB's numeric errno to a named system error. LMDB reports a short write on a full disk as EIO. */
 export function systemError(path: string, error: unknown): unknown {
-  if (!(error instanceof Error) || !('code' in error) || typeof error.code !== 'number') return error;
+  if (!isError(error) || !('code' in error) || typeof error.code !== 'number') return error;
   const name = getSystemErrorMap().get(-error.code)?.[0];
   if (name === undefined) return error;
   const code = name === 'EIO' && isFull(path) ? 'ENOSPC' : name;

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import type { GroupId } from '../../base/brand.js';
+import { messageOf } from '../../base/errors/is-error.js';
 import type { Entry } from '../../engines/entry.js';
 import type { File, FileSystem } from '../file-system.js';
 import { storageError } from '../runs/errors.js';
@@ -130,7 +131,7 @@ export class LostWritesDirectory implements LostWritesStore {
       return use(new LostWritesReader((target, position) => opened.readSync(target, position)));
     } catch (error) {
       const reader = new LostWritesReader(() => 0);
-      reader.damage = error instanceof Error ? error.message : String(error);
+      reader.damage = messageOf(error);
       return use(reader);
     } finally {
       file?.closeSync();

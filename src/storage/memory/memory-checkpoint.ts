@@ -1,5 +1,6 @@
 import sortedBtree, { type default as BTree } from 'sorted-btree';
 import { assert } from '../../base/assert.js';
+import { nextTurn } from '../../base/timers.js';
 import { createSnapshotSource, SnapshotChunkReader } from '../checkpoint/snapshot-chunks.js';
 import type {
   CheckpointBranch,
@@ -172,10 +173,6 @@ class Incoming {
 function drop(tree: Tree, [start, end]: KeyRange): void {
   const high = end ?? tree.maxKey();
   if (high !== undefined && start <= high) tree.deleteRange(start, high, end === null);
-}
-
-function nextTurn(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve));
 }
 
 function createTree(): Tree {

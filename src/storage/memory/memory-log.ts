@@ -1,5 +1,6 @@
 import { assert } from '../../base/assert.js';
 import type { GroupId, LogIndex, Term } from '../../base/brand.js';
+import { nextTurn, setImmediate } from '../../base/timers.js';
 import type { Log, LogRecord, RecoveredGroup, RecoveryReport } from '../storage.js';
 import { LiveGroups } from '../wal/live-groups.js';
 import { resetRecord } from '../wal/unit-encoder.js';
@@ -51,7 +52,7 @@ export class MemoryLog implements Log {
 
   async close(): Promise<void> {
     assert(!this.#closed, 'a log is closed once');
-    while (this.#pending.length > 0) await new Promise((resolve) => setImmediate(resolve));
+    while (this.#pending.length > 0) await nextTurn();
     this.#closed = true;
   }
 

@@ -1,5 +1,6 @@
 import { assert } from '../../base/assert.js';
 import { KvorumError } from '../../base/errors/error.js';
+import { queueMicrotask } from '../../base/timers.js';
 import type { File, FileSystem, DirectoryLock, IoDone, OpenMode } from '../file-system.js';
 import { SimulatedNames, type SimulatedInode, type Survives } from './simulated-file.js';
 

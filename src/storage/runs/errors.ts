@@ -1,5 +1,6 @@
 import { InvariantViolation } from '../../base/assert.js';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
+import { messageOf } from '../../base/errors/is-error.js';
 
 export function corrupt(path: string, offset: number, what: string): KvorumError {
   return new KvorumError('checkpoint_corrupt', `${path} at offset ${offset}: ${what}`);
@@ -12,7 +13,7 @@ export function isCorrupt(error: unknown): error is KvorumError {
 /** Converts a system error to storage_failed; errors of the catalogue and violated invariants stay as they are. */
 export function storageError(path: string, error: unknown): Error {
   if (isKvorumError(error) || error instanceof InvariantViolation) return error;
-  const reason = error instanceof Error ? error.message : String(error);
+  const reason = messageOf(error);
   return new KvorumError('storage_failed', `${path}: ${reason}`, { cause: error });
 }
 

@@ -3,7 +3,9 @@ import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import type * as piscina from 'piscina';
 import { KvorumError } from '../../base/errors/error.js';
+import { messageOf } from '../../base/errors/is-error.js';
 import type { Scheduler } from '../../base/scheduler.js';
+import { setImmediate } from '../../base/timers.js';
 import type { JobFailure } from './job-thread.js';
 import type { Job, JobResult } from './jobs.js';
 
@@ -120,7 +122,7 @@ export class JobPool {
 
 /** Node.js names the system error of a failed start only in its message. As a code, it makes the supervisor patient. */
 function threadFailure(thrown: unknown): KvorumError {
-  const reason = thrown instanceof Error ? thrown.message : String(thrown);
+  const reason = messageOf(thrown);
   const code = /\b(?:EMFILE|ENFILE|ENOMEM)\b/.exec(reason)?.[0];
   const cause = code === undefined ? thrown : Object.assign(new Error(reason), { code });
   return new KvorumError('storage_failed', `The thread for flushes and merges failed: ${reason}`, { cause });

@@ -1,7 +1,7 @@
-import { setImmediate, setTimeout } from 'node:timers/promises';
 import { MessageChannel } from 'node:worker_threads';
 import type { ErrorCode } from '../../base/errors/catalogue.js';
 import { toKvorumError } from '../../base/errors/error.js';
+import { nextTurn, performance, sleep } from '../../base/timers.js';
 import { errorCode } from '../file-system.js';
 import { nodeFileSystem } from '../node-file-system.js';
 import { respect } from '../pinned-directory.js';
@@ -32,7 +32,7 @@ export async function run(job: Job): Promise<JobResult | JobFailure> {
         await rest(job.paced, performance.now() - resumedMs);
         dueMs += (1000 * bytes) / job.bytesPerSecond;
         const aheadMs = dueMs - performance.now();
-        await (aheadMs >= 1 ? setTimeout(aheadMs) : setImmediate());
+        await (aheadMs >= 1 ? sleep(aheadMs) : nextTurn());
         resumedMs = performance.now();
         if (Atomics.load(job.stopped, 0) !== 0) throw interrupted(job.dir);
       },

@@ -1,5 +1,5 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Scheduler } from '../../base/scheduler.js';
+import { sleep } from '../../base/timers.js';
 
 /** The longest that a flush and its merges are paced, which bounds the delay of the memory and disk space that they free. */
 const WINDOW_MS = 10_000;

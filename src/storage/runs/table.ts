@@ -1,4 +1,5 @@
 import { crc32 } from '../../base/crc32.js';
+import { isError } from '../../base/errors/is-error.js';
 import { LIMITS } from '../../base/limits.js';
 import { uncompress, uncompressedBytes } from '../../base/snappy/index.js';
 import { errorCode } from '../file-system.js';
@@ -77,7 +78,7 @@ export class TableRecord extends RecordView {
       }
       return uncompress(stored, LIMITS.frameBytes);
     } catch (error) {
-      if (!(error instanceof RangeError) || this.table === null) throw error;
+      if (!isError(error, RangeError) || this.table === null) throw error;
       throw this.table.damage(this.block, `a value cannot be read: ${error.message}`);
     }
   }
@@ -227,7 +228,7 @@ export function verifyIndex(path: string, info: TableInfo, buffer: SharedArrayBu
     const index = new TableIndex(buffer);
     if (index.ranges === info.ranges && index.isWellFormed(info.dataBytes)) return index;
   } catch (error) {
-    if (!(error instanceof RangeError)) throw error;
+    if (!isError(error, RangeError)) throw error;
   }
   throw corrupt(path, info.dataBytes, 'the index is malformed');
 }

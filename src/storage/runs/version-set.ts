@@ -1,5 +1,6 @@
 import { dirname } from 'node:path';
 import { KvorumError } from '../../base/errors/error.js';
+import { isError } from '../../base/errors/is-error.js';
 import { Semaphore } from '../../base/semaphore.js';
 import { errorCode } from '../file-system.js';
 import { StoreDirectory } from './directory.js';
@@ -151,7 +152,7 @@ export class VersionSet {
   #explained(error: unknown): unknown {
     const { hasManifest, path } = this.directory;
     const { fs } = this.host;
-    const isMissing = error instanceof Error && [error, error.cause].some((cause) => errorCode(cause) === 'ENOENT');
+    const isMissing = isError(error) && [error, error.cause].some((cause) => errorCode(cause) === 'ENOENT');
     const isLost = isMissing && hasManifest && !fs.existsSync(path) && fs.existsSync(dirname(dirname(path)));
     const explained = isLost && !isCorrupt(error) ? corrupt(path, 0, 'the directory is missing') : error;
     this.#report(explained);

@@ -1,3 +1,4 @@
+import { isError } from '../../base/errors/is-error.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import { errorCode, readAt, type FileSystem } from '../file-system.js';
 import type { ScrubStats } from '../storage.js';
@@ -69,7 +70,7 @@ export class Scrubber {
     this.#options = options;
     for (const loop of [this.#runPasses(), this.#runProbes()]) {
       loop.catch((error: unknown) => {
-        if (!this.#isClosed) options.onFailed(error instanceof Error ? error : new Error(String(error)));
+        if (!this.#isClosed) options.onFailed(isError(error) ? error : new Error(String(error)));
         this.close();
       });
     }

@@ -1,6 +1,7 @@
 import { crc32 } from '../../base/crc32.js';
 import { assert } from '../../base/assert.js';
 import { KvorumError } from '../../base/errors/error.js';
+import { messageOf } from '../../base/errors/is-error.js';
 import { DirectoryDamage } from '../damage.js';
 import { readFileSync, type FileSystem } from '../file-system.js';
 import {
@@ -131,7 +132,7 @@ function decode(payload: Buffer, path: string, offset: number, seq: number): Uni
     return decodeUnit(payload);
   } catch (error) {
     // The checksum is valid, so an unknown version wrote this record: it is not damage.
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     const { code, extra, message } = corrupt(path, offset, seq, `the record cannot be understood: ${reason}`);
     throw new KvorumError(code, message, { ...(extra && { extra }) });
   }

@@ -2,7 +2,9 @@ import { assert } from '../../base/assert.js';
 import type { GroupId, LogIndex, Term } from '../../base/brand.js';
 import { systemClock, type Clock } from '../../base/clock.js';
 import { KvorumError } from '../../base/errors/error.js';
+import { isError } from '../../base/errors/is-error.js';
 import { backgroundScheduler, type Scheduler } from '../../base/scheduler.js';
+import { queueMicrotask } from '../../base/timers.js';
 import { errorCode, syncDir, type File } from '../file-system.js';
 import { isOutOfSpace } from '../machine-failure.js';
 import type { Log, LogRecord, RecoveredGroup, RecoveryReport } from '../storage.js';
@@ -493,7 +495,7 @@ export class SegmentedLog implements Log {
   /** Poisons the log. A failed write or fsync leaves the disk's content unknown (fsyncgate), so it is never retried. */
   #fail(error: unknown): void {
     if (this.#failed !== null) return;
-    const cause = error instanceof Error ? error : new Error(String(error));
+    const cause = isError(error) ? error : new Error(String(error));
     const full = isOutOfSpace(error) ? ' (the disk is full: make room before the next start)' : '';
     this.#failed = new KvorumError('storage_failed', `${this.#current.path}: ${cause.message}${full}`, { cause });
     this.#queue.clear();

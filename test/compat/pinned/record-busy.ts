@@ -40,7 +40,8 @@ const KILLS_MAX = 10;
 const CENTURY_MS = 100 * 365 * 86_400_000;
 /** Suspends the timers of 5 s, among them the sweep of unfinished moves, which would race with the backup of one side. */
 const NO_SWEEP =
-  '--import=data:text/javascript,{const[every]=[setInterval];globalThis.setInterval=(run,ms)=>every(run,ms===5000&&2**30||ms)}';
+  '--import=data:text/javascript,{const[every,timers]=[setInterval,process.getBuiltinModule(`timers`)];' +
+  'timers.setInterval=globalThis.setInterval=(run,ms)=>every(run,ms===5000&&2**30||ms);process.getBuiltinModule(`module`).syncBuiltinESMExports()}';
 /** A write that causes a checkpoint. */
 const FILLER = `SET filler ${'f'.repeat(70_000)}`;
 

@@ -1,4 +1,5 @@
 import t from 'tap';
+import { performance } from '../../../src/base/timers.js';
 import { Quota } from '../../../src/access/quota.js';
 import { createHttpServer } from '../../../src/api/http/index.js';
 import { FakeRouter } from '../../fixtures/fake-router.js';

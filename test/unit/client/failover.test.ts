@@ -1,6 +1,7 @@
 import t, { type Test } from 'tap';
 import type { ErrorCode } from '../../../src/base/errors/catalogue.js';
 import { KvorumError } from '../../../src/base/errors/error.js';
+import { performance } from '../../../src/base/timers.js';
 import { connect, type ConnectOptions, type KvorumClient } from '../../../src/client/client.js';
 import { HttpCaller } from '../../../src/client/http.js';
 import { RetryPolicy } from '../../../src/client/retry-policy.js';
@@ -75,10 +76,10 @@ t.test('an election is waited for', async (t) => {
 });
 
 t.test('when the time is over, the error is the truth', async (t) => {
-  const now = performance.now.bind(performance);
+  const { now } = performance;
   let skippedMs = 0;
   performance.now = () => now() + skippedMs;
-  t.teardown(() => delete (performance as { now?: unknown }).now);
+  t.teardown(() => (performance.now = now));
   /** A minute passes while the client pauses after this answer. Its timers do not notice. */
   const noLeader: Answering = (...request) => {
     refuse(503, 'no_leader')(...request);

@@ -1,5 +1,6 @@
 import t from 'tap';
 import { silentLogger } from '../../../src/base/logger.js';
+import { performance } from '../../../src/base/timers.js';
 import { Warnings } from '../../../src/host/warnings.js';
 import { createMetrics } from '../../../src/observe/metrics.js';
 import { startRaft } from '../../fixtures/replica/engine-clusters.js';

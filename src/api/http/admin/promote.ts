@@ -1,8 +1,8 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { assertDefined } from '../../../base/assert.js';
 import type { ReplicaId } from '../../../base/brand.js';
 import { parseDatabaseName } from '../../../base/databases.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
+import { performance, sleep } from '../../../base/timers.js';
 import type { Keyspace, Promotion, Router } from '../../../replica/router.js';
 import { adminOf, heldGroups } from '../../../replica/routing/keyspace-admin.js';
 import { askReplica, failureIn, inEachGroup } from './each-partition.js';

@@ -1,5 +1,6 @@
 import { systemClock } from '../../../base/clock.js';
 import { toKvorumError } from '../../../base/errors/error.js';
+import { clearTimeout, setTimeout } from '../../../base/timers.js';
 import type { EventView } from '../../../observe/cluster-view.js';
 import type { ApiFailure, ApiResponse, ReplicaInfo, Router } from '../../../replica/router.js';
 import type { SampleSources } from '../context.js';
@@ -86,7 +87,10 @@ export class Sampler {
     const options = { timeoutMs, repeatable: true };
     return new Promise((resolve) => {
       // The HTTP client's timeout starts only once it is connected.
-      const timer = setTimeout(resolve, timeoutMs, { failed: `no answer within ${timeoutMs} ms`, sent: true }).unref();
+      const timer = setTimeout(
+        () => resolve({ failed: `no answer within ${timeoutMs} ms`, sent: true }),
+        timeoutMs,
+      ).unref();
       const done = (outcome: ApiResponse | ApiFailure): void => {
         clearTimeout(timer);
         resolve(outcome);

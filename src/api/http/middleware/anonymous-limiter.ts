@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { setImmediate } from '../../../base/timers.js';
 import { networkOf } from '../../../access/quota.js';
 
 /** Responses per turn to the unauthenticated clients of one network: about 50 ms of work. */

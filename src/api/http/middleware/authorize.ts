@@ -4,6 +4,7 @@ import type { AccessControl } from '../../../access/access-control.js';
 import { Principal } from '../../../access/principal.js';
 import { quotaName } from '../../../access/quota.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
+import { performance } from '../../../base/timers.js';
 import type { KeyString } from '../../../kv/types.js';
 import type { Keyspace } from '../../../replica/router.js';
 import type { ServerContext } from '../context.js';

@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
+import { clearTimeout, setTimeout } from '../../../base/timers.js';
 import { BufferedRequest } from '../buffered-messages.js';
 
 /**

@@ -3,6 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
+import { clearInterval, setInterval } from '../../../base/timers.js';
 import { holderOf, UNCOUNTED_BYTES, type BufferBudget } from './buffer-budget.js';
 
 /** The bytes of the unfinished long heads of all connections. Node's parser holds them outside the heap. */

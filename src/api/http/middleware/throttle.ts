@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer';
 import type { ServerResponse } from 'node:http';
+import { clearTimeout, performance, setTimeout } from '../../../base/timers.js';
 import type { Quota } from '../../../access/quota.js';
 import { WatchResponse } from '../multiplexed-watches.js';
 

@@ -1,3 +1,5 @@
+import { setImmediate } from '../../../base/timers.js';
+
 /** Watch output per turn of the event loop: encoding and sending it takes some tens of milliseconds at most. */
 const BYTES_PER_TURN = 2 * 1024 * 1024;
 

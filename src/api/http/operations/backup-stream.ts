@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { systemClock } from '../../../base/clock.js';
 import { KvorumError } from '../../../base/errors/error.js';
+import { nextTurn } from '../../../base/timers.js';
 import type { PartHead } from '../../../backup/documents.js';
 import { FRAME, ITEMS_BYTES, sealFrame, sealJson } from '../../../backup/frames.js';
 import { ItemWriter } from '../../../backup/items.js';

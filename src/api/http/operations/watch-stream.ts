@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer';
 import type { ServerResponse } from 'node:http';
 import type { KvorumError } from '../../../base/errors/error.js';
+import { performance } from '../../../base/timers.js';
 import { collectionLength } from '../../../kv/collections/header.js';
 import type { Change } from '../../../state-machine/index.js';
 import type { OpenedWatch, WatchSink } from '../../../replica/streams/watch/keyspace-watch.js';

@@ -2,6 +2,7 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import { systemClock } from '../../../base/clock.js';
 import { KvorumError } from '../../../base/errors/error.js';
+import { clearTimeout, setTimeout } from '../../../base/timers.js';
 import { PARKED_MS_MAX } from '../../../replica/groups/common/parked.js';
 import type { ApiFailure, Keyspace } from '../../../replica/router.js';
 import type { Exchange } from '../exchange.js';

@@ -1,6 +1,6 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
+import { sleep } from '../../../base/timers.js';
 import { DecodeError } from '../../../kv/decode-error.js';
 import { PRIVATE_RECORDS_LEVEL } from '../../../kv/feature-level.js';
 import type { KvReader } from '../../../kv/types.js';

@@ -1,9 +1,9 @@
 // Counts and deletes key ranges. Both walk the range page by page, one page per turn, so that a range of millions of
 // keys never blocks the replica. A walk that reaches its time limit is answered with a cursor.
 
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
+import { nextTurn, performance } from '../../../base/timers.js';
 import type { CommandResult, KeyString, KvReader, ScanOptions } from '../../../kv/types.js';
 import type { Keyspace, WriteWaiter } from '../../../replica/router.js';
 import type { Exchange } from '../exchange.js';

@@ -1,6 +1,7 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { systemScheduler } from '../../../base/scheduler.js';
+import { performance } from '../../../base/timers.js';
 import { PARTITIONS_MAX } from '../../../config/options.js';
 import { afterPrefix } from '../../../kv/prefix.js';
 import type { KeyString } from '../../../kv/types.js';

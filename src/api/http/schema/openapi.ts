@@ -1,4 +1,6 @@
+import type { fastifySwagger as Swagger } from '@fastify/swagger';
 import { fastify, type FastifyServerOptions } from 'fastify';
+import { withRealTicks } from '../../../base/timers.js';
 import { VERSION } from '../../../version.js';
 import type { RouteSchema, RouteSpec } from '../route.js';
 import { PROBLEM } from './json-schema.js';
@@ -45,6 +47,10 @@ interface Operation {
  */
 export async function openApiDocument(routes: readonly DescribedRoute[]): Promise<string> {
   const { fastifySwagger } = await import('@fastify/swagger');
+  return await withRealTicks(() => describe(routes, fastifySwagger));
+}
+
+async function describe(routes: readonly DescribedRoute[], fastifySwagger: typeof Swagger): Promise<string> {
   const app = fastify({ schemaController: NO_COMPILERS, exposeHeadRoutes: true });
   app.addSchema(PROBLEM);
   await app.register(fastifySwagger, {

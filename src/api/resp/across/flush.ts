@@ -1,7 +1,7 @@
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { partlyDone } from '../../../base/errors/partial.js';
 import { LIMITS } from '../../../base/limits.js';
+import { nextTurn } from '../../../base/timers.js';
 import type { KeyString, ScanOptions, ScanPage } from '../../../kv/types.js';
 import { merges } from '../../../replica/capabilities.js';
 import type { Keyspace, RequestOptions } from '../../../replica/router.js';

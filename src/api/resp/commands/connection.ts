@@ -1,5 +1,6 @@
 import { parseDatabaseName } from '../../../base/databases.js';
 import { KvorumError } from '../../../base/errors/error.js';
+import { performance } from '../../../base/timers.js';
 import { integer, optional, string } from '../../../commands/syntax.js';
 import { databaseNamed, type Client } from '../client.js';
 import { NOT_AN_INTEGER, wrongArity } from '../replies.js';

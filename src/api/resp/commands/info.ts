@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { machine, release, type } from 'node:os';
 import { systemClock } from '../../../base/clock.js';
+import { performance } from '../../../base/timers.js';
 import { anyNumber, string } from '../../../commands/syntax.js';
 import type { EngineStatus } from '../../../engines/engine.js';
 import type { MemberView } from '../../../engines/leaderless/events.js';

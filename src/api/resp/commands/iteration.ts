@@ -3,10 +3,10 @@
  * transaction, these keep cursors and read a large keyspace in slices, so that other clients are served in between.
  */
 import { randomInt } from 'node:crypto';
-import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { KvorumError } from '../../../base/errors/error.js';
 import { globMatcher } from '../../../base/glob.js';
 import { LIMITS } from '../../../base/limits.js';
+import { nextTurn, sleep } from '../../../base/timers.js';
 import { keyOfCursor } from '../../../commands/key-iteration.js';
 import { candidates, KEYS_BYTES_MAX, matchingKeys, parseScan, typeOf } from '../../../commands/matching.js';
 import { isError } from '../../../commands/replies.js';

@@ -1,5 +1,6 @@
 /** The evidence, kept outside the data directory, that stops emptied founders from founding a second cluster (FOUNDING.md). */
 import type { ReplicaId } from '../../../base/brand.js';
+import { messageOf } from '../../../base/errors/is-error.js';
 import { votes } from '../../../cluster/placement.js';
 import type { Topology } from '../../../config/topology.js';
 import type { FoundingNote } from '../../founding-note.js';
@@ -41,7 +42,7 @@ export class NoteKeeper {
       this.#retryAtMs = nowMs + RETRY_MS;
       if (wanted === null) return;
       this.risk =
-        `${this.#self} cannot write ${note.place} (${error instanceof Error ? error.message : String(error)}), so with an empty ` +
+        `${this.#self} cannot write ${note.place} (${messageOf(error)}), so with an empty ` +
         `data directory it could found a second cluster without ${all.join(', ')}. Start it with --join from now on, or mark it ` +
         '`joining: true` in its topology';
     }

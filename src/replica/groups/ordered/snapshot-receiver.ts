@@ -1,6 +1,7 @@
 import type { LogIndex, ReplicaId, Term } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
+import { messageOf } from '../../../base/errors/is-error.js';
 import type { Logger } from '../../../base/logger.js';
 import type { SnapshotChunk, SnapshotChunkResponse } from '../../../engines/raft/messages.js';
 import { isDiskFull } from '../../../storage/machine-failure.js';
@@ -166,7 +167,7 @@ export class SnapshotReceiver {
   }
 
   #cannotStore(error: unknown): void {
-    this.#trouble = error instanceof Error ? error.message : String(error);
+    this.#trouble = messageOf(error);
     const { room } = this.#options;
     const isFull = isDiskFull(error) || (isKvorumError(error) && error.code === 'disk_full');
     if (isFull && room !== undefined) room.shortAtBytes = this.#incoming?.receivedBytes ?? 0;

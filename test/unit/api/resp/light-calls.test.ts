@@ -1,4 +1,5 @@
 import t, { type Test } from 'tap';
+import { performance } from '../../../../src/base/timers.js';
 import { Request } from '../../../../src/api/resp/request.js';
 import { LIGHT } from '../../../../src/commands/light.js';
 import type { Keyspace, WriteWaiter } from '../../../../src/replica/router.js';

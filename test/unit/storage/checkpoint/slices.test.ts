@@ -1,4 +1,5 @@
 import t from 'tap';
+import { performance } from '../../../../src/base/timers.js';
 import { inSlices } from '../../../../src/storage/checkpoint/time-slices.js';
 
 const ITEMS = 10_000;

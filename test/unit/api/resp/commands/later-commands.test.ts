@@ -1,5 +1,6 @@
 /** The commands and options that are newer than 0.3, where Valkey is no reference: Redis' forms, levels, rights and engines. */
 import t from 'tap';
+import { performance } from '../../../../../src/base/timers.js';
 import { openRespSession } from '../../../../fixtures/resp-session.js';
 import { encodeRequest, RawClient } from '../../../../fixtures/resp-wire.js';
 import { until } from '../../../../fixtures/until.js';

@@ -1,5 +1,7 @@
+import { createHook } from 'node:async_hooks';
 import t from 'tap';
 import { createPrng } from '../../../../../src/base/prng.js';
+import { performance as realPerformance } from '../../../../../src/base/timers.js';
 import { ReadTransaction } from '../../../../../src/commands/read.js';
 import type { CrashLoss, SimProcess, World } from '../../../../../src/lab/sim/world/types.js';
 import { effort } from '../../../../fixtures/effort.js';
@@ -112,9 +114,10 @@ t.test('nothing in a world asks the machine that it runs on (rule T1)', async (t
   t.intercept(Math, 'random', { value: refuse('Math.random') });
   t.intercept(Date, 'now', { value: refuse('Date.now') });
   t.intercept(performance, 'now', { value: refuse('performance.now') });
-  for (const name of ['setTimeout', 'setImmediate', 'setInterval'] as const) {
-    t.intercept(globalThis, name, { value: refuse(name) });
-  }
-  const outcome = await outcomeOf(7);
+  t.intercept(realPerformance, 'now', { value: refuse('performance.now') });
+  const resources = new Set<string>();
+  const hook = createHook({ init: (_id, type) => void resources.add(type) }).enable();
+  const outcome = await outcomeOf(7).finally(() => hook.disable());
+  t.strictSame([resources.has('Timeout'), resources.has('Immediate')], [false, false], 'no timer was started');
   t.strictSame(outcome, expected);
 });
