@@ -96,3 +96,22 @@ t.test('the keep-alives of a blocked replica arrive for many groups, and end wit
   );
   t.strictSame(b.recorder.links, ['up n1']);
 });
+
+t.test('two replicas that cannot dial each other talk through a third, encrypted on both hops', async (t) => {
+  const authority = new TestAuthority(testDirectory(t));
+  const N3 = 'n3' as typeof N2;
+  const start = async (id: typeof N2) =>
+    node(t, id, {
+      network: await network(authority, id),
+      timings: { ...timings, pingIntervalMs: 20, probeAfterMs: 40 },
+    });
+  const [a, b, c] = [await start(N1), await start(N2), await start(N3)];
+  b.transport.setPeers([at(a.port, N1), at(c.port, N3)]);
+  a.transport.setPeers([at(1, N3), at(b.port, N2)]);
+  c.transport.setPeers([at(1, N1), at(b.port, N2)]);
+  await until('a message has arrived', () => {
+    a.transport.send(N3, [heartbeat(N1, N3, 1)]);
+    return c.recorder.envelopes.length > 0 && a.transport.isUp(N3);
+  });
+  t.hasStrict(a.transport.status()[0], { peer: N3, connected: true, via: N2, encrypted: true });
+});
