@@ -11,12 +11,16 @@ export function withOwnAddresses(
   if (!error.message.includes('EADDRNOTAVAIL')) return error;
   const isHere = ({ host }: HostPort): boolean => own.has(host);
   const foreign = replicas.find(({ id, peer }) => local.includes(id) && !isHere(peer.listen));
+  if (foreign === undefined) {
+    const detail = `${error.message}: this host does not have that address. Correct it in the file`;
+    return new KvorumError('address_not_local', detail, { cause: error });
+  }
   const here = replicas.filter(({ peer }) => isHere(peer.listen)).map(({ id }) => id);
-  const where = foreign === undefined ? error.message : `${foreign.peer.listen.host}, where ${foreign.id} listens`;
+  const where = `${foreign.peer.listen.host}, where ${foreign.id} listens`;
   const advice =
     here.length === 0
-      ? 'Name the replicas that run here with --replica, or with `local:` in the file'
-      : `Start only ${here.join(' and ')} here: add ${here.map((id) => `--replica ${id}`).join(' ')}, or \`local: [${here.join(', ')}]\` to the file`;
+      ? 'No replica of the file has an address of this host. Put in those of your hosts; in a container, write { listen: "0.0.0.0:<port>", advertise: "<address>:<port>" }'
+      : `Start only ${here.join(' and ')} here: add ${here.map((id) => `--replica ${id}`).join(' ')}, or \`local: [${here.join(', ')}]\` ${local.length < replicas.length ? 'in place of the choice in' : 'to'} the file`;
   return new KvorumError('address_not_local', `This host does not have the address ${where}. ${advice}`, {
     cause: error,
   });

@@ -1,13 +1,9 @@
 /** Command lines that a message advises, which must work when pasted into a shell. */
 import type { Command } from 'commander';
+import { shellLine } from '../base/shell.js';
 
 /** The options that select a cluster and log in to it. `--token` is a secret. */
 const CONNECTION: ReadonlySet<string> = new Set(['node', 'ca', 'cert', 'key', 'user', 'passwordFile']);
-
-/** Joins words for a POSIX shell. */
-export function shellLine(words: readonly string[]): string {
-  return words.map((word) => (/^[\w%+,./:=@-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`)).join(' ');
-}
 
 /** The connection options that were typed, so that an advised command reaches the same cluster. */
 export function connectionWords({ parent }: Command): string[] {

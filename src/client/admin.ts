@@ -36,7 +36,7 @@ import { RELEASE_0_6 } from '../base/releases.js';
 
 /** The server's default time limit for a membership change. */
 const CHANGE_MS = 8000;
-/** The server's default time limit for a removal. */
+/** The default time limit for a removal. It is always sent, because only then do the leaver's clients get their notice. */
 const REMOVAL_MS = 16_000;
 /** The server's default time limit for a learner to catch up. */
 const CATCH_UP_MS = 60_000;
@@ -483,7 +483,7 @@ export class AdminClient {
    */
   async removeMember(id: string, options: MemberIntentOptions = {}): Promise<MembersChanged> {
     checkOptions('removeMember', options, [...MEMBER_CHANGE, 'detach']);
-    const { detach = false, keyspace, timeoutMs } = options;
+    const { detach = false, keyspace, timeoutMs = detach ? undefined : REMOVAL_MS } = options;
     const path = `${memberPath(id)}${query({ keyspace, timeout_ms: timeoutMs, ...(detach && { detach: 'true' }) })}`;
     return await this.#changeMembers({ method: 'DELETE', path, body: {} }, { id, step: 'removed' }, options, false);
   }

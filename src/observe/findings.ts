@@ -81,7 +81,7 @@ export function faultsAmong(findings: readonly Finding[], examined: readonly Exa
   );
 }
 
-/** The joining replicas that have yet to start. The change of a replica that has run and stopped is blocked. */
+/** The joining replicas that have yet to start. The change of a replica that is overdue, or has run and stopped, is blocked. */
 function awaitedReplicas(examined: readonly Examined[]): ReadonlySet<string> {
   const statuses = statusesOf(examined);
   const linked = statuses.flatMap(({ links }) => links.flatMap(({ connected, peer }) => (connected ? peer : [])));

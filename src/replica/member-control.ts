@@ -32,8 +32,8 @@ export type MemberRequest =
     }
   /** Without `wait`, a learner that lags is refused. */
   | { readonly op: 'promote'; readonly id: ReplicaId; readonly wait: boolean }
-  /** `blockedTimeoutMs` is a shorter timeout, for a removal that is blocked or finds no leader. */
-  | { readonly op: 'remove'; readonly id: ReplicaId; readonly blockedTimeoutMs?: number };
+  /** `hasDefaultTimeout` is set if the caller has named no timeout, and so may give up before the removal's own. */
+  | { readonly op: 'remove'; readonly id: ReplicaId; readonly hasDefaultTimeout?: boolean };
 
 export interface MemberChange {
   readonly id: ReplicaId;

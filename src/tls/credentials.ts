@@ -7,6 +7,7 @@ import { decodeText } from '../base/text-encoding.js';
 import type { PortKind, TlsPortConfig } from '../config/topology.js';
 import { isForServers, type ExpectedReplica } from './identity.js';
 import { peerProblem, type PeerProblem } from './self-check.js';
+import { shellWord } from '../base/shell.js';
 
 /** The local replica, which its own certificate must identify. */
 export interface OwnReplica extends ExpectedReplica {
@@ -232,7 +233,7 @@ const ENCRYPTED_KEY = /^(?:-----BEGIN ENCRYPTED PRIVATE KEY-----|Proc-Type: *4, 
 
 function contextOf(config: TlsPortConfig, files: Files): SecureContext {
   if (ENCRYPTED_KEY.test(files.key)) {
-    const remedy = `openssl pkey -in ${config.key} -out <new file> writes it without one`;
+    const remedy = `openssl pkey -in ${shellWord(config.key)} -out <new file> writes it without one`;
     throw new Error(`${config.key} is encrypted, and a replica cannot ask for its passphrase: ${remedy}`);
   }
   try {

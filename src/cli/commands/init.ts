@@ -16,6 +16,7 @@ import { printJson } from '../output/json.js';
 import { writeNew } from '../pem-files.js';
 import { AUTHORITY_DAYS, CERTIFICATE_DAYS, hostsOf, validFor } from './certs.js';
 import { positiveNumber, wantsJson } from './client-command.js';
+import { shellWord } from '../../base/shell.js';
 
 /** The directory to which `--anew` moves the directories of lost hosts. */
 const LOST = 'lost';
@@ -136,9 +137,9 @@ function nextOfNew({ leaseReads }: Flags, out: string, hosts: readonly Host[]): 
   return (
     even +
     `\nnext   copy each folder to its host, and start the replica in it:  kvorum start\n` +
-    `       then here:  cd ${out} && kvorum status\n` +
+    `       then here:  cd ${shellWord(out)} && kvorum status\n` +
     `users  kvorum user create <name>, on one of the hosts: until then every client with a certificate may do everything\n` +
-    `apps   ${join(out, 'clients')} has the certificate of a client; kvorum certs issue --dir ${join(out, 'ca')} makes others\n` +
+    `apps   ${join(out, 'clients')} has the certificate of a client; kvorum certs issue --dir ${shellWord(join(out, 'ca'))} makes others\n` +
     `reads  ${leaseReads === true ? 'the leader serves them under a lease' : 'each asks a majority; --lease-reads (reads: lease) is several times faster'}:\n` +
     `       for a lease, ${LEASE_TERMS}\n` +
     `keep   ${join(out, 'ca', 'ca.key')}: who has it can become any replica. It belongs on none of the hosts\n`

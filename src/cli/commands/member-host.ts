@@ -8,6 +8,7 @@ import { isAdminDirectory } from '../own-cluster.js';
 import { memberOf } from '../replica-list.js';
 import { CERTIFICATE_DAYS, hostsOf, validFor } from './certs.js';
 import { clientOf, wantsJson } from './client-command.js';
+import { shellWord } from '../../base/shell.js';
 
 /** Carries out `--host`: writes the folder, records an intent for each of its replicas, and prints the remaining steps. */
 export async function admitHost(command: Command, request: HostRequest): Promise<void> {
@@ -63,7 +64,7 @@ function checkedHost({ host: text, id, region }: HostRequest): string {
 
 function nextSteps(folder: string, host: string, replaces: readonly string[]): string {
   return (
-    `\nnext   scp ${folder}/* kvorum@${isIPv6(host) ? `[${host}]` : host}:\n` +
+    `\nnext   scp ${shellWord(folder)}/* ${shellWord(`kvorum@${isIPv6(host) ? `[${host}]` : host}:`)}\n` +
     `       ssh root@${host} systemctl start kvorum      # or there, in the folder: kvorum start\n` +
     `watch  kvorum member list --wait${replaces.length === 0 ? '' : `, and only then stop ${replaces.join(', ')}`}\n`
   );

@@ -7,6 +7,7 @@ import { progressPrinter } from '../output/member-changes.js';
 import { printTable } from '../output/table.js';
 import { clientOf, positiveNumber, wantsJson } from './client-command.js';
 import { learnMembers } from './learn-members.js';
+import { shellWord } from '../../base/shell.js';
 
 interface Flags {
   readonly all?: boolean;
@@ -125,7 +126,7 @@ function printMembers(view: MembersView, all: boolean): void {
   );
   const leader = view.keyspaces.find(({ leader_http: http }) => http !== null);
   if (unknown && leader !== undefined) {
-    process.stderr.write(`only the leader knows the progress of the members: --node ${leader.leader_http}\n`);
+    process.stderr.write(`only the leader knows the progress of the members: --node ${shellWord(leader.leader_http)}\n`);
   }
 }
 

@@ -15,6 +15,7 @@ import { Sweep, type SweepResult } from '../../lab/sim/sweep.js';
 import { ProgressLine } from '../output/sim-progress.js';
 import { printSummary, summaryDocument } from '../output/sim-summary.js';
 import { printJson } from '../output/json.js';
+import { shellWord } from '../../base/shell.js';
 
 const EXAMPLES = `
 Fault classes: ${FAULT_CLASSES.join(', ')}.
@@ -277,7 +278,7 @@ function replayOfSeed(flags: SimFlags, seed: number): string {
 }
 
 function replayOfPlan(path: string): string {
-  return `kvorum sim --plan ${path}`;
+  return `kvorum sim --plan ${shellWord(path)}`;
 }
 
 function broken({ atMs, detail, event, invariant }: FoundViolation, replay: readonly string[]): KvorumError {

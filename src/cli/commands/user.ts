@@ -9,6 +9,7 @@ import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
 import { clientCommand, clientOf, wantsJson } from './client-command.js';
 import { confirm, yesOption } from './confirm.js';
+import { shellWord } from '../../base/shell.js';
 
 const EXAMPLES = `
 Examples:
@@ -120,7 +121,7 @@ function createCommand(): Command {
       }
       process.stdout.write(`user ${name} created: ${created.grants.map(describe).join('; ')}\n`);
       if (created.first)
-        process.stderr.write(`from now on everything needs a user: --user ${name}, or KVORUM_USER=${name}\n`);
+        process.stderr.write(`from now on everything needs a user: --user ${shellWord(name)}, or KVORUM_USER=${shellWord(name)}\n`);
     });
 }
 

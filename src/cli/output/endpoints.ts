@@ -9,6 +9,7 @@ import type { DatabaseSummary } from '../../host/messages.js';
 import type { SupervisedReplica } from '../../host/supervisor.js';
 import { VERSION } from '../../version.js';
 import { formatTable } from './table.js';
+import { shellWord } from '../../base/shell.js';
 
 /**
  * Describes the data directory and names the replicas without data, which exposes a wrong path or lost disk. Call it
@@ -136,15 +137,15 @@ function linesToTry(replicas: readonly SupervisedReplica[]): string[] {
   const { api, auth, tls } = replicas[0]?.topology ?? {};
   // Both curl and redis-cli prompt for the password.
   const user = auth === undefined || (auth.password ?? auth.passwordFile) === null ? null : auth.user;
-  const curl = `curl${tlsFlags(tls?.http)}${user === null ? '' : ` -u ${user}`}`;
+  const curl = `curl${tlsFlags(tls?.http)}${user === null ? '' : ` -u ${shellWord(user)}`}`;
   if (http !== undefined) {
-    lines.push(`${curl} -X PUT ${http}/kv/greeting -H 'Content-Type: application/json' -d '{"value":"hello"}'`);
-    lines.push(`${curl} ${http}/kv/greeting`);
+    lines.push(`${curl} -X PUT ${shellWord(`${http}/kv/greeting`)} -H 'Content-Type: application/json' -d '{"value":"hello"}'`);
+    lines.push(`${curl} ${shellWord(`${http}/kv/greeting`)}`);
   }
   if (redis !== undefined) {
     const flags = `${tls?.redis?.accept === 'tls' ? ' --tls' : ''}${tlsFlags(tls?.redis)}`;
     lines.push(
-      `redis-cli${flags}${user === null ? '' : ` --user ${user} --askpass`} ${redisFlags(redis)} GET greeting`,
+      `redis-cli${flags}${user === null ? '' : ` --user ${shellWord(user)} --askpass`} ${redisFlags(redis)} GET greeting`,
     );
   }
   const page =
@@ -179,8 +180,8 @@ function addressToTry({ endpoints, id, topology }: SupervisedReplica, kind: 'htt
 /** The TLS flags for curl and redis-cli, which use the same option names. */
 function tlsFlags(port: TlsPortConfig | null | undefined): string {
   if (port === null || port === undefined || port.accept === 'both') return '';
-  const trusted = port.ca === null ? '' : ` --cacert ${port.ca}`;
-  return port.clients === 'required' ? `${trusted} --cert ${port.cert} --key ${port.key}` : trusted;
+  const trusted = port.ca === null ? '' : ` --cacert ${shellWord(port.ca)}`;
+  return port.clients === 'required' ? `${trusted} --cert ${shellWord(port.cert)} --key ${shellWord(port.key)}` : trusted;
 }
 
 function redisFlags(address: string): string {

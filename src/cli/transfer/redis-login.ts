@@ -4,7 +4,7 @@ import { Option, type Command } from 'commander';
 import { KvorumError } from '../../base/errors/error.js';
 import { readPem } from '../commands/client-command.js';
 import { passwordIn } from '../credentials.js';
-import { shellLine } from '../pasted-command.js';
+import { shellLine, shellWord } from '../../base/shell.js';
 import { endpointOf, type RedisAddress, type RedisLoginFiles } from './redis.js';
 
 const OPTIONS = [
@@ -66,5 +66,5 @@ export function redisCliLine({ files = {}, url }: RedisAddress, command: readonl
     asks ? ['--askpass'] : [],
     command,
   ];
-  return `  ${file === undefined ? '' : `REDISCLI_AUTH="$(head -n 1 ${shellLine([file])})" `}${shellLine(words.flat())}`;
+  return `  ${file === undefined ? '' : `REDISCLI_AUTH="$(head -n 1 ${shellWord(file)})" `}${shellLine(words.flat())}`;
 }

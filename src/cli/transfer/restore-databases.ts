@@ -9,6 +9,7 @@ import { KEYSPACES_MAX } from '../../config/options.js';
 import { visible } from '../output/visible.js';
 import type { Warn } from './restore-keyspaces.js';
 import { RETRY_TIMEOUT_MS, withRetries } from './retries.js';
+import { shellWord } from '../../base/shell.js';
 
 /**
  * Creates the undeclared databases among the targets of `names`, and returns `names` with what this cluster calls them.
@@ -74,7 +75,7 @@ function renamedDatabases(names: ReadonlyMap<string, string>): readonly (readonl
 }
 
 function taken(saved: string, database: number, owner: string): KvorumError {
-  const remedy = `Restore the other keyspaces with --keyspace, and this one with --keyspace ${saved} --into <name>`;
+  const remedy = `Restore the other keyspaces with --keyspace, and this one with --keyspace ${shellWord(saved)} --into <name>`;
   const detail = `${saved} is database ${database}, which is keyspace ${owner} here. Nothing was restored. ${remedy}`;
   return new KvorumError('keyspace_exists', detail);
 }

@@ -32,7 +32,7 @@ export interface ChartProps {
 
 /** The dash pattern of each series, which tells them apart without colour. */
 const DASHES: readonly (readonly number[])[] = [[], [7, 4], [2, 3], [9, 3, 2, 3]];
-/** The shortest span of the time axis, so that the first points do not fill the chart. */
+/** The shortest span of the time axis, so that the first points do not fill the chart. It extends into the future, not into an unmeasured past. */
 const SPAN_MS_MIN = 60_000;
 
 /** A line chart over time. Its legend shows the latest values, or those under the pointer. */
@@ -132,5 +132,5 @@ function isolatedPoints({ data }: UPlot, series: number): number[] {
 }
 
 function timeRange(firstMs: number, lastMs: number): [number, number] {
-  return [Math.min(firstMs, lastMs - SPAN_MS_MIN), lastMs];
+  return [firstMs, Math.max(lastMs, firstMs + SPAN_MS_MIN)];
 }

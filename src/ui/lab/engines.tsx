@@ -13,7 +13,7 @@ import {
 } from '../../lab/live/documents.js';
 import { Icon } from '../components/icon.js';
 import { Card, TONE_ICONS, type Tone } from '../components/parts.js';
-import { formatCount, sum, UNKNOWN } from '../format.js';
+import { formatLatency, formatCount, sum, UNKNOWN } from '../format.js';
 import { inject } from './connection.js';
 import { Evidence } from './proof.js';
 
@@ -152,7 +152,7 @@ function Answers({ client: { read, write } }: { readonly client: ClientDocument 
 function Answer({ answer, label }: { readonly answer: AnswerDocument; readonly label: string }): JSX.Element {
   const { latency_ms: latencyMs, state } = answer;
   return (
-    <span class={`half ${toneOf(answer)}`} title={answer.code ?? undefined}>
+    <span class={`half ${toneOf(answer)}`} title={answer.code ?? (latencyMs === null ? undefined : formatLatency(latencyMs))}>
       <small>{label}</small>{' '}
       {latencyMs === null ? (
         <span role="img" aria-label={failureOf(answer)}>
@@ -160,12 +160,22 @@ function Answer({ answer, label }: { readonly answer: AnswerDocument; readonly l
         </span>
       ) : (
         <span>
-          {Math.max(1, Math.round(latencyMs))}
-          <span class="lab-unit"> ms</span>
+          <Latency ms={Math.max(1, Math.round(latencyMs))} />
           <i style={{ width: `${barPercent(latencyMs)}%` }} />
         </span>
       )}
     </span>
+  );
+}
+
+/** A cell has room for three digits, so a longer latency is shown in seconds. */
+function Latency({ ms }: { readonly ms: number }): JSX.Element {
+  if (ms >= 1000) return <>{(ms / 1000).toFixed(ms < 9950 ? 1 : 0)}s</>;
+  return (
+    <>
+      {ms}
+      {ms < 100 && <span class="lab-unit"> ms</span>}
+    </>
   );
 }
 

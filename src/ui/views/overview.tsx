@@ -110,7 +110,7 @@ function Figures({ cluster: { keyspaces, replicas, traffic } }: { readonly clust
         {failed > 0 ? <Badge tone="warn">{formatCompact(failed)}/s failed</Badge> : traffic && 'None failed'}
       </Stat>
       <Stat label="Latency, p99" value={formatLatency(traffic?.p99_ms ?? null)}>
-        {(traffic?.p50_ms ?? null) === null ? 'No requests' : `Median ${formatLatency(traffic?.p50_ms ?? null)}`}
+        {(traffic?.p50_ms ?? null) === null ? 'No requests now' : `Median ${formatLatency(traffic?.p50_ms ?? null)}`}
       </Stat>
     </dl>
   );
@@ -120,7 +120,7 @@ function Traffic({ history }: Pick<ViewProps, 'history'>): JSX.Element {
   const timesMs = history.map(({ atMs }) => atMs);
   const valuesOf = (field: keyof TrafficView): (number | null)[] =>
     history.map(({ traffic }) => traffic?.[field] ?? null);
-  const emptyText = history.some(({ traffic }) => traffic !== null) ? 'No requests' : 'Measuring…';
+  const emptyText = history.some(({ traffic }) => traffic !== null) ? `No requests since ${formatTime(timesMs[0] ?? 0)}` : 'Measuring…';
   return (
     <>
       <Card title="Throughput" actions={<span class="hint">requests per second</span>}>

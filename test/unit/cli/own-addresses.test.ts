@@ -16,7 +16,10 @@ t.test('a start of the replicas of all hosts on one host asks to name its own', 
       /does not have the address 10\.0\.0\.1, where n1 listens\. Start only n2 here: add --replica n2, or `local: \[n2\]`/,
   });
   t.matchStrict(withOwnAddresses(error, topology, new Set()), {
-    message: /Name the replicas that run here with --replica/,
+    message: /No replica of the file has an address of this host\. Put in those of your hosts/,
+  });
+  t.matchStrict(withOwnAddresses(error, topology, new Set(['10.0.0.1', '10.0.0.2', '10.0.0.3'])), {
+    message: /EADDRNOTAVAIL: this host does not have that address\. Correct it in the file$/,
   });
   const other = new KvorumError('address_in_use', 'in use');
   t.equal(withOwnAddresses(other, topology), other);

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { shellLine } from '../../../src/cli/pasted-command.js';
+import { shellLine } from '../../../src/base/shell.js';
 import { loginWords, redisCliLine, withLogin } from '../../../src/cli/transfer/redis-login.js';
 import { redisAddress } from '../../../src/cli/transfer/redis.js';
 import { TestAuthority } from '../../fixtures/certificates.js';

@@ -17,7 +17,7 @@ import * as part from '../schema/json-schema.js';
 
 /** The default timeout of a membership change: shorter than the client's default. */
 const CHANGE_MS = 8000;
-/** The default timeout of a removal that is not blocked. The leaver may spend half of it on its clients. */
+/** The default timeout of a removal that is not blocked. */
 const REMOVAL_MS = 2 * CHANGE_MS;
 /** The default timeout when waiting for a learner, which may need a full snapshot. */
 const CATCH_UP_MS = 60_000;
@@ -366,14 +366,14 @@ export const MEMBER_ROUTES: readonly RouteSpec[] = [
     description: `${REPEATABLE} Its id is never used again. It first hands over its leaderships, its partitions and the writes that only it has.`,
     fields: {
       id: ID_IN_PATH,
-      timeoutMs: inQueryToo(timeout('Timeout of the whole change; 16000 by default unless the removal is blocked')),
+      timeoutMs: inQueryToo(timeout('Timeout of the whole change; 16000 by default unless the removal is blocked. The clients of the replica get up to half of a given timeout to leave, otherwise 1 s')),
       keyspace: inQueryToo(ONLY_KEYSPACE),
       detach: inQueryToo(DETACH),
     },
     bodyIs: 'optional',
     response: part.responses(PROBLEMS, { 200: part.document('The replica is removed', CHANGED), 202: RECORDED }),
     handle: (exchange, { detach, id, keyspace, timeoutMs }) => {
-      const request = { op: 'remove', id, blockedTimeoutMs: timeoutMs ?? CHANGE_MS } as const;
+      const request = { op: 'remove', id, hasDefaultTimeout: timeoutMs === undefined } as const;
       change(exchange, request, { detach, keyspace, timeoutMs: timeoutMs ?? REMOVAL_MS });
     },
   }),

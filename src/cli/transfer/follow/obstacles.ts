@@ -116,8 +116,9 @@ export async function obstaclesOf(
       await checkPsync(redis).catch(note);
       const info = await redis.info();
       if (usesWait(await redis.info('commandstats'))) {
-        const relay = await new Relays().find(master, info);
-        if (relay === null) findings.warn(waitWarning(redis.name));
+        const relays = new Relays();
+        const relay = await relays.find(master, info);
+        if (relay === null) findings.warn(waitWarning(redis.name, relays.reasonsAt(master)));
         else context.progress.line(relayNotice(redis.name, relay));
       }
       checkBacklog(master, info, findings);

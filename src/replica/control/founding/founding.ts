@@ -12,6 +12,7 @@ import type { HealthCheck } from '../../router.js';
 import type { Refusals } from '../admission/refusals.js';
 import { RestartToRepair } from '../repair/directory.js';
 import { AFTER_LOSS, Bootstrap } from './bootstrap.js';
+import { shellWord } from '../../../base/shell.js';
 
 export interface FoundingOptions {
   readonly topology: Topology;
@@ -268,7 +269,7 @@ export class Founding {
     const { self, topology } = this.#options;
     const own = topology.replicas.find(({ id }) => id === self)?.peer.advertise;
     const address = own === undefined ? 'host:port' : formatAddress(own);
-    return `${self} waits to be added: kvorum member add ${self} --peer ${address}`;
+    return `${self} waits to be added: kvorum member add ${self} --peer ${shellWord(address)}`;
   }
 
   /** The reason why an emptied founder waits; null if it has no founding note, or a member has answered. */

@@ -28,6 +28,10 @@ const POLL_MS = 25;
 const FAILOVER_MS = 12_000;
 /** The same for a request without a timeout, whose client waits for 10 s by default. */
 const DETACHED_FAILOVER_MS = 8000;
+/** How long a removal's caller is assumed to wait if it names no timeout: the client of 0.6 does not send that of `connect`. */
+const UNSTATED_PATIENCE_MS = 5000;
+/** The timeout of such a removal while it is blocked or finds no leader, below the client's default. */
+const BLOCKED_MS = 8000;
 
 export interface MemberRequestsOptions {
   readonly group: SystemGroup;
@@ -126,8 +130,9 @@ export class MemberRequests implements MemberControl {
     const endMs = this.#leaderDeadline(timeoutMs === null ? null : blockedTimeoutOf(request, timeoutMs));
     if (request.op !== 'promote' || request.wait) {
       const awaitsStart = timeoutMs === null || (request.op === 'add' && request.replaces !== undefined);
+      const patienceMs = isDefaulted(request) && timeoutMs !== null ? UNSTATED_PATIENCE_MS : timeoutMs;
       return await this.#update(
-        (situation) => withGrace(situation.intents, requested(situation, request, awaitsStart), timeoutMs),
+        (situation) => withGrace(situation.intents, requested(situation, request, awaitsStart), patienceMs),
         endMs,
       );
     }
@@ -265,8 +270,12 @@ export class MemberRequests implements MemberControl {
   }
 }
 
+function isDefaulted(request: MemberRequest): boolean {
+  return request.op === 'remove' && request.hasDefaultTimeout === true;
+}
+
 function blockedTimeoutOf(request: MemberRequest, timeoutMs: number): number {
-  return request.op === 'remove' ? (request.blockedTimeoutMs ?? timeoutMs) : timeoutMs;
+  return isDefaulted(request) ? Math.min(BLOCKED_MS, timeoutMs) : timeoutMs;
 }
 
 /** The lowest role of a replica in the partitions of a keyspace. */

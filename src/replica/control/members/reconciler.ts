@@ -84,7 +84,8 @@ export class Reconciler {
   /** The change that each group has tried last, until it succeeds. */
   readonly #attempts = new WeakMap<AnyMember, Attempt>();
   #handovers = new WeakMap<AnyMember, Handover>();
-  #absentSinceMs = new Map<ReplicaId, number>();
+  /** A withdrawn addition restarts the count, because a removal gives up writes only after an absence of its own. */
+  #absences = new Map<ReplicaId, { readonly state: Intent['state']; readonly sinceMs: number }>();
 
   constructor(options: ReconcilerOptions) {
     this.#options = options;
@@ -168,15 +169,23 @@ export class Reconciler {
       isUp,
       isOlder,
       isFull: (id) => (options.disks?.bytesOf(id, 'deleteBytes') ?? Infinity) <= 0,
-      absentMs: (id) => clock.monotonicMs() - (this.#absentSinceMs.get(id) ?? Infinity),
+      absentMs: this.absentMs,
     };
   }
+
+  readonly absentMs: Situation['absentMs'] = (id) =>
+    this.#options.clock.monotonicMs() - (this.#absences.get(id)?.sinceMs ?? Infinity);
 
   check(nowMs: number): void {
     const { isUp, members, system } = this.#options;
     // A replica that is cut off itself cannot tell who is absent.
-    const absent = system.caughtUp ? leaversOf(this.intents).filter(({ id }) => !isUp(id)) : [];
-    this.#absentSinceMs = new Map(absent.map(({ id }) => [id, this.#absentSinceMs.get(id) ?? nowMs]));
+    const absent = system.caughtUp ? this.intents.list.filter(({ id }) => !isUp(id)) : [];
+    this.#absences = new Map(
+      absent.map(({ id, state }) => {
+        const known = this.#absences.get(id);
+        return [id, known?.state === state ? known : { state, sinceMs: nowMs }];
+      }),
+    );
     const situation = this.observe();
     this.isQueued = isQueued(situation);
     this.isLeading = situation.groups.some(

@@ -42,7 +42,7 @@ export interface Situation {
   readonly isOlder: (id: ReplicaId) => boolean;
   /** Whether the replica is connected, and its disk is so full that it refuses even deletes. */
   readonly isFull: (id: ReplicaId) => boolean;
-  /** The time for which a leaving replica has been unreachable. */
+  /** The time for which a joining or leaving replica has been unreachable. */
   readonly absentMs: (id: ReplicaId) => number;
 }
 

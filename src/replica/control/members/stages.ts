@@ -12,6 +12,8 @@ import type { GroupState, Situation } from './situation.js';
 
 /** The keyspaces that one message names. */
 const NAMES_MAX = 5;
+/** The wait for a new host's first start, after which a firewall or a mistyped address is the likelier cause. */
+const FIRST_START_MS_MAX = 3 * 60_000;
 
 export interface Wait {
   /** Set if only the removal of another replica comes first. */
@@ -31,6 +33,11 @@ export interface Advance {
   readonly cancels?: readonly PlacedRecord[];
 }
 
+/** Whether a new replica may still be absent without a fault: its host is set up after its addition is recorded. */
+export function isAwaited({ absentMs, intents }: Pick<Situation, 'absentMs' | 'intents'>, id: ReplicaId): boolean {
+  return intentOf(intents, id)?.stage === 'awaited' && absentMs(id) < FIRST_START_MS_MAX;
+}
+
 export function verdictOn(situation: Situation, intent: Intent): Advance | Wait {
   // An older replica removes members without an intent.
   if (intent.stage !== 'removed' && situation.cluster.removed.includes(intent.id))
@@ -46,7 +53,7 @@ function join(situation: Situation, intent: Joining): Advance | Wait {
   if (!isUp(id) && (stage !== 'voter' || late !== null))
     return {
       waitsFor: `${id} to run${member.peer === null ? '' : `, and to answer at ${member.peer}`}`,
-      isBlocked: stage !== 'awaited', // A new host is set up after its addition is recorded.
+      isBlocked: !isAwaited(situation, id),
     };
   if (stage === 'awaited') return { next: { ...intent, stage: 'learner' } };
   if (stage === 'voter') {
@@ -132,7 +139,7 @@ function waitToLeave(situation: Situation, intent: Leaving): Wait | null {
   if (successor?.state === 'joining' && !(successor.stage === 'caughtUp' && leavesFirst(situation, intent)))
     return {
       waitsFor: `its replacement ${successor.id} to join`,
-      isBlocked: successor.stage !== 'awaited' && !isUp(successor.id),
+      isBlocked: !isAwaited(situation, successor.id) && !isUp(successor.id),
     };
   const unseen = waitForGroups(
     situation,

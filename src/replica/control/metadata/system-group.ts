@@ -43,6 +43,7 @@ import type { DeclaredGroups } from '../founding/declared/declared-groups.js';
 import type { Leadership } from '../leaders/leadership.js';
 import { intentOf } from '../members/intents.js';
 import { Reconciler, type ReconcilerOptions } from '../members/reconciler.js';
+import { isAwaited } from '../members/stages.js';
 
 /** Polling interval of a split while writes are held. */
 const STEP_MS = 2;
@@ -195,9 +196,9 @@ export class SystemGroup {
     return replica === this.#options.self || this.#options.isUp(replica);
   }
 
-  /** Whether the replica's addition is recorded, and waits for its first start. */
+  /** Whether the replica's addition is recorded, and its first start is not yet overdue. */
   isAwaited(replica: ReplicaId): boolean {
-    return intentOf(this.reconciler.intents, replica)?.stage === 'awaited';
+    return isAwaited(this.reconciler, replica);
   }
 
   /**
