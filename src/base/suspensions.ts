@@ -45,6 +45,8 @@ export function sleepMsOf(uptimeGainMs: number, wallGainMs: number): number {
 
 /** Measures the machine's sleep. The uptime alone is no proof: in a container it can switch to that of the host. */
 export class SleepMeter {
+  /** By how much the wall clock has stepped forward, beyond a sleep, before the last `take`. */
+  steppedMs = 0;
   readonly #clock: Clock;
   readonly #suspensions: Suspensions;
   /** The wall clock minus the monotonic clock at the last reading. */
@@ -62,9 +64,12 @@ export class SleepMeter {
     // The wall clock is read before and after the uptime, so that a sleep between two readings is not lost.
     this.#wallAheadMs = this.#clock.wallMs() - nowMs;
     const jumpMs = this.#suspensions.takeJumpMs(nowMs);
+    this.steppedMs = this.#wallAheadMs - beforeMs;
     if (jumpMs <= 0) return 0;
     this.#wallAheadMs = this.#clock.wallMs() - this.#clock.monotonicMs();
-    return sleepMsOf(jumpMs, this.#wallAheadMs - beforeMs);
+    const sleptMs = sleepMsOf(jumpMs, this.#wallAheadMs - beforeMs);
+    this.steppedMs = this.#wallAheadMs - beforeMs - sleptMs;
+    return sleptMs;
   }
 }
 

@@ -271,6 +271,16 @@ export class Budget {
     this.require(work);
   }
 
+  /** True unless a local budget is too small for a request that retains `heapBytes` in all. */
+  couldRetain(heapBytes: number): boolean {
+    return !this.isLocal || heapBytes <= this.#heapBytesMax;
+  }
+
+  /** Refuses a request that will retain at least `heapBytes` in all. Unlike `expect`, it may include what is retained already. */
+  expectTotal(heapBytes: number): void {
+    if (!this.couldRetain(heapBytes)) this.refuse(heapReason(this.#limits));
+  }
+
   /** Accounts for heap that the current call is about to use, until `endCall`. */
   hold(heapBytes: number): void {
     this.#heldBytes += heapBytes;

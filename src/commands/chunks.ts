@@ -35,7 +35,7 @@ import { COLLECTION_TYPES, type CallRequest, type CollectionType, type KeyString
 import { stringOf } from './arguments.js';
 import { defineCommands, type Arguments } from './definition.js';
 import type { Reply, Transaction } from './types.js';
-import { expiryTimeOf, genericEvent, remove } from './values.js';
+import { expiryTimeOf, genericEvent, remove, ttlStartOf } from './values.js';
 
 /** The bound for the random id of a load. */
 export const LOAD_ID_MAX = 2 ** 48 - 1;
@@ -131,7 +131,7 @@ function load(tx: Transaction, target: LoadTarget, chunk: CollectionChunk): Load
   }
   tx.store(collection);
   if (!isLast) {
-    tx.setExpiry(staging, tx.nowMs + STAGING_MS);
+    tx.setExpiry(staging, ttlStartOf(tx) + STAGING_MS);
     return 'staged';
   }
   if (isStaged) tx.rename(staging, key);
@@ -184,7 +184,7 @@ function loadInPlaceOf05(tx: Transaction, { key, replaces, staging }: LoadTarget
   add(tx, collection, chunk);
   tx.store(collection);
   if (!isLast) {
-    if (index === next) tx.put(staging, latin1ToBytes(String(index + 1)), tx.nowMs + STAGING_MS);
+    if (index === next) tx.put(staging, latin1ToBytes(String(index + 1)), ttlStartOf(tx) + STAGING_MS);
     return 'staged';
   }
   if (next > 0) remove(tx, staging);

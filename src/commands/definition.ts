@@ -30,6 +30,8 @@ export interface OperationContext {
   readonly keyBytes: number;
   readonly valueBytes: number;
   readonly hasLeader: boolean;
+  /** True while a keyspace without a leader cannot tell the time, and converts a time to live later. */
+  readonly awaitsClocks?: boolean;
   /** The replica's own clock in milliseconds since 1970. With a leader it only validates an expiry. */
   readonly nowMs: number;
 }

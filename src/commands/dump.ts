@@ -20,7 +20,7 @@ import { isError, NOT_AN_INTEGER, OK, SYNTAX_ERROR, TOO_LONG, type ErrorReply } 
 import { REPLY_TOO_LARGE } from './reply-limit.js';
 import { integer, key, optional, string, word } from './syntax.js';
 import type { Reply, Transaction } from './types.js';
-import { expiryTimeOf, genericEvent, notifyReplaced, remove } from './values.js';
+import { expiryTimeOf, genericEvent, notifyReplaced, remove, ttlStartOf } from './values.js';
 
 /** Work units for a byte of a string's payload, which is checksummed and may be decompressed in JavaScript. */
 const PAYLOAD_BYTE_WORK = 2;
@@ -111,7 +111,7 @@ const restore: Run = (tx, args) => {
   const decoded = decode(tx, args[2] as Uint8Array);
   if (typeof decoded === 'string') return FAULTS[decoded];
   const value = decoded instanceof Uint8Array ? decoded : withoutExpired(decoded, tx);
-  const atMs = options.absolute ? ttl : ttl + BigInt(tx.nowMs);
+  const atMs = options.absolute ? ttl : ttl + BigInt(ttlStartOf(tx));
   const expiresAtMs = ttl === 0n ? null : toExpiry(atMs);
   if (value === null || (expiresAtMs !== null && expiresAtMs <= expiryTimeOf(tx))) remove(tx, name);
   else {

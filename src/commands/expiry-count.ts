@@ -1,14 +1,17 @@
 /** Counts expiring keys page by page, for INFO. A replica that lacks the partition sends this call to a holder. */
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import { firstFieldExpiryOf } from '../kv/collections/field-expiry.js';
-import type { CallRequest, KeyString, KvReader } from '../kv/types.js';
+import type { CallRequest, KeyString, KvReader, ListedExpiries } from '../kv/types.js';
 import { stringOf } from './arguments.js';
 import type { Reply } from './types.js';
 
 export const EXPIRY_COUNT_CALL = 'expiry-count';
 /** The most keys of a page, which take about a millisecond. */
 export const PAGE_KEYS = 5000;
-const SCAN_BYTES = 4 * 1024 * 1024;
+/** The size of a page's items. A scan copies no value, but a stored one lies in the block that has its key. */
+const PAGE_BYTES = 4 * 1024 * 1024;
+/** The most records of an expiry index that are counted at once. */
+const INDEX_RECORDS = 4 * PAGE_KEYS;
 
 export interface ExpiryCount {
   keys: number;
@@ -24,30 +27,38 @@ export interface ExpiryPage extends ExpiryCount {
   next: KeyString | null;
 }
 
+/** Counts a whole partition by its expiry index if it can, and otherwise one page of its keys. */
 export function countPage(reader: KvReader, start: KeyString, keysMax: number): ExpiryPage {
-  const page: ExpiryPage = { keys: 0, expiring: 0, leftMs: 0, hashes: 0, next: start };
+  const listed = start === '' ? reader.listExpiries?.((INDEX_RECORDS * keysMax) / PAGE_KEYS) : null;
+  const { hashes, keys, next, timesMs } = listed
+    ? { ...listed, keys: reader.size, next: null }
+    : scanPage(reader, start, keysMax);
   const { nowMs } = reader;
-  while (page.keys < keysMax && page.next !== null) {
-    const limit = keysMax - page.keys;
-    const { items, next } = reader.scan({
-      start: page.next,
-      end: null,
-      limit,
-      maxBytes: SCAN_BYTES,
-      expiredMax: keysMax,
-    });
-    for (const [, item] of items) {
-      if (firstFieldExpiryOf(item) > 0) page.hashes++;
-      if (item.expiresAtMs === undefined) continue;
-      page.expiring++;
-      if (nowMs !== null) page.leftMs += Math.max(0, item.expiresAtMs - nowMs);
-    }
-    page.keys += items.length;
-    page.next = next;
-    reader.onProgress?.();
-    if (items.length === 0) break; // The scan has passed a page of expired keys.
+  const leftMs = nowMs === null ? 0 : timesMs.reduce((sum, atMs) => sum + Math.max(0, atMs - nowMs), 0);
+  reader.onProgress?.();
+  return { keys, expiring: timesMs.length, leftMs, hashes, next };
+}
+
+function scanPage(
+  reader: KvReader,
+  start: KeyString,
+  limit: number,
+): ListedExpiries & Pick<ExpiryPage, 'keys' | 'next'> {
+  const { items, next } = reader.scan({
+    start,
+    end: null,
+    limit,
+    maxBytes: PAGE_BYTES,
+    expiredMax: limit,
+    keysOnly: true,
+  });
+  const timesMs: number[] = [];
+  let hashes = 0;
+  for (const [, item] of items) {
+    if (firstFieldExpiryOf(item) > 0) hashes++;
+    if (item.expiresAtMs !== undefined) timesMs.push(item.expiresAtMs);
   }
-  return page;
+  return { timesMs, hashes, keys: items.length, next };
 }
 
 export function expiryCountCall(start: KeyString): CallRequest {

@@ -4,7 +4,7 @@ import { defineCommands, type Arguments, type Run } from './definition.js';
 import { invalidExpiry, isError, NOT_AN_INTEGER, type ErrorReply } from './replies.js';
 import { integer, key, oneOf, optional, unixTime, word } from './syntax.js';
 import type { Transaction } from './types.js';
-import { EVENT, expiryTimeOf, remove, removeExpired } from './values.js';
+import { EVENT, expiryTimeOf, remove, removeExpired, ttlStartOf } from './values.js';
 
 /** The unit and the origin of an expiry argument. */
 export interface ExpiryUnit {
@@ -38,14 +38,15 @@ export function toExpiry(atMs: bigint): number {
 
 /** Parses the expiry argument of SET, GETEX, SETEX or PSETEX into milliseconds since 1970. */
 export function expiryOf(
-  { nowMs }: Pick<Transaction, 'nowMs'>,
+  tx: Pick<Transaction, 'leadMs' | 'nowMs'>,
   argument: Uint8Array | undefined,
   unit: ExpiryUnit,
   command: string,
 ): number | ErrorReply {
+  const startMs = ttlStartOf(tx); // Also a command that fails has used the time, which the replicated state records.
   const given = integerOf(argument);
   if (given === null) return NOT_AN_INTEGER;
-  const atMs = given * unit.milliseconds + (unit.relative ? BigInt(nowMs) : 0n);
+  const atMs = given * unit.milliseconds + (unit.relative ? BigInt(startMs) : 0n);
   if (given <= 0n || atMs > LLONG_MAX) return invalidExpiry(command);
   return toExpiry(atMs);
 }
@@ -84,7 +85,7 @@ function expire(command: string, unit: 1n | 1000n, relative: boolean): Run {
     if (isError(conditions)) return conditions;
     const given = integerOf(args[1]);
     if (given === null) return NOT_AN_INTEGER;
-    const atMs = given * unit + (relative ? BigInt(tx.nowMs) : 0n);
+    const atMs = given * unit + (relative ? BigInt(given > 0n ? ttlStartOf(tx) : tx.nowMs) : 0n);
     if (given * unit < LLONG_MIN || atMs > LLONG_MAX) return invalidExpiry(command);
     const name = stringOf(args[0]);
     const item = tx.get(name);

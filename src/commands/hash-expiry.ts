@@ -25,7 +25,7 @@ import { invalidExpiry, isError, NOT_AN_INTEGER, SYNTAX_ERROR, type ErrorReply }
 import { block, integer, key, multiple, oneOf, optional, stored, string, unixTime, VALUE, word } from './syntax.js';
 import type { Argument } from './syntax.js';
 import type { Transaction } from './transaction.js';
-import { expiryTimeOf } from './values.js';
+import { expiryTimeOf, ttlStartOf } from './values.js';
 
 const WRONG_COUNT: ErrorReply = {
   error: 'ERR numfields should be greater than 0 and match the provided number of fields',
@@ -82,7 +82,7 @@ interface GivenExpiry {
 function timeOf(tx: Transaction, { argument, unit }: GivenExpiry, command: string): number | ErrorReply {
   const given = integerOf(argument);
   if (given === null) return NOT_AN_INTEGER;
-  const atMs = given * unit.milliseconds + (unit.relative ? BigInt(tx.nowMs) : 0n);
+  const atMs = given * unit.milliseconds + (unit.relative ? BigInt(given > 0n ? ttlStartOf(tx) : tx.nowMs) : 0n);
   return given < 0n || atMs > LLONG_MAX ? invalidExpiry(command) : toExpiry(atMs);
 }
 

@@ -2,7 +2,7 @@
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import { Hash, type FieldParts } from '../kv/collections/hash.js';
 import type { Entry } from '../kv/collections/member-table.js';
-import { HEAP, mapMetered } from '../kv/collections/meter.js';
+import { HEAP, mapMetered, PACKED_RECORDS_MAX } from '../kv/collections/meter.js';
 import { integerBytes, isInt64 } from '../kv/integer.js';
 import type { KeyEvent } from '../kv/types.js';
 import { addLongDoubles, formatLongDouble } from './algorithms/long-double.js';
@@ -14,6 +14,7 @@ import { isError, NOT_A_FLOAT, NOT_AN_INTEGER, OK, wrongArity } from './replies.
 import { OVERFLOW, parseFloatOperand } from './strings.js';
 import { block, double, integer, key, multiple, optional, stored, string, VALUE, word } from './syntax.js';
 import type { Transaction } from './transaction.js';
+import { expectAdditions } from './bulk-additions.js';
 
 /** Opens the hash that the first argument names; null if the key is absent. */
 export function openHash(tx: Transaction, args: Arguments): Hash | null {
@@ -54,6 +55,10 @@ function setFields(command: 'hset' | 'hmset'): Run {
   return (tx, args) => {
     if (args.length % 2 === 0) return wrongArity(command);
     const hash = openHash(tx, args) ?? createHash(tx, args);
+    if (args.length > PACKED_RECORDS_MAX) {
+      const memberAt = (at: number): Uint8Array => args[1 + 2 * at] as Uint8Array;
+      expectAdditions(tx, hash.collection, { count: (args.length - 1) / 2, argumentsEach: 2, memberAt });
+    }
     let added = 0;
     hash.batch(() => {
       for (let at = 1; at < args.length; at += 2)

@@ -115,6 +115,10 @@ export class LightTransaction extends KeyWrites implements Transaction, CommandC
     return this.#state.useTime();
   }
 
+  get leadMs(): number {
+    return this.#state.leadMs;
+  }
+
   protected find(key: KeyString): Item | null {
     return this.#state.find(key);
   }

@@ -1,7 +1,7 @@
 /** The commands on sets. */
 import { SegmentedMap } from '../base/segmented-map.js';
 import { identityHeapBytes } from '../kv/collections/member-identity.js';
-import { expectRecords, HEAP, mapMetered } from '../kv/collections/meter.js';
+import { expectRecords, HEAP, mapMetered, PACKED_RECORDS_MAX } from '../kv/collections/meter.js';
 import { inIntsetOrder, inPages, MemberSet } from '../kv/collections/set.js';
 import { CommandAborted } from '../kv/containment.js';
 import type { KeyString } from '../kv/types.js';
@@ -24,6 +24,7 @@ import { deliveryRoom, REPLY_TOO_LARGE } from './reply-limit.js';
 import { integer, key, multiple, NUMKEYS, optional, stored, string } from './syntax.js';
 import type { Transaction } from './transaction.js';
 import { remove, setEvent } from './values.js';
+import { expectAdditions } from './bulk-additions.js';
 
 function open(tx: Transaction, name: Uint8Array | undefined): MemberSet | null {
   const collection = tx.collection(stringOf(name), 'set');
@@ -38,6 +39,12 @@ function create(tx: Transaction, name: Uint8Array | undefined): MemberSet {
 
 const sadd: Run = (tx, args) => {
   const set = open(tx, args[0]) ?? create(tx, args[0]);
+  if (args.length > PACKED_RECORDS_MAX)
+    expectAdditions(tx, set, {
+      count: args.length - 1,
+      argumentsEach: 1,
+      memberAt: (at) => args[1 + at] as Uint8Array,
+    });
   const added = set.add(args.slice(1));
   if (added > 0) tx.store(set.collection, 'sadd');
   return added;

@@ -1,6 +1,6 @@
 /** The commands of sorted sets. Those on ranges and those that combine several sets have files of their own. */
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
-import { HEAP, mapMetered } from '../kv/collections/meter.js';
+import { HEAP, mapMetered, PACKED_RECORDS_MAX } from '../kv/collections/meter.js';
 import { SortedSet, type ScoredMember } from '../kv/collections/sorted-set.js';
 import { REDIS_7_4_LEVEL } from '../kv/feature-level.js';
 import { format17Digits, formatShortest } from '../lua/numbers.js';
@@ -15,6 +15,7 @@ import { RANGE_DEFINITIONS } from './sorted-set-ranges.js';
 import { membersReply, openSortedSet, pairOf, scoreReply } from './sorted-set-values.js';
 import { block, double, integer, key, multiple, NUMKEYS, oneOf, optional, stored, string, word } from './syntax.js';
 import type { Reply, Transaction } from './types.js';
+import { expectAdditions } from './bulk-additions.js';
 
 // ZADD and ZINCRBY
 
@@ -69,6 +70,10 @@ function scoreAfter({ gt, incr, lt, nx, xx }: AddOptions, given: number, current
 export function addMembers(tx: Transaction, name: Uint8Array | undefined, { entries, options }: AddRequest): Reply {
   const set = openSortedSet(tx, name) ?? new SortedSet(tx.create(stringOf(name), 'zset'));
   const { length } = set;
+  if (entries.length > PACKED_RECORDS_MAX && !options.xx) {
+    const memberAt = (at: number): Uint8Array => (entries[at] as ScoredMember).member;
+    expectAdditions(tx, set, { count: entries.length, argumentsEach: 2, memberAt });
+  }
   let last: number | null = null;
   const changes = set.add(entries, (given, current) => {
     last = scoreAfter(options, given, current);

@@ -248,7 +248,8 @@ export function expiring(
   const { hasLeader, nowMs } = context;
   const expiresAtMs = expiryOf({ nowMs }, argument, unit, command);
   if (isError(expiresAtMs)) return expiresAtMs;
-  if (unit.relative && hasLeader) return { op: 'put', key: name, value, ttlMs: expiresAtMs - nowMs };
+  if (unit.relative && (hasLeader || context.awaitsClocks === true))
+    return { op: 'put', key: name, value, ttlMs: expiresAtMs - nowMs };
   return { op: 'put', key: name, value, expiresAtMs };
 }
 

@@ -49,6 +49,8 @@ import type { Sketch } from '../kv/hyperloglog.js';
 export interface Transaction {
   /** The time that the leader gave the entry, in milliseconds since 1970. */
   readonly nowMs: number;
+  /** By how much a time to live starts after `nowMs`, while the time is about to jump (`ttlStartOf` in values.ts). */
+  readonly leadMs?: number;
   /** True in import mode, in which nothing expires (`expiryTimeOf` in values.ts). */
   readonly isImporting?: boolean;
   /** True once the request has changed a key, and so takes a revision. */
@@ -207,6 +209,8 @@ export interface KeysBelow {
   readonly revision: Revision;
   /** The time that the leader gave the entry, in milliseconds since 1970; 0 if it has none. */
   readonly entryMs: number;
+  /** As `Transaction.leadMs`. */
+  readonly leadMs?: number;
   readonly elements: ElementReader;
   /** True if puts mark the items of locks. Absent in a projection, so no logged command may depend on the mark. */
   readonly marksLocks?: boolean;
@@ -425,6 +429,10 @@ export class StagedTransaction extends KeyWrites implements Transaction {
 
   get nowMs(): number {
     return this.#below.useTime();
+  }
+
+  get leadMs(): number {
+    return this.#below.leadMs ?? 0;
   }
 
   get isImporting(): boolean {

@@ -44,6 +44,11 @@ export function expiryTimeOf({ isImporting, nowMs }: Pick<Transaction, 'isImport
   return isImporting === true ? 0 : nowMs;
 }
 
+/** The time from which a new time to live counts (replica/groups/common/TIME.md). */
+export function ttlStartOf({ leadMs = 0, nowMs }: Pick<Transaction, 'leadMs' | 'nowMs'>): number {
+  return nowMs + leadMs;
+}
+
 /** Deletes the key and publishes `del`. Returns false if the key did not exist. */
 export function remove(tx: Transaction, key: KeyString): boolean {
   const existed = tx.delete(key);

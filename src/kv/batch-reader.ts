@@ -1,6 +1,6 @@
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import { LIMITS } from '../base/limits.js';
-import { hasTime, TIME_BYTES, timeOf } from './batch-time.js';
+import { hasTime, leadOf, stampBytes, TIME_BYTES, timeOf } from './batch-time.js';
 import { ByteReader } from './byte-reader.js';
 import { copyBytes } from './byte-writer.js';
 import { decodeCommand, readLevel, type DecodedCommand } from './command-decoder.js';
@@ -30,6 +30,7 @@ export interface SoleCall extends CallRequest {
 export class BatchReader {
   /** The batch's timestamp; 0 if it has none. */
   readonly timeMs: number;
+  readonly leadMs: number;
   /** Byte offsets of the key and the value, valid after `next` has returned 'put' or `matchExpiringPut` true. */
   keyStart = 0;
   keyEnd = 0;
@@ -50,6 +51,7 @@ export class BatchReader {
   constructor(payload: Uint8Array, start = 0) {
     const source = uncompressBatch(payload);
     this.timeMs = timeOf(source);
+    this.leadMs = this.timeMs > 0 && source[TIME_BYTES] === BATCH.leadMs ? leadOf(source) : 0;
     this.#batch = new ByteReader(source, start);
     this.#inner = new ByteReader(source);
   }
@@ -183,7 +185,7 @@ export class BatchReader {
  */
 export function withoutLargeReceipt(payload: Uint8Array): Uint8Array {
   const batch = uncompressBatch(payload);
-  const start = hasTime(batch) ? TIME_BYTES : 0;
+  const start = stampBytes(batch);
   if (batch[start] !== BATCH.receipt) return batch;
   const reader = new ByteReader(batch, start + 1);
   reader.take(reader.varint());
@@ -193,12 +195,12 @@ export function withoutLargeReceipt(payload: Uint8Array): Uint8Array {
   return rest;
 }
 
-/** True if a leader may append a forwarded batch: it can be applied, and has no lookup hints, which 0.4 trusts. Never throws. */
+/** True if a leader may append a forwarded batch: it can be applied, and has neither a lead nor lookup hints, which 0.4 trusts. Never throws. */
 export function validateBatch(payload: Uint8Array): boolean {
   let count = 0;
   try {
     const reader = new BatchReader(payload);
-    if (hasHints(reader.source)) return false;
+    if (hasHints(reader.source) || stampBytes(payload) > TIME_BYTES) return false;
     for (let form = reader.next(); form !== 'end'; form = reader.next()) {
       if (form === 'command' && !reader.matchExpiringPut()) reader.decode();
       count++;

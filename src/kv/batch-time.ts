@@ -13,6 +13,8 @@ const LAG_MAX = 0xffff;
 export interface Stamp {
   readonly timeMs: number;
   readonly lag: number;
+  /** By how much the times to live of the batch start after the timestamp. */
+  readonly leadMs: number;
 }
 
 /** The code of a lag, rounded up. */
@@ -27,6 +29,30 @@ export function lagMsOf(code: number): number {
 /** True if the batch has a timestamp field, whether or not the leader has filled it in. */
 export function hasTime(payload: Uint8Array): boolean {
   return payload.length >= TIME_BYTES && payload[0] === BATCH.timeMs;
+}
+
+/** The size of the timestamp and the lead at the start of a batch, as far as it has them. */
+export function stampBytes(payload: Uint8Array): number {
+  if (payload.length < TIME_BYTES || payload[0] !== BATCH.timeMs) return 0;
+  return payload[TIME_BYTES] === BATCH.leadMs ? 2 * TIME_BYTES : TIME_BYTES;
+}
+
+/** The lead of a batch that has a timestamp, in milliseconds; 0 if it has none. */
+export function leadOf(payload: Uint8Array): number {
+  if (stampBytes(payload) <= TIME_BYTES || payload.length < 2 * TIME_BYTES) return 0;
+  const view = new DataView(payload.buffer, payload.byteOffset + TIME_BYTES, TIME_BYTES);
+  return view.getUint16(5, true) * UINT32 + view.getUint32(1, true);
+}
+
+/** Copies a batch that has a timestamp and no lead, and inserts the lead. */
+export function withLead(timed: Uint8Array, leadMs: number): Uint8Array {
+  assert(Number.isInteger(leadMs) && leadMs > 0 && leadMs < 2 ** 48, 'a lead is positive, and fits 48 bits');
+  const payload = new Uint8Array(TIME_BYTES + timed.length);
+  payload.set(timed, TIME_BYTES);
+  payload.copyWithin(0, TIME_BYTES, 2 * TIME_BYTES);
+  writeTime(payload.subarray(TIME_BYTES), leadMs, 0);
+  payload[TIME_BYTES] = BATCH.leadMs;
+  return payload;
 }
 
 /** The batch's timestamp in milliseconds since 1970; 0 if it has none. */

@@ -7,6 +7,7 @@ export const BATCH = {
   receipt: 0x2a,
   tag: 0x30,
   hints: 0x3a,
+  leadMs: 0x41,
 } as const;
 export const COMMAND = {
   operations: 0x0a,

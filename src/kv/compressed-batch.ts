@@ -2,7 +2,7 @@ import { messageOf } from '../base/errors/is-error.js';
 import { readVarint, varintSize, writeVarint } from '../../native-like/bytes/index.js';
 import { Attempts, compressWell, uncompress, uncompressedBytes } from '../base/snappy/index.js';
 import { LIMITS } from '../base/limits.js';
-import { hasTime, TIME_BYTES } from './batch-time.js';
+import { stampBytes, TIME_BYTES } from './batch-time.js';
 import { BATCH } from './command-fields.js';
 import { DecodeError } from './decode-error.js';
 import { proposedStart } from './legacy/lookup-hints.js';
@@ -19,10 +19,11 @@ export interface CompressionStats {
   compressedTo: number;
 }
 
-/** True for a batch in the compressed form of command.proto. Reads only two bytes, because it is on the hot path. */
+/** True for a batch in the compressed form of command.proto. Reads only single bytes, because it is on the hot path. */
 export function isCompressed(payload: Uint8Array): boolean {
   const first = payload[0];
-  return first === BATCH.compressed || (first === BATCH.timeMs && payload[TIME_BYTES] === BATCH.compressed);
+  if (first !== BATCH.timeMs) return first === BATCH.compressed;
+  return payload[payload[TIME_BYTES] === BATCH.leadMs ? 2 * TIME_BYTES : TIME_BYTES] === BATCH.compressed;
 }
 
 interface EntryLike {
@@ -60,7 +61,7 @@ export class BatchCompressor {
 
 /** Returns the compressed form of a batch, or null if it saves too little. */
 export function compressBatch(payload: Uint8Array): Uint8Array | null {
-  const start = hasTime(payload) ? TIME_BYTES : 0;
+  const start = stampBytes(payload);
   const commands = payload.subarray(start);
   const block = compressWell(commands);
   if (block === null) return null;
@@ -76,7 +77,7 @@ export function compressBatch(payload: Uint8Array): Uint8Array | null {
 /** Returns the uncompressed form of a batch. Throws DecodeError. */
 export function uncompressBatch(payload: Uint8Array): Uint8Array {
   if (!isCompressed(payload)) return payload;
-  const start = hasTime(payload) ? TIME_BYTES : 0;
+  const start = stampBytes(payload);
   const block = blockOf(payload, start);
   let commands: Uint8Array;
   try {
@@ -108,7 +109,7 @@ function blockOf(payload: Uint8Array, start: number): Uint8Array {
 export function appliedBytes(entry: EntryLike): number {
   const { payload } = entry;
   if (!isCompressedEntry(entry)) return payload.length;
-  return uncompressedBytes(blockOf(payload, hasTime(payload) ? TIME_BYTES : 0));
+  return uncompressedBytes(blockOf(payload, stampBytes(payload)));
 }
 
 /** True if two batches hold the same commands, ignoring their timestamps and lookup hints. */
@@ -129,4 +130,27 @@ export function isSameBatch(a: Uint8Array, b: Uint8Array): boolean {
   return isCompressed(a) === isCompressed(b)
     ? sameCommands(a, b)
     : sameCommands(uncompressBatch(a), uncompressBatch(b));
+}
+
+/** The bytes at the end of a batch that hold its tag, also as the last literal of a compressed one. */
+const FINGERPRINT_BYTES = 16;
+
+/** A non-negative hash that is equal for batches with `sameCommands`. It reads only the end, where tagged batches differ. */
+export function fingerprintOf(payload: Uint8Array): number {
+  const start = proposedStart(payload);
+  let hash = payload.length - start;
+  for (let at = Math.max(start, payload.length - FINGERPRINT_BYTES); at < payload.length; at++)
+    hash = Math.imul(hash ^ (payload[at] as number), 0x0100_0193);
+  return hash >>> 2;
+}
+
+/**
+ * The keys under which a forwarded batch is indexed, or an entry looks it up. A pair with `isSameBatch` shares one: the
+ * fingerprint, or the uncompressed length if only one of the two is compressed.
+ */
+export function batchKeysOf(payload: Uint8Array, isEntry: boolean): number[] {
+  const isPacked = isCompressed(payload);
+  const start = proposedStart(payload);
+  const length = isPacked ? uncompressedBytes(blockOf(payload, start)) : payload.length - start;
+  return [fingerprintOf(payload), -2 * length - (isPacked === isEntry ? 1 : 2)];
 }

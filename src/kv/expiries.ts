@@ -113,6 +113,23 @@ export class Expiries {
     return keys;
   }
 
+  /** All keys of the index with their times; null if that takes more than `limit` entries and marks. */
+  all(limit: number): Map<KeyString, number> | null {
+    const { active, frozen } = this.#layers;
+    const heaps = (frozen === null ? [active] : [frozen, active]).map((memtable) => this.#heapOf(memtable));
+    let left = heaps.reduce((rest, { size }) => rest - size, limit);
+    const times = new Map<KeyString, number>();
+    const first = left < 0 ? null : this.#firstStored();
+    if (first !== null)
+      this.#seek(markKey(first.atMs, first.key), (mark) => {
+        if (!this.#isSuperseded(mark)) times.set(mark.key, mark.atMs);
+        return --left < 0;
+      });
+    if (left < 0) return null;
+    for (const heap of heaps) heap.copyTo(times);
+    return times;
+  }
+
   /** The earliest expiry after `timeMs`; null if there is none. */
   after(timeMs: number): number | null {
     const { active, frozen } = this.#layers;

@@ -57,6 +57,16 @@ export class ExpiryHeap {
     this.listUntil(timeMs, limit, keys, 2 * at + 2);
   }
 
+  get size(): number {
+    return this.#size;
+  }
+
+  /** Adds all keys with their times to `times`. */
+  copyTo(times: Map<string, number>): void {
+    for (let at = 0; at < this.#size; at++)
+      times.set(this.#keys.keyAt(this.#entries[at] as number), this.#times[at] as number);
+  }
+
   /** Sets the expiry of an entry; 0 removes the entry from the heap. */
   set(entry: number, atMs: number): void {
     const at = entry < this.#positions.length ? (this.#positions[entry] as number) - 1 : -1;

@@ -71,6 +71,9 @@ export const JOINT_FLOOR_LEVEL = 6;
 /** The feature level from which a `semisync` epoch has a term id. Earlier releases refuse such an entry. */
 export const EPOCH_ID_LEVEL = 7;
 
+/** The feature level from which a batch may have a lead, which earlier releases would ignore. */
+export const LEAD_LEVEL = 7;
+
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = 7;
 

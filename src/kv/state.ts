@@ -32,7 +32,7 @@ import {
   type KvMeta,
 } from './records.js';
 import { scanLayers } from './scan.js';
-import type { Closing, Item, KeyString, KvReader, ScanOptions, ScanPage } from './types.js';
+import type { Closing, Item, KeyString, KvReader, ListedExpiries, ScanOptions, ScanPage } from './types.js';
 import { LIMITS } from '../base/limits.js';
 import type { EvictionPolicy } from '../base/eviction.js';
 import { LOCK_MARK_LEVEL } from './feature-level.js';
@@ -50,6 +50,8 @@ const ITEMS: LayerCodec<Item> = {
 
 /** The most deletions that the history lists for a flush of all keys; listing them takes a few milliseconds. */
 const LISTED_MAX = 10_000;
+/** The marks that can be read in the time of looking up one hash. */
+const HASH_LOOKUP_MARKS = 4;
 /** The bytes of long keys that one entry removes as expired, which is part of the replicated state, or lists for a flush. */
 const LONG_KEYS_BYTES_MAX = 4 * 1024 * 1024;
 
@@ -117,6 +119,8 @@ export class KvState implements KvReader {
   level: number;
   /** The revision at which the group reached LOCK_MARK_LEVEL; 0 before. */
   unmarkedRevision: number;
+  /** The lead of the entry being applied. It is not part of the state. */
+  leadMs = 0;
   /** The number of expired keys removed since the state was opened, including during replay. */
   expiredKeys = 0;
   /** The number of expired hash fields removed. A hash that ends with its last field is not an expired key. */
@@ -337,6 +341,20 @@ export class KvState implements KvReader {
     return this.#fieldExpiries.hasUntil(this.#expiryMs) ? this.#fieldExpiries.listUntil(this.#expiryMs, limit) : [];
   }
 
+  listExpiries(limit: number): ListedExpiries | null {
+    const times = this.#expiries.all(limit);
+    const withFields = times && this.#fieldExpiries.all(limit / HASH_LOOKUP_MARKS);
+    if (times === null || withFields === null) return null;
+    let hashes = 0;
+    // The index has a hash under the end of its last field, which is no expiry of the key. Its item is only a header.
+    for (const key of withFields.keys()) {
+      const item = this.findAt(key, this.#shownMs);
+      if (item !== null) hashes++;
+      times.set(key, item?.expiresAtMs ?? 0);
+    }
+    return { timesMs: [...times.values()].filter((atMs) => atMs > this.#shownMs), hashes };
+  }
+
   /** True if a key or a field has an expiry. */
   get #hasExpiries(): boolean {
     return !this.#expiries.isEmpty || !this.#fieldExpiries.isEmpty;
@@ -352,8 +370,9 @@ export class KvState implements KvReader {
   }
 
   /** Starts an entry. Time stands still in a closed group, because its members copy it at different log positions. */
-  begin(timeMs: number, lag = 0): void {
+  begin(timeMs: number, lag = 0, leadMs = 0): void {
     renewSlabs();
+    this.leadMs = leadMs;
     this.#entryMs = timeMs;
     this.#entryLag = lag;
     if (this.#timeMs > 0 && timeMs >= this.#timeMs && this.closed === 0) {

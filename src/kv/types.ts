@@ -317,6 +317,13 @@ export interface KeyVersion {
   readonly counter: number;
 }
 
+export interface ListedExpiries {
+  /** The expiry time of each live key that has one. */
+  readonly timesMs: readonly number[];
+  /** The number of live hashes with an expiring field. */
+  readonly hashes: number;
+}
+
 /** The state after the last applied command. Valid only during the turn in which it was handed out. */
 export interface KvReader {
   get(key: KeyString): Item | undefined;
@@ -326,6 +333,8 @@ export interface KvReader {
   elementsOf?(key: KeyString): ElementReader | undefined;
   /** The time by which the key and its fields expire, which may be before `nowMs`; absent unless the partition is local. */
   expiryTimeOf?(key: KeyString): number | undefined;
+  /** Reads the expiry indexes; null if they have more than `limit` records. Absent unless it is a local leader-based group. */
+  listExpiries?(limit: number): ListedExpiries | null;
   /** The number of keys. */
   readonly size: number;
   /** An estimate of the number of keys, in bounded time. Absent where `size` is always fast. */

@@ -1,6 +1,7 @@
 import type { Clock } from '../base/clock.js';
 import type { Scheduler } from '../base/scheduler.js';
 import { FairQueue } from './fair-queue.js';
+import { WriteLane, type LaneHold } from './write-lane.js';
 
 /** The time for heavy reads in one iteration of the event loop. */
 const READS_MS = 25;
@@ -22,6 +23,12 @@ const TURN = { ms: 10, waitedFactor: 2, extendedMsMax: 1000, extendedCpuMsMax: 8
 const PIPELINE = { queuedMs: 100, commandsMin: 5 } as const;
 /** The moving average of execution times. It expires, because the replica may no longer lead. */
 const MEAN = { samples: 64, staleMs: 5000 } as const;
+/** A write is heavy from this estimated execution time on. An element or key of a bulk write takes `argumentMs`. */
+const HEAVY = { ms: 10, argumentMs: 0.005 } as const;
+/** The fewest arguments of a write that is heavy whatever the leader has measured. */
+export const BULK_ARGUMENTS = HEAVY.ms / HEAVY.argumentMs;
+/** The moving average that tells whether scripts are heavy now. Light commands soon outweigh one stall of the host. */
+const RECENT = { samples: 8, sampleMsMax: 1000 } as const;
 
 /** The kind of all requests that leaders execute. */
 export const EXECUTED = 'executed';
@@ -65,15 +72,19 @@ export function beginTurn(clock: FairShareOptions['clock'], queuedMs: number): I
  *
  * - Light requests need several iterations of the event loop, and are not queued. So heavy reads get READS_MS of each
  *   iteration, and a slow request is followed by a pause. Kinds that were never slow resume first, and its cause last.
- * - A leader executes batches in their order, which keeps that of each connection. So scripts and transactions are held
- *   back before they enter a batch (`admitsPipelined`, `enterAsReader`).
+ * - A leader executes batches in their order, which keeps that of each connection. So heavy writes are held
+ *   back before they enter a batch (`admitsPipelined`, `enterAsReader`, `enterLane`).
  *
- * Invariant: on a clock that stands still during a request, as in the simulator, nothing waits and nothing is scheduled.
+ * Invariant: on a clock that stands still during a request, as in the simulator, only bulk writes ever wait.
  */
 export class FairShare {
   /** The total duration of slow requests. */
   slowMs = 0;
+  /** True if the commands that leaders have executed here last were heavy. */
+  executesHeavy = false;
   readonly #queue = new FairQueue();
+  readonly #lanes = new WeakMap<object, WriteLane>();
+  readonly #recent = { ms: 0, atMs: Number.NEGATIVE_INFINITY };
   readonly #options: FairShareOptions;
   /** The time of the heavy reads in this iteration. */
   #readsMs = 0;
@@ -155,8 +166,31 @@ export class FairShare {
     this.#queue.serve((kind) => kind === READERS && !this.#hasReader);
   }
 
+  /**
+   * Admits a write to a keyspace's lane if it is heavy: by its arguments, or as one of unknown cost, such as a script,
+   * while those are heavy. Returns false if it has to wait for `retry`, and true if it needs no lane.
+   */
+  enterLane(keyspace: object, argumentCount: number, isCostUnknown: boolean, retry: () => void): LaneHold | boolean {
+    const { clock, commandTimeMs, scheduler } = this.#options;
+    this.executesHeavy &&= clock.monotonicMs() - this.#recent.atMs <= MEAN.staleMs;
+    const costMs = Math.max(
+      argumentCount * HEAVY.argumentMs,
+      isCostUnknown && this.executesHeavy ? this.#recent.ms : 0,
+    );
+    if (costMs < HEAVY.ms) return true;
+    let lane = this.#lanes.get(keyspace);
+    if (lane === undefined)
+      this.#lanes.set(keyspace, (lane = new WriteLane({ clock, scheduler, waitMsMax: commandTimeMs })));
+    return lane.enter(costMs, retry) ?? false;
+  }
+
   /** Accounts for one command that a leader has executed. */
   onExecuted(elapsedMs: number, nowMs: number): void {
+    const recent = this.#recent;
+    if (nowMs - recent.atMs > MEAN.staleMs + elapsedMs) recent.ms = 0;
+    recent.ms += ((elapsedMs < RECENT.sampleMsMax ? elapsedMs : RECENT.sampleMsMax) - recent.ms) / RECENT.samples;
+    recent.atMs = nowMs;
+    this.executesHeavy = recent.ms >= HEAVY.ms;
     this.charge(EXECUTED, elapsedMs);
     // A slow request is followed by a pause instead, and does not predict the next ones.
     if (elapsedMs >= SLOW_MS) return;

@@ -64,6 +64,8 @@ export interface LeaderlessWrites {
   readonly conflicts: 'lww' | 'siblings' | 'merge';
   /** The expiry time of a value written now with `ttlMs`, in cluster time rather than by the local clock. */
   expiryMs(ttlMs: number): number;
+  /** True while writes wait for the peers' clocks. A put then keeps its time to live, which its route converts afterwards. */
+  awaitsClocks?(): boolean;
   /** The replica, possibly this one, to which /kvs requests are forwarded (option forwardTo). */
   readonly forwardTo?: ReplicaId | null;
 }

@@ -4,7 +4,7 @@ import type { Scheduler } from '../base/scheduler.js';
 export interface SleepGateOptions {
   readonly scheduler: Pick<Scheduler, 'after' | 'nextTurn'>;
   readonly askAgainMs: number;
-  /** Reads the clocks, and tells whether connected peers are about to confirm or refute a sleep of this machine. */
+  /** Reads the clocks, and tells whether connected peers are about to confirm or refute a sleep or clock step of this machine. */
   awaitsPeers(): boolean;
   /** Sends the clock reports that are due, which then ask for those of the peers. */
   exchangeClocks(): void;

@@ -73,7 +73,7 @@ function isFailure(status: OperationStatus): boolean {
   return FAILED.has(status);
 }
 
-type GroupState = Pick<KeysBelow, 'isImporting' | 'marksLocks' | 'useTime'>;
+type GroupState = Pick<KeysBelow, 'isImporting' | 'leadMs' | 'marksLocks' | 'useTime'>;
 
 /** Evaluates `operation` on the key's current item. `revision` is the command's revision if it succeeds. */
 function evaluate(operation: Operation, current: Item | null, revision: Revision, state: GroupState): Outcome {
@@ -153,7 +153,7 @@ function expiryOf(
   current: Item | null,
   state: GroupState,
 ): number | undefined {
-  if (ttlMs !== undefined) return Math.min(state.useTime() + ttlMs, Number.MAX_SAFE_INTEGER);
+  if (ttlMs !== undefined) return Math.min(state.useTime() + (state.leadMs ?? 0) + ttlMs, Number.MAX_SAFE_INTEGER);
   return keepsExpiry === true ? current?.expiresAtMs : expiresAtMs;
 }
 

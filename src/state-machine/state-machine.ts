@@ -124,7 +124,7 @@ export class KvStateMachine {
     const state = this.#state;
     try {
       const reader = new BatchReader(withoutLargeReceipt(payload));
-      state.begin(reader.timeMs, lagOf(payload));
+      state.begin(reader.timeMs, lagOf(payload), reader.leadMs);
       for (let position = 0; ; position++) {
         const start = reader.at;
         const form = reader.next();
@@ -139,7 +139,7 @@ export class KvStateMachine {
         } else if (state.closed !== 0) sink?.onClosed?.(position);
         else if (form === 'put' && sink === null) state.putBlind(reader, start);
         else {
-          const created = state.put(reader, start, form === 'put' ? 0 : state.useTime() + reader.ttlMs);
+          const created = state.put(reader, start, form === 'put' ? 0 : state.useTime() + reader.leadMs + reader.ttlMs);
           sink?.onPut(position, created, state.revision);
         }
       }
@@ -180,7 +180,9 @@ export class KvStateMachine {
   /** True for a put with a time to live whose expiry needs no clamping (operations.ts). */
   #isExpiringPut(reader: BatchReader): boolean {
     const { entryMs, timeMs } = this.#state;
-    return reader.matchExpiringPut() && reader.ttlMs < Number.MAX_SAFE_INTEGER - Math.max(entryMs, timeMs);
+    return (
+      reader.matchExpiringPut() && reader.ttlMs < Number.MAX_SAFE_INTEGER - Math.max(entryMs, timeMs) - reader.leadMs
+    );
   }
 
   #applyCommand(command: DecodedCommand, position: number, sink: ResultSink | null): void {

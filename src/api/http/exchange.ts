@@ -184,6 +184,11 @@ export class Exchange {
     return { buffers: this.#context.buffers, holder: this.#holder, turn: this.#context.turn };
   }
 
+  /** Calls `listener` once the response has ended, or the client has gone. */
+  onClose(listener: () => void): void {
+    this.#reply.raw.once('close', listener);
+  }
+
   /** Charges heap to the client until the response ends, once per request. Throws `busy` if its share is used up. */
   holdHeap(bytes: number): void {
     const { heap } = this.#context;

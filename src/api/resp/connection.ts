@@ -427,6 +427,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   onPut(token: number, _created: boolean, revision: number, dot?: Dot): void {
+    if (this.#data.laneHolds !== null) this.#data.onWriteAnswered(token);
     if (this.#closed) return this.replies.releaseHeap(token);
     this.replies.observerOf(token)?.onPut?.(revision, dot);
     this.replies.settleOk(token);

@@ -30,6 +30,8 @@ import { ownPartitions } from './shards.js';
 import { timeToLiveOf } from './time-to-live.js';
 import { useHashOf, useHashOfBytes } from '../../kv/eviction/use-sketch.js';
 import { touches } from './metadata.js';
+import { BULK_ARGUMENTS } from '../../replica/fair-share.js';
+import type { LaneHold } from '../../replica/write-lane.js';
 
 /** The result of a write that needs no log entry. */
 const NOTHING_DONE: CommandResult = { revision: revision(0), operations: [], error: null, duplicate: false };
@@ -70,8 +72,10 @@ export interface DispatchedConnection extends Client, ReadWaiter, Omit<ReadingCo
 export class DataCommands {
   readonly heavy = new HeavyWindow();
   readonly reads: ReadOrder;
-  /** A read or barrier waits for the clients that the connection's writes have woken, or a transaction for its lane. */
+  /** A read or barrier waits for the clients that the connection's writes have woken, or a heavy write for its lane. */
   isHeld = false;
+  /** The pending heavy writes by their slots; null if there are none. */
+  laneHolds: Map<number, LaneHold> | null = null;
   readonly #connection: DispatchedConnection;
   readonly #key: MutableRef = { source: NO_BYTES, start: 0, end: 0 };
   readonly #value: MutableRef & { ttlMs: number } = { source: NO_BYTES, start: 0, end: 0, ttlMs: 0 };
@@ -145,11 +149,18 @@ export class DataCommands {
     const isHeavy = command.work === 'unbounded' || this.#connection.transaction?.isHeavy === true;
     if (isHeavy && !this.heavy.admit('unbounded', false, pending)) return false;
     const mayBeSlow = isHeavy || this.#connection.transaction?.mayBeSlow === true;
-    if (mayBeSlow && !this.#entersLane()) return false;
+    const slot = replies.slots.tail;
+    const mayBeHeavy = isExecuted || isHeavy || request.count >= BULK_ARGUMENTS;
+    if (mayBeHeavy && !this.#entersWriteLane(slot, isExecuted || isHeavy)) return false;
+    if (mayBeSlow && !this.#entersLane()) {
+      this.onWriteAnswered(slot);
+      return false;
+    }
     this.#writesTo = pendingWrites === 0 || this.#writesTo === keyspace ? keyspace : null;
-    this.reads.lastWrite = replies.slots.tail;
-    if (isExecuted) this.#executedSlots.push(replies.slots.tail);
+    this.reads.lastWrite = slot;
+    if (isExecuted) this.#executedSlots.push(slot);
     this.#startWrite(command, nowMs);
+    if (this.laneHolds !== null && replies.pendingWrites <= pendingWrites) this.onWriteAnswered(slot);
     if (replies.pendingWrites === 0) this.onWriteAnswered(this.#laneSlot);
     return true;
   }
@@ -194,6 +205,23 @@ export class DataCommands {
     else this.#write(command, nowMs);
   }
 
+  /** Returns false if a heavy write has to wait for those of other connections. */
+  #entersWriteLane(slot: number, isCostUnknown: boolean): boolean {
+    const { keyspace, request, server, transaction } = this.#connection;
+    const { share } = server.router;
+    const count = transaction?.argumentCount ?? request.count;
+    if (share === undefined || (count < BULK_ARGUMENTS && !share.executesHeavy)) return true;
+    const hold = share.enterLane(keyspace, count, isCostUnknown, this.#resume);
+    this.isHeld = hold === false;
+    if (typeof hold !== 'boolean') (this.laneHolds ??= new Map()).set(slot, hold);
+    return hold !== false;
+  }
+
+  readonly #resume = (): void => {
+    this.isHeld = false;
+    this.#connection.scheduleFlush();
+  };
+
   /** Returns false if a reader's heavy transaction has to wait for the lane, or for the connection's own writes. */
   #entersLane(): boolean {
     const connection = this.#connection;
@@ -201,16 +229,18 @@ export class DataCommands {
     const { share } = server.router;
     if (share === undefined || !principal.onlyReads(keyspace.name)) return true;
     if (replies.pendingWrites > 0) return false;
-    this.isHeld = !share.enterAsReader(() => {
-      this.isHeld = false;
-      connection.scheduleFlush();
-    });
+    this.isHeld = !share.enterAsReader(this.#resume);
     if (!this.isHeld) this.#laneSlot = replies.slots.tail;
     return !this.isHeld;
   }
 
   /** Must be called for every write, also after the connection has closed. */
   onWriteAnswered(token: number): void {
+    const holds = this.laneHolds;
+    if (holds !== null) {
+      holds.get(token)?.release();
+      if (holds.delete(token) && holds.size === 0) this.laneHolds = null;
+    }
     if (token !== this.#laneSlot || token < 0) return;
     this.#laneSlot = -1;
     this.#connection.server.router.share?.leaveAsReader();
@@ -225,10 +255,7 @@ export class DataCommands {
     const connection = this.#connection;
     if (connection.replies.pendingWrites > 0) return true;
     this.#mayHaveWoken = false;
-    this.isHeld = connection.server.blockedCalls.afterWakeUps(connection.keyspace, () => {
-      this.isHeld = false;
-      connection.scheduleFlush();
-    });
+    this.isHeld = connection.server.blockedCalls.afterWakeUps(connection.keyspace, () => this.#resume());
     return this.isHeld;
   }
 

@@ -14,8 +14,11 @@ import { asReadError } from '../../replica/damage-errors.js';
 import type { Keyspace, ReadWaiter } from '../../replica/router.js';
 import { statusOf } from '../../replica/routing/keyspace-admin.js';
 
-/** A database of more than a page is counted again after this time, or once its size has changed by this share. */
-const RECOUNT = { afterMs: 10_000, changedShare: 0.25 } as const;
+/**
+ * A database of more than a page is counted again after `afterMs`, or once its size has changed by this share. The wait
+ * grows with the pages of the last count, so that counting takes about 1 % of the thread at most.
+ */
+const RECOUNT = { afterMs: 10_000, msPerPage: 500, changedShare: 0.25 } as const;
 /** The longest wait for other replicas. Clients send INFO when they connect, and monitors need it most during a failure. */
 const WAIT_MS = 500;
 const NONE: Readonly<ExpiryCount> = { keys: 0, expiring: 0, leftMs: 0, hashes: 0 };
@@ -26,8 +29,8 @@ interface Timers {
 }
 
 /**
- * The counts of the section Keyspace of INFO. The state has no counter of expiring keys, so each partition is scanned in
- * pages between other work, and what is known is scaled to the current number of keys.
+ * The counts of the section Keyspace of INFO. The state has no counter of expiring keys, so a partition whose expiry
+ * index does not serve is scanned in pages between other work, and what is known is scaled to the current number of keys.
  */
 export class KeyCounts {
   readonly #timers: Timers;
@@ -88,7 +91,8 @@ class PartitionCounter implements ReadWaiter {
   /** The start of the next page; null while only the number of keys is read. */
   #next: KeyString | null = null;
   #pageKeys = PAGE_KEYS;
-  #counted = { atMs: Number.NEGATIVE_INFINITY, keys: 0 };
+  #pages = 0;
+  #counted = { atMs: Number.NEGATIVE_INFINITY, keys: 0, pages: 0 };
   #isReading = false;
   /** False from a failed or late answer until the next good one. INFO does not wait meanwhile. */
   #isResponsive = true;
@@ -103,7 +107,10 @@ class PartitionCounter implements ReadWaiter {
   refresh(isSmall: boolean, pageKeys: number): Promise<void> | null {
     if (this.#isReading) return this.#wait;
     const { clock, scheduler } = this.#timers;
-    const isDue = isSmall || clock.monotonicMs() - this.#counted.atMs > RECOUNT.afterMs;
+    const { atMs, pages } = this.#counted;
+    const isDue =
+      (isSmall && pages <= 1) || clock.monotonicMs() - atMs > Math.max(RECOUNT.afterMs, pages * RECOUNT.msPerPage);
+    this.#pages = 0;
     this.#pageKeys = pageKeys;
     this.#running = NONE;
     if (this.#group.isRemote === true && this.#isResponsive) {
@@ -145,13 +152,14 @@ class PartitionCounter implements ReadWaiter {
       return;
     }
     this.#running = sumOf(this.#running, page);
+    this.#pages++;
     if (page.next !== null) {
       if (isOutdated) this.sample = this.#running;
       return this.#timers.scheduler.nextTurn(() => this.#read(page.next));
     }
     // A scan skips the expired keys that `keys` still includes.
     this.sample = { ...this.#running, keys: Math.max(keys, this.#running.keys) };
-    this.#counted = { atMs: this.#timers.clock.monotonicMs(), keys };
+    this.#counted = { atMs: this.#timers.clock.monotonicMs(), keys, pages: this.#pages };
     this.#isReading = false;
   }
 

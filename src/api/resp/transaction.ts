@@ -78,14 +78,14 @@ export class Transaction {
   configuresTracking = false;
   /** The heap that the arguments take once EXEC has made objects of them. */
   heapBytes = 0;
+  argumentCount = 0;
   /** The number of queued commands that this replica runs itself. */
   locals = 0;
   /** The number of queued server commands that are not cheap. */
   serverCommands = 0;
   #serverArguments = 0;
-  /** The size and the number of the queued arguments. */
+  /** The size of the queued arguments. */
   #bytes = 0;
-  #count = 0;
   #arguments = new QueuedArguments();
   readonly #memory: Share;
   readonly #limits: RespLimits;
@@ -135,13 +135,13 @@ export class Transaction {
     this.needsMemory ||= needsMemory(command, request);
     if (this.aborted) return null;
     for (let at = 1; at < request.count; at++) this.#bytes += request.byteLength(at);
-    this.#count += request.count;
+    this.argumentCount += request.count;
     this.heapBytes += heapOfRequest(command, request);
     const { argumentHeapBytes, arguments: countMax, transactionBytes } = this.#limits;
     if (this.queued.length >= callsMax(level)) {
       return tooLarge(`a transaction has at most ${callsMax(level)} commands ${UNTIL_UPGRADED}`);
     }
-    if (this.#bytes > LIMITS.commandBytes || this.#count > countMax) {
+    if (this.#bytes > LIMITS.commandBytes || this.argumentCount > countMax) {
       return tooLarge(`a transaction has at most ${LIMITS.commandBytes} bytes and ${countMax} arguments`);
     }
     // Below ADMISSION_LEVEL no leader protects the replicas that decode the transaction.

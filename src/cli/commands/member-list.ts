@@ -126,7 +126,9 @@ function printMembers(view: MembersView, all: boolean): void {
   );
   const leader = view.keyspaces.find(({ leader_http: http }) => http !== null);
   if (unknown && leader !== undefined) {
-    process.stderr.write(`only the leader knows the progress of the members: --node ${shellWord(leader.leader_http)}\n`);
+    process.stderr.write(
+      `only the leader knows the progress of the members: --node ${shellWord(leader.leader_http ?? '')}\n`,
+    );
   }
 }
 

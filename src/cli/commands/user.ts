@@ -121,7 +121,9 @@ function createCommand(): Command {
       }
       process.stdout.write(`user ${name} created: ${created.grants.map(describe).join('; ')}\n`);
       if (created.first)
-        process.stderr.write(`from now on everything needs a user: --user ${shellWord(name)}, or KVORUM_USER=${shellWord(name)}\n`);
+        process.stderr.write(
+          `from now on everything needs a user: --user ${shellWord(name)}, or KVORUM_USER=${shellWord(name)}\n`,
+        );
     });
 }
 

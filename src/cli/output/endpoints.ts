@@ -139,7 +139,9 @@ function linesToTry(replicas: readonly SupervisedReplica[]): string[] {
   const user = auth === undefined || (auth.password ?? auth.passwordFile) === null ? null : auth.user;
   const curl = `curl${tlsFlags(tls?.http)}${user === null ? '' : ` -u ${shellWord(user)}`}`;
   if (http !== undefined) {
-    lines.push(`${curl} -X PUT ${shellWord(`${http}/kv/greeting`)} -H 'Content-Type: application/json' -d '{"value":"hello"}'`);
+    lines.push(
+      `${curl} -X PUT ${shellWord(`${http}/kv/greeting`)} -H 'Content-Type: application/json' -d '{"value":"hello"}'`,
+    );
     lines.push(`${curl} ${shellWord(`${http}/kv/greeting`)}`);
   }
   if (redis !== undefined) {
@@ -181,7 +183,9 @@ function addressToTry({ endpoints, id, topology }: SupervisedReplica, kind: 'htt
 function tlsFlags(port: TlsPortConfig | null | undefined): string {
   if (port === null || port === undefined || port.accept === 'both') return '';
   const trusted = port.ca === null ? '' : ` --cacert ${shellWord(port.ca)}`;
-  return port.clients === 'required' ? `${trusted} --cert ${shellWord(port.cert)} --key ${shellWord(port.key)}` : trusted;
+  return port.clients === 'required'
+    ? `${trusted} --cert ${shellWord(port.cert)} --key ${shellWord(port.key)}`
+    : trusted;
 }
 
 function redisFlags(address: string): string {

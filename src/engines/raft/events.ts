@@ -70,6 +70,8 @@ export interface RaftOptions {
    * Compares two batches by their commands, since a leader may annotate the batch it appends. Default: byte equality.
    */
   readonly isSameBatch?: (a: Uint8Array, b: Uint8Array) => boolean;
+  /** Hash keys, of which an entry shares one with each forwarded batch that `isSameBatch` accepts. Default: one for all. */
+  readonly batchKeys?: (payload: Uint8Array, isEntry: boolean) => readonly number[];
   /** The regions of the members, for relaying; absent if all are in one region. */
   readonly regions?: Regions | undefined;
   readonly limits: {

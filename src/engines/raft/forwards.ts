@@ -1,12 +1,14 @@
-import type { ReplicaId } from '../../base/brand.js';
+import type { ReplicaId, Term } from '../../base/brand.js';
 import type { Entry, ForwardProposal, ForwardProposalResponse, ProposalRefusal } from './messages.js';
 import { send } from './send.js';
 import type { ForwardedProposal, RaftState } from './state.js';
+import { MultiMap } from '../../base/multi-map.js';
 
 /** Election timeouts after which an unanswered forwarded proposal is dropped, with unknown outcome. */
 const FORWARD_AGE_TIMEOUTS_MAX = 8;
 /** The id ranges remembered per follower, as a multiple of the limit on forwarded proposals in flight. */
 const SEEN_FACTOR = 4;
+const ONE_KEY = [0] as const;
 
 /** Forwards a proposal to the leader. `id` is the driver's id, and `kind` selects the list for the outcome. */
 export function forward(
@@ -20,7 +22,26 @@ export function forward(
   const forwardId = state.forwards.nextId++;
   const forwarded = { id, kind, to, term, payload, maybeCommitted: false, isSent: false, sentTick: tick };
   state.forwards.pending.set(forwardId, forwarded);
+  if (state.forwards.unseen !== null) index(state, 'add', forwardId, forwarded);
   sendIfDurable(state, forwardId, forwarded);
+}
+
+/** Adds a proposal to the index of unseen batches, or deletes it there. */
+function index(
+  { forwards, options }: RaftState,
+  op: 'add' | 'delete',
+  forwardId: number,
+  forwarded: ForwardedProposal,
+): void {
+  if (forwarded.kind !== 'commands' || forwarded.maybeCommitted) return;
+  for (const key of options.batchKeys?.(forwarded.payload, false) ?? ONE_KEY) forwards.unseen?.[op](key, forwardId);
+}
+
+function forget(state: RaftState, forwardId: number, forwarded: ForwardedProposal): void {
+  const { forwards } = state;
+  forwards.pending.delete(forwardId);
+  if (forwards.pending.size === 0) forwards.unseen = null;
+  else if (forwards.unseen !== null) index(state, 'delete', forwardId, forwarded);
 }
 
 /** Sends, in order, the proposals that have waited for their term. Must follow each rise of the durable term. */
@@ -41,10 +62,10 @@ function sendIfDurable(state: RaftState, id: number, forwarded: ForwardedProposa
 
 /** Refuses a forwarded proposal that the transport did not accept, since the leader cannot have appended it. */
 export function onForwardDropped(state: RaftState, forwardId: number): void {
-  const { pending } = state.forwards;
-  const dropped = pending.get(forwardId);
-  pending.delete(forwardId);
-  if (dropped !== undefined) refuse(state, dropped);
+  const dropped = state.forwards.pending.get(forwardId);
+  if (dropped === undefined) return;
+  forget(state, forwardId, dropped);
+  refuse(state, dropped);
 }
 
 function refuse({ outbox }: RaftState, { id, kind }: ForwardedProposal): void {
@@ -60,16 +81,37 @@ function refuse({ outbox }: RaftState, { id, kind }: ForwardedProposal): void {
  * skipped: the leader completes them, so their entries never equal the request.
  */
 export function settleForwards(state: RaftState, committed: readonly Entry[]): void {
-  const { pending } = state.forwards;
-  const { isSameBatch = sameBytes } = state.options;
-  if (pending.size === 0) return;
-  for (const { kind, payload, term } of committed) {
-    for (const [forwardId, forwarded] of pending) {
-      if (forwarded.kind !== 'commands' || forwarded.maybeCommitted) continue;
-      if (term > forwarded.term) {
-        pending.delete(forwardId);
-        refuse(state, forwarded);
-      } else if (kind === 'commands') forwarded.maybeCommitted = isSameBatch(payload, forwarded.payload);
+  const { forwards } = state;
+  for (let at = 0; at < committed.length && forwards.pending.size > 0; at++) {
+    const { kind, payload, term } = committed[at] as Entry;
+    if (term > forwards.settledTerm) refuseBefore(state, term);
+    if (kind === 'commands' && forwards.pending.size > 0) markSame(state, payload);
+  }
+}
+
+/** Runs once per term, because a proposal goes to no leader of a term before that of a committed entry. */
+function refuseBefore(state: RaftState, term: Term): void {
+  state.forwards.settledTerm = term;
+  for (const [forwardId, forwarded] of state.forwards.pending) {
+    if (forwarded.kind !== 'commands' || forwarded.maybeCommitted || forwarded.term >= term) continue;
+    forget(state, forwardId, forwarded);
+    refuse(state, forwarded);
+  }
+}
+
+function markSame(state: RaftState, payload: Uint8Array): void {
+  const { forwards, options } = state;
+  const { batchKeys, isSameBatch = sameBytes } = options;
+  if (forwards.unseen === null) {
+    forwards.unseen = new MultiMap();
+    for (const [forwardId, forwarded] of forwards.pending) index(state, 'add', forwardId, forwarded);
+  }
+  for (const key of batchKeys?.(payload, true) ?? ONE_KEY) {
+    for (const forwardId of forwards.unseen.get(key)) {
+      const forwarded = forwards.pending.get(forwardId) as ForwardedProposal;
+      if (!isSameBatch(payload, forwarded.payload)) continue;
+      index(state, 'delete', forwardId, forwarded);
+      forwarded.maybeCommitted = true;
     }
   }
 }
@@ -83,6 +125,7 @@ function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
 /** Marks all forwarded proposals as possibly committed, after a snapshot replaced entries that were never inspected. */
 export function markForwardsUncertain({ forwards }: RaftState): void {
   for (const forwarded of forwards.pending.values()) forwarded.maybeCommitted = true;
+  forwards.unseen = null;
 }
 
 /** Deduplicates forwarded proposals within a term: returns false for a message seen before. */
@@ -108,7 +151,8 @@ export function isFirstCopy(state: RaftState, message: ForwardProposal): boolean
 export function onForwardProposalResponse(state: RaftState, message: ForwardProposalResponse): void {
   const pending = state.forwards.pending.get(message.id);
   if (pending === undefined || pending.to !== message.from) return;
-  state.forwards.pending.delete(message.id);
+  if (state.forwards.unseen === null) state.forwards.pending.delete(message.id);
+  else forget(state, message.id, pending);
   const { refused } = message;
   const accepted = refused === null ? { index: message.index, term: message.entryTerm } : null;
   const { proposals, membershipOutcomes } = state.outbox;
@@ -123,9 +167,10 @@ export function onForwardProposalResponse(state: RaftState, message: ForwardProp
  */
 export function tickForwards(state: RaftState): void {
   const oldestTick = state.tick - FORWARD_AGE_TIMEOUTS_MAX * state.options.electionTicks[1];
-  for (const [id, { kind, maybeCommitted, sentTick, term }] of state.forwards.pending) {
+  for (const [id, forwarded] of state.forwards.pending) {
+    const { kind, maybeCommitted, sentTick, term } = forwarded;
     if (sentTick > oldestTick) return;
     const willSettle = kind === 'commands' && !maybeCommitted && (state.leader === null || term < state.term);
-    if (!willSettle) state.forwards.pending.delete(id);
+    if (!willSettle) forget(state, id, forwarded);
   }
 }

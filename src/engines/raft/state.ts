@@ -16,6 +16,7 @@ import { Persistence } from '../log/persistence.js';
 import type { RemoteFollowers } from '../log/relays.js';
 import type { Progress } from './progress.js';
 import { recoverMemberships } from './recovery.js';
+import type { MultiMap } from '../../base/multi-map.js';
 
 const ZERO = 0 as LogIndex & Term;
 
@@ -84,6 +85,10 @@ export interface IdRange {
 export interface ForwardState {
   /** Unanswered forwarded proposals, oldest first. Bounded by limits.forwardedProposals and by age. */
   readonly pending: Map<number, ForwardedProposal>;
+  /** The ids of the batches that are not `maybeCommitted`, by `batchKeys`; null until an entry overtakes an answer. */
+  unseen: MultiMap<number, number> | null;
+  /** The highest term of an entry that has settled the proposals of earlier terms. */
+  settledTerm: Term;
   nextId: number;
   /** The term of `seen`, the bounded per-peer record of forwarded ids that keeps duplicates from being appended. */
   seenTerm: Term;
@@ -264,7 +269,14 @@ export function createState(options: RaftOptions): RaftState {
     overdueIndex: ZERO,
     isStreaming: false,
     reads: createReadState(prng.uint32()),
-    forwards: { pending: new Map(), nextId: firstRequestId(prng.uint32()), seenTerm: ZERO, seen: new Map() },
+    forwards: {
+      pending: new Map(),
+      unseen: null,
+      settledTerm: ZERO,
+      nextId: firstRequestId(prng.uint32()),
+      seenTerm: ZERO,
+      seen: new Map(),
+    },
     quiescence: { active: false, eventTick: 0, fromRound: 1 },
     outbox: emptyOutbox(),
   };

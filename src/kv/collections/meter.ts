@@ -30,7 +30,7 @@ export const HEAP = {
 } as const;
 
 /** The records that a collection may have while it is packed, and so stages no change for them. */
-const PACKED_RECORDS_MAX = 4096;
+export const PACKED_RECORDS_MAX = 4096;
 /** The least work of writing a record. */
 const RECORD_WORK_MIN = 150;
 

@@ -206,6 +206,7 @@ export class MemberFactory {
   /** A view of the cluster time that creates it on first use. */
   readonly #agreedTime: AgreedTime = {
     nowMs: () => this.#clusterTime().confirmedMs(),
+    stepMs: () => this.#clusterTime().stepMs(),
     undecidedMs: () => this.#clusterTime().undecidedMs(),
     agreedMs: () => this.#clusterTime().agreedMs(),
     observe: (...report) => this.#clusterTime().observe(...report),
@@ -298,7 +299,7 @@ export class MemberFactory {
   }
 
   /** The cluster's time, as far as this replica knows it. */
-  get time(): Pick<ClusterTime, 'agreedMs' | 'ahead' | 'disputedMs' | 'expiryMs' | 'nowMs'> {
+  get time(): Pick<ClusterTime, 'agreedMs' | 'ahead' | 'awaitsPeers' | 'disputedMs' | 'expiryMs' | 'nowMs'> {
     return this.#clusterTime();
   }
 

@@ -106,6 +106,7 @@ export class ReplicaKeyspaces {
           forwarder,
           level: () => replica.level.current,
           expiryMs: (ttlMs) => replica.time.expiryMs(ttlMs),
+          awaitsClocks: () => replica.time.awaitsPeers,
           ...('conflicts' in config && {
             conflicts: () => (replica.merges(config.name) ? 'merge' : plainRuleOf(config)),
           }),

@@ -56,7 +56,7 @@ export interface ReplicaView {
   /** The error that has stopped the replica, or null. */
   readonly failure: KvorumError | null;
   /** The cluster's time, by which leaderless keyspaces expire keys. */
-  readonly time: { expiryMs(ttlMs: number): number };
+  readonly time: { readonly awaitsPeers: boolean; expiryMs(ttlMs: number): number };
   /** Whether the topology or its record lets a keyspace merge, and the feature level allows that. */
   merges(keyspace: string): boolean;
   /** Member lookups by engine, which assert that the replica holds the group and that it uses that engine. */

@@ -152,7 +152,10 @@ function Answers({ client: { read, write } }: { readonly client: ClientDocument 
 function Answer({ answer, label }: { readonly answer: AnswerDocument; readonly label: string }): JSX.Element {
   const { latency_ms: latencyMs, state } = answer;
   return (
-    <span class={`half ${toneOf(answer)}`} title={answer.code ?? (latencyMs === null ? undefined : formatLatency(latencyMs))}>
+    <span
+      class={`half ${toneOf(answer)}`}
+      title={answer.code ?? (latencyMs === null ? undefined : formatLatency(latencyMs))}
+    >
       <small>{label}</small>{' '}
       {latencyMs === null ? (
         <span role="img" aria-label={failureOf(answer)}>

@@ -120,7 +120,9 @@ function Traffic({ history }: Pick<ViewProps, 'history'>): JSX.Element {
   const timesMs = history.map(({ atMs }) => atMs);
   const valuesOf = (field: keyof TrafficView): (number | null)[] =>
     history.map(({ traffic }) => traffic?.[field] ?? null);
-  const emptyText = history.some(({ traffic }) => traffic !== null) ? `No requests since ${formatTime(timesMs[0] ?? 0)}` : 'Measuring…';
+  const emptyText = history.some(({ traffic }) => traffic !== null)
+    ? `No requests since ${formatTime(timesMs[0] ?? 0)}`
+    : 'Measuring…';
   return (
     <>
       <Card title="Throughput" actions={<span class="hint">requests per second</span>}>

@@ -37,6 +37,7 @@ function expiring(actions: Parameters<typeof directed>[0]): Plan {
 
 /** All machines sleep for longer than the TTLs of their keys. */
 const SUSPENDED = expiring(repeated(2, ['suspend', { target: 'all', durationMs: 7000 }]));
+const WOKEN = { ...expiring([['wake-vm', { jumpMs: 3_600_000 }]]), livenessMs: 90_000 };
 /** One clock at a time is an hour ahead, and the machine's uptime with it. */
 const FALSE_SLEEPS = expiring(
   [0, 1, 2].flatMap((replica) =>
@@ -52,6 +53,13 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     rule: 'none',
     plan: SUSPENDED,
     edits: [{ file: 'src/base/suspensions.js', find: 'sleepMsOf(jumpMs, this.#wallAheadMs - beforeMs)', replace: '0' }],
+  },
+  {
+    name: 'step-not-in-ttl',
+    title: 'a key that is set after a virtual machine has woken expires when the time follows the clocks',
+    rule: 'none',
+    plan: WOKEN,
+    edits: [{ file: 'src/replica/groups/leaderless/cluster-time.js', find: 'hasStepped ?', replace: 'false ?' }],
   },
   {
     name: 'sleep-unconfirmed',

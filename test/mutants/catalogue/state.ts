@@ -103,9 +103,9 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/kv/state.js',
-        find: '    begin(timeMs, lag = 0) {',
+        find: '    begin(timeMs, lag = 0, leadMs = 0) {',
         replace:
-          '    begin(entryMs, lag = 0) { const timeMs = entryMs > 0 && this.clock !== null ? this.clock() : entryMs;',
+          '    begin(entryMs, lag = 0, leadMs = 0) { const timeMs = entryMs > 0 && this.clock !== null ? this.clock() : entryMs;',
       },
     ],
   },

@@ -6,7 +6,15 @@ import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { PEER_CAPABILITY, versionLacks } from '../../../base/releases.js';
 import { keysOfCommand } from '../../../commands/command-keys.js';
 import { scopedClientId } from '../../../state-machine/client-ids.js';
-import type { Command, CommandResult, KeyString, KvReader, Operation, OperationResult } from '../../../kv/types.js';
+import type {
+  Calls,
+  Command,
+  CommandResult,
+  KeyString,
+  KvReader,
+  Operation,
+  OperationResult,
+} from '../../../kv/types.js';
 import type { Keyspace, WriteOptions, WriteWaiter } from '../../../replica/router.js';
 import { levelOptions } from './acknowledged.js';
 import { conditionAt, type WriteCondition } from '../schema/conditions.js';
@@ -16,6 +24,8 @@ import { failOrForward, forwardedToLeader } from '../peers/forward.js';
 import { wrongType } from '../views/item.js';
 import { observeWrite, requestOptions } from './session.js';
 import { UnderRepair } from '../../../replica/damage-errors.js';
+import { isLight } from '../../../commands/light.js';
+import type { LaneHold } from '../../../replica/write-lane.js';
 
 /** Responds to a finished write. `headers` are those common to all write responses. */
 export type AnswerWrite = (result: CommandResult, headers: readonly string[]) => void;
@@ -49,8 +59,9 @@ export function submitCommand(
   if (forwardedToLeader(exchange, keyspace, 'write')) return;
   const responder = new WriteResponder(exchange, keyspace, withUser(exchange, command), options, answer);
   const share = exchange.principal.onlyReads(keyspace.name) ? exchange.router.share : undefined;
-  if (share === undefined) responder.submit();
-  else submitInLane(share, responder, (waiter) => keyspace.submit(command, waiter, 0, options));
+  if (share !== undefined) submitInLane(share, responder, (waiter) => keyspace.submit(command, waiter, 0, options));
+  else if (command.calls === undefined) responder.submit();
+  else responder.submitCalls(command.calls);
 }
 
 /** Submits the transaction of a user who may only read, once no other such one is running. */
@@ -112,6 +123,15 @@ export function revisionHeader(revision: Revision): readonly string[] {
   return ['x-kvorum-revision', String(revision)];
 }
 
+/** Stands in the lane for a request, so that the request's memory is free once its client has gone. */
+class Waiting {
+  resume: (() => void) | null = null;
+  readonly retry = (): void => this.resume?.();
+  readonly cancel = (): void => {
+    this.resume = null;
+  };
+}
+
 class WriteResponder implements WriteWaiter {
   readonly #exchange: Exchange;
   readonly #keyspace: Keyspace;
@@ -120,6 +140,7 @@ class WriteResponder implements WriteWaiter {
   readonly #options: WriteOptions | undefined;
   readonly #answer: AnswerWrite;
   #attempts = 0;
+  #hold: LaneHold | null = null;
 
   constructor(
     exchange: Exchange,
@@ -141,6 +162,28 @@ class WriteResponder implements WriteWaiter {
     this.#keyspace.submit(this.#command, this, 0, this.#options);
   }
 
+  /** Submits Redis commands. Heavy ones wait for the heavy writes of other clients. */
+  submitCalls(calls: Calls): void {
+    const exchange = this.#exchange;
+    const count = calls.list.reduce((sum, { args }) => sum + args.length, 0);
+    const waiting = new Waiting();
+    const attempt = (): boolean => {
+      const hold = exchange.router.share?.enterLane(this.#keyspace, count, !isLight(calls), waiting.retry) ?? true;
+      if (hold === false) return false;
+      if (hold !== true) this.#hold = hold;
+      try {
+        this.submit();
+      } catch (error) {
+        this.#hold?.release();
+        throw error;
+      }
+      return true;
+    };
+    if (attempt()) return;
+    waiting.resume = () => exchange.run(attempt);
+    exchange.onClose(waiting.cancel);
+  }
+
   /** Converts a put result, since a keyspace may take the fast path for a command of one plain put. */
   onPut(token: number, created: boolean, revision: Revision, dot?: Dot): void {
     const status = created ? 'created' : 'replaced';
@@ -150,6 +193,7 @@ class WriteResponder implements WriteWaiter {
   }
 
   onResult(_token: number, result: CommandResult): void {
+    this.#hold?.release();
     const duplicate = result.duplicate ? ['x-kvorum-duplicate', 'true'] : [];
     const headers = [...revisionHeader(result.revision), ...duplicate];
     try {
@@ -164,6 +208,7 @@ class WriteResponder implements WriteWaiter {
   }
 
   onError(_token: number, error: KvorumError): void {
+    this.#hold?.release();
     // Routing cannot pass on a write that has waited for its session, or whose level the member was to check.
     if (error instanceof UnderRepair && this.#attempts === 1) this.#exchange.run(() => this.submit());
     else this.#exchange.run(() => failOrForward(this.#exchange, this.#keyspace, 'write', error));

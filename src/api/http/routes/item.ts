@@ -77,7 +77,8 @@ function put(exchange: Exchange, values: ValuesOf<typeof PUT_FIELDS>, keyspace: 
   }
   const { isWhole, value } = sent;
   const options = writeOptions(exchange, keyspace, context === null ? undefined : { context });
-  if (condition === null && session === null && expiry.expiresAtMs === undefined) {
+  const hasDeadline = keyspace.leaderless !== null && (expiry.ttlMs ?? expiry.expiresAtMs) !== undefined;
+  if (condition === null && session === null && !hasDeadline) {
     const plain = { source: value, start: 0, end: value.length, ttlMs: expiry.ttlMs };
     if (!forwardedToLeader(exchange, keyspace, 'write')) putPlain(exchange, keyspace, key, plain, options, isWhole);
     return;

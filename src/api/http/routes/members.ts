@@ -366,7 +366,11 @@ export const MEMBER_ROUTES: readonly RouteSpec[] = [
     description: `${REPEATABLE} Its id is never used again. It first hands over its leaderships, its partitions and the writes that only it has.`,
     fields: {
       id: ID_IN_PATH,
-      timeoutMs: inQueryToo(timeout('Timeout of the whole change; 16000 by default unless the removal is blocked. The clients of the replica get up to half of a given timeout to leave, otherwise 1 s')),
+      timeoutMs: inQueryToo(
+        timeout(
+          'Timeout of the whole change; 16000 by default unless the removal is blocked. The clients of the replica get up to half of a given timeout to leave, otherwise 1 s',
+        ),
+      ),
       keyspace: inQueryToo(ONLY_KEYSPACE),
       detach: inQueryToo(DETACH),
     },

@@ -75,7 +75,10 @@ export const EXPIRY: Field<Expiry> = {
     const ttlMs = TTL.read(exchange, body, keyspace);
     if (ttlMs === undefined) return {};
     // In a keyspace with a leader, the leader's clock turns the time to live into an expiry time.
-    return keyspace.leaderless === null ? { ttlMs } : { expiresAtMs: keyspace.leaderless.expiryMs(ttlMs) };
+    const { leaderless } = keyspace;
+    return leaderless === null || leaderless.awaitsClocks?.() === true
+      ? { ttlMs }
+      : { expiresAtMs: leaderless.expiryMs(ttlMs) };
   },
 };
 

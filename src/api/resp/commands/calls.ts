@@ -59,6 +59,10 @@ class KeyspaceContext implements OperationContext {
     this.#leaderless = leaderless;
   }
 
+  get awaitsClocks(): boolean {
+    return this.#leaderless?.awaitsClocks?.() === true;
+  }
+
   get nowMs(): number {
     return Math.round(this.#leaderless?.expiryMs(0) ?? systemClock.wallMs());
   }

@@ -207,7 +207,10 @@ export class MasterLink {
   }
 
   #choose(relay: RedisAddress | null): void {
-    const notice = relay === null ? `warning: ${waitWarning(this.name, this.#relays.reasonsAt(this.address))}` : relayNotice(this.name, relay);
+    const notice =
+      relay === null
+        ? `warning: ${waitWarning(this.name, this.#relays.reasonsAt(this.address))}`
+        : relayNotice(this.name, relay);
     if (notice !== this.#lastNotice && !this.#isClosed) this.#context.progress.line(notice);
     [this.#relay, this.#lastNotice] = [relay, notice];
   }

@@ -22,7 +22,10 @@ export function waitWarning(master: string, reasons: readonly string[]): string 
 }
 
 /** Returns why a replica fails the test; null if it passes. */
-async function failureOf(replica: RedisAddress, test: (redis: RedisConnection) => Promise<boolean>): Promise<string | null> {
+async function failureOf(
+  replica: RedisAddress,
+  test: (redis: RedisConnection) => Promise<boolean>,
+): Promise<string | null> {
   try {
     return (await askOnce(replica, PROBE_MS, test)) ? null : UNSUITABLE;
   } catch (error) {
@@ -55,13 +58,15 @@ export class Relays {
     return await new Promise((resolve, reject) => {
       const probes = replicasInContact(master, info).map(async (replica) => {
         const { host } = replica.url;
-        const failure = this.#failed.has(host) ? 'its synchronization has failed' : await failureOf(replica, isSuitable);
+        const failure = this.#failed.has(host)
+          ? 'its synchronization has failed'
+          : await failureOf(replica, isSuitable);
         if (failure === null) resolve(replica);
         return failure === null ? [] : [`${host}: ${failure}`];
       });
       Promise.all(probes).then((reasons) => {
         this.#reasons.set(master.url.host, reasons.flat());
-        resolve(null);
+        return resolve(null);
       }, reject);
     });
   }

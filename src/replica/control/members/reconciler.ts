@@ -26,7 +26,6 @@ import {
   intentOf,
   intentsPut,
   isFenced,
-  leaversOf,
   readIntents,
   withIntent,
   type Intent,
@@ -144,7 +143,7 @@ export class Reconciler {
 
   observe(): Situation {
     const options = this.#options;
-    const { clock, isOlder, isUp, members, self, system } = options;
+    const { isOlder, isUp, members, self, system } = options;
     const records = options.records();
     const drained = readDrained(system.reader);
     const leaderless = new Set(

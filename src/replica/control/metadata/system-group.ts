@@ -41,7 +41,6 @@ import {
 import { Splitter, type SplitterOptions } from '../splits/splitter.js';
 import type { DeclaredGroups } from '../founding/declared/declared-groups.js';
 import type { Leadership } from '../leaders/leadership.js';
-import { intentOf } from '../members/intents.js';
 import { Reconciler, type ReconcilerOptions } from '../members/reconciler.js';
 import { isAwaited } from '../members/stages.js';
 

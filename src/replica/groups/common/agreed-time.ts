@@ -21,7 +21,9 @@ export interface AgreedTime {
   floorMs(): number;
   /** The cluster time, or the later of two middle clocks that differ; 0 while only the local clock is known. */
   latestMs(): number;
-  /** For how long the peers have left a sleep of this machine undecided; null without one. `nowMs` omits that sleep. */
+  /** The forward step of most clocks that `nowMs` omits so far, and that a new time to live must include; otherwise 0. */
+  stepMs(): number;
+  /** For how long the peers have left a sleep or clock step of this machine undecided; null without one. `nowMs` omits it. */
   undecidedMs(): number | null;
   /** Records a peer's clock report: its wall clock, its `agreedMs` and its `floorMs`. */
   observe(from: ReplicaId, wallMs: number, agreedMs: number, floorMs?: number): void;
@@ -58,6 +60,7 @@ export function ownTime(clock: Clock): AgreedTime {
     agreedMs: nowMs,
     floorMs: nowMs,
     latestMs: nowMs,
+    stepMs: () => 0,
     undecidedMs: () => null,
     observe: () => undefined,
     check: () => undefined,

@@ -2,9 +2,10 @@ import type { LogIndex, ReplicaId, Term } from '../../../base/brand.js';
 import { assert } from '../../../base/assert.js';
 import type { KvorumError } from '../../../base/errors/error.js';
 import type { Entry } from '../../../engines/entry.js';
-import { sameCommands } from '../../../kv/compressed-batch.js';
+import { fingerprintOf, sameCommands } from '../../../kv/compressed-batch.js';
 import type { Level, WriteWaiter } from '../../router.js';
 import type { InterleavedReads } from './interleaved-reads.js';
+import { MultiMap } from '../../../base/multi-map.js';
 
 const NONE: readonly WriteBatch[] = [];
 
@@ -56,8 +57,20 @@ interface Proposed {
   readonly batch: WriteBatch;
   readonly leader: ReplicaId | null;
   readonly term: Term;
+  /** True if the batch's entry can be recognized by its bytes, which those of a request's effects cannot. */
+  readonly isTagged: boolean;
   /** The batch's deadline, shortened once the leader's answer can no longer be expected. */
   deadlineMs: number;
+  /** The number of the last extension that the deadlines reflect. */
+  extension: number;
+}
+
+/** A restart of the timeouts of the batches from `fromId` on that were proposed before it. */
+interface Extension {
+  readonly number: number;
+  readonly fromId: number;
+  readonly atMs: number;
+  readonly deadlineMs: number;
 }
 
 /**
@@ -66,12 +79,24 @@ interface Proposed {
  *
  * Leaders of several terms may have appended at one index, and any of these entries can still be committed (Raft paper,
  * figure 8), so the table keeps all of them.
+ *
+ * Invariant: only ticks, snapshots and changes of the leader scan the table, so a request costs the same under any backlog.
  */
 export class ProposalTable {
   /** Proposals by batch id, or by the ticket of a request. A request stays here until its last command is applied. */
   #proposed = new Map<number, Proposed>();
   readonly #appended = new Map<LogIndex, readonly Appended[]>();
   #appendedCount = 0;
+  /** The numbers of proposals that need the leader, and of tagged ones. */
+  #requests = 0;
+  #taggedCount = 0;
+  /** No batch in the table has a higher id. */
+  #idMax = 0;
+  /** The extensions that some deadlines do not reflect yet, ascending in both number and `fromId`. */
+  #extensions: Extension[] = [];
+  #lastExtension = 0;
+  /** The ids of the tagged proposals by their fingerprints; null until an entry arrives before the leader's answer. */
+  #tagged: MultiMap<number, number> | null = null;
 
   get size(): number {
     return this.#proposed.size + this.#appendedCount;
@@ -79,6 +104,7 @@ export class ProposalTable {
 
   /** True if the table holds a batch submitted after `id`, so that proposing `id` again would reorder writes. */
   hasLater(id: number): boolean {
+    if (this.#idMax <= id) return false;
     for (const { batch } of this.#proposed.values()) if (batch.id > id) return true;
     for (const there of this.#appended.values()) if (there.some(({ batch }) => batch.id > id)) return true;
     return false;
@@ -94,7 +120,19 @@ export class ProposalTable {
   /** Records a proposal, with the leader and term that were known when the engine got it. */
   propose(batch: WriteBatch, leader: ReplicaId | null, term: Term, id = batch.id): void {
     assert(!this.#proposed.has(id), 'a proposal id is used once');
-    this.#proposed.set(id, { batch, leader, term, deadlineMs: batch.deadlineMs });
+    if (batch.id > this.#idMax || this.#proposed.size + this.#appendedCount === 0) this.#idMax = batch.id;
+    const isTagged = batch.isTagged === true && id === batch.id;
+    this.#proposed.set(id, {
+      batch,
+      leader,
+      term,
+      isTagged,
+      deadlineMs: batch.deadlineMs,
+      extension: this.#lastExtension,
+    });
+    if (batch.needsLeader) this.#requests++;
+    if (isTagged) this.#taggedCount++;
+    if (isTagged) this.#tagged?.add(fingerprintOf(batch.payload), id);
   }
 
   /** The batch that was proposed under `id` and has no outcome yet. */
@@ -104,8 +142,7 @@ export class ProposalTable {
 
   /** True while a proposed batch that needs the leader is not fully applied. */
   get hasRequests(): boolean {
-    for (const { batch } of this.#proposed.values()) if (batch.needsLeader) return true;
-    return false;
+    return this.#requests > 0;
   }
 
   /** Removes the requests that were proposed before `term`. */
@@ -113,7 +150,7 @@ export class ProposalTable {
     const taken: WriteBatch[] = [];
     for (const [id, proposed] of this.#proposed) {
       if (id === proposed.batch.id || proposed.term >= term) continue;
-      this.#proposed.delete(id);
+      this.takeProposed(id);
       taken.push(proposed.batch);
     }
     return taken;
@@ -121,37 +158,74 @@ export class ProposalTable {
 
   /** Restarts the timeout of batch `id` and of those that are queued behind it at the leader. */
   prolong(id: number, nowMs: number, timeoutMs: number): void {
-    for (const proposed of this.#proposed.values()) {
-      const { batch } = proposed;
-      if (batch.id < id) continue;
-      batch.proposedMs = nowMs;
-      batch.deadlineMs = proposed.deadlineMs = nowMs + timeoutMs;
+    if (this.#proposed.size === 0) return;
+    const extensions = this.#extensions;
+    while (extensions.length > 0 && (extensions[extensions.length - 1] as Extension).fromId >= id) extensions.pop();
+    extensions.push({ number: ++this.#lastExtension, fromId: id, atMs: nowMs, deadlineMs: nowMs + timeoutMs });
+  }
+
+  /** Applies the latest extension that covers a proposal. Batches take effect in order, so that is mostly the last one. */
+  #extend(proposed: Proposed): void {
+    const { batch } = proposed;
+    for (let at = this.#extensions.length - 1; at >= 0; at--) {
+      const { atMs, deadlineMs, fromId, number } = this.#extensions[at] as Extension;
+      if (number <= proposed.extension) return;
+      if (fromId > batch.id) continue;
+      batch.proposedMs = atMs;
+      batch.deadlineMs = proposed.deadlineMs = deadlineMs;
+      proposed.extension = number;
+      return;
     }
+  }
+
+  /** Must precede each use of the proposals' deadlines. */
+  #extendAll(): void {
+    if (this.#extensions.length === 0) return;
+    for (const proposed of this.#proposed.values()) this.#extend(proposed);
+    this.#extensions = [];
   }
 
   /** Removes the batch that was proposed under `id`, once the proposal has an outcome. */
   takeProposed(id: number): WriteBatch | undefined {
     const found = this.#proposed.get(id);
+    if (found === undefined) return undefined;
+    const { batch, isTagged } = found;
     this.#proposed.delete(id);
+    if (batch.needsLeader) this.#requests--;
+    if (isTagged) this.#taggedCount--;
+    if (this.#extensions.length > 0) this.#extend(found);
+    if (this.#proposed.size > 0) {
+      if (isTagged) this.#tagged?.delete(fingerprintOf(batch.payload), id);
+      return batch;
+    }
     // V8 links each outgrown table of a Map to its successor. Once one is tenured, all later ones and their stale entries
     // outlive every scavenge, so the payloads would force a full collection every few seconds.
-    if (this.#proposed.size === 0) this.#proposed = new Map();
-    return found?.batch;
+    this.#proposed = new Map();
+    this.#extensions.length = 0;
+    this.#tagged = null;
+    return batch;
   }
 
   /** Removes the tagged batch that `entry` holds, if its proposal has no outcome yet. */
   takeTagged({ payload, term }: Entry): WriteBatch | undefined {
-    for (const [id, proposed] of this.#proposed) {
-      const { batch } = proposed;
-      const isCandidate = batch.isTagged === true && id === batch.id && proposed.term === term;
-      if (isCandidate && sameCommands(payload, batch.payload)) return this.takeProposed(id);
+    if (this.#taggedCount === 0) return undefined;
+    for (const id of (this.#tagged ??= this.#indexTagged()).get(fingerprintOf(payload))) {
+      const proposed = this.#proposed.get(id) as Proposed;
+      if (proposed.term === term && sameCommands(payload, proposed.batch.payload)) return this.takeProposed(id);
     }
     return undefined;
+  }
+
+  #indexTagged(): MultiMap<number, number> {
+    const tagged = new MultiMap<number, number>();
+    for (const [id, { batch, isTagged }] of this.#proposed) if (isTagged) tagged.add(fingerprintOf(batch.payload), id);
+    return tagged;
   }
 
   /** Extends each expired deadline to `untilMs` of its batch, if that is later. Returns the extended batches. */
   postponeDue(nowMs: number, untilMs: (batch: WriteBatch) => number): readonly WriteBatch[] {
     if (this.size === 0) return NONE;
+    this.#extendAll();
     const postponed: WriteBatch[] = [];
     const postpone = (batch: WriteBatch): boolean => {
       const deadlineMs = untilMs(batch);
@@ -174,6 +248,7 @@ export class ProposalTable {
     assert(!there.some((other) => other.term === term), 'one leader appends one batch at an index');
     this.#appended.set(index, [...there, { batch, index, term }]);
     this.#appendedCount++;
+    if (batch.id > this.#idMax) this.#idMax = batch.id;
   }
 
   /** Removes the batches that were appended at `index`, in any term. */
@@ -196,6 +271,7 @@ export class ProposalTable {
 
   /** Shortens to `deadlineMs` the deadlines of the proposals that were forwarded to `peer`. */
   shortenDeadlinesAt(peer: ReplicaId, deadlineMs: number): void {
+    this.#extendAll();
     for (const proposed of this.#proposed.values()) {
       if (proposed.leader === peer && proposed.deadlineMs > deadlineMs) proposed.deadlineMs = deadlineMs;
     }
@@ -203,6 +279,7 @@ export class ProposalTable {
 
   /** Shortens to `deadlineMs` the deadlines of the proposals that went to a leader before `term`. */
   shortenDeadlinesBefore(term: Term, deadlineMs: number): void {
+    this.#extendAll();
     for (const proposed of this.#proposed.values()) {
       if (proposed.term < term && proposed.deadlineMs > deadlineMs) proposed.deadlineMs = deadlineMs;
     }
@@ -216,10 +293,11 @@ export class ProposalTable {
   /** Removes all batches whose deadline has passed. Their outcome is unknown. */
   takeExpired(nowMs: number): readonly WriteBatch[] {
     if (this.size === 0) return NONE;
+    if (this.#extensions.length > 0) this.#extendAll();
     const expired: WriteBatch[] = [];
     for (const [id, { batch, deadlineMs }] of this.#proposed) {
       if (deadlineMs > nowMs) continue;
-      this.#proposed.delete(id);
+      this.takeProposed(id);
       expired.push(batch);
     }
     if (this.#appendedCount === 0) return expired;
@@ -253,8 +331,7 @@ export class ProposalTable {
   }
 
   takeAll(): WriteBatch[] {
-    const proposed = [...this.#proposed.values()].map(({ batch }) => batch);
-    this.#proposed.clear();
+    const proposed = [...this.#proposed.keys()].flatMap((id) => this.takeProposed(id) ?? []);
     return [...proposed, ...this.#takeAppendedIf(() => true)];
   }
 }

@@ -28,7 +28,7 @@ const SCANNED_RECORDS = 1024;
 
 type Staged = Pick<
   StagedTransaction,
-  'changes' | 'clears' | 'done' | 'elementChanges' | 'hasChanges' | 'nowMs' | 'privateChanges'
+  'changes' | 'clears' | 'done' | 'elementChanges' | 'hasChanges' | 'leadMs' | 'nowMs' | 'privateChanges'
 >;
 type Stored = Pick<KeysBelow, 'elements' | 'find'> & { onProgress(): void };
 
@@ -73,12 +73,12 @@ function roomFor(tx: Staged, stored: Stored, hasScripts: boolean): keyof Room {
   return hasScripts && growth <= LOCKED_GROWTH_BYTES && takesLock(first, tx) ? 'drainBytes' : 'writeBytes';
 }
 
-function takesLock(call: CallRequest, { changes, nowMs }: Staged): boolean {
+function takesLock(call: CallRequest, { changes, leadMs, nowMs }: Staged): boolean {
   const [key] = call.name === 'set' ? keysOfCall(call) : [];
   const lock = key === undefined ? null : (changes.get(key) ?? null);
   return (
     lock?.expiresAtMs !== undefined &&
-    lock.expiresAtMs - nowMs <= LOCK_MS_MAX &&
+    lock.expiresAtMs - nowMs - leadMs <= LOCK_MS_MAX &&
     lock.end - lock.start <= LOCK_BYTES_MAX
   );
 }

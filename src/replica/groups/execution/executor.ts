@@ -8,7 +8,7 @@ import type { Libraries } from '../../../commands/libraries.js';
 import { sizeOfReply } from '../../../commands/reply-limit.js';
 import { isLight } from '../../../commands/light.js';
 import type { Entry } from '../../../engines/entry.js';
-import { takeTimed, withTime } from '../../../kv/batch-time.js';
+import { takeTimed, withLead, withTime } from '../../../kv/batch-time.js';
 import { ReportingWriter, type ByteWriter } from '../../../kv/byte-writer.js';
 import type { BatchCompressor } from '../../../kv/compressed-batch.js';
 import type { Calls } from '../../../kv/types.js';
@@ -22,6 +22,7 @@ import { decodeRequest, isRequest, type ExecutionRequest } from './request.js';
 import { Slice, type AdmitStaged } from './slice.js';
 import { beginTurn, EXECUTED, SLOW_MS, type FairShare, type IsTurnOver } from '../../fair-share.js';
 import { isDamage } from '../../damage-errors.js';
+import { JobQueue } from './job-queue.js';
 
 const MIB = 1024 * 1024;
 /** Staged values and replies after which a slice ends. */
@@ -137,7 +138,7 @@ export class Executor {
   readonly #writer: ByteWriter;
   /** Receipts of this replica's own requests, by the index of their entries. */
   readonly #receipts = new Map<LogIndex, { readonly term: Term; readonly receipt: Receipt }>();
-  #jobs: Job[] = [];
+  readonly #jobs = new JobQueue<Job>();
   #queuedBytes = 0;
   /** The term to which the jobs, the projection, the output and the barrier belong; null on a follower. */
   #term: Term | null = null;
@@ -156,7 +157,7 @@ export class Executor {
   }
 
   get isIdle(): boolean {
-    return this.#jobs.length === 0;
+    return this.#jobs.size === 0;
   }
 
   /**
@@ -183,7 +184,7 @@ export class Executor {
       const queuedMs = this.#options.clock.monotonicMs();
       if (this.isIdle) this.#progressMs = queuedMs;
       const before = { queuedMs, slicesBefore: this.#slices, slowBeforeMs: this.#options.share?.slowMs ?? 0 };
-      this.#jobs.push({ proposal, request: null, done: 0, isSubmitted: false, ...before });
+      this.#jobs.push(proposal.from, { proposal, request: null, done: 0, isSubmitted: false, ...before });
       this.#queuedBytes += payload.length;
       if (this.#options.isRunDue?.() !== true) this.#options.wake();
     }
@@ -214,15 +215,16 @@ export class Executor {
       this.#term = term;
       this.#projection = this.#output = null;
       this.#barrier = 0;
-      this.#decline('not_leader', []);
+      this.#decline('not_leader');
     }
     return term !== null;
   }
 
-  /** Empties the queue except for `kept`. The proposer of a submitted job learns from the log how far it has come. */
-  #decline(reason: Declined, kept: Job[]): void {
-    const jobs = this.#jobs;
-    this.#jobs = kept;
+  /** Empties the queue; `busy` keeps the submitted jobs. The proposer of a submitted job learns from the log how far it has come. */
+  #decline(reason: Declined): void {
+    const jobs = this.#jobs.takeAll();
+    const kept = jobs.filter(({ isSubmitted }) => isSubmitted && reason === 'busy');
+    for (const job of kept) this.#jobs.push(job.proposal.from, job);
     this.#queuedBytes = kept.reduce((sum, { proposal }) => sum + proposal.payload.length, 0);
     // Last first: a proposer does not retry a batch while a later one may still take effect.
     for (const { isSubmitted, proposal } of jobs.toReversed()) if (!isSubmitted) proposal.decline(reason);
@@ -233,8 +235,8 @@ export class Executor {
     if (this.isIdle || !this.checkLeadership()) return;
     const { clock, wake } = this.#options;
     const log = this.#options.log() as LeaderLog;
-    const isTurnOver = beginTurn(clock, (this.#jobs[0] as Job).queuedMs);
-    for (let job = this.#jobs[0]; job !== undefined; job = this.#jobs[0]) {
+    const isTurnOver = beginTurn(clock, (this.#jobs.first as Job).queuedMs);
+    for (let job = this.#jobs.first; job !== undefined; job = this.#jobs.first) {
       if (!this.#advance(job, log, isTurnOver)) return;
       this.#progressMs = clock.monotonicMs();
       if (isTurnOver(this.#progressMs)) return wake();
@@ -320,9 +322,9 @@ export class Executor {
     if (projection === null) return null;
     const { compressor, keepAlive, limits, self, time } = this.#options;
     const writer = this.#writer;
-    const { lag, timeMs } = time.take();
+    const { lag, leadMs, timeMs } = time.take();
     const bytesMax = projection.bytes + SLICE_BYTES;
-    projection.begin(timeMs);
+    projection.begin(timeMs, leadMs);
     const admit = this.#admitter(projection, job.proposal.from);
     // Disk admission counts write commands, and the records of an outvoted copy must not replace those of the majority.
     const allowsChangeSets = this.#options.logsChangeSets() && admit === undefined && !this.#options.isOutvoted();
@@ -346,7 +348,8 @@ export class Executor {
     const batches = job.proposal.from === self ? [takeTimed(writer)] : withReceipt(receipt, writer.take(), writer);
     const payloads = batches.map((batch) => {
       keepAlive();
-      return withTime(compressor.pack(batch, answers.length), timeMs, lag);
+      const timed = withTime(compressor.pack(batch, answers.length), timeMs, lag);
+      return leadMs > 0 ? withLead(timed, leadMs) : timed;
     });
     return { receipt, payloads, timeMs, isPredicted, after: log.lastIndex };
   }
@@ -356,7 +359,7 @@ export class Executor {
     const hasWaited = this.#hasWaitedForSlow(job);
     let startMs = clock.monotonicMs();
     for (let at = job.done, next = commands[at]; next !== undefined; next = commands[++at]) {
-      slice.isHurried = hasWaited && (at + 1 < commands.length || this.#jobs.length > 1);
+      slice.isHurried = hasWaited && (at + 1 < commands.length || this.#jobs.size > 1);
       const isAdded = slice.add(next, source);
       const nowMs = clock.monotonicMs();
       const elapsedMs = nowMs - startMs;
@@ -434,10 +437,8 @@ export class Executor {
     if (from === this.#options.self) this.#receipts.set(lastIndex, { term, receipt });
     job.done += receipt.answers.length;
     if (job.done === job.request?.commands.length) this.#finish(job);
-    if (this.#jobs[0]?.proposal.from !== from) return;
     // The batches of other replicas go first, so that a long pipeline does not make them time out.
-    const isOwn = ({ proposal }: Job): boolean => proposal.from === from;
-    this.#jobs = [...this.#jobs.filter((other) => !isOwn(other)), ...this.#jobs.filter(isOwn)];
+    if (this.#jobs.size > 1) this.#jobs.yieldTurn(from);
   }
 
   /** The receipt of an entry that is being applied, if it holds a request of this replica that it executed itself. */
@@ -453,7 +454,10 @@ export class Executor {
     const { applied, clock, wake } = this.#options;
     this.#projection?.dropUpTo(applied.index);
     // A receipt that is left belongs to an entry that another leader has overwritten.
-    for (const index of this.#receipts.keys()) if (index <= applied.index) this.#receipts.delete(index);
+    for (const index of this.#receipts.keys()) {
+      if (index > applied.index) break;
+      this.#receipts.delete(index);
+    }
     if (this.isIdle) return;
     this.#progressMs = clock.monotonicMs();
     wake();
@@ -471,10 +475,7 @@ export class Executor {
     this.#options.wake();
     if (dueMs - this.#progressMs < this.#options.requestTimeoutMs * STALL_SHARE) return;
     this.#progressMs = this.#options.clock.monotonicMs();
-    this.#decline(
-      'busy',
-      this.#jobs.filter(({ isSubmitted }) => isSubmitted),
-    );
+    this.#decline('busy');
   }
 }
 

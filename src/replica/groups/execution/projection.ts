@@ -51,6 +51,7 @@ const FIRST_REVISION = 2 ** 52;
 export class Projection {
   /** The time of the topmost entry; 0 if it has none. */
   entryMs = 0;
+  leadMs = 0;
   revision = FIRST_REVISION as Revision;
   readonly #applied: ProjectionBase;
   readonly onProgress: () => void;
@@ -106,7 +107,7 @@ export class Projection {
   addEntry(index: number, payload: Uint8Array): boolean {
     const reader = new BatchReader(payload);
     const { source } = reader;
-    this.begin(reader.timeMs);
+    this.begin(reader.timeMs, reader.leadMs);
     this.hold(source.length);
     for (let form = reader.next(); form !== 'end'; form = reader.next()) {
       if (form === 'put') this.#put(source, reader);
@@ -117,11 +118,12 @@ export class Projection {
   }
 
   /** Starts the layer of an entry with the time `entryMs`. The time passes as in KvState. */
-  begin(entryMs: number): void {
+  begin(entryMs: number, leadMs = 0): void {
     const beforeMs = this.#layers.at(-1)?.timeMs ?? this.#applied.timeMs;
     const timeMs = beforeMs === 0 || this.isClosed ? beforeMs : Math.max(beforeMs, entryMs);
     renewSlabs();
     this.entryMs = entryMs;
+    this.leadMs = leadMs;
     this.#top = emptyLayer(timeMs, (this.#layers.at(-1) ?? this.#applied).isImporting);
     this.#layers.push(this.#top);
   }

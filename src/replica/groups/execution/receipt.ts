@@ -6,7 +6,7 @@ import { varintSize } from '../../../../native-like/bytes/index.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { decodeReplies, encodeReplies } from '../../../commands/reply-codec.js';
 import type { Reply } from '../../../commands/types.js';
-import { hasTime, takeTimed, TIME_BYTES } from '../../../kv/batch-time.js';
+import { stampBytes, takeTimed } from '../../../kv/batch-time.js';
 import { ByteReader } from '../../../kv/byte-reader.js';
 import type { ByteWriter } from '../../../kv/byte-writer.js';
 import { BATCH, RECEIPT } from '../../../kv/command-fields.js';
@@ -69,7 +69,7 @@ function writeChunk(writer: ByteWriter, { bytes, isLast, offset, ticket }: Recei
 
 /** Reads the receipt chunk of an uncompressed batch; null if it has none. */
 export function readChunk(batch: Uint8Array): ReceiptChunk | null {
-  const outer = new ByteReader(batch, hasTime(batch) ? TIME_BYTES : 0);
+  const outer = new ByteReader(batch, stampBytes(batch));
   if (outer.done || outer.byte() !== BATCH.receipt) return null;
   const reader = new ByteReader(batch, outer.take(outer.varint()), outer.at);
   const chunk = { ticket: 0, offset: 0, bytes: batch.subarray(0, 0), isLast: false };

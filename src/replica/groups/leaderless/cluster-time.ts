@@ -10,6 +10,8 @@ import { UnconfirmedSleep } from './unconfirmed-sleep.js';
  * Largest backward correction that the time absorbs by pausing. For a larger one it goes back: most clocks were wrong.
  */
 const PAUSE_MS = 5000;
+/** The largest forward step of most clocks that is left to the drift of a group's time, and starts no TTL later. */
+const STEP_MS = PAUSE_MS;
 /** Delay before the time follows a jump of most clocks by more than AGREE_MS, in case they jump back. */
 export const FOLLOW_MS = 60_000;
 /** Number of samples per member's clock. The maximum counts, since network delay only makes a sample too early. */
@@ -48,7 +50,7 @@ export interface ClusterTimeOptions {
   readonly memory?: ClockMemory | undefined;
   /** Whether the peer is connected. Default: true. */
   isUp?(peer: ReplicaId): boolean;
-  /** Called when the machine seems to have slept, which the peers must confirm. */
+  /** Called when the machine seems to have slept or been paused, which the peers must confirm. */
   onSlept?(): void;
 }
 
@@ -63,7 +65,8 @@ export interface ClusterTimeOptions {
  *
  * If most clocks jump, as those of replicas on one machine do, the time follows the monotonic clock for a while. That
  * clock includes the machine's sleep once the peers have confirmed it, so a machine that wakes sees no jump. After an
- * unreported suspension, the others' reports show that their time has advanced.
+ * unreported suspension, the others' reports show that their time has advanced. If all were suspended, as in one virtual
+ * machine, their clocks have jumped. TTLs that start before the time follows include that step, lest they end with it.
  */
 export class ClusterTime implements AgreedTime {
   readonly #options: ClusterTimeOptions;
@@ -74,6 +77,9 @@ export class ClusterTime implements AgreedTime {
   #sleep: UnconfirmedSleep | null = null;
   /** True once the replica has had no connected peer since that sleep. Leaderless groups then go by the local clock. */
   #isCutOff = false;
+  /** A forward step of the local wall clock alone, until the peers have shown whether theirs took it too. */
+  #ownStep: UnconfirmedSleep | null = null;
+  #stepMs = 0;
   #members: readonly ReplicaId[];
   /** Each member's recent clock offsets (its wall clock minus the local monotonic clock), newest last. */
   readonly #samples = new Map<ReplicaId, number[]>();
@@ -122,14 +128,42 @@ export class ClusterTime implements AgreedTime {
   #elapsedMs(): number {
     const awakeMs = this.#machine.monotonicMs();
     const sleptMs = this.#meter.take(awakeMs);
-    if (sleptMs === 0) return awakeMs + this.#sleptMs;
+    const { steppedMs } = this.#meter;
+    if (sleptMs > 0) this.#onSlept(sleptMs, awakeMs);
+    if (steppedMs > STEP_MS) this.#onStepped(steppedMs);
+    return awakeMs + this.#sleptMs;
+  }
+
+  #onStepped(steppedMs: number): void {
+    if (this.#agreed === null) return;
+    this.#evaluate();
+    const ownMs = this.#own();
+    if (this.#peers.length === 0 || ownMs - this.#earliest - this.#stepMs <= STEP_MS) return;
+    this.#ownStep = new UnconfirmedSleep(steppedMs, this.#elapsedMs(), ownMs);
+    this.#reported.clear();
+    this.#options.onSlept?.();
+  }
+
+  /** The local step, unless it is decided or the peers have not answered in time. It then counts as one wrong clock. */
+  #undecidedStep(nowMs: number): UnconfirmedSleep | null {
+    const step = this.#ownStep;
+    if (step === null) return null;
+    const isOpen =
+      nowMs - step.noticedMs < CONFIRM_MS_MAX && step.verdict(1 + this.#peers.length, nowMs, this.#own()) === null;
+    return (this.#ownStep = isOpen ? step : null);
+  }
+
+  stepMs(): number {
+    return this.#stepMs;
+  }
+
+  #onSlept(sleptMs: number, awakeMs: number): void {
     const hasOneClock = this.#peers.length === 0 || (this.#agreed === null && this.#samples.size === 0);
     if (hasOneClock) this.#sleptMs += sleptMs;
     else {
       this.#doubtSleep(sleptMs, awakeMs + this.#sleptMs);
       this.#options.onSlept?.();
     }
-    return awakeMs + this.#sleptMs;
   }
 
   get #peers(): readonly ReplicaId[] {
@@ -157,13 +191,15 @@ export class ClusterTime implements AgreedTime {
 
   undecidedMs(): number | null {
     const nowMs = this.#elapsedMs();
-    return this.#sleep === null ? null : nowMs - this.#sleep.noticedMs;
+    const doubt = this.#sleep ?? (this.#ownStep && this.#undecidedStep(nowMs));
+    return doubt === null ? null : nowMs - doubt.noticedMs;
   }
 
-  /** True while connected peers are about to confirm or refute a sleep of this machine. */
+  /** True while connected peers are about to confirm or refute a sleep or a clock step of this machine. */
   get awaitsPeers(): boolean {
     const undecidedMs = this.undecidedMs();
     if (undecidedMs === null) return false;
+    if (this.#sleep === null) return this.#peers.some((peer) => this.#options.isUp?.(peer) !== false);
     if (undecidedMs < CONFIRM_MS_MAX) return !this.#goesByOwnClock();
     this.#decideSleep();
     return false;
@@ -192,9 +228,9 @@ export class ClusterTime implements AgreedTime {
     return nowMs;
   }
 
-  /** The expiry time of a value written now with `ttlMs`. It includes an unconfirmed sleep, lest the value expire early. */
+  /** The expiry time of a value written now with `ttlMs`. It includes an unconfirmed sleep and a step, lest the value expire early. */
   expiryMs(ttlMs: number): number {
-    return this.#laterMs() + Math.floor(this.#unconfirmedMs) + ttlMs;
+    return this.#laterMs() + Math.floor(this.#unconfirmedMs) + this.#stepMs + ttlMs;
   }
 
   #laterMs(): number {
@@ -245,7 +281,9 @@ export class ClusterTime implements AgreedTime {
     if (this.#agreed === null && this.#samples.size === 0) return 0;
     const laterMs = this.#laterMs();
     // A leader that has given up waiting starts TTLs, from which a later confirmation must not deduct the sleep.
-    return this.#sleep !== null && (this.undecidedMs() ?? 0) >= ALONE_MS_MAX ? this.expiryMs(0) : laterMs;
+    return this.#sleep !== null && (this.undecidedMs() ?? 0) >= ALONE_MS_MAX
+      ? laterMs + Math.floor(this.#unconfirmedMs)
+      : laterMs;
   }
 
   /** The later of the two middle clocks while they differ and nothing was agreed, otherwise 0. */
@@ -254,7 +292,7 @@ export class ClusterTime implements AgreedTime {
   }
 
   knows(peer: ReplicaId): boolean {
-    return (this.#samples.has(peer) && this.#sleep === null) || !this.#members.includes(peer);
+    return (this.#samples.has(peer) && this.#sleep === null && this.#ownStep === null) || !this.#members.includes(peer);
   }
 
   /** Restarts the clock reports to a peer that has connected, since it may have restarted and forgotten them. */
@@ -278,6 +316,7 @@ export class ClusterTime implements AgreedTime {
   /** Applies a report to the unconfirmed sleep. Until that is decided, the report's offset is unknown, and false is returned. */
   #passesSleep(from: ReplicaId, wallMs: number): boolean {
     const nowMs = this.#elapsedMs();
+    this.#ownStep?.onReport(from, wallMs - nowMs - this.#earliest - this.#stepMs, nowMs);
     if (this.#sleep === null) return true;
     this.#sleep.onReport(from, wallMs - nowMs - Math.max(...(this.#samples.get(from) ?? [this.#earliest])), nowMs);
     this.#decideSleep();
@@ -309,7 +348,8 @@ export class ClusterTime implements AgreedTime {
   isDue(to: ReplicaId, hasExpiries: boolean): boolean {
     const nowMs = this.#elapsedMs();
     const last = this.#reported.get(to);
-    const isUrgent = this.#sleep !== null && nowMs - this.#sleep.noticedMs < ALONE_MS_MAX;
+    const doubt = this.#sleep ?? (this.#ownStep && this.#undecidedStep(nowMs));
+    const isUrgent = doubt !== null && nowMs - doubt.noticedMs < ALONE_MS_MAX;
     if (last !== undefined && nowMs - last.atMs < (isUrgent ? ASK_AGAIN_MS / 2 : REPORT_MS)) return false;
     const offsetMs = this.#own();
     if (last === undefined || Math.abs(offsetMs - last.offsetMs) > MOVED_MS || nowMs - last.atMs >= REFRESH_MS) {
@@ -360,6 +400,8 @@ export class ClusterTime implements AgreedTime {
     if (!wasAgreed && this.#earliest - (this.#agreed ?? low) > AGREE_MS) this.#shownMs = 0;
     this.#earliest = this.#agreed ?? low;
     this.#latest = this.#agreed ?? high;
+    const hasStepped = sorted.length * 2 > this.#members.length && low - this.#earliest > STEP_MS;
+    this.#stepMs = hasStepped ? Math.round(low - this.#earliest) : 0;
     this.#moveFloor(sorted, wasAgreed, passedMs);
     this.#lowest = Math.min(this.#lowest, this.#earliest);
     if (nowMs - this.#windowMs >= DELETE_AFTER_MS) {

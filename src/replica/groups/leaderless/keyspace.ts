@@ -36,6 +36,7 @@ import { keysOfCommand } from '../../../commands/command-keys.js';
 import { MergeRequest } from './merge-queue.js';
 import { bytesOfKeys } from './quorum-reads.js';
 import { FORMAT_LEVEL } from '../../../kv/feature-level.js';
+import { withDeadlines } from './deadlines.js';
 
 /** Passes a write that has met a damaged block to another replica; returns false if the write is to fail. */
 export type DivertWrite = (command: Command, waiter: WriteWaiter, token: number, options: WriteOptions) => boolean;
@@ -81,6 +82,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
       scrub: () => member.scrub(),
       roundTripMs: (id) => member.bounded.freshness.roundTripMs(id),
       expiryMs: (ttlMs) => member.time.expiryMs(ttlMs),
+      awaitsClocks: () => member.time.awaitsPeers,
       clocksAheadMs: () => member.time.ahead(),
       get tombstones() {
         return member.kv.tombstones;
@@ -145,18 +147,11 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     const damage = this.#damageAt(command.operations.flatMap((each) => ('key' in each ? each.key : [])));
     if (damage !== null) return this.#divert(command, damage, waiter, token, { ...options, level });
     const reporting = options?.onAcknowledged === undefined ? waiter : this.#reporting(waiter, level, options);
-    if (deletes === null)
-      return this.#submit(withOptions(this.#withDeadline(command), options), reporting, token, level, options);
+    if (deletes === null) {
+      const timed = this.#member.merges ? command : withDeadlines(command, this.leaderless);
+      return this.#submit(withOptions(timed, options), reporting, token, level, options);
+    }
     deletes.run(reporting, token, (one, part, at) => this.#submit(one, part, at, level, options));
-  }
-
-  /** Converts the time to live of a plain put to a deadline. Peers reject a batch with the former, and all behind it. */
-  #withDeadline(command: Command): Command {
-    const [first] = command.operations;
-    if (first?.op !== 'put' || first.ttlMs === undefined || this.#member.merges) return command;
-    const { ttlMs, ...put } = first;
-    const expiresAtMs = Math.min(this.leaderless.expiryMs(ttlMs), Number.MAX_SAFE_INTEGER);
-    return { ...command, operations: [{ ...put, expiresAtMs }] };
   }
 
   /** Looks keys up before they are written: once a write is logged, a damaged copy cannot tell whether its key existed. */

@@ -284,7 +284,7 @@ export class LeaderlessMember implements GroupMember {
     return new KvorumError('starting', 'This replica began with an empty data directory, and is catching up');
   }
 
-  get time(): Pick<ClusterTime, 'ahead' | 'expiryMs'> {
+  get time(): Pick<ClusterTime, 'ahead' | 'awaitsPeers' | 'expiryMs'> {
     return this.#options.time;
   }
 

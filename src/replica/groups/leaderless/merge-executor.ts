@@ -72,6 +72,8 @@ export interface MergeExecutorOptions {
   level(): number;
   /** The applied state at the current cluster time. */
   reader(): GroupReader;
+  /** As `AgreedTime.stepMs`. */
+  stepMs?(): number;
   limits(): BudgetLimits;
   readonly libraries: () => Libraries;
   readonly keepAlive: () => void;
@@ -100,7 +102,7 @@ export class MergeExecutor {
     this.#writer = writer;
     this.#recorder = recorder;
     this.#projection = new Projection(new AppliedKeys(reader), keepAlive);
-    this.#projection.begin(this.nowMs);
+    this.#projection.begin(this.nowMs, options.stepMs?.());
     this.#callOptions = {
       wantsReplies: true,
       keepsEvents: true,

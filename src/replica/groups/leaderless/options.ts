@@ -120,6 +120,7 @@ export function mergeQueueOptions(
     requestTimeoutMs,
     share,
     libraries,
+    stepMs: () => options.time.stepMs(),
     limits: () =>
       limitsOf({ timeMs: commandTimeMs, heapBytes: options.smallestHeapBytes?.() ?? DEFAULT_POLICY.heapBytes, clock }),
     level: () => options.featureLevel?.() ?? FORMAT_LEVEL,

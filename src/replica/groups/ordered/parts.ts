@@ -4,7 +4,7 @@ import { DEFAULT_POLICY, limitsOf } from '../../../commands/budget.js';
 import type { Entry } from '../../../engines/entry.js';
 import type { MembershipPair } from '../../../engines/raft/membership.js';
 import { BatchCompressor } from '../../../kv/compressed-batch.js';
-import { ADMISSION_LEVEL, EVICTION_LEVEL } from '../../../kv/feature-level.js';
+import { ADMISSION_LEVEL, EVICTION_LEVEL, LEAD_LEVEL } from '../../../kv/feature-level.js';
 import type { Holder, PartitionAccount } from '../../accounts/account.js';
 import { GroupDisks } from '../../disks/group-disks.js';
 import type { ReadWaiter } from '../../router.js';
@@ -257,6 +257,7 @@ export class MemberParts<Extra extends object> {
       hasAppliedLog: () => this.#leadsAppliedLog(),
       isStalled: () => this.transfers.isStalled,
       logsLag: () => this.groupLevel.current >= ADMISSION_LEVEL,
+      logsLead: () => this.groupLevel.current >= LEAD_LEVEL,
       lastIndex: () => this.#hooks.core()?.lastIndex ?? 0,
       peers: () => this.#member.memberships.latest.membership.voters,
       send: (message) => options.send(message),

@@ -1,7 +1,7 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import type { ClockMessage } from '../../../engines/messages.js';
 import { BatchBuilder } from '../../../kv/batch-builder.js';
-import { hasTime, lagCodeOf, lagMsOf, timeBatch, withTime, type Stamp } from '../../../kv/batch-time.js';
+import { hasTime, lagCodeOf, lagMsOf, timeBatch, withLead, withTime, type Stamp } from '../../../kv/batch-time.js';
 import { AGREE_MS, ASK_AGAIN_MS, clockReport } from '../common/agreed-time.js';
 import { GroupTime, type GroupTimeOptions } from './group-time.js';
 
@@ -19,6 +19,8 @@ const PAUSED_MS = 500;
 export interface TimeEntriesOptions extends GroupTimeOptions {
   readonly self: ReplicaId;
   leads(): boolean;
+  /** True if batches may have a lead. */
+  logsLead(): boolean;
   /** Appends an entry at the leader, unless the engine refuses it now. */
   append(payload: Uint8Array): void;
   /** True for a leader that has applied all entries of its predecessors. */
@@ -111,7 +113,11 @@ export class TimeEntries {
   /** Passes the batch to `propose`, with a timestamp if this member leads and the group needs one. */
   stamp(payload: Uint8Array, propose: (stamped: Uint8Array) => void): void {
     if ((!hasTime(payload) && !this.isUsed) || !this.#options.leads()) propose(payload);
-    else this.#stamp(({ lag, timeMs }) => propose(withTime(payload, timeMs, lag)));
+    else
+      this.#stamp(({ lag, leadMs, timeMs }) => {
+        const timed = withTime(payload, timeMs, lag);
+        propose(leadMs > 0 ? withLead(timed, leadMs) : timed);
+      });
   }
 
   /**
@@ -121,7 +127,12 @@ export class TimeEntries {
   take(): Stamp {
     const timeMs = this.#time.take();
     const { lagMs } = this.#time;
-    return { timeMs, lag: lagMs >= 1 && this.#options.logsLag() ? lagCodeOf(lagMs) : 0 };
+    const { agreed } = this.#options;
+    const stepMs = agreed.stepMs();
+    // An earlier leader may have followed the step already.
+    const leadMs =
+      stepMs > 0 && this.#options.logsLead() ? Math.max(0, Math.min(stepMs, agreed.nowMs() + stepMs - timeMs)) : 0;
+    return { timeMs, leadMs, lag: lagMs >= 1 && this.#options.logsLag() ? lagCodeOf(lagMs) : 0 };
   }
 
   onAppended(timeMs: number): void {

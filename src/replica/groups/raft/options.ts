@@ -2,9 +2,12 @@ import { LIMITS } from '../../../base/limits.js';
 import type { Prng } from '../../../base/prng.js';
 import type { Topology } from '../../../config/topology.js';
 import type { RaftOptions } from '../../../engines/raft/events.js';
-import { isSameBatch } from '../../../kv/compressed-batch.js';
+import { batchKeysOf, isSameBatch } from '../../../kv/compressed-batch.js';
 import { membershipCodec } from '../../../wire/membership-codec.js';
 import { isRequest } from '../execution/request.js';
+
+/** Any entry may hold the effects of a request. No batch has this key of its own. */
+const REQUEST_KEY = Number.POSITIVE_INFINITY;
 
 function ticksIn(ms: number, { timing }: Topology): number {
   return Math.max(1, Math.round(ms / timing.tickMs));
@@ -45,6 +48,12 @@ export function raftOptions(
     codec: membershipCodec,
     // A request's entries never equal the request, so its receipts settle it instead.
     isSameBatch: (entry, forwarded) => isRequest(forwarded) || isSameBatch(entry, forwarded),
+    batchKeys: (payload, isEntry) =>
+      isEntry
+        ? [REQUEST_KEY, ...batchKeysOf(payload, true)]
+        : isRequest(payload)
+          ? [REQUEST_KEY]
+          : batchKeysOf(payload, false),
     prng,
     ...electionTiming(topology),
     limits: {

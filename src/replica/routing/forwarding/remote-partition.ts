@@ -54,6 +54,7 @@ export interface RemotePartitionOptions {
   conflicts?(): LeaderlessWrites['conflicts'];
   /** Converts a TTL to an expiry time in a leaderless keyspace; uses the local clock by default. */
   expiryMs?(ttlMs: number): number;
+  awaitsClocks?(): boolean;
   /** The error with which this replica currently refuses requests, or null. */
   refusal?(): KvorumError | null;
   /** The same for writes alone. */
@@ -114,6 +115,7 @@ export class RemotePartition implements Keyspace {
             return options.conflicts?.() ?? 'lww';
           },
           expiryMs,
+          awaitsClocks: () => options.awaitsClocks?.() === true,
         };
     this.epoch = this.can.writeQuorum ? (0 as Term) : undefined;
   }

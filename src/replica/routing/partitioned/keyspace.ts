@@ -64,6 +64,7 @@ export class PartitionedKeyspace implements Keyspace {
         return first().conflicts;
       },
       expiryMs: (ttlMs) => first().expiryMs(ttlMs),
+      awaitsClocks: () => first().awaitsClocks?.() === true,
     };
     this.defaultConsistency = this.#first.defaultConsistency;
   }

@@ -2,6 +2,8 @@ import t from 'tap';
 import type { LogIndex, Term } from '../../../../src/base/brand.js';
 import type { Entry } from '../../../../src/engines/raft/messages.js';
 import { membershipOf, Solo } from './solo.js';
+import { batchKeysOf, compressBatch, isSameBatch } from '../../../../src/kv/compressed-batch.js';
+import { withLead, withTime } from '../../../../src/kv/batch-time.js';
 
 const PAYLOAD = new Uint8Array([1, 2, 3]);
 
@@ -89,5 +91,49 @@ t.test('a snapshot hides what became of it', (t) => {
   solo.appendEntries('c', 2, [5, 2], [entry(6, 2, null)], 6);
   t.equal(solo.raft.commitIndex, 6);
   t.strictSame(solo.proposals, []);
+  t.end();
+});
+
+/** The batches that are compared or indexed per committed entry, while `backlog` forwarded ones have no answer. */
+function stepsPerEntry(backlog: number): number {
+  let steps = 0;
+  const solo = new Solo({
+    terms: [1],
+    limits: { forwardedProposals: 2000 },
+    options: {
+      isSameBatch: (a, b) => (steps++, isSameBatch(a, b)),
+      batchKeys: (payload, isEntry) => (steps++, batchKeysOf(payload, isEntry)),
+    },
+  });
+  const payloadOf = (id: number): Uint8Array => Uint8Array.of(0x0a, 0, 0x30, id & 0xff, id >> 8);
+  solo.append('b', 1, [1, 1], [], 1);
+  for (let id = 1; id <= backlog; id++) solo.raft.step({ type: 'propose', id, payload: payloadOf(id) });
+  solo.drain();
+  solo.persist();
+  for (let id = 1; id <= 51; id++) {
+    if (id === 2) steps = 0; // The first entry builds the index.
+    solo.appendEntries('b', 1, [id, 1], [entry(id + 1, 1, payloadOf(id))], id + 1);
+  }
+  const perEntry = steps / 50;
+  solo.appendEntries('c', 2, [52, 1], [entry(53, 2, null)], 53);
+  t.strictSame([solo.proposals.length, solo.proposals[0]?.id], [backlog - 51, 52], 'only unseen batches are refused');
+  return perEntry;
+}
+
+t.test('an entry costs the same under ten times the backlog', (t) => {
+  t.equal(stepsPerEntry(1000), stepsPerEntry(100));
+  t.end();
+});
+
+t.test('a batch and its entry share a key, whichever is compressed', (t) => {
+  const plain = new Uint8Array(5000).fill(0x0a);
+  const forms = [plain, compressBatch(plain) ?? plain];
+  t.not(forms[0], forms[1]);
+  for (const forwarded of forms)
+    for (const logged of forms.flatMap((form) => [form, withLead(withTime(form, 5), 7)]))
+      t.ok(
+        isSameBatch(logged, forwarded) &&
+          batchKeysOf(logged, true).some((key) => batchKeysOf(forwarded, false).includes(key)),
+      );
   t.end();
 });

@@ -4,6 +4,8 @@ import type { SimProcess } from '../../world/types.js';
 
 /** The maximum difference between clocks that count as correct. */
 export const RIGHT_MS = 2000;
+/** The documented bounds for a step of all clocks: its least size, and the time until the cluster follows, with slack. */
+const STEP = { msMin: 5000, followMs: 65_000 } as const;
 
 type Machine = Pick<SimProcess, 'id' | 'wallMs' | 'served' | 'reboots'>;
 
@@ -20,7 +22,11 @@ export interface ClockError {
 export class ClockLimits {
   /** True once a leader has had to slew over an interval that it could not measure, by up to a tenth of each TTL. */
   hasSlewed = false;
+  /** When all wall clocks last stepped forward, as after the pause of a virtual machine. */
+  wokeMs = Number.NEGATIVE_INFINITY;
   readonly #machines: () => readonly Machine[];
+  /** By how much each wall clock was ahead of the world's time after the last turn. */
+  #aheadMs: readonly number[] = [];
   readonly #restarted = new Set<ReplicaId>();
   /** The last moments at which a replica knew a wrong clock and no other, or no majority against it. */
   #alone = { atMs: Number.NEGATIVE_INFINITY, errorMs: 0 };
@@ -34,8 +40,16 @@ export class ClockLimits {
     this.#restarted.add(id);
   }
 
-  /** Examines the restarted replicas after a turn. */
+  /** The time by which the cluster has followed that step. Keys that were set since then live at least until it does. */
+  get followedMs(): number {
+    return this.wokeMs + STEP.followMs;
+  }
+
+  /** Examines the clocks and the restarted replicas after a turn. */
   note(atMs: number, leads: (served: Served) => boolean): void {
+    const beforeMs = this.#aheadMs;
+    this.#aheadMs = this.#machines().map(({ wallMs }) => wallMs - atMs);
+    if (this.#aheadMs.every((aheadMs, at) => aheadMs - (beforeMs[at] ?? aheadMs) > STEP.msMin)) this.wokeMs = atMs;
     for (const machine of this.#machines()) {
       const { id, reboots, served } = machine;
       if (served === null || !this.#restarted.has(id)) continue;

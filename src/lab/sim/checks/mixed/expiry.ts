@@ -14,7 +14,7 @@ export interface ExpiryRules {
   readonly skewMs: number;
   /** The message delay, which bounds the error in a replica's estimate of other clocks. */
   readonly delayMs: number;
-  readonly clocks: Pick<ClockLimits, 'errorSince' | 'hasSlewed'>;
+  readonly clocks: Pick<ClockLimits, 'errorSince' | 'followedMs' | 'hasSlewed' | 'wokeMs'>;
 }
 
 /** Checks the expiry of one key with a TTL against true time. */
@@ -36,12 +36,14 @@ export class ExpiryCheck {
     this.#calledMs = calledMs;
     this.#rules = rules;
     this.#error = rules.isOrdered ? { earlyMs: 0, lateMs: 0 } : rules.clocks.errorSince(calledMs);
-    this.latestMs = acknowledgedMs + ttlMs / (1 - DRIFT) + rules.skewMs + LAG_MS + this.#error.lateMs;
+    const endMs = Math.max(acknowledgedMs + ttlMs / (1 - DRIFT), rules.clocks.followedMs);
+    this.latestMs = endMs + rules.skewMs + LAG_MS + this.#error.lateMs;
   }
 
   /** The time until which the key must exist, for a read that was sent at `calledMs`. */
   earliestMs(calledMs: number): number {
     const { clocks, delayMs, isOrdered, skewMs } = this.#rules;
+    if (this.#calledMs < clocks.wokeMs) return this.#calledMs; // The pause counts towards the TTL.
     // Without a leader each replica hides keys by its own estimate of the median clock.
     const earlyMs = isOrdered
       ? Math.min(clocks.hasSlewed ? Infinity : skewMs + delayMs, this.#ttlMs * DRIFT)

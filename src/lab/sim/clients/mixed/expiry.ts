@@ -56,6 +56,8 @@ export class ExpiryClient implements MixedClient {
 
   async finish(): Promise<void> {
     const { cluster, connection } = this.#parts;
+    const { followedMs } = cluster.expiryRules.clocks;
+    if (cluster.nowMs < followedMs) await cluster.sleep(followedMs - cluster.nowMs);
     for (const life of this.#lives.filter(({ check, history }) => !check.isGone && !cluster.isDropped(history))) {
       for (;;) {
         const calledMs = cluster.nowMs;

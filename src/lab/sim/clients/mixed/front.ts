@@ -19,6 +19,7 @@ import type { WatchedChange } from '../../checks/mixed/watch.js';
 import { MIXED_KEYSPACE } from '../../world/options.js';
 import type { Served } from '../../world/served.js';
 import type { Done, Failed, ReadLevel, MixedRequest, WatchMessage, WatchRequest } from './messages.js';
+import { withDeadlines } from '../../../../replica/groups/leaderless/deadlines.js';
 
 /** Interval of watch progress messages; shorter than in production because runs are short. */
 const PROGRESS_MS = 500;
@@ -163,13 +164,7 @@ function write({ done, fail, keyspace, options, session }: Call, command: Comman
 
 /** Converts TTLs to absolute times for a leaderless keyspace, as the receiving replica does. */
 function forEngine({ leaderless }: Keyspace, command: Command): Command {
-  if (leaderless === null) return command;
-  const operations = command.operations.map((operation) => {
-    if (operation.op !== 'put' || operation.ttlMs === undefined) return operation;
-    const { ttlMs, ...put } = operation;
-    return { ...put, expiresAtMs: leaderless.expiryMs(ttlMs) };
-  });
-  return { ...command, operations };
+  return leaderless === null || leaderless.awaitsClocks?.() === true ? command : withDeadlines(command, leaderless);
 }
 
 function read(

@@ -46,6 +46,10 @@ export const MIXED_NEMESES: readonly Nemesis[] = [
       for (const process of stage.pick(prng, target)) stage.pause(process, durationMs, true);
     },
   ),
+  // A paused virtual machine holds all replicas. Its kernel shows no sleep, and only the wall clocks step.
+  nemesis('wake-vm', ['clock'], { jumpMs: [20_000, HOUR_MS, 8 * HOUR_MS] }, (stage, { jumpMs }) => {
+    for (const process of stage.members()) process.setClock(1, jumpMs);
+  }),
   // An NTP-style step of all clocks. A leader-based keyspace's time then runs fast until it has caught up.
   nemesis('step-clocks', ['clock'], { jumpMs: [600, 1500] }, (stage, { jumpMs }) => {
     for (const process of stage.members()) process.setClock(1, jumpMs);

@@ -326,6 +326,17 @@ t.test('two leavers turn unready together, and are gone within the 10 s that a c
   t.ok(cluster.nowMs - startMs < 10_000, `${cluster.nowMs - startMs} virtual ms`);
 });
 
+t.test('the removal of a probed replica gives the long notice only if the caller has named its timeout', async (t) => {
+  for (const hasDefaultTimeout of [true, false]) {
+    const cluster = await VirtualCluster.start(t);
+    t.teardown(cluster.time.scheduler.every(1000, () => cluster.node('n3').router.departure.onProbe()));
+    const startMs = cluster.nowMs;
+    t.equal(await change(cluster, 'n1', { op: 'remove', id: cluster.node('n3').id, hasDefaultTimeout }, 16_000), 'ok');
+    const tookMs = cluster.nowMs - startMs;
+    t.ok(hasDefaultTimeout ? tookMs < 2500 : tookMs > 5000, `${tookMs} virtual ms`);
+  }
+});
+
 t.test('a replica that is only listed is no sentinel, and names no databases at its start', async (t) => {
   const replicas = [1, 2, 3].map((number) => ({ redis: `127.0.0.1:610${number}`, joining: number === 3 }));
   const cluster = await VirtualCluster.start(t, { topology: { replicas } });

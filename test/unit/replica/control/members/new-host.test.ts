@@ -7,6 +7,7 @@ import { exactly } from '../../../../fixtures/patterns.js';
 import { submit } from '../../../../fixtures/replica/scripts.js';
 import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
 import { add, change, controlOf, REPLICAS } from './support.js';
+import { replicaId } from '../../../../../src/base/brand.js';
 
 const OF_N4 = { topology: { replicas: REPLICAS.slice(0, 4) } };
 
@@ -30,6 +31,23 @@ t.test('a recorded replacement causes no warning, and no advice to add the repli
   const reasons = new Set<string | null>();
   await cluster.until('that n4 serves', () => reasons.add(reasonToWait(node)).has(null));
   t.notMatch([...reasons].join(), /member add|--anew/);
+});
+
+t.test('a new host that never answers blocks its change after three minutes', async (t) => {
+  const timing = { tickMs: 250, heartbeatMs: 500, electionTimeoutMs: [4000, 8000], diskStallMs: 20_000 };
+  const cluster = await VirtualCluster.start(t, { hasDisks: true, topology: { timing } });
+  const { members, replica } = controlOf(cluster, 'n2');
+  const state = (): unknown[] => [
+    ...members.changes.map(({ isBlocked }) => isBlocked),
+    replica.system?.isAwaited(replicaId('n4')),
+  ];
+  await change(cluster, 'n1', add('n4', 'n3'), null);
+  await cluster.sleep(170_000);
+  t.strictSame(state(), [false, false, true]);
+  await cluster.sleep(20_000);
+  t.strictSame(state(), [true, true, false]);
+  await cluster.start('n4', { topology: { ...OF_N4.topology, timing } });
+  await cluster.until('that the change goes on', () => members.changes.every(({ isBlocked }) => !isBlocked));
 });
 
 t.test('a replica that the members do not know advises its addition', async (t) => {

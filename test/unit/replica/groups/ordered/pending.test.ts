@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import t from 'tap';
 import { logIndex, replicaId, term } from '../../../../../src/base/brand.js';
 import { ProposalTable, type WriteBatch } from '../../../../../src/replica/groups/common/pending.js';
@@ -127,4 +128,47 @@ t.test('a snapshot and the end take out what they concern', async (t) => {
     [4, 3],
   );
   t.equal(table.size, 0);
+});
+
+t.test('an extension covers the later batches that were proposed before it', async (t) => {
+  const table = new ProposalTable();
+  for (const id of [1, 2, 3]) table.propose(batch(id, 100), N1, term(1));
+  table.prolong(2, 50, 100);
+  table.prolong(3, 70, 100);
+  table.propose(batch(4, 120), N1, term(1));
+  const expiredAt = (nowMs: number): number[] => table.takeExpired(nowMs).map(({ id }) => id);
+  t.strictSame([100, 120, 149, 150, 169, 170].map(expiredAt), [[1], [4], [], [2], [], [3]]);
+  table.propose(batch(5, 200), N1, term(1));
+  table.prolong(5, 190, 100);
+  t.hasStrict(table.takeProposed(5), { proposedMs: 190, deadlineMs: 290 });
+});
+
+/** The accesses to batches per request, while `backlog` others wait. The entries of other replicas come in between. */
+function stepsPerRequest(backlog: number): number {
+  const table = new ProposalTable();
+  let steps = 0;
+  const payloadOf = (id: number): Uint8Array => Uint8Array.of(0x0a, 0, 0x30, id & 0xff, id >> 8);
+  const entryOf = (id: number) =>
+    ({ kind: 'commands', index: logIndex(id), term: term(1), payload: payloadOf(id) }) as const;
+  const propose = (id: number): void => {
+    const counted = new Proxy(
+      { ...batch(id), isTagged: true, payload: payloadOf(id) },
+      { get: (...access) => (steps++, Reflect.get(...access) as unknown) },
+    );
+    table.propose(counted, N1, term(1));
+  };
+  for (let id = 1; id <= backlog; id++) propose(id);
+  for (let id = 1; id <= 101; id++) {
+    if (id === 2) steps = 0; // The first entry builds the index.
+    table.prolong(id, id, 1000);
+    assert.equal(table.takeTagged(entryOf(60_000 + id)), undefined);
+    assert.equal(table.takeTagged(entryOf(id))?.id, id);
+    assert.equal(table.hasRequests || table.hasLater(backlog + id), false);
+    propose(backlog + id);
+  }
+  return steps / 100;
+}
+
+t.test('a request costs the same under ten times the backlog', async (t) => {
+  t.equal(stepsPerRequest(1000), stepsPerRequest(100));
 });

@@ -48,6 +48,7 @@ class Bench {
       hasAppliedLog: () => this.hasAppliedLog,
       isStalled: () => false,
       logsLag: () => this.logsLag,
+      logsLead: () => true,
       lastIndex: () => this.appended,
       peers: () => IDS,
       send: (message) => this.sent.push(message),

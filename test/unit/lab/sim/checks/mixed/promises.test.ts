@@ -159,7 +159,12 @@ t.test('a lock has one holder, and fencing tokens rise', async (t) => {
 
 t.test('a key lives for its time, and then stays gone', async (t) => {
   const life = (isOrdered: boolean, skewMs: number, hasSlewed = false, errorMs = 0) => {
-    const clocks = { hasSlewed, errorSince: (atMs: number) => ({ earlyMs: atMs * errorMs, lateMs: 0 }) };
+    const clocks = {
+      hasSlewed,
+      wokeMs: -Infinity,
+      followedMs: -Infinity,
+      errorSince: (atMs: number) => ({ earlyMs: atMs * errorMs, lateMs: 0 }),
+    };
     return new ExpiryCheck('k', 10_000, 0, 10, { isOrdered, skewMs, delayMs: 250, clocks });
   };
   t.doesNotThrow(
