@@ -1,7 +1,7 @@
 import type { Knobs } from '../world/options.js';
 
 /** The faults that a calm world may have in place of planned work. Each is a client, which brings it on under its own writes. */
-export const LASTING_FAULTS = ['slow-disk'] as const;
+export const LASTING_FAULTS = ['slow-disk', 'cut-link', 'one-way-link', 'star'] as const;
 export type LastingFaultKind = (typeof LASTING_FAULTS)[number];
 
 /** The clients of calm worlds. */

@@ -1,7 +1,8 @@
 /** Faults of one part that last until the clients have found their way around them. */
 import { isError } from '../../../../commands/replies.js';
 import type { LastingFaultKind } from '../../plan/mixed-clients.js';
-import { pick } from '../../plan/random.js';
+import { shuffled } from '../../plan/nemesis/stage.js';
+import { chance, pick } from '../../plan/random.js';
 import { MIXED_KEYSPACE } from '../../world/options.js';
 import { isReady } from '../../world/served.js';
 import { Violation, type SimProcess } from '../../world/types.js';
@@ -22,7 +23,42 @@ const FAULTS: Readonly<Record<LastingFaultKind, (parts: ClientParts, among: read
     disk.faults = { syncMeanMs: pick(prng, [1, 2]) * cluster.knobs.diskStallMs, slowTail: 0 };
     return () => void (disk.faults = faults);
   },
+  'cut-link': (parts, among) => {
+    const [from, to] = linkAt(parts, among);
+    return cut(parts, [
+      [from, to],
+      [to, from],
+    ]);
+  },
+  'one-way-link': (parts, among) => cut(parts, [linkAt(parts, among)]),
+  // One replica keeps its links, and no two others reach each other.
+  star: (parts) => {
+    const others = shuffled(parts.prng, parts.cluster.replicas).slice(1);
+    return cut(
+      parts,
+      others.flatMap((from) => others.flatMap((to): Link[] => (from === to ? [] : [[from, to]]))),
+    );
+  },
 };
+
+type Link = readonly [from: SimProcess, to: SimProcess];
+
+/** Draws a link from or to one of the replicas `among`. */
+function linkAt({ cluster, prng }: ClientParts, among: readonly SimProcess[]): Link {
+  const one = pick(prng, among);
+  const other = pick(
+    prng,
+    cluster.replicas.filter((each) => each !== one),
+  );
+  return chance(prng, 0.5) ? [one, other] : [other, one];
+}
+
+/** Cuts the links, either silently or with errors at the sender, and returns their repair. */
+function cut({ cluster: { network }, prng }: ClientParts, links: readonly Link[]): () => void {
+  const isSilent = chance(prng, 0.5);
+  for (const [from, to] of links) network.cut(from.id, to.id, isSilent);
+  return () => network.healAll();
+}
 
 /** Writes steadily through one library, and goes on after errors. */
 class Writer {
@@ -78,7 +114,7 @@ class Writer {
 
 /**
  * Brings on one fault under steady writes. After a bound, and while the fault lasts, every write of every library must succeed
- * at the usual latency. After the repair, all replicas must be ready again.
+ * at the usual latency. All replicas must be ready despite a broken link, and after any repair.
  */
 export class LastingFault implements MixedClient {
   readonly #parts: ClientParts;
@@ -110,8 +146,9 @@ export class LastingFault implements MixedClient {
     this.#isStrict = true;
     await this.#untilAllWrite(writers, TIMEOUTS.observed * requestTimeoutMs);
     this.#isStrict = false;
+    if (this.#kind !== 'slow-disk') await this.#untilReady(0, 'with');
     repair();
-    await this.#untilReady(TIMEOUTS.recovery * requestTimeoutMs);
+    await this.#untilReady(TIMEOUTS.recovery * requestTimeoutMs, 'after');
     this.#isOver = true;
     await Promise.all(writing);
     cluster.statistics.calm.lastingFaults++;
@@ -144,13 +181,13 @@ export class LastingFault implements MixedClient {
       );
   }
 
-  async #untilReady(withinMs: number): Promise<void> {
+  async #untilReady(withinMs: number, when: 'with' | 'after'): Promise<void> {
     const { cluster } = this.#parts;
     const untilMs = cluster.nowMs + withinMs;
     for (let late; (late = cluster.replicas.find((each) => !isReady(each))) !== undefined;) {
       const detail = late.served?.router.readiness().find(({ ok }) => !ok)?.detail;
       if (cluster.nowMs >= untilMs)
-        throw new Violation('fault-avoided', `after a ${this.#kind}, ${late.id} stays unready: ${detail}`);
+        throw new Violation('fault-avoided', `${when} a ${this.#kind}, ${late.id} stays unready: ${detail}`);
       await cluster.sleep(cluster.knobs.electionTimeoutMs[1]);
     }
   }

@@ -102,6 +102,10 @@ export class Cluster {
     return [...this.#options.world.processes.values()];
   }
 
+  get network(): World['network'] {
+    return this.#options.world.network;
+  }
+
   get observer(): Observer {
     return forwardTo([
       this.clientNetwork.observer,

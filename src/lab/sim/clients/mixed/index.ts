@@ -57,6 +57,9 @@ const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedCli
   balanced: (parts) => new Application(parts, balanced),
   ballast: (parts) => new Ballast(parts),
   'slow-disk': (parts) => new LastingFault(parts, 'slow-disk'),
+  'cut-link': (parts) => new LastingFault(parts, 'cut-link'),
+  'one-way-link': (parts) => new LastingFault(parts, 'one-way-link'),
+  star: (parts) => new LastingFault(parts, 'star'),
 };
 
 /** Runs the clients of a plan: their rounds while faults last, then their last checks. */
