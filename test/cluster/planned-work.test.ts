@@ -1,6 +1,7 @@
 /** Real clients while hosts are added, replaced, restarted and removed. Prints the longest pause of each client. */
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
@@ -8,6 +9,7 @@ import { Queue, Worker } from 'bullmq';
 import { Redis } from 'ioredis';
 import t from 'tap';
 import { connect } from '../../src/client/client.js';
+import { redisSnippet } from '../fixtures/redis-page.js';
 import { PATIENCE_MS, until } from '../fixtures/until.js';
 import { addressesOf } from './network.js';
 import { writeDocumentedFile } from './queues/replicas.js';
@@ -113,7 +115,12 @@ class Application {
 
   startPython({ sentinels }: SentinelOptions): void {
     const progress = this.progressOf('redis-py');
-    const python = spawn(PYTHON, ['test/fixtures/sentinel_counter.py', ...sentinels.map(({ port }) => String(port))]);
+    const connecting = redisSnippet(
+      'python',
+      'Sentinel',
+      sentinels.map(({ port }) => port),
+    );
+    const python = spawn(PYTHON, ['-c', connecting + readFileSync('test/fixtures/sentinel_counter.py', 'utf8')]);
     createInterface(python.stdout).on('line', (line) => progress.expectNext(line));
     python.stderr.on('data', progress.fail);
     this.#closers.push(() => python.kill());

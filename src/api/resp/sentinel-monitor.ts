@@ -23,6 +23,8 @@ const DEFAULT_MASTER_NAME = 'mymaster';
 
 /** The interval between checks of the masters. It is below the shortest default election timeout. */
 const CHECK_MS = 100;
+/** The time from a switch until an unfit replica releases its clients, by which they have got the event. */
+const RELEASE_DELAY_MS = SWITCH_DELAY_MS.election + 3 * CHECK_MS;
 
 /**
  * A replica that has been asked SENTINEL subscribes to this channel, as a real sentinel does. The subscription tells
@@ -266,13 +268,22 @@ export class SentinelMonitor {
     const { downSinceMs, instance } = this.masterOf(keyspace);
     if (this.#shed.has(keyspace.name)) return instance.id !== router.self;
     if (downSinceMs !== null || instance.id === router.self) return false;
-    const release = (): void => {
-      if (!this.#shed.has(keyspace.name)) return;
-      // A subscriber would miss messages, and needs neither the disk nor a partition.
-      for (const client of this.#clientsOf(keyspace)) if (!client.subscriber.active) client.release();
-    };
-    for (const delayMs of [SWITCH_DELAY_MS.election + 3 * CHECK_MS, ARRIVAL_MS])
-      this.#options.scheduler.after(delayMs, release);
+    // A subscriber would miss messages, and needs neither the disk nor a partition.
+    const clients = (): readonly MonitoredClient[] =>
+      this.#shed.has(keyspace.name) ? this.#clientsOf(keyspace).filter(({ subscriber }) => !subscriber.active) : [];
+    const { scheduler } = this.#options;
+    scheduler.after(RELEASE_DELAY_MS, () => {
+      const released = new Set(clients());
+      for (const client of released) client.release();
+      scheduler.after(ARRIVAL_MS - RELEASE_DELAY_MS, () => {
+        // A slow member needs several fsyncs to follow a new leader, so a write that still waits would time out.
+        const isStuck = keyspace.can.order && isSlow(router, router.self);
+        for (const client of clients()) {
+          if (isStuck && released.has(client)) client.kill();
+          else client.release();
+        }
+      });
+    });
     return true;
   }
 

@@ -244,6 +244,15 @@ t.test('a leaving replica is avoided before it refuses', async (t) => {
   t.equal(replicas[1]?.seen.length, 2);
 });
 
+t.test('a slow call makes the client look for a slow disk, and avoid it', async (t) => {
+  const slowly: Answering = (...args) => void setTimeout(() => WRITTEN(...args), 200);
+  const { client, replicas } = await cluster(t, [slowly, WRITTEN]);
+  await client.put('k', 'v');
+  for (const first of replicas.slice(0, 1)) first.status = { not_ready: [{ name: 'disk', detail: 'slow' }] };
+  await until('a write at the second replica', () => client.put('k', 'v').then(() => replicas[1]?.seen.length === 1));
+  t.ok(Number(replicas[0]?.seen.length) < 25, 'the regular poll would come after fifty calls');
+});
+
 t.test('an address that leads to another cluster is not used', async (t) => {
   const foreign = await fakeReplica(t, WRITTEN, 'n2');
   const given = await fakeReplica(t, WRITTEN, 'n1');

@@ -69,6 +69,19 @@ for (const [name, keyspace] of Object.entries(KEYSPACES)) {
   );
 }
 
+t.test('a deposed leader with a very slow disk lets no write of a Sentinel client time out', async (t) => {
+  const world = await DiscoveredCluster.start(t, {});
+  const { cluster } = world;
+  await cluster.lead('n1');
+  t.equal(await world.masterAt('n1'), 'n1');
+  const client = world.connect('n1');
+  world.syncMs.set('n1', 3000);
+  const beganMs = cluster.nowMs;
+  let reply = '+OK';
+  for (; reply === '+OK'; await cluster.sleep(20)) reply = await world.ask(client, 'SET k v');
+  t.strictSame([reply, cluster.nowMs - beganMs < 4500], ['closed', true]);
+});
+
 t.test('a slow replica yields its hash slots', async (t) => {
   const world = await DiscoveredCluster.start(t, {
     api: { redisCluster: true },
