@@ -5,10 +5,10 @@ const common: Coverage = (statistics) => {
   const { messages, overlaps, reconnections } = statistics.calm;
   return { ...busy(statistics), ...above({ messages, overlaps, reconnections }) };
 };
-const ordered: Coverage = ({ calm }) => above(calm.operations);
+const ordered: Coverage = ({ calm }) => above({ ...calm.operations, lastingFaults: calm.lastingFaults });
 const leaderless: Coverage = ({ calm }) => {
   const { transfer: _transfer, ...possible } = calm.operations;
-  return above(possible);
+  return above({ ...possible, lastingFaults: calm.lastingFaults });
 };
 
 testWorlds(

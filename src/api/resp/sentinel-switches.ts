@@ -45,6 +45,11 @@ function isIoredis({ libName }: SwitchClient): boolean {
   return libName.startsWith('ioredis');
 }
 
+/** Jedis fails each command until the event arrives, so it gets no delay. */
+function isJedis({ libName }: SwitchClient): boolean {
+  return libName.startsWith('jedis');
+}
+
 export class SentinelSwitches {
   readonly #host: SwitchHost;
   #pending: readonly PendingSwitch[] = [];
@@ -56,9 +61,11 @@ export class SentinelSwitches {
 
   schedule(event: Switch, atMs: number): void {
     const link = this.#lastConnected.get(event.from);
+    const delayed = this.#subscribers((client) => !isIoredis(client) && !isJedis(client));
+    this.#publish(event.texts, this.#subscribers(isJedis));
     this.#pending = [
       ...this.#pending,
-      { ...event, atMs, subscribers: this.#subscribers((client) => !isIoredis(client)) },
+      { ...event, atMs, subscribers: delayed },
       ...(link === undefined ? [] : [{ ...event, atMs, link, subscribers: this.#subscribers(isIoredis) }]),
     ];
   }

@@ -1,4 +1,4 @@
-import { REMOVED_MASTER, RESTARTED_HOLDERS, SLOW_COPIES } from '../calm-plans.js';
+import { REMOVED_MASTER, RESTARTED_HOLDERS, SLOW_COPIES, SLOW_DISK } from '../calm-plans.js';
 import { edit, type Mutant } from '../mutant.js';
 
 /** Mistakes that lose no data, but fail clients during planned work or keep that work from ending. */
@@ -21,6 +21,16 @@ export const CALM_MUTANTS: readonly Mutant[] = [
     plan: SLOW_COPIES,
     by: ['operation-ends'],
     edits: [edit('replica/control/members/group-steps', 'at !== -1 && isProgressing', 'false')],
+  },
+  {
+    name: 'slow-disk-keeps-clients',
+    title: 'a replica whose disk is much slower than its peers keeps its clients and leaderships',
+    rule: 'R7',
+    calm: true,
+    engine: 'semisync',
+    plan: SLOW_DISK,
+    by: ['fault-avoided'],
+    edits: [edit('replica/loop/fsync-monitor', 'this.#isSlow = true;', '')],
   },
   {
     name: 'shutdown-unannounced',

@@ -41,6 +41,17 @@ t.test('ioredis hears once of a replica that hangs', async (t) => {
   t.strictSame([pool.master, ioredis.events], ['n2', 1]);
 });
 
+t.test('Jedis hears of a new leader before other clients', async (t) => {
+  const world = await DiscoveredCluster.start(t, {});
+  await world.cluster.lead('n1');
+  const [pool, other] = [await world.listen(['n3']), await world.listen(['n3'], 'other')];
+  await world.cluster.lead('n2');
+  await world.cluster.sleep(200);
+  t.strictSame([pool.master, other.master], ['n2', 'n1']);
+  await world.cluster.sleep(1000);
+  t.strictSame([pool.events, other.master], [1, 'n2']);
+});
+
 t.test('the last replica of a leaderless keyspace calls the clients over', async (t) => {
   const world = await DiscoveredCluster.start(t, { keyspaces: { default: KEYSPACES.lww } });
   const pool = await world.listen(['n3', 'n2', 'n1']);
