@@ -1,4 +1,6 @@
 const UINT32 = 0x1_0000_0000;
+/** Under Jest each access to a global is intercepted, which would make hashing far slower. */
+const { imul } = Math;
 
 /** A 64-bit hash in two lanes, with the mixing of cyrb53. It detects accidents, and is not cryptographic. */
 export class Hasher {
@@ -6,8 +8,8 @@ export class Hasher {
   #low = 0x41c6ce57 | 0;
 
   #mix(unit: number): void {
-    this.#high = Math.imul(this.#high ^ unit, 0x9e3779b1);
-    this.#low = Math.imul(this.#low ^ unit, 0x5f356495);
+    this.#high = imul(this.#high ^ unit, 0x9e3779b1);
+    this.#low = imul(this.#low ^ unit, 0x5f356495);
   }
 
   bytes(source: Uint8Array, start = 0, end = source.length): void {
@@ -16,8 +18,8 @@ export class Hasher {
     let low = this.#low;
     for (let at = start; at < end; at++) {
       const byte = source[at] as number;
-      high = Math.imul(high ^ byte, 0x9e3779b1);
-      low = Math.imul(low ^ byte, 0x5f356495);
+      high = imul(high ^ byte, 0x9e3779b1);
+      low = imul(low ^ byte, 0x5f356495);
     }
     this.#high = high;
     this.#low = low;
@@ -35,10 +37,10 @@ export class Hasher {
   }
 
   #finish(): readonly [high: number, low: number] {
-    let high = Math.imul(this.#high ^ (this.#high >>> 16), 0x85ebca6b);
-    high ^= Math.imul(this.#low ^ (this.#low >>> 13), 0xc2b2ae35);
-    let low = Math.imul(this.#low ^ (this.#low >>> 16), 0x85ebca6b);
-    low ^= Math.imul(high ^ (high >>> 13), 0xc2b2ae35);
+    let high = imul(this.#high ^ (this.#high >>> 16), 0x85ebca6b);
+    high ^= imul(this.#low ^ (this.#low >>> 13), 0xc2b2ae35);
+    let low = imul(this.#low ^ (this.#low >>> 16), 0x85ebca6b);
+    low ^= imul(high ^ (high >>> 13), 0xc2b2ae35);
     return [high >>> 0, low >>> 0];
   }
 

@@ -1,6 +1,7 @@
-import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { cpSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { build } from 'esbuild';
 import t from 'tap';
 import { projectRoot } from '../fixtures/project-root.js';
 import { testDirectory } from '../fixtures/test-directory.js';
@@ -25,6 +26,56 @@ t.test('an embedded cluster runs under Vite and Vitest, where this package is li
   const index = new URL('../../src/index.js', import.meta.url).href;
   const program = `import { createCluster } from '${index}'; ${EMBEDDED}`;
   t.equal(node(['--import', `${HERE}vite-imports.js`, '--input-type=module', '-e', program]), '1\n');
+});
+
+t.test('an embedded cluster runs under the fake timers of node:test, also if they precede its import', async (t) => {
+  const cwd = testDirectory(t);
+  for (const name of ['node.spec.mjs', 'scenario.mjs'])
+    cpSync(join(root, 'test/installation/runners', name), join(cwd, name));
+  mkdirSync(join(cwd, 'node_modules'));
+  symlinkSync(root, join(cwd, 'node_modules/kvorum'));
+  for (const [FAKED_AT_IMPORT, name] of [
+    ['0', 'after the start'],
+    ['1', 'in memory'],
+  ]) {
+    const options = { cwd, env: { ...process.env, FAKED_AT_IMPORT }, encoding: 'utf8', timeout: 120_000 } as const;
+    const ended = spawnSync(
+      process.execPath,
+      ['--test-reporter=tap', `--test-name-pattern=${name}`, 'node.spec.mjs'],
+      options,
+    );
+    t.matchStrict(ended, { status: 0, stdout: /^# pass 1$/m });
+  }
+});
+
+t.test('an embedded cluster opens its data directory where the errors of Node.js are of another realm', async (t) => {
+  const program = `globalThis.Error = (await import('node:vm')).runInNewContext('Error');
+    const { createCluster } = await import('kvorum');
+    ${EMBEDDED.replace('replicas: 1', `replicas: 1, dataDir: ${JSON.stringify(testDirectory(t))}`)}`;
+  t.equal(node(['--input-type=module', '-e', program]), '1\n');
+});
+
+t.test('in a bundle, an embedded cluster says what to mark as external', async (t) => {
+  const folder = testDirectory(t);
+  const banner = { js: "import { createRequire as of } from 'node:module'; const require = of(import.meta.url);" };
+  const contents = `import { createCluster } from 'kvorum'; (async () => {${EMBEDDED}})();`;
+  for (const [name, options] of [
+    ['a.cjs', { format: 'cjs' }],
+    ['b.mjs', { format: 'esm' }],
+    ['c.mjs', { format: 'esm', banner }],
+  ] as const) {
+    const outfile = join(folder, name);
+    await build({
+      stdin: { contents, resolveDir: root },
+      bundle: true,
+      platform: 'node',
+      logLevel: 'silent',
+      outfile,
+      ...options,
+    });
+    const ended = spawnSync(process.execPath, [outfile], { encoding: 'utf8' });
+    t.matchStrict(ended, { status: 1, stderr: /^\w*Error: An embedded cluster .* mark 'kvorum' as external/m }, name);
+  }
 });
 
 t.test('the README shows a program and a topology that work as they stand', async (t) => {

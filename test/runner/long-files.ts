@@ -131,6 +131,7 @@ export const LONG_FILES: readonly string[] = [
   'conformance/valkey-geo',
   'installation/kube-apiserver',
   'installation/promtool',
+  'installation/runners',
   'installation/scaling',
   'mutants/unit-test',
   'recovery/failing-entries',
