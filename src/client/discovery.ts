@@ -7,9 +7,8 @@ import type { KeyspaceStatus, Status } from './status.js';
 const EVERY_MS = 10_000;
 const SOON_MS = 100;
 const TIMEOUT_MS = 2000;
-/** A call that takes this long may have met a slow disk. Such calls cause at most one poll per AFTER_SLOW_MS. */
-const SLOW_CALL_MS = 150;
-const AFTER_SLOW_MS = 500;
+/** The polls during a call that may have met a slow disk, which its replica needs a moment to detect. */
+const SLOW_POLLS = { afterMs: 150, everyMs: 500, max: 6 };
 /** The readiness checks that a replica fails while it still answers, to send its clients elsewhere. */
 const SENDING_AWAY: ReadonlySet<string> = new Set(['draining', 'disk']);
 
@@ -24,6 +23,7 @@ export class Discovery {
   #nextMs = 0;
   #lastMs = -SOON_MS;
   #asking = false;
+  #isWatching = false;
   /** The keyspace's engine; null until discovered. */
   #engine: KeyspaceStatus['engine'] | null = null;
 
@@ -58,9 +58,21 @@ export class Discovery {
     this.#nextMs = Math.min(this.#nextMs, this.#lastMs + SOON_MS);
   }
 
-  /** Brings the next poll forward if a call was slow. */
-  onAnswered(tookMs: number): void {
-    if (tookMs >= SLOW_CALL_MS) this.#nextMs = Math.min(this.#nextMs, this.#lastMs + AFTER_SLOW_MS);
+  /** Polls while an attempt is slow, so that the next call finds a better replica. One attempt is watched at a time. */
+  watch<Outcome>(attempt: Promise<Outcome>): Promise<Outcome> {
+    if (this.#isWatching) return attempt;
+    this.#isWatching = true;
+    let left = SLOW_POLLS.max;
+    const poll = (): void => {
+      this.#nextMs = Math.min(this.#nextMs, this.#lastMs + SLOW_POLLS.everyMs);
+      this.look(performance.now());
+      if (--left > 0) timer = setTimeout(poll, SLOW_POLLS.everyMs).unref();
+    };
+    let timer = setTimeout(poll, SLOW_POLLS.afterMs).unref();
+    return attempt.finally(() => {
+      clearTimeout(timer);
+      this.#isWatching = false;
+    });
   }
 
   async #ask(endpoint: Endpoint): Promise<void> {

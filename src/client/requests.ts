@@ -250,11 +250,9 @@ export class Requests {
     for (let mayBeNamed = true; ;) {
       signal?.throwIfAborted();
       const endpoint: Endpoint = named ?? this.#choose(request);
-      const outcome = await this.#attempt(call, endpoint);
-      if ('body' in outcome) {
-        this.#discovery?.onAnswered(performance.now() + totalMs - untilMs);
-        return outcome.body;
-      }
+      const attempt = this.#attempt(call, endpoint);
+      const outcome = await (request.kind === 'write' ? (this.#discovery?.watch(attempt) ?? attempt) : attempt);
+      if ('body' in outcome) return outcome.body;
       signal?.throwIfAborted();
       if (this.#renamed(call, writer, outcome)) continue;
       named = mayBeNamed ? this.#namedLeader(endpoint, outcome) : null;

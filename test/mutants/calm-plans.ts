@@ -39,7 +39,7 @@ const SEMISYNC = semisyncReading('strong');
 
 export const REMOVED_MASTER = calm([planned('remove', 200)], ['ioredis', 'redis-py'], { replicas: 4 });
 
-export const SLOW_DISK = calm([], ['slow-disk'], { ...SEMISYNC, livenessMs: 160_000 }, { partitions: 2 });
+export const SLOW_DISK = calm([], ['slow-disk'], { livenessMs: 160_000 }, { partitions: 2 });
 
 /** A snapshot advances by 1 KiB per round trip, so that each copy takes over 20 s. */
 export const SLOW_COPIES = calm(

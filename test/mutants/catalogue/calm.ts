@@ -27,7 +27,6 @@ export const CALM_MUTANTS: readonly Mutant[] = [
     title: 'a replica whose disk is much slower than its peers keeps its clients and leaderships',
     rule: 'R7',
     calm: true,
-    engine: 'semisync',
     plan: SLOW_DISK,
     by: ['fault-avoided'],
     edits: [edit('replica/loop/fsync-monitor', 'this.#isSlow = true;', '')],
