@@ -19,6 +19,7 @@ import { isAbsence } from '../transport/link-counters.js';
 import type { Transport } from '../transport/transport.js';
 import { partitionWarnings } from './partition-warnings.js';
 import { repairWarnings } from './repair-warnings.js';
+import { intentOf } from '../replica/control/members/intents.js';
 
 const POLL_MS = 5000;
 
@@ -144,13 +145,16 @@ export class Warnings {
     };
   }
 
-  /** The links that should be up: none from or to a removed replica, and none to an absent one that is no member. */
+  /** The links that should be up: none from or to a removed replica, and none to an absent one that is neither a member nor overdue. */
   #expectedLinks(): Vitals['links'] {
     const { replica, transport } = this.#sources;
     if (replica.departure.stage === 'removed') return [];
     const { cluster, system } = replica;
-    const mayBeAbsent = (peer: ReplicaId): boolean =>
-      system !== null && (system.isAwaited(peer) || (cluster.ownStatus !== 'unknown' && !cluster.ids.includes(peer)));
+    const mayBeAbsent = (peer: ReplicaId): boolean => {
+      if (system === null) return false;
+      if (intentOf(system.reconciler.intents, peer)?.stage === 'awaited') return system.isAwaited(peer);
+      return cluster.ownStatus !== 'unknown' && !cluster.ids.includes(peer);
+    };
     return transport
       .status()
       .filter(({ peer }) => !replica.addresses.isRemoved(peer))

@@ -81,3 +81,8 @@ t.test('a layout that cannot work is refused, and nothing is written', async (t)
   }
   t.notOk(existsSync(join(cwd, 'kvorum')));
 });
+
+t.test('the commands that kvorum init advises quote the directory', async (t) => {
+  const { stderr } = await run(['init', '--hosts', 'db1', '--out', "Ann's shop"], { cwd: testDirectory(t) });
+  t.matchStrict(stderr, /cd 'Ann'\\''s shop' && .*--dir 'Ann'\\''s shop\/ca' /s);
+});

@@ -78,7 +78,10 @@ t.test('a replica that denies PSYNC, or fails to send its snapshot, leads to the
   const warning = /warning: .*WAIT for all connected replicas/;
   await say(master, 'SET n 1; WAIT 1 0');
   await say(replica, 'ACL SETUSER default -psync');
-  t.matchStrict(await cli('import', url, '--follow', '--dry-run'), { exit: 0, stderr: warning });
+  t.matchStrict(await cli('import', url, '--follow', '--dry-run'), {
+    exit: 0,
+    stderr: /can serve --follow \(127\.0\.0\.1:\d+: .*PSYNC.*WAIT for all connected replicas/,
+  });
   await say(replica, 'ACL SETUSER default +psync; CONFIG SET repl-diskless-sync-delay 1000');
   const importer = follow();
   await retryUntil('the link is cut', async () => (await replica.call('CLIENT', 'KILL', 'TYPE', 'replica')) === 1);

@@ -5,7 +5,7 @@ import { Warnings } from '../../../src/host/warnings.js';
 import { createMetrics } from '../../../src/observe/metrics.js';
 import { startRaft } from '../../fixtures/replica/engine-clusters.js';
 import { VirtualCluster } from '../../fixtures/virtual-cluster.js';
-import { change, found, remove } from '../replica/control/members/support.js';
+import { add, change, found, remove } from '../replica/control/members/support.js';
 
 t.test('a warning is logged when it begins and when it ends, and is a metric meanwhile', async (t) => {
   const cluster = await startRaft(t);
@@ -97,4 +97,37 @@ t.test('only members warn of unreachable peers, and only of members', async (t) 
   cluster.isolate('n3', false);
   await cluster.until('the refusal', () => cluster.node('n3').replica.departure.stage === 'removed');
   t.strictSame(peers(), ['', '']);
+});
+
+t.test('an added host that never answers is unreachable once it is overdue', async (t) => {
+  const timing = { tickMs: 250, heartbeatMs: 500, electionTimeoutMs: [4000, 8000], diskStallMs: 20_000 };
+  const cluster = await VirtualCluster.start(t, { hasDisks: true, topology: { replicas: 1, timing } });
+  const metrics = createMetrics({ replica: 'n1' });
+  t.teardown(() => metrics.close());
+  let poll = (): void => undefined;
+  const every = (_intervalMs: number, task: () => void): (() => void) => {
+    poll = task;
+    return () => undefined;
+  };
+  const { replica } = cluster.node('n1');
+  const { transport } = replica;
+  const warnings = new Warnings({
+    replica,
+    metrics,
+    transport,
+    logger: silentLogger,
+    restarts: 0,
+    scheduler: { every },
+  });
+  const namesAfter = async (ms: number): Promise<string[]> => {
+    await cluster.sleep(ms);
+    const now = t.capture(performance, 'now', () => cluster.nowMs);
+    poll();
+    now.restore();
+    return warnings.all.flatMap(({ name, peer }) => (peer === 'n4' ? name : []));
+  };
+  await change(cluster, 'n1', add('n4'), null);
+  t.strictSame([await namesAfter(1000), await namesAfter(170_000)], [[], []]);
+  await namesAfter(20_000);
+  t.strictSame(await namesAfter(20_000), ['peer_unreachable']);
 });

@@ -35,6 +35,8 @@ const FAULTS: Readonly<Partial<Record<FaultClass, number>>> = {
 const BURST_SCHEDULE: BurstSchedule = { bursts: [2, 3], calmMs: 800, calms: [1, 2, 3] };
 /** The time from the last action to the end of the fault phase, so that clients meet its consequences. */
 const AFTERMATH_MS = 1500;
+/** The worlds in a virtual machine, whose final reads wait until the time has followed the clocks. */
+const WOKEN = { chance: 0.05, faultsMs: 3000, waitMs: 70_000 } as const;
 /** Heaps so small that some dozens of changes fill them, and committed entries wait for flushes. */
 const SMALL_HEAPS_BYTES = [16 * 1024, 64 * 1024];
 /** An import takes some 20 round trips to begin, which faults rarely leave it. In the other worlds, faults meet that setup. */
@@ -70,6 +72,8 @@ export function withMixedWorkload(plan: Plan, seed: number, options: DrawOptions
   if (chance(sleep, 0.4)) script.add(sleep, 'suspend', sleep.between(0, script.untilMs));
   const uptime = createPrng(seed).fork('uptime');
   if (chance(uptime, 0.5)) script.add(uptime, 'uptime-jump', uptime.between(0, script.untilMs));
+  const vm = createPrng(seed).fork('vm');
+  if (options.faults.includes('clock') && chance(vm, WOKEN.chance)) return wokenWorld(plan, vm, replicas, keyspace);
   const mayImport = plan.leaderless === undefined && upgrades.releases === undefined;
   return {
     ...withGroups(plan, replicas, script, AFTERMATH_MS),
@@ -89,6 +93,22 @@ export function withMixedWorkload(plan: Plan, seed: number, options: DrawOptions
         ({ kind }) => kind !== 'leaderboard' || options.transactions === true,
       ),
     },
+  };
+}
+
+/**
+ * A virtual machine with all replicas wakes during planned work. Keys with a short TTL then outlast the minute until the
+ * time follows, which would stall the clients of locks, so only those of expiring keys run.
+ */
+function wokenWorld(plan: Plan, prng: Prng, replicas: number, keyspace: MixedKeyspace): Plan {
+  const script = new Script(['clock', 'transfer'], { nemeses: [], safetyMs: WOKEN.faultsMs });
+  for (const name of ['wake-vm', 'transfer', 'transfer']) script.add(prng, name, prng.between(0, script.untilMs));
+  const clients = [1, 2].map(() => ({ kind: 'expiry', seed: prng.uint32(), fromMs: 0, thinkMeanMs: 40 }) as const);
+  return {
+    ...withGroups(plan, replicas, script, AFTERMATH_MS),
+    livenessMs: plan.livenessMs + WOKEN.waitMs,
+    clients: [],
+    mixed: { ...keyspace, clocksAheadMs: Array.from({ length: replicas }, () => 0), clients },
   };
 }
 
