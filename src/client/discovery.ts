@@ -1,4 +1,4 @@
-import { performance } from '../base/timers.js';
+import { clearTimeout, performance, setTimeout } from '../base/timers.js';
 import type { Endpoint, Endpoints } from './endpoints.js';
 import { parseObject } from './problems.js';
 import type { KeyspaceStatus, Status } from './status.js';
