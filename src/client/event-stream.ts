@@ -12,7 +12,7 @@ export class EventParser {
   #rest = '';
   #name = '';
   #id: string | null = null;
-  #data: string[] = [];
+  #data: string | null = null;
 
   /** Consumes a chunk, and returns the events that it completes. */
   push(chunk: string): readonly StreamEvent[] {
@@ -34,18 +34,17 @@ export class EventParser {
     const colon = line.indexOf(':');
     const field = colon < 0 ? line : line.slice(0, colon);
     const value = colon < 0 ? '' : line.slice(line[colon + 1] === ' ' ? colon + 2 : colon + 1);
-    if (field === 'data') this.#data.push(value);
+    if (field === 'data') this.#data = this.#data === null ? value : `${this.#data}\n${value}`;
     else if (field === 'event') this.#name = value;
     else if (field === 'id') this.#id = value;
     return null;
   }
 
   #complete(): StreamEvent | null {
-    const event = { name: this.#name || 'message', id: this.#id, data: this.#data.join('\n') };
-    const isEmpty = this.#data.length === 0;
+    const event = this.#data === null ? null : { name: this.#name || 'message', id: this.#id, data: this.#data };
     this.#name = '';
     this.#id = null;
-    this.#data = [];
-    return isEmpty ? null : event;
+    this.#data = null;
+    return event;
   }
 }

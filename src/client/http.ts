@@ -80,8 +80,11 @@ export interface StreamCall extends Call {
 }
 
 export interface TextStream {
-  /** The text that has arrived since the last call; null once the stream has ended, broken or been closed. */
-  read(): Promise<string | null>;
+  /**
+   * Passes the text that has arrived since the last call, at once or when there is some; null once the stream has ended,
+   * broken or been closed. A promise per event and watch would live long enough to burden the garbage collector.
+   */
+  read(then: (text: string | null) => void): void;
   close(): void;
 }
 
@@ -361,10 +364,10 @@ function textOf(response: IncomingMessage): TextStream {
   response.setTimeout(SILENCE_MS, () => response.destroy());
   const chunks = response.setEncoding('utf8')[Symbol.asyncIterator]() as AsyncIterator<string, undefined>;
   return {
-    read: () =>
-      chunks.next().then(
-        ({ value }) => value ?? null,
-        () => null,
+    read: (then) =>
+      void chunks.next().then(
+        ({ value }) => then(value ?? null),
+        () => then(null),
       ),
     close: () => void response.destroy(),
   };

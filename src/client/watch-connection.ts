@@ -198,11 +198,9 @@ class CarriedStream implements TextStream {
     this.#deliver();
   }
 
-  read(): Promise<string | null> {
-    return new Promise((resolve) => {
-      this.#reading = resolve;
-      this.#deliver();
-    });
+  read(then: (text: string | null) => void): void {
+    this.#reading = then;
+    this.#deliver();
   }
 
   close(): void {
@@ -217,8 +215,11 @@ class CarriedStream implements TextStream {
     if (reading === null || (text === '' && !this.#hasEnded)) return;
     this.#reading = null;
     this.#text = '';
+    if (!this.#hasEnded && this.#receivedBytes >= this.#windowBytes / 2) this.#grant();
     reading(text === '' ? null : text);
-    if (this.#hasEnded || this.#receivedBytes < this.#windowBytes / 2) return;
+  }
+
+  #grant(): void {
     // The window grows only if it was used up, and so has held the replica back.
     const isTight = this.#receivedBytes >= this.#windowBytes;
     const growth = isTight ? Math.min(this.#windowBytes, WINDOW_BYTES_MAX - this.#windowBytes) : 0;

@@ -38,6 +38,7 @@ export class WatchStream {
   #parser = new EventParser();
   /** The events that `open` has read ahead. */
   #first: readonly StreamEvent[] | null = null;
+  #reading: ((events: readonly StreamEvent[] | null) => void) | null = null;
   #opening: AbortController | null = null;
   #isClosed = false;
   /** The number of replicas that were too old for the `state` option. */
@@ -149,7 +150,7 @@ export class WatchStream {
 
   /** Reads the first event of a new watch. Returns the reason if the watch has not begun. */
   async #awaitStart(): Promise<KvorumError | null> {
-    const events = await this.#receive();
+    const events = await new Promise<readonly StreamEvent[] | null>((resolve) => this.read(resolve));
     const [first] = events ?? [];
     // A replica of an older version ignores `state`, and would send changes only.
     const isOlder = this.#options.state && first?.name === 'progress' && dataOf(first)?.['synced'] !== false;
@@ -164,26 +165,24 @@ export class WatchStream {
     return new KvorumError(code, 'A watch with state needs a newer version of Kvorum: upgrade the replicas');
   }
 
-  /** The next events; null once the connection has broken. */
-  read(): Promise<readonly StreamEvent[] | null> {
+  /** Passes the next events, at once or when there are some; null once the connection has broken. */
+  read(then: (events: readonly StreamEvent[] | null) => void): void {
     const first = this.#first;
     this.#first = null;
-    return first === null ? this.#receive() : Promise.resolve(first);
+    this.#reading = then;
+    if (first !== null || this.#text === null) then(first);
+    else this.#text.read(this.#onText);
   }
 
-  async #receive(): Promise<readonly StreamEvent[] | null> {
-    for (;;) {
-      const text = (await this.#text?.read()) ?? null;
-      if (text === null) return null;
-      const events = this.#parser.push(text);
-      if (events.length > 0) return events;
-    }
-  }
+  readonly #onText = (text: string | null): void => {
+    const events = text === null ? null : this.#parser.push(text);
+    if (events?.length === 0) this.#text?.read(this.#onText);
+    else this.#reading?.(events);
+  };
 
   /** Ends a connection that has broken, or has sent the event `end`. Throws if the watch cannot go on. */
   async leave(end: StreamEvent | null): Promise<void> {
     this.#text?.close();
-    if (this.#isClosed) return;
     const error = end === null ? null : this.#problem(end);
     if (error !== null && isFinal(error)) throw error;
     const endpoint = this.#endpoint;

@@ -76,15 +76,19 @@ interface Start {
   readonly timeoutMs: number;
 }
 
-/** An event that waits for the consumer. Its part reads no further until `taken` is called. */
-interface Offer {
+/** A part that is being followed. It reads no further until the consumer has taken the events that it has received. */
+interface Reader {
   readonly part: Part;
-  readonly event: StreamEvent;
-  readonly taken: () => void;
+  readonly stream: WatchStream;
+  readonly onEvents: (events: readonly StreamEvent[] | null) => void;
+  events: readonly StreamEvent[];
+  /** The index of the next event. */
+  at: number;
 }
 
 type Result = IteratorResult<WatchEvent, undefined>;
 
+const NO_EVENTS: readonly StreamEvent[] = [];
 const DONE: Result = Object.freeze({ done: true, value: undefined });
 
 /**
@@ -98,7 +102,8 @@ export class Watch implements AsyncIterableIterator<WatchEvent>, AsyncDisposable
   readonly #start: Start;
   readonly #parts: Part[];
   readonly #streams = new Set<WatchStream>();
-  readonly #offers: Offer[] = [];
+  /** The readers whose next event waits for the consumer, in the order of its arrival. */
+  readonly #offering: Reader[] = [];
   /** The calls of `next` that wait for an event. */
   readonly #takers: ((result: Result | Promise<Result>) => void)[] = [];
   readonly #stopListening: readonly ((() => void) | undefined)[];
@@ -148,7 +153,7 @@ export class Watch implements AsyncIterableIterator<WatchEvent>, AsyncDisposable
     this.#isClosed = true;
     for (const stop of this.#stopListening) stop?.();
     for (const stream of this.#streams) stream.close();
-    for (const { taken } of this.#offers.splice(0)) taken();
+    this.#offering.length = 0;
     for (const taker of this.#takers.splice(0)) taker(this.#last());
   }
 
@@ -190,7 +195,7 @@ export class Watch implements AsyncIterableIterator<WatchEvent>, AsyncDisposable
     const stream = new WatchStream(this.#requests, { path: pathOf(part.range ?? named), state, timeoutMs });
     this.#streams.add(stream);
     if (this.#isClosed) stream.close();
-    if (await this.#open(part, stream, untilMs)) this.#follow(part, stream).catch((error) => this.#fail(error));
+    if (await this.#open(part, stream, untilMs)) this.#follow(part, stream);
   }
 
   /** Opens the stream of a part. Returns false if smaller parts have taken its place. */
@@ -215,42 +220,57 @@ export class Watch implements AsyncIterableIterator<WatchEvent>, AsyncDisposable
     return error.code === 'compacted' ? (stream.ranges ?? []) : [];
   }
 
-  async #follow(part: Part, stream: WatchStream): Promise<void> {
-    while (!this.#isClosed) {
-      const events = await stream.read();
-      let end: StreamEvent | null = null;
-      for (const event of events ?? []) {
-        if (this.#isClosed) return;
-        if (event.name === 'end') end = event;
-        else if (event.name !== 'message' && event.name !== 'state') part.id = event.id ?? part.id;
-        else await new Promise<void>((taken) => this.#offer({ part, event, taken }));
-      }
-      if (events !== null && end === null) continue;
-      await stream.leave(end);
-      if (!(await this.#open(part, stream, Infinity))) return;
-    }
+  #follow(part: Part, stream: WatchStream): void {
+    const onEvents: Reader['onEvents'] = (events) => {
+      if (events === null) return void this.#reopen(reader, null);
+      reader.events = events;
+      reader.at = 0;
+      this.#advance(reader);
+      this.#deliver();
+    };
+    const reader: Reader = { part, stream, onEvents, events: NO_EVENTS, at: 0 };
+    stream.read(onEvents);
   }
 
-  #offer(offer: Offer): void {
-    this.#offers.push(offer);
-    this.#deliver();
+  /** Goes to a reader's next event with changes, and offers that to the consumer. */
+  #advance(reader: Reader): void {
+    const { events, part } = reader;
+    if (this.#isClosed) return;
+    for (let event = events[reader.at]; event !== undefined; event = events[++reader.at]) {
+      if (event.name === 'message' || event.name === 'state') return void this.#offering.push(reader);
+      if (event.name === 'end') return void this.#reopen(reader, event);
+      part.id = event.id ?? part.id;
+    }
+    reader.events = NO_EVENTS;
+    reader.stream.read(reader.onEvents);
+  }
+
+  async #reopen({ onEvents, part, stream }: Reader, end: StreamEvent | null): Promise<void> {
+    if (this.#isClosed) return;
+    try {
+      await stream.leave(end);
+      if (await this.#open(part, stream, Infinity)) stream.read(onEvents);
+    } catch (error) {
+      this.#fail(error);
+    }
   }
 
   #deliver(): void {
     while (this.#isReady && this.#takers.length > 0) {
-      const offer = this.#offers.shift();
-      if (offer === undefined) return;
-      offer.taken();
+      const reader = this.#offering.shift();
+      const event = reader?.events[reader.at++];
+      if (reader === undefined || event === undefined) return;
       try {
-        const value = this.#take(offer);
+        const value = this.#take(reader.part, event);
         this.#takers.shift()?.({ done: false, value });
       } catch (error) {
         this.#fail(error);
       }
+      this.#advance(reader);
     }
   }
 
-  #take({ event, part }: Offer): WatchEvent {
+  #take(part: Part, event: StreamEvent): WatchEvent {
     const { changes, revision, synced } = JSON.parse(event.data) as Body;
     const own = (changes as readonly Body[]).map((change) => toChange(this.#start.keyPrefix.strip(change)));
     part.id = event.id ?? part.id;

@@ -162,6 +162,23 @@ t.test('streams leave the last connections to probes', async (t) => {
   await t.resolves(opened(client, keysOf('k', 20)));
 });
 
+t.test('a carried watch goes on under a byte rate, and ends with the rights of its user', async (t) => {
+  const node = await startReplica(t, { clientBytesPerSecond: 200_000 });
+  const password = 'a long enough password';
+  using open = connect({ node, ...PATIENT });
+  await open.createUser({ name: 'root', password, role: 'admin' });
+  using root = connect({ node, user: 'root', password, ...PATIENT });
+  await root.createUser({ name: 'reader', password, role: 'read' });
+  using reader = connect({ node, user: 'reader', password, ...PATIENT });
+  const watches = await opened(reader, ['k', 'k', 'k']);
+  for (const value of ['a'.repeat(100_000), 'b']) {
+    await root.put('k', value);
+    t.ok((await Promise.all(watches.map(nextValue))).every((seen) => seen === value));
+  }
+  await root.deleteUser('reader');
+  await t.rejects(nextValue(watches[0]), { code: exactly('forbidden') });
+});
+
 t.test('a malformed control frame ends its connection', async (t) => {
   const upgrade = `GET /multiplex HTTP/1.1\r\nhost: localhost\r\nconnection: upgrade\r\nupgrade: ${WATCHES_PROTOCOL}\r\n\r\n`;
   const watch = { id: 1, head: 'GET\n/watch?key=k', body: NO_BODY };

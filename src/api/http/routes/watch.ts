@@ -22,7 +22,7 @@ const PROGRESS_MS = 5000;
 /** A watch ends when its client has read nothing for this long. */
 const BLOCKED_MS = 20_000;
 /** The heap of a watch, and of its place in each partition. */
-const WATCH_BYTES = 4096;
+const WATCH_BYTES = 6144;
 const PARTITION_BYTES = 1536;
 const EVENT_STREAM = 'text/event-stream';
 
@@ -64,16 +64,17 @@ const FIELDS = {
 
 function watch(
   exchange: Exchange,
-  { after, key, lastId, prefix, ...start }: ValuesOf<typeof FIELDS>,
+  { after, from, key, lastId, partition, partitions, prefix, state }: ValuesOf<typeof FIELDS>,
   keyspace: Keyspace,
 ): void {
   const filter = filterOf(key, prefix);
-  const isOfOne = key !== undefined || start.partition !== undefined;
-  const partitions = isOfOne ? 1 : ((keyspace.unwritten?.like ?? keyspace).partitions?.groups.length ?? 1);
-  exchange.holdHeap(WATCH_BYTES + partitions * PARTITION_BYTES);
+  const isOfOne = key !== undefined || partition !== undefined;
+  const count = isOfOne ? 1 : ((keyspace.unwritten?.like ?? keyspace).partitions?.groups.length ?? 1);
+  exchange.holdHeap(WATCH_BYTES + count * PARTITION_BYTES);
   exchange.session = null; // The session header is sent first, so it cannot cover the events of the stream.
   openAnyWatch(
-    { ...start, keyspace, filter, after: lastId ?? after, scheduler: systemScheduler },
+    // No spread, which would give the options of each watch a hidden class of their own.
+    { from, partition, partitions, state, keyspace, filter, after: lastId ?? after, scheduler: systemScheduler },
     {
       onOpened: (opened) => exchange.run(() => stream(exchange, opened)),
       onElsewhere: (groups) => exchange.run(() => sendToHolder(exchange, keyspace, groups)),
