@@ -222,10 +222,10 @@ export class Watch implements AsyncIterableIterator<WatchEvent>, AsyncDisposable
 
   #follow(part: Part, stream: WatchStream): void {
     const onEvents: Reader['onEvents'] = (events) => {
-      if (events === null) return void this.#reopen(reader, null);
-      reader.events = events;
+      reader.events = events ?? NO_EVENTS;
       reader.at = 0;
-      this.#advance(reader);
+      if (events === null) void this.#reopen(reader, null);
+      else this.#advance(reader);
       this.#deliver();
     };
     const reader: Reader = { part, stream, onEvents, events: NO_EVENTS, at: 0 };
