@@ -74,7 +74,7 @@ export const RELEASE_0_8: Release = {
   commit: null,
   protocol: 13,
   level: 7,
-  formats: { ...RELEASE_0_7.formats },
+  formats: { ...RELEASE_0_7.formats, checkpoint: 6 },
 };
 
 /** All versions, oldest first. */

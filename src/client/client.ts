@@ -20,15 +20,19 @@ import type { Command, ElementPage, Elements, Reply } from './collections.js';
 import { CONNECT, type ConnectOptions } from './connect-options.js';
 import { KeyPrefix, type KeyRange } from './key-prefix.js';
 import type { Level, ReadConsistency } from './levels.js';
-import { systemLockContext, type LockContext, type LockStore } from './lock-context.js';
+import { systemLockContext, type LockContext } from './lock-context.js';
+import { HttpLockStore } from './lock-store.js';
 import {
   acquire,
   holders,
+  register,
   tryAcquire,
   type ElectionOptions,
   type Leader,
   type Lock,
   type LockOptions,
+  type RegisterOptions,
+  type Registration,
 } from './lock.js';
 import { checkOptions, ttlOf, type CallOptions, type OptionName } from './options.js';
 import { notKvorum } from './problems.js';
@@ -46,7 +50,7 @@ export type { ConnectOptions } from './connect-options.js';
 export type { TlsOptions } from './http.js';
 export type { KeyRange } from './key-prefix.js';
 export type { Level, ReadConsistency } from './levels.js';
-export type { ElectionOptions, Leader, Lock, LockOptions } from './lock.js';
+export type { ElectionOptions, Leader, Lock, LockOptions, RegisterOptions, Registration } from './lock.js';
 export type { CallOptions } from './options.js';
 export type { Session } from './call-slots.js';
 export type { Change, Watch, WatchEvent, WatchOptions } from './watch.js';
@@ -162,6 +166,7 @@ export class KvorumClient extends AdminClient implements Disposable {
   readonly #timeoutMs: number;
   /** The session tokens; null if sessions are disabled. */
   readonly #session: SessionTokens | null;
+  #leases: LockContext | null = null;
 
   /** Creates a client. Throws `usage` without a valid HTTP address. */
   constructor(options: ConnectOptions) {
@@ -601,15 +606,36 @@ export class KvorumClient extends AdminClient implements Disposable {
     });
   }
 
+  /** The context of all leases since the client was last closed. */
   #lockContext(): LockContext {
-    const store: LockStore = {
-      put: (key, value, options) => this.#put(key, value, options, { ...conditions(options), 'x-kvorum-lock': 'true' }),
-      get: (key, options) => this.get(key, options),
-      delete: (key) => this.delete(key),
-      entries: (options) => this.entries(options),
-      watch: (options) => this.watch(options),
-    };
-    return systemLockContext(store, this.requests);
+    const { requests } = this;
+    if (this.#leases?.closing === requests.closing) return this.#leases;
+    const store = new HttpLockStore({
+      requests,
+      root: this.#root,
+      keyPrefix: this.#keyPrefix,
+      timeoutMs: this.#timeoutMs,
+      calls: {
+        put: (key, value, options) =>
+          this.#put(key, value, options, { ...conditions(options), 'x-kvorum-lock': 'true' }),
+        get: (key, options) => this.get(key, options),
+        delete: (key, options) => this.delete(key, options),
+        entries: (options) => this.entries(options),
+        watch: (options) => this.watch(options),
+      },
+    });
+    return (this.#leases = systemLockContext(store, requests));
+  }
+
+  /**
+   * Writes a key that lives as long as this client renews it, replacing any earlier value. Renewals reach no watcher, and
+   * an outage of the cluster does not count against `ttlMs`.
+   */
+  async register(key: Bytes, value: Value, options: RegisterOptions = {}): Promise<Registration> {
+    checkOptions('register', options, LOCK);
+    this.#keyPrefix.key(key);
+    const copy = typeof key === 'string' ? key : Uint8Array.from(toBytes(key));
+    return await register(this.#lockContext(), copy, Uint8Array.from(valueBytes(value)), options);
   }
 
   /** Waits for the lock, and keeps it until it is released. */

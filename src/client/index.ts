@@ -26,6 +26,8 @@ export {
   type LockOptions,
   type ReadConsistency,
   type ReadOptions,
+  type RegisterOptions,
+  type Registration,
   type ScanOptions,
   type ScanResult,
   type Session,

@@ -1,6 +1,10 @@
 import { KvorumError, isKvorumError, toKvorumError } from '../base/errors/error.js';
+import { queuedKey } from '../base/queued-key.js';
 import { TIME_DRIFT_MAX } from '../base/time-drift.js';
-import { backoffMs, isTransient, type LockContext } from './lock-context.js';
+import { onAbort } from './abort.js';
+import type { Bytes } from './bytes.js';
+import { backoffMs, isTransient, type LeaseRequest, type LockContext, type Renewal } from './lock-context.js';
+import { renewerOf, type RenewedLease } from './renewer.js';
 
 /** Renewals per time to live, which tolerates one failed renewal. */
 const RENEWALS = 3;
@@ -8,23 +12,35 @@ const RENEWALS = 3;
 const RENEWAL_MS_MAX = 5000;
 /** The timeout of one renewal, so that a hung replica is abandoned well before a long lease ends. */
 const ATTEMPT_MS_MAX = 10_000;
-/** Timers stand still while the machine is suspended, so the deadline is checked this often. */
-const DEADLINE_CHECK_MS = 250;
+/** The timeout of a renewal for a lease that is lost, at least: two attempts at different replicas. */
+const LOST_ATTEMPT_MS_MIN = 1000;
+
+/** What precedes the revision in the key of a queued lease. It sorts after the random names of other leases. */
+export const QUEUED_MARK = '~';
 
 export interface LeaseOptions {
-  readonly key: string;
-  readonly value: string;
+  /** The key of a registration, or the prefix under which a lock's contenders have their keys. */
+  readonly place: { readonly key: Bytes } | { readonly prefix: string };
+  readonly value: Bytes;
   readonly ttlMs: number;
+  /** Reports that `release` has deleted the key. */
+  readonly onDeleted?: (key: string) => void;
 }
 
 /**
- * A key that expires unless its owner renews it. The owner counts from the moment at which it sent a write, which is before the
+ * A key that expires unless its owner renews it (kv/LEASES.md). The owner counts from the moment at which it sent a write, which is before the
  * keyspace starts to count, and allows for a keyspace whose time runs fast: so `lost` is aborted before the key expires.
  */
-export class Lease implements AsyncDisposable {
-  readonly key: string;
+export class Lease implements RenewedLease, AsyncDisposable {
+  /** The key as text. That of a lock is final once `take` has succeeded. */
+  key: string;
+  readonly intervalMs: number;
   readonly #context: LockContext;
   readonly #options: LeaseOptions;
+  /** Null for a lock in a cluster without queued leases, which `put` creates and renews. */
+  #request: LeaseRequest | null;
+  /** When the first request that may have created the key was sent; null if there is none. */
+  #unsettledMs: number | null = null;
   /** How long after a write was sent the key certainly has not expired. */
   readonly #validMs: number;
   readonly #lost = new AbortController();
@@ -33,24 +49,28 @@ export class Lease implements AsyncDisposable {
   #revision: number | null = null;
   #validUntilMs = 0;
   #writeMs = 0;
+  #failures = 0;
   /** Settles when no write that may create the key is in flight; true if one may have created it. */
   #mayExist = Promise.resolve(false);
   #released: Promise<void> | null = null;
-  #cancelRenewal: (() => void) | undefined;
-  #cancelDeadline: (() => void) | undefined;
+  /** True once the key is no longer renewed. */
+  #isOver = false;
+  readonly #leaveClosing: () => void;
 
   constructor(context: LockContext, options: LeaseOptions) {
+    const { place, ttlMs, value } = options;
+    const key = 'key' in place ? place.key : place.prefix + QUEUED_MARK;
     this.#context = context;
     this.#options = options;
-    this.key = options.key;
+    this.#request = { key, value, ttlMs, isQueued: 'prefix' in place };
+    this.key = typeof key === 'string' ? key : new TextDecoder().decode(key);
+    this.intervalMs = Math.min(ttlMs / RENEWALS, RENEWAL_MS_MAX);
     // Slightly less than ttlMs / (1 + drift), leaving a margin for late timers and local clock drift.
-    this.#validMs = options.ttlMs * (1 - TIME_DRIFT_MAX);
-    context.closing.addEventListener('abort', this.#onClosed, { once: true });
+    this.#validMs = ttlMs * (1 - TIME_DRIFT_MAX);
+    this.#leaveClosing = onAbort(context.closing, () => this.lose('the client was closed'));
   }
 
-  readonly #onClosed = (): void => this.lose('the client was closed');
-
-  /** The revision that created the key; 0 before `take` has succeeded. */
+  /** The revision that created the lease; 0 before `take` has succeeded. */
   get token(): number {
     return this.#token;
   }
@@ -60,31 +80,155 @@ export class Lease implements AsyncDisposable {
     return this.#lost.signal;
   }
 
+  /** True if the key sorts among the queued keys of its lock as its token does. */
+  get isQueued(): boolean {
+    return this.#request?.isQueued === true;
+  }
+
   /** How long the last write took, if that leaves no time to renew the key; otherwise null. */
   get tooSlowMs(): number | null {
     return this.#writeMs > this.#validMs / 2 ? this.#writeMs : null;
   }
 
+  get renewal(): Renewal | null {
+    return this.#request && { key: this.#storedKey, revision: this.#token, ttlMs: this.#options.ttlMs };
+  }
+
+  get deadlineMs(): number {
+    return this.lost.aborted ? Infinity : this.#validUntilMs;
+  }
+
+  get attemptMs(): number {
+    const leftMs = this.lost.aborted ? Math.max(this.intervalMs, LOST_ATTEMPT_MS_MIN) : this.#leftMs;
+    return Math.min(Math.max(1, leftMs), ATTEMPT_MS_MAX);
+  }
+
+  get #isRegistration(): boolean {
+    return 'key' in this.#options.place;
+  }
+
+  get #storedKey(): Bytes {
+    const { place } = this.#options;
+    return 'key' in place ? place.key : this.key;
+  }
+
+  get #leftMs(): number {
+    return this.#validUntilMs - this.#context.clock.monotonicMs();
+  }
+
   /** Creates the key and starts to renew it. May be called again after a failure: the key is never created twice. */
   take(): Promise<void> {
     const before = this.#mayExist;
-    const taken = this.#write();
+    const taken = this.#create();
     this.#mayExist = taken.then(
       () => true,
-      (error: unknown) => toKvorumError(error).spec.retry === 'outcome-unknown' || this.#revision !== null || before,
+      (error: unknown) => isUnsettled(error) || this.#revision !== null || before,
     );
     return taken;
   }
 
-  /** Aborts `lost` if the time is over, without waiting for a timer that is late. */
+  async #create(): Promise<void> {
+    const { place } = this.#options;
+    if (this.#request === null) return await this.#put();
+    try {
+      return await this.#lease(this.#request);
+    } catch (error) {
+      if ('key' in place || this.#isOver || !isKvorumError(error) || error.spec.retry !== 'never') throw error;
+      // An older cluster refuses the request. Any other refusal is repeated for the put, in the words of all releases.
+      this.#request = null;
+      this.key = place.prefix + this.#context.uniqueName();
+      return await this.#put();
+    }
+  }
+
+  async #lease(request: LeaseRequest): Promise<void> {
+    const { clock, store } = this.#context;
+    let sentMs = this.#unsettledMs;
+    const onSending = (): void => {
+      if (sentMs === null && this.#isOver) throw new KvorumError('lock_lost', `${this.key}: it was given up`);
+      sentMs ??= clock.monotonicMs();
+    };
+    try {
+      const { revision } = await store.lease(request, onSending);
+      if (request.isQueued) this.key = queuedKey(request.key as string, revision);
+      this.#token = this.#revision = revision;
+      this.onRenewed(sentMs ?? 0);
+    } catch (error) {
+      if (isUnsettled(error)) this.#unsettledMs = sentMs;
+      throw error;
+    }
+  }
+
+  /** Creates or renews the key with a conditional put. */
+  async #put(): Promise<void> {
+    const { clock, store } = this.#context;
+    const { ttlMs, value } = this.#options;
+    while (!this.#isOver) {
+      const sentMs = clock.monotonicMs();
+      const condition = this.#revision === null ? { ifAbsent: true } : { ifRevision: this.#revision };
+      const limit = this.#validUntilMs > 0 && { timeoutMs: this.attemptMs };
+      try {
+        const { revision } = await store.put(this.key, value, { ttlMs, ...condition, ...limit });
+        this.#token ||= revision;
+        this.#revision = revision;
+        return this.onRenewed(sentMs);
+      } catch (error) {
+        if (!isKvorumError(error) || error.code !== 'precondition_failed') throw error;
+      }
+      // Either the key is gone, or an earlier write succeeded and its response was lost.
+      const item = await store.get(this.key, { consistency: 'strong' });
+      this.#token ||= item?.createRevision ?? 0;
+      if (item?.createRevision !== this.#token) return this.onGone();
+      this.#revision = item.revision;
+    }
+  }
+
+  rewrite(): void {
+    this.#put().catch((error: unknown) => this.onFailed(error));
+  }
+
+  onRenewed(sentMs: number): void {
+    if (this.#isOver) return;
+    this.#failures = 0;
+    this.#writeMs = this.#context.clock.monotonicMs() - sentMs;
+    this.#validUntilMs = sentMs + this.#validMs;
+    renewerOf(this.#context).schedule(this, sentMs + this.intervalMs);
+    this.check();
+  }
+
+  onGone(): void {
+    this.lose(
+      this.#isRegistration ? 'its key has expired, or was deleted or replaced' : 'its key has expired or was deleted',
+    );
+  }
+
+  onFailed(error: unknown): void {
+    if (this.#isOver) return;
+    if (!isTransient(this.#context, error)) return this.lose(toKvorumError(error).message, error);
+    // After an outage, a registration has most of its time to live left.
+    const pauseMsMax = this.lost.aborted ? this.intervalMs / 4 : this.#leftMs / 2;
+    const pauseMs = Math.min(backoffMs(this.#failures++), Math.ceil(pauseMsMax));
+    renewerOf(this.#context).schedule(this, this.#context.clock.monotonicMs() + pauseMs);
+  }
+
+  /**
+   * Aborts `lost` if the time is over, without waiting for a timer that is late. A registration is still renewed: its
+   * owner cannot tell whether it was cut off, or the key has outlasted an outage.
+   */
   check(): void {
-    if (this.#leftMs <= 0) this.lose('it was not renewed in time');
+    if (this.#leftMs > 0 || this.#isOver) return;
+    if (!this.#isRegistration) this.#stop();
+    this.#abort('it was not renewed in time');
   }
 
   lose(why: string, cause?: unknown): void {
     if (this.#isOver) return;
     this.#stop();
-    this.#lost.abort(new KvorumError('lock_lost', `${this.key}: ${why}`, { cause }));
+    this.#abort(why, cause);
+  }
+
+  #abort(why: string, cause?: unknown): void {
+    if (!this.lost.aborted) this.#lost.abort(new KvorumError('lock_lost', `${this.key}: ${why}`, { cause }));
   }
 
   /** Deletes the key. Never rejects: a delete that fails is repeated in the background until the key has expired. */
@@ -106,73 +250,22 @@ export class Lease implements AsyncDisposable {
     return this.release();
   }
 
-  get #isOver(): boolean {
-    return this.#released !== null || this.#lost.signal.aborted;
-  }
-
-  get #leftMs(): number {
-    return this.#validUntilMs - this.#context.clock.monotonicMs();
-  }
-
-  async #write(): Promise<void> {
-    const { clock, store } = this.#context;
-    const { key, ttlMs, value } = this.#options;
-    while (!this.#isOver) {
-      const sentMs = clock.monotonicMs();
-      const condition = this.#revision === null ? { ifAbsent: true } : { ifRevision: this.#revision };
-      const limit = this.#validUntilMs > 0 && { timeoutMs: Math.min(Math.max(1, this.#leftMs), ATTEMPT_MS_MAX) };
-      try {
-        const { revision } = await store.put(key, value, { ttlMs, ...condition, ...limit });
-        return this.#written(sentMs, revision);
-      } catch (error) {
-        if (!isKvorumError(error) || error.code !== 'precondition_failed') throw error;
-      }
-      // Either the key is gone, or an earlier write succeeded and its response was lost.
-      const item = await store.get(key, { consistency: 'strong' });
-      this.#token ||= item?.createRevision ?? 0;
-      if (item?.createRevision !== this.#token) return this.lose('its key has expired or was deleted');
-      this.#revision = item.revision;
-    }
-  }
-
-  #written(sentMs: number, revision: number): void {
-    if (this.#isOver) return;
-    this.#token ||= revision;
-    this.#revision = revision;
-    this.#writeMs = this.#context.clock.monotonicMs() - sentMs;
-    this.#validUntilMs = sentMs + this.#validMs;
-    this.#renewAfter(Math.min(this.#options.ttlMs / RENEWALS, RENEWAL_MS_MAX) - this.#writeMs, 0);
-    this.#watchDeadline();
-  }
-
-  #watchDeadline(): void {
-    this.#cancelDeadline?.();
-    this.check();
-    if (this.#isOver) return;
-    const delayMs = Math.min(Math.ceil(this.#leftMs), DEADLINE_CHECK_MS);
-    this.#cancelDeadline = this.#context.scheduler.after(delayMs, () => this.#watchDeadline());
-  }
-
-  #renewAfter(delayMs: number, failures: number): void {
-    this.#cancelRenewal = this.#context.scheduler.after(Math.max(0, delayMs), () => {
-      this.#write().catch((error: unknown) => {
-        if (this.#isOver) return;
-        if (!isTransient(this.#context, error)) this.lose(toKvorumError(error).message, error);
-        else this.#renewAfter(Math.min(backoffMs(failures), Math.ceil(this.#leftMs / 2)), failures + 1);
-      });
-    });
-  }
-
   #stop(): void {
-    this.#context.closing.removeEventListener('abort', this.#onClosed);
-    this.#cancelRenewal?.();
-    this.#cancelDeadline?.();
+    this.#isOver = true;
+    this.#leaveClosing();
+    renewerOf(this.#context).remove(this);
   }
 
   async #delete(untilMs: number, failures: number): Promise<void> {
     const { background, clock, closing, store } = this.#context;
     try {
-      await store.delete(this.key);
+      if (this.#request !== null && this.#revision === null) {
+        // Only the answer names a queued key. A registration expires instead, since its repetition could replace a later one.
+        if (this.#isRegistration) return;
+        await this.#lease(this.#request);
+      }
+      await store.delete(this.#storedKey, this.#isRegistration ? { ifRevision: this.#token } : {});
+      this.#options.onDeleted?.(this.key);
     } catch (error) {
       if (!isTransient(this.#context, error) || clock.monotonicMs() >= untilMs) return;
       background.after(backoffMs(failures), () => {
@@ -180,4 +273,9 @@ export class Lease implements AsyncDisposable {
       });
     }
   }
+}
+
+/** True for an error after which a write may have taken effect. */
+function isUnsettled(error: unknown): boolean {
+  return toKvorumError(error).spec.retry === 'outcome-unknown';
 }

@@ -3,6 +3,7 @@ import { systemClock, type Clock } from '../base/clock.js';
 import { elapsedMsOf } from '../base/suspensions.js';
 import { isKvorumError } from '../base/errors/error.js';
 import { backgroundScheduler, systemScheduler, type Scheduler } from '../base/scheduler.js';
+import type { Bytes } from './bytes.js';
 
 const BACKOFF_MS = 20;
 const BACKOFF_MS_MAX = 1000;
@@ -27,12 +28,38 @@ interface Read {
   readonly signal?: AbortSignal;
 }
 
-/** The calls of KvorumClient that locks use. They fail with a KvorumError. */
+/** A lease to create. The key of a queued one gets its revision appended (base/queued-key.ts). */
+export interface LeaseRequest {
+  readonly key: Bytes;
+  readonly value: Bytes;
+  readonly ttlMs: number;
+  readonly isQueued: boolean;
+}
+
+export interface Renewal {
+  readonly key: Bytes;
+  readonly revision: number;
+  readonly ttlMs: number;
+}
+
+/** `unknown`: the partition of the lease has not answered. */
+export type RenewalResult = 'renewed' | 'gone' | 'unknown';
+
+/** The calls that leases use, none of which waits behind the client's other calls. They fail with a KvorumError. */
 export interface LockStore {
-  /** Writes a lease, with the lock mark. */
+  /**
+   * Creates a lease, from feature level 7. Calls with the same `request` object take effect once. `onSending` ends the
+   * wait behind other leases, and may throw to withdraw the call.
+   */
+  lease(request: LeaseRequest, onSending: () => void): Promise<{ readonly revision: number }>;
+  /** Renews leases that `lease` has created. */
+  renew(renewals: readonly Renewal[], timeoutMs: number): Promise<readonly RenewalResult[]>;
+  /** The bytes that a key takes in a request. */
+  keyBytes(key: Bytes): number;
+  /** Writes the lease of a lock as every release accepts it, with the lock mark. */
   put(
     key: string,
-    value: string,
+    value: Bytes,
     options: {
       readonly ttlMs: number;
       readonly ifAbsent?: boolean;
@@ -40,13 +67,23 @@ export interface LockStore {
       readonly timeoutMs?: number;
     },
   ): Promise<{ readonly revision: number }>;
-  get(key: string | Uint8Array, options: Read): Promise<LockItem | null>;
-  delete(key: string): Promise<unknown>;
-  entries(options: Read & { readonly prefix: string }): AsyncIterable<LockItem>;
+  get(key: Bytes, options: Read): Promise<LockItem | null>;
+  delete(key: Bytes, options: { readonly ifRevision?: number }): Promise<unknown>;
+  entries(options: Read & LockRange): AsyncIterable<LockItem>;
   watch(options: { readonly key?: Uint8Array; readonly prefix?: string; readonly signal?: AbortSignal }): LockWatch;
 }
 
-/** The dependencies of locks, injected so that tests and the simulator can run them on virtual time. */
+export interface LockRange {
+  readonly prefix: string;
+  readonly end?: string;
+  readonly reverse?: boolean;
+  readonly limit?: number;
+}
+
+/**
+ * The dependencies of leases, injected so that tests and the simulator can run them on virtual time. The leases of one
+ * context share their renewals.
+ */
 export interface LockContext {
   readonly store: LockStore;
   /** A signal that is aborted when the client is closed. */
@@ -88,4 +125,14 @@ export function isTransient(context: LockContext, error: unknown): boolean {
 /** The exponential backoff after `failures` consecutive failures. */
 export function backoffMs(failures: number): number {
   return Math.min(BACKOFF_MS * 2 ** failures, BACKOFF_MS_MAX);
+}
+
+/** Returns a function that gives each context its own value, which `create` makes at the first use. */
+export function perContext<Value>(create: (context: LockContext) => Value): (context: LockContext) => Value {
+  const values = new WeakMap<LockContext, Value>();
+  return (context) => {
+    const value = values.get(context) ?? create(context);
+    values.set(context, value);
+    return value;
+  };
 }

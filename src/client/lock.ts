@@ -1,7 +1,9 @@
-import { setMaxListeners } from 'node:events';
 import { isKvorumError, KvorumError, toKvorumError } from '../base/errors/error.js';
-import { Lease } from './lease.js';
-import { backoffMs, isTransient, type LockContext, type LockItem, type LockStore } from './lock-context.js';
+import { Scope, unlessAborted } from './abort.js';
+import type { Bytes } from './bytes.js';
+import { Lease, type LeaseOptions } from './lease.js';
+import { backoffMs, isTransient, type LockContext, type LockStore } from './lock-context.js';
+import { headOf, predecessorOf, tokenOf, untilGone, untilJoined, waitersOf } from './lock-queue.js';
 
 /** The default time to live: how long a dead holder blocks a lock. */
 const TTL_MS = 10_000;
@@ -40,6 +42,28 @@ export interface Lock extends AsyncDisposable {
   release(): Promise<void>;
 }
 
+/** A key that lives as long as its owner. */
+export interface Registration extends AsyncDisposable {
+  /** The revision that wrote the key. */
+  readonly revision: number;
+  /**
+   * A signal that is aborted when the key may be gone: renewal failed, or the key was deleted or replaced. A key that has
+   * outlasted an outage is still renewed after that, until `release`.
+   */
+  readonly lost: AbortSignal;
+  /** Deletes the key, unless it has been replaced. */
+  release(): Promise<void>;
+}
+
+export interface RegisterOptions {
+  /** How long the key outlives a dead owner; 10 seconds by default. A live owner renews it automatically. */
+  readonly ttlMs?: number;
+  /** How long to wait for a cluster that is unavailable; unlimited by default. */
+  readonly timeoutMs?: number;
+  /** A signal that cancels the wait, which then rejects with the signal's reason. */
+  readonly signal?: AbortSignal;
+}
+
 /** The holder of a lock, or the leader of an election. */
 export interface Leader {
   readonly value: string | null;
@@ -59,11 +83,33 @@ function prefixOf(kind: Kind, name: string): string {
  * other contender watches only its predecessor's key, so the queue is FIFO and a release wakes one waiter.
  */
 export function acquire(context: LockContext, kind: Kind, name: string, options: ElectionOptions): Promise<Lock> {
-  if ((options.ttlMs ?? TTL_MS) > TTL_MS_MAX) {
-    const detail = `ttlMs is at most ${TTL_MS_MAX} (24 days). It is the time for which a holder that is gone blocks others: a living holder keeps it without limit`;
-    throw new KvorumError('usage', detail);
-  }
-  return new Waiter(context, prefixOf(kind, name), name, options).acquire();
+  const { onDeleted } = waitersOf(context);
+  const lease = {
+    ttlMs: ttlOf(options),
+    place: { prefix: prefixOf(kind, name) },
+    value: options.value ?? '',
+    onDeleted,
+  };
+  return new Waiter(context, lease, name, options).acquire();
+}
+
+/** Writes a key, and renews it until it is released. */
+export async function register(
+  context: LockContext,
+  key: Bytes,
+  value: Bytes,
+  options: RegisterOptions,
+): Promise<Registration> {
+  const name = typeof key === 'string' ? key : 'The key';
+  const lease = await new Waiter(context, { ttlMs: ttlOf(options), place: { key }, value }, name, options).acquire();
+  const release = (): Promise<void> => lease.release();
+  return { revision: lease.token, lost: lease.lost, release, [Symbol.asyncDispose]: release };
+}
+
+function ttlOf({ ttlMs = TTL_MS }: LockOptions): number {
+  if (ttlMs <= TTL_MS_MAX) return ttlMs;
+  const detail = `ttlMs is at most ${TTL_MS_MAX} (24 days). It is the time for which a holder that is gone blocks others: a living holder keeps it without limit`;
+  throw new KvorumError('usage', detail);
 }
 
 /** Acquires a lock if it is free; null if another client holds it or is ahead in its queue. */
@@ -76,18 +122,20 @@ export async function tryAcquire(context: LockContext, name: string, options: Lo
   }
 }
 
-/** The state of one call of `lock` or `elect`. */
+/** The state of one call of `lock`, `elect` or `register`. */
 class Waiter {
   readonly #context: LockContext;
-  readonly #prefix: string;
+  readonly #lease: LeaseOptions;
   readonly #name: string;
-  readonly #options: ElectionOptions;
+  readonly #options: LockOptions;
+  /** The lease that has looked for its predecessor. From then on its own key may have been deleted. */
+  #joined: Lease | null = null;
   /** Why the lock is not held yet: the end of the message of `lock_timeout`. */
   #obstacle = 'the cluster had not answered yet (timeoutMs: 0 waits for its answer, and for nothing else)';
 
-  constructor(context: LockContext, prefix: string, name: string, options: ElectionOptions) {
+  constructor(context: LockContext, lease: LeaseOptions, name: string, options: LockOptions) {
     this.#context = context;
-    this.#prefix = prefix;
+    this.#lease = lease;
     this.#name = name;
     this.#options = options;
   }
@@ -118,14 +166,16 @@ class Waiter {
 
   /** Queues for the lock until it is held. A waiter that loses its key queues again with a new one. */
   async #queueUntilHeld(call: AbortSignal): Promise<Lock> {
-    const { timeoutMs, ttlMs = TTL_MS, value = '' } = this.#options;
+    const { timeoutMs } = this.#options;
+    const { place, ttlMs } = this.#lease;
     for (let tooShort = 0; ;) {
       call.throwIfAborted();
-      const lease = new Lease(this.#context, { key: this.#prefix + this.#context.uniqueName(), value, ttlMs });
+      const lease = new Lease(this.#context, this.#lease);
       try {
         using turn = new Scope(call, lease.lost);
         await this.#persist(() => lease.take(), turn.signal);
-        await this.#persist(() => this.#waitForTurn(lease, turn.signal), turn.signal);
+        if ('prefix' in place)
+          await this.#persist(() => this.#waitForTurn(lease, place.prefix, turn.signal), turn.signal);
         lease.check();
         turn.signal.throwIfAborted();
         return lease;
@@ -164,40 +214,24 @@ class Waiter {
     }
   }
 
-  async #waitForTurn(lease: Lease, signal: AbortSignal): Promise<void> {
+  async #waitForTurn(lease: Lease, prefix: string, signal: AbortSignal): Promise<void> {
     const { store } = this.#context;
     for (;;) {
       signal.throwIfAborted();
-      let before: LockItem | null = null;
-      let isQueued = false;
-      for await (const item of store.entries({ prefix: this.#prefix, consistency: 'strong', signal })) {
-        const token = tokenOf(item);
-        if (item.key === lease.key) isQueued = token === lease.token;
-        else if (token < lease.token && (before === null || token > tokenOf(before))) before = item;
-      }
-      if (!isQueued) return lease.lose('its key has expired or was deleted');
+      const isKept = async (): Promise<boolean> =>
+        (await store.get(lease.key, { consistency: 'strong', signal }))?.createRevision === lease.token;
+      const checksOwnKey = this.#joined === lease || !lease.isQueued;
+      this.#joined = lease;
+      const [before, isThere] = await Promise.all([
+        predecessorOf(store, prefix, lease, signal),
+        !checksOwnKey || isKept(),
+      ]);
+      if (!isThere) return lease.onGone();
       if (before === null) return;
       this.#obstacle = NOT_FREE;
       if (this.#triesOnce) throw this.#timeout();
-      await untilGone(store, before, signal);
+      await waitersOf(this.#context).untilGone(prefix, before, signal);
     }
-  }
-}
-
-/**
- * Waits until the predecessor's key is gone. A retried write can recreate an expired key with no event in between; the
- * new key has a later token and counts as gone.
- */
-async function untilGone(store: LockStore, before: LockItem, signal: AbortSignal): Promise<void> {
-  const key = before.keyBytes;
-  const isGone = (item: LockItem | null): boolean => item === null || tokenOf(item) !== tokenOf(before);
-  const watch = store.watch({ key, signal });
-  try {
-    await watch.ready;
-    if (isGone(await store.get(key, { consistency: 'strong', signal }))) return;
-    for await (const { changes } of watch) if (changes.some(({ item }) => isGone(item))) return;
-  } finally {
-    watch.close();
   }
 }
 
@@ -213,7 +247,7 @@ export async function* holders(
   let last: Leader | null | undefined;
   for (let failures = 0; !call.signal.aborted; failures++) {
     try {
-      for await (const leader of oldestKeys(context.store, prefix, call.signal)) {
+      for await (const leader of heads(context.store, prefix, call.signal)) {
         failures = 0;
         if (last === undefined || leader?.token !== last?.token) yield (last = leader);
       }
@@ -225,72 +259,17 @@ export async function* holders(
   signal?.throwIfAborted();
 }
 
-/** Yields the oldest key of a prefix, and again whenever a key comes or goes. */
-async function* oldestKeys(
+/** Yields the holder of a lock, and again whenever that may have changed. Waiters that come and go cost nothing. */
+async function* heads(
   store: LockStore,
   prefix: string,
   signal: AbortSignal,
 ): AsyncGenerator<Leader | null, void, undefined> {
-  const watch = store.watch({ prefix, signal });
-  try {
-    await watch.ready;
-    yield await oldest(store, prefix, signal);
-    for await (const { changes } of watch) {
-      const isRenewal = changes.every(({ item }) => item !== null && item.revision !== item.createRevision);
-      if (!isRenewal) yield await oldest(store, prefix, signal);
-    }
-  } finally {
-    watch.close();
+  while (!signal.aborted) {
+    const head = await headOf(store, prefix, signal);
+    yield head && { value: head.value, token: tokenOf(head) };
+    await (head === null ? untilJoined(store, prefix, signal) : untilGone(store, head, signal));
   }
-}
-
-async function oldest(store: LockStore, prefix: string, signal: AbortSignal): Promise<Leader | null> {
-  let first: LockItem | null = null;
-  for await (const item of store.entries({ prefix, consistency: 'strong', signal })) {
-    if (first === null || tokenOf(item) < tokenOf(first)) first = item;
-  }
-  return first === null ? null : { value: first.value, token: tokenOf(first) };
-}
-
-function tokenOf({ createRevision, revision }: LockItem): number {
-  return createRevision ?? revision;
-}
-
-/**
- * An AbortController that follows its parent signals. Unlike AbortSignal.any, it leaves nothing on a long-lived parent
- * once disposed.
- */
-class Scope extends AbortController implements Disposable {
-  readonly #parents: readonly AbortSignal[];
-
-  constructor(...parents: readonly (AbortSignal | undefined)[]) {
-    super();
-    this.#parents = parents.filter((parent) => parent !== undefined);
-    for (const parent of this.#parents) {
-      setMaxListeners(0, parent); // Many calls may share one signal.
-      parent.addEventListener('abort', this.#follow);
-    }
-    this.#follow();
-  }
-
-  readonly #follow = (): void => {
-    const parent = this.#parents.find(({ aborted }) => aborted);
-    if (parent !== undefined) this.abort(parent.reason);
-  };
-
-  [Symbol.dispose](): void {
-    for (const parent of this.#parents) parent.removeEventListener('abort', this.#follow);
-  }
-}
-
-/** Awaits `work`, but rejects with the signal's reason as soon as it is aborted. `work` is not cancelled. */
-function unlessAborted(work: Promise<void>, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const abort = (): void => reject(signal.reason as Error);
-    signal.addEventListener('abort', abort, { once: true });
-    void work.then(resolve, reject).then(() => signal.removeEventListener('abort', abort));
-    if (signal.aborted) abort();
-  });
 }
 
 async function pause({ scheduler }: LockContext, delayMs: number, signal: AbortSignal): Promise<void> {

@@ -14,7 +14,7 @@ import { RetryPolicy, type RetryRules } from './retry-policy.js';
 import type { SessionTokens } from './session-tokens.js';
 import { CallSlots, type Session, type WriterId } from './call-slots.js';
 
-/** The maximum number of concurrent calls, each with its own client id. */
+/** The maximum number of concurrent calls, and of those of each lane, each with its own client id. */
 const CONCURRENT_MAX = 256;
 /** With failover, the first attempt gets a fifth of the call's timeout, but at least this. Later attempts get more. */
 const ATTEMPT_MS = 500;
@@ -23,6 +23,15 @@ const ATTEMPTS_SHARE = 5;
 const CONNECT_MS = 1500;
 /** The least silence after which all watches leave a replica. A pause of its garbage collector is shorter. */
 const PING_MS = 2000;
+
+/**
+ * The calls of leases have lanes, each with slots of its own: `queue` for creating a lease and for a waiter's reads. So no
+ * backlog of other calls, of waiters or of releases delays a renewal.
+ */
+export type Lane = 'queue' | 'release' | 'renewal';
+/** The call option that names a lane. It is a symbol, which users cannot give and `checkOptions` passes. */
+export const LANE = Symbol('lane');
+type LanedOptions = CallOptions & { readonly [LANE]?: Lane };
 
 export interface ClusterRequest {
   /**
@@ -70,6 +79,7 @@ interface PendingCall {
   readonly totalMs: number;
   readonly attemptMs: number;
   readonly signal: AbortSignal | undefined;
+  readonly lane: Lane | undefined;
   readonly closings: number;
   /** The endpoints tried since the last backoff. */
   readonly asked: Set<Endpoint>;
@@ -93,7 +103,7 @@ export class Requests {
   readonly #options: RequestsOptions;
   /** The authentication headers. */
   readonly #identity: Readonly<Record<string, string>>;
-  readonly #slots = new CallSlots(CONCURRENT_MAX);
+  readonly #slots = new Map<Lane | undefined, CallSlots>();
   /** Endpoints of the replicas named in `not_leader` errors and in redirects, by address. */
   readonly #named = new Map<string, Endpoint>();
   #leaderless = false;
@@ -176,18 +186,20 @@ export class Requests {
     this.#closing.abort(new KvorumError('cannot_connect', 'The client was closed'));
     this.#closing = newController();
     this.#endpoints.close();
-    for (const { caller } of this.#named.values()) caller.close();
+    for (const endpoint of this.#named.values()) endpoint.close();
   }
 
-  async call(request: ClusterRequest, options: CallOptions = {}): Promise<Body> {
+  async call(request: ClusterRequest, options: LanedOptions = {}): Promise<Body> {
     // Many calls may share one signal.
     if (options.signal !== undefined) setMaxListeners(0, options.signal);
     if (request.kind === 'change' || request.kind === 'here') return await this.#repeat(request, null, options);
-    const writer = await this.#slots.take(options.timeoutMs ?? this.#options.timeoutMs, options.signal);
+    const slots = this.#slots.get(options[LANE]) ?? new CallSlots(CONCURRENT_MAX);
+    this.#slots.set(options[LANE], slots);
+    const writer = await slots.take(options.timeoutMs ?? this.#options.timeoutMs, options.signal);
     try {
       return await this.#repeat(request, writer, options);
     } finally {
-      this.#slots.done(writer);
+      slots.done(writer);
     }
   }
 
@@ -232,7 +244,8 @@ export class Requests {
     throw failure ?? new KvorumError('cannot_connect');
   }
 
-  async #repeat(request: ClusterRequest, writer: WriterId | null, { signal, timeoutMs }: CallOptions): Promise<Body> {
+  async #repeat(request: ClusterRequest, writer: WriterId | null, options: LanedOptions): Promise<Body> {
+    const { signal, timeoutMs, [LANE]: lane } = options;
     const totalMs = timeoutMs ?? this.#options.timeoutMs;
     const untilMs = performance.now() + totalMs;
     const call: PendingCall = {
@@ -242,6 +255,7 @@ export class Requests {
       untilMs,
       attemptMs: Math.max(ATTEMPT_MS, totalMs / ATTEMPTS_SHARE),
       signal,
+      lane,
       closings: this.#closings,
       asked: new Set(),
       name: this.#nameFor(request, writer),
@@ -352,7 +366,8 @@ export class Requests {
   async #attempt(call: PendingCall, endpoint: Endpoint): Promise<{ readonly body: Body } | Failure> {
     const { name, request, signal } = call;
     const { body = {}, bytes, headers, kind, method, path } = request;
-    const { base, caller } = endpoint;
+    const { base } = endpoint;
+    const caller = call.lane === undefined ? endpoint.caller : endpoint.leaseCaller;
     const { tokens } = this.#options;
     const sent = tokens?.forRequest(request.keys);
     const hasBody = Object.keys(body).length > 0;

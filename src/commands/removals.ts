@@ -14,7 +14,7 @@ const GUARD_BYTES_MAX = 64;
 /** The size from which a request that looks like a plain write is not sent to the leader to be judged. */
 const JUDGED_BYTES_MAX = 64 * 1024;
 
-/** True if a command only reads or removes keys or elements. */
+/** True if a command only reads, renews leases, or removes keys or elements. */
 export function onlyRemoves({
   calls,
   operations,
@@ -24,7 +24,7 @@ export function onlyRemoves({
   const list = calls?.list ?? [];
   if (all.length + list.length === 0) return false;
   const guarded = isGuard(all[0]) && all[1]?.op === 'delete' ? all.slice(1) : all;
-  return guarded.every(({ op }) => op === 'delete' || op === 'get') && list.every(isRemoval);
+  return guarded.every(({ op }) => op === 'delete' || op === 'get' || op === 'renew') && list.every(isRemoval);
 }
 
 /** True for the conditional or empty put with which the cluster metadata orders the deletion of users, libraries or scripts. */
@@ -67,7 +67,7 @@ export function mayGrow({ calls, operations, otherwise = [] }: Command): boolean
 /** The renewal of a lock only replaces its lease, like the PEXPIRE of a Redis lock. A refusal would end a held lock. */
 function addsData(operation: Operation): boolean {
   if (operation.op === 'put' && operation.condition?.kind === 'revision') return !writesLock(operation);
-  return operation.op !== 'get' && operation.op !== 'delete';
+  return operation.op !== 'get' && operation.op !== 'delete' && operation.op !== 'renew';
 }
 
 /** Estimates the bytes of a command in the log. */

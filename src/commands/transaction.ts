@@ -214,6 +214,8 @@ export interface KeysBelow {
   readonly elements: ElementReader;
   /** True if puts mark the items of locks. Absent in a projection, so no logged command may depend on the mark. */
   readonly marksLocks?: boolean;
+  /** See KvState.useDowntime. Absent in a projection. */
+  useDowntime?(): number;
   readonly isImporting?: boolean;
   /** Returns milliseconds since 1970. Called only by commands that depend on the time. */
   useTime(): number;

@@ -188,6 +188,6 @@ export function needsTime({ calls, operations, otherwise = [] }: Command): boole
 }
 
 function hasExpiry(operation: Operation): boolean {
-  if (operation.op !== 'put') return false;
+  if (operation.op !== 'put') return operation.op === 'renew';
   return operation.ttlMs !== undefined || operation.expiresAtMs !== undefined || operation.keepsExpiry === true;
 }

@@ -71,7 +71,8 @@ export class ChangeRows<Note> {
     numbers[at + END] = type === undefined ? item.end : collectionLength(item);
     numbers[at + CREATE_REVISION] = item.createRevision;
     numbers[at + VERSION] = item.version;
-    numbers[at + EXPIRES_AT_MS] = item.expiresAtMs ?? 0;
+    // Renewals are silent, so a watcher such as a mirror would take a registration for expired while it lives.
+    numbers[at + EXPIRES_AT_MS] = item.downtimeMs === undefined ? (item.expiresAtMs ?? 0) : 0;
   }
 
   /** Removes the oldest row. */

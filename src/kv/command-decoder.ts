@@ -11,6 +11,7 @@ import {
   DOT,
   EXPIRING_PUT,
   GUARD,
+  LEASE_KINDS,
   LEVEL_PREFIX,
   OPERATION,
   OPERATION_KINDS,
@@ -19,7 +20,8 @@ import {
   PROGRESS_BYTES,
 } from './command-fields.js';
 import { DecodeError } from './decode-error.js';
-import { callsMax } from './feature-level.js';
+import { callsMax, LEASES_LEVEL } from './feature-level.js';
+import { hasValidLeases } from './locks.js';
 import { recentString } from './recent-strings.js';
 import { decodeScriptCaller } from './script-caller.js';
 import type { CallRequest, Calls, Command, Condition, Guard, KeyString, Operation } from './types.js';
@@ -27,7 +29,10 @@ import type { CallRequest, Calls, Command, Condition, Guard, KeyString, Operatio
 /**
  * A command as the state machine takes it. The client id stays a byte string, because nothing there needs it as text.
  */
-export interface DecodedCommand extends Pick<Command, 'calls' | 'guards' | 'otherwise' | 'minRevision' | 'level'> {
+export interface DecodedCommand extends Pick<
+  Command,
+  'calls' | 'guards' | 'otherwise' | 'minRevision' | 'level' | 'downtimeMs'
+> {
   readonly operations: readonly Operation[];
   readonly session: { readonly client: KeyString; readonly seq: number } | null;
   readonly closes?: number;
@@ -116,6 +121,7 @@ interface OperationFields {
   ttlMs: number;
   keepsExpiry: boolean;
   isLock: boolean;
+  lease: number;
   context: Dot[];
 }
 
@@ -145,6 +151,7 @@ function readOperation(reader: ByteReader): OperationFields {
     ttlMs: 0,
     keepsExpiry: false,
     isLock: false,
+    lease: 0,
     context: [],
   };
   while (!reader.done) {
@@ -183,6 +190,9 @@ function readOperation(reader: ByteReader): OperationFields {
       case OPERATION.isLock:
         fields.isLock = reader.varint() !== 0;
         break;
+      case OPERATION.lease:
+        fields.lease = reader.varint();
+        break;
       case OPERATION.context:
         if (fields.context.length >= LIMITS.contextDots) throw new DecodeError('too many dots in a context');
         fields.context.push(decodeDot(nested(reader)));
@@ -200,6 +210,11 @@ function decodeOperation(reader: ByteReader): Operation {
   if (key === '') throw new DecodeError('an operation without a key');
   const op = kind === EXPIRING_PUT ? 'put' : OPERATION_KINDS[kind];
   if (op === undefined || op === null) throw new DecodeError(`operation kind ${kind}`);
+  if (op === 'renew') {
+    if (condition?.kind !== 'revision' || fields.ttlMs === 0)
+      throw new DecodeError('a renewal without a revision or a time to live');
+    return { op, key, revision: condition.revision, ttlMs: fields.ttlMs };
+  }
   const expiry = expiryOf(fields);
   const isPlain = condition === null && !returnPrevious && context.length === 0 && expiry === null;
   const options = {
@@ -211,7 +226,7 @@ function decodeOperation(reader: ByteReader): Operation {
   switch (op) {
     case 'put':
       if (isPlain) return { op, key, value };
-      return { op, key, value, ...options, ...expiry, ...(fields.isLock && { isLock: true }) };
+      return { op, key, value, ...options, ...expiry, ...lockOf(fields) };
     case 'delete':
       return isPlain ? { op, key } : { op, key, ...options };
     case 'increment':
@@ -224,6 +239,16 @@ function decodeOperation(reader: ByteReader): Operation {
     default:
       return unreachable(op);
   }
+}
+
+function lockOf({
+  isLock,
+  lease,
+}: OperationFields): Pick<Extract<Operation, { op: 'put' }>, 'isLock' | 'lease'> | null {
+  if (lease === 0) return isLock ? { isLock } : null;
+  const kind = LEASE_KINDS[lease];
+  if (kind === undefined) throw new DecodeError(`lease kind ${lease}`);
+  return { isLock, lease: kind };
 }
 
 type Expiry = Pick<Extract<Operation, { readonly op: 'put' }>, 'expiresAtMs' | 'ttlMs' | 'keepsExpiry'>;
@@ -324,8 +349,18 @@ export function decodeCommand(source: Uint8Array, start: number, end: number, on
   const reader = new ByteReader(source, start, end);
   const level = readLevel(reader);
   if (level > 0 && reader.done) return { operations: [], session: null, level };
-  const command = decodeFields(reader, level, onProgress);
-  return level > 0 && command.calls === undefined ? { ...command, level } : command;
+  if (level >= LEASES_LEVEL && source[reader.at] === COMMAND.downtimeMs) return decodeDowntime(reader, level);
+  const fields = decodeFields(reader, level, onProgress);
+  const command = level > 0 && fields.calls === undefined ? { ...fields, level } : fields;
+  if (hasValidLeases(command)) return command;
+  throw new DecodeError('a malformed lease, or one below its feature level');
+}
+
+function decodeDowntime(reader: ByteReader, level: number): DecodedCommand {
+  reader.take(1);
+  const downtimeMs = reader.varint();
+  if (!reader.done) throw new DecodeError('a downtime stands alone');
+  return { operations: [], session: null, level, downtimeMs };
 }
 
 /** Counts the calls of the Command at [start, end) and their fields, without allocating them. Throws DecodeError. */

@@ -13,6 +13,7 @@ import {
   DOT,
   EXPIRING_PUT,
   GUARD,
+  LEASE_KINDS,
   LEVEL_PREFIX,
   OPERATION,
   OPERATION_KINDS,
@@ -21,6 +22,7 @@ import {
   PROGRESS_BYTES,
 } from './command-fields.js';
 import { callsMax, levelOf } from './feature-level.js';
+import { hasValidLeases } from './locks.js';
 import { encodeScriptCaller } from './script-caller.js';
 import type { CallRequest, Command, Condition, Guard, Operation, Session } from './types.js';
 
@@ -74,6 +76,8 @@ function operationSize(operation: Operation, hasLeader: boolean): number {
       return size + fieldSize(operation.value.length) + 1 + varintSize(operation.maxBytes);
     case 'get':
       return size;
+    case 'renew':
+      return size + fieldSize(1 + varintSize(operation.revision)) + 1 + varintSize(operation.ttlMs);
     default:
       return unreachable(operation);
   }
@@ -83,6 +87,7 @@ function optionsSize(operation: Operation & { readonly op: 'put' | 'delete' }): 
   const condition = operation.condition === undefined ? 0 : fieldSize(conditionSize(operation.condition));
   let size = condition + (operation.returnPrevious === true ? 2 : 0);
   if (operation.op === 'put') size += expirySize(operation) + (operation.isLock === true ? 2 : 0);
+  if (operation.op === 'put' && operation.lease !== undefined) size += 2;
   for (const dot of operation.context ?? []) size += fieldSize(dotSize(dot));
   return size;
 }
@@ -157,6 +162,9 @@ function writeOperation(writer: ByteWriter, operation: Operation, tag: number, h
       if (operation.context !== undefined) writeContext(writer, operation.context);
       if (operation.op === 'put') writeRelativeExpiry(writer, operation);
       if (operation.op === 'put' && operation.isLock === true) writer.head(OPERATION.isLock, 1);
+      if (operation.op === 'put' && operation.lease !== undefined) {
+        writer.head(OPERATION.lease, LEASE_KINDS.indexOf(operation.lease));
+      }
       return;
     case 'increment':
       writer.byte(OPERATION.delta);
@@ -165,11 +173,15 @@ function writeOperation(writer: ByteWriter, operation: Operation, tag: number, h
     case 'append':
       writer.head(OPERATION.maxBytes, operation.maxBytes);
       return;
+    case 'renew':
+      writeCondition(writer, { kind: 'revision', revision: operation.revision }, OPERATION.condition);
+      writer.head(OPERATION.ttlMs, operation.ttlMs);
+      return;
     case 'get': // Its key says all.
   }
 }
 
-function checkExpiry({ expiresAtMs, keepsExpiry, ttlMs }: Put): void {
+function checkExpiry({ expiresAtMs, keepsExpiry, ttlMs }: Pick<Put, 'expiresAtMs' | 'keepsExpiry' | 'ttlMs'>): void {
   const isTime = (given: number | undefined): boolean =>
     given === undefined || (Number.isSafeInteger(given) && given > 0);
   assert(isTime(expiresAtMs), 'a value expires at a time after 1970');
@@ -224,6 +236,7 @@ function checkCommand(command: Command): void {
   }
   checkOperations(operations, session !== undefined && !isTransaction);
   checkOperations(otherwise, false);
+  assert(hasValidLeases(command), 'leases have their feature level, and renewals stand alone');
 }
 
 function checkOperations(operations: readonly Operation[], keepsOneValue: boolean): void {
@@ -232,7 +245,8 @@ function checkOperations(operations: readonly Operation[], keepsOneValue: boolea
     if (operation.op === 'put' || operation.op === 'append') {
       assert(operation.value.length <= LIMITS.valueBytesCeiling, 'a value is within limits.valueBytesCeiling');
     }
-    if (operation.op === 'put') checkExpiry(operation);
+    if (operation.op === 'put' || operation.op === 'renew') checkExpiry(operation);
+    if (operation.op === 'renew') checkCondition({ kind: 'revision', revision: operation.revision });
     if (operation.op === 'put' || operation.op === 'delete') {
       checkContext(operation.context ?? []);
       checkCondition(operation.condition);
@@ -356,6 +370,7 @@ export function writeCommand(writer: ByteWriter, command: Command, hasLeader: bo
     size += fieldSize(fieldSize(clientId.length) + 1 + varintSize(session.seq));
   }
   if (command.closes !== undefined) size += 1 + varintSize(command.closes);
+  if (command.downtimeMs !== undefined) size += 1 + varintSize(command.downtimeMs);
   size += transactionSize(command, hasLeader);
   if (size > LIMITS.commandBytes) {
     const detail = `The command takes ${size} bytes in the log, scripts with their source; the limit is ${LIMITS.commandBytes}`;
@@ -368,6 +383,7 @@ export function writeCommand(writer: ByteWriter, command: Command, hasLeader: bo
   for (const operation of command.operations) writeOperation(writer, operation, COMMAND.operations, hasLeader);
   if (session !== undefined && clientId !== null) writeSession(writer, clientId, session);
   if (command.closes !== undefined) writer.head(COMMAND.closes, command.closes);
+  if (command.downtimeMs !== undefined) writer.head(COMMAND.downtimeMs, command.downtimeMs);
   writeTransaction(writer, command, hasLeader, onProgress);
   assert(writer.at - start === size, 'a command is as long as its head states');
 }

@@ -23,6 +23,7 @@ export const COMMAND = {
   isEffects: 0x58,
   isForwarded: 0x60,
   changeSet: 0x6a,
+  downtimeMs: 0x70,
 } as const;
 export const REQUEST = { ticket: 0x08, skipped: 0x10, readsAt: 0x18 } as const;
 export const RECEIPT = { ticket: 0x08, offset: 0x10, isLast: 0x18, answers: 0x22 } as const;
@@ -52,12 +53,15 @@ export const OPERATION = {
   ttlMs: 0x50,
   keepsExpiry: 0x58,
   isLock: 0x68,
+  lease: 0x70,
 } as const;
 export const DOT = { origin: 0x0a, seq: 0x10 } as const;
 export const CONDITION = { absent: 0x08, present: 0x10, revision: 0x18, value: 0x22 } as const;
 
 /** Operation names, indexed by their OperationKind in command.proto. */
-export const OPERATION_KINDS = ['put', 'delete', 'increment', 'append', null, 'get'] as const;
+export const OPERATION_KINDS = ['put', 'delete', 'increment', 'append', null, 'get', null, 'renew'] as const;
+/** The kinds of leases, indexed by their LeaseKind in command.proto. */
+export const LEASE_KINDS = [undefined, 'queued', 'registered'] as const;
 /** The OperationKind of a put with an expiry. */
 export const EXPIRING_PUT = 4;
 /** The first bytes of a command above feature level 0: an operation of the kind LEVEL, up to the one byte of its level. */

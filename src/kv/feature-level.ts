@@ -12,7 +12,7 @@
  * - 5: the keys of merging keyspaces have generations, groups have private records, locks are marked,
  *   and streams have the deletions of Redis 8.2.
  * - 6: the leader of a `semisync` pair can be rebuilt during a removal.
- * - 7: a cluster without a system group gets a history id, and each epoch of `semisync` gets an id.
+ * - 7: a cluster without a system group gets a history id, each epoch of `semisync` gets an id, and leases are renewed silently.
  */
 import { LIMITS } from '../base/limits.js';
 import type { Command } from './types.js';
@@ -73,6 +73,9 @@ export const EPOCH_ID_LEVEL = 7;
 
 /** The feature level from which a batch may have a lead, which earlier releases would ignore. */
 export const LEAD_LEVEL = 7;
+
+/** The feature level from which there are renewals, queued locks and registrations (LEASES.md). */
+export const LEASES_LEVEL = 7;
 
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = 7;

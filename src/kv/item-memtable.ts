@@ -18,7 +18,7 @@ const EXPIRES_AT_MS = 3;
 const EXPIRY_BELOW_MS = 4;
 const START = 10;
 const END = 11;
-/** The trait of the value: RAW, HAS_EXPIRING_FIELDS, LOCK or 0. */
+/** The trait of the value: RAW, HAS_EXPIRING_FIELDS, LOCK, REGISTRATION or 0. */
 const TRAIT = 12;
 /** The position of a collection's type in COLLECTION_TYPES plus 1; 0 for a string or a tombstone. */
 const TYPE = 13;
@@ -26,6 +26,7 @@ const TYPE = 13;
 const RAW = 1;
 const HAS_EXPIRING_FIELDS = 2;
 const LOCK = 3;
+const REGISTRATION = 4;
 
 /** The change of an entry's mark in an expiry index: its time in the layers below and now, or 0 for none. */
 export type MarkChange = readonly [entry: number, oldMs: number, newMs: number];
@@ -56,6 +57,8 @@ export class ItemMemtable extends Memtable<Item> {
   #freedBytes = 0;
   /** The first field expiry in the layers below, or 0, of each entry that has or has had expiring fields. */
   readonly #fieldsBelowMs = new Map<number, number>();
+  /** `Item.downtimeMs` of each entry that holds or has held a registration. */
+  readonly #downtimesMs = new Map<number, number>();
   #floats = NO_FLOATS;
   #integers = NO_INTEGERS;
   /** The number of items that commands have stored. Unlike plain puts, each may bring a buffer of its own. */
@@ -141,6 +144,7 @@ export class ItemMemtable extends Memtable<Item> {
     const trait = integers[entry * INTEGERS + TRAIT];
     if (trait === RAW) item.isRaw = true;
     else if (trait === LOCK) item.isLock = true;
+    else if (trait === REGISTRATION) Object.assign(item, { isLock: true, downtimeMs: this.#downtimesMs.get(entry) });
     const type = integers[entry * INTEGERS + TYPE] as number;
     if (type !== 0) item.type = COLLECTION_TYPES[type - 1] as CollectionType;
     return item;
@@ -156,7 +160,10 @@ export class ItemMemtable extends Memtable<Item> {
     this.setValue(entry, item.source, item.start, item.end);
     this.setMetadata(entry, item.createRevision, item.modRevision, item.version, item.expiresAtMs ?? 0);
     if (item.isRaw === true) this.#integers[entry * INTEGERS + TRAIT] = RAW;
-    else if (item.isLock === true) this.#integers[entry * INTEGERS + TRAIT] = LOCK;
+    else if (item.downtimeMs !== undefined) {
+      this.#integers[entry * INTEGERS + TRAIT] = REGISTRATION;
+      this.#downtimesMs.set(entry, item.downtimeMs);
+    } else if (item.isLock === true) this.#integers[entry * INTEGERS + TRAIT] = LOCK;
     if (item.type === undefined) return;
     this.#integers[entry * INTEGERS + TYPE] = COLLECTION_TYPES.indexOf(item.type) + 1;
     this.#inSlabs.add(entry);

@@ -1,5 +1,7 @@
-/** Recognizes the leases of locks and elections (client/lease.ts), which a cache keeps (eviction/DESIGN.md). */
-import type { Item, KeyString, Operation } from './types.js';
+/** The leases of locks, elections and registrations (LEASES.md), which a cache keeps (eviction/DESIGN.md). */
+import { QUEUED_DIGITS, queuedKey } from '../base/queued-key.js';
+import { LEASES_LEVEL } from './feature-level.js';
+import type { Command, Item, KeyString, Operation, Renewal } from './types.js';
 
 /** The key of a lease of the clients of 0.2 to 0.5: any `keyPrefix`, the kind, the name, and 9 bytes in base64url. */
 const RELEASED_KEY = /(lock|election):\{[^{}]+\}:[\w-]{12}$/;
@@ -21,4 +23,53 @@ export function writesLock({ condition, isLock, key, ttlMs, value }: Extract<Ope
 export function holdsLock(key: KeyString, item: Item, unmarkedRevision: number): boolean {
   if (item.modRevision > unmarkedRevision) return item.isLock === true;
   return item.expiresAtMs !== undefined && item.type === undefined && hasReleasedForm(key, item.end - item.start);
+}
+
+/** True for the operations of a command that renews leases. */
+export function areRenewals(operations: readonly Operation[]): operations is readonly Renewal[] {
+  return operations[0]?.op === 'renew';
+}
+
+/** False if a command has a lease or a renewal below LEASES_LEVEL, with a guard, or beside another kind of operation. */
+export function hasValidLeases({
+  guards,
+  level = 0,
+  operations,
+  otherwise,
+}: Pick<Command, 'guards' | 'level' | 'operations' | 'otherwise'>): boolean {
+  if (otherwise?.some(isOfLease) === true) return false;
+  if (!operations.some(isOfLease)) return true;
+  if (level < LEASES_LEVEL || guards !== undefined) return false;
+  const [put] = operations;
+  if (put?.op !== 'put') return operations.every(({ op }) => op === 'renew');
+  const hasRoom = put.lease !== 'queued' || put.key.length > QUEUED_DIGITS;
+  return operations.length === 1 && put.isLock === true && put.ttlMs !== undefined && hasRoom;
+}
+
+function isOfLease(operation: Operation): boolean {
+  return operation.op === 'put' ? operation.lease !== undefined : operation.op === 'renew';
+}
+
+/** True for the operations of a command that joins the queue of a lock. */
+export function joinsQueue([first]: readonly Operation[]): boolean {
+  return first?.op === 'put' && first.lease === 'queued';
+}
+
+/** The operations of a command that takes `revision`, with the final key of a queued lease. */
+export function withQueuedKey(operations: readonly Operation[], revision: number): readonly Operation[] {
+  if (!joinsQueue(operations)) return operations;
+  return operations.map((put) => ({ ...put, key: queuedKey(put.key.slice(0, -QUEUED_DIGITS), revision) }));
+}
+
+/** The live `item` of a renewal's key after that renewal at `timeMs`; null if the item is not the lease. */
+export function renewed(item: Item | null, { revision, ttlMs }: Renewal, timeMs: number): Item | null {
+  if (item?.isLock !== true || item.modRevision !== revision) return null;
+  return { ...item, expiresAtMs: Math.min(timeMs + ttlMs, Number.MAX_SAFE_INTEGER) };
+}
+
+/** The item with its true expiry in a group that has had `downtimeMs` in all. Only a registration differs from its stored form. */
+export function prolonged(item: Item, downtimeMs: number): Item {
+  if (item.downtimeMs === undefined || item.downtimeMs >= downtimeMs) return item;
+  const expiresAtMs = Math.min((item.expiresAtMs ?? 0) + downtimeMs - item.downtimeMs, Number.MAX_SAFE_INTEGER);
+  return { ...item, expiresAtMs, downtimeMs };
 }

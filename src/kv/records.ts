@@ -1,7 +1,7 @@
 import { assert } from '../base/assert.js';
 import type { Revision } from '../base/brand.js';
 import { KvorumError } from '../base/errors/error.js';
-import { RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4, RELEASE_0_6 } from '../base/releases.js';
+import { RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4, RELEASE_0_6, RELEASE_0_8 } from '../base/releases.js';
 import { ByteReader } from './byte-reader.js';
 import { ByteWriter } from './byte-writer.js';
 import { DecodeError } from './decode-error.js';
@@ -14,6 +14,7 @@ import { COLLECTION_TYPES, type Item, type KeyString } from './types.js';
  *                  of a key that expires: 0 | varint time, then the same
  *                  of a collection: 0 | 0 | varint type (COLLECTION_TYPES), then one of these; the value is its header
  *                  of a lock: 0 | 0 | 127, then the record of a key that expires
+ *                  of a registration: 0 | 0 | 126 | varint downtime, then the record of a key that expires
  *   'e' time key   0: the key, or its last field, expires at `time` (milliseconds since 1970, 8 bytes, big endian)
  *   'f' time key   0: the first field of the hash `key` expires at `time`
  *   'm' id ...     the records of unpacked collections (collections/elements.ts)
@@ -25,7 +26,7 @@ import { COLLECTION_TYPES, type Item, type KeyString } from './types.js';
  *     format | revision | keys | session clock | sessions evicted so far |
  *     2 x closing level (closing.ts), plus 1 if an evicted id was dropped |
  *     from format 2: the state's time | from format 3: feature level | from format 4: the time's lag |
- *     in format 5: the last revision without lock marks
+ *     from format 5: the last revision without lock marks | in format 6: the group's downtime
  *
  * The lowest format that fits is written, so that older versions can read it.
  */
@@ -92,6 +93,8 @@ export interface KvMeta {
   readonly level?: number;
   /** The revision at which the group reached LOCK_MARK_LEVEL; 0 if absent. */
   readonly unmarkedRevision?: number;
+  /** The sum of the group's downtimes since its first registration (LEASES.md); absent before that. */
+  readonly downtimeMs?: number | undefined;
 }
 
 const FORMAT = RELEASE_0_1.formats.checkpoint;
@@ -99,8 +102,10 @@ const FORMAT_WITH_TIME = RELEASE_0_2.formats.checkpoint;
 const FORMAT_WITH_LEVEL = RELEASE_0_3.formats.checkpoint;
 const FORMAT_WITH_LAG = RELEASE_0_4.formats.checkpoint;
 const FORMAT_WITH_MARKS = RELEASE_0_6.formats.checkpoint;
-/** Takes the place of a collection's type in the record of a lock. */
+const FORMAT_WITH_DOWNTIME = RELEASE_0_8.formats.checkpoint;
+/** These take the place of a collection's type in the record of a lock and of a registration. */
 const LOCK_TYPE = 127;
+const REGISTRATION_TYPE = 126;
 
 /** Encodes the checkpoint record of a key, as a view of `writer`'s buffer. */
 export function encodeItem(item: Item, writer = new ByteWriter()): Uint8Array {
@@ -110,7 +115,8 @@ export function encodeItem(item: Item, writer = new ByteWriter()): Uint8Array {
   if (item.type !== undefined || item.isLock === true) {
     writer.byte(0);
     writer.byte(0);
-    writer.varint(item.type === undefined ? LOCK_TYPE : COLLECTION_TYPES.indexOf(item.type));
+    if (item.downtimeMs !== undefined) writer.head(REGISTRATION_TYPE, item.downtimeMs);
+    else writer.varint(item.type === undefined ? LOCK_TYPE : COLLECTION_TYPES.indexOf(item.type));
   }
   if (expiresAtMs !== undefined) {
     writer.byte(0);
@@ -144,12 +150,14 @@ function readItem(reader: ByteReader): Item {
 function readTypedItem(reader: ByteReader): Item {
   const code = reader.varint();
   if (code === LOCK_TYPE) return { ...readItem(reader), isLock: true };
+  if (code === REGISTRATION_TYPE) return { downtimeMs: reader.varint(), ...readItem(reader), isLock: true };
   const type = COLLECTION_TYPES[code];
   if (type === undefined) throw new DecodeError('an unknown type of collection');
   return Object.assign(readItem(reader), { type });
 }
 
-function formatOf({ lag = 0, level = 0, timeMs, unmarkedRevision = 0 }: KvMeta): number {
+function formatOf({ downtimeMs, lag = 0, level = 0, timeMs, unmarkedRevision = 0 }: KvMeta): number {
+  if (downtimeMs !== undefined) return FORMAT_WITH_DOWNTIME;
   if (unmarkedRevision > 0) return FORMAT_WITH_MARKS;
   return lag > 0 ? FORMAT_WITH_LAG : level > 0 ? FORMAT_WITH_LEVEL : timeMs > 0 ? FORMAT_WITH_TIME : FORMAT;
 }
@@ -168,14 +176,15 @@ export function encodeMeta(meta: KvMeta): Uint8Array {
   if (format >= FORMAT_WITH_LEVEL) writer.varint(level);
   if (format >= FORMAT_WITH_LAG) writer.varint(lag);
   if (format >= FORMAT_WITH_MARKS) writer.varint(unmarkedRevision);
+  if (meta.downtimeMs !== undefined) writer.varint(meta.downtimeMs);
   return writer.take();
 }
 
 export function decodeMeta(bytes: Uint8Array): KvMeta {
   return decodeRecord('meta', bytes, (reader) => {
     const format = reader.varint();
-    if (format < FORMAT || format > FORMAT_WITH_MARKS) {
-      throw new DecodeError(`format ${format}, this version reads ${FORMAT} to ${FORMAT_WITH_MARKS}`);
+    if (format < FORMAT || format > FORMAT_WITH_DOWNTIME) {
+      throw new DecodeError(`format ${format}, this version reads ${FORMAT} to ${FORMAT_WITH_DOWNTIME}`);
     }
     const meta = {
       revision: reader.varint() as Revision,
@@ -190,6 +199,7 @@ export function decodeMeta(bytes: Uint8Array): KvMeta {
       ...(level > 0 && { level }),
       ...(format >= FORMAT_WITH_LAG && { lag: reader.varint() }),
       ...(format >= FORMAT_WITH_MARKS && { unmarkedRevision: reader.varint() }),
+      ...(format >= FORMAT_WITH_DOWNTIME && { downtimeMs: reader.varint() }),
     };
     return { ...meta, hasForgotten: (flags & 1) === 1, closed: flags >> 1, timeMs, ...optional };
   });

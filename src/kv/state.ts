@@ -32,11 +32,11 @@ import {
   type KvMeta,
 } from './records.js';
 import { scanLayers } from './scan.js';
-import type { Closing, Item, KeyString, KvReader, ListedExpiries, ScanOptions, ScanPage } from './types.js';
+import type { Closing, Item, KeyString, KvReader, ListedExpiries, Renewal, ScanOptions, ScanPage } from './types.js';
 import { LIMITS } from '../base/limits.js';
 import type { EvictionPolicy } from '../base/eviction.js';
 import { LOCK_MARK_LEVEL } from './feature-level.js';
-import { holdsLock } from './locks.js';
+import { holdsLock, prolonged, renewed } from './locks.js';
 import { Usage } from './eviction/usage.js';
 import type { SharedUses } from './eviction/victims.js';
 
@@ -93,7 +93,8 @@ function idsIn(from: number, to: number): Set<number> {
   return ids;
 }
 
-function liveAt(timeMs: number, item: Item | null): Item | null {
+function liveAt(timeMs: number, stored: Item | null, downtimeMs: number): Item | null {
+  const item = stored?.downtimeMs === undefined ? stored : prolonged(stored, downtimeMs);
   return isExpired(item, timeMs) ? null : item;
 }
 
@@ -121,6 +122,8 @@ export class KvState implements KvReader {
   unmarkedRevision: number;
   /** The lead of the entry being applied. It is not part of the state. */
   leadMs = 0;
+  /** The sum of the group's downtimes since its first registration (LEASES.md); undefined before that. */
+  downtimeMs: number | undefined;
   /** The number of expired keys removed since the state was opened, including during replay. */
   expiredKeys = 0;
   /** The number of expired hash fields removed. A hash that ends with its last field is not an expired key. */
@@ -159,6 +162,8 @@ export class KvState implements KvReader {
   /** The time of the entry being applied and its lag; 0 if it has none. */
   #entryMs = 0;
   #entryLag = 0;
+  /** The time before the entry being applied. */
+  #previousMs = 0;
   /** The time by which commands judge expiry: `#timeMs`, or 0 in import mode. */
   #expiryMs = 0;
   /** The time by which readers judge expiry: `#expiryMs`, or later after `hideUntil`. */
@@ -171,6 +176,7 @@ export class KvState implements KvReader {
     base: KvBase,
     {
       closed = 0,
+      downtimeMs,
       lag = 0,
       level = 0,
       revision,
@@ -197,6 +203,7 @@ export class KvState implements KvReader {
     this.closingLevel = closed;
     this.level = level;
     this.unmarkedRevision = unmarkedRevision;
+    this.downtimeMs = downtimeMs;
   }
 
   /** The number of keys. As in Redis, expired keys count until they are removed. Settles all blind puts. */
@@ -375,6 +382,7 @@ export class KvState implements KvReader {
     this.leadMs = leadMs;
     this.#entryMs = timeMs;
     this.#entryLag = lag;
+    this.#previousMs = this.#timeMs;
     if (this.#timeMs > 0 && timeMs >= this.#timeMs && this.closed === 0) {
       this.#timeMs = timeMs;
       this.#lag = lag;
@@ -396,6 +404,34 @@ export class KvState implements KvReader {
       this.#lag = this.#entryLag;
     }
     return this.#timeMs;
+  }
+
+  /** Returns the sum of the downtimes to a command that creates a registration. From then on the leader logs them. */
+  useDowntime(): number {
+    return (this.downtimeMs ??= 0);
+  }
+
+  /** Prolongs all registrations, by no more than the current entry has advanced the time: no expired one returns. */
+  addDowntime(downtimeMs: number): void {
+    if (this.downtimeMs !== undefined) this.downtimeMs += Math.min(downtimeMs, this.#timeMs - this.#previousMs);
+    this.#previousMs = this.#timeMs;
+  }
+
+  /** The downtime by which readers judge registrations. A group that can log no time (`hideUntil`) takes no renewal either. */
+  get #shownDowntimeMs(): number {
+    return (this.downtimeMs ?? 0) + this.#shownMs - this.#expiryMs;
+  }
+
+  /** True for a registration that lives although its stored expiry has passed. */
+  #isProlonged(item: Item | null): boolean {
+    return item?.downtimeMs !== undefined && liveAt(this.#expiryMs, item, this.downtimeMs ?? 0) !== null;
+  }
+
+  /** Applies a renewal, which takes no revision and is not in the history. Returns false if the lease is gone. */
+  renew(renewal: Renewal): boolean {
+    const item = renewed(this.find(renewal.key), renewal, this.#timeMs + this.leadMs);
+    if (item !== null) this.#write(renewal.key, item, true);
+    return item !== null;
   }
 
   /** Hides keys that expire up to `timeMs` from readers until the next entry or command. */
@@ -450,7 +486,7 @@ export class KvState implements KvReader {
   findAt(key: KeyString, timeMs: number): Item | null {
     try {
       const item = this.#layers.find(key);
-      return liveAt(timeMs, item !== null && item.version < 0 ? this.#settledItem(key) : item);
+      return liveAt(timeMs, item !== null && item.version < 0 ? this.#settledItem(key) : item, this.#shownDowntimeMs);
     } catch (error) {
       throw localError(error);
     }
@@ -477,18 +513,18 @@ export class KvState implements KvReader {
       layers.cursor(start, end, reverse, above, options.keysOnly, options.mayOmit);
     try {
       return scanLayers({ cursor }, options, (item, key) => {
-        return liveAt(timeMs, item.version < 0 ? this.#settledItem(key) : item);
+        return liveAt(timeMs, item.version < 0 ? this.#settledItem(key) : item, this.#shownDowntimeMs);
       });
     } catch (error) {
       throw localError(error);
     }
   }
 
-  /** Scans the frozen state (see Layers.frozenCursor) as of `timeMs`. */
-  scanFrozen(options: ScanOptions, timeMs: number): ScanPage {
+  /** Scans the frozen state (see Layers.frozenCursor) as of `timeMs` and `downtimeMs`. */
+  scanFrozen(options: ScanOptions, timeMs: number, downtimeMs = 0): ScanPage {
     const layers = this.#layers;
     const cursor: Layers<Item>['cursor'] = (start, end, reverse) => layers.frozenCursor(start, end, reverse);
-    return scanLayers({ cursor }, options, (item) => liveAt(timeMs, item));
+    return scanLayers({ cursor }, options, (item) => liveAt(timeMs, item, downtimeMs));
   }
 
   /**
@@ -511,7 +547,7 @@ export class KvState implements KvReader {
     if (active.versionAt(entry) < 0) this.#settle(entry);
     const oldVersion = below === null ? active.versionAt(entry) : below.version;
     const oldMs = below === null ? active.expiryAt(entry) : active.expiryBelowAt(entry);
-    const hasExpired = oldMs > 0 && oldMs <= this.#expiryMs;
+    const hasExpired = oldMs > 0 && oldMs <= this.#expiryMs && !this.#isProlonged(below ?? active.valueAt(entry));
     if (hasExpired) this.#countExpired(below ?? active.valueAt(entry));
     const isNew = oldVersion === 0 || hasExpired;
     const modRevision = (this.#revision = (this.#revision + 1) as Revision);
@@ -672,7 +708,7 @@ export class KvState implements KvReader {
     const entry = found < 0 ? this.#addOver(below) : found;
     this.usage?.remove(key, below ?? active.valueAt(entry));
     // The command took an expired key for absent, so its size delta counts the key again.
-    if (oldMs > 0 && oldMs <= this.#expiryMs) {
+    if (oldMs > 0 && oldMs <= this.#expiryMs && !this.#isProlonged(below ?? active.valueAt(entry))) {
       this.#keys--;
       this.#countExpired(below ?? active.valueAt(entry));
     }
@@ -704,8 +740,8 @@ export class KvState implements KvReader {
     if (found >= 0 && active.versionAt(found) < 0) this.#settle(found);
     const old = found < 0 ? this.#layers.metadataBelow(probe) : active.valueAt(found);
     const oldId = collectionId(old);
-    const live = liveAt(this.#expiryMs, old);
-    if (live !== old) this.#countExpired(old);
+    const live = liveAt(this.#expiryMs, old, this.downtimeMs ?? 0);
+    if (live === null && old !== null) this.#countExpired(old);
     if (old !== null) this.#keys--;
     this.usage?.remove(key, old);
     const entry = found < 0 ? this.#addOver(old) : found;
@@ -732,20 +768,26 @@ export class KvState implements KvReader {
 
   /**
    * Removes up to `limit` expired keys, earliest first, under one revision. Among them are hashes whose last field has
-   * expired. Every member removes the same keys at the same log position.
+   * expired. A prolonged registration is stored with its true expiry instead. Every member does the same at the same log position.
    */
   removeExpired(limit: number): void {
     if (!this.hasExpired || this.closed !== 0) return;
+    this.showAll();
     const { active } = this.#layers;
     const removed = new Map<KeyString, null>();
     const emptied = new Set<KeyString>();
-    const needsOld = this.usage !== null || this.elements.isUsed || !this.#fieldExpiries.isEmpty;
+    const needsOld =
+      this.usage !== null || this.elements.isUsed || !this.#fieldExpiries.isEmpty || this.downtimeMs !== undefined;
     for (let count = 1, longBytes = 0; count <= limit && longBytes < LONG_KEYS_BYTES_MAX; count++) {
       const first = this.#expiries.firstUntil(this.#expiryMs);
       if (first === null) break;
       if (first.key.length > LIMITS.shortKeyBytes) longBytes += first.key.length;
       const found = active.find(this.#probe.setText(first.key));
       const old = !needsOld ? null : found < 0 ? this.#layers.metadataBelow(this.#probe) : active.valueAt(found);
+      if (this.#isProlonged(old)) {
+        this.#write(first.key, this.find(first.key), true);
+        continue;
+      }
       this.#release(old);
       active.store(found < 0 ? this.#add(first.atMs, firstFieldExpiryOf(old)) : found, null);
       this.#keys--;
@@ -755,6 +797,7 @@ export class KvState implements KvReader {
       if (fieldsEndingKey(old) > 0) emptied.add(first.key);
       if (count % PROGRESS_CHANGES === 0) this.onProgress?.();
     }
+    if (removed.size === 0) return;
     this.#revision = (this.#revision + 1) as Revision;
     this.#hasDeletes = true;
     this.history?.commit(removed);

@@ -59,6 +59,8 @@ export interface Item extends ValueRef {
   readonly isRaw?: true;
   /** Marks the lease of a lock or election (locks.ts). Each write sets or clears the mark. */
   readonly isLock?: true;
+  /** Marks a registration, which is also a lock: the group's downtime that `expiresAtMs` includes (LEASES.md). */
+  readonly downtimeMs?: number;
   /** The type of a collection, whose value is an internal header (collections/header.ts); absent for a string. */
   readonly type?: CollectionType;
 }
@@ -89,6 +91,8 @@ export type Operation =
       readonly keepsExpiry?: boolean;
       /** Leader-based keyspaces: marks an expiring value as a lock. A group below LOCK_MARK_LEVEL ignores it. */
       readonly isLock?: boolean;
+      /** From LEASES_LEVEL, beside `isLock` and `ttlMs`: the kind of the lease (LEASES.md). */
+      readonly lease?: LeaseKind;
       /** Keyspaces that keep siblings: the writes that this one has seen and supersedes. */
       readonly context?: readonly Dot[];
     }
@@ -105,7 +109,22 @@ export type Operation =
   /** Appends bytes and returns the new length. `maxBytes` is the limit `valueBytes` in force. */
   | { readonly op: 'append'; readonly key: KeyString; readonly value: Uint8Array; readonly maxBytes: number }
   /** Reads a key, and returns its item in the result's field `previous`. */
-  | { readonly op: 'get'; readonly key: KeyString };
+  | { readonly op: 'get'; readonly key: KeyString }
+  | Renewal;
+
+/** The key of a `queued` lease ends in its revision. A `registered` lease outlasts the downtime of its group. */
+export type LeaseKind = 'queued' | 'registered';
+
+/**
+ * Restarts the time to live of the lock that `revision` wrote, with the status `found` or else `absent`. A renewal takes no
+ * revision, and stands only beside other renewals.
+ */
+export interface Renewal {
+  readonly op: 'renew';
+  readonly key: KeyString;
+  readonly revision: Revision;
+  readonly ttlMs: number;
+}
 
 /** A precondition of a whole command. */
 export interface Guard {
@@ -186,6 +205,8 @@ export interface Command {
   readonly closes?: number;
   /** Raises the group's revision to at least this value. It stands alone and changes no key. */
   readonly minRevision?: Revision;
+  /** How much of the time since the previous entry was downtime. It stands alone in its entry, beside the level. */
+  readonly downtimeMs?: number;
   /** The feature level that a command without calls needs. Applying it raises the group's level; it may stand alone. */
   readonly level?: number;
   /**

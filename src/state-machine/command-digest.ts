@@ -41,6 +41,9 @@ function addOperation(hasher: Hasher, operation: Operation): void {
     case 'append':
       hasher.bytes(operation.value);
       return;
+    case 'renew':
+      hasher.text(`${operation.revision} ${operation.ttlMs}`);
+      return;
     case 'get': // A get has no further fields.
   }
 }
@@ -56,10 +59,14 @@ function addOptions(hasher: Hasher, operation: Operation & { readonly op: 'put' 
   }
 }
 
-function addExpiry(hasher: Hasher, { expiresAtMs, keepsExpiry, ttlMs }: Extract<Operation, { op: 'put' }>): void {
+function addExpiry(
+  hasher: Hasher,
+  { expiresAtMs, keepsExpiry, lease, ttlMs }: Extract<Operation, { op: 'put' }>,
+): void {
   if (expiresAtMs !== undefined) hasher.number(expiresAtMs);
   if (ttlMs !== undefined) hasher.text(`ttl ${ttlMs}`);
   if (keepsExpiry === true) hasher.text('keeps');
+  if (lease !== undefined) hasher.text(lease);
 }
 
 function addCondition(hasher: Hasher, condition: Condition): void {

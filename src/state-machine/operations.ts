@@ -1,4 +1,4 @@
-import { unreachable } from '../base/assert.js';
+import { InvariantViolation, unreachable } from '../base/assert.js';
 import type { Revision } from '../base/brand.js';
 import { LIMITS } from '../base/limits.js';
 import { Budget, UNLIMITED, WORK } from '../commands/budget.js';
@@ -73,7 +73,7 @@ function isFailure(status: OperationStatus): boolean {
   return FAILED.has(status);
 }
 
-type GroupState = Pick<KeysBelow, 'isImporting' | 'leadMs' | 'marksLocks' | 'useTime'>;
+type GroupState = Pick<KeysBelow, 'isImporting' | 'leadMs' | 'marksLocks' | 'useDowntime' | 'useTime'>;
 
 /** Evaluates `operation` on the key's current item. `revision` is the command's revision if it succeeds. */
 function evaluate(operation: Operation, current: Item | null, revision: Revision, state: GroupState): Outcome {
@@ -92,6 +92,8 @@ function evaluate(operation: Operation, current: Item | null, revision: Revision
       return append(operation.value, operation.maxBytes, current, revision);
     case 'get':
       return { status: current === null ? 'absent' : 'found', next: undefined, integer: null };
+    case 'renew':
+      throw new InvariantViolation('a renewal is applied without a transaction');
     default:
       return unreachable(operation);
   }
@@ -145,7 +147,9 @@ function put(operation: Put, current: Item | null, revision: Revision, state: Gr
   const isOver = expiresAtMs !== undefined && expiresAtMs <= state.useTime() && state.isImporting !== true;
   if (isOver) return { ...outcome, next: null };
   const isLock = expiresAtMs !== undefined && state.marksLocks === true && writesLock(operation);
-  return isLock ? { ...outcome, next: { ...(outcome.next as Item), isLock } } : outcome;
+  if (!isLock) return outcome;
+  const downtimeMs = operation.lease === 'registered' ? state.useDowntime?.() : undefined;
+  return { ...outcome, next: { ...(outcome.next as Item), isLock, ...(downtimeMs !== undefined && { downtimeMs }) } };
 }
 
 function expiryOf(

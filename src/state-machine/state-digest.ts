@@ -68,5 +68,6 @@ export function hashItem(hasher: Hasher, key: KeyString, item: Item): void {
   if (item.expiresAtMs !== undefined) hasher.number(item.expiresAtMs);
   if (item.type !== undefined) hasher.text(item.type);
   if (item.isLock === true) hasher.text('lock');
+  if (item.downtimeMs !== undefined) hasher.number(item.downtimeMs);
   hasher.bytes(item.source, item.start, item.end);
 }

@@ -32,6 +32,7 @@ import { DecodeError } from '../kv/decode-error.js';
 import { ADMISSION_LEVEL, levelOf } from '../kv/feature-level.js';
 import { ChangeHistory } from '../kv/history.js';
 import { allOf } from '../kv/layers.js';
+import { areRenewals, withQueuedKey } from '../kv/locks.js';
 import type { ChangeSetReader } from '../kv/change-set.js';
 import { isMet, stageOperations, type StagedOperations } from './operations.js';
 import type { PageDigest } from '../kv/page-digest.js';
@@ -42,7 +43,17 @@ import { SESSION_BOUNDS, Sessions, type SessionBounds } from './sessions.js';
 import { checkLevel } from './supported-level.js';
 import { digestSteps, type DigestedState } from './state-digest.js';
 import { KvState } from '../kv/state.js';
-import type { Calls, Command, CommandResult, KeyString, KvReader, Operation, ResultSink } from '../kv/types.js';
+import type {
+  Calls,
+  Command,
+  CommandResult,
+  KeyString,
+  KvReader,
+  Operation,
+  OperationResult,
+  Renewal,
+  ResultSink,
+} from '../kv/types.js';
 import type { EvictionPolicy } from '../base/eviction.js';
 import type { Usage } from '../kv/eviction/usage.js';
 import { EVICT } from '../commands/evict.js';
@@ -186,13 +197,14 @@ export class KvStateMachine {
   }
 
   #applyCommand(command: DecodedCommand, position: number, sink: ResultSink | null): void {
-    const { closes, minRevision, operations, session } = command;
+    const { closes, downtimeMs, minRevision, operations, session } = command;
     // The waiter of an earlier command may have read, and so hidden keys by this replica's clock.
     this.#state.showAll();
     if (minRevision !== undefined && this.#state.closed === 0) this.#state.raise(minRevision);
     if (closes !== undefined) this.#state.closingLevel = Math.max(this.#state.closingLevel, closes);
     else if (this.#state.closed !== 0) return sink?.onClosed?.(position);
     else this.#state.raiseLevel(levelOf(command));
+    if (downtimeMs !== undefined) this.#state.addDowntime(downtimeMs);
     const result = session === null ? this.#run(command, sink !== null) : this.#executeOnce(command, session);
     if (sink === null) return;
     if (result instanceof CommandFailure) return sink.onFailed?.(position, new KvorumError('internal', result.error));
@@ -273,8 +285,19 @@ export class KvStateMachine {
     }
   }
 
-  #execute(operations: readonly Operation[], readBytesMax: number): CommandResult | CommandFailure {
+  #renew(renewals: readonly Renewal[]): CommandResult {
+    const operations = renewals.map((renewal): OperationResult => {
+      this.#addWork(WORK.lookup + WORK.write);
+      const status = this.#state.renew(renewal) ? 'found' : 'absent';
+      return { status, previous: null, integer: null, revision: 0 as Revision };
+    });
+    return { revision: this.#state.revision, operations, error: null, duplicate: false };
+  }
+
+  #execute(logged: readonly Operation[], readBytesMax: number): CommandResult | CommandFailure {
+    if (areRenewals(logged)) return this.#renew(logged);
     const state = this.#state;
+    const operations = withQueuedKey(logged, state.revision + 1);
     let staged: StagedOperations;
     try {
       staged = stageOperations(state, operations, readBytesMax, state.onProgress);
@@ -336,12 +359,22 @@ export class KvStateMachine {
    * written. Either `thaw` or `abandonFreeze` must follow before the next freeze.
    */
   freeze(): FrozenState {
-    const { closingLevel: closed, lag, level, revision, size, timeMs, unmarkedRevision } = this.#state;
+    const { closingLevel: closed, downtimeMs, lag, level, revision, size, timeMs, unmarkedRevision } = this.#state;
     const data = this.#state.freeze();
     const sessions = { dropped: [], changes: this.#sessions.freeze() };
     return {
       ...allOf([data, sessions]),
-      meta: encodeMeta({ revision, size, closed, timeMs, lag, level, unmarkedRevision, ...this.#sessions.meta }),
+      meta: encodeMeta({
+        revision,
+        size,
+        closed,
+        timeMs,
+        lag,
+        level,
+        unmarkedRevision,
+        downtimeMs,
+        ...this.#sessions.meta,
+      }),
       revision,
     };
   }
@@ -387,9 +420,9 @@ export class KvStateMachine {
   /** Computes the digest of the state that was just frozen, in steps. Commands may be applied until the freeze ends. */
   frozenDigestSteps(): Iterator<undefined, string> {
     const state = this.#state;
-    const { expiryMs } = state;
+    const { downtimeMs, expiryMs } = state;
     return this.#digestSteps({
-      scan: (options) => state.scanFrozen(options, expiryMs),
+      scan: (options) => state.scanFrozen(options, expiryMs, downtimeMs),
       scanElements: (range) => state.elements.scanFrozen(range),
     });
   }
@@ -471,6 +504,11 @@ export class KvStateMachine {
   /** The time up to which keys have expired, in milliseconds since 1970; 0 until a command has needed the time. */
   get timeMs(): number {
     return this.#state.timeMs;
+  }
+
+  /** True once the group has had a registration, so that its leader must log downtime. */
+  get countsDowntime(): boolean {
+    return this.#state.downtimeMs !== undefined;
   }
 
   /** The code of that time's lag behind the cluster time (kv/batch-time.ts). */

@@ -16,13 +16,21 @@ for (const engine of SIMULATED_ENGINES) {
     seeds: [IN_CI.includes(engine) ? 1 : 0, NEW_SEEDS[engine]],
     common: (statistics) => {
       const { collectionsCompared, jobsPopped, jobsPoppedBlocking, jobsPushed, keysExpired } = statistics.mixed;
-      const { locksHeld, sessionReads, transfers, watchesResumed, watchEvents } = statistics.mixed;
+      const { locksHeld, registrations, sessionReads, transfers, watchesResumed, watchEvents } = statistics.mixed;
       const often = {
         sessionReads,
         keysExpired,
         cachedCompared: statistics.mixed.cachedCompared,
         cachedInvalidated: statistics.mixed.cachedInvalidated,
-        ...(isOrdered && { watchEvents, watchesResumed, locksHeld, transfers, jobsPushed, collectionsCompared }),
+        ...(isOrdered && {
+          watchEvents,
+          watchesResumed,
+          locksHeld,
+          registrations,
+          transfers,
+          jobsPushed,
+          collectionsCompared,
+        }),
         ...(isOrdered && { fieldsExpired: statistics.mixed.fieldsExpired }),
         ...(engine === 'raft' && { jobsPopped, jobsPoppedBlocking }),
       };

@@ -39,6 +39,7 @@ import { REGION_ROUTES } from './routes/regions.js';
 import { REPLICA_STATUS_ROUTES } from './routes/replica-status.js';
 import { SCAN_ROUTES } from './routes/scan.js';
 import { STATUS_ROUTES } from './routes/status.js';
+import { LEASE_ROUTES } from './routes/leases.js';
 import { UPDATE_ROUTES } from './routes/update.js';
 import { USER_ROUTES } from './routes/users.js';
 import { WATCH_ROUTES } from './routes/watch.js';
@@ -132,6 +133,7 @@ function registerAll(app: FastifyInstance, routes: RouteTable, context: ServerCo
     ...SCAN_ROUTES,
     ...RANGE_ROUTES,
     ...UPDATE_ROUTES,
+    ...LEASE_ROUTES,
     ...ELEMENT_ROUTES,
     ...COMMAND_ROUTES,
     ...WATCH_ROUTES,

@@ -60,7 +60,7 @@ function keyDocument(key: KeyString): Record<string, string> {
 function operationDocument(operation: Operation): Record<string, unknown> {
   const head = { op: operation.op, ...keyDocument(operation.key) };
   if (operation.op === 'increment') return { ...head, by: String(operation.delta) };
-  if (operation.op === 'delete' || operation.op === 'get') return head;
+  if (!('value' in operation)) return head;
   const value = bytesDocument('value', operation.value);
   return { ...head, ...value, ...(operation.op === 'put' && expiryDocument(operation)) };
 }
@@ -96,7 +96,7 @@ function changeText({ item, key }: KeyChange): string {
 function operationText(operation: Operation): string {
   const key = quoted(Buffer.from(operation.key, 'latin1'));
   if (operation.op === 'increment') return `increment ${key} by ${operation.delta}`;
-  if (operation.op === 'delete' || operation.op === 'get') return `${operation.op} ${key}`;
+  if (!('value' in operation)) return `${operation.op} ${key}`;
   return `${operation.op} ${key}=${quoted(operation.value)}${operation.op === 'put' ? expiryText(operation) : ''}`;
 }
 

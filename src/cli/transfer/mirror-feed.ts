@@ -161,8 +161,9 @@ export class MirrorFeed {
         await this.#waitForCapacity();
         for (const { chunk, key, revision, values } of page.value) {
           if (chunk?.index === 0) this.#onCollection(key, chunk.type);
-          for (const { end, expiresAtMs, source, start } of values)
-            this.#push({ key, revision, value: source.subarray(start, end), expiresAtMs });
+          // No event reports the renewal of a lease, but one reports its end.
+          for (const { end, expiresAtMs, isLock, source, start } of values)
+            this.#push({ key, revision, value: source.subarray(start, end), expiresAtMs: isLock ? null : expiresAtMs });
         }
         this.#onQueued?.();
       }

@@ -98,7 +98,7 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     title: 'the holder of a lock counts on its whole time to live',
     rule: 'none',
     test: 'test/unit/client/lock-timing.test.ts',
-    edits: [{ file: 'src/client/lease.js', find: 'options.ttlMs * (1 - TIME_DRIFT_MAX)', replace: 'options.ttlMs' }],
+    edits: [{ file: 'src/client/lease.js', find: 'ttlMs * (1 - TIME_DRIFT_MAX)', replace: 'ttlMs' }],
   },
   {
     name: 'watch-keeps-partition-number',

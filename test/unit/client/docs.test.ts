@@ -21,7 +21,7 @@ interface Example {
 }
 
 function examples(): Example[] {
-  const page = ['docs/client.md', 'docs/watching.md', 'docs/locks.md', 'docs/regions.md']
+  const page = ['docs/client.md', 'docs/watching.md', 'docs/locks.md', 'docs/discovery.md', 'docs/regions.md']
     .map((path) => readFileSync(join(ROOT, path), 'utf8'))
     .join('');
   return [...page.matchAll(/^```ts\n(.*?)^```$/gms)].map(([, code = '']) => ({

@@ -3,8 +3,19 @@ import t, { type Test } from 'tap';
 import type { ErrorCode } from '../../../src/base/errors/catalogue.js';
 import { KvorumError } from '../../../src/base/errors/error.js';
 import { TIME_DRIFT_MAX } from '../../../src/base/time-drift.js';
-import type { LockContext, LockItem, LockStore, LockWatch } from '../../../src/client/lock-context.js';
-import { acquire, holders, type Lock, type LockOptions } from '../../../src/client/lock.js';
+import { queuedKey } from '../../../src/base/queued-key.js';
+import type { Bytes } from '../../../src/client/bytes.js';
+import type {
+  LeaseRequest,
+  LockContext,
+  LockItem,
+  LockRange,
+  LockStore,
+  LockWatch,
+  Renewal,
+  RenewalResult,
+} from '../../../src/client/lock-context.js';
+import { acquire, holders, register, type Lock, type LockOptions } from '../../../src/client/lock.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { VirtualTime } from '../lab/workload/virtual-time.js';
 
@@ -36,6 +47,17 @@ class Keyspace {
     return { revision };
   }
 
+  /** Restarts the time to live of a key, or ends it with null. */
+  expireIn(key: string, ttlMs: number | null): void {
+    const item = this.items.get(key);
+    if (item === undefined) return;
+    item.cancelExpiry();
+    const expire = (): void => this.delete(key);
+    const cancelExpiry =
+      ttlMs === null ? () => undefined : this.time.scheduler.after(ttlMs / (1 + TIME_DRIFT_MAX), expire);
+    this.items.set(key, { ...item, cancelExpiry });
+  }
+
   delete(key: string): void {
     this.items.get(key)?.cancelExpiry();
     if (this.items.delete(key)) for (const watcher of this.watchers) watcher(key);
@@ -55,8 +77,17 @@ class Client implements LockStore {
   /** The number of coming writes that take effect, and fail with `outcome_unknown`. */
   answersToLose = 0;
   hadContact = true;
+  /** Without it the client takes locks as with an older cluster, and as older clients do. */
+  hasLeases: boolean;
+  /** True while the replica of the watches hangs. */
+  isDeaf = false;
+  /** The listed keys, and the sizes of the batches of renewals. */
+  listed = 0;
+  readonly batches: number[] = [];
+  readonly #leases = new WeakMap<LeaseRequest, { revision: number }>();
 
-  constructor(keyspace: Keyspace) {
+  constructor(keyspace: Keyspace, hasLeases: boolean) {
+    this.hasLeases = hasLeases;
     this.#keyspace = keyspace;
     const after = (delayMs: number, task: () => void): (() => void) => {
       if (delayMs >= 2 ** 31) throw new Error('Node would fire this timer at once');
@@ -82,10 +113,38 @@ class Client implements LockStore {
     if (this.failure !== null) throw new KvorumError(this.failure);
   }
 
+  async lease(request: LeaseRequest, onSending: () => void): Promise<{ revision: number }> {
+    if (!this.hasLeases) throw new KvorumError('unsupported_operation');
+    onSending();
+    await this.#travel();
+    const key = request.isQueued ? queuedKey(text(request.key), this.#keyspace.revision + 1) : text(request.key);
+    const result = this.#leases.get(request) ?? this.#keyspace.put(key, text(request.value), request.ttlMs);
+    this.#leases.set(request, result);
+    if (this.answersToLose-- > 0) throw new KvorumError('outcome_unknown');
+    return result;
+  }
+
+  async renew(renewals: readonly Renewal[]): Promise<RenewalResult[]> {
+    await this.#travel();
+    if (renewals.some(({ key }) => key === 'revoked')) throw new KvorumError('forbidden');
+    this.batches.push(renewals.length);
+    const results = renewals.map(({ key, revision, ttlMs }) => {
+      if (this.#keyspace.items.get(text(key))?.revision !== revision) return 'gone';
+      this.#keyspace.expireIn(text(key), ttlMs);
+      return 'renewed';
+    });
+    if (this.answersToLose-- > 0) throw new KvorumError('outcome_unknown');
+    return results;
+  }
+
+  keyBytes(key: Bytes): number {
+    return key.length;
+  }
+
   async put(...[key, value, options]: Parameters<LockStore['put']>): Promise<{ revision: number }> {
     await this.#travel();
     if (this.#keyspace.items.get(key)?.revision !== options.ifRevision) throw new KvorumError('precondition_failed');
-    const result = this.#keyspace.put(key, value, options.ttlMs);
+    const result = this.#keyspace.put(key, text(value), options.ttlMs);
     if (this.answersToLose-- > 0) throw new KvorumError('outcome_unknown');
     return result;
   }
@@ -95,14 +154,20 @@ class Client implements LockStore {
     return this.#keyspace.items.get(Buffer.from(key).toString()) ?? null;
   }
 
-  async delete(key: string): Promise<void> {
+  async delete(key: Bytes, { ifRevision }: { readonly ifRevision?: number }): Promise<void> {
     await this.#travel();
-    this.#keyspace.delete(key);
+    const { revision } = this.#keyspace.items.get(text(key)) ?? {};
+    if (ifRevision !== undefined && ifRevision !== revision) throw new KvorumError('precondition_failed');
+    this.#keyspace.delete(text(key));
   }
 
-  async *entries(): AsyncGenerator<LockItem> {
+  async *entries({ end = '\xff', limit, reverse = false }: LockRange): AsyncGenerator<LockItem> {
     await this.#travel();
-    yield* Array.from(this.#keyspace.items.values());
+    const { items } = this.#keyspace;
+    const keys = [...items.keys()].filter((key) => key < end).sort();
+    const page = (reverse ? keys.reverse() : keys).slice(0, limit).map((key) => items.get(key) as LockItem);
+    this.listed += page.length;
+    yield* page;
   }
 
   /** Reports the first change that the keyspace announces, and ends. */
@@ -112,6 +177,7 @@ class Client implements LockStore {
     let notify = (_item: LockItem | null): void => undefined;
     const gone = new Promise<LockItem | null>((resolve) => (notify = resolve));
     const watcher = (deleted: string): void => {
+      if (this.isDeaf) return;
       if (key === undefined || Buffer.from(key).toString() === deleted) notify(items.get(deleted) ?? null);
     };
     watchers.add(watcher);
@@ -125,11 +191,22 @@ class Client implements LockStore {
   }
 }
 
-function scenario(name: string, run: (t: Test, keyspace: Keyspace, a: Client, b: Client) => Promise<void>): void {
+function text(bytes: Bytes): string {
+  return Buffer.from(bytes).toString();
+}
+
+type Scenario = (t: Test, keyspace: Keyspace, a: Client, b: Client) => Promise<void>;
+
+function scenarioWith(hasLeases: boolean, name: string, run: Scenario): void {
   void t.test(name, async (t) => {
     const keyspace = new Keyspace();
-    await keyspace.time.run(run(t, keyspace, new Client(keyspace), new Client(keyspace)));
+    await keyspace.time.run(run(t, keyspace, new Client(keyspace, hasLeases), new Client(keyspace, hasLeases)));
   });
+}
+
+function scenario(name: string, run: Scenario): void {
+  scenarioWith(true, name, run);
+  scenarioWith(false, `${name}, in an older cluster`, run);
 }
 
 for (const ttlMs of [100, 20_000]) {
@@ -248,3 +325,133 @@ for (const afterMs of [7, 50]) {
     t.equal((await waiting).token, 2);
   });
 }
+
+scenario('waiters whose watches hang hold up the queue for one second', async (t, keyspace, a, b) => {
+  const lock = await a.lock();
+  b.isDeaf = true;
+  const served = Array.from({ length: 5 }, async () => (await b.lock()).release());
+  await keyspace.sleep(100);
+  const last = a.lock();
+  await keyspace.sleep(5000);
+  await lock.release();
+  const releasedMs = keyspace.nowMs;
+  await Promise.all([...served, last]);
+  t.ok(keyspace.nowMs - releasedMs < 1100, `${keyspace.nowMs - releasedMs} ms`);
+});
+
+scenarioWith(
+  true,
+  'a waiter and an observer list one key for each step, however long the queue is',
+  async (t, keyspace, a, b) => {
+    const lock = await a.lock();
+    const stop = new AbortController();
+    const seen: (number | null)[] = [];
+    const observed = (async (): Promise<void> => {
+      for await (const leader of holders(b.context, 'lock', 'job', stop.signal)) {
+        if (seen.push(leader?.token ?? null) > 1 && leader === null) return;
+      }
+    })();
+    const served = Array.from({ length: 200 }, async () => {
+      await using _held = await a.lock();
+      await keyspace.sleep(20);
+    });
+    await keyspace.sleep(100);
+    t.strictSame([a.listed, b.listed], [200, 1]);
+    await lock.release();
+    await Promise.all([...served, observed]);
+    t.strictSame([a.listed, b.listed], [200, 201]);
+    t.strictSame(seen, [...Array.from({ length: 201 }, (_, at) => at + 1), null]);
+  },
+);
+
+scenarioWith(
+  true,
+  'older clients and newer ones hold a lock in turn, in the order of their arrival',
+  async (t, keyspace, a, b) => {
+    b.hasLeases = false;
+    const events: string[] = [];
+    const served: Promise<void>[] = [];
+    const arrivals = [a, b, a, a, b, b, a, b];
+    for (const [at, client] of arrivals.entries()) {
+      const hold = async (): Promise<void> => {
+        await using lock = await client.lock();
+        const { value } = await holders(a.context, 'lock', 'job', undefined).next();
+        events.push(`${at} holds: ${value?.token === lock.token}`);
+        await keyspace.sleep(200);
+        events.push(`${at} ends`);
+      };
+      served.push(hold());
+      await keyspace.sleep(10);
+    }
+    await Promise.all(served);
+    t.strictSame(
+      events,
+      arrivals.flatMap((_, at) => [`${at} holds: true`, `${at} ends`]),
+    );
+  },
+);
+
+scenarioWith(
+  true,
+  'a waiter that gives up without an answer finds its queued key, and deletes it',
+  async (t, keyspace, a) => {
+    a.answersToLose = 1;
+    await t.rejects(a.lock({ timeoutMs: 0, ttlMs: DAY_MS }), { code: exactly('outcome_unknown') });
+    await keyspace.sleep(100);
+    t.strictSame([keyspace.revision, keyspace.items.size], [1, 0]);
+  },
+);
+
+scenarioWith(true, 'a thousand registrations of any age share a few renewals', async (t, keyspace, a) => {
+  for (let at = 0; at < 1000; at++) await register(a.context, `service/${at}`, '', {});
+  await keyspace.sleep(10_000);
+  a.batches.length = 0;
+  await keyspace.sleep(10_000);
+  t.strictSame([a.batches.reduce((sum, size) => sum + size), keyspace.items.size], [3000, 1000]);
+  t.ok(a.batches.length <= 18, `${a.batches.length} batches`);
+});
+
+scenarioWith(
+  true,
+  'a registration that outlasts an outage reports it, and is still renewed',
+  async (t, keyspace, a) => {
+    const registration = await register(a.context, 'service', '', {});
+    a.failure = 'no_leader';
+    keyspace.expireIn('service', null);
+    await once(registration.lost, 'abort');
+    t.equal(keyspace.nowMs, 9000);
+    await keyspace.sleep(60_000);
+    a.failure = null;
+    keyspace.expireIn('service', 2000);
+    await keyspace.sleep(60_000);
+    t.equal(keyspace.items.size, 1);
+    await registration.release();
+    t.equal(keyspace.items.size, 0);
+  },
+);
+
+scenarioWith(
+  true,
+  'a registration that was replaced is lost, and its release spares the successor',
+  async (t, keyspace, a, b) => {
+    const first = await register(a.context, 'service', 'a', {});
+    await register(b.context, 'service', 'b', {});
+    await once(first.lost, 'abort');
+    t.matchStrict(first.lost.reason, { code: exactly('lock_lost'), message: /replaced/ });
+    await first.release();
+    t.equal(keyspace.items.get('service')?.value, 'b');
+  },
+);
+
+scenarioWith(true, 'the refusal of one key ends no other lease of its batch', async (t, keyspace, a) => {
+  const all = await Promise.all(['a', 'b', 'revoked', 'c'].map((key) => register(a.context, key, '', {})));
+  await keyspace.sleep(30_000);
+  t.strictSame(
+    all.map(({ lost }) => lost.aborted),
+    [false, false, true, false],
+  );
+});
+
+scenarioWith(false, 'an older cluster refuses a registration', async (t, _, a) => {
+  await t.rejects(register(a.context, 'service', '', {}), { code: exactly('unsupported_operation') });
+});

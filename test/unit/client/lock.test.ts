@@ -82,9 +82,11 @@ t.test('locks and elections', async (t) => {
   await t.test('a lock is renewed, and its loss is noticed', async (t) => {
     const lock = await kv.lock('d', { ttlMs: 1500 });
     const created = await kv.get(lock.key);
-    await using watch = kv.watch({ key: lock.key });
-    const { value: renewal } = await watch.next();
-    t.matchStrict(renewal?.changes, [{ item: { createRevision: created?.createRevision, value: '' } }]);
+    const renewed = await until('a renewal', async () => {
+      const item = await kv.get(lock.key);
+      return item?.expiresAtMs !== created?.expiresAtMs && { item };
+    });
+    t.matchStrict(renewed.item, { createRevision: created?.createRevision, value: '' });
     const lost = new Promise((resolve) => lock.lost.addEventListener('abort', resolve));
     await kv.delete(lock.key);
     await lost;

@@ -35,6 +35,8 @@ function generatedOperation(given: Operation): Fields<'command.Operation'> {
       return { ...common, delta: Number(given.delta) };
     case 'get':
       return common;
+    case 'renew':
+      return { ...common, condition: { revision: given.revision }, ttlMs: given.ttlMs };
     case 'append':
       return { ...common, value: given.value, maxBytes: given.maxBytes };
     case 'put':

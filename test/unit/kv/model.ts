@@ -262,6 +262,8 @@ function evaluate(operation: Operation, before: ModelItem | null): Evaluated {
     }
     case 'get':
       return { status: before === null ? 'absent' : 'found' };
+    case 'renew':
+      throw new Error('leases.test.ts covers renewals');
     default:
       return unreachable(operation);
   }

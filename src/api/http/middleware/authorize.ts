@@ -69,7 +69,7 @@ export function identify(
       context.failedLogin(request.raw.socket.remoteAddress, access.loggedName(userIn(request)));
     }
     // An unauthenticated client is rate-limited by its address.
-    const tooMany = error.spec.http === 401 ? exceeded(context, NOBODY, spec.needs, request) : null;
+    const tooMany = error.spec.http === 401 ? exceeded(context, NOBODY, spec, request) : null;
     exchange.fail(tooMany ?? error);
   };
   const missing = spec.needs === 'nothing' ? null : access.missing;
@@ -83,7 +83,7 @@ export function identify(
     const refusal =
       principal === null
         ? new KvorumError('wrong_password')
-        : (refusalOf(access, principal, spec.needs) ?? exceeded(context, principal, spec.needs, request));
+        : (refusalOf(access, principal, spec.needs) ?? exceeded(context, principal, spec, request));
     if (refusal === null) done();
     else refuse(refusal);
   };
@@ -92,18 +92,23 @@ export function identify(
   else accept(found);
 }
 
-/** Charges the request to the client's rate limit. Returns the refusal if the limit is exceeded. */
+/**
+ * Charges the request to the client's rate limit, and returns the refusal if the limit is exceeded. Renewals have a bucket of their
+ * own, so that a client's other calls cannot cost it a lease.
+ */
 function exceeded(
   { quota }: ServerContext,
   principal: Principal,
-  needs: Need,
+  { needs, operation }: GuardedRoute,
   { headers, raw }: FastifyRequest,
 ): KvorumError | null {
   if (quota === null || needs === 'nothing') return null;
   // The replica that the client asked has counted the request.
   if (raw instanceof PeerMessage || quota.wasCounted(headers[PASSED_ON] as string | undefined)) return null;
+  const isRenewal =
+    operation === 'renew' || (operation === 'put' && 'x-kvorum-lock' in headers && 'if-match' in headers);
   const name = quotaName(principal, raw.socket.remoteAddress ?? '');
-  const waitMs = name === null ? 0 : quota.request(name, performance.now());
+  const waitMs = name === null ? 0 : quota.request(isRenewal ? `renewals of ${name}` : name, performance.now());
   return waitMs === 0 ? null : tooMuch(waitMs);
 }
 

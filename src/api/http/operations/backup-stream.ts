@@ -129,7 +129,9 @@ function* framesOf(head: PartHead, copy: StateCopy, withMoving: boolean): Genera
   for (const items of pagesOf(copy, moving)) {
     for (const item of items) {
       const { key, revision } = item;
-      if (since !== undefined && revision <= since) {
+      // A renewal changes the expiry of a lock without a revision.
+      const isLock = 'values' in item && item.values[0]?.isLock === true;
+      if (since !== undefined && revision <= since && !isLock) {
         unchanged++;
         others.add(key, checksumOf('chunks' in item ? { revision, values: [], chunk: item } : item));
         continue;

@@ -18,7 +18,7 @@ import { revisionHeader, submit } from '../operations/write.js';
 const IS_ATOMIC = 'A batch changes all of its keys at once or none';
 
 /** Declares a required list of 1 to LIMITS.batchOperations elements. */
-function listOf<Element>(
+export function listOf<Element>(
   name: string,
   items: part.JsonSchema,
   read: (element: unknown, exchange: Exchange, keyspace: Keyspace) => Element,
@@ -37,7 +37,7 @@ function listOf<Element>(
   };
 }
 
-function objectIn(list: string, element: unknown): JsonObject {
+export function objectIn(list: string, element: unknown): JsonObject {
   if (isJsonObject(element)) return element;
   throw new KvorumError('bad_request', `"${list}" holds something that is not an object`);
 }

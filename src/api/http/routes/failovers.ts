@@ -50,7 +50,7 @@ function failoverDocument({ before, discarded, epoch, forced, leader, startIndex
 function operationJson(operation: Operation): string {
   const head = `"op":"${operation.op}",${keyMembers(operation.key)}`;
   if (operation.op === 'increment') return `{${head},"by":"${operation.delta}"}`;
-  if (operation.op === 'delete' || operation.op === 'get') return `{${head}}`;
+  if (!('value' in operation)) return `{${head}}`;
   return `{${head},${valueMembers(whole(operation.value))}}`;
 }
 

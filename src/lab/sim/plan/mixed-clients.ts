@@ -5,7 +5,7 @@ export const LASTING_FAULTS = ['slow-disk', 'cut-link', 'one-way-link', 'star'] 
 export type LastingFaultKind = (typeof LASTING_FAULTS)[number];
 
 /** The clients of calm worlds. */
-const CALM_CLIENT_KINDS = ['ioredis', 'redis-py', 'balanced', 'ballast', ...LASTING_FAULTS] as const;
+const CALM_CLIENT_KINDS = ['ioredis', 'redis-py', 'balanced', 'ballast', 'coordinator', ...LASTING_FAULTS] as const;
 export type CalmClientKind = (typeof CALM_CLIENT_KINDS)[number];
 
 export const MIXED_CLIENT_KINDS = [
@@ -30,6 +30,7 @@ export const MIXED_CLIENT_KINDS = [
   'stream',
   'import',
   'tracking',
+  'registration',
   ...CALM_CLIENT_KINDS,
 ] as const;
 export type MixedClientKind = (typeof MIXED_CLIENT_KINDS)[number];

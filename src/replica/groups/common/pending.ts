@@ -11,7 +11,7 @@ const NONE: readonly WriteBatch[] = [];
 
 /** A sealed batch and its clients: `waiters[i]` has submitted the command at position i. */
 export interface WriteBatch {
-  /** A sequence number of this member, never derived from client input. */
+  /** A sequence number of this member, never derived from client input. Negative for renewals (`isUnordered`). */
   readonly id: number;
   readonly payload: Uint8Array;
   waiters: readonly WriteWaiter[];
@@ -35,6 +35,11 @@ export interface WriteBatch {
   /** The batch's deadline and start time. Both advance while the leader works through this batch or an earlier one. */
   deadlineMs: number;
   proposedMs: number;
+}
+
+/** True for a batch of renewals. It commutes with other writes, so neither waits for the other or is refused for it. */
+export function isUnordered({ id }: WriteBatch): boolean {
+  return id < 0;
 }
 
 /** Answers the unanswered commands of a batch, and its interleaved reads, with `error`. */

@@ -12,7 +12,7 @@ import { decodeDottedMeta } from '../../../kv/dotted/meta.js';
 import { Origins } from '../../../kv/dotted/origins.js';
 import { itemRecords } from '../../../kv/dotted/records.js';
 import { LOCK_MARK_LEVEL } from '../../../kv/feature-level.js';
-import { holdsLock } from '../../../kv/locks.js';
+import { holdsLock, prolonged } from '../../../kv/locks.js';
 import { IMPORT_MODE, recordOf } from '../../../kv/private-records.js';
 import { decodeItem, decodeMeta, PREFIX, PREFIX_END, type KvBase } from '../../../kv/records.js';
 import type { KeyString } from '../../../kv/types.js';
@@ -48,12 +48,12 @@ export function copyOfOrdered(source: SnapshotSource | null, group: GroupId): St
   // A forced promotion may reuse revisions, so it starts a new history.
   const history = `${name}:${source?.mark.quorum?.forcedTerm ?? 0}`;
   if (source === null) return { ...EMPTY, history };
-  const { level = 0, revision, size, unmarkedRevision = 0 } = decodeMeta(source.mark.meta);
+  const { downtimeMs = 0, level = 0, revision, size, unmarkedRevision = 0 } = decodeMeta(source.mark.meta);
   const unmarked = level >= LOCK_MARK_LEVEL ? unmarkedRevision : Number.POSITIVE_INFINITY;
   const base = assertDefined(source.reader, 'a snapshot of pairs has a reader');
   const contents = contentsOf(base, level);
   const decode = (key: KeyString, record: Uint8Array): Copied => {
-    const item = decodeItem(key, record);
+    const item = prolonged(decodeItem(key, record), downtimeMs);
     const { end, expiresAtMs = null, modRevision, source: bytes, start, type } = item;
     const isLock = holdsLock(key, item, unmarked);
     const value = { source: bytes, start, end, expiresAtMs };

@@ -5,6 +5,7 @@ import { LIMITS } from '../../../base/limits.js';
 import { BATCH_WEIGHT, weightOf, weightOfLight } from '../../../commands/weight.js';
 import type { LightCall } from '../../../kv/batch-builder.js';
 import type { BatchCompressor } from '../../../kv/compressed-batch.js';
+import { areRenewals } from '../../../kv/locks.js';
 import { BatchBuilder } from '../../../state-machine/index.js';
 import type { Command, CommandResult, KvReader, PutValue, ResultSink, ValueRef } from '../../../kv/types.js';
 import type { Level, ReadWaiter, WriteWaiter } from '../../router.js';
@@ -13,7 +14,7 @@ import { isLocal } from './levels.js';
 import { InterleavedReads } from './interleaved-reads.js';
 import { ParkedWrites } from './parked.js';
 import { closedGroup } from './reads.js';
-import { failBatch, ProposalTable, type WriteBatch } from './pending.js';
+import { failBatch, isUnordered, ProposalTable, type WriteBatch } from './pending.js';
 
 /**
  * The number of pending batches above which weight no longer seals a batch: a follower's engine would soon refuse them
@@ -49,7 +50,7 @@ export interface WritesOptions {
  * `table` tracks it by id and, once appended, by index. Applying its entry answers each request and serves the
  * interleaved reads.
  *
- * Invariants: every request is answered exactly once, and batches take effect in submission order. An error other than
+ * Invariants: every request is answered exactly once, and batches other than renewals take effect in submission order. An error other than
  * `outcome_unknown` means that the request had no effect.
  *
  * Each engine's subclass decides when a batch is proposed and what a refusal means.
@@ -61,6 +62,7 @@ export abstract class Writes implements ResultSink {
   readonly #options: WritesOptions;
   readonly #parked: ParkedWrites;
   readonly #builder: BatchBuilder;
+  #renewals: BatchBuilder | null = null;
   #waiters: WriteWaiter[] = [];
   #tokens: number[] = [];
   /**
@@ -162,6 +164,7 @@ export abstract class Writes implements ResultSink {
 
   submit(command: Command, waiter: WriteWaiter, token: number, level?: Level, seenCounter?: number): void {
     if (this.#stopped !== null) return waiter.onError(token, this.#stopped);
+    if (areRenewals(command.operations)) return this.#renew(command, waiter, token);
     try {
       this.encode(command, this.#builder);
     } catch (error) {
@@ -170,6 +173,31 @@ export abstract class Writes implements ResultSink {
     this.#weight += weightOf(command);
     this.#enqueued(waiter, token, level, seenCounter);
     this.#sealIfHeavy();
+  }
+
+  /** Proposes renewals at once in a batch of their own, which passes the leader's queue. */
+  #renew(command: Command, waiter: WriteWaiter, token: number): void {
+    const builder = (this.#renewals ??= new BatchBuilder(true));
+    try {
+      builder.addCommand(command);
+    } catch (error) {
+      return waiter.onError(token, toKvorumError(error));
+    }
+    const nowMs = this.#options.clock.monotonicMs();
+    this.propose({
+      id: -this.#nextId++,
+      payload: builder.take(),
+      needsLeader: false,
+      answered: 0,
+      waiters: [waiter],
+      tokens: [token],
+      levels: null,
+      seenCounter: 0,
+      reads: null,
+      deadlineMs: nowMs + this.#options.requestTimeoutMs,
+      proposedMs: nowMs,
+    });
+    this.#options.wake();
   }
 
   /** Adds a light call to the open batch of a leader-based group. */
@@ -331,7 +359,7 @@ export abstract class Writes implements ResultSink {
     this.applying = batch;
     this.#reader = reader;
     this.#first = this.#answered = batch.answered;
-    this.#appliedId = batch.id;
+    if (!isUnordered(batch)) this.#appliedId = batch.id;
     this.#nextRead = batch.reads?.next ?? -1;
     if (this.#nextRead === 0) this.serveReads(0);
   }

@@ -18,7 +18,7 @@ import type { TimeEntries } from '../ordered/time-entries.js';
 import { admitStaged } from './disk-admission.js';
 import { Projection } from './projection.js';
 import { withReceipt, type Receipt } from './receipt.js';
-import { decodeRequest, isRequest, type ExecutionRequest } from './request.js';
+import { decodeRequest, isRenewalBatch, isRequest, type ExecutionRequest } from './request.js';
 import { Slice, type AdmitStaged } from './slice.js';
 import { beginTurn, EXECUTED, SLOW_MS, type FairShare, type IsTurnOver } from '../../fair-share.js';
 import { isDamage } from '../../damage-errors.js';
@@ -34,6 +34,8 @@ const SLICE_BYTES = MIB;
 const AHEAD_BYTES = 2 * MIB;
 /** Bytes of queued batches beyond which proposals are refused, as those of uncommitted entries are. */
 const QUEUED_BYTES = LIMITS.uncommittedBytes;
+/** Queued batches of renewals. They wait only for the end of a slice, or for a new leader's first entry. */
+const RENEWALS_MAX = 4096;
 /** The slices that a job must have waited for to be shed: one long command, however slow, only delays others. */
 const SHEDDING_SLICES_MIN = 8;
 
@@ -73,7 +75,7 @@ export interface ExecutorOptions {
   readonly clock: Clock;
   readonly requestTimeoutMs: number;
   readonly applied: Pick<AppliedState, 'damage' | 'index' | 'kv' | 'term'>;
-  readonly time: Pick<TimeEntries, 'canStamp' | 'onAppended' | 'stamp' | 'take'>;
+  readonly time: Pick<TimeEntries, 'canStamp' | 'logDowntime' | 'onAppended' | 'stamp' | 'take'>;
   readonly compressor: Pick<BatchCompressor, 'pack'>;
   /** The engine; null until the replica belongs to the group. */
   log(): LeaderLog | null;
@@ -139,6 +141,8 @@ export class Executor {
   /** Receipts of this replica's own requests, by the index of their entries. */
   readonly #receipts = new Map<LogIndex, { readonly term: Term; readonly receipt: Receipt }>();
   readonly #jobs = new JobQueue<Job>();
+  /** The queued batches of renewals, which pass all jobs. */
+  readonly #renewals: Proposal[] = [];
   #queuedBytes = 0;
   /** The term to which the jobs, the projection, the output and the barrier belong; null on a follower. */
   #term: Term | null = null;
@@ -157,7 +161,7 @@ export class Executor {
   }
 
   get isIdle(): boolean {
-    return this.#jobs.size === 0;
+    return this.#jobs.size === 0 && this.#renewals.length === 0;
   }
 
   /**
@@ -179,7 +183,8 @@ export class Executor {
     const leads = this.checkLeadership();
     if (!leads || (this.isIdle && !isRequest(payload) && !this.#mustWait(payload))) {
       this.#submitPlain(proposal);
-    } else if (this.#queuedBytes + payload.length > QUEUED_BYTES) proposal.decline('busy');
+    } else if (isRenewalBatch(payload)) this.#proposeRenewals(proposal);
+    else if (this.#queuedBytes + payload.length > QUEUED_BYTES) proposal.decline('busy');
     else {
       const queuedMs = this.#options.clock.monotonicMs();
       if (this.isIdle) this.#progressMs = queuedMs;
@@ -188,6 +193,20 @@ export class Executor {
       this.#queuedBytes += payload.length;
       if (this.#options.isRunDue?.() !== true) this.#options.wake();
     }
+  }
+
+  #proposeRenewals(proposal: Proposal): void {
+    if (this.#renewals.length >= RENEWALS_MAX) return proposal.decline('busy');
+    if (this.isIdle) this.#progressMs = this.#options.clock.monotonicMs();
+    this.#renewals.push(proposal);
+    this.#options.wake();
+  }
+
+  /** Appends the queued renewals, unless they would void executed effects or can get no timestamp. */
+  #passRenewals(): void {
+    const [first] = this.#renewals;
+    if (first === undefined || this.#output !== null || !this.#options.time.canStamp(first.payload)) return;
+    for (const proposal of this.#renewals.splice(0)) this.#submitPlain(proposal);
   }
 
   #mustWait(payload: Uint8Array): boolean {
@@ -228,6 +247,7 @@ export class Executor {
     this.#queuedBytes = kept.reduce((sum, { proposal }) => sum + proposal.payload.length, 0);
     // Last first: a proposer does not retry a batch while a later one may still take effect.
     for (const { isSubmitted, proposal } of jobs.toReversed()) if (!isSubmitted) proposal.decline(reason);
+    for (const proposal of this.#renewals.splice(0)) proposal.decline(reason);
   }
 
   /** Works on the queue for one turn. */
@@ -235,9 +255,12 @@ export class Executor {
     if (this.isIdle || !this.checkLeadership()) return;
     const { clock, wake } = this.#options;
     const log = this.#options.log() as LeaderLog;
-    const isTurnOver = beginTurn(clock, (this.#jobs.first as Job).queuedMs);
+    this.#passRenewals();
+    if (this.#jobs.first === undefined) return;
+    const isTurnOver = beginTurn(clock, this.#jobs.first.queuedMs);
     for (let job = this.#jobs.first; job !== undefined; job = this.#jobs.first) {
       if (!this.#advance(job, log, isTurnOver)) return;
+      this.#passRenewals();
       this.#progressMs = clock.monotonicMs();
       if (isTurnOver(this.#progressMs)) return wake();
     }
@@ -318,9 +341,10 @@ export class Executor {
 
   /** Executes the job's next commands. Returns null if none can run now. */
   #execute(job: Job, request: ExecutionRequest, log: LeaderLog, isTurnOver: IsTurnOver): Output | null {
+    const { compressor, keepAlive, limits, self, time } = this.#options;
+    time.logDowntime();
     const projection = this.#project(log);
     if (projection === null) return null;
-    const { compressor, keepAlive, limits, self, time } = this.#options;
     const writer = this.#writer;
     const { lag, leadMs, timeMs } = time.take();
     const bytesMax = projection.bytes + SLICE_BYTES;

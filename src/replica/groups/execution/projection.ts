@@ -10,9 +10,10 @@ import { isExpired } from '../../../kv/collections/field-expiry.js';
 import { renewSlabs } from '../../../kv/collections/record-slabs.js';
 import type { DecodedCommand } from '../../../kv/command-decoder.js';
 import { CommandFailure, contained } from '../../../kv/containment.js';
+import { areRenewals, joinsQueue, renewed } from '../../../kv/locks.js';
 import { CHANGE_BYTES, Overlay, PROGRESS_CHANGES } from '../../../kv/overlay.js';
 import { IMPORT_MODE, privateItem } from '../../../kv/private-records.js';
-import type { Calls, Guard, Item, KeyString, Operation, ScanOptions, ScanPage } from '../../../kv/types.js';
+import type { Calls, Guard, Item, KeyString, Operation, Renewal, ScanOptions, ScanPage } from '../../../kv/types.js';
 import { isMet, stageOperations } from '../../../state-machine/operations.js';
 import type { ProjectionBase } from '../../../state-machine/state-machine.js';
 
@@ -159,7 +160,9 @@ export class Projection {
   addCommand(command: DecodedCommand): boolean {
     if (!isPredictable(command)) return false;
     if (this.isClosed) return true;
-    const { calls, guards, operations, otherwise = [] } = command;
+    const { calls, downtimeMs, guards, operations, otherwise = [] } = command;
+    if (downtimeMs !== undefined || joinsQueue(operations)) return false;
+    if (areRenewals(operations)) return this.#addRenewals(operations);
     const held = this.holds(guards);
     if (held === null) return false;
     if (!held) return this.#addOperations(otherwise);
@@ -179,6 +182,17 @@ export class Projection {
   #isDecidable({ condition, key }: Guard): boolean {
     if (condition.kind !== 'revision' || condition.revision <= this.#applied.revision) return true;
     return this.#inLayers(key) === undefined;
+  }
+
+  /** Renewals pass the queue, so requests would starve if each renewal made them wait. */
+  #addRenewals(renewals: readonly Renewal[]): boolean {
+    for (const renewal of renewals) {
+      const { key, revision } = renewal;
+      if (!this.#isDecidable({ key, condition: { kind: 'revision', revision } })) return false;
+      const item = renewed(this.find(key), renewal, this.#top.timeMs + this.leadMs);
+      if (item !== null) this.#top.keys.set(key, item);
+    }
+    return true;
   }
 
   #addOperations(operations: readonly Operation[]): boolean {

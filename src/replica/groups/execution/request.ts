@@ -4,11 +4,12 @@
  */
 import { varintSize, writeVarint } from '../../../../native-like/bytes/index.js';
 import { BatchReader } from '../../../kv/batch-reader.js';
+import { hasTime, TIME_BYTES } from '../../../kv/batch-time.js';
 import { ByteReader } from '../../../kv/byte-reader.js';
-import { countCalls, type DecodedCommand } from '../../../kv/command-decoder.js';
-import { BATCH, REQUEST } from '../../../kv/command-fields.js';
+import { countCalls, readLevel, type DecodedCommand } from '../../../kv/command-decoder.js';
+import { BATCH, COMMAND, OPERATION, OPERATION_KINDS, REQUEST } from '../../../kv/command-fields.js';
 import { DecodeError } from '../../../kv/decode-error.js';
-import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
+import { ADMISSION_LEVEL, LEASES_LEVEL } from '../../../kv/feature-level.js';
 import type { CallRequest, Calls, Command } from '../../../kv/types.js';
 
 /** A command that was not decoded, because its arguments would not fit the heap. */
@@ -85,6 +86,17 @@ export function restoreSources(calls: Calls | undefined, sources: Map<string, Ui
 
 export function isRequest(payload: Uint8Array): boolean {
   return payload[0] === BATCH.request;
+}
+
+/** True for a well-formed batch that only renews leases. Such a batch is never compressed, and has one command. */
+export function isRenewalBatch(payload: Uint8Array): boolean {
+  const start = hasTime(payload) ? TIME_BYTES : 0;
+  if (payload[start] !== BATCH.commands) return false;
+  const reader = new ByteReader(payload, start + 1);
+  if (reader.varint() !== payload.length - reader.at || readLevel(reader) < LEASES_LEVEL) return false;
+  if (reader.done || reader.varint() !== COMMAND.operations) return false;
+  reader.varint();
+  return reader.varint() === OPERATION.kind && OPERATION_KINDS[reader.varint()] === 'renew';
 }
 
 /**

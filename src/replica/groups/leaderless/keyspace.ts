@@ -454,6 +454,7 @@ function orderedFeatureOf({ calls, guards, operations, session }: Command): stri
   if (first.op === 'increment') return 'An increment';
   if (first.op === 'append') return 'An append';
   if (first.op === 'get') return 'A read inside a write command';
+  if (first.op === 'renew') return 'A lease';
   if (first.condition !== undefined) return 'A condition';
   return first.returnPrevious === true ? 'Returning the previous value' : null;
 }

@@ -59,6 +59,8 @@ export interface OrderedEngine<Event, Effects extends OrderedEffects> {
   readonly hasEffects: boolean;
   /** True if the engine needs no ticks until its next event. Absent for an engine that always needs them. */
   readonly quiescent?: boolean;
+  /** Not null while a leader has too few followers to commit. Absent for an engine whose leader then steps down. */
+  shortage?(): object | null;
   step(event: Event | OrderedEvent): void;
   drain(): Effects;
   /** The term of the entry at `index`; null if it is compacted or does not exist yet. */

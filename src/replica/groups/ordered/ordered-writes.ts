@@ -7,7 +7,7 @@ import type { Command, CommandResult, KvReader } from '../../../kv/types.js';
 import { BatchBuilder, type KvStateMachine } from '../../../state-machine/index.js';
 import type { WriteWaiter } from '../../router.js';
 import type { MemberStats } from '../common/stats.js';
-import { failBatch, type WriteBatch } from '../common/pending.js';
+import { failBatch, isUnordered, type WriteBatch } from '../common/pending.js';
 import { Writes, type WritesOptions } from '../common/writes.js';
 import type { Declined, Executor } from '../execution/executor.js';
 import { readChunk, ReceiptAssembler, type Receipt } from '../execution/receipt.js';
@@ -144,7 +144,8 @@ export abstract class OrderedWrites extends Writes {
    */
   protected send(batch: WriteBatch, leader: ReplicaId | null, term: Term): void {
     const { executor, self } = this.#options;
-    const isRequest = batch.needsLeader || batch.answered > 0 || (this.#lastTicket > 0 && this.table.hasRequests);
+    const isBehindRequest = this.#lastTicket > 0 && !isUnordered(batch) && this.table.hasRequests;
+    const isRequest = batch.needsLeader || batch.answered > 0 || isBehindRequest;
     const id = isRequest ? this.#nextTicket() : batch.id;
     this.table.propose(batch, leader, term, id);
     executor.propose({

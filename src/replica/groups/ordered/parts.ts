@@ -256,6 +256,9 @@ export class MemberParts<Extra extends object> {
       },
       hasAppliedLog: () => this.#leadsAppliedLog(),
       isStalled: () => this.transfers.isStalled,
+      refusesRenewals: () =>
+        (this.#hooks.core()?.shortage?.() ?? null) !== null || this.disks?.fits('deleteBytes', 0) === false,
+      tickGapMs: options.leaderWaitMs ?? PARKED_MS_MAX,
       logsLag: () => this.groupLevel.current >= ADMISSION_LEVEL,
       logsLead: () => this.groupLevel.current >= LEAD_LEVEL,
       lastIndex: () => this.#hooks.core()?.lastIndex ?? 0,

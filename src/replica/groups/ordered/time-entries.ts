@@ -2,7 +2,9 @@ import type { ReplicaId } from '../../../base/brand.js';
 import type { ClockMessage } from '../../../engines/messages.js';
 import { BatchBuilder } from '../../../kv/batch-builder.js';
 import { hasTime, lagCodeOf, lagMsOf, timeBatch, withLead, withTime, type Stamp } from '../../../kv/batch-time.js';
+import { LEASES_LEVEL } from '../../../kv/feature-level.js';
 import { AGREE_MS, ASK_AGAIN_MS, clockReport } from '../common/agreed-time.js';
+import { Downtime, type DowntimeOptions } from './downtime.js';
 import { GroupTime, type GroupTimeOptions } from './group-time.js';
 
 /** The minimum interval between timestamp-only entries for expired keys that no client reads. */
@@ -16,7 +18,8 @@ const EXCHANGE_MS = 100;
 /** A check that is this late follows a pause, during which the reports of peers may have grown stale in the sockets. */
 const PAUSED_MS = 500;
 
-export interface TimeEntriesOptions extends GroupTimeOptions {
+export interface TimeEntriesOptions
+  extends GroupTimeOptions, Pick<DowntimeOptions, 'isStalled' | 'refusesRenewals' | 'tickGapMs'> {
   readonly self: ReplicaId;
   leads(): boolean;
   /** True if batches may have a lead. */
@@ -25,8 +28,6 @@ export interface TimeEntriesOptions extends GroupTimeOptions {
   append(payload: Uint8Array): void;
   /** True for a leader that has applied all entries of its predecessors. */
   hasAppliedLog(): boolean;
-  /** True during a write stall. */
-  isStalled(): boolean;
   /** The voters of the group, which may include this member. */
   peers(): readonly ReplicaId[];
   send(message: ClockMessage): void;
@@ -42,6 +43,7 @@ export class TimeEntries {
   hasBacklog = false;
   readonly #options: TimeEntriesOptions;
   readonly #time: GroupTime;
+  readonly #downtime: Downtime;
   /** The highest timestamp that this leader has appended, whether or not it is applied. */
   #stampedMs = 0;
   #stampAtMs = 0;
@@ -58,6 +60,7 @@ export class TimeEntries {
   constructor(options: TimeEntriesOptions) {
     this.#options = options;
     this.#time = new GroupTime(options);
+    this.#downtime = new Downtime(options);
   }
 
   /** True once the group's entries need timestamps. */
@@ -127,12 +130,14 @@ export class TimeEntries {
   take(): Stamp {
     const timeMs = this.#time.take();
     const { lagMs } = this.#time;
+    return { timeMs, leadMs: this.#leadAt(timeMs), lag: lagMs >= 1 && this.#options.logsLag() ? lagCodeOf(lagMs) : 0 };
+  }
+
+  #leadAt(timeMs: number): number {
     const { agreed } = this.#options;
     const stepMs = agreed.stepMs();
     // An earlier leader may have followed the step already.
-    const leadMs =
-      stepMs > 0 && this.#options.logsLead() ? Math.max(0, Math.min(stepMs, agreed.nowMs() + stepMs - timeMs)) : 0;
-    return { timeMs, leadMs, lag: lagMs >= 1 && this.#options.logsLag() ? lagCodeOf(lagMs) : 0 };
+    return stepMs > 0 && this.#options.logsLead() ? Math.max(0, Math.min(stepMs, agreed.nowMs() + stepMs - timeMs)) : 0;
   }
 
   onAppended(timeMs: number): void {
@@ -143,6 +148,31 @@ export class TimeEntries {
    * Calls `append` with a new timestamp. Returns false if the engine refused the entry, so that no read waits for it.
    */
   #stamp(append: (stamp: Stamp) => void): boolean {
+    if (this.#options.state.kv.countsDowntime) this.logDowntime();
+    return this.#stampNow(append);
+  }
+
+  /** Appends the downtime that the log lacks. It must precede every timestamp, which would count it against the registrations. */
+  logDowntime(): void {
+    const { state } = this.#options;
+    const downtimeMs = this.#measureDowntime();
+    if (downtimeMs === 0) return;
+    const builder = (this.#builder ??= new BatchBuilder(true));
+    builder.addCommand({ operations: [], level: LEASES_LEVEL, downtimeMs });
+    const payload = builder.take(true);
+    const isAppended = this.#stampNow(({ lag, timeMs }) => this.#options.append(withTime(payload, timeMs, lag)));
+    // A closed group ignores the entry, and its time stands still.
+    if (isAppended && state.kv.reader.closed === 0) this.#downtime.onLogged();
+  }
+
+  #measureDowntime(): number {
+    const options = this.#options;
+    if (!options.state.kv.countsDowntime || !options.hasAppliedLog()) return 0;
+    const nowMs = this.#time.nowMs();
+    return this.#downtime.measure(nowMs, this.#leadAt(nowMs), this.hasExpiries);
+  }
+
+  #stampNow(append: (stamp: Stamp) => void): boolean {
     const stamp = this.take();
     const before = this.#options.lastIndex();
     append(stamp);
@@ -192,6 +222,7 @@ export class TimeEntries {
     if (atMs >= this.#exchangeAtMs) this.exchangeClocks(atMs);
     this.#askAsLeader(atMs);
     this.hasBacklog = false;
+    this.#measureDowntime();
     if (!this.hasExpiries) return;
     const { hasExpired, lag, nextExpiryMs, timeMs } = this.#options.state.kv;
     if (!this.#options.leads()) return;
@@ -258,6 +289,7 @@ export class TimeEntries {
   forget(): void {
     this.#stampedMs = this.#reclaimIndex = 0;
     this.#time.forget();
+    this.#downtime.forget();
     const nowMs = this.#options.clock.monotonicMs();
     this.#askUntilMs = nowMs + LEADER_ASKS_MS_MAX;
     this.#askAsLeader(nowMs);

@@ -8,7 +8,7 @@ import type { KvStateMachine } from '../../../state-machine/index.js';
 import type { Declined } from '../execution/executor.js';
 import { OrderedWrites, type OrderedWritesOptions } from '../ordered/ordered-writes.js';
 import { PARKED_MS_MAX } from '../common/parked.js';
-import type { WriteBatch } from '../common/pending.js';
+import { isUnordered, type WriteBatch } from '../common/pending.js';
 
 /** The feature level from which batches may have tags. */
 const TAGS_LEVEL = 2;
@@ -53,8 +53,12 @@ export class WritePath extends OrderedWrites {
   }
 
   protected propose(batch: WriteBatch): void {
-    if (batch.id < this.#effectiveId) return this.refuse(batch, new KvorumError('lost_leadership'));
     const { leader, term } = this.#options.target();
+    if (batch.id < this.#effectiveId) {
+      return isUnordered(batch)
+        ? this.send(batch, leader, term)
+        : this.refuse(batch, new KvorumError('lost_leadership'));
+    }
     if (this.#mustWait(batch, term) || !this.#options.time.isReady(batch.payload)) return this.park(batch);
     this.#proposedTerm = term;
     this.#proposedId = Math.max(this.#proposedId, batch.id);

@@ -1,4 +1,5 @@
 import { keysOfCommand } from '../../../commands/command-keys.js';
+import { areRenewals } from '../../../kv/locks.js';
 import type { Command, KeyString, Operation } from '../../../kv/types.js';
 
 /** The part of a command that one partition executes. */
@@ -46,13 +47,14 @@ export function partsOfTransaction(
 
 /**
  * Whether a command may take effect in only some of its partitions, temporarily or permanently. That holds for
- * idempotent ones (unconditional puts and deletes, a call for all keys), but not for those that depend on a key's
+ * idempotent ones (unconditional puts and deletes, renewals, a call for all keys), but not for those that depend on a key's
  * state.
  */
 export function maySplit(command: Command, onProgress?: () => void): boolean {
   const { calls, guards, operations } = command;
   if (calls !== undefined) return calls.list.length === 1 && keysOfCommand(command, onProgress).length === 0;
   if (guards !== undefined) return false;
+  if (areRenewals(operations)) return true;
   return operations.every(
     (operation) => (operation.op === 'put' || operation.op === 'delete') && operation.condition === undefined,
   );

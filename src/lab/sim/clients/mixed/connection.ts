@@ -1,6 +1,8 @@
 import { KvorumError } from '../../../../base/errors/error.js';
 import type { Prng } from '../../../../base/prng.js';
+import type { LockRange } from '../../../../client/lock-context.js';
 import { keysOfCall, keysOfCommand } from '../../../../commands/command-keys.js';
+import { areRenewals, joinsQueue, withQueuedKey } from '../../../../kv/locks.js';
 import type { CallRequest, Command, CommandResult, Session } from '../../../../kv/types.js';
 import { tagOf, type HistoryId } from '../../checks/mixed/ledger.js';
 import type { MissingWrite } from '../../checks/mixed/lost-writes.js';
@@ -71,6 +73,11 @@ export class Connection {
     return this.#call({ type: 'list', level, prefix, reverse: this.#listings++ % 2 === 1 }, options);
   }
 
+  /** Reads a part of a prefix from the latest state. */
+  listRange(range: LockRange): Promise<Done> {
+    return this.#call({ type: 'list', level: 'strong', ...range, reverse: range.reverse ?? false }, {});
+  }
+
   /** Runs a read-only Redis command on the replica's own state, or on that of a holder of its partition. */
   query(words: Words, options: CallOptions = {}): Promise<Done> {
     return this.#call({ type: 'query', call: callsOf([words], false).list[0] as CallRequest }, options);
@@ -85,7 +92,8 @@ export class Connection {
       if (each.op === 'delete' || (each.op === 'put' && each.ttlMs !== undefined))
         this.#cluster.ledger.mayVanish(each.key);
     }
-    const session = this.#cluster.isOrdered && command.calls === undefined ? this.#nextSession() : null;
+    const isNamed = this.#cluster.isOrdered && command.calls === undefined && !areRenewals(command.operations);
+    const session = isNamed ? (command.session ?? this.nextSession()) : null;
     const { changes } = options;
     const done = await this.#call(
       { type: 'write', command: session === null ? command : { ...command, session }, changes },
@@ -115,7 +123,8 @@ export class Connection {
     throw new Violation('true-refusal', `${this.name} is answered ${code}: ${message}`);
   }
 
-  #nextSession(): Session {
+  /** The session for a write. It is used again once that write has succeeded. */
+  nextSession(): Session {
     const { clientId, seq } = this.#idle.pop() ?? { clientId: `${this.name}.${++this.#clientIds}`, seq: 0 };
     return { clientId, seq: seq + 1 };
   }
@@ -183,6 +192,8 @@ export class Connection {
       if (request.type === 'list') checkOrder([...answer.items.keys()], request.reverse);
       for (const key of new Set([...keys, ...answer.items.keys()])) {
         const shown = answer.items.get(key) ?? null;
+        // The write of a queued key may never be acknowledged, and nothing else names that key.
+        if (shown?.expires === true) cluster.ledger.mayVanish(key);
         checkStrong?.(answer.history, key, shown);
         this.#check.read(past, answer.history, key, shown);
         if (shown !== null) cluster.ledger.sighted(answer.history, key, shown);
@@ -214,6 +225,7 @@ export class Connection {
   #onWritten(past: Past, request: Write, { history, result }: Done, calledMs: number): void {
     const { ledger } = this.#cluster;
     for (const { key, revision, value } of result === null ? [] : changesOf(request, result, history)) {
+      if (joinsQueue(request.command.operations)) ledger.mayVanish(key);
       // Between two attempts, a concurrent call of the session may already have read this write.
       if (result?.duplicate === true) this.#check.saw(history, key, revision);
       else this.#check.wrote(past, history, key, revision);
@@ -254,7 +266,7 @@ function changesOf(
       revision,
       value: null,
     }));
-  return command.operations.flatMap((operation, at) => {
+  return withQueuedKey(command.operations, operations[0]?.revision ?? 0).flatMap((operation, at) => {
     const { revision: changedAt = 0, status } = operations[at] ?? {};
     if (status !== 'created' && status !== 'replaced' && status !== 'deleted') return [];
     const value = operation.op === 'put' ? Buffer.from(operation.value).toString('latin1') : null;

@@ -2,6 +2,7 @@ import type { ReplicaId, Revision } from '../../../../base/brand.js';
 import type { Dot } from '../../../../base/dot.js';
 import { KvorumError, toKvorumError } from '../../../../base/errors/error.js';
 import { LIMITS } from '../../../../base/limits.js';
+import type { LockRange } from '../../../../client/lock-context.js';
 import { keysOfCall, keysOfCommand } from '../../../../commands/command-keys.js';
 import { isError } from '../../../../commands/replies.js';
 import { callNamed, CALLS, levelRefusal } from '../../../../commands/table.js';
@@ -64,6 +65,7 @@ export class ApiFrontend {
     const { current } = this.#options.served.level;
     const late = callsIn(request).find(({ name }) => (CALLS.get(name)?.level ?? 0) > current);
     if (late !== undefined) return fail(tooNew(levelRefusal(callNamed(late.name), current).error));
+    if (request.type === 'write' && (request.command.level ?? 0) > current) return fail(tooNew('needs feature level'));
     const session = new SessionScope(this.#options.served.router.sessions, token);
     const done = (outcome: Outcome): void => reply({ type: 'done', history, token: session.header(), ...outcome });
     const call = { keyspace, session, options: session.optionsFor(keyspace) ?? {}, done, fail };
@@ -172,9 +174,7 @@ function read(
   request: Extract<MixedRequest, { type: 'read' | 'list' }>,
 ): void {
   const asked =
-    request.type === 'read'
-      ? { keys: request.keys }
-      : { range: { ...rangeOf(request.prefix), reverse: request.reverse } };
+    request.type === 'read' ? { keys: request.keys } : { range: { ...rangeOf(request), reverse: request.reverse } };
   const onReadable = (_token: number, reader: KvReader): void => {
     const found = 'keys' in asked ? itemsOf(reader, asked.keys) : reader.scan(asked.range).items;
     session.observeReading(keyspace, reader, asked.keys ?? found.map(([key]) => key));
@@ -197,8 +197,8 @@ function consistencyOf({ can }: Keyspace, level: ReadLevel): Consistency {
 }
 
 /** The scan of a prefix. One page suffices for the few keys that clients list. */
-function rangeOf(prefix: string): ScanOptions {
-  return { start: prefix, end: afterPrefix(prefix), limit: LIMITS.scanKeys, maxBytes: LIMITS.scanBytes };
+function rangeOf({ end, limit = LIMITS.scanKeys, prefix }: LockRange): ScanOptions {
+  return { start: prefix, end: end ?? afterPrefix(prefix), limit, maxBytes: LIMITS.scanBytes };
 }
 
 function itemsOf(reader: KvReader, keys: readonly string[]): readonly (readonly [string, Item])[] {

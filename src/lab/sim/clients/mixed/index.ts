@@ -5,6 +5,7 @@ import { exponential } from '../../world/chance.js';
 import { Application } from '../calm/application.js';
 import { LastingFault } from '../calm/lasting-faults.js';
 import { Ballast } from '../calm/ballast.js';
+import { Coordinator } from '../calm/coordinator.js';
 import { balanced, ioredis, redisPy } from '../calm/discovery.js';
 import { BankClient } from './bank.js';
 import { SETUP_POLL_MS, type ClientParts, type MixedClient } from './client.js';
@@ -24,6 +25,7 @@ import { multiClient } from './multi.js';
 import { pipelineClient } from './pipeline.js';
 import { pubSubClient } from './pubsub.js';
 import { consumer, Producer } from './queue.js';
+import { RegistrationClient } from './registration.js';
 import { sessionClient } from './session.js';
 import { WatchClient } from './watch.js';
 import { CacheClient } from './cache.js';
@@ -36,6 +38,7 @@ const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedCli
   bank: (parts) => new BankClient(parts),
   watch: (parts) => new WatchClient(parts),
   lock: (parts) => new LockClient(parts),
+  registration: (parts) => new RegistrationClient(parts),
   producer: (parts) => new Producer(parts),
   consumer,
   collections: (parts) => new CollectionsClient(parts),
@@ -60,6 +63,7 @@ const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedCli
   'cut-link': (parts) => new LastingFault(parts, 'cut-link'),
   'one-way-link': (parts) => new LastingFault(parts, 'one-way-link'),
   star: (parts) => new LastingFault(parts, 'star'),
+  coordinator: (parts) => new Coordinator(parts),
 };
 
 /** Runs the clients of a plan: their rounds while faults last, then their last checks. */

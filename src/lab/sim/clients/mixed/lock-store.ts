@@ -1,7 +1,18 @@
 import type { Revision } from '../../../../base/brand.js';
 import { KvorumError } from '../../../../base/errors/error.js';
-import type { LockItem, LockStore, LockWatch } from '../../../../client/lock-context.js';
-import type { Condition } from '../../../../kv/types.js';
+import { queuedKey } from '../../../../base/queued-key.js';
+import type {
+  LeaseRequest,
+  LockContext,
+  LockItem,
+  LockRange,
+  LockStore,
+  LockWatch,
+  Renewal,
+  RenewalResult,
+} from '../../../../client/lock-context.js';
+import { LEASES_LEVEL } from '../../../../kv/feature-level.js';
+import type { Condition, Operation, Session } from '../../../../kv/types.js';
 import type { HistoryId, Shown } from '../../checks/mixed/ledger.js';
 import { putOf, type ClientParts } from './client.js';
 import { Subscription } from './subscription.js';
@@ -10,17 +21,73 @@ import { Subscription } from './subscription.js';
 export class SimulatedLockStore implements LockStore {
   /** The history in which each key was last written. */
   readonly histories = new Map<string, HistoryId>();
+  /** True while the client takes locks as those of releases up to 0.7 do. */
+  isOld = false;
   readonly #parts: ClientParts;
+  readonly #sessions = new WeakMap<LeaseRequest, Session>();
+  #names = 0;
 
   constructor(parts: ClientParts) {
     this.#parts = parts;
   }
 
-  async put(key: string, value: string, options: Parameters<LockStore['put']>[2]): Promise<{ revision: number }> {
+  /** A context for the production code, on the world's time. */
+  context(closing: AbortSignal = new AbortController().signal): LockContext {
+    const { cluster, connection } = this.#parts;
+    const scheduler = { after: (delayMs: number, task: () => void) => cluster.after(delayMs, task) };
+    return {
+      store: this,
+      closing,
+      clock: { monotonicMs: () => cluster.nowMs },
+      scheduler,
+      background: scheduler,
+      uniqueName: () => `${connection.name}.${++this.#names}`,
+      hadContact: () => true,
+    };
+  }
+
+  async lease(request: LeaseRequest, onSending: () => void): Promise<{ revision: number }> {
+    if (this.isOld) throw new KvorumError('unsupported_operation');
+    const { connection } = this.#parts;
+    const { isQueued, ttlMs, value } = request;
+    const keyAt = (revision: number): string =>
+      isQueued ? queuedKey(textOf(request.key), revision) : textOf(request.key);
+    const put: Operation = {
+      ...putOf(keyAt(0), textOf(value)),
+      ttlMs,
+      isLock: true,
+      lease: isQueued ? 'queued' : 'registered',
+    };
+    const session = this.#sessions.get(request) ?? connection.nextSession();
+    this.#sessions.set(request, session);
+    onSending();
+    const { history, result } = await connection.write({ operations: [put], level: LEASES_LEVEL, session });
+    const revision = result.operations[0]?.revision ?? 0;
+    this.histories.set(keyAt(revision), history);
+    return { revision };
+  }
+
+  async renew(renewals: readonly Renewal[], timeoutMs: number): Promise<RenewalResult[]> {
+    const operations = renewals.map(({ key, revision, ttlMs }): Operation => {
+      return { op: 'renew', key: textOf(key), revision: revision as Revision, ttlMs };
+    });
+    const { result } = await this.#parts.connection.write({ operations, level: LEASES_LEVEL }, { timeoutMs });
+    return result.operations.map(({ status }) => (status === 'found' ? 'renewed' : 'gone'));
+  }
+
+  keyBytes(key: string | Uint8Array): number {
+    return key.length;
+  }
+
+  async put(
+    key: string,
+    value: string | Uint8Array,
+    options: Parameters<LockStore['put']>[2],
+  ): Promise<{ revision: number }> {
     const { ifRevision, timeoutMs, ttlMs } = options;
     const condition: Condition =
       ifRevision === undefined ? { kind: 'absent' } : { kind: 'revision', revision: ifRevision as Revision };
-    const command = { operations: [{ ...putOf(key, value), ttlMs, condition, isLock: true }] };
+    const command = { operations: [{ ...putOf(key, textOf(value)), ttlMs, condition, isLock: true }] };
     const { history, result } = await this.#parts.connection.write(command, { timeoutMs });
     const [put] = result.operations;
     if (put === undefined || put.status === 'unmet') throw new KvorumError('precondition_failed');
@@ -34,12 +101,19 @@ export class SimulatedLockStore implements LockStore {
     return shown === undefined ? null : itemOf(name, shown);
   }
 
-  delete(key: string): Promise<unknown> {
-    return this.#parts.connection.write({ operations: [{ op: 'delete', key }] });
+  delete(key: string | Uint8Array, { ifRevision }: { readonly ifRevision?: number }): Promise<unknown> {
+    const condition = ifRevision !== undefined && {
+      condition: { kind: 'revision', revision: ifRevision as Revision } as const,
+    };
+    return this.#parts.connection.write({ operations: [{ op: 'delete', key: textOf(key), ...condition }] });
   }
 
-  async *entries({ prefix }: { readonly prefix: string }): AsyncGenerator<LockItem> {
-    const { items } = await this.#parts.connection.list('strong', prefix);
+  async *entries({ end, limit, prefix, reverse }: LockRange): AsyncGenerator<LockItem> {
+    const { connection } = this.#parts;
+    const range = { prefix, ...(end !== undefined && { end }), ...(limit && { limit }), ...(reverse && { reverse }) };
+    const { items } = await (end === undefined && limit === undefined
+      ? connection.list('strong', prefix)
+      : connection.listRange(range));
     for (const [key, shown] of items) yield itemOf(key, shown);
   }
 

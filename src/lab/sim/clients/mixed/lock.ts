@@ -11,6 +11,8 @@ const TIMEOUT_MS = [300, 4000, 4000] as const;
 const HOLD_MS = [0, 50, 300, 1000] as const;
 /** The chance that a holder loses its network, so that the lock passes on by expiry. */
 const CUT_OFF = 0.4;
+/** The chance that a round takes the lock as a client before 0.8 does. */
+const OLD = 0.3;
 const POLL_MS = 20;
 /** Tolerance for promise continuations, which may run a few events after their timer. */
 const LATE_MS = 100;
@@ -24,24 +26,14 @@ export class LockClient implements MixedClient {
   readonly #context: LockContext;
 
   constructor(parts: ClientParts) {
-    const { cluster, connection } = parts;
-    const scheduler = { after: (delayMs: number, task: () => void) => cluster.after(delayMs, task) };
-    let names = 0;
     this.#parts = parts;
     this.#store = new SimulatedLockStore(parts);
-    this.#context = {
-      store: this.#store,
-      closing: new AbortController().signal,
-      clock: { monotonicMs: () => cluster.nowMs },
-      scheduler,
-      background: scheduler,
-      uniqueName: () => `${connection.name}.${++names}`,
-      hadContact: () => true,
-    };
+    this.#context = this.#store.context();
   }
 
   async round(): Promise<void> {
     const { cluster, connection, prng } = this.#parts;
+    this.#store.isOld = chance(prng, OLD);
     const lock = await this.#acquire(pick(prng, TTL_MS), pick(prng, TIMEOUT_MS));
     await this.#hold(lock, async () => {
       await cluster.sleep(pick(prng, HOLD_MS));

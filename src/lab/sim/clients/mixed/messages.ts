@@ -1,4 +1,5 @@
 import type { KvorumError } from '../../../../base/errors/error.js';
+import type { LockRange } from '../../../../client/lock-context.js';
 import type { Reply } from '../../../../commands/index.js';
 import type { CallRequest, Command, CommandResult } from '../../../../kv/types.js';
 import type { Filter } from '../../../../replica/streams/watch/filter.js';
@@ -18,7 +19,7 @@ export type MixedRequest =
   | ({ readonly type: 'write'; readonly command: Command } & WriteTraits)
   | { readonly type: 'query'; readonly call: CallRequest }
   | { readonly type: 'read'; readonly level: ReadLevel; readonly keys: readonly string[] }
-  | { readonly type: 'list'; readonly level: ReadLevel; readonly prefix: string; readonly reverse: boolean };
+  | ({ readonly type: 'list'; readonly level: ReadLevel; readonly reverse: boolean } & LockRange);
 
 export interface Done {
   readonly type: 'done';

@@ -13,6 +13,7 @@ export interface MixedStatistics {
   locksHeld: number;
   /** The number of lock holders whose `lost` signal fired. */
   locksLost: number;
+  registrations: number;
   transfers: number;
   /** Transfers that a limit has undone. */
   transfersOverLimit: number;
@@ -77,6 +78,7 @@ export function createMixedStatistics(): MixedStatistics {
     watchesCompacted: 0,
     locksHeld: 0,
     locksLost: 0,
+    registrations: 0,
     transfers: 0,
     transfersOverLimit: 0,
     keysExpired: 0,

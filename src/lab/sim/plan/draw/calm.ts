@@ -44,8 +44,9 @@ function drawPlannedWork(seed: number, options: DrawOptions): Plan & { readonly 
   const delayMs = pick(prng, DELAYS_MS);
   const stretch = Math.max(1, delayMs / NEAR_MS);
   const mixed = drawMixed(prng, engine, stretch);
-  const script = new Script([], { nemeses: [], safetyMs: BEGIN_WITHIN_MS * stretch });
   const hasLeader = engine === 'raft' || engine === 'semisync';
+  const coordinator = { kind: 'coordinator', seed, fromMs: 0, thinkMeanMs: 20 * stretch } as const;
+  const script = new Script([], { nemeses: [], safetyMs: BEGIN_WITHIN_MS * stretch });
   const long = LONG.filter((each) => each !== 'move' || mixed.copies !== undefined);
   const short = SHORT.filter((each) => each !== 'transfer' || hasLeader);
   const add = (operation: string, untilMs: number): void =>
@@ -78,7 +79,7 @@ function drawPlannedWork(seed: number, options: DrawOptions): Plan & { readonly 
     disk: drawDisk(prng, false),
     clientLinks: { ...HEALED_CLIENT_LINKS, delayMinMs: pick(prng, [0.2, 5]) },
     clients: [],
-    mixed,
+    mixed: hasLeader ? { ...mixed, clients: [...mixed.clients, coordinator] } : mixed,
     nemeses: script.actions.toSorted((one, other) => one.atMs - other.atMs),
     settled: true,
     safetyMs: script.untilMs,

@@ -47,6 +47,8 @@ class Bench {
       append: (payload) => this.append(payload),
       hasAppliedLog: () => this.hasAppliedLog,
       isStalled: () => false,
+      tickGapMs: 2000,
+      refusesRenewals: () => false,
       logsLag: () => this.logsLag,
       logsLead: () => true,
       lastIndex: () => this.appended,

@@ -1,0 +1,7 @@
+/** The digits of the highest revision, 2^53 - 1. */
+export const QUEUED_DIGITS = 16;
+
+/** The key of the queued lease that `revision` creates. The keys of one prefix sort as their revisions do. */
+export function queuedKey(prefix: string, revision: number): string {
+  return prefix + String(revision).padStart(QUEUED_DIGITS, '0');
+}

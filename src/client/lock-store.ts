@@ -1,0 +1,126 @@
+import { Buffer } from 'node:buffer';
+import { KvorumError, isKvorumError } from '../base/errors/error.js';
+import { performance } from '../base/timers.js';
+import { toWriteResult } from './answers.js';
+import { bytesMember, percentEncode, toBytes, type Bytes } from './bytes.js';
+import { CallSlots, type Session, type WriterId } from './call-slots.js';
+import type { KeyPrefix } from './key-prefix.js';
+import type { LeaseRequest, LockStore, Renewal, RenewalResult } from './lock-context.js';
+import { notKvorum } from './problems.js';
+import { LANE, type Lane, type Requests } from './requests.js';
+import { FORGOTTEN } from './retry-policy.js';
+
+/** The leases that are created at once. They leave half of their lane to the waiters whose turn it is. */
+const CREATIONS_MAX = 128;
+/** For how long locks are taken as in earlier releases once the cluster has refused a queued lease. */
+const UNSUPPORTED_MS = 2000;
+
+/** The client's ordinary calls, which pass the option LANE on. `put` adds the lock mark. */
+type Calls = Pick<LockStore, 'delete' | 'entries' | 'get' | 'put' | 'watch'>;
+
+export interface HttpLockStoreOptions {
+  readonly calls: Calls;
+  readonly requests: Requests;
+  /** The path of the keyspace. */
+  readonly root: string;
+  readonly keyPrefix: KeyPrefix;
+  readonly timeoutMs: number;
+}
+
+/** The calls of leases over HTTP, each in its lane. */
+export class HttpLockStore implements LockStore {
+  readonly #options: HttpLockStoreOptions;
+  readonly #creations = new CallSlots(CREATIONS_MAX);
+  /** The sessions of the creations whose outcome is unknown. */
+  readonly #unsettled = new WeakMap<LeaseRequest, Session>();
+  #refusal: { readonly error: KvorumError; readonly untilMs: number } | null = null;
+
+  constructor(options: HttpLockStoreOptions) {
+    this.#options = options;
+  }
+
+  async lease(request: LeaseRequest, onSending: () => void): Promise<{ readonly revision: number }> {
+    const writer = await this.#creations.take(this.#options.timeoutMs, undefined);
+    try {
+      if (request.isQueued && this.#refusal !== null && performance.now() < this.#refusal.untilMs)
+        throw this.#refusal.error;
+      onSending();
+      return await this.#create(request, writer).catch((error: unknown) => {
+        if (!isKvorumError(error) || !FORGOTTEN.has(error.code)) throw error;
+        this.#unsettled.delete(request);
+        writer.renew();
+        return this.#create(request, writer);
+      });
+    } finally {
+      this.#creations.done(writer);
+    }
+  }
+
+  async #create(request: LeaseRequest, writer: WriterId): Promise<{ readonly revision: number }> {
+    const { keyPrefix, requests, root } = this.#options;
+    const { isQueued, ttlMs, value } = request;
+    const session = this.#unsettled.get(request) ?? writer.next();
+    const key = keyPrefix.key(request.key);
+    const path = `${root}/kv/${percentEncode(key)}/lease`;
+    const once = { client_id: session.clientId, seq: session.seq };
+    const body = { ...bytesMember('value', toBytes(value)), ttl_ms: ttlMs, ...(isQueued && { queued: true }), ...once };
+    try {
+      const call = { kind: 'write', method: 'POST', path, body, keys: [key], forLeader: true, isNamed: true } as const;
+      return toWriteResult(await requests.call(call, inLane('queue', {})));
+    } catch (error) {
+      if (!isKvorumError(error)) throw error;
+      if (error.spec.retry === 'outcome-unknown') {
+        // The server remembers only the last write of a client id, so the slot gives this one up.
+        this.#unsettled.set(request, session);
+        writer.renew();
+      }
+      if (error.code !== 'route_not_found' && error.code !== 'unsupported_operation') throw error;
+      const detail = 'register needs Kvorum 0.8 or newer: upgrade the replicas';
+      const refusal =
+        error.code === 'route_not_found' ? new KvorumError('unsupported_operation', detail, { cause: error }) : error;
+      this.#refusal = { error: refusal, untilMs: performance.now() + UNSUPPORTED_MS };
+      throw refusal;
+    }
+  }
+
+  async renew(renewals: readonly Renewal[], timeoutMs: number): Promise<readonly RenewalResult[]> {
+    const { keyPrefix, requests, root } = this.#options;
+    const entries = renewals.map(({ key, revision, ttlMs }) => ({
+      ...bytesMember('key', keyPrefix.key(key)),
+      revision,
+      ttl_ms: ttlMs,
+    }));
+    // A renewal is retried like a read, since a repetition does no harm. It waits for no session.
+    const call = {
+      kind: 'read',
+      method: 'POST',
+      path: `${root}/kv/renew`,
+      body: { entries },
+      keys: [],
+      forLeader: true,
+    } as const;
+    const { results } = await requests.call(call, inLane('renewal', { timeoutMs }));
+    if (!Array.isArray(results)) throw notKvorum(requests.base, 'no results');
+    return results as readonly RenewalResult[];
+  }
+
+  keyBytes(key: Bytes): number {
+    const { key: text, key_base64: base64 } = bytesMember('key', this.#options.keyPrefix.key(key));
+    return Buffer.byteLength(JSON.stringify(text ?? base64));
+  }
+
+  readonly put: Calls['put'] = (key, value, options) =>
+    this.#options.calls.put(key, value, inLane(options.ifAbsent === true ? 'queue' : 'renewal', options));
+
+  readonly get: Calls['get'] = (key, options) => this.#options.calls.get(key, inLane('queue', options));
+
+  readonly delete: Calls['delete'] = (key, options) => this.#options.calls.delete(key, inLane('release', options));
+
+  readonly entries: Calls['entries'] = (options) => this.#options.calls.entries(inLane('queue', options));
+
+  readonly watch: Calls['watch'] = (options) => this.#options.calls.watch(options);
+}
+
+function inLane<Options extends object>(lane: Lane, options: Options): Options & { readonly [LANE]: Lane } {
+  return { ...options, [LANE]: lane };
+}

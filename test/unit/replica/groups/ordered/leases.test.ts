@@ -1,0 +1,128 @@
+import { Buffer } from 'node:buffer';
+import t, { type Test } from 'tap';
+import type { Revision } from '../../../../../src/base/brand.js';
+import { LEASES_LEVEL } from '../../../../../src/kv/feature-level.js';
+import type { CommandResult } from '../../../../../src/kv/types.js';
+import type { AnyMember } from '../../../../../src/replica/groups/any-member.js';
+import type { Keyspace } from '../../../../../src/replica/router.js';
+import { Caller } from '../../../../fixtures/replica/caller.js';
+import { converged, startRaft, startSemisync } from '../../../../fixtures/replica/engine-clusters.js';
+import { call, run, script, submit } from '../../../../fixtures/replica/scripts.js';
+import type { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
+
+const TTL_MS = 3000;
+const OUTAGE_MS = 10_000;
+/** The time for an election, and for the tick and the entry that remove a key. */
+const LATE_MS = 700;
+
+async function register(keyspace: Keyspace, key: string): Promise<Revision> {
+  const put = { op: 'put', key, value: Buffer.from('v'), ttlMs: TTL_MS, isLock: true, lease: 'registered' } as const;
+  return (
+    (await submit(keyspace, {
+      operations: [put],
+      level: LEASES_LEVEL,
+      session: { clientId: key, seq: 1 },
+    })) as CommandResult
+  ).revision;
+}
+
+/** Resolves to the status of a renewal, or to the code of its error. */
+async function renew(keyspace: Keyspace, key: string, revision: Revision): Promise<string | undefined> {
+  const outcome = await submit(keyspace, {
+    operations: [{ op: 'renew', key, revision, ttlMs: TTL_MS }],
+    level: LEASES_LEVEL,
+  });
+  return outcome instanceof Error ? outcome.code : outcome?.operations[0]?.status;
+}
+
+type Cluster = VirtualCluster<AnyMember>;
+
+function leading(cluster: Cluster): Promise<Keyspace> {
+  return cluster.until('a leader that commits', async () => {
+    const keyspace = cluster.running.find((node) => node.keyspace.leader()?.isSelf === true)?.keyspace;
+    return keyspace && (await renew(keyspace, 'none', 1 as Revision)) === 'absent' && keyspace;
+  });
+}
+
+async function has(keyspace: Keyspace, key: string): Promise<boolean> {
+  const outcome = await new Caller().read(keyspace, key, keyspace.engine === 'raft' ? 'linearizable' : 'strong');
+  if (!outcome.ok) throw new Error(outcome.code);
+  return outcome.value !== null;
+}
+
+const OUTAGES: Readonly<Record<string, (cluster: Cluster, leader: string) => Promise<void>>> = {
+  async 'both followers are down'(cluster, leader) {
+    const others = cluster.ids.filter((id) => id !== leader);
+    for (const id of others) await cluster.stop(id);
+    await cluster.sleep(OUTAGE_MS);
+    for (const id of others) await cluster.start(id);
+  },
+  async 'all replicas are down'(cluster) {
+    await cluster.stopAll();
+    await cluster.sleep(OUTAGE_MS);
+    await cluster.startAll();
+  },
+};
+
+const ENGINES: Readonly<Record<string, (t: Test) => Promise<unknown>>> = {
+  raft: (t) => startRaft(t, { hasDisks: true }),
+  semisync: (t) => startSemisync(t),
+};
+
+for (const [engine, start] of Object.entries(ENGINES)) {
+  for (const [name, outage] of Object.entries(OUTAGES)) {
+    t.test(
+      `${engine}: while ${name}, a registration loses no time, and a dead owner's key goes afterwards`,
+      async (t) => {
+        const cluster = (await start(t)) as Cluster;
+        const before = await leading(cluster);
+        const revision = await register(before, 'alive');
+        await register(before, 'dead');
+        await run(before, call('set', 'plain', 'v', 'px', String(TTL_MS)));
+        await cluster.sleep(TTL_MS / 3);
+        await outage(cluster, before.leader()?.id ?? '');
+        const keyspace = await leading(cluster);
+        await cluster.sleep(TTL_MS / 2);
+        t.strictSame([await has(keyspace, 'dead'), await has(keyspace, 'plain')], [true, false]);
+        t.equal(await renew(keyspace, 'alive', revision), 'found');
+        await cluster.sleep(TTL_MS / 2 + LATE_MS);
+        t.strictSame([await has(keyspace, 'alive'), await has(keyspace, 'dead')], [true, false]);
+        await converged(cluster);
+      },
+    );
+  }
+
+  t.test(`${engine}: in an idle group a registration ends on time`, async (t) => {
+    const cluster = (await start(t)) as Cluster;
+    const keyspace = await leading(cluster);
+    await register(keyspace, 'first');
+    await cluster.sleep(60_000);
+    await register(keyspace, 'dead');
+    await cluster.sleep(TTL_MS - 100);
+    t.ok(await has(keyspace, 'dead'));
+    await cluster.sleep(200);
+    t.notOk(await has(keyspace, 'dead'));
+  });
+}
+
+for (const at of ['leader', 'follower'] as const) {
+  t.test(`a renewal at the ${at} passes the scripts that wait in the leader's queue`, async (t) => {
+    const cluster = await startRaft(t);
+    const { keyspace } = await cluster[at]();
+    const revision = await register(keyspace, 'lease');
+    /** Writes 1 MiB, so that each run ends a slice. */
+    const heavy = script(`redis.call('SET', 'large', string.rep('x', ${2 ** 20})) return redis.call('INCR', 'n')`);
+    const answers: string[] = [];
+    const scripts = Array.from({ length: 20 }, async () => answers.push(await run(keyspace, heavy)));
+    await cluster.until('the first script', () => answers.length > 0);
+    t.equal(await renew(keyspace, 'lease', revision), 'found');
+    t.ok(answers.length < 10, `${answers.length} scripts came first`);
+    await Promise.all(scripts);
+    t.strictSame(
+      answers,
+      Array.from({ length: 20 }, (_, each) => String(each + 1)),
+    );
+    await converged(cluster);
+    t.equal(new Set(cluster.running.map(({ member }) => member.digest())).size, 1);
+  });
+}
