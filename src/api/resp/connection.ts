@@ -655,6 +655,21 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     else this.closing = true;
   }
 
+  /** Closes the connection now. Pending writes are answered first, because libraries resend an unanswered write, and so double it. */
+  abort(detail: string): void {
+    const { replies } = this;
+    const { slots } = replies;
+    if (this.#closed || replies.pendingWrites === 0 || this.#data.blocking !== null) return this.release();
+    for (let token = slots.head; token < slots.tail; token = Math.max(token + 1, slots.head)) {
+      if (slots.phase(token) !== PHASE.pending) continue;
+      const code = slots.command(token)?.kind === 'read' ? 'read_timeout' : 'outcome_unknown';
+      replies.fail(token, new KvorumError(code, detail));
+    }
+    this.#send();
+    this.#mustLinger = true;
+    this.#end();
+  }
+
   /** Runs no further request, and closes the connection when the started ones are answered. */
   dismiss(): void {
     this.closing = true;

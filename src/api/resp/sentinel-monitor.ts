@@ -63,6 +63,7 @@ interface MonitoredClient extends SwitchClient {
   readonly lastCommand: string;
   readonly name: string;
   readonly subscriber: ClientSubscriber;
+  abort(detail: string): void;
   kill(): void;
   release(): void;
 }
@@ -279,7 +280,7 @@ export class SentinelMonitor {
         // A slow member needs several fsyncs to follow a new leader, so a write that still waits would time out.
         const isStuck = keyspace.can.order && isSlow(router, router.self);
         for (const client of clients()) {
-          if (isStuck && released.has(client)) client.kill();
+          if (isStuck && released.has(client)) client.abort(`The disk of ${router.self} is too slow to answer in time`);
           else client.release();
         }
       });

@@ -69,18 +69,25 @@ for (const [name, keyspace] of Object.entries(KEYSPACES)) {
   );
 }
 
-t.test('a deposed leader with a very slow disk lets no write of a Sentinel client time out', async (t) => {
-  const world = await DiscoveredCluster.start(t, {});
-  const { cluster } = world;
-  await cluster.lead('n1');
-  t.equal(await world.masterAt('n1'), 'n1');
-  const client = world.connect('n1');
-  world.syncMs.set('n1', 3000);
-  const beganMs = cluster.nowMs;
-  let reply = '+OK';
-  for (; reply === '+OK'; await cluster.sleep(20)) reply = await world.ask(client, 'SET k v');
-  t.strictSame([reply, cluster.nowMs - beganMs < 4500], ['closed', true]);
-});
+t.test(
+  'a deposed leader with a very slow disk answers the waiting write before it closes, and before a timeout',
+  async (t) => {
+    const world = await DiscoveredCluster.start(t, {});
+    const { cluster } = world;
+    await cluster.lead('n1');
+    t.equal(await world.masterAt('n1'), 'n1');
+    const client = world.connect('n1');
+    world.syncMs.set('n1', 3000);
+    const beganMs = cluster.nowMs;
+    let reply = '+OK';
+    for (; reply === '+OK'; await cluster.sleep(20)) reply = await world.ask(client, 'SET k v');
+    t.matchStrict(reply, /^-UNKNOWN The disk of n1 is too slow/);
+    t.ok(cluster.nowMs - beganMs < 4500);
+    await cluster.until('the close', () => client.isClosed);
+    await cluster.sleep(10_000); // The late result finds its slot answered.
+    t.equal(cluster.running.length, 3);
+  },
+);
 
 t.test('a slow replica yields its hash slots', async (t) => {
   const world = await DiscoveredCluster.start(t, {
