@@ -1,22 +1,19 @@
+/** The callbacks of each signal. They share one listener: Node.js warns from the eleventh on, and walks through all to add one. */
 const callbacks = new WeakMap<AbortSignal, Set<() => void>>();
 
-/**
- * Calls `callback` when the signal is aborted, unless the returned function was called before. All callbacks of a signal
- * share one listener: Node.js warns from the eleventh on, and walks through all of them to add or remove one.
- */
+/** Calls `callback` when `signal` is aborted from now on, unless the returned function was called before. */
 export function onAbort(signal: AbortSignal, callback: () => void): () => void {
-  const own = callbacks.get(signal) ?? listen(signal);
-  own.add(callback);
-  return () => void own.delete(callback);
+  const all = callbacks.get(signal) ?? new Set();
+  if (all.size === 0) {
+    callbacks.set(signal, all);
+    signal.addEventListener('abort', callAll);
+  }
+  all.add(callback);
+  return () => {
+    if (all.delete(callback) && all.size === 0) signal.removeEventListener('abort', callAll);
+  };
 }
 
-function listen(signal: AbortSignal): Set<() => void> {
-  const own = new Set<() => void>();
-  const callAll = (): void => {
-    for (const callback of own) callback();
-    own.clear();
-  };
-  callbacks.set(signal, own);
-  signal.addEventListener('abort', callAll, { once: true });
-  return own;
+function callAll(this: AbortSignal): void {
+  for (const callback of callbacks.get(this) ?? []) callback();
 }

@@ -78,9 +78,10 @@ export function sleep(delayMs: number, signal?: AbortSignal): Promise<void> {
       stopListening?.();
       resolve();
     }, delayMs);
-    const stopListening =
+    const stopListening: (() => void) | undefined =
       signal &&
       onAbort(signal, () => {
+        stopListening?.();
         clearTimeout(timer);
         reject(signal.reason as Error);
       });

@@ -1,22 +1,4 @@
-/** The callbacks of each signal. Adding a listener to the signal itself takes time in proportion to those that it has. */
-const callbacks = new WeakMap<AbortSignal, Set<() => void>>();
-
-/** Calls `callback` when `signal` is aborted from now on, unless the returned function was called before. */
-export function onAbort(signal: AbortSignal, callback: () => void): () => void {
-  const all = callbacks.get(signal) ?? new Set();
-  if (all.size === 0) {
-    callbacks.set(signal, all);
-    signal.addEventListener('abort', callAll);
-  }
-  all.add(callback);
-  return () => {
-    if (all.delete(callback) && all.size === 0) signal.removeEventListener('abort', callAll);
-  };
-}
-
-function callAll(this: AbortSignal): void {
-  for (const callback of callbacks.get(this) ?? []) callback();
-}
+import { onAbort } from '../base/on-abort.js';
 
 /**
  * An AbortController that follows its parent signals. Unlike AbortSignal.any, it leaves nothing on a long-lived parent

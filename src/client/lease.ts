@@ -1,7 +1,7 @@
 import { KvorumError, isKvorumError, toKvorumError } from '../base/errors/error.js';
+import { onAbort } from '../base/on-abort.js';
 import { queuedKey } from '../base/queued-key.js';
 import { TIME_DRIFT_MAX } from '../base/time-drift.js';
-import { onAbort } from './abort.js';
 import type { Bytes } from './bytes.js';
 import { backoffMs, isTransient, type LeaseRequest, type LockContext, type Renewal } from './lock-context.js';
 import { renewerOf, type RenewedLease } from './renewer.js';

@@ -2,12 +2,13 @@ import { Buffer } from 'node:buffer';
 import { KvorumError } from '../base/errors/error.js';
 import { NO_BODY } from '../base/multiplex-format.js';
 import { performance, sleep } from '../base/timers.js';
+import type { Body } from './answers.js';
 import type { Endpoint } from './endpoints.js';
 import { EventParser, type StreamEvent } from './event-stream.js';
 import { CallError, type StreamAnswer, type TextStream } from './http.js';
 import { parseObject, refusalOf, withoutAnswer } from './problems.js';
 import type { Requests } from './requests.js';
-import { rangesIn, type Range } from './watch-parts.js';
+import { rangesIn } from './watch-parts.js';
 
 const PAUSE_MS = 20;
 const PAUSE_MS_MAX = 1000;
@@ -26,8 +27,6 @@ export interface StreamOptions {
  * with a short first attempt, and with a backoff only once all have been asked.
  */
 export class WatchStream {
-  /** The partitions of the stream, if a replica has named them. */
-  ranges: readonly Range[] | null = null;
   readonly #requests: Requests;
   readonly #options: StreamOptions;
   /** The replica that serves the stream, or did so last. */
@@ -71,6 +70,8 @@ export class WatchStream {
     // The last `compacted`, and the number of such answers. Another replica may still have the history.
     let compacted: KvorumError | null = null;
     let answers = 0;
+    /** A redirect that has named several partitions. */
+    let divisible: Body | null = null;
     for (let pauses = 0, timeouts = 0, endpoint = this.#choose(asked); ;) {
       signal.throwIfAborted();
       asked.add(endpoint);
@@ -81,8 +82,12 @@ export class WatchStream {
       if (error.code === 'read_timeout') timeouts++;
       if (error.code === 'compacted') compacted = error;
       if (error === compacted) answers++;
+      if ((rangesIn(error.extra)?.length ?? 0) > 1) divisible = error.extra ?? null;
       endpoint = this.#choose(asked);
       const isRoundOver = asked.has(endpoint);
+      // The holders of all partitions may be down or lack their history, while each partition has a holder that serves.
+      if (isRoundOver && divisible !== null)
+        throw new KvorumError('crosses_partitions', undefined, { extra: divisible });
       if (isRoundOver && compacted !== null && answers >= this.#replicas) throw compacted;
       const pauseMs = isRoundOver ? Math.min(PAUSE_MS * 2 ** pauses++, PAUSE_MS_MAX) : 0;
       if (performance.now() + pauseMs + LAST_ATTEMPT_MS > untilMs) throw compacted ?? error;
@@ -135,13 +140,13 @@ export class WatchStream {
 
   #refused(endpoint: Endpoint, answer: StreamAnswer): KvorumError {
     const document = parseObject(answer.body);
-    this.ranges = rangesIn(document) ?? this.ranges;
     if (answer.status === 307 && answer.location !== null) {
       const named = document?.['holders_http'];
       const urls = (Array.isArray(named) ? named.map(String) : [answer.location]).filter((url) => URL.canParse(url));
       this.#holders = urls.map((url) => this.#requests.endpointAt(new URL(url).origin));
       if (endpoint === this.#endpoint) this.#endpoint = null;
-      return new KvorumError('not_member', `${endpoint.base} does not hold the keys, and no replica that does answers`);
+      const detail = `${endpoint.base} does not hold the keys, and no replica that does answers`;
+      return new KvorumError('not_member', detail, { extra: document ?? {} });
     }
     const { error, noAnswer } = refusalOf(endpoint.base, false, answer, document);
     if (noAnswer || isOfReplica(error)) this.#requests.avoid(endpoint);

@@ -6,16 +6,7 @@ import type { Bytes } from './bytes.js';
 import type { StreamEvent } from './event-stream.js';
 import type { KeyPrefix } from './key-prefix.js';
 import type { Requests } from './requests.js';
-import {
-  halvesOf,
-  idOf,
-  isWithinState,
-  partsAfter,
-  rangesIn,
-  type Named,
-  type Part,
-  type Range,
-} from './watch-parts.js';
+import { halvesOf, idOf, isWithinState, partsAfter, rangesIn, type Named, type Part } from './watch-parts.js';
 import { WatchStream } from './watch-stream.js';
 
 export interface WatchOptions {
@@ -204,20 +195,15 @@ export class Watch implements AsyncIterableIterator<WatchEvent>, AsyncDisposable
       part.id = await stream.open(part.id, untilMs);
       return true;
     } catch (error) {
-      const parts = this.#smallerRanges(part, stream, error).map((range) => ({ range, id: part.id }));
+      if (!isKvorumError(error) || error.code !== 'crosses_partitions') throw error;
+      const ranges = rangesIn(error.extra) ?? halvesOf(part, this.#start.named);
+      const parts = ranges.map((range) => ({ range, id: part.id }));
       if (parts.length < 2) throw error;
       this.#streams.delete(stream);
       this.#parts.splice(this.#parts.indexOf(part), 1, ...parts);
       await Promise.all(parts.map((one) => this.#launch(one, untilMs)));
       return false;
     }
-  }
-
-  /** The ranges of a part that no replica serves as a whole: none holds all its partitions, or has their history. */
-  #smallerRanges(part: Part, stream: WatchStream, error: unknown): readonly Range[] {
-    if (!isKvorumError(error)) return [];
-    if (error.code === 'crosses_partitions') return rangesIn(error.extra) ?? halvesOf(part, this.#start.named);
-    return error.code === 'compacted' ? (stream.ranges ?? []) : [];
   }
 
   #follow(part: Part, stream: WatchStream): void {

@@ -141,3 +141,16 @@ t.test('where replicas do not name the partitions, a watch is halved until they 
   });
   t.equal((await take(client.watch({ prefix: '', after: '0' }), 3)).at(-1), '0/2=1 2/4=2 3/4=3');
 });
+
+t.test('a watch is divided if the only holder of all its partitions is down', async (t) => {
+  const dead = await fakeReplica(t, stream([], 'wait'), 'n2');
+  await dead.kill();
+  const { client } = await cluster(t, (seen, response, socket) => {
+    const partition = /partition=(\d)&partitions=4$/.exec(seen.url)?.[1];
+    if (partition !== undefined) return stream([Number(partition)], 'wait')(seen, response, socket);
+    const redirect = { holders_http: [dead.url], partitions: 4, watched: [2, 3] };
+    response.writeHead(307, { location: dead.url + seen.url }).end(JSON.stringify(redirect));
+  });
+  const watch = client.watch({ prefix: '', partition: 1, partitions: 2, after: '0' });
+  t.equal((await take(watch, 2)).at(-1), '2/4=2 3/4=3');
+});
