@@ -377,12 +377,26 @@ export class ClusterTime implements AgreedTime {
     return offsets;
   }
 
+  /**
+   * The clock offsets in ascending order. After a restart, most of the known clocks may be a wrong minority of all. Against
+   * their jump, the members that have not reported since then count with the agreed time.
+   */
+  #votes(): readonly number[] {
+    const known = [...this.#offsets().values()].sort((a, b) => a - b);
+    const agreed = this.#agreed;
+    const unknown = this.#members.length - known.length;
+    if (agreed === null || unknown <= 0 || unknown >= known.length) return known;
+    const elsewhere = known.filter((offset) => Math.abs(offset - agreed) > AGREE_MS).length;
+    if (2 * elsewhere <= known.length) return known;
+    return [...known, ...Array.from({ length: unknown }, () => agreed)].sort((a, b) => a - b);
+  }
+
   #evaluate(wasAgreed = this.#agreed !== null): void {
     if (this.#sleep !== null) this.#decideSleep();
     const nowMs = this.#elapsedMs();
     const passedMs = nowMs - this.#evaluatedMs;
     this.#evaluatedMs = nowMs;
-    const sorted = [...this.#offsets().values()].sort((a, b) => a - b);
+    const sorted = this.#votes();
     const low = sorted[Math.floor((sorted.length - 1) / 2)] as number;
     const high = sorted[Math.floor(sorted.length / 2)] as number;
     const settled = high - low <= AGREE_MS && sorted.length * 2 > this.#members.length ? low : null;

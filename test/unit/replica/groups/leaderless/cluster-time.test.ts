@@ -107,6 +107,28 @@ t.test('a replica that starts with a clock some seconds ahead does not pause its
   t.end();
 });
 
+t.test('two wrong clocks of five do not outvote members that were last heard before a restart', (t) => {
+  for (const wrongMs of [HOUR_MS, -HOUR_MS]) {
+    const clocks = new Clocks(5);
+    clocks.run(10_000);
+    for (const id of ['n1', 'n2']) clocks.wrong.set(id, wrongMs);
+    for (const id of ['n4', 'n5']) clocks.silent.add(id);
+    clocks.restart('n3');
+    clocks.run(10_000);
+    t.equal(clocks.of('n3').expiryMs(1000), clocks.nowMs + 1000);
+    const seen = new Set<number>();
+    for (let ms = 0; ms < 3 * FOLLOW_MS; ms += 1000) {
+      clocks.run(1000);
+      for (const errorMs of clocks.errors) seen.add(errorMs);
+    }
+    t.strictSame([...seen], [0]);
+    clocks.wrong.set('n3', wrongMs);
+    clocks.run(2 * FOLLOW_MS);
+    t.strictSame(clocks.errors.slice(0, 3), [wrongMs, wrongMs, wrongMs], 'three of five are followed');
+  }
+  t.end();
+});
+
 t.test('a replica that is cut off keeps the time that all agreed on', (t) => {
   const clocks = new Clocks(3);
   clocks.run(10_000);
