@@ -160,7 +160,9 @@ export class WarningJudge {
       const reason = lastError === null ? '' : `: ${lastError}`;
       const path = via === undefined ? 'link' : 'direct link';
       const tunnel =
-        via === undefined ? '' : `. ${peer} runs, and is reached through ${via}: check the network and the address`;
+        via === undefined
+          ? ''
+          : `. ${peer} runs, and is reached through ${via}: check the network and the address before you stop ${via}`;
       const detail = `no ${path} with ${peer} at ${address} for ${seconds(lastsMs)}${reason}${tunnel}`;
       return [{ name: 'peer_unreachable' as const, detail, peer }];
     });

@@ -185,6 +185,8 @@ export interface PeerLinkStatus {
   readonly encrypted?: true;
   /** Set while the link is up only through this third replica. */
   readonly via?: ReplicaId;
+  /** Set for one peer of each pair that talks through this replica. */
+  readonly isCarried?: true;
   /** Set if the two topologies are known to disagree about an address. */
   readonly addressConflict?: AddressConflict;
   /** Set while a second process with the peer's id is refused. */

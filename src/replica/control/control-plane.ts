@@ -358,6 +358,7 @@ export class ControlPlane {
       firstKeyspace: () => this.#firstKeyspace.member?.memberships.committed.membership ?? null,
       isUp: (replica) => this.transport.isUp(replica),
       isOlder: (replica) => peerLacks(this.transport, replica, PEER_CAPABILITY.intents),
+      links: () => this.transport.status(),
       departure: this.departure,
       onIntents: () => {
         this.#followDeparture(); // A binding fence must hold from this entry on.

@@ -139,6 +139,7 @@ class TcpLinks implements TcpTransport {
         ...(version > 0 && { version }),
         ...(this.outbound.get(via ?? id)?.isEncrypted === true && { encrypted: true as const }),
         ...(via !== null && { via }),
+        ...(this.running?.context.tunnels.carries(id) === true && { isCarried: true as const }),
         ...(addressConflict !== null && { addressConflict }),
         ...(this.clones.runs(id) && { hasClone: true as const }),
       };
@@ -256,6 +257,7 @@ class TcpLinks implements TcpTransport {
       scheduler: this.scheduler,
       peers: () => [...this.peers.keys()],
       carrierTo: (peer) => this.carrierTo(peer),
+      isQuarantined: (peer) => this.running?.context.handlers.addresses?.isQuarantined(peer) === true,
       onAccepted: (stream) => this.running?.inbound.accept(stream),
       // The ping that was sent with the probe may be read later in this turn of the event loop.
       onProbe: (route) => void this.scheduler.after(0, () => this.answerProbe(route)),
@@ -265,8 +267,7 @@ class TcpLinks implements TcpTransport {
 
   private carrierTo(peer: ReplicaId): Carrier | null {
     const link = this.outbound.get(peer);
-    if (link === undefined || !link.isDirect || !versionSupports(link.version, PEER_CAPABILITY.tunnels)) return null;
-    return this.running?.context.handlers.addresses?.isQuarantined(peer) === true ? null : link;
+    return link?.isDirect === true && versionSupports(link.version, PEER_CAPABILITY.tunnels) ? link : null;
   }
 
   /** Answers on the direct connection first, so that a peer whose link works does not leave it. */
@@ -350,6 +351,7 @@ class TcpLinks implements TcpTransport {
     for (const link of this.outbound.values()) link.tick();
     if (this.running === null) return;
     this.running.inbound.tick();
+    this.running.context.tunnels.tick();
     // A peer that does not dial back may lack this replica's address.
     for (const [id, link] of this.outbound) link.sendStatements(!this.running.inbound.has(id));
     this.warnOfConflicts(this.running.context);

@@ -8,6 +8,8 @@ import type { ByteStream, StreamHandlers, TunnelRoute } from './streams.js';
 const SEGMENT_BYTES_MAX = 1024 * 1024;
 /** The peers that one round of probes goes through. A larger cluster draws them anew for each round. */
 const PROBES_MAX = 4;
+/** The ping intervals for which a forwarded tunnel counts as open after its last data. An idle link sends a ping in each. */
+const CARRIED_TICKS = 3;
 const NO_DATA = new Uint8Array(0);
 
 /** A direct outbound link, which carries the segments of tunnels. */
@@ -26,6 +28,8 @@ export interface TunnelsOptions {
   peers(): readonly ReplicaId[];
   /** The link to `peer`, if it is direct and the peer supports tunnels. Tunnels do not nest, so no segment can loop. */
   carrierTo(peer: ReplicaId): Carrier | null;
+  /** A quarantined peer speaks only for itself: it may be the end of a tunnel, which its rebuild needs, but not the middle. */
+  isQuarantined(peer: ReplicaId): boolean;
   onAccepted(stream: ByteStream): void;
   onProbe(route: TunnelRoute): void;
   onProbeReply(route: TunnelRoute): void;
@@ -35,16 +39,31 @@ type Fields = Pick<TunnelSegment, 'kind'> & Partial<TunnelSegment>;
 
 /**
  * Byte streams to peers through a third replica, for a pair whose own network path is broken. The ordinary handshake and
- * frames run inside, so admission, ordering and timeouts are end to end. The replica in the middle keeps no state.
+ * frames run inside, so admission, ordering and timeouts are end to end. The replica in the middle buffers nothing.
  */
 export class Tunnels {
   readonly #options: TunnelsOptions;
   /** The tunnel that this replica has opened to each peer, and the one that each peer has opened. */
   readonly #opened = new Map<ReplicaId, Tunnel>();
   readonly #accepted = new Map<ReplicaId, Tunnel>();
+  /** One end of each tunnel that runs through this replica, with the ticks for which the entry holds. */
+  readonly #carried = new Map<ReplicaId, number>();
 
   constructor(options: TunnelsOptions) {
     this.#options = options;
+  }
+
+  /** Whether `peer` stands for a pair that talks through this replica. The other peers reach each other without it. */
+  carries(peer: ReplicaId): boolean {
+    return this.#carried.has(peer);
+  }
+
+  /** Called once per ping interval. */
+  tick(): void {
+    for (const [peer, ticks] of this.#carried) {
+      if (ticks > 0) this.#carried.set(peer, ticks - 1);
+      else this.#carried.delete(peer);
+    }
   }
 
   /** Asks `peer` for a reply through other replicas. */
@@ -69,7 +88,7 @@ export class Tunnels {
   onSegment(via: ReplicaId, segment: TunnelSegment, isEncrypted: boolean): void {
     const { kind, peer } = segment;
     if (!segment.isForwarded) return this.#forward(via, segment, isEncrypted);
-    if (peer === via || !this.#options.peers().includes(peer)) return;
+    if (peer === via || this.#options.isQuarantined(via) || !this.#options.peers().includes(peer)) return;
     if (kind === 'probe') return this.#options.onProbe({ peer, via });
     if (kind === 'probeReply') return this.#options.onProbeReply({ peer, via });
     const tunnel = [this.#opened.get(peer), this.#accepted.get(peer)].find(
@@ -84,8 +103,9 @@ export class Tunnels {
     const { kind, peer, tunnel } = segment;
     // Each end can check only its own hop, and must not take a plaintext sender for one with a certificate.
     const isAlike = this.#options.carrierTo(peer)?.isEncrypted === isEncrypted;
-    if (isAlike && this.#send(peer, { ...segment, peer: from, isForwarded: true })) return;
-    if (kind === 'open' || kind === 'data') this.#send(from, { kind: 'reset', peer, tunnel, isForwarded: true });
+    if (isAlike && this.#send(peer, { ...segment, peer: from, isForwarded: true })) {
+      if (kind === 'data') this.#carried.set(from > peer ? from : peer, CARRIED_TICKS);
+    } else if (kind === 'open' || kind === 'data') this.#send(from, { kind: 'reset', peer, tunnel, isForwarded: true });
   }
 
   #add(tunnels: Map<ReplicaId, Tunnel>, route: TunnelRoute, id: number): Tunnel {
@@ -102,6 +122,7 @@ export class Tunnels {
 
   #send(to: ReplicaId, fields: Fields & Pick<TunnelSegment, 'peer'>): boolean {
     const segment = { isForwarded: false, tunnel: 0, offset: 0, data: NO_DATA, ...fields };
+    if (!segment.isForwarded && this.#options.isQuarantined(to)) return false;
     return this.#options.carrierTo(to)?.sendFrame(encodeSegment(segment)) === true;
   }
 }

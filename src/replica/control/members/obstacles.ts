@@ -31,11 +31,17 @@ function obstacleIn(situation: Situation, state: GroupState, id: ReplicaId): Kvo
   const staying = membership.voters.filter((each) => each !== id && desiredRole(situation, each) !== 'removed');
   if (staying.length === 0)
     return new KvorumError('last_voter', `${id} is the only voter: add and promote another replica first`);
-  const silent = staying.filter((each) => !isUp(each) || each === rebuilding);
+  const down = staying.filter((each) => !isUp(each) || each === rebuilding);
+  const tunnelled = situation.tunnelledThrough(id).filter((each) => staying.includes(each) && !down.includes(each));
+  const silent = [...down, ...tunnelled];
+  const reasons = [
+    ...(down.length > 0 ? [`no response from ${down.join(', ')}`] : []),
+    ...(tunnelled.length > 0 ? [`a broken link of ${tunnelled.join(', ')} is tunnelled through ${id}`] : []),
+  ];
   const lacking = (what: string): KvorumError =>
     new KvorumError(
       'would_lose_quorum',
-      `Without ${id} fewer than ${what} would be reachable (no response from ${silent.join(', ')})`,
+      `Without ${id} fewer than ${what} would be reachable (${reasons.join('; ')})`,
       { extra: { silent } },
     );
   if (engine === 'raft')

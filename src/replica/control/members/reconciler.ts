@@ -5,6 +5,7 @@ import type { Logger } from '../../../base/logger.js';
 import type { Candidate } from '../../../cluster/planner/types.js';
 import { UNKNOWN_MEMBERSHIP, type Membership } from '../../../engines/raft/membership.js';
 import { ownerOf } from '../../../engines/semisync/ballot.js';
+import type { PeerLinkStatus } from '../../../transport/transport.js';
 import { ENGINE_CAPABILITIES } from '../../capabilities.js';
 import type { Departure, Removals } from '../../departure.js';
 import type { DiskRooms } from '../../disks/disk-rooms.js';
@@ -57,6 +58,7 @@ export interface ReconcilerOptions {
   readonly departure: Pick<Departure, 'isFenced'>;
   readonly isUp: Situation['isUp'];
   readonly isOlder: Situation['isOlder'];
+  readonly links: () => readonly PeerLinkStatus[];
   readonly disks?: Pick<DiskRooms, 'bytesOf'> | undefined;
   /** The committed membership of the group that older releases change first (../legacy/first-keyspace.ts). */
   readonly firstKeyspace: () => Membership | null;
@@ -167,6 +169,10 @@ export class Reconciler {
       rebuilding: readReplacements(system.reader).rebuilding,
       isUp,
       isOlder,
+      tunnelledThrough: (id) =>
+        options
+          .links()
+          .flatMap(({ isCarried, peer, via }) => (via === id || (id === self && isCarried === true) ? peer : [])),
       isFull: (id) => (options.disks?.bytesOf(id, 'deleteBytes') ?? Infinity) <= 0,
       absentMs: this.absentMs,
     };

@@ -40,6 +40,8 @@ export interface Situation {
   readonly isUp: (id: ReplicaId) => boolean;
   /** Whether the replica is connected, and runs a release that knows no intents. */
   readonly isOlder: (id: ReplicaId) => boolean;
+  /** The replicas that would lose a link without `id`, as far as this replica is an end or the middle of their tunnels. */
+  readonly tunnelledThrough: (id: ReplicaId) => readonly ReplicaId[];
   /** Whether the replica is connected, and its disk is so full that it refuses even deletes. */
   readonly isFull: (id: ReplicaId) => boolean;
   /** The time for which a joining or leaving replica has been unreachable. */

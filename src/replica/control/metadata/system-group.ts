@@ -79,6 +79,7 @@ export interface SystemGroupOptions extends Pick<SplitterOptions, 'isLost' | 'on
   regionOf(replica: ReplicaId): string | null;
   /** Whether the replica is connected, and runs a release that knows no intents. */
   readonly isOlder: (replica: ReplicaId) => boolean;
+  readonly links: ReconcilerOptions['links'];
   readonly departure: ReconcilerOptions['departure'];
   readonly disks?: ReconcilerOptions['disks'];
   /** Called when the joining or leaving replicas have changed. */

@@ -175,7 +175,7 @@ t.test('a replica of an older release gets no segment', async (t) => {
 });
 
 /** The tunnels of n2, with what they send and accept. */
-function tunnelsOfN2(encrypted: readonly ReplicaId[] = []) {
+function tunnelsOfN2(encrypted: readonly ReplicaId[] = [], quarantined: ReplicaId | null = null) {
   const sent: string[] = [];
   const events: string[] = [];
   const onAccepted = (stream: ByteStream) =>
@@ -199,6 +199,7 @@ function tunnelsOfN2(encrypted: readonly ReplicaId[] = []) {
         return true;
       },
     }),
+    isQuarantined: (peer) => peer === quarantined,
     onAccepted,
     onProbe: () => void events.push('probe'),
     onProbeReply: () => void events.push('reply'),
@@ -207,7 +208,7 @@ function tunnelsOfN2(encrypted: readonly ReplicaId[] = []) {
     const segment = { kind: 'data', peer: N3, isForwarded: true, tunnel: 7, offset: 0, ...fields } as const;
     tunnels.onSegment(N1, { ...segment, data: Buffer.from(text) }, encrypted.includes(N1));
   };
-  return { events, receive, sent };
+  return { events, receive, sent, tunnels };
 }
 
 t.test('a gap in the data resets a tunnel, and a duplicate is ignored', async (t) => {
@@ -224,6 +225,13 @@ t.test('a gap in the data resets a tunnel, and a duplicate is ignored', async (t
 t.test('segments of an unknown replica open nothing', async (t) => {
   const { events, receive, sent } = tunnelsOfN2();
   for (const peer of [N1, N2, N4]) for (const kind of ['probe', 'open', 'data'] as const) receive({ kind, peer }, 'x');
+  t.strictSame([events, sent], [[], []]);
+});
+
+t.test('a quarantined replica is the middle of no tunnel', async (t) => {
+  const { events, receive, sent, tunnels } = tunnelsOfN2([], N1);
+  for (const kind of ['probe', 'open', 'data'] as const) receive({ kind }, 'x');
+  tunnels.probe(N3);
   t.strictSame([events, sent], [[], []]);
 });
 

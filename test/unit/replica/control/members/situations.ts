@@ -32,6 +32,7 @@ export function situation(cluster: Membership, groups: readonly GroupState[], do
     dead: [],
     rebuilding: null,
     isOlder: () => false,
+    tunnelledThrough: () => [],
     isFull: () => false,
     absentMs: () => 0,
   };
