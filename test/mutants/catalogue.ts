@@ -9,6 +9,7 @@ import { DISK_MUTANTS } from './catalogue/disks.js';
 import { DURABILITY_MUTANTS } from './catalogue/durability.js';
 import { INVALIDATION_MUTANTS } from './catalogue/invalidation.js';
 import { LEADERLESS_MUTANTS } from './catalogue/leaderless.js';
+import { LEASE_MUTANTS } from './catalogue/leases.js';
 import { LIFE_CYCLE_MUTANTS } from './catalogue/life-cycles.js';
 import { LIGHT_MUTANTS } from './catalogue/light.js';
 import { MEMBERSHIP_MUTANTS } from './catalogue/membership.js';
@@ -56,6 +57,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...REDIS_MUTANTS,
   ...LIGHT_MUTANTS,
   ...CACHE_MUTANTS,
+  ...LEASE_MUTANTS,
   ...TRACKING_PROTOCOL_MUTANTS,
   ...INVALIDATION_MUTANTS,
   ...TRANSFER_MUTANTS,

@@ -113,6 +113,7 @@ export const LONG_FILES: readonly string[] = [
   'compat/databases',
   'compat/effects',
   'compat/follow',
+  'compat/locks',
   'compat/merging',
   'compat/merging-expiry',
   'compat/number-format',

@@ -80,6 +80,24 @@ t.test('registrations', async (t) => {
     t.hasStrict(items, [{ key: 'saved', values: [{ isLock: true }] }]);
   });
 
+  await t.test('a cache keeps a registration, and a full keyspace renews it', async (t) => {
+    for (const eviction of ['allkeys-lru', 'noeviction']) {
+      await kv.createKeyspace(eviction, { maxBytes: 20_000, eviction });
+      using bounded = connect({ node: url, keyspace: eviction });
+      await using registration = await bounded.register('service', 'v', { ttlMs: LONG_MS });
+      let written = 0;
+      await until('the bound', async () => {
+        const isRefused = await bounded.put(`k${written++}`, 'v'.repeat(5000)).then(
+          () => false,
+          () => true,
+        );
+        return isRefused || (written > 20 && (await bounded.get('k0')) === null);
+      });
+      const entries = [{ key: 'service', revision: registration.revision, ttl_ms: LONG_MS }];
+      t.strictSame(await post(`${url}/keyspaces/${eviction}/kv/renew`, { entries }), [200, { results: ['renewed'] }]);
+    }
+  });
+
   await t.test('the routes', async (t) => {
     const [status, { revision }] = await post(`${url}/kv/own/lease`, { value: 'v', ttl_ms: LONG_MS });
     const entries = [revision, Number(revision) + 1].map((each) => ({ key: 'own', revision: each, ttl_ms: LONG_MS }));

@@ -32,6 +32,8 @@ const USER = { ...NOBODY, reader: 'ok', writer: 'ok', part: 'ok', root: 'ok' } a
 t.test('who may do what', async (t) => {
   const own = { entries: [{ key: 'part-1', value: '1' }] };
   const others = { entries: [{ key: 'part-1', value: '1' }, { key: 'x', value: '1' }] }; // prettier-ignore
+  const lease = { value: '1', ttl_ms: 60_000 };
+  const renewals = (...keys: string[]): object => ({ entries: keys.map((key) => ({ key, revision: 1, ttl_ms: 1 })) });
   for (const [method, url, body, expected] of [
     ['GET', '/livez', undefined, { ...USER, nobody: 'ok' }],
     ['GET', '/readyz', undefined, { ...USER, nobody: 'ok' }],
@@ -51,6 +53,12 @@ t.test('who may do what', async (t) => {
     ['PUT', '/keyspaces/other/kv/x', { value: '1' }, { ...USER, reader: 'forbidden', part: 'forbidden' }],
     ['POST', '/kv/mput', own, { ...USER, reader: 'forbidden' }],
     ['POST', '/kv/mput', others, { ...USER, reader: 'forbidden', part: 'forbidden' }],
+    ['POST', '/kv/x/lease', lease, { ...USER, reader: 'forbidden', part: 'forbidden' }],
+    ['POST', '/kv/part-2/lease', lease, { ...USER, reader: 'forbidden' }],
+    ['POST', '/kv/%7Bx%7D/lease', { ...lease, queued: true }, { ...USER, reader: 'forbidden', part: 'forbidden' }],
+    ['POST', '/kv/part-%7Bx%7D/lease', { ...lease, queued: true }, { ...USER, reader: 'forbidden' }],
+    ['POST', '/kv/renew', renewals('part-2'), { ...USER, reader: 'forbidden' }],
+    ['POST', '/kv/renew', renewals('part-2', 'x'), { ...USER, reader: 'forbidden', part: 'forbidden' }],
     ['POST', '/replicate', { keyspace: 'other', ...own }, { ...USER, reader: 'forbidden', part: 'forbidden' }],
     ['DELETE', '/kvs/part-1', {}, { ...USER, reader: 'forbidden', part: 'forbidden' }],
     ['POST', '/admin/read-policy', { policy: 'stale' }, ADMIN],

@@ -11,7 +11,7 @@ import { call, run, script, submit } from '../../../../fixtures/replica/scripts.
 import type { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
 
 const TTL_MS = 3000;
-const OUTAGE_MS = 10_000;
+const OUTAGE_MS = 2 * TTL_MS;
 /** The time for an election, and for the tick and the entry that remove a key. */
 const LATE_MS = 700;
 
@@ -67,6 +67,7 @@ const OUTAGES: Readonly<Record<string, (cluster: Cluster, leader: string) => Pro
 const ENGINES: Readonly<Record<string, (t: Test) => Promise<unknown>>> = {
   raft: (t) => startRaft(t, { hasDisks: true }),
   semisync: (t) => startSemisync(t),
+  'semisync without failover': (t) => startSemisync(t, { keyspace: { promotion: 'manual' } }),
 };
 
 for (const [engine, start] of Object.entries(ENGINES)) {
@@ -96,7 +97,7 @@ for (const [engine, start] of Object.entries(ENGINES)) {
     const cluster = (await start(t)) as Cluster;
     const keyspace = await leading(cluster);
     await register(keyspace, 'first');
-    await cluster.sleep(60_000);
+    await cluster.sleep(3 * TTL_MS);
     await register(keyspace, 'dead');
     await cluster.sleep(TTL_MS - 100);
     t.ok(await has(keyspace, 'dead'));
