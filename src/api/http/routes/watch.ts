@@ -101,6 +101,9 @@ function sendToHolder(exchange: Exchange, keyspace: Keyspace, groups: readonly K
   const all = keyspace.partitions?.groups ?? groups;
   const first = all.findIndex((group) => group === groups[0]);
   const extra = { partitions: all.length, watched: groups.map((_, at) => first + at) };
+  if (groups.length === 1 && !exchange.router.replicas.some(({ id }) => holds(id))) {
+    throw new KvorumError('not_member', 'This replica does not know yet which replicas hold the partition');
+  }
   if (holders[0] === undefined) {
     const detail = 'No replica holds all partitions of these keys. Watch each partition, or keys with a common {tag}';
     throw new KvorumError('crosses_partitions', detail, { extra });

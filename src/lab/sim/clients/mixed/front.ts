@@ -131,7 +131,7 @@ function sinkOf(send: (message: WatchMessage) => void): WatchSink {
 /** The error for a watch that is not local. The real route redirects to a replica that holds all groups, if any. */
 function elsewhere(replicas: readonly ReplicaId[], groups: readonly Keyspace[]): KvorumError {
   const holds = (id: ReplicaId): boolean => groups.every((group) => holdersOf(group).includes(id));
-  return new KvorumError(replicas.some(holds) ? 'not_member' : 'crosses_partitions');
+  return new KvorumError(groups.length === 1 || replicas.some(holds) ? 'not_member' : 'crosses_partitions');
 }
 
 interface Call {
