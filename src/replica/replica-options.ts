@@ -54,7 +54,7 @@ export interface ReplicaOptions {
   /** A hook for invariant checks: a leaderless group has applied a batch. */
   readonly onDelivered?: (group: GroupId, batch: OriginBatch) => void;
   /** A hook for invariant checks: a merging group has executed a batch. */
-  readonly onExecuted?: (group: GroupId, dot: Dot, commands: readonly Command[], nowMs: number) => void;
+  readonly onExecuted?: (group: GroupId, dot: Dot, commands: readonly Command[], nowMs: number, stepMs: number) => void;
   /** Overrides of the Raft limits in LIMITS; tests use small ones to make rare paths common. */
   readonly engineLimits?: Partial<RaftOptions['limits']>;
   /**

@@ -54,6 +54,13 @@ t.test('a watch follows its keys through moves and splits', { timeout: 180_000 }
   await kv.createKeyspace('placed', { partitions: 4, replicationFactor: 2 });
   await rebalance({ drain: ['n3'] });
 
+  await t.test('a watch of one partition may be retried while the replica knows none of its holders', async (t) => {
+    const { router } = nodes.node('n3');
+    t.intercept(router, 'replicas', { value: router.replicas.filter(({ id }) => id === 'n3') });
+    const response = await fetch(`${urls[2]}/keyspaces/placed/watch?key=k`);
+    t.hasStrict(await response.json(), { code: 'not_member' });
+  });
+
   const watches = [kv.watch({ prefix: 'k:' }), bound.watch({ prefix: 'k:' })];
   await Promise.all(watches.map(({ ready }) => ready));
   t.matchStrict(watches[0]?.id, /^[\d,]+@\S+$/, 'one replica holds all');

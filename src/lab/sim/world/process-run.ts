@@ -74,7 +74,7 @@ export interface ProcessRunOptions extends DirectoryOptions {
   onApplied(group: GroupId, entry: Entry): void;
   onDiscarded(group: GroupId, discarded: Discarded): void;
   onDelivered(group: GroupId, batch: OriginBatch): void;
-  onExecuted(group: GroupId, dot: Dot, commands: readonly Command[], nowMs: number): void;
+  onExecuted(group: GroupId, dot: Dot, commands: readonly Command[], nowMs: number, stepMs: number): void;
   /** Called once the replica has its members, before it starts. */
   onReplica(replica: Replica): void;
 }

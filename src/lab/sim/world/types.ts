@@ -271,7 +271,14 @@ export interface Observer {
   /** A batch was applied to the state of a leaderless member. */
   onDelivered?(process: SimProcess, group: GroupId, batch: OriginBatch): void;
   /** A member of a merging keyspace has run commands on its applied state, and logs their effects at `dot`. */
-  onExecuted?(process: SimProcess, group: GroupId, dot: Dot, commands: readonly Command[], nowMs: number): void;
+  onExecuted?(
+    process: SimProcess,
+    group: GroupId,
+    dot: Dot,
+    commands: readonly Command[],
+    nowMs: number,
+    stepMs: number,
+  ): void;
   /** A checkpoint was written (`installed` false) or a snapshot installed. */
   onCheckpoint?(
     process: SimProcess,

@@ -232,7 +232,9 @@ export class LeaderlessMember implements GroupMember {
         this.#wasReady
           ? new KvorumError('busy', 'The write has waited too long for the disk, or behind other writes')
           : new KvorumError('starting', 'The replica is catching up with the other members of the keyspace'),
-      ...(options.onExecuted && { onExecuted: (commands, nowMs) => options.onExecuted?.(nextDot(), commands, nowMs) }),
+      ...(options.onExecuted && {
+        onExecuted: (commands, nowMs) => options.onExecuted?.(nextDot(), commands, nowMs, options.time.stepMs()),
+      }),
       ...shared,
     });
   }

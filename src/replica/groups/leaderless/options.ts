@@ -65,7 +65,7 @@ export interface LeaderlessMemberOptions extends MemberOptions {
   /** A hook for invariant checks: a batch was applied. */
   onApplied?(batch: OriginBatch): void;
   /** A hook for invariant checks: a merge batch was executed. If the engine refuses it, the next one gets the same dot. */
-  onExecuted?(dot: Dot, commands: readonly MergeCommand[], nowMs: number): void;
+  onExecuted?(dot: Dot, commands: readonly MergeCommand[], nowMs: number, stepMs: number): void;
 }
 
 /** Derives the engine's options from the topology. */

@@ -214,8 +214,15 @@ export class LeaderlessFacts implements Observer {
     this.truth.see(batch.encoded, process.id);
   }
 
-  onExecuted(process: SimProcess, _group: GroupId, dot: Dot, commands: readonly Command[], nowMs: number): void {
-    this.truth.onExecuted(dot, { commands, nowMs, seen: new Map(appliedBy(process)) });
+  onExecuted(
+    process: SimProcess,
+    _group: GroupId,
+    dot: Dot,
+    commands: readonly Command[],
+    nowMs: number,
+    stepMs: number,
+  ): void {
+    this.truth.onExecuted(dot, { commands, nowMs, stepMs, seen: new Map(appliedBy(process)) });
   }
 
   /** Updates the applied vector. After a restart, log and checkpoint are known by now, so it also finds lost writes. */

@@ -26,6 +26,8 @@ export interface KnownWrite extends Timestamp {
 interface Executed {
   readonly commands: readonly Command[];
   readonly nowMs: number;
+  /** The step of most clocks that a new time to live includes. */
+  readonly stepMs?: number;
   /** The batches that the member had applied. */
   readonly seen: Vector;
 }

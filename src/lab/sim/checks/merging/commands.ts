@@ -17,6 +17,8 @@ end`;
 /** The keyspace as one command sees it. */
 export interface View {
   readonly nowMs: number;
+  /** The time from which a new time to live counts. */
+  readonly ttlStartMs: number;
   readonly isLegacy: boolean;
   key(name: string): BatchKey;
 }
@@ -50,13 +52,15 @@ const RULES: Readonly<Record<string, Rule>> = {
     assign(view, to, 'set', member, '');
   },
   pfadd: count,
-  pexpire: (view, key, [ttlMs]) => (Number(ttlMs) > 0 ? renew(view, key, view.nowMs + Number(ttlMs)) : del(view, key)),
+  pexpire: (view, key, [ttlMs]) =>
+    Number(ttlMs) > 0 ? renew(view, key, view.ttlStartMs + Number(ttlMs)) : del(view, key),
   pexpireat: (view, key, [atMs]) => renew(view, key, Number(atMs)),
   persist: (view, key) => {
     if (view.key(key).value?.deadline !== NEVER) renew(view, key, NEVER);
   },
   getex: (view, key, [, ttlMs]) => {
-    if (admits(view, key, 'string') || admits(view, key, 'hyperloglog')) renew(view, key, view.nowMs + Number(ttlMs));
+    if (admits(view, key, 'string') || admits(view, key, 'hyperloglog'))
+      renew(view, key, view.ttlStartMs + Number(ttlMs));
   },
   copy: (view, key, [to = '']) => copy(view, key, to),
   rename: (view, key, [to = '']) => {
@@ -90,9 +94,9 @@ function callOf(operation: Operation): Words {
   return keepsExpiry === true ? [...words, 'keepttl'] : words;
 }
 
-function deadlineIn({ nowMs }: View, option?: string, time?: string): number | 'kept' {
+function deadlineIn({ ttlStartMs }: View, option?: string, time?: string): number | 'kept' {
   if (option === undefined) return NEVER;
-  return option === 'keepttl' ? 'kept' : Number(time) + (option === 'px' ? nowMs : 0);
+  return option === 'keepttl' ? 'kept' : Number(time) + (option === 'px' ? ttlStartMs : 0);
 }
 
 function admits(view: View, key: string, type: Type): boolean {

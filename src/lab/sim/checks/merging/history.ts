@@ -75,7 +75,7 @@ export class MergeHistory {
     }
   }
 
-  #execute({ commands, uncollected }: Execution, stampAt: (at: number) => Stamp): void {
+  #execute({ commands, stepMs = 0, uncollected }: Execution, stampAt: (at: number) => Stamp): void {
     let stamp = stampAt(0);
     const { dot, isLegacy, nowMs, seen } = stamp;
     const vector = new Map(seen).set(dot.origin, dot.seq);
@@ -99,7 +99,7 @@ export class MergeHistory {
       stamp = stampAt(at);
       for (const entry of (command as MergeCommand).restated ?? []) this.#restate(entry, stamp);
       const opened = new Map([...keys].map(([name, { open }]) => [name, open]));
-      if (this.#run(command, { nowMs, isLegacy, key }, dot)) continue;
+      if (this.#run(command, { nowMs, ttlStartMs: nowMs + stepMs, isLegacy, key }, dot)) continue;
       const failed = stamp;
       this.#remove(dot, (update) => update.stamp === failed);
       for (const [name, each] of keys) each.open = opened.get(name) ?? null;

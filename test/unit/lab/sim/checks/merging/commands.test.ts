@@ -4,6 +4,7 @@ import { run, type View } from '../../../../../../src/lab/sim/checks/merging/com
 t.test('the reads of a transaction make no update, and an unknown command is refused', (t) => {
   const view: View = {
     nowMs: 1,
+    ttlStartMs: 0,
     isLegacy: false,
     key: (name) => {
       throw new Error(`${name} is updated`);
