@@ -4,7 +4,7 @@ import { Socket } from 'node:net';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { AccessControl } from '../../access/access-control.js';
 import type { Principal } from '../../access/principal.js';
-import { quotaName, type Quota } from '../../access/quota.js';
+import type { Quota } from '../../access/quota.js';
 import { withoutTokens } from '../../access/secrets.js';
 import { KvorumError, isKvorumError, toKvorumError } from '../../base/errors/error.js';
 import { isError } from '../../base/errors/is-error.js';
@@ -19,7 +19,7 @@ import { percentDecode } from './format/bytes.js';
 import { endRefused, isArriving } from './middleware/closing.js';
 import { compressed, wantsGzip } from './format/coding.js';
 import type { ServerContext } from './context.js';
-import { throttleStream } from './middleware/throttle.js';
+import { accountOf, throttleStream } from './middleware/throttle.js';
 import { problemDocument, secondsToWait } from './format/problem.js';
 import { parseQuery, printable } from './format/query.js';
 import { isDamage } from '../../replica/damage-errors.js';
@@ -288,7 +288,7 @@ export class Exchange {
   }
 
   #countBytes(quota: Quota, answered: number): void {
-    const name = quotaName(this.principal, this.request.raw.socket.remoteAddress ?? '');
+    const name = accountOf(this.principal, this.request.raw, this.operation);
     if (name !== null) quota.transferred(name, answered + (this.body?.length ?? 0), performance.now());
   }
 
@@ -324,7 +324,7 @@ export class Exchange {
     }
     this.#keep(response, end);
     const { quota } = this.#context;
-    const client = (): string | null => quotaName(this.principal, this.request.raw.socket.remoteAddress ?? '');
+    const client = (): string | null => accountOf(this.principal, this.request.raw, this.operation);
     if (quota !== null) throttleStream(response, quota, client);
     return response;
   }

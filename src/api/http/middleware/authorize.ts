@@ -2,7 +2,6 @@ import { Buffer } from 'node:buffer';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { AccessControl } from '../../../access/access-control.js';
 import { Principal } from '../../../access/principal.js';
-import { quotaName } from '../../../access/quota.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { performance } from '../../../base/timers.js';
 import type { KeyString } from '../../../kv/types.js';
@@ -12,6 +11,7 @@ import { tooMuch } from '../../quota.js';
 import { Exchange } from '../exchange.js';
 import { PASSED_ON, REPLICA_SCHEME } from '../peers/legacy-proxy.js';
 import { PeerMessage } from '../peers/peer-requests.js';
+import { accountOf } from './throttle.js';
 
 declare module 'fastify' {
   interface FastifyRequest {
@@ -92,10 +92,7 @@ export function identify(
   else accept(found);
 }
 
-/**
- * Charges the request to the client's rate limit, and returns the refusal if the limit is exceeded. Renewals have a bucket of their
- * own, so that a client's other calls cannot cost it a lease.
- */
+/** Charges the request to the client's rate limit. Returns the refusal if the limit is exceeded. */
 function exceeded(
   { quota }: ServerContext,
   principal: Principal,
@@ -105,10 +102,8 @@ function exceeded(
   if (quota === null || needs === 'nothing') return null;
   // The replica that the client asked has counted the request.
   if (raw instanceof PeerMessage || quota.wasCounted(headers[PASSED_ON] as string | undefined)) return null;
-  const isRenewal =
-    operation === 'renew' || (operation === 'put' && 'x-kvorum-lock' in headers && 'if-match' in headers);
-  const name = quotaName(principal, raw.socket.remoteAddress ?? '');
-  const waitMs = name === null ? 0 : quota.request(isRenewal ? `renewals of ${name}` : name, performance.now());
+  const name = accountOf(principal, raw, operation);
+  const waitMs = name === null ? 0 : quota.request(name, performance.now());
   return waitMs === 0 ? null : tooMuch(waitMs);
 }
 

@@ -1,8 +1,24 @@
 import { Buffer } from 'node:buffer';
-import type { ServerResponse } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import { clearTimeout, performance, setTimeout } from '../../../base/timers.js';
-import type { Quota } from '../../../access/quota.js';
+import type { Principal } from '../../../access/principal.js';
+import { quotaName, type Quota } from '../../../access/quota.js';
 import { WatchResponse } from '../multiplexed-watches.js';
+
+/**
+ * The name under which a request and its bytes are charged; null for an unlimited client. Renewals have limits of their
+ * own, so that a client's other calls cannot cost it a lease.
+ */
+export function accountOf(
+  principal: Principal,
+  { headers, socket }: IncomingMessage,
+  operation: string,
+): string | null {
+  const name = quotaName(principal, socket.remoteAddress ?? '');
+  const isRenewal =
+    operation === 'renew' || (operation === 'put' && 'x-kvorum-lock' in headers && 'if-match' in headers);
+  return name !== null && isRenewal ? `renewals of ${name}` : name;
+}
 
 /**
  * Charges a streamed response to the client's byte rate. Beyond that rate the socket is corked, so its writer sees
