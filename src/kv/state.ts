@@ -476,17 +476,17 @@ export class KvState implements KvReader {
   }
 
   /** Like `findAt`, for a client: the lookup counts as a use of the key. */
-  useAt(key: KeyString, timeMs: number): Item | null {
-    const item = this.findAt(key, timeMs);
+  useAt(key: KeyString, timeMs: number, downtimeMs?: number): Item | null {
+    const item = this.findAt(key, timeMs, downtimeMs);
     if (item !== null) this.usage?.read(key);
     return item;
   }
 
-  /** The item of `key` if it is live at `timeMs`, or null. */
-  findAt(key: KeyString, timeMs: number): Item | null {
+  /** The item of `key` if it is live at `timeMs`, after `downtimeMs` in all; or null. */
+  findAt(key: KeyString, timeMs: number, downtimeMs = this.#shownDowntimeMs): Item | null {
     try {
       const item = this.#layers.find(key);
-      return liveAt(timeMs, item !== null && item.version < 0 ? this.#settledItem(key) : item, this.#shownDowntimeMs);
+      return liveAt(timeMs, item !== null && item.version < 0 ? this.#settledItem(key) : item, downtimeMs);
     } catch (error) {
       throw localError(error);
     }
@@ -507,13 +507,18 @@ export class KvState implements KvReader {
   }
 
   /** Scans the keys that are live at `timeMs`, with the changes of `above` (topmost first) applied. */
-  scanAt(options: ScanOptions, above: readonly Overlay<Item>[], timeMs: number): ScanPage {
+  scanAt(
+    options: ScanOptions,
+    above: readonly Overlay<Item>[],
+    timeMs: number,
+    downtimeMs = this.#shownDowntimeMs,
+  ): ScanPage {
     const layers = this.#layers;
     const cursor: Layers<Item>['cursor'] = (start, end, reverse) =>
       layers.cursor(start, end, reverse, above, options.keysOnly, options.mayOmit);
     try {
       return scanLayers({ cursor }, options, (item, key) => {
-        return liveAt(timeMs, item.version < 0 ? this.#settledItem(key) : item, this.#shownDowntimeMs);
+        return liveAt(timeMs, item.version < 0 ? this.#settledItem(key) : item, downtimeMs);
       });
     } catch (error) {
       throw localError(error);

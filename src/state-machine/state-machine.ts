@@ -77,6 +77,7 @@ export type ProjectionBase = Readonly<
   Pick<KvState, 'closed' | 'level' | 'revision' | 'scanAt' | 'size' | 'timeMs' | 'useAt'> & {
     elements: Pick<KvState['elements'], 'get' | 'scan'>;
     isImporting?: boolean;
+    downtimeMs?: number | undefined;
   }
 >;
 

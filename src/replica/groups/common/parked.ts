@@ -11,7 +11,7 @@ export function leaderWaitMsOf(timing: { readonly electionTimeoutMs: readonly [n
 /** The bytes of writes that may wait for a leader. Further writes are answered `busy`. */
 const PARKED_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Batches that wait for a leader, in submission order. */
+/** Batches that wait for a leader, renewals first and the others in submission order. */
 export class ParkedWrites {
   #batches: WriteBatch[] = [];
   #bytes = 0;
@@ -43,8 +43,8 @@ export class ParkedWrites {
 
   /** Removes the batches that have waited too long for a leader, or are past their deadline. */
   takeExpired(nowMs: number): readonly WriteBatch[] {
-    const [first] = this.#batches;
-    if (first === undefined || this.#untilMs(first) > nowMs) return [];
+    // Renewals sort first, the newest one ahead, so the first batch need not be the first to expire.
+    if (!this.#batches.some((batch) => this.#untilMs(batch) <= nowMs)) return [];
     const expired = this.#batches.filter((batch) => this.#untilMs(batch) <= nowMs);
     this.#batches = this.#batches.filter((batch) => this.#untilMs(batch) > nowMs);
     this.#bytes = this.#batches.reduce((sum, batch) => sum + batch.payload.length, 0);

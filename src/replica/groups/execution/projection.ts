@@ -10,7 +10,7 @@ import { isExpired } from '../../../kv/collections/field-expiry.js';
 import { renewSlabs } from '../../../kv/collections/record-slabs.js';
 import type { DecodedCommand } from '../../../kv/command-decoder.js';
 import { CommandFailure, contained } from '../../../kv/containment.js';
-import { areRenewals, joinsQueue, renewed } from '../../../kv/locks.js';
+import { areRenewals, joinsQueue, prolonged, renewed } from '../../../kv/locks.js';
 import { CHANGE_BYTES, Overlay, PROGRESS_CHANGES } from '../../../kv/overlay.js';
 import { IMPORT_MODE, privateItem } from '../../../kv/private-records.js';
 import type { Calls, Guard, Item, KeyString, Operation, Renewal, ScanOptions, ScanPage } from '../../../kv/types.js';
@@ -30,15 +30,30 @@ interface Layer {
   expired: Set<KeyString> | null;
   /** The time of the state after the entry; 0 while no command has needed one. */
   timeMs: number;
+  /** The sum of the group's downtimes after the entry (kv/LEASES.md). */
+  downtimeMs: number;
+  /** True if the entry creates a registration. Its predicted item has no mark, so no downtime would prolong it. */
+  registers: boolean;
   /** Whether the group is in import mode after the entry. */
   isImporting: boolean;
   /** The memory that the layer and its entry hold. */
   bytes: number;
 }
 
-function emptyLayer(timeMs: number, isImporting = false): Layer {
+function emptyLayer(timeMs: number, downtimeMs = 0, isImporting = false): Layer {
   const index = Number.POSITIVE_INFINITY;
-  return { index, keys: new Overlay(), elements: null, sizeDelta: 0, expired: null, timeMs, isImporting, bytes: 0 };
+  return {
+    index,
+    keys: new Overlay(),
+    elements: null,
+    sizeDelta: 0,
+    expired: null,
+    timeMs,
+    downtimeMs,
+    registers: false,
+    isImporting,
+    bytes: 0,
+  };
 }
 
 /** Predicted items get revisions above all real ones, so no condition on an applied revision matches them. */
@@ -120,12 +135,12 @@ export class Projection {
 
   /** Starts the layer of an entry with the time `entryMs`. The time passes as in KvState. */
   begin(entryMs: number, leadMs = 0): void {
-    const beforeMs = this.#layers.at(-1)?.timeMs ?? this.#applied.timeMs;
+    const { downtimeMs, isImporting, timeMs: beforeMs } = this.#layers.at(-1) ?? this.#applied;
     const timeMs = beforeMs === 0 || this.isClosed ? beforeMs : Math.max(beforeMs, entryMs);
     renewSlabs();
     this.entryMs = entryMs;
     this.leadMs = leadMs;
-    this.#top = emptyLayer(timeMs, (this.#layers.at(-1) ?? this.#applied).isImporting);
+    this.#top = emptyLayer(timeMs, downtimeMs, isImporting);
     this.#layers.push(this.#top);
   }
 
@@ -161,7 +176,9 @@ export class Projection {
     if (!isPredictable(command)) return false;
     if (this.isClosed) return true;
     const { calls, downtimeMs, guards, operations, otherwise = [] } = command;
-    if (downtimeMs !== undefined || joinsQueue(operations)) return false;
+    if (downtimeMs !== undefined) return this.#addDowntime(downtimeMs);
+    if (joinsQueue(operations)) return false;
+    this.#top.registers ||= operations[0]?.op === 'put' && operations[0].lease === 'registered';
     if (areRenewals(operations)) return this.#addRenewals(operations);
     const held = this.holds(guards);
     if (held === null) return false;
@@ -182,6 +199,14 @@ export class Projection {
   #isDecidable({ condition, key }: Guard): boolean {
     if (condition.kind !== 'revision' || condition.revision <= this.#applied.revision) return true;
     return this.#inLayers(key) === undefined;
+  }
+
+  /** While the disks are full, downtime precedes every slice, so a request that waited for it would wait for ever. */
+  #addDowntime(downtimeMs: number): boolean {
+    if (this.#layers.some(({ registers }) => registers)) return false;
+    const { timeMs } = this.#layers.at(-2) ?? this.#applied;
+    this.#top.downtimeMs += Math.min(downtimeMs, this.#top.timeMs - timeMs);
+    return true;
   }
 
   /** Renewals pass the queue, so requests would starve if each renewal made them wait. */
@@ -300,7 +325,8 @@ export class Projection {
   /** The item of a key, expired or not, after the oldest `layers` layers. */
   #stored(key: KeyString, layers = this.#layers.length): Item | null {
     const item = this.#inLayers(key, layers);
-    return item === undefined ? this.#applied.useAt(key, 0) : item;
+    const { downtimeMs } = this.#top;
+    return item === undefined ? this.#applied.useAt(key, 0, downtimeMs) : item && prolonged(item, downtimeMs);
   }
 
   /** The newest change of a key in the oldest `layers` layers; undefined if there is none. */
@@ -316,7 +342,7 @@ export class Projection {
 
   scan(options: ScanOptions, above: Overlay<Item>): ScanPage {
     const layers = this.#layers.map(({ keys }) => keys).reverse();
-    return this.#applied.scanAt(options, [above, ...layers], this.#expiryMs);
+    return this.#applied.scanAt(options, [above, ...layers], this.#expiryMs, this.#top.downtimeMs);
   }
 }
 

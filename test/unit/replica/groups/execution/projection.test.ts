@@ -5,6 +5,7 @@ import type { Revision } from '../../../../../src/base/brand.js';
 import { createPrng, type Prng } from '../../../../../src/base/prng.js';
 import { withTime } from '../../../../../src/kv/batch-time.js';
 import { ByteWriter } from '../../../../../src/kv/byte-writer.js';
+import { LEASES_LEVEL } from '../../../../../src/kv/feature-level.js';
 import { Overlay } from '../../../../../src/kv/overlay.js';
 import type { CallRequest, Command, Condition, Item, Operation } from '../../../../../src/kv/types.js';
 import { Projection } from '../../../../../src/replica/groups/execution/projection.js';
@@ -89,6 +90,16 @@ function drawCommand(prng: Prng, revision: number, needsLeader: boolean): Comman
   };
 }
 
+function drawLeaseCommand(prng: Prng, { reader }: KvStateMachine): Command {
+  const [key, ttlMs, level] = [pick(prng, KEYS), prng.between(1, 30), LEASES_LEVEL];
+  const revision = reader.get(key)?.modRevision ?? (1 as Revision);
+  return pick<Command>(prng, [
+    { operations: [{ op: 'put', key, value: Buffer.from('1'), ttlMs, isLock: true, lease: 'registered' }], level },
+    { operations: [{ op: 'renew', key, revision, ttlMs }], level },
+    { operations: [], downtimeMs: prng.between(1, 10), level },
+  ]);
+}
+
 function shown(item: Item | null | undefined): unknown {
   return item ? [Buffer.from(item.source.subarray(item.start, item.end)).toString('latin1'), item.expiresAtMs] : null;
 }
@@ -160,7 +171,7 @@ class Log {
 
 t.test('the projection of unapplied entries and effects equals the state after applying them', async (t) => {
   const steps = 60;
-  for (let seed = 1; seed <= effort(40, 200); seed++) {
+  for (let seed = 1; seed <= effort(80, 400); seed++) {
     const prng = createPrng(seed);
     const log = new Log();
     let timeMs = 1000;
@@ -173,6 +184,13 @@ t.test('the projection of unapplied entries and effects equals the state after a
         timeMs += prng.between(0, 8);
         if (needsLeader) log.execute(builder.take(), timeMs);
         else log.append(builder.take(), timeMs);
+        for (let leases = seed % 2 === 0 ? 3 : 0; leases > 0; leases--) {
+          const command = drawLeaseCommand(prng, log.eager);
+          if (command.downtimeMs !== undefined && !log.eager.countsDowntime) continue;
+          builder.addCommand(command);
+          log.append(builder.take(), (timeMs += prng.between(0, 4)));
+          log.apply(pick(prng, [0, 0, 1, 3]));
+        }
         log.apply(pick(prng, [0, 0, 0, 1, 3]));
       }
       ok(log.predicted > steps / 2, 'most entries are predicted');

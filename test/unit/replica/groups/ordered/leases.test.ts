@@ -5,9 +5,11 @@ import { LEASES_LEVEL } from '../../../../../src/kv/feature-level.js';
 import type { CommandResult } from '../../../../../src/kv/types.js';
 import type { AnyMember } from '../../../../../src/replica/groups/any-member.js';
 import type { Keyspace } from '../../../../../src/replica/router.js';
+import { SimulatedFileSystem } from '../../../../../src/storage/memory/simulated-file-system.js';
 import { Caller } from '../../../../fixtures/replica/caller.js';
-import { converged, startRaft, startSemisync } from '../../../../fixtures/replica/engine-clusters.js';
+import { converged, prepareRaft, startRaft, startSemisync } from '../../../../fixtures/replica/engine-clusters.js';
 import { call, run, script, submit } from '../../../../fixtures/replica/scripts.js';
+import { MIB } from '../../../../fixtures/replica/small-disks.js';
 import type { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
 
 const TTL_MS = 3000;
@@ -127,3 +129,43 @@ for (const at of ['leader', 'follower'] as const) {
     t.equal(new Set(cluster.running.map(({ member }) => member.digest())).size, 1);
   });
 }
+
+t.test('while the disks are too full for renewals, a script is answered after few entries', async (t) => {
+  const cluster = prepareRaft(t, { hasDisks: true, storage: { compression: 'none' } });
+  for (const id of cluster.ids) {
+    // More downtime accrues during each commit.
+    const later = (complete: () => () => void): void => void cluster.time.scheduler.after(2, () => complete()());
+    cluster.disks.set(id, new SimulatedFileSystem({ hooks: { fault: () => null, later, onDurable: () => undefined } }));
+    cluster.diskOf(id).capacityBytes = 16 * MIB;
+  }
+  await cluster.startAll();
+  await cluster.ready();
+  const leader = await cluster.leader();
+  const { keyspace, member } = leader;
+  const revision = await register(keyspace, 'lease');
+  const followers = cluster.running.filter((node) => node !== leader);
+  for (const { id } of followers) cluster.diskOf(id).capacityBytes -= cluster.diskOf(id).freeBytes - MIB / 2;
+  await cluster.until('a refusal', async () => (await renew(keyspace, 'lease', revision)) === 'disk_full');
+  const before = member.raft.lastIndex;
+  for (let round = 0; round < 5; round++) {
+    await cluster.sleep(TTL_MS / 2);
+    t.equal(await run(keyspace, script("return redis.call('exists', 'lease')")), 'disk_full');
+  }
+  const entries = member.raft.lastIndex - before;
+  t.ok(entries < 30, `${entries} entries`);
+  t.ok(await has(keyspace, 'lease'));
+});
+
+t.test('without a leader, renewals keep no other write from being answered', async (t) => {
+  const cluster = await startRaft(t);
+  const { id, keyspace } = await cluster.follower();
+  for (const other of cluster.ids) if (other !== id) await cluster.stop(other);
+  await cluster.until('that the leader is forgotten', () => keyspace.leader() === null);
+  const outcomes: unknown[] = [];
+  void submit(keyspace, { operations: [{ op: 'delete', key: 'k' }] }).then((outcome) => outcomes.push(outcome));
+  for (let round = 0; round < 10; round++) {
+    void renew(keyspace, 'lease', 1 as Revision);
+    await cluster.sleep(500);
+  }
+  t.hasStrict(outcomes, [{ code: 'no_leader' }]);
+});
