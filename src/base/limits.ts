@@ -25,6 +25,8 @@ export const LIMITS = {
   valueBytesCeiling: 8 * MIB,
   /** Operations in one atomic batch (mput, mdelete, MSET, DEL). Bounds the time that one apply blocks the loop. */
   batchOperations: 10_000,
+  /** The value of a lease. Each renewal stores the value anew, even in a write stall, and one command has thousands. */
+  leaseValueBytes: 16 * KIB,
   /**
    * Arguments of a Redis command whose heap no replica admits: a server command, a read that is forwarded, and a write
    * below feature level 3. Room for the largest atomic batch as MSET sends it, twice over.

@@ -1,5 +1,6 @@
 import type { Revision } from '../base/brand.js';
 import { collectionLength, summaryOfLength } from './collections/header.js';
+import { asWatched } from './locks.js';
 import { COLLECTION_TYPES, type CollectionType, type Item, type KeyString } from './types.js';
 
 const PAGE_ROWS = 128;
@@ -71,8 +72,7 @@ export class ChangeRows<Note> {
     numbers[at + END] = type === undefined ? item.end : collectionLength(item);
     numbers[at + CREATE_REVISION] = item.createRevision;
     numbers[at + VERSION] = item.version;
-    // Renewals are silent, so a watcher such as a mirror would take a registration for expired while it lives.
-    numbers[at + EXPIRES_AT_MS] = item.downtimeMs === undefined ? (item.expiresAtMs ?? 0) : 0;
+    numbers[at + EXPIRES_AT_MS] = asWatched(item).expiresAtMs ?? 0;
   }
 
   /** Removes the oldest row. */

@@ -1,4 +1,5 @@
 /** The leases of locks, elections and registrations (LEASES.md), which a cache keeps (eviction/DESIGN.md). */
+import { LIMITS } from '../base/limits.js';
 import { QUEUED_DIGITS, queuedKey } from '../base/queued-key.js';
 import { LEASES_LEVEL } from './feature-level.js';
 import type { Command, Item, KeyString, Operation, Renewal } from './types.js';
@@ -64,6 +65,8 @@ export function withQueuedKey(operations: readonly Operation[], revision: number
 /** The live `item` of a renewal's key after that renewal at `timeMs`; null if the item is not the lease. */
 export function renewed(item: Item | null, { revision, ttlMs }: Renewal, timeMs: number): Item | null {
   if (item?.isLock !== true || item.modRevision !== revision) return null;
+  // A put with the lock mark may have any value.
+  if (item.end - item.start > LIMITS.leaseValueBytes) return null;
   return { ...item, expiresAtMs: Math.min(timeMs + ttlMs, Number.MAX_SAFE_INTEGER) };
 }
 
@@ -72,4 +75,11 @@ export function prolonged(item: Item, downtimeMs: number): Item {
   if (item.downtimeMs === undefined || item.downtimeMs >= downtimeMs) return item;
   const expiresAtMs = Math.min((item.expiresAtMs ?? 0) + downtimeMs - item.downtimeMs, Number.MAX_SAFE_INTEGER);
   return { ...item, expiresAtMs, downtimeMs };
+}
+
+/** The item as a watch reports it. Renewals are silent, so a watcher such as a mirror would take a live registration for expired. */
+export function asWatched(item: Item): Item {
+  if (item.downtimeMs === undefined) return item;
+  const { expiresAtMs: _, ...timeless } = item;
+  return timeless;
 }

@@ -4,6 +4,7 @@ import { connect as connectSocket, createServer, type AddressInfo, type Socket }
 import t, { type Test } from 'tap';
 import { FRAME } from '../../../src/backup/frames.js';
 import { readItems } from '../../../src/backup/items.js';
+import { LIMITS } from '../../../src/base/limits.js';
 import { readPart } from '../../../src/cli/transfer/parts.js';
 import { connect, type KvorumClient } from '../../../src/client/client.js';
 import { Nodes } from '../../fixtures/nodes.js';
@@ -56,6 +57,36 @@ t.test('registrations', async (t) => {
     for await (const { changes } of watch)
       if (seen.push(...changes.map(({ key, type }) => `${type} ${key}`)) === 4) break;
     t.strictSame(seen, ['put service/a', 'delete service/a', 'put service/b', 'expire service/b']);
+  });
+
+  await t.test(
+    'the initial state of a watch has no expiry for a registration, which a mirror would obey',
+    async (t) => {
+      await using registration = await kv.register('state/a', 'v', { ttlMs: LONG_MS });
+      await kv.put('state/b', 'v', { ttlMs: LONG_MS });
+      const items = [];
+      for await (const { changes, synced } of kv.watch({ prefix: 'state/', state: true })) {
+        items.push(...changes.map(({ item }) => [item?.revision, typeof item?.expiresAtMs === 'number']));
+        if (synced === true) break;
+      }
+      t.strictSame(items, [
+        [registration.revision, false],
+        [registration.revision + 1, true],
+      ]);
+    },
+  );
+
+  await t.test('no renewal stores a large value anew, and an election with one renews by puts', async (t) => {
+    const value = 'v'.repeat(LIMITS.leaseValueBytes + 1);
+    await t.rejects(kv.register('large', value), { code: exactly('value_too_large') });
+    await using largest = await kv.register('largest', value.slice(1), { ttlMs: LONG_MS });
+    await using leadership = await kv.elect('large', { value, ttlMs: LONG_MS });
+    const entries = [
+      { key: 'largest', revision: largest.revision, ttl_ms: LONG_MS },
+      { key: leadership.key, revision: (await kv.get(leadership.key))?.revision, ttl_ms: LONG_MS },
+    ];
+    t.strictSame(await post(`${url}/kv/renew`, { entries }), [200, { results: ['renewed', 'gone'] }]);
+    t.equal((await kv.get(leadership.key))?.value, value);
   });
 
   await t.test('a key of any bytes is renewed below a keyPrefix, until it is replaced', async (t) => {
@@ -149,6 +180,17 @@ t.test('a client that has used up its rate limit still renews', async (t) => {
   const statuses = await Promise.all(Array.from({ length: 40 }, async () => (await fetch(`${url}/kv/k`)).status));
   t.ok(statuses.includes(429));
   t.strictSame(await post(`${url}/kv/renew`, { entries }), [200, { results: ['gone'] }]);
+});
+
+t.test('renewals have a byte rate, too', async (t) => {
+  const { url } = await started(t, { api: { clientBytesPerSecond: 10_000 } });
+  const headers = { 'x-kvorum-lock': 'true', 'if-match': '*' };
+  const rewrite = async (): Promise<number> =>
+    (await fetch(`${url}/kv/k?ttl_ms=1000`, { method: 'PUT', headers, body: 'v'.repeat(900_000) })).status;
+  t.equal(await rewrite(), 412);
+  const entries = [{ key: 'k', revision: 1, ttl_ms: 1 }];
+  t.equal((await post(`${url}/kv/renew`, { entries }))[0], 429);
+  t.equal((await fetch(`${url}/kv/k`)).status, 404);
 });
 
 t.test('registrations in a placed keyspace', { timeout: 120_000 }, async (t) => {

@@ -2,6 +2,7 @@
 
 import type { Revision } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
+import { LIMITS } from '../../../base/limits.js';
 import { queuedKey } from '../../../base/queued-key.js';
 import { clearTimeout, setTimeout } from '../../../base/timers.js';
 import { LEASES_LEVEL } from '../../../kv/feature-level.js';
@@ -57,6 +58,10 @@ function create(exchange: Exchange, values: ValuesOf<typeof LEASE_FIELDS>, keysp
       'bad_request',
       'The key of a queued lease needs a {tag}, which keeps the queue in one partition',
     );
+  }
+  if (value.length > LIMITS.leaseValueBytes) {
+    const detail = `The value has ${value.length} bytes, the limit of a lease is ${LIMITS.leaseValueBytes}`;
+    throw new KvorumError('value_too_large', detail);
   }
   const keyAt = (revision: number): KeyString => (isQueued ? queuedKey(key, revision) : key);
   const lease = isQueued ? 'queued' : 'registered';

@@ -3,6 +3,7 @@ import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { Scheduler } from '../../../base/scheduler.js';
 import type { Change } from '../../../state-machine/index.js';
+import { asWatched } from '../../../kv/locks.js';
 import { afterPrefix } from '../../../kv/prefix.js';
 import type { KeyString, KvReader, ScanOptions, ScanPage } from '../../../kv/types.js';
 import { MergedReader } from '../../routing/partitioned/merged-reader.js';
@@ -315,7 +316,7 @@ export class KeyspaceWatch {
     const { items, next } = page;
     this.#unsent = next;
     this.#updateId();
-    const changes = items.map(([key, item]): Change => ({ key, revision: item.modRevision, item }));
+    const changes = items.map(([key, item]): Change => ({ key, revision: item.modRevision, item: asWatched(item) }));
     this.#sink?.onState(this.#id, changes, next === null);
     this.#flush();
   }
