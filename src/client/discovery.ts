@@ -89,8 +89,9 @@ export class Discovery {
       if (document === null || !isStatus(document)) throw new Error('no replica of Kvorum');
       const own = document.keyspaces.find(({ keyspace }) => keyspace === (this.#keyspace ?? keyspace));
       this.#engine = own?.engine ?? this.#engine;
-      // A removed replica goes on answering, with a list of members that grows outdated.
-      const isLeaving = document.not_ready?.some(({ name }) => SENDING_AWAY.has(name)) === true;
+      // A removed replica goes on answering, with an outdated list of members. So does one that reaches no partition's leader.
+      const unserved = `keyspace ${own?.keyspace}`;
+      const isLeaving = document.not_ready?.some(({ name }) => SENDING_AWAY.has(name) || name === unserved) === true;
       endpoint.isLeaving = isLeaving && this.#endpoints.hasOtherThan(endpoint);
       if (endpoint.isLeaving) return endpoint.failed(performance.now());
       endpoint.succeeded(servedBy);

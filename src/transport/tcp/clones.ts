@@ -6,6 +6,8 @@ const PROOF_TICKS = 3;
 /** The processes remembered per replica. */
 const CLONES_MAX = 8;
 
+/** The start of the refusal of a proven clone. Any other duplicate may only have met the link to its former process. */
+export const PROVEN_CLONE = 'this process has run beside';
 export const DISPUTED = 'a peer is connected to another process of this replica';
 
 /** The process that holds a replica's links: its start number, or `unasked` until the first attempt to connect has ended. */
@@ -45,7 +47,7 @@ export class Clones {
     if (suspect !== undefined) suspect.idleTicks = 0;
     // A clone lacks what the original has acknowledged since, so it must not take over when the original restarts.
     if (suspect?.ticksLeft === 0)
-      return `this process has run beside replica ${peer} at ${dialled}: stop it, or restart it if that process was the wrong one and has ended. To change the address of ${peer}, stop it before copying its data directory`;
+      return `${PROVEN_CLONE} replica ${peer} at ${dialled}: stop it, or restart it if that process was the wrong one and has ended. To change the address of ${peer}, stop it before copying its data directory`;
     if (original === null || original === startNumber) return null;
     if (original === 'unasked') return `replica ${peer} may still run at ${dialled}`;
     if (suspect === undefined) {

@@ -53,6 +53,14 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     edits: [edit('replica/groups/leaderless/member', 'if (covers(this.#kv.vector, batch))', 'if (false)')],
   },
   {
+    name: 'duplicate-refusal-outlives-its-sender',
+    title: 'a restarted replica stays a duplicate after the peer that refused it has failed',
+    rule: 'none',
+    plan: 'test/regressions/duplicate-refusal-outlives-its-sender.json',
+    by: ['liveness'],
+    edits: [edit('replica/control/admission/admission', 'this.#refusals.onDialFailed(peer);', '')],
+  },
+  {
     name: 'expiry-by-clock-of-forwarder',
     title: "a replica that forwards a leaderless write computes its expiry from its own clock, not the cluster's time",
     rule: 'none',

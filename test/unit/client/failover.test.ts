@@ -235,14 +235,22 @@ t.test('the client learns who else there is and who leads', async (t) => {
   t.pass('only the one that was learned is left');
 });
 
-t.test('a leaving replica is avoided before it refuses', async (t) => {
-  const { client, replicas } = await cluster(t, [WRITTEN, WRITTEN]);
-  for (const first of replicas.slice(0, 1))
-    first.status = { not_ready: [{ name: 'draining', detail: 'leaving the cluster' }] };
-  await until('a write at the second replica', () => client.put('k', 'v').then(() => replicas[1]?.seen.length === 1));
-  await client.put('k', 'v');
-  t.equal(replicas[1]?.seen.length, 2);
-});
+for (const [name, what] of [
+  ['draining', 'is leaving'],
+  ['keyspace default', 'cannot serve all partitions'],
+]) {
+  t.test(`a replica that ${what} is avoided before it refuses`, async (t) => {
+    const { client, replicas } = await cluster(t, [WRITTEN, WRITTEN]);
+    for (const first of replicas.slice(0, 1))
+      first.status = {
+        not_ready: [{ name, detail: what }],
+        keyspaces: [{ keyspace: 'default', engine: 'raft', leader: null }],
+      };
+    await until('a write at the second replica', () => client.put('k', 'v').then(() => replicas[1]?.seen.length === 1));
+    await client.put('k', 'v');
+    t.equal(replicas[1]?.seen.length, 2);
+  });
+}
 
 t.test('a slow call makes the client look for a slow disk, and avoid it', async (t) => {
   const slowly: Answering = (...args) => void setTimeout(() => WRITTEN(...args), 200);

@@ -280,6 +280,7 @@ export class ClusterAdmission {
   /** Records the outcome of a failed attempt to connect. Throws storage_failed. */
   onDialFailed(peer: ReplicaId, isAbsent: boolean): void {
     this.firstContact.onFailed(peer);
+    this.#refusals.onDialFailed(peer);
     if (isAbsent && this.#refusals.by(peer)?.code !== 'unknown_replica') {
       if (this.outcast === null) this.#noteForgotten(peer, false);
       this.#refusals.onAbsent(peer);

@@ -1,5 +1,7 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
+import { isAbsence } from '../../../transport/link-counters.js';
+import { PROVEN_CLONE } from '../../../transport/tcp/clones.js';
 import type { PeerLinkStatus } from '../../../transport/transport.js';
 
 export interface Refusal {
@@ -17,7 +19,7 @@ export interface RefusalsOptions {
   agrees(peer: ReplicaId): boolean;
   /** See Forgotten.describe. */
   rollback(): string | null;
-  links(): readonly Pick<PeerLinkStatus, 'address' | 'connected' | 'peer'>[];
+  links(): readonly Pick<PeerLinkStatus, 'address' | 'connected' | 'lastError' | 'peer'>[];
 }
 
 /** The refusals that state a fact about the refused process, and so need no majority. */
@@ -58,6 +60,17 @@ export class Refusals {
   /** A refusal lapses with its sender, unless it is decisive. A stranger stays one while its judges are down. */
   onAbsent(peer: ReplicaId): void {
     if (this.#majority.length === 0) this.forget(({ code }, by) => by === peer && !DECISIVE.has(code));
+  }
+
+  /**
+   * Forgets a refusal as an unproven duplicate once its sender stops answering. A replica that restarts after a power failure
+   * gets one until its peer notices the dead link, and must not stay a clone if that peer then fails.
+   */
+  onDialFailed(peer: ReplicaId): void {
+    const refusal = this.#byPeer.get(peer);
+    if (refusal?.code !== 'duplicate_replica' || refusal.text.startsWith(PROVEN_CLONE)) return;
+    if (this.#options.links().some((link) => link.peer === peer && isAbsence(link.lastError ?? '')))
+      this.#byPeer.delete(peer);
   }
 
   /** The refusals that count against this replica. An unknown replica may only have yet to be added. */
