@@ -4,6 +4,7 @@ import { dirname, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
 import { ERRORS } from '../src/base/errors/catalogue.js';
+import { RELEASES } from '../src/base/releases.js';
 import { VERSION } from '../src/version.js';
 import { containing } from './fixtures/patterns.js';
 
@@ -220,7 +221,22 @@ t.test('the manual stays short, and its index lists every page', async (t) => {
     if (!generated.includes(page)) t.ok(words <= 2500, `${page} has ${words} words, of at most 2,500`);
     if (page !== 'docs/README.md') t.ok(index.includes(`(${relative('docs', page)})`), `the index lists ${page}`);
   }
-  t.ok(total <= 55_000, `the manual has ${total} words, of at most 55,000`);
+  t.ok(total <= 48_300, `the manual has ${total} words, of at most 48,300`);
+});
+
+t.test('only the upgrade page names an older release or a feature level', async (t) => {
+  const older = RELEASES.filter(({ commit }) => commit !== null).map(({ name }) => name.replace('.', '\\.'));
+  // A number such as 0.5 is a quantity if a unit follows.
+  const release = `(?<![\\w.])(?:${older.join('|')})(?:\\.0)?(?!\\.?\\d| (?:%|(?:m?s|[KMG]iB|cores?|times|of)\\b))`;
+  const mention = new RegExp(`${release}|\\blevels? \\d`, 'gi');
+  const mentionsIn = (page: string): string[] => {
+    const words = prose(page).replaceAll(/`[^`]*`|\]\([^)]*\)|upper bounds, in seconds.*/g, '');
+    return words.replaceAll(/\s+/g, ' ').match(mention) ?? [];
+  };
+  for (const known of ['0.4', 'level 4']) t.ok(mentionsIn('docs/upgrading.md').includes(known), `${known} is found`);
+  for (const page of pages.filter((path) => path.startsWith('docs/') && path !== 'docs/upgrading.md')) {
+    t.strictSame(mentionsIn(page), [], page);
+  }
 });
 
 t.test('every error of the catalogue is used', async (t) => {

@@ -34,8 +34,8 @@ export const OPTIONS: readonly OptionSpec[] = [
     ...ID,
     required: true,
     doc:
-      'The cluster name. Replicas refuse peers and data directories of another cluster. It is stored in the data ' +
-      'directory at the first start and cannot be changed.',
+      'The cluster name, fixed at the first start. Replicas refuse peers and data directories with another name, or with ' +
+      'another history id (docs/architecture.md#identity).',
   },
   {
     path: 'dataDir',
@@ -214,7 +214,7 @@ export const OPTIONS: readonly OptionSpec[] = [
     defaultDoc: 'no bound of its own',
     doc:
       'The bound on the stored bytes of a raft or semisync keyspace, in all its partitions together. It needs ' +
-      '`eviction`, may exceed memory, and takes effect at feature level 4.',
+      '`eviction`, and may exceed memory.',
   },
   {
     path: 'keyspaces.*.eviction',
@@ -241,7 +241,7 @@ export const OPTIONS: readonly OptionSpec[] = [
       'The resolution of concurrent writes to a key. `lww`: the last write wins, and the others are recorded in ' +
       'the conflict log. `siblings` (engine causal only): all values are kept and returned to readers until a ' +
       'write that has seen them replaces them. `merge`: counters add up, and hashes, sets and sorted sets merge by ' +
-      'element; it takes effect at feature level 4. A keyspace with data can be switched to `merge`, one replica at a ' +
+      'element. A keyspace with data can be switched to `merge`, one replica at a ' +
       'time, but not back.',
   },
   {
@@ -395,7 +395,7 @@ export const SCOPES: Readonly<Record<OptionScope, { readonly title: string; read
   },
   replica: {
     title: 'Replicas',
-    doc: 'The list `replicas` names every replica of the cluster, on whatever host it runs. An address is `host:port`; where a replica must bind another address than others connect to (a container, a wildcard), write `{ listen: "0.0.0.0:7101", advertise: "192.0.2.1:7101" }`.',
+    doc: 'The list `replicas` names the founders of the cluster, on whatever host they run. A member that is added later needs an entry only in its own file. An address is `host:port`; where a replica must bind another address than others connect to (a container, a wildcard), write `{ listen: "0.0.0.0:7101", advertise: "192.0.2.1:7101" }`.',
   },
   keyspace: {
     title: 'Keyspaces',

@@ -113,7 +113,7 @@ export const SERVER_OPTIONS: readonly OptionSpec[] = [
     max: LIMITS.keyBytesCeiling,
     default: LIMITS.keyBytes,
     unit: 'bytes',
-    doc: 'The maximum length of a key. At most 1,900 bytes apply until every replica runs 0.5 or later.',
+    doc: 'The maximum length of a key.',
   },
   {
     path: 'limits.valueBytes',

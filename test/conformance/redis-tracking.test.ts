@@ -48,7 +48,7 @@ const OPTIONS =
 const QUESTIONS = 'CLIENT TRACKINGINFO; CLIENT GETREDIR; CLIENT LIST ID @a @b @c; INFO clients stats';
 
 const ON = 'a: CLIENT TRACKING ON';
-/** The differences that docs/client-caching.md lists: the steps, and the last one's messages here and in Redis. */
+/** The differences that the manual and the design note of invalidation list: the steps, and the last one's messages here and in Redis. */
 const DIFFERENCES: readonly (readonly [steps: readonly string[], ours: string, theirs: string])[] = [
   [[`${ON} BCAST NOLOOP`, 'a: EVAL SCRIPT 0 SET k v ,'], '', 'a !k'],
   [[`${ON}; PFADD k a; EXISTS k`, 'b: PFCOUNT k'], '', 'a !k'],
