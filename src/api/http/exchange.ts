@@ -14,7 +14,7 @@ import type { Acknowledged, Keyspace, Router } from '../../replica/router.js';
 import { SessionScope } from '../../replica/routing/session/scope.js';
 import { keyspaceOrDatabase } from '../databases.js';
 import { CHUNKED_ACTIONS, type AuditedAction } from './middleware/audit.js';
-import { holderOf, UNCOUNTED_BYTES, type StreamBudgets } from './middleware/buffer-budget.js';
+import { excessBytesOf, holderOf, UNCOUNTED_BYTES, type StreamBudgets } from './middleware/buffer-budget.js';
 import { percentDecode } from './format/bytes.js';
 import { endRefused, isArriving } from './middleware/closing.js';
 import { compressed, wantsGzip } from './format/coding.js';
@@ -200,7 +200,7 @@ export class Exchange {
       );
     }
     this.#holdsHeap = true;
-    heap.holdFor(this.#reply.raw, this.#holder, bytes);
+    heap.holdFor(this.#reply.raw, this.#holder, bytes + excessBytesOf(this.request.raw));
   }
 
   get #holder(): string {

@@ -29,6 +29,8 @@ import { MultiplexedWatches, responseHead } from './multiplexed-watches.js';
 
 /** The requests that one connection starts before it yields to the others: about ten milliseconds of work. */
 const REQUESTS_PER_TURN = 256;
+/** The charge of every request covers a head up to this length, whatever its headers. */
+const SHORT_HEAD_BYTES = 512;
 const PROTOCOLS: readonly unknown[] = [MULTIPLEX_PROTOCOL, WATCHES_PROTOCOL];
 /** The time for the client to close first. Closing with unread requests would reset the connection, responses included. */
 const LINGER_MS = 500;
@@ -192,6 +194,7 @@ export class MultiplexedConnection {
       else this.#send({ id, head: responseHead(collected), body: collected.body, response });
     });
     this.#open.add(response);
+    if (head.length > SHORT_HEAD_BYTES) this.#host.buffers.holdHead(response, this.#holder);
     this.#host.serve(request, response);
   }
 

@@ -1,4 +1,4 @@
-import type { ServerResponse } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { getHeapStatistics } from 'node:v8';
 import type { Principal } from '../../../access/principal.js';
@@ -21,6 +21,19 @@ const HEAP_SHARE = 0.25;
 /** The part of the heap for the objects of requests, which unlike their bodies lie in it. */
 export function requestHeapBytes(): number {
   return getHeapStatistics().heap_size_limit * HEAP_SHARE;
+}
+
+/** The heap of a head: each character is kept in several decoded forms, and each header is a property. */
+const HEAD_HEAP = { characterBytes: 4, headerBytes: 128, ordinaryBytes: 2048 } as const;
+
+/** The heap that the head of an open request takes beyond that of an ordinary one. */
+export function excessBytesOf({ headers, url = '' }: IncomingMessage): number {
+  const { characterBytes, headerBytes, ordinaryBytes } = HEAD_HEAP;
+  let bytes = url.length * characterBytes;
+  for (const [name, value] of Object.entries(headers)) {
+    bytes += headerBytes + (name.length + String(value).length) * characterBytes;
+  }
+  return Math.max(0, bytes - ordinaryBytes);
 }
 
 export interface StreamBudgets {
@@ -91,6 +104,12 @@ export class BufferBudget {
     response.once('close', () => this.count(holder, -bytes));
   }
 
+  /** Charges a queued request for a long head, at the rate of `pipelinedBytes`. */
+  holdHead(response: ServerResponse, holder: string): void {
+    const bytes = Math.round((excessBytesOf(response.req) * this.pipelinedBytes) / PIPELINED_BYTES);
+    if (bytes > 0) this.holdFor(response, holder, bytes);
+  }
+
   /** Charges a pipelined request. Returns false if its connection was closed for overrunning the budget. */
   admitPipelined(socket: Socket, response: ServerResponse): boolean {
     const { holder, responses } = this.#queued.get(socket) ?? this.#watch(socket);
@@ -99,6 +118,7 @@ export class BufferBudget {
     responses.add(response);
     response.once('socket', () => responses.delete(response));
     this.holdFor(response, holder, this.pipelinedBytes);
+    this.holdHead(response, holder);
     return true;
   }
 

@@ -54,6 +54,18 @@ t.test('the incomplete frames of one client stay within its half of the buffer b
   t.equal((await fetch(`${url}/kv/a`)).status, 404);
 });
 
+t.test('requests with many headers count against the buffer budget by their heap', async (t) => {
+  const { server } = await startHttpServer(t, { bufferBytesMax: 2 ** 20 });
+  const answersTo = async (headers: number): Promise<number> => {
+    const head = [GET.head, 'host', 'localhost', ...Array.from({ length: headers }, (_, at) => `h${at}\n1`)].join('\n');
+    const frames = Array.from({ length: 30 }, (_, at) => ({ id: at + 1, head, body: NO_BODY }));
+    return (await responsesTo(server, encodeFrames(frames), true)).filter(({ id }) => id !== GOAWAY_ID).length;
+  };
+  t.equal(await answersTo(0), 30);
+  t.ok((await answersTo(400)) < 30, 'the connection is closed');
+  t.equal(await answersTo(0), 30, 'the charge ends with the connection');
+});
+
 const WORD = fc.oneof(
   fc.constantFrom('*', '1', 'gzip', 'application/json', 'text/plain', 'Bearer x', 'close', '100-continue'),
   fc.string({ unit: 'binary-ascii', maxLength: 8 }),

@@ -8,6 +8,7 @@ import { createHttpApp } from '../../../../fixtures/http-app.js';
 import { voters } from '../../../../fixtures/membership.js';
 import { startHttpServer } from '../../../../fixtures/http-socket.js';
 import { exactly } from '../../../../fixtures/patterns.js';
+import { until } from '../../../../fixtures/until.js';
 
 type Event = Readonly<Record<string, string>>;
 
@@ -95,6 +96,24 @@ t.test('events of a prefix, which go on behind the last id', async (t) => {
   t.equal(await events.next(), null);
   await drained;
   t.equal(feed.listeners, 0);
+});
+
+t.test('a watch is charged the heap of a long prefix, and of many headers', async (t) => {
+  const app = await createHttpApp();
+  const url = await app.listen();
+  const { heap } = app.context;
+  feedOf(app.router);
+  const chargeOf = async (prefix: string, headers?: Record<string, string>): Promise<number> => {
+    const { response } = await open(`${url}/watch?prefix=${prefix}`, headers);
+    const bytes = heap.heldBytes;
+    response.destroy();
+    await until('the release', () => heap.heldBytes === 0);
+    return bytes;
+  };
+  t.ok((await chargeOf('a')) < 10_000);
+  t.ok((await chargeOf('a'.repeat(10_000))) > 30_000);
+  t.ok((await chargeOf('a', Object.fromEntries(Array.from({ length: 900 }, (_, at) => [`h${at}`, '1'])))) > 100_000);
+  await app.close();
 });
 
 t.test('a client that does not read is left behind, and goes on when it reads', async (t) => {
