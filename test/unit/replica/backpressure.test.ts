@@ -1,5 +1,6 @@
 import t from 'tap';
-import type { GroupId } from '../../../src/base/brand.js';
+import type { GroupId, Revision } from '../../../src/base/brand.js';
+import { LEASES_LEVEL } from '../../../src/kv/feature-level.js';
 import type { Keyspace } from '../../../src/replica/keyspace.js';
 import type { Storage } from '../../../src/storage/storage.js';
 import { Caller, type WriteOutcome } from '../../fixtures/replica/caller.js';
@@ -14,7 +15,7 @@ import {
   startRaft,
   startSemisync,
 } from '../../fixtures/replica/engine-clusters.js';
-import { call, run } from '../../fixtures/replica/scripts.js';
+import { call, run, submit } from '../../fixtures/replica/scripts.js';
 import { VirtualCluster, type ReplicaSetup } from '../../fixtures/virtual-cluster.js';
 
 const STORAGE = { checkpointBytes: 1024 * 1024, retainBytes: 64 * 1024 * 1024, compression: 'none' };
@@ -60,6 +61,23 @@ t.test('raft: a stalled leader holds local and forwarded writes in order, and se
   release();
   t.strictSame((await Promise.all(writes)).map(codeOf), ['ok', 'ok', 'ok']);
   t.hasStrict(await caller.read(leader.keyspace, 'b'), { value: '2' });
+});
+
+t.test('raft: renewals pass a stall, and do not keep the writes that wait from a certain answer', async (t) => {
+  const cluster = await startRaft(t, { storage: STORAGE });
+  const { keyspace, storage } = await cluster.leader();
+  const level = LEASES_LEVEL;
+  const lease = { op: 'put', key: 'r', value: Buffer.of(), ttlMs: 9000, isLock: true, lease: 'registered' } as const;
+  await submit(keyspace, { operations: [lease], level });
+  t.teardown(holdCheckpoints(storage, GROUP));
+  await fill(keyspace);
+  const write = caller.put(keyspace, 'a', 'lost');
+  for (let round = 0; round < 4; round++) {
+    await cluster.sleep(900);
+    const operations = [{ op: 'renew', key: 'r', revision: 1 as Revision, ttlMs: 9000 }] as const;
+    t.hasStrict(await submit(keyspace, { operations, level }), { operations: [{ status: 'found' }] });
+  }
+  t.equal(codeOf(await write), 'busy');
 });
 
 t.test('raft: a stalled follower takes no entries, keeps its leader, votes, and catches up', async (t) => {

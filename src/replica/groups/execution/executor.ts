@@ -143,6 +143,8 @@ export class Executor {
   readonly #jobs = new JobQueue<Job>();
   /** The queued batches of renewals, which pass all jobs. */
   readonly #renewals: Proposal[] = [];
+  /** The latest entries that have passed the queue in a row. Applying them is no progress of a stalled queue. */
+  #passed = { after: 0, last: 0 };
   #queuedBytes = 0;
   /** The term to which the jobs, the projection, the output and the barrier belong; null on a follower. */
   #term: Term | null = null;
@@ -203,10 +205,12 @@ export class Executor {
   }
 
   /** Appends the queued renewals, unless they would void executed effects or can get no timestamp. */
-  #passRenewals(): void {
+  #passRenewals(log: LeaderLog): void {
     const [first] = this.#renewals;
     if (first === undefined || this.#output !== null || !this.#options.time.canStamp(first.payload)) return;
+    const after = log.lastIndex === this.#passed.last ? this.#passed.after : log.lastIndex;
     for (const proposal of this.#renewals.splice(0)) this.#submitPlain(proposal);
+    this.#passed = { after, last: log.lastIndex };
   }
 
   #mustWait(payload: Uint8Array): boolean {
@@ -255,12 +259,12 @@ export class Executor {
     if (this.isIdle || !this.checkLeadership()) return;
     const { clock, wake } = this.#options;
     const log = this.#options.log() as LeaderLog;
-    this.#passRenewals();
+    this.#passRenewals(log);
     if (this.#jobs.first === undefined) return;
     const isTurnOver = beginTurn(clock, this.#jobs.first.queuedMs);
     for (let job = this.#jobs.first; job !== undefined; job = this.#jobs.first) {
       if (!this.#advance(job, log, isTurnOver)) return;
-      this.#passRenewals();
+      this.#passRenewals(log);
       this.#progressMs = clock.monotonicMs();
       if (isTurnOver(this.#progressMs)) return wake();
     }
@@ -483,7 +487,8 @@ export class Executor {
       this.#receipts.delete(index);
     }
     if (this.isIdle) return;
-    this.#progressMs = clock.monotonicMs();
+    if (applied.index <= this.#passed.after || applied.index > this.#passed.last)
+      this.#progressMs = clock.monotonicMs();
     wake();
   }
 
