@@ -10,6 +10,11 @@ export function isLeaderless(member: AnyMember): member is LeaderlessMember {
   return member.engine === 'lww' || member.engine === 'causal';
 }
 
+/** The engine core of a leader-based member; null if this replica does not belong to the semisync group (yet). */
+export function coreOf(member: RaftMember | SemisyncMember): RaftMember['raft'] | SemisyncMember['core'] {
+  return member.engine === 'raft' ? member.raft : member.core;
+}
+
 /** A replica's members by group. `version` rises with every change, so that derived data can be cached. */
 export class MemberMap extends Map<GroupId, AnyMember> {
   version = 0;

@@ -1,8 +1,7 @@
 import { groupId, type GroupId, type ReplicaId } from '../../../base/brand.js';
 import { parseDatabaseName } from '../../../base/databases.js';
-import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
+import { coreOf, isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { Leadership, Wisher } from './leadership.js';
-import { coreOf } from '../placement/move-driver.js';
 import { groupBetween, childGroupsOf, SYSTEM_GROUP, type PlacedRecord } from '../metadata/records.js';
 
 /**

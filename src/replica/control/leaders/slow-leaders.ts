@@ -1,6 +1,5 @@
 import { parseGroupId, type ReplicaId } from '../../../base/brand.js';
-import { isLeaderless } from '../../groups/any-member.js';
-import { coreOf } from '../placement/move-driver.js';
+import { coreOf, isLeaderless } from '../../groups/any-member.js';
 import type { Wisher } from './leadership.js';
 
 export interface SlowLeaderParts extends Wisher {

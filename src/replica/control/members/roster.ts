@@ -2,12 +2,11 @@ import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Topology } from '../../../config/topology.js';
 import type { Membership } from '../../../engines/raft/membership.js';
 import { DECLARATIONS_LEVEL } from '../../../kv/feature-level.js';
-import { isLeaderless, type MemberMap } from '../../groups/any-member.js';
+import { coreOf, isLeaderless, type MemberMap } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { MembershipStatus } from '../../groups/raft/membership-effect.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
 import type { FirstKeyspace } from '../legacy/first-keyspace.js';
-import { coreOf } from '../placement/move-driver.js';
 
 type VotingMember = RaftMember | SemisyncMember;
 

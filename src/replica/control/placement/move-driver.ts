@@ -12,7 +12,7 @@
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Logger } from '../../../base/logger.js';
 import type { Membership } from '../../../engines/raft/membership.js';
-import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
+import { coreOf, isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { LeaderlessMember } from '../../groups/leaderless/member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
@@ -178,11 +178,6 @@ export class MoveDriver {
   #left(record: PlacedRecord, { number }: Pick<PartitionMove, 'number'>, floor?: Moved['floor']): Promise<unknown> {
     return this.#options.store.replace(record, left(record, number, floor));
   }
-}
-
-/** The engine core of a leader-based member; null if this replica does not belong to the semisync group (yet). */
-export function coreOf(member: RaftMember | SemisyncMember): RaftMember['raft'] | SemisyncMember['core'] {
-  return member.engine === 'raft' ? member.raft : member.core;
 }
 
 /** The leader's commit position, recorded as the move's floor; null if it has not committed anything yet. */

@@ -11,13 +11,13 @@ import type { Topology } from '../../../config/topology.js';
 import type { LogPosition } from '../../../engines/log/log.js';
 import type { Membership } from '../../../engines/raft/membership.js';
 import { isDamage } from '../../damage-errors.js';
-import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
+import { coreOf, isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
 import type { UnavailablePartition } from '../../system-control.js';
 import type { Leadership } from '../leaders/leadership.js';
 import { diagnose, holdersIn, narrowed, readStallReport, recoveryOf, refilled, stallKey, stallReport, withRecovery, type Presence } from './lost-majorities.js'; // prettier-ignore
-import { coreOf, floorOf } from './move-driver.js';
+import { floorOf } from './move-driver.js';
 import { submitTo, type RecordStore } from '../metadata/record-store.js';
 import { groupBetween, type PlacedRecord, type Recovery } from '../metadata/records.js';
 import { Steps } from '../metadata/steps.js';

@@ -3,9 +3,8 @@ import type { GroupId, LogIndex, ReplicaId, Term } from '../../../base/brand.js'
 import type { Prng } from '../../../base/prng.js';
 import type { DigestMessage, DigestRequest, DigestResponse } from '../../../engines/messages.js';
 import { PAGE_BYTES, type PageDigest } from '../../../kv/page-digest.js';
-import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
+import { coreOf, isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { RepairStatus } from '../../repair-status.js';
-import { coreOf } from '../placement/move-driver.js';
 import { ComparedCopies, isCopy, votersOf, type ComparedCopiesOptions } from './compared-copies.js';
 import { requestId } from './rebuilds.js';
 import { confirmed, judgeDigests, judgeVersions, type Pages, type Verdict } from './verdicts.js';

@@ -3,11 +3,10 @@ import { dotsOf } from '../../../engines/leaderless/vector.js';
 import type { RebuildRequest, RebuildResponse } from '../../../engines/messages.js';
 import { UNKNOWN_MEMBERSHIP } from '../../../engines/raft/membership.js';
 import { membershipCodec } from '../../../wire/membership-codec.js';
-import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
+import { coreOf, isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
 import type { Leadership } from '../leaders/leadership.js';
-import { coreOf } from '../placement/move-driver.js';
 import { survivingLogOf } from './joint-floor.js';
 import { mayHaveLed } from './only-copies.js';
 

@@ -9,8 +9,7 @@ import type { RebuildMessage, RebuildRequest, RebuildResponse } from '../../../e
 import { UNKNOWN_MEMBERSHIP } from '../../../engines/raft/membership.js';
 import { JOINT_FLOOR_LEVEL } from '../../../kv/feature-level.js';
 import { membershipCodec } from '../../../wire/membership-codec.js';
-import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
-import { coreOf } from '../placement/move-driver.js';
+import { coreOf, isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import { SYSTEM_GROUP } from '../metadata/records.js';
 import { NO_FLOOR } from './donor.js';
 import type { IncarnationLinks } from './incarnation-links.js';

@@ -10,14 +10,13 @@ import { UNKNOWN_MEMBERSHIP } from '../../../engines/raft/membership.js';
 import type { GroupRebuild, RejoinFloor } from '../../../storage/repair-record.js';
 import type { Storage } from '../../../storage/storage.js';
 import { membershipCodec } from '../../../wire/membership-codec.js';
-import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
+import { coreOf, isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import { isOfRecord, type MemberStart, type Rejoin } from '../../groups/groups.js';
 import type { LeaderlessMember } from '../../groups/leaderless/member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
 import { isSplit, preparedGroups, SYSTEM_GROUP } from '../metadata/records.js';
 import type { SystemGroup } from '../metadata/system-group.js';
-import { coreOf } from '../placement/move-driver.js';
 import { jointFloor } from './joint-floor.js';
 
 /** How long one peer is asked to take over. A second one would depose it, but the first may be unable to. */

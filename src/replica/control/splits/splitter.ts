@@ -20,13 +20,12 @@ import type { Membership } from '../../../engines/raft/membership.js';
 import { closingLevel } from '../../../kv/closing.js';
 import type { Storage } from '../../../storage/storage.js';
 import { isDamage } from '../../damage-errors.js';
-import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
+import { coreOf, isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { LeaderlessMember } from '../../groups/leaderless/member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
 import { precopyChildren, finishChildren, type ChildOptions } from './child-checkpoints.js';
 import { isReplicated } from '../placement/handover.js';
-import { coreOf } from '../placement/move-driver.js';
 import { submitTo, type RecordStore } from '../metadata/record-store.js';
 import {
   attemptOf,

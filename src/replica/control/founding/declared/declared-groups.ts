@@ -6,7 +6,7 @@ import { UNKNOWN_MEMBERSHIP, type Membership } from '../../../../engines/raft/me
 import { DECLARATIONS_LEVEL } from '../../../../kv/feature-level.js';
 import type { Storage } from '../../../../storage/storage.js';
 import type { Transport } from '../../../../transport/transport.js';
-import { isLeaderless, type AnyMember } from '../../../groups/any-member.js';
+import { coreOf, isLeaderless, type AnyMember } from '../../../groups/any-member.js';
 import { groupsOfTopology, type MemberStart } from '../../../groups/groups.js';
 import type { RaftMember } from '../../../groups/raft/member.js';
 import type { ClusterAdmission } from '../../admission/admission.js';
@@ -14,7 +14,6 @@ import type { ClusterLevel } from '../../metadata/cluster-level.js';
 import { intentsGuard, leaversOf, readIntents, type Intents } from '../../members/intents.js';
 import type { Reconciler } from '../../members/reconciler.js';
 import { foundingMembership } from '../../members/situation.js';
-import { coreOf } from '../../placement/move-driver.js';
 import { RecordStore, submitTo } from '../../metadata/record-store.js';
 import { isSplit, recordOf } from '../../metadata/records.js';
 import { Steps } from '../../metadata/steps.js';

@@ -11,14 +11,13 @@ import type { LogPosition } from '../../../../engines/log/log.js';
 import type { RebuildMessage } from '../../../../engines/messages.js';
 import type { Transport } from '../../../../transport/transport.js';
 import { ENGINE_CAPABILITIES } from '../../../capabilities.js';
-import { isLeaderless, type AnyMember } from '../../../groups/any-member.js';
+import { coreOf, isLeaderless, type AnyMember } from '../../../groups/any-member.js';
 import type { RaftMember } from '../../../groups/raft/member.js';
 import type { SemisyncMember } from '../../../groups/semisync/member.js';
 import type { Leadership } from '../../leaders/leadership.js';
 import { answerTo, inquiryAbout } from '../../repair/lone-writes.js';
 import { incumbentOf } from '../../repair/only-copies.js';
 import { requestId } from '../../repair/rebuilds.js';
-import { coreOf } from '../../placement/move-driver.js';
 import { SYSTEM_GROUP, type KeyspaceRecord } from '../../metadata/records.js';
 
 /** Longer than a failover, and than the pause between two attempts to connect. */
