@@ -20,21 +20,23 @@ export interface ReadingConnection {
   readonly closed: boolean;
   sessionIn(keyspace: Keyspace): PlacedSession | null;
   /** Serves a read. Throws `checkpoint_corrupt`. */
-  serve(token: number, reader: KvReader, reply?: Reply): void;
-  fail(token: number, error: KvorumError): void;
+  serve(slot: number, reader: KvReader, reply?: Reply): void;
+  fail(slot: number, error: KvorumError): void;
   scheduleFlush(): void;
 }
 
 /** Starts a read from its slot, with the keys, the range or the call that another replica needs. */
-export type StartRead = (keyspace: Keyspace, command: AnyReadCommand, token: number, waiter: ReadWaiter) => void;
+export type StartRead = (keyspace: Keyspace, command: AnyReadCommand, slot: number, waiter: ReadWaiter) => void;
 
 interface Answer {
   readonly reader: KvReader;
+  /** Set if the reply came with the answer. Otherwise the command runs on `reader` when it is served. */
   readonly reply: Reply | undefined;
-  /** When the answer arrived (ReadFloor.now). */
+  /** When the answer arrived, on the logical clock of `ReadFloor.now`. */
   readonly moment: number;
 }
 
+/** A read that one copy has failed, for example by damage, and that another copy may serve. */
 interface Failure {
   readonly reader: null;
   readonly error: KvorumError;
@@ -48,18 +50,24 @@ export function isHeavyRead(command: AnyReadCommand): boolean {
 }
 
 /**
- * Serves the reads of one connection in the order of their slots, however they were routed and retried.
+ * Serves the pipelined reads of one connection in the order of the requests, although their answers arrive in any order:
+ * each read may go to another partition or replica, and may be retried.
  *
- * An answer waits here for the earlier reads, and a heavy one also for its share of the replica's time. It is then served
- * from the current local state, or from its fetched state unless that is below the floor. If the first read has no usable
- * answer, it is repeated together with the later ones, once all have come back.
+ * - A **slot** is a command's number in the connection's queue of replies (slots.ts). Routing hands it back as its `token`.
+ * - An **answer** is a state that the read may use, like the outcome of a ReadIndex. A **local** state is this replica's copy,
+ *   which keeps advancing. A **fetched** state came from another replica, and stays as it was.
+ * - The **floor** is, per partition, the last state from which a read of this connection was served (ReadFloor). An answer
+ *   that may be older is not used, because the client would see time run backwards.
+ * - A **pinned** read precedes a started write of the connection. The write path has ordered the two, so the read is served
+ *   as soon as it is answered: any later, it could see the write.
  *
- * A **pinned** read precedes a started write of the connection. The write path orders it, and it is served at once.
+ * Any other answer waits here for the earlier reads, and that of a heavy read also for a share of the replica's time (FairShare).
+ * If the first pending read has no usable answer, it is repeated together with the later ones, once all have come back.
  *
  * Invariant (program order): within a partition, a read sees no older state than an earlier read, and no later write.
  */
 export class ReadOrder {
-  /** The slot of the last write. */
+  /** The slot of the last started write, which pins all reads before it. */
   lastWrite = -1;
   readonly #connection: ReadingConnection;
   readonly #share: FairShare | undefined;
@@ -67,15 +75,17 @@ export class ReadOrder {
   readonly #floor = new ReadFloor();
   /** The reads that have come back and are not served yet, by slot. */
   readonly #waiting = new Map<number, Answer | Failure>();
-  /** The pending reads that have left the write path (ReadWaiter.onDetached). */
+  /** The pending reads that the write path no longer orders, so that a later write could overtake them. */
   readonly #detached = new Set<number>();
-  /** The keyspaces that were selected before the present one, each with the slot that follows its last command. */
+  /** The keyspaces before the last SELECT, each with the slot after its last command. A read is repeated in its own keyspace. */
   readonly #selected: { readonly keyspace: Keyspace; readonly end: number }[] = [];
   /** No slot before this one has a pending read. */
   #cursor = 0;
   /** The slot of the last read that was postponed. */
   #postponedSlot = -1;
+  /** True while a heavy read waits for its share of the replica's time. */
   #isPostponed = false;
+  /** True while a read must be repeated, and waits for the commands in flight to come back. */
   #isRepeatDue = false;
 
   constructor(connection: ReadingConnection, share: FairShare | undefined, start: StartRead) {
@@ -94,6 +104,7 @@ export class ReadOrder {
     return this.#waiting.size + this.#detached.size > 0;
   }
 
+  /** The key under which FairShare remembers slow commands. It names the user, so that one user's slow calls mark no other's. */
   kindOf({ name }: AnyReadCommand): string {
     return `${this.#connection.principal.user ?? ''} ${name}`;
   }
@@ -112,73 +123,74 @@ export class ReadOrder {
     if (replies.pending > 0) this.#selected.push({ keyspace, end: replies.slots.tail });
   }
 
-  #keyspaceOf(token: number): Keyspace {
-    return this.#selected.find(({ end }) => token < end)?.keyspace ?? this.#connection.keyspace;
+  #keyspaceOf(slot: number): Keyspace {
+    return this.#selected.find(({ end }) => slot < end)?.keyspace ?? this.#connection.keyspace;
   }
 
-  #commandOf(token: number): AnyReadCommand {
-    return this.#connection.replies.slots.command(token) as AnyReadCommand;
+  #commandOf(slot: number): AnyReadCommand {
+    return this.#connection.replies.slots.command(slot) as AnyReadCommand;
   }
 
-  #keysOf(token: number): readonly KeyString[] {
-    return this.#commandOf(token).keysIn?.(this.#connection.replies.slots.state(token)) ?? [];
+  #keysOf(slot: number): readonly KeyString[] {
+    return this.#commandOf(slot).keysIn?.(this.#connection.replies.slots.state(slot)) ?? [];
   }
 
-  #isPinned(token: number): boolean {
-    return token < this.lastWrite;
+  #isPinned(slot: number): boolean {
+    return slot < this.lastWrite;
   }
 
   /** The slot of the first pending read. */
-  #first(): number {
+  #firstPending(): number {
     const { slots } = this.#connection.replies;
     let at = Math.max(this.#cursor, slots.head);
     while (at < slots.tail && (slots.phase(at) !== PHASE.pending || slots.command(at)?.kind !== 'read')) at++;
     return (this.#cursor = at);
   }
 
-  onDetached(token: number): void {
-    this.#detached.add(token);
+  onDetached(slot: number): void {
+    this.#detached.add(slot);
   }
 
   /** Notes that a read is served or has failed for good. */
-  onSettled(token: number): void {
-    if (this.#detached.size > 0) this.#detached.delete(token);
+  onSettled(slot: number): void {
+    if (this.#detached.size > 0) this.#detached.delete(slot);
   }
 
   /** Takes the answer to a read. Throws `checkpoint_corrupt`. */
-  onReadable(token: number, reader: KvReader, reply: Reply | undefined): void {
+  onReadable(slot: number, reader: KvReader, reply: Reply | undefined): void {
     const connection = this.#connection;
-    if (connection.closed) return connection.replies.releaseHeap(token);
-    if (this.#isPinned(token)) return this.#servePinned(token, reader);
-    const isFirst = token === connection.replies.slots.head || token === this.#first();
-    if (isFirst && this.#hasTime(token, reply)) {
-      if (this.#waiting.size === 0 && !isFetched(reader)) return connection.serve(token, reader, reply);
-      if (this.#serveAboveFloor(token, reader, reply, this.#floor.now())) return;
+    if (connection.closed) return connection.replies.releaseHeap(slot);
+    if (this.#isPinned(slot)) return this.#servePinned(slot, reader);
+    const isFirst = slot === connection.replies.slots.head || slot === this.#firstPending();
+    if (isFirst && this.#admitOrPostpone(slot, reply)) {
+      if (this.#waiting.size === 0 && !isFetched(reader)) return connection.serve(slot, reader, reply);
+      if (this.#serveAboveFloor(slot, reader, reply, this.#floor.now())) return;
     }
-    this.#waiting.set(token, { reader, reply, moment: this.#floor.now() });
+    this.#waiting.set(slot, { reader, reply, moment: this.#floor.now() });
     connection.scheduleFlush();
   }
 
-  /** Takes a read that one copy has failed. The first attempt may omit its keys, so routing cannot repeat it. */
-  onFailedAtCopy(token: number, error: KvorumError, revision: number | null): void {
-    this.#waiting.set(token, { reader: null, error, revision });
+  /** Queues the repetition of a read that one copy has failed. Routing cannot repeat it, since a first attempt may omit the keys. */
+  onFailedAtCopy(slot: number, error: KvorumError, revision: number | null): void {
+    this.#waiting.set(slot, { reader: null, error, revision });
     this.#isRepeatDue = true;
     this.#connection.scheduleFlush();
   }
 
-  #servePinned(token: number, reader: KvReader): void {
-    if (this.#share?.isOverrun === true && isHeavyRead(this.#commandOf(token)))
-      this.#connection.fail(token, new KvorumError('busy', 'The command has waited too long behind heavy ones'));
-    else this.#connection.serve(token, reader);
+  /** A pinned read cannot be postponed, so a heavy one is refused once the replica's time for reads is overrun. */
+  #servePinned(slot: number, reader: KvReader): void {
+    if (this.#share?.isOverrun === true && isHeavyRead(this.#commandOf(slot)))
+      this.#connection.fail(slot, new KvorumError('busy', 'The command has waited too long behind heavy ones'));
+    else this.#connection.serve(slot, reader);
   }
 
   /** Returns false, and postpones the reads, if this one is heavy and the replica's time for such reads is used up. */
-  #hasTime(token: number, reply: Reply | undefined): boolean {
-    const command = this.#commandOf(token);
+  #admitOrPostpone(slot: number, reply: Reply | undefined): boolean {
+    const command = this.#commandOf(slot);
     if (this.#share === undefined || reply !== undefined || !isHeavyRead(command)) return true;
     const kind = this.kindOf(command);
-    if (this.#share.admits(kind, token === this.#postponedSlot)) return true;
-    this.#postponedSlot = token;
+    if (this.#share.admits(kind, slot === this.#postponedSlot)) return true;
+    this.#postponedSlot = slot;
     this.#isPostponed = true;
     this.#share.wait(kind, () => {
       this.#isPostponed = false;
@@ -188,11 +200,11 @@ export class ReadOrder {
   }
 
   /** Returns false, without serving the read, if an earlier one may have seen a newer state. */
-  #serveAboveFloor(token: number, reader: KvReader, reply: Reply | undefined, moment: number): boolean {
+  #serveAboveFloor(slot: number, reader: KvReader, reply: Reply | undefined, moment: number): boolean {
     const connection = this.#connection;
     if (!this.#floor.admits(reader, moment)) return false;
-    connection.sessionIn(this.#keyspaceOf(token))?.observeRead(this.#keysOf(token), reader);
-    connection.serve(token, reader, reply);
+    connection.sessionIn(this.#keyspaceOf(slot))?.observeRead(this.#keysOf(slot), reader);
+    connection.serve(slot, reader, reply);
     if (connection.replies.pending > 0) this.#floor.raise(reader, moment);
     else this.#floor.clear();
     return true;
@@ -201,63 +213,67 @@ export class ReadOrder {
   /** Serves the answers whose turn has come, and repeats the reads without a usable one. */
   serveWaiting(): void {
     while (this.#waiting.size > 0 && !this.#isPostponed) {
-      const token = this.#first();
-      const answer = this.#waiting.get(token);
+      const slot = this.#firstPending();
+      const answer = this.#waiting.get(slot);
       if (answer === undefined) return;
-      if (answer.reader === null || !this.#isValid(token, answer)) return this.#repeatAll(token);
+      if (answer.reader === null || !this.#isValid(slot, answer)) return this.#repeatAll(slot);
       const { moment, reader, reply } = answer;
-      if (!this.#hasTime(token, reply)) return;
+      if (!this.#admitOrPostpone(slot, reply)) return;
       try {
-        // A reply was computed when its answer arrived.
-        if (!this.#serveAboveFloor(token, reader, reply, reply === undefined ? this.#floor.now() : moment))
-          return this.#repeatAll(token);
-        this.#waiting.delete(token);
+        // A ready reply shows the state of its arrival, whereas a command that runs now sees the present one.
+        if (!this.#serveAboveFloor(slot, reader, reply, reply === undefined ? this.#floor.now() : moment))
+          return this.#repeatAll(slot);
+        this.#waiting.delete(slot);
         this.#isRepeatDue &&= this.#waiting.size > 0;
       } catch (error) {
-        this.onFailedAtCopy(token, asReadError(error), reader.revision);
+        this.onFailedAtCopy(slot, asReadError(error), reader.revision);
       }
     }
   }
 
-  #isValid(token: number, { reader }: Answer): boolean {
-    return isStillValid(this.#keyspaceOf(token), reader, this.#keysOf(token)[0]);
+  /** False if the member behind a local answer has stopped serving since, as after a move or a split. */
+  #isValid(slot: number, { reader }: Answer): boolean {
+    return isStillValid(this.#keyspaceOf(slot), reader, this.#keysOf(slot)[0]);
   }
 
-  /** Once nothing is in flight, repeats the read in slot `first`, and the later ones whose state does not advance. */
+  /**
+   * Once nothing is in flight, repeats the read in slot `first`. The later reads are repeated too, because their answers would
+   * be older than its new one. Only a local state is kept, since it advances by itself.
+   */
   #repeatAll(first: number): void {
     this.#isRepeatDue = this.#connection.replies.pending > this.#waiting.size;
     if (this.#isRepeatDue) return;
     this.#floor.clear();
-    for (const [token, answer] of [...this.#waiting].sort(([one], [other]) => one - other)) {
+    for (const [slot, answer] of [...this.#waiting].sort(([one], [other]) => one - other)) {
       const isLocal = answer.reader !== null && answer.reply === undefined && !isFetched(answer.reader);
-      if (token !== first && isLocal && this.#isValid(token, answer)) continue;
-      this.#waiting.delete(token);
-      if (answer.reader === null && this.#isPinned(token)) this.#repeatPinned(token, answer);
-      else this.#repeat(token, (_token, reader, reply) => this.onReadable(token, reader, reply));
+      if (slot !== first && isLocal && this.#isValid(slot, answer)) continue;
+      this.#waiting.delete(slot);
+      if (answer.reader === null && this.#isPinned(slot)) this.#repeatPinned(slot, answer);
+      else this.#repeat(slot, (_slot, reader, reply) => this.onReadable(slot, reader, reply));
     }
   }
 
-  #repeat(token: number, onReadable: ReadWaiter['onReadable']): void {
-    const onError = (_token: number, error: KvorumError): void => this.#connection.fail(token, error);
-    this.#start(this.#keyspaceOf(token), this.#commandOf(token), token, { onReadable, onError });
+  #repeat(slot: number, onReadable: ReadWaiter['onReadable']): void {
+    const onError = (_slot: number, error: KvorumError): void => this.#connection.fail(slot, error);
+    this.#start(this.#keyspaceOf(slot), this.#commandOf(slot), slot, { onReadable, onError });
   }
 
-  /** A pinned read must not see the later writes. Only the revision of a value can prove that it does not. */
-  #repeatPinned(token: number, { error, revision }: Failure): void {
+  /** A pinned read must not see the later writes. Only a GET can prove that, by the revision of its value, so other reads fail. */
+  #repeatPinned(slot: number, { error, revision }: Failure): void {
     const connection = this.#connection;
-    if (this.#commandOf(token) !== GET || !this.#keyspaceOf(token).can.order || revision === null)
-      return connection.fail(token, notRepeated(error));
-    const [key = ''] = this.#keysOf(token);
-    this.#repeat(token, (_token, reader, reply) => {
+    if (this.#commandOf(slot) !== GET || !this.#keyspaceOf(slot).can.order || revision === null)
+      return connection.fail(slot, notRepeated(error));
+    const [key = ''] = this.#keysOf(slot);
+    this.#repeat(slot, (_slot, reader, reply) => {
       if ((withoutUses(() => reader.get(key))?.modRevision ?? Infinity) <= revision)
-        connection.serve(token, reader, reply);
-      else connection.fail(token, notRepeated(error));
+        connection.serve(slot, reader, reply);
+      else connection.fail(slot, notRepeated(error));
     });
   }
 
   /** Drops the waiting reads of a closed connection. */
   close(): void {
-    for (const token of this.#waiting.keys()) this.#connection.replies.releaseHeap(token);
+    for (const slot of this.#waiting.keys()) this.#connection.replies.releaseHeap(slot);
     this.#waiting.clear();
   }
 }

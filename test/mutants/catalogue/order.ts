@@ -20,11 +20,7 @@ export const ORDER_MUTANTS: readonly Mutant[] = [
     plan: streaming([MOVE, TRANSFER, 'split']),
     by: ['pipeline-monotonic'],
     edits: [
-      edit(
-        'api/resp/read-order',
-        'const isFirst = ',
-        'return connection.serve(token, reader, reply); const isFirst = ',
-      ),
+      edit('api/resp/read-order', 'const isFirst = ', 'return connection.serve(slot, reader, reply); const isFirst = '),
     ],
   },
   {
@@ -39,7 +35,7 @@ export const ORDER_MUTANTS: readonly Mutant[] = [
     title: 'a heavy read is postponed although a write follows it',
     rule: 'none',
     test: READ_ORDER_TEST,
-    edits: [edit('api/resp/read-order', 'if (this.#isPinned(token))', 'if (false)')],
+    edits: [edit('api/resp/read-order', 'if (this.#isPinned(slot))', 'if (false)')],
   },
   {
     name: 'promotion-without-drain',
