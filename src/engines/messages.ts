@@ -130,24 +130,36 @@ export interface IncarnationsMessage extends IncarnationTable {
   readonly refusal: string;
 }
 
-/** Sent repeatedly by a member whose copy of a group is damaged or being rebuilt (`RebuildRequest` in peer.proto). */
+/**
+ * One of four questions, which share a message because releases have added them as optional fields (`RebuildRequest` in
+ * peer.proto). The sender repeats its question until it needs no more answers. Not seen by engines.
+ *
+ *   question     marked by              asks                                                    in replica/control/repair/
+ *   rebuild      none of the below      for help with a damaged or empty copy of the group      donor.ts
+ *   survey       `isSurvey`             for the size of the receiver's copy, once verified      donor.ts
+ *   retirement   `about`                whether that replica's old directory may be retired     inquiries.ts
+ *   address      `about`, `handsOver`   whether that replica may be followed to a new address   inquiries.ts
+ *
+ * The last two are *inquiries*, which travel in the system group and concern all groups of the receiver.
+ */
 export interface RebuildRequest {
   readonly type: 'rebuildRequest';
   readonly from: ReplicaId;
   readonly to: ReplicaId;
   /** A random number that the response repeats; 0 asks for none. */
   readonly id: number;
-  /** True while the sender still runs on its damaged copy. */
+  /** Rebuild: true while the sender still runs on its damaged copy. */
   readonly isDamaged: boolean;
+  /** Rebuild: the sender has lost its votes, and needs its rejoin floor, the log position that it must reach before it votes. */
   readonly needsFloor: boolean;
-  /** Asks the receiver to take over if the sender led the group last. With `about`: that replica has a new address. */
+  /** Rebuild: asks the receiver to take over if the sender led the group last. With `about`, it marks an address inquiry. */
   readonly handsOver: boolean;
+  /** Rebuild: the end of the sender's log, unless `isDamaged`. A leader forgets what the sender has acknowledged beyond it. */
   readonly lastIndex: LogIndex;
-  /** Asks only for the size of the receiver's copy, and that it be verified. */
   readonly isSurvey?: boolean;
-  /** In the system group: asks only whether this replica may have the only sound copy of an acknowledged write. */
+  /** The replica that an inquiry concerns. */
   readonly about?: ReplicaId;
-  /** With `about` and `handsOver`: repeats this field of that replica's Hello. */
+  /** Address inquiry: repeats this field of the Hello of `about`, which shows how old its data directory is. */
   readonly declarationsRevision?: number;
 }
 
@@ -167,12 +179,13 @@ export interface SurvivingLog {
   readonly needsRequester: boolean;
 }
 
+/** The answer to any question of a RebuildRequest. Only `id` tells which; the fields of the other questions are empty. */
 export interface RebuildResponse {
   readonly type: 'rebuildResponse';
   readonly from: ReplicaId;
   readonly to: ReplicaId;
   readonly id: number;
-  /** False if the sender's own copy is damaged or being rebuilt. About an address change: true if none of its logs is unopened or lost. */
+  /** False if the sender's own copy is damaged or being rebuilt. An address inquiry reuses it for `InquiryAnswer.coversAllLogs`. */
   readonly isSound: boolean;
   /** For a damaged requester or a survey: the sender has read all tables of its copy since the request first arrived. */
   readonly isVerified: boolean;
@@ -187,7 +200,7 @@ export interface RebuildResponse {
   readonly founders: Uint8Array;
   /** For a survey: the size of the sender's checkpoint. */
   readonly bytes?: number;
-  /** For a request with `about`: why that replica's old directory must not be retired. */
+  /** For either inquiry: `InquiryAnswer.objection`. The name stems from the first objection, writes that only one replica has. */
   readonly loneWrites?: string;
   readonly survivingLog?: SurvivingLog;
   /** Leaderless groups: the sender's version vector. */

@@ -2,17 +2,15 @@
  * Asks the other voters before a directory is retired. Only a holder knows the damage of its copy, and the leader and write quorum
  * of a `semisync` group. An answer also proves that the holder runs: a link outlasts a power loss for a while.
  */
-import type { GroupId, LogIndex, ReplicaId } from '../../../base/brand.js';
+import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Prng } from '../../../base/prng.js';
 import { PEER_CAPABILITY, peerSupports } from '../../../base/releases.js';
 import type { RebuildMessage, RebuildRequest, RebuildResponse } from '../../../engines/messages.js';
-import { UNKNOWN_MEMBERSHIP } from '../../../engines/raft/membership.js';
 import { JOINT_FLOOR_LEVEL } from '../../../kv/feature-level.js';
-import { membershipCodec } from '../../../wire/membership-codec.js';
 import { coreOf, isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import { SYSTEM_GROUP } from '../metadata/records.js';
-import { NO_FLOOR } from './donor.js';
 import type { IncarnationLinks } from './incarnation-links.js';
+import { answerIn, isInquiry, responseTo, retirementInquiry } from './inquiries.js';
 import { canWitness } from './joint-floor.js';
 import { damagedHolderObstacle, hasLoneWrites, loneWritesObstacle } from './only-copies.js';
 import { requestId } from './rebuilds.js';
@@ -115,42 +113,22 @@ export class LoneWrites {
           answers: new Map(),
         };
         this.#inquiries.set(about, inquiry);
-        this.#options.send(inquiryAbout(about, self, to, inquiry.id));
+        this.#options.send(retirementInquiry({ about, from: self, to, id: inquiry.id }));
       }
     }
   }
 
   /** Answers the request if it is an inquiry, and returns whether it is. */
   onRequest(request: RebuildRequest): boolean {
-    if (typeof request.about !== 'string') return false;
-    this.#options.send(answerTo(request, this.#objectionTo(request.about)));
+    if (!isInquiry(request)) return false;
+    this.#options.send(responseTo(request, { objection: this.#objectionTo(request.about) ?? null }));
     return true;
   }
 
   /** Takes the response if it answers an inquiry, and returns whether it does. */
-  onResponse({ from, id, loneWrites }: RebuildResponse): boolean {
-    const inquiry = [...this.#inquiries.values()].find((each) => each.id === id);
-    inquiry?.answers.set(from, loneWrites ?? null);
+  onResponse(response: RebuildResponse): boolean {
+    const inquiry = [...this.#inquiries.values()].find(({ id }) => id === response.id);
+    inquiry?.answers.set(response.from, answerIn(response).objection);
     return inquiry !== undefined;
   }
-}
-
-export function inquiryAbout(about: ReplicaId, from: ReplicaId, to: ReplicaId, id: number): RebuildRequest {
-  const nothing = { isDamaged: false, needsFloor: false, handsOver: false, lastIndex: 0 as LogIndex };
-  return { type: 'rebuildRequest', from, to, id, about, ...nothing };
-}
-
-export function answerTo({ from, id, to }: RebuildRequest, objection: string | undefined): RebuildResponse {
-  return {
-    type: 'rebuildResponse',
-    from: to,
-    to: from,
-    id,
-    ...(objection !== undefined && { loneWrites: objection }),
-    isSound: false,
-    isVerified: false,
-    founders: membershipCodec.encode(UNKNOWN_MEMBERSHIP),
-    vector: [],
-    ...NO_FLOOR,
-  };
 }

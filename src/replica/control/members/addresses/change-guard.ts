@@ -15,7 +15,7 @@ import { coreOf, isLeaderless, type AnyMember } from '../../../groups/any-member
 import type { RaftMember } from '../../../groups/raft/member.js';
 import type { SemisyncMember } from '../../../groups/semisync/member.js';
 import type { Leadership } from '../../leaders/leadership.js';
-import { answerTo, inquiryAbout } from '../../repair/lone-writes.js';
+import { addressInquiry, answerIn, isAddressInquiry, responseTo } from '../../repair/inquiries.js';
 import { incumbentOf } from '../../repair/only-copies.js';
 import { requestId } from '../../repair/rebuilds.js';
 import { SYSTEM_GROUP, type KeyspaceRecord } from '../../metadata/records.js';
@@ -87,8 +87,8 @@ export class AddressChangeGuard {
         : { id: requestId(prng), startNumber, address, answers: new Map(), firstMs: lastMs, lastMs };
     this.#inquiries.set(claimant, inquiry);
     const witnesses = this.#witnesses(voters, claimant).filter((id) => id !== self);
-    const claim = { handsOver: true, ...(declarationsRevision !== undefined && { declarationsRevision }) };
-    for (const to of witnesses) this.#options.send({ ...inquiryAbout(claimant, self, to, inquiry.id), ...claim });
+    for (const to of witnesses)
+      this.#options.send(addressInquiry({ about: claimant, from: self, to, id: inquiry.id }, declarationsRevision));
     const objections = witnesses.flatMap((id) =>
       inquiry.answers.has(id) ? (inquiry.answers.get(id) ?? []) : `${id} has not answered yet`,
     );
@@ -117,14 +117,15 @@ export class AddressChangeGuard {
     if (message.type === 'rebuildResponse') {
       const inquiry = [...this.#inquiries.values()].find(({ id }) => id === message.id);
       if (inquiry === undefined) return false;
-      inquiry.answers.set(message.from, message.loneWrites ?? null);
-      if (message.isSound) this.#fullyOpen.add(message.from);
+      const { coversAllLogs, objection } = answerIn(message);
+      inquiry.answers.set(message.from, objection);
+      if (coversAllLogs) this.#fullyOpen.add(message.from);
       else this.#fullyOpen.delete(message.from);
       return true;
     }
-    if (typeof message.about !== 'string' || !message.handsOver) return false;
-    const objection = this.#examine(message.about, message.declarationsRevision ?? undefined);
-    this.#options.send({ ...answerTo(message, objection), isSound: !this.#options.mayLackLog() });
+    if (!isAddressInquiry(message)) return false;
+    const objection = this.#examine(message.about, message.declarationsRevision ?? undefined) ?? null;
+    this.#options.send(responseTo(message, { objection, coversAllLogs: !this.#options.mayLackLog() }));
     return true;
   }
 
