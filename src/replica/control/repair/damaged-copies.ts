@@ -41,6 +41,17 @@ export interface DamagedCopiesOptions extends Pick<RebuildsOptions, 'ask' | 'mem
   abandon(reason: string): void;
 }
 
+/**
+ * How far damage has taken a copy out of service, in rising order.
+ *
+ * - `none`: no damage is known.
+ * - `found`: the copy still serves its intact keys, since no peer has reported a sound one.
+ * - `diverted`: clients go to other replicas. The copy returns to `found` if those find damage too.
+ * - `halted`: the state lacks a committed change, and is out of use. The member still answers its writes in flight.
+ * - `stopped`: the member gets no more messages, and waits to be replaced by an empty one.
+ */
+export type DamageStage = 'none' | 'found' | 'diverted' | 'halted' | 'stopped';
+
 interface Damage {
   readonly error: KvorumError;
   readonly id: number;
@@ -77,16 +88,11 @@ export class DamagedCopies {
     return [...this.#damaged].map(([group, { error }]) => ({ group, error }));
   }
 
-  has(group: GroupId): boolean {
-    return this.#damaged.size > 0 && this.#damaged.has(group);
-  }
-
-  isHalted(group: GroupId): boolean {
-    return this.#damaged.size > 0 && (this.#damaged.get(group)?.haltedMs ?? null) !== null;
-  }
-
-  isStopped(group: GroupId): boolean {
-    return this.#damaged.size > 0 && this.#damaged.get(group)?.isStopped === true;
+  stageOf(group: GroupId): DamageStage {
+    const damage = this.#damaged.size > 0 ? this.#damaged.get(group) : undefined;
+    if (damage === undefined) return 'none';
+    if (damage.haltedMs !== null) return damage.isStopped ? 'stopped' : 'halted';
+    return damage.leftMs === null ? 'found' : 'diverted';
   }
 
   /**
@@ -103,13 +109,7 @@ export class DamagedCopies {
 
   ofLastCopy(group: GroupId): KvorumError | null {
     const damage = this.#damaged.get(group);
-    return this.isHalted(group) && damage?.sound.size === 0 ? damage.error : null;
-  }
-
-  /** Whether other replicas serve the group's clients. */
-  hasLeft(group: GroupId): boolean {
-    const damage = this.#damaged.get(group);
-    return damage !== undefined && (damage.leftMs !== null || damage.haltedMs !== null);
+    return damage !== undefined && damage.haltedMs !== null && damage.sound.size === 0 ? damage.error : null;
   }
 
   report(group: GroupId, error: KvorumError): Damage {

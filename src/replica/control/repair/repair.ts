@@ -76,6 +76,18 @@ export interface RepairHost {
 /**
  * A replica's self-repair (DESIGN.md). An empty disk, a damaged checkpoint and a diverged copy all end in one mechanism:
  * the member starts empty, learns what stands in for its lost state, and catches up by replication.
+ *
+ * The local copy of a group passes through these states. An empty disk begins at step 2.
+ *
+ * 1. **Damaged**, in the stages of `DamageStage`. The data is set aside only once a peer has reported a sound copy, because
+ *    it may be the last one.
+ * 2. **Silent.** The member is empty, and gets no message of its engine: it has forgotten what it acknowledged, so its vote
+ *    could elect a leader that lacks a committed entry. It asks for its *rejoin floor*, a log position that covers those entries.
+ * 3. **Catching up.** The member replicates as usual, but takes part in no election below the floor.
+ * 4. **Sound**, once a checkpoint holds the floor. Only a sound copy vouches for the repair of a peer.
+ *
+ * Steps 2 and 3 are the *rebuild* (rebuilds.ts), during which other replicas serve the clients. A leaderless member has no
+ * vote, and skips step 2.
  */
 export class Repair {
   /** The peer links that the rest of the replica must use. */
@@ -127,7 +139,8 @@ export class Repair {
       system: () => host.system()?.member ?? null,
       isEmpty: () => [...members.values()].every((member) => isLeaderless(member) || member.logEnd.index === 0),
       isLearner: () => ![...members.values()].some(votesIn),
-      isRebuilt: () => this.#lacking.every((member) => this.#copiesOf(member) === 1) && !storage.repair.rebuildsAll,
+      isRebuilt: () =>
+        this.#lostWithDisk.every((member) => this.#copiesOf(member) === 1) && !storage.repair.rebuildsAll,
       holdsOnlyCopy: (peer) => this.#whyKept(peer),
       onAdmitting: () => host.level().raiseTo(REPAIR_LEVEL),
       onAdmitted: () => this.#onAdmitted(),
@@ -194,6 +207,7 @@ export class Repair {
     this.#host.onFailed(new RestartToRepair(`${this.#options.self} restarts to be rebuilt in its new data directory`));
   }
 
+  /** Called when the cluster has admitted another data directory for this replica. */
   #onRetired(): void {
     if (this.#options.topology.repair.auto)
       this.#host.onFailed(this.#abandon('the cluster has replaced this data directory by another one'));
@@ -300,12 +314,14 @@ export class Repair {
     return [...new Set(lacking)];
   }
 
+  /** Ends `awaitsPeers` durably once no peer is awaited. */
   #checkNewDirectory(): void {
     if (!this.awaitsPeers || this.#awaited.length > 0) return;
     const { mayReplace: _, ...record } = this.#options.storage.repair;
     this.#options.storage.recordRepair(record);
   }
 
+  /** Whether the member is silent or catching up. */
   isRebuilding(group: GroupId): boolean {
     return this.#rebuilds.isRebuilding(group);
   }
@@ -322,26 +338,28 @@ export class Repair {
 
   /** Whether the local copy of the group is neither damaged nor being rebuilt. */
   isSound(group: GroupId): boolean {
-    return !this.isRebuilding(group) && !this.#damaged.has(group) && !this.awaitsPeers;
+    return !this.isRebuilding(group) && !this.isDamaged(group) && !this.awaitsPeers;
   }
 
   /** Whether this replica serves the group's clients from its own copy. Otherwise it must forward their requests. */
   serves(group: GroupId): boolean {
-    return !this.isRebuilding(group) && !this.#damaged.hasLeft(group);
+    const stage = this.#damaged.stageOf(group);
+    return !this.isRebuilding(group) && (stage === 'none' || stage === 'found');
   }
 
   isDamaged(group: GroupId): boolean {
-    return this.#damaged.has(group);
+    return this.#damaged.stageOf(group) !== 'none';
   }
 
   /** Whether the member's state is out of use for its damage. A stopped member is halted too. */
   isHalted(group: GroupId): boolean {
-    return this.#damaged.isHalted(group);
+    const stage = this.#damaged.stageOf(group);
+    return stage === 'halted' || stage === 'stopped';
   }
 
   /** Whether the member was stopped for its damage, and is not replaced yet. */
   isStopped(group: GroupId): boolean {
-    return this.#damaged.isStopped(group);
+    return this.#damaged.stageOf(group) === 'stopped';
   }
 
   /** Whether a request that has just met damage should wait, since other replicas are about to serve the group. */
@@ -355,12 +373,12 @@ export class Repair {
     return this.#damaged.ofLastCopy(group);
   }
 
-  /** Whether a member must get no message of its engine. */
+  /** Whether a member must get no message of its engine, because it does not know its rejoin floor yet. */
   isSilent(member: AnyMember): boolean {
     return this.#rebuilds.isSilent(member);
   }
 
-  /** Whether a replaced directory may have held the group, of which this one knows nothing yet. */
+  /** Whether the group is listed for a rebuild after a lost disk, not after damage, and has no floor yet. It may have no member. */
   isLost(group: GroupId): boolean {
     return this.#rebuilds.lacksFloor(group) && this.#options.storage.repair.groups[group]?.isFromDamage !== true;
   }
@@ -381,8 +399,8 @@ export class Repair {
     return [...new Set([...this.#rebuilds.pending, ...parents])];
   }
 
-  /** The members that a new incarnation has yet to rebuild. */
-  get #lacking(): readonly AnyMember[] {
+  /** The incomplete members that a lost disk accounts for, as opposed to damage of their own. */
+  get #lostWithDisk(): readonly AnyMember[] {
     const { groups } = this.#options.storage.repair;
     const unbacked = this.#host.system()?.unbacked ?? [];
     return this.#incomplete.filter(({ group }) => groups[group]?.isFromDamage !== true || unbacked.includes(group));
@@ -394,7 +412,7 @@ export class Repair {
   }
 
   status(): RepairStatus {
-    const lacking = this.#lacking;
+    const lacking = this.#lostWithDisk;
     return {
       waitsBecause: this.#replacer.waitsBecause,
       awaitedPeers: this.awaitsPeers ? this.#awaited : [],
@@ -412,7 +430,7 @@ export class Repair {
       damaged: this.#damaged.all.map(({ error, group }) => ({
         group,
         detail: error.message,
-        isRepaired: this.#repairs(group),
+        isRepaired: this.#canRepair(group),
       })),
       damagedSegments: this.#options.storage.scrubber?.damagedSegments ?? 0,
       differing: this.comparison.ties,
@@ -437,7 +455,7 @@ export class Repair {
       const log = storage.log.recovered.get(group);
       this.#rebuilds.begin(group, isOrdered(config) ? endOf(log) : null, config.engine !== 'semisync' || isIntact(log));
       // A store closes asynchronously, so one that has opened is set aside by the next start.
-      if (this.#hasMark(group)) throw new RestartToRepair(error.message);
+      if (this.#hasCheckpoint(group)) throw new RestartToRepair(error.message);
       return this.#createEmpty(group, config, start);
     }
   }
@@ -452,7 +470,8 @@ export class Repair {
     return storage.checkpoint(SYSTEM_GROUP).mark === null;
   }
 
-  #hasMark(group: GroupId): boolean {
+  /** Whether the group's store opens, and has a checkpoint. */
+  #hasCheckpoint(group: GroupId): boolean {
     try {
       return this.#options.storage.checkpoint(group, 'none').mark !== null;
     } catch {
@@ -490,6 +509,7 @@ export class Repair {
     return this.#create(group, config, start, salvaged);
   }
 
+  /** Closes a stopped member, sets its damaged data aside, and opens an empty member in its place. */
   async #replace(member: AnyMember): Promise<void> {
     const { members } = this.#host;
     const { group } = member;
@@ -533,17 +553,17 @@ export class Repair {
   onDamaged(group: GroupId, error: KvorumError): boolean {
     this.#damaged.report(group, error);
     this.#host.wake();
-    return this.#repairs(group);
+    return this.#canRepair(group);
   }
 
-  #repairs(group: GroupId): boolean {
+  #canRepair(group: GroupId): boolean {
     const member = this.#host.members.get(group);
     return this.isOn && (member === undefined || this.#copiesOf(member) > 1);
   }
 
   /** The member of `group`, if its damage can be repaired without the rest of the replica. */
   #replaceable(group: GroupId): AnyMember | undefined {
-    return group !== SYSTEM_GROUP && this.#repairs(group) ? this.#host.members.get(group) : undefined;
+    return group !== SYSTEM_GROUP && this.#canRepair(group) ? this.#host.members.get(group) : undefined;
   }
 
   /** Halts the member of `group` if the error is repairable damage; returns whether it did. */
@@ -569,9 +589,9 @@ export class Repair {
    * unreadable, the next start sets the data directory aside.
    */
   onFailing(error: KvorumError): KvorumError {
-    const isLost = error.code === 'log_corrupt' || (isDamage(error) && this.#damaged.has(SYSTEM_GROUP));
+    const isDirectoryLost = error.code === 'log_corrupt' || (isDamage(error) && this.isDamaged(SYSTEM_GROUP));
     const system = this.#host.system()?.member;
-    if (!isLost || !this.isOn || system === undefined || this.#copiesOf(system) < 3) return error;
+    if (!isDirectoryLost || !this.isOn || system === undefined || this.#copiesOf(system) < 3) return error;
     try {
       return this.#abandon(error.message);
     } catch {
@@ -586,6 +606,7 @@ export class Repair {
     return new RestartToRepair(`${self} sets its data aside, and restarts empty: ${reason}`);
   }
 
+  /** Called with the peers that a new incarnation table gives another directory. Their acknowledgements no longer count. */
   #onAdopted(replaced: readonly ReplicaId[]): void {
     for (const peer of replaced) {
       for (const member of this.#host.members.values()) member.forget(peer);

@@ -86,9 +86,9 @@ t.test('a halted member is stopped once it has answered its writes, and has hand
       onStopped: () => undefined,
     } as unknown as DamagedCopiesOptions);
     copies.halt(member, new KvorumError('checkpoint_corrupt'));
-    t.ok(copies.hasLeft(group), 'it serves no client');
+    t.equal(copies.stageOf(group), 'halted', 'it serves no client');
     copies.check(haltedForMs);
-    return copies.isStopped(group);
+    return copies.stageOf(group) === 'stopped';
   };
   t.ok(isStopped('follower', 0, 0));
   t.notOk(isStopped('follower', 1, 3000));
