@@ -56,27 +56,49 @@ export interface DeclaredGroupsOptions {
   onFailed(error: unknown): void;
 }
 
-/** Opens this replica's members of the declared keyspaces, each with the group's one initial membership (../FOUNDING.md). */
+/**
+ * Opens this replica's members of the keyspaces that topology files declare (../FOUNDING.md).
+ *
+ * No log entry holds a group's initial membership, so all replicas must begin the group with the same one. The files cannot
+ * ensure that, since they are edited one by one. Each replica therefore *reports* its keyspaces to a record of the system group,
+ * whose *declaration* of a keyspace fixes the initial membership: the cluster's *founders*, or the voters of that time.
+ *
+ * Until an open group runs normally, it may be:
+ *
+ * - **waiting**: its initial membership is unknown, so its member gets no message. A durable declaration ends that.
+ * - **behind**: it began with the founders of a cluster that has grown since. Its first write waits for the newer voters.
+ * - **stranded**: it began with the founders, of which at least half are gone, and has never seen a term. It delays no removal.
+ *
+ * A keyspace that only other files list is **adopted**, because this replica counts in its quorums. Once it is deleted from all
+ * files it is *retired*, and **closed** here. Its data stays, and it may be declared again.
+ *
+ * Invariants:
+ * 1. A member votes only with an initial membership that a restart would give it again (`#persist`).
+ * 2. A replica's first report names every group that it has begun with the founders, and it begins none that way afterwards.
+ * 3. A member that has seen a term never returns to waiting.
+ */
 export class DeclaredGroups {
   /** The keyspaces that this replica holds although its topology lacks them. */
   readonly adopted = new Map<string, KeyspaceConfig>();
   readonly #options: DeclaredGroupsOptions;
   readonly #listed: readonly KeyspaceConfig[];
   readonly #steps: Steps;
-  /** The members that get no message until their initial membership is known. */
   readonly #waiting = new Map<GroupId, KeyspaceConfig>();
-  /** The groups that began with the cluster's founders, and lacked some of its voters when they were opened. */
+  /** A group stays in this set after it has grown, so that it never decides the cluster's membership (`isLate`). */
   readonly #behind = new Set<GroupId>();
-  /** The running groups without a term or a declaration whose remaining founders are no majority. */
+  /** Only below DECLARATIONS_LEVEL. From that level on, such a group waits instead. */
   readonly #stranded = new Set<GroupId>();
   /** The keyspaces that were closed in this run. Only a start reads their logs again. */
   readonly #closed = new Set<string>();
+  /** The record as the system group has applied it. */
   #applied: Declarations;
   /** The record as the next start will find it. */
   #durable: Declarations;
-  /** The inputs of the last report that changed nothing; null before the first. */
-  #settled: string | null = null;
+  /** The revisions at which the record last agreed with this replica's report; null until it first does in this run. */
+  #reportedAt: string | null = null;
+  /** Whether this run has recorded its keyspaces' options. Once per run, so that differing topologies do not alternate. */
   #hasStatedOptions = false;
+  /** The replicas whose roles in `raft` keyspaces an operator sets one keyspace at a time, so that no group waits for them. */
   #exempt: readonly ReplicaId[] = [];
 
   constructor(options: DeclaredGroupsOptions) {
@@ -96,7 +118,7 @@ export class DeclaredGroups {
   #open(group: GroupId, config: KeyspaceConfig): AnyMember {
     const { admission, members } = this.#options;
     const membership =
-      this.#recordedMembership(config) ?? (this.#mayBegin(group, config) ? admission.membership : null);
+      this.#recordedMembership(config) ?? (this.#beginsWithFounders(group, config) ? admission.membership : null);
     const start = membership === null ? UNFORMED : { membership, isUnformed: !admission.open };
     const wasRetired = declarationOf(this.#applied, config.name)?.wasRetired === true;
     if (wasRetired && hasLeader(config) && !this.#isStored(group)) this.#options.onSkipped(group);
@@ -107,6 +129,7 @@ export class DeclaredGroups {
     return member;
   }
 
+  /** The initial membership by the durable declaration; null if none fits. A replica that it omits starts empty, to be added. */
   #recordedMembership(config: KeyspaceConfig): Membership | null {
     const { admission, self, storage } = this.#options;
     const declaration = declarationOf(this.#durable, config.name);
@@ -117,7 +140,7 @@ export class DeclaredGroups {
   }
 
   /** Whether a group without a declaration runs with the cluster's founders. */
-  #mayBegin(group: GroupId, config: KeyspaceConfig): boolean {
+  #beginsWithFounders(group: GroupId, config: KeyspaceConfig): boolean {
     const { admission, level, storage, system } = this.#options;
     if (!hasLeader(config) || storage.folder === null || !admission.open || this.#isStored(group)) return true;
     if (level.current >= DECLARATIONS_LEVEL) return false;
@@ -134,9 +157,14 @@ export class DeclaredGroups {
   }
 
   #noteIfBehind(member: AnyMember): void {
-    const isLate = (declarationOf(this.#applied, parseGroupId(member.group).keyspace)?.founders ?? null) !== null;
-    if (!isLate && !this.#options.isRebuilding(member.group) && this.#lackedBy(member).length > 0)
-      this.#behind.add(member.group);
+    const { group } = member;
+    if (!this.#hasRecordedVoters(group) && !this.#options.isRebuilding(group) && this.#lackedBy(member).length > 0)
+      this.#behind.add(group);
+  }
+
+  /** Whether the group's declaration names its initial voters, instead of leaving them to the bootstrap. */
+  #hasRecordedVoters(group: GroupId): boolean {
+    return (declarationOf(this.#applied, parseGroupId(group).keyspace)?.founders ?? null) !== null;
   }
 
   /** The cluster's voters that the group has yet to promote. */
@@ -159,16 +187,9 @@ export class DeclaredGroups {
     return declaration === undefined || !fits(declaration, config);
   }
 
-  /** Whether this topology lists the group's keyspace, and no declaration makes the peers open it, as during an upgrade from 0.5. */
-  isUndeclared(group: GroupId): boolean {
-    const { keyspace } = parseGroupId(group);
-    return this.#listed.some(({ name }) => name === keyspace) && declarationOf(this.#applied, keyspace) === undefined;
-  }
-
   /** Whether the group is younger than the cluster, and so must not decide its membership. */
   isLate(group: GroupId): boolean {
-    const founders = declarationOf(this.#applied, parseGroupId(group).keyspace)?.founders ?? null;
-    return founders !== null || this.#waiting.has(group) || this.#behind.has(group);
+    return this.#hasRecordedVoters(group) || this.#waiting.has(group) || this.#behind.has(group);
   }
 
   /** Why the group has not begun here; null if it has. */
@@ -243,9 +264,9 @@ export class DeclaredGroups {
     // A joining replica would otherwise learn the level only through a group that may not exist.
     if (this.#applied.revision !== null) level.raiseTo(DECLARATIONS_LEVEL);
     if (storage.folder === null) return false;
-    if (this.#settled === null) this.#abandonUnused(reconciler.intents);
+    if (this.#reportedAt === null) this.#abandonUnused(reconciler.intents);
     if (level.current < DECLARATIONS_LEVEL) return false;
-    if (this.#settled === null) this.#silenceUnknown();
+    if (this.#reportedAt === null) this.#holdBlankMembers();
     this.#formRecorded();
     this.#steps.run('declarations', () => this.#persist() ?? this.#report(reconciler));
     return this.#closeRetired();
@@ -279,8 +300,11 @@ export class DeclaredGroups {
     }
   }
 
-  /** Precedes the report, after which a declaration may name this replica as a first voter of a group that it waits to join. */
-  #silenceUnknown(): void {
+  /**
+   * Makes the blank members wait, which expect a leader to add them. It precedes the report, after which a declaration may
+   * name this replica as an initial voter instead.
+   */
+  #holdBlankMembers(): void {
     for (const config of this.#listed) {
       const declaration = declarationOf(this.#applied, config.name);
       const isFirstVoter = declaration?.founders?.voters.includes(this.#options.self) === true;
@@ -293,6 +317,7 @@ export class DeclaredGroups {
     }
   }
 
+  /** Begins the waiting groups whose declaration has become durable. */
   #formRecorded(): void {
     for (const [group, config] of this.#waiting) {
       const membership = this.#recordedMembership(config);
@@ -315,12 +340,13 @@ export class DeclaredGroups {
     return new RecordStore(this.#options.system).persist().then(() => (this.#durable = applied));
   }
 
+  /** Enters this replica's keyspaces in the record by compare-and-swap; null if the record has them. */
   #report(reconciler: Pick<Reconciler, 'cluster' | 'intents'>): Promise<unknown> | null {
     const { self, system } = this.#options;
     const { intents } = reconciler;
     const { index, membership } = system.memberships.committed;
     const inputs = `${this.#applied.revision} ${intents.revision} ${index}`;
-    if (inputs === this.#settled) return null;
+    if (inputs === this.#reportedAt) return null;
     const cluster = foundingMembership(reconciler.cluster, intents);
     const next = withReport(this.#applied, {
       self,
@@ -332,7 +358,7 @@ export class DeclaredGroups {
       statesOptions: !this.#hasStatedOptions,
     });
     if (next === null) {
-      this.#settled = inputs;
+      this.#reportedAt = inputs;
       this.#hasStatedOptions = true;
       return null;
     }
@@ -341,34 +367,17 @@ export class DeclaredGroups {
     );
   }
 
+  /** The keyspaces that this replica runs or stores, and for which the record must therefore choose no new voters. */
   #begun(): readonly string[] {
     const running = this.#listed.filter((config) => groupsOf(config).some((group) => !this.#waiting.has(group)));
-    return [...running.map(({ name }) => name), ...this.#stored.map((group) => parseGroupId(group).keyspace)];
+    return [...running.map(({ name }) => name), ...this.#storedGroups.map((group) => parseGroupId(group).keyspace)];
   }
 
   /** The leader-based groups of present or former topologies that had a log at this start. */
-  get #stored(): readonly GroupId[] {
+  get #storedGroups(): readonly GroupId[] {
     const logs = [...this.#options.storage.log.recovered.keys()];
+    // `~` marks the system group and the groups that its records create, and `@` the logs of a leaderless group.
     return logs.filter((group) => !/[~@]/.test(group) && this.#isStored(group));
-  }
-
-  /** Whether a log that this replica has written may be missing from its open groups, after a lost disk or an edit of its topology. */
-  get mayLackLog(): boolean {
-    const { members } = this.#options;
-    return this.#options.isReplacement() || this.#stored.some((group) => !members.has(group));
-  }
-
-  /** A group with stored entries that this topology has dropped, while no declaration can tell whether peers still run it. */
-  get droppedGroup(): GroupId | undefined {
-    const { members, self, storage, system } = this.#options;
-    if (this.#applied.reported.includes(self)) return undefined;
-    return this.#stored.find((group) => {
-      const log = storage.log.recovered.get(group);
-      const hasEntries = log !== undefined && log.baseIndex + log.entries.length > 0;
-      const { keyspace } = parseGroupId(group);
-      const isListed = this.#options.topology.keyspaces.some(({ name }) => name === keyspace);
-      return hasEntries && !members.has(group) && !isListed && !isSplit(system.reader, keyspace);
-    });
   }
 
   /** The revision of the applied record; 0 before the first report. */
@@ -376,26 +385,11 @@ export class DeclaredGroups {
     return this.#applied.revision ?? 0;
   }
 
-  /**
-   * A closed leader-based keyspace that may have taken writes after the record had `revision`. A data directory at that
-   * revision may lack entries that its replica has acknowledged.
-   */
-  retiredSince(revision: number): string | undefined {
-    if (revision >= (lastRetirement(this.#applied) ?? 0)) return undefined;
-    return this.#onceRetired.find(({ name }) => !this.#options.members.has(groupId(name, 0)))?.name;
-  }
-
-  /** A group of a keyspace that was declared again, whose writes this replica cannot see yet. */
-  get unjoinedGroup(): GroupId | undefined {
-    const { members } = this.#options;
-    return this.#returned.find((group) => !members.has(group) || isBlank(members.get(group)));
-  }
-
   /** The keyspaces that were declared again and have no leader, after a removal or a rebuild has cost them a copy. */
   get depleted(): readonly string[] {
     const { members, system } = this.#options;
     const { removed } = system.memberships.committed.membership;
-    const groups = this.#returned.filter((group) => {
+    const groups = this.#redeclaredGroups.filter((group) => {
       const member = members.get(group);
       if (member === undefined || isLeaderless(member) || (coreOf(member)?.leader ?? null) !== null) return false;
       return (
@@ -412,7 +406,7 @@ export class DeclaredGroups {
   }
 
   /** The leader-based groups of the keyspaces that were declared again, unless an operator has left this replica out. */
-  get #returned(): readonly GroupId[] {
+  get #redeclaredGroups(): readonly GroupId[] {
     const { members, self } = this.#options;
     const isLeftOut = (member: AnyMember | undefined): boolean =>
       member?.engine === 'raft' &&
@@ -443,6 +437,49 @@ export class DeclaredGroups {
       }
     }
     return this.adopted.size < size;
+  }
+
+  // The remaining queries serve only ../../members/addresses/change-guard.ts. Before a voter is followed to a new address, its
+  // groups must have caught up without it. These queries find the groups that cannot show that, being closed or unknown here.
+
+  /** Whether this topology lists the group's keyspace, and no declaration makes the peers open it, as during an upgrade from 0.5. */
+  isUndeclared(group: GroupId): boolean {
+    const { keyspace } = parseGroupId(group);
+    return this.#listed.some(({ name }) => name === keyspace) && declarationOf(this.#applied, keyspace) === undefined;
+  }
+
+  /** Whether a log that this replica has written may be missing from its open groups, after a lost disk or an edit of its topology. */
+  get mayLackLog(): boolean {
+    const { members } = this.#options;
+    return this.#options.isReplacement() || this.#storedGroups.some((group) => !members.has(group));
+  }
+
+  /** A group with stored entries that this topology has dropped, while no declaration can tell whether peers still run it. */
+  get droppedGroup(): GroupId | undefined {
+    const { members, self, storage, system } = this.#options;
+    if (this.#applied.reported.includes(self)) return undefined;
+    return this.#storedGroups.find((group) => {
+      const log = storage.log.recovered.get(group);
+      const hasEntries = log !== undefined && log.baseIndex + log.entries.length > 0;
+      const { keyspace } = parseGroupId(group);
+      const isListed = this.#options.topology.keyspaces.some(({ name }) => name === keyspace);
+      return hasEntries && !members.has(group) && !isListed && !isSplit(system.reader, keyspace);
+    });
+  }
+
+  /**
+   * A closed leader-based keyspace that may have taken writes after the record had `revision`. A data directory at that
+   * revision may lack entries that its replica has acknowledged.
+   */
+  retiredSince(revision: number): string | undefined {
+    if (revision >= (lastRetirement(this.#applied) ?? 0)) return undefined;
+    return this.#onceRetired.find(({ name }) => !this.#options.members.has(groupId(name, 0)))?.name;
+  }
+
+  /** A group of a keyspace that was declared again, whose writes this replica cannot see yet. */
+  get unjoinedGroup(): GroupId | undefined {
+    const { members } = this.#options;
+    return this.#redeclaredGroups.find((group) => !members.has(group) || isBlank(members.get(group)));
   }
 }
 
