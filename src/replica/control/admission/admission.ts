@@ -42,19 +42,28 @@ export interface ClusterAdmissionOptions extends Omit<
 }
 
 /** The refusals that a later handshake with the same peer disproves. */
-const OF_A_PROCESS: ReadonlySet<string> = new Set(['wrong_cluster', 'wrong_version', 'other_history', 'left_out']);
+const ENDED_BY_HANDSHAKE: ReadonlySet<string> = new Set([
+  'wrong_cluster',
+  'wrong_version',
+  'other_history',
+  'left_out',
+]);
 
 /** A process that is refused for good dials again within this time, if it still runs. */
 const REDIAL_MS = 35_000;
 
 /**
- * The edge of admission (DESIGN.md): it gathers what this replica knows for `verdictOn`, and acts on handshakes and refusals
- * (rules M4, M5).
+ * Decides which peers this replica talks to (DESIGN.md; rules M4, M5). The rules are the pure `verdictOn`: this class gathers
+ * what the replica knows for it, and acts on handshakes and refusals. The bootstrap is left to `Founding`.
+ *
+ * A peer passes two checks: `admits` for its connection, and `accepts` for its group messages, since the bootstrap needs links
+ * before any group may run. A *history* id is like etcd's cluster id, but `kvorum recover` renews it. A *folder* is the random
+ * id of a data directory, which tells a voter from an emptied replica of the same name.
  */
 export class ClusterAdmission {
   /** Called when a peer has refused this process as a duplicate. */
   onDuplicated: () => void = () => undefined;
-  /** As `Refusals.error`. It is a field, because every request reads it. */
+  /** The error for clients while the peers refuse this replica (`Refusals.error`). It is a field, because every request reads it. */
   outcast: KvorumError | null = null;
   readonly history: Pick<History, 'id' | 'of'>;
   readonly firstContact: FirstContact;
@@ -149,10 +158,12 @@ export class ClusterAdmission {
     return this.#isShutOut(applicant) ? 'unknown_replica' : verdictOn(applicant, this.#knowledge);
   }
 
+  /** Records what a handshake has shown, whether or not `admits` lets the peer in. */
   onHandshake(id: ReplicaId, folder: string | null, credentials: Credentials): void {
     const verdict = this.admits(id, folder, credentials);
     if (verdict === 'unproven_claim') this.#claims.add({ id, folder, ...credentials }, this.#nowMs);
     if (verdict === 'left_out') this.#leftOutMs.set(id, this.#nowMs);
+    // A member with another directory may still connect, in quarantine, to be rebuilt (../repair/incarnation-links.ts).
     if (verdict !== null && verdict !== 'foreign_folder') return;
     if (folder !== this.#seen.get(id)) this.#founding.foundedPeers.delete(id);
     this.#accepted.delete(id);
@@ -163,7 +174,7 @@ export class ClusterAdmission {
     const { history, transport } = this.#options;
     if (verdict === null || !transport.isUp(id)) history.onStated(id, folder, credentials.history);
     if (verdict !== null) return;
-    this.#forgetRefusals(({ code }, by) => by === id && OF_A_PROCESS.has(code));
+    this.#forgetRefusals(({ code }, by) => by === id && ENDED_BY_HANDSHAKE.has(code));
     if (folder === null) return;
     const before = this.#seen.get(id) ?? folder;
     this.#seen.set(id, folder);
@@ -180,7 +191,7 @@ export class ClusterAdmission {
     if (history.id !== id) this.#options.onPeersChanged();
   }
 
-  /** Whether group messages from this peer are processed. */
+  /** Whether group messages from this peer are processed. A yes is cached, and ends the wait for the first contact. */
   accepts(peer: ReplicaId): boolean {
     if (this.#accepted.has(peer)) return true;
     if (!this.open && !this.servesUnfounded) return false;
@@ -196,7 +207,7 @@ export class ClusterAdmission {
   #sharesHistory(id: ReplicaId): boolean {
     const { history, transport } = this.#options;
     const peer = { id, folder: transport.folderOf(id), history: history.of(id) };
-    if (this.#isShutOut(peer) || (this.#areStated(peer) && peer.history !== history.id)) return false;
+    if (this.#isShutOut(peer) || (this.#bothHaveHistory(peer) && peer.history !== history.id)) return false;
     // Without memberships, only an answer at the topology's address shows that a history is the one to adopt.
     if (this.#founding.bootstrap === null && peer.history !== history.id && history.id === null && !transport.isUp(id))
       return false;
@@ -245,7 +256,7 @@ export class ClusterAdmission {
   /** Refuses `peer` and the strangers that it has named, if there are any. Their logs may reuse terms and indexes. */
   #shutOut(peer: ReplicaId, strangersIn: (known: KnownPeers) => readonly FirstReplica[]): boolean {
     const { history, self, transport } = this.#options;
-    if (this.#areStated({ history: history.of(peer) })) return false;
+    if (this.#bothHaveHistory({ history: history.of(peer) })) return false;
     const strangers = strangersIn({ ...this.#known, memberships: this.#options.committed() });
     if (strangers.length === 0) return false;
     for (const { folder, id } of strangers) this.#strangers.set(id, folder);
@@ -256,11 +267,11 @@ export class ClusterAdmission {
   }
 
   #isShutOut(peer: Applicant): boolean {
-    return this.#strangers.get(peer.id) === peer.folder && !this.#areStated(peer);
+    return this.#strangers.get(peer.id) === peer.folder && !this.#bothHaveHistory(peer);
   }
 
   /** Whether both sides have a history id, which makes the rules for older releases needless. */
-  #areStated({ history }: Credentials): boolean {
+  #bothHaveHistory({ history }: Credentials): boolean {
     return history !== null && this.history.id !== null;
   }
 
@@ -319,6 +330,7 @@ export class ClusterAdmission {
     if (code === 'foreign_folder' || code === 'removed_replica') this.#founding.onRefused(by, code, text);
   }
 
+  /** Notes whether a peer denies knowing this replica, although the local log makes it a member (forgotten.ts). */
   #noteForgotten(by: ReplicaId, isUnknownThere: boolean): void {
     const isForgotten = isUnknownThere && isMember(this.#options.self, { memberships: this.#options.committed() });
     this.#forgotten.note(by, isForgotten, this.#nowMs);
@@ -373,7 +385,7 @@ export class ClusterAdmission {
     // Only a cluster with a system group looks for members that the topology does not list.
     if (bootstrap === null) return;
     const isEmpty = bootstrap.prepared.length === 0 && (!this.#isMember(self) || storage.repair.rebuildsAll);
-    const isOwn = this.#areStated({ history }) || toFolder === storage.folder;
+    const isOwn = this.#bothHaveHistory({ history }) || toFolder === storage.folder;
     if (isEmpty || (isOwn && !this.#options.isCurrent())) addresses.addContact(by, address);
   }
 
