@@ -11,31 +11,46 @@ import type { Keyspace, Router, WriteOptions } from '../../../replica/router.js'
 import { stagingKey } from '../../../replica/routing/collection-load.js';
 import { submitted } from '../keyspace-promises.js';
 
+/** The guard that `key` does not exist. */
 export function absent(key: KeyString): Guard {
   return { key, condition: { kind: 'absent' } };
 }
 
+/** An internal command with its arguments, such as `['private.del', name]`. */
 export type Call = readonly [name: string, ...args: (KeyString | Uint8Array)[]];
 
 export function requestOf([name, ...args]: Call): CallRequest {
   return { name, args: args.map((arg) => (typeof arg === 'string' ? latin1ToBytes(arg) : arg)) };
 }
 
-/** A command of internal calls, which the options of the topology do not bound. They need `level` at least. */
+/**
+ * One atomic log command of internal calls, which need the feature level `level`. The topology's limits on keys and values
+ * do not apply, since the calls handle data that was accepted before.
+ */
 export function commandOf(calls: readonly Call[], level = PRIVATE_RECORDS_LEVEL): Command {
   const limits = { keyBytes: LIMITS.keyBytesCeiling, valueBytes: LIMITS.valueBytesCeiling };
   return { operations: [], calls: { list: calls.map(requestOf), ...limits, level } };
 }
 
 /**
- * The source or the destination of a move (move.ts), with a record and a value in the key's hash slot. Every write is a
- * compare-and-swap on the whole record, so a late or repeated write has no effect. Each resolves to false if it had none.
+ * The source or the destination keyspace of one MOVE. The two have independent logs, so move.ts runs a protocol of six steps
+ * between them, and this class has the writes of one side. A side stores two things, both in the hash slot of the key:
+ *
+ * - the **value**, hidden from clients: the original in the source, and the copy in the destination;
+ * - the **record**, whose state is `open` (the move has begun), `taken` (the source has hidden the original) or `refused`
+ *   (a client has created the key in the destination meanwhile).
+ *
+ * Any replica may finish an abandoned move, so every write is a compare-and-swap on the whole record, and a late or repeated
+ * write has no effect. A write resolves to false if it had none.
+ *
+ * PrivateSide stores both as private records. legacy/key-side.ts uses ordinary keys, below the feature level of those.
  */
 export abstract class KeyMoveSide {
   readonly move: KeyMove;
   readonly keyspace: Keyspace;
+  /** The name under which the record is stored. */
   readonly record: string;
-  /** The name of the original in the source, and of the copy in the destination. */
+  /** The name under which the value is stored. */
   readonly value: string;
   /** True if `record` and `value` name private records, and not keys. */
   abstract readonly isPrivate: boolean;
@@ -47,10 +62,11 @@ export abstract class KeyMoveSide {
     move: KeyMove,
     prefixes: Pick<KeyMoveSide, 'record' | 'value'>,
   ) {
-    // An unwritten database will get the seed of the default keyspace.
+    // A Redis database has no keyspace before its first write, and will then get the hash seed of the default keyspace.
     const hashSeed = (router.configOf(keyspace.name) ?? router.configOf(router.defaultKeyspace.name))?.hashSeed;
     const suffix = stagingKey(move.key, move.id, hashSeed, '');
-    // As in Redis, `maxmemory` does not stop a move, although a holder of 0.6 would apply it. The destination's own bound does.
+    // As in Redis, `maxmemory` (a soft bound) does not stop a move, whereas a keyspace's own bound does. The option is
+    // needed for replicas of release 0.6, which would apply `maxmemory` too.
     this.#options = router.accounts.of(keyspace.name).bound?.isSoft === true ? { ignoresBound: true } : undefined;
     this.move = move;
     this.keyspace = keyspace;
@@ -60,26 +76,26 @@ export abstract class KeyMoveSide {
 
   /** Changes the state of the record. Null stands for no record. */
   abstract swap(from: State | null, to: State | null): Promise<boolean>;
-  /** Submits the write that completes the copy, if the record is open and the key absent. */
+  /** Destination, step 3: submits the write that completes the copy, if the record is open and the key absent. */
   abstract store(command: Command): Promise<CommandResult>;
-  /** Turns the key into the value, and the open record into `taken`. */
+  /** Source, step 4: hides the key as the value if `isUnchanged` holds, and turns the open record into `taken`. */
   abstract take(isUnchanged: Guard): Promise<boolean>;
-  /** Deletes the value and the record. */
+  /** Deletes the value and the record, if that is in `state`: step 6 at the source, and the cleanup of a failed move. */
   abstract discard(state: State): Promise<boolean>;
-  /** Turns a live value into the key if that name is free, and deletes the record. */
+  /** Turns an unexpired value into the key if that name is free, and deletes the record: step 5, or the undoing of step 4. */
   abstract publish(state: State): Promise<boolean>;
-  /** Deletes a live copy, and turns the open record into `refused`. */
+  /** Destination: deletes an unexpired copy, and turns the open record into `refused`. */
   abstract refuse(): Promise<boolean>;
-  /** Deletes a refused record whose value has expired. */
+  /** Source: deletes a refused record whose value has expired. */
   abstract discardExpired(): Promise<boolean>;
   abstract hasValue(reader: KvReader): boolean;
 
-  /** Opens the record of the source, unless a backup has paused moves (move-pause.ts). */
+  /** Source, step 1: opens the record, unless a backup has paused moves (move-pause.ts). */
   begin(): Promise<boolean> {
     return this.swap(null, 'open');
   }
 
-  /** Tests the state by a write, which a deposed leader cannot answer. */
+  /** Tests the record's state by a write, since a deposed leader could answer a read from a stale copy. */
   isIn(state: State | null): Promise<boolean> {
     return this.swap(state, state);
   }
@@ -88,6 +104,7 @@ export abstract class KeyMoveSide {
     return submitted(this.keyspace, command, this.#options);
   }
 
+  /** Runs the calls in one log entry. Resolves to false if a guard or the condition of a call is not met. */
   protected async run(guards: readonly Guard[], calls: readonly Call[]): Promise<boolean> {
     const result = await this.submit({
       ...commandOf(calls, this.isPrivate ? PRIVATE_RECORDS_LEVEL : 0),
@@ -98,6 +115,7 @@ export abstract class KeyMoveSide {
     return result.held !== false && failure === undefined;
   }
 
+  /** The bytes of the record in `state`, as `parseRecord` reads them. */
   protected encode(state: State): Uint8Array {
     const { droppable, from, id, key, to } = this.move;
     return Buffer.from(JSON.stringify([state, id, key, from, to, ...droppable]));
