@@ -1,3 +1,7 @@
+/**
+ * `kvorum member add --host` and `member replace --host`. They run in the admin directory that `kvorum init` wrote, and write
+ * a *folder* there: the topology and certificates that the operator copies to the new host. A host may run several replicas.
+ */
 import { isIPv6 } from 'node:net';
 import type { Command } from 'commander';
 import { KvorumError } from '../../base/errors/error.js';
@@ -10,27 +14,34 @@ import { CERTIFICATE_DAYS, hostsOf, validFor } from './certs.js';
 import { clientOf, wantsJson } from './client-command.js';
 import { shellWord } from '../../base/shell.js';
 
-/** Carries out `--host`: writes the folder, records an intent for each of its replicas, and prints the remaining steps. */
+/**
+ * Writes the folder, asks the cluster to add each of its replicas, and prints the operator's next steps. The cluster only
+ * records the changes, and carries them out once the host runs. An interrupted command can be repeated.
+ */
 export async function admitHost(command: Command, request: HostRequest): Promise<void> {
   const host = checkedHost(request);
   const { replaces } = request;
   const client = clientOf(command);
   const view = await client.members();
-  const { changes: before, members } = view;
-  if (before === undefined)
+  const { changes: recorded, members } = view;
+  // Older releases record no changes, and so cannot wait for a host that does not run yet.
+  if (recorded === undefined)
     throw new KvorumError('unsupported_operation', `--host needs release 0.6: upgrade ${view.id} first`);
-  const unknown = replaces.find((old) => ![...members, ...before].some(({ id }) => id === old));
+  const unknown = replaces.find((old) => ![...members, ...recorded].some(({ id }) => id === old));
   if (unknown !== undefined) throw new KvorumError('unknown_member', `There is no member ${unknown}`);
 
   const { entries, folder, superseded } = prepareHost(command, view, { ...request, host }, validFor(CERTIFICATE_DAYS));
-  let changes = before;
+  let changes = recorded;
   for (const [at, entry] of entries.entries()) {
     const old = replaces[at];
-    // A recorded replacement is not resent, since that would give up the writes of a replica that has failed meanwhile.
-    if (before.some(({ id, replaced_by: successor }) => id === old && successor === entry.id)) continue;
+    // To request the replacement of an unreachable replica gives up the writes that only it has. A recorded replacement is
+    // therefore not sent again: the old replica may have failed since.
+    if (recorded.some(({ id, replaced_by: successor }) => id === old && successor === entry.id)) continue;
+    // A replica that the cluster knows is named by its id alone, and keeps its addresses.
     const member = members.some(({ id }) => id === entry.id) ? { id: entry.id } : memberOf(entry);
     const isAddition = old === undefined || hasLeft(view, old);
-    if (isAddition && view.keyspaces.some(({ voters }) => voters.includes(entry.id))) continue;
+    const isVoter = view.keyspaces.some(({ voters }) => voters.includes(entry.id));
+    if (isAddition && isVoter) continue;
     ({ changes = [] } = await (isAddition
       ? client.addMember(member, { detach: true, promote: true })
       : client.replaceMember(old, member, { detach: true })));
@@ -47,6 +58,7 @@ export async function admitHost(command: Command, request: HostRequest): Promise
   process.stderr.write(isJoining ? nextSteps(folder, host, replaces) : `${folder} is a member already\n`);
 }
 
+/** Checks the options and the working directory before anything is written, and returns the one host. Throws `usage`. */
 function checkedHost({ host: text, id, region }: HostRequest): string {
   if (!isAdminDirectory())
     throw new KvorumError(
