@@ -1,11 +1,17 @@
 /**
- * A piece of a full sync of a merged state: byte format 2, or 4 from feature level 5, and records with inline origins (fields.ts).
+ * The encoding of a *full sync* in a merging keyspace (DESIGN.md). A full sync is the leaderless counterpart of a snapshot, but
+ * the receiver merges it into its own state. It is sent in *pieces*, which may end within a large key.
  *
- *   0 | settled (effects.ts)
- *   1 | key | logged cuts (cut-log.ts)
- *   2 | key | its state with generation 0 alone, and without collections (key-codec.ts)
- *   3 | byte type | member | register      of the last generation, which may be in an earlier piece
- *   4 | generation without collections     of the last key, by ascending id
+ * A key has one *generation* per creation, and each element of a generation's collections has a *register* of its concurrent
+ * writes. A piece is a format byte and then records, each with one of these tags:
+ *
+ *   0 | settled                            up to where the sender has applied all concurrent writes (effects.ts)
+ *   1 | key | logged cuts                  the increments that a removal has taken, until it is settled (cut-log.ts)
+ *   2 | key | state                        begins a key: its generation 0, without collections (key-codec.ts)
+ *   3 | byte type | member | register      an element of the last generation, which may be in an earlier piece
+ *   4 | generation                         a further generation of the last key, without collections, by ascending id
+ *
+ * A write is attributed to its *origin*, the writer that made it. A piece spells each origin out once, and then uses a number.
  */
 import type { OriginId } from '../../base/brand.js';
 import { ByteWriter } from '../byte-writer.js';
@@ -27,11 +33,13 @@ import type { Register } from './register.js';
 import { checkSketch } from './sketches.js';
 import { NONE } from './stamp.js';
 
-/** The pieces of a dotted state have format 1. */
+/** Format 1 is that of the leaderless keyspaces that do not merge (../dotted/pieces.ts). */
 const FORMAT = 2;
+/** The format from GENERATIONS_LEVEL on. */
 const GENERATIONS_FORMAT = 4;
 const RECORD = { settled: 0, cuts: 1, key: 2, element: 3, generation: 4 } as const;
 
+/** Takes the records of a full sync in their order, one method per tag. */
 export interface PieceSink {
   onSettled(settled: Settled): void;
   onCuts(key: KeyString, logged: LoggedCuts): void;
@@ -44,13 +52,16 @@ export function isMergedPiece(piece: Uint8Array): boolean {
   return levelOfPiece(piece) > 0;
 }
 
-/** The feature level that a piece of either state needs. */
+/** The feature level that a piece needs; 0 for a piece of a keyspace that does not merge. */
 export function levelOfPiece(piece: Uint8Array): number {
   if (piece[0] === GENERATIONS_FORMAT) return GENERATIONS_LEVEL;
   return piece[0] === FORMAT ? MERGE_LEVEL : 0;
 }
 
-/** Passes a key with its generations and elements to the current `sink`, and yields between two records. */
+/**
+ * Passes a key with its generations and elements to the sink. It yields between two records, where the caller may end the
+ * piece, so `sink` is asked anew for each record.
+ */
 export function* sendKey(
   sink: () => PieceSink,
   elements: MergedElements,
@@ -101,6 +112,7 @@ export class MergedPieceWriter implements PieceSink {
   onKey(key: KeyString, state: MergedKey): void {
     this.#writer.byte(RECORD.key);
     writeText(this.#writer, key);
+    // Further generations and all elements follow as records of their own, so that a large key can span pieces.
     const generations = [{ ...generation0Of(state), collections: NONE }];
     this.#codec.writeKey(this.#writer, { ...state, generations, archive: null, union: null });
   }
@@ -122,12 +134,13 @@ export class MergedPieceWriter implements PieceSink {
   }
 }
 
-/** Returns the origins of the piece's stamps. Throws `checkpoint_corrupt` if the piece is malformed. */
+/** Passes the records of a piece to `sink`, and returns the origins that they name. Throws `checkpoint_corrupt` if it is malformed. */
 export function readPiece(piece: Uint8Array, sink: PieceSink): readonly OriginId[] {
   return decodeRecord('keys of another member', piece, (reader) => {
     const origins = new InlineOrigins();
     const codec = new KeyCodec(origins);
-    for (reader.byte(); !reader.done;) {
+    reader.byte(); // The format, which does not affect decoding.
+    while (!reader.done) {
       const record = reader.byte();
       if (record === RECORD.element)
         sink.onElement(readElementType(reader), readBytes(reader), codec.readRegister(reader));
@@ -141,7 +154,7 @@ export function readPiece(piece: Uint8Array, sink: PieceSink): readonly OriginId
   });
 }
 
-/** Refuses the pieces of a stream that a join could not finish. */
+/** Refuses the records of a stream that are out of order or have invalid values, which the receiver could not merge. */
 export class PieceChecker implements PieceSink {
   /** The last generation of the current key; null before a key. */
   #generation: GenerationId | null = null;
@@ -171,6 +184,7 @@ export class PieceChecker implements PieceSink {
 
   onElement(type: ElementType, _member: Uint8Array, { assignments }: Register): void {
     if (this.#generation === null) throw new DecodeError('an element without a key');
+    // SHOWN abbreviates a value that the local collection holds. The sender must have replaced it by that value.
     if (assignments.some(({ value }) => checkValue(type, value) === SHOWN))
       throw new DecodeError('an element without a value');
   }
