@@ -7,51 +7,62 @@ import { COLLECTION_CALLS, COLLECTION_TYPES, padded, partsOf, type Words } from 
 import { TAGS, type ClientParts, type MixedClient } from './client.js';
 import { isUnknown, reconnecting, type RedisConnection } from './redis.js';
 
+/** The chance per round of a split, which a FLUSHDB of all partitions may then overlap. */
 const SPLIT_CHANCE = 0.1;
 const PARTITIONS_MAX = 4;
 /** The number of newest keys that a round reads. */
 const READ_KEYS = 10;
-/** The elements of an unpacked collection, which has records besides that of its key. */
+/** Too large to be packed into the record of their key, so that a flush must also delete the elements' own records. */
 const ELEMENTS = ['a', 'b', 'c', 'd', 'e', 'f'].map((name) => padded(name, 900));
 
-/** Creates and splits a keyspace, and writes new keys to it, each once, while another connection flushes it. */
+/**
+ * A simulated client that tests FLUSHDB. It creates a keyspace of its own and sometimes splits it. In each round, one connection
+ * writes new keys while another may flush, and then recent keys are read. No key is written twice, so the order of its write
+ * and the flushes decides whether it must exist (FlushCheck).
+ */
 export function flushClient(parts: ClientParts): MixedClient {
   const { cluster, connection, prng } = parts;
   const [writer, flusher] = [reconnecting(parts, FLUSHED_KEYSPACE), reconnecting(parts, FLUSHED_KEYSPACE)];
   const check = new FlushCheck();
-  let position = 0;
+  /** A logical clock, which orders the starts and ends of this client's commands. */
+  let clock = 0;
 
   /** Asks a replica to change the keyspace. Later rounds show the outcome, and ask again. */
-  const operate = (request: (system: SystemControl) => Promise<unknown>): void => {
+  const askAnyReplica = (request: (system: SystemControl) => Promise<unknown>): void => {
     const at = pick(prng, cluster.replicas);
     at.request(() => void (at.system && request(at.system).catch(() => undefined)));
   };
   const write = async (redis: RedisConnection): Promise<void> => {
-    const begin = ++position;
+    const begin = ++clock;
     const keys = Array.from({ length: 3 }, (_, at) => `${pick(prng, TAGS)}${begin}.${at}`);
     const commandOf = (key: string): Words =>
       chance(prng, 0.8)
         ? ['set', key, 'x']
         : (COLLECTION_CALLS[pick(prng, COLLECTION_TYPES)].add(key, ELEMENTS)[0] ?? []);
     const replies = await redis.send(keys.map(commandOf));
-    for (const [at, key] of keys.entries())
-      if (!isError(replies[at])) check.writes.set(key, { begin, end: ++position });
+    // A write that has failed may still take effect, so its key is never checked.
+    for (const [at, key] of keys.entries()) if (!isError(replies[at])) check.writes.set(key, { begin, end: ++clock });
   };
   const flush = async (redis: RedisConnection): Promise<void> => {
-    const span = { begin: ++position, end: Infinity };
+    const span = { begin: ++clock, end: Infinity };
     check.flushes.add(span);
     const [reply] = await redis.send([['flushdb']]);
+    // A refused flush has no effect. One with an unknown outcome stays without an end, since it may take effect at any time.
     if (isError(reply) && !isUnknown(reply)) check.flushes.delete(span);
     if (isError(reply)) return;
-    span.end = ++position;
+    span.end = ++clock;
     cluster.statistics.mixed.flushes++;
   };
   const read = async (redis: RedisConnection, keys: Words): Promise<void> => {
-    const begin = ++position;
+    const begin = ++clock;
     // A transaction is ordered in the log, whereas a deposed semisync leader may serve a stale read.
     const replies = await redis.call(...keys.flatMap((key) => [['multi'], ['exists', key], ['exec']]));
-    for (const [at, key] of keys.entries()) check.read(key, begin, partsOf(replies[3 * at + 2])[0] === 1);
+    for (const [at, key] of keys.entries()) {
+      const [exists] = partsOf(replies[3 * at + 2]); // The reply to EXEC.
+      check.read(key, begin, exists === 1);
+    }
   };
+  /** The highest number of partitions that a replica knows; 0 until the keyspace exists. */
   const partitions = (): number =>
     Math.max(...cluster.replicas.map(({ served }) => served?.router.configOf(FLUSHED_KEYSPACE)?.partitions ?? 0));
 
@@ -63,14 +74,14 @@ export function flushClient(parts: ClientParts): MixedClient {
           partitions: 2,
           ...(cluster.isPlaced && { replicationFactor: flushedCopiesOf(cluster) }),
         };
-        return operate((system) => system.create(FLUSHED_KEYSPACE, options));
+        return askAnyReplica((system) => system.create(FLUSHED_KEYSPACE, options));
       }
       if (partitions() < PARTITIONS_MAX && chance(prng, SPLIT_CHANCE))
-        operate((system) => system.split(FLUSHED_KEYSPACE));
-      const [redis, other] = [await writer(), await flusher()];
-      await Promise.all([write(redis), chance(prng, 0.3) && flush(other)]);
+        askAnyReplica((system) => system.split(FLUSHED_KEYSPACE));
+      const [writing, flushing] = [await writer(), await flusher()];
+      await Promise.all([write(writing), chance(prng, 0.3) && flush(flushing)]);
       await read(
-        redis,
+        writing,
         [...check.writes.keys()].slice(-READ_KEYS).filter(() => chance(prng, 0.4)),
       );
     },
