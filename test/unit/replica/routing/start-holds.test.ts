@@ -1,6 +1,7 @@
 import t, { type Test } from 'tap';
 import { assertDefined } from '../../../../src/base/assert.js';
 import { SYSTEM_GROUP } from '../../../../src/replica/control/metadata/records.js';
+import { PROVEN_CLONE } from '../../../../src/transport/tcp/clones.js';
 import { VirtualCluster } from '../../../fixtures/virtual-cluster.js';
 import { controlOf, holders, put } from '../control/members/support.js';
 
@@ -86,7 +87,9 @@ for (const [isAccepted, outcome] of [
     await cluster.sleep(3000);
     cluster.isolate('n1');
     const { replica } = await cluster.restart('n1');
-    replica.admission.onRefused(cluster.node('n2').id, 'duplicate_replica', 'replica n1 may still run');
+    // Only the refusal of a proven clone outlasts the absence of its sender.
+    const text = isAccepted ? 'replica n1 may still run' : `${PROVEN_CLONE} replica n1`;
+    replica.admission.onRefused(cluster.node('n2').id, 'duplicate_replica', text);
     const written = put(cluster, 'n1', 'app', 'k');
     await cluster.sleep(100);
     cluster.isolate('n1', !isAccepted);
