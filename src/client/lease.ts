@@ -15,7 +15,7 @@ const ATTEMPT_MS_MAX = 10_000;
 /** The timeout of a renewal for a lease that is lost, at least: two attempts at different replicas. */
 const LOST_ATTEMPT_MS_MIN = 1000;
 
-/** What precedes the revision in the key of a queued lease. It sorts after the random names of other leases. */
+/** The mark before the revision in the key of a queued lease, which sorts after the random names of other leases. */
 export const QUEUED_MARK = '~';
 
 export interface LeaseOptions {

@@ -161,7 +161,7 @@ export interface Client extends PushTarget {
   /** The authenticated user, or the anonymous principal. */
   principal: Principal;
   name: string;
-  /** What the connection's first subcommand shows that it takes this replica for (commands/handshake.ts). */
+  /** The role that the client takes this replica for, as its first subcommand shows (commands/handshake.ts). */
   takenFor: 'sentinel' | 'server' | null;
   libName: string;
   libVersion: string;
