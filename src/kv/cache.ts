@@ -23,7 +23,7 @@ interface Aging extends Evictable {
 export class CacheBudget {
   readonly #maxBytes: number;
   readonly #young = new Set<Aging>();
-  /** Old generations and flushed memtables, oldest first. */
+  /** Old generations, flushed memtables and shards of metadata, oldest first. */
   readonly #old = new Set<Evictable>();
   #youngBytes = 0;
   #oldBytes = 0;
@@ -34,6 +34,10 @@ export class CacheBudget {
 
   get bytes(): number {
     return this.#youngBytes + this.#oldBytes;
+  }
+
+  hasRoomFor(bytes: number): boolean {
+    return this.bytes + bytes <= this.#maxBytes;
   }
 
   countYoung(cache: Aging, bytes: number): void {

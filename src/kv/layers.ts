@@ -12,6 +12,18 @@ import type { KeyString } from './types.js';
 /** The number of tombstones at which a seek drops the range that it has passed. Skipping fewer beats a second seek. */
 const SEEK_TOMBSTONES_MAX = 32;
 
+/** The share of a memtable's keys that must have replaced older values, for its flush to be cached in `ReplacedValues`. */
+const REPLACING_SHARE_MIN = 1 / 16;
+
+/** A cache of as much of the checkpoint's values as a write needs in order to replace them. */
+export interface ReplacedValues<T> {
+  /** Returns undefined if the checkpoint must be read. */
+  get(probe: KeyProbe): T | undefined;
+  /** Takes the value that a flush writes; null is a tombstone. */
+  set(key: KeyString, value: T | null): void;
+  clear(): void;
+}
+
 /** The encoding of a map in the checkpoint. A record's key is `prefix` followed by the map's key. */
 export interface LayerCodec<T> {
   readonly prefix: string;
@@ -32,8 +44,9 @@ export interface LayerCodec<T> {
  *     frozen   the immutable memtable that a checkpoint is writing, if any
  *     base     the last durable checkpoint, on disk
  *
- * A read takes the first layer that has the key; a write touches only the active layer. Two caches stand in front of
- * the base: the last flushed memtable for recently written keys, and a Cache for recently read ones.
+ * A read takes the first layer that has the key; a write touches only the active layer. Three caches stand in front of
+ * the base: the last flushed memtable for recently written keys, a Cache for recently read ones, and ReplacedValues for
+ * keys that are overwritten.
  */
 export class Layers<T, M extends Memtable<T> = Memtable<T>> {
   /** Called while a cursor skips a long run of tombstones, so that the replica keeps sending heartbeats. */
@@ -48,8 +61,20 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
   readonly #codec: LayerCodec<T>;
   readonly #Memtable: new (hidesBelow?: boolean) => M;
   readonly #cache: Cache<T> | null;
+  readonly #replaced: ReplacedValues<T> | null;
+  /** The number of values that `replacedValue` has found since the last freeze. */
+  #replacements = 0;
+  /** True if the flush of the last frozen memtable fills `#replaced`, which is otherwise empty. */
+  #isReplacing = false;
 
-  constructor(base: KvBase, codec: LayerCodec<T>, memtable: new (hidesBelow?: boolean) => M, cache?: Cache<T>) {
+  constructor(
+    base: KvBase,
+    codec: LayerCodec<T>,
+    memtable: new (hidesBelow?: boolean) => M,
+    cache?: Cache<T>,
+    replaced?: ReplacedValues<T>,
+  ) {
+    this.#replaced = replaced ?? null;
     this.#base = base;
     this.#codec = codec;
     this.#Memtable = memtable;
@@ -136,6 +161,16 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
     return known === undefined ? (this.#cache?.peek(probe.text) ?? this.metadataInBase(probe.text)) : known;
   }
 
+  /** Like `metadataBelow`, for a write that needs no more of the value than `ReplacedValues` keeps. */
+  replacedValue(probe: KeyProbe): T | null {
+    let value = this.#inMemoryBelow(probe);
+    if (value === undefined) {
+      value = this.#replaced?.get(probe) ?? this.#cache?.peek(probe.text) ?? this.metadataInBase(probe.text);
+    }
+    if (value !== null) this.#replacements++;
+    return value;
+  }
+
   /** Reads a stored key from the checkpoint without copying its value, which is valid until the next read. */
   metadataInBase(key: KeyString): T | null {
     if (this.#base.peek === undefined) return this.#findInBase(key);
@@ -213,6 +248,9 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
     const { prefix, prefixEnd } = this.#codec;
     const frozen = this.#active;
     this.#flushed?.forgetOld();
+    this.#isReplacing = this.#replacements > REPLACING_SHARE_MIN * frozen.keys.size;
+    this.#replacements = 0;
+    if (!this.#isReplacing || frozen.dropped.all.length > 0) this.#replaced?.clear();
     this.#frozen = frozen;
     this.#active = new this.#Memtable();
     return {
@@ -224,7 +262,7 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
   }
 
   /**
-   * Yields the checkpoint records of a frozen memtable, and removes their keys from the cache. It is a method rather
+   * Yields the checkpoint records of a frozen memtable, and updates the caches for their keys. It is a method rather
    * than a closure: each new generator function has its own prototype, and V8 would recompile the callers at every
    * checkpoint.
    */
@@ -240,6 +278,8 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
       const key = keys.keyAt(entry);
       const value = frozen.valueAt(entry);
       if (cache?.isEmpty === false) cache.delete(key);
+      // The frozen memtable hides these values until they are in the base. So does the active one, if the freeze is abandoned.
+      if (this.#isReplacing && frozen === this.#frozen) this.#replaced?.set(key, value);
       yield [codec.prefix + key, value === null ? null : codec.encode(value, writer)];
     }
   }
@@ -249,7 +289,8 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
     const flushed = this.#frozen;
     assert(flushed !== null, 'only a frozen state thaws');
     this.#frozen = null;
-    this.#flushed?.set(flushed);
+    // Per byte, `#replaced` saves more reads than a flushed memtable, which therefore must not evict it.
+    if (!this.#isReplacing || this.#cache?.budget.hasRoomFor(flushed.bytes) === true) this.#flushed?.set(flushed);
   }
 
   /** Merges the frozen layer back after a failed checkpoint, so that the next one writes its changes. */

@@ -37,6 +37,7 @@ import { LIMITS } from '../base/limits.js';
 import type { EvictionPolicy } from '../base/eviction.js';
 import { LOCK_MARK_LEVEL } from './feature-level.js';
 import { holdsLock, prolonged, renewed } from './locks.js';
+import { MetadataCache } from './metadata-cache.js';
 import { Usage } from './eviction/usage.js';
 import type { SharedUses } from './eviction/victims.js';
 
@@ -188,7 +189,7 @@ export class KvState implements KvReader {
   ) {
     assert(Number.isSafeInteger(size) && size >= 0, 'a state has a number of keys');
     const cache = cacheBudget && new Cache(cacheBudget, bytesOf);
-    this.#layers = new Layers(base, ITEMS, ItemMemtable, cache);
+    this.#layers = new Layers(base, ITEMS, ItemMemtable, cache, cacheBudget && new MetadataCache(cacheBudget));
     this.#probe = this.#layers.probe;
     this.#layers.onProgress = () => this.onProgress?.();
     this.#expiries = new Expiries(base, this.#layers, KEY_EXPIRIES);
@@ -544,7 +545,10 @@ export class KvState implements KvReader {
   /** `found` is the entry of the probe's key in the active memtable, or -1. */
   #put(found: number, put: PutBytes, command: number, expiresAtMs: number): boolean {
     const { active } = this.#layers;
-    const below = found < 0 ? this.#layers.metadataBelow(this.#probe) : null;
+    let below: Item | null = null;
+    // The usage needs the size of the old value, which the metadata cache lacks.
+    if (found < 0)
+      below = this.usage === null ? this.#layers.replacedValue(this.#probe) : this.#layers.metadataBelow(this.#probe);
     if (below?.type !== undefined) this.#release(below);
     else if (found >= 0 && active.isCollectionAt(found)) this.#release(active.valueAt(found));
     const entry = found < 0 ? this.#addOver(below) : found;
