@@ -197,4 +197,25 @@ export const STATE_MUTANTS: readonly Mutant[] = [
       },
     ],
   },
+  {
+    name: 'metadata-outlives-flushdb',
+    title: 'the metadata cache keeps the keys of a dropped range',
+    rule: 'none',
+    test: 'test/unit/kv/metadata-cache.test.ts',
+    edits: [{ file: 'src/kv/layers.js', find: ' || frozen.dropped.all.length > 0', replace: '' }],
+  },
+  {
+    name: 'metadata-outlives-idle-flush',
+    title: 'the metadata cache stays although a flush does not update it',
+    rule: 'none',
+    test: 'test/unit/kv/metadata-cache.test.ts',
+    edits: [{ file: 'src/kv/layers.js', find: '!this.#isReplacing || frozen.dropped', replace: 'frozen.dropped' }],
+  },
+  {
+    name: 'metadata-outlives-delete',
+    title: 'the metadata cache keeps a string that was deleted',
+    rule: 'none',
+    test: 'test/unit/kv/metadata-cache.test.ts',
+    edits: [{ file: 'src/kv/metadata-cache.js', find: '?.delete(probe)', replace: '' }],
+  },
 ];
