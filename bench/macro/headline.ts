@@ -17,28 +17,34 @@ const SYSTEMS = [
 const AXES = {
   'per second': 'per second',
   'RSS, leader': 'MiB, lower is better',
+  cores: 'cores, lower is better',
 } as const;
 
 /** A row of the table, with the title of its panel in the picture. */
 type Quote = readonly [label: string, work: string, shape: string, column: keyof typeof AXES, panel: string];
 
 const PIPELINED = '800 in flight';
+const SMALL_APPLICATION = '200 per second, 50 jobs';
 const RATE = 'per second';
 const QUOTES: readonly Quote[] = [
   ['writes per second, one client', 'write', 'serial', RATE, 'Writes, one client'],
   ['reads per second, one client', 'read', 'serial', RATE, 'Reads, one client'],
-  ['the same with `reads: lease`', 'read under a lease', 'serial', RATE, 'Lease reads, one client'],
   ['writes per second, 800 in flight', 'write', PIPELINED, RATE, 'Writes, 800 in flight'],
+  ['the same over a million keys, sustained', 'write, 1 million keys', PIPELINED, RATE, 'Writes over a million keys'],
   ['reads per second, 800 in flight', 'read', PIPELINED, RATE, 'Reads, 800 in flight'],
   ['rate-limiter scripts per second, 800 in flight', 'script', PIPELINED, RATE, 'Scripts, 800 in flight'],
   ['BullMQ jobs per second, concurrency 100', 'BullMQ job', 'concurrency 100', RATE, 'BullMQ jobs'],
-  ["the leader's memory at 200 writes per second", 'write', '200 per second', 'RSS, leader', 'Memory at 200 writes/s'],
+  ["a small application: the leader's memory", 'write', SMALL_APPLICATION, 'RSS, leader', 'Small application: memory'],
+  ['a small application: cores of all replicas', 'write', SMALL_APPLICATION, 'cores', 'Small application: CPU'],
 ];
 const PANELS_PER_ROW = 3;
 
 const HEADLINE_TEXT = `Three replicas of each system share one machine, and every write is fsynced before its reply. Reads of Kvorum and etcd are
 linearizable; Valkey's reads and jobs wait for no replica. Valkey's writes use \`WAITAOF 1 1\`, or \`WAIT 1\` for one client. The benchmark's gRPC client
 costs more than its Redis client, which lowers etcd's rates, most of all with 800 in flight.
+
+Unless a row says otherwise, there are **10,000 keys** with values of 256 bytes, and flushes may finish between the measured slices. The
+sustained row has no pause, so it includes all flushes and merges. The small application sends 200 writes and 50 BullMQ jobs a second.
 A rate is the median of interleaved rounds, and "±" is half of their range.
 `;
 const MICRO_TEXT = `The microbenchmarks use one thread, and batches of 16 entries of 256 bytes. An engine replicates each batch to all three members

@@ -1,4 +1,4 @@
-// Latency and resident memory of a small store under a light, steady load of SETs and BullMQ jobs, with a process for each replica.
+// Latency, CPU time and resident memory of a small store under a light, steady load of SETs and BullMQ jobs, with a process for each replica.
 // The systems run side by side and get their requests in turns, in an open loop.
 
 import { randomBytes, randomInt } from 'node:crypto';
@@ -77,6 +77,7 @@ class Subject {
   #peaksMiB: number[] = [];
   #errors = 0;
   #startCpuUs = 0;
+  #startMs = 0;
 
   constructor(spec: SystemSpec, running: RunningSystem) {
     this.#spec = spec;
@@ -122,6 +123,7 @@ class Subject {
     this.#peaksMiB = [];
     this.#errors = 0;
     this.#startCpuUs = this.#cpuUs;
+    this.#startMs = performance.now();
     this.sampleMemory();
   }
 
@@ -130,18 +132,19 @@ class Subject {
   }
 
   async rowOf(interval: number, marks: string): Promise<Row> {
+    const cores = (this.#cpuUs - this.#startCpuUs) / (1000 * (performance.now() - this.#startMs));
     const httpPort = (await this.running.leader?.())?.httpPort;
     const leader = this.running.nodes?.findIndex((node) => node.endsWith(`:${httpPort}`)) ?? 0;
     const peaks = this.#peaksMiB.map((size) => `${Math.round(size)} MiB`);
     return {
       work: 'write',
-      shape: `${RATE} per second${BURST === 1 ? '' : `, in bursts of ${BURST}`}`,
+      shape: `${RATE} per second${BURST === 1 ? '' : `, in bursts of ${BURST}`}${JOBS === 0 ? '' : `, ${JOBS} jobs`}`,
       seconds: `${interval * SECONDS} to ${(interval + 1) * SECONDS}`,
       system: this.#spec.name,
       p50: quantile(this.#latenciesUs, 0.5),
       p99: quantile(this.#latenciesUs, 0.99),
       ...(this.jobs && { 'p99 of a job': quantile(this.jobs.latenciesUs.splice(0), 0.99) }),
-      'CPU µs': Math.round((this.#cpuUs - this.#startCpuUs) / this.#latenciesUs.length / BURST),
+      cores: cores.toFixed(2),
       'RSS, leader': peaks[leader] ?? '',
       'RSS, followers': peaks.toSpliced(leader, 1).join(', '),
       marks: [marks, this.#errors === 0 ? '' : `${this.#errors} errors`].filter(Boolean).join(', '),

@@ -33,8 +33,11 @@ export interface Shape {
 export interface Load extends Shape {
   readonly id: string;
   readonly work: Work;
-  /** `cold` measures the first seconds of a new system in each round, and `aged` the last of several minutes, once. */
-  readonly phase?: 'cold' | 'aged';
+  /**
+   * A row with a phase runs each system alone, from its start. In each round, `cold` measures its first seconds, and `sustained`
+   * the end of a load without pauses. `aged` measures the last of several minutes, once.
+   */
+  readonly phase?: 'cold' | 'sustained' | 'aged';
 }
 
 export const SERIAL = { shape: 'serial', clients: 1, pipeline: 1 } as const;
@@ -44,6 +47,7 @@ const HTTP = { shape: '64 clients', clients: 64, pipeline: 1 } as const;
 const concurrency = (clients: number): Shape => ({ shape: `concurrency ${clients}`, clients, pipeline: 1 });
 
 export const WRITE: Work = { name: 'write', request: { command: 'SET <key> <value>' }, inEtcd: true };
+const MILLION: Work = { ...WRITE, name: 'write, 1 million keys', keys: 1_000_000, isLoaded: true };
 const READ: Work = { name: 'read', request: { command: 'GET <key>' }, isRead: true, inEtcd: true };
 const LEASE: Work = { name: 'read under a lease', request: { command: 'GET <key>' }, isRead: true, hasLeases: true };
 const EXPIRY: Work = { name: 'write with expiry', request: { command: 'SET <key> <value> EX 600' }, keys: 100_000 };
@@ -137,6 +141,7 @@ export const LOADS: readonly Load[] = [
   { id: 'jobs-100', work: JOB, ...concurrency(100) },
   { id: 'cold-set', work: WRITE, ...PIPELINED, phase: 'cold' },
   { id: 'cold-script', work: SCRIPT, ...PIPELINED, phase: 'cold' },
+  { id: 'set-million', work: MILLION, ...PIPELINED, phase: 'sustained' },
   { id: 'large', work: { ...WRITE, name: 'write, 10 million keys', keys: 10_000_000 }, ...PIPELINED, phase: 'aged' },
 ];
 
@@ -146,11 +151,11 @@ const READS = 'hgetall hgetall-large lrange zrange smembers scan pfcount'.split(
 const SETS: Readonly<Record<string, readonly string[]>> = {
   core: 'set-50 set-800 get-50 get-800 get-lease hset lpush zadd script jobs-1 jobs-100 cold-script'.split(' '),
   collections: 'set-800 hset hset-small lpush incr zadd leaderboard leaderboard-script script jobs-100'.split(' '),
-  headline: 'set-1 set-800 get-1 get-800 get-lease script jobs-100'.split(' '),
+  headline: 'set-1 set-800 get-1 get-800 get-lease script jobs-100 set-million'.split(' '),
   reads: READS,
-  page: LOADS.filter(({ id, phase, work }) => work !== JOB && phase !== 'aged' && !READS.includes(id)).map(
-    ({ id }) => id,
-  ),
+  page: LOADS.filter(
+    ({ id, phase, work }) => work !== JOB && (phase === undefined || phase === 'cold') && !READS.includes(id),
+  ).map(({ id }) => id),
   jobs: LOADS.filter(({ work }) => work === JOB).map(({ id }) => id),
 };
 

@@ -35,6 +35,8 @@ const STARTS_ONCE = process.argv.includes('--start-once');
 const COLD_SECONDS = Math.min(2, SECONDS);
 /** The row `large` compares the last of these intervals with the first. */
 const AGED = { intervals: 5, seconds: (60 * numberArgument('minutes', 5)) / 5 } as const;
+/** A `sustained` row is measured for several cycles of flushes and merges, once their backlog and the caches have settled. */
+const SUSTAINED = { leadSeconds: 30, seconds: 20 } as const;
 /** Requests that are in flight at the end of a slice do not count, so a deep queue needs long slices. */
 const SLICE = { seconds: 0.5, deepSeconds: 1.5, deepInFlight: 100 } as const;
 
@@ -131,12 +133,13 @@ async function measureWarm(loads: readonly [Load, ...Load[]]): Promise<void> {
   });
 }
 
-/** Runs a load for some intervals on a system that has just started, and is alone on the machine. */
-function fromStart(spec: SystemSpec, load: Load, intervals: number, seconds: number): Promise<Metered<PeerSample>[]> {
+/** Runs a load for intervals of the given seconds, on a system that has just started and is alone on the machine. */
+function fromStart(spec: SystemSpec, load: Load, intervals: readonly number[]): Promise<Metered<PeerSample>[]> {
   return withEntrants([spec], load.work, async ([entrant]) => {
     const samples: Metered<PeerSample>[] = [];
     if (entrant === undefined) return samples;
-    while (samples.length < intervals) {
+    if (load.work.isLoaded === true) await entrant.load(load.work);
+    for (const seconds of intervals) {
       const sample = await entrant.contender(load.work, load).run(seconds);
       process.stderr.write(`${load.id}, ${spec.name}: ${Math.round(sample.operationsPerSecond)}\n`);
       samples.push(sample);
@@ -145,18 +148,21 @@ function fromStart(spec: SystemSpec, load: Load, intervals: number, seconds: num
   });
 }
 
+/** The seconds of each interval of a row with a phase. The last interval gives its figure. */
+function intervalsOf({ phase }: Load): number[] {
+  if (phase === 'aged') return Array.from({ length: AGED.intervals }, () => AGED.seconds);
+  return phase === 'cold' ? [COLD_SECONDS] : [SUSTAINED.leadSeconds, SUSTAINED.seconds];
+}
+
 async function measureFromStart(load: Load): Promise<void> {
   const all = SYSTEMS.filter((spec) => spec.protocol !== 'etcd').map((spec) => {
     return { spec, name: spec.name, isCold: false, samples: [] as Metered<PeerSample>[] };
   });
-  for (let round = 0; round < (load.phase === 'cold' ? ROUNDS : 1); round++) {
+  for (let round = 0; round < (load.phase === 'aged' ? 1 : ROUNDS); round++) {
     for (const { name, samples, spec } of inTurn(all, round)) {
-      if (load.phase === 'cold') samples.push(...(await fromStart(spec, load, 1, COLD_SECONDS)));
-      else {
-        const intervals = await fromStart(spec, load, AGED.intervals, AGED.seconds);
-        youngest.set(name, { name, isCold: false, samples: intervals.slice(0, 1) });
-        samples.push(...intervals.slice(-1));
-      }
+      const intervals = await fromStart(spec, load, intervalsOf(load));
+      if (load.phase === 'aged') youngest.set(name, { name, isCold: false, samples: intervals.slice(0, 1) });
+      samples.push(...intervals.slice(-1));
     }
   }
   results.set(load, all);
@@ -218,7 +224,7 @@ const inPhase = (phase: Load['phase']): Load[] => LOADS.filter((load) => load.ph
 try {
   for (const loads of groupedBy(inPhase(undefined), ({ work }) => (STARTS_ONCE ? work.hasLeases : work)))
     await measureWarm(loads);
-  for (const load of [...inPhase('cold'), ...inPhase('aged')]) await measureFromStart(load);
+  for (const load of LOADS.filter(({ phase }) => phase !== undefined)) await measureFromStart(load);
 } finally {
   await generator.close();
   // After a failure, the rows that were complete are still printed.
@@ -230,6 +236,7 @@ try {
   const tables = [
     { rows: inPhase(undefined).flatMap((load) => rowsOf(load)), what: 'warm', rates },
     { rows: inPhase('cold').flatMap(coldRows), what: 'cold' },
+    { rows: inPhase('sustained').flatMap((load) => rowsOf(load)), what: 'sustained' },
     { rows: inPhase('aged').flatMap(agedRows), what: 'aged' },
   ];
   for (const { rows, ...more } of tables)

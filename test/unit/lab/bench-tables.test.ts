@@ -59,7 +59,7 @@ t.test("the README's table quotes rows that the page measures, with their marks"
   });
   t.strictSame(
     headlineOf(rows).map((row) => Object.values(row).slice(1).join()),
-    ['set-1', 'get-1', 'get-lease', 'set-800', 'get-800', 'script (disturbed)', 'jobs-100'],
+    ['set-1', 'get-1', 'set-800', 'set-million', 'get-800', 'script (disturbed)', 'jobs-100'],
   );
   t.throws(() => chosenLoads('core,hste'), /hste is none of/);
 });
@@ -81,13 +81,13 @@ const pageOf = (name: string): string => readFileSync(new URL(`../../../../${nam
 
 /** The figures of a run in which each command prints a few fixed rows. */
 function figuresAt(commit: string, commands: readonly string[]): Figures {
-  const light = { work: 'write', shape: '200 per second' };
+  const light = { work: 'write', shape: '200 per second, 50 jobs' };
   const rowsOf = (command: string): Row[] => {
     if (command === MICRO_SUMMARY)
       return [
         { microbenchmark: 'raft', 'entries per second': '800 ± 2 %', 'µs per batch': '2.5', marks: 'disturbed 1/3' },
       ];
-    if (command !== 'peers/light-load') {
+    if (!command.startsWith('peers/light-load')) {
       return [
         {
           work: 'script',
@@ -98,9 +98,9 @@ function figuresAt(commit: string, commands: readonly string[]): Figures {
       ];
     }
     return [
-      { ...light, system: 'kvorum', 'RSS, leader': '333 MiB', marks: '' },
-      { ...light, system: 'kvorum', 'RSS, leader': '217 MiB', marks: '' },
-      { ...light, system: 'valkey', 'RSS, leader': '13 MiB', marks: 'disturbed 1/1' },
+      { ...light, system: 'kvorum', 'RSS, leader': '333 MiB', cores: '0.90', marks: '' },
+      { ...light, system: 'kvorum', 'RSS, leader': '217 MiB', cores: '0.61', marks: '' },
+      { ...light, system: 'valkey', 'RSS, leader': '13 MiB', cores: '0.20', marks: 'disturbed 1/1' },
     ];
   };
   const results = commands.map((command) => {
@@ -129,12 +129,16 @@ t.test(
     ]);
     const readme = fillBlocks(pageOf('README.md'), contents);
     t.matchStrict(readme, /^\| rate-limiter .* \| 41,300 ± 5 % \| {2}\|$/m);
-    t.matchStrict(readme, /^\| the leader's memory .* \| 217 MiB \| 13 MiB \|$/m);
+    t.matchStrict(readme, /^\| a small application: the leader's memory \| 217 MiB \| 13 MiB \|$/m);
+    t.matchStrict(readme, /^\| a small application: cores .* \| 0\.61 \| 0\.20 \(disturbed\) \|$/m);
     t.matchStrict(
       readme,
       /^\| raft \| 800 ± 2 % \(disturbed\) \| 2\.5 \|\n\nMeasured at commit `aaaaaaaa` on 2026-01-02/m,
     );
-    t.strictSame(doubts, ['micro/summary: raft; entries per second: 800 ± 2 % (disturbed)']);
+    t.strictSame(doubts, [
+      'peers/light-load: a small application: cores of all replicas; Valkey: 0.20 (disturbed)',
+      'micro/summary: raft; entries per second: 800 ± 2 % (disturbed)',
+    ]);
     const labels = new Set(picture.match(/(?<=>)[^<]+/g));
     t.strictSame(
       ['Commit aaaaaaaa; a machine', '41,300', 'Scripts, 800 in flight', '217'].filter((label) => !labels.has(label)),
