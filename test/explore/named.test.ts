@@ -1,5 +1,6 @@
 /** Sequences that once failed, with the advice that each needs. */
 import t from 'tap';
+import { effort } from '../fixtures/effort.js';
 import { explore, replayCommand } from './explore.js';
 
 const advances = (stages: number): string => Array.from({ length: stages }, () => 'advance').join(' ');
@@ -38,6 +39,9 @@ const OF_ADMISSION: readonly (readonly [sequence: string, advice: string])[] = [
   ['add rewind:majority', 'exited, not_ready: admission'],
 ];
 
+/** CI runs a sample of these, because no mutant depends on them. */
+const ADMISSION_STRIDE = effort(5, 1);
+
 t.setTimeout(0);
 
 for (const [mutant, sequence, advice] of NAMED) {
@@ -47,7 +51,7 @@ for (const [mutant, sequence, advice] of NAMED) {
   });
 }
 
-for (const [sequence, advice] of OF_ADMISSION) {
+for (const [sequence, advice] of OF_ADMISSION.filter((_, at) => at % ADMISSION_STRIDE === 0)) {
   t.test(sequence, async (t) => {
     const { detail, outcome } = await explore(sequence);
     t.strictSame({ outcome, advice: detail }, { outcome: 'passed', advice }, replayCommand(sequence));

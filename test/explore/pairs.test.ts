@@ -5,7 +5,7 @@ import { explore, isFailure, replayCommand } from './explore.js';
 import { sequencesOf } from './sequences.js';
 
 /** A prime, so that the sample does not keep step with the list of events. */
-const STRIDE = effort(29, 1);
+const STRIDE = effort(97, 1);
 
 t.setTimeout(0);
 

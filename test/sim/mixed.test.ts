@@ -35,10 +35,9 @@ for (const engine of SIMULATED_ENGINES) {
         ...(engine === 'raft' && { jobsPopped, jobsPoppedBlocking }),
       };
       const { worldsImporting } = statistics.mixed;
-      const once = { splits: statistics.splits, ...(isOrdered && { worldsImporting }) };
-      return { ...busy(statistics), ...above(often, 1, statistics.runs), ...above(once) };
+      return { ...busy(statistics), ...above(often, 1, statistics.runs), ...(isOrdered && above({ worldsImporting })) };
     },
-    rare: ({ crashes, cuts, members, mixed, pauses, runs }) => {
+    rare: ({ crashes, cuts, members, mixed, pauses, runs, splits }) => {
       const { collectionsRenamed, drops, historiesRefused, jobsPopped, jobsPoppedBlocking, locksLost } = mixed;
       const { firstWrites, moves, transfersOverLimit, worldsImporting, worldsMoving } = mixed;
       const ordered = {
@@ -57,7 +56,17 @@ for (const engine of SIMULATED_ENGINES) {
       const current = runs - mixed.worldsUpgraded;
       const changes = { left: members.removed + members.replaced };
       return {
-        ...above({ ...changes, crashes, cuts, drops, historiesRefused, moves, pauses, ...(isOrdered && ordered) }),
+        ...above({
+          ...changes,
+          crashes,
+          cuts,
+          drops,
+          historiesRefused,
+          moves,
+          pauses,
+          splits,
+          ...(isOrdered && ordered),
+        }),
         ...above({ cachedThroughFaults: mixed.cachedThroughFaults }),
         ...(isOrdered && {
           'enough worlds': current >= SHARE_WORLDS,
