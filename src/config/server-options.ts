@@ -173,7 +173,7 @@ export const SERVER_OPTIONS: readonly OptionSpec[] = [
     unit: 'bytes',
     doc:
       'The size of the cache for recently read or written keys and values, which saves checkpoint reads. All ' +
-      'keyspaces of a replica share it. For fast overwrites, allow 45 bytes per key plus its length.',
+      'keyspaces of a replica share it. Overwrites are fastest with 45 bytes per key, plus 1.25 times its length.',
   },
   {
     path: 'storage.retainBytes',

@@ -36,10 +36,6 @@ export class CacheBudget {
     return this.#youngBytes + this.#oldBytes;
   }
 
-  hasRoomFor(bytes: number): boolean {
-    return this.bytes + bytes <= this.#maxBytes;
-  }
-
   countYoung(cache: Aging, bytes: number): void {
     this.#youngBytes += bytes;
     if (cache.youngBytes === bytes) this.#young.add(cache);
@@ -50,10 +46,10 @@ export class CacheBudget {
     this.#oldBytes += bytes;
   }
 
-  /** Counts `bytes` of data that is dropped as a whole, at once if it exceeds the budget. */
-  admit(data: Evictable, bytes: number): void {
+  /** Counts `bytes` of data that is dropped as a whole, at once if it does not fit beside the newest `keptBytes`. */
+  admit(data: Evictable, bytes: number, keptBytes = 0): void {
     this.#oldBytes += bytes;
-    if (this.#youngBytes + bytes > this.#maxBytes) return data.forgetOld();
+    if (this.#youngBytes + keptBytes + bytes > this.#maxBytes) return data.forgetOld();
     this.#old.delete(data);
     this.#old.add(data);
     this.makeRoom();
@@ -86,10 +82,11 @@ export class CachedWhole<T extends { readonly bytes: number }> implements Evicta
     this.#budget = budget;
   }
 
-  set(data: T): void {
+  /** See CacheBudget.admit. */
+  set(data: T, keptBytes = 0): void {
     this.forgetOld();
     this.data = data;
-    this.#budget.admit(this, data.bytes);
+    this.#budget.admit(this, data.bytes, keptBytes);
   }
 
   forgetOld(): void {

@@ -12,7 +12,7 @@ import type { KeyString } from './types.js';
 /** The number of tombstones at which a seek drops the range that it has passed. Skipping fewer beats a second seek. */
 const SEEK_TOMBSTONES_MAX = 32;
 
-/** The share of a memtable's keys that must have replaced older values, for its flush to be cached in `ReplacedValues`. */
+/** A flush fills `ReplacedValues` only if more than this share of its keys replaced older values. */
 const REPLACING_SHARE_MIN = 1 / 16;
 
 /** A cache of as much of the checkpoint's values as a write needs in order to replace them. */
@@ -21,6 +21,8 @@ export interface ReplacedValues<T> {
   get(probe: KeyProbe): T | undefined;
   /** Takes the value that a flush writes; null is a tombstone. */
   set(key: KeyString, value: T | null): void;
+  /** Makes the cache the newest data of its budget, and returns its bytes. */
+  renew(): number;
   clear(): void;
 }
 
@@ -278,7 +280,7 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
       const key = keys.keyAt(entry);
       const value = frozen.valueAt(entry);
       if (cache?.isEmpty === false) cache.delete(key);
-      // The frozen memtable hides these values until they are in the base. So does the active one, if the freeze is abandoned.
+      // The memtables hide this key until the base has its value. After the freeze has ended, the value may be outdated.
       if (this.#isReplacing && frozen === this.#frozen) this.#replaced?.set(key, value);
       yield [codec.prefix + key, value === null ? null : codec.encode(value, writer)];
     }
@@ -289,8 +291,8 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
     const flushed = this.#frozen;
     assert(flushed !== null, 'only a frozen state thaws');
     this.#frozen = null;
-    // Per byte, `#replaced` saves more reads than a flushed memtable, which therefore must not evict it.
-    if (!this.#isReplacing || this.#cache?.budget.hasRoomFor(flushed.bytes) === true) this.#flushed?.set(flushed);
+    // Per byte, `#replaced` saves more reads than the flushed memtable, which therefore must not evict it.
+    this.#flushed?.set(flushed, this.#replaced?.renew());
   }
 
   /** Merges the frozen layer back after a failed checkpoint, so that the next one writes its changes. */

@@ -31,7 +31,7 @@ const NO_SLOTS = new Int32Array(1);
 
 /**
  * Caches what a put needs of the string that it replaces: the creation revision, version and expiry. Otherwise each put
- * to a flushed key costs every member a block read. A key takes about 35 bytes besides its own, and no object.
+ * to a flushed key costs every member a block read. A key of 16 bytes takes 45 to 62 bytes, and no object.
  */
 export class MetadataCache implements ReplacedValues<Item> {
   readonly #budget: CacheBudget;
@@ -56,6 +56,10 @@ export class MetadataCache implements ReplacedValues<Item> {
     else this.#shards[shardOf(probe)]?.delete(probe);
   }
 
+  renew(): number {
+    return this.#shards.reduce((bytes, shard) => bytes + (shard?.renew() ?? 0), 0);
+  }
+
   clear(): void {
     for (const shard of this.#shards) shard?.forgetOld();
   }
@@ -77,6 +81,8 @@ class Shard {
   #view = NO_VIEW;
   #usedBytes = 0;
   #count = 0;
+  /** The number of void records among `#count`. */
+  #voids = 0;
   /** The bytes that the budget counts for this shard. */
   #bytes = 0;
 
@@ -99,6 +105,7 @@ class Shard {
   set(probe: KeyProbe, { createRevision, expiresAtMs = 0, version }: Item): void {
     let at = this.#find(probe);
     if (at < 0) at = this.#add(probe);
+    else if (this.#view.getUint32(at + VERSION, true) === 0) this.#voids--;
     if (at < 0) return;
     this.#view.setFloat64(at + CREATE_REVISION, createRevision, true);
     this.#view.setFloat64(at + EXPIRES_AT_MS, expiresAtMs, true);
@@ -107,7 +114,15 @@ class Shard {
 
   delete(probe: KeyProbe): void {
     const at = this.#find(probe);
-    if (at >= 0) this.#view.setUint32(at + VERSION, 0, true);
+    if (at < 0 || this.#view.getUint32(at + VERSION, true) === 0) return;
+    this.#view.setUint32(at + VERSION, 0, true);
+    // Void records keep their space, so short-lived keys would otherwise fill the whole budget.
+    if (2 * ++this.#voids > this.#count) this.forgetOld();
+  }
+
+  renew(): number {
+    if (this.#bytes > 0) this.#budget.admit(this, 0);
+    return this.#bytes;
   }
 
   forgetOld(): void {
@@ -115,7 +130,7 @@ class Shard {
     this.#slots = NO_SLOTS;
     this.#records = NO_BYTES;
     this.#view = NO_VIEW;
-    this.#usedBytes = this.#count = this.#bytes = 0;
+    this.#usedBytes = this.#count = this.#voids = this.#bytes = 0;
   }
 
   /** The offset of the key's record; -1 if there is none. */

@@ -4,7 +4,7 @@ import { KeyProbe } from '../../../native-like/key-table/index.js';
 import type { Revision } from '../../../src/base/brand.js';
 import { createPrng, type Prng } from '../../../src/base/prng.js';
 import { withTime } from '../../../src/kv/batch-time.js';
-import { CacheBudget } from '../../../src/kv/cache.js';
+import { CacheBudget, CachedWhole } from '../../../src/kv/cache.js';
 import { PACKED_BYTES_MAX } from '../../../src/kv/collections/open-collection.js';
 import { LEASES_LEVEL } from '../../../src/kv/feature-level.js';
 import { MetadataCache } from '../../../src/kv/metadata-cache.js';
@@ -93,6 +93,30 @@ t.test('puts read no checkpoint while they overwrite, and new keys alone fill no
   t.strictSame(['a', 'b', 'a', 'b'].map(write), [100, 100, 0, 0]);
   t.strictSame([write('c'), budget.bytes], [100, idleBytes]);
   t.hasStrict(machine.reader.get('a7'), { createRevision: 8, version: 3 });
+});
+
+t.test('the records of deleted keys do not pile up', async (t) => {
+  const budget = new CacheBudget(MIB);
+  const cache = new MetadataCache(budget);
+  for (let key = 0; key < 50_000; key++) {
+    cache.set(`session:${key}`, itemOf(2));
+    cache.set(`session:${key - 200}`, null);
+  }
+  t.ok(budget.bytes < 40_000, `${budget.bytes} bytes`);
+});
+
+t.test('a flushed memtable evicts the data of an idle group, also while puts overwrite', async (t) => {
+  const [base, budget] = [new CountingBase(), new CacheBudget(MIB)];
+  const machine = KvStateMachine.open(base, null, undefined, budget);
+  const keys = Array.from({ length: 50 }, (_, key) => `k${key}`);
+  for (let round = 0; round < 3; round++) {
+    machine.applyBatch(batchOf(...keys.map((key) => ({ operations: [put(key, 'v'.repeat(1000))] }))), null);
+    base.flush(machine.freeze());
+    new CachedWhole(budget).set({ bytes: MIB - 20_000 });
+    machine.thaw();
+  }
+  base.itemReads = 0;
+  t.strictSame([keys.every((key) => machine.reader.get(key)?.version === 3), base.itemReads], [true, 0]);
 });
 
 function commandOf(prng: Prng): Command {
