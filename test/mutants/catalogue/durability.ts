@@ -98,7 +98,7 @@ export const DURABILITY_MUTANTS: readonly Mutant[] = [
     name: 'late-completion-counts',
     title: 'a finished write counts for entries that were overwritten meanwhile',
     rule: 'R5',
-    plan: directed(repeated(2, 'overwritten-in-sync')),
+    plan: directed(repeated(6, 'overwritten-in-sync'), { everyMs: 2000 }),
     edits: [
       {
         file: 'src/engines/log/persistence.js',
