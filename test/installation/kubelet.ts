@@ -16,6 +16,8 @@ interface Container {
 export class Kubelet {
   /** The pods as of the last pass. */
   listed: readonly Manifest[] = [];
+  /** The number of completed passes. `listed` shows a probe's result one pass later. */
+  passes = 0;
   /** The pods whose containers are killed, and not started again. */
   readonly broken = new Set<string>();
   /** For each termination of a container: the pods that were not ready, apart from its own. */
@@ -52,6 +54,7 @@ export class Kubelet {
       for (const { metadata, spec } of this.listed) this.#pods.mount(metadata.name, spec);
     }
     await Promise.all(this.listed.map((pod) => this.#syncPod(pod)));
+    this.passes++;
   }
 
   async #syncPod(pod: Manifest): Promise<void> {

@@ -42,10 +42,11 @@ t.test('under real controllers, a release scales, rolls out and recovers', OPTIO
   const step = (what: string, holds: () => boolean): Promise<boolean> =>
     retryUntil(what, holds, { timeoutMs: STEP_MS });
   const pod = (name: string): Manifest => find(kubelet.listed, 'Pod', name);
-  const exec = (...command: string[]): Promise<string> =>
-    retryUntil(command.join(' '), async () => (await pods.exec('kv-0', pod('kv-0').spec, command)).stdout.trim(), {
+  const execAt = (name: string, ...command: string[]): Promise<string> =>
+    retryUntil(command.join(' '), async () => (await pods.exec(name, pod(name).spec, command)).stdout.trim(), {
       timeoutMs: STEP_MS,
     });
+  const exec = (...command: string[]): Promise<string> => execAt('kv-0', ...command);
   const hasMembers = async (expected: string): Promise<void> => {
     await step(`the pods of ${expected}`, () => kubelet.ready.length === expected.split(' ').length);
     const { keyspaces } = JSON.parse(await exec('kvorum', 'member', 'list', '--wait', '-o', 'json'));
@@ -86,6 +87,11 @@ t.test('under real controllers, a release scales, rolls out and recovers', OPTIO
   const isNew = (name: string): boolean =>
     pod(name).metadata.annotations.version === 'new' && kubelet.ready.includes(name);
   await setBroken('kv-0');
+  // If kv-0 has led, the other pods are unready during the election, and the chart holds no rollout without a ready pod.
+  for (const name of KEYSPACES) await execAt('kv-1', 'kvorum', 'put', 'k', name, '--keyspace', name);
+  await execAt('kv-1', 'kvorum', 'member', 'list');
+  const since = kubelet.passes;
+  await step('the readiness of the others', () => kubelet.passes >= since + 3 && kubelet.ready.length === 2);
   t.matchStrict(await upgrade('podAnnotations.version=new'), /THE ROLLOUT IS HELD, because kv-0/);
   await setBroken();
   await step('the return of kv-0', () => kubelet.ready.length === 3);
