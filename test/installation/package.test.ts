@@ -3,6 +3,7 @@ import { cpSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { build } from 'esbuild';
 import t from 'tap';
+import { effort } from '../fixtures/effort.js';
 import { projectRoot } from '../fixtures/project-root.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 
@@ -37,7 +38,7 @@ t.test('an embedded cluster runs under the fake timers of node:test, also if the
   for (const [FAKED_AT_IMPORT, name] of [
     ['0', 'after the start'],
     ['1', 'in memory'],
-  ]) {
+  ].slice(effort(1, 0))) {
     const options = { cwd, env: { ...process.env, FAKED_AT_IMPORT }, encoding: 'utf8', timeout: 120_000 } as const;
     const ended = spawnSync(
       process.execPath,
@@ -59,11 +60,13 @@ t.test('in a bundle, an embedded cluster says what to mark as external', async (
   const folder = testDirectory(t);
   const banner = { js: "import { createRequire as of } from 'node:module'; const require = of(import.meta.url);" };
   const contents = `import { createCluster } from 'kvorum'; (async () => {${EMBEDDED}})();`;
-  for (const [name, options] of [
-    ['a.cjs', { format: 'cjs' }],
-    ['b.mjs', { format: 'esm' }],
-    ['c.mjs', { format: 'esm', banner }],
-  ] as const) {
+  for (const [name, options] of (
+    [
+      ['a.cjs', { format: 'cjs' }],
+      ['b.mjs', { format: 'esm' }],
+      ['c.mjs', { format: 'esm', banner }],
+    ] as const
+  ).slice(0, effort(1, 3))) {
     const outfile = join(folder, name);
     await build({
       stdin: { contents, resolveDir: root },

@@ -163,7 +163,10 @@ t.test('a state with the cache equals one without, through flushes, evictions an
         }
         return [results, machine.reader.size, [...base.records].toSorted(([a], [b]) => (a < b ? -1 : 1))];
       });
-      if (!isDeepStrictEqual(found, wanted)) return void t.strictSame(found, wanted, `seed ${seed}, step ${step}`);
+      if (!isDeepStrictEqual(found, wanted)) {
+        t.strictSame(found, wanted, `seed ${seed}, step ${step}`);
+        return;
+      }
     }
     savedReads += plain.base.itemReads - cached.base.itemReads;
   }
