@@ -13,6 +13,7 @@ import type { Command, Item } from '../../../src/kv/types.js';
 import { KvStateMachine, type FrozenState } from '../../../src/state-machine/index.js';
 import { effort, FIRST_SEED } from '../../fixtures/effort.js';
 import { call, calls } from '../../fixtures/replica/scripts.js';
+import { plainResult } from './model.js';
 import { applyAll, batchOf, bytes, MapBase, put } from './support.js';
 
 const MIB = 1024 * 1024;
@@ -152,7 +153,7 @@ t.test('a state with the cache equals one without, through flushes, evictions an
       const action = prng.between(0, 5);
       const [found, wanted] = [cached, plain].map((side) => {
         const { base, frozen, machine } = side;
-        const results = applyAll(machine, payload);
+        const results = applyAll(machine, payload).map((each) => ('operations' in each ? plainResult(each) : each));
         if (frozen === null) side.frozen = action > 1 ? machine.freeze() : null;
         else if (action > 1) {
           side.frozen = null;
