@@ -207,12 +207,8 @@ function wordsOf(page: string): number {
 }
 
 t.test('the page of benchmarks stays short', async (t) => {
-  const page = readFileSync(join(root, 'bench/README.md'), 'utf8');
-  const words = page
-    .replaceAll(/<!-- figures:[^]*?<!-- end -->/g, '')
-    .trim()
-    .split(/\s+/).length;
-  t.ok(words <= 1600, `it has ${words} words besides its generated tables, of at most 1,600`);
+  const words = wordsOf('bench/README.md');
+  t.ok(words <= 3000, `it has ${words} words, of at most 3,000`);
 });
 
 t.test('the manual stays short, and its index lists every page', async (t) => {

@@ -1,5 +1,10 @@
 // Rounds for published figures. The contenders take short turns, and each pass deals one turn to every round, so that
 // all rounds see the same drift of the machine. A turn is dropped only for a disturbance, never for its result.
+//
+// 1. In a turn, each contender runs one slice: 0.5 s, or 1.5 s from 100 requests in flight, or 0.33 s for a microbenchmark.
+// 2. While a round is disturbed, its most disturbed turn is repeated for all contenders, unless that turn had errors.
+// 3. While a spread is 15 % or more, every round gets another turn.
+// 4. Steps 2 and 3 end after the seconds of `--steady`. The spread leaves out the machine's drift.
 
 import { DISTURBANCE_MAX, type Disturbance } from '../../src/lab/workload/disturbance.js';
 import { mergeLatencies } from '../../src/lab/workload/latency.js';
