@@ -71,10 +71,17 @@ export const RELEASE_0_7: Release = {
 };
 export const RELEASE_0_8: Release = {
   name: '0.8',
-  commit: null,
+  commit: '777a6918',
   protocol: 13,
   level: 7,
   formats: { ...RELEASE_0_7.formats, checkpoint: 6 },
+};
+export const RELEASE_0_9: Release = {
+  name: '0.9',
+  commit: null,
+  protocol: 14,
+  level: 8,
+  formats: { ...RELEASE_0_8.formats },
 };
 
 /** All versions, oldest first. */
@@ -87,10 +94,11 @@ export const RELEASES: readonly Release[] = [
   RELEASE_0_6,
   RELEASE_0_7,
   RELEASE_0_8,
+  RELEASE_0_9,
 ];
 /** The oldest release that upgrades directly: this build opens its files, and shares a cluster with it. */
 export const OLDEST_RELEASE = RELEASE_0_1;
-export const CURRENT_RELEASE = RELEASE_0_8;
+export const CURRENT_RELEASE = RELEASE_0_9;
 
 /** Versions of the peer protocol, both ends included. */
 export interface VersionRange {

@@ -38,6 +38,10 @@ const NOTES: Readonly<Record<string, readonly string[]>> = {
     'Replicas of 0.1 to 0.7 work together with 0.8.',
     'Make a backup first. A replica can go back to 0.7 only until the last one has started with 0.8: then the cluster rises to feature level 7, and 0.7 can neither open its data directories nor connect.',
   ],
+  '0.9.0': [
+    'Replicas of 0.1 to 0.8 work together with 0.9.',
+    'Make a backup first. A replica can go back to 0.8 only until the last one has started with 0.9: then the cluster rises to feature level 8, and 0.8 can neither open its data directories nor connect.',
+  ],
 };
 
 export interface UpgradeStep {

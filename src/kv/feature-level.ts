@@ -13,6 +13,7 @@
  *   and streams have the deletions of Redis 8.2.
  * - 6: the leader of a `semisync` pair can be rebuilt during a removal.
  * - 7: a cluster without a system group gets a history id, each epoch of `semisync` gets an id, and leases are renewed silently.
+ * - 8: the formats of 0.9.
  */
 import { LIMITS } from '../base/limits.js';
 import type { Command } from './types.js';
@@ -78,7 +79,7 @@ export const LEAD_LEVEL = 7;
 export const LEASES_LEVEL = 7;
 
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
-export const FORMAT_LEVEL = 7;
+export const FORMAT_LEVEL = 8;
 
 /** The feature level that `command` was written for. */
 export function levelOf({ calls, level }: Pick<Command, 'calls' | 'level'>): number {

@@ -5,7 +5,16 @@ import { fileURLToPath } from 'node:url';
 import { assertDefined } from '../../src/base/assert.js';
 
 /** The commits of the releases, oldest first. Their data, peers and topologies, and the programs written for them, go on working. */
-export const RELEASES = ['5daa68d', '4495295b', '01c1362b', 'c9509517', '8d7ca481', 'b405a445', '088b8f38'] as const;
+export const RELEASES = [
+  '5daa68d',
+  '4495295b',
+  '01c1362b',
+  'c9509517',
+  '8d7ca481',
+  'b405a445',
+  '088b8f38',
+  '777a6918',
+] as const;
 export type Release = (typeof RELEASES)[number];
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));

@@ -1,0 +1,3 @@
+import { testRelease } from './released.js';
+
+testRelease('777a6918');
