@@ -22,6 +22,7 @@ import {
   missingKinds,
   MOVED_KEYS,
   privateRecordsOf,
+  REGISTERED,
   send,
   WITH_SUCCESSOR,
   type BusyFacts,
@@ -120,6 +121,15 @@ async function keepsLocks(t: Test, cluster: TestCluster, { locks }: BusyFacts): 
   }
 }
 
+async function renewsRegistration(t: Test, cluster: TestCluster, revision: number): Promise<void> {
+  const answer = await fetch(`${cluster.url('n1')}/keyspaces/left/kv/renew`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ entries: [{ key: REGISTERED, revision, ttl_ms: 600_000 }] }),
+  });
+  t.matchStrict(await answer.text(), /\["renewed"\]/, 'the owner of a registration goes on renewing it');
+}
+
 async function finishesMoves(t: Test, cluster: TestCluster): Promise<void> {
   const sides = ['left', 'right'] as const;
   const inBoth = async (prefix: string): Promise<string[]> =>
@@ -189,6 +199,7 @@ async function goesOn(t: Test, cluster: TestCluster, facts: BusyFacts): Promise<
   await evicts(t, cluster, 'pages', facts.pages);
   if (facts.since06 !== undefined) await keepsBound(t, cluster, facts.since06.bounded);
   await keepsLocks(t, cluster, facts);
+  if (facts.registration !== undefined) t.strictSame(await send(cluster, 'left', `GET ${REGISTERED}`), ['$4 here']);
   await finishesMoves(t, cluster);
 }
 
@@ -199,6 +210,7 @@ for (const release of RELEASES.slice(effort(-1, RELEASES.indexOf(FIRST_BUSY)))) 
     if (facts.since06 !== undefined) await hasPrivateRecords(t, cluster, facts.since06.privateRecords);
     await cluster.startAll();
     if (facts.since06 !== undefined) await finishesReplacement(t, cluster);
+    if (facts.registration !== undefined) await renewsRegistration(t, cluster, facts.registration);
     await finishesImport(t, cluster, 0);
     await goesOn(t, cluster, facts);
   });

@@ -36,6 +36,8 @@ export const MERGING = ['counts', 'carts'] as const;
 export const MERGED_KEYS = ['text', 'count', 'float', 'hash', 'set', 'zset', 'geo', 'sketch'] as const;
 /** The keyspaces in which the lock `held` is taken. */
 export const LOCKED = ['left', 'pages'] as const;
+/** The key of a registration in `left`. */
+export const REGISTERED = 'service';
 /** Lists that move between `left` and `right`. Each has its name as its only element. */
 export const MOVED_KEYS: readonly string[] = Array.from({ length: 24 }, (_, at) => `moved${at}`);
 
@@ -50,6 +52,8 @@ export interface BusyFacts {
   }[];
   /** The expiry in Redis of the imported key `near`, which the importer held. */
   readonly nearMs: number;
+  /** The revision of the registration; absent before 0.8. */
+  readonly registration?: number;
   /** Absent in the archive of 0.5. */
   readonly since06?: {
     /** The keys of the bounded database. */

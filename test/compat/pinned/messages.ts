@@ -33,6 +33,10 @@ const nonce = Uint8Array.from({ length: 16 }, (_, at) => at);
 const [folder, retired] = ['0123456789abcdef'.repeat(2), 'fedcba9876543210'.repeat(2)];
 const tail = { lastIndex: 90, lastTerm: 66, commit: 70, writeQuorum: 2, quorums: [], forcedTerm: 65, isFloor: true };
 const survivingLog = { index: 290, term: 5, ballot: 6, witnesses: ['n1', 'n3'], slots: 4, slotMin: 3 };
+const termStarts = [
+  { index: logIndex(200), term: term(5), id: 2 ** 31 },
+  { index: logIndex(290), term: term(6), id: 77 },
+];
 const sizes = ['isCounted', 'isExhausted', 'isImporting'].map((flag, at) => ({
   partition: 1 + at,
   bytes: 2 ** 35 + at,
@@ -136,6 +140,13 @@ const MESSAGES: Readonly<Record<string, readonly [fields: object, group?: string
       membersHash: 2 ** 32,
     },
   ],
+  compareRequest: [{ term: 7, commit: 300, starts: termStarts, forcedTerm: 4 }],
+  compareResponse: [{ term: 7, index: 300, isForced: false, isConfirmed: false }],
+  healthReport: [
+    { asks: false, syncMs: 300, isSlow: false, isReady: false, keyspaces: ['feed', 'pages'] },
+    '~health/0',
+  ],
+  progress: [{ term: 7, asks: false, matched: [300, 2 ** 35] }],
 };
 
 function envelopeSamples([title, [fields, group = GROUP]]: [string, (typeof MESSAGES)[string]]): Sample[] {
@@ -202,6 +213,49 @@ const LINK_SAMPLES: readonly Sample[] = [
     { ...peer, versions: { min: 4, max: 12 }, to: 'n2', nonce, declarationsRevision: 2 ** 35 },
     ({ handshake }, hello) => handshake.encodeHello(forAnyRelease(hello)),
     ({ handshake }, bytes) => handshake.decodeHello(bytes.subarray(FRAME_HEAD_BYTES)),
+  ),
+  ...Object.entries({ history: retired, listed: [77, 2 ** 31], endsTunnel: true }).map(([field, value]) =>
+    sample(
+      `Hello with ${field}`,
+      { ...peer, versions: { min: 4, max: 13 }, to: 'n2', nonce, [field]: value },
+      ({ handshake }, hello) => handshake.encodeHello(hello),
+      ({ handshake }, bytes) => handshake.decodeHello(bytes.subarray(FRAME_HEAD_BYTES)),
+    ),
+  ),
+  sample(
+    'HelloAccepted with history',
+    { ...peer, outcome: 'accepted', version: 13, history: retired } as const,
+    ({ handshake }, answer) => handshake.encodeAnswer(answer, nonce),
+    ({ handshake }, bytes) => handshake.decodeAnswer(bytes.subarray(FRAME_HEAD_BYTES), nonce),
+  ),
+  ...(['other_history', 'unproven_claim', 'left_out'] as const).map((code) =>
+    sample(
+      `HelloRefused ${code}`,
+      {
+        outcome: 'refused',
+        code,
+        text: `by ${code}`,
+        from: 'n1',
+        cluster: 'demo',
+        versions: { min: 4, max: 13 },
+      } as const,
+      ({ handshake }, answer) => handshake.encodeAnswer(answer, nonce),
+      ({ handshake }, bytes) => handshake.decodeAnswer(bytes.subarray(FRAME_HEAD_BYTES), nonce),
+    ),
+  ),
+  sample(
+    'HistoryNotice',
+    retired,
+    ({ handshake }, id) => handshake.encodeHistory(id),
+    ({ codec }, bytes) => codec.decodeFrame(bytes.subarray(FRAME_HEAD_BYTES), ROUTE).history,
+  ),
+  ...(['probe', 'probeReply', 'open', 'data', 'end', 'reset'] as const).map((kind) =>
+    sample(
+      `TunnelSegment ${kind}`,
+      { kind, peer: replicaId('n3'), isForwarded: kind === 'data', tunnel: 77, offset: 2 ** 35, data: payload },
+      ({ tunnel }, segment) => tunnel.encodeSegment(segment),
+      ({ codec }, bytes) => codec.decodeFrame(bytes.subarray(FRAME_HEAD_BYTES), ROUTE).segment,
+    ),
   ),
   sample(
     'AddressBook',
@@ -298,6 +352,23 @@ const BODY_SAMPLES: readonly Sample[] = [
   batchSample('Operation that writes a lock', {
     operations: [{ op: 'put', key: 'held', value: payload, ttlMs: 9000, isLock: true }],
   }),
+  ...(['queued', 'registered'] as const).map((lease) =>
+    batchSample(`Operation that writes a ${lease} lease`, {
+      operations: [{ op: 'put', key: 'held~0000000000000000', value: payload, ttlMs: 9000, isLock: true, lease }],
+      level: 7,
+    }),
+  ),
+  batchSample('Operation that renews a lease', {
+    operations: [{ op: 'renew', key: 'held', revision: 300 as Revision, ttlMs: 9000 }],
+    level: 7,
+  }),
+  batchSample('Command with a downtime', { operations: [], downtimeMs: 9000, level: 7 }),
+  sample(
+    'a batch with a lead',
+    { timeMs: 2 ** 41, leadMs: 9000 },
+    ({ time }, { leadMs, timeMs }) => time.withLead(time.withTime(Buffer.alloc(0), timeMs), leadMs),
+    ({ time }, bytes) => ({ timeMs: time.timeOf(bytes), leadMs: time.leadOf(bytes) }),
+  ),
   sample(
     'KeyPoll',
     { kind: 'keys', log: 'a1', next: 2 ** 35 },
@@ -379,9 +450,25 @@ const STORED_SAMPLES: readonly Sample[] = [
     },
     ({ unitDecoder }, bytes) => unitDecoder.decodeUnit(bytes.subarray(UNIT_HEAD_BYTES)).records,
   ),
+  sample(
+    'a checkpoint mark with term ids',
+    {
+      index: logIndex(300),
+      term: term(6),
+      membership: {
+        index: logIndex(2),
+        membership: { voters: [replicaId('n1')], outgoing: [], learners: [], removed: [] },
+      },
+      meta: nonce,
+      termStarts,
+    },
+    ({ mark }, value) => mark.encodeMark(value as never),
+    ({ mark }, bytes) => mark.decodeMark(bytes),
+  ),
   ...Object.entries({
     'checkpoint metadata with a lag': meta,
     'checkpoint metadata with lock marks': { ...meta, level: 5, unmarkedRevision: 4 },
+    'checkpoint metadata with a downtime': { ...meta, level: 7, unmarkedRevision: 4, downtimeMs: 9000 },
   }).map(([name, value]) =>
     sample(
       name,

@@ -11,12 +11,14 @@ import type * as EntryResults from '../../../src/replica/groups/ordered/entry-re
 import type * as Answers from '../../../src/replica/routing/forwarding/answer.js';
 import type * as Forwarded from '../../../src/replica/routing/forwarding/request.js';
 import type * as StateMachine from '../../../src/state-machine/index.js';
+import type * as Mark from '../../../src/storage/checkpoint/mark.js';
 import type * as NodeFileSystem from '../../../src/storage/node-file-system.js';
 import type * as Replay from '../../../src/storage/wal/replay.js';
 import type * as UnitDecoder from '../../../src/storage/wal/unit-decoder.js';
 import type * as UnitEncoder from '../../../src/storage/wal/unit-encoder.js';
 import type * as Codec from '../../../src/wire/codec.js';
 import type * as Handshake from '../../../src/wire/handshake.js';
+import type * as Tunnel from '../../../src/wire/tunnel.js';
 
 export interface Modules {
   readonly answers: typeof Answers;
@@ -26,6 +28,7 @@ export interface Modules {
   readonly forwarded: typeof Forwarded;
   readonly handshake: typeof Handshake;
   readonly machine: typeof StateMachine;
+  readonly mark: typeof Mark;
   readonly receipt: typeof Receipt;
   readonly records: typeof Records;
   readonly replay: typeof Replay;
@@ -33,6 +36,7 @@ export interface Modules {
   readonly request: typeof Request;
   readonly results: typeof EntryResults;
   readonly time: typeof BatchTime;
+  readonly tunnel: typeof Tunnel;
   readonly unitDecoder: typeof UnitDecoder;
   readonly unitEncoder: typeof UnitEncoder;
   readonly writer: typeof ByteWriter;
@@ -46,6 +50,7 @@ const PATHS: Readonly<Record<keyof Modules, string>> = {
   forwarded: 'replica/routing/forwarding/request.js',
   handshake: 'wire/handshake.js',
   machine: 'state-machine/index.js',
+  mark: 'storage/checkpoint/mark.js',
   receipt: 'replica/groups/execution/receipt.js',
   records: 'kv/records.js',
   replay: 'storage/wal/replay.js',
@@ -53,6 +58,7 @@ const PATHS: Readonly<Record<keyof Modules, string>> = {
   request: 'replica/groups/execution/request.js',
   results: 'replica/groups/ordered/entry-results.js',
   time: 'kv/batch-time.js',
+  tunnel: 'wire/tunnel.js',
   unitDecoder: 'storage/wal/unit-decoder.js',
   unitEncoder: 'storage/wal/unit-encoder.js',
   writer: 'kv/byte-writer.js',

@@ -30,6 +30,7 @@ import {
   missingKinds,
   MOVED_KEYS,
   privateRecordsOf,
+  REGISTERED,
   send,
   WITH_SUCCESSOR,
   type BusyFacts,
@@ -86,6 +87,18 @@ async function prolong(cluster: TestCluster, keyspace: string, key: string, toke
     body: '',
   });
   assert(answer.ok, `the lease is renewed, unlike in ${await answer.text()}`);
+}
+
+/** Writes a registration that lasts a century, and returns its revision. */
+async function register(cluster: TestCluster): Promise<number> {
+  const answer = await fetch(`${cluster.url('n1')}/keyspaces/left/kv/${REGISTERED}/lease`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ value: 'here', ttl_ms: CENTURY_MS }),
+  });
+  const text = await answer.text();
+  assert(answer.ok, `the key is registered, unlike in ${text}`);
+  return (JSON.parse(text) as { readonly revision: number }).revision;
 }
 
 /** Kills an importer that is in sync, and whose records are in a checkpoint and in the WAL. Returns the expiry of `near`. */
@@ -176,6 +189,7 @@ export async function recordBusyCluster(build: string, scratch: string, out: str
         return { keyspace, key, token };
       }),
     );
+    const registration = await register(cluster);
     await fillCache(cluster, 'pages', 'old');
     await admin.setBound(String(BOUNDED.database), { maxBytes: BOUNDED.maxBytes, eviction: BOUNDED.eviction });
     await fillCache(cluster, BOUNDED.database, 'old');
@@ -203,6 +217,7 @@ export async function recordBusyCluster(build: string, scratch: string, out: str
       pages: await keysOf(cluster, 'pages', 'old'),
       locks,
       nearMs,
+      registration,
       since06: { bounded: await keysOf(cluster, BOUNDED.database, 'old'), left, privateRecords },
     };
     writeFileSync(join(out, 'facts.json'), JSON.stringify(facts));

@@ -1,6 +1,7 @@
 /** The logs that record.ts writes. Each starts from an empty group. */
 import { latin1Slice, latin1ToBytes } from '../../../native-like/bytes/index.js';
 import { assertDefined } from '../../../src/base/assert.js';
+import type { Revision } from '../../../src/base/brand.js';
 import { createPrng } from '../../../src/base/prng.js';
 import type { ReadChunk, ReadPlace } from '../../../src/commands/chunks.js';
 import { COLLECTION_TYPES, type CollectionType } from '../../../src/kv/types.js';
@@ -141,6 +142,31 @@ function lockMarks(log: Recorder): void {
   }
 }
 
+/** Leases of each kind: their renewals, a downtime that only the registration outlasts, and their expiry. */
+function leases(log: Recorder): void {
+  const put = { op: 'put', value: latin1ToBytes('v'), ttlMs: 9000, isLock: true } as const;
+  const { level } = log;
+  log.multi(['SET', 'a', '1']);
+  log.entry({ operations: [{ ...put, key: 'plain' }], level });
+  log.entry({ operations: [{ ...put, key: 'lock:{a}:~0000000000000000', lease: 'queued' }], level });
+  log.entry({ operations: [{ ...put, key: 'service', lease: 'registered' }], level });
+  const keys = ['a', 'plain', 'lock:{a}:~0000000000000003', 'service'];
+  const read = (): unknown => log.multi(...keys.map((key) => ['PTTL', key]), ['DBSIZE']);
+  for (const offset of [0, 1]) {
+    log.nowMs += 2000;
+    const renewals = keys.map(
+      (key, at) => ({ op: 'renew', key, revision: (at + offset) as Revision, ttlMs: 8000 }) as const,
+    );
+    log.entry({ operations: renewals, level });
+    read();
+  }
+  log.nowMs += 20_000;
+  log.entry({ operations: [], downtimeMs: 19_000, level });
+  read();
+  log.nowMs += 20_000;
+  read();
+}
+
 /** Private values of each kind, failed conditions, and an import that outlasts its expiries. */
 function privateRecords(log: Recorder): void {
   const run = (lines: string): unknown => log.entry(log.command(callsOf(lines).map(callOf)));
@@ -257,6 +283,7 @@ export const SCENARIOS: readonly Scenario[] = [
   },
   { name: 'lock marks', levels: [5, Infinity], record: lockMarks },
   { name: 'private records', levels: [5, Infinity], record: privateRecords },
+  { name: 'leases', levels: [7, Infinity], record: leases },
   { name: 'size limits', levels: [1, 2], record: sizeLimits },
   { name: 'the work budget', levels: [1, 2], record: workBudget },
   { name: 'the staging budget', levels: [1, 2], record: stagingBudget },
