@@ -72,7 +72,7 @@ export class ChangeRows<Note> {
     numbers[at + END] = type === undefined ? item.end : collectionLength(item);
     numbers[at + CREATE_REVISION] = item.createRevision;
     numbers[at + VERSION] = item.version;
-    numbers[at + EXPIRES_AT_MS] = asWatched(item).expiresAtMs ?? 0;
+    numbers[at + EXPIRES_AT_MS] = asWatched(key, item).expiresAtMs ?? 0;
   }
 
   /** Removes the oldest row. */

@@ -77,9 +77,20 @@ export function prolonged(item: Item, downtimeMs: number): Item {
   return { ...item, expiresAtMs, downtimeMs };
 }
 
-/** The item as a watch reports it. Renewals are silent, so a watcher such as a mirror would take a live registration for expired. */
-export function asWatched(item: Item): Item {
-  if (item.downtimeMs === undefined) return item;
-  const { expiresAtMs: _, ...timeless } = item;
-  return timeless;
+/** What a marked item is for its readers; undefined for any other item. The key of an election counts as a lock. */
+export function leaseOf({ downtimeMs, isLock }: Item): 'lock' | 'registration' | undefined {
+  if (isLock !== true) return undefined;
+  return downtimeMs === undefined ? 'lock' : 'registration';
+}
+
+/**
+ * The item as a watch reports it: without the marks, and without an expiry that a renewal can move. No event reports a
+ * renewal, so a watcher such as a mirror would take a living lease for expired. The end of a lease is an event.
+ * Clients renew a lock of the released form with puts, each of which reports the new expiry.
+ */
+export function asWatched(key: KeyString, item: Item): Item {
+  if (item.isLock !== true) return item;
+  const { downtimeMs, expiresAtMs, isLock: _, ...timeless } = item;
+  const isRenewedByPuts = downtimeMs === undefined && hasReleasedForm(key, item.end - item.start);
+  return isRenewedByPuts && expiresAtMs !== undefined ? { ...timeless, expiresAtMs } : timeless;
 }

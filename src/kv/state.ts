@@ -353,6 +353,12 @@ export class KvState implements KvReader {
     const times = this.#expiries.all(limit);
     const withFields = times && this.#fieldExpiries.all(limit / HASH_LOOKUP_MARKS);
     if (times === null || withFields === null) return null;
+    // The index has a registration under its stored expiry, which downtime may have outdated.
+    if (this.downtimeMs !== undefined) {
+      const due = [...times].filter(([, atMs]) => atMs <= this.#shownMs);
+      if (due.length > limit / HASH_LOOKUP_MARKS) return null;
+      for (const [key] of due) times.set(key, this.findAt(key, this.#shownMs)?.expiresAtMs ?? 0);
+    }
     let hashes = 0;
     // The index has a hash under the end of its last field, which is no expiry of the key. Its item is only a header.
     for (const key of withFields.keys()) {

@@ -15,6 +15,9 @@ const BATCH = { changes: 1000, bytes: 4 * 1024 * 1024 };
 /** Without changes the position is refreshed this often: the replicas translate it after a split or an upgrade. */
 const IDLE_MS = 5000;
 
+/** The key of a lock or an election from feature level 7 on. A watch of 0.8 states its first expiry, and no renewal. */
+const QUEUED_KEY = /(lock|election):\{[^{}]+\}:~\d{16}$/;
+
 /** The operations that a feed needs from the source keyspace. */
 export interface FeedSource {
   watch(options: WatchOptions): AsyncIterable<WatchEvent> & { readonly id: string | null };
@@ -194,7 +197,8 @@ export class MirrorFeed {
       const type = item?.type;
       if (type !== undefined) this.#onCollection(key, type);
       const value = type === undefined ? (item?.valueBytes ?? null) : null;
-      return { key, revision: item?.revision ?? revision, value, expiresAtMs: item?.expiresAtMs ?? null };
+      const expiresAtMs = QUEUED_KEY.test(key) ? null : (item?.expiresAtMs ?? null);
+      return { key, revision: item?.revision ?? revision, value, expiresAtMs };
     });
     for (const key of keys) this.#push(key);
   }

@@ -58,7 +58,7 @@ export interface RequestCounts {
 /** The data operations that are not in the command table: those of HTTP, and Redis' transactions and scripts. */
 const READS: ReadonlySet<string> = new Set('get mget scan count keys eval_ro evalsha_ro fcall_ro'.split(' '));
 const WRITES: ReadonlySet<string> = new Set(
-  'put create delete delete_range cas mput mdelete txn replicate exec eval evalsha fcall'.split(' '),
+  'put create delete delete_range cas mput mdelete txn renew replicate exec eval evalsha fcall'.split(' '),
 );
 
 /** Samples this replica. `knownJournal` is the journal tag of the caller's previous sample. */

@@ -143,7 +143,12 @@ function renew(exchange: Exchange, renewals: readonly Renewal[], keyspace: Keysp
   }
 }
 
-const SHARED = { needs: 'write', tag: 'kv', perKeyspace: true, needsOrder: 'A lease has one owner' } as const;
+const SHARED = {
+  needs: 'write',
+  tag: 'kv',
+  perKeyspace: true,
+  needsOrder: 'A lease gives a key to one owner',
+} as const;
 
 export const LEASE_ROUTES: readonly RouteSpec[] = [
   route('POST', '/kv/:key/lease', {

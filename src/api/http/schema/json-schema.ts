@@ -90,6 +90,10 @@ export const ITEM_FIELDS = {
       'Changes since the key was created, 1 for a new key; of a leaderless keyspace counter@origin, with which the ETag begins',
   },
   expires_at_ms: maybe({ ...COUNT, description: 'When the value expires, in milliseconds since 1970' }),
+  lease: maybe({
+    ...oneOf('lock', 'registration'),
+    description: 'Marks a key whose owner moves its expiry by renewals. The key of an election is a lock',
+  }),
   siblings: maybe({
     ...list(record({ ...VALUE_FIELDS, origin: TEXT })),
     description: 'Concurrent values, the newest first, where a keyspace keeps them',

@@ -4,6 +4,7 @@ import type { OriginId, Revision } from '../../../base/brand.js';
 import type { Dot } from '../../../base/dot.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { collectionLength } from '../../../kv/collections/header.js';
+import { leaseOf } from '../../../kv/locks.js';
 import type { CollectionType, Item, KeyString } from '../../../kv/types.js';
 import { merges } from '../../../replica/capabilities.js';
 import type { Keyspace } from '../../../replica/router.js';
@@ -47,11 +48,12 @@ export function writtenMembers(revision: Revision, dot: Dot | undefined): string
 
 /** Formats the JSON members of an item. A collection has no value: its stored bytes are a header. */
 export function itemMembers(item: Item): string {
-  return item.type === undefined ? `${valueMembers(item)},${revisionMembers(item)}` : metadataMembers(item);
+  return item.type === undefined ? `${valueMembers(item)},${metadataMembers(item)}` : metadataMembers(item);
 }
 
 /** Formats the JSON members of an item without its value. */
 export function metadataMembers(item: Item): string {
+  if (item.isLock === true) return `${revisionMembers(item)},"lease":"${leaseOf(item)}"`;
   if (item.type === undefined) return revisionMembers(item);
   return `"type":"${item.type}","length":${collectionLength(item)},${revisionMembers(item)}`;
 }

@@ -106,7 +106,7 @@ function operationFields({ integer, previous, revision, status }: OperationResul
 }
 
 export function itemFields(item: Item): Fields<'peer.ClientItem'> {
-  const { createRevision, dot, expiresAtMs, modRevision, siblings, type, version } = item;
+  const { createRevision, dot, downtimeMs, expiresAtMs, isLock, modRevision, siblings, type, version } = item;
   return {
     value: bytesOf(item),
     createRevision,
@@ -116,6 +116,8 @@ export function itemFields(item: Item): Fields<'peer.ClientItem'> {
     ...(siblings !== undefined && { siblings: siblings.map((each) => ({ value: bytesOf(each), dot: each.dot })) }),
     ...(expiresAtMs !== undefined && { expiresAtMs }),
     ...(type !== undefined && { type }),
+    ...(isLock === true && { isLock }),
+    ...(downtimeMs !== undefined && { isRegistration: true }),
   };
 }
 
@@ -206,6 +208,9 @@ export function readItem(item: Messages['peer.ClientItem']): Item {
     ...(siblings.length > 0 && { siblings: siblings.map(readSibling) }),
     ...(expiresAtMs > 0 && { expiresAtMs }),
     ...(type !== undefined && { type }),
+    ...(item.isLock && { isLock: true }),
+    // The holder has added the downtime to the expiry, so here the field is only the mark.
+    ...(item.isRegistration && { downtimeMs: 0 }),
   };
 }
 

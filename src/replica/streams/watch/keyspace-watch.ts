@@ -316,7 +316,11 @@ export class KeyspaceWatch {
     const { items, next } = page;
     this.#unsent = next;
     this.#updateId();
-    const changes = items.map(([key, item]): Change => ({ key, revision: item.modRevision, item: asWatched(item) }));
+    const changes = items.map(([key, item]): Change => ({
+      key,
+      revision: item.modRevision,
+      item: asWatched(key, item),
+    }));
     this.#sink?.onState(this.#id, changes, next === null);
     this.#flush();
   }
