@@ -14,6 +14,7 @@ import { writeReply } from './reply-writer.js';
 const UNBLOCKED: Outcome = { kind: 'reply', reply: { error: 'UNBLOCKED client unblocked via CLIENT UNBLOCK' } };
 
 export interface BlockingConnection extends Pick<Client, 'address' | 'closed' | 'closing' | 'server'> {
+  readonly hasClientClosed: boolean;
   readonly replies: ReplyQueue;
   scheduleFlush(): void;
 }
@@ -28,7 +29,7 @@ export class BlockingCall {
   hasEnded = false;
   readonly #connection: BlockingConnection;
   readonly #token: number;
-  readonly #call: BlockedCall | null;
+  readonly #call: BlockedCall | null = null;
 
   constructor(
     connection: BlockingConnection,
@@ -47,6 +48,12 @@ export class BlockingCall {
       onBlocked: () => this.#onBlocked(),
       onEnd: (outcome) => this.#onEnd(outcome),
     });
+    this.endIfClientClosed();
+  }
+
+  /** Abandons a command that waits for a client that has closed. A command that need not wait is part of the client's pipeline. */
+  endIfClientClosed(): void {
+    if (this.isBlocked && this.#connection.hasClientClosed) this.abandon();
   }
 
   /** CLIENT UNBLOCK. Returns false if the command is not blocked. */
@@ -70,6 +77,7 @@ export class BlockingCall {
   #onBlocked(): void {
     this.isBlocked = true;
     this.#connection.server.stats.blockedClients++;
+    this.endIfClientClosed();
     this.#connection.scheduleFlush();
   }
 

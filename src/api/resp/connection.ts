@@ -75,6 +75,9 @@ export interface ConnectionHost extends ServerView {
  * identified by the token of their reply slot. Replies are written once per turn of the replica.
  *
  * Invariant: replies leave in the order of the requests.
+ *
+ * Invariant: when the client closes, its received requests still run, up to the first one that blocks. Until then the
+ * connection counts towards all limits. Only the server cuts a pipeline short: by `destroy`, `kill` or `dismiss`.
  */
 export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder {
   readonly repeatsItself = true;
@@ -97,6 +100,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   readonly watches = new Watches();
   closing = false;
   killed = false;
+  isReleased = false;
   matchSteps = 0;
   /** The selected keyspace. */
   keyspace: Keyspace;
@@ -134,8 +138,10 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   /** The connection is stalled only because it has used up its share of the turn. */
   #outOfBudget = false;
   #awaitsAccepts = false;
-  /** The input has ended. The connection closes when all requests are answered. */
-  #ended = false;
+  /** The client's input has ended. */
+  #hasReadAll = false;
+  /** The socket has failed or closed, so replies are discarded. */
+  #isUnreachable = false;
   /** The server has ended the input of a client that awaits replies, and that may go on sending. */
   #mustLinger = false;
   #flushing = false;
@@ -163,9 +169,10 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     socket.on('data', (chunk: Buffer) => this.#onData(chunk));
     socket.on('drain', () => this.scheduleFlush());
     // A client that half-closes its connection still gets its replies.
-    socket.on('end', () => this.finish());
-    socket.on('error', () => this.destroy());
-    socket.on('close', () => this.destroy());
+    socket.on('end', () => this.#onClientClosed());
+    socket.on('writeError', () => this.#onUnreachable());
+    socket.on('error', () => this.#onSocketError());
+    socket.on('close', () => this.#onSocketClosed());
     pinHiddenClass(this);
   }
 
@@ -246,12 +253,12 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
       queryFree: this.#query.free,
       reply: out.length,
       replyBuffer: out.capacity,
-      socket: this.#socket.writableLength,
+      socket: this.#socketBytes,
     };
   }
 
   #onData(chunk: Buffer): void {
-    if (this.#closed || this.closing || this.#ended) return;
+    if (this.#closed || this.closing || this.isReleased) return;
     const { limits } = this.server;
     if (this.#query.length + chunk.length > limits.queryBytes) {
       this.server.stats.queryBufferDisconnections++;
@@ -295,8 +302,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     const { replies, server } = this;
     const received =
       this.#query.bytes.length + this.#scanner.slotBytes + (this.#paused ? this.#socket.readableLength : 0);
-    const unsent =
-      replies.out.length + replies.waitingBytes + this.#socket.writableLength + (this.#unannounced?.length ?? 0);
+    const unsent = replies.out.length + replies.waitingBytes + this.#socketBytes + (this.#unannounced?.length ?? 0);
     const bytes = this.#closed ? 0 : received + unsent + (this.transaction?.bufferBytes ?? 0);
     if (bytes === 0 && this.#pool === null) return;
     const pool = bytes === 0 ? null : this.#mustLogIn ? server.loginBuffers : server.buffers;
@@ -427,7 +433,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   onPut(token: number, _created: boolean, revision: number, dot?: Dot): void {
-    if (this.#data.laneHolds !== null) this.#data.onWriteAnswered(token);
+    if (this.#data.throttle.laneHolds !== null) this.#data.throttle.release(token);
     if (this.#closed) return this.replies.releaseHeap(token);
     this.replies.observerOf(token)?.onPut?.(revision, dot);
     this.replies.settleOk(token);
@@ -435,7 +441,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   onResult(token: number, result: CommandResult): void {
-    this.#data.onWriteAnswered(token);
+    this.#data.throttle.release(token);
     // Messages are published even if the client has disconnected, because the script has run.
     for (const message of result.published ?? []) this.server.pubsub.publish(message);
     if (this.#closed) return this.replies.releaseHeap(token);
@@ -485,7 +491,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   #onHeavyRead(command: AnyReadCommand, elapsedMs: number): void {
-    if (command.work !== undefined) this.#data.heavy.onRead(command.work, elapsedMs);
+    if (command.work !== undefined) this.#data.throttle.heavy.onRead(command.work, elapsedMs);
     this.server.router.share?.charge(this.#data.reads.kindOf(command), elapsedMs);
   }
 
@@ -496,7 +502,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   fail(token: number, error: KvorumError): void {
-    this.#data.onWriteAnswered(token);
+    this.#data.throttle.release(token);
     if (this.#closed) return this.replies.releaseHeap(token);
     this.#data.reads.onSettled(token);
     // rueidis caches through MULTI. It seeks another replica when its connection closes, but not when EXEC fails.
@@ -544,7 +550,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   #onAnnounced(): void {
     if (this.#closed || this.#unannounced === null) return;
     if (this.server.quota !== null) this.#countBytes(this.#unannounced.length);
-    this.#socket.write(this.#unannounced);
+    if (!this.#isUnreachable) this.#socket.write(this.#unannounced);
     this.#unannounced = null;
     this.#sendHeld();
   }
@@ -567,7 +573,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   flush(): void {
     if (this.#closed) return;
     const nowMs = this.server.clock.monotonicMs();
-    this.replies.socketBytes = this.#socket.writableLength;
+    this.replies.socketBytes = this.#socketBytes;
     this.#onDrained();
     this.#busyMs = 0;
     this.#data.reads.serveWaiting();
@@ -595,7 +601,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
       return;
     }
     this.#resume();
-    if ((this.closing || this.#ended) && replies.slots.size === 0 && this.#unannounced === null) this.#end();
+    if ((this.closing || this.hasInputEnded) && replies.slots.size === 0 && this.#unannounced === null) this.#end();
   }
 
   #send(): void {
@@ -605,12 +611,15 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
       replies.writeReady();
       if (this.#withholdsReplies() || replies.out.length === 0) break;
       if (this.server.quota !== null) this.#countBytes(replies.out.length);
-      socket.write(replies.out.take());
-      replies.socketBytes = socket.writableLength;
+      const bytes = replies.out.take();
+      if (!this.#isUnreachable) socket.write(bytes);
+      replies.socketBytes = this.#socketBytes;
       // The kernel has copied all bytes, so the buffer can be reused.
       if (replies.socketBytes === 0) replies.out.giveBack();
       else replies.out.forget();
-    } while (replies.ready && !replies.blocked);
+    } while (replies.ready && !replies.blocked && !this.#isUnreachable);
+    // No socket slows down replies that are discarded, so each turn encodes one buffer of them.
+    if (this.#isUnreachable && replies.ready && !replies.blocked) this.scheduleFlush();
     this.#onDrained();
     const { outputBytes } = this.server.limits;
     // A tracking client may be receiving a large reply, so only its messages count.
@@ -619,6 +628,11 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
       replies.socketBytes > outputBytes ||
       (pushedBytes > 0 && this.#pushLimit.isExceeded(pushedBytes, this.server.clock.monotonicMs()));
     if (exceeded) this.#cutOff(replies.socketBytes);
+  }
+
+  /** The bytes that the socket has yet to send. */
+  get #socketBytes(): number {
+    return this.#isUnreachable ? 0 : this.#socket.writableLength;
   }
 
   #onDrained(): void {
@@ -631,22 +645,48 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.destroy();
   }
 
-  /** Stops reading, and closes the connection when all received requests are answered, or one of them has to wait. */
-  finish(): void {
+  #onUnreachable(): void {
+    this.#isUnreachable = true;
+    this.scheduleFlush();
+  }
+
+  /** A failed socket emits no more data, but may hold requests that arrived while it was paused. */
+  #onSocketError(): void {
+    this.#onUnreachable();
+    for (let chunk = this.#socket.read?.(); chunk; chunk = this.#socket.read?.()) this.#onData(chunk);
+    this.#socket.destroy();
+    this.#onClientClosed();
+  }
+
+  #onSocketClosed(): void {
     if (this.#closed) return;
-    this.#ended = true;
-    this.#data.blocking?.abandon();
+    this.#onUnreachable();
+    this.#onClientClosed();
+  }
+
+  #onClientClosed(): void {
+    if (this.#closed) return;
+    this.#hasReadAll = true;
+    this.#data.blocking?.endIfClientClosed();
     this.scheduleFlush();
   }
 
   /** Sends the client elsewhere. Unlike `dismiss`, this answers all received requests, so that no pipeline is cut in two. */
   release(): void {
     this.#mustLinger = this.replies.slots.size + this.replies.out.length + this.#query.length > 0;
-    this.finish();
+    if (this.#closed) return;
+    this.isReleased = true;
+    this.#data.blocking?.abandon();
+    this.scheduleFlush();
   }
 
+  /** True if no further request is read. The connection closes when the received ones are answered. */
   get hasInputEnded(): boolean {
-    return this.#ended;
+    return this.#hasReadAll || this.isReleased;
+  }
+
+  get hasClientClosed(): boolean {
+    return this.#hasReadAll || this.#isUnreachable;
   }
 
   kill(): void {
@@ -684,7 +724,8 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   #end(): void {
-    if (this.closing || this.#mustLinger) lingeringClose(this.#socket, this.server.scheduler);
+    if (this.#isUnreachable) this.#socket.destroy();
+    else if (this.closing || this.#mustLinger) lingeringClose(this.#socket, this.server.scheduler);
     else this.#socket.destroySoon();
     this.#forget();
   }

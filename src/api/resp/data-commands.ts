@@ -16,7 +16,6 @@ import type { Client } from './client.js';
 import { LIGHT_PLAN, SET } from './commands/calls.js';
 import type { AnyReadCommand, WriteCommand } from './commands/command.js';
 import type { DatabaseGate } from './database-gate.js';
-import { HeavyWindow } from './heavy-window.js';
 import { leaderlessRefusal } from './leaderless.js';
 import { inSession, PlacedSession } from './placed-session.js';
 import { ReadOrder, type ReadingConnection } from './read-order.js';
@@ -30,8 +29,7 @@ import { ownPartitions } from './shards.js';
 import { timeToLiveOf } from './time-to-live.js';
 import { useHashOf, useHashOfBytes } from '../../kv/eviction/use-sketch.js';
 import { touches } from './metadata.js';
-import { BULK_ARGUMENTS } from '../../replica/fair-share.js';
-import type { LaneHold } from '../../replica/write-lane.js';
+import { Throttle, type ThrottleWait } from './throttle.js';
 
 /** The result of a write that needs no log entry. */
 const NOTHING_DONE: CommandResult = { revision: revision(0), operations: [], error: null, duplicate: false };
@@ -56,44 +54,55 @@ export interface DispatchedConnection extends Client, ReadWaiter, Omit<ReadingCo
   readonly request: Request;
   /** The name under which the connection's requests are counted; null if it has no quota. */
   readonly quotaName: string | null;
-  /** The client has closed its half of the connection, or the server is shutting down. */
-  readonly hasInputEnded: boolean;
+  /** The client has closed the connection, or its half of it. The received requests still run, until one of them blocks. */
+  readonly hasClientClosed: boolean;
+  /** The server answers the received requests and then closes the connection, so that the client goes elsewhere. */
+  readonly isReleased: boolean;
   lastCommand: string;
   dismiss(): void;
 }
 
+/** Why a command must not start yet, if it is to take effect in the order in which the connection has sent it. */
+type OrderWait =
+  /** An earlier read has not been served yet, and no command may overtake it (read-order.ts). */
+  | 'held-read'
+  /** The command blocks, or depends on the outcome of earlier commands, as EXEC does on WATCH. It waits for their replies. */
+  | 'earlier-replies'
+  /** A WATCH is pending. If it were retried, it would guard a newer state than the reads behind it have seen. */
+  | 'pending-watch'
+  /** An earlier write may have woken blocked clients. In Redis, the next command sees those clients served. */
+  | 'woken-clients'
+  /** A read must see the pending writes, and the keyspace cannot order the read behind them. */
+  | 'pending-writes'
+  /** A write must stay invisible to the pending reads, and could overtake one of them. */
+  | 'pending-reads';
+
 /**
- * Starts the reads and writes of one connection in their keyspaces.
+ * Starts the reads and writes of one connection in their keyspaces. A command passes two checks: program order here, which
+ * decides what it sees, and then the `Throttle`, which only shares the replica among connections.
  *
  * Invariant (program order): a read sees the connection's earlier writes and none of its later ones. A read that
  * follows pending writes is ordered among them if the keyspace supports that. Otherwise it waits for their replies, as
  * a write does that follows pending reads. `ReadOrder` orders the reads, and each group's route the writes.
+ *
+ * Each started command has a reply slot (slots.ts). Slots are numbered in request order, so a command is unanswered
+ * while its slot is not below `slots.head`, and the next command gets the slot `slots.tail`.
  */
 export class DataCommands {
-  readonly heavy = new HeavyWindow();
   readonly reads: ReadOrder;
-  /** A read or barrier waits for the clients that the connection's writes have woken, or a heavy write for its lane. */
-  isHeld = false;
-  /** The pending heavy writes by their slots; null if there are none. */
-  laneHolds: Map<number, LaneHold> | null = null;
+  readonly throttle: Throttle;
   readonly #connection: DispatchedConnection;
   readonly #key: MutableRef = { source: NO_BYTES, start: 0, end: 0 };
   readonly #value: MutableRef & { ttlMs: number } = { source: NO_BYTES, start: 0, end: 0, ttlMs: 0 };
   #blocking: BlockingCall | null = null;
   /** A write since the last read or barrier has named a key for which a client of this replica waits. */
   #mayHaveWoken = false;
-  /** The slot of the last read of a range of keys. */
-  #rangeSlot = -1;
-  /** The slot of the last WATCH. */
+  /** True until the blocked clients that the connection's writes have woken are served. */
+  #awaitsWoken = false;
+  /** The reply slot of the last WATCH. */
   #watchSlot = -1;
-  /** The slot of the last read that no write may follow while it is pending. */
+  /** The reply slot of the last read that may be served after its position in the log, so that no write may follow it yet. */
   #holdingSlot = -1;
-  /** The slot of the transaction that is in the readers' lane; -1 if there is none. */
-  #laneSlot = -1;
-  /** The slots of started scripts and transactions, oldest first. */
-  readonly #executedSlots: number[] = [];
-  /** The bytes of the writes to bounded keyspaces since no write was pending. */
-  #boundedBytes = 0;
   /** The keyspace of all pending writes, or null if they go to several. */
   #writesTo: Keyspace | null = null;
   /** The sessions in leaderless keyspaces with placed partitions. */
@@ -102,6 +111,7 @@ export class DataCommands {
   constructor(connection: DispatchedConnection) {
     this.#connection = connection;
     this.reads = new ReadOrder(connection, connection.server.router.share, (...read) => this.#readAgain(...read));
+    this.throttle = new Throttle(connection);
     pinHiddenClass(this);
   }
 
@@ -111,58 +121,41 @@ export class DataCommands {
     return this.#blocking;
   }
 
-  /** Starts a read or write in program order. Returns false if it must wait for pending replies. */
-  start(command: AnyReadCommand | WriteCommand, nowMs: number): boolean {
-    const { keyspace, replies, request } = this.#connection;
-    const { pending, pendingWrites } = replies;
-    if (this.reads.holdsCommands) return false;
-    // After the end of the input nobody may be left to wait, so the command runs as in a transaction.
-    if (command.blocks !== undefined && !this.#connection.hasInputEnded) {
+  /** True while the next command waits for something other than the connection's own replies. */
+  get isHeld(): boolean {
+    return this.#awaitsWoken || this.throttle.isHeld;
+  }
+
+  /** Starts a read or write, and returns null. Otherwise returns why the command has to wait, and to be offered again. */
+  start(command: AnyReadCommand | WriteCommand, nowMs: number): OrderWait | ThrottleWait | null {
+    const { isReleased, replies, request } = this.#connection;
+    if (this.reads.holdsCommands) return 'held-read';
+    // A released client gets all its replies now, so its blocking command runs without waiting, as in a transaction.
+    if (command.blocks !== undefined && !isReleased) {
       const args = request.copyArguments();
       const wait = command.blocks(args);
-      if (wait !== null) return pending === 0 && this.#block(command, args, wait, nowMs);
+      if (wait !== null) return replies.pending > 0 ? 'earlier-replies' : this.#block(command, args, wait, nowMs);
     }
-    if (command.kind === 'read') {
-      // A WATCH that is retried would otherwise guard a newer state than the reads behind it have seen.
-      if (pending > 0 && this.#watchSlot >= replies.slots.head && command.name !== 'watch') return false;
-      if (command.name === 'watch') this.#watchSlot = replies.slots.tail;
-      if (this.#mayHaveWoken && this.awaitsWakeUps()) return false;
-      if (command.work !== undefined && !this.heavy.admit(command.work, true, pending)) return false;
-      const coversAll =
-        keyspace.partitions !== undefined && command.keys[0] === 0 && !command.queuedKeys && command.work === undefined;
-      if (command.range !== undefined || coversAll) {
-        // Waiting reads are served together: a pipeline of KEYS or SCAN gets one turn for each. DBSIZE waits in every partition.
-        if (this.#rangeSlot >= replies.slots.head && pending > 0) return false;
-        this.#rangeSlot = replies.slots.tail;
-      }
-      if (pendingWrites > 0 && this.reads.mayBePostponed(command)) this.#holdingSlot = replies.slots.tail;
-      if (pendingWrites > 0) return this.#writesTo === keyspace && this.#readInOrder(command, nowMs);
-      this.#read(command, nowMs);
-      return true;
-    }
-    if (command.isReady?.(this.#connection, pending) === false) return false;
-    if ((this.#connection.transaction?.serverCommands ?? 0) > 0 && this.awaitsWakeUps()) return false;
-    if (pending > pendingWrites && !this.#pinsReads()) return false;
-    if (this.#connection.account.bound !== null && !this.#fitsBound()) return false;
-    const isExecuted = command.group === 'scripting' || this.#connection.transaction !== null;
-    if (isExecuted && this.#exceedsWindow(nowMs)) return false;
-    const isHeavy = command.work === 'unbounded' || this.#connection.transaction?.isHeavy === true;
-    if (isHeavy && !this.heavy.admit('unbounded', false, pending)) return false;
-    const mayBeSlow = isHeavy || this.#connection.transaction?.mayBeSlow === true;
-    const slot = replies.slots.tail;
-    const mayBeHeavy = isExecuted || isHeavy || request.count >= BULK_ARGUMENTS;
-    if (mayBeHeavy && !this.#entersWriteLane(slot, isExecuted || isHeavy)) return false;
-    if (mayBeSlow && !this.#entersLane()) {
-      this.onWriteAnswered(slot);
-      return false;
-    }
-    this.#writesTo = pendingWrites === 0 || this.#writesTo === keyspace ? keyspace : null;
-    this.reads.lastWrite = slot;
-    if (isExecuted) this.#executedSlots.push(slot);
-    this.#startWrite(command, nowMs);
-    if (this.laneHolds !== null && replies.pendingWrites <= pendingWrites) this.onWriteAnswered(slot);
-    if (replies.pendingWrites === 0) this.onWriteAnswered(this.#laneSlot);
-    return true;
+    if (command.kind === 'read')
+      return this.#orderOfRead(command) ?? this.throttle.admitRead(command) ?? this.#startRead(command, nowMs);
+    return this.#orderOfWrite(command) ?? this.throttle.admitWrite(command, nowMs) ?? this.#startWrite(command, nowMs);
+  }
+
+  #orderOfRead(command: AnyReadCommand): OrderWait | null {
+    const { keyspace, replies } = this.#connection;
+    const followsWatch = replies.pending > 0 && this.#watchSlot >= replies.slots.head;
+    if (followsWatch && command.name !== 'watch') return 'pending-watch';
+    if (this.awaitsWakeUps()) return 'woken-clients';
+    return replies.pendingWrites > 0 && this.#writesTo !== keyspace ? 'pending-writes' : null;
+  }
+
+  #orderOfWrite(command: WriteCommand): OrderWait | null {
+    const connection = this.#connection;
+    const { pending, pendingWrites } = connection.replies;
+    if (command.isReady?.(connection, pending) === false) return 'earlier-replies';
+    // A queued server command, such as INFO, can show which clients are blocked.
+    if ((connection.transaction?.serverCommands ?? 0) > 0 && this.awaitsWakeUps()) return 'woken-clients';
+    return pending > pendingWrites && !this.#pinsReads() ? 'pending-reads' : null;
   }
 
   /** True if all pending reads stand in the selected keyspace's write path, so that a further write follows them. */
@@ -172,27 +165,25 @@ export class DataCommands {
     return this.#holdingSlot < replies.slots.head && !this.reads.holdsWrites;
   }
 
-  /** Counts a write, unless it must wait. A refusal would be wrong, since the pending writes may only replace values. */
-  #fitsBound(): boolean {
-    const { account, replies, request, transaction } = this.#connection;
-    if (replies.pendingWrites === 0) this.#boundedBytes = 0;
-    else if (this.#boundedBytes >= account.windowBytes) return false;
-    this.#boundedBytes += transaction?.bufferBytes ?? request.end(request.count - 1) - request.start(0);
-    return true;
+  /** Only the attempt shows whether the keyspace can order a read behind pending writes. */
+  #startRead(command: AnyReadCommand, nowMs: number): 'pending-writes' | null {
+    const { pendingWrites, slots } = this.#connection.replies;
+    if (command.name === 'watch') this.#watchSlot = slots.tail;
+    if (pendingWrites > 0) {
+      if (this.reads.mayBePostponed(command)) this.#holdingSlot = slots.tail;
+      return this.#readInOrder(command, nowMs) ? null : 'pending-writes';
+    }
+    this.#read(command, nowMs);
+    return null;
   }
 
-  /** True if the connection's pending scripts and transactions fill its execution window. */
-  #exceedsWindow(nowMs: number): boolean {
-    const { replies, server } = this.#connection;
-    const slots = this.#executedSlots;
-    if (replies.pendingWrites === 0) slots.length = 0;
-    while ((slots[0] ?? Infinity) < replies.slots.head) slots.shift();
-    return server.router.share?.admitsPipelined(slots.length, nowMs) === false;
-  }
-
-  #startWrite(command: WriteCommand, nowMs: number): void {
+  #startWrite(command: WriteCommand, nowMs: number): null {
     const connection = this.#connection;
     const { keyspace, replies, request } = connection;
+    const { pendingWrites } = replies;
+    const slot = replies.slots.tail;
+    this.#writesTo = pendingWrites === 0 || this.#writesTo === keyspace ? keyspace : null;
+    this.reads.lastWrite = slot;
     const hasLeader = keyspace.leaderless === null;
     const ttlMs = hasLeader ? timeToLiveOf(command, request) : 0;
     if (ttlMs > 0 || (command === SET && request.count === 3)) this.#put(command, ttlMs, nowMs);
@@ -203,47 +194,9 @@ export class DataCommands {
     )
       this.#call(command, nowMs);
     else this.#write(command, nowMs);
-  }
-
-  /** Returns false if a heavy write has to wait for those of other connections. */
-  #entersWriteLane(slot: number, isCostUnknown: boolean): boolean {
-    const { keyspace, request, server, transaction } = this.#connection;
-    const { share } = server.router;
-    const count = transaction?.argumentCount ?? request.count;
-    if (share === undefined || (count < BULK_ARGUMENTS && !share.executesHeavy)) return true;
-    const hold = share.enterLane(keyspace, count, isCostUnknown, this.#resume);
-    this.isHeld = hold === false;
-    if (typeof hold !== 'boolean') (this.laneHolds ??= new Map()).set(slot, hold);
-    return hold !== false;
-  }
-
-  readonly #resume = (): void => {
-    this.isHeld = false;
-    this.#connection.scheduleFlush();
-  };
-
-  /** Returns false if a reader's heavy transaction has to wait for the lane, or for the connection's own writes. */
-  #entersLane(): boolean {
-    const connection = this.#connection;
-    const { keyspace, principal, replies, server } = connection;
-    const { share } = server.router;
-    if (share === undefined || !principal.onlyReads(keyspace.name)) return true;
-    if (replies.pendingWrites > 0) return false;
-    this.isHeld = !share.enterAsReader(this.#resume);
-    if (!this.isHeld) this.#laneSlot = replies.slots.tail;
-    return !this.isHeld;
-  }
-
-  /** Must be called for every write, also after the connection has closed. */
-  onWriteAnswered(token: number): void {
-    const holds = this.laneHolds;
-    if (holds !== null) {
-      holds.get(token)?.release();
-      if (holds.delete(token) && holds.size === 0) this.laneHolds = null;
-    }
-    if (token !== this.#laneSlot || token < 0) return;
-    this.#laneSlot = -1;
-    this.#connection.server.router.share?.leaveAsReader();
+    // A write that was refused or answered at once gets no result that would free its lanes.
+    if (replies.pendingWrites <= pendingWrites) this.throttle.release(slot);
+    return null;
   }
 
   /**
@@ -255,12 +208,15 @@ export class DataCommands {
     const connection = this.#connection;
     if (connection.replies.pendingWrites > 0) return true;
     this.#mayHaveWoken = false;
-    this.isHeld = connection.server.blockedCalls.afterWakeUps(connection.keyspace, () => this.#resume());
-    return this.isHeld;
+    this.#awaitsWoken = connection.server.blockedCalls.afterWakeUps(connection.keyspace, () => {
+      this.#awaitsWoken = false;
+      connection.scheduleFlush();
+    });
+    return this.#awaitsWoken;
   }
 
   /** Starts a blocking data command, unless it is refused as the same command would be without waiting. */
-  #block(command: AnyReadCommand | WriteCommand, args: Arguments, wait: Wait, nowMs: number): true {
+  #block(command: AnyReadCommand | WriteCommand, args: Arguments, wait: Wait, nowMs: number): null {
     const connection = this.#connection;
     const { account, keyspace, request } = connection;
     const spec = callNamed(command.name);
@@ -282,7 +238,7 @@ export class DataCommands {
       if (spec.creates) this.#mayHaveWoken = true;
       this.#blocking = new BlockingCall(connection, command, { keyspace, spec, args, wait, consistency }, nowMs);
     }
-    return true;
+    return null;
   }
 
   /** The connection's session in a keyspace; null if a leader or the local state keeps its commands in order. */

@@ -319,7 +319,7 @@ export class Dispatcher {
   /** Starts a data command, unless it follows a WAIT that is not answered yet. */
   #inOrder(command: AnyReadCommand | WriteCommand, nowMs: number): boolean {
     if (this.#connection.replies.pending === 0) this.#waits = false;
-    return !this.#waits && this.data.start(command, nowMs);
+    return !this.#waits && this.data.start(command, nowMs) === null;
   }
 
   #runLocal(command: LocalCommand, nowMs: number): void {

@@ -1,4 +1,4 @@
-import { createServer, type AddressInfo, type Server } from 'node:net';
+import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import { createServer as createSecureServer } from 'node:tls';
 import { drainAcceptQueue } from '../../base/accept-drain.js';
 import { DirectReads } from '../../base/direct-reads.js';
@@ -9,6 +9,7 @@ import type { Router } from '../../replica/router.js';
 import { PendingHandshakes, serverOptions } from '../../tls/accept.js';
 import { BACKLOG, KEEP_ALIVE_SECONDS } from './limits.js';
 import { memoryLimitBytes } from './memory.js';
+import { survivingWriteErrors } from './write-errors.js';
 import { RespService } from './service.js';
 import type { RespServer, RespServerOptions } from './types.js';
 
@@ -40,15 +41,17 @@ class RespListener implements RespServer {
     const settings = { allowHalfOpen: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_SECONDS * 1000 };
     const { tls = null } = options;
     const reads = new DirectReads();
+    const accept = (socket: Socket): void =>
+      service.accept(survivingWriteErrors(reads.attach(socket)).setNoDelay(true));
     if (tls === null) {
-      this.#server = createServer(settings, (socket) => service.accept(reads.attach(socket).setNoDelay(true)));
+      this.#server = createServer(settings, accept);
       this.#arrivals = null;
     } else {
       const server = createSecureServer({ ...settings, ...serverOptions(tls) });
       server.maxConnections = service.limits.connections + HANDSHAKES_MAX;
       this.#server = server;
       this.#arrivals = new PendingHandshakes(server, tls, {
-        accept: (socket) => service.accept(reads.attach(socket).setNoDelay(true)),
+        accept,
         refuse: (socket, why) => service.refuse(socket, `ERR ${why}`),
       });
     }

@@ -63,9 +63,11 @@ export interface ClientSocket {
   readonly readableLength: number;
   readonly writableLength: number;
   on(event: 'data', listener: (chunk: Buffer) => void): unknown;
-  on(event: 'drain' | 'end' | 'error' | 'close', listener: () => void): unknown;
+  on(event: 'drain' | 'end' | 'error' | 'writeError' | 'close', listener: () => void): unknown;
   once(event: 'close', listener: () => void): unknown;
   write(data: Uint8Array | string): unknown;
+  /** Takes input that a paused socket has buffered; null if there is none. */
+  read?(): Buffer | null;
   pause(): unknown;
   resume(): unknown;
   end(): unknown;

@@ -81,9 +81,7 @@ export const CACHE_MUTANTS: readonly Mutant[] = [
     ...BOUNDS,
     name: 'pipeline-passes-bound',
     title: 'a whole pipeline is admitted before its first write counts',
-    edits: [
-      { file: 'src/api/resp/data-commands.js', find: 'this.#boundedBytes >= account.windowBytes', replace: 'false' },
-    ],
+    edits: [{ file: 'src/api/resp/throttle.js', find: 'this.#boundedBytes >= account.windowBytes', replace: 'false' }],
   },
   {
     ...ACCOUNTS,

@@ -1,0 +1,116 @@
+import { Buffer } from 'node:buffer';
+import { once } from 'node:events';
+import t, { type Test } from 'tap';
+import { openRespSession } from '../../../fixtures/resp-session.js';
+import { encodeRequest, RawClient } from '../../../fixtures/resp-wire.js';
+import { until } from '../../../fixtures/until.js';
+import { startVirtualRedis, type VirtualOptions, type VirtualSocket } from '../../../fixtures/virtual-redis.js';
+
+const CLOSES: Readonly<Record<string, (socket: VirtualSocket) => void>> = {
+  'a half-close': (socket) => socket.emit('end'),
+  'a reset': (socket) => socket.emit('error'),
+};
+
+const KEYSPACES = {
+  raft: { engine: 'raft' },
+  semisync: { engine: 'semisync' },
+  partitioned: { engine: 'raft', partitions: 4 },
+  merging: { engine: 'lww', conflicts: 'merge' },
+};
+
+async function start(t: Test, options: VirtualOptions = {}) {
+  const { connectTo, nodes, sleep } = await startVirtualRedis(t, options);
+  await sleep(3000);
+  const node = nodes.find(({ keyspace }) => keyspace.leader()?.isSelf === true) ?? nodes[0];
+  const connect = (): VirtualSocket => connectTo(node as NonNullable<typeof node>);
+  const control = connect();
+  const ask = async (...commands: readonly string[]): Promise<string[]> => {
+    control.send(...commands);
+    await sleep(500);
+    return control.take();
+  };
+  const clients = async (): Promise<number> =>
+    Number(/connected_clients:(\d+)/.exec((await ask('INFO clients'))[0] ?? '')?.[1]);
+  return { ask, clients, connect, sleep };
+}
+
+for (const [kind, keyspace] of Object.entries(KEYSPACES)) {
+  t.test(`a pipeline outlives its client in a ${kind} keyspace`, async (t) => {
+    const keyspaces = { default: keyspace, other: { engine: 'raft' } };
+    const { ask, clients, connect, sleep } = await start(t, { replicas: 3, keyspaces });
+    const script = ['EVAL', 'return redis.call("INCR", KEYS[1])', '1', 'n'];
+    const round = [
+      'INCR n',
+      'PUBLISH c m',
+      'GET n',
+      'MULTI',
+      'INCR n',
+      'EXEC',
+      'SELECT 1',
+      'INCR n',
+      'SELECT 0',
+      script,
+    ];
+    for (const [how, close] of Object.entries(CLOSES)) {
+      const socket = connect();
+      socket.send(...round, ...round, 'WAIT 0 0', ...round);
+      close(socket);
+      await sleep(3000);
+      const counts = await ask('GET n', 'DEL n', 'SELECT 1', 'GETDEL n', 'SELECT 0');
+      t.strictSame([counts, await clients()], [['9', ':1', '+OK', '3', '+OK'], 1], how);
+    }
+  });
+}
+
+for (const [how, close] of Object.entries(CLOSES)) {
+  t.test(`after ${how}`, async (t) => {
+    const { ask, clients, connect, sleep } = await start(t, { limits: { connections: 3 } });
+    const sendAndClose = (...commands: readonly string[]): VirtualSocket => {
+      const socket = connect();
+      socket.send(...commands);
+      close(socket);
+      return socket;
+    };
+    for (const [what, pipeline, count] of [
+      ['a pop that finds an element is no end', ['INCR n', 'RPUSH l a', 'BLPOP l 0', 'INCR n'], '2'],
+      ['a pop that blocks is the end', ['INCR n', 'BLPOP l 0', 'INCR n'], '1'],
+      ['a WAIT that blocks is the end', ['INCR n', 'WAIT 5 0', 'INCR n'], '1'],
+      ['QUIT is the end', ['INCR n', 'PUBLISH c m', 'QUIT', 'INCR n'], '1'],
+      ['an open transaction is discarded', ['INCR n', 'PUBLISH c m', 'MULTI', 'INCR n'], '1'],
+      ['a subscriber leaves', ['INCR n', 'SUBSCRIBE c'], '1'],
+    ] as const) {
+      sendAndClose(...pipeline);
+      await sleep(3000);
+      t.strictSame([await ask('GETDEL n', 'EXISTS l'), await clients()], [[count, ':0'], 1], what);
+    }
+
+    await ask('RPUSH l a');
+    sendAndClose('BLPOP l 0', 'INCR n');
+    await sleep(500);
+    t.strictSame(await ask('GETDEL n', 'EXISTS l'), ['1', ':0'], 'a pop that has begun goes on');
+
+    await ask('CLIENT PAUSE 100000 WRITE');
+    sendAndClose('INCR n', 'INCR n');
+    sendAndClose('CLIENT SETNAME victim', 'INCR killed');
+    t.strictSame(connect().take(), ['-ERR max number of clients reached'], 'closed connections count');
+    const [, id] = /id=(\d+) (?:(?!id=).)*name=victim/.exec((await ask('CLIENT LIST'))[0] ?? '') ?? [];
+    await ask(`CLIENT KILL ID ${id}`, 'CLIENT UNPAUSE');
+    t.strictSame([await ask('GET n', 'EXISTS killed'), await clients()], [['2', ':0'], 1], 'a pause only delays');
+  });
+}
+
+t.test('input that the replica has not read yet is run after its replies have failed', async (t) => {
+  const { client, server } = await openRespSession(t);
+  const pairs = 2000;
+  const pair = Buffer.concat([encodeRequest('INCR', 'n'), encodeRequest('PUBLISH', 'c', 'm'.repeat(120))]);
+  const closing = await RawClient.open(server.address.port);
+  await client.ask('CLIENT', 'PAUSE', '100000', 'WRITE');
+  // The pipeline exceeds the input that a waiting connection buffers, so the socket pauses before the end.
+  closing.socket.end(Buffer.concat(Array.from({ length: pairs }, () => pair)));
+  await once(closing.socket, 'finish');
+  await until('a full query buffer', async () => /qbuf=[23]\d{5} /.test(await client.ask('CLIENT', 'LIST')));
+  closing.socket.destroy();
+  await client.ask('CLIENT', 'UNPAUSE');
+  await until('the end', async () => (await client.ask('INFO', 'clients')).includes('connected_clients:1\r'));
+  t.equal(await client.ask('GET', 'n'), `$4\r\n${pairs}\r\n`);
+});
