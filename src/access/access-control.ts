@@ -178,7 +178,7 @@ export class AccessControl {
         known = undefined;
       }
       const principal = known?.principal ?? new Principal(user.name, null, []);
-      principal.become(rightsOf(user));
+      principal.become(rightsOf(user), user.denied);
       this.#users.set(user.name, { created: user.created, principal, user });
     }
   }
@@ -197,7 +197,7 @@ export class AccessControl {
       const owner = this.#users.get(token.user);
       if (owner === undefined) continue;
       const principal = this.#tokens.get(token.id)?.principal ?? new Principal(token.user, token.id, []);
-      principal.become(rightsOf(owner.user));
+      principal.become(rightsOf(owner.user), owner.user.denied);
       this.#tokens.set(token.id, { principal, token, owner });
     }
     this.#stopTimer();

@@ -1,4 +1,5 @@
 import { isMoveKeyOf05 } from '../base/legacy-move-keys.js';
+import { OVERRIDING } from './denied-commands.js';
 import { coversRange, isAdmin, rightsIn, type Grant, type KeyRights } from './grants.js';
 
 /**
@@ -12,9 +13,12 @@ export class Principal {
   readonly token: string | null;
   /** True for full access; the only check needed when there are no users. */
   unlimited = false;
+  /** True for the role admin. An administrator who is denied a command is not `unlimited`. */
+  isAdmin = false;
   /** False once the user or token is gone, so that the client must authenticate again. */
   isKnown = true;
   #grants: readonly Grant[] = [];
+  #denied: readonly string[] = [];
   readonly #rights = new Map<string, KeyRights>();
 
   constructor(user: string | null, token: string | null, grants: readonly Grant[]) {
@@ -27,15 +31,27 @@ export class Principal {
     return this.#grants;
   }
 
+  /** The commands that the principal may not run despite its grants. */
+  get denied(): readonly string[] {
+    return this.#denied;
+  }
+
+  /** True if a denial forbids the command or subcommand, which is named like `config|set`. */
+  isDenied(command: string): boolean {
+    return this.#denied.length > 0 && (this.#denied.includes(command) || OVERRIDING.includes(command));
+  }
+
   /** True if the client must authenticate before doing anything. */
   get isNobody(): boolean {
     return !this.isKnown || (this.user === null && this.#grants.length === 0);
   }
 
-  become(grants: readonly Grant[]): void {
+  become(grants: readonly Grant[], denied: readonly string[] = []): void {
+    this.#denied = denied;
     this.#grants = grants;
     this.#rights.clear();
-    this.unlimited = isAdmin(grants);
+    this.isAdmin = isAdmin(grants);
+    this.unlimited = this.isAdmin && denied.length === 0;
   }
 
   /** Revokes this principal after its user or token was removed. */

@@ -1,5 +1,5 @@
 import { KvorumError } from '../base/errors/error.js';
-import type { Grant } from './grants.js';
+import { isAdmin, type Grant } from './grants.js';
 import type { PasswordHash } from './secrets.js';
 
 export interface User {
@@ -7,6 +7,8 @@ export interface User {
   /** The user's password hash; null if the user authenticates only with tokens. */
   readonly password: PasswordHash | null;
   readonly grants: readonly Grant[];
+  /** The commands that the user may not run despite its grants (denied-commands.ts); absent if there are none. */
+  readonly denied?: readonly string[];
   /** Set while the user may not authenticate. */
   readonly disabled?: true;
 }
@@ -29,6 +31,11 @@ export interface KnownUsers {
   readonly tokens: readonly Token[];
   /** The secret with which replicas sign requests to each other; null until the first user exists. */
   readonly secret: string | null;
+}
+
+/** True if the user can log in by password and manage the users. */
+export function managesUsers({ denied, disabled, grants, password }: User): boolean {
+  return isAdmin(grants) && denied === undefined && password !== null && disabled !== true;
 }
 
 export const USERS_MAX = 10_000;

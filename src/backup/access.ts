@@ -1,4 +1,5 @@
 import { Buffer } from 'node:buffer';
+import { DENIABLE, withDenied } from '../access/denied-commands.js';
 import { ROLES, type Grant } from '../access/grants.js';
 import type { PasswordHash } from '../access/secrets.js';
 import { checkedUserName, type Token, type User } from '../access/users.js';
@@ -49,16 +50,34 @@ function isTextOrAbsent(value: unknown): value is string | undefined {
   return value === undefined || typeof value === 'string';
 }
 
+/**
+ * A user as backups hold and send it. Releases before 0.9 drop unknown fields, so the grants of a user with denials move
+ * into one, too: such a release then restores the user without rights, and not without its denials.
+ */
+export function savedUser(user: User): User {
+  const { denied, grants, ...rest } = user;
+  const saved = { ...rest, grants: [], restricted: { grants, denied } };
+  return denied === undefined ? user : saved;
+}
+
 function checkedUser(value: unknown): User {
-  const { disabled, grants, name: given, password } = membersOf('user', value);
+  const members = membersOf('user', value);
+  const { disabled, name: given, password, restricted = members } = members;
   const name = checkedUserName(given);
+  const { denied = [], grants } = membersOf(`restrictions of user ${name}`, restricted);
+  const commands = listOf(`denied commands of user ${name}`, denied);
+  need(
+    commands.every((command): command is string => typeof command === 'string' && DENIABLE.has(command)),
+    `denied command of user ${name}`,
+  );
   need(disabled === undefined || typeof disabled === 'boolean', `"disabled" of user ${name}`);
-  return {
+  const user: User = {
     name,
     password: password === null ? null : checkedHash(`password hash of user ${name}`, password),
     grants: listOf(`grants of user ${name}`, grants).map((grant) => checkedGrant(`grant of user ${name}`, grant)),
     ...(disabled === true && { disabled }),
   };
+  return withDenied(user, commands);
 }
 
 function checkedHash(what: string, value: unknown): PasswordHash {

@@ -17,6 +17,8 @@ export interface SavedAccess extends SavedUsers {
   readonly realm: string | null;
   /** False if the replica could not confirm that it has the latest changes to users. */
   readonly current: boolean;
+  /** True if the cluster can restore users that are denied commands. */
+  readonly takes_denials?: true;
 }
 
 /** Users, tokens and keyspace options: the answer of GET /admin/backup/settings. */

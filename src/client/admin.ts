@@ -585,6 +585,18 @@ export class AdminClient {
     return (await this.#change('DELETE', `${userPath(name)}/grants`, { ...grant }, options)) as unknown as UserView;
   }
 
+  /** Denies a user a command despite its grants: `flush`, `dangerous`, or one command of those. Needs Kvorum 0.9. */
+  async deny(name: string, command: string, options: CallOptions = {}): Promise<UserView> {
+    checkOptions('deny', options, CALL);
+    return (await this.#change('PUT', deniedPath(name, command), {}, options)) as unknown as UserView;
+  }
+
+  /** Lifts a denial. */
+  async allow(name: string, command: string, options: CallOptions = {}): Promise<UserView> {
+    checkOptions('allow', options, CALL);
+    return (await this.#change('DELETE', deniedPath(name, command), {}, options)) as unknown as UserView;
+  }
+
   async tokens(options: CallOptions = {}): Promise<readonly TokenView[]> {
     checkOptions('tokens', options, CALL);
     return (await this.#ask('/admin/tokens', options))['tokens'] as readonly TokenView[];
@@ -634,6 +646,10 @@ export class AdminClient {
 
 function userPath(name: string): string {
   return `/admin/users/${percentEncode(toBytes(name))}`;
+}
+
+function deniedPath(name: string, command: string): string {
+  return `${userPath(name)}/denied/${percentEncode(toBytes(command))}`;
 }
 
 function memberPath(id: string): string {

@@ -40,6 +40,8 @@ export interface UserView {
   /** Whether the user has a password. If not, only tokens authenticate it. */
   readonly password: boolean;
   readonly disabled: boolean;
+  /** The Redis commands that the user is denied despite its grants; absent if there are none. */
+  readonly denied?: readonly string[];
   /** The number of the user's tokens. */
   readonly tokens: number;
 }

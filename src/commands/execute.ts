@@ -1,4 +1,5 @@
 import { varintSize } from '../../native-like/bytes/index.js';
+import { FLUSHES } from '../access/denied-commands.js';
 import { hashTag } from '../base/hash-slot.js';
 import { LIMITS } from '../base/limits.js';
 import { CommandAborted, failureOf } from '../kv/containment.js';
@@ -7,6 +8,7 @@ import type { CallRequest, Calls, KvReader } from '../kv/types.js';
 import { ScriptAborted } from '../lua/index.js';
 import { stringOf } from './arguments.js';
 import { ARGUMENT_HEAP_BYTES, BUDGET, Budget, PROGRESS_WORK, UNLIMITED, type BudgetLimits } from './budget.js';
+import { flushReport } from './flush-report.js';
 import { runLoggedScript } from './logged-scripts.js';
 import { PRIVATE_CHECK } from './private-calls.js';
 import { ReadTransaction, readContained } from './read.js';
@@ -39,7 +41,7 @@ const LARGE_REPLY_BYTES = 1024 * 1024;
 export interface StagedCalls {
   /** The transaction with the staged changes, which the caller commits. */
   readonly tx: StagedTransaction;
-  /** The reply of each call, and then the footprint if one is wanted. */
+  /** The reply of each call, then the footprint if one is wanted, and then the report of a script's flush. */
   readonly replies: readonly Reply[];
 }
 
@@ -63,6 +65,8 @@ export interface CallOptions {
 interface Extras {
   readonly full: FullKeyspace | undefined;
   readonly footprint: FootprintRecorder | null;
+  /** The last flush command that a script has run, unless that script was undone. */
+  flush: string | null;
 }
 
 type Replies = Pick<ReplyLimit, 'bytes' | 'take'>;
@@ -89,7 +93,7 @@ export function stageCalls(below: KeysBelow, calls: Calls, options: CallOptions)
   const replies: Reply[] = [];
   const isAllOrNothing = list[0]?.name === PRIVATE_CHECK;
   const footprint = budget.isLocal && list[0]?.wantsFootprint ? new FootprintRecorder() : null;
-  const extras = { full: options.full, footprint };
+  const extras: Extras = { full: options.full, footprint, flush: null };
   for (const call of list) {
     const runOne = (): Reply => runContained(tx, call, calls, replyLimit, extras);
     replies.push(call.noTouch ? withoutUses(runOne) : runOne());
@@ -100,6 +104,7 @@ export function stageCalls(below: KeysBelow, calls: Calls, options: CallOptions)
     return { tx, replies: list.map(() => refusal) };
   }
   if (footprint !== null) replies.push(footprint.reply(tx));
+  if (extras.flush !== null && budget.isLocal) replies.push(flushReport(extras.flush));
   return { tx, replies };
 }
 
@@ -120,6 +125,7 @@ function runContained(
   const isPart = calls.list.length > 1;
   tx.replyBytes = replyBytesOf(tx, spec, replyLimit);
   tx.save(spec === undefined);
+  const { flush } = extras;
   try {
     const reply = spec === undefined ? runUnlisted(tx, call, calls, extras) : run(tx, spec, call, extras);
     const taken = replyLimit.take(reply, spec?.writes !== false);
@@ -127,6 +133,7 @@ function runContained(
   } catch (error) {
     const failure = failureOf(error);
     tx.rollBack();
+    extras.flush = flush;
     const reason = isPart && tx.budget.isLocal ? limitReasonOfAbort(error, tx) : undefined;
     if (reason !== undefined) tx.budget.exceed(reason);
     return { error: failure.error };
@@ -161,9 +168,11 @@ function runUnlisted(tx: StagedTransaction, call: CallRequest, limits: Limits, e
   if (!isScript(call.name)) {
     return (level > 0 ? refusalOfUnknown(call.name, level) : null) ?? { error: `ERR unknown command '${call.name}'` };
   }
-  const host = hostOf(call, limits, tx.seed, (spec, args) =>
-    unlessLimit(tx, run(tx, spec, { name: spec.name, args }, extras)),
-  );
+  const host = hostOf(call, limits, tx.seed, (spec, args) => {
+    const reply = unlessLimit(tx, run(tx, spec, { name: spec.name, args }, extras));
+    if (spec.coversShard === true && FLUSHES.includes(spec.name) && !isError(reply)) extras.flush = spec.name;
+    return reply;
+  });
   host.full = extras.full;
   host.publish = (message) => {
     tx.budget.chargeLogged(4 * LOGGED_CALL_BYTES + message.channel.length + message.payload.length);

@@ -13,11 +13,20 @@ export function scriptCallerOf(principal: Principal, keyspace: string, database:
     write: keys.writes ? EVERYTHING : keys.writePrefixes,
     publish: channels.writes ? EVERYTHING : channels.writePrefixes,
     subscribe: channels.reads ? EVERYTHING : channels.readPrefixes,
+    ...(principal.denied.length > 0 && { denied: principal.denied }),
   };
   return { database, rights };
 }
 
 /** True if a script's caller may perform `action` on `name`, a key or a channel as a byte string. */
-export function callerMay({ rights }: ScriptCaller, action: keyof ScriptRights, name: string): boolean {
+export function callerMay(
+  { rights }: ScriptCaller,
+  action: Exclude<keyof ScriptRights, 'denied'>,
+  name: string,
+): boolean {
   return rights === null || rights[action].some((prefix) => name.startsWith(prefix));
+}
+
+export function isDeniedTo({ rights }: ScriptCaller, command: string): boolean {
+  return rights?.denied?.includes(command) === true;
 }

@@ -15,7 +15,7 @@ import { derivesKeys } from './facts.js';
 import { LIBRARY_ROLES } from './libraries.js';
 import { memoryUsage, usageError } from './memory-usage.js';
 import { isError, NOT_AN_INTEGER, NOT_IN_SCRIPTS, wrongArity, type ErrorReply } from './replies.js';
-import { callerMay } from './script-caller.js';
+import { callerMay, isDeniedTo } from './script-caller.js';
 import { callNamed, COLLECTIONS_LEVEL, hasArity, keysOf, refusalOfUnknown, runCall } from './table.js';
 import type { Transaction } from './transaction.js';
 import type { CallSpec, Reply } from './types.js';
@@ -144,6 +144,7 @@ export class ScriptCommands implements ScriptServer {
    * read-only.
    */
   call(name: string, args: readonly Uint8Array[]): Reply {
+    if (isDeniedTo(this.#caller, name)) return noCommand(name);
     const host = this.#host;
     const spec = host.commands.get(name);
     if (spec === undefined) return this.#callServer(name, args);
@@ -245,6 +246,7 @@ export class ScriptCommands implements ScriptServer {
     const right = SERVER_COMMANDS.get(name);
     if (spec === undefined && right === undefined) return null;
     if (caller.rights === null) return true;
+    if (isDeniedTo(caller, name)) return false;
     this.budget.charge(SERVER_COMMAND_WORK * (1 + args.length));
     const mayWrite = (key: string): boolean => callerMay(caller, 'write', key);
     if (spec !== undefined) {

@@ -78,6 +78,9 @@ export const LEAD_LEVEL = 7;
 /** The feature level from which there are renewals, queued locks and registrations (LEASES.md). */
 export const LEASES_LEVEL = 7;
 
+/** The feature level from which a user can be denied commands, which earlier releases would let it run. */
+export const DENIALS_LEVEL = 8;
+
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = 8;
 

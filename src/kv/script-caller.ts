@@ -6,6 +6,8 @@ export interface ScriptRights {
   readonly publish: readonly string[];
   /** Prefixes of the channels that the user may subscribe to. */
   readonly subscribe: readonly string[];
+  /** The commands that the user is denied; absent if there are none, as always below DENIALS_LEVEL. */
+  readonly denied?: readonly string[];
 }
 
 /** The facts about a client that travel with its script, which may run on another replica. */
@@ -23,7 +25,8 @@ export const DEFAULT_CALLER: ScriptCaller = { database: 0, rights: null };
 /** The caller's database and rights as a field of a forwarded request; empty for DEFAULT_CALLER. */
 export function encodeScriptCaller({ database, rights }: ScriptCaller): string {
   if (rights === null) return database === 0 ? '' : JSON.stringify([database]);
-  return JSON.stringify([database, rights.write, rights.publish, rights.subscribe]);
+  const { denied, publish, subscribe, write } = rights;
+  return JSON.stringify([database, write, publish, subscribe, ...(denied === undefined ? [] : [denied])]);
 }
 
 /** Decodes the output of `encodeScriptCaller`; null if the text is malformed. */
@@ -41,11 +44,13 @@ function parseCaller(text: string): ScriptCaller | null {
     return null;
   }
   if (!Array.isArray(fields)) return null;
-  const [database, write, publish, subscribe] = fields as readonly unknown[];
+  const [database, write, publish, subscribe, denied] = fields as readonly unknown[];
   if (typeof database !== 'number') return null;
   if (fields.length === 1) return { database, rights: null };
   const isValid = isPrefixList(write) && isPrefixList(publish) && isPrefixList(subscribe);
-  return isValid ? { database, rights: { write, publish, subscribe } } : null;
+  if (!isValid) return null;
+  if (denied === undefined) return { database, rights: { write, publish, subscribe } };
+  return isPrefixList(denied) ? { database, rights: { write, publish, subscribe, denied } } : null;
 }
 
 function isPrefixList(value: unknown): value is readonly string[] {

@@ -176,6 +176,9 @@ export interface UserControl {
   setPassword(name: string, password: string): Promise<void>;
   grant(name: string, grant: Grant): Promise<void>;
   revoke(name: string, grant: Grant): Promise<void>;
+  /** Adds to the commands that the user is denied, or removes from them. Both are idempotent. */
+  deny(name: string, commands: readonly string[]): Promise<void>;
+  allow(name: string, commands: readonly string[]): Promise<void>;
   /** Deletes a user and all their tokens. */
   delete(name: string): Promise<void>;
   /** Creates a token, which never expires if `lifeMs` is null. `label` describes its purpose. */

@@ -41,6 +41,10 @@ t.test('users and tokens by command', async (t) => {
   t.matchStrict(await kvorum('user list'), {
     stdout: /^user .*\nann +admin .*\nshop +write keys cart-\*; read +yes +0\n$/,
   });
+  t.hasStrict(await kvorum('user deny shop flush'), {
+    stdout: 'shop may: write keys cart-*; read; but not flushall, flushdb\n',
+  });
+  t.hasStrict(await kvorum('user allow shop dangerous'), { stdout: 'shop may: write keys cart-*; read\n' });
   const { stdout: token } = await kvorum('token create shop --expires 1d --label till');
   const shop = { ...node, KVORUM_TOKEN: token.trim() };
   t.matchStrict(await kvorum('put cart-1 x', shop), { exit: 0 });

@@ -3,10 +3,12 @@ import { systemClock } from '../../base/clock.js';
 import type { KvorumError } from '../../base/errors/error.js';
 import type { Quota } from '../../access/quota.js';
 import type { Logger } from '../../base/logger.js';
+import { backgroundScheduler } from '../../base/scheduler.js';
 import { Journal } from '../../observe/journal.js';
 import { limitRepeats } from '../../observe/rate-limit.js';
 import type { RequestTotals } from '../../observe/request-accounts.js';
 import type { Router } from '../../replica/router.js';
+import { FlushAudit } from '../flush-audit.js';
 import { failedLogins, type FailedLogin } from '../logins.js';
 import { PageFiles, REPLICA_PAGE } from '../page.js';
 import { BufferBudget, requestHeapBytes } from './middleware/buffer-budget.js';
@@ -20,6 +22,7 @@ export interface ServerContext {
   readonly logger: Logger;
   /** Logger for the audit lines of CHUNKED_ACTIONS, limited to one line a minute for each action and user. */
   readonly chunkedLogger: Logger;
+  readonly flushAudit: FlushAudit;
   readonly access: AccessControl;
   /** Per-client rate limits; null if none are configured. */
   readonly quota: Quota | null;
@@ -66,6 +69,7 @@ export function createContext(
       intervalMs: 60_000,
       by: ['action', 'user', 'token', 'from', 'details', 'result'],
     }),
+    flushAudit: new FlushAudit(logger, systemClock, backgroundScheduler),
     access,
     quota: router.quota ?? null,
     buffers: new BufferBudget(bufferBytesMax),

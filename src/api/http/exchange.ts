@@ -18,6 +18,7 @@ import { excessBytesOf, holderOf, UNCOUNTED_BYTES, type StreamBudgets } from './
 import { percentDecode } from './format/bytes.js';
 import { endRefused, isArriving } from './middleware/closing.js';
 import { compressed, wantsGzip } from './format/coding.js';
+import type { Flush } from '../flush-audit.js';
 import type { ServerContext } from './context.js';
 import { accountOf, throttleStream } from './middleware/throttle.js';
 import { problemDocument, secondsToWait } from './format/problem.js';
@@ -110,7 +111,7 @@ export class Exchange {
   }
 
   /** Returns a path parameter, percent-decoded into a byte string. */
-  parameter(name: 'key' | 'keyspace' | 'id'): string | undefined {
+  parameter(name: 'key' | 'keyspace' | 'command' | 'id'): string | undefined {
     const raw = (this.request.params as Readonly<Record<string, string | undefined>>)[name];
     if (raw === undefined) return undefined;
     const decoded = percentDecode(raw);
@@ -273,6 +274,13 @@ export class Exchange {
 
   #account(outcome: 'ok' | 'rejected' | 'unknown'): void {
     this.router.observeRequest('http', this.operation, outcome, performance.now() - this.#startMs);
+  }
+
+  /** Returns the function that audits a flush by this client. Call this early: a closed socket has no address. */
+  flushAuditor(): (flush: Pick<Flush, 'action' | 'details' | 'keyspace' | 'result' | 'written'>) => void {
+    const { token, user } = this.principal;
+    const from = this.request.raw.socket.remoteAddress ?? '';
+    return (flush) => this.#context.flushAudit.record({ ...flush, user, token, host: from, from });
   }
 
   #audit(result: string): void {

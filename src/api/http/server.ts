@@ -328,6 +328,7 @@ class RunningServer implements HttpServer {
     const stopped = this.#stop();
     this.listener.closeAllConnections();
     for (const connection of this.#multiplexed) connection.destroy();
+    this.#context.flushAudit.close();
     await stopped;
     await withRealTicks(() => this.#application.app.close());
   }

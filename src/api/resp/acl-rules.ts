@@ -1,4 +1,5 @@
-import { grantsIn, type Grant, type Role } from '../../access/grants.js';
+import { DENIABLE, OVERRIDING, withDenied } from '../../access/denied-commands.js';
+import { grantsIn, isAdmin, type Grant, type Role } from '../../access/grants.js';
 import type { User } from '../../access/users.js';
 
 /**
@@ -12,7 +13,8 @@ export interface AclChange {
 }
 
 const INSTEAD =
-  'Kvorum has the roles read (+@read), write (+@read +@write) and admin (+@all), for keys with a prefix (~prefix*)';
+  'Kvorum has the roles read (+@read), write (+@read +@write) and admin (+@all), for keys with a prefix (~prefix*). ' +
+  `It can take away @admin, @dangerous, or one of ${[...DENIABLE.keys()].join(', ')}`;
 /** Rules about features that Kvorum lacks, which are accepted and ignored. */
 const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
   'allchannels',
@@ -29,6 +31,8 @@ interface State {
   disabled: boolean;
   password: string | null | undefined;
   commands: Set<Role>;
+  /** The commands that the user may not run although `commands` or `kept` includes them. */
+  denied: Set<string>;
   /** The allowed key prefixes, or null for all keys. */
   prefixes: Set<string> | null;
   /** The user's previous grants, until the first rule about keys or commands. */
@@ -42,6 +46,7 @@ export function applyRules(name: string, before: User | null, rules: readonly st
     disabled: before === null || before.disabled === true,
     password: undefined,
     commands: new Set(),
+    denied: new Set(before?.denied),
     prefixes: new Set(),
     kept: before?.grants ?? null,
   };
@@ -51,7 +56,12 @@ export function applyRules(name: string, before: User | null, rules: readonly st
   }
   const grants = grantsOf(state);
   if (typeof grants === 'string') return `ERR Error in ACL SETUSER: ${grants}`;
-  return { user: { name, grants, ...(state.disabled && { disabled: true }) }, password: state.password };
+  // An administrator loses these commands with any denial. Without one, the rule would have no effect.
+  const overriding = OVERRIDING.filter((command) => state.denied.delete(command));
+  if (overriding.length > 0 && state.denied.size === 0 && isAdmin(grants))
+    return `ERR Error in ACL SETUSER: -${overriding[0]} needs a further denial. ${INSTEAD}`;
+  const user: AclChange['user'] = { name, grants, ...(state.disabled && { disabled: true }) };
+  return { user: withDenied(user, state.denied), password: state.password };
 }
 
 /** A rule as error messages show it, with passwords redacted. */
@@ -65,13 +75,38 @@ function applyRule(state: State, rule: string): string | null {
   if (word === 'on' || word === 'off') state.disabled = word === 'off';
   else if (word === 'reset') {
     Object.assign(state, { disabled: true, password: null, commands: new Set(), prefixes: new Set(), kept: null });
+    state.denied.clear();
   } else if (rule.startsWith('>')) state.password = rule.slice(1);
   else if (word === 'resetpass') state.password = null;
   else if (word === 'nopass') {
     return 'Each user has a password or a token; the option auth.anonymous is for clients without one';
   } else if (/^[<#!]/.test(rule)) {
     return 'A user has one password, which is kept as a hash of its own: use > to set another one';
-  } else return begin(state) ?? (isAboutKeys(word) ? applyKeyRule(state, rule) : applyCommandRule(state, word));
+  } else if (/^[+-]/.test(word) && (DENIABLE.has(word.slice(1)) || OVERRIDING.includes(word.slice(1)))) {
+    return applyDenial(state, word.slice(1), word.startsWith('-'));
+  } else if (word === '-@dangerous') return denyDangerous(state);
+  else return begin(state) ?? (isAboutKeys(word) ? applyKeyRule(state, rule) : applyCommandRule(state, word));
+  return null;
+}
+
+/** Denies one command, or lifts its denial. That leaves the grants alone, so it also works for a user with several. */
+function applyDenial(state: State, command: string, isDenied: boolean): string | null {
+  if (isDenied) {
+    state.denied.add(command);
+    return null;
+  }
+  const roles = state.kept === null ? [...state.commands] : state.kept.flatMap(({ role }) => rolesUpTo(role));
+  const needed = OVERRIDING.includes(command) ? 'admin' : (DENIABLE.get(command) ?? 'read');
+  if (!roles.includes(needed)) return `This command is part of the role ${needed}. ${INSTEAD}`;
+  state.denied.delete(command);
+  return null;
+}
+
+function denyDangerous(state: State): string | null {
+  for (const command of DENIABLE.keys()) state.denied.add(command);
+  state.commands.delete('admin');
+  // The role admin covers all keys, and so all other grants.
+  if (state.kept !== null && isAdmin(state.kept)) state.kept = [{ role: 'write' }];
   return null;
 }
 
@@ -103,13 +138,18 @@ const COMMAND_RULES: Readonly<Record<string, (commands: Set<Role>) => void>> = {
   '-@read': (commands) => commands.delete('read'),
   '+@write': (commands) => commands.add('write'),
   '-@write': (commands) => commands.delete('write'),
+  '+@dangerous': (commands) => commands.add('admin'),
   '-@admin': (commands) => commands.delete('admin'),
 };
 
 function applyCommandRule(state: State, word: string): string | null {
-  const apply = COMMAND_RULES[word === 'allcommands' ? '+@all' : word === 'nocommands' ? '-@all' : word];
+  const rule = word === 'allcommands' ? '+@all' : word === 'nocommands' ? '-@all' : word;
+  const apply = Object.hasOwn(COMMAND_RULES, rule) ? COMMAND_RULES[rule] : undefined;
   if (apply === undefined) return /^[+-]/.test(word) ? INSTEAD : 'Syntax error';
   apply(state.commands);
+  // As in Redis, a later rule overrides the earlier ones for all commands of its category.
+  if (rule.endsWith('@all') || rule === '+@dangerous') state.denied.clear();
+  for (const [command, category] of DENIABLE) if (rule === `+@${category}`) state.denied.delete(command);
   return null;
 }
 
@@ -149,6 +189,7 @@ function grantsOf({ commands, kept, prefixes }: State): readonly Grant[] | strin
 export interface Selector {
   readonly commands: string;
   readonly keys: string;
+  readonly channels: string;
 }
 
 const COMMANDS: Readonly<Record<Role, string>> = {
@@ -157,24 +198,42 @@ const COMMANDS: Readonly<Record<Role, string>> = {
   admin: '+@all',
 };
 
+/** The rules that give a role without the denied commands. ACL SETUSER accepts them again. */
+function commandsOf(role: Role, denied: readonly string[]): string {
+  if (denied.length === 0) return COMMANDS[role];
+  if (role === 'admin') return ['+@all', ...[...denied, ...OVERRIDING].map((command) => `-${command}`)].join(' ');
+  if (role === 'read') return [COMMANDS.read, ...denied.map((command) => `-${command}`)].join(' ');
+  const allowed = [...DENIABLE.keys()].filter((command) => !denied.includes(command));
+  return allowed.length < denied.length
+    ? ['+@all -@dangerous', ...allowed.map((command) => `+${command}`)].join(' ')
+    : ['+@all -@admin', ...denied.map((command) => `-${command}`)].join(' ');
+}
+
 /** A user's rights in one keyspace as Redis selectors. A command is allowed if any selector allows it. */
-export function selectorsOf({ grants }: Pick<User, 'grants'>, keyspace: string): readonly [Selector, ...Selector[]] {
+export function selectorsOf(
+  { denied = [], grants }: Pick<User, 'denied' | 'grants'>,
+  keyspace: string,
+): readonly [Selector, ...Selector[]] {
   const here = grantsIn(grants, keyspace);
+  const hasChannels = grants.some((grant) => grant.keyspace === undefined && grant.prefix === undefined);
+  // Users without denials are shown as in earlier releases, which show no channels.
+  const channels = denied.length > 0 && hasChannels ? '&*' : '';
   const found = (['admin', 'write', 'read'] as const).flatMap((role) => {
     const own = here.filter((grant) => grant.role === role);
     if (own.length === 0) return [];
     const isAll = own.some(({ prefix }) => prefix === undefined);
     const keys = isAll ? '~*' : own.map(({ prefix = '' }) => `~${prefix}*`).join(' ');
-    return [{ commands: COMMANDS[role], keys }];
+    return [{ commands: commandsOf(role, denied), keys, channels }];
   });
-  const [first = { commands: '-@all', keys: '' }, ...others] = found;
+  const [first = { commands: '-@all', keys: '', channels: '' }, ...others] = found;
   return [first, ...others];
 }
 
 /** One line of ACL LIST. It omits passwords, whose hashes have no Redis format. */
 export function describeUser(user: User, keyspace: string): string {
   const [first, ...others] = selectorsOf(user, keyspace);
-  const text = ({ commands, keys }: Selector): string => `${keys === '' ? '' : `${keys} `}resetchannels ${commands}`;
+  const text = ({ channels, commands, keys }: Selector): string =>
+    `${keys === '' ? '' : `${keys} `}${channels || 'resetchannels'} ${commands}`;
   const state = user.disabled === true ? 'off' : 'on';
   return [`user ${user.name} ${state} ${text(first)}`, ...others.map((other) => `(${text(other)})`)].join(' ');
 }

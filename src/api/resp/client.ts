@@ -10,6 +10,7 @@ import type { Shares } from '../../base/shares.js';
 import type { Keyspace, Router } from '../../replica/router.js';
 import type { BlockedCalls } from '../../replica/streams/blocking/blocked-calls.js';
 import type { PubSub } from '../../replica/streams/pubsub/pubsub.js';
+import type { FlushAudit } from '../flush-audit.js';
 import type { FailedLogin } from '../logins.js';
 import type { ArgumentHeap } from './argument-heap.js';
 import type { CommandTimes } from './command-times.js';
@@ -108,6 +109,7 @@ export interface ServerView {
   readonly quota: Quota | null;
   readonly denials: Denials<Client>;
   readonly failedLogin: FailedLogin;
+  readonly flushAudit: FlushAudit;
   /** Writes an administrative action to the audit log. */
   audit(client: Client, action: string, details: Readonly<Record<string, unknown>>, result: string): void;
   traffic(): Traffic;

@@ -118,6 +118,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   #principal: Principal;
   /** The principal's grants at the last check, for detecting a revocation. */
   #grants: readonly Grant[];
+  #denied: readonly string[] = [];
   /** Commands in slots before this one were checked against rights that the user has lost since. */
   #revokedBefore = 0;
   /** The pool to which the connection's buffers are charged, or null if it holds none. */
@@ -183,18 +184,21 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   set principal(principal: Principal) {
     this.#principal = principal;
     this.#grants = principal.grants;
+    this.#denied = principal.denied;
     trackerOf(this)?.onRightsChanged();
   }
 
   /** Commands that are checked but not answered yet must not use a right that is gone now. */
   onRightsChanged(): void {
-    const { grants, unlimited } = this.#principal;
+    const { denied, grants, unlimited } = this.#principal;
     const isKept = (grant: Grant): boolean => grants.some((other) => isDeepStrictEqual(grant, other));
-    if (this.replies.pending > 0 && !unlimited && !this.#grants.every(isKept)) {
+    const isDeniedMore = denied.some((command) => !this.#denied.includes(command));
+    if (this.replies.pending > 0 && !unlimited && (isDeniedMore || !this.#grants.every(isKept))) {
       this.#revokedBefore = this.replies.slots.tail;
       this.#data.blocking?.fail(lostRights());
     }
     this.#grants = grants;
+    this.#denied = denied;
     trackerOf(this)?.onRightsChanged();
   }
 
@@ -442,6 +446,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
 
   onResult(token: number, result: CommandResult): void {
     this.#data.throttle.release(token);
+    this.#data.flushes?.onResult(token, result);
     // Messages are published even if the client has disconnected, because the script has run.
     for (const message of result.published ?? []) this.server.pubsub.publish(message);
     if (this.#closed) return this.replies.releaseHeap(token);
@@ -503,6 +508,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
 
   fail(token: number, error: KvorumError): void {
     this.#data.throttle.release(token);
+    this.#data.flushes?.onError(token, error);
     if (this.#closed) return this.replies.releaseHeap(token);
     this.#data.reads.onSettled(token);
     // rueidis caches through MULTI. It seeks another replica when its connection closes, but not when EXEC fails.

@@ -16,6 +16,7 @@ import type { Client } from './client.js';
 import { LIGHT_PLAN, SET } from './commands/calls.js';
 import type { AnyReadCommand, WriteCommand } from './commands/command.js';
 import type { DatabaseGate } from './database-gate.js';
+import { FlushWatch } from './flush-watch.js';
 import { leaderlessRefusal } from './leaderless.js';
 import { inSession, PlacedSession } from './placed-session.js';
 import { ReadOrder, type ReadingConnection } from './read-order.js';
@@ -91,6 +92,8 @@ type OrderWait =
 export class DataCommands {
   readonly reads: ReadOrder;
   readonly throttle: Throttle;
+  /** Null until the connection submits a call that is not light. */
+  flushes: FlushWatch | null = null;
   readonly #connection: DispatchedConnection;
   readonly #key: MutableRef = { source: NO_BYTES, start: 0, end: 0 };
   readonly #value: MutableRef & { ttlMs: number } = { source: NO_BYTES, start: 0, end: 0, ttlMs: 0 };
@@ -391,11 +394,13 @@ export class DataCommands {
     const given = command.coversShard === true ? ownPartitions(connection.server, keyspace) : optionsOf(keyspace);
     const options = replies.admittedBytes === 0 ? given : { ...given, onProgress: keepAlive };
     const joined = this.sessionIn(keyspace)?.request(keys);
+    if (submitted.calls !== undefined)
+      (this.flushes ??= new FlushWatch(connection)).onSubmit(token, keyspace.name, submitted.calls.list);
     try {
       keyspace.submit(submitted, joined?.waiter ?? connection, token, inSession(options, joined));
     } catch (error) {
       // The command could not be encoded, so the keyspace has not accepted it.
-      replies.fail(token, toKvorumError(error));
+      connection.onError(token, toKvorumError(error));
     }
   }
 }

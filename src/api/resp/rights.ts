@@ -70,6 +70,8 @@ export function denialOf(
 ): Denial | null {
   if (principal.unlimited || flags.includes('no_auth')) return null;
   const notRun = commandDenial(name);
+  if (principal.isDenied(name)) return notRun;
+  if (principal.isAdmin) return null;
   if (flags.includes('admin')) return notRun;
   if (command.name === 'function') {
     const role = LIBRARY_ROLES.get(name);

@@ -13,8 +13,9 @@ import { heldGroups, membershipsOf } from '../../replica/routing/keyspace-admin.
 import type { PubSub, Subscriber } from '../../replica/streams/pubsub/pubsub.js';
 import { redisAddress, type RedisAddress } from './redis-address.js';
 import { writesOnlyAtLeader } from './semisync.js';
+import { JedisPools } from './sentinel-jedis.js';
 import { hasSingleLeader, LostPeers, StandIns, successorsOf } from './sentinel-stand-ins.js';
-import { SentinelSwitches, SWITCH_DELAY_MS, type Switch, type SwitchClient } from './sentinel-switches.js';
+import { isJedis, SentinelSwitches, SWITCH_DELAY_MS, type Switch, type SwitchClient } from './sentinel-switches.js';
 import { isLeaving, isSlow, isUp, masterOf, type ShardedServer } from './shards.js';
 import type { ClientSubscriber } from './subscriber.js';
 
@@ -121,6 +122,9 @@ export class SentinelMonitor {
   readonly #switches: SentinelSwitches;
   readonly #standIns: StandIns;
   readonly #lostPeers: LostPeers;
+  readonly #pools: JedisPools;
+  /** The Jedis listeners whose pool this replica has sent to a stand-in. They are called back when it is fit again. */
+  readonly #sentAway = new WeakSet<SwitchClient>();
   /** The keyspaces whose clients this replica has sent to a fitter master. */
   #shed = new Set<string>();
   #checkedMs = -Infinity;
@@ -138,6 +142,7 @@ export class SentinelMonitor {
     this.#switches = new SentinelSwitches(host);
     this.#standIns = new StandIns(host.router, options.downAfterMs, (id) => this.#instance(id) !== null);
     this.#lostPeers = new LostPeers(host.router, options.downAfterMs);
+    this.#pools = new JedisPools(host);
     this.downAfterMs = options.downAfterMs;
   }
 
@@ -160,6 +165,31 @@ export class SentinelMonitor {
   /** The keyspace's master at the last check. */
   masterOf(keyspace: Keyspace): Master {
     return this.#masters.get(keyspace.name) ?? this.#observe(keyspace);
+  }
+
+  /** The master to name to a client. Jedis asks again whenever a sentinel returns, which must not move its pool. */
+  addressFor(client: Pick<SwitchClient, 'address' | 'libName'>, keyspace: Keyspace, master: Instance): Instance {
+    if (!isJedis(client) || !this.#namesItself(keyspace) || this.#pools.isHere(keyspace, client.address)) return master;
+    return this.#instanceOr(master, this.#pools.replicaOf(keyspace, client.address));
+  }
+
+  /** True if each sentinel names itself as the keyspace's master, as long as it is fit. */
+  #namesItself(keyspace: Keyspace): boolean {
+    return !this.#host.isCluster && !hasSingleLeader(keyspace);
+  }
+
+  #instanceOr(fallback: Instance, id: ReplicaId | undefined): Instance {
+    return (id === undefined ? null : this.#instance(id)) ?? fallback;
+  }
+
+  #claimPools(): void {
+    const { keyspaces, self } = this.#host.router;
+    const own = keyspaces.filter((each) => this.#namesItself(each) && this.masterOf(each).instance.id === self);
+    const clients = own.length === 0 ? [] : [...this.#host.clients()];
+    this.#pools.claim(
+      own,
+      clients.filter((client) => isJedis(client) && !isSentinelClient(client)),
+    );
   }
 
   /** Whether the client may take this replica for the master, because it connected while or just after the sentinels named it. */
@@ -222,6 +252,7 @@ export class SentinelMonitor {
     const { keyspaces } = router;
     for (const id of this.#leavingSinceMs.keys()) if (!isLeaving(router, id)) this.#leavingSinceMs.delete(id);
     this.#masters = new Map(keyspaces.map((keyspace) => [keyspace.name, this.#checkMaster(keyspace)]));
+    this.#claimPools();
     this.#checkLinks();
     this.#standIns.forgetAllBut(keyspaces);
     this.#shed = new Set(keyspaces.filter((keyspace) => this.#sheds(keyspace)).map(({ name }) => name));
@@ -290,14 +321,21 @@ export class SentinelMonitor {
 
   /** Calls over the clients of a lost peer, in the keyspaces for which that peer has named itself. */
   #onLost(peer: Instance): void {
-    const { isCluster, router } = this.#host;
+    const { router } = this.#host;
     const atMs = this.#options.clock.monotonicMs();
-    for (const { name } of isCluster ? [] : router.keyspaces.filter((each) => !hasSingleLeader(each))) {
+    for (const { name } of router.keyspaces.filter((each) => this.#namesItself(each))) {
       const publish = this.#switches.onLost(peer.id);
       const announce = (keyspace: Keyspace): boolean => {
         const { downSinceMs, instance } = this.masterOf(keyspace);
-        if (downSinceMs === null) publish(this.#switchOf(keyspace, peer, instance));
-        return downSinceMs === null;
+        if (downSinceMs !== null) return false;
+        const textsForJedis = ({ address }: SwitchClient): readonly string[] => {
+          const id =
+            this.#pools.replicaOf(keyspace, address) ??
+            this.#pools.heirOf(keyspace, peer.id, instance.id === router.self);
+          return this.#switchOf(keyspace, peer, this.#instanceOr(instance, id)).texts;
+        };
+        publish({ ...this.#switchOf(keyspace, peer, instance), textsForJedis });
+        return true;
       };
       this.#lostPeers.add({ peer: peer.id, keyspace: name, atMs, announce });
     }
@@ -396,7 +434,7 @@ export class SentinelMonitor {
   #currentMaster(keyspace: Keyspace): Instance | null {
     const { router } = this.#host;
     if (router.departure?.stage === 'removed') return null;
-    if (!this.#host.isCluster && !hasSingleLeader(keyspace) && !isLeaving(router, router.self)) {
+    if (this.#namesItself(keyspace) && !isLeaving(router, router.self)) {
       const standIn = this.#standIns.choose(keyspace, this.#options.clock.monotonicMs());
       // A replica that has not been named yet waits for the answers of its peers.
       if (standIn === undefined && this.#masters.get(keyspace.name)?.downSinceMs !== null) return null;
@@ -455,8 +493,19 @@ export class SentinelMonitor {
 
   #scheduleSwitch(keyspace: Keyspace, old: Instance, master: Instance, delayMs: number): Switch {
     const event = this.#switchOf(keyspace, old, master);
-    this.#switches.schedule(event, this.#options.clock.monotonicMs() + delayMs);
+    const textsForJedis = (client: SwitchClient): readonly string[] =>
+      this.#switchOf(keyspace, old, this.#masterOfPool(keyspace, client, old, master)).texts;
+    const atMs = this.#options.clock.monotonicMs() + delayMs;
+    this.#switches.schedule(this.#namesItself(keyspace) ? { ...event, textsForJedis } : event, atMs);
     return event;
+  }
+
+  /** Where a Jedis pool belongs when this sentinel changes the master that it names. */
+  #masterOfPool(keyspace: Keyspace, listener: SwitchClient, old: Instance, master: Instance): Instance {
+    if (this.#pools.isHere(keyspace, listener.address)) this.#sentAway.add(listener);
+    if (master.id === this.#host.router.self && this.#sentAway.delete(listener)) return master;
+    const except = old.id === this.#host.router.self ? old.id : undefined;
+    return this.#instanceOr(master, this.#pools.replicaOf(keyspace, listener.address, except));
   }
 
   #namesOf(keyspace: Keyspace): readonly string[] {

@@ -15,17 +15,18 @@ function votersOf(router: Router): readonly ReplicaId[] {
   return membershipsOf(router.system?.group ?? router.defaultKeyspace).latest.membership.voters;
 }
 
-/** Orders replicas as the topology does, but those of this region first. */
-function nearFirst(router: Router, ids: readonly ReplicaId[]): readonly ReplicaId[] {
+/** Orders replicas as the topology does, but those of one region first. */
+function nearFirst(router: Router, ids: readonly ReplicaId[], near = router.region): readonly ReplicaId[] {
   const listed = router.replicas.filter(({ id }) => ids.includes(id));
-  return [...listed.filter(({ region }) => region === router.region), ...listed].map(({ id }) => id);
+  return [...listed.filter(({ region }) => region === near), ...listed].map(({ id }) => id);
 }
 
 /** The voters that stay and can take the clients of a leaving replica, the best first. */
-export function successorsOf(router: Router): readonly ReplicaId[] {
+export function successorsOf(router: Router, near = router.region): readonly ReplicaId[] {
   const able = nearFirst(
     router,
     votersOf(router).filter((id) => isUp(router, id) && !isLeaving(router, id)),
+    near,
   );
   return [...able.filter((id) => !isSlow(router, id)), ...able];
 }

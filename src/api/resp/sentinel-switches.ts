@@ -15,6 +15,7 @@ const CHANNEL = '+switch-master';
 export const SWITCH_DELAY_MS = { election: 500, outage: 1500 } as const;
 
 export interface SwitchClient {
+  readonly address: string;
   readonly libName: string;
   readonly connectedAtMs: number;
   readonly subscriber: Subscriber;
@@ -31,6 +32,8 @@ export interface Switch {
   readonly to: ReplicaId;
   /** The event's text for each master name. */
   readonly texts: readonly string[];
+  /** Replaces `texts` for Jedis in a keyspace without a single leader (sentinel-jedis.ts). */
+  readonly textsForJedis?: (client: SwitchClient) => readonly string[];
 }
 
 interface PendingSwitch extends Switch {
@@ -46,7 +49,7 @@ function isIoredis({ libName }: SwitchClient): boolean {
 }
 
 /** Jedis fails each command until the event arrives, so it gets no delay. */
-function isJedis({ libName }: SwitchClient): boolean {
+export function isJedis({ libName }: Pick<SwitchClient, 'libName'>): boolean {
   return libName.startsWith('jedis');
 }
 
@@ -62,7 +65,7 @@ export class SentinelSwitches {
   schedule(event: Switch, atMs: number): void {
     const link = this.#lastConnected.get(event.from);
     const delayed = this.#subscribers((client) => !isIoredis(client) && !isJedis(client));
-    this.#publish(event.texts, this.#subscribers(isJedis));
+    this.#tellJedis(event);
     this.#pending = [
       ...this.#pending,
       { ...event, atMs, subscribers: delayed },
@@ -86,10 +89,26 @@ export class SentinelSwitches {
     const link = this.#host.router.links().find((each) => each.peer === peer);
     const hangs = link?.closedBy['silent'] !== this.#lastConnected.get(peer)?.closedBy['silent'];
     let waiting = hangs ? [...this.#subscribers(isIoredis)] : [];
-    return ({ texts }) => {
-      this.#publish(texts, new Set([...waiting, ...this.#subscribers((client) => !isIoredis(client))]));
+    return (event) => {
+      const others = this.#subscribers((client) => !isIoredis(client) && !isJedis(client));
+      this.#publish(event.texts, new Set([...waiting, ...others]));
+      this.#tellJedis(event);
       waiting = [];
     };
+  }
+
+  #tellJedis({ texts, textsForJedis }: Switch): void {
+    const subscribers = this.#subscribers(isJedis);
+    if (textsForJedis === undefined) return this.#publish(texts, subscribers);
+    const recipients = new Map<string, { readonly texts: readonly string[]; readonly told: Set<Subscriber> }>();
+    for (const client of this.#host.clients()) {
+      if (!subscribers.has(client.subscriber)) continue;
+      const own = textsForJedis(client);
+      const group = recipients.get(own.join()) ?? { texts: own, told: new Set() };
+      recipients.set(own.join(), group);
+      group.told.add(client.subscriber);
+    }
+    for (const group of recipients.values()) this.#publish(group.texts, group.told);
   }
 
   /** Publishes the events that are due, in their order. A further election postpones them. */

@@ -13,6 +13,7 @@ import { PARKED_MS_MAX } from '../../replica/groups/common/parked.js';
 import type { Keyspace, Router } from '../../replica/router.js';
 import { BlockedCalls } from '../../replica/streams/blocking/blocked-calls.js';
 import { PubSub } from '../../replica/streams/pubsub/pubsub.js';
+import { FlushAudit } from '../flush-audit.js';
 import { failedLogins, type FailedLogin } from '../logins.js';
 import { ArgumentHeap } from './argument-heap.js';
 import { BufferPool } from './buffer-pool.js';
@@ -114,6 +115,7 @@ export class RespService implements ConnectionHost {
   readonly quota: Quota | null;
   readonly denials = new Denials(describeClient);
   readonly failedLogin: FailedLogin;
+  readonly flushAudit: FlushAudit;
   readonly #stopWatching: () => void;
   readonly #stopListening: (() => void) | undefined;
   readonly #stopDismissing: (() => void) | undefined;
@@ -139,6 +141,7 @@ export class RespService implements ConnectionHost {
     this.sentinel = new SentinelMonitor(this, { clock, scheduler, downAfterMs });
     this.yieldedSlots = new YieldedSlots(clock);
     this.quota = router.quota ?? null;
+    this.flushAudit = new FlushAudit(this.#logger, clock, scheduler);
     this.failedLogin = failedLogins(this.#logger, 'redis');
     this.#stopWatching = this.access.watch(() => this.#onRightsChanged());
     const connections = options.connectionsMax ?? RESP_LIMITS.connections;
@@ -316,7 +319,7 @@ export class RespService implements ConnectionHost {
   #onRightsChanged(): void {
     for (const connection of this.#connections) {
       connection.onRightsChanged();
-      const monitors = this.monitors.has(connection) && !connection.principal.unlimited;
+      const monitors = this.monitors.has(connection) && !connection.principal.isAdmin;
       if (monitors || (connection.subscriber.active && !maySubscribe(connection))) connection.destroy();
     }
   }
@@ -332,6 +335,7 @@ export class RespService implements ConnectionHost {
     for (const connection of this.#connections) connection.destroy();
     for (const socket of this.#sockets) socket.destroy();
     this.#stopTracking();
+    this.flushAudit.close();
     assert(this.#connections.size === 0, 'every connection was closed');
   }
 

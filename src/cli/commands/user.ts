@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { Command, Option } from 'commander';
+import { Argument, Command, Option } from 'commander';
+import { DENIABLE_NAMES } from '../../access/denied-commands.js';
 import { ROLES } from '../../access/grants.js';
 import { KvorumError } from '../../base/errors/error.js';
 import type { UserGrant, UserView } from '../../client/users.js';
@@ -16,6 +17,7 @@ Examples:
   $ kvorum user create ann                                  # the first one: role admin, and from then on everything needs a user
   $ kvorum user create shop --role write --keyspace carts --user ann
   $ kvorum user grant shop read --user ann
+  $ kvorum user deny shop flush --user ann
   $ kvorum user reset-admin data/n1                         # all administrators have lost their passwords
 
 KVORUM_USER and KVORUM_PASSWORD, or KVORUM_TOKEN, replace --user. docs/security.md describes the roles.`;
@@ -37,6 +39,8 @@ export function userCommand(): Command {
     .addCommand(passwdCommand())
     .addCommand(grantCommand())
     .addCommand(revokeCommand())
+    .addCommand(denialCommand('deny', 'Deny a user commands that its roles include, such as the flushes'))
+    .addCommand(denialCommand('allow', 'Lift a denial'))
     .addCommand(deleteCommand())
     .addCommand(resetCommand())
     .addHelpText('after', EXAMPLES);
@@ -89,8 +93,14 @@ function listCommand(): Command {
     });
 }
 
-function rowOf({ disabled, grants, password, tokens, user }: UserView): string[] {
-  const may = grants.length === 0 ? 'nothing' : grants.map(describe).join('; ');
+function rightsText({ denied, grants }: UserView): string {
+  const granted = grants.map(describe).join('; ') || 'nothing';
+  return denied === undefined ? granted : `${granted}; but not ${denied.join(', ')}`;
+}
+
+function rowOf(view: UserView): string[] {
+  const { disabled, password, tokens, user } = view;
+  const may = rightsText(view);
   return [user, disabled ? `nothing: disabled (${may})` : may, password ? 'yes' : 'no', String(tokens)];
 }
 
@@ -164,9 +174,20 @@ function revokeCommand(): Command {
     });
 }
 
+function denialCommand(verb: 'allow' | 'deny', description: string): Command {
+  const what = new Argument('<command>', 'flush is FLUSHALL and FLUSHDB; dangerous is all of these');
+  return clientCommand(verb, description)
+    .argument('<name>')
+    .addArgument(what.choices(DENIABLE_NAMES))
+    .addHelpText('after', `\nExamples:\n  $ kvorum user ${verb} shop flush`)
+    .action(async (name: string, denied: string, _flags: unknown, command: Command) => {
+      printGrants(command, await clientOf(command)[verb](name, denied));
+    });
+}
+
 function printGrants(command: Command, view: UserView): void {
   if (wantsJson(command)) printJson(view);
-  else process.stdout.write(`${view.user} may: ${view.grants.map(describe).join('; ') || 'nothing'}\n`);
+  else process.stdout.write(`${view.user} may: ${rightsText(view)}\n`);
 }
 
 function deleteCommand(): Command {

@@ -1,7 +1,7 @@
-import { isAdmin, sameGrant } from '../../access/grants.js';
+import { sameGrant } from '../../access/grants.js';
 import { hashToken, mintToken } from '../../access/secrets.js';
-import type { Token, User } from '../../access/users.js';
-import type { SavedUsers } from '../../backup/access.js';
+import { managesUsers, type Token, type User } from '../../access/users.js';
+import { checkedUsers, savedUser, type SavedUsers } from '../../backup/access.js';
 import type { BackupHead } from '../../backup/documents.js';
 import type { ClusterSettings } from '../../backup/settings.js';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
@@ -61,7 +61,11 @@ export function planUsers(
       'The backup holds users, which this version of the cluster cannot restore: upgrade it, or go without them by --no-users';
     throw new KvorumError('unsupported_operation', detail);
   }
-  return missingIn(target.access, access);
+  const plan = missingIn(target.access, access);
+  const restricted = plan.users.filter(({ denied }) => denied !== undefined);
+  if (restricted.length === 0 || target.access.takes_denials === true) return plan;
+  const detail = `These users are denied commands, which this cluster cannot enforce: ${namesOf(restricted)}. Upgrade all its replicas, or go without users by --no-users`;
+  throw new KvorumError('unsupported_operation', detail);
 }
 
 function lacksUsers(present: SavedUsers | undefined, saved: SavedUsers): boolean {
@@ -70,7 +74,7 @@ function lacksUsers(present: SavedUsers | undefined, saved: SavedUsers): boolean
 }
 
 function missingIn(present: SavedUsers, saved: SavedUsers): UserPlan {
-  const byName = new Map(present.users.map((user) => [user.name, user]));
+  const byName = new Map(checkedUsers(present.users, []).users.map((user) => [user.name, user]));
   const ids = new Set(present.tokens.map(({ id }) => id));
   const kept = saved.users.filter(({ name }) => byName.has(name));
   const otherRights = kept.filter((user) => !sameRights(user, byName.get(user.name) ?? user));
@@ -94,7 +98,12 @@ function missingIn(present: SavedUsers, saved: SavedUsers): UserPlan {
 
 function sameRights(one: User, other: User): boolean {
   const covers = (a: User, b: User): boolean => a.grants.every((grant) => b.grants.some((g) => sameGrant(grant, g)));
-  return one.disabled === other.disabled && covers(one, other) && covers(other, one);
+  return (
+    one.disabled === other.disabled &&
+    String(one.denied) === String(other.denied) &&
+    covers(one, other) &&
+    covers(other, one)
+  );
 }
 
 function namesOf(users: readonly User[]): string {
@@ -165,10 +174,10 @@ export async function restoreUsers(
   isOpen: boolean,
   nowMs: number,
 ): Promise<void> {
-  const first = plan.users.find(({ disabled, grants, password }) => isAdmin(grants) && password !== null && !disabled);
+  const first = plan.users.find(managesUsers);
   if (isOpen && first !== undefined) await login.protect(first, nowMs);
   const client = login.client();
-  for (const users of inRequests(plan.users)) {
+  for (const users of inRequests(plan.users.map(savedUser))) {
     await withRetries(RETRY_TIMEOUT_MS, () => client.restoreUsers({ users, tokens: [] }));
   }
   for (const tokens of inRequests(plan.tokens)) {

@@ -1,6 +1,6 @@
 import t from 'tap';
 import type { Token, User } from '../../../src/access/users.js';
-import { checkedUsers } from '../../../src/backup/access.js';
+import { checkedUsers, savedUser } from '../../../src/backup/access.js';
 import type { BackupSummary, PartSummary } from '../../../src/backup/checker.js';
 import { optionsOf, type KeyspaceOptions, type SavedAccess } from '../../../src/backup/settings.js';
 import { createKeyspace, revisionAfter, savedOptions } from '../../../src/cli/transfer/restore-keyspaces.js';
@@ -41,6 +41,23 @@ t.test('a restore adds the users, or says that the cluster stays open', async (t
   t.strictSame(plan({ protected: false, access: access(null, []) }, {}), ['', '']);
   t.throws(() => plan({}, { wanted: true }), { code: exactly('usage') });
   t.throws(() => plan(BACKUP, { target: { protected: false } }), { code: exactly('unsupported_operation') });
+});
+
+t.test('a restore never drops the denials of a user', async (t) => {
+  const denied: User = { ...SHOP, denied: ['flushall', 'flushdb'] };
+  const saved = savedUser(denied);
+  t.strictSame(checkedUsers([saved], []).users, [denied]);
+  t.strictSame(saved.grants, [], 'a release that knows no denials finds no rights');
+  t.throws(() => checkedUsers([{ ...SHOP, denied: ['get'] }], []), { code: exactly('bad_request') });
+  const backup = { protected: true, access: access('old', [ANN, denied], [TOKEN]) };
+  t.throws(() => plan(backup, {}), { code: exactly('unsupported_operation') });
+  const target = { ...OPEN, access: { ...OPEN.access, takes_denials: true } } as const;
+  t.strictSame(plan(backup, { target }), ['ann,shop,abcdefgh', '']);
+  const having = (user: User): Partial<UserCircumstances> => ({
+    target: { protected: true, access: access('new', [ANN, user]) },
+  });
+  t.strictSame(plan(backup, having(saved)), ['abcdefgh', '']);
+  t.matchStrict(plan(backup, having(SHOP)), [/^$/, /other rights/], 'a token gains no flush');
 });
 
 t.test('users that exist stay as they are', async (t) => {

@@ -40,6 +40,8 @@ export interface Used {
   readonly kind?: 'read' | 'write';
   /** Defaults to the keyspace in the path. */
   readonly keyspace?: Keyspace;
+  /** The Redis command that the request amounts to, if a user can be denied it. */
+  readonly command?: string;
   readonly keys?: readonly KeyString[];
   /** A key range with an exclusive `end`; null extends it to the last key. */
   readonly range?: { readonly start: KeyString; readonly end: KeyString | null };
@@ -138,7 +140,22 @@ function userIn({ headers }: FastifyRequest): string | null {
 function refusalOf(access: AccessControl, principal: Principal, needs: Need): KvorumError | null {
   if (principal.unlimited || needs === 'nothing' || (needs === 'metrics' && access.openMetrics)) return null;
   if (principal.isNobody || access.isDisabled(principal)) return new KvorumError('unauthenticated');
-  return needs === 'admin' ? new KvorumError('forbidden', 'This takes the role admin') : null;
+  if (needs === 'metrics' && principal.isDenied('info')) return deniedCommand('info');
+  if (needs !== 'admin') return null;
+  // These routes could lift a denial, or drop and overwrite a keyspace.
+  const detail = principal.isAdmin
+    ? 'This takes an administrator who is denied no command'
+    : 'This takes the role admin';
+  return new KvorumError('forbidden', detail);
+}
+
+function deniedCommand(command: string): KvorumError {
+  return new KvorumError('forbidden', `The user is denied the command ${command.toUpperCase()}, and so this request`);
+}
+
+/** Throws `forbidden` if the client is denied the Redis command that its request amounts to. */
+export function checkNotDenied({ principal }: Pick<Exchange, 'principal'>, command: string): void {
+  if (principal.isDenied(command)) throw deniedCommand(command);
 }
 
 /** Throws when the client may no longer use the route at all. */
@@ -158,6 +175,7 @@ export function checkUse(
   used: Used | null,
 ): void {
   if (principal.unlimited) return;
+  if (used?.command !== undefined) checkNotDenied({ principal }, used.command);
   const { name } = used?.keyspace ?? keyspace;
   const { keys, kind = needs, range = null } = used ?? {};
   if (keys !== undefined) {

@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto';
-import { checkedUsers } from '../../../backup/access.js';
+import { checkedUsers, savedUser } from '../../../backup/access.js';
 import { optionsOf, type ClusterSettings, type SavedKeyspace } from '../../../backup/settings.js';
 import { KvorumError } from '../../../base/errors/error.js';
+import { DENIALS_LEVEL } from '../../../kv/feature-level.js';
 import { historyText } from '../../../replica/routing/position/text.js';
 import type { Router } from '../../../replica/router.js';
 import { refuseFirstFrom } from '../../first-user.js';
@@ -24,6 +25,12 @@ function catchUp({ system }: Router): Promise<boolean> {
     if (system === undefined) resolve(true);
     else system.group.read('linearizable', { onReadable: () => resolve(true), onError: () => resolve(false) }, 0);
   });
+}
+
+/** A cluster that has just started is about to reach its level, unless it waits for a replica. */
+function takesDenials({ featureLevel: level }: Router): boolean {
+  if (level === undefined) return false;
+  return level.current >= DENIALS_LEVEL || (level.supported >= DENIALS_LEVEL && level.waitsFor.length === 0);
 }
 
 function settingsOf(router: Router, current: boolean): ClusterSettings {
@@ -51,7 +58,8 @@ function settingsOf(router: Router, current: boolean): ClusterSettings {
       // Only a hash of the replicas' shared secret leaves the cluster.
       realm: secret === null ? null : createHash('sha256').update(`realm ${secret}`).digest('hex').slice(0, 32),
       current,
-      users: users.map(({ created: _created, ...user }) => user),
+      ...(takesDenials(router) && { takes_denials: true }),
+      users: users.map(({ created: _created, ...user }) => savedUser(user)),
       tokens,
     },
   };

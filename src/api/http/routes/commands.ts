@@ -147,7 +147,7 @@ const FIELDS = {
 
 /** A call that derives keys from patterns, as SORT does, needs rights on the whole keyspace. */
 function usedBy({ args, keys, spec }: ParsedCall): Used {
-  return { kind: spec.writes ? 'write' : 'read', ...(!derivesKeys(spec, args) && { keys }) };
+  return { kind: spec.writes ? 'write' : 'read', command: spec.name, ...(!derivesKeys(spec, args) && { keys }) };
 }
 
 /** Throws unless every replica can apply the calls. Below level 1, some may not even decode one. */
@@ -189,10 +189,13 @@ export function runLogged(
   const { keyBytes, valueBytes } = keyspace.limits;
   const isPartition = keyspace.partitions !== undefined;
   const calls = { list: list.map(({ args, name }) => ({ name, args })), keyBytes, valueBytes, isPartition, level };
+  // Only an import can flush here.
+  const audit = list.some(({ name }) => name === 'flushdb') ? exchange.flushAuditor() : null;
   const answer: AnswerWrite = (result, headers) => {
     if (result.held === false) return exchange.json(200, `{"succeeded":false,"revision":${result.revision}}`, headers);
     const replies = assertDefined(result.replies, 'a command with calls has replies');
     const [first = null] = replies;
+    if (!isError(first)) audit?.({ action: 'flushdb', keyspace: keyspace.name, result: 'ok', written: result });
     if (isError(first) && (isSingle || budgetRefusal(replies) !== null)) throw problemOf(first);
     const tail = `${guards === undefined ? '' : ',"succeeded":true'},"revision":${result.revision}${acknowledgedMembers(exchange)}}`;
     const body = isSingle

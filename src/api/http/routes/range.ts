@@ -1,6 +1,8 @@
 // Counts and deletes key ranges. Both walk the range page by page, one page per turn, so that a range of millions of
 // keys never blocks the replica. A walk that reaches its time limit is answered with a cursor.
 
+import { Buffer } from 'node:buffer';
+import { coversRange } from '../../../access/grants.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import { nextTurn, performance } from '../../../base/timers.js';
@@ -8,6 +10,7 @@ import type { CommandResult, KeyString, KvReader, ScanOptions } from '../../../k
 import type { Keyspace, WriteWaiter } from '../../../replica/router.js';
 import type { Exchange } from '../exchange.js';
 import { printable } from '../format/query.js';
+import type { Used } from '../middleware/authorize.js';
 import { askedFor, readAt, wasSentToLeader, type AskedConsistency } from '../operations/read.js';
 import { observeReading, observeWrite } from '../operations/session.js';
 import { writeOptions } from '../operations/write.js';
@@ -23,6 +26,7 @@ import { isDamage } from '../../../replica/damage-errors.js';
 const WALK_MS_MAX = 5000;
 /** Keys per delete command: a few milliseconds of a turn, and a tenth of LIMITS.replicationWaits. */
 const DELETE_PAGE_KEYS = 1000;
+const BOUND_BYTES_SHOWN = 200;
 
 const WALK_FIELDS = {
   ...RANGE_FIELDS,
@@ -45,6 +49,8 @@ interface RangeAction {
   readonly pageKeys: number;
   /** Processes the keys of one page, and returns how many of them count. */
   process(keys: readonly KeyString[]): number | Promise<number>;
+  /** Called before the response, with the number of keys so far and the error that has ended the walk. */
+  onEnd?(total: number, error: KvorumError | null): void;
 }
 
 interface KeyPage {
@@ -79,8 +85,15 @@ class RangeWalk {
 
   start(): void {
     this.#walk().then(
-      () => this.#exchange.run(() => this.#answer()),
-      (error: unknown) => this.#exchange.run(() => this.#fail(toKvorumError(error))),
+      () => {
+        this.#action.onEnd?.(this.#total, null);
+        return this.#exchange.run(() => this.#answer());
+      },
+      (thrown: unknown) => {
+        const error = toKvorumError(thrown);
+        this.#action.onEnd?.(this.#total, error);
+        this.#exchange.run(() => this.#fail(error));
+      },
     );
   }
 
@@ -187,23 +200,50 @@ function deleteRange(exchange: Exchange, values: ValuesOf<typeof DELETE_FIELDS>,
   writeOptions(exchange, keyspace); // Throws for an unknown level even if the range is empty.
   if (forwardedToLeader(exchange, keyspace, 'write')) return;
   const { order, writeQuorum } = keyspace.can;
+  const audit = exchange.flushAuditor();
+  let written: CommandResult | null = null;
   new RangeWalk(exchange, keyspace, values, {
     kind: 'write',
     member: 'deleted',
     consistency: { consistency: !order ? 'one' : writeQuorum ? 'strong' : 'linearizable' },
     pageKeys: DELETE_PAGE_KEYS,
-    process: (keys) => deleteKeys(exchange, keyspace, keys),
+    process: async (keys) => {
+      written = await deleteKeys(exchange, keyspace, keys);
+      return written.operations.filter(({ status }) => status === 'deleted').length;
+    },
+    onEnd: (deleted, error) => {
+      // A request that has failed without effect may yet be forwarded, and is then audited there.
+      if (error !== null && written === null && error.spec.retry !== 'outcome-unknown') return;
+      const details = { ...boundsOf(values), deleted };
+      audit({ action: 'deleteRange', keyspace: keyspace.name, details, result: error?.code ?? 'ok', written });
+    },
   }).start();
 }
 
-/** Deletes keys with one command, and resolves to the number that existed. */
-function deleteKeys(exchange: Exchange, keyspace: Keyspace, keys: readonly KeyString[]): Promise<number> {
+/** The bounds of a delete, as its audit line shows them. */
+function boundsOf({ all, end, prefix, start }: ValuesOf<typeof DELETE_FIELDS>): Record<string, unknown> {
+  const shown = Object.entries({ prefix, start, end }).flatMap(([name, bound]) =>
+    bound === undefined ? [] : [[name, Buffer.from(bound.slice(0, BOUND_BYTES_SHOWN), 'latin1').toString()]],
+  );
+  return all ? { all } : Object.fromEntries(shown);
+}
+
+/** A range whose keys share no prefix can cover all keys, as `start=%00` does. Deleting it therefore counts as a flush. */
+function usedByDelete(values: ValuesOf<typeof DELETE_FIELDS>): Used {
+  const range = rangeOf(values);
+  const { end, start } = range;
+  const hasPrefix = (values.prefix ?? '') !== '' || (start !== '' && coversRange([start.charAt(0)], start, end));
+  return hasPrefix ? { range } : { range, command: 'flushdb' };
+}
+
+/** Deletes keys with one command. */
+function deleteKeys(exchange: Exchange, keyspace: Keyspace, keys: readonly KeyString[]): Promise<CommandResult> {
   return new Promise((resolve, reject) => {
     const waiter: WriteWaiter = {
       onPut: () => reject(new KvorumError('internal', 'A delete got the result of a put')),
       onResult: (_token, result: CommandResult) => {
         observeWrite(exchange, keyspace, keys[0] ?? '', result);
-        resolve(result.operations.filter(({ status }) => status === 'deleted').length);
+        resolve(result);
       },
       onError: (_token, error) => reject(error),
     };
@@ -234,7 +274,7 @@ export const RANGE_ROUTES: readonly RouteSpec[] = [
   route('DELETE', '/range', {
     id: 'deleteRange',
     needs: 'write',
-    uses: (values) => ({ range: rangeOf(values) }),
+    uses: usedByDelete,
     tag: 'kv',
     operation: 'delete_range',
     summary: 'Delete the keys of a range',

@@ -1,3 +1,4 @@
+import { commandsNamed, DENIABLE_NAMES } from '../../../access/denied-commands.js';
 import { ROLES, type Grant, type Role } from '../../../access/grants.js';
 import { tokenId } from '../../../access/secrets.js';
 import type { Token, User } from '../../../access/users.js';
@@ -30,6 +31,10 @@ function usersFor(exchange: Exchange): UserControl {
 
 function idOf(exchange: Exchange): string {
   return exchange.parameter('id') ?? '';
+}
+
+function commandsIn(exchange: Exchange): readonly string[] {
+  return commandsNamed(exchange.parameter('command') ?? '');
 }
 
 const ID = { path: { id: part.TEXT } } as const;
@@ -93,9 +98,19 @@ function change(exchange: Exchange, work: (users: UserControl, name: string) => 
   exchange.jsonLater(work(users, name).then(view));
 }
 
-function userView({ disabled, grants, name, password }: User, tokens: readonly Token[]): Record<string, unknown> {
+function userView(
+  { denied, disabled, grants, name, password }: User,
+  tokens: readonly Token[],
+): Record<string, unknown> {
   const own = tokens.filter(({ user }) => user === name).length;
-  return { user: name, grants, password: password !== null, disabled: disabled === true, tokens: own };
+  return {
+    user: name,
+    grants,
+    password: password !== null,
+    disabled: disabled === true,
+    tokens: own,
+    ...(denied && { denied }),
+  };
 }
 
 function tokenView({ createdMs, expiresAtMs, id, label, user }: Token): Record<string, unknown> {
@@ -117,7 +132,12 @@ const TOKEN = {
   created_ms: part.COUNT,
   expires_at_ms: part.MAYBE_COUNT,
 } as const;
-const CHANGED = part.responses([400, 404, 409, 415, 503, 504], { 200: part.json('The user now', USER) });
+const USER_SCHEMA = part.object(
+  { ...USER, denied: { ...part.list(part.TEXT), description: 'The commands that the user is denied; absent: none' } },
+  Object.keys(USER),
+);
+const DENIAL_FIELDS = { id: ID, command: { path: { command: { ...part.TEXT, enum: DENIABLE_NAMES } } } } as const;
+const CHANGED = part.responses([400, 404, 409, 415, 503, 504], { 200: part.document('The user now', USER_SCHEMA) });
 
 export const USER_ROUTES: readonly RouteSpec[] = [
   route('GET', '/admin/users', {
@@ -126,7 +146,7 @@ export const USER_ROUTES: readonly RouteSpec[] = [
     tag: 'admin',
     summary: 'List the users and their roles',
     response: part.responses([400], {
-      200: part.json('Read from the local state of this replica', { users: part.list(part.record(USER)) }),
+      200: part.json('Read from the local state of this replica', { users: part.list(USER_SCHEMA) }),
     }),
     handle: (exchange) => {
       const { tokens, users } = usersFor(exchange).known;
@@ -197,6 +217,25 @@ export const USER_ROUTES: readonly RouteSpec[] = [
       const grant = { role, ...(keyspace !== undefined && { keyspace }), ...(prefix !== undefined && { prefix }) };
       change(exchange, (users, name) => users.revoke(name, grant));
     },
+  }),
+  route('PUT', '/admin/users/:id/denied/:command', {
+    id: 'deny',
+    needs: 'admin',
+    tag: 'admin',
+    summary: 'Deny a user a command and its HTTP equivalent, whatever its roles',
+    description: 'flush stands for FLUSHALL and FLUSHDB, and dangerous for all the others too.',
+    fields: DENIAL_FIELDS,
+    response: CHANGED,
+    handle: (exchange) => change(exchange, (users, name) => users.deny(name, commandsIn(exchange))),
+  }),
+  route('DELETE', '/admin/users/:id/denied/:command', {
+    id: 'allow',
+    needs: 'admin',
+    tag: 'admin',
+    summary: 'Lift a denial',
+    fields: DENIAL_FIELDS,
+    response: CHANGED,
+    handle: (exchange) => change(exchange, (users, name) => users.allow(name, commandsIn(exchange))),
   }),
   route('GET', '/admin/tokens', {
     id: 'listTokens',

@@ -132,6 +132,7 @@ const INTENTS: readonly Intent[] = [
   synonyms('role', /^(?:grants?|permissions?|admin)$/),
   synonyms('password', /^(?:pass|passwd|pwd)$/),
   { names: /^(?:disabled|readonly)$/, applies: (place, value) => beside('role', 'label')(place) && !isOff(value) },
+  { names: /^(?:denied|deny)$/, applies: (place, value) => beside('role', 'label')(place) && !isOff(value) },
   { names: /^(?:roles?|grants?|scopes?|prefix)$/, applies: beside('label') },
 ];
 

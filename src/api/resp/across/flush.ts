@@ -2,10 +2,11 @@ import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { partlyDone } from '../../../base/errors/partial.js';
 import { LIMITS } from '../../../base/limits.js';
 import { nextTurn } from '../../../base/timers.js';
-import type { KeyString, ScanOptions, ScanPage } from '../../../kv/types.js';
+import type { CommandResult, KeyString, ScanOptions, ScanPage } from '../../../kv/types.js';
 import { merges } from '../../../replica/capabilities.js';
 import type { Keyspace, RequestOptions } from '../../../replica/router.js';
 import { keyspaceOf, type Client } from '../client.js';
+import { auditFlush } from '../flush-watch.js';
 import { readOf, submittedBy } from '../keyspace-promises.js';
 import { checkRightsKept } from '../rights.js';
 import { ownPartitions } from '../shards.js';
@@ -13,22 +14,39 @@ import { ownPartitions } from '../shards.js';
 /** The keys of one delete command, which takes a few milliseconds. */
 const PAGE = { end: null, limit: 1000, maxBytes: LIMITS.scanBytes, expiredMax: LIMITS.scanKeys } as const;
 
-/** Empties a keyspace. */
-export async function flush(client: Client, keyspace: Keyspace): Promise<void> {
+/** Empties a keyspace, and audits that under the name of the client's command. */
+export async function flush(client: Client, action: string, keyspace: Keyspace): Promise<void> {
+  try {
+    auditFlush(client, { action, keyspace: keyspace.name, result: 'ok', written: await empty(client, keyspace) });
+  } catch (error) {
+    const { code, spec } = toKvorumError(error);
+    if (spec.retry === 'outcome-unknown')
+      auditFlush(client, { action, keyspace: keyspace.name, result: code, written: null });
+    throw error;
+  }
+}
+
+/** Resolves to the result of the last write; null if none was needed. */
+async function empty(client: Client, keyspace: Keyspace): Promise<CommandResult | null> {
   // A cluster client knows the masters of the selected keyspace only.
   const shard = keyspace === keyspaceOf(client) ? ownPartitions(client.server, keyspace) : undefined;
   if (merges(keyspace)) return await deleteInPages(client, keyspace, shard);
   const { keyBytes, valueBytes } = keyspace.limits;
   const calls = { list: [{ name: 'flushdb', args: [] }], keyBytes, valueBytes };
-  await submittedBy(client, keyspace, { operations: [], calls }, shard);
+  return await submittedBy(client, keyspace, { operations: [], calls }, shard);
 }
 
 /** A merging keyspace logs the removal of each key, so one command could not empty a large one. */
-async function deleteInPages(client: Client, keyspace: Keyspace, shard: RequestOptions | undefined): Promise<void> {
+async function deleteInPages(
+  client: Client,
+  keyspace: Keyspace,
+  shard: RequestOptions | undefined,
+): Promise<CommandResult | null> {
   let deleted = 0;
+  let last: CommandResult | null = null;
   const remove = async (keys: readonly KeyString[]): Promise<void> => {
     try {
-      await submittedBy(client, keyspace, { operations: keys.map((key) => ({ op: 'delete', key })) });
+      last = await submittedBy(client, keyspace, { operations: keys.map((key) => ({ op: 'delete', key })) });
       deleted += keys.length;
     } catch (error) {
       // The removal of a collection lists its incremented elements, so a page may not fit one log entry.
@@ -46,6 +64,7 @@ async function deleteInPages(client: Client, keyspace: Keyspace, shard: RequestO
       if (items.length > 0) await remove(items.map(([key]) => key));
       start = next;
     }
+    return last;
   } catch (error) {
     throw deleted === 0 ? error : partlyDone(`${deleted} keys of ${keyspace.name} are deleted`, toKvorumError(error));
   }

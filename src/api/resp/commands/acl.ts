@@ -42,11 +42,11 @@ function list(client: Client, _request: Request, out: ReplyWriter): void {
   for (const line of lines) out.text(line);
 }
 
-function writeSelector(out: ReplyWriter, { commands, keys }: Selector): void {
+function writeSelector(out: ReplyWriter, { channels, commands, keys }: Selector): void {
   for (const [name, value] of [
     ['commands', commands],
     ['keys', keys],
-    ['channels', ''],
+    ['channels', channels],
   ] as const) {
     out.text(name);
     out.text(value);

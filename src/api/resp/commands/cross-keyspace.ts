@@ -174,10 +174,10 @@ function flushRefusal(keyspace: Keyspace, { server }: Client): Refusal | null {
   return new Refusal(`ERR FLUSHALL cannot empty all keyspaces: ${why}`, 'unsupported_by_engine');
 }
 
-async function emptyAll(client: Client, keyspaces: readonly Keyspace[]): Promise<Answer> {
+async function emptyAll(client: Client, action: string, keyspaces: readonly Keyspace[]): Promise<Answer> {
   for (const [at, keyspace] of keyspaces.entries()) {
     checkRightsKept(client);
-    await flush(client, keyspace).catch((error: unknown) => {
+    await flush(client, action, keyspace).catch((error: unknown) => {
       const effect = `FLUSHALL has emptied ${at} of ${keyspaces.length} keyspaces`;
       throw at === 0 ? error : partlyDone(effect, toKvorumError(error));
     });
@@ -194,7 +194,7 @@ function flushMerging(facts: CommandFacts): Across {
   return (client, request) => {
     const keyspace = keyspaceOf(client);
     if (!merges(keyspace) || !isWellFormedFlush(request)) return null;
-    return { ...facts, kind: 'later', run: () => emptyAll(client, [keyspace]) };
+    return { ...facts, kind: 'later', run: () => emptyAll(client, facts.name, [keyspace]) };
   };
 }
 
@@ -208,7 +208,8 @@ function flushAcross(facts: CommandFacts): Across {
     const writable = keyspaces.filter(
       (keyspace) => runsCalls(keyspace) && writeRefusal({ keyspace, readOnly: false, server: client.server }) === null,
     );
-    const run: LaterCommand['run'] = () => (refusal === undefined ? emptyAll(client, writable) : refused(refusal));
+    const run: LaterCommand['run'] = () =>
+      refusal === undefined ? emptyAll(client, facts.name, writable) : refused(refusal);
     return { ...facts, kind: 'later', run };
   };
 }

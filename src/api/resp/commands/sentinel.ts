@@ -173,12 +173,13 @@ function allMasters(name: string, summary: string): Subcommand {
   };
 }
 
-function address(_client: Client, { downSinceMs, instance }: NamedMaster, out: ReplyWriter): void {
+function address(client: Client, { downSinceMs, instance, keyspace }: NamedMaster, out: ReplyWriter): void {
   // Nil makes clients ask the next sentinel.
   if (downSinceMs !== null) return out.nilArray();
+  const { host, port } = client.server.sentinel.addressFor(client, keyspace, instance);
   out.array(2);
-  out.text(instance.host);
-  out.text(instance.port);
+  out.text(host);
+  out.text(port);
 }
 
 function state(client: Client, master: NamedMaster, out: ReplyWriter): void {

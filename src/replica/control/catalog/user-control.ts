@@ -1,14 +1,9 @@
+import { withDenied } from '../../../access/denied-commands.js';
 import { isAdmin, sameGrant, type Grant } from '../../../access/grants.js';
-import {
-  checkedPassword,
-  hashPassword,
-  hashToken,
-  mintSecret,
-  mintToken,
-  type PasswordHash,
-} from '../../../access/secrets.js';
+import { checkedPassword, hashPassword, hashToken, mintSecret, mintToken } from '../../../access/secrets.js';
 import {
   checkedUserName,
+  managesUsers,
   TOKENS_MAX,
   USERS_MAX,
   type KnownUsers,
@@ -35,6 +30,8 @@ export interface UserControlOptions {
   readonly clock: Clock;
   /** The members that are down, or too old to support users. */
   absent(): readonly ReplicaId[];
+  /** Rejects unless every replica enforces the commands that a user is denied. */
+  requireDenials(): Promise<void>;
   submit(operations: readonly Operation[]): Promise<CommandResult>;
   /** Waits until all connected replicas have applied this replica's metadata; resolves to those that timed out. */
   awaitPropagation(): Promise<readonly ReplicaId[]>;
@@ -64,15 +61,16 @@ export class UserControl implements Control {
     await this.#change(({ users }) => {
       if (users.some((user) => user.name === name)) throw new KvorumError('user_exists', `User ${name} already exists`);
       if (users.length >= USERS_MAX) throw new KvorumError('bad_request', `There are ${USERS_MAX} users already`);
-      if (users.length === 0) this.#checkFirst(hash, grants);
-      return { put: [{ name, password: hash, grants }] };
+      const user = { name, password: hash, grants };
+      if (users.length === 0) this.#checkFirst(user);
+      return { put: [user] };
     });
   }
 
   /**
    * Validates the first user, which turns authentication on: it must be an admin, and every replica must enforce it.
    */
-  #checkFirst(password: PasswordHash | null, grants: readonly Grant[]): void {
+  #checkFirst({ grants, password }: User): void {
     if (!isAdmin(grants) || password === null) {
       throw new KvorumError(
         'last_admin',
@@ -138,11 +136,21 @@ export class UserControl implements Control {
     });
   }
 
+  async deny(name: string, commands: readonly string[]): Promise<void> {
+    await this.#replace(name, (user) => withDenied(user, [...(user.denied ?? []), ...commands]));
+  }
+
+  async allow(name: string, commands: readonly string[]): Promise<void> {
+    await this.#replace(name, (user) =>
+      withDenied(user, user.denied?.filter((each) => !commands.includes(each)) ?? []),
+    );
+  }
+
   async replace(name: string, next: (user: User | null) => User): Promise<void> {
     await this.#change(({ users }) => {
       const user = users.find((each) => each.name === name) ?? null;
       const after = next(user);
-      if (users.length === 0) this.#checkFirst(after.password, after.grants);
+      if (users.length === 0) this.#checkFirst(after);
       refuseLockOut([...users.filter((each) => each !== user), after]);
       return { put: [after] };
     });
@@ -197,6 +205,7 @@ export class UserControl implements Control {
       this.#checkRights();
       const change = next(known);
       if (Object.keys(change).length === 0) return;
+      if (change.put?.some(({ denied }) => denied !== undefined) === true) await this.#options.requireDenials();
       const { operations } = await this.#options.submit(changeOfUsers(revision, known.secret ?? mintSecret(), change));
       const { status } = operations[0] ?? {};
       if (status !== 'created' && status !== 'replaced') continue;
@@ -224,10 +233,10 @@ export class UserControl implements Control {
 
 /** Refuses a change that would leave no admin who can log in. */
 function refuseLockOut(users: readonly User[]): void {
-  const remains = users.some(
-    ({ disabled, grants, password }) => isAdmin(grants) && password !== null && disabled !== true,
-  );
-  if (!remains) throw new KvorumError('last_admin', 'No user with the role admin and a password would be left');
+  if (users.some(managesUsers)) return;
+  const denials = users.some(({ denied, grants }) => denied !== undefined && isAdmin(grants));
+  const detail = 'No user with the role admin and a password would be left';
+  throw new KvorumError('last_admin', denials ? `${detail} that is denied no command` : detail);
 }
 
 function unknownUser(name: string): KvorumError {

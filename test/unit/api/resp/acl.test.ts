@@ -1,7 +1,9 @@
 import t from 'tap';
 import { applyRules, describeUser } from '../../../../src/api/resp/acl-rules.js';
+import { assertDefined } from '../../../../src/base/assert.js';
 import { openRespSession } from '../../../fixtures/resp-session.js';
 import { accessWith, tokenOf, USERS, userWith } from '../../../fixtures/users.js';
+import { VirtualCluster } from '../../../fixtures/virtual-cluster.js';
 
 const PASSWORD = 'correct-horse';
 const NOAUTH = '-NOAUTH Authentication required.\r\n';
@@ -142,7 +144,7 @@ t.test('rules become roles, or are refused', async (t) => {
   const writer = userWith('al', { role: 'write', prefix: 'a' });
   t.strictSame(grantsOf('~b* -@write', writer), [{ role: 'read', prefix: 'a' }, { role: 'read', prefix: 'b' }]); // prettier-ignore
   t.strictSame(grantsOf('>password2', writer), writer.grants);
-  for (const rule of ['+get', '-@dangerous', '%R~x*', '~a?b*', 'nopass', '<password1', '#00', 'nope', '~*']) {
+  for (const rule of ['+get', '-@keyspace', '%R~x*', '~a?b*', 'nopass', '<password1', '#00', 'nope', '~*']) {
     t.matchStrict(grantsOf(rule), /^ERR Error in ACL SETUSER/, rule);
   }
   t.matchStrict(grantsOf('~a* +@all'), /about all keys/);
@@ -152,4 +154,25 @@ t.test('rules become roles, or are refused', async (t) => {
     describeUser(userWith('al', { role: 'write', prefix: 'a' }, { role: 'read' }), 'default'),
     'user al on ~a* resetchannels -@all +@read +@write +@connection (~* resetchannels -@all +@read +@connection)',
   );
+});
+
+t.test('a denial leaves the grants alone, and grants nothing when it is lifted', async (t) => {
+  const [, , reader, part] = USERS;
+  t.strictSame(applyRules('part', part ?? null, ['-flushdb', '-keys', '+keys']), {
+    user: { name: 'part', grants: part?.grants, denied: ['flushdb'] },
+    password: undefined,
+  });
+  for (const rule of ['+flushdb', '+config|set', '-get', '+@admin'])
+    t.matchStrict(applyRules('reader', reader ?? null, [rule]), /^ERR Error in ACL SETUSER modifier/, rule);
+});
+
+t.test('no user is denied a command while a replica would not enforce that', async (t) => {
+  const cluster = await VirtualCluster.start(t, { setup: (id) => (id === 'n3' ? { release: { level: 7 } } : {}) });
+  await cluster.sleep(3000);
+  const { users } = assertDefined(cluster.node('n1').router.system, 'a keyspace votes');
+  await users.add(USERS, []);
+  const refusal = { message: /needs feature level 8, and the cluster is at 7\. Down or older: n3/ };
+  await t.rejects(users.deny('writer', ['flushdb']), refusal);
+  await t.rejects(users.add([{ ...userWith('app', { role: 'write' }), denied: ['flushdb'] }], []), refusal);
+  await users.allow('writer', ['flushdb']);
 });

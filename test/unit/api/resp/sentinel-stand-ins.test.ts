@@ -15,7 +15,7 @@ for (const [name, keyspace] of Object.entries(KEYSPACES)) {
       const { cluster } = world;
       const [pool, ioredis] = [await world.listen(['n3', 'n2', 'n1']), await world.listen(['n2'], 'ioredis')];
       await cluster.sleep(500);
-      t.strictSame(pool, { master: 'n1', events: 0 });
+      t.strictSame(pool, { master: 'n1', events: 0, named: new Set() });
       if (fault === 'dies') await cluster.stop('n1');
       else cluster.isolate('n1');
       await cluster.until('a switch', () => pool.master !== 'n1', { timeoutMs: 2000 });
@@ -24,6 +24,37 @@ for (const [name, keyspace] of Object.entries(KEYSPACES)) {
       t.equal(await world.ask(pool.master ?? '', 'SET k v'), '+OK');
       t.equal(ioredis.events, 0, 'ioredis would give up at an event during its reconnect');
     });
+  }
+}
+
+for (const [name, keyspace] of Object.entries(KEYSPACES)) {
+  for (const [home, stopped, wanted] of [
+    ['n2', 'n3', 'n2'],
+    ['n3', 'n1', 'n3'],
+    ['n3', 'n3', 'n1'],
+  ] as const) {
+    t.test(
+      `${name}: a Jedis pool at ${home} is only ever sent to ${wanted} when ${stopped} leaves and returns`,
+      async (t) => {
+        const world = await DiscoveredCluster.start(t, { keyspaces: { default: keyspace } });
+        const { cluster } = world;
+        const connectPool = (id: string): Promise<string> =>
+          world.ask(world.connect(id), 'CLIENT SETINFO LIB-NAME jedis');
+        const pool = await world.listen([...cluster.ids.filter((id) => id !== home), home]);
+        await connectPool(home);
+        await cluster.sleep(500);
+        pool.named.clear();
+        cluster.node(stopped).router.leaving = true;
+        await cluster.sleep(500);
+        await cluster.stop(stopped);
+        await connectPool(wanted);
+        await cluster.sleep(5000);
+        t.strictSame([...pool.named], [wanted]);
+        await cluster.restart(stopped);
+        await cluster.sleep(3000);
+        t.equal((await world.listen([stopped])).master, wanted);
+      },
+    );
   }
 }
 

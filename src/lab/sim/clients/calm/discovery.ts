@@ -18,6 +18,8 @@ const PROBE = { intervalMs: 1000, fall: 2 } as const;
 export interface Library {
   /** The replica for a new connection; undefined if none is found. `onSwitch` is called if that choice is revoked. */
   find(onSwitch: () => void): Promise<SimProcess | undefined>;
+  /** The command with which the library names itself on a data connection. */
+  readonly greeting?: readonly string[];
   /** The pause before a retry, counted from 1; null if the library gives up. */
   backoffMs(retry: number): number | null;
   /** Whether a new connection is dropped unless the replica reports the role master. */
@@ -66,6 +68,7 @@ export function jedis(parts: ClientParts): Library {
   const { cluster, prng } = parts;
   const listeners = new Map<SimProcess, RedisConnection>();
   let master: SimProcess | undefined;
+  const greeting = ['client', 'setinfo', 'lib-name', 'jedis'];
   let onMoved = (): void => undefined;
   const moveTo = (host: string | undefined): void => {
     const named = cluster.replicas.find(({ id }) => hostOf(id) === host) ?? master;
@@ -79,7 +82,10 @@ export function jedis(parts: ClientParts): Library {
       const [name, , , host] = text.split(' ');
       if (name === MIXED_KEYSPACE) moveTo(host);
     };
-    const [address] = await connection.exchange([['sentinel', 'get-master-addr-by-name', MIXED_KEYSPACE]], null);
+    const [, address] = await connection.exchange(
+      [greeting, ['sentinel', 'get-master-addr-by-name', MIXED_KEYSPACE]],
+      null,
+    );
     moveTo(shown(address).split(' ')[0]);
     await connection.exchange([['subscribe', '+switch-master']], null);
   };
@@ -93,6 +99,7 @@ export function jedis(parts: ClientParts): Library {
       onMoved = onSwitch;
       return master;
     },
+    greeting,
     backoffMs: () => null,
     checksRole: false,
     retriesReadOnly: false,

@@ -60,8 +60,12 @@ export class LibraryClient {
     if (this.#connection !== null) this.#parts.cluster.statistics.calm.reconnections++;
     const connection = (this.#connection = new RedisConnection(this.#parts, at));
     connection.onMessage = this.onMessage;
-    const { checksRole } = this.#library;
-    const [, role] = await this.#send([['select', MIXED_KEYSPACE], ...(checksRole ? [['role']] : [])]);
+    const { checksRole, greeting } = this.#library;
+    const [, role] = await this.#send([
+      ['select', MIXED_KEYSPACE],
+      ...(checksRole ? [['role']] : []),
+      ...(greeting ? [greeting] : []),
+    ]);
     if (checksRole && !shown(role).startsWith('master')) connection.close();
     return connection.isOpen;
   }
