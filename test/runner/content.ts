@@ -18,7 +18,7 @@ export const IGNORED =
 const PROGRAM = ['dist/src', 'dist/native-like', 'dist/commonjs', 'dist/test/fixtures', 'configs', 'scripts', 'test'];
 const SOURCE_OR_PAGE = /^test\/.*\.ts$|\.md$/;
 /** These tests hand the whole checkout to npm, git or the linter. */
-const READS_CHECKOUT = /^(lint|tidy|installation\/(build|package|runners))/;
+const READS_CHECKOUT = /^(lint|tidy|conformance\/concurrent\/installed|installation\/(build|package|runners))/;
 /** A module's path in an import, or in the URL of a worker or a program. */
 const RELATIVE_MODULE = /(?<=['"`])\.\.?\/[\w./-]+\.[cm]?js(?=['"`?])/g;
 const COMPUTED_IMPORT = /\bimport\((?!['"])/;

@@ -122,6 +122,7 @@ export const LONG_FILES: readonly string[] = [
   'compat/replay',
   'compat/scripts',
   'compat/sorted-sets',
+  'conformance/concurrent/installed',
   'conformance/geo-document',
   'conformance/hashes-and-sets',
   'conformance/lamport-document',
