@@ -26,6 +26,7 @@ import type { DatabaseSummary } from './messages.js';
 import { groupChecks, keyspaceCheck, partitionChecks, repairChecks, type ReadinessSources } from './readiness.js';
 import { ReplicaAccess } from './replica-access.js';
 import { SYSTEM_GROUP } from '../replica/control/metadata/records.js';
+import { askIdleSeconds } from '../replica/routing/forwarding/idle-times.js';
 import { withBound } from '../replica/accounts/alterations.js';
 
 /** Duration of a stalled WAL fsync beyond which the liveness check fails. */
@@ -264,6 +265,12 @@ export class NodeRouter implements Router {
 
   get accounts(): Router['accounts'] {
     return this.#options.replica.accounts;
+  }
+
+  async peerIdleSeconds(keyspace: string, hash: number): Promise<number> {
+    const { forwarding } = this.#options.replica;
+    const peers = this.links().flatMap(({ connected, peer }) => (connected ? peer : []));
+    return forwarding === null ? Infinity : await askIdleSeconds(forwarding.forwarder, peers, keyspace, hash);
   }
 
   /** The groups of all partitions of all keyspaces. */

@@ -105,6 +105,8 @@ export interface Router {
   readonly replicas: readonly ReplicaInfo[];
   /** The means to send API requests to other replicas; absent if there are no peer links. */
   readonly peerApi?: PeerApi;
+  /** The shortest time since a client of a connected peer has used the key with this `useHashOf`; Infinity without peers. */
+  peerIdleSeconds?(keyspace: string, hash: number): Promise<number>;
   /** The feature level of the cluster; absent if all groups are leaderless. */
   readonly featureLevel?: ClusterLevelView | undefined;
   /** Replaces the random numbers in the private keys of COPY and MOVE, so that a simulation can be repeated. */

@@ -7,6 +7,7 @@ import type { KvorumError } from '../../base/errors/error.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import type { Semaphore } from '../../base/semaphore.js';
 import type { Shares } from '../../base/shares.js';
+import type { KeyString } from '../../kv/types.js';
 import type { Keyspace, Router } from '../../replica/router.js';
 import type { BlockedCalls } from '../../replica/streams/blocking/blocked-calls.js';
 import type { PubSub } from '../../replica/streams/pubsub/pubsub.js';
@@ -87,6 +88,8 @@ export interface ServerView {
   readonly transactionMemory: Shares;
   /** Limits the KEYS commands that collect a large reply at the same time. */
   readonly largeListings: Semaphore;
+  /** The key that the last RANDOMKEY has chosen in each large keyspace. */
+  readonly randomKeys: WeakMap<Keyspace, KeyString>;
   readonly limits: RespLimits;
   readonly port: number;
   readonly host: string;

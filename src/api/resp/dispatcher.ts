@@ -279,8 +279,8 @@ export class Dispatcher {
     const { replies } = this.#connection;
     switch (command.kind) {
       case 'read': {
-        const inSlices = command.inSlices?.(this.#connection, this.#connection.request) ?? null;
-        return inSlices === null ? this.#inOrder(command, nowMs) : this.#run(inSlices, nowMs);
+        const inSteps = command.inSteps?.(this.#connection, this.#connection.request) ?? null;
+        return inSteps === null ? this.#inOrder(command, nowMs) : this.#run(inSteps, nowMs);
       }
       case 'write': {
         const across = command.across?.(this.#connection, this.#connection.request) ?? null;

@@ -10,6 +10,7 @@ import { Semaphore } from '../../base/semaphore.js';
 import { Shares } from '../../base/shares.js';
 import { limitRepeats } from '../../observe/rate-limit.js';
 import { PARKED_MS_MAX } from '../../replica/groups/common/parked.js';
+import type { KeyString } from '../../kv/types.js';
 import type { Keyspace, Router } from '../../replica/router.js';
 import { BlockedCalls } from '../../replica/streams/blocking/blocked-calls.js';
 import { PubSub } from '../../replica/streams/pubsub/pubsub.js';
@@ -98,6 +99,7 @@ export class RespService implements ConnectionHost {
   /** The port that clients are told. The listener replaces 0 by the port that it has bound. */
   port: number;
   readonly largeListings = new Semaphore(LARGE_LISTINGS_MAX);
+  readonly randomKeys = new WeakMap<Keyspace, KeyString>();
   readonly scans = new ScanCursors();
   readonly settings = new Settings();
   readonly lastingSettings: LastingSettings;

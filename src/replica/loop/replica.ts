@@ -347,6 +347,7 @@ export class Replica implements ReplicaView {
       ...groups,
       keepAlive: this.keepAlive,
       share: this.share,
+      idleSeconds: (keyspace, hash) => this.accounts.find(keyspace)?.recency.idleSeconds(hash),
       publish: (message) => this.#options.onPublished?.(message),
       limits: heapBytes === undefined ? undefined : limitsOf({ timeMs: topology.limits.commandTimeMs, heapBytes }),
       self,

@@ -2,22 +2,20 @@
  * Serves the data commands of src/commands over the Redis protocol. A read runs on the keyspace's reader. A write is
  * logged as a call, or as operations if its definition has such a form (see `planWrite`).
  */
-import { latin1ToBytes } from '../../../../native-like/bytes/index.js';
 import { systemClock } from '../../../base/clock.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
-import { stringOf, wordOf } from '../../../commands/arguments.js';
 import type { Arguments, CallSpec, OperationContext, OperationForm } from '../../../commands/definition.js';
 import { FALLBACKS } from '../../../commands/fallbacks.js';
 import { LIGHT } from '../../../commands/light.js';
 import type { RangeReply } from '../../../commands/range-reply.js';
-import { readCall, readForEncoding } from '../../../commands/read.js';
+import { readForEncoding } from '../../../commands/read.js';
 import { isError, WRONG_TYPE, type ErrorReply } from '../../../commands/replies.js';
 import { COMPARISON_LEVEL } from '../../../commands/strings.js';
 import { callNamed, COLLECTIONS_LEVEL, keysOf, sizeError, type SizeLimits } from '../../../commands/table.js';
 import type { Reply } from '../../../commands/types.js';
 import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
-import type { CallRequest, Calls, CommandResult, Item, KvReader } from '../../../kv/types.js';
+import type { CallRequest, Calls, CommandResult, Item } from '../../../kv/types.js';
 import { merges, runsCalls } from '../../../replica/capabilities.js';
 import type { Keyspace, Router } from '../../../replica/router.js';
 import { SUPPORTED_LEVEL } from '../../../state-machine/supported-level.js';
@@ -27,7 +25,6 @@ import { keyspaceOf, levelOf, type Client } from '../client.js';
 import { Refusal } from '../replies.js';
 import { writeReply, type ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
-import type { Settings } from '../settings.js';
 import { availabilityOf, awaitLevel } from './availability.js';
 import { readCommand, type AnyReadCommand, type RespCommand, type WriteCommand, type WritePlan } from './command.js';
 
@@ -197,24 +194,6 @@ export const GET: RespCommand = readCommand<string, Item | undefined>({
     else if (item.type === undefined) out.bulk(item.source, item.start, item.end);
     else out.error(WRONG_TYPE.error);
   },
-});
-
-const OBJECT_CALL = callNamed('object');
-
-/** Runs OBJECT as a plain request, whose ENCODING follows the settings of this replica. */
-function readObject(reader: KvReader, args: Arguments, settings: Settings): Reply {
-  const item = args.length === 2 && wordOf(args[0]) === 'encoding' ? reader.get(stringOf(args[1])) : null;
-  if (item === null) return readCall(reader, OBJECT_CALL, args);
-  return item === undefined ? null : latin1ToBytes(settings.encodingOf(reader, stringOf(args[1]), item));
-}
-
-export const OBJECT: RespCommand = readCommand<readonly [Arguments, Settings], Reply>({
-  ...OBJECT_CALL,
-  kind: 'read',
-  prepare: (request, { server }) => [request.copyArguments(), server.settings],
-  keysIn: ([args]) => keysOf(OBJECT_CALL, args),
-  look: (reader, [args, settings]) => readObject(reader, args, settings),
-  answer: writeReply,
 });
 
 /** SET with options. The dispatcher has a shortcut for `SET key value`, with or without EX or PX. */

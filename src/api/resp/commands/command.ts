@@ -73,8 +73,8 @@ export interface LocalCommand extends CommandFacts {
 export interface ReadCommand<State, Found> extends CommandFacts {
   readonly kind: 'read';
   prepare(request: Request, client: Client): State | Refusal;
-  /** Returns a replacement that reads in slices if the keyspace is too large to read in one turn. */
-  inSlices?(client: Client, request: Request): LaterCommand | null;
+  /** Returns a replacement if one read cannot answer the request, as in a keyspace that is too large to read in one turn. */
+  inSteps?(client: Client, request: Request): LaterCommand | null;
   /** The call to run on a replica that holds the partition. Its reply replaces the result of `look`. */
   call?(state: State): CallRequest;
   /** The keys that `look` reads, for a read that is repeated when its request is gone. Required if it has any. */

@@ -26,7 +26,7 @@ import { readAs } from '../semisync.js';
 import { ownPartitions } from '../shards.js';
 import { readCommand, type Answer, type CommandFacts, type LaterCommand, type RespCommand } from './command.js';
 
-/** RANDOMKEY picks one of the first SAMPLE_KEYS keys. */
+/** The most keys that one RANDOMKEY reads. */
 const SAMPLE_KEYS = 5000;
 /** The limit for the sample that a remote partition sends. */
 const SAMPLE_BYTES = 256 * 1024;
@@ -209,6 +209,11 @@ async function findKeys(
   return answer;
 }
 
+/** Whether this replica holds all keys. The number of keys on other replicas is not known before they are read. */
+function isLocal(keyspace: Keyspace): boolean {
+  return keyspace.partitions?.arePlaced !== true && groupsOf(keyspace).every(({ isRemote }) => isRemote !== true);
+}
+
 /**
  * KEYS on a large keyspace or with a costly pattern reads in slices, because one pass would block the replica for
  * seconds. The reply is not a snapshot, but has every key that existed throughout.
@@ -219,10 +224,7 @@ function keysInSlices(facts: CommandFacts): (client: Client, request: Request) =
     const pattern = request.byteString(1);
     const keyspace = keyspaceOf(client);
     const atOnce = pagePerMatch(pattern).limit;
-    // The number of keys on other replicas is not known before they are read.
-    const isKnown =
-      keyspace.partitions?.arePlaced !== true && groupsOf(keyspace).every(({ isRemote }) => isRemote !== true);
-    if (statusOf(keyspace).keys <= atOnce && (isKnown || atOnce >= LIMITS.scanKeys)) return null;
+    if (statusOf(keyspace).keys <= atOnce && (isLocal(keyspace) || atOnce >= LIMITS.scanKeys)) return null;
     const run: LaterCommand['run'] = () => {
       const consistency = readAs({ keyspace, readOnly: client.readOnly, server: client.server });
       if (consistency instanceof Refusal) return (out) => out.error(consistency.message);
@@ -232,19 +234,42 @@ function keysInSlices(facts: CommandFacts): (client: Client, request: Request) =
   };
 }
 
-/** RANDOMKEY on a large keyspace reads in slices, because any number of expired keys may precede the first live one. */
-function randomKeyInSlices(facts: CommandFacts, sample: ScanOptions): (client: Client) => LaterCommand | null {
+/**
+ * Steps a random number of keys forward from the key that the last RANDOMKEY has chosen, and wraps around at the end.
+ * The store cannot seek the n-th key, but such a random walk visits all keys equally often.
+ */
+async function walk(client: Client, keyspace: Keyspace, consistency: Consistency): Promise<KeyString | null> {
+  const { randomKeys } = client.server;
+  const range = { end: null, limit: SLICE_KEYS, maxBytes: LIMITS.scanBytes };
+  let steps = randomInt(SAMPLE_KEYS);
+  // A key among those passed, for a keyspace with fewer live keys than steps.
+  let passed: KeyString | null = null;
+  let count = 0;
+  for (const start of new Set([randomKeys.get(keyspace) ?? '', ''])) {
+    for await (const items of pagesOf(client, keyspace, consistency, { ...range, start })) {
+      const key = items[steps]?.[0];
+      if (key !== undefined) {
+        randomKeys.set(keyspace, key);
+        return key;
+      }
+      steps -= items.length;
+      count += items.length;
+      passed = items[randomInt(Math.max(1, count))]?.[0] ?? passed;
+    }
+  }
+  return passed;
+}
+
+/** RANDOMKEY reads in slices if the keyspace has more keys than one sample, or an unknown number of them. */
+function randomKeyInSlices(facts: CommandFacts): (client: Client) => LaterCommand | null {
   return (client) => {
     const keyspace = keyspaceOf(client);
-    if (statusOf(keyspace).keys <= LIMITS.scanKeys) return null;
+    if (statusOf(keyspace).keys <= SAMPLE_KEYS && isLocal(keyspace)) return null;
     const run: LaterCommand['run'] = async () => {
       const consistency = readAs({ keyspace, readOnly: client.readOnly, server: client.server });
       if (consistency instanceof Refusal) return (out) => out.error(consistency.message);
-      for await (const items of pagesOf(client, keyspace, consistency, sample)) {
-        const key = items[randomInt(Math.max(1, items.length))]?.[0];
-        if (key !== undefined) return (out) => out.byteString(key);
-      }
-      return (out) => out.nil();
+      const key = await walk(client, keyspace, consistency);
+      return (out) => (key === null ? out.nil() : out.byteString(key));
     };
     return { ...facts, kind: 'later', run };
   };
@@ -283,7 +308,7 @@ export const ITERATION_COMMANDS: readonly RespCommand[] = [
   readCommand<string, readonly KeyString[] | KvorumError>({
     ...KEYS,
     kind: 'read',
-    inSlices: keysInSlices(KEYS),
+    inSteps: keysInSlices(KEYS),
     prepare: (request) => checkPattern(request.byteLength(1)) ?? request.byteString(1),
     range: candidates,
     look: matching,
@@ -304,7 +329,7 @@ export const ITERATION_COMMANDS: readonly RespCommand[] = [
   readCommand<null, KeyString | null>({
     ...RANDOMKEY,
     kind: 'read',
-    inSlices: randomKeyInSlices(RANDOMKEY, { ...SAMPLE, maxBytes: LIMITS.scanBytes }),
+    inSteps: randomKeyInSlices(RANDOMKEY),
     prepare: () => null,
     range: () => SAMPLE,
     look: randomKey,
@@ -316,7 +341,7 @@ export const ITERATION_COMMANDS: readonly RespCommand[] = [
   readCommand<null, number>({
     ...DBSIZE,
     kind: 'read',
-    inSlices: sizeWhenCounted(DBSIZE),
+    inSteps: sizeWhenCounted(DBSIZE),
     prepare: () => null,
     look: (reader) => reader.size,
     answer: (out, size) => out.integer(size),

@@ -35,6 +35,7 @@ import { runReadCall } from '../read-call.js';
 import { localConsistency, wakesNobody } from '../supply.js';
 import { encodeAnswer, type EncodableAnswer } from './answer.js';
 import { HeldReads } from './held-reads.js';
+import { answerIdleTime, IDLE_TIME_CALL, type IdleSeconds } from './idle-times.js';
 import { stateOf } from './partial-state.js';
 import { encodePlainPutAnswer } from './plain-write.js';
 import { decodeRequest, NO_GROUP, type ForwardedRead, type ForwardedWrite } from './request.js';
@@ -63,6 +64,7 @@ export interface ReceiverHost {
   readonly keepAlive?: () => void;
   /** Decides when forwarded calls run. Without it they run at once. */
   readonly share?: FairShare;
+  readonly idleSeconds?: IdleSeconds;
   /** Publishes a script's message on this replica, since answers do not carry such messages. */
   publish(message: ScriptMessage): void;
 }
@@ -119,6 +121,8 @@ export class ForwardedRequests {
       isWrite = request.kind === 'write';
       if (isWrite) this.openWrites++;
       if (request.kind === 'api') return this.#serveApi(from, request, answer);
+      if (request.kind === 'read' && group === NO_GROUP && request.options.call?.name === IDLE_TIME_CALL)
+        return answer.onResult(0, answerIdleTime(request.options.call, this.#host.idleSeconds));
       if (group === NO_GROUP)
         return answer.fail(new KvorumError(this.#host.isCatchingUp?.() === true ? 'starting' : 'not_member'));
       const keyspace = this.#host.ownGroup(group);

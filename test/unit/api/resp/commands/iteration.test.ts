@@ -94,6 +94,22 @@ t.test('KEYS of a large keyspace lets others write meanwhile', async (t) => {
   );
 });
 
+t.test('RANDOMKEY samples all parts of a large keyspace', async (t) => {
+  const { client } = await openRespSession(t);
+  const prefixes = ['a', 'b', 'c'];
+  for (const prefix of prefixes)
+    await client.ask('MSET', ...Array.from({ length: 5000 }, (_, at) => [prefix + at, 'v']).flat());
+  const sampled: string[] = [];
+  for (let at = 0; at < 90; at++)
+    sampled.push(
+      bulks(await client.ask('RANDOMKEY'))
+        .join()
+        .charAt(0),
+    );
+  const counts = prefixes.map((prefix) => sampled.filter((each) => each === prefix).length);
+  t.ok(Math.min(...counts) >= 10, `each prefix has about 30 of the samples: ${counts.join()}`);
+});
+
 t.test('RANDOMKEY passes expired keys a slice at a time, until it finds one that is alive', async (t) => {
   const { client, router } = await openRespSession(t);
   const keyspace = router.defaultKeyspace;

@@ -1,0 +1,34 @@
+import t from 'tap';
+import { TestCluster } from '../../cluster/test-cluster.js';
+import { talkTo } from '../../fixtures/redis-connections.js';
+import { until } from '../../fixtures/until.js';
+
+const keyspaces = { default: { engine: 'raft' }, placed: { engine: 'raft', partitions: 4, replicationFactor: 1 } };
+const cluster = await TestCluster.start(t, {
+  hosts: 'this thread',
+  settings: { keyspaces, storage: { fsync: false } },
+});
+const [cleaner, user] = await Promise.all([talkTo(t, cluster, 'n1'), talkTo(t, cluster, 'n2')]);
+
+async function idleSeconds(keyspace: string, key: string): Promise<number> {
+  const [, reply = ''] = await cleaner(`SELECT ${keyspace}`, `OBJECT IDLETIME ${key}`);
+  return Number(reply.slice(1));
+}
+
+t.test('OBJECT IDLETIME counts a use at any replica', async (t) => {
+  const names = Object.keys(keyspaces);
+  for (const name of names) await cleaner(`SELECT ${name}`, 'SET read v', 'SET written v', 'SET unused v');
+  await until('idle keys', async () => (await idleSeconds('placed', 'unused')) >= 2);
+  for (const name of names) {
+    await user(`SELECT ${name}`, 'GET read', 'SET written w');
+    const used = [await idleSeconds(name, 'read'), await idleSeconds(name, 'written')];
+    const unused = await idleSeconds(name, 'unused');
+    t.ok(Math.max(...used) < unused, `${name}: ${used.join(' and ')} s are less than ${unused} s`);
+  }
+  t.strictSame(await cleaner('OBJECT IDLETIME none'), ['$-1']);
+});
+
+t.test('OBJECT IDLETIME answers without a replica that is down', async (t) => {
+  await cluster.kill((await cluster.agreedLeader()) === 'n3' ? 'n2' : 'n3');
+  t.matchStrict((await cleaner('SELECT default', 'OBJECT IDLETIME unused'))[1], /^:\d+$/);
+});
