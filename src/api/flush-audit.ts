@@ -25,7 +25,7 @@ export interface Flush {
   readonly details?: Readonly<Record<string, unknown>>;
   /** `ok`, or the code of an error after which keys may be gone. */
   readonly result: string;
-  /** The result of the last write; null if there was none, or it is unknown. */
+  /** The revision after the flush; null if it is unknown. */
   readonly written: Pick<CommandResult, 'parts' | 'revision'> | null;
 }
 

@@ -28,6 +28,7 @@ import type { Pause } from './pause.js';
 import type { PlacedSession } from './placed-session.js';
 import type { Rate } from './rate.js';
 import type { RespVersion } from './reply-writer.js';
+import { hostIn } from './client-host.js';
 import type { ScanCursors } from './scan-cursors.js';
 import type { SentinelMonitor } from './sentinel-monitor.js';
 import type { SettingChanges, Settings } from './settings.js';
@@ -145,11 +146,6 @@ export function levelOf({ server }: Pick<Client, 'server'>): number {
 /** Formats a client address as Redis does, with IPv6 in brackets. */
 export function addressText(host: string | undefined, port: number | undefined): string {
   return host?.includes(':') === true ? `[${host}]:${port ?? 0}` : `${host ?? ''}:${port ?? 0}`;
-}
-
-/** The host part of a result of `addressText`. */
-export function hostIn(address: string): string {
-  return address.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1');
 }
 
 /** The connection state that command handlers read and change. */

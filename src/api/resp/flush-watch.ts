@@ -5,7 +5,8 @@ import { flushReportedIn } from '../../commands/flush-report.js';
 import { isError } from '../../commands/replies.js';
 import type { CallRequest, CommandResult } from '../../kv/types.js';
 import type { Flush } from '../flush-audit.js';
-import { hostIn, type Client } from './client.js';
+import { hostIn } from './client-host.js';
+import type { Client } from './client.js';
 
 type Flusher = Pick<Client, 'address' | 'principal' | 'server'>;
 

@@ -7,7 +7,7 @@ import type { ReplicaId } from '../../base/brand.js';
 import { isKeyspaceOrLike } from '../../base/databases.js';
 import type { Keyspace, Router } from '../../replica/router.js';
 import type { PubSub, Subscriber } from '../../replica/streams/pubsub/pubsub.js';
-import { hostIn } from './client.js';
+import { hostIn } from './client-host.js';
 import { successorsOf } from './sentinel-stand-ins.js';
 import { isLeaving, isSlow, isUp } from './shards.js';
 

@@ -50,8 +50,12 @@ t.test('flushes', async (t) => {
       await nodes.pipeline(id, ['FLUSHDB', 'NOW'], ['EVAL', 'return 1', '0'], ['MULTI'], ['FLUSHDB'], ['EXEC']);
       const scripted = [await ask(id, SCRIPT), await ask(id, 'FCALL wipe 0')];
       t.strictSame(scripted, ['+OK\r\n', '+OK\r\n']);
-      t.equal(await http(null, 'DELETE', `/keyspaces/${keyspace}/range?prefix=a%0A%22`), 200);
-      t.strictSame(lines.at(-1)?.['details'], { prefix: 'a\n"', deleted: 0 });
+      t.equal(await http(null, 'DELETE', `/keyspaces/${keyspace}/range?prefix=a%0A%22%C2%9B`), 200);
+      t.strictSame(lines.at(-1)?.['details'], { prefix: 'a\n"\ufffd', deleted: 0 });
+      t.ok(
+        lines.every((line) => Number(line['revision']) > 0),
+        'each line has a revision',
+      );
       const actions = ['flushdb', 'flushdb', 'flushdb', 'flushall', 'deleteRange'];
       t.strictSame(
         audited(),

@@ -3,6 +3,7 @@
 
 import { Buffer } from 'node:buffer';
 import { coversRange } from '../../../access/grants.js';
+import { revision as toRevision } from '../../../base/brand.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import { nextTurn, performance } from '../../../base/timers.js';
@@ -49,8 +50,8 @@ interface RangeAction {
   readonly pageKeys: number;
   /** Processes the keys of one page, and returns how many of them count. */
   process(keys: readonly KeyString[]): number | Promise<number>;
-  /** Called before the response, with the number of keys so far and the error that has ended the walk. */
-  onEnd?(total: number, error: KvorumError | null): void;
+  /** Called before the response, with the keys so far, the revision of the last page read, and the error that has ended the walk. */
+  onEnd?(total: number, pageRevision: number | null, error: KvorumError | null): void;
 }
 
 interface KeyPage {
@@ -86,12 +87,12 @@ class RangeWalk {
   start(): void {
     this.#walk().then(
       () => {
-        this.#action.onEnd?.(this.#total, null);
+        this.#action.onEnd?.(this.#total, this.#revision, null);
         return this.#exchange.run(() => this.#answer());
       },
       (thrown: unknown) => {
         const error = toKvorumError(thrown);
-        this.#action.onEnd?.(this.#total, error);
+        this.#action.onEnd?.(this.#total, this.#revision, error);
         this.#exchange.run(() => this.#fail(error));
       },
     );
@@ -211,19 +212,26 @@ function deleteRange(exchange: Exchange, values: ValuesOf<typeof DELETE_FIELDS>,
       written = await deleteKeys(exchange, keyspace, keys);
       return written.operations.filter(({ status }) => status === 'deleted').length;
     },
-    onEnd: (deleted, error) => {
+    onEnd: (deleted, pageRevision, error) => {
       // A request that has failed without effect may yet be forwarded, and is then audited there.
       if (error !== null && written === null && error.spec.retry !== 'outcome-unknown') return;
       const details = { ...boundsOf(values), deleted };
-      audit({ action: 'deleteRange', keyspace: keyspace.name, details, result: error?.code ?? 'ok', written });
+      const last = written ?? (pageRevision === null ? null : { revision: toRevision(pageRevision) });
+      audit({ action: 'deleteRange', keyspace: keyspace.name, details, result: error?.code ?? 'ok', written: last });
     },
   }).start();
+}
+
+/** JSON escapes only the controls of ASCII, and a terminal would obey the others. */
+function textOf(bound: KeyString): string {
+  const text = Buffer.from(bound.slice(0, BOUND_BYTES_SHOWN), 'latin1').toString();
+  return text.replaceAll(/[\u007f-\u009f\p{Cf}\p{Zl}\p{Zp}]/gu, '\ufffd');
 }
 
 /** The bounds of a delete, as its audit line shows them. */
 function boundsOf({ all, end, prefix, start }: ValuesOf<typeof DELETE_FIELDS>): Record<string, unknown> {
   const shown = Object.entries({ prefix, start, end }).flatMap(([name, bound]) =>
-    bound === undefined ? [] : [[name, Buffer.from(bound.slice(0, BOUND_BYTES_SHOWN), 'latin1').toString()]],
+    bound === undefined ? [] : [[name, textOf(bound)]],
   );
   return all ? { all } : Object.fromEntries(shown);
 }

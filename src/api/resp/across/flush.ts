@@ -2,9 +2,10 @@ import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { partlyDone } from '../../../base/errors/partial.js';
 import { LIMITS } from '../../../base/limits.js';
 import { nextTurn } from '../../../base/timers.js';
-import type { CommandResult, KeyString, ScanOptions, ScanPage } from '../../../kv/types.js';
+import type { KeyString, KvReader, ScanOptions, ScanPage } from '../../../kv/types.js';
 import { merges } from '../../../replica/capabilities.js';
 import type { Keyspace, RequestOptions } from '../../../replica/router.js';
+import type { Flush } from '../../flush-audit.js';
 import { keyspaceOf, type Client } from '../client.js';
 import { auditFlush } from '../flush-watch.js';
 import { readOf, submittedBy } from '../keyspace-promises.js';
@@ -26,8 +27,8 @@ export async function flush(client: Client, action: string, keyspace: Keyspace):
   }
 }
 
-/** Resolves to the result of the last write; null if none was needed. */
-async function empty(client: Client, keyspace: Keyspace): Promise<CommandResult | null> {
+/** Resolves to the result of the last write, or to the revision at which the keyspace was found empty. */
+async function empty(client: Client, keyspace: Keyspace): Promise<Flush['written']> {
   // A cluster client knows the masters of the selected keyspace only.
   const shard = keyspace === keyspaceOf(client) ? ownPartitions(client.server, keyspace) : undefined;
   if (merges(keyspace)) return await deleteInPages(client, keyspace, shard);
@@ -41,9 +42,9 @@ async function deleteInPages(
   client: Client,
   keyspace: Keyspace,
   shard: RequestOptions | undefined,
-): Promise<CommandResult | null> {
+): Promise<Flush['written']> {
   let deleted = 0;
-  let last: CommandResult | null = null;
+  let last: Flush['written'] = null;
   const remove = async (keys: readonly KeyString[]): Promise<void> => {
     try {
       last = await submittedBy(client, keyspace, { operations: keys.map((key) => ({ op: 'delete', key })) });
@@ -59,7 +60,11 @@ async function deleteInPages(
     for (let start: KeyString | null = ''; start !== null; await nextTurn()) {
       const range: ScanOptions = { ...PAGE, start };
       const scope = { ...shard, ...client.sessionIn(keyspace)?.request().options, range, keysOnly: true } as const;
-      const { items, next }: ScanPage = await readOf(keyspace, 'one', scope, (reader) => reader.scan(range));
+      const look = (reader: KvReader): ScanPage => {
+        last ??= { revision: reader.revision };
+        return reader.scan(range);
+      };
+      const { items, next }: ScanPage = await readOf(keyspace, 'one', scope, look);
       checkRightsKept(client);
       if (items.length > 0) await remove(items.map(([key]) => key));
       start = next;

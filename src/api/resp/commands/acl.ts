@@ -7,7 +7,8 @@ import { arityMatches, hasLastWord, CATEGORIES, categoriesOf } from '../../../co
 import { anyNumber, integer, multiple, oneOf, optional, string, word } from '../../../commands/syntax.js';
 import { refuseFirstFrom } from '../../first-user.js';
 import { applyRules, describeUser, selectorsOf, type Selector } from '../acl-rules.js';
-import { hostIn, keyspaceOf, type Client } from '../client.js';
+import { hostIn } from '../client-host.js';
+import { keyspaceOf, type Client } from '../client.js';
 import { subcommandNamed } from '../metadata.js';
 import { errorLine, wrongArity } from '../replies.js';
 import type { ReplyWriter } from '../reply-writer.js';
