@@ -6,6 +6,7 @@ import { accessibilityProblems, launchBrowser, NARROW, openPage, overflows, WIDE
 import { IS_LONG } from '../fixtures/effort.js';
 import { exactly } from '../fixtures/patterns.js';
 import { talkTo } from '../fixtures/redis-connections.js';
+import { retryUntil } from '../fixtures/until.js';
 import { LARGE, startMockReplica, viewOf } from './mock-replica.js';
 import { startPageCluster, unrefused } from './page-cluster.js';
 
@@ -210,6 +211,51 @@ t.test('markup and odd bytes stay text, and survive an edit', async (t) => {
   await valueField(page).fill('edited');
   await save(page);
   t.hasStrict(await stored('/keyspaces/feed/kv?prefix=..'), { items: [{ key: '..', value: 'edited' }] });
+});
+
+t.test('leases are shown as such, and are broken only after a question', async (t) => {
+  const lease = async (key: string, body: object): Promise<Readonly<Record<string, unknown>>> =>
+    retryUntil('the feature level', async () => {
+      const answer = await ask('POST', `/kv/${encodeURIComponent(key)}/lease`, {
+        value: 'v',
+        ttl_ms: 600_000,
+        ...body,
+      });
+      return answer.status === 201 ? answer.body : undefined;
+    });
+  const lock = await lease('held:lock:{a}:~', { queued: true });
+  const path = `/kv/${encodeURIComponent(String(lock['key']))}`;
+  await lease('held:election:{a}:~', { queued: true });
+  const service = await lease('held:service', {});
+  const renew = (ttlMs: number): Promise<Answer> =>
+    ask('POST', '/kv/renew', { entries: [{ key: 'held:service', revision: service['revision'], ttl_ms: ttlMs }] });
+  const page = await open(t, 'keys?prefix=held:');
+  for (const kind of ['Lock', 'Election', 'Registration'])
+    await page.getByRole('row', { name: new RegExp(`${kind} v .* renewing`) }).waitFor();
+
+  await click(page, String(lock['key']), 'link');
+  await click(page, 'Delete');
+  await sees(page, 'Break this lock?');
+  await audit(t, page, 'the question');
+  await click(page, 'Cancel');
+  await click(page, 'Save');
+  await click(page, 'Cancel');
+  t.hasStrict(await stored(path), { revision: lock['revision'], lease: 'lock' });
+  await click(page, 'Delete');
+  await click(page, 'Break and delete');
+  await sees(page, 'Deleted held:lock');
+  t.hasStrict(await stored(path), { code: 'key_not_found' });
+
+  await click(page, 'held:service', 'link');
+  await valueField(page).fill('edited');
+  await renew(7_200_000);
+  await click(page, 'Save');
+  await sees(page, 'Break this registration?');
+  await click(page, 'Break and save');
+  await sees(page, 'Saved');
+  const saved = await stored('/kv/held:service');
+  t.equal(saved['value'], 'edited');
+  t.ok(Number(saved['expires_at_ms']) > Date.now() + 3_600_000, 'the key keeps the expiry of its last renewal');
 });
 
 t.test('undeclared databases are listed by number, and browsed', async (t) => {

@@ -7,6 +7,7 @@ import { formatBytes, formatDuration } from '../../format.js';
 import { Problem, toProblem } from '../../shell/http.js';
 import { escape, parse, preview, toText, unescape, write, type Notation } from './bytes.js';
 import { Elements, lengthText, summaryOf, typeName } from './elements.js';
+import { BreakQuestion, leaseName } from './leases.js';
 import { changeKey, Conflict, readKey, type Change, type Collection, type Item, type Source } from './requests.js';
 
 export interface KeyEditorProps {
@@ -161,18 +162,32 @@ function putOf({ base, draft, nowMs }: KeyFormProps): Change {
   throw new Problem(400, 'bad_request', 'The time to live is a positive number of seconds, or empty for none');
 }
 
+/** The form's key with its present expiry, which the owner of a lease has moved since the editor read it. */
+async function withPresentExpiry({ base, source }: KeyFormProps): Promise<Item | null> {
+  if (base === null || base.lease === null) return base;
+  const present = await readKey({ ...source, isLocal: false }, base.key);
+  return present?.state === base.state ? present : base;
+}
+
 function KeyForm(props: KeyFormProps): JSX.Element {
   const { base, draft, name, nowMs, setDraft, source, success, writable } = props;
   const [typedKey, setTypedKey] = useState(props.prefix);
   const [failure, setFailure] = useState<Conflict | Problem | null>(null);
   const [isBusy, setBusy] = useState(false);
+  const [asked, setAsked] = useState<{ readonly item: Item; readonly isDelete: boolean } | null>(null);
   const key = escape(unescape(name ?? typedKey));
   const mayWrite = name === null || writable.some((prefix) => key.startsWith(prefix));
   const submit = async (isDelete: boolean): Promise<void> => {
     if (isBusy) return;
     setBusy(true);
+    setAsked(null);
     try {
-      await changeKey(source.keyspace, key, base, isDelete ? null : putOf(props));
+      await changeKey(
+        source.keyspace,
+        key,
+        base,
+        isDelete ? null : putOf({ ...props, base: await withPresentExpiry(props) }),
+      );
       const written = isDelete ? null : await readKey({ ...source, isLocal: false }, key).catch(() => null);
       setFailure(null);
       props.onWritten(isDelete ? `Deleted ${key}` : 'Saved', isDelete ? null : key, written);
@@ -181,6 +196,9 @@ function KeyForm(props: KeyFormProps): JSX.Element {
     }
     setBusy(false);
   };
+  const lease = base !== null && base.lease !== null ? base : null;
+  const ask = (isDelete: boolean): void =>
+    lease === null ? void submit(isDelete) : setAsked({ item: lease, isDelete });
   const resolve = (current: Item | null, keepsEdits: boolean): void => {
     const { notation, text } = valueOf(base, draft);
     // An untouched value follows the other writer's, unless the key was deleted and only this copy is left.
@@ -197,7 +215,7 @@ function KeyForm(props: KeyFormProps): JSX.Element {
   };
   const onSubmit = (event: Event): void => {
     event.preventDefault();
-    if (mayWrite) void submit(false);
+    if (mayWrite) ask(false);
   };
   const leftMs = typeof base?.expiresAtMs === 'number' ? Math.max(0, base.expiresAtMs - nowMs) : null;
   const isEdited = draft.text !== null || draft.ttl !== null;
@@ -216,7 +234,10 @@ function KeyForm(props: KeyFormProps): JSX.Element {
       {failure instanceof Problem && <FailureNotice problem={failure} />}
       {failure === null && success !== null && !isEdited && <Notice tone="good" title={success} />}
       {!mayWrite && <Notice tone="info" title="You may read this key, but not change it" />}
-      {mayWrite && <Actions exists={base !== null} isBusy={isBusy} onDelete={() => void submit(true)} />}
+      {asked !== null && asked.item === base && (
+        <BreakQuestion {...asked} onCancel={() => setAsked(null)} onConfirm={() => void submit(asked.isDelete)} />
+      )}
+      {mayWrite && <Actions item={base} isBusy={isBusy} onDelete={() => ask(true)} />}
       {mayWrite && !hasLeaders(source.keyspace) && <p class="hint">{LEADERLESS_CHECK}</p>}
     </form>
   );
@@ -269,7 +290,12 @@ function KeyFacts({ hasVersions, item, leftMs, name }: KeyFactsProps): JSX.Eleme
                   ['Type', typeName(item.collection)],
                   ['Length', lengthText(item.collection)],
                 ]),
-            ['Expires', leftMs === null ? 'never' : `in ${formatDuration(leftMs)}`],
+            ...(item.lease === null
+              ? [['Expires', leftMs === null ? 'never' : `in ${formatDuration(leftMs)}`]]
+              : [
+                  ['Type', leaseName(item)],
+                  ['Expires', 'if not renewed'],
+                ]),
           ].map(([label, value]) => (
             <div key={label}>
               <dt>{label}</dt>
@@ -425,11 +451,11 @@ function FailureNotice({ problem }: { readonly problem: Problem }): JSX.Element 
 }
 
 function Actions({
-  exists,
   isBusy,
+  item,
   onDelete,
 }: {
-  readonly exists: boolean;
+  readonly item: Item | null;
   readonly isBusy: boolean;
   readonly onDelete: () => void;
 }): JSX.Element {
@@ -438,7 +464,12 @@ function Actions({
       <button class="button primary" aria-busy={isBusy}>
         Save
       </button>
-      {exists && <DeleteButtons onDelete={onDelete} />}
+      {item?.lease === null && <DeleteButtons onDelete={onDelete} />}
+      {item !== null && item.lease !== null && (
+        <button type="button" class="button danger" onClick={onDelete}>
+          <Icon name="trash" /> Delete
+        </button>
+      )}
     </div>
   );
 }

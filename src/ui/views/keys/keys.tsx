@@ -12,6 +12,7 @@ import { preview } from './bytes.js';
 import { KeyEditor } from './editor.js';
 import { lengthText, timeLeftText, typeName } from './elements.js';
 import { useFollowing, type Following } from './follow.js';
+import { LeaseBadge, useRelisting } from './leases.js';
 import { countKeys, listKeys, type Count, type Item, type Page, type Source } from './requests.js';
 import { prefixesWith } from './rights.js';
 
@@ -48,6 +49,7 @@ function Browser({ cluster, keyspace, parameters, session }: BrowserProps): JSX.
   const source = { keyspace, isLocal };
   const listing = useListing(source, prefix);
   const following = useFollowing({ isOn: isFollowing, keyspace, prefix, ...listing });
+  useRelisting(listing.page?.items ?? [], cluster.time_ms, listing.refresh);
   const here = { keyspace: keyspace.name, prefix };
   const isNew = key === null && parameters.has('new');
   const isEditing = key !== null || isNew;
@@ -328,36 +330,55 @@ function KeyTable({
           </tr>
         </thead>
         <tbody>
-          {items.map(({ collection, expiresAtMs, key, revision, value }) => (
-            <tr key={key} class={key === selected ? 'selectable selected' : 'selectable'}>
-              <th scope="row">
-                <a
-                  class="row-link bytes"
-                  href={linkTo('keys', { ...here, key })}
-                  aria-current={key === selected}
-                  aria-label={key.trim() === '' ? 'A key of spaces' : undefined}
-                >
-                  {key}
-                </a>
-              </th>
-              {collection === null ? (
-                <td class="bytes muted">{preview(value)}</td>
-              ) : (
-                <td class="collection-cell">
-                  <Badge tone="neutral" icon="layers">
-                    {typeName(collection)}
-                  </Badge>{' '}
-                  <span class="muted">{lengthText(collection)}</span>
-                </td>
-              )}
-              <td class="number optional">{collection === null ? formatBytes(value.length) : UNKNOWN}</td>
-              <td class="number optional">{revision}</td>
-              <td class="number">{timeLeftText(expiresAtMs, nowMs)}</td>
-            </tr>
+          {items.map((item) => (
+            <KeyRow key={item.key} {...{ item, here, selected, nowMs }} />
           ))}
         </tbody>
       </table>
     </>
+  );
+}
+
+function KeyRow({
+  here,
+  item,
+  nowMs,
+  selected,
+}: Pick<KeyListProps, 'here' | 'selected' | 'nowMs'> & { readonly item: Item }): JSX.Element {
+  const { collection, expiresAtMs, key, lease, revision, value } = item;
+  return (
+    <tr class={key === selected ? 'selectable selected' : 'selectable'}>
+      <th scope="row">
+        <a
+          class="row-link bytes"
+          href={linkTo('keys', { ...here, key })}
+          aria-current={key === selected}
+          aria-label={key.trim() === '' ? 'A key of spaces' : undefined}
+        >
+          {key}
+        </a>
+      </th>
+      {collection === null ? (
+        <td class="bytes muted">
+          {lease !== null && (
+            <>
+              <LeaseBadge item={item} />{' '}
+            </>
+          )}
+          {preview(value)}
+        </td>
+      ) : (
+        <td class="collection-cell">
+          <Badge tone="neutral" icon="layers">
+            {typeName(collection)}
+          </Badge>{' '}
+          <span class="muted">{lengthText(collection)}</span>
+        </td>
+      )}
+      <td class="number optional">{collection === null ? formatBytes(value.length) : UNKNOWN}</td>
+      <td class="number optional">{revision}</td>
+      <td class="number">{lease === null ? timeLeftText(expiresAtMs, nowMs) : 'renewing'}</td>
+    </tr>
   );
 }
 

@@ -23,6 +23,8 @@ export interface Item {
   /** Identifies the key's state: its revision, or in a leaderless keyspace its version and number of siblings. */
   readonly state: string;
   readonly expiresAtMs: number | null;
+  /** Set if an owner renews the key, so that `expiresAtMs` is only the earliest expiry. */
+  readonly lease: 'lock' | 'registration' | null;
   /** The concurrent values, newest first; empty in a keyspace without siblings, and in listings. */
   readonly siblings: readonly { readonly value: Uint8Array; readonly origin: string }[];
   /** The causal context with which a write replaces the siblings. */
@@ -44,6 +46,7 @@ export interface ItemJson extends ValueJson {
   readonly revision: number;
   readonly version?: number | string;
   readonly expires_at_ms?: number;
+  readonly lease?: 'lock' | 'registration';
   readonly siblings?: readonly (ValueJson & { readonly origin: string })[];
   readonly context?: string | null;
 }
@@ -58,6 +61,7 @@ export function itemOf(json: ItemJson): Item {
     revision,
     state: typeof version === 'string' ? version : String(revision),
     expiresAtMs,
+    lease: json.lease ?? null,
     siblings: siblings.map(({ origin, value, value_base64: base64 }) => ({ origin, value: fromJson(value, base64) })),
     context,
   };
@@ -66,8 +70,9 @@ export function itemOf(json: ItemJson): Item {
 /** Compares contents too: in a merging keyspace, a concurrent write can change a key without raising its version. */
 export function isSameItem(one: Item | null, other: Item | null): boolean {
   if (one === null || other === null) return one === other;
-  const facts = ({ collection, expiresAtMs, siblings, state, value }: Item): string =>
-    [state, siblings.length, collection?.length, expiresAtMs, value.length].join();
+  // The renewal of a lease is no change.
+  const facts = ({ collection, expiresAtMs, lease, siblings, state, value }: Item): string =>
+    [state, siblings.length, collection?.length, lease ?? expiresAtMs, value.length].join();
   return facts(one) === facts(other) && one.value.every((byte, at) => byte === other.value[at]);
 }
 
