@@ -10,8 +10,8 @@ import { exactly } from '../../fixtures/patterns.js';
 
 type Step = WatchEvent | KvorumError;
 
-function put(id: string, key: string, synced?: boolean): WatchEvent {
-  const item = { valueBytes: Buffer.from('v'), revision: 1, expiresAtMs: null };
+function put(id: string, key: string, synced?: boolean, expiresAtMs: number | null = null): WatchEvent {
+  const item = { valueBytes: Buffer.from('v'), revision: 1, expiresAtMs };
   return { id, revision: 1, changes: [{ keyBytes: Buffer.from(key), item }], synced } as unknown as WatchEvent;
 }
 
@@ -53,6 +53,14 @@ t.test('replicas whose watches cannot begin with the state are copied from their
   const keys = await keysOf(feed.state());
   while (feed.position !== '4,5') keys.push(...(await feed.next()).map(({ key }) => key));
   t.strictSame(keys, ['copied', 'later']);
+});
+
+t.test('the first expiry of a lock, which a watch of 0.8 states, is not copied', async (t) => {
+  const state = [put('1', 'app:lock:{a}:~0000000000000001', false, 9), put('2', 'plain', true, 9)];
+  const expiries: unknown[] = [];
+  for await (const page of new MirrorFeed(scripted({ state }), null, endingWith(t).signal).state())
+    expiries.push(...page.map(({ expiresAtMs }) => expiresAtMs));
+  t.strictSame(expiries, [null, 9]);
 });
 
 t.test('a slow target holds the watch back', async (t) => {

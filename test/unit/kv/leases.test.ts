@@ -124,6 +124,7 @@ t.test('a leader that can log no time hides no registration', async (t) => {
   group.at(0, lease('a', 'registered'), lease(queuedKey('{q}', 0), 'queued'));
   group.machine.hideUntil(START_MS + 5000);
   t.strictSame([group.endOf('a'), group.endOf(queuedKey('{q}', 2))], [6000, null]);
+  t.strictSame(group.machine.reader.listExpiries?.(100)?.timesMs, [START_MS + 6000], 'nor from INFO');
 });
 
 t.test('the encoding of leases', async (t) => {
