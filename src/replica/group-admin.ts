@@ -5,7 +5,8 @@ import type { EngineStatus } from '../engines/engine.js';
 import type { MemberInfo, MembershipPair, PlacedMembership } from '../engines/raft/membership.js';
 import type { CollectionChunk } from '../kv/collections/chunk.js';
 import type { Overwritten } from '../kv/dotted/types.js';
-import type { Command, KeyString } from '../kv/types.js';
+import type { LoggedCommand } from '../kv/batch-reader.js';
+import type { KeyString } from '../kv/types.js';
 import type { BoundStatus } from '../base/eviction.js';
 
 /**
@@ -204,7 +205,13 @@ export interface DiscardedWrites {
 export interface LostWrites extends DiscardedWrites {
   /** Set if `commands` is incomplete, because of the limit or because the rest of the file is damaged. */
   readonly truncated?: boolean;
-  readonly commands: readonly { readonly index: LogIndex; readonly epoch: Term; readonly command: Command }[];
+  readonly commands: readonly {
+    readonly index: LogIndex;
+    readonly epoch: Term;
+    /** The timestamp of the entry, from which a time to live counts; absent if the entry has none. */
+    readonly timeMs?: number;
+    readonly command: LoggedCommand;
+  }[];
 }
 
 export interface StateDigest {

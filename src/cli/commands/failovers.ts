@@ -72,4 +72,6 @@ async function dump(command: Command, file: string, keyspace: string | undefined
   for (const each of Array.isArray(commands) ? (commands as unknown[]) : []) {
     process.stdout.write(`${visibleJson(each)}\n`);
   }
+  if (lost['truncated'] === true)
+    process.stderr.write('These are not all writes of the file: it is too long or damaged\n');
 }

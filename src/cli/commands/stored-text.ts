@@ -4,7 +4,7 @@ import { decodeBatch, type LoggedCommand } from '../../kv/batch-reader.js';
 import type { KeyChange } from '../../kv/change-set.js';
 import { collectionLength } from '../../kv/collections/header.js';
 import { levelOf } from '../../kv/feature-level.js';
-import type { CallRequest, KeyString, Operation } from '../../kv/types.js';
+import type { CallRequest, Condition, KeyString, Operation } from '../../kv/types.js';
 import { visibleJson } from '../output/visible.js';
 
 type Put = Extract<Operation, { readonly op: 'put' }>;
@@ -32,7 +32,11 @@ export function commandDocument(command: LoggedCommand): Record<string, unknown>
     ...(calls !== undefined && { calls: calls.list.map(callDocument) }),
     ...(changes !== undefined && { changes: changes.map(changeDocument) }),
     ...(guards !== undefined && {
-      guards: guards.map(({ condition, key }) => ({ if: condition.kind, ...keyDocument(key) })),
+      guards: guards.map(({ condition, key }) => ({
+        if: condition.kind,
+        ...keyDocument(key),
+        ...comparedDocument(condition),
+      })),
     }),
     ...(otherwise !== undefined && { otherwise: otherwise.map(operationDocument) }),
   };
@@ -58,11 +62,20 @@ function keyDocument(key: KeyString): Record<string, string> {
 }
 
 function operationDocument(operation: Operation): Record<string, unknown> {
-  const head = { op: operation.op, ...keyDocument(operation.key) };
+  const condition = 'condition' in operation ? operation.condition : undefined;
+  const guarded = condition && { condition: { if: condition.kind, ...comparedDocument(condition) } };
+  const head = { op: operation.op, ...keyDocument(operation.key), ...guarded };
+  if (operation.op === 'renew') return { ...head, revision: operation.revision, ttl_ms: operation.ttlMs };
   if (operation.op === 'increment') return { ...head, by: String(operation.delta) };
   if (!('value' in operation)) return head;
   const value = bytesDocument('value', operation.value);
   return { ...head, ...value, ...(operation.op === 'put' && expiryDocument(operation)) };
+}
+
+/** What a condition compares the key with. */
+function comparedDocument(condition: Condition): Record<string, unknown> {
+  if (condition.kind === 'revision') return { revision: condition.revision };
+  return condition.kind === 'value' ? bytesDocument('value', condition.value) : {};
 }
 
 function expiryDocument({ expiresAtMs, keepsExpiry, ttlMs }: Put): Record<string, unknown> {

@@ -1,14 +1,12 @@
 import { KvorumError } from '../../../base/errors/error.js';
 import { statusOf } from '../../../replica/routing/keyspace-admin.js';
-import { givenClientId } from '../../../state-machine/client-ids.js';
-import type { CallRequest, Operation, ValueRef } from '../../../kv/types.js';
 import type { DiscardedWrites, Failover, Keyspace, LostWrites } from '../../../replica/router.js';
-import { keyMembers, valueMembers } from '../format/bytes.js';
 import type { Exchange } from '../exchange.js';
 import { queryText } from '../schema/fields.js';
 import { printable } from '../format/query.js';
 import { route, type RouteSpec } from '../route.js';
 import * as part from '../schema/json-schema.js';
+import { lostCommandJson } from '../views/lost-writes.js';
 import { heldViews, WITH_QUORUM_QUERY } from '../views/semisync.js';
 
 function discardedDocument({
@@ -46,30 +44,6 @@ function failoverDocument({ before, discarded, epoch, forced, leader, startIndex
   };
 }
 
-/** Formats an operation as JSON text by hand, since keys and values may be any bytes. */
-function operationJson(operation: Operation): string {
-  const head = `"op":"${operation.op}",${keyMembers(operation.key)}`;
-  if (operation.op === 'increment') return `{${head},"by":"${operation.delta}"}`;
-  if (!('value' in operation)) return `{${head}}`;
-  return `{${head},${valueMembers(whole(operation.value))}}`;
-}
-
-function whole(source: Uint8Array): ValueRef {
-  return { source, start: 0, end: source.length };
-}
-
-function callJson({ args, name }: CallRequest): string {
-  return `{"name":${JSON.stringify(name)},"arguments":[${args.map((each) => `{${valueMembers(whole(each))}}`).join(',')}]}`;
-}
-
-function commandJson({ command, epoch, index }: LostWrites['commands'][number]): string {
-  const { calls, operations, session } = command;
-  const client =
-    session === undefined ? '' : `,"client_id":${JSON.stringify(givenClientId(session.clientId))},"seq":${session.seq}`;
-  const called = calls === undefined ? '' : `,"calls":[${calls.list.map(callJson).join(',')}]`;
-  return `{"offset":${index},"epoch":${epoch}${client},"operations":[${operations.map(operationJson).join(',')}]${called}}`;
-}
-
 async function failovers(exchange: Exchange, keyspace: Keyspace, file: string | undefined): Promise<string> {
   const head = JSON.stringify({ id: exchange.router.self, keyspace: keyspace.name }).slice(1, -1);
   const views = heldViews(exchange.router, keyspace);
@@ -94,8 +68,8 @@ async function failovers(exchange: Exchange, keyspace: Keyspace, file: string | 
       `${exchange.router.self} has no file of lost writes ${printable(file)}`,
     );
   }
-  const facts = JSON.stringify(discardedDocument(lost)).slice(1, -1);
-  return `{${head},${facts},"commands":[${lost.commands.map(commandJson).join(',')}]}`;
+  const facts = JSON.stringify({ ...discardedDocument(lost), truncated: lost.truncated === true }).slice(1, -1);
+  return `{${head},${facts},"commands":[${lost.commands.map(lostCommandJson).join(',')}]}`;
 }
 
 const DISCARDED = {
@@ -149,7 +123,13 @@ export const FAILOVER_ROUTES: readonly RouteSpec[] = [
               }),
             ),
             ...DISCARDED,
-            commands: part.list({ type: 'object' }),
+            truncated: { ...part.FLAG, description: 'true: the file is damaged, or has more commands than are listed' },
+            commands: {
+              ...part.list({ type: 'object' }),
+              description:
+                'Each has offset, epoch, time_ms and operations, and may have guards, otherwise, calls and changes. An ' +
+                'operation has its expiry, and its condition in if. A condition is written as in a transaction',
+            },
           },
           ['id', 'keyspace'],
         ),

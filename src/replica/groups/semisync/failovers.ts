@@ -5,7 +5,8 @@ import type { Discarded } from '../../../engines/semisync/events.js';
 import type { SemisyncEntry } from '../../../engines/semisync/messages.js';
 import type { EpochStart, Semisync } from '../../../engines/semisync/semisync.js';
 import { countCommands, decodeBatch } from '../../../state-machine/index.js';
-import type { Command } from '../../../kv/types.js';
+import type { LoggedCommand } from '../../../kv/batch-reader.js';
+import { timeOf } from '../../../kv/batch-time.js';
 import type { LostWritesFile, LostWritesHead, LostWritesStore } from '../../../storage/storage.js';
 import type { DiscardedWrites, Failover, LostWrites } from '../../router.js';
 import type { SemisyncStats } from './stats.js';
@@ -146,7 +147,9 @@ export class Failovers {
     let complete = found.damage === null && found.entries.length === found.head.entries;
     for (const { index, kind, payload, term: epoch } of found.entries) {
       for (const command of kind === 'commands' ? commandsOf(payload) : []) {
-        if (commands.length < READ_COMMANDS_MAX) commands.push({ index, epoch, command });
+        const timeMs = timeOf(payload);
+        if (commands.length < READ_COMMANDS_MAX)
+          commands.push({ index, epoch, command, ...(timeMs > 0 && { timeMs }) });
         else complete = false;
       }
     }
@@ -187,7 +190,7 @@ function headOf(
   };
 }
 
-function commandsOf(payload: Uint8Array): readonly Command[] {
+function commandsOf(payload: Uint8Array): readonly LoggedCommand[] {
   const batch = decodeBatch(payload);
   return batch.ok ? batch.commands : [];
 }

@@ -1,6 +1,7 @@
 import t from 'tap';
-import type { LogIndex, ReplicaId } from '../../../../../src/base/brand.js';
+import type { LogIndex, ReplicaId, Revision } from '../../../../../src/base/brand.js';
 import type { ErrorCode } from '../../../../../src/base/errors/catalogue.js';
+import type { LoggedCommand } from '../../../../../src/kv/batch-reader.js';
 import { EPOCH_1, EPOCH_2 } from '../../../../fixtures/fake-semisync.js';
 import { createHttpApp, type HttpApp } from '../../../../fixtures/http-app.js';
 import { createFeedPair } from '../../../../fixtures/http-pair.js';
@@ -204,6 +205,60 @@ t.test('rule Q5: failovers and lost writes are listed', async (t) => {
       },
     ],
   });
+  const [key, value, revision] = ['k', Buffer.from('v'), 7 as Revision];
+  const item = { source: value, start: 0, end: 1, createRevision: revision, modRevision: revision, version: 1 };
+  const whole: readonly LoggedCommand[] = [
+    {
+      operations: [
+        { op: 'put', key, value, ttlMs: 5, condition: { kind: 'absent' }, isLock: true, lease: 'queued' },
+        { op: 'put', key, value, expiresAtMs: 9, condition: { kind: 'value', value: bytes } },
+        { op: 'put', key, value, keepsExpiry: true, condition: { kind: 'present' } },
+        { op: 'delete', key, condition: { kind: 'revision', revision } },
+        { op: 'renew', key, revision, ttlMs: 5 },
+      ],
+    },
+    {
+      guards: [{ key, condition: { kind: 'revision', revision } }],
+      operations: [],
+      otherwise: [{ op: 'put', key, value, ttlMs: 5 }],
+    },
+    {
+      operations: [],
+      changes: [
+        { key, item: { ...item, expiresAtMs: 9 } },
+        { key, item: null },
+      ],
+    },
+  ];
+  const at = { index: 3 as LogIndex, epoch: EPOCH_1, timeMs: 4 };
+  semisync.lost = { ...discarded, truncated: true, commands: whole.map((each) => ({ ...at, command: each })) };
+  const listed = (await ask('GET', '/admin/failovers?file=epoch-64-3-4.log')).json as Record<string, unknown>;
+  const [place, put] = [
+    { offset: 3, epoch: EPOCH_1, time_ms: 4 },
+    { op: 'put', key, value: 'v' },
+  ];
+  t.equal(listed['truncated'], true);
+  t.strictSame(listed['commands'], [
+    {
+      ...place,
+      operations: [
+        { ...put, ttl_ms: 5, lease: 'lock', queued: true, if: { exists: false } },
+        { ...put, expires_at_ms: 9, if: { value: null, value_base64: '/w==' } },
+        { ...put, keeps_expiry: true, if: { exists: true } },
+        { op: 'delete', key, if: { revision } },
+        { op: 'renew', key, revision, ttl_ms: 5 },
+      ],
+    },
+    { ...place, guards: [{ key, revision }], operations: [], otherwise: [{ ...put, ttl_ms: 5 }] },
+    {
+      ...place,
+      operations: [],
+      changes: [
+        { key, type: 'string', value: 'v', expires_at_ms: 9 },
+        { key, type: 'none' },
+      ],
+    },
+  ]);
   const missing = await ask('GET', '/admin/failovers?file=..%2F..%2Fx');
   t.hasStrict(missing, { status: 404, json: { code: 'lost_writes_not_found' } });
 });
