@@ -1,5 +1,5 @@
 import { uptime } from 'node:os';
-import { performance, realDate } from './timers.js';
+import { performance, pristineNow, realDate } from './timers.js';
 
 /** The time source, injected so that the simulator controls time. Pure layers get ticks instead. */
 export interface Clock {
@@ -78,3 +78,14 @@ export const systemClock: Clock = {
   },
   ...(process.platform === 'linux' ? { asleepMs: createAsleepMs() } : {}),
 };
+
+/**
+ * The clock of replicas inside a program. Its wall clock begins at the program's `Date.now`, and ignores later replacements
+ * of that function. Replicas would take such a step for a pause of the machine, and add it to every time to live.
+ */
+export function embeddedClock(): Clock {
+  const machineMs = pristineNow();
+  const shiftMs = realDate.now() - machineMs();
+  const offsetMs = Math.abs(shiftMs) < JUMP_MS ? 0 : shiftMs;
+  return { ...systemClock, wallMs: () => machineMs() + offsetMs };
+}

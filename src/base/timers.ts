@@ -70,6 +70,11 @@ const isDateReal = /^function Date\(\) \{\s*\[native code]/.test(Function.protot
 /** The wall clock. It follows a replaced `Date.now`, by which the lab skews the clock of a process, but no fake class. */
 export const realDate: Pick<DateConstructor, 'now'> = isDateReal ? Date : (runInNewContext('Date') as DateConstructor);
 
+/** Returns a reader of the machine's wall clock, which no test can replace: that of a new context. */
+export function pristineNow(): () => number {
+  return (runInNewContext('Date') as DateConstructor).now;
+}
+
 /** Resolves after a delay, or rejects with the signal's reason. */
 export function sleep(delayMs: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {

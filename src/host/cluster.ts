@@ -3,7 +3,7 @@ import { checkNotBundled } from './not-bundled.js';
 import { createServer, type AddressInfo } from 'node:net';
 import { silentLogger, type Logger } from '../base/logger.js';
 import { replicaId } from '../base/brand.js';
-import { systemClock } from '../base/clock.js';
+import { embeddedClock } from '../base/clock.js';
 import { KvorumError } from '../base/errors/error.js';
 import { runningClock } from '../base/running-clock.js';
 import { systemScheduler } from '../base/scheduler.js';
@@ -54,10 +54,11 @@ export async function createCluster(options: CreateClusterOptions = {}): Promise
   // The server is imported lazily, so that programs which only use the client load neither it nor a native addon.
   const { startNode } = await import('./node.js');
   const logger = options.logger ?? silentLogger;
-  const incarnation = Math.floor(systemClock.wallMs());
+  const machine = embeddedClock();
+  const incarnation = Math.floor(machine.wallMs());
   const isWhole = topology.local.length === topology.replicas.length;
   // Remote replicas do not pause with this thread.
-  const clock = isWhole ? runningClock(topology.timing.heartbeatMs) : systemClock;
+  const clock = isWhole ? runningClock(topology.timing.heartbeatMs, machine) : machine;
   const starting = topology.local.map((replica) => startNode({ topology, replica, incarnation, logger, clock }));
   const started = await Promise.allSettled(starting);
   const nodes = started.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));

@@ -41,3 +41,21 @@ t.test('a cluster without a leader reports that at once', async (t) => {
   await using cluster = await createCluster({ topology: loadTopology({ text }).topology });
   await t.rejects(cluster.leader(), { code: exactly('unsupported_by_engine') });
 });
+
+t.test('a test that moves Date.now lengthens no time to live', async (t) => {
+  await using cluster = await createCluster();
+  using client = cluster.client();
+  const { now } = Date;
+  t.teardown(() => void (Date.now = now));
+  for (const stepMs of [3_600_000, -3_600_000]) {
+    await client.put('before', 'v');
+    Date.now = () => now() + stepMs;
+    await using watch = client.watch({ key: 'brief' });
+    await watch.ready;
+    await client.put('long', 'v', { ttlMs: 600_000 });
+    const leftMs = ((await client.get('long'))?.expiresAtMs ?? 0) - now();
+    if (!t.ok(leftMs > 0 && leftMs < 610_000, `${leftMs} ms are left`)) return;
+    await client.put('brief', 'v', { ttlMs: 50 });
+    for await (const { changes } of watch) if (changes[0]?.type === 'expire') break;
+  }
+});
