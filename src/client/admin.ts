@@ -459,7 +459,10 @@ export class AdminClient {
     return (await this.#change('POST', `${memberPath(id)}/cancel`, {}, options)) as unknown as MembersChanged;
   }
 
-  /** Admits the empty data directory that the warning `peer_not_admitted` names, in place of the member's lost one. */
+  /**
+   * Admits the empty data directory that the warning `peer_not_admitted` names, in place of the member's lost one. It resolves
+   * once that is recorded, whether or not such a directory waits.
+   */
   async admitMember(id: string, directory: string, options: CallOptions = {}): Promise<void> {
     checkOptions('admitMember', options, CALL);
     await this.#change('POST', `${memberPath(id)}/admit`, { directory }, options);

@@ -23,6 +23,11 @@ t.test('doctor names the command that admits an empty replica at another address
   for (const server of servers) await server.ready();
   const kvorum = (line: string, at = 0): Promise<Outcome> => run([...line.split(' '), '--node', `${places[at]?.http}`]);
   await retryUntil('a write', async () => (await kvorum('put k v')).exit === 0);
+  const stray = `member admit n3 ${'0'.repeat(32)}`;
+  t.matchStrict(await kvorum(stray), {
+    exit: 0,
+    stdout: /^No replica has seen .* n3 is connected, .*\nThe admission is recorded/,
+  });
 
   await servers[2]?.kill();
   rmSync(join(folder, 'data', 'n3'), { recursive: true });
@@ -34,6 +39,10 @@ t.test('doctor names the command that admits an empty replica at another address
   t.matchStrict(await kvorum('get k', 2), { exit: 5 });
   t.matchStrict(await kvorum('member admit n3 abc'), { exit: 2, stderr: /32 hexadecimal digits/ });
   t.matchStrict(await kvorum(command.replace('n3', 'n9')), { exit: 7, stderr: /There is no member n9/ });
+  t.matchStrict(await kvorum(stray, 1), {
+    exit: 0,
+    stdout: new RegExp(`^No replica has seen .* Another one waits: kvorum ${command}\\n`),
+  });
   t.matchStrict(await kvorum(command, 1), { exit: 0, stdout: /^An empty n3 with that data directory may now connect/ });
   await retryUntil('the rebuild', async () => (await kvorum('doctor')).exit === 0);
   t.matchStrict(await kvorum('get k', 2), { exit: 0, stdout: /^v\n$/ });

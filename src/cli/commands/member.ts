@@ -349,13 +349,8 @@ function admitCommand(): Command {
         'Examples:\n  $ kvorum member admit n3 5f0c1d9e7a3b4c2d8e6f10a2b3c4d5e6',
     )
     .action(async (id: string, directory: string, _flags: unknown, command: Command) => {
-      await confirm(command, `The present data directory of ${id} is retired, and the empty one gets all data.`);
-      await clientOf(command).admitMember(id, directory);
-      if (wantsJson(command)) printJson({ id, directory });
-      else
-        process.stdout.write(
-          `An empty ${id} with that data directory may now connect; kvorum doctor shows whether it is rebuilt\n`,
-        );
+      const { admit } = await import('./member-admit.js');
+      await admit(id, directory, command);
     });
 }
 

@@ -33,6 +33,11 @@ export function adviceOnClaim(id: ReplicaId, folder: string | null, hasSystemGro
   return `Correct the addresses in its topology, which may be of another cluster. If it still waits, and only if it replaces the lost disk of ${id}: ${command}`;
 }
 
+/** The directory that the advice of `adviceOnClaim` names; null for any other text. */
+export function claimedDirectoryIn(advice: string): string | null {
+  return /kvorum member admit \S+ ([0-9a-f]{32})$/.exec(advice)?.[1] ?? null;
+}
+
 /** The latest unproven claim to each name. */
 export class UnprovenClaims {
   readonly #byName = new Map<ReplicaId, { readonly applicant: Applicant; readonly atMs: number }>();
