@@ -102,8 +102,10 @@ export interface TransportHandlers {
    * storage) may take part. Null admits it (rules M4, M5). An open link is checked again without `credentials`.
    */
   admits(peer: string, folder: string | null, credentials?: Credentials): AdmissionRefusal | null;
+  /** Replaces the text with which a peer is refused; null keeps the usual one. */
+  refusalText?(peer: string, code: string): string | null;
   /** Reports a handshake, accepted or not, once `admits` has decided it. A second process of a peer is not reported. */
-  onHandshake?(peer: ReplicaId, folder: string | null, credentials: Credentials): void;
+  onHandshake?(peer: ReplicaId, folder: string | null, credentials: Credentials, startNumber?: number): void;
   /** Reports that peer `by` refuses this replica for a reason, given in `text`, that only an operator can resolve. */
   onRefused(by: ReplicaId, code: string, text: string): void;
   /**

@@ -93,6 +93,7 @@ export const ADVICE: readonly Advice[] = [
   { pattern: /kvorum keyspace recover(?: --lost (?<name>n\d))?/, isLastResort: true, follow: recoverPartitions },
   { pattern: /kvorum leader transfer .*--force/, isLastResort: true, follow: forcePromotion },
   { pattern: /`kvorum recover` on a survivor/, isLastResort: true, follow: recoverFullest },
+  { pattern: /If none has, .* move the data directories of all replicas away/, isLastResort: true, follow: startOver },
   // Without a majority, a replacement is refused with no_leader, for which docs/members.md advises a recovery.
   {
     pattern: /exited: history_lost|kvorum member replace/,
@@ -130,6 +131,20 @@ function moveAside(world: World, host: Host): Promise<void> {
   if (host.disk.history === 'ours' && world.rewound === null)
     throw new Violation('advice-ends-trouble', `doctor advises to empty ${host.name}, whose data directory is sound`);
   return startEmpty(world, host);
+}
+
+/** Founds the cluster anew if no member has formed it. The disks are kept, since their keys are to be exported. */
+async function startOver(world: World): Promise<boolean> {
+  const hosts = world.staying;
+  if (hosts.some(({ node }) => node?.replica.admission.open !== false)) return false;
+  for (const host of hosts) await host.stop();
+  for (const host of hosts) {
+    world.ledger.witnesses.add(host.disk);
+    host.disk = emptyDisk('ours');
+    host.isSound = false;
+  }
+  for (const host of hosts) await host.start();
+  return true;
 }
 
 /** Stops a member that a restored majority does not know, and keeps its disk. */

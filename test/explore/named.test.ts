@@ -37,6 +37,9 @@ const OF_ADMISSION: readonly (readonly [sequence: string, advice: string])[] = [
   ['recover:n1 return:n3', 'peer_not_admitted'],
   ['placed rewind:majority', 'exited, tombstones_held, partitions_unavailable'],
   ['add rewind:majority', 'exited, not_ready: admission'],
+  ['leaderless misaddress:n1 first-vote wipe:n1', 'keyspace_undeclared, not_ready: formation'],
+  ['leaderless misaddress:n1 first-vote wipe:n3', 'keyspace_undeclared, keyspace_undeclared'],
+  ['leaderless misaddress:n1 first-vote rehost:n3', 'keyspace_undeclared, keyspace_undeclared'],
 ];
 
 /** CI runs a sample of these, because no mutant depends on them. */

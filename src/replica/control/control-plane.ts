@@ -42,6 +42,12 @@ import { SYSTEM_CONFIG, SystemGroup, type SystemGroupOptions } from './metadata/
 import { TaskList } from './task-list.js';
 import { controlTasks } from './tasks.js';
 
+/**
+ * For how long after a stage of a removal the replica checks for the next one at every tick. At one check per heartbeat, the
+ * stages would take longer than the notice leaves of a caller's timeout. A blocked removal costs nothing afterwards.
+ */
+const HURRY_MS = 5000;
+
 /** The services of the replica's event loop that the control plane uses. None of the functions is called before `openGroups`. */
 export interface EventLoop {
   readonly members: MemberMap;
@@ -104,6 +110,8 @@ export class ControlPlane {
   readonly #firstKeyspace: FirstKeyspace;
   readonly #lapsed = new LapsedPeers();
   readonly #history: History;
+  /** The time until which a removal keeps the replica ticking; null if none does. */
+  #hurriesUntilMs: number | null = null;
   /** The members that the leaderless groups have last been given. */
   #followed: readonly ReplicaId[] = [];
   /** True from `#checkPeers` until its pass over all groups, so that the changes of hundreds of groups share one pass. */
@@ -363,6 +371,7 @@ export class ControlPlane {
       onIntents: () => {
         this.#followDeparture(); // A binding fence must hold from this entry on.
         this.#tasks?.wake('membership changes');
+        if (this.departure.departing.length > 0) this.#hurriesUntilMs = this.#loop.clock.monotonicMs() + HURRY_MS;
         this.#checkPeers();
       },
       forwarded: () => this.#loop.forwarded(),
@@ -418,6 +427,7 @@ export class ControlPlane {
         onNotice: (peer, id) => loop.guarded(() => admission.onHistory(peer, id)),
       },
       admits: (peer, folder, credentials) => admission.admits(peer, folder, credentials),
+      refusalText: (peer, code) => admission.refusalText(peer, code),
       onHandshake: (...handshake) => loop.guarded(() => admission.onHandshake(...handshake)),
       isAwaited: (peer) => this.system?.isAwaited(peer) === true,
       knownDirectoryIdOf: (peer) => admission.foldersOf(peer)[0] ?? null,
@@ -441,6 +451,7 @@ export class ControlPlane {
 
   tick(nowMs: number): void {
     this.accounts.nowMs = nowMs;
+    if (nowMs >= (this.#hurriesUntilMs ?? Infinity)) this.#hurriesUntilMs = null;
     this.#tasks?.tick(nowMs);
     if (this.cluster.ids !== this.#followed) this.#checkPeers();
   }
@@ -459,6 +470,7 @@ export class ControlPlane {
   /** False while the replica must keep ticking although its groups are quiescent. */
   get isSettled(): boolean {
     const { firstContact, open } = this.admission;
+    if (this.#hurriesUntilMs !== null) return false;
     return open && firstContact.isOver && !this.repair.isBusy && !this.cluster.keepsAbsent;
   }
 

@@ -275,13 +275,14 @@ export class InboundLinks {
     const isOther = answer.outcome === 'refused' && ['other_history', 'unproven_claim'].includes(answer.code);
     const clone = isJudged && !isOther ? this.context.cloneProblem(hello) : null;
     if (clone !== null) return { ...refusal, ...clone };
-    if (isJudged) handlers.onHandshake?.(hello.from as ReplicaId, hello.folder, credentials);
+    if (isJudged) handlers.onHandshake?.(hello.from as ReplicaId, hello.folder, credentials, hello.startNumber);
     // A replica that waits to be added is unknown, and must learn that adding it would not help.
     const isOfCluster = answer.outcome === 'accepted' || answer.code === 'unknown_replica';
     const { levels } = handlers;
     const conflict = isOfCluster ? (levels?.conflictWith(hello.from, hello.levels ?? NO_LEVELS) ?? null) : null;
     if (conflict !== null) return { ...refusal, code: 'wrong_version', text: conflict };
-    if (answer.outcome === 'refused') return answer;
+    if (answer.outcome === 'refused')
+      return { ...answer, text: handlers.refusalText?.(hello.from, answer.code) ?? answer.text };
     const current = this.byPeer.get(hello.from as ReplicaId);
     if (current === undefined || hello.startNumber >= current.startNumber) {
       const dials = this.context.addressOf(hello.from);

@@ -384,7 +384,7 @@ export class OutboundLink {
     const credentials = credentialsIn(answer, identity);
     const wrong = judgeAcceptance(answer, identity, this.peer.id, (peer, folder) => {
       const refusal = handlers.admits(peer, folder, credentials);
-      handlers.onHandshake?.(this.peer.id, folder, credentials);
+      handlers.onHandshake?.(this.peer.id, folder, credentials, answer.startNumber);
       return refusal;
     });
     if (wrong !== null) {

@@ -35,6 +35,13 @@ export const LIFE_CYCLE_MUTANTS: readonly Mutant[] = [
     edits: [edit(`${DECLARED}/declared-groups`, 'if (revision >= (lastRetirement(this.#applied) ?? 0))', 'if (true)')],
   },
   {
+    name: 'late-handshake-erases-history',
+    title: 'a handshake that a history notice has overtaken makes a replica forget the id of its peer',
+    rule: 'M5',
+    test: 'test/explore/handshakes.test.ts',
+    edits: [edit('replica/control/admission/history', 'if (history !== null || !isSameProcess)', 'if (true)')],
+  },
+  {
     name: 'depleted-keyspace-unreported',
     title: 'doctor gives no way out of a keyspace that was declared again without a quorum of its copies',
     rule: 'M4',

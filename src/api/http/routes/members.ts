@@ -308,7 +308,8 @@ export const MEMBER_ROUTES: readonly RouteSpec[] = [
     summary: 'Admit an empty data directory under the name of a member',
     description:
       'Needed only if the directory is at another address, and its topology has the addresses of no majority of the members. ' +
-      'The warning `peer_not_admitted` names it. With `repair.auto`, it then replaces the directory of the member.',
+      'The warning `peer_not_admitted` names it. With `repair.auto`, it then replaces the directory of the member. ' +
+      'The admission is recorded whether or not the directory waits, and changes nothing while the member is connected.',
     fields: {
       id: ID_IN_PATH,
       directory: {
@@ -317,7 +318,7 @@ export const MEMBER_ROUTES: readonly RouteSpec[] = [
       },
     },
     response: part.responses([...PROBLEMS, 415], {
-      200: part.json('Admitted', { id: part.TEXT, directory: part.TEXT }),
+      200: part.json('The admission is recorded', { id: part.TEXT, directory: part.TEXT }),
     }),
     handle: (exchange, { directory, id }) => {
       const { system } = exchange.router;
@@ -368,7 +369,7 @@ export const MEMBER_ROUTES: readonly RouteSpec[] = [
       id: ID_IN_PATH,
       timeoutMs: inQueryToo(
         timeout(
-          'Timeout of the whole change; 16000 by default unless the removal is blocked. The clients of the replica get up to half of a given timeout to leave, otherwise 1 s',
+          'Timeout of the whole change; 16000 by default unless the removal is blocked. The clients of the replica get up to half of a given timeout to leave, otherwise about 4 s',
         ),
       ),
       keyspace: inQueryToo(ONLY_KEYSPACE),

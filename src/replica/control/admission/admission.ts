@@ -7,6 +7,7 @@ import type { FirstReplica } from '../../../storage/storage.js';
 import type { AdmissionRefusal, BootstrapMessage, IntroducedMember } from '../../../transport/transport.js';
 import type { Credentials } from '../../../wire/handshake.js';
 import type { HealthCheck } from '../../router.js';
+import { REMEDY_UNFORMED } from '../founding/bootstrap.js';
 import { Founding, initialReplicasOf, type FoundingOptions } from '../founding/founding.js';
 import { strangersInTable, strangersIntroduced, strangersText } from '../legacy/strangers.js';
 import { unboundVoters } from '../legacy/unbound-voters.js';
@@ -158,8 +159,15 @@ export class ClusterAdmission {
     return this.#isShutOut(applicant) ? 'unknown_replica' : verdictOn(applicant, this.#knowledge);
   }
 
+  /** The text of a refusal whose usual advice would fail, because the cluster is not formed; otherwise null. */
+  refusalText(peer: string, code: string): string | null {
+    if (code !== 'foreign_folder' || this.open || this.#founding.bootstrap?.hasMetCluster !== false) return null;
+    const known = `replica ${this.#options.self} knows replica ${peer} with another data directory, and has yet to form the cluster`;
+    return `${known}: the disk of ${peer} was wiped or replaced; ${REMEDY_UNFORMED}`;
+  }
+
   /** Records what a handshake has shown, whether or not `admits` lets the peer in. */
-  onHandshake(id: ReplicaId, folder: string | null, credentials: Credentials): void {
+  onHandshake(id: ReplicaId, folder: string | null, credentials: Credentials, startNumber?: number): void {
     const verdict = this.admits(id, folder, credentials);
     if (verdict === 'unproven_claim') this.#claims.add({ id, folder, ...credentials }, this.#nowMs);
     if (verdict === 'left_out') this.#leftOutMs.set(id, this.#nowMs);
@@ -172,7 +180,8 @@ export class ClusterAdmission {
       this.#founding.logBlocker();
     }
     const { history, transport } = this.#options;
-    if (verdict === null || !transport.isUp(id)) history.onStated(id, folder, credentials.history);
+    if (verdict === null || !transport.isUp(id))
+      history.onStated(id, { folder, history: credentials.history, startNumber });
     if (verdict !== null) return;
     this.#forgetRefusals(({ code }, by) => by === id && ENDED_BY_HANDSHAKE.has(code));
     if (folder === null) return;
@@ -184,7 +193,7 @@ export class ClusterAdmission {
   /** Takes the history id that a connected peer has got after its handshake. Throws storage_failed. */
   onHistory(peer: ReplicaId, id: string): void {
     const { history, transport } = this.#options;
-    history.onStated(peer, transport.folderOf(peer), id);
+    history.onStated(peer, { folder: transport.folderOf(peer), history: id });
     this.#accepted.delete(peer);
     // A cluster without a system group may exchange no further message, so its members adopt the id here.
     if (this.#founding.bootstrap === null && this.accepts(peer)) this.onCounted(peer);

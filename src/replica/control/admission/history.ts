@@ -20,13 +20,20 @@ export interface HistoryOptions {
   onChanged(): void;
 }
 
+/** What one process of a peer has said about its history. */
+export interface Statement {
+  readonly folder: string | null;
+  readonly history: string | null;
+  readonly startNumber?: number | undefined;
+}
+
 /** The id of the history that this replica's data belongs to, and the ids that its peers have stated (DESIGN.md). */
 export class History {
   /** Null until it is known, and always without a data directory. It never changes while the replica runs. */
   id: string | null = null;
   readonly #options: HistoryOptions;
   /** The last statement of each admitted or quarantined peer. */
-  readonly #stated = new Map<ReplicaId, { readonly folder: string | null; readonly history: string | null }>();
+  readonly #stated = new Map<ReplicaId, Statement>();
 
   constructor(options: HistoryOptions) {
     this.#options = options;
@@ -60,8 +67,16 @@ export class History {
     return stated?.folder === folder ? stated.history : null;
   }
 
-  onStated(peer: ReplicaId, folder: string | null, history: string | null): void {
-    this.#stated.set(peer, { folder, history });
+  /**
+   * The two connections with a peer are not ordered, so a handshake without an id may arrive after a later statement with
+   * one. A process never loses its id, which tells such a handshake from that of a restarted peer. A notice has no start
+   * number: it comes from the process of the last handshake.
+   */
+  onStated(peer: ReplicaId, statement: Statement): void {
+    const before = this.#stated.get(peer);
+    const { folder, history, startNumber = before?.startNumber } = statement;
+    const isSameProcess = before?.folder === folder && before.startNumber === startNumber;
+    if (history !== null || !isSameProcess) this.#stated.set(peer, { folder, history, startNumber });
   }
 
   /** Takes the id of a peer that has admitted this replica, before any of its entries. Throws storage_failed. */

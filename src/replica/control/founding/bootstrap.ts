@@ -26,8 +26,11 @@ type PeerState = Omit<BootstrapMessage, 'from' | 'to'>;
 /** Hint for operators who reuse the topologies of a cluster whose members have changed: these cannot bootstrap anew. */
 export const AFTER_LOSS = 'If all hosts of an earlier cluster were lost, `kvorum init --anew` writes new topologies';
 const REMEDY = 'mount its disk, or, if that is lost, bring its host back under a new id with `kvorum member replace`';
-const START_OVER =
-  'If this is the first start of the cluster, move the data directories of all replicas away and start again. `kvorum export` reads the keys that they hold';
+/** The remedy for a disk that is lost between the two steps of the bootstrap, which then can never complete. */
+export const REMEDY_UNFORMED =
+  'mount its disk. If that is lost, `kvorum member replace` works only once another founder has formed the cluster. If none ' +
+  'has, as at the first start of the cluster or of its first voting keyspace, move the data directories of all replicas away ' +
+  'and start again. `kvorum export` reads the keys that they hold, and `kvorum import` brings those back';
 
 /**
  * The protocol by which the initial replicas agree that the cluster exists (Formation in peer.proto; src/wire/PROTOCOL.md
@@ -328,6 +331,7 @@ export class Bootstrap {
     const ids = state.replicas.map(({ id }) => id).join(', ');
     const decided = state.prepared || state.formed;
     const progress = state.formed ? 'has formed the cluster' : 'has prepared to form the cluster';
+    const remedy = state.formed ? REMEDY : REMEDY_UNFORMED;
     const own = state.replicas.find(({ id }) => id === self);
     if (decided && own === undefined) {
       return (
@@ -336,7 +340,7 @@ export class Bootstrap {
       );
     }
     if (decided && own?.folder !== folder) {
-      return `${peer} ${progress} with another data directory of ${self}: its disk was wiped or replaced; ${REMEDY}`;
+      return `${peer} ${progress} with another data directory of ${self}: its disk was wiped or replaced; ${remedy}`;
     }
     if (state.formed && this.prepared.length === 0) {
       return `${peer} ${progress} with this data directory of ${self}, which has no record of that: it was rolled back to an older copy; mount the right disk, or move its data directory aside and start it empty`;
@@ -354,13 +358,13 @@ export class Bootstrap {
     });
     return other === undefined
       ? null
-      : `${peer} ${progress} with another data directory of ${other.id}: the disk of ${other.id} was wiped; ${REMEDY}`;
+      : `${peer} ${progress} with another data directory of ${other.id}: the disk of ${other.id} was wiped; ${remedy}`;
   }
 
   #foreignText(peer: ReplicaId): string {
     return (
       `${peer} came with another data directory than the one that ${this.#options.self} has prepared to form the cluster ` +
-      `with: the disk of ${peer} was wiped or replaced; ${REMEDY}. ${START_OVER}`
+      `with: the disk of ${peer} was wiped or replaced; ${REMEDY_UNFORMED}`
     );
   }
 }

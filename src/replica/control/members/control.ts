@@ -17,7 +17,7 @@ import { SYSTEM_GROUP } from '../metadata/records.js';
 import type { SystemGroup } from '../metadata/system-group.js';
 import { lateGroups } from './group-steps.js';
 import { intentOf, intentsPut, withIntent, type Intent, type Intents } from './intents.js';
-import { requested, withdrawn, withGrace } from './requests.js';
+import { graceWithin, requested, withdrawn, withGrace } from './requests.js';
 import { desiredRole, RANK, type Situation } from './situation.js';
 import { verdictOn, type Wait } from './stages.js';
 
@@ -28,8 +28,11 @@ const POLL_MS = 25;
 const FAILOVER_MS = 12_000;
 /** The same for a request without a timeout, whose client waits for 10 s by default. */
 const DETACHED_FAILOVER_MS = 8000;
-/** How long a removal's caller is assumed to wait if it names no timeout: the client of 0.6 does not send that of `connect`. */
-const UNSTATED_PATIENCE_MS = 5000;
+/**
+ * The grace of a removal that names no timeout: a notice of 3.8 s, and the dismissal. The manual's proxy needs up to 3 s. A
+ * client of 0.6 does not send the timeout of `connect`, and is answered within 5 s.
+ */
+const UNSTATED_GRACE_MS = 4300;
 /** The timeout of such a removal while it is blocked or finds no leader, below the client's default. */
 const BLOCKED_MS = 8000;
 
@@ -130,9 +133,9 @@ export class MemberRequests implements MemberControl {
     const endMs = this.#leaderDeadline(timeoutMs === null ? null : blockedTimeoutOf(request, timeoutMs));
     if (request.op !== 'promote' || request.wait) {
       const awaitsStart = timeoutMs === null || (request.op === 'add' && request.replaces !== undefined);
-      const patienceMs = isDefaulted(request) && timeoutMs !== null ? UNSTATED_PATIENCE_MS : timeoutMs;
+      const graceMs = timeoutMs === null ? null : isDefaulted(request) ? UNSTATED_GRACE_MS : graceWithin(timeoutMs);
       return await this.#update(
-        (situation) => withGrace(situation.intents, requested(situation, request, awaitsStart), patienceMs),
+        (situation) => withGrace(situation.intents, requested(situation, request, awaitsStart), graceMs),
         endMs,
       );
     }

@@ -40,10 +40,14 @@ export function requested(before: Situation, request: MemberRequest, awaitsStart
   return former === undefined || former === id ? replaced : superseded({ ...situation, intents: replaced }, former);
 }
 
-/** Lets each removal that a request begins spend at most half of the request's timeout on the leaver's clients. */
-export function withGrace(before: Intents, intents: Intents, timeoutMs: number | null): Intents {
-  if (timeoutMs === null) return intents;
-  const graceMs = Math.max(0, Math.min(Math.floor(timeoutMs / 2), timeoutMs - STEPS_MS));
+/** The time that a removal may spend on the leaver's clients: at most half of its request's timeout. */
+export function graceWithin(timeoutMs: number): number {
+  return Math.max(0, Math.min(Math.floor(timeoutMs / 2), timeoutMs - STEPS_MS));
+}
+
+/** Limits the time that each removal which a request begins spends on the leaver's clients. Null is no limit. */
+export function withGrace(before: Intents, intents: Intents, graceMs: number | null): Intents {
+  if (graceMs === null) return intents;
   const list = intents.list.map((intent) =>
     intent.state === 'leaving' && intentOf(before, intent.id)?.state !== 'leaving' ? { ...intent, graceMs } : intent,
   );

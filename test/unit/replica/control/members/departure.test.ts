@@ -326,14 +326,17 @@ t.test('two leavers turn unready together, and are gone within the 10 s that a c
   t.ok(cluster.nowMs - startMs < 10_000, `${cluster.nowMs - startMs} virtual ms`);
 });
 
-t.test('the removal of a probed replica gives the long notice only if the caller has named its timeout', async (t) => {
+t.test('the removal of a probed replica gives a proxy its notice, and without a timeout ends within 5 s', async (t) => {
   for (const hasDefaultTimeout of [true, false]) {
     const cluster = await VirtualCluster.start(t);
     t.teardown(cluster.time.scheduler.every(1000, () => cluster.node('n3').router.departure.onProbe()));
     const startMs = cluster.nowMs;
+    let noticeMs = 0;
+    cluster.node('n3').router.departure.onDismissal(() => (noticeMs ||= cluster.nowMs - startMs));
     t.equal(await change(cluster, 'n1', { op: 'remove', id: cluster.node('n3').id, hasDefaultTimeout }, 16_000), 'ok');
     const tookMs = cluster.nowMs - startMs;
-    t.ok(hasDefaultTimeout ? tookMs < 2500 : tookMs > 5000, `${tookMs} virtual ms`);
+    t.ok(noticeMs >= (hasDefaultTimeout ? 3800 : 5000), `a notice of ${noticeMs} virtual ms`);
+    t.ok(hasDefaultTimeout ? tookMs < 5000 : tookMs > 5000, `${tookMs} virtual ms`);
   }
 });
 
