@@ -208,6 +208,8 @@ export const PEER_CAPABILITY = {
   healthReports: since(RELEASE_0_8),
   /** Tells the other members of a raft group how far its followers are (`Progress` in peer.proto). */
   progressReports: since(RELEASE_0_8),
+  /** Delivers a committed message once, however many replicas send it (`MessagePosition` in peer.proto). */
+  messagePositions: since(RELEASE_0_9),
 } as const;
 
 /** The part of a transport that knows the protocol version of each peer: 0 while the peer is disconnected. */

@@ -3,7 +3,7 @@ import { FLUSHES } from '../access/denied-commands.js';
 import { hashTag } from '../base/hash-slot.js';
 import { LIMITS } from '../base/limits.js';
 import { CommandAborted, failureOf } from '../kv/containment.js';
-import { ADMISSION_LEVEL, LONG_KEYS_LEVEL } from '../kv/feature-level.js';
+import { ADMISSION_LEVEL, LONG_KEYS_LEVEL, QUEUED_CALLS_LEVEL } from '../kv/feature-level.js';
 import type { CallRequest, Calls, KvReader } from '../kv/types.js';
 import { ScriptAborted } from '../lua/index.js';
 import { stringOf } from './arguments.js';
@@ -29,6 +29,10 @@ import { StagedTransaction, type KeysBelow, type StagingOptions, type Transactio
 import type { CallSpec, Reply } from './types.js';
 import { withoutUses } from '../kv/eviction/no-touch.js';
 import { FootprintRecorder } from './footprint.js';
+import type { RisingClock } from '../base/rising-clock.js';
+import { runQueuedCall } from './queued-calls.js';
+import type { ScriptReplica } from './script-replica.js';
+import { RequestTime } from './script-time.js';
 
 type Limits = Omit<Calls, 'list'>;
 
@@ -41,11 +45,19 @@ const LARGE_REPLY_BYTES = 1024 * 1024;
 export interface StagedCalls {
   /** The transaction with the staged changes, which the caller commits. */
   readonly tx: StagedTransaction;
-  /** The reply of each call, then the footprint if one is wanted, and then the report of a script's flush. */
+  /** The reply of each call. Then come, where there is one, the footprint, `RequestTime.toldUs` and the report of a script's flush. */
   readonly replies: readonly Reply[];
 }
 
+/** What scripts see besides the keys. */
+export interface ScriptContext {
+  /** The clock for TIME, which the scripts of a partition share. */
+  readonly clock?: RisingClock | undefined;
+  readonly replica?: ScriptReplica | undefined;
+}
+
 export interface CallOptions {
+  readonly context?: ScriptContext | undefined;
   /** True if a client of this replica waits for the replies. Otherwise large ones are dropped. */
   readonly wantsReplies: boolean;
   readonly keepsEvents?: boolean;
@@ -67,6 +79,8 @@ interface Extras {
   readonly footprint: FootprintRecorder | null;
   /** The last flush command that a script has run, unless that script was undone. */
   flush: string | null;
+  readonly time: RequestTime;
+  readonly replica: ScriptReplica | undefined;
 }
 
 type Replies = Pick<ReplyLimit, 'bytes' | 'take'>;
@@ -93,7 +107,8 @@ export function stageCalls(below: KeysBelow, calls: Calls, options: CallOptions)
   const replies: Reply[] = [];
   const isAllOrNothing = list[0]?.name === PRIVATE_CHECK;
   const footprint = budget.isLocal && list[0]?.wantsFootprint ? new FootprintRecorder() : null;
-  const extras: Extras = { full: options.full, footprint, flush: null };
+  const time = new RequestTime(tx, options.context?.clock);
+  const extras: Extras = { full: options.full, footprint, flush: null, time, replica: options.context?.replica };
   for (const call of list) {
     const runOne = (): Reply => runContained(tx, call, calls, replyLimit, extras);
     replies.push(call.noTouch ? withoutUses(runOne) : runOne());
@@ -104,6 +119,7 @@ export function stageCalls(below: KeysBelow, calls: Calls, options: CallOptions)
     return { tx, replies: list.map(() => refusal) };
   }
   if (footprint !== null) replies.push(footprint.reply(tx));
+  if (time.toldUs > 0) replies.push(time.toldUs);
   if (extras.flush !== null && budget.isLocal) replies.push(flushReport(extras.flush));
   return { tx, replies };
 }
@@ -165,10 +181,7 @@ function replyBytesOf({ budget }: Transaction, spec: CallSpec | undefined, reply
 
 function runUnlisted(tx: StagedTransaction, call: CallRequest, limits: Limits, extras: Extras): Reply {
   const { level = 0 } = limits;
-  if (!isScript(call.name)) {
-    return (level > 0 ? refusalOfUnknown(call.name, level) : null) ?? { error: `ERR unknown command '${call.name}'` };
-  }
-  const host = hostOf(call, limits, tx.seed, (spec, args) => {
+  const host = hostOf(call, limits, tx.seed, extras, (spec, args) => {
     const reply = unlessLimit(tx, run(tx, spec, { name: spec.name, args }, extras));
     if (spec.coversShard === true && FLUSHES.includes(spec.name) && !isError(reply)) extras.flush = spec.name;
     return reply;
@@ -179,7 +192,11 @@ function runUnlisted(tx: StagedTransaction, call: CallRequest, limits: Limits, e
     tx.budget.retain(2 * ARGUMENT_HEAP_BYTES + message.channel.length);
     tx.published.push(message);
   };
-  return runScriptCall(call, tx, host);
+  if (isScript(call.name)) return runScriptCall(call, tx, host);
+  return (
+    (level >= QUEUED_CALLS_LEVEL && tx.budget.isLocal ? runQueuedCall(call, host, tx.budget) : undefined) ??
+    (level > 0 ? refusalOfUnknown(call.name, level) : null) ?? { error: `ERR unknown command '${call.name}'` }
+  );
 }
 
 function runScriptCall(call: CallRequest, tx: Transaction, host: ScriptHost): Reply {
@@ -199,12 +216,17 @@ function runScriptCall(call: CallRequest, tx: Transaction, host: ScriptHost): Re
   return evalScript({ script: { sha, source }, keys, args: args.slice(2 + keys.length), isReadOnly, caller }, tx, host);
 }
 
-/** Runs a read-only script outside the log. A call that wants a footprint gets the pair of its reply and that. */
-export function readScript(reader: KvReader, call: CallRequest, limits: Limits): Reply {
+/**
+ * Runs a read-only script outside the log. A call that wants a footprint gets the pair of its reply and that. The clock
+ * of `context` is that of the caller's connection.
+ */
+export function readScript(reader: KvReader, call: CallRequest, limits: Limits, context?: ScriptContext): Reply {
   const tx = new ReadTransaction(reader);
+  const time = new RequestTime(tx, reader.scriptClock ?? context?.clock);
   tx.isPartition = limits.isPartition === true;
   const footprint = call.wantsFootprint && new FootprintRecorder();
-  const host = hostOf(call, { ...limits, level: COMMANDS_LEVEL }, reader.revision, (spec, args) => {
+  const around = { time, replica: context?.replica };
+  const host = hostOf(call, { ...limits, level: COMMANDS_LEVEL }, reader.revision, around, (spec, args) => {
     chargeCall(tx.budget, args);
     footprint?.onCall(spec, args);
     return runCall(tx, spec, args);
@@ -214,6 +236,7 @@ export function readScript(reader: KvReader, call: CallRequest, limits: Limits):
     () => runScriptCall(call, tx, { ...host, level: reader.level ?? COMMANDS_LEVEL }),
     reader.onProgress,
   );
+  context?.clock?.raise(time.toldUs);
   return footprint === undefined ? reply : [reply, footprint.reply()];
 }
 
@@ -221,12 +244,15 @@ function hostOf(
   call: CallRequest,
   { isPartition, level = 0 }: Limits,
   seed: number,
+  { replica, time }: Pick<ScriptHost, 'replica' | 'time'>,
   runCommand: ScriptHost['run'],
 ): ScriptHost {
   const tags = isPartition === true ? new Set(scriptKeys(call).map((key) => hashTag(stringOf(key)))) : null;
   return {
     seed,
     level,
+    time,
+    replica,
     commands: { get: (name) => findCall(name, level) },
     run: runCommand,
     // Only keys that share a hash tag with the script's declared keys are certain to be in this partition.

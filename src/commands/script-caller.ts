@@ -1,12 +1,12 @@
 import type { Principal } from '../access/principal.js';
-import { DEFAULT_CALLER, type ScriptCaller, type ScriptRights } from '../kv/script-caller.js';
+import type { ScriptCaller, ScriptRights } from '../kv/script-caller.js';
 
 /** Channels belong to no keyspace, so grants that name a keyspace do not cover them. */
 const NO_KEYSPACE = '';
 const EVERYTHING: readonly string[] = [''];
 
-export function scriptCallerOf(principal: Principal, keyspace: string, database: number): ScriptCaller {
-  if (principal.unlimited) return database === 0 ? DEFAULT_CALLER : { database, rights: null };
+export function scriptCallerOf(principal: Principal, keyspace: string, database: number, toldUs = 0): ScriptCaller {
+  if (principal.unlimited) return { database, rights: null, toldUs };
   const keys = principal.rightsIn(keyspace);
   const channels = principal.rightsIn(NO_KEYSPACE);
   const rights = {
@@ -15,7 +15,7 @@ export function scriptCallerOf(principal: Principal, keyspace: string, database:
     subscribe: channels.reads ? EVERYTHING : channels.readPrefixes,
     ...(principal.denied.length > 0 && { denied: principal.denied }),
   };
-  return { database, rights };
+  return { database, rights, toldUs };
 }
 
 /** True if a script's caller may perform `action` on `name`, a key or a channel as a byte string. */

@@ -15,7 +15,11 @@ import { derivesKeys } from './facts.js';
 import { LIBRARY_ROLES } from './libraries.js';
 import { memoryUsage, usageError } from './memory-usage.js';
 import { isError, NOT_AN_INTEGER, NOT_IN_SCRIPTS, wrongArity, type ErrorReply } from './replies.js';
+import { sizeOfReply } from './reply-limit.js';
 import { callerMay, isDeniedTo } from './script-caller.js';
+import { answerPubSub, countReceivers } from './script-channels.js';
+import type { ScriptReplica } from './script-replica.js';
+import { timeReply, type RequestTime } from './script-time.js';
 import { callNamed, COLLECTIONS_LEVEL, hasArity, keysOf, refusalOfUnknown, runCall } from './table.js';
 import type { Transaction } from './transaction.js';
 import type { CallSpec, Reply } from './types.js';
@@ -36,10 +40,13 @@ export interface ScriptHost {
   publish?(message: ScriptMessage): void;
   /** Absent unless the keyspace is full, and its bound holds for scripts. */
   full?: FullKeyspace | undefined;
+  readonly time: Pick<RequestTime, 'read'>;
+  /** Absent in tools, where nobody subscribes. */
+  readonly replica: ScriptReplica | undefined;
 }
 
-const UNKNOWN = 'ERR Unknown Redis command called from script';
-const WRONG_ARITY: ErrorReply = { error: 'ERR Wrong number of args calling Redis command from script' };
+export const UNKNOWN_IN_SCRIPT = 'ERR Unknown Redis command called from script';
+export const WRONG_ARITY: ErrorReply = { error: 'ERR Wrong number of args calling Redis command from script' };
 const READ_ONLY: ErrorReply = { error: 'ERR Write commands are not allowed from read-only scripts.' };
 const NOT_LOCAL: ErrorReply = { error: 'ERR Script attempted to access a non local key in a cluster node' };
 const NO_CHANNEL: ErrorReply = { error: 'ERR ACL failure in script: No permissions to access a channel' };
@@ -48,6 +55,16 @@ const OTHER_KEYSPACE: ErrorReply = { error: 'ERR A script is for one keyspace: S
 /** Work units for a command that touches no key, and for delivering a message after the commit. */
 const SERVER_COMMAND_WORK = 100;
 const MESSAGE_WORK = 200;
+/** Work units for a command such as INFO, which takes about a tenth of a millisecond. */
+const ABOUT_SERVER_WORK = 25_000;
+/** Bounds the reply of such a command, which is built before the script's limits see it. */
+const ABOUT_SERVER_ARGUMENTS_MAX = 1024;
+
+/**
+ * How often a script gets the same TIME, as in Redis 7.2 and later. A script that asks more often may be waiting for the
+ * time to pass, as it could in Redis 7.0, so its clock then runs.
+ */
+const STILL_READINGS = 10_000;
 
 /** The right that a command needs. `admin` subcommands are listed by name; the other ones are open to every user. */
 type Right =
@@ -68,7 +85,7 @@ function needing(right: Right, names: string): readonly (readonly [string, Right
 const SERVER_COMMANDS: ReadonlyMap<string, Right> = new Map([
   ...needing(
     'none',
-    `asking auth cluster command discard echo eval_ro evalsha_ro exec fcall_ro hello info lolwut memory multi ping pubsub
+    `asking auth cluster command discard echo eval_ro evalsha_ro exec fcall_ro hello info lastsave lolwut memory multi ping pubsub
      punsubscribe quit readonly readwrite reset role select sunsubscribe time unsubscribe unwatch wait waitaof watch`,
   ),
   ...needing(
@@ -87,6 +104,13 @@ const SERVER_COMMANDS: ReadonlyMap<string, Right> = new Map([
   ['slowlog', { admin: ['get', 'len', 'reset'] }],
 ]);
 
+/** The other commands that Redis allows in scripts, at least with the subcommand HELP. */
+const ABOUT_SERVER: ReadonlySet<string> = new Set(
+  'acl asking client cluster command config function lastsave latency lolwut module readonly readwrite script slowlog'.split(
+    ' ',
+  ),
+);
+
 /** Runs the commands of one script that runs once, at the leader or outside the log. */
 export class ScriptCommands implements ScriptServer {
   readonly budget: Budget;
@@ -97,6 +121,8 @@ export class ScriptCommands implements ScriptServer {
   readonly #skipsWaits: boolean;
   readonly #bound: ScriptBound | null;
   #isReadOnly = false;
+  #timeUs = 0;
+  #timeReadings = 0;
 
   constructor(tx: Transaction, host: ScriptHost, caller: ScriptCaller, isFunction = false) {
     this.#skipsWaits = isFunction || tx.level >= REDIS_7_4_LEVEL;
@@ -149,7 +175,7 @@ export class ScriptCommands implements ScriptServer {
     const spec = host.commands.get(name);
     if (spec === undefined) return this.#callServer(name, args);
     const called = calledCommand(spec, args);
-    if (called === undefined) return { error: UNKNOWN };
+    if (called === undefined) return { error: UNKNOWN_IN_SCRIPT };
     if (!hasArity(called, args, host.level)) return WRONG_ARITY;
     if (this.#caller.rights !== null && called.flags.includes('admin')) return noCommand(called.name);
     if (this.#isReadOnly && spec.writes) return READ_ONLY;
@@ -166,7 +192,7 @@ export class ScriptCommands implements ScriptServer {
       case 'echo':
         return args.length === 1 ? (args[0] ?? null) : WRONG_ARITY;
       case 'time':
-        return args.length === 0 ? timeReply(this.#tx.nowMs) : WRONG_ARITY;
+        return args.length === 0 ? this.#time() : WRONG_ARITY;
       case 'select':
         return args.length === 1 ? this.#select(args[0]) : WRONG_ARITY;
       case 'wait':
@@ -175,21 +201,53 @@ export class ScriptCommands implements ScriptServer {
       case 'waitaof':
         return args.length === 3 ? waitAofReply(args) : WRONG_ARITY;
       case 'info':
-        return this.#info(args);
+        return this.#askServer(name, args) ?? this.#info(args);
       case 'memory':
-        return wordOf(args[0]) === 'usage' ? withoutUses(() => this.#memoryUsage(args)) : NOT_IN_SCRIPTS;
+        return wordOf(args[0]) === 'usage'
+          ? withoutUses(() => this.#memoryUsage(args))
+          : (this.#askServer(name, args) ?? NOT_IN_SCRIPTS);
       case 'publish':
         return this.#publish('channel', args);
       case 'spublish':
         return this.#publish('shard', args);
+      case 'pubsub':
+        return this.#pubSub(args);
       default:
-        if (SERVER_COMMANDS.has(name)) return NOT_IN_SCRIPTS;
+        if (SERVER_COMMANDS.has(name))
+          return (ABOUT_SERVER.has(name) ? this.#askServer(name, args) : undefined) ?? NOT_IN_SCRIPTS;
         return (
           refusalOfUnknown(name, this.#host.level) ?? {
-            error: `${UNKNOWN}: '${name.replace(/[^ -~]/g, '?')}'`,
+            error: `${UNKNOWN_IN_SCRIPT}: '${name.replace(/[^ -~]/g, '?')}'`,
           }
         );
     }
+  }
+
+  /** Undefined if the replica does not serve the Redis protocol. */
+  #askServer(name: string, args: readonly Uint8Array[]): Reply | undefined {
+    const run = this.#host.replica?.serverCommand ?? null;
+    if (run === null) return undefined;
+    if (args.length > ABOUT_SERVER_ARGUMENTS_MAX)
+      return { error: `ERR In a script, '${name}' has at most ${ABOUT_SERVER_ARGUMENTS_MAX} arguments` };
+    const reply = run(name, args, this.#caller);
+    this.budget.chargeLocal(ABOUT_SERVER_WORK + sizeOfReply(reply));
+    return reply;
+  }
+
+  #time(): Reply {
+    const readings = this.#timeReadings++;
+    if (readings === 0 || readings >= STILL_READINGS) this.#timeUs = this.#host.time.read(this.#caller.toldUs);
+    return timeReply(this.#timeUs);
+  }
+
+  #pubSub(args: readonly Uint8Array[]): Reply {
+    const known = this.#host.replica?.subscriptions;
+    if (known === undefined) return NOT_IN_SCRIPTS;
+    const reply = answerPubSub(known, args, this.#caller, this.budget);
+    if (reply !== undefined) return reply;
+    const word = wordOf(args[0]);
+    if (word === 'help') return this.#askServer('pubsub', args) ?? NOT_IN_SCRIPTS;
+    return args.length === 0 || word === 'numpat' ? WRONG_ARITY : { error: UNKNOWN_IN_SCRIPT };
   }
 
   #select(argument: Uint8Array | undefined): Reply {
@@ -210,7 +268,7 @@ export class ScriptCommands implements ScriptServer {
     return item === null ? null : memoryUsage((spec, words) => runCall(this.#tx, spec, words), name, item);
   }
 
-  /** The reply of INFO has only the fields that hold on whichever replica runs the script. */
+  /** INFO at a replica that does not serve the Redis protocol. */
   #info(args: readonly Uint8Array[]): Reply {
     this.budget.charge(SERVER_COMMAND_WORK * (1 + args.length));
     const wanted = args.map(wordOf);
@@ -227,7 +285,7 @@ export class ScriptCommands implements ScriptServer {
     return latin1ToBytes(sections.join('\r\n'));
   }
 
-  /** PUBLISH in a script replies 0, because the message is sent after the commit, when the script has ended. */
+  /** PUBLISH counts the present subscribers, although the message is sent only after the commit. */
   #publish(kind: 'channel' | 'shard', args: readonly Uint8Array[]): Reply {
     const [name, payload] = args;
     if (args.length !== 2 || name === undefined || payload === undefined) return WRONG_ARITY;
@@ -236,8 +294,10 @@ export class ScriptCommands implements ScriptServer {
     if (this.#isReadOnly || this.#host.publish === undefined) return READ_ONLY;
     if (imitatesSentinel({ kind, channel })) throw new CommandAborted(RESERVED_CHANNEL);
     this.budget.charge(MESSAGE_WORK);
-    this.#host.publish({ kind, channel, payload });
-    return 0;
+    const message = { kind, channel, payload };
+    this.#host.publish(message);
+    const known = this.#host.replica?.subscriptions;
+    return known === undefined ? 0 : countReceivers(known, message, this.budget);
   }
 
   isPermitted(name: string, args: readonly Uint8Array[]): boolean | null {
@@ -276,7 +336,7 @@ export class ScriptCommands implements ScriptServer {
 }
 
 /** The error of Redis without the user's name, which does not travel with a script. */
-function noCommand(name: string): ErrorReply {
+export function noCommand(name: string): ErrorReply {
   return { error: `ERR ACL failure in script: User has no permissions to run the '${name}' command` };
 }
 
@@ -289,9 +349,4 @@ function waitReply(args: readonly Uint8Array[]): Reply {
 function waitAofReply(args: readonly Uint8Array[]): Reply {
   const wanted = parseWaitAof(args);
   return isError(wanted) ? wanted : [0, 0];
-}
-
-/** The reply of TIME. A script's clock stands still at the time of its transaction. */
-function timeReply(nowMs: number): Reply {
-  return [latin1ToBytes(String(Math.floor(nowMs / 1000))), latin1ToBytes(String((nowMs % 1000) * 1000))];
 }

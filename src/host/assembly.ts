@@ -13,11 +13,13 @@ import { NodeRouter, type NodeRouterOptions } from './node-router.js';
 
 /** The options of `Replica` that the assembly sets. */
 type Wired =
+  | 'backlog'
   | 'disks'
   | 'exchangesAddresses'
   | 'hasSystemGroup'
   | 'onChanged'
   | 'onPublished'
+  | 'scriptReplica'
   | 'transport'
   | 'wrapLinks';
 
@@ -66,7 +68,7 @@ const NO_METRICS: NodeRouterOptions['metrics'] = {
 export function assembleReplica(options: AssemblyOptions): Assembly {
   const { clock, scheduler, storage, topology } = options;
   const space = monitorOf(options);
-  const pubsub = new PubSub();
+  const pubsub = new PubSub(undefined, clock);
   try {
     const replica = createReplica(options, space, pubsub);
     pubsub.onProgress = replica.keepAlive;
@@ -117,6 +119,8 @@ function createReplica(options: AssemblyOptions, space: FullDisk | null, pubsub:
     hasSystemGroup: hasSystemGroup(options) && without.systemGroup !== true,
     exchangesAddresses: without.addressExchange !== true,
     onPublished: (message) => void pubsub.publish(message),
+    scriptReplica: { subscriptions: pubsub.subscriptions, serverCommand: null },
+    backlog: without.pubsub === true ? undefined : pubsub.backlog,
     onChanged: (group, status) => {
       options.onChanged?.(group, status);
       // The system group takes no writes of clients, so a full disk need not hand it over.

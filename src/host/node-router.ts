@@ -363,6 +363,10 @@ export class NodeRouter implements Router {
     return this.#options.replica.share;
   }
 
+  get scriptReplica(): Replica['scriptReplica'] {
+    return this.#options.replica.scriptReplica;
+  }
+
   onLargeData(): void {
     this.#options.replica.onLargeData();
   }

@@ -1,5 +1,6 @@
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import { LIMITS } from '../base/limits.js';
+import { stateStart } from './batch-notes.js';
 import { hasTime, leadOf, stampBytes, TIME_BYTES, timeOf } from './batch-time.js';
 import { ByteReader } from './byte-reader.js';
 import { copyBytes } from './byte-writer.js';
@@ -180,18 +181,16 @@ export class BatchReader {
 }
 
 /**
- * Uncompresses a batch, and drops its receipt if that is the larger part. Values are views of their batch, and a short
- * one would otherwise pin megabytes of replies in the history and the memtable, where only its own bytes count.
+ * Uncompresses a batch, and drops its receipt and messages if they are the larger part. Values are views of their batch, and
+ * a short one would otherwise pin megabytes of replies in the history and the memtable, where only its own bytes count.
  */
 export function withoutLargeReceipt(payload: Uint8Array): Uint8Array {
   const batch = uncompressBatch(payload);
   const start = stampBytes(batch);
-  if (batch[start] !== BATCH.receipt) return batch;
-  const reader = new ByteReader(batch, start + 1);
-  reader.take(reader.varint());
-  if (2 * reader.at <= batch.length) return batch;
-  const rest = new Uint8Array(start + batch.length - reader.at);
-  copyBytes(rest, copyBytes(rest, 0, batch, 0, start), batch, reader.at, batch.length);
+  const end = stateStart(batch);
+  if (end === start || 2 * end <= batch.length) return batch;
+  const rest = new Uint8Array(start + batch.length - end);
+  copyBytes(rest, copyBytes(rest, 0, batch, 0, start), batch, end, batch.length);
   return rest;
 }
 

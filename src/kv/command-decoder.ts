@@ -280,6 +280,7 @@ function decodeCall(reader: ByteReader, onProgress?: () => void): CallRequest {
   let sha = '';
   let callerText = '';
   let uses17Digits = false;
+  let toldUs: number | undefined;
   let marks: { noTouch?: true; wantsFootprint?: true } | undefined;
   let called = '';
   let revision = 0;
@@ -295,6 +296,7 @@ function decodeCall(reader: ByteReader, onProgress?: () => void): CallRequest {
     } else if (tag === CALL.sha) sha = recurringString(reader, SHA_BYTES);
     else if (tag === CALL.caller) callerText = byteString(reader, LIMITS.commandBytes);
     else if (tag === CALL.function) called = recurringString(reader, LIMITS.functionNameBytes);
+    else if (tag === CALL.toldUs) toldUs = reader.varint();
     else if (tag === CALL.longDigits) uses17Digits = reader.varint() !== 0;
     else if (tag === CALL.noTouch || tag === CALL.wantsFootprint) {
       if (reader.varint() !== 0) (marks ??= {})[tag === CALL.noTouch ? 'noTouch' : 'wantsFootprint'] = true;
@@ -303,7 +305,7 @@ function decodeCall(reader: ByteReader, onProgress?: () => void): CallRequest {
   }
   if (name === '') throw new DecodeError('a call without a name');
   if (sha === '') return marks ? { name, args, ...marks } : { name, args };
-  const caller = decodeScriptCaller(callerText, uses17Digits);
+  const caller = decodeScriptCaller(callerText, uses17Digits, toldUs);
   if (caller === null) throw new DecodeError('a script with a malformed caller');
   const script = called === '' ? { sha, caller } : { sha, caller, target: { name: called, revision } };
   return marks ? { name, args, script, ...marks } : { name, args, script };

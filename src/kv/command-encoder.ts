@@ -279,6 +279,7 @@ function callSize({ args, name, noTouch, script, wantsFootprint }: CallRequest):
   for (const { length } of args) size += fieldSize(length);
   if (script === undefined) return size;
   if (script.caller.uses17Digits) size += 2;
+  if (script.caller.toldUs !== undefined) size += 1 + varintSize(script.caller.toldUs);
   const { target } = script;
   if (target !== undefined) size += fieldSize(target.name.length) + 1 + varintSize(target.revision);
   return size + fieldSize(script.sha.length) + fieldSize(encodeScriptCaller(script.caller).length);
@@ -303,6 +304,7 @@ function writeCall(writer: ByteWriter, call: CallRequest, onProgress?: () => voi
   writeText(writer, CALL.sha, script.sha);
   writeText(writer, CALL.caller, encodeScriptCaller(script.caller));
   if (script.caller.uses17Digits) writer.head(CALL.longDigits, 1);
+  if (script.caller.toldUs !== undefined) writer.head(CALL.toldUs, script.caller.toldUs);
   if (script.target === undefined) return;
   writeText(writer, CALL.function, script.target.name);
   writer.head(CALL.revision, script.target.revision);

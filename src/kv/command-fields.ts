@@ -8,6 +8,8 @@ export const BATCH = {
   tag: 0x30,
   hints: 0x3a,
   leadMs: 0x41,
+  messages: 0x4a,
+  scriptTime: 0x50,
 } as const;
 export const COMMAND = {
   operations: 0x0a,
@@ -37,6 +39,7 @@ export const CALL = {
   longDigits: 0x38,
   noTouch: 0x40,
   wantsFootprint: 0x48,
+  toldUs: 0x50,
 } as const;
 export const GUARD = { key: 0x0a, condition: 0x12 } as const;
 export const SESSION = { clientId: 0x0a, seq: 0x10 } as const;

@@ -81,6 +81,9 @@ export const LEASES_LEVEL = 7;
 /** The feature level from which a user can be denied commands, which earlier releases would let it run. */
 export const DENIALS_LEVEL = 8;
 
+/** The feature level from which TIME and PUBLISH are calls of their transaction (commands/queued-calls.ts). */
+export const QUEUED_CALLS_LEVEL = 8;
+
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = 8;
 

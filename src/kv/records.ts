@@ -95,6 +95,8 @@ export interface KvMeta {
   readonly unmarkedRevision?: number;
   /** The sum of the group's downtimes since its first registration (LEASES.md); absent before that. */
   readonly downtimeMs?: number | undefined;
+  /** The latest TIME that a logged request has seen, in microseconds since 1970; 0 if absent. */
+  readonly scriptTimeUs?: number;
 }
 
 const FORMAT = RELEASE_0_1.formats.checkpoint;
@@ -164,7 +166,7 @@ function formatOf({ downtimeMs, lag = 0, level = 0, timeMs, unmarkedRevision = 0
 
 export function encodeMeta(meta: KvMeta): Uint8Array {
   const writer = new ByteWriter();
-  const { lag = 0, level = 0, timeMs, unmarkedRevision = 0 } = meta;
+  const { lag = 0, level = 0, scriptTimeUs = 0, timeMs, unmarkedRevision = 0 } = meta;
   const format = formatOf(meta);
   writer.varint(format);
   writer.varint(meta.revision);
@@ -177,6 +179,8 @@ export function encodeMeta(meta: KvMeta): Uint8Array {
   if (format >= FORMAT_WITH_LAG) writer.varint(lag);
   if (format >= FORMAT_WITH_MARKS) writer.varint(unmarkedRevision);
   if (meta.downtimeMs !== undefined) writer.varint(meta.downtimeMs);
+  // The last field needs no format, because a release that ignores it reads the same keys.
+  if (scriptTimeUs > 0) writer.varint(scriptTimeUs);
   return writer.take();
 }
 
@@ -200,6 +204,7 @@ export function decodeMeta(bytes: Uint8Array): KvMeta {
       ...(format >= FORMAT_WITH_LAG && { lag: reader.varint() }),
       ...(format >= FORMAT_WITH_MARKS && { unmarkedRevision: reader.varint() }),
       ...(format >= FORMAT_WITH_DOWNTIME && { downtimeMs: reader.varint() }),
+      ...(!reader.done && { scriptTimeUs: reader.varint() }),
     };
     return { ...meta, hasForgotten: (flags & 1) === 1, closed: flags >> 1, timeMs, ...optional };
   });

@@ -18,6 +18,11 @@ export interface ScriptCaller {
   readonly rights: ScriptRights | null;
   /** Set under `lua-number-format 17-digits`. It travels in a field of its own, which releases before 0.6 skip. */
   readonly uses17Digits?: true;
+  /**
+   * The latest TIME that the client's connection was told, in microseconds since 1970, or 0. If present, the caller also
+   * learns the TIME that the script has seen (`StagedCalls.replies`). It travels in a field of its own, too.
+   */
+  readonly toldUs?: number;
 }
 
 export const DEFAULT_CALLER: ScriptCaller = { database: 0, rights: null };
@@ -30,9 +35,12 @@ export function encodeScriptCaller({ database, rights }: ScriptCaller): string {
 }
 
 /** Decodes the output of `encodeScriptCaller`; null if the text is malformed. */
-export function decodeScriptCaller(text: string, uses17Digits = false): ScriptCaller | null {
-  const caller = parseCaller(text);
-  return caller !== null && uses17Digits ? { ...caller, uses17Digits } : caller;
+export function decodeScriptCaller(text: string, uses17Digits = false, toldUs?: number): ScriptCaller | null {
+  const parsed = parseCaller(text);
+  if (parsed === null) return null;
+  // The fields are listed because a spread that adds one takes V8 about a microsecond.
+  const caller = toldUs === undefined ? parsed : { database: parsed.database, rights: parsed.rights, toldUs };
+  return uses17Digits ? { ...caller, uses17Digits } : caller;
 }
 
 function parseCaller(text: string): ScriptCaller | null {

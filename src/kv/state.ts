@@ -40,6 +40,7 @@ import { holdsLock, prolonged, renewed } from './locks.js';
 import { MetadataCache } from './metadata-cache.js';
 import { Usage } from './eviction/usage.js';
 import type { SharedUses } from './eviction/victims.js';
+import type { RisingClock } from '../base/rising-clock.js';
 
 const ITEMS: LayerCodec<Item> = {
   prefix: PREFIX.data,
@@ -140,6 +141,9 @@ export class KvState implements KvReader {
   history: ChangeHistory | null = null;
   /** The current time for readers, which may be later than the last entry's. */
   clock: (() => number) | null = null;
+  /** The latest TIME that a logged request has seen, in microseconds since 1970; 0 if none has asked. */
+  scriptTimeUs: number;
+  scriptClock: RisingClock | undefined;
   /** Callback for every few milliseconds of long work on this state, so that the replica keeps sending heartbeats. */
   onProgress: (() => void) | undefined;
   readonly #layers: Layers<Item, ItemMemtable>;
@@ -181,6 +185,7 @@ export class KvState implements KvReader {
       lag = 0,
       level = 0,
       revision,
+      scriptTimeUs = 0,
       size,
       timeMs = 0,
       unmarkedRevision = 0,
@@ -205,6 +210,7 @@ export class KvState implements KvReader {
     this.level = level;
     this.unmarkedRevision = unmarkedRevision;
     this.downtimeMs = downtimeMs;
+    this.scriptTimeUs = scriptTimeUs;
   }
 
   /** The number of keys. As in Redis, expired keys count until they are removed. Settles all blind puts. */

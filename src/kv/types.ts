@@ -4,6 +4,7 @@ import type { KvorumError } from '../base/errors/error.js';
 import type { Reply } from '../lua/reply.js';
 import type { ElementReader } from './collections/elements.js';
 import type { ScriptCaller } from './script-caller.js';
+import type { RisingClock } from '../base/rising-clock.js';
 
 /**
  * A key as a byte string: one character, U+0000 to U+00FF (latin1), per byte. Any bytes are a key, Map lookups are
@@ -275,8 +276,10 @@ export interface CommandResult {
   readonly held?: boolean;
   /** The reply of each call; absent if there were no calls, or the guards did not hold. */
   readonly replies?: readonly Reply[];
-  /** Messages of scripts. Only the replica that answers the client publishes them. */
+  /** Messages of scripts that the group does not publish itself. The replica that answers the client publishes them. */
   readonly published?: readonly ScriptMessage[];
+  /** True if the command's entry has messages, which the group publishes. */
+  readonly hasMessages?: true;
   /** Leaderless keyspaces: the position of the command; absent when it changed nothing. */
   readonly dot?: Dot;
   /** The result in each partition, for a command that spans several. `revision` is then the sum of theirs. */
@@ -390,6 +393,8 @@ export interface KvReader {
    * the local clock. Null for a state without a clock in which no key expires.
    */
   readonly nowMs: number | null;
+  /** The clock of the group's scripts. Absent like `level`. */
+  readonly scriptClock?: RisingClock | undefined;
   /** Callback for every few milliseconds of a long read, so that the replica keeps sending heartbeats. */
   readonly onProgress?: (() => void) | undefined;
   /** Seconds since the last use of the key that this replica knows of. */

@@ -18,6 +18,8 @@ import type { Transport } from '../transport/transport.js';
 import type { FoundingNote } from './founding-note.js';
 import type { DiskRooms } from './disks/disk-rooms.js';
 import type { SyncTuning } from './sync-tuning.js';
+import type { ScriptReplica } from '../commands/script-replica.js';
+import type { MessageBacklog } from './streams/pubsub/backlog.js';
 
 export interface ReplicaOptions {
   readonly topology: Topology;
@@ -47,6 +49,9 @@ export interface ReplicaOptions {
   onChanged(group: GroupId, status: EngineStatus): void;
   /** Called with a message that a script published while it served a request forwarded by another replica. */
   readonly onPublished?: (message: ScriptMessage) => void;
+  /** See MemberOptions. */
+  readonly scriptReplica?: ScriptReplica;
+  readonly backlog?: MessageBacklog | undefined;
   /** Called for each applied entry; a hook for invariant checks only. */
   readonly onApplied?: (group: GroupId, entry: Entry) => void;
   /** A hook for invariant checks: semisync entries are being truncated, and have been saved to a lost-writes file. */

@@ -14,6 +14,7 @@ import type { Accounts } from './accounts/accounts.js';
 import type { PeerHealth } from './peer-health.js';
 import type { HeldRequests } from './held-requests.js';
 import type { Departure } from './departure.js';
+import type { ScriptReplica } from '../commands/script-replica.js';
 
 export type * from './group-admin.js';
 export * from './keyspace.js';
@@ -157,6 +158,7 @@ export interface Router {
   onLargeData?(): void;
   /** Decides when heavy reads run. Without it they run at once. */
   readonly share?: FairShare;
+  readonly scriptReplica?: ScriptReplica | undefined;
   links(): readonly PeerLinkStatus[];
   /** This replica's metrics in the Prometheus text format. */
   metricsText(): Promise<string>;

@@ -14,6 +14,8 @@ import { assert, InvariantViolation } from '../base/assert.js';
 import type { Revision } from '../base/brand.js';
 import { KvorumError } from '../base/errors/error.js';
 import { LIMITS } from '../base/limits.js';
+import type { RisingClock } from '../base/rising-clock.js';
+import { scriptTimeIn } from '../kv/batch-notes.js';
 import { BatchReader, withoutLargeReceipt } from '../kv/batch-reader.js';
 import { lagOf } from '../kv/batch-time.js';
 import { PROGRESS_WORK, WORK } from '../commands/budget.js';
@@ -137,6 +139,11 @@ export class KvStateMachine {
     try {
       const reader = new BatchReader(withoutLargeReceipt(payload));
       state.begin(reader.timeMs, lagOf(payload), reader.leadMs);
+      const scriptTimeUs = scriptTimeIn(reader.source);
+      if (scriptTimeUs > state.scriptTimeUs) {
+        state.scriptTimeUs = scriptTimeUs;
+        state.scriptClock?.raise(scriptTimeUs);
+      }
       for (let position = 0; ; position++) {
         const start = reader.at;
         const form = reader.next();
@@ -374,6 +381,7 @@ export class KvStateMachine {
         level,
         unmarkedRevision,
         downtimeMs,
+        scriptTimeUs: this.#state.scriptTimeUs,
         ...this.#sessions.meta,
       }),
       revision,
@@ -520,6 +528,12 @@ export class KvStateMachine {
   /** The current time for readers, which may be later than the last entry's. */
   set clock(clock: () => number) {
     this.#state.clock = clock;
+  }
+
+  /** Sets the clock for TIME in scripts, which the state keeps ahead of every TIME in the applied log. */
+  set scriptClock(clock: RisingClock) {
+    this.#state.scriptClock = clock;
+    clock.raise(this.#state.scriptTimeUs);
   }
 
   /** Hides keys that expire up to `timeMs` from readers until the next entry, while the log accepts no time entry. */

@@ -39,6 +39,7 @@ import type { WatchedKeys } from './watched-keys.js';
 import type { YieldedSlots } from './yielded-slots.js';
 import type { Tracker } from './tracking/tracker.js';
 import type { Tracking } from './tracking/tracking.js';
+import type { RisingClock } from '../../base/rising-clock.js';
 
 /** The server's counters, shown by INFO. */
 export interface ServerStats {
@@ -69,6 +70,8 @@ export interface ServerView {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly pubsub: PubSub;
+  /** The clock of the command TIME. */
+  readonly time: RisingClock;
   readonly blockedCalls: BlockedCalls;
   readonly settings: Settings;
   readonly lastingSettings: SettingChanges;
@@ -159,6 +162,8 @@ export interface Client extends PushTarget {
   /** The protocol version, RESP2 or RESP3. */
   version: RespVersion;
   readonly lastCommand: string;
+  /** Keeps the latest TIME that the client was told. */
+  readonly time: RisingClock;
   /** The authenticated user, or the anonymous principal. */
   principal: Principal;
   name: string;

@@ -9,6 +9,7 @@ import { assert } from '../../base/assert.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { pinHiddenClass } from '../../base/hidden-class.js';
 import { LIMITS } from '../../base/limits.js';
+import { RisingClock } from '../../base/rising-clock.js';
 import type { Reply } from '../../commands/types.js';
 import type { CommandResult, KvReader } from '../../kv/types.js';
 import type { Keyspace, ReadWaiter, WriteWaiter } from '../../replica/router.js';
@@ -107,6 +108,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   account: Client['account'];
   readonly gate = new DatabaseGate(this);
   readonly subscriber: ClientSubscriber;
+  readonly time: RisingClock;
   readonly replies: ReplyQueue;
   readonly request: Request;
   readonly #socket: ClientSocket;
@@ -166,6 +168,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.#dispatcher = new Dispatcher(this);
     this.#data = this.#dispatcher.data;
     this.subscriber = new ClientSubscriber(server.pubsub, server.subscriptionBudget, this);
+    this.time = new RisingClock(server.clock);
     this.#pushLimit = new PushLimit(server.limits);
     socket.on('data', (chunk: Buffer) => this.#onData(chunk));
     socket.on('drain', () => this.scheduleFlush());
@@ -447,12 +450,14 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   onResult(token: number, result: CommandResult): void {
     this.#data.throttle.release(token);
     this.#data.flushes?.onResult(token, result);
+    if (result.published !== undefined) this.replies.beginReply(); // The client's own messages follow its reply.
     // Messages are published even if the client has disconnected, because the script has run.
-    for (const message of result.published ?? []) this.server.pubsub.publish(message);
+    for (const message of result.published ?? []) this.subscriber.publish(message);
     if (this.#closed) return this.replies.releaseHeap(token);
     this.server.lookups.countPrevious(this.replies.slots.state(token) as WritePlan, result, this.database);
     this.replies.observerOf(token)?.onResult?.(result);
     this.replies.settle(token, PHASE.result, result);
+    if (result.published !== undefined) this.replies.endReply();
     this.scheduleFlush();
   }
 

@@ -18,7 +18,7 @@ import type {
   WaitCommand,
   WriteCommand,
 } from './commands/command.js';
-import { refusedWhileSubscribed } from './commands/pubsub.js';
+import { awaitOwnMessages, refusedWhileSubscribed } from './commands/pubsub.js';
 import { endTransaction, enqueue, execAsRead, isQueued } from './commands/transactions.js';
 import { DataCommands, type DispatchedConnection } from './data-commands.js';
 import { Refusal, wrongArity } from './replies.js';
@@ -215,7 +215,7 @@ export class Dispatcher {
     if (command.needsBefore?.(connection.request) === false) return false;
     // The `before` of a command that is not ready must not overtake the commands that it waits for.
     if (command.kind === 'write' && command.isReady?.(connection, connection.replies.pending) === false) return true;
-    const settling = connection.server.router.featureLevel?.settling ?? null;
+    const settling = connection.server.router.featureLevel?.settling ?? awaitOwnMessages(connection, command);
     this.#isPrepared = settling === null;
     const ready = settling ?? command.before?.(connection, connection.request) ?? null;
     if (ready === null) return false;

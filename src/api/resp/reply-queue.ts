@@ -139,7 +139,12 @@ export class ReplyQueue {
     this.#ownMessageBytes += bytes.length;
   }
 
-  #endReply(): void {
+  /** Makes pushed messages wait for the next reply, or for `endReply`. */
+  beginReply(): void {
+    this.#isEncoding = true;
+  }
+
+  endReply(): void {
     this.#isEncoding = false;
     if (this.#ownMessageBytes === 0) return;
     for (const bytes of this.#ownMessages) this.out.raw(bytes);
@@ -350,7 +355,7 @@ export class ReplyQueue {
       this.replyMode.opened(token);
       this.slots.settle(token, PHASE.bytes, this.#encoded());
     }
-    this.#endReply();
+    this.endReply();
     if (observer === null) return;
     // A direct reply has no slot, and borrows the number of the one before it.
     this.#observe(this.slots.tail - 1, observer);
@@ -396,7 +401,7 @@ export class ReplyQueue {
     const rejected = out.firstByte(mark) === MINUS;
     if (rejected) this.#countError(mark);
     if (this.replyMode.ends(token) || token >= this.#omittedFrom) out.rewind(mark);
-    this.#endReply();
+    this.endReply();
     const command = slots.command(token);
     const state = slots.state(token);
     const local = state instanceof LocalReply ? state : null;

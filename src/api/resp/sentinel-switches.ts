@@ -137,7 +137,7 @@ export class SentinelSwitches {
 
   #subscribers(isWanted: (client: SwitchClient) => boolean): ReadonlySet<Subscriber> {
     const { here } = this.#host.pubsub.subscriptions.recipients('channel', CHANNEL);
-    const all = new Set([...here].flatMap(({ subscribers }) => [...subscribers]));
+    const all = new Set([...here].flatMap(({ subscribers }) => [...subscribers.keys()]));
     for (const client of this.#host.clients()) if (!isWanted(client)) all.delete(client.subscriber);
     return all;
   }
@@ -147,7 +147,7 @@ export class SentinelSwitches {
     for (const text of texts) {
       for (const { pattern, subscribers } of here) {
         const delivery = { kind: 'channel', channel: CHANNEL, payload: Buffer.from(text), pattern } as const;
-        for (const subscriber of subscribers) if (recipients.has(subscriber)) subscriber.onDelivery(delivery);
+        for (const subscriber of subscribers.keys()) if (recipients.has(subscriber)) subscriber.onDelivery(delivery);
       }
     }
   }

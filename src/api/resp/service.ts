@@ -45,6 +45,8 @@ import type { ClientSocket, RespServerOptions } from './types.js';
 import { WatchedKeys } from './watched-keys.js';
 import { YieldedSlots } from './yielded-slots.js';
 import { Tracking } from './tracking/tracking.js';
+import { RisingClock } from '../../base/rising-clock.js';
+import { ScriptConnection } from './script-commands.js';
 
 /** The minimum interval between warnings about browsers and port scanners. */
 const CROSS_PROTOCOL_WARNING_MS = 60_000;
@@ -62,6 +64,7 @@ export class RespService implements ConnectionHost {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly pubsub: PubSub;
+  readonly time: RisingClock;
   readonly blockedCalls: BlockedCalls;
   readonly limits: RespLimits;
   readonly scanLimits: ConnectionHost['scanLimits'];
@@ -133,6 +136,7 @@ export class RespService implements ConnectionHost {
     this.clock = clock;
     this.scheduler = scheduler;
     this.pubsub = options.pubsub ?? new PubSub();
+    this.time = new RisingClock(this.clock);
     this.blockedCalls = options.blockedCalls ?? new BlockedCalls({ clock, scheduler });
     this.#options = options;
     this.#nextClientId = options.firstClientId ?? randomInt(FIRST_CLIENT_ID.min, FIRST_CLIENT_ID.max);
@@ -161,6 +165,7 @@ export class RespService implements ConnectionHost {
     this.host = options.host;
     this.port = options.port;
     this.lastingSettings = new LastingSettings(this, options.settings ?? new Map());
+    if (router.scriptReplica !== undefined) router.scriptReplica.serverCommand = new ScriptConnection(this).run;
     this.#stopListening = defaultKeyspace.lineage?.listen(() => this.#onMetadataChanged());
     this.#stopDismissing = router.departure?.onDismissal(
       () => this.#dismissClients(),

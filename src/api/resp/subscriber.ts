@@ -1,4 +1,5 @@
 import type { Buffer } from 'node:buffer';
+import type { PublishedBody } from '../../replica/streams/pubsub/codec.js';
 import type { Delivery, PubSub, Subscriber } from '../../replica/streams/pubsub/pubsub.js';
 import type { SubscriptionKind } from '../../replica/streams/pubsub/subscriptions.js';
 import type { Refusal } from './replies.js';
@@ -15,13 +16,15 @@ interface Subscribed extends Readonly<Record<SubscriptionKind, Set<string>>> {
   readonly share: SubscriberShare;
 }
 
-/** The subscriptions of one client. */
+/** The subscriptions of one client, and the order of the messages that it publishes. */
 export class ClientSubscriber implements Subscriber {
   readonly #pubsub: PubSub;
   readonly #budget: SubscriptionBudget;
   readonly #target: PushTarget;
   /** The subscriptions are allocated lazily, because most clients have none. */
   #subscribed: Subscribed | null = null;
+  /** True if messages of the client may be on their way to other replicas. */
+  hasPublished = false;
 
   constructor(pubsub: PubSub, budget: SubscriptionBudget, target: PushTarget) {
     this.#pubsub = pubsub;
@@ -84,6 +87,24 @@ export class ClientSubscriber implements Subscriber {
     for (const kind of ['channel', 'pattern', 'shard'] as const) {
       for (const name of this.names(kind)) this.unsubscribe(kind, name);
     }
+  }
+
+  /** Publishes a message from this replica, and returns the number of its receivers. */
+  publish(message: PublishedBody): number {
+    const count = this.#pubsub.publish(message);
+    this.hasPublished ||= count > 0;
+    return count;
+  }
+
+  /**
+   * Resolves once the client's messages have arrived; null if they have. A script must wait for that, because its own
+   * messages leave from the leader, over other links.
+   */
+  awaitDelivery(): Promise<void> | null {
+    this.hasPublished = false;
+    let onDelivered: () => void;
+    if (this.#pubsub.peers?.whenDelivered(() => onDelivered()) !== true) return null;
+    return new Promise((resolve) => void (onDelivered = resolve));
   }
 
   onDelivery(delivery: Delivery): void {

@@ -70,6 +70,10 @@ export class Transaction {
   limit: Refusal | null = null;
   /** A queued command writes or publishes, so CLIENT PAUSE WRITE holds EXEC. */
   writes = false;
+  /** A script or a command of pub/sub is queued. */
+  mayPublish = false;
+  /** TIME or a command of pub/sub is queued. If this replica runs one, it must follow the connection's earlier scripts. */
+  isOrdered = false;
   /** A queued command is flagged `denyoom`. */
   needsMemory = false;
   /** A queued command may do unbounded work. */
@@ -131,6 +135,8 @@ export class Transaction {
   /** Accounts for a request that is about to be queued, or refuses it if the transaction would exceed a limit. */
   reserve(command: CommandMetadata, request: Request, level: number): Refusal | null {
     this.writes ||= writes(command);
+    this.mayPublish ||= command.group === 'pubsub' || command.group === 'scripting';
+    this.isOrdered ||= command.group === 'pubsub' || command.name === 'time';
     this.isHeavy ||= command.work === 'unbounded';
     this.needsMemory ||= needsMemory(command, request);
     if (this.aborted) return null;

@@ -178,6 +178,8 @@ export class MemberFactory {
       ...(config.placement !== undefined && { rateLimiter: this.#rateLimiter }),
       smallestHeapBytes: () => this.#host.smallestHeapBytes(group),
       libraries: () => this.#host.libraries(),
+      scriptReplica: this.#options.scriptReplica,
+      backlog: this.#options.backlog,
       knowsRuns: (peer: ReplicaId) => peerSupports(transport, peer, PEER_CAPABILITY.runSnapshots),
       canDrain: (peer: ReplicaId) => peerSupports(transport, peer, PEER_CAPABILITY.drains),
       // Members without a disk are expected to forget entries and terms.

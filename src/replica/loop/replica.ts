@@ -339,6 +339,10 @@ export class Replica implements ReplicaView {
     });
   }
 
+  get scriptReplica(): ReplicaOptions['scriptReplica'] {
+    return this.#options.scriptReplica;
+  }
+
   /** Enables forwarding: peers' requests are served on the local groups, and requests for other groups are sent on. */
   forwardWith(groups: HeldGroups): Forwarder {
     const { prng, self, topology, transport } = this.#options;
@@ -349,6 +353,8 @@ export class Replica implements ReplicaView {
       share: this.share,
       idleSeconds: (keyspace, hash) => this.accounts.find(keyspace)?.recency.idleSeconds(hash),
       publish: (message) => this.#options.onPublished?.(message),
+      backlog: this.#options.backlog,
+      scriptReplica: this.scriptReplica,
       limits: heapBytes === undefined ? undefined : limitsOf({ timeMs: topology.limits.commandTimeMs, heapBytes }),
       self,
       clock: this.#clock,

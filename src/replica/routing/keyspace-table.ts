@@ -108,6 +108,7 @@ export class KeyspaceTable {
       switching,
       lineage: lineages.track(config),
       share: replica.share,
+      scriptReplica: replica.scriptReplica,
     });
   }
 
@@ -126,6 +127,7 @@ export class KeyspaceTable {
         self: this.#options.replica.self,
         share: this.#options.replica.share,
         keepAlive: this.#options.replica.keepAlive,
+        scriptReplica: this.#options.replica.scriptReplica,
         name,
         database,
         like,

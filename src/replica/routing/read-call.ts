@@ -21,6 +21,7 @@ import type { Consistency, Keyspace, ReadOptions, ReadWaiter } from '../router.j
 import { runSupplyCall, SUPPLY_CALL } from './supply.js';
 import type { FairShare } from '../fair-share.js';
 import { withoutUses } from '../../kv/eviction/no-touch.js';
+import type { ScriptReplica } from '../../commands/script-replica.js';
 
 /**
  * Maximum number of fetches for one call. A script needs another one whenever it reads a key's name from an undeclared
@@ -42,6 +43,7 @@ export function runReadCall(
   call: CallRequest,
   limits: Keyspace['limits'],
   isPartition = true,
+  replica?: ScriptReplica,
 ): Reply {
   if (call.name === CACHED_SCRIPTS_CALL) return call.args.map((sha) => scriptCache.get(stringOf(sha))?.source ?? null);
   if (call.name === SUPPLY_CALL) return runSupplyCall(reader, call.args);
@@ -50,7 +52,7 @@ export function runReadCall(
   if (call.name === 'eval_ro' || call.name === 'fcall_ro') {
     const failure = scriptsFailure();
     if (failure !== null) return { error: `${failure.spec.resp} ${failure.message}` };
-    return readScript(reader, call, { ...limits, isPartition });
+    return readScript(reader, call, { ...limits, isPartition }, { replica });
   }
   const spec = ALL_CALLS.get(call.name);
   if (spec === undefined || spec.writes) return { error: `ERR '${call.name}' is not a read-only command` };
@@ -64,6 +66,7 @@ export class ReadCall implements ReadWaiter {
   readonly #waiter: ReadWaiter;
   readonly #call: CallRequest;
   readonly #share: FairShare | undefined;
+  readonly #scriptReplica: ScriptReplica | undefined;
   #options: ReadOptions;
   /** The missed keys of each partial copy in the current fetch. */
   readonly #misses: ReadonlySet<KeyString | null>[] = [];
@@ -76,9 +79,13 @@ export class ReadCall implements ReadWaiter {
     waiter: ReadWaiter,
     call: CallRequest,
     options: ReadOptions,
-    share?: FairShare,
+    {
+      scriptReplica,
+      share,
+    }: { readonly scriptReplica?: ScriptReplica | undefined; readonly share?: FairShare | undefined },
   ) {
     this.#share = share;
+    this.#scriptReplica = scriptReplica;
     this.#keyspace = keyspace;
     this.#consistency = consistency;
     this.#waiter = waiter;
@@ -106,7 +113,7 @@ export class ReadCall implements ReadWaiter {
       this.#fetches--;
       return share.wait(kind, () => this.start(token));
     }
-    const look = (): Reply => runReadCall(reader, this.#call, limits, partitions !== undefined);
+    const look = (): Reply => runReadCall(reader, this.#call, limits, partitions !== undefined, this.#scriptReplica);
     const run = this.#options.noTouch ? (): Reply => withoutUses(look) : look;
     const reply = share === undefined ? run() : share.run(kind, run);
     const missed = this.#misses.flatMap((misses) => [...misses]);

@@ -18,6 +18,7 @@ import type { PeerHealth } from '../peer-health.js';
 import type { HeldRequests } from '../held-requests.js';
 import type { SleepGate } from '../sleep-gate.js';
 import type { Accounts } from '../accounts/accounts.js';
+import type { ScriptReplica } from '../../commands/script-replica.js';
 
 /** The part of a replica that routing uses. `Replica` in loop/ implements it. */
 export interface ReplicaView {
@@ -32,6 +33,7 @@ export interface ReplicaView {
   readonly accounts: Accounts;
   readonly health: Pick<PeerHealth, 'slow'>;
   readonly share: FairShare;
+  readonly scriptReplica?: ScriptReplica | undefined;
   readonly heldRequests: HeldRequests;
   readonly sleepGate: Pick<SleepGate, 'add' | 'holds'>;
   /** Sends heartbeats that are due, from within a long command. */

@@ -39,6 +39,7 @@ import type {
 import type { FairShare } from '../fair-share.js';
 import type { HeldRequests, Hold } from '../held-requests.js';
 import { SPLIT_REFUSALS } from './route/group-route.js';
+import type { ScriptReplica } from '../../commands/script-replica.js';
 
 export interface RoutedKeyspaceOptions {
   readonly scheduler: Scheduler;
@@ -47,6 +48,7 @@ export interface RoutedKeyspaceOptions {
   readonly holdMs: number;
   readonly lineage?: LineageTracker;
   readonly share?: FairShare;
+  readonly scriptReplica?: ScriptReplica | undefined;
   /** As `GroupRouteOptions.switching`. */
   readonly switching?: ReadonlySet<unknown>;
 }
@@ -146,7 +148,7 @@ export class RoutedKeyspace implements Keyspace {
 
   #read(consistency: Consistency, waiter: ReadWaiter, token: number, options?: ReadOptions): void {
     if (options?.call !== undefined && options.onFetched === undefined && this.#mayFetch(options))
-      return new ReadCall(this, consistency, waiter, options.call, options, this.#options.share).start(token);
+      return new ReadCall(this, consistency, waiter, options.call, options, this.#options).start(token);
     if (options?.unlistedMs !== undefined && this.can.order)
       return this.#readBounded(consistency, waiter, token, options);
     const located = this.#located(options);

@@ -14,6 +14,7 @@ import { emptyCommand } from '../groups/execution/effects.js';
 import { Projection } from '../groups/execution/projection.js';
 import type { FairShare } from '../fair-share.js';
 import { keptCommand } from './kept-command.js';
+import type { ScriptReplica } from '../../commands/script-replica.js';
 
 const NO_RECORDS: KvBase = { get: () => undefined, has: () => false, range: () => [] };
 
@@ -32,6 +33,7 @@ export interface UnwrittenDatabaseOptions extends Omit<Unwritten, 'empty'> {
   /** Without it, every command runs at once. */
   readonly share: FairShare | undefined;
   readonly keepAlive: () => void;
+  readonly scriptReplica?: ScriptReplica | undefined;
   level(): number;
   nowMs(): number;
   /** The function libraries that this replica has applied. */
@@ -100,7 +102,7 @@ export class UnwrittenDatabase implements Keyspace {
     if (result instanceof KvorumError || result.held === false) return result;
     const projection = new Projection(kv.projectionBase, options.keepAlive);
     projection.begin(nowMs);
-    const { replies, tx } = projection.stage(calls, limitsOfReads());
+    const { replies, tx } = projection.stage(calls, limitsOfReads(), undefined, { replica: options.scriptReplica });
     if (tx.changes.size + tx.privateChanges.length > 0) return this.#notCreated();
     return { ...result, replies, ...(tx.published.length > 0 && { published: tx.published }) };
   }

@@ -92,7 +92,7 @@ t.test('redis.acl_check_cmd agrees with the check of plain requests', async (t) 
 
 t.test('a caller survives forwarding', async (t) => {
   for (const caller of USERS.flatMap((grants) => [callerOf(grants), callerOf(grants, 3)])) {
-    t.strictSame(decodeScriptCaller(encodeScriptCaller(caller)), caller);
+    t.strictSame(decodeScriptCaller(encodeScriptCaller(caller), false, caller.toldUs), caller);
   }
   for (const text of ['x', '{}', '["0"]', '[0,[],[]]', '[0,[1],[],[]]']) t.equal(decodeScriptCaller(text), null, text);
 });

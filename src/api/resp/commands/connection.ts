@@ -1,6 +1,5 @@
 import { parseDatabaseName } from '../../../base/databases.js';
 import { KvorumError } from '../../../base/errors/error.js';
-import { performance } from '../../../base/timers.js';
 import { integer, optional, string } from '../../../commands/syntax.js';
 import { databaseNamed, type Client } from '../client.js';
 import { NOT_AN_INTEGER, wrongArity } from '../replies.js';
@@ -10,6 +9,7 @@ import { writesOnlyAtLeader } from '../semisync.js';
 import { SESSION_FLAGS, type LocalCommand, type RespCommand } from './command.js';
 import { redisVersionOf } from './handshake.js';
 import { endTransaction } from './transactions.js';
+import { readTime } from '../time.js';
 
 const FACTS = { flags: ['loading', 'stale', 'fast'], keys: [0, 0, 0], group: 'connection' } as const;
 
@@ -90,6 +90,7 @@ function reset(client: Client, _request: Request, out: ReplyWriter): void {
   client.readOnly = false;
   endTransaction(client);
   client.replyMode.reset();
+  if (client.subscriber.active) client.announceSubscriptions();
   client.subscriber.end();
   client.server.tracking?.trackerOf(client)?.disable();
   client.principal = client.server.access.anonymous;
@@ -99,8 +100,8 @@ function reset(client: Client, _request: Request, out: ReplyWriter): void {
   out.simple('RESET');
 }
 
-function time(_client: Client, _request: Request, out: ReplyWriter): void {
-  const micros = Math.round((performance.timeOrigin + performance.now()) * 1000);
+function time(client: Client, _request: Request, out: ReplyWriter): void {
+  const micros = readTime(client);
   out.array(2);
   out.text(String(Math.floor(micros / 1_000_000)));
   out.text(String(micros % 1_000_000));
@@ -236,7 +237,8 @@ export const CONNECTION_COMMANDS: readonly RespCommand[] = [
     ...FACTS,
     name: 'time',
     group: 'server',
-    kind: 'local',
+    // The reply must not be earlier than the TIME of a script before it.
+    kind: 'barrier',
     arity: 1,
     isCheap: true,
     since: '2.6.0',

@@ -1,6 +1,7 @@
 import { imitatesSentinel, RESERVED_CHANNEL } from '../../../base/sentinel-events.js';
 import { arityMatches } from '../../../commands/facts.js';
 import { anyNumber, multiple, optional, pattern, string } from '../../../commands/syntax.js';
+import type { CallRequest } from '../../../kv/types.js';
 import { stepsPerByte } from '../../../replica/streams/pubsub/costs.js';
 import { PUBLISHED_BYTES_MAX } from '../../../replica/streams/pubsub/pubsub.js';
 import { channelMatcher, type SubscriptionKind } from '../../../replica/streams/pubsub/subscriptions.js';
@@ -36,6 +37,15 @@ export function refusedWhileSubscribed(client: Client, command: RespCommand, req
   return new Refusal(
     `ERR Can't execute '${run.name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`,
   );
+}
+
+/** Holds a script or transaction that may publish at another replica until the client's earlier messages have arrived. */
+export function awaitOwnMessages(client: Client, { group, kind, name }: RespCommand): Promise<void> | null {
+  const { keyspace, subscriber, transaction } = client;
+  const mayPublish = transaction === null ? group === 'scripting' : name === 'exec' && transaction.mayPublish;
+  if (!mayPublish || kind !== 'write' || !subscriber.hasPublished) return null;
+  const runsHere = keyspace.partitions === undefined && (!keyspace.can.order || keyspace.leader()?.isSelf === true);
+  return runsHere ? null : subscriber.awaitDelivery();
 }
 
 /** The subscription count in a confirmation. Shard channels are counted separately. */
@@ -82,6 +92,7 @@ function unsubscribe(kind: SubscriptionKind): LocalCommand['run'] {
       confirm(client, out, kind, word, name);
     }
     if (names.length === 0) confirm(client, out, kind, word, null);
+    else client.announceSubscriptions();
   };
 }
 
@@ -97,8 +108,16 @@ function publish(kind: 'channel' | 'shard'): LocalCommand['run'] {
     if (refusal !== null) return out.error(refusal.message);
     const message = { kind, channel: request.byteString(1), payload: request.bytes(2) };
     if (imitatesSentinel(message)) out.error(RESERVED_CHANNEL);
-    else out.integer(pubsub.publish(message));
+    else out.integer(client.subscriber.publish(message));
   };
+}
+
+/** A queued PUBLISH or SPUBLISH as a call of its transaction; null if the command would refuse the message. */
+export function publishCall(name: string, request: Request): CallRequest | null {
+  const isRefused =
+    request.byteLength(1) + request.byteLength(2) > PUBLISHED_BYTES_MAX ||
+    imitatesSentinel({ kind: name === 'publish' ? 'channel' : 'shard', channel: request.byteString(1) });
+  return isRefused ? null : { name, args: [request.bytes(1), request.bytes(2)] };
 }
 
 const FACTS = { flags: ['pubsub', 'loading', 'stale'] } as const;

@@ -18,7 +18,7 @@ import {
   type Argument,
   type KeyAccess,
 } from '../../../commands/syntax.js';
-import { DEFAULT_CALLER, type ScriptCaller } from '../../../kv/script-caller.js';
+import type { ScriptCaller } from '../../../kv/script-caller.js';
 import type { SystemControl } from '../../../replica/system-control.js';
 import type { CallRequest } from '../../../kv/types.js';
 import { scriptCache, scriptsFailure, type Script } from '../../../lua/index.js';
@@ -43,6 +43,7 @@ import {
 } from './command.js';
 import { container, type Subcommand } from './subcommands.js';
 import { keysOfCall } from '../../../commands/command-keys.js';
+import { noteTime } from '../time.js';
 
 const FLAGS: readonly CommandFlag[] = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys', 'movablekeys'];
 const FACTS = { arity: -3, flags: FLAGS, keys: [0, 0, 0], movableKeys: declaredKeys, group: 'scripting' } as const;
@@ -87,11 +88,15 @@ export function scriptHead(
     : scriptCache.add(request.bytes(1));
   if (script === undefined) return { name, args: [request.copy(1)] };
   const args = [script.source];
-  return { name: name.endsWith('_ro') ? 'eval_ro' : 'eval', args, script: { sha: script.sha, caller: DEFAULT_CALLER } };
+  return {
+    name: name.endsWith('_ro') ? 'eval_ro' : 'eval',
+    args,
+    script: { sha: script.sha, caller: callerOf(client) },
+  };
 }
 
 export function callerOf(client: Client): ScriptCaller {
-  const caller = scriptCallerOf(client.principal, keyspaceOf(client).name, client.database);
+  const caller = scriptCallerOf(client.principal, keyspaceOf(client).name, client.database, client.time.lastUs);
   return client.server.settings.luaNumberFormat === '17-digits' ? { ...caller, uses17Digits: true } : caller;
 }
 
@@ -111,13 +116,18 @@ function awaitSettings(client: Client): Promise<void> | null {
 /** Gives the scripts among `calls` the database and the current rights of the client. */
 export function withCaller(calls: readonly CallRequest[], client: Client): readonly CallRequest[] {
   if (calls.every(({ script }) => script === undefined)) return calls;
-  return calls.map((call) => calledBy(call, client));
+  const caller = callerOf(client);
+  return calls.map((call) => {
+    const { script } = call;
+    return script === undefined || isSameCaller(script.caller, caller)
+      ? call
+      : { ...call, script: { ...script, caller } };
+  });
 }
 
-function calledBy(call: CallRequest, client: Client): CallRequest {
-  const caller = callerOf(client);
-  const { script } = call;
-  return script === undefined || script.caller === caller ? call : { ...call, script: { ...script, caller } };
+/** Compares two callers of one transaction, whose database cannot change. */
+function isSameCaller(a: ScriptCaller, b: ScriptCaller): boolean {
+  return a.rights === b.rights && a.toldUs === b.toldUs && a.uses17Digits === b.uses17Digits;
 }
 
 function checkedCall(name: string, request: Request, client: Client): CallRequest | Refusal {
@@ -126,7 +136,7 @@ function checkedCall(name: string, request: Request, client: Client): CallReques
   const call = scriptHead(name, request, client);
   request.copyArguments(2, call.args);
   const refusal = refusedScript(call) ?? (call.script === undefined ? NO_SCRIPT : null);
-  return refusal === null ? calledBy(call, client) : new Refusal(refusal.error);
+  return refusal === null ? call : new Refusal(refusal.error);
 }
 
 /** Brings the script of an EVALSHA into the cache, if it was loaded or run at any replica. */
@@ -164,7 +174,10 @@ function planOf(call: CallRequest, client: Client): WritePlan {
     operations: [],
     command: { operations: [], calls: callsOf([call], limits, partitions !== undefined) },
     need: needsCalls('A script reads and writes'),
-    answer: answerCall,
+    answer: (out, result) => {
+      noteTime(client, result, 1);
+      answerCall(out, result);
+    },
   };
 }
 
@@ -213,7 +226,8 @@ export function reading(name: string, summary: string, callOf = checkedCall): Re
     keysIn: ({ call }) => keysOfCall(call),
     look: (reader, { call, client }) => {
       const { limits, partitions } = keyspaceOf(client);
-      return readScript(reader, call, { ...limits, isPartition: partitions !== undefined });
+      const context = { clock: client.time, replica: client.server.router.scriptReplica };
+      return readScript(reader, call, { ...limits, isPartition: partitions !== undefined }, context);
     },
     answer: writeReply,
   });

@@ -20,7 +20,7 @@ import { writeReply, type ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
 import { refusedTo } from '../rights.js';
 import { writeRefusal } from '../semisync.js';
-import { PROGRESS_COMMANDS, Transaction, type QueuedLocal } from '../transaction.js';
+import { PROGRESS_COMMANDS, Transaction, type Queued, type QueuedLocal } from '../transaction.js';
 import { callsOf } from './calls.js';
 import {
   readCommand,
@@ -38,6 +38,10 @@ import { answerHere } from './functions.js';
 import { readOfTransaction, refusalWithoutCalls, runsAsRead } from './read-transactions.js';
 import { isForeignFlush, replicateQueued, scriptEntry, scriptHead, withCaller } from './scripts.js';
 import { subcommandRefusal } from './subcommands.js';
+import { timeCall } from '../../../commands/queued-calls.js';
+import { QUEUED_CALLS_LEVEL } from '../../../kv/feature-level.js';
+import { noteTime } from '../time.js';
+import { publishCall } from './pubsub.js';
 
 /** Commands that are run at once after MULTI; all others are queued. */
 const NOT_QUEUED: ReadonlySet<string> = new Set([
@@ -173,11 +177,13 @@ function planExec(client: Client, request: Request, limits: SizeLimits): WritePl
   const guards = watches.take();
   endTransaction(client);
   if (why !== null) return why;
+  if (logsOrderedCommands(client, transaction))
+    transaction.queued = transaction.queued.map((each) => asCall(client, each));
   const { queued } = transaction;
   const calls = withFunctions(transaction.calls(), client);
   // The arguments of calls are not kept until the answer.
   const locals = queued.map((each) => (each.kind === 'local' ? each : null));
-  const answer = answerOf(client, locals);
+  const answer = answerOf(client, locals, calls.length);
   if (isTouched) return { operations: [], answer: nilReply };
   if (calls.length === 0 && guards.length === 0) return { operations: [], answer };
   const command = {
@@ -186,6 +192,24 @@ function planExec(client: Client, request: Request, limits: SizeLimits): WritePl
     ...(guards.length > 0 && { guards }),
   };
   return { operations: [], command, answer };
+}
+
+/**
+ * True if the transaction's TIME and PUBLISH run with its data commands. Next to a change of subscriptions they stay at
+ * this replica, where they see that change.
+ */
+function logsOrderedCommands(client: Client, { isOrdered, locals, queued }: Transaction): boolean {
+  if (!isOrdered || locals === queued.length || levelOf(client) < QUEUED_CALLS_LEVEL) return false;
+  return !queued.some(({ command }) => command.name.endsWith('subscribe'));
+}
+
+function asCall(client: Client, queued: Queued): Queued {
+  if (queued.kind !== 'local') return queued;
+  const { command, request } = queued;
+  const { name } = command;
+  const isPublish = name === 'publish' || name === 'spublish';
+  const head = isPublish ? publishCall(name, request) : name === 'time' ? timeCall(client.time.lastUs) : null;
+  return head === null ? queued : { kind: 'call', command, head, position: 0, count: 0 };
 }
 
 /** The read that replaces EXEC, or null. The caller ends the transaction once that read has started. */
@@ -223,8 +247,9 @@ function nilReply(out: ReplyWriter): void {
  * Writes the reply of EXEC: one element per queued command, or nil if a watched key has changed. A null in `locals`
  * stands for a call.
  */
-function answerOf(client: Client, locals: readonly (QueuedLocal | null)[]): WritePlan['answer'] {
+function answerOf(client: Client, locals: readonly (QueuedLocal | null)[], callCount: number): WritePlan['answer'] {
   return (out, result: CommandResult) => {
+    noteTime(client, result, callCount);
     if (result.held === false) return nilReply(out);
     const refusal = budgetRefusal(result.replies ?? []);
     if (refusal !== null) return out.error(`EXECABORT Transaction discarded because of: ${refusal}`);
@@ -275,13 +300,18 @@ const EXEC: WriteCommand = {
   group: 'transactions',
   since: '1.2.0',
   summary: 'Execute all commands issued after MULTI',
-  isReady: ({ transaction, watches }, pending) =>
+  isReady: ({ transaction, watches }, pending) => {
+    // A transaction without data commands runs at once.
+    if (transaction?.isOrdered === true && transaction.locals === transaction.queued.length) return pending === 0;
     // Local commands are kept until their transaction is answered, so few transactions with many of them may be pending.
     // Pending transactions are answered in one turn, so only the first may have commands about the server.
-    pending === 0 ||
-    (watches.asked === 0 &&
-      (transaction?.serverCommands ?? 0) === 0 &&
-      pending * (transaction?.locals ?? 0) <= LIMITS.batchOperations),
+    return (
+      pending === 0 ||
+      (watches.asked === 0 &&
+        (transaction?.serverCommands ?? 0) === 0 &&
+        pending * (transaction?.locals ?? 0) <= LIMITS.batchOperations)
+    );
+  },
   before: beforeExec,
   plan: (request, limits, _keyspace, client) => planExec(client, request, limits),
 };

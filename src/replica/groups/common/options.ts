@@ -12,6 +12,8 @@ import type { MemtableBudget } from './memtable-budget.js';
 import type { RateLimiter } from './rate-limiter.js';
 import type { DiskRooms } from '../../disks/disk-rooms.js';
 import type { FairShare } from '../../fair-share.js';
+import type { ScriptReplica } from '../../../commands/script-replica.js';
+import type { MessageBacklog } from '../../streams/pubsub/backlog.js';
 
 /** The services and settings that a replica gives to each member, for every engine. */
 export interface MemberOptions {
@@ -67,6 +69,9 @@ export interface MemberOptions {
   smallestHeapBytes?(): number;
   /** The function libraries that this replica has applied. */
   readonly libraries?: () => Libraries;
+  readonly scriptReplica?: ScriptReplica | undefined;
+  /** Publishes the messages of committed entries. Without it they are part of their command's result. */
+  readonly backlog?: MessageBacklog | undefined;
   /** Whether all of `members` can store compressed batches. Without it nothing is compressed. */
   compresses?(members: readonly ReplicaId[]): boolean;
   /** Whether `peer` may be sent a snapshot in the format `runs`. Without it snapshots are sent as pairs. */

@@ -11,7 +11,7 @@ import type { Entry } from '../../../engines/entry.js';
 import { takeTimed, withLead, withTime } from '../../../kv/batch-time.js';
 import { ReportingWriter, type ByteWriter } from '../../../kv/byte-writer.js';
 import type { BatchCompressor } from '../../../kv/compressed-batch.js';
-import type { Calls } from '../../../kv/types.js';
+import type { Calls, ScriptMessage } from '../../../kv/types.js';
 import type { GroupDisks } from '../../disks/group-disks.js';
 import type { AppliedState } from '../ordered/applied-state.js';
 import type { TimeEntries } from '../ordered/time-entries.js';
@@ -23,6 +23,9 @@ import { Slice, type AdmitStaged } from './slice.js';
 import { beginTurn, EXECUTED, SLOW_MS, type FairShare, type IsTurnOver } from '../../fair-share.js';
 import { isDamage } from '../../damage-errors.js';
 import { JobQueue } from './job-queue.js';
+import type { ScriptContext } from '../../../commands/execute.js';
+import { BATCH } from '../../../kv/command-fields.js';
+import { encodeMessages } from '../../streams/pubsub/codec.js';
 
 const MIB = 1024 * 1024;
 /** Staged values and replies after which a slice ends. */
@@ -95,6 +98,9 @@ export interface ExecutorOptions {
   readonly limits: () => BudgetLimits;
   /** The function libraries that this replica has applied. */
   readonly libraries?: (() => Libraries) | undefined;
+  readonly context?: ScriptContext;
+  /** See SliceOptions. */
+  readonly logsMessages?: boolean;
   /** The room on the members' disks. Without it no request is checked against it. */
   readonly disks?: GroupDisks | null;
   /** Sends heartbeats during long work. */
@@ -154,6 +160,7 @@ export class Executor {
   #barrier = 0;
   #progressMs = 0;
   #slices = 0;
+  #executedTerm = 0 as Term;
   /** The first damage that a call has met. */
   #damage: KvorumError | null = null;
 
@@ -172,6 +179,11 @@ export class Executor {
    */
   get holdsEffects(): boolean {
     return this.#output !== null;
+  }
+
+  /** The latest term in which this process has executed a request; 0 if there is none. */
+  get executedTerm(): Term {
+    return this.#executedTerm;
   }
 
   /** True if calls may enter the log without the leader's run: they fit the budget, and no disk needs them measured. */
@@ -345,7 +357,7 @@ export class Executor {
 
   /** Executes the job's next commands. Returns null if none can run now. */
   #execute(job: Job, request: ExecutionRequest, log: LeaderLog, isTurnOver: IsTurnOver): Output | null {
-    const { compressor, keepAlive, limits, self, time } = this.#options;
+    const { compressor, context = {}, keepAlive, limits, logsMessages = false, self, time } = this.#options;
     time.logDowntime();
     const projection = this.#project(log);
     if (projection === null) return null;
@@ -361,17 +373,23 @@ export class Executor {
       admit,
       allowsChangeSets,
       libraries: this.#options.libraries,
+      context,
+      logsMessages,
     });
     slice.sheds = this.#isOverdue(job);
     slice.account = this.#options.account?.();
     slice.refusesDamage = this.#damage !== null;
     this.#slices++;
+    const beforeUs = context.clock?.lastUs ?? 0;
     this.#fill(slice, job, request, (nowMs) => projection.bytes >= bytesMax || isTurnOver(nowMs));
     const { answers } = slice;
     // Nothing runs before a large slice is applied, so its layer is dropped rather than held beside the applied copy.
     const isPredicted = slice.isPredicted && projection.bytes < bytesMax + AHEAD_BYTES;
     if (answers.length === 0) return this.#waitFor(log.lastIndex);
     projection.hold(writer.at);
+    const seenUs = context.clock?.lastUs ?? 0;
+    prependNotes(writer, slice.messages, seenUs === beforeUs ? null : seenUs - timeMs * 1000);
+    this.#executedTerm = log.term;
     const receipt = { ticket: request.ticket, answers };
     const batches = job.proposal.from === self ? [takeTimed(writer)] : withReceipt(receipt, writer.take(), writer);
     const payloads = batches.map((batch) => {
@@ -506,6 +524,19 @@ export class Executor {
     this.#progressMs = this.#options.clock.monotonicMs();
     this.#decline('busy');
   }
+}
+
+/** Puts the messages and the script time of a slice before its commands in `writer` (kv/batch-notes.ts). */
+function prependNotes(writer: ByteWriter, messages: readonly ScriptMessage[], scriptTime: number | null): void {
+  if (messages.length === 0 && scriptTime === null) return;
+  const commands = writer.take();
+  if (messages.length > 0) {
+    const encoded = encodeMessages(messages, writer);
+    writer.head(BATCH.messages, encoded.length);
+    writer.bytes(encoded, 0, encoded.length);
+  }
+  if (scriptTime !== null) writer.head(BATCH.scriptTime, scriptTime);
+  writer.bytes(commands, 0, commands.length);
 }
 
 /** True if the log has a batch after `after`, or may have had one that is applied and cut by now. */

@@ -1,7 +1,7 @@
 import { latin1Slice } from '../../../../native-like/bytes/index.js';
 import type { Revision } from '../../../base/brand.js';
 import type { BudgetLimits } from '../../../commands/budget.js';
-import { stageCalls, type CallOptions, type StagedCalls } from '../../../commands/execute.js';
+import { stageCalls, type CallOptions, type ScriptContext, type StagedCalls } from '../../../commands/execute.js';
 import { ELEMENT_CHANGE_BYTES } from '../../../commands/metered-elements.js';
 import { LEADER_EVENTS_MAX, type StagedTransaction } from '../../../commands/transaction.js';
 import { BatchReader } from '../../../kv/batch-reader.js';
@@ -231,7 +231,7 @@ export class Projection {
   }
 
   /** Runs calls without changing the projection: under the leader's `limits`, or else as every replica will. */
-  stage(calls: Calls, limits?: BudgetLimits, full?: CallOptions['full']): StagedCalls {
+  stage(calls: Calls, limits?: BudgetLimits, full?: CallOptions['full'], context?: ScriptContext): StagedCalls {
     const keepsEvents = limits !== undefined; // A change set carries them.
     return stageCalls(this, calls, {
       wantsReplies: false,
@@ -240,6 +240,7 @@ export class Projection {
       onProgress: this.onProgress,
       limits,
       full,
+      context,
     });
   }
 

@@ -10,7 +10,7 @@ import type { DecodedCommand } from '../../../kv/command-decoder.js';
 import { writeCommand } from '../../../kv/command-encoder.js';
 import { BATCH } from '../../../kv/command-fields.js';
 import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
-import type { Calls, Command } from '../../../kv/types.js';
+import type { Calls, Command, ScriptMessage } from '../../../kv/types.js';
 import { scriptsFailure } from '../../../lua/index.js';
 import type { StagedRequest } from './disk-admission.js';
 import { Effects, effectsCommand, emptyCommand } from './effects.js';
@@ -20,6 +20,7 @@ import type { Projection } from './projection.js';
 import type { Answer } from './receipt.js';
 import { isScriptRequest, needsLeader, type RequestCommand } from './request.js';
 import { isDamage } from '../../damage-errors.js';
+import type { ScriptContext } from '../../../commands/execute.js';
 
 /** The time limit of a hurried command. */
 const HURRIED_MS = 100;
@@ -36,12 +37,17 @@ export interface SliceOptions {
   readonly admit?: AdmitStaged | undefined;
   readonly allowsChangeSets: boolean;
   readonly libraries?: (() => Libraries) | undefined;
+  readonly context?: ScriptContext;
+  /** True if messages go into the entry. Otherwise they go into the receipt, and the proposer publishes them. */
+  readonly logsMessages?: boolean;
 }
 
 /** Consecutive commands of a request, executed on the topmost layer of a projection. They become one entry. */
 export class Slice {
   /** The replies of each command; null for a command that is answered by applying it. */
   readonly answers: (Answer | null)[] = [];
+  /** The messages for the entry, in the order of the commands. */
+  readonly messages: ScriptMessage[] = [];
   /** False if the last command is unpredictable, so that nothing may run until its entry is applied. */
   isPredicted = true;
   /** True if calls that may be heavy are refused instead of run, because the request has waited too long. */
@@ -60,15 +66,19 @@ export class Slice {
   readonly #admit: AdmitStaged | undefined;
   readonly #effects: Effects;
   readonly #libraries: () => Libraries;
+  readonly #context: ScriptContext | undefined;
+  readonly #logsMessages: boolean;
 
   /** The commands of the entry are encoded into `writer`, which is complete after `end`. */
   constructor(
     projection: Projection,
     writer: ByteWriter,
-    { admit, allowsChangeSets, libraries, limits }: SliceOptions,
+    { admit, allowsChangeSets, context, libraries, limits, logsMessages = false }: SliceOptions,
   ) {
     this.#libraries = libraries ?? (() => NO_LIBRARIES);
     this.#admit = admit;
+    this.#context = context;
+    this.#logsMessages = logsMessages;
     this.#effects = new Effects(writer, allowsChangeSets);
     this.#projection = projection;
     this.#writer = writer;
@@ -149,9 +159,14 @@ export class Slice {
     projection.commit(tx);
     const { published } = tx;
     projection.hold(
-      published.reduce((sum, { payload }) => sum + sizeOfReply(payload), sizeOfReply(replies, projection.onProgress)),
+      published.reduce(
+        (sum, { channel, payload }) => sum + channel.length + sizeOfReply(payload),
+        sizeOfReply(replies, projection.onProgress),
+      ),
     );
-    return { replies, published };
+    if (!this.#logsMessages || published.length === 0) return { replies, published };
+    for (const message of published) this.messages.push(message);
+    return { replies, published: [] };
   }
 
   #write(command: Command): void {
@@ -175,6 +190,7 @@ export class Slice {
         calls,
         hurries ? limitsOf({ ...policy, timeMs: HURRIED_MS }) : this.#limits,
         this.#full,
+        this.#context,
       );
       if (!staged.tx.budget.isOutOfTime) return staged;
       this.hasRunaway ||= !hurries;

@@ -3,7 +3,7 @@ import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import { valueOf } from '../../../commands/arguments.js';
 import { Budget, BudgetExceeded, UNLIMITED, type BudgetLimits } from '../../../commands/budget.js';
-import { stageCalls, type CallOptions } from '../../../commands/execute.js';
+import { stageCalls, type CallOptions, type ScriptContext } from '../../../commands/execute.js';
 import { withCurrentCode } from '../../../commands/function-calls.js';
 import type { Libraries } from '../../../commands/libraries.js';
 import { EffectRecorder } from '../../../commands/merging/recorder.js';
@@ -77,6 +77,7 @@ export interface MergeExecutorOptions {
   limits(): BudgetLimits;
   readonly libraries: () => Libraries;
   readonly keepAlive: () => void;
+  readonly context?: ScriptContext;
 }
 
 const NOTHING: Outcome = { operations: [] };
@@ -104,6 +105,7 @@ export class MergeExecutor {
     this.#projection = new Projection(new AppliedKeys(reader), keepAlive);
     this.#projection.begin(this.nowMs, options.stepMs?.());
     this.#callOptions = {
+      context: options.context,
       wantsReplies: true,
       keepsEvents: true,
       onProgress: keepAlive,

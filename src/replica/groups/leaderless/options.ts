@@ -22,6 +22,7 @@ import type { MergeCommand } from './merge-executor.js';
 import { DEFAULT_POLICY, limitsOf } from '../../../commands/budget.js';
 import { NO_LIBRARIES } from '../../../commands/libraries.js';
 import type { MergeQueueOptions } from './merge-queue.js';
+import { RisingClock } from '../../../base/rising-clock.js';
 
 export type LeaderlessRenewal = NonNullable<LeaderlessEffects['renew']>;
 
@@ -120,6 +121,7 @@ export function mergeQueueOptions(
     requestTimeoutMs,
     share,
     libraries,
+    context: { clock: new RisingClock(clock), replica: options.scriptReplica },
     stepMs: () => options.time.stepMs(),
     limits: () =>
       limitsOf({ timeMs: commandTimeMs, heapBytes: options.smallestHeapBytes?.() ?? DEFAULT_POLICY.heapBytes, clock }),

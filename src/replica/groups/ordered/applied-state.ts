@@ -7,6 +7,7 @@ import type { KvReader } from '../../../kv/types.js';
 import type { CheckpointMark, CheckpointStore } from '../../../storage/storage.js';
 import type { MemberStats } from '../common/stats.js';
 import { ApplyQueue } from './apply-queue.js';
+import type { RisingClock } from '../../../base/rising-clock.js';
 
 /** The deferred key lookups per tick, which take a few milliseconds, and those while writes wait for them. */
 const SETTLED_PER_TICK = 1000;
@@ -20,6 +21,7 @@ export class AppliedState {
   kv: KvStateMachine;
   #clock: (() => number) | null = null;
   #onProgress: (() => void) | null = null;
+  #scriptClock: RisingClock | null = null;
   index: LogIndex;
   term: Term;
   /** The damage that has halted the member. The state may then hold part of an entry, and is never changed again. */
@@ -54,6 +56,11 @@ export class AppliedState {
   set clock(clock: () => number) {
     this.#clock = clock;
     this.kv.clock = clock;
+  }
+
+  set scriptClock(clock: RisingClock) {
+    this.#scriptClock = clock;
+    this.kv.scriptClock = clock;
   }
 
   /** Sets the function that is called every few milliseconds during a long apply. */
@@ -120,6 +127,7 @@ export class AppliedState {
   install(mark: CheckpointMark, replaces: boolean): void {
     this.kv = this.#open(mark.meta);
     if (this.#clock !== null) this.kv.clock = this.#clock;
+    if (this.#scriptClock !== null) this.kv.scriptClock = this.#scriptClock;
     if (this.#onProgress !== null) this.kv.onProgress = this.#onProgress;
     this.index = mark.index;
     this.term = mark.term;

@@ -21,6 +21,7 @@ import type { TransferRoom } from '../common/transfer-room.js';
 import type { CheckpointTask } from '../common/state-transfers.js';
 import { copyOfOrdered } from '../common/state-copy.js';
 import type { Executor } from '../execution/executor.js';
+import type { EntryPublisher } from '../execution/publisher.js';
 import type { GroupMember, MemberOutput, MemberRecords } from '../group-member.js';
 import type { MemberStats } from '../common/stats.js';
 import { countedTicks } from '../common/tick-counter.js';
@@ -121,6 +122,7 @@ export abstract class OrderedMember<
   protected readonly transfers: Transfers<Extra>;
   protected readonly compressor: BatchCompressor;
   protected readonly executor: Executor;
+  protected readonly publisher: EntryPublisher | null;
   protected readonly haltable: HaltableMember;
   readonly logCheck: LogCheck;
   /** True once the member has stopped taking part in its group. */
@@ -158,6 +160,7 @@ export abstract class OrderedMember<
     this.compressor = parts.compressor;
     this.disks = parts.disks;
     this.executor = parts.executor;
+    this.publisher = parts.publisher;
     this.account = parts.account;
     this.evictor = parts.evictor;
     this.haltable = parts.haltable;
@@ -596,7 +599,9 @@ export abstract class OrderedMember<
   /** Applies one entry. It is a field so that no closure is allocated per turn. */
   readonly #applyEntry = (entry: Entry): void => {
     this.#isReplaying = !this.hasCaughtUp;
+    this.publisher?.onEntry(entry);
     this.writes.applyEntry(entry, this.applied.kv);
+    this.publisher?.onApplied();
     this.#isReplaying = false;
     if (this.applied.damage !== null) return this.applied.skipped(entry);
     this.applied.reached(entry);

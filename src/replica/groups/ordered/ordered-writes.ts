@@ -10,6 +10,7 @@ import type { MemberStats } from '../common/stats.js';
 import { failBatch, isUnordered, type WriteBatch } from '../common/pending.js';
 import { Writes, type WritesOptions } from '../common/writes.js';
 import type { Declined, Executor } from '../execution/executor.js';
+import type { EntryPublisher } from '../execution/publisher.js';
 import { readChunk, ReceiptAssembler, type Receipt } from '../execution/receipt.js';
 import { encodeRequest, needsLeader, withoutScriptRequests, withoutSentSources } from '../execution/request.js';
 import type { AppliedState } from './applied-state.js';
@@ -64,6 +65,7 @@ export interface OrderedWritesOptions extends WritesOptions {
   readonly stats: MemberStats;
   readonly time: Pick<TimeEntries, 'isReady' | 'isUsed'>;
   readonly executor: Pick<Executor, 'passes' | 'propose' | 'takeReceipt'>;
+  readonly publisher?: Pick<EntryPublisher, 'onBatch'> | null;
   /** Sends heartbeats while a large command is encoded. */
   readonly keepAlive?: () => void;
   /** Hands a proposal to the engine and schedules a turn. */
@@ -91,6 +93,8 @@ export abstract class OrderedWrites extends Writes {
   #lastTicket = 0;
   /** The leader's replies for the entry that is being applied. */
   #answers: Receipt['answers'] | null = null;
+  /** True if that entry has messages. */
+  #hasMessages = false;
 
   protected constructor(options: OrderedWritesOptions) {
     super(options, new BatchBuilder(true));
@@ -171,14 +175,16 @@ export abstract class OrderedWrites extends Writes {
    * has timed out.
    */
   protected applyCommands(entry: Entry, kv: KvStateMachine, mine: WriteBatch | null): void {
-    if (mine !== null || this.#lastTicket === 0) return this.#applyBatch(entry, entry.payload, kv, mine);
-    let { payload } = entry;
-    let receipt = this.#options.executor.takeReceipt(entry);
-    if (receipt === null && this.table.size > 0) {
-      payload = uncompressBatch(payload);
-      receipt = this.#receiptIn(payload, kv);
-    }
+    if (mine !== null) return this.#applyBatch(entry, entry.payload, kv, mine);
+    const { executor, publisher } = this.#options;
+    const payload = uncompressBatch(entry.payload);
+    const receipt =
+      this.#lastTicket === 0
+        ? null
+        : (executor.takeReceipt(entry) ?? (this.table.size > 0 ? this.#receiptIn(payload, kv) : null));
     const batch = receipt === null ? undefined : this.table.proposedAs(receipt.ticket);
+    const isOwn = batch !== undefined;
+    this.#hasMessages = publisher?.onBatch(entry, payload, isOwn) === true && isOwn;
     if (receipt === null || batch === undefined) this.#applyBatch(entry, payload, kv, null);
     else this.#applyEffects(entry, payload, kv, batch, receipt);
   }
@@ -198,6 +204,7 @@ export abstract class OrderedWrites extends Writes {
     this.#answers = answers;
     this.#applyBatch(entry, payload, kv, batch);
     this.#answers = null;
+    this.#hasMessages = false;
     batch.answered = answered;
     this.table.prolong(batch.id, clock.monotonicMs(), requestTimeoutMs);
   }
@@ -279,6 +286,7 @@ export abstract class OrderedWrites extends Writes {
     if (refusal !== undefined) return this.onFailed(at, refusal);
     const { duplicate, error, operations, revision } = result;
     const answered = { revision, operations, error, duplicate, replies };
+    if (this.#hasMessages) return super.onResult(at, { ...answered, hasMessages: true });
     super.onResult(at, published.length === 0 ? answered : { ...answered, published });
   }
 

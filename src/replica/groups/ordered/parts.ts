@@ -29,6 +29,8 @@ import { RevisionWaits } from './revision-waits.js';
 import { TimeEntries } from './time-entries.js';
 import { Transfers, type TransfersOptions } from './transfers.js';
 import { WriteLevels, type LogHolders } from './write-levels.js';
+import { RisingClock } from '../../../base/rising-clock.js';
+import { EntryPublisher } from '../execution/publisher.js';
 
 /** The proposal id of entries that no client waits for. Client batches are numbered from 1. */
 const OWN_PROPOSAL = 0;
@@ -91,6 +93,7 @@ export class MemberParts<Extra extends object> {
   readonly compressor: BatchCompressor;
   readonly disks: GroupDisks | null;
   readonly executor: Executor;
+  readonly publisher: EntryPublisher | null;
   readonly account: PartitionAccount | null;
   readonly evictor: Evictor | null;
   readonly haltable: HaltableMember;
@@ -114,6 +117,7 @@ export class MemberParts<Extra extends object> {
     this.compressor = new BatchCompressor(member.stats, () => options.compresses?.(members()) === true);
     this.disks = this.#createDisks(options);
     this.executor = this.#createExecutor(options);
+    this.publisher = this.#createPublisher(options);
     this.account = this.#openAccount(options);
     this.evictor = this.account && this.#createEvictor(options, this.account);
     this.haltable = {
@@ -168,7 +172,11 @@ export class MemberParts<Extra extends object> {
   }
 
   #createExecutor(options: OrderedMemberOptions): Executor {
+    const clock = new RisingClock(options.clock);
+    this.applied.scriptClock = clock;
     return new Executor({
+      context: { clock, replica: options.scriptReplica },
+      logsMessages: options.backlog !== undefined,
       self: options.self,
       clock: options.clock,
       requestTimeoutMs: options.requestTimeoutMs,
@@ -195,6 +203,18 @@ export class MemberParts<Extra extends object> {
       share: options.share,
       isRunDue: this.#hooks.isSealing,
       wake: () => options.wake(),
+    });
+  }
+
+  #createPublisher({ agreedTime, backlog, clock, group }: OrderedMemberOptions): EntryPublisher | null {
+    if (backlog === undefined) return null;
+    return new EntryPublisher({
+      group,
+      backlog,
+      time: this.time,
+      agreed: agreedTime ?? ownTime(clock),
+      executedTerm: () => this.executor.executedTerm,
+      term: () => this.#hooks.core()?.term ?? this.applied.term,
     });
   }
 

@@ -119,6 +119,7 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
       compressor: this.compressor,
       pacer: options.pacer,
       executor: this.executor,
+      publisher: this.publisher,
       keepAlive: () => options.keepAlive?.(),
       leaderWaitMs: options.leaderWaitMs,
       level: () => this.featureLevel,

@@ -117,6 +117,7 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
       compressor: this.compressor,
       pacer: options.pacer,
       executor: this.executor,
+      publisher: this.publisher,
       keepAlive: () => options.keepAlive?.(),
       epoch: () => this.#core?.term ?? (0 as Term),
       leaderWaitMs: options.leaderWaitMs,

@@ -43,6 +43,8 @@ import { asReadError } from '../../damage-errors.js';
 import type { FairShare } from '../../fair-share.js';
 import { withoutUses } from '../../../kv/eviction/no-touch.js';
 import { KeyLogs, type ChangedKeys, type KeyPosition } from './key-logs.js';
+import type { ScriptReplica } from '../../../commands/script-replica.js';
+import type { MessageBacklog } from '../../streams/pubsub/backlog.js';
 
 export interface ReceiverHost {
   readonly self: ReplicaId;
@@ -67,6 +69,8 @@ export interface ReceiverHost {
   readonly idleSeconds?: IdleSeconds;
   /** Publishes a script's message on this replica, since answers do not carry such messages. */
   publish(message: ScriptMessage): void;
+  readonly backlog?: Pick<MessageBacklog, 'whenDelivered'> | undefined;
+  readonly scriptReplica?: ScriptReplica | undefined;
 }
 
 /** The maximum size of an answer: a frame's body minus the envelope. */
@@ -234,7 +238,7 @@ export class ForwardedRequests {
     const spec = ALL_CALLS.get(call.name);
     const reply =
       spec?.readRange === undefined
-        ? runReadCall(reader, call, keyspace.limits, isPartition(keyspace))
+        ? runReadCall(reader, call, keyspace.limits, isPartition(keyspace), this.#host.scriptReplica)
         : readForEncoding(reader, spec, call.args);
     const encoded = encodeReplies([reply], new ReportingWriter(this.#host.keepAlive));
     if (encoded.length <= REPLY_BYTES_MAX) return { reply, encoded };
@@ -313,11 +317,15 @@ function requireEnd(reader: BatchReader): null {
 class AnswerSender implements WriteWaiter {
   readonly group: GroupId;
   keyspace: Keyspace | null = null;
-  readonly #host: Pick<ReceiverHost, 'keepAlive' | 'publish'>;
+  readonly #host: Pick<ReceiverHost, 'backlog' | 'keepAlive' | 'publish'>;
   readonly #send: (body: Uint8Array) => void;
   #acknowledged: Acknowledged | undefined;
 
-  constructor(host: Pick<ReceiverHost, 'keepAlive' | 'publish'>, group: GroupId, send: (body: Uint8Array) => void) {
+  constructor(
+    host: Pick<ReceiverHost, 'backlog' | 'keepAlive' | 'publish'>,
+    group: GroupId,
+    send: (body: Uint8Array) => void,
+  ) {
     this.group = group;
     this.#host = host;
     this.#send = send;
@@ -337,9 +345,13 @@ class AnswerSender implements WriteWaiter {
   onResult(_token: number, result: CommandResult): void {
     for (const message of result.published ?? []) this.#host.publish(message);
     const body = this.#encode({ kind: 'result', result });
-    if (body.length <= ANSWER_BYTES_MAX) return this.#send(body);
-    const detail = 'The write is done; the previous values are too large for one answer';
-    this.fail(new KvorumError('outcome_unknown', detail));
+    if (body.length > ANSWER_BYTES_MAX) {
+      const detail = 'The write is done; the previous values are too large for one answer';
+      return this.fail(new KvorumError('outcome_unknown', detail));
+    }
+    // The client's next PUBLISH leaves from its own replica, and must not overtake these messages.
+    const hasMessages = result.hasMessages === true || result.published !== undefined;
+    if (!hasMessages || this.#host.backlog?.whenDelivered(() => this.#send(body)) !== true) this.#send(body);
   }
 
   onError(_token: number, error: KvorumError): void {

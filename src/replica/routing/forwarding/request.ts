@@ -120,6 +120,7 @@ function readFields({ consistency, options }: ForwardedRead): Fields<'peer.Clien
     ...(call?.wantsFootprint && { wantsFootprint: true }),
     ...(call?.script && { scriptSha: call.script.sha, scriptCaller: encodeScriptCaller(call.script.caller) }),
     ...(call?.script?.caller.uses17Digits && { scriptLongDigits: true }),
+    ...(call?.script?.caller.toldUs ? { scriptToldUs: call.script.caller.toldUs } : {}),
     ...(call?.script?.target && { scriptFunction: call.script.target.name }),
   };
 }
@@ -190,7 +191,7 @@ function readRead(read: Messages['peer.ClientRead'], options: ReadOptions): Forw
 
 function readScript(read: Messages['peer.ClientRead']): Pick<CallRequest, 'script'> {
   const { scriptCaller, scriptFunction: name, scriptSha: sha } = read;
-  const caller = decodeScriptCaller(scriptCaller, read.scriptLongDigits);
+  const caller = decodeScriptCaller(scriptCaller, read.scriptLongDigits, read.scriptToldUs || undefined);
   if (caller === null) throw new WireError('malformed', 'the caller of a script cannot be decoded');
   return sha === '' ? {} : { script: { sha, caller, ...(name !== '' && { target: { name, revision: 0 } }) } };
 }

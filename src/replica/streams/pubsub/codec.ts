@@ -4,6 +4,8 @@ import { decodeChecked } from '../../../wire/checked.js';
 import { messageType } from '../../../wire/protobuf.js';
 import { WireError } from '../../../wire/wire-error.js';
 import type { SubscribedName, SubscriptionKind } from './subscriptions.js';
+import { ByteReader } from '../../../kv/byte-reader.js';
+import type { ByteWriter } from '../../../kv/byte-writer.js';
 
 export interface PublishedBody {
   readonly kind: 'channel' | 'shard';
@@ -12,20 +14,62 @@ export interface PublishedBody {
   readonly payload: Uint8Array;
 }
 
+/** The place of a message in the log of a group (peer.proto). */
+export interface MessagePosition {
+  readonly group: string;
+  readonly term: number;
+  readonly index: number;
+  readonly ordinal: number;
+  readonly timeMs: number;
+  readonly ageMs: number;
+}
+
 const BodyType = messageType('peer.PublishedBody');
 
 /** The subscription kinds, indexed by their numbers in peer.proto. */
 const KINDS: readonly SubscriptionKind[] = ['channel', 'pattern', 'shard'];
 
 /** Encodes a published message, copying the payload. */
-export function encodePublished({ channel, kind, payload }: PublishedBody): Uint8Array {
-  return BodyType.encode({ channel: Buffer.from(channel, 'latin1'), payload, shard: kind === 'shard' }).finish();
+export function encodePublished({ channel, kind, payload }: PublishedBody, position?: MessagePosition): Uint8Array {
+  const fields = {
+    channel: Buffer.from(channel, 'latin1'),
+    payload,
+    shard: kind === 'shard',
+    position: position ?? null,
+  };
+  return BodyType.encode(fields).finish();
 }
 
 /** Decodes a published message. Throws WireError. */
-export function decodePublished(bytes: Uint8Array): PublishedBody {
-  const { channel, payload, shard } = decodeChecked(BodyType, bytes);
-  return { kind: shard ? 'shard' : 'channel', channel: textOf(channel), payload };
+export function decodePublished(bytes: Uint8Array): PublishedBody & { readonly position?: MessagePosition } {
+  const { channel, payload, position, shard } = decodeChecked(BodyType, bytes);
+  const message = { kind: shard ? 'shard' : 'channel', channel: textOf(channel), payload } as const;
+  return position === null ? message : { ...message, position };
+}
+
+/**
+ * Encodes the messages of a log entry with an empty `writer`:
+ *
+ *   message: varint 2 * length of the channel, + 1 for a shard channel | channel | varint length | payload
+ */
+export function encodeMessages(messages: readonly PublishedBody[], writer: ByteWriter): Uint8Array {
+  for (const { channel, kind, payload } of messages) {
+    writer.varint(2 * channel.length + Number(kind === 'shard'));
+    writer.text(channel);
+    writer.varint(payload.length);
+    writer.bytes(payload, 0, payload.length);
+  }
+  return writer.take();
+}
+
+/** Decodes the messages of a log entry. Their payloads are views of `bytes`. Throws DecodeError. */
+export function* decodeMessages(bytes: Uint8Array): Generator<PublishedBody> {
+  for (const reader = new ByteReader(bytes); !reader.done;) {
+    const head = reader.varint();
+    const channel = textOf(bytes.subarray(reader.take(Math.floor(head / 2)), reader.at));
+    const payload = bytes.subarray(reader.take(reader.varint()), reader.at);
+    yield { kind: head % 2 === 1 ? 'shard' : 'channel', channel, payload };
+  }
 }
 
 export function encodeNames(names: readonly SubscribedName[]): Subscribed['names'] {

@@ -1,9 +1,12 @@
 import type { ReplicaId } from '../../../base/brand.js';
+import { systemClock, type Clock } from '../../../base/clock.js';
 import { imitatesSentinel } from '../../../base/sentinel-events.js';
 import { FRAME_BODY_BYTES_MAX } from '../../../wire/protocol.js';
-import type { PublishedBody } from './codec.js';
+import { MessageBacklog, type Audience } from './backlog.js';
+import type { MessagePosition, PublishedBody } from './codec.js';
 import { SUBSCRIPTION_LIMITS } from './costs.js';
-import { Subscriptions, type SubscriptionKind } from './subscriptions.js';
+import { DeliveredPositions } from './delivered.js';
+import { Subscriptions, type Recipients, type SubscriptionKind } from './subscriptions.js';
 
 /** Maximum size of a channel name plus payload: a frame's body minus the envelope. */
 export const PUBLISHED_BYTES_MAX = FRAME_BODY_BYTES_MAX - 1024;
@@ -31,13 +34,15 @@ export interface PubSubPeers {
    * calling it, if there is no peer to wait for.
    */
   whenKnown(done: () => void): boolean;
-  /** Sends a message to the given replicas, copying the payload. */
-  publish(message: PublishedBody, to: ReadonlySet<ReplicaId>): void;
+  /** Like `whenKnown`, once the messages that were sent so far have arrived. */
+  whenDelivered(done: () => void): boolean;
+  /** Sends a message to the given replicas, copying the payload. A copy goes only to those that recognize it as one. */
+  publish(message: PublishedBody, to: ReadonlySet<ReplicaId>, position?: MessagePosition, isCopy?: boolean): void;
 }
 
 /**
- * The pub/sub broker of one replica. Messages are not stored: connected subscribers get each at most once, in the order
- * in which one client published them.
+ * The pub/sub broker of one replica. Connected subscribers get each message at most once: in the order of its
+ * publisher, and those of scripts and transactions in commit order (DESIGN.md).
  */
 export class PubSub {
   readonly subscriptions: Subscriptions<Subscriber>;
@@ -48,20 +53,31 @@ export class PubSub {
   count = 0;
   /** Called during long runs of `publish`: the 100,000 messages of one script are published in one turn. */
   onProgress: (() => void) | null = null;
+  readonly backlog: MessageBacklog;
+  readonly #clock: Clock;
+  readonly #delivered = new DeliveredPositions();
   #unreportedSteps = 0;
 
-  constructor(limits = SUBSCRIPTION_LIMITS) {
+  constructor(limits = SUBSCRIPTION_LIMITS, clock = systemClock) {
     this.subscriptions = new Subscriptions(limits);
+    this.#clock = clock;
+    this.backlog = new MessageBacklog({
+      clock,
+      publish: (message, position, audience) => this.#publishCommitted(message, position, audience),
+      whenDelivered: (done) => this.peers?.whenDelivered(done) === true,
+    });
   }
 
   /** Adds a subscription, which must not exist yet. */
   subscribe(kind: SubscriptionKind, name: string, subscriber: Subscriber): void {
-    this.subscriptions.add(kind, name, subscriber);
+    this.backlog.settle();
+    this.subscriptions.add(kind, name, subscriber, this.#clock.monotonicMs());
     this.count++;
     this.peers?.onSubscriptions();
   }
 
   unsubscribe(kind: SubscriptionKind, name: string, subscriber: Subscriber): void {
+    this.backlog.settle();
     this.subscriptions.delete(kind, name, subscriber);
     this.count--;
     this.peers?.onSubscriptions();
@@ -71,21 +87,35 @@ export class PubSub {
   publish(message: PublishedBody): number {
     // A script of feature level 0, or one that an older leader has run, is not refused such a message.
     if (imitatesSentinel(message)) return 0;
+    this.backlog.sendOwed();
     const { count, here, replicas } = this.subscriptions.recipients(message.kind, message.channel);
     this.stats.published++;
     this.#deliver(message, here);
     if (replicas.size > 0) this.peers?.publish(message, replicas);
-    this.#unreportedSteps += 1 + count;
-    if (this.#unreportedSteps >= PROGRESS_STEPS) {
-      this.#unreportedSteps = 0;
-      this.onProgress?.();
-    }
+    this.#onSteps(1 + count);
     return count;
   }
 
-  /** Delivers a message that a client of a peer has published. An older peer passes on Sentinel's events too. */
-  receive(message: PublishedBody): void {
-    if (!imitatesSentinel(message)) this.deliver(message);
+  #publishCommitted(message: PublishedBody, position: MessagePosition, audience: Audience): void {
+    const { count, here, replicas } = this.subscriptions.recipients(message.kind, message.channel);
+    if (audience === 'all') this.stats.published++;
+    this.#deliverOnce(message, position, here);
+    if (audience !== 'local' && replicas.size > 0) this.peers?.publish(message, replicas, position, audience !== 'all');
+    this.#onSteps(1 + count);
+  }
+
+  #onSteps(steps: number): void {
+    this.#unreportedSteps += steps;
+    if (this.#unreportedSteps < PROGRESS_STEPS) return;
+    this.#unreportedSteps = 0;
+    this.onProgress?.();
+  }
+
+  /** Delivers a message that a peer has sent. An older peer passes on Sentinel's events too. */
+  receive(message: PublishedBody, position?: MessagePosition): void {
+    if (imitatesSentinel(message)) return;
+    if (position === undefined) this.deliver(message);
+    else this.#deliverOnce(message, position, this.subscriptions.recipients(message.kind, message.channel).here);
   }
 
   /** Delivers an event of this replica, to the local subscribers only. */
@@ -93,11 +123,22 @@ export class PubSub {
     this.#deliver(message, this.subscriptions.recipients(message.kind, message.channel).here);
   }
 
-  #deliver(message: PublishedBody, here: ReturnType<Subscriptions<Subscriber>['recipients']>['here']): void {
+  /** A client that has subscribed after the commit may have had the message at another replica. */
+  #deliverOnce(message: PublishedBody, position: MessagePosition, here: Recipients<Subscriber>['here']): void {
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#delivered.add(position, nowMs)) this.#deliver(message, here, nowMs - position.ageMs);
+  }
+
+  /** Delivers to the subscriptions that had begun by the monotonic time `publishedMs`. */
+  #deliver(message: PublishedBody, here: Recipients<Subscriber>['here'], publishedMs = Infinity): void {
+    const { channel, kind, payload } = message;
     for (const { pattern, subscribers } of here) {
-      const delivery: Delivery = { ...message, pattern };
-      this.stats.delivered += subscribers.size;
-      for (const subscriber of subscribers) subscriber.onDelivery(delivery);
+      const delivery: Delivery = { kind, channel, payload, pattern };
+      subscribers.forEach((sinceMs, subscriber) => {
+        if (sinceMs > publishedMs) return;
+        this.stats.delivered++;
+        subscriber.onDelivery(delivery);
+      });
     }
   }
 }

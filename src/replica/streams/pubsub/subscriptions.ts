@@ -24,7 +24,8 @@ export interface SubscribedName {
 }
 
 interface Entry<Subscriber> {
-  readonly here: Set<Subscriber>;
+  /** The subscribers at this replica, and the monotonic time at which each has subscribed. */
+  readonly here: Map<Subscriber, number>;
   /** The number of subscribers on each other replica; never 0. */
   readonly elsewhere: Map<ReplicaId, number>;
   /** The compiled pattern; null if the name is a channel. */
@@ -40,7 +41,7 @@ export function channelMatcher(pattern: string): GlobMatcher {
 /** The recipients of one message. */
 export interface Recipients<Subscriber> {
   /** The local subscribers: those of the channel, then those of each matching pattern. */
-  readonly here: readonly { readonly pattern: string | null; readonly subscribers: ReadonlySet<Subscriber> }[];
+  readonly here: readonly { readonly pattern: string | null; readonly subscribers: ReadonlyMap<Subscriber, number> }[];
   readonly replicas: ReadonlySet<ReplicaId>;
   /** The number of deliveries on all replicas; a client that gets the message twice counts twice. */
   readonly count: number;
@@ -71,7 +72,7 @@ export class Subscriptions<Subscriber> {
     let entry = this.#entries[kind].get(name);
     if (entry === undefined) {
       const pattern = kind === 'pattern' ? { matches: channelMatcher(name), steps: stepsPerByte(name) } : null;
-      entry = { here: new Set(), elsewhere: new Map(), pattern };
+      entry = { here: new Map(), elsewhere: new Map(), pattern };
       this.#steps += pattern?.steps ?? 0;
       this.#entries[kind].set(name, entry);
     }
@@ -84,8 +85,8 @@ export class Subscriptions<Subscriber> {
     this.#steps -= pattern?.steps ?? 0;
   }
 
-  add(kind: SubscriptionKind, name: string, subscriber: Subscriber): void {
-    this.#entry(kind, name).here.add(subscriber);
+  add(kind: SubscriptionKind, name: string, subscriber: Subscriber, sinceMs = 0): void {
+    this.#entry(kind, name).here.set(subscriber, sinceMs);
     this.#changed[kind].add(name);
   }
 
@@ -161,7 +162,7 @@ export class Subscriptions<Subscriber> {
   }
 
   recipients(kind: 'channel' | 'shard', channel: string): Recipients<Subscriber> {
-    const here: { pattern: string | null; subscribers: ReadonlySet<Subscriber> }[] = [];
+    const here: { pattern: string | null; subscribers: ReadonlyMap<Subscriber, number> }[] = [];
     const replicas = new Set<ReplicaId>(this.incomplete);
     let count = 0;
     const add = (entry: Entry<Subscriber>, pattern: string | null): void => {

@@ -5,7 +5,14 @@ import { isPubSubMessage, type PubSubMessage, type Subscribed } from '../../../e
 import type { Envelope, Transport, TransportHandlers } from '../../../transport/transport.js';
 import { WrappedTransport } from '../../../transport/wrapped.js';
 import { WireError } from '../../../wire/wire-error.js';
-import { decodeNames, decodePublished, encodeNames, encodePublished, type PublishedBody } from './codec.js';
+import {
+  decodeNames,
+  decodePublished,
+  encodeNames,
+  encodePublished,
+  type MessagePosition,
+  type PublishedBody,
+} from './codec.js';
 import type { PubSub, PubSubPeers } from './pubsub.js';
 import type { SubscribedName } from './subscriptions.js';
 
@@ -31,6 +38,10 @@ interface Lane {
   bytes: number;
   /** Whether the peer acknowledges subscriptions, which older versions do not. */
   readonly acknowledges: boolean;
+  /** Whether the peer delivers a committed message only once, which older versions do not. */
+  readonly deduplicates: boolean;
+  /** The sequence number whose acknowledgement proves that the peer has all messages so far. */
+  afterMessages: number;
   /** The last local sequence number sent to the peer; `acknowledged` is the last one that it has confirmed. */
   sent: number;
   acknowledged: number;
@@ -43,9 +54,11 @@ interface Lane {
   stopRelearning: (() => void) | null;
 }
 
-/** A client that waits until the peers know its subscriptions. */
+/** A client that waits until the peers know its subscriptions, or have its messages. */
 interface Waiter {
   readonly sequence: number;
+  /** The links that it waits for; null for all. */
+  readonly lanes: readonly Lane[] | null;
   readonly done: () => void;
   readonly stopTimer: () => void;
 }
@@ -113,6 +126,8 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
       envelopes: [],
       bytes: 0,
       acknowledges: peerSupports(this.inner, peer, PEER_CAPABILITY.subscriptionAcks),
+      deduplicates: peerSupports(this.inner, peer, PEER_CAPABILITY.messagePositions),
+      afterMessages: 0,
       sent: 0,
       acknowledged: 0,
       isLate: false,
@@ -139,7 +154,8 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
     try {
       if (message.type === 'published') {
         this.stats.received++;
-        this.pubsub.receive(decodePublished(message.body));
+        const body = decodePublished(message.body);
+        this.pubsub.receive(body, body.position);
       } else this.#onSubscribed(from, message);
     } catch (error) {
       if (!(error instanceof WireError)) throw error; // Undecodable messages are dropped.
@@ -188,28 +204,39 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
   }
 
   whenKnown(done: () => void): boolean {
+    return this.#await(null, done);
+  }
+
+  whenDelivered(done: () => void): boolean {
+    return this.#await(
+      [...this.#lanes.values()].filter((lane) => lane.acknowledged < lane.afterMessages),
+      done,
+    );
+  }
+
+  #await(lanes: Waiter['lanes'], done: () => void): boolean {
     const sequence = this.#sequence + 1;
-    if (this.#awaited(sequence).length === 0) return false;
+    if (this.#awaited({ sequence, lanes }).length === 0) return false;
     this.#sequence = sequence;
     const stopTimer = this.#scheduler.after(ACK_WAIT_MS, () => {
-      for (const lane of this.#awaited(sequence)) lane.isLate = true;
+      for (const lane of this.#awaited({ sequence, lanes })) lane.isLate = true;
       this.#release();
     });
-    this.#waiters.add({ sequence, done, stopTimer });
+    this.#waiters.add({ sequence, lanes, done, stopTimer });
     this.#scheduleFlush();
     return true;
   }
 
-  /** The links whose acknowledgement of `sequence` is waited for. */
-  #awaited(sequence: number): readonly Lane[] {
+  /** The links whose acknowledgement is still waited for. */
+  #awaited({ lanes, sequence }: Pick<Waiter, 'lanes' | 'sequence'>): readonly Lane[] {
     return [...this.#lanes.values()].filter(
-      (lane) => lane.acknowledges && !lane.isLate && lane.acknowledged < sequence,
+      (lane) => lane.acknowledges && !lane.isLate && lane.acknowledged < sequence && lanes?.includes(lane) !== false,
     );
   }
 
   #release(): void {
     for (const waiter of this.#waiters) {
-      if (this.#awaited(waiter.sequence).length > 0) return;
+      if (this.#awaited(waiter).length > 0) return;
       this.#waiters.delete(waiter);
       waiter.stopTimer();
       waiter.done();
@@ -227,17 +254,19 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
     this.#scheduleFlush();
   }
 
-  publish(message: PublishedBody, to: ReadonlySet<ReplicaId>): void {
-    const body = encodePublished(message);
+  publish(message: PublishedBody, to: ReadonlySet<ReplicaId>, position?: MessagePosition, isCopy = false): void {
+    const body = encodePublished(message, position);
     const id = ++this.#count;
     for (const peer of to) {
       const lane = this.#lanes.get(peer);
+      if (isCopy && lane?.deduplicates !== true) continue;
       if (lane === undefined || lane.bytes + this.inner.queuedBytes(peer) > QUEUE_BYTES_MAX) {
         this.stats.dropped++;
         continue;
       }
       lane.envelopes.push({ group: GROUP, message: { type: 'published', from: this.#self, to: peer, id, body } });
       lane.bytes += body.length;
+      lane.afterMessages = this.#sequence + 1;
     }
     this.#scheduleFlush();
   }
@@ -253,20 +282,23 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
     this.#flushing = false;
     const changes = this.pubsub.subscriptions.takeChanges();
     for (const [peer, lane] of this.#lanes) {
-      const informed = this.#inform(peer, lane, changes);
-      if (lane.envelopes.length === 0) continue;
       const { envelopes } = lane;
+      const informed = this.#inform(peer, lane, changes, envelopes.length === 0);
+      if (envelopes.length === 0) continue;
       lane.envelopes = [];
       lane.bytes = 0;
       if (informed && this.inner.send(peer, envelopes)) this.stats.sent += envelopes.length;
       else this.stats.dropped += envelopes.length;
+      // The request for an acknowledgement follows the messages, so that the answer covers them.
+      if (informed) this.#inform(peer, lane, [], true);
     }
   }
 
   /** Sends pending subscription changes and acknowledgements to a peer; returns false if the link refuses them. */
-  #inform(peer: ReplicaId, lane: Lane, changes: readonly SubscribedName[]): boolean {
+  #inform(peer: ReplicaId, lane: Lane, changes: readonly SubscribedName[], mayAsk: boolean): boolean {
     const all = this.#uninformed.get(peer);
-    const isAsked = lane.acknowledges && (all === undefined ? lane.sent : lane.acknowledged) < this.#sequence;
+    if (all !== undefined) lane.sent = lane.acknowledged;
+    const isAsked = mayAsk && lane.acknowledges && lane.sent < this.#sequence;
     if (all === undefined && changes.length === 0 && !isAsked && lane.owed === 0) return true;
     const names = all === undefined ? changes : this.pubsub.subscriptions.own();
     const envelopes = inChunks(names).map((chunk, at, chunks) => {
@@ -281,7 +313,7 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
     });
     if (this.inner.send(peer, envelopes)) {
       this.#uninformed.delete(peer);
-      lane.sent = this.#sequence;
+      if (mayAsk) lane.sent = this.#sequence;
       lane.owed = 0;
       return true;
     }

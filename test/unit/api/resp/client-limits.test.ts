@@ -199,6 +199,7 @@ t.test(
     const waiting: (() => void)[] = [];
     pubsub.peers = {
       onSubscriptions: () => undefined,
+      whenDelivered: () => false,
       publish: () => undefined,
       whenKnown: (done) => waiting.push(done) > 0,
     };

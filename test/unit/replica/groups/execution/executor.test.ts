@@ -65,12 +65,13 @@ for (const at of ['leader', 'follower'] as const) {
     const { cluster, [at]: node } = await started(t);
     const source =
       "redis.call('SET', 'k', 'written') redis.call('PUBLISH', 'news', 'hello') return {1, 'two'} -- secret";
-    const { published, replies } = (await submit(node.keyspace, calls(script(source)))) as CommandResult;
+    const heard: string[][] = [];
+    node.pubsub.subscribe('channel', 'news', {
+      onDelivery: ({ channel, kind, payload }) => void heard.push([kind, channel, textOf(payload)]),
+    });
+    const { replies } = (await submit(node.keyspace, calls(script(source)))) as CommandResult;
     t.equal(textOf(replies ?? null), '1 two');
-    t.strictSame(
-      published?.map(({ channel, kind, payload }) => [kind, channel, textOf(payload)]),
-      [['channel', 'news', 'hello']],
-    );
+    t.strictSame(heard, [['channel', 'news', 'hello']]);
     await expectEqualStates(t, cluster);
     t.matchStrict(logOf(node), containing('written'));
     t.notMatch(logOf(node), 'secret');

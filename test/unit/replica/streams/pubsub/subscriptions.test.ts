@@ -53,7 +53,7 @@ t.test('replicas that tell each other their changes agree about who gets what', 
         const ours = {
           count: found.count,
           replicas: [...found.replicas].sort(),
-          here: found.here.flatMap(({ subscribers }) => [...subscribers]).sort(),
+          here: found.here.flatMap(({ subscribers }) => [...subscribers.keys()]).sort(),
           subscribers: known.subscribers(one.kind, one.name),
           names: [...known.names(one.kind)].sort(),
         };

@@ -1,0 +1,110 @@
+/** The commands about the server that a script may call, such as INFO and COMMAND. The replica that runs the script answers. */
+import { Buffer } from 'node:buffer';
+import { Principal } from '../../access/principal.js';
+import { KvorumError } from '../../base/errors/error.js';
+import { arityMatches } from '../../commands/facts.js';
+import { NOT_IN_SCRIPTS } from '../../commands/replies.js';
+import { noCommand, UNKNOWN_IN_SCRIPT, WRONG_ARITY } from '../../commands/script-server.js';
+import type { Reply } from '../../commands/types.js';
+import type { ScriptCaller } from '../../kv/script-caller.js';
+import { findCommand } from './command-lookup.js';
+import { Connection, type ConnectionHost } from './connection.js';
+import { subcommandNamed } from './metadata.js';
+import { ReplyWriter } from './reply-writer.js';
+import { Request } from './request.js';
+import type { ClientSocket } from './types.js';
+
+const ignore = (): undefined => undefined;
+const NO_SOCKET: ClientSocket = {
+  bytesRead: 0,
+  bytesWritten: 0,
+  readableLength: 0,
+  writableLength: 0,
+  on: ignore,
+  once: ignore,
+  write: ignore,
+  pause: ignore,
+  resume: ignore,
+  end: ignore,
+  destroySoon: ignore,
+  destroy: ignore,
+};
+
+/** Runs each command on a connection of its own kind, which has no socket and is not among the server's clients. */
+export class ScriptConnection {
+  readonly #server: ConnectionHost;
+  #connection: Connection | null = null;
+
+  constructor(server: ConnectionHost) {
+    this.#server = server;
+  }
+
+  /** See ScriptReplica.serverCommand. */
+  readonly run = (name: string, args: readonly Uint8Array[], caller: ScriptCaller): Reply => {
+    const request = new Request();
+    request.setInline([Buffer.from(name), ...args]);
+    const command = findCommand(request);
+    if (command?.kind !== 'local' && command?.kind !== 'barrier') return NOT_IN_SCRIPTS;
+    const called = command.subcommands === undefined || args.length === 0 ? command : subcommandNamed(command, request);
+    if (called === undefined) return { error: UNKNOWN_IN_SCRIPT };
+    if (!arityMatches(called.arity, request.count)) return WRONG_ARITY;
+    if (called.flags.includes('noscript')) return NOT_IN_SCRIPTS;
+    if (caller.rights !== null && called.flags.includes('admin')) return noCommand(called.name);
+    const out = new ReplyWriter(this.#server.keepAlive);
+    out.version = 3;
+    command.run(this.#connectionOf(caller), request, out);
+    return new Resp3Reader(out.takeCopy()).next();
+  };
+
+  /** The user's grants do not travel with a script. Every user who may run one may read its keyspace. */
+  #connectionOf({ database, rights }: ScriptCaller): Connection {
+    const connection = (this.#connection ??= new Connection(this.#server, NO_SOCKET, 0));
+    const keyspace = this.#server.database(database);
+    const isKnown = keyspace !== undefined && !(keyspace instanceof KvorumError);
+    connection.database = isKnown ? database : 0;
+    connection.matchSteps = 0;
+    const reads = isKnown ? [{ role: 'read', keyspace: keyspace.name } as const] : [];
+    connection.principal = new Principal(null, null, rights === null ? [{ role: 'admin' }] : reads);
+    return connection;
+  }
+}
+
+/** Reads what a ReplyWriter has written. */
+class Resp3Reader {
+  readonly #bytes: Buffer;
+  #at = 0;
+
+  constructor(bytes: Buffer) {
+    this.#bytes = bytes;
+  }
+
+  next(): Reply {
+    const end = this.#bytes.indexOf('\r\n', this.#at);
+    const kind = this.#bytes.toString('latin1', this.#at, this.#at + 1);
+    const line = this.#bytes.toString('latin1', this.#at + 1, end);
+    const length = Number(line);
+    this.#at = end + 2;
+    switch (kind) {
+      case '+':
+        return { status: line };
+      case '-':
+        return { error: line };
+      case ':':
+        return length;
+      case ',':
+        return { double: Number(line.replace('inf', 'Infinity')), text: line };
+      case '$':
+      case '=':
+        this.#at += length + 2;
+        return this.#bytes.subarray(end + 2 + (kind === '=' ? 'txt:'.length : 0), end + 2 + length);
+      case '*':
+        return Array.from({ length }, () => this.next());
+      case '~':
+        return { set: Array.from({ length }, () => this.next()) };
+      case '%':
+        return { map: Array.from({ length }, () => [this.next(), this.next()] as const) };
+      default:
+        return null;
+    }
+  }
+}
