@@ -194,7 +194,7 @@ function runUnlisted(tx: StagedTransaction, call: CallRequest, limits: Limits, e
   };
   if (isScript(call.name)) return runScriptCall(call, tx, host);
   return (
-    (level >= QUEUED_CALLS_LEVEL && tx.budget.isLocal ? runQueuedCall(call, host, tx.budget) : undefined) ??
+    (level >= QUEUED_CALLS_LEVEL ? runQueuedCall(call, host, tx.budget) : undefined) ??
     (level > 0 ? refusalOfUnknown(call.name, level) : null) ?? { error: `ERR unknown command '${call.name}'` }
   );
 }

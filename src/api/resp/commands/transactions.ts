@@ -200,6 +200,7 @@ function planExec(client: Client, request: Request, limits: SizeLimits): WritePl
  */
 function logsOrderedCommands(client: Client, { isOrdered, locals, queued }: Transaction): boolean {
   if (!isOrdered || locals === queued.length || levelOf(client) < QUEUED_CALLS_LEVEL) return false;
+  if (client.server.router.scriptReplica === undefined) return false; // The calls could not count subscribers.
   return !queued.some(({ command }) => command.name.endsWith('subscribe'));
 }
 

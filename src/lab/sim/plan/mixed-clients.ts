@@ -31,6 +31,7 @@ export const MIXED_CLIENT_KINDS = [
   'import',
   'tracking',
   'registration',
+  'announcer',
   ...CALM_CLIENT_KINDS,
 ] as const;
 export type MixedClientKind = (typeof MIXED_CLIENT_KINDS)[number];

@@ -7,6 +7,7 @@ import { LastingFault } from '../calm/lasting-faults.js';
 import { Ballast } from '../calm/ballast.js';
 import { Coordinator } from '../calm/coordinator.js';
 import { balanced, ioredis, redisPy } from '../calm/discovery.js';
+import { Announcer } from './announcer.js';
 import { BankClient } from './bank.js';
 import { SETUP_POLL_MS, type ClientParts, type MixedClient } from './client.js';
 import type { Cluster } from './cluster.js';
@@ -46,6 +47,7 @@ const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedCli
   stream: (parts) => new StreamClient(parts),
   multi: multiClient,
   pubsub: pubSubClient,
+  announcer: (parts) => new Announcer(parts),
   flush: flushClient,
   databases: (parts) => new DatabasesClient(parts),
   functions: functionsClient,
