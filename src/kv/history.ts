@@ -5,6 +5,7 @@ import { LIMITS } from '../base/limits.js';
 import { BatchReader } from './batch-reader.js';
 import { ChangeRows } from './change-rows.js';
 import { summarySize } from './collections/header.js';
+import type { FlushedKeys, PinnedBase } from './flushed-keys.js';
 import type { Item, KeyEvent, KeyNotice, KeyString, Operation } from './types.js';
 
 /** One command's change to one key. */
@@ -51,6 +52,8 @@ const FIRST_CAPACITY = 16;
 const CHANGE_BYTES = 128;
 /** Bytes of changes that may accumulate between two calls of `trim`: one request of the largest size. */
 const UNTRIMMED_BYTES_MAX = LIMITS.requestBytes;
+/** The most deletions that are listed for a flush of all keys; listing them takes a few milliseconds. */
+export const LISTED_MAX = 10_000;
 
 /**
  * The recent changes of a state machine by revision, without gaps, for watches and keyspace events. The log cannot
@@ -65,6 +68,11 @@ export class ChangeHistory {
   last: Revision;
   /** The revision of the last flush of all keys; 0 if there was none. */
   flushed = 0;
+  listedMax = LISTED_MAX;
+  /** Callback before a flush with too many keys to list. Without a pinned checkpoint, the history skips the flush. */
+  pinBase: () => PinnedBase | null = () => null;
+  /** Callback that takes over the keys of such a flush, and closes them. */
+  onUnlisted: (keys: FlushedKeys) => void = (keys) => keys.close();
   /**
    * One row for each change of a command, in revision order; the last one notes the revision's cause. A row without a
    * key stands for a run of plain puts, whose payload is its source, or else for a revision without changes.
@@ -139,6 +147,12 @@ export class ChangeHistory {
     if (changes.size === 0) this.#rows.push(this.last + 1, 0, null, null);
     else changes.forEach(this.addChange);
     this.endRevision();
+  }
+
+  /** Records a flush without its deletions. `changes` are those that its command has made afterwards. */
+  commitUnlisted(keys: FlushedKeys, changes: ReadonlyMap<KeyString, Item | null>): void {
+    this.commit(changes);
+    this.onUnlisted(keys);
   }
 
   /** Ends the revision whose changes `addChange` has recorded. */

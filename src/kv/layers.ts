@@ -237,10 +237,16 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
     return this.#cursorOver([this.#frozen], { start, end, reverse });
   }
 
-  #cursorOver(memtables: readonly M[], span: Span): LayerCursor<T> {
+  /** Returns a function that opens cursors over the present memtables and `base`. All keys must be dropped next, which ends their changes. */
+  cursorsBeforeDrop(base: KvBase): (start: KeyString, end: KeyString | null) => LayerCursor<T> {
+    const memtables = this.#frozen === null ? [this.#active] : [this.#active, this.#frozen];
+    return (start, end) => this.#cursorOver(memtables, { start, end, reverse: false }, base);
+  }
+
+  #cursorOver(memtables: readonly M[], span: Span, checkpoint = this.#base): LayerCursor<T> {
     const isHidden = memtables.some(({ hidesBelow }) => hidesBelow);
     const changed = memtableChanges<T>(memtables, span, this.onProgress);
-    const base = isHidden ? null : new BaseCursor(this.#base, this.#codec, span, memtables);
+    const base = isHidden ? null : new BaseCursor(checkpoint, this.#codec, span, memtables);
     return new LayerCursor(changed, base, span.reverse, this.onProgress);
   }
 

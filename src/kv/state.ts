@@ -12,6 +12,7 @@ import { renewSlabs } from './collections/record-slabs.js';
 import { localError } from './containment.js';
 import { Expiries, FIELD_EXPIRIES, KEY_EXPIRIES } from './expiries.js';
 import { PRIVATE_RECORDS_LEVEL } from './feature-level.js';
+import { FlushedKeys } from './flushed-keys.js';
 import type { ChangeHistory } from './history.js';
 import { stageOf } from './closing.js';
 import { ItemMemtable } from './item-memtable.js';
@@ -50,8 +51,6 @@ const ITEMS: LayerCodec<Item> = {
   decode: decodeItem,
 };
 
-/** The most deletions that the history lists for a flush of all keys; listing them takes a few milliseconds. */
-const LISTED_MAX = 10_000;
 /** The marks that can be read in the time of looking up one hash. */
 const HASH_LOOKUP_MARKS = 4;
 /** The bytes of long keys that one entry removes as expired, which is part of the replicated state, or lists for a flush. */
@@ -667,6 +666,7 @@ export class KvState implements KvReader {
     assert(Math.abs(sizeDelta) <= changes.size, 'a change creates or deletes at most one key');
     if (changesKeys) this.#revision = (this.#revision + 1) as Revision;
     const deleted = clears ? this.#keysForHistory() : [];
+    const unlisted = deleted === null ? this.#pinKeys() : null;
     const firstNewId = this.elements.nextId;
     const oldPrivateIds = privateChanges.length === 0 ? null : this.#privateIds(privateChanges);
     if (elementChanges.size > 0) this.elements.commit(elementChanges);
@@ -702,7 +702,8 @@ export class KvState implements KvReader {
       for (const id of orphans) this.elements.release(id);
     }
     assert(this.#keys + this.#blind >= 0, 'the number of keys is not negative');
-    if (deleted === null) this.history?.skip();
+    if (unlisted !== null) this.history?.commitUnlisted(unlisted, changes);
+    else if (deleted === null) this.history?.skip();
     else if (changesKeys) this.history?.commit(deleted.length === 0 ? changes : new Map([...deleted, ...changes]));
   }
 
@@ -825,13 +826,22 @@ export class KvState implements KvReader {
     this.history?.markExpired(emptied);
   }
 
-  /** Lists all keys as deletions for the history; null if there is no history or there are too many. */
+  /** Keeps the keys that the current command flushes readable; null if no watch needs them. */
+  #pinKeys(): FlushedKeys | null {
+    const pinned = this.history?.pinBase() ?? null;
+    return pinned && new FlushedKeys(this.#revision, this.#layers.cursorsBeforeDrop(pinned.base), pinned);
+  }
+
+  /**
+   * Lists all keys as deletions for the history; null if there is no history or there are too many. Keys that await their
+   * removal as expired are among them, since no other event would report their end.
+   */
   #keysForHistory(): readonly (readonly [KeyString, null])[] | null {
-    if (this.history === null || this.#keys + this.#blind > LISTED_MAX) return null;
+    if (this.history === null || this.#keys + this.#blind > this.history.listedMax) return null;
     const keys: (readonly [KeyString, null])[] = [];
     let longBytes = 0;
     for (let start: KeyString | null = ''; start !== null;) {
-      const page = this.scan({ start, end: null, limit: LISTED_MAX, maxBytes: LIMITS.scanBytes });
+      const page = this.scanAt({ start, end: null, limit: LIMITS.scanKeys, maxBytes: LIMITS.scanBytes }, [], 0);
       for (const [key] of page.items) {
         keys.push([key, null]);
         if (key.length > LIMITS.shortKeyBytes) longBytes += key.length;

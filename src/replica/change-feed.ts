@@ -1,5 +1,6 @@
 import type { Revision, Term } from '../base/brand.js';
 import type { Cause, Change } from '../state-machine/index.js';
+import type { FlushedKeys } from '../kv/flushed-keys.js';
 import type { KeyString } from '../kv/types.js';
 
 /**
@@ -17,6 +18,8 @@ export interface ChangeFeed {
   /** Revision of the oldest retained change; greater than `last` if the feed is empty. */
   readonly first: Revision;
   readonly last: Revision;
+  /** Lets watches pass a flush that `first` is past; absent in a group without flushes. */
+  readonly flushes?: UnlistedFlushes;
   /** Returns the changes of one revision in [`first`, `last`]; one command may change many keys. */
   at(revision: Revision): readonly Change[];
   /** Returns the command that caused a revision; null for a plain put, for expiry, or if causes are not recorded. */
@@ -30,6 +33,16 @@ export interface ChangeFeed {
    * While a listener `isUrgent`, a follower has its leader announce each commit at once, which costs a message.
    */
   listen(onChanged: (isReplaced: boolean) => void, isUrgent?: boolean): () => void;
+}
+
+/** The flushes that have deleted too many keys for `ChangeFeed.at` to list. Keeping one keeps the files of a checkpoint. */
+export interface UnlistedFlushes {
+  /** Whether the next such flush is kept, in place of the previous one. */
+  isWanted: boolean;
+  readonly kept: Pick<FlushedKeys, 'page' | 'revision'> | null;
+  /** The oldest revision that `at` returns while a flush is kept. For the flush, `at` has only what its command wrote afterwards. */
+  readonly first: Revision;
+  release(): void;
 }
 
 /** The names of the keys that change at a member, in every engine. Nothing is retained, so no observer can resume. */

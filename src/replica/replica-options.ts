@@ -79,6 +79,8 @@ export interface ReplicaOptions {
   readonly onBlocked?: (blockedMs: number) => void;
   /** Memory for the change history that a keyspace keeps for watchers. Default: storage.retainBytes. */
   readonly historyBytes?: number;
+  /** The most keys of a flush that the change history lists. The simulator lowers it. */
+  readonly flushListedMax?: number | undefined;
   /** Whether idle Raft and leaderless groups become quiescent, without messages and ticks. Default: true. */
   readonly quiesces?: boolean;
   readonly leaderlessLimits?: Partial<LeaderlessLimits>;

@@ -155,6 +155,7 @@ export class MemberFactory {
       checkpointBytes: topology.storage.checkpointBytes,
       retainBytes: topology.storage.retainBytes,
       historyBytes: (this.#options.historyBytes ?? topology.storage.retainBytes) / config.partitions,
+      flushListedMax: this.#options.flushListedMax,
       logBytesMax: this.#logBytesMax,
       cacheBudget: this.#cacheBudget,
       memtables: this.#memtables,

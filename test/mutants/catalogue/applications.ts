@@ -161,10 +161,10 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
       },
       {
         file: 'src/replica/streams/watch/hub.js',
-        find: `        if (watching.next < feed.first)
+        find: `        if (watching.next < this.#first)
             return this.#compacted(watching);`,
-        replace: `        if (watching.next < feed.first)
-            watching.next = feed.first;`,
+        replace: `        if (watching.next < this.#first)
+            watching.next = this.#first;`,
       },
     ],
   },

@@ -7,6 +7,7 @@ import type { MemberStats } from '../../../src/replica/groups/common/stats.js';
 import type { CheckpointStore } from '../../../src/storage/storage.js';
 import { call, transaction } from '../kv/hostile-input.js';
 import { batchOf, MapBase } from '../kv/support.js';
+import { MemoryCheckpoint } from '../../../src/storage/memory/memory-checkpoint.js';
 
 const MIB = 1024 * 1024;
 const WRITES = 100;
@@ -18,7 +19,7 @@ const COMMANDS = Array.from({ length: WRITES }, (_, at) =>
 /** Applies the entries turn by turn, as a member does. */
 function replay(payloads: readonly Uint8Array[]): { turns: number; heldBytesMax: number; seen: number[] } {
   const state = new AppliedState(new MapBase() as unknown as CheckpointStore, term(0));
-  const feed = new AppliedChanges(state, MIB);
+  const feed = new AppliedChanges(state, { retainBytes: MIB, store: new MemoryCheckpoint() });
   const found = { turns: 0, heldBytesMax: 0, seen: [] as number[] };
   feed.listen(() => {
     found.heldBytesMax = Math.max(found.heldBytesMax, state.kv.keepHistory().bytes);

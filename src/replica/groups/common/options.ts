@@ -39,6 +39,8 @@ export interface MemberOptions {
    * `retainBytes`.
    */
   readonly historyBytes?: number;
+  /** The most keys of a flush that the change history lists. The simulator lowers it. */
+  readonly flushListedMax?: number | undefined;
   /**
    * The WAL size beyond which one group may not block compaction; unlimited by default. A group that rarely writes
    * never reaches its own checkpoint threshold, and would pin whole segments of the others.

@@ -1,7 +1,10 @@
 import type { Revision } from '../../../base/brand.js';
 import type { Cause, Change, ChangeHistory } from '../../../state-machine/index.js';
+import { LISTED_MAX } from '../../../kv/history.js';
 import { notifyListeners, type ChangeFeed } from '../../change-feed.js';
+import type { MemberOptions } from '../common/options.js';
 import type { AppliedState } from './applied-state.js';
+import { KeptFlushes } from './flushes.js';
 import { OrderedKeyFeed } from './key-feed.js';
 
 /**
@@ -19,16 +22,23 @@ const BYTES_PER_CHANGE = 64;
  */
 export class AppliedChanges implements ChangeFeed {
   readonly keys = new OrderedKeyFeed(() => this.#currentHistory());
+  readonly flushes: KeptFlushes;
   readonly #state: AppliedState;
+  readonly #listedMax: number;
   readonly #bytesMax: number;
   readonly #listeners = new Set<(isReplaced: boolean) => void>();
   #urgentListeners = 0;
   #history: ChangeHistory;
   #seen: Revision;
 
-  constructor(state: AppliedState, bytesMax: number) {
+  constructor(
+    state: AppliedState,
+    options: Pick<MemberOptions, 'flushListedMax' | 'historyBytes' | 'retainBytes' | 'store'>,
+  ) {
     this.#state = state;
-    this.#bytesMax = Math.max(bytesMax, BYTES_MIN);
+    this.flushes = new KeptFlushes(options.store);
+    this.#listedMax = options.flushListedMax ?? LISTED_MAX;
+    this.#bytesMax = Math.max(options.historyBytes ?? options.retainBytes, BYTES_MIN);
     this.#history = this.#currentHistory();
     this.#seen = this.#history.last;
   }
@@ -38,11 +48,13 @@ export class AppliedChanges implements ChangeFeed {
   #currentHistory(): ChangeHistory {
     const history = this.#state.kv.keepHistory();
     history.onCrowded = this.#onCrowded;
+    history.listedMax = this.#listedMax;
+    this.flushes.attach(history);
     return history;
   }
 
   get first(): Revision {
-    return this.#history.first;
+    return Math.max(this.#history.first, this.flushes.listedFrom) as Revision;
   }
 
   get last(): Revision {

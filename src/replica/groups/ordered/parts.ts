@@ -111,7 +111,7 @@ export class MemberParts<Extra extends object> {
     this.#hooks = hooks;
     this.applied = atKnownLevel(options.group, () => new AppliedState(options.store, 0 as Term, options.cacheBudget));
     this.groupLevel = this.#createLevel(options);
-    this.feed = new AppliedChanges(this.applied, options.historyBytes ?? options.retainBytes);
+    this.feed = new AppliedChanges(this.applied, options);
     this.time = this.#createTime(options);
     const members = (): ReplicaId[] => member.memberships.latest.membership.members.map(({ id }) => id);
     this.compressor = new BatchCompressor(member.stats, () => options.compresses?.(members()) === true);

@@ -1,4 +1,5 @@
 import type { Change } from '../../../state-machine/index.js';
+import { afterPrefix } from '../../../kv/prefix.js';
 import type { KeyString } from '../../../kv/types.js';
 
 /** The keys of a watch: one key, or all keys with a prefix, which may be empty. */
@@ -6,6 +7,15 @@ export type Filter = { readonly key: KeyString } | { readonly prefix: KeyString 
 
 export function matches(filter: Filter, key: KeyString): boolean {
   return 'key' in filter ? key === filter.key : key.startsWith(filter.prefix);
+}
+
+/** The range of the watched keys from `from` on. */
+export function rangeFrom(
+  filter: Filter,
+  from: KeyString,
+): { readonly start: KeyString; readonly end: KeyString | null } {
+  const [first, end] = 'key' in filter ? [filter.key, `${filter.key}\0`] : [filter.prefix, afterPrefix(filter.prefix)];
+  return { start: from > first ? from : first, end };
 }
 
 /**

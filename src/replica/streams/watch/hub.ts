@@ -1,16 +1,21 @@
 import type { Revision } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
+import type { KeyPage } from '../../../kv/flushed-keys.js';
+import type { KeyString } from '../../../kv/types.js';
 import type { Change } from '../../../state-machine/index.js';
 import type { ChangeFeed } from '../../change-feed.js';
-import { FilterIndex, matches, type Filter } from './filter.js';
+import { FilterIndex, matches, rangeFrom, type Filter } from './filter.js';
 
 /** Limits on the revisions and value bytes that one lagging watcher catches up on in one turn. */
 const REVISIONS_PER_TURN = 2000;
 const BYTES_PER_TURN = 1024 * 1024;
 
 export interface Watcher {
-  /** Delivers the watched changes of one revision, in revision order. Watchers with the same filter share the list. */
-  onChanges(changes: readonly Change[]): void;
+  /**
+   * Delivers the watched changes of one revision, in revision order. Watchers with the same filter share the list.
+   * `position` is that revision, or the one before it if further pages of a large flush follow.
+   */
+  onChanges(changes: readonly Change[], position: Revision): void;
   /** Called after a batch of `onChanges` calls. Returning false applies backpressure until `resume`. */
   flush(): boolean;
   /** Ends the watch because its next changes are no longer retained here. */
@@ -27,7 +32,8 @@ export interface Watch {
 
 /**
  * Fans the changes of one group out to its watchers. Nothing is queued per watcher: a slow one keeps its position and
- * catches up from the group's change history, as long as that reaches back far enough.
+ * catches up from the group's change history, as long as that reaches back far enough. A flush with too many keys to
+ * list makes every watcher catch up in this way, with one page of its deleted keys per turn.
  */
 export class WatchHub {
   readonly #feed: ChangeFeed;
@@ -35,6 +41,8 @@ export class WatchHub {
   /** The watchers that have all revisions below `#next`, and are ready for more. */
   readonly #current = new FilterIndex<Watching>();
   readonly #all = new Set<Watching>();
+  /** The watchers that have yet to pass the kept flush. */
+  #beforeFlush = new Set<Watching>();
   #next: Revision;
   #stopListening: (() => void) | null = null;
 
@@ -45,9 +53,13 @@ export class WatchHub {
     this.#next = after(feed.last);
   }
 
+  get #first(): Revision {
+    return (this.#feed.flushes ?? this.#feed).first;
+  }
+
   /** Throws `compacted` unless the changes from this revision on are retained. */
   check(from: Revision): void {
-    if (from < this.#feed.first) throw compacted(from, this.#feed);
+    if (from < this.#first) throw compacted(from, this.#feed);
   }
 
   /** Starts a watch at revision `from`, which is at most the next revision. Throws like `check`. */
@@ -56,6 +68,7 @@ export class WatchHub {
     this.#stopListening ??= this.#listen();
     const watching = new Watching(this, filter, watcher, from);
     this.#all.add(watching);
+    if (from <= (this.#feed.flushes?.kept?.revision ?? 0)) this.#beforeFlush.add(watching);
     if (from >= this.#next) this.#join(watching);
     else this.#defer(() => this.resume(watching));
     return watching;
@@ -63,10 +76,17 @@ export class WatchHub {
 
   #listen(): () => void {
     this.#next = after(this.#feed.last);
-    return this.#feed.listen((isReplaced) => {
-      if (isReplaced || this.#next < this.#feed.first) this.#endAll();
+    const { flushes } = this.#feed;
+    if (flushes !== undefined) flushes.isWanted = true;
+    const stop = this.#feed.listen((isReplaced) => {
+      if (isReplaced || this.#next < this.#first) this.#endAll();
       else this.#onChanged();
     });
+    return () => {
+      stop();
+      if (flushes !== undefined) flushes.isWanted = false;
+      flushes?.release();
+    };
   }
 
   #join(watching: Watching): void {
@@ -86,12 +106,14 @@ export class WatchHub {
 
   #onChanged(): void {
     const feed = this.#feed;
+    const flushed = feed.flushes?.kept?.revision;
+    if (flushed !== undefined && flushed >= this.#next) return this.#onFlushed(flushed);
     const touched = new Set<Watching>();
     for (; this.#next <= feed.last; this.#next = after(this.#next)) {
       for (const [group, changes] of this.#current.split(feed.at(this.#next))) {
         for (const watching of group) {
           if (this.#next < watching.next) continue;
-          watching.watcher.onChanges(changes);
+          watching.watcher.onChanges(changes, this.#next);
           touched.add(watching);
         }
       }
@@ -101,6 +123,26 @@ export class WatchHub {
       watching.next = this.#next;
       this.#leave(watching);
     }
+  }
+
+  /** The first share of each current watcher follows at once, before the history is trimmed. */
+  #onFlushed(revision: Revision): void {
+    const current = [...this.#all].filter(({ isCurrent }) => isCurrent);
+    for (const watching of current) {
+      watching.next = after(watching.position);
+      this.#leave(watching);
+    }
+    this.#next = after(this.#feed.last);
+    this.#beforeFlush = new Set([...this.#all].filter(({ next }) => next <= revision));
+    for (const watching of current) this.resume(watching);
+    if (this.#beforeFlush.size === 0) this.#feed.flushes?.release();
+  }
+
+  /** Releases the kept flush after its last watcher, unless a newer flush has taken its place in this turn. */
+  #passFlush(watching: Watching): void {
+    if (!this.#beforeFlush.delete(watching) || this.#beforeFlush.size > 0) return;
+    const { flushes } = this.#feed;
+    if ((flushes?.kept?.revision ?? 0) < this.#next) flushes?.release();
   }
 
   /** Ends all watches after a gap in the feed, caused by a snapshot or by more changes than it retains. */
@@ -118,18 +160,45 @@ export class WatchHub {
   resume(watching: Watching): void {
     if (watching.ended || watching.isCurrent) return;
     const { filter, watcher } = watching;
-    const feed = this.#feed;
-    if (watching.next < feed.first) return this.#compacted(watching);
+    if (watching.next < this.#first) return this.#compacted(watching);
     const end = Math.min(this.#next, watching.next + REVISIONS_PER_TURN);
     for (let bytes = 0; watching.next < end && bytes < BYTES_PER_TURN; watching.next = after(watching.next)) {
       const changes = this.#read(watching.next)?.filter(({ key }) => matches(filter, key));
       if (changes === undefined) return this.#compacted(watching);
-      if (changes.length > 0) watcher.onChanges(changes);
+      if (watching.next === this.#feed.flushes?.kept?.revision) {
+        if (!this.#sendFlushed(watching, changes)) return this.#compacted(watching);
+        if (watching.unsent !== '') break;
+        this.#passFlush(watching);
+      } else if (changes.length > 0) watcher.onChanges(changes, watching.next);
       bytes += changes.reduce((sum, { item }) => sum + (item === null ? 0 : item.end - item.start), 0);
     }
     if (!watcher.flush()) return;
     if (watching.next >= this.#next) this.#join(watching);
     else this.#defer(() => this.resume(watching));
+  }
+
+  /**
+   * Delivers the next page of the kept flush, and with the last page what its command has `written` afterwards. Returns
+   * false if the checkpoint is closed or damaged.
+   */
+  #sendFlushed(watching: Watching, written: readonly Change[]): boolean {
+    const { filter, next: revision, unsent, watcher } = watching;
+    const { end, start } = rangeFrom(filter, unsent);
+    let page: KeyPage | undefined;
+    try {
+      page = this.#feed.flushes?.kept?.page(start, end);
+    } catch {
+      // The store reports its own damage.
+    }
+    if (page === undefined) return false;
+    const rewritten = new Set(written.map(({ key }) => key));
+    const deleted = page.keys
+      .filter((key) => !rewritten.has(key))
+      .map((key): Change => ({ key, revision, item: null }));
+    const changes = page.next === null ? [...deleted, ...written] : deleted;
+    watching.unsent = page.next ?? '';
+    if (changes.length > 0) watcher.onChanges(changes, page.next === null ? revision : ((revision - 1) as Revision));
+    return true;
   }
 
   /** Reads the changes of a revision; null if that needs the checkpoint of a replaced group, which is closed. */
@@ -146,6 +215,7 @@ export class WatchHub {
     watching.ended = true;
     this.#leave(watching);
     this.#all.delete(watching);
+    this.#passFlush(watching);
     if (this.#all.size > 0) return;
     this.#stopListening?.();
     this.#stopListening = null;
@@ -167,6 +237,8 @@ class Watching implements Watch {
   readonly watcher: Watcher;
   /** The first revision not yet delivered; not maintained while `isCurrent`. */
   next: Revision;
+  /** The first key of the next page of a flush; empty unless the watcher is amid one. */
+  unsent: KeyString = '';
   isCurrent = false;
   ended = false;
 

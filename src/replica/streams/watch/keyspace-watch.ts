@@ -4,13 +4,12 @@ import { LIMITS } from '../../../base/limits.js';
 import type { Scheduler } from '../../../base/scheduler.js';
 import type { Change } from '../../../state-machine/index.js';
 import { asWatched } from '../../../kv/locks.js';
-import { afterPrefix } from '../../../kv/prefix.js';
-import type { KeyString, KvReader, ScanOptions, ScanPage } from '../../../kv/types.js';
+import type { KeyString, KvReader, ScanPage } from '../../../kv/types.js';
 import { MergedReader } from '../../routing/partitioned/merged-reader.js';
 import { lineageOf } from '../../routing/position/position.js';
 import { frameText, markText, paddedId } from '../../routing/position/text.js';
 import type { Keyspace, Lineage } from '../../router.js';
-import type { Filter } from './filter.js';
+import { rangeFrom } from './filter.js';
 import { hubOf, type Watch, type Watcher, type WatchHub } from './hub.js';
 import { foreignPosition, openedAt, openGroup, positionAt, type Opened } from './open.js';
 import { findStart, type WatchRequest, type WatchStart } from './start.js';
@@ -36,7 +35,10 @@ export interface WatchOpening {
 
 /** Receives the events of a watch. Each `id` is the position just after its event. */
 export interface WatchSink {
-  /** The watched changes of one revision. Watches with the same filter share the list. */
+  /**
+   * The watched changes of one revision. Watches with the same filter share the list. A large flush comes in pages, and
+   * all but the last one have the id before the flush.
+   */
   onChanges(id: string, changes: readonly Change[]): void;
   /** Delivers a page of the initial state, or a change of a key from an earlier page. `synced` marks the last page. */
   onState(id: string, changes: readonly Change[], synced: boolean): void;
@@ -172,8 +174,8 @@ export class KeyspaceWatch {
 
   #watcher(at: number): Watcher {
     return {
-      onChanges: (changes) => {
-        this.#marks[at] = this.#markOf(at, changes[0]?.revision ?? (0 as Revision));
+      onChanges: (changes, position) => {
+        this.#marks[at] = this.#markOf(at, position);
         const unsent = this.#unsent;
         if (unsent === null) return this.#sink?.onChanges(this.#id, changes);
         const sent = changes.filter(({ key }) => key < unsent);
@@ -308,7 +310,7 @@ export class KeyspaceWatch {
     if (reader instanceof KvorumError) return reader.code === 'not_member' ? this.#handOver() : this.#end(reader);
     let page: ScanPage;
     try {
-      page = reader.scan(pageOf(this.#options.filter, unsent));
+      page = reader.scan({ ...STATE_PAGE, ...rangeFrom(this.#options.filter, unsent) });
     } catch (error) {
       const failure = asReadError(error);
       return this.#opened.some(({ group }) => group.expectsHandover === true) ? this.#handOver() : this.#end(failure);
@@ -347,9 +349,4 @@ export class KeyspaceWatch {
 /** Builds the hub's `defer` outside the watch, so that the longer-lived hub does not keep the watch in memory. */
 function deferring(scheduler: WatchOptions['scheduler']): (task: () => void) => void {
   return (task) => scheduler.nextTurn(task);
-}
-
-function pageOf(filter: Filter, unsent: KeyString): ScanOptions {
-  const [first, end] = 'key' in filter ? [filter.key, `${filter.key}\0`] : [filter.prefix, afterPrefix(filter.prefix)];
-  return { ...STATE_PAGE, start: unsent > first ? unsent : first, end };
 }

@@ -2,11 +2,12 @@ import t from 'tap';
 import type { AppliedState } from '../../../../../src/replica/groups/ordered/applied-state.js';
 import { AppliedChanges } from '../../../../../src/replica/groups/ordered/changes.js';
 import { HeldReads } from '../../../../../src/replica/routing/forwarding/held-reads.js';
+import { MemoryCheckpoint } from '../../../../../src/storage/memory/memory-checkpoint.js';
 
 /** A feed at each of whose turns a snapshot has replaced the state. */
 function replacedFeed(): AppliedChanges {
   const kv = { keepHistory: () => ({ first: 1, last: 0, trim: () => undefined }) };
-  return new AppliedChanges({ kv } as unknown as AppliedState, 0);
+  return new AppliedChanges({ kv } as unknown as AppliedState, { retainBytes: 0, store: new MemoryCheckpoint() });
 }
 
 t.test('a snapshot wakes a held read once, although the read is held again', async (t) => {
