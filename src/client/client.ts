@@ -37,7 +37,7 @@ import {
 import { checkOptions, ttlOf, type CallOptions, type OptionName } from './options.js';
 import { notKvorum } from './problems.js';
 import { defined, query } from './query.js';
-import { Requests, type ClusterRequest } from './requests.js';
+import { LANE, Requests, type ClusterRequest } from './requests.js';
 import { SessionTokens } from './session-tokens.js';
 import type { Session } from './call-slots.js';
 import { authorizationOf } from './users.js';
@@ -601,6 +601,7 @@ export class KvorumClient extends AdminClient implements Disposable {
       keyPrefix,
       after,
       state,
+      isOfLease: LANE in options,
       signal,
       timeoutMs,
     });
@@ -619,6 +620,7 @@ export class KvorumClient extends AdminClient implements Disposable {
         put: (key, value, options) =>
           this.#put(key, value, options, { ...conditions(options), 'x-kvorum-lock': 'true' }),
         get: (key, options) => this.get(key, options),
+        mget: (keys, options) => this.mget(keys, options),
         delete: (key, options) => this.delete(key, options),
         entries: (options) => this.entries(options),
         watch: (options) => this.watch(options),

@@ -11,8 +11,6 @@ const LEARNED_MAX = 64;
 /** A replica's HTTP address and its health as the client sees it. */
 export class Endpoint {
   readonly caller: HttpCaller;
-  /** The connections for the calls of leases, on which no large request or response delays them. */
-  readonly leaseCaller: HttpCaller;
   /** The replica's id; null until known. Behind a load balancer, the id from the last response. */
   id: string | null = null;
   /** Set while the replica is leaving or has a slow disk, and others can serve. Its responses then do not end the backoff. */
@@ -22,12 +20,10 @@ export class Endpoint {
 
   constructor(base: string, timeoutMs: number, tls?: TlsOptions) {
     this.caller = new MultiplexingCaller(base, timeoutMs, tls);
-    this.leaseCaller = new MultiplexingCaller(base, timeoutMs, tls);
   }
 
   close(): void {
     this.caller.close();
-    this.leaseCaller.close();
   }
 
   get base(): string {

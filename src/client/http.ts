@@ -53,6 +53,8 @@ export interface Call {
   readonly signal?: AbortSignal | undefined;
   /** Whether the call's socket and timers are unref'd, so that they do not keep the process alive. */
   readonly background?: boolean;
+  /** Set for a request of a lease, which no other call may delay. */
+  readonly isOfLease?: boolean;
 }
 
 export interface Answer {
@@ -151,6 +153,10 @@ export class HttpCaller {
   /** Closes all connections and aborts their requests. Idle connections never keep the process alive. */
   close(): void {
     this.#agent.destroy();
+  }
+
+  protected get hasIdleConnection(): boolean {
+    return Object.keys(this.#agent.freeSockets).length > 0;
   }
 
   /** Sends a request. Rejects with a CallError on abort, or without a complete response within the timeout. */

@@ -3,8 +3,16 @@ import { onAbort } from '../base/on-abort.js';
 import { queuedKey } from '../base/queued-key.js';
 import { TIME_DRIFT_MAX } from '../base/time-drift.js';
 import type { Bytes } from './bytes.js';
-import { backoffMs, isTransient, type LeaseRequest, type LockContext, type Renewal } from './lock-context.js';
-import { renewerOf, type RenewedLease } from './renewer.js';
+import {
+  backoffMs,
+  isTransient,
+  type LeaseRequest,
+  type LockContext,
+  type LockItem,
+  type Renewal,
+} from './lock-context.js';
+import { ownKeysOf, type HeldLease } from './own-keys.js';
+import { renewerOf } from './renewer.js';
 
 /** Renewals per time to live, which tolerates one failed renewal. */
 const RENEWALS = 3;
@@ -17,6 +25,14 @@ const LOST_ATTEMPT_MS_MIN = 1000;
 
 /** The mark before the revision in the key of a queued lease, which sorts after the random names of other leases. */
 export const QUEUED_MARK = '~';
+
+/** The clients that have created a lease. Their cluster has the feature level, even if a replica that starts does not know that yet. */
+const leasing = new WeakSet<LockContext>();
+
+interface LossDetails {
+  readonly cause?: unknown;
+  readonly extra?: { readonly closed: true };
+}
 
 export interface LeaseOptions {
   /** The key of a registration, or the prefix under which a lock's contenders have their keys. */
@@ -31,9 +47,10 @@ export interface LeaseOptions {
  * A key that expires unless its owner renews it (kv/LEASES.md). The owner counts from the moment at which it sent a write, which is before the
  * keyspace starts to count, and allows for a keyspace whose time runs fast: so `lost` is aborted before the key expires.
  */
-export class Lease implements RenewedLease, AsyncDisposable {
+export class Lease implements HeldLease, AsyncDisposable {
   /** The key as text. That of a lock is final once `take` has succeeded. */
   key: string;
+  readonly kind: HeldLease['kind'];
   readonly intervalMs: number;
   readonly #context: LockContext;
   readonly #options: LeaseOptions;
@@ -53,6 +70,8 @@ export class Lease implements RenewedLease, AsyncDisposable {
   /** Settles when no write that may create the key is in flight; true if one may have created it. */
   #mayExist = Promise.resolve(false);
   #released: Promise<void> | null = null;
+  /** True from the write of a registration over an existing key until `hold`. Giving it up then must not delete that key. */
+  #hasReplaced = false;
   /** True once the key is no longer renewed. */
   #isOver = false;
   readonly #leaveClosing: () => void;
@@ -60,6 +79,7 @@ export class Lease implements RenewedLease, AsyncDisposable {
   constructor(context: LockContext, options: LeaseOptions) {
     const { place, ttlMs, value } = options;
     const key = 'key' in place ? place.key : place.prefix + QUEUED_MARK;
+    this.kind = 'key' in place ? 'registration' : 'lock';
     this.#context = context;
     this.#options = options;
     this.#request = { key, value, ttlMs, isQueued: 'prefix' in place };
@@ -67,7 +87,9 @@ export class Lease implements RenewedLease, AsyncDisposable {
     this.intervalMs = Math.min(ttlMs / RENEWALS, RENEWAL_MS_MAX);
     // Slightly less than ttlMs / (1 + drift), leaving a margin for late timers and local clock drift.
     this.#validMs = ttlMs * (1 - TIME_DRIFT_MAX);
-    this.#leaveClosing = onAbort(context.closing, () => this.lose('the client was closed'));
+    this.#leaveClosing = onAbort(context.closing, () =>
+      this.lose('the client was closed', { extra: { closed: true } }),
+    );
   }
 
   /** The revision that created the lease; 0 before `take` has succeeded. */
@@ -91,7 +113,7 @@ export class Lease implements RenewedLease, AsyncDisposable {
   }
 
   get renewal(): Renewal | null {
-    return this.#request && { key: this.#storedKey, revision: this.#token, ttlMs: this.#options.ttlMs };
+    return this.#request && { key: this.storedKey, revision: this.#revision ?? 0, ttlMs: this.#options.ttlMs };
   }
 
   get deadlineMs(): number {
@@ -104,10 +126,10 @@ export class Lease implements RenewedLease, AsyncDisposable {
   }
 
   get #isRegistration(): boolean {
-    return 'key' in this.#options.place;
+    return this.kind === 'registration';
   }
 
-  get #storedKey(): Bytes {
+  get storedKey(): Bytes {
     const { place } = this.#options;
     return 'key' in place ? place.key : this.key;
   }
@@ -127,12 +149,21 @@ export class Lease implements RenewedLease, AsyncDisposable {
     return taken;
   }
 
+  /** Hands the lease to its owner, who from now on learns at once if the key is deleted. */
+  hold(): void {
+    this.#hasReplaced = false;
+    ownKeysOf(this.#context).add(this);
+  }
+
   async #create(): Promise<void> {
     const { place } = this.#options;
     if (this.#request === null) return await this.#put();
     try {
-      return await this.#lease(this.#request);
+      if (this.#revision === null) await this.#lease(this.#request);
+      return await this.#confirm();
     } catch (error) {
+      const isRefused = isKvorumError(error) && error.code === 'unsupported_operation';
+      if ('key' in place && isRefused && leasing.has(this.#context)) throw new KvorumError('busy', error.message);
       if ('key' in place || this.#isOver || !isKvorumError(error) || error.spec.retry !== 'never') throw error;
       // An older cluster refuses the request. Any other refusal is repeated for the put, in the words of all releases.
       this.#request = null;
@@ -149,20 +180,43 @@ export class Lease implements RenewedLease, AsyncDisposable {
       sentMs ??= clock.monotonicMs();
     };
     try {
-      const { revision } = await store.lease(request, onSending);
+      const { result, revision } = await store.lease(request, onSending);
+      leasing.add(this.#context);
+      this.#hasReplaced = result === 'replaced';
       if (request.isQueued) this.key = queuedKey(request.key as string, revision);
       this.#token = this.#revision = revision;
-      this.onRenewed(sentMs ?? 0);
+      this.#onWritten(sentMs ?? 0);
     } catch (error) {
       if (isUnsettled(error)) this.#unsettledMs = sentMs;
       throw error;
     }
   }
 
-  /** Creates or renews the key with a conditional put. */
-  async #put(): Promise<void> {
+  /** Starts the renewals, unless the answer is too old for a registration, which `#confirm` then renews. */
+  #onWritten(sentMs: number): void {
+    const writeMs = this.#context.clock.monotonicMs() - sentMs;
+    if (this.#isRegistration && writeMs >= this.#validMs) this.#writeMs = writeMs;
+    else this.onRenewed(sentMs);
+  }
+
+  /** Renews a registration whose write was answered late, as after an outage. The key is alive, and watchers list it. */
+  async #confirm(): Promise<void> {
+    const { clock, store } = this.#context;
+    while (this.#validUntilMs === 0 && !this.#isOver) {
+      const sentMs = clock.monotonicMs();
+      const timeoutMs = Math.max(this.intervalMs, LOST_ATTEMPT_MS_MIN);
+      const [result] = await store.renew([this.renewal as Renewal], timeoutMs);
+      if (result === 'renewed') this.#onWritten(sentMs);
+      else if (result === 'gone') this.onGone();
+      else throw new KvorumError('outcome_unknown');
+    }
+  }
+
+  /** Creates or renews the key with a conditional put. `isOutdated` means that the key has another revision, or is gone. */
+  async #put(isOutdated = false): Promise<void> {
     const { clock, store } = this.#context;
     const { ttlMs, value } = this.#options;
+    if (isOutdated) await this.#reread();
     while (!this.#isOver) {
       const sentMs = clock.monotonicMs();
       const condition = this.#revision === null ? { ifAbsent: true } : { ifRevision: this.#revision };
@@ -175,12 +229,27 @@ export class Lease implements RenewedLease, AsyncDisposable {
       } catch (error) {
         if (!isKvorumError(error) || error.code !== 'precondition_failed') throw error;
       }
-      // Either the key is gone, or an earlier write succeeded and its response was lost.
-      const item = await store.get(this.key, { consistency: 'strong' });
-      this.#token ||= item?.createRevision ?? 0;
-      if (item?.createRevision !== this.#token) return this.onGone();
-      this.#revision = item.revision;
+      await this.#reread();
     }
+  }
+
+  /** Reads a lock's key, which is gone, or was written by its holder's own call or by a put whose response was lost. */
+  async #reread(): Promise<void> {
+    const item = await this.#context.store.get(this.key, { consistency: 'strong' });
+    this.#token ||= item?.createRevision ?? 0;
+    if (item?.createRevision === this.#token) this.#revision = item.revision;
+    else this.onGone();
+  }
+
+  /** A registration that is replaced learns that from its renewal, so that two owners of one key do not take turns at full speed. */
+  isDeleted(item: LockItem | null): boolean {
+    return item === null || (!this.#isRegistration && (item.createRevision ?? item.revision) !== this.#token);
+  }
+
+  /** Any write replaces a registration. A lock lasts as long as its key, which a put makes a lease again. */
+  onRefused(): void {
+    if (this.#isRegistration) this.onGone();
+    else if (!this.#isOver) this.#put(true).catch((error: unknown) => this.onFailed(error));
   }
 
   rewrite(): void {
@@ -204,7 +273,7 @@ export class Lease implements RenewedLease, AsyncDisposable {
 
   onFailed(error: unknown): void {
     if (this.#isOver) return;
-    if (!isTransient(this.#context, error)) return this.lose(toKvorumError(error).message, error);
+    if (!isTransient(this.#context, error)) return this.lose(toKvorumError(error).message, { cause: error });
     // After an outage, a registration has most of its time to live left.
     const pauseMsMax = this.lost.aborted ? this.intervalMs / 4 : this.#leftMs / 2;
     const pauseMs = Math.min(backoffMs(this.#failures++), Math.ceil(pauseMsMax));
@@ -221,14 +290,15 @@ export class Lease implements RenewedLease, AsyncDisposable {
     this.#abort('it was not renewed in time');
   }
 
-  lose(why: string, cause?: unknown): void {
+  lose(why: string, details: LossDetails = {}): void {
     if (this.#isOver) return;
     this.#stop();
-    this.#abort(why, cause);
+    this.#abort(why, details);
   }
 
-  #abort(why: string, cause?: unknown): void {
-    if (!this.lost.aborted) this.#lost.abort(new KvorumError('lock_lost', `${this.key}: ${why}`, { cause }));
+  #abort(why: string, details: LossDetails = {}): void {
+    ownKeysOf(this.#context).remove(this);
+    if (!this.lost.aborted) this.#lost.abort(new KvorumError('lock_lost', `${this.key}: ${why}`, details));
   }
 
   /** Deletes the key. Never rejects: a delete that fails is repeated in the background until the key has expired. */
@@ -254,17 +324,19 @@ export class Lease implements RenewedLease, AsyncDisposable {
     this.#isOver = true;
     this.#leaveClosing();
     renewerOf(this.#context).remove(this);
+    ownKeysOf(this.#context).remove(this);
   }
 
   async #delete(untilMs: number, failures: number): Promise<void> {
     const { background, clock, closing, store } = this.#context;
     try {
+      if (this.#hasReplaced) return;
       if (this.#request !== null && this.#revision === null) {
         // Only the answer names a queued key. A registration expires instead, since its repetition could replace a later one.
         if (this.#isRegistration) return;
         await this.#lease(this.#request);
       }
-      await store.delete(this.#storedKey, this.#isRegistration ? { ifRevision: this.#token } : {});
+      await store.delete(this.storedKey, this.#isRegistration ? { ifRevision: this.#token } : {});
       this.#options.onDeleted?.(this.key);
     } catch (error) {
       if (!isTransient(this.#context, error) || clock.monotonicMs() >= untilMs) return;

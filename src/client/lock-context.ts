@@ -3,6 +3,7 @@ import { systemClock, type Clock } from '../base/clock.js';
 import { elapsedMsOf } from '../base/suspensions.js';
 import { isKvorumError } from '../base/errors/error.js';
 import { backgroundScheduler, systemScheduler, type Scheduler } from '../base/scheduler.js';
+import { unlessAborted } from './abort.js';
 import type { Bytes } from './bytes.js';
 
 const BACKOFF_MS = 20;
@@ -36,6 +37,12 @@ export interface LeaseRequest {
   readonly isQueued: boolean;
 }
 
+export interface Leased {
+  readonly revision: number;
+  /** `replaced` if the key existed. */
+  readonly result?: string;
+}
+
 export interface Renewal {
   readonly key: Bytes;
   readonly revision: number;
@@ -51,7 +58,7 @@ export interface LockStore {
    * Creates a lease, from feature level 7. Calls with the same `request` object take effect once. `onSending` ends the
    * wait behind other leases, and may throw to withdraw the call.
    */
-  lease(request: LeaseRequest, onSending: () => void): Promise<{ readonly revision: number }>;
+  lease(request: LeaseRequest, onSending: () => void): Promise<Leased>;
   /** Renews leases that `lease` has created. */
   renew(renewals: readonly Renewal[], timeoutMs: number): Promise<readonly RenewalResult[]>;
   /** The bytes that a key takes in a request. */
@@ -68,9 +75,18 @@ export interface LockStore {
     },
   ): Promise<{ readonly revision: number }>;
   get(key: Bytes, options: Read): Promise<LockItem | null>;
+  mget(keys: readonly Bytes[], options: Read): Promise<readonly (LockItem | null)[]>;
   delete(key: Bytes, options: { readonly ifRevision?: number }): Promise<unknown>;
   entries(options: Read & LockRange): AsyncIterable<LockItem>;
-  watch(options: { readonly key?: Uint8Array; readonly prefix?: string; readonly signal?: AbortSignal }): LockWatch;
+  watch(options: LockWatchOptions): LockWatch;
+}
+
+export interface LockWatchOptions {
+  readonly key?: Uint8Array;
+  readonly prefix?: string;
+  readonly signal?: AbortSignal;
+  /** Set for the key of a held lease. The watch then fails with NoSharedConnection where it would cost a connection. */
+  readonly isOwn?: boolean;
 }
 
 export interface LockRange {
@@ -125,6 +141,19 @@ export function isTransient(context: LockContext, error: unknown): boolean {
 /** The exponential backoff after `failures` consecutive failures. */
 export function backoffMs(failures: number): number {
   return Math.min(BACKOFF_MS * 2 ** failures, BACKOFF_MS_MAX);
+}
+
+export async function pause(
+  { scheduler }: Pick<LockContext, 'scheduler'>,
+  delayMs: number,
+  signal: AbortSignal,
+): Promise<void> {
+  let cancel: (() => void) | undefined;
+  try {
+    await unlessAborted(new Promise((resolve) => (cancel = scheduler.after(delayMs, resolve))), signal);
+  } finally {
+    cancel?.();
+  }
 }
 
 /** Returns a function that gives each context its own value, which `create` makes at the first use. */

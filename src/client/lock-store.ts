@@ -5,7 +5,7 @@ import { toWriteResult } from './answers.js';
 import { bytesMember, percentEncode, toBytes, type Bytes } from './bytes.js';
 import { CallSlots, type Session, type WriterId } from './call-slots.js';
 import type { KeyPrefix } from './key-prefix.js';
-import type { LeaseRequest, LockStore, Renewal, RenewalResult } from './lock-context.js';
+import type { Leased, LeaseRequest, LockStore, Renewal, RenewalResult } from './lock-context.js';
 import { notKvorum } from './problems.js';
 import { LANE, type Lane, type Requests } from './requests.js';
 import { FORGOTTEN } from './retry-policy.js';
@@ -16,7 +16,7 @@ const CREATIONS_MAX = 128;
 const UNSUPPORTED_MS = 2000;
 
 /** The client's ordinary calls, which pass the option LANE on. `put` adds the lock mark. */
-type Calls = Pick<LockStore, 'delete' | 'entries' | 'get' | 'put' | 'watch'>;
+type Calls = Pick<LockStore, 'delete' | 'entries' | 'get' | 'mget' | 'put' | 'watch'>;
 
 export interface HttpLockStoreOptions {
   readonly calls: Calls;
@@ -39,7 +39,7 @@ export class HttpLockStore implements LockStore {
     this.#options = options;
   }
 
-  async lease(request: LeaseRequest, onSending: () => void): Promise<{ readonly revision: number }> {
+  async lease(request: LeaseRequest, onSending: () => void): Promise<Leased> {
     const writer = await this.#creations.take(this.#options.timeoutMs, undefined);
     try {
       if (request.isQueued && this.#refusal !== null && performance.now() < this.#refusal.untilMs)
@@ -56,7 +56,7 @@ export class HttpLockStore implements LockStore {
     }
   }
 
-  async #create(request: LeaseRequest, writer: WriterId): Promise<{ readonly revision: number }> {
+  async #create(request: LeaseRequest, writer: WriterId): Promise<Leased> {
     const { keyPrefix, requests, root } = this.#options;
     const { isQueued, ttlMs, value } = request;
     const session = this.#unsettled.get(request) ?? writer.next();
@@ -75,12 +75,25 @@ export class HttpLockStore implements LockStore {
         writer.renew();
       }
       if (error.code !== 'route_not_found' && error.code !== 'unsupported_operation') throw error;
+      if (error.code === 'route_not_found' && key.includes('/') && (await this.#hasLeaseRoutes(request.key))) {
+        const detail =
+          'A proxy has decoded the %2F of a slash in the key. It must pass paths unchanged: in nginx, use proxy_pass without a final slash';
+        throw new KvorumError('route_not_found', detail, { cause: error });
+      }
       const detail = 'register needs Kvorum 0.8 or newer: upgrade the replicas';
       const refusal =
         error.code === 'route_not_found' ? new KvorumError('unsupported_operation', detail, { cause: error }) : error;
       this.#refusal = { error: refusal, untilMs: performance.now() + UNSUPPORTED_MS };
       throw refusal;
     }
+  }
+
+  /** Asks by renewing a key with a revision that none has. */
+  #hasLeaseRoutes(key: Bytes): Promise<boolean> {
+    return this.renew([{ key, revision: Number.MAX_SAFE_INTEGER, ttlMs: 1 }], this.#options.timeoutMs).then(
+      () => true,
+      () => false,
+    );
   }
 
   async renew(renewals: readonly Renewal[], timeoutMs: number): Promise<readonly RenewalResult[]> {
@@ -114,11 +127,14 @@ export class HttpLockStore implements LockStore {
 
   readonly get: Calls['get'] = (key, options) => this.#options.calls.get(key, inLane('queue', options));
 
+  readonly mget: Calls['mget'] = (keys, options) => this.#options.calls.mget(keys, inLane('queue', options));
+
   readonly delete: Calls['delete'] = (key, options) => this.#options.calls.delete(key, inLane('release', options));
 
   readonly entries: Calls['entries'] = (options) => this.#options.calls.entries(inLane('queue', options));
 
-  readonly watch: Calls['watch'] = (options) => this.#options.calls.watch(options);
+  readonly watch: Calls['watch'] = ({ isOwn, ...options }) =>
+    this.#options.calls.watch(isOwn === true ? inLane('renewal', options) : options);
 }
 
 function inLane<Options extends object>(lane: Lane, options: Options): Options & { readonly [LANE]: Lane } {

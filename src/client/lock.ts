@@ -2,7 +2,7 @@ import { isKvorumError, KvorumError, toKvorumError } from '../base/errors/error.
 import { Scope, unlessAborted } from './abort.js';
 import type { Bytes } from './bytes.js';
 import { Lease, type LeaseOptions } from './lease.js';
-import { backoffMs, isTransient, type LockContext, type LockStore } from './lock-context.js';
+import { backoffMs, isTransient, pause, type LockContext, type LockStore } from './lock-context.js';
 import { headOf, predecessorOf, tokenOf, untilGone, untilJoined, waitersOf } from './lock-queue.js';
 
 /** The default time to live: how long a dead holder blocks a lock. */
@@ -36,7 +36,10 @@ export interface Lock extends AsyncDisposable {
   readonly token: number;
   /** The key that exists while the lock is held. Its `createRevision` is the token. */
   readonly key: string;
-  /** A signal that is aborted when the lock may belong to another client: renewal failed, or the key is gone. */
+  /**
+   * A signal that is aborted when the lock may belong to another client: renewal failed, the key is gone, or the
+   * client was closed. Its reason is a `lock_lost` error, which in the last case has `extra.closed`.
+   */
   readonly lost: AbortSignal;
   /** Releases the lock to the next waiter. */
   release(): Promise<void>;
@@ -48,7 +51,7 @@ export interface Registration extends AsyncDisposable {
   readonly revision: number;
   /**
    * A signal that is aborted when the key may be gone: renewal failed, or the key was deleted or replaced. A key that has
-   * outlasted an outage is still renewed after that, until `release`.
+   * outlasted an outage is still renewed after that, until `release`. If the client was closed, the reason has `extra.closed`.
    */
   readonly lost: AbortSignal;
   /** Deletes the key, unless it has been replaced. */
@@ -178,6 +181,7 @@ class Waiter {
           await this.#persist(() => this.#waitForTurn(lease, place.prefix, turn.signal), turn.signal);
         lease.check();
         turn.signal.throwIfAborted();
+        lease.hold();
         return lease;
       } catch (error) {
         const released = lease.release();
@@ -269,14 +273,5 @@ async function* heads(
     const head = await headOf(store, prefix, signal);
     yield head && { value: head.value, token: tokenOf(head) };
     await (head === null ? untilJoined(store, prefix, signal) : untilGone(store, head, signal));
-  }
-}
-
-async function pause({ scheduler }: LockContext, delayMs: number, signal: AbortSignal): Promise<void> {
-  let cancel: (() => void) | undefined;
-  try {
-    await unlessAborted(new Promise((resolve) => (cancel = scheduler.after(delayMs, resolve))), signal);
-  } finally {
-    cancel?.();
   }
 }

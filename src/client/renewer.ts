@@ -20,7 +20,8 @@ export interface RenewedLease {
   check(): void;
   rewrite(): void;
   onRenewed(sentMs: number): void;
-  onGone(): void;
+  /** The key is gone, or has another revision. */
+  onRefused(): void;
   onFailed(error: unknown): void;
 }
 
@@ -29,6 +30,7 @@ export class Renewer {
   readonly #context: LockContext;
   /** The time of each lease's next renewal; Infinity while one is in flight. */
   readonly #dueMs = new Map<RenewedLease, number>();
+  readonly #hurried = new WeakSet<RenewedLease>();
   #timer: { readonly atMs: number; readonly isBackground: boolean; readonly cancel: () => void } | null = null;
 
   constructor(context: LockContext) {
@@ -36,9 +38,17 @@ export class Renewer {
   }
 
   /** Schedules the next renewal of a lease, and checks its deadline from now on. */
-  schedule(lease: RenewedLease, dueMs: number): void {
+  schedule(lease: RenewedLease, wantedMs: number): void {
+    const dueMs = this.#hurried.delete(lease) ? this.#context.clock.monotonicMs() : wantedMs;
     this.#dueMs.set(lease, dueMs);
     this.#wakeAt(Math.min(dueMs, lease.deadlineMs), lease.deadlineMs === Infinity);
+  }
+
+  /** Renews a lease at once, or right after the renewal in flight, whose answer may be outdated. */
+  hurry(lease: RenewedLease): void {
+    const dueMs = this.#dueMs.get(lease);
+    if (dueMs === Infinity) this.#hurried.add(lease);
+    else if (dueMs !== undefined) this.schedule(lease, this.#context.clock.monotonicMs());
   }
 
   remove(lease: RenewedLease): void {
@@ -108,7 +118,7 @@ export class Renewer {
       const results = await store.renew(renewals, Math.min(...leases.map(({ attemptMs }) => attemptMs)));
       for (const [at, lease] of leases.entries()) {
         if (results[at] === 'renewed') lease.onRenewed(sentMs);
-        else if (results[at] === 'gone') lease.onGone();
+        else if (results[at] === 'gone') lease.onRefused();
         else lease.onFailed(new KvorumError('outcome_unknown'));
       }
     } catch (error) {

@@ -12,6 +12,7 @@ import type { CallOptions } from './options.js';
 import { parseObject, refusalOf, withoutAnswer, type Failure } from './problems.js';
 import { RetryPolicy, type RetryRules } from './retry-policy.js';
 import type { SessionTokens } from './session-tokens.js';
+import type { StreamLimits, WatchRequest, WatchTransport } from './watch-transport.js';
 import { CallSlots, type Session, type WriterId } from './call-slots.js';
 
 /** The maximum number of concurrent calls, and of those of each lane, each with its own client id. */
@@ -23,6 +24,11 @@ const ATTEMPTS_SHARE = 5;
 const CONNECT_MS = 1500;
 /** The least silence after which all watches leave a replica. A pause of its garbage collector is shorter. */
 const PING_MS = 2000;
+/** While no replica can be reached, each waiter or release that backs off adds this to the backoff of the next, up to a limit. */
+const CROWD_MS = 10;
+const CROWD_MS_MAX = 2000;
+
+const SYSTEM_TIME: WatchTransport['time'] = { nowMs: () => performance.now(), sleep };
 
 /**
  * The calls of leases have lanes, each with slots of its own: `queue` for creating a lease and for a waiter's reads. So no
@@ -86,17 +92,9 @@ interface PendingCall {
   name: Session | null;
 }
 
-/** The state of a watch's failover, from which the timeouts of its next attempt follow. */
-export interface StreamLimits {
-  readonly totalMs: number;
-  readonly untilMs: number;
-  /** The attempts that have timed out. */
-  readonly timeouts: number;
-  readonly hasOthers: boolean;
-}
-
 /** Sends a client's requests, with failover, safe retries and session tokens. */
-export class Requests {
+export class Requests implements WatchTransport<Endpoint> {
+  readonly time = SYSTEM_TIME;
   readonly #endpoints: Endpoints;
   /** Member discovery; null for a client bound to one replica. */
   readonly #discovery: Discovery | null;
@@ -109,6 +107,8 @@ export class Requests {
   #leaderless = false;
   #hadContact = false;
   #closings = 0;
+  /** The calls of waiters and releases that back off from replicas that cannot be reached. */
+  #crowd = 0;
   #closing = newController();
 
   /** Creates the sender. Throws `usage` for an invalid HTTP address. */
@@ -141,8 +141,8 @@ export class Requests {
   }
 
   /** The endpoints in the order in which a read tries them. */
-  readers(): readonly [Endpoint, ...Endpoint[]] {
-    const first = this.#choose({ kind: 'read' });
+  readers(forLeader: boolean): readonly [Endpoint, ...Endpoint[]] {
+    const first = this.#choose({ kind: 'read', forLeader });
     if (this.#discovery === null) return [first];
     return [first, ...this.#endpoints.usable.toSorted((one, other) => one.avoidUntilMs - other.avoidUntilMs)];
   }
@@ -164,7 +164,7 @@ export class Requests {
   /** Makes one attempt to open an endless stream, with the timeouts of a read. Rejects with a CallError. */
   follow(
     { caller }: Endpoint,
-    { headers, path, signal }: Pick<Call, 'headers' | 'path' | 'signal'>,
+    { headers, isOfLease, path, signal }: WatchRequest,
     { hasOthers, timeouts, totalMs, untilMs }: StreamLimits,
   ): Promise<StreamAnswer> {
     const attemptMs = hasOthers ? Math.max(ATTEMPT_MS, totalMs / ATTEMPTS_SHARE) * 2 ** timeouts : SILENCE_MS;
@@ -175,6 +175,7 @@ export class Requests {
       headers: { ...this.#identity, ...headers },
       body: null,
       signal,
+      isOfLease,
       connectMs: CONNECT_MS,
       timeoutMs: Math.max(1, Math.ceil(Math.min(attemptMs, untilMs - performance.now(), SILENCE_MS))),
       silenceMs: Math.min(silenceMs, SILENCE_MS),
@@ -183,7 +184,7 @@ export class Requests {
 
   close(): void {
     this.#closings++;
-    this.#closing.abort(new KvorumError('cannot_connect', 'The client was closed'));
+    this.#closing.abort(new KvorumError('cannot_connect', 'The client was closed', { extra: { closed: true } }));
     this.#closing = newController();
     this.#endpoints.close();
     for (const endpoint of this.#named.values()) endpoint.close();
@@ -340,7 +341,11 @@ export class Requests {
     const pauseMs = retries.pauseAfter(failure, context, nowMs);
     if (pauseMs <= 0) return;
     asked.clear();
-    await sleep(pauseMs, signal).catch(() => undefined);
+    // Hundreds of waiters would otherwise keep a core busy with refused connections.
+    const isInCrowd = (call.lane === 'queue' || call.lane === 'release') && !failure.wasSent;
+    const crowdMs = isInCrowd ? Math.min(this.#crowd++ * CROWD_MS, CROWD_MS_MAX, (call.untilMs - nowMs) / 2) : 0;
+    await sleep(Math.max(pauseMs, crowdMs), signal).catch(() => undefined);
+    if (isInCrowd) this.#crowd--;
     signal?.throwIfAborted();
     retries.resume(failure, performance.now());
   }
@@ -366,8 +371,7 @@ export class Requests {
   async #attempt(call: PendingCall, endpoint: Endpoint): Promise<{ readonly body: Body } | Failure> {
     const { name, request, signal } = call;
     const { body = {}, bytes, headers, kind, method, path } = request;
-    const { base } = endpoint;
-    const caller = call.lane === undefined ? endpoint.caller : endpoint.leaseCaller;
+    const { base, caller } = endpoint;
     const { tokens } = this.#options;
     const sent = tokens?.forRequest(request.keys);
     const hasBody = Object.keys(body).length > 0;
@@ -387,6 +391,7 @@ export class Requests {
         },
         body: bytes ? asBuffer(bytes) : hasBody ? Buffer.from(JSON.stringify(body)) : null,
         signal,
+        isOfLease: call.lane !== undefined,
         ...this.#limits(call),
       });
     } catch (error) {

@@ -1,32 +1,21 @@
 /**
- * All watches at one replica over one connection (base/multiplex-format.ts). The socket is always read, and each watch
+ * A multiplexed connection that also carries watches (base/multiplex-format.ts). The socket is always read, and each watch
  * grants the replica credit as its own consumer reads, so a slow consumer holds up no other watch.
  */
 import type { Buffer } from 'node:buffer';
-import type { Socket } from 'node:net';
 import { StringDecoder } from 'node:string_decoder';
-import {
-  encodeFrames,
-  FrameReader,
-  GOAWAY_ID,
-  MULTIPLEX_LIMITS,
-  NO_BODY,
-  WATCH_FRAME,
-  type Frame,
-} from '../base/multiplex-format.js';
-import { clearInterval, nextTick, setInterval } from '../base/timers.js';
+import { GOAWAY_ID, MULTIPLEX_LIMITS, NO_BODY, WATCH_FRAME, type Frame } from '../base/multiplex-format.js';
+import { clearInterval, setInterval } from '../base/timers.js';
 import {
   ABORTED,
   CallError,
   headOfFrame,
-  IDLE_MS,
-  RESPONSE_HEAD_BYTES_MAX,
   whenOverdue,
   type StreamAnswer,
   type StreamCall,
   type TextStream,
-  type Upgraded,
 } from './http.js';
+import { MultiplexedConnection } from './multiplexed-connection.js';
 
 /** The checks within a call's `silenceMs`. Counting checks, a stall of this process is not mistaken for silence. */
 const CHECKS = 4;
@@ -37,41 +26,21 @@ interface Opening {
   settle(outcome: StreamAnswer | CallError): void;
 }
 
-export class WatchConnection {
-  readonly #socket: Socket;
-  readonly #reader = new FrameReader(RESPONSE_HEAD_BYTES_MAX);
+export class WatchConnection extends MultiplexedConnection {
   readonly #opening = new Map<number, Opening>();
   readonly #streams = new Map<number, CarriedStream>();
   #checks: NodeJS.Timeout | undefined;
   #silenceMs = Infinity;
-  #unsent: Frame[] = [];
-  #lastId = 0;
   #highestAnsweredId = 0;
+  #checkedChunks = 0;
   #silentChecks = 0;
-  #idleChecks = 0;
 
-  /** The connection closes if the replica sends nothing for `silenceMs`, although it is pinged. */
-  constructor({ first, socket }: Upgraded, silenceMs: number) {
-    this.#socket = socket;
-    socket.unref().setNoDelay(true).setTimeout(0);
-    socket.on('data', (chunk: Buffer) => this.#onData(chunk));
-    socket.on('error', (error) => this.destroy(error.message));
-    for (const event of ['end', 'close']) socket.on(event, () => this.destroy('socket hang up'));
-    this.#checkWithin(silenceMs);
-    this.#onData(first);
-  }
-
-  get takesWatches(): boolean {
-    return !this.#socket.destroyed && this.#lastId < MULTIPLEX_LIMITS.id;
-  }
-
-  get isOpen(): boolean {
-    return !this.#socket.destroyed;
-  }
-
-  /** Requests a watch. Its timeout restarts as long as the replica works through a backlog of earlier requests. */
+  /**
+   * Requests a watch. Its timeout restarts as long as the replica works through a backlog of earlier requests. The
+   * connection closes if the replica sends nothing for the call's `silenceMs`, although it is pinged.
+   */
   open(call: StreamCall, head: string): Promise<StreamAnswer> {
-    const id = ++this.#lastId;
+    const id = this.nextId();
     this.#checkWithin(call.silenceMs);
     return new Promise((resolve, reject) => {
       let cancel: () => void;
@@ -80,45 +49,60 @@ export class WatchConnection {
         this.#opening.delete(id);
         if (outcome instanceof CallError) reject(outcome);
         else resolve(outcome);
+        if (!this.takesCalls) this.retire();
       };
       const wait = (answeredId: number): void => {
         cancel = whenOverdue(call, call.timeoutMs, (reason) => {
           cancel();
           const isAdvancing = answeredId < id - 1 && this.#highestAnsweredId > answeredId;
           if (reason !== ABORTED && isAdvancing) return wait(this.#highestAnsweredId);
-          this.send(id, WATCH_FRAME.end);
+          this.signal(id, WATCH_FRAME.end);
           settle(new CallError({ stage: 'sent', reason, timedOut: true }));
         });
       };
       wait(this.#highestAnsweredId);
       this.#opening.set(id, { settle });
-      this.send(id, head);
+      this.signal(id, head);
     });
   }
 
   /** Closes the connection. Its watches end after the text that they have received. */
-  destroy(reason: string, timedOut = false): void {
+  override destroy(cause: Error, timedOut = false): void {
+    super.destroy(cause, timedOut);
+    this.#endWatches(cause.message, timedOut);
+  }
+
+  #endWatches(reason: string, timedOut: boolean): void {
     clearInterval(this.#checks);
-    this.#socket.destroy();
     for (const opening of this.#opening.values()) opening.settle(new CallError({ stage: 'sent', reason, timedOut }));
     for (const stream of this.#streams.values()) stream.end();
     this.#streams.clear();
   }
 
-  /** Queues a frame. The frames of one tick are written together. */
-  send(id: number, head: string): void {
-    if (this.#unsent.push({ id, head, body: NO_BODY }) > 1) return;
-    nextTick(() => {
-      if (this.#socket.writable) this.#socket.write(encodeFrames(this.#unsent));
-      this.#unsent = [];
-    });
+  /** Queues a frame without a body. */
+  signal(id: number, head: string): void {
+    this.queue({ id, head, body: NO_BODY });
   }
 
   /** Forgets a watch. Returns false if the watch had ended before. */
   forget(id: number): boolean {
     if (!this.#streams.delete(id)) return false;
-    if (this.#streams.size === 0) this.#socket.unref();
+    if (this.#streams.size === 0) this.socket.unref();
+    if (!this.takesCalls) this.retire();
     return true;
+  }
+
+  get #hasWatches(): boolean {
+    return this.#streams.size + this.#opening.size > 0;
+  }
+
+  protected override get isUnused(): boolean {
+    return super.isUnused && !this.#hasWatches;
+  }
+
+  /** The pings decide about a connection with watches. */
+  protected override onSilent(): void {
+    if (!this.#hasWatches) super.onSilent();
   }
 
   /** Adopts a shorter limit, as when the client has discovered other replicas. */
@@ -130,24 +114,22 @@ export class WatchConnection {
   }
 
   #check(): void {
-    this.#idleChecks = this.#streams.size + this.#opening.size === 0 ? this.#idleChecks + 1 : 0;
-    if ((this.#idleChecks * this.#silenceMs) / CHECKS >= IDLE_MS) return this.destroy('the connection is idle');
-    if (this.#idleChecks > 0) return;
-    if (++this.#silentChecks === 2) this.send(GOAWAY_ID, WATCH_FRAME.ping);
-    if (this.#silentChecks > CHECKS) this.destroy(`no answer within ${this.#silenceMs} ms`, true);
+    if (this.receivedChunks !== this.#checkedChunks || !this.#hasWatches) this.#silentChecks = 0;
+    this.#checkedChunks = this.receivedChunks;
+    if (++this.#silentChecks === 2) this.signal(GOAWAY_ID, WATCH_FRAME.ping);
+    if (this.#silentChecks > CHECKS) this.destroy(new Error(`no answer within ${this.#silenceMs} ms`), true);
   }
 
-  #onData(chunk: Buffer): void {
-    this.#silentChecks = 0;
-    this.#idleChecks = 0;
-    this.#reader.push(chunk);
-    for (let frame = this.#reader.next(); frame !== null; frame = this.#reader.next()) {
-      if (frame === 'oversized') return this.destroy('the answer is malformed');
-      const { body, head, id } = frame;
-      if (head === '') this.#streams.get(id)?.push(body);
-      else if (head === WATCH_FRAME.end) this.#onEnd(id);
-      else if (id !== GOAWAY_ID) this.#onAnswer(frame);
-      else if (head !== WATCH_FRAME.ping) return this.destroy('the replica has closed the connection');
+  protected override onFrame(frame: Frame): void {
+    const { body, head, id } = frame;
+    const stream = head === '' ? this.#streams.get(id) : undefined;
+    if (head !== '' && head !== WATCH_FRAME.end) this.#highestAnsweredId = Math.max(this.#highestAnsweredId, id);
+    if (stream !== undefined) stream.push(body);
+    else if (head === WATCH_FRAME.end) this.#onEnd(id);
+    else if (this.#opening.has(id)) this.#onAnswer(frame);
+    else if (head !== WATCH_FRAME.ping) {
+      if (id === GOAWAY_ID) this.#endWatches('the replica has closed the connection', false);
+      super.onFrame(frame);
     }
   }
 
@@ -158,15 +140,13 @@ export class WatchConnection {
   }
 
   #onAnswer({ body, head, id }: Frame): void {
-    this.#highestAnsweredId = Math.max(this.#highestAnsweredId, id);
     const opening = this.#opening.get(id);
-    if (opening === undefined) return; // The request was abandoned.
     const { location, ...answer } = headOfFrame(head);
-    if (answer.status !== 200) return opening.settle({ ...answer, location, body, stream: null });
+    if (answer.status !== 200) return opening?.settle({ ...answer, location, body, stream: null });
     const stream = new CarriedStream(this, id);
     this.#streams.set(id, stream);
-    this.#socket.ref(); // A watch keeps the process alive.
-    opening.settle({ ...answer, location, body, stream });
+    this.socket.ref(); // A watch keeps the process alive.
+    opening?.settle({ ...answer, location, body, stream });
   }
 }
 
@@ -204,7 +184,7 @@ class CarriedStream implements TextStream {
   }
 
   close(): void {
-    if (this.#connection.forget(this.#id)) this.#connection.send(this.#id, WATCH_FRAME.end);
+    if (this.#connection.forget(this.#id)) this.#connection.signal(this.#id, WATCH_FRAME.end);
     this.#text = '';
     this.end();
   }
@@ -223,7 +203,7 @@ class CarriedStream implements TextStream {
     // The window grows only if it was used up, and so has held the replica back.
     const isTight = this.#receivedBytes >= this.#windowBytes;
     const growth = isTight ? Math.min(this.#windowBytes, WINDOW_BYTES_MAX - this.#windowBytes) : 0;
-    this.#connection.send(this.#id, `${WATCH_FRAME.credit}\n${this.#receivedBytes + growth}`);
+    this.#connection.signal(this.#id, `${WATCH_FRAME.credit}\n${this.#receivedBytes + growth}`);
     this.#windowBytes += growth;
     this.#receivedBytes = 0;
   }

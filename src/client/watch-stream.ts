@@ -1,14 +1,12 @@
 import { Buffer } from 'node:buffer';
 import { KvorumError } from '../base/errors/error.js';
 import { NO_BODY } from '../base/multiplex-format.js';
-import { performance, sleep } from '../base/timers.js';
 import type { Body } from './answers.js';
-import type { Endpoint } from './endpoints.js';
 import { EventParser, type StreamEvent } from './event-stream.js';
 import { CallError, type StreamAnswer, type TextStream } from './http.js';
 import { parseObject, refusalOf, withoutAnswer } from './problems.js';
-import type { Requests } from './requests.js';
 import { rangesIn } from './watch-parts.js';
+import type { WatchEndpoint as Endpoint, WatchTransport } from './watch-transport.js';
 
 const PAUSE_MS = 20;
 const PAUSE_MS_MAX = 1000;
@@ -18,6 +16,7 @@ const LAST_ATTEMPT_MS = 50;
 export interface StreamOptions {
   readonly path: string;
   readonly state: boolean;
+  readonly isOfLease: boolean;
   /** The timeout of the watch, of which each attempt gets a share. */
   readonly timeoutMs: number;
 }
@@ -27,7 +26,7 @@ export interface StreamOptions {
  * with a short first attempt, and with a backoff only once all have been asked.
  */
 export class WatchStream {
-  readonly #requests: Requests;
+  readonly #requests: WatchTransport;
   readonly #options: StreamOptions;
   /** The replica that serves the stream, or did so last. */
   #endpoint: Endpoint | null = null;
@@ -45,7 +44,7 @@ export class WatchStream {
   /** The replica that has ended the last connection for lack of history, which is asked last. */
   #compactedAt: Endpoint | null = null;
 
-  constructor(requests: Requests, options: StreamOptions) {
+  constructor(requests: WatchTransport, options: StreamOptions) {
     this.#requests = requests;
     this.#options = options;
   }
@@ -90,10 +89,10 @@ export class WatchStream {
         throw new KvorumError('crosses_partitions', undefined, { extra: divisible });
       if (isRoundOver && compacted !== null && answers >= this.#replicas) throw compacted;
       const pauseMs = isRoundOver ? Math.min(PAUSE_MS * 2 ** pauses++, PAUSE_MS_MAX) : 0;
-      if (performance.now() + pauseMs + LAST_ATTEMPT_MS > untilMs) throw compacted ?? error;
+      if (this.#requests.time.nowMs() + pauseMs + LAST_ATTEMPT_MS > untilMs) throw compacted ?? error;
       if (!isRoundOver) continue;
       asked.clear();
-      await sleep(pauseMs, signal);
+      await this.#requests.time.sleep(pauseMs, signal);
       endpoint = this.#choose(asked);
     }
   }
@@ -105,7 +104,7 @@ export class WatchStream {
 
   /** Prefers the last replica, at which alone a merging keyspace resumes, then the holders, then the order of reads. */
   #choose(asked: ReadonlySet<Endpoint>): Endpoint {
-    const readers = this.#requests.readers();
+    const readers = this.#requests.readers(this.#options.isOfLease);
     const last = this.#endpoint === null ? [] : [this.#endpoint];
     const left = [...last, ...this.#holders, ...readers].filter((endpoint) => !asked.has(endpoint));
     return left.find(({ isFailing }) => !isFailing) ?? left[0] ?? readers[0];
@@ -117,13 +116,13 @@ export class WatchStream {
     id: string | null,
     { signal, timeouts, untilMs }: { signal: AbortSignal; timeouts: number; untilMs: number },
   ): Promise<KvorumError | null> {
-    const { path, timeoutMs: totalMs } = this.#options;
+    const { isOfLease, path, timeoutMs: totalMs } = this.#options;
     const headers = { accept: 'text/event-stream', ...(id !== null && { 'last-event-id': id }) };
     const hasOthers = this.#holders.length > 1 || this.#requests.replicas > 1;
     const limits = { hasOthers, timeouts, totalMs, untilMs };
     let answer: StreamAnswer;
     try {
-      answer = await this.#requests.follow(endpoint, { path, headers, signal }, limits);
+      answer = await this.#requests.follow(endpoint, { path, headers, signal, isOfLease }, limits);
     } catch (error) {
       if (!(error instanceof CallError)) throw error;
       if (!signal.aborted) this.#requests.avoid(endpoint);
@@ -193,7 +192,7 @@ export class WatchStream {
     const endpoint = this.#endpoint;
     if (endpoint !== null && (error === null || isOfReplica(error))) this.#requests.avoid(endpoint);
     this.#compactedAt = error?.code === 'compacted' ? endpoint : null;
-    await sleep(PAUSE_MS);
+    await this.#requests.time.sleep(PAUSE_MS);
   }
 
   close(): void {

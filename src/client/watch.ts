@@ -1,13 +1,12 @@
 import { isKvorumError } from '../base/errors/error.js';
 import { onAbort } from '../base/on-abort.js';
-import { performance } from '../base/timers.js';
 import { toItem, type Body, type GetResult } from './answers.js';
 import type { Bytes } from './bytes.js';
 import type { StreamEvent } from './event-stream.js';
 import type { KeyPrefix } from './key-prefix.js';
-import type { Requests } from './requests.js';
 import { halvesOf, idOf, isWithinState, partsAfter, rangesIn, type Named, type Part } from './watch-parts.js';
 import { WatchStream } from './watch-stream.js';
+import type { WatchTransport } from './watch-transport.js';
 
 export interface WatchOptions {
   /** One key, or all keys that begin with `prefix` (empty: all keys). */
@@ -43,7 +42,7 @@ export interface Change {
   readonly item: GetResult | null;
 }
 
-/** All changes of one revision to the watched keys. */
+/** All changes of one revision to the watched keys. Only a flush of more than 10,000 keys may take several events. */
 export interface WatchEvent {
   /** The event's position, for the `after` option of another watch. */
   readonly id: string;
@@ -63,6 +62,7 @@ interface Start {
   readonly keyPrefix: KeyPrefix;
   readonly after: string | undefined;
   readonly state: boolean;
+  readonly isOfLease: boolean;
   readonly signal: AbortSignal | undefined;
   readonly timeoutMs: number;
 }
@@ -89,7 +89,7 @@ const DONE: Result = Object.freeze({ done: true, value: undefined });
 export class Watch implements AsyncIterableIterator<WatchEvent>, AsyncDisposable {
   /** Resolves once the watch is established, so that every later write is delivered. Rejects if it cannot start. */
   readonly ready: Promise<void>;
-  readonly #requests: Requests;
+  readonly #requests: WatchTransport;
   readonly #start: Start;
   readonly #parts: Part[];
   readonly #streams = new Set<WatchStream>();
@@ -104,7 +104,7 @@ export class Watch implements AsyncIterableIterator<WatchEvent>, AsyncDisposable
   /** The error that `next` has yet to throw. */
   #failure: { readonly error: unknown } | null = null;
 
-  constructor(requests: Requests, start: Start) {
+  constructor(requests: WatchTransport, start: Start) {
     this.#requests = requests;
     this.#start = start;
     this.#parts = partsAfter(start.after, start.named);
@@ -168,7 +168,7 @@ export class Watch implements AsyncIterableIterator<WatchEvent>, AsyncDisposable
   }
 
   async #begin(): Promise<void> {
-    const untilMs = performance.now() + this.#start.timeoutMs;
+    const untilMs = this.#requests.time.nowMs() + this.#start.timeoutMs;
     try {
       await Promise.all(this.#parts.map((part) => this.#launch(part, untilMs)));
     } catch (error) {
@@ -182,8 +182,8 @@ export class Watch implements AsyncIterableIterator<WatchEvent>, AsyncDisposable
 
   /** Opens a part, and leaves it running. */
   async #launch(part: Part, untilMs: number): Promise<void> {
-    const { named, pathOf, state, timeoutMs } = this.#start;
-    const stream = new WatchStream(this.#requests, { path: pathOf(part.range ?? named), state, timeoutMs });
+    const { isOfLease, named, pathOf, state, timeoutMs } = this.#start;
+    const stream = new WatchStream(this.#requests, { path: pathOf(part.range ?? named), state, timeoutMs, isOfLease });
     this.#streams.add(stream);
     if (this.#isClosed) stream.close();
     if (await this.#open(part, stream, untilMs)) this.#follow(part, stream);

@@ -6,16 +6,19 @@ import { TIME_DRIFT_MAX } from '../../../src/base/time-drift.js';
 import { queuedKey } from '../../../src/base/queued-key.js';
 import type { Bytes } from '../../../src/client/bytes.js';
 import type {
+  Leased,
   LeaseRequest,
   LockContext,
   LockItem,
   LockRange,
   LockStore,
   LockWatch,
+  LockWatchOptions,
   Renewal,
   RenewalResult,
 } from '../../../src/client/lock-context.js';
 import { acquire, holders, register, type Lock, type LockOptions } from '../../../src/client/lock.js';
+import { NoSharedConnection } from '../../../src/client/multiplex.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { VirtualTime } from '../lab/workload/virtual-time.js';
 
@@ -37,14 +40,14 @@ class Keyspace {
     return new Promise((resolve) => this.time.scheduler.after(ms, resolve));
   }
 
-  put(key: string, value: string, ttlMs: number): { revision: number } {
+  put(key: string, value: string, ttlMs: number): Leased {
     const before = this.items.get(key);
     before?.cancelExpiry();
     const revision = ++this.revision;
     const cancelExpiry = this.time.scheduler.after(ttlMs / (1 + TIME_DRIFT_MAX), () => this.delete(key));
     const createRevision = before?.createRevision ?? revision;
     this.items.set(key, { key, keyBytes: Buffer.from(key), value, revision, createRevision, cancelExpiry });
-    return { revision };
+    return { revision, result: before === undefined ? 'created' : 'replaced' };
   }
 
   /** Restarts the time to live of a key, or ends it with null. */
@@ -81,6 +84,9 @@ class Client implements LockStore {
   hasLeases: boolean;
   /** True while the replica of the watches hangs. */
   isDeaf = false;
+  /** False behind a proxy that passes no upgrade. */
+  sharesConnection = true;
+  watches = 0;
   /** The listed keys, and the sizes of the batches of renewals. */
   listed = 0;
   readonly batches: number[] = [];
@@ -154,6 +160,10 @@ class Client implements LockStore {
     return this.#keyspace.items.get(Buffer.from(key).toString()) ?? null;
   }
 
+  mget(keys: readonly Bytes[]): Promise<(LockItem | null)[]> {
+    return Promise.all(keys.map((key) => this.get(key)));
+  }
+
   async delete(key: Bytes, { ifRevision }: { readonly ifRevision?: number }): Promise<void> {
     await this.#travel();
     const { revision } = this.#keyspace.items.get(text(key)) ?? {};
@@ -171,7 +181,9 @@ class Client implements LockStore {
   }
 
   /** Reports the first change that the keyspace announces, and ends. */
-  watch({ key }: { readonly key?: Uint8Array }): LockWatch {
+  watch({ isOwn, key, signal }: LockWatchOptions): LockWatch {
+    if (isOwn === true && !this.sharesConnection) throw new NoSharedConnection();
+    this.watches++;
     const { watchers } = this.#keyspace;
     const { items } = this.#keyspace;
     let notify = (_item: LockItem | null): void => undefined;
@@ -181,6 +193,7 @@ class Client implements LockStore {
       if (key === undefined || Buffer.from(key).toString() === deleted) notify(items.get(deleted) ?? null);
     };
     watchers.add(watcher);
+    signal?.addEventListener('abort', () => watchers.delete(watcher));
     return {
       ready: this.#travel(),
       close: () => void watchers.delete(watcher),
@@ -450,6 +463,61 @@ scenarioWith(true, 'the refusal of one key ends no other lease of its batch', as
     all.map(({ lost }) => lost.aborted),
     [false, false, true, false],
   );
+});
+
+scenario('a holder learns at once that its key is gone, and a short hold opens no watch', async (t, keyspace, a) => {
+  const brief = await a.lock();
+  await keyspace.sleep(90);
+  await brief.release();
+  await keyspace.sleep(1000);
+  t.equal(a.watches, 0);
+  for (const [heldMs, toldMs] of [
+    [0, 120],
+    [1000, 0],
+  ] as const) {
+    const lock = await a.lock({ ttlMs: DAY_MS });
+    await keyspace.sleep(heldMs);
+    keyspace.clear();
+    await keyspace.sleep(toldMs + 1);
+    t.matchStrict(lock.lost.reason, { code: exactly('lock_lost'), message: /deleted/ });
+  }
+  t.equal(keyspace.watchers.size, 0);
+});
+
+scenario('where a watch would cost a connection, a holder reads its key', async (t, keyspace, a) => {
+  a.sharesConnection = false;
+  const lock = await a.lock({ ttlMs: DAY_MS });
+  await keyspace.sleep(11_000);
+  keyspace.clear();
+  await keyspace.sleep(300);
+  t.matchStrict(lock.lost.reason, { code: exactly('lock_lost'), message: /deleted/ });
+});
+
+scenarioWith(true, 'a few watches tell a thousand registrations of a flush', async (t, keyspace, a) => {
+  const all = await Promise.all(Array.from({ length: 1000 }, (_, at) => register(a.context, `s/${at}`, '', {})));
+  await keyspace.sleep(1000);
+  t.equal(keyspace.watchers.size, 16);
+  keyspace.clear();
+  await keyspace.sleep(120);
+  t.equal(all.filter(({ lost }) => lost.aborted).length, 1000);
+});
+
+scenarioWith(true, 'registering again deletes nothing, however late the answer is', async (t, keyspace, a) => {
+  const deleted: string[] = [];
+  keyspace.watchers.add((key) => deleted.push(key));
+  const first = await register(a.context, 'service', '', {});
+  a.failure = 'outcome_unknown';
+  keyspace.expireIn('service', null);
+  await once(first.lost, 'abort');
+  keyspace.time.at(20_000, () => (a.failure = 'unsupported_operation')); // A replica has just started.
+  keyspace.time.at(30_000, () => (a.failure = null));
+  const second = await register(a.context, 'service', '', {});
+  await keyspace.sleep(30_000);
+  t.strictSame([second.lost.aborted, keyspace.items.get('service')?.revision, deleted], [false, second.revision, []]);
+  a.latencyMs = 500;
+  await t.rejects(register(a.context, 'service', '', { timeoutMs: 100 }), { code: exactly('lock_timeout') });
+  await keyspace.sleep(3000);
+  t.strictSame(deleted, [], 'nor if the call is given up');
 });
 
 scenarioWith(false, 'an older cluster refuses a registration', async (t, _, a) => {
