@@ -51,6 +51,8 @@ for (const engine of SIMULATED_ENGINES) {
         keysMoved: mixed.keysMoved,
         longKeys: mixed.longKeys,
         locksLost,
+        locksOverwritten: mixed.locksOverwritten,
+        registrationsLost: mixed.registrationsLost,
         transfersOverLimit,
       };
       const current = runs - mixed.worldsUpgraded;

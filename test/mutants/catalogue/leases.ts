@@ -1,7 +1,27 @@
-import type { Mutant } from '../mutant.js';
+import { directed } from '../directed.js';
+import { edit, type Mutant } from '../mutant.js';
 
 const GROUP_TEST = 'test/unit/replica/groups/ordered/leases.test.ts';
 const CLIENT_TEST = 'test/unit/client/lock-timing.test.ts';
+
+/** Only the `services` client, whose cluster loses its power for longer than any registration lives. */
+const SERVICES = directed(
+  [
+    ['power', { target: 'minority', loss: 'nothing', restartMs: 200 }],
+    ['power', { target: 'all', loss: 'nothing', restartMs: 3500 }],
+  ],
+  {
+    clients: 0,
+    expected: 0,
+    everyMs: 3000,
+    mixed: {
+      isCreated: false,
+      partitions: 1,
+      clocksAheadMs: [0, 0, 0],
+      clients: [{ kind: 'services', seed: 2, fromMs: 0, thinkMeanMs: 100 }],
+    },
+  },
+);
 
 export const LEASE_MUTANTS: readonly Mutant[] = [
   {
@@ -59,5 +79,56 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     rule: 'none',
     test: CLIENT_TEST,
     edits: [{ file: 'src/client/lock-queue.js', find: 'POLL_MS = 1000', replace: 'POLL_MS = 15_000' }],
+  },
+  {
+    name: 'registering-again-deletes',
+    title: 'a registration whose answer is late is deleted and written anew',
+    rule: 'none',
+    plan: SERVICES,
+    by: ['living-owner-listed'],
+    edits: [
+      edit('client/lease', 'this.#isRegistration && writeMs >= this.#validMs', 'false'),
+      edit('client/lease', "result === 'replaced'", 'false'),
+    ],
+  },
+  {
+    name: 'close-looks-like-loss',
+    title: 'the close of a client cannot be told from the loss of a lease',
+    rule: 'none',
+    plan: SERVICES,
+    by: ['close-ends-owner'],
+    edits: [edit('client/lease', '{ extra: { closed: true } }', '{}')],
+  },
+  {
+    name: 'own-write-loses-lock',
+    title: 'a holder that has written its own key takes it for gone',
+    rule: 'none',
+    plan: SERVICES,
+    by: ['lease-kept'],
+    edits: [edit('client/lease', 'this.#put(true).catch((error) => this.onFailed(error))', 'this.onGone()')],
+  },
+  {
+    name: 'holder-ignores-its-key',
+    title: 'a holder learns only from its next renewal that its key was deleted',
+    rule: 'none',
+    plan: SERVICES,
+    by: ['holder-told'],
+    edits: [edit('client/lease', 'ownKeysOf(this.#context).add(this);', '')],
+  },
+  {
+    name: 'large-flush-ends-watches',
+    title: 'a flush with too many keys to list ends the watches that are up to date',
+    rule: 'none',
+    plan: SERVICES,
+    by: ['watch-survives-flush'],
+    edits: [edit('replica/streams/watch/hub', 'flushes.isWanted = true', 'flushes.isWanted = false')],
+  },
+  {
+    name: 'large-flush-is-silent',
+    title: 'a watch passes a large flush without its deletions',
+    rule: 'none',
+    plan: SERVICES,
+    by: ['copy-converges'],
+    edits: [edit('replica/streams/watch/hub', '!rewritten.has(key)', 'false')],
   },
 ];

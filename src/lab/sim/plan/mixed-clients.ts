@@ -32,6 +32,7 @@ export const MIXED_CLIENT_KINDS = [
   'tracking',
   'registration',
   'announcer',
+  'services',
   ...CALM_CLIENT_KINDS,
 ] as const;
 export type MixedClientKind = (typeof MIXED_CLIENT_KINDS)[number];
@@ -50,6 +51,8 @@ export interface MixedClientPlan {
 export const FLUSHED_KEYSPACE = 'flushed';
 /** The keyspace that the `cache` client creates. */
 export const CACHE_KEYSPACE = 'cache';
+/** The keyspace that the `services` client creates. */
+export const SERVICES_KEYSPACE = 'services';
 /** The keyspace that the `import` client creates. */
 export const IMPORTED_KEYSPACE = 'imported';
 

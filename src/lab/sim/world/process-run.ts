@@ -124,6 +124,7 @@ export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> 
     sharedPace: knobs.paced === true ? SLOW_PACE : undefined,
     supportedLevel: release.level,
     heapBytes: knobs.heapBytes,
+    flushListedMax: 16, // A few keys make a large flush.
     ...(leaderless === undefined ? {} : { leaderlessLimits: leaderless.limits }),
     onFailed: (error) => options.onFailed(error),
     onApplied: (group, entry) => options.onApplied(group, entry),

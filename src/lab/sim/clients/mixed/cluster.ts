@@ -221,7 +221,7 @@ export class Cluster {
         resolve(answer.type === 'done' ? answer : failureOf(answer));
       };
       const enter = (reply: (answer: Done | Failed) => void): boolean =>
-        this.#enter(to, (front) => {
+        this.#enter(to, request.keyspace, (front) => {
           const observe = this.#options.onRequest?.(to, request);
           const observed = (answer: Done | Failed): void => {
             this.guard(() => observe?.(answer));
@@ -252,7 +252,7 @@ export class Cluster {
     };
     const stop = this.clientNetwork.send<never>(
       to,
-      () => this.#enter(to, open),
+      () => this.#enter(to, request.keyspace, open),
       (broken) => send(failureOf(broken)),
     );
     return () => {
@@ -262,7 +262,7 @@ export class Cluster {
     };
   }
 
-  #enter(process: SimProcess, use: (front: ApiFrontend) => void): boolean {
+  #enter(process: SimProcess, named: string | undefined, use: (front: ApiFrontend) => void): boolean {
     if (
       this.nowMs < this.#upgradedAtMs &&
       this.replicas.every((each) => each.served?.level.current === SUPPORTED_LEVEL)
@@ -271,7 +271,12 @@ export class Cluster {
     const { served } = process;
     if (served?.takesClients !== true) return false;
     const { isCreated } = this.#options.mixed;
-    const front = new ApiFrontend({ served, isCreated, replicas: this.replicas.map(({ id }) => id) });
+    const front = new ApiFrontend({
+      served,
+      isCreated,
+      keyspace: named ?? MIXED_KEYSPACE,
+      replicas: this.replicas.map(({ id }) => id),
+    });
     return process.request(() => {
       this.#options.world.time.settle();
       use(front);

@@ -4,7 +4,7 @@ import type { LockRange } from '../../../../client/lock-context.js';
 import { keysOfCall, keysOfCommand } from '../../../../commands/command-keys.js';
 import { areRenewals, joinsQueue, withQueuedKey } from '../../../../kv/locks.js';
 import type { CallRequest, Command, CommandResult, Session } from '../../../../kv/types.js';
-import { tagOf, type HistoryId } from '../../checks/mixed/ledger.js';
+import { tagOf, type HistoryId, type Ledger } from '../../checks/mixed/ledger.js';
 import type { MissingWrite } from '../../checks/mixed/lost-writes.js';
 import { SessionCheck, type Past } from '../../checks/mixed/session.js';
 import { chance, pick } from '../../plan/random.js';
@@ -41,27 +41,39 @@ export interface CallOptions {
  */
 export class Connection {
   readonly name: string;
+  /** The keyspace of a client that has its own. */
+  readonly keyspace: string | undefined;
   /** True while the client is partitioned from all replicas. */
   isCutOff = false;
   /** The number of tokens that were discarded because their history was lost. */
   lostSessions = 0;
   readonly #cluster: Cluster;
+  readonly #ledger: Ledger;
   readonly #prng: Prng;
   readonly #check: SessionCheck;
   /** Idle client ids, each with its last sequence number. */
   readonly #idle: Session[] = [];
+  /** When each write was first called. A lease repeats its write in further calls, which may find it applied. */
+  readonly #firstCallsMs = new WeakMap<Session, number>();
   /** The session tokens. Concurrent calls leave several, until a response merges them. */
   #tokens: readonly string[] = [];
   #clientIds = 0;
   #listings = 0;
   #last: SimProcess | null = null;
 
-  constructor(name: string, cluster: Cluster, prng: Prng) {
+  constructor(
+    name: string,
+    cluster: Cluster,
+    prng: Prng,
+    own?: { readonly keyspace: string; readonly ledger: Ledger },
+  ) {
     this.name = name;
     this.#cluster = cluster;
     this.#prng = prng;
-    const { isDropped, ledger, lostWrites } = cluster;
-    this.#check = new SessionCheck({ client: name, ledger, isDropped, isLost: lostWrites.isLost });
+    this.keyspace = own?.keyspace;
+    const ledger = (this.#ledger = own?.ledger ?? cluster.ledger);
+    const isDropped = own === undefined ? cluster.isDropped : (): boolean => false;
+    this.#check = new SessionCheck({ client: name, ledger, isDropped, isLost: cluster.lostWrites.isLost });
   }
 
   read(level: ReadLevel, keys: readonly string[], options: CallOptions = {}): Promise<Done> {
@@ -89,12 +101,12 @@ export class Connection {
     options: CallOptions & WriteTraits = {},
   ): Promise<Done & { readonly result: CommandResult }> {
     for (const each of command.operations) {
-      if (each.op === 'delete' || (each.op === 'put' && each.ttlMs !== undefined))
-        this.#cluster.ledger.mayVanish(each.key);
+      if (each.op === 'delete' || (each.op === 'put' && each.ttlMs !== undefined)) this.#ledger.mayVanish(each.key);
     }
     const isNamed = this.#cluster.isOrdered && command.calls === undefined && !areRenewals(command.operations);
     const session = isNamed ? (command.session ?? this.nextSession()) : null;
     const { changes } = options;
+    if (session !== null && !this.#firstCallsMs.has(session)) this.#firstCallsMs.set(session, this.#cluster.nowMs);
     const done = await this.#call(
       { type: 'write', command: session === null ? command : { ...command, session }, changes },
       options,
@@ -177,8 +189,13 @@ export class Connection {
     const sent = this.#tokens;
     const past = this.#check.before(keys);
     const isStrong = request.type === 'read' && request.level === 'strong' && cluster.isOrdered;
-    const checkStrong = isStrong ? cluster.ledger.beforeStrongRead(keys) : null;
-    const answer = await cluster.send(to, request, sent.length === 0 ? null : sent.join(','), timeoutMs);
+    const checkStrong = isStrong ? this.#ledger.beforeStrongRead(keys) : null;
+    const answer = await cluster.send(
+      to,
+      { ...request, keyspace: this.keyspace },
+      sent.length === 0 ? null : sent.join(','),
+      timeoutMs,
+    );
     cluster.trace?.(this.name, `${to.id}: ${request.type} ${keys.join(' ')}: ${describe(answer)}`);
     cluster.guard(() => {
       if (answer.type === 'failed') return this.#onFailed(past, keys, answer.error, calledMs);
@@ -193,10 +210,10 @@ export class Connection {
       for (const key of new Set([...keys, ...answer.items.keys()])) {
         const shown = answer.items.get(key) ?? null;
         // The write of a queued key may never be acknowledged, and nothing else names that key.
-        if (shown?.expires === true) cluster.ledger.mayVanish(key);
+        if (shown?.expires === true) this.#ledger.mayVanish(key);
         checkStrong?.(answer.history, key, shown);
         this.#check.read(past, answer.history, key, shown);
-        if (shown !== null) cluster.ledger.sighted(answer.history, key, shown);
+        if (shown !== null) this.#ledger.sighted(answer.history, key, shown);
       }
     });
     return answer;
@@ -222,8 +239,10 @@ export class Connection {
     this.#check.forget();
   }
 
-  #onWritten(past: Past, request: Write, { history, result }: Done, calledMs: number): void {
-    const { ledger } = this.#cluster;
+  #onWritten(past: Past, request: Write, { history, result }: Done, lastCalledMs: number): void {
+    const { session } = request.command;
+    const calledMs = (session && this.#firstCallsMs.get(session)) ?? lastCalledMs;
+    const ledger = this.#ledger;
     for (const { key, revision, value } of result === null ? [] : changesOf(request, result, history)) {
       if (joinsQueue(request.command.operations)) ledger.mayVanish(key);
       // Between two attempts, a concurrent call of the session may already have read this write.

@@ -36,6 +36,7 @@ export interface ApiFrontendOptions {
   readonly replicas: readonly ReplicaId[];
   /** True if the keyspace is created at run time. */
   readonly isCreated: boolean;
+  readonly keyspace: string;
 }
 
 type Outcome = Pick<Done, 'items' | 'result' | 'reply'>;
@@ -53,13 +54,15 @@ export class ApiFrontend {
 
   /** The keyspace's history on this replica; null if the replica does not know the keyspace. */
   get history(): HistoryId | null {
-    const { isCreated, served } = this.#options;
+    const { isCreated, keyspace, served } = this.#options;
+    // No other keyspace is ever dropped.
+    if (keyspace !== MIXED_KEYSPACE) return served.keyspace(keyspace) === undefined ? null : 0;
     return isCreated ? served.createdAt(MIXED_KEYSPACE) : 0;
   }
 
   serve(request: MixedRequest, token: string | null, reply: (answer: Done | Failed) => void): void {
     const fail = (error: unknown): void => reply({ type: 'failed', error: toKvorumError(error) });
-    const keyspace = this.#options.served.keyspace(MIXED_KEYSPACE);
+    const keyspace = this.#options.served.keyspace(this.#options.keyspace);
     const { history } = this;
     if (keyspace === undefined || history === null) return fail(new KvorumError('unknown_keyspace'));
     const { current } = this.#options.served.level;
@@ -75,11 +78,14 @@ export class ApiFrontend {
   }
 
   /** Opens a watch and returns a function that closes it. */
-  watch({ filter, lastId, partition, state }: WatchRequest, send: (message: WatchMessage) => void): () => void {
+  watch(
+    { filter, lastId, partition, partitions, state }: WatchRequest,
+    send: (message: WatchMessage) => void,
+  ): () => void {
     const fail = (error: KvorumError): void => send({ type: 'failed', error });
     const { replicas, served } = this.#options;
     const { scheduler } = served;
-    const keyspace = served.keyspace(MIXED_KEYSPACE);
+    const keyspace = served.keyspace(this.#options.keyspace);
     const { history } = this;
     const closing = new AbortController();
     const onOpened = (watch: KeyspaceWatch): void => {
@@ -95,7 +101,7 @@ export class ApiFrontend {
     if (keyspace === undefined) fail(new KvorumError('unknown_keyspace'));
     else {
       const onElsewhere = (groups: readonly Keyspace[]): void => fail(elsewhere(replicas, groups));
-      const options = { keyspace, filter, partition, state, after: lastId ?? undefined, scheduler };
+      const options = { keyspace, filter, partition, partitions, state, after: lastId ?? undefined, scheduler };
       openWatch(options, { onOpened, onElsewhere, onError: fail });
     }
     return () => closing.abort();
@@ -122,7 +128,7 @@ function sinkOf(send: (message: WatchMessage) => void): WatchSink {
     onChanges: (id, changes) =>
       send({ type: 'event', id, revision: changes[0]?.revision ?? 0, changes: watched(changes) }),
     onState: (id, changes, synced) => send({ type: 'state', id, changes: watched(changes), synced }),
-    onProgress: (id) => send({ type: 'progress', id }),
+    onProgress: (id, _revision, synced) => send({ type: 'progress', id, synced }),
     flush: () => true,
     onEnd: (error) => send({ type: 'failed', error }),
   };

@@ -27,6 +27,7 @@ import { pipelineClient } from './pipeline.js';
 import { pubSubClient } from './pubsub.js';
 import { consumer, Producer } from './queue.js';
 import { RegistrationClient } from './registration.js';
+import { ServicesClient } from './services.js';
 import { sessionClient } from './session.js';
 import { WatchClient } from './watch.js';
 import { CacheClient } from './cache.js';
@@ -40,6 +41,7 @@ const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedCli
   watch: (parts) => new WatchClient(parts),
   lock: (parts) => new LockClient(parts),
   registration: (parts) => new RegistrationClient(parts),
+  services: (parts) => new ServicesClient(parts),
   producer: (parts) => new Producer(parts),
   consumer,
   collections: (parts) => new CollectionsClient(parts),

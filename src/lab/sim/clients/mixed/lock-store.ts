@@ -2,12 +2,14 @@ import type { Revision } from '../../../../base/brand.js';
 import { KvorumError } from '../../../../base/errors/error.js';
 import { queuedKey } from '../../../../base/queued-key.js';
 import type {
+  Leased,
   LeaseRequest,
   LockContext,
   LockItem,
   LockRange,
   LockStore,
   LockWatch,
+  LockWatchOptions,
   Renewal,
   RenewalResult,
 } from '../../../../client/lock-context.js';
@@ -15,7 +17,7 @@ import { LEASES_LEVEL } from '../../../../kv/feature-level.js';
 import type { Condition, Operation, Session } from '../../../../kv/types.js';
 import type { HistoryId, Shown } from '../../checks/mixed/ledger.js';
 import { putOf, type ClientParts } from './client.js';
-import { Subscription } from './subscription.js';
+import { SimulatedWatchTransport } from './watch-transport.js';
 
 /** The store interface of the production lock, implemented over the simulated links. */
 export class SimulatedLockStore implements LockStore {
@@ -23,12 +25,16 @@ export class SimulatedLockStore implements LockStore {
   readonly histories = new Map<string, HistoryId>();
   /** True while the client takes locks as those of releases up to 0.7 do. */
   isOld = false;
+  /** Called when a delete has taken effect. */
+  onDeleted: () => void = () => undefined;
   readonly #parts: ClientParts;
+  readonly #watches: SimulatedWatchTransport;
   readonly #sessions = new WeakMap<LeaseRequest, Session>();
   #names = 0;
 
   constructor(parts: ClientParts) {
     this.#parts = parts;
+    this.#watches = new SimulatedWatchTransport(parts);
   }
 
   /** A context for the production code, on the world's time. */
@@ -46,7 +52,7 @@ export class SimulatedLockStore implements LockStore {
     };
   }
 
-  async lease(request: LeaseRequest, onSending: () => void): Promise<{ revision: number }> {
+  async lease(request: LeaseRequest, onSending: () => void): Promise<Leased> {
     if (this.isOld) throw new KvorumError('unsupported_operation');
     const { connection } = this.#parts;
     const { isQueued, ttlMs, value } = request;
@@ -64,7 +70,7 @@ export class SimulatedLockStore implements LockStore {
     const { history, result } = await connection.write({ operations: [put], level: LEASES_LEVEL, session });
     const revision = result.operations[0]?.revision ?? 0;
     this.histories.set(keyAt(revision), history);
-    return { revision };
+    return { revision, result: result.operations[0]?.status ?? 'created' };
   }
 
   async renew(renewals: readonly Renewal[], timeoutMs: number): Promise<RenewalResult[]> {
@@ -101,11 +107,18 @@ export class SimulatedLockStore implements LockStore {
     return shown === undefined ? null : itemOf(name, shown);
   }
 
-  delete(key: string | Uint8Array, { ifRevision }: { readonly ifRevision?: number }): Promise<unknown> {
+  mget(keys: readonly (string | Uint8Array)[]): Promise<(LockItem | null)[]> {
+    return Promise.all(keys.map((key) => this.get(key)));
+  }
+
+  async delete(key: string | Uint8Array, { ifRevision }: { readonly ifRevision?: number }): Promise<void> {
     const condition = ifRevision !== undefined && {
       condition: { kind: 'revision', revision: ifRevision as Revision } as const,
     };
-    return this.#parts.connection.write({ operations: [{ op: 'delete', key: textOf(key), ...condition }] });
+    const { result } = await this.#parts.connection.write({
+      operations: [{ op: 'delete', key: textOf(key), ...condition }],
+    });
+    if (result.operations[0]?.status === 'deleted') this.onDeleted();
   }
 
   async *entries({ end, limit, prefix, reverse }: LockRange): AsyncGenerator<LockItem> {
@@ -117,65 +130,8 @@ export class SimulatedLockStore implements LockStore {
     for (const [key, shown] of items) yield itemOf(key, shown);
   }
 
-  watch(options: Parameters<LockStore['watch']>[0]): LockWatch {
-    return new SimulatedWatch(this.#parts, options);
-  }
-}
-
-type Event = { readonly changes: readonly { readonly item: LockItem | null }[] };
-
-class SimulatedWatch implements LockWatch {
-  readonly ready: Promise<void>;
-  readonly #subscription: Subscription;
-  readonly #events: Event[] = [];
-  #isOpen = false;
-  #isClosed = false;
-  #error: KvorumError | null = null;
-  #wake: () => void = () => undefined;
-
-  constructor(parts: ClientParts, { key, prefix = '', signal }: Parameters<LockStore['watch']>[0]) {
-    const filter = key === undefined ? { prefix } : { key: textOf(key) };
-    this.#subscription = new Subscription(
-      parts,
-      { filter, partition: undefined, state: false },
-      {
-        onOpened: () => {
-          this.#isOpen = true;
-          this.#wake();
-        },
-        onEvent: ({ changes }) => {
-          this.#events.push({ changes: changes.map((each) => ({ item: each.shown && itemOf(each.key, each.shown) })) });
-          this.#wake();
-        },
-        onEnded: (error) => {
-          parts.connection.checkRefusal(error);
-          this.#error = error;
-          this.#wake();
-        },
-      },
-    );
-    signal?.addEventListener('abort', () => this.close(), { once: true });
-    this.ready = this.#until(() => this.#isOpen);
-  }
-
-  async *[Symbol.asyncIterator](): AsyncGenerator<Event> {
-    while (!this.#isClosed) {
-      await this.#until(() => this.#events.length > 0);
-      yield* this.#events.splice(0);
-    }
-  }
-
-  close(): void {
-    this.#isClosed = true;
-    this.#subscription.close();
-    this.#wake();
-  }
-
-  async #until(isSo: () => boolean): Promise<void> {
-    while (!isSo() && !this.#isClosed) {
-      if (this.#error !== null) throw this.#error;
-      await new Promise<void>((resolve) => (this.#wake = resolve));
-    }
+  watch({ key, prefix = '', signal }: LockWatchOptions): LockWatch {
+    return this.#watches.watch(key === undefined ? { prefix } : { key: textOf(key) }, { signal });
   }
 }
 

@@ -14,12 +14,19 @@ export interface WriteTraits {
   readonly changes?: ((result: CommandResult, history: HistoryId) => readonly string[]) | undefined;
 }
 
+interface InKeyspace {
+  /** A keyspace that a client has created; by default that of the workload. */
+  readonly keyspace?: string | undefined;
+}
+
 /** A request of a client of the mixed workload. */
-export type MixedRequest =
-  | ({ readonly type: 'write'; readonly command: Command } & WriteTraits)
-  | { readonly type: 'query'; readonly call: CallRequest }
-  | { readonly type: 'read'; readonly level: ReadLevel; readonly keys: readonly string[] }
-  | ({ readonly type: 'list'; readonly level: ReadLevel; readonly reverse: boolean } & LockRange);
+export type MixedRequest = InKeyspace &
+  (
+    | ({ readonly type: 'write'; readonly command: Command } & WriteTraits)
+    | { readonly type: 'query'; readonly call: CallRequest }
+    | { readonly type: 'read'; readonly level: ReadLevel; readonly keys: readonly string[] }
+    | ({ readonly type: 'list'; readonly level: ReadLevel; readonly reverse: boolean } & LockRange)
+  );
 
 export interface Done {
   readonly type: 'done';
@@ -39,9 +46,10 @@ export interface Failed {
   readonly error: KvorumError;
 }
 
-export interface WatchRequest {
+export interface WatchRequest extends InKeyspace {
   readonly filter: Filter;
   readonly partition: number | undefined;
+  readonly partitions?: number;
   /** Whether the watch begins with the current state. */
   readonly state: boolean;
   /** The event id to resume after; null to start now. */
@@ -51,7 +59,7 @@ export interface WatchRequest {
 /** A message on a watch connection. `partitions` is the keyspace's partition count on that replica. */
 export type WatchMessage =
   | { readonly type: 'opened'; readonly history: HistoryId; readonly partitions: number }
-  | { readonly type: 'progress'; readonly id: string }
+  | { readonly type: 'progress'; readonly id: string; readonly synced: boolean }
   | {
       readonly type: 'state';
       readonly id: string;

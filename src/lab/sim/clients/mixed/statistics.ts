@@ -13,7 +13,11 @@ export interface MixedStatistics {
   locksHeld: number;
   /** The number of lock holders whose `lost` signal fired. */
   locksLost: number;
+  /** The number of holders that have written their own key. */
+  locksOverwritten: number;
   registrations: number;
+  /** The number of losses after which a service has registered again. */
+  registrationsLost: number;
   transfers: number;
   /** Transfers that a limit has undone. */
   transfersOverLimit: number;
@@ -78,7 +82,9 @@ export function createMixedStatistics(): MixedStatistics {
     watchesCompacted: 0,
     locksHeld: 0,
     locksLost: 0,
+    locksOverwritten: 0,
     registrations: 0,
+    registrationsLost: 0,
     transfers: 0,
     transfersOverLimit: 0,
     keysExpired: 0,

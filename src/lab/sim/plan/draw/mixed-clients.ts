@@ -40,6 +40,7 @@ const CLIENT_TEMPLATES: Readonly<Record<DrawnKind, ClientTemplate>> = {
   tracking: { count: [2, 2], thinkMeanMs: [60, 150], needsOrder: false, usesTime: true },
   registration: { count: [1, 1], thinkMeanMs: [60, 150], needsOrder: true, usesTime: true },
   announcer: { count: [1, 1], thinkMeanMs: [80, 200], needsOrder: true, usesTime: true },
+  services: { count: [1, 1], thinkMeanMs: [100, 200], needsOrder: true, usesTime: true },
 };
 
 /** Draws the clients. Each kind has its own PRNG fork, so adding a kind changes no other clients. */

@@ -86,7 +86,7 @@ export class MemberChanges {
     if (this.dead === null) return;
     const { id } = this.dead;
     const { clients = [], copies } = plan.mixed ?? {};
-    const created = clients.some(({ kind }) => ['flush', 'cache', 'import'].includes(kind))
+    const created = clients.some(({ kind }) => ['flush', 'cache', 'import', 'services'].includes(kind))
       ? flushedCopiesOf(plan)
       : Infinity;
     const isNeeded = records.records.some((record) =>

@@ -100,7 +100,7 @@ function acknowledging(
   request: MixedRequest,
 ): (answer: Done | Failed) => void {
   const keyspace = at.served?.keyspace(MIXED_KEYSPACE);
-  if (request.type !== 'write' || keyspace === undefined) return () => undefined;
+  if (request.type !== 'write' || request.keyspace !== undefined || keyspace === undefined) return () => undefined;
   const [key = ''] = keysOfCommand(request.command);
   return (answer) => {
     if (answer.type !== 'done' || answer.result === null || !hasChanged(answer.result)) return;

@@ -11,7 +11,13 @@ import { CopyChecks } from '../../checks/placed/copies.js';
 import { MemberChecks } from '../../checks/placed/members.js';
 import { RepairChecks } from '../../checks/placed/repairs.js';
 import { VersionChecks } from '../../checks/placed/versions.js';
-import { CACHE_KEYSPACE, FLUSHED_KEYSPACE, flushedCopiesOf, IMPORTED_KEYSPACE } from '../../plan/mixed-clients.js';
+import {
+  CACHE_KEYSPACE,
+  FLUSHED_KEYSPACE,
+  flushedCopiesOf,
+  IMPORTED_KEYSPACE,
+  SERVICES_KEYSPACE,
+} from '../../plan/mixed-clients.js';
 import type { Plan } from '../../plan/plan.js';
 import { forwardTo } from '../../world/forward.js';
 import type { KeyspaceShape } from '../../world/group-names.js';
@@ -195,13 +201,13 @@ function shapeOf({ mixed, placed }: Plan): KeyspaceShape {
 
 /** The other keyspaces that use the world's engine. */
 function otherShapesOf(shape: KeyspaceShape, plan: Plan): readonly KeyspaceShape[] {
-  const created = [FLUSHED_KEYSPACE, CACHE_KEYSPACE, IMPORTED_KEYSPACE].map((name) =>
+  const created = [FLUSHED_KEYSPACE, CACHE_KEYSPACE, IMPORTED_KEYSPACE, SERVICES_KEYSPACE].map((name) =>
     createdShapeOf(name, shape, plan),
   );
   return plan.engine === 'semisync' ? [...created, LATE_SHAPE] : created;
 }
 
-/** A keyspace that the `flush`, `cache` or `import` client creates. */
+/** A keyspace that the `flush`, `cache`, `import` or `services` client creates. */
 function createdShapeOf(name: string, { copies }: KeyspaceShape, plan: Plan): KeyspaceShape {
   return {
     name,
