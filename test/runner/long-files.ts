@@ -110,6 +110,8 @@ export const LONG_FILES: readonly string[] = [
   'cluster/watch',
   'compat/busy-cluster',
   'compat/cache',
+  'compat/client-088b8f38',
+  'compat/client-777a6918',
   'compat/collections',
   'compat/databases',
   'compat/effects',
