@@ -16,6 +16,7 @@ import type { Keyspace, ReadWaiter, WriteWaiter } from '../../replica/router.js'
 import type { BufferHolder, BufferPool } from './buffer-pool.js';
 import { addressText, trackerOf, type Client, type ClientBuffers, type ServerView } from './client.js';
 import { lingeringClose } from './lingering-close.js';
+import { findCommand } from './command-lookup.js';
 import { GET } from './commands/calls.js';
 import type { AnyReadCommand, WritePlan } from './commands/command.js';
 import type { DataCommands } from './data-commands.js';
@@ -602,6 +603,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   /** After a flush, reschedules a stalled connection, resumes reading, or closes. */
   #afterFlush(): void {
     if (this.#closed || this.#holds > 0 || this.#awaitsAccepts) return;
+    if (this.#isUnreachable && this.#hasReadAll && this.#hasOnlyReadsLeft()) return this.destroy();
     const { replies } = this;
     if (this.#stalled) {
       if (this.#data.blocking?.isBlocked === true) this.#resume();
@@ -613,6 +615,22 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     }
     this.#resume();
     if ((this.closing || this.hasInputEnded) && replies.slots.size === 0 && this.#unannounced === null) this.#end();
+  }
+
+  /** True if the rest of the pipeline would only yield replies. Of the requests that have not started, only the first is known. */
+  #hasOnlyReadsLeft(): boolean {
+    const { slots } = this.replies;
+    for (let token = slots.head; token < slots.tail; token++) {
+      const command = slots.command(token);
+      // A transaction that runs as a read may also have queued commands such as PUBLISH.
+      if (command?.kind !== 'read' || command.name === 'exec') return false;
+    }
+    if (this.#query.length === 0) return true;
+    if (this.#scanner.status !== RespStatus.REQUEST || this.#scanner.receivedBytes !== this.#query.length) return false;
+    this.#scanner.read(this.request);
+    const isRead = findCommand(this.request)?.kind === 'read';
+    this.request.release();
+    return isRead;
   }
 
   #send(): void {

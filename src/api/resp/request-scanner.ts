@@ -36,6 +36,10 @@ export class RequestScanner {
     this.#limits = limits;
   }
 
+  get status(): RespStatus {
+    return this.#status;
+  }
+
   /** The memory for the positions of many arguments. */
   get slotBytes(): number {
     const { slots } = this.scan;
