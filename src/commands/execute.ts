@@ -77,7 +77,7 @@ export interface CallOptions {
 interface Extras {
   readonly full: FullKeyspace | undefined;
   readonly footprint: FootprintRecorder | null;
-  /** The last flush command that a script has run, unless that script was undone. */
+  /** The widest flush command that a script has run, unless that script was undone. */
   flush: string | null;
   readonly time: RequestTime;
   readonly replica: ScriptReplica | undefined;
@@ -183,7 +183,8 @@ function runUnlisted(tx: StagedTransaction, call: CallRequest, limits: Limits, e
   const { level = 0 } = limits;
   const host = hostOf(call, limits, tx.seed, extras, (spec, args) => {
     const reply = unlessLimit(tx, run(tx, spec, { name: spec.name, args }, extras));
-    if (spec.coversShard === true && FLUSHES.includes(spec.name) && !isError(reply)) extras.flush = spec.name;
+    if (spec.coversShard === true && FLUSHES.includes(spec.name) && !isError(reply) && extras.flush !== 'flushall')
+      extras.flush = spec.name;
     return reply;
   });
   host.full = extras.full;

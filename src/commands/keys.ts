@@ -81,7 +81,7 @@ const copy: Run = (tx, args) => {
   return 1;
 };
 
-/** FLUSHDB, and FLUSHALL in a transaction or script, empty this keyspace synchronously, even with ASYNC. */
+/** Empties this keyspace synchronously, even with ASYNC. For FLUSHALL, the client's replica then empties the other keyspaces. */
 const flush: Run = (tx, args) => {
   const word = wordOf(args[0]);
   if (args.length > 1 || (args.length === 1 && word !== 'async' && word !== 'sync')) return SYNTAX_ERROR;

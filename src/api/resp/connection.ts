@@ -6,7 +6,7 @@ import type { Principal } from '../../access/principal.js';
 import { quotaName } from '../../access/quota.js';
 import { requestHold } from '../../base/accept-drain.js';
 import { assert } from '../../base/assert.js';
-import { KvorumError } from '../../base/errors/error.js';
+import { KvorumError, toKvorumError } from '../../base/errors/error.js';
 import { pinHiddenClass } from '../../base/hidden-class.js';
 import { LIMITS } from '../../base/limits.js';
 import { RisingClock } from '../../base/rising-clock.js';
@@ -20,6 +20,7 @@ import { findCommand } from './command-lookup.js';
 import { GET } from './commands/calls.js';
 import type { AnyReadCommand, WritePlan } from './commands/command.js';
 import type { DataCommands } from './data-commands.js';
+import { flushOthers } from './commands/cross-keyspace.js';
 import { DatabaseGate } from './database-gate.js';
 import { Dispatcher } from './dispatcher.js';
 import { LOGIN_PAUSE_BYTES } from './limits.js';
@@ -450,7 +451,16 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
 
   onResult(token: number, result: CommandResult): void {
     this.#data.throttle.release(token);
-    this.#data.flushes?.onResult(token, result);
+    const flushed = this.#data.flushes?.onResult(token, result) ?? null;
+    const rest = flushed === null ? null : flushOthers(this, flushed);
+    if (rest === null) return this.#settleResult(token, result);
+    rest.then(
+      () => this.#settleResult(token, result),
+      (error: unknown) => this.onError(token, toKvorumError(error)),
+    );
+  }
+
+  #settleResult(token: number, result: CommandResult): void {
     if (result.published !== undefined) this.replies.beginReply(); // The client's own messages follow its reply.
     // Messages are published even if the client has disconnected, because the script has run.
     for (const message of result.published ?? []) this.subscriber.publish(message);

@@ -293,6 +293,8 @@ export class Dispatcher {
         return true;
       case 'local': {
         if (command.followsWakeUps === true && this.data.awaitsWakeUps()) return false;
+        // A pending script or transaction may have run FLUSHALL, which would delete the writes to the next keyspace.
+        if (command.name === 'select' && this.data.flushes !== null && replies.pendingWrites > 0) return false;
         const read = command.readFor?.(this.#connection.request);
         if (read !== undefined) return this.#inOrder(read, nowMs);
         const later = command.laterFor?.(this.#connection, this.#connection.request) ?? null;

@@ -46,15 +46,17 @@ export class FlushWatch {
     this.#watched.set(slot, { principal: this.#client.principal, keyspace, flushes, callCount: calls.length });
   }
 
-  onResult(slot: number, result: CommandResult): void {
+  /** Returns the write's keyspace if the write has run FLUSHALL, which has emptied only that keyspace; otherwise null. */
+  onResult(slot: number, result: CommandResult): string | null {
     const watched = this.#take(slot);
     const { replies } = result;
     // A transaction whose watched keys have changed has no replies.
-    if (watched === undefined || replies === undefined) return;
-    for (const [at, action] of watched.flushes)
-      if (!isError(replies[at])) this.#audit(watched, { action, result: 'ok', written: result });
+    if (watched === undefined || replies === undefined) return null;
+    const queued = watched.flushes.flatMap(([at, action]) => (isError(replies[at]) ? [] : action));
+    for (const action of queued) this.#audit(watched, { action, result: 'ok', written: result });
     const action = flushReportedIn(replies, watched.callCount);
     if (action !== null) this.#audit(watched, { action, details: { script: true }, result: 'ok', written: result });
+    return action === 'flushall' || queued.includes('flushall') ? watched.keyspace : null;
   }
 
   onError(slot: number, error: KvorumError): void {

@@ -110,6 +110,13 @@ t.test('undeclared databases of a raft cluster', async (t) => {
       ['0', 'v', '8', '9'],
     );
     t.strictSame(await other('SELECT 15', 'FLUSHALL', 'INFO keyspace'), ['+OK', '+OK', '# Keyspace']);
+    await talk('SELECT 6', 'SET b 1');
+    const script = 'EVAL redis.call("FLUSHALL")return(redis.call("FLUSHDB")) 0';
+    t.strictSame(
+      await other(script, 'SELECT 6', 'SET later 1', 'KEYS *', 'DEL later'),
+      ['+OK', '+OK', '+OK', '*1 later', ':1'],
+      'also from a script, before the rest of its pipeline',
+    );
   });
 
   await t.test('a watch over HTTP sees the first write, and MONITOR names its database', async (t) => {

@@ -53,13 +53,19 @@ t.test('flushes', async (t) => {
       t.equal(await http(null, 'DELETE', `/keyspaces/${keyspace}/range?prefix=a%0A%22%C2%9B`), 200);
       t.strictSame(lines.at(-1)?.['details'], { prefix: 'a\n"\ufffd', deleted: 0 });
       t.ok(
-        lines.every((line) => Number(line['revision']) > 0),
-        'each line has a revision',
+        lines.every((line) => line['keyspace'] !== keyspace || Number(line['revision']) > 0),
+        'each line of the written keyspace has a revision',
       );
-      const actions = ['flushdb', 'flushdb', 'flushdb', 'flushall', 'deleteRange'];
+      // The function's FLUSHALL goes on to the other keyspaces. Only the leader of `feed` can write that one.
+      const others = Object.keys(KEYSPACES).filter(
+        (name) => name !== keyspace && (name !== 'feed' || id === writerOf(name)),
+      );
+      const own = ['flushdb', 'flushdb', 'flushdb', 'flushall'].map((action) => `${action} ${keyspace}`);
       t.strictSame(
         audited(),
-        actions.map((action) => `null ${action} ${keyspace} ok`),
+        [...own, ...others.map((name) => `flushall ${name}`), `deleteRange ${keyspace}`].map(
+          (line) => `null ${line} ok`,
+        ),
       );
     }
     await ask(writerOf('feed'), 'FLUSHALL');

@@ -198,26 +198,52 @@ function flushMerging(facts: CommandFacts): Across {
   };
 }
 
+/** Empties the keyspaces that this replica can write. Returns the refusal instead if any other one has keys. */
+function emptyUnlessRefused(client: Client, keyspaces: readonly Keyspace[]): Promise<Answer> | Refusal {
+  const refusal = keyspaces.map((keyspace) => flushRefusal(keyspace, client)).find((why) => why !== null);
+  const writable = keyspaces.filter(
+    (keyspace) => runsCalls(keyspace) && writeRefusal({ keyspace, readOnly: false, server: client.server }) === null,
+  );
+  return refusal ?? emptyAll(client, 'flushall', writable);
+}
+
 /** Handles FLUSHALL with several keyspaces: it empties all that the client can select, or none if one is refused. */
 function flushAcross(facts: CommandFacts): Across {
   return (client, request) => {
     const keyspaces = writableKeyspaces(client);
     if (!isWellFormedFlush(request)) return null;
     if (keyspaces.every((keyspace) => keyspace === keyspaceOf(client))) return flushMerging(facts)(client, request);
-    const refusal = keyspaces.map((keyspace) => flushRefusal(keyspace, client)).find((why) => why !== null);
-    const writable = keyspaces.filter(
-      (keyspace) => runsCalls(keyspace) && writeRefusal({ keyspace, readOnly: false, server: client.server }) === null,
-    );
-    const run: LaterCommand['run'] = () =>
-      refusal === undefined ? emptyAll(client, facts.name, writable) : refused(refusal);
+    const run: LaterCommand['run'] = () => {
+      const emptied = emptyUnlessRefused(client, keyspaces);
+      return emptied instanceof Refusal ? refused(emptied) : emptied;
+    };
     return { ...facts, kind: 'later', run };
   };
 }
 
+/**
+ * Completes a FLUSHALL in a transaction or script, whose log entry has emptied only the keyspace `flushed`. Returns null
+ * if no other keyspace can exist that the client may write. Rejects with `outcome_unknown` if one of the others keeps its keys.
+ */
+export function flushOthers(client: Client, flushed: string): Promise<void> | null {
+  const others = (): readonly Keyspace[] => writableKeyspaces(client).filter(({ name }) => name !== flushed);
+  const known = beforeFlush(client);
+  if (known === null && others().length === 0) return null;
+  const empty = async (): Promise<void> => {
+    await known;
+    const emptied = await emptyUnlessRefused(client, others());
+    if (emptied instanceof Refusal)
+      throw new KvorumError('unsupported_by_engine', emptied.message.replace(/^\w+ /, ''));
+  };
+  return empty().catch((error: unknown) => {
+    throw partlyDone(`The request is committed, and has emptied ${flushed}`, toKvorumError(error));
+  });
+}
+
 /** FLUSHALL must know the databases that other replicas have just created. Without a quorum it empties those known here. */
-function beforeFlush({ server: { router }, transaction }: Client): Promise<void> | null {
+function beforeFlush({ server: { router } }: Client): Promise<void> | null {
   const group = router.system?.group;
-  if (group === undefined || group.leader() === null || transaction !== null) return null;
+  if (group === undefined || group.leader() === null) return null;
   return readOf(group, 'linearizable', {}, () => undefined).catch(() => undefined);
 }
 
@@ -229,5 +255,8 @@ export const CROSS_KEYSPACE_COMMANDS: readonly RespCommand[] = [
   MOVE,
   withAcross(callNamed('copy'), copyAcross),
   withAcross(callNamed('flushdb'), flushMerging),
-  { ...withAcross(callNamed('flushall'), flushAcross), before: beforeFlush },
+  {
+    ...withAcross(callNamed('flushall'), flushAcross),
+    before: (client) => (client.transaction === null ? beforeFlush(client) : null),
+  },
 ];

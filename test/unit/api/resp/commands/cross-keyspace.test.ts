@@ -98,6 +98,48 @@ t.test('FLUSHALL empties all keyspaces that the client can select, or none', asy
   t.equal(router.defaultKeyspace.store.size, 1);
 });
 
+t.test('FLUSHALL in a transaction empties the other keyspaces too, or says that it has not', async (t) => {
+  const { expect } = await openRespSession(t, { leaderless: true });
+  const fill = [
+    ['SELECT 1', OK],
+    ['SET b 1', OK],
+    ['SELECT 0', OK],
+    ['SET a 1', OK],
+  ] as const;
+  const sizes = (own: number, other: number) =>
+    [
+      ['DBSIZE', `:${own}\r\n`],
+      ['SELECT 1', OK],
+      ['DBSIZE', `:${other}\r\n`],
+      ['SELECT 0', OK],
+    ] as const;
+  const queue = [
+    ['MULTI', OK],
+    ['FLUSHALL', '+QUEUED\r\n'],
+    ['SET after 1', '+QUEUED\r\n'],
+  ] as const;
+  await expect([
+    ...fill,
+    ['WATCH a', OK],
+    ['SET a 2', OK],
+    ...queue,
+    ['EXEC', '*-1\r\n'],
+    ...sizes(1, 1),
+    ...queue,
+    ['EXEC', `*2\r\n${OK}${OK}`],
+    ...sizes(1, 0),
+    ['SELECT likes', OK],
+    ['SET c 1', OK],
+    ...fill,
+    ...queue,
+    [
+      'EXEC',
+      /^-UNKNOWN The request is committed, and has emptied default: FLUSHALL cannot empty all keyspaces: the keyspace likes/,
+    ],
+    ...sizes(1, 1),
+  ]);
+});
+
 t.test('a keyspace that a user may not write stays as it is', async (t) => {
   const { client } = await openRespSession(t, { access: accessWith({ users: USERS }) });
   t.equal(await client.ask('AUTH', 'part', PASSWORD), OK);
