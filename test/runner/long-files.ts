@@ -122,6 +122,7 @@ export const LONG_FILES: readonly string[] = [
   'compat/number-format',
   'compat/recovered',
   'compat/replay',
+  'compat/script-order',
   'compat/scripts',
   'compat/sorted-sets',
   'conformance/concurrent/installed',

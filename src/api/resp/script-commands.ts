@@ -8,6 +8,7 @@ import { noCommand, UNKNOWN_IN_SCRIPT, WRONG_ARITY } from '../../commands/script
 import type { Reply } from '../../commands/types.js';
 import type { ScriptCaller } from '../../kv/script-caller.js';
 import { findCommand } from './command-lookup.js';
+import type { LocalCommand, RespCommand, Subcommand } from './commands/command.js';
 import { Connection, type ConnectionHost } from './connection.js';
 import { subcommandNamed } from './metadata.js';
 import { ReplyWriter } from './reply-writer.js';
@@ -44,15 +45,15 @@ export class ScriptConnection {
     const request = new Request();
     request.setInline([Buffer.from(name), ...args]);
     const command = findCommand(request);
-    if (command?.kind !== 'local' && command?.kind !== 'barrier') return NOT_IN_SCRIPTS;
+    if (command === undefined) return NOT_IN_SCRIPTS;
     const called = command.subcommands === undefined || args.length === 0 ? command : subcommandNamed(command, request);
     if (called === undefined) return { error: UNKNOWN_IN_SCRIPT };
     if (!arityMatches(called.arity, request.count)) return WRONG_ARITY;
-    if (called.flags.includes('noscript')) return NOT_IN_SCRIPTS;
+    if (called.flags.includes('noscript') || !runsAtOnce(called)) return NOT_IN_SCRIPTS;
     if (caller.rights !== null && called.flags.includes('admin')) return noCommand(called.name);
     const out = new ReplyWriter(this.#server.keepAlive);
     out.version = 3;
-    command.run(this.#connectionOf(caller), request, out);
+    called.run(this.#connectionOf(caller), request, out);
     return new Resp3Reader(out.takeCopy()).next();
   };
 
@@ -67,6 +68,10 @@ export class ScriptConnection {
     connection.principal = new Principal(null, null, rights === null ? [{ role: 'admin' }] : reads);
     return connection;
   }
+}
+
+function runsAtOnce(called: RespCommand | Subcommand): called is LocalCommand | Subcommand {
+  return !('kind' in called) || called.kind === 'local' || called.kind === 'barrier';
 }
 
 /** Reads what a ReplyWriter has written. */

@@ -256,6 +256,11 @@ export class Watches implements Watcher {
     return this.#isTouched;
   }
 
+  /** True if a watched key was absent. */
+  get hasAbsent(): boolean {
+    return this.#absent.length > 0;
+  }
+
   touch(): void {
     this.#isTouched = true;
   }

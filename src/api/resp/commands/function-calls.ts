@@ -146,7 +146,7 @@ async function runQueued(
 }
 
 /** Whether a watched key has changed by now. */
-function hasWatchFailed(client: Client): Promise<boolean> {
+export function hasWatchFailed(client: Client): Promise<boolean> {
   const { watches } = client;
   const { keys } = watches;
   if (watches.isTouched || keys.length === 0) return Promise.resolve(watches.isTouched);

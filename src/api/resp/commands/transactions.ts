@@ -33,7 +33,7 @@ import {
   type WritePlan,
 } from './command.js';
 import { confirmQueuedSettings } from './config.js';
-import { changeQueued, withFunctions } from './function-calls.js';
+import { changeQueued, hasWatchFailed, withFunctions } from './function-calls.js';
 import { answerHere } from './functions.js';
 import { readOfTransaction, refusalWithoutCalls, runsAsRead } from './read-transactions.js';
 import { isForeignFlush, replicateQueued, scriptEntry, scriptHead, withCaller } from './scripts.js';
@@ -146,6 +146,22 @@ function discard(client: Client, _request: Request, out: ReplyWriter): void {
 }
 
 function beforeExec(client: Client, request: Request): Promise<void> | null {
+  const catchingUp = catchUpWithWatches(client);
+  return catchingUp?.then(() => prepareQueued(client, request) ?? undefined) ?? prepareQueued(client, request);
+}
+
+/**
+ * Only this replica's change feed shows that an absent key was created and deleted again, so a follower first applies all
+ * that was acknowledged before EXEC. If the read fails, EXEC goes on and reports its own outcome.
+ */
+function catchUpWithWatches(client: Client): Promise<unknown> | null {
+  const { keyspace, transaction, watches } = client;
+  if (transaction === null || !watches.hasAbsent || !keyspace.can.order || watches.isOther(keyspace)) return null;
+  const leadsOrRefuses = keyspace.can.writeQuorum || keyspace.leader()?.isSelf === true;
+  return keyspace.partitions === undefined && leadsOrRefuses ? null : hasWatchFailed(client).catch(() => undefined);
+}
+
+function prepareQueued(client: Client, request: Request): Promise<void> | null {
   const { transaction } = client;
   const confirming = transaction?.serverCommands ? confirmQueuedSettings(client, transaction) : null;
   return confirming?.then(() => storeQueued(client, request) ?? undefined) ?? storeQueued(client, request);
