@@ -75,14 +75,22 @@ export const REDIS_MUTANTS: readonly Mutant[] = [
     'Math.max(toldUs ?? 0, this.#lastUs)',
     'this.#lastUs',
   ),
-  mutant(
-    'script-time-not-logged',
-    "a new leader does not know the TIME of its predecessor's last script",
-    ['script-time-order'],
-    'state-machine/state-machine',
-    'scriptTimeUs > state.scriptTimeUs',
-    'false',
-  ),
+  {
+    name: 'script-time-not-logged',
+    title: "a new leader does not know the TIME of its predecessor's last script",
+    rule: 'none',
+    test: 'test/unit/host/script-time.test.ts',
+    edits: [
+      { file: 'src/state-machine/state-machine.js', find: 'scriptTimeUs > state.scriptTimeUs', replace: 'false' },
+    ],
+  },
+  {
+    name: 'backlog-never-sent',
+    title: 'the messages that a failed leader has not sent are lost',
+    rule: 'none',
+    test: 'test/unit/host/script-messages.test.ts',
+    edits: [{ file: 'src/replica/groups/execution/publisher.js', find: 'term === this.#appliedTerm', replace: 'true' }],
+  },
   mutant(
     'committed-message-doubled',
     "the copies of a script's message that are sent after a change of leader are delivered too",
