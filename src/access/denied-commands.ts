@@ -16,6 +16,12 @@ export const DENIABLE: ReadonlyMap<string, Role | null> = new Map([
   ['sort_ro', 'read'],
 ]);
 
+/**
+ * Stands among the denied commands of a user who may use no channel, as in Redis without the rule `&*`. It never stands
+ * alone: a user without denials has the channels of its grants, as in the releases that ignore rules for channels.
+ */
+export const CHANNELS = 'channels';
+
 export const FLUSHES: readonly string[] = ['flushall', 'flushdb'];
 
 /** The commands that an administrator loses with any denial: they could lift the denial, or evict all keys by `maxmemory`. */
@@ -40,5 +46,5 @@ export function commandsNamed(name: string): readonly string[] {
 export function withDenied<T extends { readonly denied?: readonly string[] }>(user: T, commands: Iterable<string>): T {
   const { denied: _before, ...rest } = user;
   const denied = [...new Set(commands)].sort();
-  return (denied.length === 0 ? rest : { ...rest, denied }) as T;
+  return (denied.every((name) => name === CHANNELS) ? rest : { ...rest, denied }) as T;
 }

@@ -1,6 +1,9 @@
 import { isMoveKeyOf05 } from '../base/legacy-move-keys.js';
-import { OVERRIDING } from './denied-commands.js';
+import { CHANNELS, OVERRIDING } from './denied-commands.js';
 import { coversRange, isAdmin, rightsIn, type Grant, type KeyRights } from './grants.js';
+
+/** Stands for the channels in a question about rights. No keyspace has this name, so grants that name a keyspace do not cover them. */
+export const NO_KEYSPACE = '&';
 
 /**
  * A client's authenticated identity and rights. Connections share the object and it is updated in place, so a revoked
@@ -64,7 +67,7 @@ export class Principal {
   rightsIn(keyspace: string): KeyRights {
     let rights = this.#rights.get(keyspace);
     if (rights === undefined) {
-      rights = rightsIn(this.#grants, keyspace);
+      rights = rightsIn(keyspace === NO_KEYSPACE && this.isDenied(CHANNELS) ? [] : this.#grants, keyspace);
       this.#rights.set(keyspace, rights);
     }
     return rights;

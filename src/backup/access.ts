@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import { DENIABLE, withDenied } from '../access/denied-commands.js';
+import { CHANNELS, DENIABLE, withDenied } from '../access/denied-commands.js';
 import { ROLES, type Grant } from '../access/grants.js';
 import type { PasswordHash } from '../access/secrets.js';
 import { checkedUserName, type Token, type User } from '../access/users.js';
@@ -67,7 +67,9 @@ function checkedUser(value: unknown): User {
   const { denied = [], grants } = membersOf(`restrictions of user ${name}`, restricted);
   const commands = listOf(`denied commands of user ${name}`, denied);
   need(
-    commands.every((command): command is string => typeof command === 'string' && DENIABLE.has(command)),
+    commands.every(
+      (command): command is string => typeof command === 'string' && (DENIABLE.has(command) || command === CHANNELS),
+    ),
     `denied command of user ${name}`,
   );
   need(disabled === undefined || typeof disabled === 'boolean', `"disabled" of user ${name}`);

@@ -1,8 +1,6 @@
-import type { Principal } from '../access/principal.js';
+import { NO_KEYSPACE, type Principal } from '../access/principal.js';
 import type { ScriptCaller, ScriptRights } from '../kv/script-caller.js';
 
-/** Channels belong to no keyspace, so grants that name a keyspace do not cover them. */
-const NO_KEYSPACE = '';
 const EVERYTHING: readonly string[] = [''];
 
 export function scriptCallerOf(principal: Principal, keyspace: string, database: number, toldUs = 0): ScriptCaller {

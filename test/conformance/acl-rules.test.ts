@@ -1,6 +1,7 @@
 /** A user that the same rules describe is never allowed more of @dangerous than redis-server 7.4 allows. */
 import t from 'tap';
 import { applyRules, describeUser } from '../../src/api/resp/acl-rules.js';
+import { EMPTY } from '../fixtures/patterns.js';
 import { startReferenceRedis } from '../fixtures/redis-server.js';
 import { openRespSession } from '../fixtures/resp-session.js';
 import { RawClient } from '../fixtures/resp-wire.js';
@@ -22,6 +23,9 @@ const RULES = [
   '+@all -flushall -flushdb +@write',
   '+@read +@write -@dangerous',
   '+@read -@dangerous +keys',
+  'resetchannels +@all -@dangerous',
+  'resetchannels +@all -flushall',
+  'resetchannels +@all -@dangerous allchannels',
 ];
 /** Calls that Kvorum allows exactly when Redis does. Other commands may be refused more often. */
 const CALLS = [
@@ -36,10 +40,22 @@ const CALLS = [
   'get k',
   'set k v',
 ];
+/** Compared for the rules with `+@all`. Kvorum's roles include channels, which Redis has in the category @pubsub. */
+const CHANNEL_CALLS = ['publish news x', 'subscribe news', 'psubscribe *', 'function list'];
 const PADDING = ['', ' x', ' x x', ' x x x', ' x x x x x'];
 
+t.test('the rule of the Redis manual makes a user without keys, and restricts an existing one', async (t) => {
+  const rule = ['+@all', '-@dangerous'];
+  const [made, restricted] = [null, userWith('app', { role: 'admin' })].map((before) =>
+    applyRules('app', before, rule),
+  );
+  const denied = ['flushall', 'flushdb', 'info', 'keys', 'restore', 'role', 'sort', 'sort_ro'];
+  t.hasStrict(made, { user: { grants: EMPTY, denied: ['channels', ...denied] } });
+  t.hasStrict(restricted, { user: { grants: [{ role: 'write' }], denied } });
+});
+
 const redis = await startReferenceRedis();
-if (redis === null) t.plan(0, 'there is no redis-server 7.4 on this machine');
+if (redis === null) t.test('ACL rules', async (t) => t.plan(0, 'there is no redis-server 7.4 on this machine'));
 else {
   t.teardown(() => redis.stop());
   t.test('ACL rules', async (t) => {
@@ -66,7 +82,8 @@ else {
           if ((await server.ask('ACL', 'DRYRUN', 'app', ...call.split(' '))) === '+OK\r\n') allowed.push(call);
         return allowed;
       };
-      t.strictSame(await allowedBy(client, CALLS), await allowedBy(reference, CALLS), rules);
+      const calls = rules.includes('+@all') ? [...CALLS, ...CHANNEL_CALLS] : CALLS;
+      t.strictSame(await allowedBy(client, calls), await allowedBy(reference, calls), rules);
       const shown = describeUser({ ...change.user, password: null }, 'default')
         .split(' ')
         .slice(2);

@@ -1,4 +1,4 @@
-import { DENIABLE, OVERRIDING, withDenied } from '../../access/denied-commands.js';
+import { CHANNELS, DENIABLE, OVERRIDING, withDenied } from '../../access/denied-commands.js';
 import { grantsIn, isAdmin, type Grant, type Role } from '../../access/grants.js';
 import type { User } from '../../access/users.js';
 
@@ -17,9 +17,6 @@ const INSTEAD =
   `It can take away @admin, @dangerous, or one of ${[...DENIABLE.keys()].join(', ')}`;
 /** Rules about features that Kvorum lacks, which are accepted and ignored. */
 const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
-  'allchannels',
-  'resetchannels',
-  '&*',
   'clearselectors',
   'sanitize-payload',
   'skip-sanitize-payload',
@@ -33,6 +30,8 @@ interface State {
   commands: Set<Role>;
   /** The commands that the user may not run although `commands` or `kept` includes them. */
   denied: Set<string>;
+  /** Whether Redis would give the user all channels. That counts only for a user with denials. */
+  hasChannels: boolean;
   /** The allowed key prefixes, or null for all keys. */
   prefixes: Set<string> | null;
   /** The user's previous grants, until the first rule about keys or commands. */
@@ -46,7 +45,8 @@ export function applyRules(name: string, before: User | null, rules: readonly st
     disabled: before === null || before.disabled === true,
     password: undefined,
     commands: new Set(),
-    denied: new Set(before?.denied),
+    denied: new Set(before?.denied?.filter((command) => command !== CHANNELS)),
+    hasChannels: before !== null && before.grants.length > 0 && before.denied?.includes(CHANNELS) !== true,
     prefixes: new Set(),
     kept: before?.grants ?? null,
   };
@@ -61,6 +61,7 @@ export function applyRules(name: string, before: User | null, rules: readonly st
   if (overriding.length > 0 && state.denied.size === 0 && isAdmin(grants))
     return `ERR Error in ACL SETUSER: -${overriding[0]} needs a further denial. ${INSTEAD}`;
   const user: AclChange['user'] = { name, grants, ...(state.disabled && { disabled: true }) };
+  if (!state.hasChannels) state.denied.add(CHANNELS);
   return { user: withDenied(user, state.denied), password: state.password };
 }
 
@@ -73,9 +74,12 @@ function applyRule(state: State, rule: string): string | null {
   const word = rule.toLowerCase();
   if (WITHOUT_EFFECT.has(word)) return null;
   if (word === 'on' || word === 'off') state.disabled = word === 'off';
+  else if (word === '&*' || word === 'allchannels' || word === 'resetchannels')
+    state.hasChannels = word !== 'resetchannels';
   else if (word === 'reset') {
     Object.assign(state, { disabled: true, password: null, commands: new Set(), prefixes: new Set(), kept: null });
     state.denied.clear();
+    state.hasChannels = false;
   } else if (rule.startsWith('>')) state.password = rule.slice(1);
   else if (word === 'resetpass') state.password = null;
   else if (word === 'nopass') {
@@ -172,9 +176,10 @@ function rolesUpTo(role: Role): readonly Role[] {
   return role === 'admin' ? ['read', 'write', 'admin'] : role === 'write' ? ['read', 'write'] : ['read'];
 }
 
-function grantsOf({ commands, kept, prefixes }: State): readonly Grant[] | string {
+function grantsOf({ commands, denied, kept, prefixes }: State): readonly Grant[] | string {
   if (kept !== null) return kept;
-  if (commands.size === 0 && prefixes?.size === 0) return [];
+  // `+@all -@dangerous` for a new user gives no key, as in Redis.
+  if ((commands.size === 0 || denied.size > 0) && prefixes?.size === 0) return [];
   const role = commands.has('admin') ? 'admin' : commands.has('write') ? 'write' : 'read';
   if (!rolesUpTo(role).every((each) => commands.has(each))) return `The write role includes the read role. ${INSTEAD}`;
   if (commands.size === 0 || prefixes?.size === 0) {
@@ -217,13 +222,14 @@ export function selectorsOf(
   const here = grantsIn(grants, keyspace);
   const hasChannels = grants.some((grant) => grant.keyspace === undefined && grant.prefix === undefined);
   // Users without denials are shown as in earlier releases, which show no channels.
-  const channels = denied.length > 0 && hasChannels ? '&*' : '';
+  const channels = denied.length > 0 && hasChannels && !denied.includes(CHANNELS) ? '&*' : '';
+  const commands = denied.filter((command) => command !== CHANNELS);
   const found = (['admin', 'write', 'read'] as const).flatMap((role) => {
     const own = here.filter((grant) => grant.role === role);
     if (own.length === 0) return [];
     const isAll = own.some(({ prefix }) => prefix === undefined);
     const keys = isAll ? '~*' : own.map(({ prefix = '' }) => `~${prefix}*`).join(' ');
-    return [{ commands: commandsOf(role, denied), keys, channels }];
+    return [{ commands: commandsOf(role, commands), keys, channels }];
   });
   const [first = { commands: '-@all', keys: '', channels: '' }, ...others] = found;
   return [first, ...others];

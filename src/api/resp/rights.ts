@@ -1,4 +1,4 @@
-import type { Principal } from '../../access/principal.js';
+import { NO_KEYSPACE, type Principal } from '../../access/principal.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { isSentinelEvent } from '../../base/sentinel-events.js';
 import { stringOf } from '../../commands/arguments.js';
@@ -14,11 +14,6 @@ import type { Request } from './request.js';
 
 export const NOT_AUTHENTICATED = new Refusal('NOAUTH Authentication required.', 'unauthenticated');
 const NO_CHANNELS: readonly string[] = [];
-
-/**
- * Channels belong to no keyspace, so only grants without one cover them. A pattern is checked by its literal prefix.
- */
-const NO_KEYSPACE = '';
 
 /** The reason why a user may not run a command, for the reply and for ACL LOG. */
 export interface Denial {
@@ -71,8 +66,7 @@ export function denialOf(
   if (principal.unlimited || flags.includes('no_auth')) return null;
   const notRun = commandDenial(name);
   if (principal.isDenied(name)) return notRun;
-  if (principal.isAdmin) return null;
-  if (flags.includes('admin')) return notRun;
+  if (flags.includes('admin')) return principal.isAdmin ? null : notRun;
   if (command.name === 'function') {
     const role = LIBRARY_ROLES.get(name);
     return role === undefined || mayUseLibraries(principal, role) ? null : notRun;
@@ -99,6 +93,7 @@ export function denialOf(
   return denied === undefined ? null : keyDenial(denied);
 }
 
+/** A pattern is checked by its literal prefix. */
 function mayUseChannel(principal: Principal, role: 'read' | 'write', name: string, isPattern = false): boolean {
   if (role === 'read' && isSentinelEvent(name) && !principal.isNobody) return true;
   const known = isPattern ? name.replace(/[*?[\\][^]*$/, '') : name;
