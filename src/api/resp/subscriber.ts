@@ -91,9 +91,8 @@ export class ClientSubscriber implements Subscriber {
 
   /** Publishes a message from this replica, and returns the number of its receivers. */
   publish(message: PublishedBody): number {
-    const count = this.#pubsub.publish(message);
-    this.hasPublished ||= count > 0;
-    return count;
+    this.hasPublished = true;
+    return this.#pubsub.publish(message);
   }
 
   /**

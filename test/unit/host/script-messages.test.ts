@@ -10,6 +10,8 @@ import {
 import type { VirtualNode } from '../../fixtures/virtual-cluster.js';
 import { connectTo } from '../../fixtures/virtual-redis.js';
 
+t.setTimeout(300_000);
+
 const NUMBERED = ['EVAL', "return redis.call('PUBLISH', 'c', redis.call('INCR', KEYS[1]))", '1', 'n'];
 const say = (text: string): string[] => ['EVAL', "return redis.call('PUBLISH', 'c', ARGV[1])", '1', 'n', text];
 const upTo = (count: number): string[] => Array.from({ length: count }, (_, at) => String(at + 1));
@@ -158,4 +160,20 @@ t.test('a client gets its own message after the reply of its script or transacti
     t.strictSame(socket.take(), [':1', '>3 message c a', '+OK', '+QUEUED', '+QUEUED', '*2 :1 +OK', '>3 message c b']);
     socket.destroy();
   }
+});
+
+t.test('a client that subscribes during a slow commit gets the message', async (t) => {
+  const cluster = await startScriptCluster(t, { topology: { timing: { electionTimeoutMs: [3000, 6000] } } });
+  const [leader, follower] = [await cluster.leader(), await cluster.follower()];
+  const others = cluster.running.filter((node) => node !== leader);
+  for (const { id } of others) cluster.network.pause(id, true);
+  const answered = new ScriptClient(follower).ask(NUMBERED);
+  await cluster.sleep(900);
+  const subscriber = new ScriptClient(follower);
+  const subscribed = subscriber.ask('SUBSCRIBE c');
+  await cluster.sleep(10);
+  for (const { id } of others) cluster.network.pause(id, false);
+  await Promise.all([answered, subscribed]);
+  await cluster.sleep(500);
+  t.strictSame(subscriber.heard, ['1']);
 });

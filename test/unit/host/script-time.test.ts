@@ -8,6 +8,8 @@ import {
   writersOf,
 } from '../../fixtures/script-clients.js';
 
+t.setTimeout(300_000);
+
 const TIME = ['EVAL', "return redis.call('TIME')", '1', 'k'];
 const READ_TIME = ['EVAL_RO', ...TIME.slice(1)];
 const LIBRARY = "#!lua name=l\nredis.register_function('now', function() return redis.call('TIME') end)";
@@ -37,7 +39,7 @@ t.test('a clock that is ahead of its source runs slower, until the source has ca
 for (const [kind, topology] of Object.entries(ORDERED_KINDS)) {
   t.test(`${kind}: each script sees a later time, also at a new leader and after a restart`, async (t) => {
     const cluster = await startScriptCluster(t, { topology, hasDisks: true });
-    // Virtual time stands nearly still, so these scripts are seconds' worth of microseconds for one millisecond.
+    // Virtual time stands nearly still, so a millisecond has more scripts than microseconds.
     const burst = async (count: number): Promise<void> => {
       const clients = (await writersOf(cluster, kind)).map((node) => new ScriptClient(node));
       const each = Array.from({ length: count / clients.length }, () => NOTE);

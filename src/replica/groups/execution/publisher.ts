@@ -12,6 +12,7 @@ export interface EntryPublisherOptions {
   readonly agreed: { nowMs(): number };
   /** See Executor.executedTerm. */
   executedTerm(): Term;
+  isCaughtUp(): boolean;
   /** The engine's current term. */
   term(): Term;
 }
@@ -44,7 +45,7 @@ export class EntryPublisher {
     const timeMs = timeOf(batch);
     // Each is a lower bound: the group's time may not have counted a downtime yet, and a logged lag may be too high.
     const ageMs = Math.max(0, time.nowMs() - timeMs, agreed.nowMs() - timeMs - lagMsOf(lagOf(batch)));
-    const entry = { group, term, index, timeMs, messages, ageMs };
+    const entry = { group, term, index, timeMs, messages, ageMs, isTimely: isOwn || options.isCaughtUp() };
     if (term === options.executedTerm()) backlog.defer(() => backlog.publish(entry, options.term()));
     else backlog.defer(() => backlog.keep(entry, isOwn ? options.term() : null));
     return true;

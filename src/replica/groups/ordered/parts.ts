@@ -213,6 +213,7 @@ export class MemberParts<Extra extends object> {
       backlog,
       time: this.time,
       agreed: agreedTime ?? ownTime(clock),
+      isCaughtUp: () => this.catchUp.caughtUp,
       executedTerm: () => this.executor.executedTerm,
       term: () => this.#hooks.core()?.term ?? this.applied.term,
     });

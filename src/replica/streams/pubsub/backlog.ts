@@ -16,6 +16,8 @@ const AGE_ERROR_MS = 500;
 export interface CommittedMessages extends Omit<MessagePosition, 'ordinal'> {
   /** As `encodeMessages` gives them. */
   readonly messages: Uint8Array;
+  /** True if the entry was applied soon after its commit, which may be long after the run. */
+  readonly isTimely: boolean;
 }
 
 /** Who gets a message: `all`, those that can recognize a second copy, or only the clients of this replica. */
@@ -121,7 +123,8 @@ export class MessageBacklog {
   }
 
   #ageOf({ appliedMs, entry }: Kept, term: number): number {
-    const beforeMs = entry.term === term ? Math.max(0, entry.ageMs - AGE_ERROR_MS) : entry.ageMs;
+    const lenientMs = entry.isTimely ? 0 : Math.max(0, entry.ageMs - AGE_ERROR_MS);
+    const beforeMs = entry.term === term ? lenientMs : entry.ageMs;
     return beforeMs + this.#host.clock.monotonicMs() - appliedMs;
   }
 
