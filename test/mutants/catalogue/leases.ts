@@ -125,10 +125,10 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'large-flush-is-silent',
-    title: 'a watch passes a large flush without its deletions',
+    title: 'a watch gets only the first deletion of a large flush',
     rule: 'none',
     plan: SERVICES,
     by: ['copy-converges'],
-    edits: [edit('replica/streams/watch/hub', '!rewritten.has(key)', 'false')],
+    edits: [edit('replica/streams/watch/hub', '!rewritten.has(key)', 'key === page.keys[0]')],
   },
 ];

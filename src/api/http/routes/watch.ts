@@ -159,7 +159,7 @@ export const WATCH_ROUTES: readonly RouteSpec[] = [
     operation: 'watch',
     summary: 'Changes of a key or a prefix as server-sent events',
     description:
-      'One event per revision, in order, whose data is a JSON object with revision and changes. Events named state come first where they were asked for. Events named progress report how far the ' +
+      'One event per revision, in order, whose data is a JSON object with revision and changes. A flush of more than 10,000 keys takes several, and repeats from its start if resumed amid them. Events named state come first where they were asked for. Events named progress report how far the ' +
       'watch is while nothing changes, and one named end has the problem document with which the server ends it. Watched again with the last id, at ' +
       'any replica, nothing is missed and nothing comes twice. In a keyspace with conflicts: merge, only the same replica resumes a watch.',
     perKeyspace: true,

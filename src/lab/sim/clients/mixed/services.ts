@@ -166,9 +166,15 @@ export class ServicesClient implements MixedClient {
   /** In the healed cluster, the registry has the living services before and after a large flush, of which a holder learns at once. */
   async finish(): Promise<void> {
     if (this.#contending === null) return;
-    const { cluster, prng } = this.#parts;
-    const own = this.#own;
     await Promise.all(this.#contending);
+    await this.#checkDeletion(({ key }) => ['del', key]);
+    await this.#checkDeletion(() => ['flushdb']);
+    for (const actor of [this.#registry, ...this.#services]) actor.close();
+  }
+
+  async #checkDeletion(commandOf: (lock: Lock) => Words): Promise<void> {
+    const { cluster } = this.#parts;
+    const own = this.#own;
     await own.retryUntilDone(() => this.#fill());
     const [first, second] = this.#contenders;
     const lock = await own.retryUntilDone(() => first.acquire(LAST.ttlMs, LAST.timeoutMs));
@@ -176,7 +182,7 @@ export class ServicesClient implements MixedClient {
     await cluster.sleep(LAST.heldMs);
     await this.#converge();
     const { restarts } = this.#registry;
-    const command = chance(prng, 0.75) ? ['flushdb'] : ['del', lock.key];
+    const command = commandOf(lock);
     while (!(await own.retryUntilDone(() => this.#delete(command)))) await cluster.sleep(POLL_MS);
     for (const untilMs = cluster.nowMs + LAST.toldMs; !lock.lost.aborted; await cluster.sleep(POLL_MS)) {
       if (cluster.nowMs > untilMs)
@@ -186,7 +192,6 @@ export class ServicesClient implements MixedClient {
     await this.#converge();
     if (this.#registry.restarts > restarts)
       throw new Violation('watch-survives-flush', `a watch that was up to date ends after ${command.join(' ')}`);
-    for (const actor of [this.#registry, ...this.#services]) actor.close();
   }
 
   /** Waits until the keyspace lists the living services, and the watcher's copy equals the keyspace. */
