@@ -40,7 +40,7 @@ const ROWS = [
   {
     'lab/report/': { only: ['version', 'base/', 'config/', 'client/', 'host/', 'lab/workload/'] },
     'lab/live/': {},
-    // The simulator drives replicas, the Redis port and the client's locks, without HTTP, sockets or processes.
+    // The simulator drives replicas, the Redis port and the client's locks and watches, without HTTP, sockets or processes.
     'lab/sim/': {
       never: ['client/', 'observe/', 'api/', 'host/', 'lab/workload/'],
       except: [
@@ -50,6 +50,10 @@ const ROWS = [
         'api/resp/service.',
         'api/resp/types.',
         'client/lock',
+        'client/watch',
+        'client/abort.',
+        'client/http.',
+        'client/key-prefix.',
         'host/assembly.',
         'host/node-router.',
         'host/shutdown.',

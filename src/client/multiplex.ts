@@ -166,12 +166,13 @@ export class MultiplexingCaller extends HttpCaller {
       const cancel = whenOverdue(call, call.timeoutMs, (reason) =>
         settle(new CallError({ stage: 'sent', reason, timedOut: true })),
       );
-      void this.#upgrade(call, tunnel).then((outcome) => {
+      const onUpgraded = (outcome: UpgradeOutcome): void => {
         // A replica that is busy, drains or hangs would not serve a connection per watch either.
         const isOfProxy = outcome === null || (outcome instanceof CallError && !outcome.timedOut);
         if (!isOfProxy && tunnel === this.#watches) tunnel.allow();
         settle(outcome);
-      });
+      };
+      void this.#upgrade(call, tunnel).then(onUpgraded);
     });
   }
 

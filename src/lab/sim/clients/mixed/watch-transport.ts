@@ -1,4 +1,5 @@
 import { NO_BODY } from '../../../../base/multiplex-format.js';
+import { onAbort } from '../../../../base/on-abort.js';
 import { unlessAborted } from '../../../../client/abort.js';
 import { KeyPrefix } from '../../../../client/key-prefix.js';
 import { CallError, type StreamAnswer, type TextStream } from '../../../../client/http.js';
@@ -87,7 +88,7 @@ export class SimulatedWatchTransport implements WatchTransport {
     const request = { ...(JSON.parse(path) as Watched), lastId: headers['last-event-id'] ?? null };
     return new Promise((resolve, reject) => {
       const stream = new Stream(() => {
-        for (const stop of [disconnect, cancelSilence, cancelLife]) stop?.();
+        for (const stop of [disconnect, cancelSilence, cancelLife, leaveSignal]) stop?.();
         reject(new CallError({ stage: 'sent', reason: 'the connection broke', timedOut: false }));
       });
       const close = (): void => stream.close();
@@ -113,7 +114,7 @@ export class SimulatedWatchTransport implements WatchTransport {
         close();
       };
       const disconnect = to && cluster.watch(to, { ...request, keyspace: connection.keyspace }, onMessage);
-      signal.addEventListener('abort', () => (isOpen ? undefined : close()), { once: true });
+      const leaveSignal = onAbort(signal, () => (isOpen ? undefined : close()));
     });
   }
 }
