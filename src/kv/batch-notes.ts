@@ -1,10 +1,13 @@
 /**
  * The fields that a leader puts before the commands that it has executed (command.proto, Batch). Their order is receipt,
- * messages, script time, and each may be absent. All functions take an uncompressed batch.
+ * messages, script time, and each may be absent. A batch must be uncompressed to be read.
  */
+import { latin1Slice } from '../../native-like/bytes/index.js';
 import { stampBytes, timeOf } from './batch-time.js';
 import { ByteReader } from './byte-reader.js';
 import { BATCH } from './command-fields.js';
+import type { ByteWriter } from './byte-writer.js';
+import type { ScriptMessage } from './types.js';
 
 /** The offset behind the length-delimited field `tag` if that begins at `at`; otherwise `at`. */
 function behind(batch: Uint8Array, at: number, tag: number): number {
@@ -31,4 +34,29 @@ export function messagesIn(batch: Uint8Array): Uint8Array | null {
 export function scriptTimeIn(batch: Uint8Array): number {
   const at = stateStart(batch);
   return batch[at] === BATCH.scriptTime ? timeOf(batch) * 1000 + new ByteReader(batch, at + 1).varint() : 0;
+}
+
+/**
+ * Encodes the messages of a log entry with an empty `writer`:
+ *
+ *   message: varint 2 * length of the channel, + 1 for a shard channel | channel | varint length | payload
+ */
+export function encodeMessages(messages: readonly ScriptMessage[], writer: ByteWriter): Uint8Array {
+  for (const { channel, kind, payload } of messages) {
+    writer.varint(2 * channel.length + Number(kind === 'shard'));
+    writer.text(channel);
+    writer.varint(payload.length);
+    writer.bytes(payload, 0, payload.length);
+  }
+  return writer.take();
+}
+
+/** Decodes the messages of a log entry. Their payloads are views of `bytes`. Throws DecodeError. */
+export function* decodeMessages(bytes: Uint8Array): Generator<ScriptMessage> {
+  for (const reader = new ByteReader(bytes); !reader.done;) {
+    const head = reader.varint();
+    const channel = latin1Slice(bytes, reader.take(Math.floor(head / 2)), reader.at);
+    const payload = bytes.subarray(reader.take(reader.varint()), reader.at);
+    yield { kind: head % 2 === 1 ? 'shard' : 'channel', channel, payload };
+  }
 }

@@ -19,7 +19,7 @@ import type { FoundingNote } from './founding-note.js';
 import type { DiskRooms } from './disks/disk-rooms.js';
 import type { SyncTuning } from './sync-tuning.js';
 import type { ScriptReplica } from '../commands/script-replica.js';
-import type { MessageBacklog } from './streams/pubsub/backlog.js';
+import type { Backlog } from './committed-messages.js';
 
 export interface ReplicaOptions {
   readonly topology: Topology;
@@ -51,7 +51,7 @@ export interface ReplicaOptions {
   readonly onPublished?: (message: ScriptMessage) => void;
   /** See MemberOptions. */
   readonly scriptReplica?: ScriptReplica;
-  readonly backlog?: MessageBacklog | undefined;
+  readonly backlog?: Backlog | undefined;
   /** Called for each applied entry; a hook for invariant checks only. */
   readonly onApplied?: (group: GroupId, entry: Entry) => void;
   /** A hook for invariant checks: semisync entries are being truncated, and have been saved to a lost-writes file. */

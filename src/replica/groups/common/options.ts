@@ -13,7 +13,7 @@ import type { RateLimiter } from './rate-limiter.js';
 import type { DiskRooms } from '../../disks/disk-rooms.js';
 import type { FairShare } from '../../fair-share.js';
 import type { ScriptReplica } from '../../../commands/script-replica.js';
-import type { MessageBacklog } from '../../streams/pubsub/backlog.js';
+import type { Backlog } from '../../committed-messages.js';
 
 /** The services and settings that a replica gives to each member, for every engine. */
 export interface MemberOptions {
@@ -73,7 +73,7 @@ export interface MemberOptions {
   readonly libraries?: () => Libraries;
   readonly scriptReplica?: ScriptReplica | undefined;
   /** Publishes the messages of committed entries. Without it they are part of their command's result. */
-  readonly backlog?: MessageBacklog | undefined;
+  readonly backlog?: Backlog | undefined;
   /** Whether all of `members` can store compressed batches. Without it nothing is compressed. */
   compresses?(members: readonly ReplicaId[]): boolean;
   /** Whether `peer` may be sent a snapshot in the format `runs`. Without it snapshots are sent as pairs. */

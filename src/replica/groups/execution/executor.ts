@@ -25,7 +25,7 @@ import { isDamage } from '../../damage-errors.js';
 import { JobQueue } from './job-queue.js';
 import type { ScriptContext } from '../../../commands/execute.js';
 import { BATCH } from '../../../kv/command-fields.js';
-import { encodeMessages } from '../../streams/pubsub/codec.js';
+import { encodeMessages } from '../../../kv/batch-notes.js';
 
 const MIB = 1024 * 1024;
 /** Staged values and replies after which a slice ends. */

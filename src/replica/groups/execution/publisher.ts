@@ -2,11 +2,11 @@ import type { GroupId, Term } from '../../../base/brand.js';
 import type { Entry } from '../../../engines/entry.js';
 import { messagesIn } from '../../../kv/batch-notes.js';
 import { lagMsOf, lagOf, timeOf } from '../../../kv/batch-time.js';
-import type { MessageBacklog } from '../../streams/pubsub/backlog.js';
+import type { Backlog } from '../../committed-messages.js';
 
 export interface EntryPublisherOptions {
   readonly group: GroupId;
-  readonly backlog: MessageBacklog;
+  readonly backlog: Backlog;
   /** The group's time and the cluster time. */
   readonly time: { nowMs(): number };
   readonly agreed: { nowMs(): number };

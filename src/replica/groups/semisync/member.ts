@@ -136,13 +136,12 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
       reader: () => this.reader,
       stalenessMs: () => this.stalenessMs(),
     });
-    const { allowAsync } = options.semisync;
     this.operators = new OperatorPath({
       ...shared,
       group,
       logger,
       core,
-      allowAsync,
+      allowAsync: options.semisync.allowAsync,
       members: () => this.memberships.latest.membership.voters.length,
       drainLeader: (onEnd) => this.#drainLeader(onEnd),
       ensureInitialQuorum: () => void this.#initialQuorum.ensureLogged(),

@@ -44,7 +44,7 @@ import type { FairShare } from '../../fair-share.js';
 import { withoutUses } from '../../../kv/eviction/no-touch.js';
 import { KeyLogs, type ChangedKeys, type KeyPosition } from './key-logs.js';
 import type { ScriptReplica } from '../../../commands/script-replica.js';
-import type { MessageBacklog } from '../../streams/pubsub/backlog.js';
+import type { Backlog } from '../../committed-messages.js';
 
 export interface ReceiverHost {
   readonly self: ReplicaId;
@@ -69,7 +69,7 @@ export interface ReceiverHost {
   readonly idleSeconds?: IdleSeconds;
   /** Publishes a script's message on this replica, since answers do not carry such messages. */
   publish(message: ScriptMessage): void;
-  readonly backlog?: Pick<MessageBacklog, 'whenDelivered'> | undefined;
+  readonly backlog?: Pick<Backlog, 'whenDelivered'> | undefined;
   readonly scriptReplica?: ScriptReplica | undefined;
 }
 

@@ -1,5 +1,7 @@
 import type { Clock } from '../../../base/clock.js';
-import { decodeMessages, type MessagePosition, type PublishedBody } from './codec.js';
+import { decodeMessages } from '../../../kv/batch-notes.js';
+import type { Backlog, CommittedMessages } from '../../committed-messages.js';
+import type { MessagePosition, PublishedBody } from './codec.js';
 
 /** For how long messages are kept: longer than an election takes. */
 export const BACKLOG_MS = 30_000;
@@ -11,14 +13,6 @@ const ENTRY_BYTES = 400;
  * arrive first, and a subscription that it skips does not get the leader's message either.
  */
 const AGE_ERROR_MS = 500;
-
-/** The messages of one committed entry. `ageMs` is the time from the leader's run until the entry was applied here. */
-export interface CommittedMessages extends Omit<MessagePosition, 'ordinal'> {
-  /** As `encodeMessages` gives them. */
-  readonly messages: Uint8Array;
-  /** True if the entry was applied soon after its commit, which may be long after the run. */
-  readonly isTimely: boolean;
-}
 
 /** Who gets a message: `all`, those that can recognize a second copy, or only the clients of this replica. */
 export type Audience = 'all' | 'deduplicating' | 'local';
@@ -43,7 +37,7 @@ interface GroupBacklog {
 }
 
 /** Publishes the messages of committed entries, and keeps those that another replica is expected to publish (DESIGN.md). */
-export class MessageBacklog {
+export class MessageBacklog implements Backlog {
   readonly #host: BacklogHost;
   /** The kept entries of all groups, oldest first. */
   readonly #kept = new Set<Kept>();
@@ -58,10 +52,6 @@ export class MessageBacklog {
     this.#host = host;
   }
 
-  /**
-   * Runs `work` at `settle`, or before anything that must follow the messages of the entry that is being applied. A client
-   * thus gets its own message after its reply, as in Redis.
-   */
   defer(work: () => void): void {
     this.#deferred = work;
   }
@@ -72,15 +62,10 @@ export class MessageBacklog {
     work?.();
   }
 
-  /** Publishes an entry that this replica has executed. `term` is the group's current term. */
   publish(entry: CommittedMessages, term: number): void {
     this.#offer(entry, entry.term === term ? 0 : entry.ageMs, 'all');
   }
 
-  /**
-   * Keeps an entry that another replica has executed. If it answers a client of this replica, `term` is the group's
-   * current term, and the local subscribers get the messages at once.
-   */
   keep(entry: CommittedMessages, term: number | null): void {
     if (entry.ageMs > BACKLOG_MS && term === null) return;
     const appliedMs = this.#host.clock.monotonicMs();
@@ -101,7 +86,6 @@ export class MessageBacklog {
     }
   }
 
-  /** Sends the kept messages of a group whose current term is `term`. */
   send(group: string, term: number): void {
     for (const kept of this.#groups.get(group)?.unsent ?? []) {
       const ageMs = this.#ageOf(kept, term);
@@ -116,7 +100,6 @@ export class MessageBacklog {
     if (this.#owed.size > 0) for (const [group, term] of this.#owed) this.send(group, term);
   }
 
-  /** Like `PubSubPeers.whenDelivered`, including the kept messages of this replica's clients. */
   whenDelivered(done: () => void): boolean {
     this.sendOwed();
     return this.#host.whenDelivered(done);

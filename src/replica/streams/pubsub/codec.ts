@@ -4,8 +4,6 @@ import { decodeChecked } from '../../../wire/checked.js';
 import { messageType } from '../../../wire/protobuf.js';
 import { WireError } from '../../../wire/wire-error.js';
 import type { SubscribedName, SubscriptionKind } from './subscriptions.js';
-import { ByteReader } from '../../../kv/byte-reader.js';
-import type { ByteWriter } from '../../../kv/byte-writer.js';
 
 export interface PublishedBody {
   readonly kind: 'channel' | 'shard';
@@ -45,31 +43,6 @@ export function decodePublished(bytes: Uint8Array): PublishedBody & { readonly p
   const { channel, payload, position, shard } = decodeChecked(BodyType, bytes);
   const message = { kind: shard ? 'shard' : 'channel', channel: textOf(channel), payload } as const;
   return position === null ? message : { ...message, position };
-}
-
-/**
- * Encodes the messages of a log entry with an empty `writer`:
- *
- *   message: varint 2 * length of the channel, + 1 for a shard channel | channel | varint length | payload
- */
-export function encodeMessages(messages: readonly PublishedBody[], writer: ByteWriter): Uint8Array {
-  for (const { channel, kind, payload } of messages) {
-    writer.varint(2 * channel.length + Number(kind === 'shard'));
-    writer.text(channel);
-    writer.varint(payload.length);
-    writer.bytes(payload, 0, payload.length);
-  }
-  return writer.take();
-}
-
-/** Decodes the messages of a log entry. Their payloads are views of `bytes`. Throws DecodeError. */
-export function* decodeMessages(bytes: Uint8Array): Generator<PublishedBody> {
-  for (const reader = new ByteReader(bytes); !reader.done;) {
-    const head = reader.varint();
-    const channel = textOf(bytes.subarray(reader.take(Math.floor(head / 2)), reader.at));
-    const payload = bytes.subarray(reader.take(reader.varint()), reader.at);
-    yield { kind: head % 2 === 1 ? 'shard' : 'channel', channel, payload };
-  }
 }
 
 export function encodeNames(names: readonly SubscribedName[]): Subscribed['names'] {
