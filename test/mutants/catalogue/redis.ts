@@ -68,6 +68,14 @@ export const REDIS_MUTANTS: readonly Mutant[] = [
     'lane.envelopes.unshift(',
   ),
   mutant(
+    'failed-reply-drops-pipeline',
+    'the received requests of a client are dropped when a reply to it cannot be written',
+    ['closed-pipeline-runs'],
+    'api/resp/connection',
+    "socket.on('error', () => this.#onSocketError());",
+    "socket.on('error', () => this.destroy());",
+  ),
+  mutant(
     'script-time-of-its-entry',
     "a script's TIME is the timestamp of its entry",
     ['script-time-order', 'told-time-order'],

@@ -19,6 +19,8 @@ const CALLERS = 3;
 const MOVE_CHANCE = 0.1;
 /** The time within which a healed cluster delivers a message. */
 const DELIVERY_MS = 500;
+/** A client that leaves sends this many pairs of a write and a message. In a healed cluster, one of its attempts must run whole. */
+const LEAVER = { chance: 0.1, pairs: 4, attempts: 10 } as const;
 
 function microsOf(reply: Reply | undefined): number {
   const [seconds = 0, micros = 0] = shown(reply).split(' ').map(Number);
@@ -48,6 +50,7 @@ export class Announcer implements MixedClient {
 
   async round(): Promise<void> {
     if (this.#subscriber?.isOpen !== true || chance(this.#parts.prng, MOVE_CHANCE)) await this.#subscribe();
+    if (chance(this.#parts.prng, LEAVER.chance)) await this.#leave();
     await this.#announceAll();
   }
 
@@ -60,7 +63,36 @@ export class Announcer implements MixedClient {
       await cluster.sleep(DELIVERY_MS);
       isHeard = ids.length > 0 && ids.every((id) => this.#heard.has(id));
     }
+    await this.#checkLeavers();
     this.#subscriber?.close();
+  }
+
+  async #checkLeavers(): Promise<void> {
+    const { cluster, connection } = this.#parts;
+    for (let attempt = 0; attempt < LEAVER.attempts; attempt++) {
+      if (this.#subscriber?.isOpen !== true) await connection.retryUntilDone(() => this.#subscribe());
+      const ids = await connection.retryUntilDone(() => this.#leave());
+      await cluster.sleep(DELIVERY_MS * 2 ** Math.min(attempt, 3));
+      if (ids.every((id) => this.#heard.has(id))) return;
+    }
+    throw new Violation(
+      'closed-pipeline-runs',
+      `none of ${LEAVER.attempts} pipelines of clients that left has run whole`,
+    );
+  }
+
+  /** Sends writes and messages, and closes at once. Each PUBLISH waits for the reply to its write, which cannot be sent. */
+  async #leave(): Promise<readonly string[]> {
+    const { cluster, prng } = this.#parts;
+    const redis = await RedisConnection.open(this.#parts, pick(prng, cluster.replicas));
+    const ids = Array.from({ length: LEAVER.pairs }, () => `left${++this.#sent}`);
+    redis.abandon(
+      ids.flatMap((id) => [
+        ['set', `{b}${this.#channel}:left`, id],
+        ['publish', this.#channel, `${id} -`],
+      ]),
+    );
+    return ids;
   }
 
   async #subscribe(): Promise<void> {

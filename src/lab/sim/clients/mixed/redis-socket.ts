@@ -35,10 +35,13 @@ export class SimSocket extends EventEmitter implements ClientSocket {
   bytesRead = 0;
   bytesWritten = 0;
   readonly writableLength = 0;
+  /** Set if the client has closed both halves. A write then fails, once all of the client's bytes have arrived. */
+  isAbandoned = false;
   readonly #send: (bytes: Buffer | null) => void;
   readonly #unread: (Buffer | null)[] = [];
   #isPaused = false;
   #isEnded = false;
+  #hasAll = false;
   #isDestroyed = false;
 
   constructor(send: (bytes: Buffer | null) => void) {
@@ -52,13 +55,20 @@ export class SimSocket extends EventEmitter implements ClientSocket {
 
   receive(chunk: Buffer | null): void {
     this.bytesRead += chunk?.length ?? 0;
+    this.#hasAll ||= chunk === null;
     this.#unread.push(chunk);
     if (!this.#isPaused) this.resume();
   }
 
   write(data: Uint8Array | string): void {
     this.bytesWritten += data.length;
-    if (!this.#isEnded) this.#send(Buffer.from(data));
+    if (this.isAbandoned && this.#hasAll) queueMicrotask(() => this.#isDestroyed || this.emit('error'));
+    else if (!this.#isEnded) this.#send(Buffer.from(data));
+  }
+
+  /** Takes the next chunk that arrived while the socket was paused. */
+  read(): Buffer | null {
+    return this.#unread.shift() ?? null;
   }
 
   pause(): void {

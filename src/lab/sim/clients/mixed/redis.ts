@@ -154,6 +154,13 @@ export class RedisConnection {
     this.#parts.cluster.after(0, () => this.#waiting.splice(0).forEach((resolve) => resolve(LOST)));
   }
 
+  /** Sends a pipeline and closes without reading, as a process that exits does. */
+  abandon(commands: readonly Words[]): void {
+    void this.exchange(commands, null);
+    if (this.#socket !== null) this.#socket.isAbandoned = true;
+    this.close();
+  }
+
   /** Closes the sending half. The replies to earlier commands still arrive, until the replica closes its half. */
   end(): void {
     if (this.isOpen && !this.#isEnded) this.#send(null);
