@@ -79,6 +79,12 @@ export function parseGroupId(group: string): { readonly keyspace: string; readon
     partition: Number(group.slice(at + 1)),
   };
 }
+
+/** The name of a group that all its members share. Each copy that a move has made has a suffix of its own: `app~0.2/1` is `app~0/1`. */
+export function sharedGroupId(group: GroupId): GroupId {
+  return group.replace(/(?<=~\d+(?:x\d+)?)\.\d+(?=\/\d+$)/, '') as GroupId;
+}
+
 /** The index `count` after (or, negative, before) `index`. */
 export function indexAfter(index: LogIndex, count = 1): LogIndex {
   return (index + count) as LogIndex;

@@ -76,6 +76,14 @@ export const REDIS_MUTANTS: readonly Mutant[] = [
     "socket.on('error', () => this.destroy());",
   ),
   mutant(
+    'moved-copy-doubles-messages',
+    "a copy that a move has made sends a script's messages under its local group name",
+    ['script-message-once'],
+    'replica/groups/ordered/parts',
+    'group: sharedGroupId(group),',
+    'group,',
+  ),
+  mutant(
     'script-time-of-its-entry',
     "a script's TIME is the timestamp of its entry",
     ['script-time-order', 'told-time-order'],

@@ -1,4 +1,4 @@
-import { indexAfter, type LogIndex, type ReplicaId, type Term } from '../../../base/brand.js';
+import { indexAfter, sharedGroupId, type LogIndex, type ReplicaId, type Term } from '../../../base/brand.js';
 import type { KvorumError } from '../../../base/errors/error.js';
 import { DEFAULT_POLICY, limitsOf } from '../../../commands/budget.js';
 import type { Entry } from '../../../engines/entry.js';
@@ -209,7 +209,7 @@ export class MemberParts<Extra extends object> {
   #createPublisher({ agreedTime, backlog, clock, group }: OrderedMemberOptions): EntryPublisher | null {
     if (backlog === undefined) return null;
     return new EntryPublisher({
-      group,
+      group: sharedGroupId(group),
       backlog,
       time: this.time,
       agreed: agreedTime ?? ownTime(clock),
