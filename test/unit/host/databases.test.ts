@@ -398,3 +398,14 @@ t.test('FUNCTION answers no client while a new replica does not know the users',
     exactly('+PONG'),
   ]);
 });
+
+t.test('FLUSHALL at a semisync follower does not miss a key that the leader has just acknowledged', async (t) => {
+  const cluster = await start(t, { default: { engine: 'raft' }, feed: { engine: 'semisync', leader: 'n2' } });
+  const [leader, follower] = await Promise.all([talkTo(t, cluster, 'n2', 'SELECT feed'), talkTo(t, cluster, 'n3')]);
+  for (let round = 0; round < 5; round++) {
+    await leader('SET k v');
+    t.matchStrict(await follower('FLUSHALL'), [/^-READONLY /]);
+    await leader('DEL k');
+    t.strictSame(await follower('FLUSHALL'), ['+OK']);
+  }
+});

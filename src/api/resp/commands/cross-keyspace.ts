@@ -198,13 +198,9 @@ function flushMerging(facts: CommandFacts): Across {
   };
 }
 
-/** Empties the keyspaces that this replica can write. Returns the refusal instead if any other one has keys. */
-function emptyUnlessRefused(client: Client, keyspaces: readonly Keyspace[]): Promise<Answer> | Refusal {
-  const refusal = keyspaces.map((keyspace) => flushRefusal(keyspace, client)).find((why) => why !== null);
-  const writable = keyspaces.filter(
-    (keyspace) => runsCalls(keyspace) && writeRefusal({ keyspace, readOnly: false, server: client.server }) === null,
-  );
-  return refusal ?? emptyAll(client, 'flushall', writable);
+/** False for a leaderless keyspace that does not merge, and for an unpartitioned semisync one at a follower. */
+function canFlush({ server }: Client, keyspace: Keyspace): boolean {
+  return runsCalls(keyspace) && writeRefusal({ keyspace, readOnly: false, server }) === null;
 }
 
 /** Handles FLUSHALL with several keyspaces: it empties all that the client can select, or none if one is refused. */
@@ -213,31 +209,40 @@ function flushAcross(facts: CommandFacts): Across {
     const keyspaces = writableKeyspaces(client);
     if (!isWellFormedFlush(request)) return null;
     if (keyspaces.every((keyspace) => keyspace === keyspaceOf(client))) return flushMerging(facts)(client, request);
-    const run: LaterCommand['run'] = () => {
-      const emptied = emptyUnlessRefused(client, keyspaces);
-      return emptied instanceof Refusal ? refused(emptied) : emptied;
+    const run: LaterCommand['run'] = async () => {
+      const skipped = keyspaces.filter((keyspace) => !canFlush(client, keyspace));
+      await Promise.all(skipped.filter(({ can }) => can.writeQuorum).map(catchUp));
+      const refusal = skipped.map((keyspace) => flushRefusal(keyspace, client)).find((why) => why !== null);
+      if (refusal !== undefined) return refused(refusal);
+      return await emptyAll(
+        client,
+        facts.name,
+        keyspaces.filter((keyspace) => !skipped.includes(keyspace)),
+      );
     };
     return { ...facts, kind: 'later', run };
   };
 }
 
+/** Makes the key count of a semisync follower include every acknowledged write, unless its leader does not answer. */
+function catchUp(keyspace: Keyspace): Promise<void> {
+  return readOf(keyspace, 'bounded', { here: true }, () => undefined).catch(() => undefined);
+}
+
 /**
- * Completes a FLUSHALL in a transaction or script, whose log entry has emptied only the keyspace `flushed`. Returns null
- * if no other keyspace can exist that the client may write. Rejects with `outcome_unknown` if one of the others keeps its keys.
+ * Completes a FLUSHALL in a transaction or script, whose log entry has emptied only the keyspace `flushed`. It is too late
+ * for a refusal, so keyspaces that this replica cannot flush keep their keys. Returns null if there is nothing to do.
  */
-export function flushOthers(client: Client, flushed: string): Promise<void> | null {
-  const others = (): readonly Keyspace[] => writableKeyspaces(client).filter(({ name }) => name !== flushed);
+export function flushOthers(client: Client, flushed: string): Promise<unknown> | null {
+  const others = (): readonly Keyspace[] =>
+    writableKeyspaces(client).filter((keyspace) => keyspace.name !== flushed && canFlush(client, keyspace));
   const known = beforeFlush(client);
   if (known === null && others().length === 0) return null;
-  const empty = async (): Promise<void> => {
-    await known;
-    const emptied = await emptyUnlessRefused(client, others());
-    if (emptied instanceof Refusal)
-      throw new KvorumError('unsupported_by_engine', emptied.message.replace(/^\w+ /, ''));
-  };
-  return empty().catch((error: unknown) => {
-    throw partlyDone(`The request is committed, and has emptied ${flushed}`, toKvorumError(error));
-  });
+  return Promise.resolve(known)
+    .then(() => emptyAll(client, 'flushall', others()))
+    .catch((error: unknown) => {
+      throw partlyDone(`The request is committed, and has emptied ${flushed}`, toKvorumError(error));
+    });
 }
 
 /** FLUSHALL must know the databases that other replicas have just created. Without a quorum it empties those known here. */

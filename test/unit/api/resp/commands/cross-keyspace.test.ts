@@ -99,7 +99,7 @@ t.test('FLUSHALL empties all keyspaces that the client can select, or none', asy
 });
 
 t.test('FLUSHALL in a transaction empties the other keyspaces too, or says that it has not', async (t) => {
-  const { expect } = await openRespSession(t, { leaderless: true });
+  const { expect, router } = await openRespSession(t, { leaderless: true });
   const fill = [
     ['SELECT 1', OK],
     ['SET b 1', OK],
@@ -132,12 +132,11 @@ t.test('FLUSHALL in a transaction empties the other keyspaces too, or says that 
     ['SET c 1', OK],
     ...fill,
     ...queue,
-    [
-      'EXEC',
-      /^-UNKNOWN The request is committed, and has emptied default: FLUSHALL cannot empty all keyspaces: the keyspace likes/,
-    ],
-    ...sizes(1, 1),
+    ['EXEC', `*2\r\n${OK}${OK}`],
+    ...sizes(1, 0),
   ]);
+  (router.keyspace('other') as FakeKeyspace).fault = () => new KvorumError('no_leader');
+  await expect([...queue, ['EXEC', /^-UNKNOWN The request is committed, and has emptied default: /]]);
 });
 
 t.test('a keyspace that a user may not write stays as it is', async (t) => {
