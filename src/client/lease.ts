@@ -2,7 +2,7 @@ import { KvorumError, isKvorumError, toKvorumError } from '../base/errors/error.
 import { onAbort } from '../base/on-abort.js';
 import { queuedKey } from '../base/queued-key.js';
 import { TIME_DRIFT_MAX } from '../base/time-drift.js';
-import type { Bytes } from './bytes.js';
+import { toBytes, type Bytes } from './bytes.js';
 import {
   backoffMs,
   isTransient,
@@ -31,7 +31,6 @@ const leasing = new WeakSet<LockContext>();
 
 interface LossDetails {
   readonly cause?: unknown;
-  readonly extra?: { readonly closed: true };
 }
 
 export interface LeaseOptions {
@@ -52,6 +51,7 @@ export class Lease implements HeldLease, AsyncDisposable {
   key: string;
   readonly kind: HeldLease['kind'];
   readonly intervalMs: number;
+  readonly valueBytes: number;
   readonly #context: LockContext;
   readonly #options: LeaseOptions;
   /** Null for a lock in a cluster without queued leases, which `put` creates and renews. */
@@ -80,6 +80,7 @@ export class Lease implements HeldLease, AsyncDisposable {
     const { place, ttlMs, value } = options;
     const key = 'key' in place ? place.key : place.prefix + QUEUED_MARK;
     this.kind = 'key' in place ? 'registration' : 'lock';
+    this.valueBytes = toBytes(value).length;
     this.#context = context;
     this.#options = options;
     this.#request = { key, value, ttlMs, isQueued: 'prefix' in place };
@@ -87,9 +88,7 @@ export class Lease implements HeldLease, AsyncDisposable {
     this.intervalMs = Math.min(ttlMs / RENEWALS, RENEWAL_MS_MAX);
     // Slightly less than ttlMs / (1 + drift), leaving a margin for late timers and local clock drift.
     this.#validMs = ttlMs * (1 - TIME_DRIFT_MAX);
-    this.#leaveClosing = onAbort(context.closing, () =>
-      this.lose('the client was closed', { extra: { closed: true } }),
-    );
+    this.#leaveClosing = onAbort(context.closing, () => this.lose('the client was closed'));
   }
 
   /** The revision that created the lease; 0 before `take` has succeeded. */
@@ -298,7 +297,12 @@ export class Lease implements HeldLease, AsyncDisposable {
 
   #abort(why: string, details: LossDetails = {}): void {
     ownKeysOf(this.#context).remove(this);
-    if (!this.lost.aborted) this.#lost.abort(new KvorumError('lock_lost', `${this.key}: ${why}`, details));
+    if (this.lost.aborted) return;
+    const { closing } = this.#context;
+    const reason = new KvorumError('lock_lost', `${this.key}: ${why}`, details);
+    // The client may be closed between the loss and the owner's look at it. An owner that went on would reopen the client.
+    const get = (): KvorumError['extra'] => (closing.aborted ? { closed: true } : undefined);
+    this.#lost.abort(Object.defineProperty(reason, 'extra', { get }));
   }
 
   /** Deletes the key. Never rejects: a delete that fails is repeated in the background until the key has expired. */

@@ -38,7 +38,7 @@ export interface Lock extends AsyncDisposable {
   readonly key: string;
   /**
    * A signal that is aborted when the lock may belong to another client: renewal failed, the key is gone, or the
-   * client was closed. Its reason is a `lock_lost` error, which in the last case has `extra.closed`.
+   * client was closed. Its reason is a `lock_lost` error, which has `extra.closed` once the client is closed.
    */
   readonly lost: AbortSignal;
   /** Releases the lock to the next waiter. */
@@ -51,7 +51,7 @@ export interface Registration extends AsyncDisposable {
   readonly revision: number;
   /**
    * A signal that is aborted when the key may be gone: renewal failed, or the key was deleted or replaced. A key that has
-   * outlasted an outage is still renewed after that, until `release`. If the client was closed, the reason has `extra.closed`.
+   * outlasted an outage is still renewed after that, until `release`. Once the client is closed, the reason has `extra.closed`.
    */
   readonly lost: AbortSignal;
   /** Deletes the key, unless it has been replaced. */

@@ -1,76 +1,87 @@
 import { isKvorumError } from '../base/errors/error.js';
-import { toBytes, type Bytes } from './bytes.js';
-import { backoffMs, isTransient, pause, perContext, type LockContext, type LockItem } from './lock-context.js';
+import { toBytes } from './bytes.js';
+import { KeyPoller, REFUSED_MS, type PolledLease } from './key-poller.js';
+import { backoffMs, isTransient, pause, perContext, type LockContext } from './lock-context.js';
 import { NoSharedConnection } from './multiplex.js';
 import { renewerOf, type RenewedLease } from './renewer.js';
 
-/** How long a lease is held before its key is watched. A lock that is released sooner pays for no watch. */
+/** How long a lease is held before its key is watched or polled. A lock that is released sooner pays for neither. */
 const WATCH_AFTER_MS = 100;
-/** The most watches of one client. Each takes 8 KiB of a replica's heap, and a process may register thousands of keys. */
-const WATCHES_MAX = { lock: 1024, registration: 16 };
-/** Where watches cannot share a connection, all keys are read this often, for so long before a watch is tried again. */
-const POLL_MS = 250;
-const POLLING_MS = 5000;
-/** The pause after a refused read or watch, which leaves the client's rate limit to its other calls. */
-const REFUSED_MS = 5000;
-/** The least time between two checks of all leases that have no watch. */
+/** The most watches of one client for each kind of lease. They count against the replica's budget for the program's own watches. */
+const WATCHES_MAX = 4;
+/** The keys of one round of polls. Registrations get fewer, since a process may have many thousands, and they exclude nobody. */
+const ROUND_KEYS = { lock: 1024, registration: 128 };
+/** The least time between two checks of all leases. */
 const SWEEP_MS = 100;
 
 /** Ends a watch. One error serves all, since none is reported. */
 const ENDED = new Error('the lease has ended');
 
-export interface HeldLease extends RenewedLease {
-  readonly kind: keyof typeof WATCHES_MAX;
-  readonly storedKey: Bytes;
-  /** Whether the key's item shows that the lease was deleted. */
-  isDeleted(item: LockItem | null): boolean;
+export interface HeldLease extends RenewedLease, PolledLease {
+  readonly kind: keyof typeof ROUND_KEYS;
   onGone(): void;
 }
 
 /**
- * Tells the holders of one client when somebody deletes their keys. Renewals remain the authority: a read or a failed
- * watch only brings the next one forward, and without this class the holder would learn from it.
+ * Tells the holders of one client when somebody deletes their keys. A few keys are watched, and every key without an open
+ * watch is polled. Renewals remain the authority: a read or a failed watch only brings the next one forward.
  */
 export class OwnKeys {
   readonly #context: LockContext;
-  /** Each lease, with the function that ends its watch or the wait for it. */
+  /** Each lease, with the function that ends its watch or its first wait. */
   readonly #held = new Map<HeldLease, () => void>();
+  /** The leases that have a watch, or try to open one. */
   readonly #watched = { lock: new Set<HeldLease>(), registration: new Set<HeldLease>() };
-  /** The leases beyond WATCHES_MAX. */
-  readonly #unwatched = { lock: new Set<HeldLease>(), registration: new Set<HeldLease>() };
-  readonly #polled = new Set<HeldLease>();
-  #isPolling = false;
+  readonly #pollers: Readonly<Record<HeldLease['kind'], KeyPoller<HeldLease>>>;
   #isSweepDue = false;
 
   constructor(context: LockContext) {
     this.#context = context;
+    const onDeleted = (leases: readonly HeldLease[], isAll: boolean): void => {
+      for (const lease of leases) renewerOf(context).hurry(lease);
+      if (isAll) this.#sweepSoon();
+    };
+    this.#pollers = {
+      lock: new KeyPoller(context, { roundKeys: ROUND_KEYS.lock, onDeleted }),
+      registration: new KeyPoller(context, { roundKeys: ROUND_KEYS.registration, onDeleted }),
+    };
   }
 
   add(lease: HeldLease): void {
-    const isFull = this.#watched[lease.kind].size >= WATCHES_MAX[lease.kind];
-    (isFull ? this.#unwatched : this.#watched)[lease.kind].add(lease);
-    if (isFull) return;
-    const watch = (): void => {
-      const ending = new AbortController();
-      this.#held.set(lease, () => ending.abort(ENDED));
-      // Only the signal ends the loop with an error.
-      this.#follow(lease, ending.signal).catch(() => undefined);
+    const begin = (): void => {
+      this.#pollers[lease.kind].add(lease);
+      if (this.#watched[lease.kind].size < WATCHES_MAX) this.#watch(lease);
     };
-    this.#held.set(lease, this.#context.background.after(WATCH_AFTER_MS, watch));
+    this.#held.set(lease, this.#context.background.after(WATCH_AFTER_MS, begin));
   }
 
   remove(lease: HeldLease): void {
-    const unwatched = this.#unwatched[lease.kind];
-    unwatched.delete(lease);
-    if (!this.#watched[lease.kind].delete(lease)) return;
+    const { background } = this.#context;
+    const [poller, watched] = [this.#pollers[lease.kind], this.#watched[lease.kind]];
     this.#held.get(lease)?.();
     this.#held.delete(lease);
-    const [next] = unwatched;
-    if (next !== undefined && unwatched.delete(next)) this.add(next);
+    poller.remove(lease);
+    if (!watched.delete(lease) || poller.leases.size === 0) return;
+    // The watch is passed on after a pause, since leases often end together.
+    background.after(WATCH_AFTER_MS, () => {
+      for (const next of poller.leases) {
+        if (watched.size === WATCHES_MAX) break;
+        if (!watched.has(next)) this.#watch(next);
+      }
+    });
+  }
+
+  #watch(lease: HeldLease): void {
+    const ending = new AbortController();
+    this.#watched[lease.kind].add(lease);
+    this.#held.set(lease, () => ending.abort(ENDED));
+    // Only the signal ends the loop with an error.
+    this.#follow(lease, ending.signal).catch(() => undefined);
   }
 
   async #follow(lease: HeldLease, signal: AbortSignal): Promise<void> {
     const context = this.#context;
+    const poller = this.#pollers[lease.kind];
     for (let failures = 0; ; failures++) {
       let pauseMs = backoffMs(failures);
       try {
@@ -80,17 +91,17 @@ export class OwnKeys {
         }
       } catch (error) {
         signal.throwIfAborted();
-        if (error instanceof NoSharedConnection) {
-          await this.#pollFor(lease, signal);
-          continue;
-        }
+        const code = isKvorumError(error) ? error.code : null;
         // A user who may only write can register, too.
-        if (isKvorumError(error) && error.code === 'forbidden') return;
-        if (!isTransient(context, error)) {
+        if (code === 'forbidden') return poller.remove(lease);
+        if (error instanceof NoSharedConnection || code === 'busy') pauseMs = REFUSED_MS;
+        else if (!isTransient(context, error)) {
           this.#suspect(lease); // The keyspace may have been dropped.
           pauseMs = REFUSED_MS;
         }
       }
+      signal.throwIfAborted();
+      poller.add(lease);
       await pause({ scheduler: context.background }, pauseMs, signal);
     }
   }
@@ -103,6 +114,7 @@ export class OwnKeys {
     try {
       await watch.ready;
       if (lease.isDeleted(await store.get(key, { consistency: 'strong', signal }))) this.#suspect(lease);
+      this.#pollers[lease.kind].remove(lease);
       for await (const { changes } of watch) if (changes.some(({ item }) => lease.isDeleted(item))) return true;
       return false;
     } finally {
@@ -115,41 +127,14 @@ export class OwnKeys {
     this.#sweepSoon();
   }
 
-  /** Checks the leases without a watch, since a flush or a deletion by prefix takes many keys. */
+  /** Checks all leases without waiting for their polls, since a flush or a deletion by prefix takes many keys. */
   #sweepSoon(): void {
-    const unwatched = [this.#unwatched.lock, this.#unwatched.registration];
-    if (this.#isSweepDue || unwatched.every(({ size }) => size === 0)) return;
+    if (this.#isSweepDue || Object.values(this.#pollers).every(({ leases }) => leases.size === 0)) return;
     this.#isSweepDue = true;
     this.#context.background.after(SWEEP_MS, () => {
       this.#isSweepDue = false;
-      for (const lease of [...unwatched, ...Object.values(this.#watched)].flatMap((set) => [...set]))
-        renewerOf(this.#context).hurry(lease);
+      for (const lease of this.#held.keys()) renewerOf(this.#context).hurry(lease);
     });
-  }
-
-  async #pollFor(lease: HeldLease, signal: AbortSignal): Promise<void> {
-    this.#polled.add(lease);
-    if (!this.#isPolling) void this.#poll();
-    try {
-      await pause({ scheduler: this.#context.background }, POLLING_MS, signal);
-    } finally {
-      this.#polled.delete(lease);
-    }
-  }
-
-  async #poll(): Promise<void> {
-    const { background, store } = this.#context;
-    this.#isPolling = true;
-    while (this.#polled.size > 0) {
-      const leases = [...this.#polled];
-      const keys = leases.map(({ storedKey }) => storedKey);
-      const items = await store.mget(keys, { consistency: 'strong' }).catch(() => null);
-      for (const [at, lease] of leases.entries()) {
-        if (items !== null && lease.isDeleted(items[at] ?? null)) this.#suspect(lease);
-      }
-      await new Promise<void>((resolve) => background.after(items === null ? REFUSED_MS : POLL_MS, resolve));
-    }
-    this.#isPolling = false;
   }
 }
 

@@ -77,7 +77,7 @@ export class WatchStream {
       const error = await this.#attempt(endpoint, id, { signal, timeouts, untilMs });
       if (error === null) return id ?? startOf(this.#first);
       signal.throwIfAborted();
-      if (isFinal(error)) throw error;
+      if (isFinal(error) || this.#yieldsTo(error)) throw error;
       if (error.code === 'read_timeout') timeouts++;
       if (error.code === 'compacted') compacted = error;
       if (error === compacted) answers++;
@@ -95,6 +95,11 @@ export class WatchStream {
       await this.#requests.time.sleep(pauseMs, signal);
       endpoint = this.#choose(asked);
     }
+  }
+
+  /** A holder whose watch finds no room polls instead. It does not compete for that room, or turn other calls from the leader. */
+  #yieldsTo({ code }: KvorumError): boolean {
+    return this.#options.isOfLease && code === 'busy';
   }
 
   /** The number of replicas that may have the stream's history. */
@@ -148,7 +153,7 @@ export class WatchStream {
       return new KvorumError('not_member', detail, { extra: document ?? {} });
     }
     const { error, noAnswer } = refusalOf(endpoint.base, false, answer, document);
-    if (noAnswer || isOfReplica(error)) this.#requests.avoid(endpoint);
+    if (noAnswer || (isOfReplica(error) && !this.#yieldsTo(error))) this.#requests.avoid(endpoint);
     return error;
   }
 

@@ -94,8 +94,8 @@ export const CONDITION_ERRORS = {
     exit: 6,
     retry: 'never',
     help:
-      'The lock was not renewed in time. Stop the work that it protects; writes with its fencing token may be ' +
-      'refused.',
+      'The lock was not renewed in time, its key was deleted, or the client was closed. Stop the work that it protects; ' +
+      'writes with its fencing token may be refused.',
   },
   // Client sessions.
   stale_seq: {

@@ -97,7 +97,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     rule: 'none',
     plan: SERVICES,
     by: ['close-ends-owner'],
-    edits: [edit('client/lease', '{ extra: { closed: true } }', '{}')],
+    edits: [edit('client/lease', '{ closed: true }', '{}')],
   },
   {
     name: 'own-write-loses-lock',

@@ -151,6 +151,25 @@ t.test('a dropped keyspace and a closed client are told apart', async (t) => {
   t.strictSame([closedOf(lost.reason), await pending], [true, true]);
 });
 
+t.test('a close in the moment of a loss shows in its reason, and the client reopens', async (t) => {
+  using client = connect(node);
+  const { lost } = await client.register('closing', '', { ttlMs: LONG_MS });
+  lost.addEventListener('abort', () => client.close());
+  await kv.delete('closing');
+  t.matchStrict(await aborted(lost), { message: /was deleted/ });
+  t.strictSame((lost.reason as { extra: unknown }).extra, { closed: true });
+  const again = await client.register('closing', '', { ttlMs: LONG_MS });
+  await kv.delete('closing');
+  t.equal(((await aborted(again.lost)) as { extra: unknown }).extra, undefined);
+});
+
+t.test('the help of a lost lock covers a deletion', async (t) => {
+  const lock = await kv.lock('helped', { ttlMs: LONG_MS });
+  await kv.delete(lock.key);
+  const reason = await aborted(lock.lost);
+  t.matchStrict(isKvorumError(reason) && reason.spec.help, /key was deleted/);
+});
+
 t.test('a holder that writes its own key keeps the lock, which is a lease again after the next renewal', async (t) => {
   const lock = await kv.lock('own', { ttlMs: 3000 });
   for (const write of [() => kv.expire(lock.key, LONG_MS), () => kv.put(lock.key, 'mine')]) {

@@ -86,7 +86,12 @@ class Client implements LockStore {
   isDeaf = false;
   /** False behind a proxy that passes no upgrade. */
   sharesConnection = true;
+  /** True while the replica has no room for watches. */
+  isFull = false;
   watches = 0;
+  /** The sizes of the batches of reads. */
+  readonly polls: number[] = [];
+  readonly closing = new AbortController();
   /** The listed keys, and the sizes of the batches of renewals. */
   listed = 0;
   readonly batches: number[] = [];
@@ -101,7 +106,7 @@ class Client implements LockStore {
     };
     this.context = {
       store: this,
-      closing: new AbortController().signal,
+      closing: this.closing.signal,
       clock: keyspace.time.clock,
       scheduler: { after },
       background: { after },
@@ -161,6 +166,7 @@ class Client implements LockStore {
   }
 
   mget(keys: readonly Bytes[]): Promise<(LockItem | null)[]> {
+    this.polls.push(keys.length);
     return Promise.all(keys.map((key) => this.get(key)));
   }
 
@@ -184,6 +190,7 @@ class Client implements LockStore {
   watch({ isOwn, key, signal }: LockWatchOptions): LockWatch {
     if (isOwn === true && !this.sharesConnection) throw new NoSharedConnection();
     this.watches++;
+    if (this.isFull) throw new KvorumError('busy');
     const { watchers } = this.#keyspace;
     const { items } = this.#keyspace;
     let notify = (_item: LockItem | null): void => undefined;
@@ -493,10 +500,54 @@ scenario('where a watch would cost a connection, a holder reads its key', async 
   t.matchStrict(lock.lost.reason, { code: exactly('lock_lost'), message: /deleted/ });
 });
 
+scenario('a holder whose watch is refused reads its key, and seldom asks again', async (t, keyspace, a) => {
+  a.isFull = true;
+  const lock = await a.lock({ ttlMs: DAY_MS });
+  await keyspace.sleep(6000);
+  keyspace.clear();
+  await keyspace.sleep(300);
+  t.strictSame([lock.lost.aborted, a.watches], [true, 2]);
+});
+
+for (const [kind, count, toldMs, keysPerSecond] of [
+  ['lock', 2000, 550, 4096],
+  ['registration', 20, 300, 64],
+  ['registration', 1000, 2100, 512],
+] as const) {
+  scenarioWith(true, `each of ${count} ${kind}s learns of its deletion, at a bounded cost`, async (t, keyspace, a) => {
+    a.entries = async function* (): AsyncGenerator<LockItem> {
+      yield* []; // Each lock is free.
+    };
+    const take = (at: number): Promise<{ readonly lost: AbortSignal }> =>
+      kind === 'lock'
+        ? acquire(a.context, kind, `${at}`, { ttlMs: DAY_MS })
+        : register(a.context, `${at}`, '', { ttlMs: DAY_MS });
+    const all = await Promise.all(Array.from({ length: count }, (_, at) => take(at)));
+    await keyspace.sleep(1200);
+    t.equal(keyspace.watchers.size, 4);
+    t.ok(a.polls.reduce((sum, size) => sum + size, 0) <= keysPerSecond);
+    t.ok(a.polls.length <= 16 && Math.max(...a.polls) <= 512);
+    const keys = [...keyspace.items.keys()];
+    for (const at of [10, count / 2 + 1, count - 1]) keyspace.delete(keys[at] ?? '');
+    await keyspace.sleep(toldMs);
+    t.equal(all.filter(({ lost }) => lost.aborted).length, 3);
+  });
+}
+
+scenarioWith(true, 'the reason of a loss shows a later close', async (t, keyspace, a) => {
+  const { lost } = await register(a.context, 'service', '', {});
+  keyspace.clear();
+  await once(lost, 'abort');
+  const reason = lost.reason as KvorumError;
+  t.equal(reason.extra, undefined);
+  a.closing.abort();
+  t.strictSame(reason.extra, { closed: true });
+});
+
 scenarioWith(true, 'a few watches tell a thousand registrations of a flush', async (t, keyspace, a) => {
   const all = await Promise.all(Array.from({ length: 1000 }, (_, at) => register(a.context, `s/${at}`, '', {})));
   await keyspace.sleep(1000);
-  t.equal(keyspace.watchers.size, 16);
+  t.equal(keyspace.watchers.size, 4);
   keyspace.clear();
   await keyspace.sleep(120);
   t.equal(all.filter(({ lost }) => lost.aborted).length, 1000);

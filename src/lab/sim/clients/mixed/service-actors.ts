@@ -27,9 +27,6 @@ export class Service {
   readonly parts: ClientParts;
   readonly #store: SimulatedLockStore;
   readonly #closing = new AbortController();
-  #lost: AbortSignal | null = null;
-  /** The reason with which `close` has aborted `lost`. */
-  #reasonAtClose: unknown;
 
   constructor(parts: ClientParts, key: string, ttlMs: number) {
     this.parts = parts;
@@ -49,11 +46,10 @@ export class Service {
       try {
         const { lost } = await register(context, this.key, this.key, { ttlMs: this.ttlMs });
         cluster.statistics.mixed.registrations++;
-        this.#lost = lost;
         await aborted(lost);
         if (isClosed(lost.reason)) return;
         // A real client would reopen, and the service would run on.
-        if (lost.reason === this.#reasonAtClose)
+        if (this.#closing.signal.aborted)
           throw new Violation('close-ends-owner', `${this.key} takes the close of its client for a loss`);
         cluster.statistics.mixed.registrationsLost++;
       } catch (error) {
@@ -65,9 +61,7 @@ export class Service {
   }
 
   close(): void {
-    const lost = this.#lost?.aborted === false ? this.#lost : null;
     this.#closing.abort(new KvorumError('cannot_connect', 'The client was closed', { extra: { closed: true } }));
-    this.#reasonAtClose = lost?.reason;
   }
 }
 
