@@ -239,7 +239,7 @@ const rsmq: Scenario = {
       ROUNDS,
       async (client) => (await client.receiveMessageAsync({ qname })).message,
     );
-    t.strictSame(received.sort(), idsOf(ROUNDS), 'a message that was sent is visible at every replica');
+    t.strictSame(received.map(String).sort(), idsOf(ROUNDS), 'a message that was sent is visible at every replica');
   },
 };
 
