@@ -22,6 +22,8 @@ export interface PolledLease {
 export interface PollerOptions<Lease> {
   /** The most keys of one round. Further keys take turns, so the load does not grow with their number. */
   readonly roundKeys: number;
+  /** The number of leases above which none is read. Without it there is no such limit. */
+  readonly leasesMax?: number;
   /** `isAll` is true if the request had several keys, and found none of them. */
   readonly onDeleted: (leases: readonly Lease[], isAll: boolean) => void;
 }
@@ -65,6 +67,7 @@ export class KeyPoller<Lease extends PolledLease> {
   }
 
   async #round(): Promise<void> {
+    if (this.#leases.size > (this.#options.leasesMax ?? Infinity)) return;
     for (const batch of this.#nextBatches()) {
       // A read for leases that have ended would reopen a closed client.
       const leases = batch.filter((lease) => this.#leases.has(lease));

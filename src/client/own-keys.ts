@@ -43,7 +43,12 @@ export class OwnKeys {
     };
     this.#pollers = {
       lock: new KeyPoller(context, { roundKeys: ROUND_KEYS.lock, onDeleted }),
-      registration: new KeyPoller(context, { roundKeys: ROUND_KEYS.registration, onDeleted }),
+      // Registrations that took turns would be read hardly more often than they are renewed.
+      registration: new KeyPoller(context, {
+        roundKeys: ROUND_KEYS.registration,
+        leasesMax: ROUND_KEYS.registration,
+        onDeleted,
+      }),
     };
   }
 

@@ -26,6 +26,8 @@ export interface ScriptCaller {
 }
 
 export const DEFAULT_CALLER: ScriptCaller = { database: 0, rights: null };
+/** The usual caller of a Redis client. The scripts in a leader's queue share it. */
+const UNTOLD_CALLER: ScriptCaller = { database: 0, rights: null, toldUs: 0 };
 
 /** The caller's database and rights as a field of a forwarded request; empty for DEFAULT_CALLER. */
 export function encodeScriptCaller({ database, rights }: ScriptCaller): string {
@@ -36,6 +38,7 @@ export function encodeScriptCaller({ database, rights }: ScriptCaller): string {
 
 /** Decodes the output of `encodeScriptCaller`; null if the text is malformed. */
 export function decodeScriptCaller(text: string, uses17Digits = false, toldUs?: number): ScriptCaller | null {
+  if (text === '' && toldUs === 0 && !uses17Digits) return UNTOLD_CALLER;
   const parsed = parseCaller(text);
   if (parsed === null) return null;
   // The fields are listed because a spread that adds one takes V8 about a microsecond.

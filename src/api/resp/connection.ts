@@ -18,7 +18,7 @@ import { addressText, trackerOf, type Client, type ClientBuffers, type ServerVie
 import { lingeringClose } from './lingering-close.js';
 import { findCommand } from './command-lookup.js';
 import { GET } from './commands/calls.js';
-import type { AnyReadCommand, WritePlan } from './commands/command.js';
+import type { AnyReadCommand, PendingPlan } from './commands/command.js';
 import type { DataCommands } from './data-commands.js';
 import { flushOthers } from './commands/cross-keyspace.js';
 import { DatabaseGate } from './database-gate.js';
@@ -451,8 +451,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
 
   onResult(token: number, result: CommandResult): void {
     this.#data.throttle.release(token);
-    const flushed = this.#data.flushes?.onResult(token, result) ?? null;
-    const rest = flushed === null ? null : flushOthers(this, flushed);
+    const rest = this.#data.flushes?.onResult(token, result) === true ? flushOthers(this, this.keyspace.name) : null;
     if (rest === null) return this.#settleResult(token, result);
     rest.then(
       () => this.#settleResult(token, result),
@@ -465,7 +464,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     // Messages are published even if the client has disconnected, because the script has run.
     for (const message of result.published ?? []) this.subscriber.publish(message);
     if (this.#closed) return this.replies.releaseHeap(token);
-    this.server.lookups.countPrevious(this.replies.slots.state(token) as WritePlan, result, this.database);
+    this.server.lookups.countPrevious(this.replies.slots.state(token) as PendingPlan, result, this.database);
     this.replies.observerOf(token)?.onResult?.(result);
     this.replies.settle(token, PHASE.result, result);
     if (result.published !== undefined) this.replies.endReply();

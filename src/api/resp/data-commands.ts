@@ -14,7 +14,7 @@ import { BlockingCall } from './blocking-call.js';
 import { checkKey, checkValue } from './checks.js';
 import type { Client } from './client.js';
 import { LIGHT_PLAN, SET } from './commands/calls.js';
-import type { AnyReadCommand, WriteCommand } from './commands/command.js';
+import type { AnyReadCommand, PendingPlan, WriteCommand } from './commands/command.js';
 import type { DatabaseGate } from './database-gate.js';
 import { FlushWatch } from './flush-watch.js';
 import { leaderlessRefusal } from './leaderless.js';
@@ -388,14 +388,13 @@ export class DataCommands {
       return;
     }
     this.#mayHaveWoken ||= connection.server.blockedCalls.awaits(keyspace, keys);
-    // The keyspace encodes the command, so the slot need not keep its arguments.
-    const kept = replies.admittedBytes === 0 ? plan : { ...plan, operations: [], command: undefined };
+    const kept: PendingPlan = { answer: plan.answer, oldValueKey: plan.oldValueKey };
     const token = replies.open(command, kept, nowMs);
     const given = command.coversShard === true ? ownPartitions(connection.server, keyspace) : optionsOf(keyspace);
     const options = replies.admittedBytes === 0 ? given : { ...given, onProgress: keepAlive };
     const joined = this.sessionIn(keyspace)?.request(keys);
     if (submitted.calls !== undefined)
-      (this.flushes ??= new FlushWatch(connection)).onSubmit(token, keyspace.name, submitted.calls.list);
+      (this.flushes ??= new FlushWatch(connection)).onSubmit(token, submitted.calls.list);
     try {
       keyspace.submit(submitted, joined?.waiter ?? connection, token, inSession(options, joined));
     } catch (error) {

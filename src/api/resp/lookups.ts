@@ -3,7 +3,7 @@ import { isError, WRONG_TYPE } from '../../commands/replies.js';
 import type { ElementReader } from '../../kv/collections/elements.js';
 import type { CommandResult, Item, KeyString, KeyVersion, KvReader, ScanOptions, ScanPage } from '../../kv/types.js';
 import type { Client, ServerStats } from './client.js';
-import type { WritePlan } from './commands/command.js';
+import type { PendingPlan } from './commands/command.js';
 import { useHashOf } from '../../kv/eviction/use-sketch.js';
 import type { CommandMetadata } from './metadata.js';
 import { countsUses } from '../../kv/eviction/no-touch.js';
@@ -60,7 +60,7 @@ export class Lookups implements KvReader {
   }
 
   /** Counts the lookup of a write that replies with the old value. */
-  countPrevious({ oldValueKey }: WritePlan, { operations, replies }: CommandResult, database: number): void {
+  countPrevious({ oldValueKey }: PendingPlan, { operations, replies }: CommandResult, database: number): void {
     if (oldValueKey === undefined) return;
     const oldValue = replies === undefined ? operations[0]?.previous : replies[0];
     if (isError(oldValue) && oldValue.error !== WRONG_TYPE.error) return;

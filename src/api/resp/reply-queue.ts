@@ -6,7 +6,7 @@ import { toKvorumError, type KvorumError } from '../../base/errors/error.js';
 import type { Command, CommandResult, Item, KvReader } from '../../kv/types.js';
 import { Accounting, UNKNOWN_COMMAND } from './accounting.js';
 import type { CommandOutcome } from './command-usage.js';
-import type { AnyReadCommand, RespCommand, WritePlan } from './commands/command.js';
+import type { AnyReadCommand, RespCommand, PendingPlan } from './commands/command.js';
 import type { QueryBuffer } from './query-buffer.js';
 import { errorLine, type Refusal } from './replies.js';
 import { ReplyWriter } from './reply-writer.js';
@@ -427,7 +427,7 @@ export class ReplyQueue {
         (slots.command(token) as AnyReadCommand).answer(out, payload);
         return;
       case PHASE.result:
-        (slots.state(token) as WritePlan).answer(out, payload as CommandResult);
+        (slots.state(token) as PendingPlan).answer(out, payload as CommandResult);
         return;
       case PHASE.error:
         out.error(errorLine(payload as KvorumError));

@@ -7,8 +7,8 @@ const CLIENT_TEST = 'test/unit/client/lock-timing.test.ts';
 /** Only the `services` client, whose cluster loses its power for longer than any registration lives. */
 const SERVICES = directed(
   [
-    ['power', { target: 'minority', loss: 'nothing', restartMs: 200 }],
-    ['power', { target: 'all', loss: 'nothing', restartMs: 3500 }],
+    ['power', { target: 'minority', loss: 'unsynced', restartMs: 200 }],
+    ['power', { target: 'all', loss: 'unsynced', restartMs: 3500 }],
   ],
   {
     clients: 0,

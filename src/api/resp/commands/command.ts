@@ -96,8 +96,11 @@ export interface WritePlan {
   readonly need?: EngineNeed | undefined;
   /** The key whose old value is the reply, which counts as a keyspace hit or miss. */
   readonly oldValueKey?: string | undefined;
-  answer(out: ReplyWriter, result: CommandResult): void;
+  readonly answer: (out: ReplyWriter, result: CommandResult) => void;
 }
+
+/** The part of a plan that is kept until its result. The arguments are not, so the garbage collector need not copy them. */
+export type PendingPlan = Pick<WritePlan, 'answer' | 'oldValueKey'>;
 
 export interface WriteCommand extends CommandFacts {
   readonly kind: 'write';
