@@ -9,6 +9,8 @@ const PROBE_INTERVAL_MS_MAX = 2500;
 const NOTICE_MS_MAX = 2 * PROBE_INTERVAL_MS_MAX;
 /** The time for requests that were received before the dismissal. ioredis fails a pipeline that is answered in part. */
 const DISMISSAL_MS = { min: 500, max: 5000 } as const;
+/** A removal with no time to spare ends the dismissal this early, unless requests are still being answered. */
+const HURRIED_DISMISSAL_MS = 200;
 
 /**
  * How far a replica is on its way out. A withdrawn removal returns the replica to `staying`.
@@ -126,7 +128,7 @@ export class Departure {
 
   /** Whether dismissed clients may have requests left, which a split or an election can hold for seconds. */
   #isAnswering(dismissedMs: number, limitMs: number): boolean {
-    if (dismissedMs < DISMISSAL_MS.min) return true;
+    if (dismissedMs < (limitMs > DISMISSAL_MS.min ? DISMISSAL_MS.min : HURRIED_DISMISSAL_MS)) return true;
     return (
       dismissedMs < Math.min(DISMISSAL_MS.max, limitMs) &&
       [...this.#listeners.values()].some((isAnswering) => isAnswering())

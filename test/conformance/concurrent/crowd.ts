@@ -32,8 +32,8 @@ export interface Crowd {
 export interface Scenario {
   /** The library, and its promise. */
   readonly name: string;
-  /** Set if the library uses lists, streams, `WATCH` or blocking commands, which a merging keyspace refuses. */
-  readonly needsLeader?: boolean;
+  /** The keyspaces that answer the library with an error: a merging one lacks lists and conditions, and partitions need hash tags. */
+  readonly refusedIn?: readonly Kind[];
   run(t: Test, crowd: Crowd): Promise<void>;
 }
 
@@ -141,7 +141,7 @@ export async function runScenarios(t: Test, scenarios: readonly Scenario[], kind
       const replicas = cluster.replicas.map(({ host, redisPort: port }) => ({ host, port, db: KINDS.indexOf(kind) }));
       // The scripts of a merging keyspace are isolated only at one replica, so its callers share one. Subscribers do not.
       const merges = kind === 'merging';
-      const offered = scenarios.filter(({ needsLeader = false }) => !(merges && needsLeader));
+      const offered = scenarios.filter(({ refusedIn = [] }) => !refusedIn.includes(kind));
       await t.test(kind, (t) => runAt(t, offered, replicas, merges ? replicas.slice(0, 1) : replicas));
     }
   });

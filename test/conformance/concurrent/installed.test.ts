@@ -46,16 +46,19 @@ function limiter(library: string, open: (redis: Redis, key: string) => () => Pro
   };
 }
 
-const LIMITERS = [
-  limiter('rate-limiter-flexible', (storeClient, key) => {
-    const limits = new RateLimiterRedis({ storeClient, points: LIMIT, duration: 3600 });
-    // A refusal rejects with the state of the limit, and a failure with an error.
-    return () =>
-      limits.consume(key).then(
-        () => true,
-        (refusal: unknown) => refusal instanceof Error && Promise.reject(refusal),
-      );
-  }),
+const LIMITERS: readonly Scenario[] = [
+  {
+    refusedIn: ['merging'],
+    ...limiter('rate-limiter-flexible', (storeClient, key) => {
+      const limits = new RateLimiterRedis({ storeClient, points: LIMIT, duration: 3600 });
+      // A refusal rejects with the state of the limit, and a failure with an error.
+      return () =>
+        limits.consume(key).then(
+          () => true,
+          (refusal: unknown) => refusal instanceof Error && Promise.reject(refusal),
+        );
+    }),
+  },
   limiter('rate-limit-redis', (redis, key) => {
     const store = new RedisStore({ sendCommand: (name, ...args) => redis.call(name, ...args) as Promise<RedisReply> });
     const loaded = store.init({ windowMs: HOUR_MS } as never);
@@ -165,7 +168,7 @@ class Runs {
 function queue(library: string, run: (t: Test, crowd: Crowd, runs: Runs) => Promise<readonly string[]>): Scenario {
   return {
     name: `${library} runs each delayed job once, and not early`,
-    needsLeader: true,
+    refusedIn: ['merging'],
     async run(t, crowd) {
       const runs = new Runs();
       await runs.check(t, await run(t, crowd, runs));
@@ -221,9 +224,10 @@ const QUEUES = [
   }),
 ];
 
-/** A message's id and its visibility come from the TIME of a transaction, which also runs in a merging keyspace. */
+/** A message's id and its visibility come from the TIME of a transaction. Its scripts pass times as keys. */
 const rsmq: Scenario = {
   name: 'RSMQ gives each message to one receiver, and keeps the order of a sender',
+  refusedIn: ['placed', 'semisync', 'merging'],
   async run(t, { addresses, tag }) {
     const qname = 'jobs';
     const clients = addresses.map(({ db, host, port }) => new (installed('rsmq'))({ host, port, db, ns: tag }));

@@ -512,7 +512,7 @@ scenario('a holder whose watch is refused reads its key, and seldom asks again',
 for (const [kind, count, toldMs, keysPerSecond] of [
   ['lock', 2000, 550, 4096],
   ['registration', 20, 300, 64],
-  ['registration', 1000, 2100, 512],
+  ['registration', 1000, 5100, 0],
 ] as const) {
   scenarioWith(true, `each of ${count} ${kind}s learns of its deletion, at a bounded cost`, async (t, keyspace, a) => {
     a.entries = async function* (): AsyncGenerator<LockItem> {

@@ -335,7 +335,7 @@ t.test('the removal of a probed replica gives a proxy its notice, and without a 
     cluster.node('n3').router.departure.onDismissal(() => (noticeMs ||= cluster.nowMs - startMs));
     t.equal(await change(cluster, 'n1', { op: 'remove', id: cluster.node('n3').id, hasDefaultTimeout }, 16_000), 'ok');
     const tookMs = cluster.nowMs - startMs;
-    t.ok(noticeMs >= (hasDefaultTimeout ? 3700 : 5000), `a notice of ${noticeMs} virtual ms`);
+    t.ok(noticeMs >= (hasDefaultTimeout ? 3800 : 5000), `a notice of ${noticeMs} virtual ms`);
     t.ok(hasDefaultTimeout ? tookMs < 5000 : tookMs > 5000, `${tookMs} virtual ms`);
   }
 });
