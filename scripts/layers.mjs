@@ -28,7 +28,7 @@ const ROWS = [
   { 'replica/routing/': {} },
   { 'replica/streams/': { never: ['replica/control/'] }, 'replica/loop/': {} },
   { 'client/': {} },
-  { 'observe/': {}, 'importer/': {} },
+  { 'observe/': {}, 'importer/': {}, 'archive/': { never: ['client/'] } },
   { 'api/': {} },
   { 'host/': {} },
   {

@@ -4,10 +4,8 @@ import { systemClock } from '../../../base/clock.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { nextTurn } from '../../../base/timers.js';
 import type { PartHead } from '../../../backup/documents.js';
-import { FRAME, ITEMS_BYTES, sealFrame, sealJson } from '../../../backup/frames.js';
-import { ItemWriter } from '../../../backup/items.js';
-import { checksumOf, KeyWriter } from '../../../backup/key-digest.js';
 import { LONG_KEYS_LEVEL } from '../../../kv/feature-level.js';
+import { framesOf } from '../../../replica/backup-frames.js';
 import { ENGINE_CAPABILITIES } from '../../../replica/capabilities.js';
 import type { KeyKind, StateCopy } from '../../../replica/group-admin.js';
 import type { Keyspace, Router } from '../../../replica/router.js';
@@ -103,52 +101,6 @@ function headOf(router: Router, place: PartPlace, copy: StateCopy, earlier: Earl
 function sinceOf(history: string, revision: number, earlier: EarlierEnd | null): Pick<PartHead, 'history' | 'since'> {
   if (earlier === null || earlier.revision > revision) return { history };
   return (earlier.history ?? history) === history ? { history, since: earlier.revision } : { history };
-}
-
-type Moving = ReturnType<NonNullable<StateCopy['moving']>>;
-
-/** Yields pages of a snapshot's keys, with the moving ones in their places. */
-function* pagesOf(copy: StateCopy, moving: Moving): Generator<NonNullable<ReturnType<StateCopy['next']>>> {
-  let items = copy.next(ITEMS_BYTES);
-  for (const each of moving) {
-    const follows = ({ key }: { readonly key: string }): boolean => key > each.facts.saved_as;
-    for (; items !== null && !items.some(follows); items = copy.next(ITEMS_BYTES)) yield items;
-    yield [...(items ?? []).filter((item) => !follows(item)), each.read()];
-    items &&= items.filter(follows);
-  }
-  for (; items !== null; items = copy.next(ITEMS_BYTES)) yield items;
-}
-
-function* framesOf(head: PartHead, copy: StateCopy, withMoving: boolean): Generator<Buffer, void, undefined> {
-  const moving = withMoving ? (copy.moving?.() ?? []) : [];
-  yield sealJson(FRAME.part, { ...head, ...(moving.length > 0 && { moving: moving.map(({ facts }) => facts) }) });
-  const { since } = head;
-  const writer = new ItemWriter();
-  const others = new KeyWriter();
-  let [keys, unchanged] = [0, 0];
-  for (const items of pagesOf(copy, moving)) {
-    for (const item of items) {
-      const { key, revision } = item;
-      // A renewal changes the expiry of a lock without a revision.
-      const isLock = 'values' in item && item.values[0]?.isLock === true;
-      if (since !== undefined && revision <= since && !isLock) {
-        unchanged++;
-        others.add(key, checksumOf('chunks' in item ? { revision, values: [], chunk: item } : item));
-        continue;
-      }
-      keys++;
-      if (!('chunks' in item)) writer.add(item);
-      else {
-        for (const chunk of item.chunks()) {
-          writer.add({ key, revision, values: [], chunk });
-          if (writer.bytes >= ITEMS_BYTES) yield sealFrame(FRAME.items, writer.take());
-        }
-      }
-    }
-    if (writer.items > 0) yield sealFrame(FRAME.items, writer.take());
-    if (others.bytes > 0) yield sealFrame(FRAME.unchanged, others.take());
-  }
-  yield sealJson(FRAME.partEnd, { keys, ...(since !== undefined && { unchanged }) });
 }
 
 /** Searches a snapshot for kinds of keys, one step per turn. Rejects if the client has left or the replica stops. */

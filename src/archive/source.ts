@@ -1,0 +1,111 @@
+/** The cluster as an archiver sees it. All times are cluster time, in milliseconds since 1970. */
+import type { PartHead, SavedLibrary } from '../backup/documents.js';
+import type { ClusterSettings } from '../backup/settings.js';
+
+/** A position in the log of a partition. */
+export interface Cursor {
+  /** The name that all members have for the group. A split and a new creation of the keyspace change it. */
+  readonly group: string;
+  readonly index: number;
+  readonly term: number;
+  /** The term id (engines/log/term-starts.ts). */
+  readonly termId: number;
+}
+
+/** A committed batch of commands. Other kinds of entries change no key, and are left out. */
+export interface LoggedBatch {
+  /** The leader's timestamp plus its lag, but not later than the request; 0 for a batch without a timestamp. */
+  readonly timeMs: number;
+  /** The entry's payload, as it is in the log. */
+  readonly payload: Uint8Array;
+}
+
+export interface LogPage {
+  readonly batches: readonly LoggedBatch[];
+  /** The position of the last entry that the page covers. */
+  readonly cursor: Cursor;
+  /** The page ends after every write that was acknowledged before this time; 0 if the page is full, and more follows. */
+  readonly completeMs: number;
+  /** The partition's revision at the replica, which may be beyond the page. */
+  readonly revision: number;
+}
+
+/**
+ * Why a log does not continue a cursor.
+ *
+ * - `compacted`: the next entry is gone.
+ * - `replaced`: the name belongs to another group.
+ * - `diverged`: the group has lost the cursor's entry, as by a forced promotion.
+ */
+export type Break = 'compacted' | 'replaced' | 'diverged';
+
+export interface PartitionSnapshot {
+  /** The position of the snapshot. Every later entry that writes has a timestamp. */
+  readonly cursor: Cursor;
+  /** The fields of a backup's part header that describe the keyspace and the partition. */
+  readonly place: Omit<PartHead, 'revision' | 'replica' | 'taken_at_ms' | 'keys'>;
+  /** The chunks that a `SnapshotSink` takes. The iteration throws if the snapshot breaks off. */
+  readonly chunks: AsyncIterable<Uint8Array>;
+  /** Releases the snapshot, whether or not its chunks were read. */
+  close(): void;
+}
+
+export interface Catalog {
+  readonly cluster: string;
+  /** The cluster's history id; null while the replica knows none. */
+  readonly historyId: string | null;
+  /** The catalog has every change that was acknowledged before this time; 0 if the system group has no quorum. */
+  readonly completeMs: number;
+  readonly settings: ClusterSettings;
+  /** Changes whenever the function libraries do. */
+  readonly librariesRevision: number;
+}
+
+/** An archiver's claim to an archive, and its progress. Each report renews the claim. */
+export interface Report {
+  /** The target's address without credentials, which names the archive in the cluster. */
+  readonly target: string;
+  /** The random id of this archiver. */
+  readonly writer: string;
+  /** The highest `Verdict.reports` that the target is known to hold. */
+  readonly reports: number;
+  /** The latest time that the target can restore; null if there is none, or the archiver does not know it yet. */
+  readonly restorableToMs: number | null;
+  /** The archiver's present error; null if it has none. */
+  readonly trouble: string | null;
+  /** True when the archiver stops, which lets a standby take over at once. */
+  readonly isLast: boolean;
+}
+
+export type Verdict =
+  /** `reports` counts the granted reports for this target, and is above that of the report. */
+  | { readonly kind: 'granted'; readonly reports: number }
+  /** Another archiver has reported within CLAIM_MS. */
+  | { readonly kind: 'standby' }
+  /** The cluster's count is below that of the report: the target was written for a copy of this cluster. */
+  | { readonly kind: 'foreign' };
+
+/** For how long a report keeps other archivers on standby. */
+export const CLAIM_MS = 10_000;
+
+/**
+ * Each call may reject with a KvorumError, and may then be repeated. A partition is named like `orders/3`, or `orders` if
+ * the keyspace has only one.
+ */
+export interface ArchiveSource {
+  catalog(): Promise<Catalog>;
+  libraries(): Promise<readonly SavedLibrary[]>;
+  report(report: Report): Promise<Verdict>;
+  /** Opens a snapshot of a `raft` or `semisync` partition. */
+  openSnapshot(partition: string): Promise<PartitionSnapshot>;
+  /** Reads the entries after `cursor` behind a read barrier, and asks the replica to retain them for a while. */
+  readLog(partition: string, cursor: Cursor): Promise<LogPage | Break>;
+  /** Yields the frames of a backup's part for a leaderless partition. Throws if the part breaks off. */
+  readCopy(partition: string): AsyncIterable<Uint8Array>;
+}
+
+/**
+ * While a cluster has an archive, a deletion by prefix or range first writes this private record with the call
+ * `private.set`, so that the log shows its start. The name may be followed by a hash tag. The value describes the bounds.
+ */
+export const DELETION_RECORD = 'group:range-deletion';
