@@ -72,6 +72,8 @@ export interface RestoreOptions extends CallOptions {
   readonly load?: number | undefined;
   /** Whether the keyspace is in import mode, and so takes expired values too. */
   readonly importing?: boolean;
+  /** Whether keys that exist are kept. A replica before 0.9 answers `route_not_found`. */
+  readonly missing?: boolean;
 }
 
 export interface FunctionLibrary {
@@ -83,6 +85,8 @@ export interface RestoredItems {
   readonly keys: number;
   /** The number of items skipped because they had expired. */
   readonly expired: number;
+  /** With `missing`, the number of keys that existed. */
+  readonly kept?: number;
 }
 
 /**
@@ -223,11 +227,15 @@ export class AdminClient {
 
   /** Writes the items of one backup frame. Idempotent. */
   async restoreItems(keyspace: string, items: Uint8Array, options: RestoreOptions = {}): Promise<RestoredItems> {
-    checkOptions('restoreItems', options, [...CALL, 'load', 'importing']);
-    const path = `/admin/restore${query({ keyspace, load: options.load, importing: options.importing === true ? 'true' : undefined })}`;
+    checkOptions('restoreItems', options, [...CALL, 'load', 'importing', 'missing']);
+    const route = options.missing === true ? '/admin/restore/missing' : '/admin/restore';
+    const path = `${route}${query({ keyspace, load: options.load, importing: options.importing === true ? 'true' : undefined })}`;
     // The request is idempotent, so it is retried on any replica like a read.
-    const { expired, keys } = await this.requests.call({ kind: 'read', method: 'POST', path, bytes: items }, options);
-    return { keys: Number(keys), expired: Number(expired) };
+    const { expired, kept, keys } = await this.requests.call(
+      { kind: 'read', method: 'POST', path, bytes: items },
+      options,
+    );
+    return { keys: Number(keys), expired: Number(expired), ...(kept !== undefined && { kept: Number(kept) }) };
   }
 
   /** One step of `kvorum import --follow`, which a compare-and-swap makes idempotent. */

@@ -78,6 +78,7 @@ const KINDS = {
   longKeys: FLAG,
   moving: FLAG,
   importing: FLAG,
+  missing: FLAG,
   consistency: TEXT,
   context: TEXT,
   cursor: TEXT,

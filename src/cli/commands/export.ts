@@ -13,10 +13,12 @@ import type { Item, KeyString, KvReader } from '../../kv/types.js';
 import { StoppedDirectory, type StoppedGroup } from '../../replica/control/offline/directory.js';
 import { itemsOf, recordsIn, stateOf, wasDeleted } from '../../replica/control/offline/state.js';
 import { SYSTEM_GROUP } from '../../replica/control/metadata/records.js';
+import { withBackups } from '../transfer/backup-chain.js';
 import { exportBackup, exportCluster, type ExportedPage } from '../transfer/export-source.js';
 import { exportedGroups } from '../transfer/exported-groups.js';
 import { EXPORTED_UNFINISHED, isMarkerItem } from '../transfer/follow/legacy/marks.js';
 import { lineOf } from '../transfer/json-lines.js';
+import { prefixOption } from '../transfer/key-prefix.js';
 import { exportRdb } from '../transfer/redis-files/rdb-export.js';
 import { RDB_FORMATS, type RdbFormat } from '../transfer/redis-files/rdb-output.js';
 import { clientCommand, clientOf } from './client-command.js';
@@ -33,12 +35,14 @@ Valkey load. Expiring hash fields need rdb-redis-7.4 or rdb-valkey-9, which only
 Examples:
   $ kvorum export > all.ndjson
   $ kvorum export monday.backup --keyspace carts > carts.ndjson
+  $ kvorum export monday.backup tuesday.backup --prefix user:7
   $ kvorum export data/n1 > all.ndjson
   $ kvorum export --format rdb > dump.rdb
   $ kvorum import all.ndjson --node http://127.0.0.1:8101`;
 
 interface ExportFlags {
   readonly keyspace?: string;
+  readonly prefix?: string;
   readonly committed?: boolean;
   readonly format: 'jsonl' | RdbFormat;
 }
@@ -47,10 +51,11 @@ interface ExportFlags {
 export function exportCommand(): Command {
   return clientCommand('export', 'Write keys and values as JSON lines, or as an RDB file for Redis')
     .argument(
-      '[source]',
-      'a backup (- for stdin), or the data directory of a stopped replica, for example data/n1; default: the running cluster',
+      '[source...]',
+      'a backup (- for stdin) and its increments, or the data directory of a stopped replica, for example data/n1; default: the running cluster',
     )
     .option('--keyspace <name>', 'only this keyspace')
+    .addOption(prefixOption())
     .option('--committed', 'for a data directory: omit log entries that the replica does not know to be committed')
     .addOption(
       new Option('--format <name>', 'JSON lines, or an RDB file')
@@ -58,20 +63,23 @@ export function exportCommand(): Command {
         .default('jsonl'),
     )
     .addHelpText('after', HELP)
-    .action(async (source: string | undefined, flags: ExportFlags, command: Command) => {
-      if (flags.format !== 'jsonl') {
-        if (source === undefined) return await exportRdb(clientOf(command), flags.format, flags.keyspace);
-        throw new KvorumError(
-          'usage',
-          'An RDB file is written from the running cluster: restore the source into one first',
-        );
-      }
-      if (source !== undefined && !isFile(source)) return await exportAll(source, flags);
-      const { keyspace } = flags;
-      const names = keyspace === undefined ? [] : [keyspace];
-      if (source === undefined) await exportPages(exportCluster(clientOf(command), names), keyspace);
-      else await exportBackup(source, (pages) => exportPages(pages, keyspace));
-    });
+    .action(run);
+}
+
+async function run(sources: readonly string[], flags: ExportFlags, command: Command): Promise<void> {
+  const { format, keyspace, prefix } = flags;
+  const [first] = sources;
+  if (first === undefined) {
+    if (format !== 'jsonl') return await exportRdb(clientOf(command), format, keyspace, prefix);
+    return await exportPages(exportCluster(clientOf(command), keyspace === undefined ? [] : [keyspace]), flags);
+  }
+  if (format !== 'jsonl')
+    throw new KvorumError(
+      'usage',
+      'An RDB file is written from the running cluster: restore the source into one first',
+    );
+  if (sources.length === 1 && !isFile(first)) return await exportAll(first, flags);
+  await withBackups(sources, (files) => exportPages(exportBackup(files, keyspace), flags));
 }
 
 /** Whether the source is a file or pipe. A missing path is treated as a directory, whose reader reports it. */
@@ -79,13 +87,16 @@ function isFile(path: string): boolean {
   return path === '-' || statSync(path, { throwIfNoEntry: false })?.isDirectory() === false;
 }
 
-async function exportPages(pages: AsyncIterable<ExportedPage>, only: string | undefined): Promise<void> {
+async function exportPages(
+  pages: AsyncIterable<ExportedPage>,
+  { keyspace: only, prefix = '' }: ExportFlags,
+): Promise<void> {
   const counts = new Map<string, number>();
   let isFollowed = false;
-  for await (const { items, keyspace } of pages) {
-    if (only !== undefined && keyspace !== only) continue;
+  for await (const { items: all, keyspace } of pages) {
+    const items = all.filter(({ key }) => key.startsWith(prefix));
     counts.set(keyspace, (counts.get(keyspace) ?? 0) + items.filter(beginsKey).length);
-    isFollowed ||= items.some(isMarkerItem);
+    isFollowed ||= all.some(isMarkerItem);
     await print(items.map((item) => lineOf(keyspace, item)).join(''));
   }
   if (only !== undefined && counts.size === 0)
@@ -98,7 +109,8 @@ async function print(text: string): Promise<void> {
   if (text !== '' && !process.stdout.write(text)) await once(process.stdout, 'drain');
 }
 
-async function exportAll(dir: string, { committed = false, keyspace }: ExportFlags): Promise<void> {
+async function exportAll(dir: string, flags: ExportFlags): Promise<void> {
+  const { keyspace } = flags;
   const stopped = await StoppedDirectory.open(dir);
   try {
     const groups = stopped.groups.filter((group) => keyspace === undefined || group.keyspace === keyspace);
@@ -115,7 +127,7 @@ async function exportAll(dir: string, { committed = false, keyspace }: ExportFla
     const { current, leftOut } = exportedGroups(ids, records, stopped.identity.layouts ?? [], deleted);
     for (const group of groups) {
       const isSystemByName = keyspace !== undefined && group.group === SYSTEM_GROUP;
-      if (current.has(group.group) || isSystemByName) await exportGroup(stopped, group, committed);
+      if (current.has(group.group) || isSystemByName) await exportGroup(stopped, group, flags);
     }
     for (const each of leftOut) {
       if (keyspace === undefined || each.keyspace === keyspace) process.stderr.write(`left out: ${each.text}\n`);
@@ -125,10 +137,12 @@ async function exportAll(dir: string, { committed = false, keyspace }: ExportFla
   }
 }
 
-async function exportGroup(stopped: StoppedDirectory, group: StoppedGroup, committedOnly: boolean): Promise<void> {
+async function exportGroup(stopped: StoppedDirectory, group: StoppedGroup, flags: ExportFlags): Promise<void> {
+  const { committed: committedOnly = false, prefix = '' } = flags;
   const { reader, unsure } = stateOf(stopped, group, { committedOnly, nowMs: systemClock.wallMs() });
   let keys = 0;
   for (const [key, item] of itemsOf(reader)) {
+    if (!key.startsWith(prefix)) continue;
     for (const exported of exportedItems(reader, key, item)) {
       if (beginsKey(exported)) keys++;
       await print(lineOf(group.keyspace, exported));

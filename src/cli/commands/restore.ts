@@ -1,10 +1,10 @@
-import type { Command } from 'commander';
+import { Option, type Command } from 'commander';
 import { KvorumError } from '../../base/errors/error.js';
 import type { BackupSummary } from '../../backup/checker.js';
 import type { KvorumClient } from '../../client/client.js';
 import { bytesText, Progress } from '../transfer/progress.js';
-import { readChain, type NamedFile } from '../transfer/backup-chain.js';
-import { withFiles } from '../transfer/input-file.js';
+import { readChain, withBackups, type NamedFile } from '../transfer/backup-chain.js';
+import { prefixOption } from '../transfer/key-prefix.js';
 import { restoreBackup, type Restored } from '../transfer/restore-backup.js';
 import { RestoreLogin } from '../transfer/restore-users.js';
 import { printJson } from '../output/json.js';
@@ -21,6 +21,7 @@ Examples:
   $ kvorum restore monday.backup --verify
   $ kvorum restore monday.backup
   $ kvorum restore monday.backup tuesday.backup wednesday.backup
+  $ kvorum restore monday.backup --missing --prefix user:
   $ kvorum restore monday.backup --keyspace carts --into carts-of-monday
   $ zstd -dc monday.backup.zst | kvorum restore -`;
 
@@ -29,6 +30,8 @@ interface RestoreFlags {
   readonly keyspace?: readonly string[];
   readonly into?: string;
   readonly overwrite?: boolean;
+  readonly missing?: boolean;
+  readonly prefix?: string;
   readonly keys: boolean;
   readonly users?: boolean;
   readonly bumpRevision?: number;
@@ -45,6 +48,12 @@ export function restoreCommand(): Command {
     .option('--keyspace <name...>', 'restore only these keyspaces')
     .option('--into <name>', 'restore a single keyspace under this name')
     .option('--overwrite', 'allow non-empty keyspaces: keys in the backup are replaced, others are kept')
+    .addOption(
+      new Option('--missing', 'allow non-empty keyspaces: only keys that do not exist are written').conflicts(
+        'overwrite',
+      ),
+    )
+    .addOption(prefixOption())
     .option('--users', 'add missing users and tokens, also with --keyspace or to a cluster that is in use')
     .option('--no-users', 'restore no users and tokens')
     .option('--no-keys', 'restore users, keyspaces and revisions only')
@@ -55,13 +64,7 @@ export function restoreCommand(): Command {
     )
     .addHelpText('after', HELP)
     .action((paths: readonly string[], flags: RestoreFlags, command: Command) =>
-      withFiles(paths, (files) =>
-        run(
-          files.map((file, at) => ({ file, name: paths[at] ?? file })),
-          flags,
-          command,
-        ),
-      ),
+      withBackups(paths, (files) => run(files, flags, command)),
     );
 }
 
@@ -73,7 +76,7 @@ async function run(files: readonly NamedFile[], flags: RestoreFlags, command: Co
     if (flags.verify === true) return showSummary(command, summary, progress);
     const names = targetsOf(summary, flags);
     // Each client of the login overwrites `flags.keyspace`.
-    const isWhole = flags.keyspace === undefined && flags.into === undefined;
+    const isWhole = flags.keyspace === undefined && flags.into === undefined && flags.prefix === undefined;
     const login = new RestoreLogin((keyspace, token) => {
       command.setOptionValue('keyspace', keyspace);
       if (token !== undefined) command.parent?.setOptionValue('token', token);
@@ -86,6 +89,8 @@ async function run(files: readonly NamedFile[], flags: RestoreFlags, command: Co
       names,
       isWhole,
       overwrite: flags.overwrite === true,
+      missing: flags.missing === true,
+      prefix: flags.prefix,
       keys: flags.keys,
       users: flags.users,
       bump: flags.bumpRevision,
@@ -94,7 +99,7 @@ async function run(files: readonly NamedFile[], flags: RestoreFlags, command: Co
         progress.line(`warning: ${warning}`);
       },
       onProtected: () => progress.line(PROTECTED),
-      onProgress: (done) => progress.show(() => `${done} of ${expected} keys`),
+      onProgress: (done) => progress.show(() => `${done}${flags.prefix === undefined ? ` of ${expected}` : ''} keys`),
     });
     progress.end();
     if (wantsJson(command)) printJson({ ...restored, keyspaces: [...names.values()], warnings });
@@ -112,13 +117,14 @@ async function reportBootstrapWait(client: KvorumClient, progress: Progress): Pr
 }
 
 function resultText(
-  { created, expired, keys, libraries, revisions, tokens, users }: Restored,
+  { created, expired, kept, keys, libraries, revisions, tokens, users }: Restored,
   seconds: number,
 ): string {
   const raised = Object.entries(revisions).map(([name, revision]) => `${name} above ${revision}`);
   const lines = [
     created.length > 0 && `created ${created.join(', ')}`,
     `${keys} keys restored in ${seconds.toFixed(1)} s${expired === 0 ? '' : `, ${expired} had expired`}`,
+    kept !== undefined && `${kept} keys existed and were kept`,
     users.length + tokens > 0 && `${users.length} users and ${tokens} tokens restored`,
     libraries.length > 0 && `${libraries.length} function libraries restored`,
     raised.length > 0 && `revisions and fencing tokens go on: ${raised.join(', ')}`,

@@ -13,12 +13,20 @@ import {
   type KeyHash,
 } from '../../backup/key-digest.js';
 import { elementsOf, isExpiringField, needsOrder } from '../../kv/collections/chunk.js';
-import { chunksOf } from './input-file.js';
+import { chunksOf, withFiles } from './input-file.js';
 
 /** An input file and its name in errors, which differ for a temporary copy. */
 export interface NamedFile {
   readonly file: string;
   readonly name: string;
+}
+
+/** Gives `use` the backup files that the arguments of `restore` or `export` name. */
+export function withBackups<Result>(
+  paths: readonly string[],
+  use: (files: readonly NamedFile[]) => Promise<Result>,
+): Promise<Result> {
+  return withFiles(paths, (files) => use(files.map((file, at) => ({ file, name: paths[at] ?? file }))));
 }
 
 /** One partition's part in one file of a backup chain. */

@@ -1,12 +1,12 @@
 import type { BackupItem } from '../../backup/items.js';
-import { readItems } from '../../backup/items.js';
-import { readBackup } from '../../backup/checker.js';
-import { FRAME, type Frame } from '../../backup/frames.js';
+import { ITEMS_BYTES } from '../../backup/frames.js';
 import type { KvorumClient } from '../../client/client.js';
-import { readChain } from './backup-chain.js';
+import { itemsOf, readChain, type NamedFile } from './backup-chain.js';
 import { openCut } from './cut.js';
-import { chunksOf, withFiles } from './input-file.js';
 import { copyKeyspace } from './keyspace-copy.js';
+
+/** An item keeps its frame in memory, and those of a chain may each have another frame. */
+const PAGE_ITEMS = 64;
 
 /** The keys of a keyspace, page by page. */
 export interface ExportedPage {
@@ -28,23 +28,23 @@ export async function* exportCluster(
   await cut.confirm();
 }
 
-/** Exports a backup file. It is verified in a first pass, so that a damaged file produces no output. */
-export async function exportBackup(
-  path: string,
-  write: (pages: AsyncIterable<ExportedPage>) => Promise<void>,
-): Promise<void> {
-  await withFiles([path], async ([file = path]) => {
-    await readChain([{ file, name: path }]);
-    await write(pagesOf(file));
-  });
-}
-
-async function* pagesOf(path: string): AsyncGenerator<ExportedPage, void, undefined> {
-  for await (const { frame, part } of readBackup(chunksOf(path))) {
-    if (part !== null) yield { keyspace: part.keyspace, items: itemsOf(frame) };
+/** Exports a backup and its increments. They are verified in a first pass, so that a damaged file produces no output. */
+export async function* exportBackup(
+  files: readonly NamedFile[],
+  only: string | undefined,
+): AsyncGenerator<ExportedPage, void, undefined> {
+  const { links, summary } = await readChain(files);
+  for (const [at, { keyspace }] of summary.parts.entries()) {
+    if (only !== undefined && keyspace !== only) continue;
+    let [items, bytes] = [[] as BackupItem[], 0];
+    for await (const item of itemsOf(links[at] ?? [])) {
+      items.push(item);
+      bytes += item.key.length + (item.chunk?.elements.length ?? 0);
+      for (const { end, start } of item.values) bytes += end - start;
+      if (bytes < ITEMS_BYTES && items.length < PAGE_ITEMS) continue;
+      yield { keyspace, items };
+      [items, bytes] = [[], 0];
+    }
+    yield { keyspace, items };
   }
-}
-
-function itemsOf({ body, kind }: Frame): readonly BackupItem[] {
-  return kind === FRAME.items ? [...readItems(body)] : [];
 }

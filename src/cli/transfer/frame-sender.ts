@@ -11,6 +11,7 @@ const WINDOW = { min: 4, max: 16, latencyMs: 500 } as const;
 export const BACKLOG_BYTES = 16 * 1024 * 1024;
 /** The least that a frame counts in the backlog, which bounds the length of the queue. */
 const FRAME_BYTES_MIN = 32 * 1024;
+const NOTHING: Promise<RestoredItems> = Promise.resolve({ keys: 0, expired: 0 });
 
 export type RestoringClient = Pick<KvorumClient, 'restoreItems'>;
 
@@ -35,6 +36,10 @@ export class FrameSender {
   #failure: unknown = null;
   #keys = 0;
   #expired = 0;
+  /** The number of keys that existed; undefined unless the client keeps those. */
+  #kept: number | undefined;
+  /** The loads that have found their key, and whose further frames are dropped. */
+  readonly #ended = new Set<number | undefined>();
 
   constructor(client: RestoringClient, onProgress: (keys: number) => void) {
     this.#client = client;
@@ -61,7 +66,7 @@ export class FrameSender {
   async idle(): Promise<RestoredItems> {
     while (this.#inFlight.size > 0) await Promise.all(this.#inFlight.values());
     this.#check();
-    return { keys: this.#keys, expired: this.#expired };
+    return { keys: this.#keys, expired: this.#expired, ...(this.#kept !== undefined && { kept: this.#kept }) };
   }
 
   #fillWindow(): void {
@@ -78,10 +83,12 @@ export class FrameSender {
     const { body, keyspace, load } = frame;
     const startMs = performance.now();
     try {
-      const { expired, keys } = await this.write(keyspace, body, load);
+      const { expired, kept, keys } = await (this.#ended.has(load) ? NOTHING : this.write(keyspace, body, load));
+      if (kept !== undefined) this.#kept = (this.#kept ?? 0) + kept;
+      if (load !== undefined && (kept ?? 0) > 0) this.#ended.add(load);
       this.#keys += keys;
       this.#expired += expired;
-      this.#onProgress(this.#keys);
+      this.#onProgress(this.#keys + (this.#kept ?? 0));
     } catch (error) {
       this.#failure ??= error;
     }

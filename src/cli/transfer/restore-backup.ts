@@ -1,12 +1,14 @@
+import { Buffer } from 'node:buffer';
 import type { BackupItem } from '../../backup/items.js';
 import { keyspaceIn } from '../../backup/settings.js';
 import { systemClock } from '../../base/clock.js';
-import { KvorumError } from '../../base/errors/error.js';
+import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import type { RestoredItems } from '../../client/admin.js';
 import type { KvorumClient } from '../../client/client.js';
 import { hasReleasedForm } from '../../kv/locks.js';
 import { itemsOf, type BackupChain } from './backup-chain.js';
-import { CollectionSupport } from './collection-support.js';
+import { CollectionSupport, hasLeader } from './collection-support.js';
+import type { RestoringClient } from './frame-sender.js';
 import { isCheckpointItem, keyspacesMarkedBy05, UNFINISHED_05 } from './follow/legacy/marks.js';
 import {
   compareGrants,
@@ -34,9 +36,13 @@ import { settingsOf } from './take-backup.js';
 export interface RestoreOptions {
   /** Maps the keyspaces of the backup to their target keyspaces. */
   readonly names: ReadonlyMap<string, string>;
-  /** Whether the whole backup is restored, with no keyspace selected or renamed. */
+  /** Whether the whole backup is restored, with no keyspace or prefix selected, and no keyspace renamed. */
   readonly isWhole: boolean;
   readonly overwrite: boolean;
+  /** Whether only absent keys are written. */
+  readonly missing?: boolean;
+  /** Selects the keys that begin with it. */
+  readonly prefix?: string | undefined;
   readonly keys: boolean;
   /** Whether to restore users; if undefined, `planUsers` decides. */
   readonly users: boolean | undefined;
@@ -68,26 +74,24 @@ export async function restoreBackup(
   login: RestoreLogin,
   options: RestoreOptions,
 ): Promise<Restored> {
-  const { bump, isWhole, overwrite, warn } = options;
+  const { bump, isWhole, missing = false, warn } = options;
   const { summary } = chain;
+  if (missing) await checkKeeping(login.client());
   const names = await createDatabases(login.client(), options.names);
   const target = await settingsOf(login.client());
   if (options.keys) await checkCollections(login.client(), summary, names);
   const views = await withRetries(RETRY_TIMEOUT_MS, () => login.client().keyspaces());
   const existing = views.map(({ keyspace }) => keyspace);
-  const filled = new Set<string>();
-  for (const name of names.values())
-    if (existing.includes(name) && (await holdsKeys(login.client(name)))) filled.add(name);
-  const [inTheWay] = filled;
-  if (inTheWay !== undefined && options.keys && !overwrite) {
-    const detail = `Keyspace ${inTheWay} holds keys already. If they are those of a restore that was interrupted, repeat it with --overwrite`;
-    throw new KvorumError('keyspace_not_empty', detail);
-  }
+  const filled = await filledKeyspaces(
+    login,
+    [...names.values()].filter((name) => existing.includes(name)),
+    options,
+  );
   const { access } = summary;
   const carried = access && { access: { ...access, users: withDatabaseGrants(access.users, names) } };
   const plan = planUsers(
     { ...summary, ...carried },
-    { wanted: options.users, isWhole, overwrites: filled.size > 0, target },
+    { wanted: options.users, isWhole, overwrites: filled.size > 0, missing, target },
   );
   for (const warning of plan.warnings) warn(warning);
   compareGrants(plan.users, names, warn);
@@ -105,7 +109,10 @@ export async function restoreBackup(
       const database = saved === name ? keyspaceIn(summary.settings, saved)?.database : undefined;
       if (database !== undefined) numbers.set(name, database);
       const stated = saved === name ? database : spareNumber(summary.settings, target.keyspaces);
-      if (existing.includes(name)) await alignKeyspace(client, name, wanted, present?.options, !filled.has(name), warn);
+      // A keyspace that was flushed is empty, but its options are newer than those of the backup.
+      const isOwn = known?.lineage !== undefined && known.lineage === keyspaceIn(summary.settings, saved)?.lineage;
+      const isNew = !filled.has(name) && !(isOwn && (missing || options.prefix !== undefined));
+      if (existing.includes(name)) await alignKeyspace(client, name, wanted, present?.options, isNew, warn);
       else await createKeyspace(client, name, stated === undefined ? wanted : { ...wanted, database: stated }, warn);
       const revision = revisionAfter(summary, saved, present, { bump, nowMs: systemClock.wallMs() });
       if (revision !== null && (await raiseRevision(client, name, revision, warn))) revisions.push([name, revision]);
@@ -135,9 +142,46 @@ async function revisionOf(client: KvorumClient): Promise<number> {
   return (await withRetries(RETRY_TIMEOUT_MS, () => client.scan({ limit: 1 }))).revision;
 }
 
-/** Whether a keyspace has any key. One scan page would not tell: it may be empty although keys follow. */
-async function holdsKeys(client: KvorumClient): Promise<boolean> {
-  return (await withRetries(RETRY_TIMEOUT_MS, () => client.entries({ limit: 1 }).next())).done !== true;
+/** Finds the keyspaces that hold keys. Throws if the restore could replace one of those keys without `overwrite`. */
+async function filledKeyspaces(
+  login: RestoreLogin,
+  names: readonly string[],
+  { keys, missing = false, overwrite, prefix }: RestoreOptions,
+): Promise<ReadonlySet<string>> {
+  const filled = new Set<string>();
+  for (const name of names) if (await holdsKeys(login.client(name))) filled.add(name);
+  if (!keys || overwrite || missing) return filled;
+  for (const name of filled) {
+    if (prefix !== undefined && !(await holdsKeys(login.client(name), prefix))) continue;
+    const detail = `Keyspace ${name} holds keys ${prefix === undefined ? '' : 'with this prefix '}already. If they are those of a restore that was interrupted, repeat it with --overwrite. --missing keeps them`;
+    throw new KvorumError('keyspace_not_empty', detail);
+  }
+  return filled;
+}
+
+/** Whether a keyspace has any key with the prefix. One scan page would not tell: it may be empty although keys follow. */
+async function holdsKeys(client: KvorumClient, prefix?: string): Promise<boolean> {
+  const range = { limit: 1, ...(prefix !== undefined && { prefix: Buffer.from(prefix, 'latin1') }) };
+  return (await withRetries(RETRY_TIMEOUT_MS, () => client.entries(range).next())).done !== true;
+}
+
+/** A client whose restores keep the keys that exist. */
+function keeping(client: KvorumClient): RestoringClient {
+  return {
+    restoreItems: (keyspace, items, options) =>
+      client.restoreItems(keyspace, items, { ...options, missing: true }).catch((error: unknown) => {
+        if (!isKvorumError(error) || error.code !== 'route_not_found') throw error;
+        const detail = 'A replica runs a version without --missing: upgrade all replicas. No key was replaced';
+        throw new KvorumError('unsupported_operation', detail);
+      }),
+  };
+}
+
+/** Sends an empty frame, so that a cluster of an older version is refused before anything is created. */
+async function checkKeeping(client: KvorumClient): Promise<void> {
+  const views = await withRetries(RETRY_TIMEOUT_MS, () => client.keyspaces());
+  for (const { keyspace } of views.slice(0, 1))
+    await withRetries(RETRY_TIMEOUT_MS, () => keeping(client).restoreItems(keyspace, new Uint8Array(0)));
 }
 
 /** Writes all items of the backup as ordinary client writes. */
@@ -145,12 +189,17 @@ async function restoreKeys(
   { links, summary }: BackupChain,
   client: KvorumClient,
   connect: (keyspace: string) => KvorumClient,
-  { names, onProgress, warn }: RestoreOptions,
+  { missing = false, names, onProgress, prefix = '', warn }: RestoreOptions,
 ): Promise<RestoredItems> {
-  const sender = new ItemSender(client, onProgress);
+  const sender = new ItemSender(missing ? keeping(client) : client, onProgress);
   const views = await withRetries(RETRY_TIMEOUT_MS, () => client.keyspaces());
   const merging = views.flatMap(({ conflicts, keyspace }) => (conflicts === 'merge' ? keyspace : []));
   for (const warning of unfinishedWarnings(summary.parts.filter(({ keyspace }) => names.has(keyspace)))) warn(warning);
+  const leaderless = views.filter((view) => !hasLeader(view) && [...names.values()].includes(view.keyspace));
+  if (missing && leaderless.length > 0) {
+    const list = leaderless.map(({ keyspace }) => keyspace).join(', ');
+    warn(`Without a leader, a write that has not reached the replica of the restore may be replaced: ${list}.`);
+  }
   const lacksMarks = /^0\.[1-5]\./.test(summary.version);
   let reduced = 0;
   for (const [at, own] of links.entries()) {
@@ -158,9 +207,10 @@ async function restoreKeys(
     const keyspace = names.get(saved);
     if (keyspace === undefined) continue;
     for await (const item of itemsOf(own)) {
+      if (!item.key.startsWith(prefix)) continue;
       if (isCheckpointItem(item)) {
         // The keyspace's own checkpoint does not describe the restored keys either.
-        await withRetries(RETRY_TIMEOUT_MS, () => connect(keyspace).delete(item.key));
+        if (!missing) await withRetries(RETRY_TIMEOUT_MS, () => connect(keyspace).delete(item.key));
         continue;
       }
       if (item.values.length > 1 && merging.includes(keyspace)) reduced++;
@@ -169,7 +219,7 @@ async function restoreKeys(
   }
   if (reduced > 0)
     warn(`The older siblings of ${reduced} keys were left out: a keyspace with conflicts: merge takes the newest.`);
-  return await sender.finish();
+  return { ...(missing && { kept: 0 }), ...(await sender.finish()) };
 }
 
 /** Marks a possible lease of a backup from before 0.6, as an upgrade would keep it. */

@@ -20,6 +20,8 @@ export interface UserCircumstances {
   /** Whether the whole backup is restored, with no keyspace selected or renamed. */
   readonly isWhole: boolean;
   readonly overwrites: boolean;
+  /** Whether only absent keys are restored. A cluster without users may then be in use too. */
+  readonly missing?: boolean;
   /** `access` is absent where the cluster's version cannot restore users. */
   readonly target: Pick<ClusterSettings, 'protected'> & Partial<Pick<ClusterSettings, 'access'>>;
 }
@@ -37,7 +39,7 @@ const CREATE = 'Create them with kvorum user create.';
  */
 export function planUsers(
   backup: Pick<BackupHead, 'access' | 'protected'>,
-  { isWhole, overwrites, target, wanted }: UserCircumstances,
+  { isWhole, missing = false, overwrites, target, wanted }: UserCircumstances,
 ): UserPlan {
   const none = (...warnings: string[]): UserPlan => ({ users: [], tokens: [], warnings });
   const { access } = backup;
@@ -50,7 +52,7 @@ export function planUsers(
         : 'The backup is of a version of Kvorum that saved no users.';
     return none(target.protected ? why : `${why} ${OPEN} ${CREATE}`);
   }
-  const isInUse = target.protected && (overwrites || target.access?.realm === access.realm);
+  const isInUse = (target.protected || missing) && (overwrites || target.access?.realm === access.realm);
   if (!(wanted ?? (isWhole && !isInUse))) {
     const left = `The users of the backup (${namesOf(access.users)}) are not restored; --users adds them.`;
     if (!target.protected) return none(`${left} ${OPEN}`);

@@ -15,7 +15,7 @@ import { mediaType } from '../schema/body.js';
 import type { Exchange } from '../exchange.js';
 import { converted, inQuery, integer, needed, queryFlag, queryText, type Field } from '../schema/fields.js';
 import { holderLocation } from '../peers/redirect.js';
-import { raiseRevision, restoreItems } from '../operations/restore.js';
+import { raiseRevision, restoreItems, type RestoreMode } from '../operations/restore.js';
 import { route, type RouteSpec } from '../route.js';
 import * as part from '../schema/json-schema.js';
 import { BACKUP_SETTINGS_ROUTES } from './backup-settings.js';
@@ -197,12 +197,12 @@ function probe(exchange: Exchange, keyspace: Keyspace): void {
   });
 }
 
-function restore(exchange: Exchange, keyspace: Keyspace, load: number | undefined, isImporting: boolean): void {
+function restore(exchange: Exchange, keyspace: Keyspace, mode: RestoreMode): void {
   // Browsers send this content type across sites only after a CORS preflight.
   if (mediaType(exchange) !== BYTES)
     throw new KvorumError('unsupported_media_type', `The Content-Type must be ${BYTES}`);
   try {
-    restoreItems(exchange, keyspace, [...readItems(exchange.body ?? new Uint8Array(0))], load, isImporting);
+    restoreItems(exchange, keyspace, [...readItems(exchange.body ?? new Uint8Array(0))], mode);
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
     throw new KvorumError('bad_request', `The body is no frame of items of a backup: ${error.message}`);
@@ -305,7 +305,23 @@ export const BACKUP_ROUTES: readonly RouteSpec[] = [
     response: part.responses([400, 404, 409, 413, 415, 503, 504], {
       200: part.json('All are written', { keys: part.COUNT, expired: part.COUNT }),
     }),
-    handle: (exchange, { importing, keyspace, load }) => restore(exchange, keyspace, load, importing),
+    handle: (exchange, { importing, keyspace, load }) => restore(exchange, keyspace, { load, isImporting: importing }),
+  }),
+  // A route of its own, because an older replica would ignore a parameter and overwrite the keys.
+  route('POST', '/admin/restore/missing', {
+    id: 'restoreMissing',
+    needs: 'admin',
+    tag: 'admin',
+    summary: 'Write the items of one frame of a backup whose keys do not exist',
+    description:
+      'As POST /admin/restore. Once a collection is reported as kept, send no more of its chunks. ' +
+      'A leaderless keyspace reads each string before it writes, so a concurrent write may be replaced.',
+    fields: { keyspace: KEYSPACE, load: LOAD },
+    bodyBytes: 'batch',
+    response: part.responses([400, 404, 409, 413, 415, 503, 504], {
+      200: part.json('Each key is written or kept', { keys: part.COUNT, expired: part.COUNT, kept: part.COUNT }),
+    }),
+    handle: (exchange, { keyspace, load }) => restore(exchange, keyspace, { load, isMissingOnly: true }),
   }),
   route('POST', '/admin/restore/revision', {
     id: 'raiseRevision',

@@ -11,7 +11,12 @@ import { Progress } from '../progress.js';
 import { RdbOutput, type RdbFormat } from './rdb-output.js';
 
 /** Writes the keyspaces of a running cluster, or only one, to stdout as the databases of their numbers. */
-export async function exportRdb(client: KvorumClient, format: RdbFormat, only: string | undefined): Promise<void> {
+export async function exportRdb(
+  client: KvorumClient,
+  format: RdbFormat,
+  only: string | undefined,
+  prefix = '',
+): Promise<void> {
   if (process.stdout.isTTY) throw new KvorumError('usage', 'An RDB file is binary: redirect it, as in > dump.rdb');
   using cut = await openCut(client, only === undefined ? [] : [only]);
   const [findings, progress, file] = [new Findings(), new Progress(), await OutputFile.open('-')];
@@ -33,7 +38,7 @@ export async function exportRdb(client: KvorumClient, format: RdbFormat, only: s
       for await (const copied of copyKeyspace(client, view, { cut })) {
         if (copied.some(isMarkerItem))
           findings.omit(`the true expiries of keyspace ${keyspace}, which an unfinished import --follow holds back`);
-        await output.add(copied.filter((item) => !isImporterItem(item)));
+        await output.add(copied.filter((item) => item.key.startsWith(prefix) && !isImporterItem(item)));
         progress.show(() => `${keyspace}: ${output.keys} keys`);
       }
       const { keys } = output;
