@@ -44,6 +44,7 @@ const ROWS = [
     'lab/sim/': {
       never: ['client/', 'observe/', 'api/', 'host/', 'lab/workload/'],
       except: [
+        'api/archive-source.',
         'api/http/admin/promote.',
         'api/resp/across/move-pause.',
         'api/resp/across/sweeper.',

@@ -40,7 +40,10 @@ export interface LogPage {
 export type Break = 'compacted' | 'replaced' | 'diverged';
 
 export interface PartitionSnapshot {
-  /** The position of the snapshot. Every later entry that writes has a timestamp. */
+  /**
+   * The position of the snapshot. Later entries that write have a timestamp, except those of a new leader that has yet to
+   * apply the group's first use of the time.
+   */
   readonly cursor: Cursor;
   /** The fields of a backup's part header that describe the keyspace and the partition. */
   readonly place: Omit<PartHead, 'revision' | 'replica' | 'taken_at_ms' | 'keys'>;

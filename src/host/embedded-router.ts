@@ -53,6 +53,7 @@ const ADDED: { readonly [Name in keyof Added]-?: (keyspace: Keyspace) => unknown
   changeMembership: (keyspace) => changeMembership.bind(null, keyspace),
   transferLeader: (keyspace) => transferLeader.bind(null, keyspace),
   copy: ({ admin }) => admin?.copy?.bind(admin),
+  log: ({ admin }) => admin?.log,
   sendToAll: (keyspace) => () => keyspace.admin?.sendToAll?.(),
   followerIndexes: ({ admin }) => admin?.followerIndexes?.bind(admin),
   isDurable: ({ admin }) => admin?.isDurable?.bind(admin),

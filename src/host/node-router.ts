@@ -154,6 +154,10 @@ export class NodeRouter implements Router {
     this.departure.isStopping = isStopping;
   }
 
+  get historyId(): string | null {
+    return this.#options.replica.admission.history.id;
+  }
+
   get access(): AccessControl {
     return this.#access.control;
   }

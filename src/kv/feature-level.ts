@@ -84,6 +84,9 @@ export const DENIALS_LEVEL = 8;
 /** The feature level from which TIME and PUBLISH are calls of their transaction (commands/queued-calls.ts). */
 export const QUEUED_CALLS_LEVEL = 8;
 
+/** The feature level from which a cluster can be archived: every replica then serves its logs. */
+export const ARCHIVE_LEVEL = 8;
+
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = 8;
 

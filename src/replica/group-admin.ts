@@ -2,6 +2,7 @@ import type { MovingKey } from '../backup/documents.js';
 import type { BackupItem } from '../backup/items.js';
 import type { GroupId, LogIndex, ReplicaId, Revision, Term } from '../base/brand.js';
 import type { EngineStatus } from '../engines/engine.js';
+import type { Entry } from '../engines/entry.js';
 import type { MemberInfo, MembershipPair, PlacedMembership } from '../engines/raft/membership.js';
 import type { CollectionChunk } from '../kv/collections/chunk.js';
 import type { Overwritten } from '../kv/dotted/types.js';
@@ -29,6 +30,8 @@ export interface GroupAdmin {
   transferLeader(target: ReplicaId | null): Promise<ReplicaId>;
   /** Takes a snapshot of the member's state for a backup; absent if the member cannot make one. */
   copy?(): Promise<StateCopy>;
+  /** The log for an archive; absent in a leaderless group. */
+  readonly log?: GroupLog;
   /**
    * Replicates to all followers now, for a client that waits for more than a quorum; absent if the engine always does.
    * A follower asks its leader to do so, and for the answer that `followerIndexes` shows.
@@ -42,6 +45,39 @@ export interface GroupAdmin {
   readonly leaderless: LeaderlessControl | null;
   /** The semisync controls; null for other engines. */
   readonly semisync: SemisyncControl | null;
+}
+
+/** A position in a group's log that means the same at every member (`Cursor` in archive/source.ts). */
+export interface LogCursor {
+  readonly group: string;
+  readonly index: number;
+  readonly term: number;
+  readonly termId: number;
+}
+
+export type LogBreak = 'compacted' | 'replaced' | 'diverged';
+
+export interface LogSlice {
+  readonly entries: readonly Entry[];
+  /** The position after `entries`. */
+  readonly cursor: LogCursor;
+  /** True if no write that was acknowledged before the read follows `entries`. */
+  readonly isLast: boolean;
+  readonly revision: Revision;
+}
+
+export interface LogSnapshot {
+  readonly cursor: LogCursor;
+  /** Returns the next chunk for a SnapshotSink; null at the end. */
+  next(): Uint8Array | null;
+  close(): void;
+}
+
+/** The checkpoint and the applied entries of the local member. Both calls first pass a read barrier at that member. */
+export interface GroupLog {
+  read(cursor: LogCursor): Promise<LogSlice | LogBreak>;
+  /** Resolves to null until an entry has had a timestamp, from which on leaders stamp every batch. */
+  openSnapshot(): Promise<LogSnapshot | null>;
 }
 
 /** An operator's request to change the membership of a group. */

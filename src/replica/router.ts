@@ -79,6 +79,8 @@ export interface PeerApi {
 /** The replica as the client protocols (api/http, api/resp) see it. Neither of them knows engines, logs or peers. */
 export interface Router {
   readonly cluster: string;
+  /** The cluster's history id; null or absent while this replica knows none. */
+  readonly historyId?: string | null;
   readonly self: ReplicaId;
   readonly region: string | null;
   /**

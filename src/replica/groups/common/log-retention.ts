@@ -16,6 +16,9 @@ const CHEAP_SNAPSHOT_BYTES = 64 * 1024 * 1024;
 /** How long a disk that is filling up keeps the entries that a connected follower or an outgoing snapshot still needs. */
 const AWAITED_MS_MAX = 3000;
 
+/** The log beyond `retainBytes` that is kept for an archiver. A disk that is filling up keeps none. */
+export const READER_BYTES_MAX = 64 * 1024 * 1024;
+
 /** The spacing of milestones in applied bytes, and so the granularity of log compaction. */
 export const MILESTONE_BYTES_MAX = 256 * 1024;
 
@@ -68,6 +71,8 @@ export interface LogRetentionOptions {
   pinned(): Limits | null;
   /** True if a connected follower lacks the entry at `position`. Absent for a group without a leader. */
   isAwaited?(position: LogPosition): boolean;
+  /** The index after which an archiver may still read; null without one. Absent for a group without a leader. */
+  readerIndex?(): LogIndex | null;
   /** Called when a checkpoint of `applied` is durable, just before the logs are compacted up to `cut`. */
   onCheckpointed(cut: LogPositions, applied: LogPositions): void;
 }
@@ -107,7 +112,19 @@ export class LogRetention {
   get #pinnedLogBytesMax(): number {
     const { logBytesMax = Number.POSITIVE_INFINITY, store } = this.#options.member;
     const ownBytes = this.#bytesApplied - (this.#milestones[0]?.bytesApplied ?? this.#bytesApplied);
-    return Math.min(logBytesMax, Math.max(PINNED_LOG_BYTES_MIN, store.bytes, 2 * ownBytes));
+    const bytes = Math.min(logBytesMax, Math.max(PINNED_LOG_BYTES_MIN, store.bytes, 2 * ownBytes));
+    return this.#readerIndex === Infinity ? bytes : bytes + READER_BYTES_MAX;
+  }
+
+  get #readerIndex(): number {
+    return this.#options.readerIndex?.() ?? Infinity;
+  }
+
+  /** The index up to which a log that blocks the WAL is compacted. */
+  #unblockingIndex(log: GroupId): number {
+    const { log: wal, retainBytes } = this.#options.member;
+    const [index, readerIndex] = [wal.heldBefore(log, retainBytes), this.#readerIndex];
+    return index <= readerIndex ? index : Math.max(readerIndex, wal.heldBefore(log, retainBytes + READER_BYTES_MAX));
   }
 
   /** Records that the log is applied up to `position`, whose entry has `bytes`. */
@@ -146,8 +163,7 @@ export class LogRetention {
     const pinned = this.#options.pinned();
     const cut = this.#takeCut(checkpointed, pinned);
     const held = this.blocksCompaction && (pinned === null || !isBeyond(checkpointed, pinned));
-    const { log: wal, retainBytes } = this.#options.member;
-    let isEmpty = held && this.#extendCut(cut, checkpointed, ({ log }) => wal.heldBefore(log, retainBytes));
+    let isEmpty = held && this.#extendCut(cut, checkpointed, ({ log }) => this.#unblockingIndex(log));
     if (order !== null && !this.#waitsForPeers(order, checkpointed, pinned)) {
       isEmpty = this.#extendCut(cut, checkpointed, (position) => this.reclaimedIndex(position, order));
     }
@@ -176,12 +192,15 @@ export class LogRetention {
     const { member, milestoneBytes = 0, pinnedBytesMax } = this.#options;
     const cut = new Map<GroupId, LogPosition>();
     const lagBytesMax = Math.min(member.checkpointBytes, member.store.bytes - CHEAP_SNAPSHOT_BYTES);
+    const readerIndex = this.#readerIndex;
     let drop = 0;
     for (const { bytesApplied, positions } of this.#milestones) {
       const behindBytes = this.#bytesApplied - bytesApplied - milestoneBytes;
       const isPinned = pinned !== null && behindBytes < pinnedBytesMax && isBeyond(positions, pinned);
       if (behindBytes < member.retainBytes || isPinned || isBeyond(positions, checkpointed)) break;
       if (behindBytes < lagBytesMax && [...positions.values()].some((at) => this.#options.isAwaited?.(at))) break;
+      const isUnread = [...positions.values()].some(({ index }) => index > readerIndex);
+      if (isUnread && behindBytes < member.retainBytes + READER_BYTES_MAX) break;
       for (const position of positions.values()) if (position.index > 0) cut.set(position.log, position);
       drop++;
     }

@@ -1,5 +1,5 @@
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
-import type { CheckpointStore, SnapshotSource } from '../../../storage/storage.js';
+import type { CheckpointStore, SnapshotFormat, SnapshotSource } from '../../../storage/storage.js';
 import type { Checkpointer } from './checkpointer.js';
 import type { ReclaimOrder } from './log-retention.js';
 import { TransferRoom } from './transfer-room.js';
@@ -76,8 +76,8 @@ export abstract class StateTransfers {
    * Writes a checkpoint and opens an immutable snapshot of it, or resolves to null for an empty state. Writes and
    * checkpoints go on while it is read. Rejects like `withCheckpoint`.
    */
-  copy(store: CheckpointStore): Promise<SnapshotSource | null> {
-    return this.#afterCheckpoint(() => (store.mark === null ? null : store.openSnapshot()));
+  copy(store: CheckpointStore, format?: SnapshotFormat): Promise<SnapshotSource | null> {
+    return this.#afterCheckpoint(() => (store.mark === null ? null : store.openSnapshot(format)));
   }
 
   async #afterCheckpoint<T>(task: () => T | Promise<T>): Promise<T> {

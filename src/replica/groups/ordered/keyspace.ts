@@ -6,7 +6,7 @@ import { needsTime } from '../../../state-machine/index.js';
 import { copyOfValue } from '../../../kv/byte-writer.js';
 import type { CallWords, Command, KvReader, PutValue, ValueRef } from '../../../kv/types.js';
 import type { ChangeFeed } from '../../change-feed.js';
-import type { StateCopy } from '../../group-admin.js';
+import type { GroupLog, StateCopy } from '../../group-admin.js';
 import { httpUrlLike } from '../../member-url.js';
 import { GroupKeyspace, type GroupKeyspaceOptions } from '../common/keyspace.js';
 import type {
@@ -22,6 +22,7 @@ import type {
 import { withChannelRights } from './channel-rights.js';
 import { isStillAllowed } from '../common/session-waits.js';
 import type { GroupLevel } from './group-level.js';
+import type { LogReader } from './log-reader.js';
 import type { WriteLevels } from './write-levels.js';
 import type { LightCall } from '../../../kv/batch-builder.js';
 import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
@@ -55,6 +56,7 @@ interface KeyspaceMember {
   readonly disks: GroupDisks | null;
   readonly groupLevel: Pick<GroupLevel, 'current' | 'stamp'>;
   readonly account: PartitionAccount | null;
+  readonly logReader: LogReader;
   copy(): Promise<StateCopy>;
   asRetry(command: Command): Command;
 }
@@ -185,6 +187,31 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
 
   copy(): Promise<StateCopy> {
     return this.#member.copy();
+  }
+
+  get log(): GroupLog {
+    const { logReader } = this.#member;
+    return {
+      read: async (cursor) => {
+        // The barrier of a semisync follower rests on clocks, and so proves no loss.
+        const isCurrent = !this.can.writeQuorum || this.leaderId === this.#options.self;
+        await this.#passBarrier();
+        return logReader.read(cursor, isCurrent);
+      },
+      openSnapshot: async () => {
+        await this.#passBarrier();
+        return await logReader.openSnapshot();
+      },
+    };
+  }
+
+  /** Resolves when the member has applied every write that was acknowledged before the call. */
+  #passBarrier(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const waiter: ReadWaiter = { onReadable: () => resolve(), onError: (_token, error) => reject(error) };
+      if (this.can.writeQuorum) this.read('bounded', waiter, 0, { here: true });
+      else this.read('linearizable', waiter, 0);
+    });
   }
 
   get reader(): KvReader {

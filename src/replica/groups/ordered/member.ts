@@ -31,6 +31,7 @@ import type { AppliedChanges } from './changes.js';
 import type { OrderedEffects, OrderedEngine, OrderedEvent, OrderedPersist } from './engine.js';
 import { atKnownLevel, type GroupLevel } from './group-level.js';
 import { IS_CHECKED, type CheckedMessage, type LogCheck } from './log-check.js';
+import type { LogReader } from './log-reader.js';
 import type { HaltableMember } from './ordered-writes.js';
 import { MemberParts, type MemberHooks, type OrderedMemberOptions } from './parts.js';
 import type { Replays } from './replays.js';
@@ -125,6 +126,7 @@ export abstract class OrderedMember<
   protected readonly publisher: EntryPublisher | null;
   protected readonly haltable: HaltableMember;
   readonly logCheck: LogCheck;
+  readonly logReader: LogReader;
   /** True once the member has stopped taking part in its group. */
   closed = false;
   withholdsState = false;
@@ -166,6 +168,7 @@ export abstract class OrderedMember<
     this.haltable = parts.haltable;
     this.drainer = parts.drainer;
     this.logCheck = parts.logCheck;
+    this.logReader = parts.logReader;
     this.sessions = parts.sessions;
     this.levels = parts.levels;
     this.transfers = parts.transfers;
@@ -186,6 +189,7 @@ export abstract class OrderedMember<
       ledEpoch: () => this.ledEpoch,
       logsChangeSets: () => this.logsChangeSets,
       isSealing: () => this.#phase === 'sealing',
+      isInstalling: () => this.#installing || this.transfers.installs,
       logCheck: {
         deliver: (message) => this.onEngineMessage(message),
         forcedTerm: () => this.newestForcedTerm,

@@ -24,6 +24,7 @@ import { Evictor } from './evictor.js';
 import { atKnownLevel, GroupLevel } from './group-level.js';
 import type { HaltableMember } from './ordered-writes.js';
 import { LogCheck, type LogCheckOptions } from './log-check.js';
+import { LogReader } from './log-reader.js';
 import { Replays } from './replays.js';
 import { RevisionWaits } from './revision-waits.js';
 import { TimeEntries } from './time-entries.js';
@@ -73,6 +74,8 @@ export interface MemberHooks {
   readonly logsChangeSets: () => boolean;
   /** True while the member seals its batches, after which it runs the execution queue. */
   readonly isSealing: () => boolean;
+  /** True while a snapshot replaces the state or the log. */
+  readonly isInstalling: () => boolean;
   readonly logCheck: Pick<LogCheckOptions, 'deliver' | 'forcedTerm' | 'onReplaced'>;
   readonly snapshots: Pick<
     TransfersOptions,
@@ -100,6 +103,7 @@ export class MemberParts<Extra extends object> {
   readonly replays: Replays;
   readonly drainer: Drainer;
   readonly logCheck: LogCheck;
+  readonly logReader: LogReader;
   readonly sessions: RevisionWaits;
   readonly levels: WriteLevels;
   readonly transfers: Transfers<Extra>;
@@ -129,6 +133,12 @@ export class MemberParts<Extra extends object> {
     this.replays = new Replays({ member: options, log: () => (member.withholdsState ? null : hooks.core()) });
     this.drainer = this.#createDrainer(options);
     this.logCheck = this.#createLogCheck(options);
+    this.logReader = new LogReader({
+      member: options,
+      state: this.applied,
+      log: () => (member.closed || member.withholdsState || hooks.isInstalling() ? null : hooks.core()),
+      openCheckpoint: () => this.transfers.copy(options.store, 'runs'),
+    });
     this.sessions = new RevisionWaits(options.clock, options.sessionWaitMs);
     this.levels = new WriteLevels({
       clock: options.clock,
@@ -147,6 +157,7 @@ export class MemberParts<Extra extends object> {
       termOf: (index) => hooks.core()?.termOf(index) ?? null,
       baseIndex: () => (hooks.core()?.firstIndex ?? 1) - 1,
       isAwaited: (index) => this.#isAwaited(index),
+      readerIndex: () => this.logReader.heldIndex,
     });
   }
 

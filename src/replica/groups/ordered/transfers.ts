@@ -40,6 +40,8 @@ export interface TransfersOptions {
   readonly readyToInstall?: (chunk: ReceivedChunk) => Promise<void>;
   /** True if this member leads, and a connected follower lacks the entry at `index`. */
   isAwaited(index: LogIndex): boolean;
+  /** See LogRetentionOptions.readerIndex. */
+  readerIndex(): LogIndex | null;
   onCheckpointed?(index: LogIndex): void;
   /** Called when a snapshot is durable and has become the group's checkpoint. */
   onInstalled(mark: CheckpointMark, chunk: ReceivedChunk): void;
@@ -120,6 +122,7 @@ export class Transfers<Extra extends object> extends StateTransfers {
         return oldest === null ? null : new Map([[group, oldest]]);
       },
       isAwaited: ({ index }) => this.#options.isAwaited(index),
+      readerIndex: () => this.#options.readerIndex(),
       onCheckpointed: (cut, applied) => {
         const index = applied.get(group)?.index;
         if (index === undefined) return; // The checkpoint was of an empty state.

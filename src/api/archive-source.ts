@@ -1,0 +1,147 @@
+/** One replica as the source of an archive. The HTTP routes and the simulator share it. */
+import { Buffer } from 'node:buffer';
+import type { ArchiveSource, Break, Catalog, Cursor, LogPage, PartitionSnapshot } from '../archive/source.js';
+import type { SavedLibrary } from '../backup/documents.js';
+import { KvorumError } from '../base/errors/error.js';
+import { lagMsOf, lagOf, timeOf } from '../kv/batch-time.js';
+import { ARCHIVE_LEVEL } from '../kv/feature-level.js';
+import { PRIVATE } from '../kv/private-records.js';
+import { framesOf } from '../replica/backup-frames.js';
+import type { GroupLog, Keyspace, LogSnapshot, Router } from '../replica/router.js';
+import { groupsOf } from '../replica/routing/keyspace-admin.js';
+import { reportArchive } from './archive-records.js';
+import { catchUp, settingsOf } from './cluster-settings.js';
+import { placeOf } from './http/operations/backup-stream.js';
+import { commandOf } from './resp/across/move-side.js';
+import { submitted } from './resp/keyspace-promises.js';
+
+const SCRATCH_RECORD = `${PRIVATE.group}scratch`;
+/** Writes an expired record and reclaims it. That reads the time, so the group timestamps all later entries. */
+const USE_TIME = commandOf([
+  ['private.store', SCRATCH_RECORD, '1', '1'],
+  ['private.reclaim', SCRATCH_RECORD],
+]);
+
+/** Returns the group of a partition that is named as in `ArchiveSource`; undefined if the name has none here. */
+export function partitionNamed(router: Router, name: string): Keyspace | undefined {
+  const [, keyspaceName = name, number] = /^(.*)\/(\d+)$/.exec(name) ?? [];
+  const keyspace = router.keyspace(keyspaceName);
+  const groups = keyspace === undefined || keyspace.unwritten !== undefined ? [] : groupsOf(keyspace);
+  return number === undefined && groups.length > 1 ? undefined : groups[Number(number ?? 0)];
+}
+
+function heldPartition(router: Router, name: string): Keyspace {
+  const group = partitionNamed(router, name);
+  // The replica may not have applied the creation or the split yet, so the error is one to retry elsewhere.
+  if (group === undefined) throw new KvorumError('not_member', `This replica knows no partition ${name}`);
+  if (group.admin === null || group.isUnderRepair === true)
+    throw new KvorumError('not_member', `This replica does not hold ${name}`);
+  return group;
+}
+
+function logOf({ admin, name }: Keyspace): GroupLog {
+  if (admin?.log === undefined) throw new KvorumError('unsupported_by_engine', `${name} has no leader, and so no log`);
+  return admin.log;
+}
+
+function requireLevel({ featureLevel: level }: Router): void {
+  if (level === undefined || level.current >= ARCHIVE_LEVEL) return;
+  const waiting = level.waitsFor.length === 0 ? '' : `: start or upgrade ${level.waitsFor.join(', ')}`;
+  const detail = `An archive needs feature level ${ARCHIVE_LEVEL}, and the cluster is at ${level.current}${waiting}`;
+  throw new KvorumError('busy', detail);
+}
+
+async function catalogOf(router: Router): Promise<Catalog> {
+  requireLevel(router);
+  const askedMs = Math.floor(router.nowMs());
+  const isCurrent = await catchUp(router);
+  return {
+    cluster: router.cluster,
+    historyId: router.historyId ?? null,
+    completeMs: isCurrent ? askedMs : 0,
+    settings: settingsOf(router, isCurrent),
+    librariesRevision: router.system?.functions.known.revision ?? 0,
+  };
+}
+
+async function librariesOf(router: Router): Promise<readonly SavedLibrary[]> {
+  if (!(await catchUp(router))) throw new KvorumError('no_leader', 'The system group has no quorum');
+  const { all = [] } = router.system?.functions.known ?? {};
+  return all.map(({ name, source }) => ({ name, code_base64: Buffer.from(source).toString('base64') }));
+}
+
+async function readLog(
+  router: Router,
+  name: string,
+  cursor: Cursor,
+  isCatalogCurrent = false,
+): Promise<LogPage | Break> {
+  const askedMs = Math.floor(router.nowMs());
+  const slice = partitionNamed(router, name) && (await logOf(heldPartition(router, name)).read(cursor));
+  if (slice === undefined || slice === 'replaced') {
+    if (isCatalogCurrent) return 'replaced';
+    // The cursor may be of a split or a creation that this replica has yet to apply.
+    if (!(await catchUp(router))) throw new KvorumError('no_leader', 'The system group has no quorum');
+    return await readLog(router, name, cursor, true);
+  }
+  if (typeof slice === 'string') return slice;
+  const nowMs = Math.ceil(router.nowMs());
+  const batches = slice.entries.flatMap(({ kind, payload }) => {
+    const timeMs = Math.min(nowMs, Math.round(timeOf(payload) + lagMsOf(lagOf(payload))));
+    return kind === 'commands' ? { timeMs, payload } : [];
+  });
+  return { batches, cursor: slice.cursor, completeMs: slice.isLast ? askedMs : 0, revision: slice.revision };
+}
+
+async function openSnapshot(router: Router, name: string): Promise<PartitionSnapshot> {
+  requireLevel(router);
+  const group = heldPartition(router, name);
+  const [log, place] = [logOf(group), placeOf(router, group)];
+  const beginTimestamps = (): Promise<unknown> => submitted(group, USE_TIME, { ignoresBound: true });
+  const snapshot = (await log.openSnapshot()) ?? (await beginTimestamps().then(() => log.openSnapshot()));
+  if (snapshot === null) throw new KvorumError('busy', `${name} has yet to begin its timestamps`);
+  return { cursor: snapshot.cursor, place, chunks: chunksOf(snapshot), close: () => snapshot.close() };
+}
+
+// oxlint-disable-next-line require-await -- The interface is that of a remote source.
+async function* chunksOf(snapshot: LogSnapshot): AsyncGenerator<Uint8Array> {
+  try {
+    for (let chunk = snapshot.next(); chunk !== null; chunk = snapshot.next()) yield chunk;
+  } finally {
+    snapshot.close();
+  }
+}
+
+async function* readCopy(router: Router, name: string): AsyncGenerator<Uint8Array> {
+  const group = heldPartition(router, name);
+  const [place, takenMs] = [placeOf(router, group), Math.floor(router.nowMs())];
+  const copy = group.can.order ? undefined : await group.admin?.copy?.();
+  if (copy === undefined) throw new KvorumError('unsupported_by_engine', `${name} has a leader: read its log`);
+  try {
+    const head = { ...place, revision: copy.revision, replica: router.self, taken_at_ms: takenMs, keys: copy.keys };
+    for (const frame of framesOf(head, copy, false)) {
+      yield frame;
+      if (heldPartition(router, name) !== group) throw new KvorumError('busy', `Partition ${name} was replaced`);
+    }
+  } finally {
+    copy.close();
+  }
+}
+
+/**
+ * Calls reject with `not_member` for a partition that this replica does not hold. The first snapshot of a `semisync`
+ * partition may reject with `not_leader`, because it takes a write.
+ */
+export function localSource(router: Router): ArchiveSource {
+  return {
+    catalog: () => catalogOf(router),
+    libraries: () => librariesOf(router),
+    report: async (report) => {
+      requireLevel(router);
+      return await reportArchive(router, report);
+    },
+    openSnapshot: (partition) => openSnapshot(router, partition),
+    readLog: (partition, cursor) => readLog(router, partition, cursor),
+    readCopy: (partition) => readCopy(router, partition),
+  };
+}

@@ -1,0 +1,56 @@
+/** The settings of the cluster that backups and archives hold. */
+import { createHash } from 'node:crypto';
+import { savedUser } from '../backup/access.js';
+import { optionsOf, type ClusterSettings, type SavedKeyspace } from '../backup/settings.js';
+import { DENIALS_LEVEL } from '../kv/feature-level.js';
+import { historyText } from '../replica/routing/position/text.js';
+import type { Router } from '../replica/router.js';
+
+/**
+ * Catches up with the system group. Resolves to false if it has no quorum, since keyspaces of other engines can be
+ * backed up without one.
+ */
+export function catchUp({ system }: Router): Promise<boolean> {
+  return new Promise((resolve) => {
+    if (system === undefined) resolve(true);
+    else system.group.read('linearizable', { onReadable: () => resolve(true), onError: () => resolve(false) }, 0);
+  });
+}
+
+/** A cluster that has just started is about to reach its level, unless it waits for a replica. */
+function takesDenials({ featureLevel: level }: Router): boolean {
+  if (level === undefined) return false;
+  return level.current >= DENIALS_LEVEL || (level.supported >= DENIALS_LEVEL && level.waitsFor.length === 0);
+}
+
+export function settingsOf(router: Router, current: boolean): ClusterSettings {
+  const { secret = null, tokens = [], users = [] } = router.system?.users.known ?? {};
+  const keyspaces = router.keyspaces.flatMap(({ leaderless, lineage, name, partitions }): [string, SavedKeyspace][] => {
+    const config = router.configOf(name);
+    if (config === undefined) return [];
+    const options = {
+      ...optionsOf({ ...config, partitions: partitions?.groups.length ?? 1 }),
+      ...(leaderless && { conflicts: leaderless.conflicts }),
+    };
+    const isKnown = lineage !== undefined && lineage.history.cluster !== null;
+    const database = router.databases?.findIndex((keyspace) => keyspace?.name === name) ?? -1;
+    const saved = { options, ...(database !== -1 && { database }) };
+    return [[name, { ...saved, ...(isKnown && { lineage: historyText(lineage.history) }) }]];
+  });
+  const redis = [...(router.system?.settings.stored ?? [])].flatMap(([name, { value }]) =>
+    value === null ? [] : [[name, value] as const],
+  );
+  return {
+    keyspaces: Object.fromEntries(keyspaces),
+    ...(redis.length > 0 && { redis: Object.fromEntries(redis) }),
+    protected: router.access?.isOpen === false,
+    access: {
+      // Only a hash of the replicas' shared secret leaves the cluster.
+      realm: secret === null ? null : createHash('sha256').update(`realm ${secret}`).digest('hex').slice(0, 32),
+      current,
+      ...(takesDenials(router) && { takes_denials: true }),
+      users: users.map(({ created: _created, ...user }) => savedUser(user)),
+      tokens,
+    },
+  };
+}
