@@ -167,4 +167,12 @@ t.test('every package that a server needs runs on Node 20', async (t) => {
     const oldest = Math.min(...(engines?.node ?? '0').split('||').map((range) => Number(/\d+/.exec(range)?.[0])));
     t.ok(oldest <= 20, `${path} needs Node ${oldest}`);
   }
+  // The S3 client names its parts by ranges, whose later versions need Node 22. npm would then omit the whole client on Node 20.
+  const { optionalDependencies } = JSON.parse(manifest) as { optionalDependencies: object };
+  const parts = installed.flatMap(([path]) => /@(?:aws|aws-sdk|smithy)\/[^/]+$/.exec(path)?.[0] ?? []);
+  t.strictSame(
+    parts.filter((name) => !(name in optionalDependencies)),
+    [],
+    'every part of the S3 client is pinned',
+  );
 });

@@ -24,6 +24,7 @@ export function missingPrograms(): string {
   const packages = Object.entries(PACKAGES).flatMap(([name, command]) => (succeeds(command) ? [] : [name]));
   return [
     ...(packages.length === 0 ? [] : [`apt-get install ${packages.join(' ')}`]),
+    ...(succeeds('command -v minio && command -v rclone') ? [] : ['minio-server and rclone of conda-forge']),
     ...(hasRueidis() ? [] : ['rueidis-reader (see test/README.md)']),
   ]
     .map((missing) => `# MISSING, so that tests will fail or be skipped: ${missing}\n`)

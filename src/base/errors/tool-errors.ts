@@ -1,6 +1,6 @@
 import type { ErrorSpec } from './spec.js';
 
-/** Errors of the CLI's environment: the operating system, and external Redis or PostgreSQL servers. */
+/** Errors of the CLI's environment: the operating system, and external Redis, PostgreSQL or S3 servers. */
 export const TOOL_ERRORS = {
   file_unusable: {
     title: 'A file or directory cannot be used',
@@ -21,7 +21,7 @@ export const TOOL_ERRORS = {
       'incomplete.',
   },
   external_unavailable: {
-    title: 'The Redis or PostgreSQL server is unavailable',
+    title: 'The Redis, PostgreSQL or S3 server is unavailable',
     http: 503,
     resp: 'ERR',
     exit: 4,
@@ -29,7 +29,7 @@ export const TOOL_ERRORS = {
     help: 'Check the address and state of that server. A mirror retries automatically; an import can be repeated.',
   },
   external_refused: {
-    title: 'The Redis or PostgreSQL server cannot be used as it was named',
+    title: 'The Redis, PostgreSQL or S3 server cannot be used as it was named',
     http: 400,
     resp: 'ERR',
     exit: 2,

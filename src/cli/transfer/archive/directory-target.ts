@@ -62,7 +62,7 @@ export class DirectoryTarget implements ArchiveTarget {
 
   async delete(names: readonly string[]): Promise<void> {
     const paths = names.map((name) => join(this.address, checkedName(name)));
-    const failed = (path: string) => (error: unknown) => Promise.reject(failure(path, 'deleted', error));
+    const failed = (path: string) => (cause: unknown) => Promise.reject(failure(path, 'deleted', cause));
     for (const path of paths) await unlink(path).catch(nullWhenMissing).catch(failed(path));
     // The caller may rely on the order of its deletions, also after a power cut.
     for (const folder of new Set(paths.map((path) => dirname(path)))) {

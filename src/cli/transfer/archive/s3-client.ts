@@ -1,0 +1,59 @@
+import type * as S3 from '@aws-sdk/client-s3';
+import { KvorumError } from '../../../base/errors/error.js';
+
+export type Sdk = typeof S3;
+
+/** Servers without regions accept this one, and AWS redirects from it to the region of the bucket. */
+const DEFAULT_REGION = 'us-east-1';
+
+export interface Connection {
+  readonly sdk: Sdk;
+  readonly client: S3.S3Client;
+  /** The origin of a custom endpoint; null for AWS. */
+  readonly endpoint: string | null;
+}
+
+/** Loads the S3 client, and configures it from the `AWS_*` variables and the profile. */
+export async function connectToS3(silenceMs: number): Promise<Connection> {
+  // The client warns that its later versions drop Node.js 20, which a user of this pinned version cannot act on.
+  process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
+  const sdk = await import('@aws-sdk/client-s3').catch((cause: unknown) => {
+    const remedy = 'install Kvorum again, without --omit=optional';
+    throw new KvorumError('usage', `S3 is reached with the package @aws-sdk/client-s3: ${remedy}`, { cause });
+  });
+  // Only a client can tell what the variables and the profile say. This one sends no request to S3.
+  const { config } = new sdk.S3Client({});
+  const endpoint = originOf(await config.serviceConfiguredEndpoint?.());
+  const client = new sdk.S3Client({
+    region: await regionOf(config, endpoint !== null),
+    followRegionRedirects: true,
+    // Few other servers have a host name for each bucket.
+    forcePathStyle: endpoint !== null,
+    // Several servers refuse the checksums that the client sends by default.
+    requestChecksumCalculation: 'WHEN_REQUIRED',
+    responseChecksumValidation: 'WHEN_REQUIRED',
+    requestHandler: { connectionTimeout: silenceMs, socketTimeout: silenceMs },
+  });
+  return { sdk, client, endpoint };
+}
+
+/** Checks the endpoint before the client does, whose errors would quote a password in it. */
+function originOf(endpoint: string | undefined): string | null {
+  if (endpoint === undefined || endpoint === '') return null;
+  if (/^https?:\/\/[^@?#]+$/i.test(endpoint) && URL.canParse(endpoint)) return new URL(endpoint).origin;
+  const setting = 'AWS_ENDPOINT_URL, AWS_ENDPOINT_URL_S3 or endpoint_url of the profile';
+  throw new KvorumError('usage', `The S3 endpoint (${setting}) must look like https://host:port, without credentials`);
+}
+
+async function regionOf(config: S3.S3ClientResolvedConfig, hasEndpoint: boolean): Promise<string> {
+  const { env } = process;
+  // The client ignores AWS_DEFAULT_REGION, which the AWS CLI reads.
+  const named = [env['AWS_REGION'], env['AWS_DEFAULT_REGION']].find((each) => each !== undefined && each !== '');
+  if (named !== undefined) return named;
+  // After the profile, the client would ask EC2 for this machine's region, which says nothing about another server.
+  const skipsEc2 = hasEndpoint && env['AWS_EC2_METADATA_DISABLED'] === undefined;
+  if (skipsEc2) env['AWS_EC2_METADATA_DISABLED'] = 'true';
+  const region = await config.region().catch(() => DEFAULT_REGION);
+  if (skipsEc2) delete env['AWS_EC2_METADATA_DISABLED'];
+  return region;
+}
