@@ -7,7 +7,10 @@ import type { StateCopy } from './group-admin.js';
 type Moving = ReturnType<NonNullable<StateCopy['moving']>>;
 
 /** Yields pages of a snapshot's keys, with the moving ones in their places. */
-function* pagesOf(copy: StateCopy, moving: Moving): Generator<NonNullable<ReturnType<StateCopy['next']>>> {
+function* pagesOf(
+  copy: Pick<StateCopy, 'moving' | 'next'>,
+  moving: Moving,
+): Generator<NonNullable<ReturnType<StateCopy['next']>>> {
   let items = copy.next(ITEMS_BYTES);
   for (const each of moving) {
     const follows = ({ key }: { readonly key: string }): boolean => key > each.facts.saved_as;
@@ -19,7 +22,11 @@ function* pagesOf(copy: StateCopy, moving: Moving): Generator<NonNullable<Return
 }
 
 /** Encodes a snapshot as one part of a backup. `withMoving` adds the keys that a MOVE has taken. */
-export function* framesOf(head: PartHead, copy: StateCopy, withMoving: boolean): Generator<Buffer, void, undefined> {
+export function* framesOf(
+  head: PartHead,
+  copy: Pick<StateCopy, 'moving' | 'next'>,
+  withMoving: boolean,
+): Generator<Buffer, void, undefined> {
   const moving = withMoving ? (copy.moving?.() ?? []) : [];
   yield sealJson(FRAME.part, { ...head, ...(moving.length > 0 && { moving: moving.map(({ facts }) => facts) }) });
   const { since } = head;

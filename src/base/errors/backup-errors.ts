@@ -2,6 +2,30 @@ import type { ErrorSpec } from './spec.js';
 
 /** Errors of backup and restore. */
 export const BACKUP_ERRORS = {
+  archive_damaged: {
+    title: 'An object of the archive is damaged or missing',
+    http: 400,
+    resp: 'ERR',
+    exit: 9,
+    retry: 'never',
+    help: '`kvorum archive verify` names all such objects, and the times that can still be restored.',
+  },
+  archive_of_other_cluster: {
+    title: 'The target holds the archive of another cluster',
+    http: 409,
+    resp: 'ERR',
+    exit: 6,
+    retry: 'never',
+    help: 'Give each cluster its own directory or prefix, also one that was restored, cloned or recovered.',
+  },
+  time_not_archived: {
+    title: 'The archive cannot restore this time',
+    http: 400,
+    resp: 'ERR',
+    exit: 6,
+    retry: 'never',
+    help: '`kvorum archive show` lists the restorable times. A gap may not affect the keyspace that --keyspace selects.',
+  },
   backup_damaged: {
     title: 'The backup is damaged or incomplete',
     http: 400,

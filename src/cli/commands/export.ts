@@ -13,7 +13,8 @@ import type { Item, KeyString, KvReader } from '../../kv/types.js';
 import { StoppedDirectory, type StoppedGroup } from '../../replica/control/offline/directory.js';
 import { itemsOf, recordsIn, stateOf, wasDeleted } from '../../replica/control/offline/state.js';
 import { SYSTEM_GROUP } from '../../replica/control/metadata/records.js';
-import { withBackups } from '../transfer/backup-chain.js';
+import { visible } from '../output/visible.js';
+import { atOption, isArchive, refuseTime, withSources } from '../transfer/archive/archived-backup.js';
 import { exportBackup, exportCluster, type ExportedPage } from '../transfer/export-source.js';
 import { exportedGroups } from '../transfer/exported-groups.js';
 import { EXPORTED_UNFINISHED, isMarkerItem } from '../transfer/follow/legacy/marks.js';
@@ -36,6 +37,7 @@ Examples:
   $ kvorum export > all.ndjson
   $ kvorum export monday.backup --keyspace carts > carts.ndjson
   $ kvorum export monday.backup tuesday.backup --prefix user:7
+  $ kvorum export s3://bucket/shop --at '10 minutes ago' --prefix user:7
   $ kvorum export data/n1 > all.ndjson
   $ kvorum export --format rdb > dump.rdb
   $ kvorum import all.ndjson --node http://127.0.0.1:8101`;
@@ -43,6 +45,7 @@ Examples:
 interface ExportFlags {
   readonly keyspace?: string;
   readonly prefix?: string;
+  readonly at?: number;
   readonly committed?: boolean;
   readonly format: 'jsonl' | RdbFormat;
 }
@@ -52,10 +55,11 @@ export function exportCommand(): Command {
   return clientCommand('export', 'Write keys and values as JSON lines, or as an RDB file for Redis')
     .argument(
       '[source...]',
-      'a backup (- for stdin) and its increments, or the data directory of a stopped replica, for example data/n1; default: the running cluster',
+      'a backup (- for stdin) and its increments, an archive, or the data directory of a stopped replica, for example data/n1; default: the running cluster',
     )
     .option('--keyspace <name>', 'only this keyspace')
     .addOption(prefixOption())
+    .addOption(atOption())
     .option('--committed', 'for a data directory: omit log entries that the replica does not know to be committed')
     .addOption(
       new Option('--format <name>', 'JSON lines, or an RDB file')
@@ -67,8 +71,9 @@ export function exportCommand(): Command {
 }
 
 async function run(sources: readonly string[], flags: ExportFlags, command: Command): Promise<void> {
-  const { format, keyspace, prefix } = flags;
+  const { at, format, keyspace, prefix } = flags;
   const [first] = sources;
+  if (!sources.some(isArchive)) refuseTime(at, first);
   if (first === undefined) {
     if (format !== 'jsonl') return await exportRdb(clientOf(command), format, keyspace, prefix);
     return await exportPages(exportCluster(clientOf(command), keyspace === undefined ? [] : [keyspace]), flags);
@@ -78,8 +83,10 @@ async function run(sources: readonly string[], flags: ExportFlags, command: Comm
       'usage',
       'An RDB file is written from the running cluster: restore the source into one first',
     );
-  if (sources.length === 1 && !isFile(first)) return await exportAll(first, flags);
-  await withBackups(sources, (files) => exportPages(exportBackup(files, keyspace), flags));
+  if (sources.length === 1 && !isArchive(first) && !isFile(first)) return await exportAll(first, flags);
+  const warn = (warning: string): void => void process.stderr.write(`warning: ${visible(warning)}\n`);
+  const wanted = { at, keyspaces: keyspace === undefined ? [] : [keyspace], isForRestore: false, warn };
+  await withSources(sources, wanted, (files) => exportPages(exportBackup(files, keyspace), flags));
 }
 
 /** Whether the source is a file or pipe. A missing path is treated as a directory, whose reader reports it. */

@@ -3,11 +3,13 @@ import { KvorumError } from '../../base/errors/error.js';
 import type { BackupSummary } from '../../backup/checker.js';
 import type { KvorumClient } from '../../client/client.js';
 import { bytesText, Progress } from '../transfer/progress.js';
-import { readChain, withBackups, type NamedFile } from '../transfer/backup-chain.js';
+import { atOption, withSources } from '../transfer/archive/archived-backup.js';
+import { readChain, type NamedFile } from '../transfer/backup-chain.js';
 import { prefixOption } from '../transfer/key-prefix.js';
 import { restoreBackup, type Restored } from '../transfer/restore-backup.js';
 import { RestoreLogin } from '../transfer/restore-users.js';
 import { printJson } from '../output/json.js';
+import { visible } from '../output/visible.js';
 import { librariesText, partsTable, summaryText, userCounts, usersText } from './backup.js';
 import { clientCommand, clientOf, wantsJson, wholeNumber } from './client-command.js';
 
@@ -23,10 +25,12 @@ Examples:
   $ kvorum restore monday.backup tuesday.backup wednesday.backup
   $ kvorum restore monday.backup --missing --prefix user:
   $ kvorum restore monday.backup --keyspace carts --into carts-of-monday
+  $ kvorum restore s3://bucket/shop --at 2027-03-02T14:02:59Z --missing
   $ zstd -dc monday.backup.zst | kvorum restore -`;
 
 interface RestoreFlags {
   readonly verify?: boolean;
+  readonly at?: number;
   readonly keyspace?: readonly string[];
   readonly into?: string;
   readonly overwrite?: boolean;
@@ -42,8 +46,9 @@ const REQUEST_MS = 60_000;
 const PROTECTED = 'The cluster has the users of the backup now: every command needs one, also to repeat this restore.';
 
 export function restoreCommand(): Command {
-  return clientCommand('restore', 'Restore a backup into a running cluster', REQUEST_MS)
-    .argument('<file...>', 'files from kvorum backup; - for stdin')
+  return clientCommand('restore', 'Restore a backup or an archive into a running cluster', REQUEST_MS)
+    .argument('<file...>', 'files from kvorum backup (- for stdin), or the target of kvorum archive run')
+    .addOption(atOption())
     .option('--verify', 'only verify the files and show their contents')
     .option('--keyspace <name...>', 'restore only these keyspaces')
     .option('--into <name>', 'restore a single keyspace under this name')
@@ -63,13 +68,22 @@ export function restoreCommand(): Command {
       wholeNumber,
     )
     .addHelpText('after', HELP)
-    .action((paths: readonly string[], flags: RestoreFlags, command: Command) =>
-      withBackups(paths, (files) => run(files, flags, command)),
-    );
+    .action((paths: readonly string[], flags: RestoreFlags, command: Command) => {
+      const warnings: string[] = [];
+      const { at, keyspace: keyspaces = [], users } = flags;
+      const wanted = { at, keyspaces, users, isForRestore: true, warn: (warning: string) => warnings.push(warning) };
+      return withSources(paths, wanted, (files) => run(files, flags, command, warnings));
+    });
 }
 
-async function run(files: readonly NamedFile[], flags: RestoreFlags, command: Command): Promise<void> {
+async function run(
+  files: readonly NamedFile[],
+  flags: RestoreFlags,
+  command: Command,
+  warnings: string[],
+): Promise<void> {
   const progress = new Progress();
+  for (const warning of warnings) progress.line(`warning: ${visible(warning)}`);
   try {
     const chain = await readChain(files, (bytes) => progress.show(() => `checked ${bytesText(bytes)}`));
     const { summary } = chain;
@@ -84,7 +98,6 @@ async function run(files: readonly NamedFile[], flags: RestoreFlags, command: Co
     });
     await reportBootstrapWait(login.client(), progress);
     const expected = summary.parts.reduce((sum, { keys, keyspace }) => sum + (names.has(keyspace) ? keys : 0), 0);
-    const warnings: string[] = [];
     const restored = await restoreBackup(chain, login, {
       names,
       isWhole,

@@ -1,11 +1,10 @@
-import { Command, InvalidArgumentError } from 'commander';
+import { Command } from 'commander';
 import { tokenId } from '../../access/secrets.js';
 import type { TokenView } from '../../client/users.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
+import { duration } from '../times.js';
 import { clientCommand, clientOf, wantsJson } from './client-command.js';
-
-const UNITS_MS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
 export function tokenCommand(): Command {
   return new Command('token')
@@ -17,14 +16,6 @@ export function tokenCommand(): Command {
       'after',
       '\nExamples:\n  $ kvorum token create shop --expires 90d --label checkout\n  $ KVORUM_TOKEN=kvt_… kvorum get cart-1',
     );
-}
-
-/** Parses a duration such as `90d` into milliseconds. */
-function duration(text: string): number {
-  const [, count = '', unit = ''] = /^(\d{1,6})([smhd])$/.exec(text) ?? [];
-  const milliseconds = Number(count) * (UNITS_MS[unit] ?? 0);
-  if (milliseconds > 0) return milliseconds;
-  throw new InvalidArgumentError('Write a number with s, m, h or d, for example 90d.');
 }
 
 function listCommand(): Command {

@@ -26,6 +26,12 @@ export interface ScratchStore {
   write(changes: Iterable<CheckpointChange>, dropped?: readonly KeyRange[]): Promise<void>;
 }
 
+/** The error of a failed write to the temporary directory. */
+export function scratchFailure(cause: unknown): KvorumError {
+  const detail = `${tmpdir()} cannot be written (TMPDIR names another directory): ${failureOf(cause).message}`;
+  return new KvorumError('system_failed', detail, { cause });
+}
+
 /** Run stores in a temporary directory, which is removed when the disk is closed or the process ends. */
 export class ScratchDisk {
   readonly #directory: string;
@@ -42,16 +48,24 @@ export class ScratchDisk {
     return new ScratchDisk(await mkdtemp(join(tmpdir(), 'kvorum-import-')));
   }
 
-  newStore(): ScratchStore {
+  /** A path for a file that is removed with the disk. */
+  pathOf(name: string): string {
+    return join(this.#directory, name);
+  }
+
+  /** An empty store, which is closed with the disk. */
+  newRunStore(): RunStore {
     const directory = join(this.#directory, String(this.#stores.length));
     mkdirSync(directory);
     const store = new RunStore(this.#host, directory);
     this.#stores.push(store);
+    return store;
+  }
+
+  newStore(): ScratchStore {
+    const store = this.newRunStore();
     const write: ScratchStore['write'] = (changes, dropped) =>
-      store.write(MARK, changes, dropped).catch((cause: unknown) => {
-        const detail = `${tmpdir()} cannot be written (TMPDIR names another directory): ${failureOf(cause).message}`;
-        throw new KvorumError('system_failed', detail, { cause });
-      });
+      store.write(MARK, changes, dropped).catch((cause: unknown) => Promise.reject(scratchFailure(cause)));
     return { reader: store, write };
   }
 

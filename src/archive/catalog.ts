@@ -1,0 +1,170 @@
+import { Buffer } from 'node:buffer';
+import { createHash } from 'node:crypto';
+import type { SavedLibrary } from '../backup/documents.js';
+import { keyspaceIn, type SavedKeyspace } from '../backup/settings.js';
+import { KvorumError } from '../base/errors/error.js';
+import { partitionName, type Chains } from './chains.js';
+import { recordsOf, type CatalogDocument, type Lifetime, type Summary } from './contents.js';
+import { restorableSpans } from './coverage.js';
+import type { ArchiveSource, Catalog } from './source.js';
+import type { Tenure } from './tenure.js';
+import type { ArchiveWriter } from './writer.js';
+
+export interface CatalogOptions {
+  readonly source: ArchiveSource;
+  readonly tenure: Tenure;
+  readonly writer: ArchiveWriter;
+  readonly chains: Chains;
+  /** The time between two reads of the catalog. */
+  readonly catalogPollMs: number;
+  /** The time between two copies of a leaderless keyspace. */
+  readonly copyEveryMs: number;
+}
+
+function hasLeader({ options: { engine } }: SavedKeyspace): boolean {
+  return engine === 'raft' || engine === 'semisync';
+}
+
+function partitionsOf({ options: { partitions = 1 } }: SavedKeyspace): number {
+  return Number(partitions);
+}
+
+/** Throws `archive_of_other_cluster` unless the archive is that of the catalog's cluster. */
+export function checkCluster(address: string, archived: Summary, { cluster, historyId }: Catalog): void {
+  const isKnown = historyId !== null && archived.historyId !== null;
+  if (cluster === archived.cluster && (!isKnown || historyId === archived.historyId)) return;
+  const whose =
+    cluster === archived.cluster
+      ? `another cluster named ${cluster}, or this one before a recovery`
+      : `cluster ${archived.cluster}`;
+  throw new KvorumError('archive_of_other_cluster', `${address} is the archive of ${whose}`);
+}
+
+/** Follows the keyspaces, users and libraries of the cluster, and copies its leaderless keyspaces. */
+export class CatalogFollower {
+  readonly #options: CatalogOptions;
+  #libraries: { readonly revision: number; readonly functions: readonly SavedLibrary[] } | null = null;
+  /** The ids of the lifetimes whose copies are under way. */
+  readonly #copying = new Set<string>();
+
+  constructor(options: CatalogOptions) {
+    this.#options = options;
+  }
+
+  /** The time at which the most overdue copy was missed twice; Infinity without leaderless keyspaces. */
+  get copiesDueMs(): number {
+    const { copyEveryMs, writer } = this.#options;
+    const lifetimes = recordsOf(writer, 'lifetime').filter((each) => !each.hasLeader && each.toMs === null);
+    return Math.min(...lifetimes.map((lifetime) => this.#copiedMs(lifetime) + 2 * copyEveryMs));
+  }
+
+  async run(address: string): Promise<void> {
+    const { catalogPollMs, source, tenure, writer } = this.#options;
+    for (; !tenure.hasEnded; await tenure.sleep(catalogPollMs)) {
+      const catalog = await tenure.persist('reading the catalog', () => completeCatalog(source));
+      checkCluster(address, writer.summary, catalog);
+      if (catalog.completeMs > writer.summary.catalogMs) await this.#record(catalog);
+    }
+  }
+
+  async #record({ completeMs, historyId, librariesRevision: revision, settings }: Catalog): Promise<void> {
+    const { chains, source, tenure, writer } = this.#options;
+    const nowMs = Math.floor(completeMs);
+    const keyspaces = Object.entries(settings.keyspaces);
+    // The chains do not wait for the target, and the lifetimes only count once `catalogMs` has passed their start.
+    await this.#recordLifetimes(settings.keyspaces, nowMs);
+    chains.follow(
+      new Map(keyspaces.flatMap(([name, saved]) => (hasLeader(saved) ? [[name, partitionsOf(saved)]] : []))),
+      nowMs,
+    );
+    for (const lifetime of recordsOf(writer, 'lifetime')) {
+      const saved = keyspaceIn(settings.keyspaces, lifetime.keyspace);
+      if (!lifetime.hasLeader && lifetime.toMs === null && saved !== undefined) this.#copyIfDue(lifetime, nowMs);
+    }
+    if (this.#libraries?.revision !== revision)
+      this.#libraries = {
+        revision,
+        functions: await tenure.persist('reading the libraries', () => source.libraries()),
+      };
+    const document: CatalogDocument = { settings, functions: this.#libraries.functions };
+    const json = Buffer.from(JSON.stringify(document));
+    const sha256 = createHash('sha256').update(json).digest('hex');
+    if (recordsOf(writer, 'catalog').at(-1)?.sha256 !== sha256)
+      await writer.addBlob([json], (blob) =>
+        writer.put({ kind: 'catalog', id: writer.newId(), atMs: nowMs, sha256, blob }, nowMs),
+      );
+    writer.summary = { ...writer.summary, historyId: writer.summary.historyId ?? historyId, catalogMs: nowMs };
+  }
+
+  async #recordLifetimes(keyspaces: Catalog['settings']['keyspaces'], nowMs: number): Promise<void> {
+    const { source, tenure, writer } = this.#options;
+    const { catalogMs } = writer.summary;
+    const living = new Set<string>();
+    for (const lifetime of recordsOf(writer, 'lifetime').filter(({ toMs }) => toMs === null)) {
+      const { keyspace, lineage } = lifetime;
+      const saved = keyspaceIn(keyspaces, keyspace);
+      const isSame = saved !== undefined && hasLeader(saved) === lifetime.hasLeader;
+      if (isSame && (lineage === null || (saved.lineage ?? lineage) === lineage)) {
+        living.add(keyspace);
+        continue;
+      }
+      // The catalog may show a drop that is later than its own time, but not later than that of the next one.
+      const toMs = Math.ceil((await tenure.persist('reading the catalog', () => completeCatalog(source))).completeMs);
+      const beforeMs = restorableSpans(writer, [keyspace]).at(-1)?.[1] ?? 0;
+      writer.put({ ...lifetime, toMs }, toMs + 1);
+      if (beforeMs > lifetime.fromMs)
+        writer.put(
+          { kind: 'deletion', id: writer.newId(), keyspaces: [keyspace], action: 'drop', detail: '', beforeMs },
+          beforeMs,
+        );
+    }
+    for (const [keyspace, saved] of Object.entries(keyspaces).filter(([name]) => !living.has(name))) {
+      const known = { keyspace, lineage: saved.lineage ?? null, hasLeader: hasLeader(saved) };
+      writer.put({ kind: 'lifetime', id: writer.newId(), ...known, fromMs: catalogMs, toMs: null }, nowMs);
+    }
+  }
+
+  /** The time of the lifetime's last copy; its start if it has none. */
+  #copiedMs({ fromMs, keyspace }: Lifetime): number {
+    const last = recordsOf(this.#options.writer, 'copy').findLast((copy) => copy.keyspace === keyspace);
+    return Math.max(last?.atMs ?? 0, fromMs);
+  }
+
+  #copyIfDue(lifetime: Lifetime, nowMs: number): void {
+    const { copyEveryMs, tenure, writer } = this.#options;
+    const { fromMs, id, keyspace } = lifetime;
+    const copiedMs = this.#copiedMs(lifetime);
+    if (this.#copying.has(id) || (copiedMs > fromMs && nowMs - copiedMs < copyEveryMs)) return;
+    this.#copying.add(id);
+    const isLiving = (): boolean => recordsOf(writer, 'lifetime').some((each) => each.id === id && each.toMs === null);
+    const copied = tenure.persist(`the copy of ${keyspace}`, () => this.#copy(keyspace), isLiving);
+    tenure.spawn(copied.finally(() => this.#copying.delete(id)));
+  }
+
+  /** A copy counts from its end, so that a restore has no write that is later than its time. */
+  async #copy(keyspace: string): Promise<void> {
+    const { source, writer } = this.#options;
+    let atMs = 0;
+    async function* frames(): AsyncGenerator<Uint8Array, void, undefined> {
+      const before = keyspaceIn((await source.catalog()).settings.keyspaces, keyspace);
+      const partitions = before === undefined ? 1 : partitionsOf(before);
+      for (let partition = 0; partition < partitions; partition++)
+        yield* source.readCopy(partitionName(keyspace, partition, partitions));
+      const { completeMs, settings } = await completeCatalog(source);
+      const after = keyspaceIn(settings.keyspaces, keyspace);
+      if (after === undefined || after.lineage !== before?.lineage || partitionsOf(after) !== partitions)
+        throw new KvorumError('busy', `Keyspace ${keyspace} was split or dropped while it was copied`);
+      atMs = Math.ceil(completeMs);
+    }
+    await writer.addBlob(frames(), (blob) =>
+      writer.put({ kind: 'copy', id: writer.newId(), keyspace, atMs, blob }, atMs),
+    );
+  }
+}
+
+/** Rejects with `no_leader` unless the catalog is known to be current. */
+export async function completeCatalog(source: ArchiveSource): Promise<Catalog> {
+  const catalog = await source.catalog();
+  if (catalog.completeMs === 0) throw new KvorumError('no_leader', 'The system group has no quorum');
+  return catalog;
+}

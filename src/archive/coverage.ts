@@ -1,0 +1,110 @@
+/** The times that an archive can restore, and the chains and copies that a time needs. */
+import { isUsable, recordsOf, type Chain, type Contents, type Copy, type Lifetime } from './contents.js';
+
+/** Whole milliseconds, with both ends included. Lists of spans are sorted, and their spans are apart. */
+export type Span = readonly [fromMs: number, toMs: number];
+
+type Table = Pick<Contents, 'records' | 'summary'>;
+
+function union(spans: readonly Span[]): readonly Span[] {
+  const joined: [number, number][] = [];
+  for (const [fromMs, toMs] of spans.toSorted(([one], [other]) => (one < other ? -1 : 1))) {
+    const last = joined.at(-1);
+    if (last !== undefined && fromMs <= last[1] + 1) last[1] = Math.max(last[1], toMs);
+    else if (fromMs <= toMs) joined.push([fromMs, toMs]);
+  }
+  return joined;
+}
+
+function intersection(one: readonly Span[], other: readonly Span[]): readonly Span[] {
+  return union(one.flatMap(([a, b]) => other.map(([c, d]): Span => [Math.max(a, c), Math.min(b, d)])));
+}
+
+const ALWAYS: readonly Span[] = [[-Infinity, Infinity]];
+
+/** The usable chains of a keyspace: for each of its partition counts, the chains of each partition, oldest first. */
+function layoutsOf(contents: Table, keyspace: string): readonly (readonly Chain[])[][] {
+  const layouts = new Map<number, Chain[][]>();
+  for (const chain of recordsOf(contents, 'chain')) {
+    const { partition, partitions } = chain.place;
+    if (chain.place.keyspace !== keyspace || !isUsable(chain)) continue;
+    const layout = layouts.get(partitions) ?? Array.from({ length: partitions }, (): Chain[] => []);
+    layouts.set(partitions, layout);
+    layout[partition]?.push(chain);
+  }
+  return [...layouts.values()];
+}
+
+function copiesOf(contents: Table, { fromMs, keyspace, toMs }: Lifetime): readonly Copy[] {
+  return recordsOf(contents, 'copy').filter(
+    (copy) => copy.keyspace === keyspace && copy.atMs > fromMs && copy.atMs <= (toMs ?? Infinity),
+  );
+}
+
+/** The times at which the keyspace is restored. Chains count by the keyspace's name, since a chain proves what the name held. */
+function coverageOf(contents: Table, lifetime: Lifetime): readonly Span[] {
+  if (!lifetime.hasLeader)
+    return copiesOf(contents, lifetime).flatMap(({ atMs }, at) => (at === 0 ? [[atMs, Infinity] as const] : []));
+  const spansOf = (chains: readonly Chain[]): readonly Span[] =>
+    union(chains.map(({ fromMs, toMs }) => [fromMs, toMs]));
+  return union(layoutsOf(contents, lifetime.keyspace).flatMap((layout) => layout.map(spansOf).reduce(intersection)));
+}
+
+/** The lifetimes of the named keyspaces, or of all if `names` is empty. */
+function lifetimesOf(contents: Table, names: readonly string[]): readonly Lifetime[] {
+  return recordsOf(contents, 'lifetime').filter(({ keyspace }) => names.length === 0 || names.includes(keyspace));
+}
+
+/** The times at which each of the keyspaces is either restored, or known not to have existed. */
+export function restorableSpans(contents: Table, names: readonly string[] = []): readonly Span[] {
+  const { catalogMs, fromMs } = contents.summary;
+  const whenKnown = (lifetime: Lifetime): readonly Span[] => {
+    const after: readonly Span[] = lifetime.toMs === null ? [] : [[lifetime.toMs + 1, Infinity]];
+    return union([[-Infinity, lifetime.fromMs], ...coverageOf(contents, lifetime), ...after]);
+  };
+  const known = lifetimesOf(contents, names).map(whenKnown).reduce(intersection, ALWAYS);
+  return intersection(known, [[fromMs, catalogMs]]);
+}
+
+/** The source of one keyspace in a restore: a chain for each partition, or a copy. */
+export type Choice = { readonly keyspace: string } & ({ readonly chains: readonly Chain[] } | { readonly copy: Copy });
+
+export interface Plan {
+  readonly choices: readonly Choice[];
+  /** The keyspaces that may have existed, and that the archive cannot give. */
+  readonly lacking: readonly string[];
+}
+
+/** The time up to which all partitions of a choice are known. */
+export function reachOf(choice: Choice): number {
+  return 'copy' in choice ? choice.copy.atMs : Math.min(...choice.chains.map(({ toMs }) => toMs));
+}
+
+function choiceAt(contents: Table, lifetime: Lifetime, atMs: number): Choice | undefined {
+  const { keyspace } = lifetime;
+  if (!lifetime.hasLeader) {
+    const copy = copiesOf(contents, lifetime).findLast((each) => each.atMs <= atMs);
+    return copy && { keyspace, copy };
+  }
+  // Of two chains that overlap, the later one has the shorter log. After a forced promotion it has the surviving history.
+  const serves = ({ fromMs, toMs }: Chain): boolean =>
+    atMs === Infinity ? toMs > lifetime.fromMs : fromMs <= atMs && atMs <= toMs;
+  return layoutsOf(contents, keyspace)
+    .map((layout) => ({ layout, chains: layout.flatMap((chains) => chains.findLast(serves) ?? []) }))
+    .flatMap(({ chains, layout }) => (chains.length === layout.length ? { keyspace, chains } : []))
+    .sort((one, other) => reachOf(one) - reachOf(other))
+    .at(-1);
+}
+
+/** Chooses the sources for a time. With Infinity, each partition is taken as far as the archive has it. */
+export function planAt(contents: Table, atMs: number, names: readonly string[] = []): Plan {
+  const chosen = new Map<string, Choice | undefined>();
+  for (const lifetime of lifetimesOf(contents, names)) {
+    if (atMs <= lifetime.fromMs || atMs > (lifetime.toMs ?? Infinity)) continue;
+    chosen.set(lifetime.keyspace, choiceAt(contents, lifetime, atMs) ?? chosen.get(lifetime.keyspace));
+  }
+  return {
+    choices: [...chosen.values()].filter((choice) => choice !== undefined),
+    lacking: [...chosen].flatMap(([keyspace, choice]) => (choice === undefined ? keyspace : [])),
+  };
+}

@@ -1,0 +1,73 @@
+/** Finds the commands in a log that delete many keys at once, so that an operator can restore the time before them. */
+import { Buffer } from 'node:buffer';
+import { FLUSHES } from '../access/denied-commands.js';
+import { stringOf } from '../commands/arguments.js';
+import { decodeBatch } from '../kv/batch-reader.js';
+import { uncompressBatch } from '../kv/compressed-batch.js';
+import { recordsOf, type Chain, type Deletion } from './contents.js';
+import { DELETION_RECORD } from './source.js';
+import type { ArchiveWriter } from './writer.js';
+
+const DETAIL_BYTES_MAX = 300;
+
+export function deletionIn(payload: Uint8Array): Pick<Deletion, 'action' | 'detail'> | null {
+  const batch = uncompressBatch(payload);
+  const bytes = Buffer.from(batch.buffer, batch.byteOffset, batch.length);
+  // Decoding every batch would cost the archiver more than all its other work.
+  if (![...FLUSHES, DELETION_RECORD].some((name) => bytes.includes(name, 0, 'latin1'))) return null;
+  const decoded = decodeBatch(batch);
+  for (const { args, name } of decoded.ok ? decoded.commands.flatMap(({ calls }) => calls?.list ?? []) : []) {
+    if (FLUSHES.includes(name)) return { action: 'flush', detail: '' };
+    if (name === 'private.set' && stringOf(args[0]).startsWith(DELETION_RECORD))
+      return { action: 'range', detail: Buffer.from(args[1] ?? []).toString('utf8', 0, DETAIL_BYTES_MAX) };
+  }
+  return null;
+}
+
+/** The partitions of one command are taken to delete within this time of each other. */
+const SAME_COMMAND_MS = 1000;
+const RECENT_MAX = 64;
+/** Every full segment repeats the list, and a test suite may flush all day. */
+const LISTED_MAX = 2000;
+
+/** Lists each command once, though every partition logs it. */
+export class DeletionList {
+  readonly #writer: ArchiveWriter;
+  /** The latest commands, each with its timestamp in the partitions that have shown it. */
+  readonly #recent: { record: Deletion; readonly stamps: Map<string, number> }[] = [];
+
+  constructor(writer: ArchiveWriter) {
+    this.#writer = writer;
+  }
+
+  add(
+    { keyspace, partition }: Chain['place'],
+    stampMs: number,
+    found: Pick<Deletion, 'action' | 'beforeMs' | 'detail'>,
+  ): void {
+    const name = `${keyspace}/${partition}`;
+    // During a renewal two chains of a partition show the same entry.
+    let command = this.#recent.find(
+      ({ record: { action, beforeMs, detail }, stamps }) =>
+        action === found.action &&
+        detail === found.detail &&
+        Math.abs(beforeMs - found.beforeMs) < SAME_COMMAND_MS &&
+        (stamps.get(name) ?? stampMs) === stampMs,
+    );
+    if (command === undefined) {
+      command = { record: { kind: 'deletion', id: this.#writer.newId(), keyspaces: [], ...found }, stamps: new Map() };
+      if (this.#recent.push(command) > RECENT_MAX) this.#recent.shift();
+      // The oldest record stays in the segments until the next full one.
+      for (const { id } of recordsOf(this.#writer, 'deletion').slice(0, 1 - LISTED_MAX))
+        this.#writer.records.delete(id);
+    }
+    const { beforeMs, keyspaces } = command.record;
+    command.stamps.set(name, stampMs);
+    command.record = {
+      ...command.record,
+      keyspaces: [...new Set([...keyspaces, keyspace])].sort(),
+      beforeMs: Math.min(beforeMs, found.beforeMs),
+    };
+    this.#writer.put(command.record, found.beforeMs);
+  }
+}

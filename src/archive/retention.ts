@@ -1,0 +1,68 @@
+/** Decides what an archive no longer needs. */
+import { blobOf, isUsable, recordsOf, type ArchiveRecord, type Chain, type Contents } from './contents.js';
+import { planAt, restorableSpans } from './coverage.js';
+import { BLOBS, originOf, SEGMENTS } from './objects.js';
+import type { Blob } from './blobs.js';
+import type { ArchiveTarget } from './target.js';
+
+export interface Expiry {
+  /** The start of the window. */
+  readonly fromMs: number;
+  /** The records that no time in the window needs. */
+  readonly expired: readonly ArchiveRecord[];
+  /** The blobs that take their place at the start of the window, and must be readable first. */
+  readonly successors: readonly Blob[];
+}
+
+/**
+ * The window ends at the last restorable time, or at the archiver's own time if that is earlier. So the last restorable
+ * state always stays, and one wrong clock deletes nothing early. Returns null if nothing has expired.
+ */
+export function expiryOf(contents: Contents, keepMs: number, wallMs: number): Expiry | null {
+  const spans = restorableSpans(contents);
+  const startMs = Math.floor(Math.min(spans.at(-1)?.[1] ?? -Infinity, wallMs) - keepMs);
+  if (startMs <= contents.summary.fromMs) return null;
+  const fromMs = Math.max(startMs, spans.find(([, toMs]) => toMs >= startMs)?.[0] ?? startMs);
+  const { choices } = planAt(contents, fromMs);
+  const copies = choices.flatMap((choice) => ('copy' in choice ? choice.copy : []));
+  const catalog = recordsOf(contents, 'catalog').findLast(({ atMs }) => atMs <= fromMs);
+  const isExpired = (record: ArchiveRecord): boolean => {
+    if (record.kind === 'chain') return record.end !== null && (record.toMs < startMs || !isUsable(record));
+    if (record.kind === 'lifetime') return record.toMs !== null && record.toMs < startMs;
+    if (record.kind === 'deletion') return record.beforeMs < startMs;
+    return record.atMs < startMs && record !== catalog && !copies.some((copy) => copy === record);
+  };
+  const expired = [...contents.records.values()].filter(isExpired);
+  if (expired.length === 0) return null;
+  const hasLost = (keyspace: string): boolean =>
+    expired.some(
+      (record) =>
+        (record.kind === 'chain' ? record.place : record.kind === 'copy' ? record : null)?.keyspace === keyspace,
+    );
+  const successors = choices
+    .filter(({ keyspace }) => hasLost(keyspace))
+    .flatMap((choice): readonly ArchiveRecord[] => ('copy' in choice ? [choice.copy] : choice.chains));
+  const blobs = [...successors, ...(catalog === undefined ? [] : [catalog])].flatMap((record) => blobOf(record) ?? []);
+  return { fromMs: startMs, expired, successors: blobs };
+}
+
+/** The first segment that any of the chains needs; Infinity without chains. */
+export function firstNeeded(chains: readonly Chain[]): number {
+  return chains.reduce((first, { firstSequence }) => Math.min(first, firstSequence), Infinity);
+}
+
+const DELETED_AT_ONCE = 1000;
+
+/**
+ * Deletes the archive's objects from before the segment `first`, except the blobs in `kept`. A later object is never
+ * deleted, since it may belong to an archiver that has taken over.
+ */
+export async function sweep(target: ArchiveTarget, first: number, kept: ReadonlySet<string>): Promise<void> {
+  for (const folder of [SEGMENTS, BLOBS]) {
+    const names: string[] = [];
+    for await (const { name } of target.list(folder))
+      if ((originOf(name)?.sequence ?? Infinity) < first && !kept.has(name.replace(/\.\d+$/, ''))) names.push(name);
+    for (let at = 0; at < names.length; at += DELETED_AT_ONCE)
+      await target.delete(names.slice(at, at + DELETED_AT_ONCE));
+  }
+}

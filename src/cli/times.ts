@@ -1,0 +1,49 @@
+/** Parsers of the options that take a duration or a time. */
+import { InvalidArgumentError } from 'commander';
+
+const UNITS_MS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+
+/** Parses a duration such as `90d` into milliseconds. */
+export function duration(text: string): number {
+  const [, count = '', unit = ''] = /^(\d{1,6})([smhd])$/.exec(text) ?? [];
+  const milliseconds = Number(count) * (UNITS_MS[unit] ?? 0);
+  if (milliseconds > 0) return milliseconds;
+  throw new InvalidArgumentError('Write a number with s, m, h or d, for example 90d.');
+}
+
+const AGO = /^(\d{1,6}) ?(s|secs?|seconds?|m|mins?|minutes?|h|hours?|d|days?) ago$/;
+const DATE_TIME = /^(\d{4}-\d\d-\d\d)(?:[t ](\d\d:\d\d)(:\d\d)?(?:[.,](\d{1,9}))? ?(z|utc|[+-]\d\d(?::?\d\d)?)?)?$/;
+
+/** Parses an ISO 8601 time, which is local without a zone, or one such as `10 minutes ago`, into milliseconds since 1970. */
+export function instant(text: string, nowMs: number): number {
+  const given = text.trim().toLowerCase();
+  const [, count, unit = ''] = AGO.exec(given) ?? [];
+  if (count !== undefined) return nowMs - Number(count) * (UNITS_MS[unit.charAt(0)] ?? 0);
+  const [, date, minute = '00:00', second = ':00', fraction = '', zone] = DATE_TIME.exec(given) ?? [];
+  const plain = `${date}T${minute}${second}.${fraction.padEnd(3, '0').slice(0, 3)}`;
+  const offset =
+    zone === undefined
+      ? ''
+      : /^[zu]/.test(zone)
+        ? 'Z'
+        : `${zone.slice(0, 3)}:${zone.length > 3 ? zone.slice(-2) : '00'}`;
+  const atMs = Date.parse(plain + offset);
+  // Date.parse takes 30 February for a day in March.
+  if (date === undefined || Number.isNaN(atMs) || utcText(Date.parse(`${plain}Z`)) !== `${plain}Z`)
+    throw new InvalidArgumentError(`Write a time like 2027-03-02T14:02:59Z, '2027-03-02 15:02' or '10 minutes ago'.`);
+  if (zone === undefined && !localText(atMs).startsWith(plain))
+    throw new InvalidArgumentError('The local clock has skipped this time: add a zone.');
+  return atMs;
+}
+
+export function utcText(ms: number): string {
+  return new Date(ms).toISOString();
+}
+
+/** A time in the local zone, with the offset of that zone. */
+export function localText(ms: number): string {
+  const minutes = -new Date(ms).getTimezoneOffset();
+  if (minutes === 0) return utcText(ms);
+  const offset = utcText(Math.abs(minutes) * 60_000).slice(11, 16);
+  return `${utcText(ms + minutes * 60_000).slice(0, -1)}${minutes < 0 ? '-' : '+'}${offset}`;
+}

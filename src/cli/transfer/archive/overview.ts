@@ -1,0 +1,103 @@
+/** What `archive show` and `archive verify` print. */
+import { recordsOf, type Contents, type Deletion } from '../../../archive/contents.js';
+import { planAt, restorableSpans } from '../../../archive/coverage.js';
+import { BLOBS, originOf, SEGMENTS } from '../../../archive/objects.js';
+import type { Survey } from '../../../archive/survey.js';
+import type { ArchiveTarget } from '../../../archive/target.js';
+import { formatTable } from '../../output/table.js';
+import { visible } from '../../output/visible.js';
+import { utcText } from '../../times.js';
+import { bytesText } from '../progress.js';
+
+interface Period {
+  readonly from: string;
+  readonly to: string;
+}
+
+/** The JSON output. Times are ISO 8601 in UTC, as --at takes them. */
+export interface Overview {
+  readonly target: string;
+  readonly cluster: string;
+  readonly objects: number;
+  readonly bytes: number;
+  readonly restorable: readonly Period[];
+  /** Periods in which the named keyspaces cannot be restored, and all others can. */
+  readonly gaps: readonly (Period & { readonly keyspaces: readonly string[] })[];
+  readonly deletions: readonly (Pick<Deletion, 'action' | 'detail' | 'keyspaces'> & { readonly before: string })[];
+  /** The times of the copies of each leaderless keyspace. */
+  readonly copies: Readonly<Record<string, readonly string[]>>;
+  readonly damage: readonly string[];
+}
+
+/** The chains may end a little before the catalog does, since an idle partition is read less often. That is no gap. */
+const OPEN_GAP_MS = 30_000;
+
+function gapsOf(contents: Contents): Overview['gaps'] {
+  const spans = restorableSpans(contents);
+  const { catalogMs } = contents.summary;
+  return spans.flatMap(([, endMs], at) => {
+    const toMs = (spans[at + 1]?.[0] ?? (catalogMs - endMs > OPEN_GAP_MS ? catalogMs + 1 : 0)) - 1;
+    if (toMs <= endMs) return [];
+    const keyspaces = [...new Set([endMs + 1, toMs].flatMap((ms) => planAt(contents, ms).lacking))];
+    return { from: utcText(endMs + 1), to: utcText(toMs), keyspaces };
+  });
+}
+
+export async function overviewOf(target: ArchiveTarget, { contents, damage }: Survey): Promise<Overview> {
+  let [objects, bytes] = [0, 0];
+  for (const folder of [SEGMENTS, BLOBS])
+    for await (const object of target.list(folder))
+      if (originOf(object.name) !== null) [objects, bytes] = [objects + 1, bytes + object.bytes];
+  const copies = new Map<string, string[]>();
+  for (const { atMs, keyspace } of recordsOf(contents, 'copy'))
+    copies.set(keyspace, [...(copies.get(keyspace) ?? []), utcText(atMs)]);
+  return {
+    target: target.address,
+    cluster: contents.summary.cluster,
+    objects,
+    bytes,
+    restorable: restorableSpans(contents).map(([fromMs, toMs]) => ({ from: utcText(fromMs), to: utcText(toMs) })),
+    gaps: gapsOf(contents),
+    deletions: recordsOf(contents, 'deletion')
+      .sort((one, other) => one.beforeMs - other.beforeMs)
+      .map(({ action, beforeMs, detail, keyspaces }) => ({ before: utcText(beforeMs), action, keyspaces, detail })),
+    copies: Object.fromEntries(copies),
+    damage: damage.map(({ message }) => message),
+  };
+}
+
+const ACTIONS: Readonly<Record<Deletion['action'], string>> = { flush: 'flush', drop: 'drop', range: 'deletion of' };
+
+export function overviewText({
+  bytes,
+  cluster,
+  copies,
+  damage,
+  deletions,
+  gaps,
+  objects,
+  restorable,
+}: Overview): string {
+  const periods = [
+    ...restorable.map(({ from, to }) => [from, to, 'restorable']),
+    ...gaps.map(({ from, keyspaces, to }) => [from, to, `gap in ${keyspaces.join(', ')}`]),
+  ].sort(([one = ''], [other = '']) => (one < other ? -1 : 1));
+  const undone = deletions.map(({ action, before, detail, keyspaces }) => [
+    `--at ${before}`,
+    `${ACTIONS[action]} ${detail}`,
+    keyspaces.join(', '),
+  ]);
+  const copied = Object.entries(copies).map(([keyspace, times]) => [
+    keyspace,
+    String(times.length),
+    times.at(-1) ?? '',
+  ]);
+  const sections = [
+    visible(`archive of cluster ${cluster}: ${bytesText(bytes)} in ${objects} objects`),
+    periods.length === 0 ? 'no time can be restored' : formatTable(['from', 'to', ''], periods),
+    undone.length > 0 && formatTable(['just before', 'command', 'keyspaces'], undone),
+    copied.length > 0 && formatTable(['leaderless keyspace', 'copies', 'last'], copied),
+    damage.length > 0 && damage.map((message) => visible(message)).join('\n'),
+  ];
+  return `${sections.filter((section) => section !== false).join('\n\n')}\n`;
+}
