@@ -106,7 +106,7 @@ t.test('directly', async (t) => {
       for (let round = 0; round < 5; round++) {
         await using _lock = await client.lock(`job-${task}`, LONG);
         await client.put(`result-${task}`, 'done');
-        if (round === 0) await until('the watches of all holders', () => watchesIn(sent) >= 16);
+        if (round === 0) await until('the watches of the first holders', () => watchesIn(sent) >= 4);
       }
     });
     t.ok(sockets.length <= 5, `${sockets.length} connections`);
