@@ -77,12 +77,29 @@ backup:
     requests: { cpu: 250m, memory: 512Mi }
     limits: { memory: 1Gi }
 
+# The continuous archive of docs/backup.md. Naming a target or a claim turns it on.
+archive:
+  # s3://bucket/prefix
+  target: ''
+  # A Secret whose keys become variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, AWS_ENDPOINT_URL.
+  existingSecret: ''
+  # An existing ServiceAccount that is bound to a role, in place of keys.
+  serviceAccountName: ''
+  # An existing PersistentVolumeClaim, in place of a bucket.
+  claimName: ''
+  keep: 7d
+  # Further pods are standbys. With a claim, they need one that several nodes can mount.
+  replicas: 1
+  resources:
+    requests: { cpu: 250m, memory: 512Mi }
+    limits: { memory: 1Gi }
+
 resources:
   requests: { cpu: '1', memory: 2Gi }
   limits: { memory: 2Gi }
 podAnnotations: {}
 
-# For the pods of replicas and of backups.
+# For the pods of replicas, backups and the archive.
 nodeSelector: {}
 tolerations: []
 priorityClassName: ''

@@ -23,7 +23,7 @@ import {
  */
 
 /** The name of the client whose certificate commands use. */
-const OPERATOR = 'operator';
+export const OPERATOR = 'operator';
 /** The file with the highest id so far, which outlasts that replica's entry and folder. */
 const LAST_ID = 'last-id';
 const PORTS = { peer: 7101, http: 8101, redis: 6101 } as const;

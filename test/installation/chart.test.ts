@@ -13,7 +13,7 @@ import { https, Pods } from './pods.js';
 
 t.setTimeout(300_000);
 const WITH_HELM = { ...needing('helm'), timeout: 240_000 };
-const EVERYTHING = '--set=monitoring.enabled=true,backup.claimName=backups';
+const EVERYTHING = '--set=monitoring.enabled=true,backup.claimName=backups,archive.claimName=archive';
 const OWN_SECRETS = '--set=tls.existingSecret=a,tls.existingClientSecret=b,auth.existingSecret=c';
 const read = (file: string): string => readFileSync(join(CHART, file), 'utf8');
 
@@ -98,6 +98,45 @@ t.test('its manifests fit together', WITH_HELM, async (t) => {
     rule.expr = rule.expr.replaceAll(`{${scope}}`, '').replaceAll(`${scope},`, '');
   }
   t.hasStrict(alerts, parse(read('../monitoring/alerts.yaml')));
+});
+
+t.test('it runs the archiver on request, for a bucket or a volume', WITH_HELM, async (t) => {
+  const helm = new Helm(testDirectory(t));
+  for (const off of [[], ['--set=archive=null']]) {
+    t.notOk((await helm.render(OWN_SECRETS, ...off)).some(({ kind }) => kind === 'Deployment'));
+  }
+  const bucket = '--set=archive.target=s3://b/shop,archive.keep=30d,archive.replicas=2';
+  const manifests = await helm.render(
+    OWN_SECRETS,
+    bucket,
+    '--set=archive.existingSecret=s3,archive.serviceAccountName=role',
+  );
+  const { replicas, selector, strategy, template } = find(manifests, 'Deployment', 'kv-archive').spec;
+  const { labels } = template.metadata;
+  const [container] = template.spec.containers;
+  t.strictSame(
+    [replicas, strategy, selector.matchLabels, template.spec.serviceAccountName],
+    [2, undefined, labels, 'role'],
+  );
+  t.strictSame(container.command, ['kvorum', 'archive', 'run', 's3://b/shop', '--keep', '30d']);
+  t.strictSame(container.envFrom, [{ secretRef: { name: 's3' } }]);
+  const replica = find(manifests, 'StatefulSet').spec.template;
+  t.strictSame(template.spec.securityContext, replica.spec.securityContext);
+  t.strictSame(container.securityContext, replica.spec.containers[0].securityContext);
+  t.notMatch(JSON.stringify(replica), /"s3"|"role"/, 'replicas get no access to the bucket');
+  t.notHasStrict(labels, replica.metadata.labels, 'no Service selects the archiver');
+  t.hasStrict(labels, find(manifests, 'NetworkPolicy').spec.ingress[1].from[0].podSelector.matchLabels);
+
+  const { spec } = find(await helm.render(OWN_SECRETS, '--set=archive.claimName=disk'), 'Deployment', 'kv-archive');
+  t.strictSame(spec.strategy, { type: 'Recreate' });
+  t.strictSame(spec.template.spec.volumes.at(-1), { name: 'archive', persistentVolumeClaim: { claimName: 'disk' } });
+  t.strictSame(spec.template.spec.containers[0].command.slice(3), ['/archive/kv', '--keep', '7d']);
+
+  await t.rejects(helm.render(bucket, '--set=archive.claimName=disk'), /not both/);
+  await t.rejects(helm.render('--set=archive.keep=7'), /specifications of the schema/);
+  for (const wrong of ['/data', 's3://ann:secret@b/shop']) {
+    await t.rejects(helm.render(`--set=archive.target=${wrong}`), /archive\.target must be s3:/);
+  }
 });
 
 t.test('replicas start from its files, pass its probes, and are backed up and restored', WITH_HELM, async (t) => {

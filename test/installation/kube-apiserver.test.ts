@@ -28,7 +28,14 @@ t.test('a real API server accepts the chart, and its upgrades', OPTIONS, async (
   await api('POST', `${shop}/serviceaccounts`, { metadata: { name: 'default' } });
   for (const kind of ['ServiceMonitor', 'PrometheusRule']) await define(api, kind);
   const install = (...flags: string[]): Promise<string> =>
-    helm.run('upgrade', '--install', 'kv', CHART, '--set=monitoring.enabled=true,backup.claimName=backups', ...flags);
+    helm.run(
+      'upgrade',
+      '--install',
+      'kv',
+      CHART,
+      '--set=monitoring.enabled=true,backup.claimName=backups,archive.claimName=archive',
+      ...flags,
+    );
   const secrets = (): Promise<Manifest[]> =>
     Promise.all(
       ['auth', 'ca', 'client', 'tls'].map(async (name) => (await api('GET', `${shop}/secrets/kv-${name}`)).data),
@@ -39,7 +46,8 @@ t.test('a real API server accepts the chart, and its upgrades', OPTIONS, async (
   t.matchStrict(await install(), /STATUS: deployed/);
   const [generated, replica] = [await secrets(), await template()];
   const { items } = await api('GET', '/apis/batch/v1/namespaces/shop/cronjobs');
-  for (const { spec } of [replica, ...items.map((job: Manifest) => job.spec.jobTemplate.spec.template)]) {
+  const archiver = (await api('GET', '/apis/apps/v1/namespaces/shop/deployments/kv-archive')).spec.template;
+  for (const { spec } of [replica, archiver, ...items.map((job: Manifest) => job.spec.jobTemplate.spec.template)]) {
     const volumes = [...spec.volumes, { name: 'data', persistentVolumeClaim: { claimName: 'data-kv-0' } }];
     const pod = { metadata: { name: 'pod' }, spec: { ...spec, volumes } };
     await t.resolves(api('POST', `${shop}/pods?dryRun=All`, pod), 'the standard "restricted" admits the pod');

@@ -7,7 +7,7 @@ app.kubernetes.io/name: kvorum
 app.kubernetes.io/instance: {{ include "kvorum.name" . | quote }}
 {{- end }}
 
-{{/* Excludes the pods of backups. */}}
+{{/* Excludes the pods of backups and of the archive. */}}
 {{- define "kvorum.replicaSelector" -}}
 {{ include "kvorum.selector" . }}
 app.kubernetes.io/component: replica
@@ -88,7 +88,7 @@ metadata:
 {{- mergeOverwrite $own .Values.topology | toYaml }}
 {{- end }}
 
-{{/* The pod fields that replicas and backups share. Ends in the volumes, so that a caller can add some. */}}
+{{/* The pod fields that replicas, backups and the archive share. Ends in the volumes, so that a caller can add some. */}}
 {{- define "kvorum.pod" -}}
 # The variables of a Service named kvorum would look like options.
 enableServiceLinks: false

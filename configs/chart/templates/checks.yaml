@@ -5,6 +5,15 @@
 {{- if ne (empty .Values.tls.existingSecret) (empty .Values.tls.existingClientSecret) }}
   {{- fail "Set both tls.existingSecret and tls.existingClientSecret, or neither" }}
 {{- end }}
+{{- with .Values.archive }}
+  {{- if and .target .claimName }}
+    {{- fail "Set archive.target or archive.claimName, not both" }}
+  {{- end }}
+  {{- /* The schema would quote the value, which may hold a secret. */}}
+  {{- if and .target (not (regexMatch "^s3://[A-Za-z0-9][A-Za-z0-9_.-]*(/[^@?#]*)?$" .target)) }}
+    {{- fail "archive.target must be s3://bucket/prefix. Credentials go into archive.existingSecret, and a directory needs archive.claimName" }}
+  {{- end }}
+{{- end }}
 {{- /* Helm sorts maps, so the order of the values cannot number the Redis databases. */}}
 {{- range $name, $options := omit (.Values.topology.keyspaces | default dict) "default" }}
   {{- if not (hasKey ($options | default dict) "database") }}

@@ -13,7 +13,7 @@ spec:
             matchLabels: {{- include "kvorum.replicaSelector" . | nindent 14 }}
     - ports: [{ port: {{ .Values.ports.http }} }, { port: {{ .Values.ports.redis }} }]
       from:
-        # Forwarded requests and backups.
+        # Forwarded requests, backups and the archive.
         - podSelector:
             matchLabels: {{- include "kvorum.selector" . | nindent 14 }}
         {{- with .Values.networkPolicy.clients }}{{ toYaml . | nindent 8 }}{{ end }}

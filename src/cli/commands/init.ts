@@ -4,6 +4,7 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import { KvorumError } from '../../base/errors/error.js';
 import { REPLICAS_MAX } from '../../config/options.js';
 import { createAuthority } from '../../tls/issue.js';
+import { ARCHIVER_UNIT, filesOfArchiver, filesOfMovedArchiver } from '../archiver-unit.js';
 import {
   filesOfCluster,
   filesOfNewHosts,
@@ -94,7 +95,8 @@ function create(
   }
   const hosts = hostsOfCluster(names, replicasPerHost);
   const authority = createAuthority(`${cluster} authority`, validFor(AUTHORITY_DAYS));
-  writeNew(filesOfCluster(cluster, out, hosts, authority, validFor(days), leaseReads), force);
+  const files = filesOfCluster(cluster, out, hosts, authority, validFor(days), leaseReads);
+  writeNew([...files, ...filesOfArchiver(cluster, out, hosts)], force);
   return hosts;
 }
 
@@ -106,7 +108,7 @@ function add({ days, force = false, hosts: names }: Flags, out: string): readonl
 
 function succeed({ days, force = false, hosts: names }: Flags, out: string): readonly Host[] {
   const { files, hosts, lost } = filesOfSuccessor(out, names, validFor(days));
-  writeNew(files, force);
+  writeNew([...files, ...filesOfMovedArchiver(out, hosts)], force);
   mkdirSync(join(out, LOST), { recursive: true });
   for (const id of lost) renameSync(join(out, id), join(out, LOST, id));
   return hosts;
@@ -140,6 +142,7 @@ function nextOfNew({ leaseReads }: Flags, out: string, hosts: readonly Host[]): 
     `       then here:  cd ${shellWord(out)} && kvorum status\n` +
     `users  kvorum user create <name>, on one of the hosts: until then every client with a certificate may do everything\n` +
     `apps   ${join(out, 'clients')} has the certificate of a client; kvorum certs issue --dir ${shellWord(join(out, 'ca'))} makes others\n` +
+    `undo   ${join(out, ARCHIVER_UNIT)} runs a continuous archive; its first lines say how to install it\n` +
     `reads  ${leaseReads === true ? 'the leader serves them under a lease' : 'each asks a majority; --lease-reads (reads: lease) is several times faster'}:\n` +
     `       for a lease, ${LEASE_TERMS}\n` +
     `keep   ${join(out, 'ca', 'ca.key')}: who has it can become any replica. It belongs on none of the hosts\n`

@@ -1,0 +1,47 @@
+{{- /* After an upgrade with --reuse-values, the defaults of values.yaml may be absent. */}}
+{{- $archive := .Values.archive | default dict }}
+{{- if or $archive.target $archive.claimName }}
+apiVersion: apps/v1
+kind: Deployment
+{{ include "kvorum.metadata" (list . "-archive") }}
+spec:
+  replicas: {{ $archive.replicas | default 1 | int }}
+  {{- if $archive.claimName }}
+  # A new pod on another node would wait for ever for a volume that only one node can mount.
+  strategy: { type: Recreate }
+  {{- end }}
+  selector:
+    matchLabels: {{- include "kvorum.selector" . | nindent 6 }}
+      app.kubernetes.io/component: archive
+  template:
+    metadata:
+      labels: {{- include "kvorum.selector" . | nindent 8 }}
+        app.kubernetes.io/component: archive
+    spec:
+      {{- include "kvorum.pod" . | nindent 6 }}
+        {{- with $archive.claimName }}
+        - { name: archive, persistentVolumeClaim: { claimName: {{ quote . }} } }
+        {{- end }}
+      {{- with $archive.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
+      terminationGracePeriodSeconds: 60
+      containers:
+        - name: archive
+          {{- include "kvorum.container" . | nindent 10 }}
+            {{- if $archive.claimName }}
+            - { name: archive, mountPath: /archive }
+            {{- end }}
+          command:
+            - kvorum
+            - archive
+            - run
+            - {{ $archive.target | default (print "/archive/" (include "kvorum.name" .)) | quote }}
+            - --keep
+            - {{ $archive.keep | default "7d" | quote }}
+          env: {{- include "kvorum.commandEnv" . | nindent 12 }}
+          {{- with $archive.existingSecret }}
+          envFrom: [{ secretRef: { name: {{ quote . }} } }]
+          {{- end }}
+          resources: {{ $archive.resources | default dict | toJson }}
+{{- end }}
