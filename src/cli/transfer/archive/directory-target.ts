@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdir, open, opendir, readdir, readFile, rename, stat, unlink } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import type { ArchiveTarget, StoredObject } from '../../../archive/target.js';
+import { systemClock } from '../../../base/clock.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { failureOf } from '../../failure.js';
 import { checkedFolder, checkedName, isNamePart } from './object-names.js';
@@ -15,7 +16,7 @@ export class DirectoryTarget implements ArchiveTarget {
   readonly address: string;
   /** The folders that were made and swept since `#preparedSinceMs`. Concurrent writes wait for one preparation. */
   readonly #prepared = new Map<string, Promise<void>>();
-  #preparedSinceMs = performance.now();
+  #preparedSinceMs = systemClock.monotonicMs();
 
   constructor(path: string) {
     this.address = resolve(path);
@@ -76,9 +77,9 @@ export class DirectoryTarget implements ArchiveTarget {
 
   /** Only writes prepare a folder, so reading an archive changes nothing. */
   #prepare(folder: string): Promise<void> {
-    if (performance.now() - this.#preparedSinceMs > STALE_MS) {
+    if (systemClock.monotonicMs() - this.#preparedSinceMs > STALE_MS) {
       this.#prepared.clear();
-      this.#preparedSinceMs = performance.now();
+      this.#preparedSinceMs = systemClock.monotonicMs();
     }
     const prepared = this.#prepared.get(folder) ?? this.#makeFolder(folder).then(() => removeStaleFiles(folder));
     this.#prepared.set(folder, prepared);
@@ -110,7 +111,7 @@ async function removeStaleFiles(folder: string): Promise<void> {
     const path = join(folder, name);
     const stats = await stat(path).catch(nullWhenMissing);
     // A file that cannot be removed only takes room, which is no reason to stop archiving.
-    if (stats !== null && Date.now() - stats.mtimeMs > STALE_MS) await unlink(path).catch(() => undefined);
+    if (stats !== null && systemClock.wallMs() - stats.mtimeMs > STALE_MS) await unlink(path).catch(() => undefined);
   }
 }
 
