@@ -14,7 +14,17 @@ tests:
       - { series: 'kvorum_warning{name="slow_disk", replica="n2"}', values: '1x40' }
       - { series: 'kvorum_repair_groups{state="damaged", replica="n2"}', values: '1x12' }
       - { series: 'kvorum_repair_rebuilt_total{replica="n1"}', values: '0 0 1x10' }
+      - { series: 'kvorum_archive_lag_seconds{target="/a", replica="n1"}', values: '300x12' }
+      - { series: 'kvorum_archive_lag_seconds{target="/b", replica="n1"}', values: '300x12' }
+      - { series: 'kvorum_archive_lag_seconds{target="/b", replica="n2"}', values: '20x12' }
     alert_rule_test:
+      - eval_time: 4m
+        alertname: KvorumArchiveBehind
+        exp_alerts:
+          - exp_labels: { severity: page, target: /a }
+            exp_annotations:
+              summary: 'Archive /a lacks the writes of the last minutes'
+              action: 'kvorum doctor shows whether its archiver runs, and its error. If the archive is gone for good: kvorum archive forget'
       - eval_time: 3m
         alertname: KvorumCopyDamaged
         exp_alerts:

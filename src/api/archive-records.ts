@@ -4,11 +4,14 @@
  */
 import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
-import { CLAIM_MS, type Report, type Verdict } from '../archive/source.js';
+import { CLAIM_MS, DELETION_RECORD, type Report, type Verdict } from '../archive/source.js';
 import { KvorumError } from '../base/errors/error.js';
 import type { KvReader, Operation } from '../kv/types.js';
 import { itemsUnder, parse } from '../replica/control/metadata/records.js';
+import { isDamage } from '../replica/damage-errors.js';
 import type { Keyspace, Router } from '../replica/router.js';
+import { groupsOf } from '../replica/routing/keyspace-admin.js';
+import { commandOf } from './resp/across/move-side.js';
 import { readOf, submitted } from './resp/keyspace-promises.js';
 
 const PREFIX = 'archive/';
@@ -38,7 +41,12 @@ function recordsIn(reader: KvReader): ArchiveRecord[] {
 export function archivesOf(router: Router): readonly ArchiveRecord[] {
   if (router.system === undefined) return [...(IN_MEMORY.get(router)?.values() ?? [])];
   const { reader = null } = router.system.group;
-  return reader === null ? [] : recordsIn(reader);
+  try {
+    return reader === null ? [] : recordsIn(reader);
+  } catch (error) {
+    if (isDamage(error)) return []; // Status and warnings must go on while the system group is repaired.
+    throw error;
+  }
 }
 
 /** The record after `report`; null if another archiver has the claim. */
@@ -102,4 +110,12 @@ export async function forgetArchive(router: Router, target: string): Promise<boo
   if (router.system === undefined) return IN_MEMORY.get(router)?.delete(target) === true;
   const { operations } = await submitted(router.system.group, { operations: [{ op: 'delete', key: keyOf(target) }] });
   return operations[0]?.status === 'deleted';
+}
+
+/** Marks the start of a range deletion in the log of each partition, if an archive reads them. It never fails the deletion. */
+export async function markDeletion(router: Router, keyspace: Keyspace, bounds: object): Promise<void> {
+  if (!keyspace.can.order || archivesOf(router).length === 0) return;
+  const value = Buffer.from(JSON.stringify(bounds));
+  const command = commandOf([['private.set', DELETION_RECORD, value]]);
+  await Promise.allSettled(groupsOf(keyspace).map((group) => submitted(group, command, { ignoresBound: true })));
 }

@@ -266,6 +266,12 @@ export class AdminClient {
     await this.#change('POST', '/admin/restore/users', { users, tokens }, options);
   }
 
+  /** Makes the cluster forget an archive that is gone for good, and resolves to whether it knew the archive. */
+  async forgetArchive(target: string, options: CallOptions = {}): Promise<boolean> {
+    checkOptions('forgetArchive', options, CALL);
+    return (await this.#change('DELETE', '/admin/archive', { target }, options))['forgotten'] === true;
+  }
+
   /** The libraries of FUNCTION LOAD, in the order of their names. */
   async functionLibraries(options: CallOptions = {}): Promise<readonly FunctionLibrary[]> {
     checkOptions('functionLibraries', options, CALL);

@@ -245,6 +245,26 @@ export class Requests implements WatchTransport<Endpoint> {
     throw failure ?? new KvorumError('cannot_connect');
   }
 
+  /** Makes one attempt at one replica: a GET, or a POST of `body`. Resolves to the response, or to the address of a redirect. */
+  async openOnce(
+    { base, caller }: Endpoint,
+    path: string,
+    { body, ...limits }: Pick<Call, 'signal' | 'timeoutMs'> & { readonly body?: object | undefined },
+  ): Promise<IncomingMessage | string> {
+    const headers = { ...this.#identity, ...(body && { 'content-type': 'application/json' }) };
+    const sent = body === undefined ? null : Buffer.from(JSON.stringify(body));
+    const call = { method: sent === null ? 'GET' : 'POST', path, headers, body: sent, connectMs: CONNECT_MS } as const;
+    try {
+      const { body: response, location, ...head } = await caller.open({ ...call, ...limits });
+      if (head.status === 200) return response;
+      const bytes = Buffer.concat(await response.toArray().catch(() => []));
+      if (head.status === 307 && location !== null && URL.canParse(location)) return new URL(location).origin;
+      throw refusalOf(base, false, { ...head, body: bytes }, parseObject(bytes)).error;
+    } catch (error) {
+      throw error instanceof CallError ? withoutAnswer(base, false, error).error : error;
+    }
+  }
+
   async #repeat(request: ClusterRequest, writer: WriterId | null, options: LanedOptions): Promise<Body> {
     const { signal, timeoutMs, [LANE]: lane } = options;
     const totalMs = timeoutMs ?? this.#options.timeoutMs;

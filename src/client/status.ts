@@ -22,6 +22,14 @@ export interface Status extends Readonly<Record<string, unknown>> {
   readonly feature_level?: FeatureLevelStatus | null;
   /** The keyspaces, the default one first. */
   readonly keyspaces: readonly KeyspaceStatus[];
+  /** The archives, each with the time up to which it restores the cluster. Older replicas omit the field. */
+  readonly archives?: readonly {
+    readonly target: string;
+    readonly restorable_to_ms: number | null;
+    readonly lag_ms: number;
+    readonly is_running: boolean;
+    readonly trouble: string | null;
+  }[];
   /** The splits in progress. Older replicas omit the field. */
   readonly splits?: readonly SplitStatus[];
   /** The replicas that are joining or leaving. Older replicas omit the field. */

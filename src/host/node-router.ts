@@ -3,6 +3,7 @@ import type { AccessControl } from '../access/access-control.js';
 import { Quota } from '../access/quota.js';
 import type { User } from '../access/users.js';
 import { parseGroupId, type GroupId, type ReplicaId } from '../base/brand.js';
+import { archiveViews } from '../api/archive-status.js';
 import { assertDefined } from '../base/assert.js';
 import { databaseName, DATABASES } from '../base/databases.js';
 import type { KvorumError } from '../base/errors/error.js';
@@ -86,6 +87,8 @@ export class NodeRouter implements Router {
     options.metrics.onScrape((sink) => {
       sink.set('kvorum_sessions_dropped_total', this.#sessionsDropped);
       sink.set('kvorum_backup_timestamp_seconds', this.#backupMs / 1000);
+      for (const { lag_ms: lagMs, target } of archiveViews(this))
+        sink.set('kvorum_archive_lag_seconds', lagMs / 1000, { target });
       const freeBytes = options.space?.left?.freeBytes;
       if (freeBytes !== undefined) sink.set('kvorum_disk_free_bytes', freeBytes);
     });

@@ -146,7 +146,7 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   closers.push(() => assembly.close());
   const { pubsub, replica, router, space, transport } = assembly;
   const parts = { topology, replica, storage, transport, metrics, logger, space, heap, certificates, restarts };
-  const warnings: Warnings = new Warnings(parts);
+  const warnings: Warnings = new Warnings({ ...parts, router });
   closers.push(async () => warnings.close());
   heap?.watch(memtablesOf(replica));
   replica.onTimer = (lagMs): void => {

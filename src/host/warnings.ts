@@ -1,3 +1,4 @@
+import { archiveWarnings } from '../api/archive-status.js';
 import { groupLabel, type ReplicaId } from '../base/brand.js';
 import { systemClock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
@@ -14,6 +15,7 @@ import {
 } from '../observe/warnings.js';
 import { OrderedMember } from '../replica/groups/ordered/member.js';
 import type { Replica } from '../replica/loop/replica.js';
+import type { Router } from '../replica/router.js';
 import type { Certificates } from '../tls/certificates.js';
 import { isAbsence } from '../transport/link-counters.js';
 import type { Transport } from '../transport/transport.js';
@@ -25,6 +27,8 @@ const POLL_MS = 5000;
 
 export interface WarningSources {
   readonly replica: Replica;
+  /** Absent where no archive can be recorded. */
+  readonly router?: Router;
   readonly transport: Pick<Transport, 'status'>;
   readonly metrics: Metrics;
   readonly logger: Logger;
@@ -60,7 +64,7 @@ export class Warnings {
   get all(): readonly Warning[] {
     const others = this.#all.filter(
       ({ name }) =>
-        !/^(certificate_|copy_|copies_|partitions_|keyspace_|replica_empty$|import_|founder_|address_not_|peer_not_admitted$|history_lost$)/.test(
+        !/^(archive_|certificate_|copy_|copies_|partitions_|keyspace_|replica_empty$|import_|founder_|address_not_|peer_not_admitted$|history_lost$)/.test(
           name,
         ),
     );
@@ -73,7 +77,7 @@ export class Warnings {
   }
 
   #ofGroups(): readonly Warning[] {
-    const { replica } = this.#sources;
+    const { replica, router } = this.#sources;
     const { risk } = replica.note;
     return [
       ...(risk === null ? [] : [{ name: 'founder_unguarded', detail: risk } as const]),
@@ -101,6 +105,8 @@ export class Warnings {
       ...partitionWarnings(replica),
       ...importWarnings(replica),
       ...boundWarnings(replica),
+      // A replica that is cut off from the system group misses the archiver's reports.
+      ...(router === undefined || replica.system?.member.caughtUp === false ? [] : archiveWarnings(router)),
     ];
   }
 

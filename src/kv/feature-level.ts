@@ -13,7 +13,7 @@
  *   and streams have the deletions of Redis 8.2.
  * - 6: the leader of a `semisync` pair can be rebuilt during a removal.
  * - 7: a cluster without a system group gets a history id, each epoch of `semisync` gets an id, and leases are renewed silently.
- * - 8: TIME and PUBLISH are calls of their transaction, and users can be denied commands.
+ * - 8: TIME and PUBLISH are calls of their transaction, users can be denied commands, and the cluster can be archived.
  */
 import { LIMITS } from '../base/limits.js';
 import type { Command } from './types.js';

@@ -230,6 +230,10 @@ export const METRICS = {
     'Time of the last snapshot that this replica has sent whole to a backup or an export; 0 if none since its start',
     [],
   ),
+  kvorum_archive_lag_seconds: gauge(
+    'Age of the latest time that the archive can restore; without one, the age of the archive',
+    ['target'],
+  ),
   kvorum_repair_groups: gauge('Groups whose local copy is not sound. `state` is damaged or rebuilding', ['state']),
   kvorum_comparison_passes_total: counter('Passes in which this replica has compared the copies of a group', []),
   kvorum_repair_rebuilt_total: counter('Groups that this replica has rebuilt from its peers', []),

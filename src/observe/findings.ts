@@ -102,6 +102,7 @@ const OF_CLUSTER: readonly string[] = [
   'address_not_followed',
   'partitions_unavailable',
   'copies_missing',
+  'archive_behind',
 ];
 const OF_CHANGES: readonly string[] = ['member_change_blocked', 'member_joining', 'member_leaving'];
 

@@ -10,8 +10,8 @@ type Outcome = 'ok' | 'rejected' | 'unknown';
  * input.
  */
 const LABEL_VALUES_MAX = 512;
-/** Operations that are slow by design: blocking ones, and `admin`, which streams large responses and changes. */
-const WAITING: ReadonlySet<string> = new Set(['wait', 'watch', 'replicate_sync', 'admin']);
+/** Operations that are slow by design: blocking ones, and those that stream large responses or make changes. */
+const WAITING: ReadonlySet<string> = new Set(['wait', 'watch', 'replicate_sync', 'admin', 'archive']);
 
 interface Account {
   readonly api: Api;

@@ -33,6 +33,7 @@ export const WARNING_NAMES = [
   'keyspace_undeclared',
   'peer_not_admitted',
   'history_lost',
+  'archive_behind',
 ] as const;
 export type WarningName = (typeof WARNING_NAMES)[number];
 

@@ -14,6 +14,7 @@ import { NO_COMPILERS, openApiDocument, type DescribedRoute } from './schema/ope
 import { readBody } from './middleware/read-body.js';
 import { route, type RouteSpec } from './route.js';
 import { ADMIN_ROUTES } from './routes/admin.js';
+import { ARCHIVE_ROUTES } from './routes/archive.js';
 import { BACKUP_ROUTES } from './routes/backup.js';
 import { TXN_ROUTES } from './routes/txn.js';
 import { BATCH_ROUTES } from './routes/batch.js';
@@ -144,6 +145,7 @@ function registerAll(app: FastifyInstance, routes: RouteTable, context: ServerCo
     ...CERTIFICATE_ROUTES,
     ...KEYSPACE_ROUTES,
     ...BACKUP_ROUTES,
+    ...ARCHIVE_ROUTES,
     ...IMPORT_ROUTES,
     ...FUNCTION_ROUTES,
     ...MEMBER_ROUTES,

@@ -56,26 +56,35 @@ export function streamBackup(
   earlier: EarlierEnd | null,
   withMoving = false,
 ): void {
-  const response = exchange.stream('application/octet-stream');
-  if (response === null) {
-    copy.close();
-    return;
-  }
-  exchange.extendTimeout(IDLE_TIMEOUT_MS);
   const head = headOf(exchange.router, place, copy, earlier);
-  sendAll(response, framesOf(head, copy, withMoving), () => exchange.isDraining)
-    .then(() => exchange.router.onBackupSent?.(head.taken_at_ms))
-    .catch(() => response.destroy()) // The missing last frame tells the client that the backup is incomplete.
+  void streamFrames(exchange, framesOf(head, copy, withMoving))
+    .then((isWhole) => (isWhole ? exchange.router.onBackupSent?.(head.taken_at_ms) : undefined))
     .finally(() => copy.close());
+}
+
+type Frames = Iterable<Buffer> | AsyncIterable<Buffer>;
+
+/** Responds with frames, one per turn and with backpressure. Resolves to whether all were sent. */
+export async function streamFrames(exchange: Exchange, frames: Frames): Promise<boolean> {
+  const response = exchange.stream('application/octet-stream');
+  if (response === null) return false;
+  exchange.extendTimeout(IDLE_TIMEOUT_MS);
+  try {
+    await sendAll(response, frames, () => exchange.isDraining);
+    return true;
+  } catch {
+    response.destroy(); // The missing last frame tells the client that the stream is incomplete.
+    return false;
+  }
 }
 
 /** Concurrent streams queue for turns, so that many delay other requests no more than one does. */
 let lastTurn: Promise<void> = Promise.resolve();
 
-async function sendAll(response: ServerResponse, frames: Iterable<Buffer>, isOver: () => boolean): Promise<void> {
+async function sendAll(response: ServerResponse, frames: Frames, isOver: () => boolean): Promise<void> {
   const gone = new AbortController();
   response.once('close', () => gone.abort());
-  for (const frame of frames) {
+  for await (const frame of frames) {
     if (!response.write(frame)) await once(response, 'drain', { signal: gone.signal });
     await (lastTurn = lastTurn.then(() => nextTurn()));
     if (isOver()) throw new Error('the replica is shutting down');

@@ -9,6 +9,7 @@ import { LIMITS } from '../../../base/limits.js';
 import { nextTurn, performance } from '../../../base/timers.js';
 import type { CommandResult, KeyString, KvReader, ScanOptions } from '../../../kv/types.js';
 import type { Keyspace, WriteWaiter } from '../../../replica/router.js';
+import { markDeletion } from '../../archive-records.js';
 import type { Exchange } from '../exchange.js';
 import { printable } from '../format/query.js';
 import type { Used } from '../middleware/authorize.js';
@@ -209,6 +210,10 @@ function deleteRange(exchange: Exchange, values: ValuesOf<typeof DELETE_FIELDS>,
     consistency: { consistency: !order ? 'one' : writeQuorum ? 'strong' : 'linearizable' },
     pageKeys: DELETE_PAGE_KEYS,
     process: async (keys) => {
+      if (written === null && cursorOf(values, false) === null) {
+        await markDeletion(exchange.router, keyspace, boundsOf(values));
+        exchange.checkRights();
+      }
       written = await deleteKeys(exchange, keyspace, keys);
       return written.operations.filter(({ status }) => status === 'deleted').length;
     },

@@ -27,6 +27,7 @@ export const STATUS_ROUTES: readonly RouteSpec[] = [
           type: ['object', 'null'],
         },
         keyspaces: part.OBJECTS,
+        archives: part.OBJECTS,
         splits: part.OBJECTS,
         member_changes: part.OBJECTS,
         downtimes: part.OBJECTS,

@@ -9,6 +9,7 @@ import { shortageOf } from './semisync.js';
 import { quorumRemedy } from '../../../replica/groups/semisync/refusals.js';
 import type { BoundView } from '../../../base/eviction.js';
 import type { KeyspaceView } from '../../../client/status.js';
+import { archiveViews } from '../../archive-status.js';
 
 /** Builds the /status document: this replica, its keyspaces, the topology and its peer links. */
 export function statusDocument(router: Router): Record<string, unknown> {
@@ -24,6 +25,7 @@ export function statusDocument(router: Router): Record<string, unknown> {
     not_ready: checks.filter(({ ok }) => !ok).map(({ detail, name }) => ({ name, detail })),
     draining: router.draining,
     warnings: router.warnings ?? [],
+    archives: archiveViews(router),
     time_ms: systemClock.wallMs(),
     cluster_time_ms: router.nowMs(),
     feature_level:

@@ -1,0 +1,53 @@
+/** How far the cluster's archives are behind, for GET /status, the warnings and the metrics. */
+import { visible } from '../base/visible.js';
+import type { Warning } from '../observe/warnings.js';
+import type { Router } from '../replica/router.js';
+import { archivesOf, type ArchiveRecord } from './archive-records.js';
+
+/** Four times the interval at which an idle archiver advances. The alert KvorumArchiveBehind has the same bound. */
+const BEHIND_MS = 120_000;
+/** An archiver reports every few seconds. */
+const SILENT_MS = 30_000;
+
+export interface ArchiveView {
+  readonly target: string;
+  readonly restorable_to_ms: number | null;
+  /** The age of the restorable time; without one, the age of the archive. */
+  readonly lag_ms: number;
+  readonly is_running: boolean;
+  readonly trouble: string | null;
+}
+
+function viewOf(record: ArchiveRecord, nowMs: number): ArchiveView {
+  const { reportedMs, restorableToMs, sinceMs, target, trouble, writer } = record;
+  // After a clock has stepped back, the times of a dead archiver lie in the future.
+  const silentMs = Math.abs(nowMs - reportedMs);
+  return {
+    target,
+    restorable_to_ms: restorableToMs,
+    lag_ms: Math.floor(Math.max(silentMs, nowMs - (restorableToMs ?? sinceMs))),
+    is_running: writer !== null && silentMs < SILENT_MS,
+    trouble,
+  };
+}
+
+export function archiveViews(router: Router): readonly ArchiveView[] {
+  return archivesOf(router).map((record) => viewOf(record, router.nowMs()));
+}
+
+/** The text names no age, so that all replicas give the same one. */
+function detailOf({ is_running: isRunning, restorable_to_ms: toMs, target, trouble }: ArchiveView): string {
+  const state =
+    toMs === null
+      ? 'cannot restore the cluster yet'
+      : `restores the cluster only up to ${new Date(toMs).toISOString()}`;
+  const advice = isRunning
+    ? `Its archiver runs, ${trouble === null ? 'and reports no error: it is still taking snapshots, or cannot keep up' : 'and goes on once its error is mended'}`
+    : 'No archiver reports: start `kvorum archive run <target>`, or if the archive is gone for good, run `kvorum archive forget <target>`';
+  return visible(`${target} ${state}. ${advice}${trouble === null ? '' : `. The archiver's last error: ${trouble}`}`);
+}
+
+export function archiveWarnings(router: Router): readonly Warning[] {
+  const behind = archiveViews(router).filter(({ lag_ms: lagMs }) => lagMs > BEHIND_MS);
+  return behind.map((view) => ({ name: 'archive_behind', detail: detailOf(view) }));
+}
