@@ -29,6 +29,8 @@ export interface BackupHead {
   /** Time of the backup in Unix milliseconds. */
   readonly taken_at_ms: number;
   readonly keyspaces: readonly string[];
+  /** True if `keyspaces` is a selection, and false if the cluster had no others. Absent before 0.9. */
+  readonly selected?: boolean;
   /** The predecessor of an incremental backup; absent in a full one. */
   readonly continues?: { readonly sha256: string; readonly taken_at_ms: number };
   /** The options of each keyspace. Like the next two fields, absent in backups of earlier versions. */

@@ -65,6 +65,8 @@ export interface BackupOptions extends CallOptions {
   readonly longKeys?: boolean | undefined;
   /** Whether to include the keys that an unfinished MOVE has taken. If absent, the call waits until none is in transit. */
   readonly moving?: boolean;
+  /** Whether the response may wait for hours until it is read. */
+  readonly queued?: boolean;
 }
 
 export interface RestoreOptions extends CallOptions {
@@ -182,13 +184,15 @@ export class AdminClient {
       'history',
       'longKeys',
       'moving',
+      'queued',
       'since',
     ]);
-    const { collections, expiringFields, history, longKeys, moving, since, ...call } = options;
+    const { collections, expiringFields, history, longKeys, moving, queued, since, ...call } = options;
     const reads = {
       collections: collections === true ? 'true' : undefined,
       expiring_fields: expiringFields === true ? 'true' : undefined,
       long_keys: longKeys === true ? 'true' : undefined,
+      queued: queued === true ? 'true' : undefined,
     };
     const path = `/admin/backup${query({ keyspace, since, history, moving: moving?.toString(), ...reads })}`;
     return await this.requests.open(path, { timeoutMs: CHECKPOINT_MS, ...call });

@@ -79,6 +79,7 @@ const KINDS = {
   moving: FLAG,
   importing: FLAG,
   missing: FLAG,
+  queued: FLAG,
   consistency: TEXT,
   context: TEXT,
   cursor: TEXT,

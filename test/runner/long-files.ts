@@ -100,6 +100,7 @@ export const LONG_FILES: readonly string[] = [
   'cluster/repair/secured',
   'cluster/report',
   'cluster/restore',
+  'cluster/restore-chain',
   'cluster/semisync',
   'cluster/semisync-members',
   'cluster/small-heaps',

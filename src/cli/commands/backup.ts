@@ -4,9 +4,12 @@ import type { PartSummary } from '../../backup/checker.js';
 import type { BackupHead } from '../../backup/documents.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { FirstMoveError } from '../transfer/cut.js';
+import { naming } from '../transfer/file-error.js';
 import { keyspacesMarkedBy05 } from '../transfer/follow/legacy/marks.js';
 import { isSameFile, withFiles } from '../transfer/input-file.js';
 import { OutputFile } from '../transfer/output-file.js';
+import { StoppedSendingError } from '../transfer/parts.js';
+import { PartLostError } from '../transfer/queued-parts.js';
 import { readEarlier } from '../transfer/earlier-backup.js';
 import { bytesText, Progress } from '../transfer/progress.js';
 import { unfinishedWarnings } from '../transfer/restore-unfinished.js';
@@ -33,6 +36,9 @@ Examples:
 const FOLLOWED =
   'An import --follow of 0.5 has not finished: run `kvorum import --finish` after restoring this backup.';
 
+/** How often a backup to a file begins, if replicas keep stopping. */
+const ATTEMPTS_MAX = 5;
+
 interface BackupFlags {
   readonly keyspace?: readonly string[];
   readonly since?: string;
@@ -50,10 +56,10 @@ export function backupCommand(): Command {
     .option('--users', 'save users and tokens, also with --keyspace')
     .option('--no-users', 'leave users and tokens out')
     .addHelpText('after', HELP)
-    .action(run);
+    .action((path: string, flags: BackupFlags, command: Command) => run(path, flags, command));
 }
 
-async function run(path: string, flags: BackupFlags, command: Command): Promise<void> {
+async function run(path: string, flags: BackupFlags, command: Command, attempt = 1): Promise<void> {
   const { keyspace: names = [], since, users = names.length === 0 } = flags;
   command.setOptionValue('keyspace', undefined); // Keep the client unbound to a keyspace: the backup requests each by name.
   if (since !== undefined) await refuseSameFile(path, since);
@@ -62,12 +68,14 @@ async function run(path: string, flags: BackupFlags, command: Command): Promise<
   try {
     const onRead = (bytes: number): void => progress.show(() => `read ${bytesText(bytes)} of ${since}`);
     const earlier =
-      since === undefined ? null : await withFiles([since], ([from = since]) => readEarlier(from, onRead));
+      since === undefined
+        ? null
+        : await withFiles([since], ([from = since]) => readEarlier(from, onRead).catch(naming(since)));
     const onProgress = (bytes: number, name: string): void => progress.show(() => `${bytesText(bytes)}, ${name}`);
     const followed = await keyspacesMarkedBy05(clientOf(command), (name) =>
       clientOf(command, undefined, undefined, name),
     );
-    const { bytes, head, keys, parts } = await takeBackup(clientOf(command), file, {
+    const { bytes, head, keys, late, parts } = await takeBackup(clientOf(command), file, {
       names,
       earlier,
       users,
@@ -76,7 +84,16 @@ async function run(path: string, flags: BackupFlags, command: Command): Promise<
     await file.finish();
     progress.end();
     const isFollowed = followed.some(({ keyspace }) => names.length === 0 || names.includes(keyspace));
-    const warnings = [...warningsOf(head, users), ...unfinishedWarnings(parts), ...(isFollowed ? [FOLLOWED] : [])];
+    const warnings = [
+      ...warningsOf(head, users),
+      ...unfinishedWarnings(parts),
+      ...lateWarnings(late),
+      ...(isFollowed ? [FOLLOWED] : []),
+      ...(file.warning === null ? [] : [file.warning]),
+    ];
+    // The file is complete, so a summary that cannot be printed is no failure.
+    for (const stream of [process.stdout, process.stderr])
+      stream.removeAllListeners('error').on('error', () => undefined);
     for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
     if (wantsJson(command) && !file.isStdout)
       return printJson({ file: path, keys, bytes, parts, ...userCounts(head), warnings });
@@ -87,9 +104,16 @@ async function run(path: string, flags: BackupFlags, command: Command): Promise<
   } catch (error) {
     progress.end();
     file.discard();
-    if (!(error instanceof FirstMoveError) || file.directory === undefined) throw error;
-    await run(path, { ...flags, keyspace: names }, command);
+    const isCurable = [FirstMoveError, PartLostError, StoppedSendingError].some((kind) => error instanceof kind);
+    // What a pipe has received cannot be taken back, and stdin cannot be read again.
+    if (!isCurable || file.directory === undefined || since === '-' || attempt === ATTEMPTS_MAX) throw error;
+    await run(path, { ...flags, keyspace: names }, command, attempt + 1);
   }
+}
+
+function lateWarnings(late: readonly string[]): readonly string[] {
+  if (late.length === 0) return [];
+  return [`${late.length} partitions, from ${late[0]} on, were saved later than the others: see their times.`];
 }
 
 async function refuseSameFile(path: string, since: string): Promise<void> {

@@ -4,9 +4,10 @@ import type { BackupSummary } from '../../backup/checker.js';
 import type { KvorumClient } from '../../client/client.js';
 import { bytesText, Progress } from '../transfer/progress.js';
 import { atOption, withSources } from '../transfer/archive/archived-backup.js';
-import { readChain, type NamedFile } from '../transfer/backup-chain.js';
+import { readChain, type BackupChain, type NamedFile } from '../transfer/backup-chain.js';
 import { prefixOption } from '../transfer/key-prefix.js';
 import { restoreBackup, type Restored } from '../transfer/restore-backup.js';
+import { keyspaceMeant } from '../transfer/restore-databases.js';
 import { RestoreLogin } from '../transfer/restore-users.js';
 import { printJson } from '../output/json.js';
 import { visible } from '../output/visible.js';
@@ -51,7 +52,7 @@ export function restoreCommand(): Command {
     .addOption(atOption())
     .option('--verify', 'only verify the files and show their contents')
     .option('--keyspace <name...>', 'restore only these keyspaces')
-    .option('--into <name>', 'restore a single keyspace under this name')
+    .option('--into <name>', 'restore a single keyspace under this name, or into this Redis database')
     .option('--overwrite', 'allow non-empty keyspaces: keys in the backup are replaced, others are kept')
     .addOption(
       new Option('--missing', 'allow non-empty keyspaces: only keys that do not exist are written').conflicts(
@@ -87,8 +88,8 @@ async function run(
   try {
     const chain = await readChain(files, (bytes) => progress.show(() => `checked ${bytesText(bytes)}`));
     const { summary } = chain;
-    if (flags.verify === true) return showSummary(command, summary, progress);
-    const names = targetsOf(summary, flags);
+    if (flags.verify === true) return showSummary(command, chain, progress);
+    const chosen = chosenIn(summary, flags);
     // Each client of the login overwrites `flags.keyspace`.
     const isWhole = flags.keyspace === undefined && flags.into === undefined && flags.prefix === undefined;
     const login = new RestoreLogin((keyspace, token) => {
@@ -97,6 +98,8 @@ async function run(
       return clientOf(command, REQUEST_MS);
     });
     await reportBootstrapWait(login.client(), progress);
+    const into = flags.into === undefined ? undefined : await keyspaceMeant(login.client(), flags.into);
+    const names = new Map(chosen.map((name) => [name, into ?? name]));
     const expected = summary.parts.reduce((sum, { keys, keyspace }) => sum + (names.has(keyspace) ? keys : 0), 0);
     const restored = await restoreBackup(chain, login, {
       names,
@@ -145,17 +148,20 @@ function resultText(
   return lines.flatMap((line) => (line === false ? [] : `${line}\n`)).join('');
 }
 
-function showSummary(command: Command, summary: BackupSummary, progress: Progress): void {
+function showSummary(command: Command, { summary, warnings = [] }: BackupChain, progress: Progress): void {
   progress.end();
+  for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
   const { access: _hashes, functions, ...shown } = summary;
   if (wantsJson(command))
-    return printJson({ ...shown, ...userCounts(summary), libraries: functions?.map(({ name }) => name) });
+    return printJson({ ...shown, ...userCounts(summary), libraries: functions?.map(({ name }) => name), warnings });
   const { bytes, cluster, keys, parts } = summary;
   const content = `${partsTable(parts)}\n${usersText(summary)}${librariesText(summary)}${summaryText(keys, bytes, progress.seconds)}`;
-  process.stdout.write(`whole backup of cluster ${cluster}\n${content}\n`);
+  process.stdout.write(
+    `whole backup of ${summary.selected === true ? 'selected keyspaces of ' : ''}cluster ${cluster}\n${content}\n`,
+  );
 }
 
-function targetsOf({ keyspaces }: BackupSummary, { into, keyspace }: RestoreFlags): ReadonlyMap<string, string> {
+function chosenIn({ keyspaces }: BackupSummary, { into, keyspace }: RestoreFlags): readonly string[] {
   const unknown = keyspace?.find((name) => !keyspaces.includes(name));
   if (unknown !== undefined) {
     const detail = `The backup has no keyspace ${unknown}; it has: ${keyspaces.join(', ')}`;
@@ -168,5 +174,5 @@ function targetsOf({ keyspaces }: BackupSummary, { into, keyspace }: RestoreFlag
       `--into takes one keyspace, and these are ${chosen.length}: choose one with --keyspace`,
     );
   }
-  return new Map(chosen.map((name) => [name, into ?? name]));
+  return chosen;
 }

@@ -13,6 +13,8 @@ import {
   type KeyHash,
 } from '../../backup/key-digest.js';
 import { elementsOf, isExpiringField, needsOrder } from '../../kv/collections/chunk.js';
+import { contentOfChain, type NamedSummary } from './chain-summary.js';
+import { naming } from './file-error.js';
 import { chunksOf, withFiles } from './input-file.js';
 
 /** An input file and its name in errors, which differ for a temporary copy. */
@@ -40,13 +42,13 @@ interface Link extends PartSummary {
 
 /** A full backup and the increments that continue it, oldest first. */
 export interface BackupChain {
-  /** The last file's summary, with the final key counts and the total bytes of all files. */
+  /** The summary of what the files hold together, with the final key counts and the total bytes of all files. */
   readonly summary: BackupSummary;
   /** The parts that make up each partition of the summary, oldest first, starting with a full copy. */
   readonly links: readonly (readonly Link[])[];
+  /** What comes from an earlier file than the last, and what is left out. */
+  readonly warnings?: readonly string[];
 }
-
-type Earlier = BackupSummary & Pick<NamedFile, 'name'>;
 
 function notContinued(why: string): KvorumError {
   return new KvorumError('backup_not_continued', why);
@@ -56,7 +58,7 @@ function instant(ms: number): string {
   return new Date(ms).toISOString();
 }
 
-function checkOrder(name: string, { continues }: BackupSummary, before: Earlier | null): void {
+function checkOrder(name: string, { continues }: BackupSummary, before: NamedSummary | null): void {
   if (before === null) {
     if (continues === undefined) return;
     const missing = `the backup of ${instant(continues.taken_at_ms)}`;
@@ -102,16 +104,17 @@ export async function readChain(
 ): Promise<BackupChain> {
   const all: Link[] = [];
   let bytes = 0;
-  let before: Earlier | null = null;
+  const files: NamedSummary[] = [];
   for (const source of sources) {
-    const [summary, links] = await readFile(source, onProgress);
-    checkOrder(source.name, summary, before);
-    before = { ...summary, name: source.name };
+    const [summary, links] = await readFile(source, onProgress).catch(naming(source.name));
+    checkOrder(source.name, summary, files.at(-1) ?? null);
+    files.push({ ...summary, name: source.name });
     bytes += summary.bytes;
     all.push(...links);
   }
-  if (before === null) throw new KvorumError('usage', 'A backup has a file');
-  const { name: last, ...summary } = before;
+  const last = files.at(-1);
+  if (last === undefined) throw new KvorumError('usage', 'A backup has a file');
+  const { summary, warnings } = contentOfChain(files, last);
   const links = summary.parts.map(({ keyspace, partition }) => {
     const own = all.filter((link) => link.keyspace === keyspace && link.partition === partition);
     return own.slice(own.findLastIndex(({ since }) => since === undefined));
@@ -119,12 +122,11 @@ export async function readChain(
   const parts: PartSummary[] = [];
   for (const [at, part] of summary.parts.entries()) {
     const own = links[at] ?? [];
-    if (own[0]?.since !== undefined || own.at(-1)?.source !== sources.at(-1))
-      throw notContinued(`${last} has a part without a beginning`);
+    if (own[0]?.since !== undefined) throw notContinued(`${last.name} has a part without a beginning`);
     parts.push(own.length === 1 ? part : await withMergedCounts(part, own));
   }
   const keys = parts.reduce((sum, part) => sum + part.keys, 0);
-  return { summary: { ...summary, parts, keys, bytes }, links };
+  return { summary: { ...summary, parts, keys, bytes }, links, warnings };
 }
 
 /** The summary of a partition's last part, with the numbers of keys that all its parts give together. */

@@ -10,22 +10,23 @@ import type { KvorumClient } from '../../client/client.js';
 import type { KeyspaceView } from '../../client/status.js';
 import type { EngineName } from '../../config/topology.js';
 import { ENGINE_CAPABILITIES } from '../../replica/capabilities.js';
-import { askForPart, namedKeyspaces, openPart, partName, splitMeanwhile } from './parts.js';
+import { askForPart, namedKeyspaces, openPart, partName, readPart, REQUESTS_MAX, splitMeanwhile } from './parts.js';
+import { QueuedParts, type PartFrames, type PartRequest } from './queued-parts.js';
 import { RETRY_TIMEOUT_MS, withRetries } from './retries.js';
 import { Spool, type Chunks } from './spool.js';
 
 /** The longest pause of MOVE in each attempt. The first writes nothing; the last ones outlast a sweep or a slow checkpoint. */
 const PAUSES_MS = [0, 2000, 4000, 8000, 30_000, 30_000];
 const POLL_MS = 50;
-/** The most requests that await their answer at once. */
-const REQUESTS_MAX = 16;
 
 export interface Cut extends Disposable {
   readonly views: readonly KeyspaceView[];
   /** The options of `views`, if those were listed anew. */
   readonly settings?: ClusterSettings['keyspaces'];
-  /** Hands out the snapshot of a part, once; undefined if the caller is to request it. */
-  take(keyspace: string, part: string): Chunks | undefined;
+  /** The parts whose snapshots were taken only at their turn, and not together with the others. */
+  readonly late: ReadonlySet<string>;
+  /** Reads a part, once. Throws PartLostError or StoppedSendingError. */
+  read(keyspace: string, part: PartRequest): PartFrames;
   /** To be called after the last part was read. Throws FirstMoveError. */
   confirm(): Promise<void>;
 }
@@ -36,7 +37,7 @@ export interface CutOptions {
   readonly directory?: string | undefined;
 }
 
-/** The keyspaces had seen no MOVE, so their snapshots were taken one by one. A second attempt takes them together. */
+/** The keyspaces had seen no MOVE, so nothing paused it during their snapshots. A second attempt does. */
 export class FirstMoveError extends KvorumError {
   constructor() {
     super('busy', 'The first MOVE between these keyspaces ran while they were read: repeat the command');
@@ -62,7 +63,9 @@ export async function openCut(client: KvorumClient, names: readonly string[], op
     const confirm = async (): Promise<void> => {
       if (first.parts.length > 0 && hasMoves(await survey(client, names))) throw new FirstMoveError();
     };
-    return { views: first.views, take: () => undefined, confirm, [Symbol.dispose]: () => undefined };
+    const queue = await queued(client, first.views, options);
+    const read: Cut['read'] = (_keyspace, part) => queue.read(part);
+    return { views: first.views, late: queue.late, read, confirm, [Symbol.dispose]: () => queue[Symbol.dispose]() };
   }
   let before = first;
   const paused = new Set<string>();
@@ -83,6 +86,21 @@ export async function openCut(client: KvorumClient, names: readonly string[], op
     await pause(0);
   }
   throw new KvorumError('busy', 'Keys kept moving between the keyspaces: repeat the command, or give one --keyspace');
+}
+
+async function queued(
+  client: KvorumClient,
+  views: readonly KeyspaceView[],
+  { optionsOf }: CutOptions,
+): Promise<QueuedParts> {
+  const queue = new QueuedParts(client);
+  const requestOf = ({ name, partition, view }: Part): PartRequest => ({
+    name,
+    partitions: view.partitions,
+    options: optionsOf?.(view, partition) ?? {},
+  });
+  await queue.open(views.flatMap(partsOf).map(requestOf));
+  return queue;
 }
 
 function hasMoves({ parts }: Survey): boolean {
@@ -156,8 +174,9 @@ async function attempt(
   client: KvorumClient,
   names: readonly string[],
   before: Survey,
-  { directory = tmpdir(), optionsOf }: CutOptions,
+  options: CutOptions,
 ): Promise<Cut | null> {
+  const { directory = tmpdir(), optionsOf } = options;
   const { parts, views } = before;
   // Unlike the listing, this read is linearizable, so it shows a database that an earlier MOVE has created.
   const { keyspaces: settings } = await withRetries(RETRY_TIMEOUT_MS, () => client.backupSettings());
@@ -185,10 +204,22 @@ async function attempt(
   const unread = new Map(
     Array.from(responses, ([name, chunks]) => [name, name === first?.name ? chunks : spool.add(chunks)]),
   );
-  const take: Cut['take'] = (keyspace, part) => {
-    const chunks = unread.get(part);
-    if (!unread.delete(part) && parts.some(({ view }) => view.keyspace === keyspace)) throw splitMeanwhile(keyspace);
-    return chunks;
+  // A later snapshot cannot replace one of the cut. Only leaderless keyspaces, which have no MOVE, are queued.
+  const isInCut = (keyspace: string): boolean => parts.some(({ view }) => view.keyspace === keyspace);
+  const queue = await queued(
+    client,
+    views.filter(({ keyspace }) => !isInCut(keyspace)),
+    options,
+  );
+  const read: Cut['read'] = (keyspace, part) => {
+    if (!isInCut(keyspace)) return queue.read(part);
+    const chunks = unread.get(part.name);
+    if (!unread.delete(part.name)) throw splitMeanwhile(keyspace);
+    return readPart(client, part.name, part.options, chunks);
   };
-  return { views, settings, take, confirm: () => Promise.resolve(), [Symbol.dispose]: close };
+  const dispose = (): void => {
+    close();
+    queue[Symbol.dispose]();
+  };
+  return { views, settings, late: queue.late, read, confirm: () => Promise.resolve(), [Symbol.dispose]: dispose };
 }

@@ -33,7 +33,8 @@ export async function* exportBackup(
   files: readonly NamedFile[],
   only: string | undefined,
 ): AsyncGenerator<ExportedPage, void, undefined> {
-  const { links, summary } = await readChain(files);
+  const { links, summary, warnings = [] } = await readChain(files);
+  for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
   for (const [at, { keyspace }] of summary.parts.entries()) {
     if (only !== undefined && keyspace !== only) continue;
     let [items, bytes] = [[] as BackupItem[], 0];

@@ -5,7 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pipeline, type Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
-import { isKvorumError, KvorumError, toKvorumError } from '../../base/errors/error.js';
+import { KvorumError, toKvorumError } from '../../base/errors/error.js';
+import { fileError } from './file-error.js';
 import { temporary } from './temporary.js';
 
 const READ_BYTES = 1024 * 1024;
@@ -45,18 +46,13 @@ class Copies implements Disposable {
       await writeFile(file, chunks, { mode: 0o600 });
       return file;
     } catch (error) {
-      if (isKvorumError(error)) throw error;
-      throw failed(`${name} cannot be copied to ${tmpdir()} (TMPDIR names another directory)`, error);
+      throw fileError(`${name} cannot be copied to ${tmpdir()} (TMPDIR names another directory)`, error);
     }
   }
 
   [Symbol.dispose](): void {
     this.#remove?.();
   }
-}
-
-function failed(what: string, cause: unknown): KvorumError {
-  return new KvorumError('usage', `${what}: ${toKvorumError(cause).message}`, { cause });
 }
 
 async function plainFile(path: string, copies: Copies): Promise<string> {
@@ -68,9 +64,9 @@ async function plainFile(path: string, copies: Copies): Promise<string> {
 /** Returns an opener for a source that can be read only once; null for a regular file. */
 async function streamOf(path: string): Promise<(() => Readable) | null> {
   if (path === '-') return () => process.stdin;
-  const stats = await stat(path).catch((error: unknown) => Promise.reject(failed(`${path} cannot be read`, error)));
+  const stats = await stat(path).catch((error: unknown) => Promise.reject(fileError(`${path} cannot be read`, error)));
   if (stats.isFile()) return null;
-  if (stats.isDirectory()) throw new KvorumError('usage', `${path} is a directory: name a file`);
+  if (stats.isDirectory()) throw new KvorumError('file_unusable', `${path} is a directory: name a file`);
   // /dev/stdin cannot be opened when it is a socket.
   return () => (isSameFile(stats, fstatSync(0)) ? process.stdin : createReadStream(path));
 }
@@ -84,6 +80,7 @@ async function* gunzipped(name: string, file: string): AsyncGenerator<Buffer, vo
     // The error of either stream ends the iteration.
     yield* pipeline(createReadStream(file), createGunzip(), () => undefined) as AsyncIterable<Buffer>;
   } catch (error) {
+    if (error instanceof Error && 'syscall' in error) throw fileError(`${name} cannot be read`, error);
     const { message } = toKvorumError(error);
     throw new KvorumError('backup_damaged', `${name} is not a valid gzip file: ${message}`, { cause: error });
   }
@@ -103,6 +100,6 @@ async function* reading(name: string, open: () => Readable): AsyncGenerator<Buff
   try {
     yield* open() as AsyncIterable<Buffer>;
   } catch (error) {
-    throw failed(`${name} cannot be read`, error);
+    throw fileError(`${name} cannot be read`, error);
   }
 }

@@ -69,10 +69,10 @@ async function* copyPartition(
   { cut, ...options }: CopyOptions,
 ): AsyncGenerator<readonly BackupItem[], Pick<PartHead, 'partitions' | 'revision'>, undefined> {
   const name = partName(keyspace, partition, partitions);
-  const opened = cut?.take(keyspace, name);
+  const frames = cut?.read(keyspace, { name, partitions, options }) ?? readPart(client, name, options);
   let revision = 0;
   try {
-    for await (const frame of readPart(client, name, options, opened)) {
+    for await (const frame of frames) {
       if (frame.kind === FRAME.items) yield [...readItems(frame.body)];
       if (frame.kind !== FRAME.part) continue;
       const head = readDocument<PartHead>(frame, ['partitions', 'revision']);

@@ -5,7 +5,8 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { pipeline, type Writable } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import { constants, createGzip } from 'node:zlib';
-import { isKvorumError, KvorumError, toKvorumError } from '../../base/errors/error.js';
+import { KvorumError, toKvorumError } from '../../base/errors/error.js';
+import { fileError } from './file-error.js';
 import { isSameFile } from './input-file.js';
 import { temporary } from './temporary.js';
 
@@ -21,6 +22,8 @@ interface Replacement {
  * durable. Pipes, devices and stdout (`-`) are written directly. A name ending in `.gz` is compressed.
  */
 export class OutputFile {
+  /** A problem of `finish` that has left the file complete. */
+  warning: string | null = null;
   readonly #path: string;
   readonly #replacement: Replacement | null;
   readonly #file: Writable;
@@ -42,13 +45,16 @@ export class OutputFile {
     this.#stream = gzip;
   }
 
-  /** Opens the destination, waiting for the reader of a named pipe. Throws `usage`. */
+  /** Opens the destination, waiting for the reader of a named pipe. Throws `file_unusable`. */
   static async open(path: string): Promise<OutputFile> {
     if (path === '-') return new OutputFile(path, process.stdout, null);
     try {
       const stats = await stat(path).catch(nullWhenMissing);
       if (stats?.isDirectory() === true || path.endsWith('/')) {
-        throw new KvorumError('usage', `${path} is a directory: name a file, such as ${join(path, 'monday.backup')}`);
+        throw new KvorumError(
+          'file_unusable',
+          `${path} is a directory: name a file, such as ${join(path, 'monday.backup')}`,
+        );
       }
       if (stats !== null && isSameFile(stats, fstatSync(1))) return new OutputFile(path, process.stdout, null);
       if (stats?.isFile() === false) return new OutputFile(path, (await open(path, 'w')).createWriteStream(), null);
@@ -86,7 +92,7 @@ export class OutputFile {
       if (this.#stream === process.stdout) return await flushed(this.#stream);
       this.#stream.end();
       await finished(this.isStdout ? this.#stream : this.#file);
-      if (this.#replacement !== null) await replace(this.#replacement);
+      if (this.#replacement !== null) this.warning = await replace(this.#replacement);
     } catch (error) {
       throw unwritable(this.#path, error);
     }
@@ -109,14 +115,16 @@ function flushed(stream: Writable): Promise<void> {
   return new Promise((resolve, reject) => stream.write('', (error) => (error ? reject(error) : resolve())));
 }
 
-async function replace({ part, remove, target }: Replacement): Promise<void> {
+/** Returns a warning if the directory cannot be fsynced, as in one without read permission: the file is complete even so. */
+async function replace({ part, remove, target }: Replacement): Promise<string | null> {
   await rename(part, target);
   remove();
-  const directory = await open(dirname(target));
   try {
+    await using directory = await open(dirname(target));
     await directory.sync();
-  } finally {
-    await directory.close();
+    return null;
+  } catch (error) {
+    return `${target} is complete, but may lose its name in a power failure soon: ${toKvorumError(error).message}`;
   }
 }
 
@@ -133,6 +141,5 @@ function nullWhenMissing(error: unknown): null {
 }
 
 function unwritable(path: string, cause: unknown): KvorumError {
-  if (isKvorumError(cause)) return cause;
-  return new KvorumError('usage', `${path} cannot be written: ${toKvorumError(cause).message}`, { cause });
+  return fileError(`${path === '-' ? 'stdout' : path} cannot be written`, cause);
 }

@@ -9,6 +9,19 @@ import type { KeyspaceView } from '../../client/status.js';
 import { RETRY_TIMEOUT_MS, withRetries } from './retries.js';
 import type { Chunks } from './spool.js';
 
+/** The most requests that await their answer at once. */
+export const REQUESTS_MAX = 16;
+/** Tells a replica that this version reads every kind of data. */
+export const ALL_FORMATS: BackupOptions = { collections: true, expiringFields: true, longKeys: true };
+
+/** The response with a part has broken off. */
+export class StoppedSendingError extends KvorumError {
+  constructor(name: string, cause?: unknown) {
+    const reason = cause instanceof Error ? `: ${cause.message}` : '';
+    super('cannot_connect', `The replica stopped sending ${name}${reason}`, { cause });
+  }
+}
+
 /** The name by which a replica is asked for a partition. */
 export function partName(keyspace: string, partition: number, partitions: number): string {
   return partitions === 1 ? keyspace : `${keyspace}/${partition}`;
@@ -40,9 +53,7 @@ export async function namedKeyspaces(client: KvorumClient, names: readonly strin
 
 /** Resolves once a replica has taken the snapshot. */
 export function openPart(client: KvorumClient, name: string, options: BackupOptions): Promise<Chunks> {
-  return askForPart(client, name, () =>
-    client.openBackup(name, { ...options, collections: true, expiringFields: true, longKeys: true }),
-  );
+  return askForPart(client, name, () => client.openBackup(name, { ...options, ...ALL_FORMATS }));
 }
 
 /** Streams one replica's copy of a keyspace or partition, verifying each frame before yielding it. */
@@ -66,9 +77,8 @@ export async function* readPart(
     }
   } catch (error) {
     if (error instanceof KvorumError) throw error;
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new KvorumError('cannot_connect', `The replica stopped sending ${name}: ${reason}`, { cause: error });
+    throw new StoppedSendingError(name, error);
   }
-  if (summary === null) throw new KvorumError('cannot_connect', `The replica stopped sending ${name}`);
+  if (summary === null) throw new StoppedSendingError(name);
   return summary;
 }

@@ -76,6 +76,7 @@ export async function restoreBackup(
 ): Promise<Restored> {
   const { bump, isWhole, missing = false, warn } = options;
   const { summary } = chain;
+  for (const warning of chain.warnings ?? []) warn(warning);
   if (missing) await checkKeeping(login.client());
   const names = await createDatabases(login.client(), options.names);
   const target = await settingsOf(login.client());

@@ -2,7 +2,7 @@
 import { sameGrant, type Grant } from '../../access/grants.js';
 import type { User } from '../../access/users.js';
 import type { BackupHead } from '../../backup/documents.js';
-import { isKeyspaceOrLike, parseDatabaseName } from '../../base/databases.js';
+import { databaseName, DATABASES, isKeyspaceOrLike, parseDatabaseName } from '../../base/databases.js';
 import { KvorumError } from '../../base/errors/error.js';
 import type { KvorumClient } from '../../client/client.js';
 import { KEYSPACES_MAX } from '../../config/options.js';
@@ -10,6 +10,17 @@ import { visible } from '../output/visible.js';
 import type { Warn } from './restore-keyspaces.js';
 import { RETRY_TIMEOUT_MS, withRetries } from './retries.js';
 import { shellWord } from '../../base/shell.js';
+
+/** The keyspace that `--into` means: a number is a Redis database, unless a keyspace has that name or no such database can exist. */
+export async function keyspaceMeant(client: KvorumClient, into: string): Promise<string> {
+  if (!/^(?:0|[1-9]\d*)$/.test(into)) return into;
+  const views = await withRetries(RETRY_TIMEOUT_MS, () => client.keyspaces());
+  const view =
+    views.find(({ keyspace }) => keyspace === into) ?? views.find(({ database }) => database === Number(into));
+  const like = views.find((each) => each.default)?.keyspace;
+  if (view !== undefined || like === undefined || Number(into) >= DATABASES) return view?.keyspace ?? into;
+  return into === '0' ? like : databaseName(like, Number(into));
+}
 
 /**
  * Creates the undeclared databases among the targets of `names`, and returns `names` with what this cluster calls them.

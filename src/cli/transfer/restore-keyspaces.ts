@@ -4,12 +4,8 @@ import { isKvorumError } from '../../base/errors/error.js';
 import type { KvorumClient } from '../../client/client.js';
 import { RETRY_TIMEOUT_MS, withRetries } from './retries.js';
 import { parseDatabaseName } from '../../base/databases.js';
+import { revisionsWithin } from '../../base/revision-bump.js';
 import type { BoundOptions } from '../../base/eviction.js';
-
-/** The margin added to restored revisions, which tolerates over two hours of clock skew between backup and restore. */
-const REVISION_MARGIN = 1_000_000_000;
-/** An upper bound on one partition's average write rate: 100,000 per second. */
-const REVISIONS_PER_MS = 100;
 
 /** Options that may not fit the replicas, regions or topology of another cluster, in the order in which they are given up. */
 const CLUSTER_BOUND = [
@@ -166,7 +162,9 @@ export function revisionAfter(
   if (bump === undefined && hasKeptCounting) return null;
   // Every partition gets the highest: the target may spread the keys differently.
   const highest = Math.max(...own.map(({ revision }) => revision));
-  return highest + (bump ?? REVISION_MARGIN + REVISIONS_PER_MS * Math.max(0, Math.ceil(nowMs - takenMs)));
+  // The keyspace may come from an earlier file of a chain.
+  const savedMs = Math.min(takenMs, ...own.map((part) => part.taken_at_ms).filter(Number.isFinite));
+  return highest + (bump ?? revisionsWithin(nowMs - savedMs));
 }
 
 /** Raises a keyspace's revision. Warns and returns false if replicas are down or too old. */

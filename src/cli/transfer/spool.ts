@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { open, unlink, writeFile, type FileHandle } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { KvorumError, toKvorumError } from '../../base/errors/error.js';
+import { fileError } from './file-error.js';
 
 export type Chunks = AsyncIterable<Uint8Array>;
 
@@ -46,7 +46,7 @@ export class Spool {
       if (syscall !== 'open' && syscall !== 'write') throw cause;
       const where = directory === tmpdir() ? `${directory} (set TMPDIR for another)` : directory;
       const detail = `Keyspaces that use MOVE need temporary room for their uncompressed data in ${where}`;
-      throw new KvorumError('file_unusable', `${detail}: ${toKvorumError(cause).message}`, { cause });
+      throw fileError(detail, cause);
     }
   }
 }

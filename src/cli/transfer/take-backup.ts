@@ -21,7 +21,8 @@ import type { KeyspaceView } from '../../client/status.js';
 import { VERSION } from '../../version.js';
 import { openCut } from './cut.js';
 import type { EarlierBackup } from './earlier-backup.js';
-import { askForPart, namedKeyspaces, partName, readPart, splitMeanwhile } from './parts.js';
+import { askForPart, namedKeyspaces, partName, splitMeanwhile } from './parts.js';
+import type { PartFrames } from './queued-parts.js';
 import { RETRY_TIMEOUT_MS, withRetries } from './retries.js';
 import { librariesOf } from './saved-libraries.js';
 
@@ -30,6 +31,8 @@ export interface TakenBackup {
   readonly parts: readonly PartSummary[];
   readonly keys: number;
   readonly bytes: number;
+  /** The parts whose snapshots are later than the others. */
+  readonly late: readonly string[];
 }
 
 export interface BackupTarget {
@@ -86,6 +89,7 @@ export async function takeBackup(
     version: VERSION,
     taken_at_ms: Math.floor(systemClock.wallMs()),
     keyspaces: keyspaces.map(({ keyspace }) => keyspace),
+    selected: names.length > 0,
     ...(earlier !== null && { continues: { sha256: earlier.sha256, taken_at_ms: earlier.taken_at_ms } }),
     ...(settings !== undefined && {
       settings: Object.fromEntries(
@@ -104,7 +108,7 @@ export async function takeBackup(
     for (let partition = 0; partition < partitions; partition++) {
       const name = partName(keyspace, partition, partitions);
       const base = baseOf(view, partition);
-      const sent = readPart(client, name, optionsOf(view, partition), cut.take(keyspace, name));
+      const sent = cut.read(keyspace, { name, partitions, options: optionsOf(view, partition) });
       const frames = base === undefined ? sent : changesOf(sent, base);
       let next = await frames.next();
       for (; next.done !== true; next = await frames.next()) {
@@ -121,7 +125,7 @@ export async function takeBackup(
   const keys = parts.reduce((sum, part) => sum + part.keys, 0);
   const end = sealJson(FRAME.fileEnd, { parts: parts.length, keys, sha256: hash.digest('hex') });
   await target.write(end);
-  return { head, parts, keys, bytes: bytes + end.length };
+  return { head, parts, keys, bytes: bytes + end.length, late: parts.length > 1 ? [...cut.late] : [] };
 }
 
 /** Finds the part of the earlier backup that a partition continues. */
@@ -186,7 +190,7 @@ export async function settingsOf(
 
 /** Yields the frames of a part's changes since an earlier backup, or the whole part if that cannot be continued. */
 async function* changesOf(
-  frames: ReturnType<typeof readPart>,
+  frames: PartFrames,
   earlier: EarlierPart,
 ): AsyncGenerator<Pick<Frame, 'bytes'>, PartSummary, undefined> {
   let increment: PartIncrement | null = null;

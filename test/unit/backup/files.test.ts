@@ -56,11 +56,14 @@ t.test('what cannot be written or read is named', async (t) => {
   symlinkSync('loop', join(folder, 'loop'));
   const attempts: readonly ((path: string) => Promise<unknown>)[] = [write, read];
   for (const attempt of attempts) {
-    await t.rejects(attempt(folder), { code: exactly('usage'), message: /is a directory/ });
+    await t.rejects(attempt(folder), { code: exactly('file_unusable'), message: /is a directory/ });
     for (const name of ['loop', 'missing/file'])
-      await t.rejects(attempt(join(folder, name)), { code: exactly('usage') }, name);
+      await t.rejects(attempt(join(folder, name)), { code: exactly('file_unusable') }, name);
   }
-  await t.rejects(write('/dev/full'), { code: exactly('usage'), message: /ENOSPC/ });
+  await t.rejects(write('/dev/full'), {
+    code: exactly('system_failed'),
+    message: /^\/dev\/full cannot be written: ENOSPC/,
+  });
   writeFileSync(join(folder, 'cut'), gzipSync(CONTENT).subarray(0, 100));
   await t.rejects(read(join(folder, 'cut')), { code: exactly('backup_damaged') });
 });

@@ -14,6 +14,8 @@ import type { Exchange } from '../exchange.js';
 
 /** Idle timeout for a client that stops reading a backup, whose snapshot occupies disk space meanwhile. */
 const IDLE_TIMEOUT_MS = 60_000;
+/** The idle timeout of a part that waits for all earlier parts of its backup. */
+const QUEUED_TIMEOUT_MS = 6 * 3_600_000;
 
 /** The end of the earlier backup that an incremental one builds on; see PartHead. */
 export interface EarlierEnd {
@@ -54,10 +56,10 @@ export function streamBackup(
   place: PartPlace,
   copy: StateCopy,
   earlier: EarlierEnd | null,
-  withMoving = false,
+  { isQueued, withMoving }: { readonly isQueued: boolean; readonly withMoving: boolean },
 ): void {
   const head = headOf(exchange.router, place, copy, earlier);
-  void streamFrames(exchange, framesOf(head, copy, withMoving))
+  void streamFrames(exchange, framesOf(head, copy, withMoving), isQueued)
     .then((isWhole) => (isWhole ? exchange.router.onBackupSent?.(head.taken_at_ms) : undefined))
     .finally(() => copy.close());
 }
@@ -65,10 +67,12 @@ export function streamBackup(
 type Frames = Iterable<Buffer> | AsyncIterable<Buffer>;
 
 /** Responds with frames, one per turn and with backpressure. Resolves to whether all were sent. */
-export async function streamFrames(exchange: Exchange, frames: Frames): Promise<boolean> {
-  const response = exchange.stream('application/octet-stream');
+export async function streamFrames(exchange: Exchange, frames: Frames, isQueued = false): Promise<boolean> {
+  // Like a watch, a queued part leaves the last connections to other requests, and ends when the replica drains.
+  const end = (): void => void response?.destroy();
+  const response: ServerResponse | null = exchange.stream('application/octet-stream', isQueued ? end : undefined);
   if (response === null) return false;
-  exchange.extendTimeout(IDLE_TIMEOUT_MS);
+  exchange.extendTimeout(isQueued ? QUEUED_TIMEOUT_MS : IDLE_TIMEOUT_MS);
   try {
     await sendAll(response, frames, () => exchange.isDraining);
     return true;

@@ -68,6 +68,10 @@ const MOVING = converted(
   }),
   (includes, exchange) => (exchange.query.has('moving') ? includes : undefined),
 );
+const QUEUED = queryFlag('queued', {
+  description:
+    'The client reads other partitions first, so the response may stay unread for hours. Refused as busy if connections are scarce',
+});
 const IMPORTING = queryFlag('importing', {
   description: 'The keyspace is in import mode, so values that have expired are written too',
 });
@@ -150,14 +154,14 @@ interface Contents {
   readonly long_keys: boolean;
 }
 
-type Reads = Contents & { readonly moving: boolean | undefined };
+type Reads = Contents & { readonly moving: boolean | undefined; readonly queued: boolean };
 
 function backup(exchange: Exchange, keyspace: Keyspace, earlier: EarlierEnd | null, reads: Reads): void {
   // A client that does not say `moving` may be a mirror, which must not get such keys, or a backup, which must.
   const take = reads.moving === undefined ? withSettledCopy : withCopy;
   take(exchange, keyspace, (copy, place) => {
     exchange.later(refuseUnread(exchange, copy, place, reads), () =>
-      streamBackup(exchange, place, copy, earlier, reads.moving !== false),
+      streamBackup(exchange, place, copy, earlier, { withMoving: reads.moving !== false, isQueued: reads.queued }),
     );
   });
 }
@@ -227,17 +231,19 @@ export const BACKUP_ROUTES: readonly RouteSpec[] = [
       expiringFields: EXPIRING_FIELDS,
       longKeys: LONG_KEYS,
       moving: MOVING,
+      queued: QUEUED,
     },
     response: part.responses([400, 404, 503], {
       200: { description: 'Frames', content: { [BYTES]: { schema: { type: 'string', format: 'binary' } } } },
       307: part.json('A replica that holds the partition', { location: part.TEXT }),
     }),
-    handle: (exchange, { collections, expiringFields, history, keyspace, longKeys, moving, since }) =>
+    handle: (exchange, { collections, expiringFields, history, keyspace, longKeys, moving, queued, since }) =>
       backup(exchange, keyspace, since === undefined ? null : { revision: since, history }, {
         collections,
         expiring_fields: expiringFields,
         long_keys: longKeys,
         moving,
+        queued,
       }),
   }),
   route('GET', '/admin/backup/collections', {

@@ -1,4 +1,4 @@
-import { copyFileSync } from 'node:fs';
+import { copyFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { assert } from '../../../base/assert.js';
 import {
@@ -10,11 +10,14 @@ import {
   type GroupId,
   type LogIndex,
   type ReplicaId,
+  type Revision,
   type Term,
 } from '../../../base/brand.js';
+import { systemClock } from '../../../base/clock.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import { createPrng } from '../../../base/prng.js';
+import { revisionsWithin } from '../../../base/revision-bump.js';
 import type { Entry } from '../../../engines/entry.js';
 import { createRaft } from '../../../engines/raft/index.js';
 import { UNKNOWN_MEMBERSHIP, votersOnly, type Membership } from '../../../engines/raft/membership.js';
@@ -39,7 +42,7 @@ import { recordOf, startOf, SYSTEM_GROUP } from '../metadata/records.js';
 import type { StoppedDirectory, StoppedGroup } from './directory.js';
 import { declarationOf, foundersOf, readDeclarations } from '../founding/declared/declarations.js';
 import type { KvReader } from '../../../kv/types.js';
-import { metadataIn, recordsIn, wasDeleted } from './state.js';
+import { metadataIn, recordsIn, stateOf, wasDeleted } from './state.js';
 import { NO_REPAIR, type RepairRecord } from '../../../storage/repair-record.js';
 import { INTENTS_DELETE } from '../members/intents.js';
 
@@ -58,8 +61,8 @@ export interface GroupPlan {
   readonly members: readonly ReplicaId[];
   /** All other replicas that were ever members of the group. */
   readonly others: readonly ReplicaId[];
-  /** Builds the WAL records of the recovery; `folder` is the new identity of the data directory. */
-  records(folder: string): readonly LogRecord[];
+  /** Builds the WAL records of the recovery; `folder` is the new identity of the data directory, and `revision` the group's new one. */
+  records(folder: string, revision?: Revision): readonly LogRecord[];
   /**
    * The initial membership of a Raft group without a checkpoint, else null. Log replay starts from it, and the
    * rewritten IDENTITY file no longer records it.
@@ -143,7 +146,7 @@ function planRaft({ identity, self }: StoppedDirectory, group: StoppedGroup): Gr
     members: [...new Set(own)],
     others: [...own, ...membership.removed].filter((id) => id !== self),
     formedWith: group.mark === null && first.voters.length > 0 ? first : null,
-    records: (folder) => {
+    records: (folder, revision) => {
       const steps = stepsTo(self, membership, folder);
       const entries = steps.map((step, at): Entry => {
         const payload = membershipCodec.encode(step);
@@ -153,6 +156,7 @@ function planRaft({ identity, self }: StoppedDirectory, group: StoppedGroup): Gr
       assert(last !== undefined, 'the last step gives the data directory its new identity');
       const placed = { index: last.index, membership: membershipCodec.decode(last.payload) };
       if (group.group === SYSTEM_GROUP) entries.push(newIdentity(indexAfter(last.index), next, folder));
+      entries.push(...raising(revision, indexAfter(lastIndex, entries.length + 1), next));
       return [
         ...restartOf(group, recovered.entries.length === 0 ? recovered : null),
         {
@@ -173,6 +177,35 @@ function newIdentity(index: LogIndex, entryTerm: Term, folder: string): Entry {
   builder.addCommand({ operations: [identityPut(identityFrom(folder))] });
   builder.addCommand({ operations: [INTENTS_DELETE] }); // The survivor stays, even if it was leaving.
   return { index, term: entryTerm, kind: 'commands', payload: builder.take() };
+}
+
+/** The entry that raises a group's revision, and so its fencing tokens; none without a revision. */
+function raising(revision: Revision | undefined, index: LogIndex, entryTerm: Term): readonly Entry[] {
+  if (revision === undefined) return [];
+  const builder = new BatchBuilder();
+  builder.addCommand({ operations: [], minRevision: revision });
+  return [{ index, term: entryTerm, kind: 'commands', payload: builder.take() }];
+}
+
+/** The most that a recovery adds to all groups together. The revision of a keyspace is a sum, and must stay exact. */
+const RAISE_MAX = 10 ** 15;
+
+/** For each group of users' keys, a revision above any that the lost replicas can have issued. */
+function raisedRevisions(stopped: StoppedDirectory, plans: readonly GroupPlan[]): ReadonlyMap<GroupId, Revision> {
+  const nowMs = systemClock.wallMs();
+  const segment = stopped.replay.segments.at(-1);
+  const writtenMs = segment === undefined ? nowMs : statSync(segment.path).mtimeMs;
+  const planned = new Set(plans.map(({ group }) => group));
+  const groups = stopped.groups.filter(({ group }) => group !== SYSTEM_GROUP && planned.has(group));
+  return new Map(
+    groups.map((group) => {
+      const { nowMs: loggedMs, revision } = stateOf(stopped, group, { committedOnly: false, nowMs: 0 }).reader;
+      // Copying a directory, or running without a majority, renews the time of its files. A group with locks logs its own time.
+      const knownMs = loggedMs === null || loggedMs === 0 ? writtenMs : Math.min(writtenMs, loggedMs);
+      const raise = Math.min(revisionsWithin(nowMs - knownMs), Math.floor(RAISE_MAX / groups.length));
+      return [group.group, (revision + raise) as Revision];
+    }),
+  );
 }
 
 /** Creates a Raft core only to interpret the recovered log as a restart would; it is never stepped. */
@@ -262,7 +295,7 @@ function planSemisync(
   const opening = forcedOpening({ index: indexAfter(last.index), term: next });
   const hasOthers = members.slots.length > 1;
   const alone = hasOthers ? [othersLeft({ index: indexAfter(opening.index), term: next }, members, slot)] : [];
-  const entries: readonly Entry[] = [opening, ...alone];
+  const own: readonly Entry[] = [opening, ...alone];
   const voters = idsOf(before);
   return {
     ...placeOf(group),
@@ -274,16 +307,19 @@ function planSemisync(
     members: voters,
     others: members.slots.filter((id) => id !== self),
     formedWith: null,
-    records: () => [
-      ...restartOf(group, recovered.restarted ? recovered : null),
-      {
-        kind: 'hardState',
-        group: group.group,
-        hardState: { term: next, vote: self, commit: entries.at(-1)?.index ?? opening.index },
-        memberships: group.log?.memberships ?? null,
-      },
-      ...entries.map((entry): LogRecord => ({ kind: 'entry', group: group.group, entry })),
-    ],
+    records: (_folder, revision) => {
+      const entries = [...own, ...raising(revision, indexAfter(last.index, own.length + 1), next)];
+      return [
+        ...restartOf(group, recovered.restarted ? recovered : null),
+        {
+          kind: 'hardState',
+          group: group.group,
+          hardState: { term: next, vote: self, commit: entries.at(-1)?.index ?? opening.index },
+          memberships: group.log?.memberships ?? null,
+        },
+        ...entries.map((entry): LogRecord => ({ kind: 'entry', group: group.group, entry })),
+      ];
+    },
   };
 }
 
@@ -325,6 +361,7 @@ export async function recoverAlone(
   folder: string,
 ): Promise<string> {
   const { dir, identity, self } = stopped;
+  const revisions = raisedRevisions(stopped, plans);
   const copy = join(dir, `IDENTITY.before-${folder.slice(0, 8)}`);
   copyFileSync(join(dir, 'IDENTITY'), copy);
   for (const plan of plans) await keepFirstMembers(stopped, plan);
@@ -334,7 +371,7 @@ export async function recoverAlone(
   const repair = withDirectoryId(identity.repair ?? NO_REPAIR, self, folder);
   const formation = { prepared: [{ id: self, folder }], formed: true, joining: false, removed };
   writeIdentity(fs, dir, { ...identity, folder, formation, history: identityFrom(folder), repair });
-  const records = plans.flatMap((plan) => plan.records(folder));
+  const records = plans.flatMap((plan) => plan.records(folder, revisions.get(plan.group)));
   await append(stopped, records);
   return copy;
 }
