@@ -113,7 +113,7 @@ async function run(path: string, flags: BackupFlags, command: Command, attempt =
 
 function lateWarnings(late: readonly string[]): readonly string[] {
   if (late.length === 0) return [];
-  return [`${late.length} partitions, from ${late[0]} on, were saved later than the others: see their times.`];
+  return [`Saved later than the other partitions: ${late[0]}${late.length > 1 ? ` and ${late.length - 1} more` : ''}.`];
 }
 
 async function refuseSameFile(path: string, since: string): Promise<void> {

@@ -96,7 +96,7 @@ export class QueuedParts implements Disposable {
       const frames: PartFrames = readPart(this.#client, name, options, opened);
       try {
         if (!(await yielded.isRepeatedBy(frames))) throw new PartLostError(name);
-        return yield* withheld(frames, yielded);
+        return { ...(yield* withheld(frames, yielded)), ...yielded.origin };
       } catch (error) {
         if (!(error instanceof StoppedSendingError) || attempt === ATTEMPTS_MAX) throw error;
       } finally {
@@ -151,11 +151,14 @@ async function* withheld(frames: PartFrames, yielded: Trace): PartFrames {
 /** The number and the checksum of a part's first frames, apart from what tells the replicas apart. */
 class Trace {
   frames = 0;
+  /** The replica and the time in the header that was added. */
+  origin: Pick<PartHead, 'replica' | 'taken_at_ms'> | undefined;
   #checksum = 0;
 
   add(frame: Frame): void {
     const head = frame.kind === FRAME.part ? readDocument<PartHead>(frame, ['revision']) : null;
     const content = head === null ? frame.body : [head.partitions, head.history, head.revision, head.since].join();
+    if (head !== null) this.origin = { replica: head.replica, taken_at_ms: head.taken_at_ms };
     this.#checksum = crc32(content, this.#checksum);
     this.frames++;
   }

@@ -76,7 +76,7 @@ t.test('only copies need the temporary directory, and they are removed', async (
   t.teardown(() => void (before === undefined ? delete process.env['TMPDIR'] : (process.env['TMPDIR'] = before)));
   process.env['TMPDIR'] = temporary;
   t.ok((await read(plain)).equals(CONTENT));
-  await t.rejects(read(packed), { code: exactly('usage'), message: /TMPDIR/ });
+  await t.rejects(read(packed), { code: exactly('file_unusable'), message: /TMPDIR/ });
   mkdirSync(temporary);
   t.ok((await read(packed)).equals(CONTENT));
   t.strictSame(readdirSync(temporary), []);
