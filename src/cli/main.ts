@@ -59,6 +59,7 @@ const COMMANDS: Readonly<Record<string, CommandEntry>> = {
   lock: { group: 'Data:', load: async () => (await import('./commands/lock.js')).lockCommand() },
   backup: { group: 'Data:', load: async () => (await import('./commands/backup.js')).backupCommand() },
   restore: { group: 'Data:', load: async () => (await import('./commands/restore.js')).restoreCommand() },
+  archive: { group: 'Data:', load: async () => (await import('./commands/archive.js')).archiveCommand() },
   mirror: { group: 'Data:', load: async () => (await import('./commands/mirror.js')).mirrorCommand() },
   import: { group: 'Data:', load: async () => (await import('./commands/import.js')).importCommand() },
   keyspace: { group: 'Cluster:', load: async () => (await import('./commands/keyspace.js')).keyspaceCommand() },

@@ -1,0 +1,158 @@
+import { randomBytes } from 'node:crypto';
+import { Command, Option } from 'commander';
+import { Archiver } from '../../archive/archiver.js';
+import { isUsable, recordsOf, type Chain } from '../../archive/contents.js';
+import { replayChains } from '../../archive/replay.js';
+import { surveyArchive } from '../../archive/survey.js';
+import { systemClock } from '../../base/clock.js';
+import { KvorumError } from '../../base/errors/error.js';
+import { systemScheduler } from '../../base/scheduler.js';
+import { printJson } from '../output/json.js';
+import { visible } from '../output/visible.js';
+import { duration } from '../times.js';
+import { withArchive, withStores } from '../transfer/archive/archived-backup.js';
+import { clusterSource } from '../transfer/archive/cluster-source.js';
+import { overviewOf, overviewText, type Overview } from '../transfer/archive/overview.js';
+import { openTarget } from '../transfer/archive/targets.js';
+import { Progress } from '../transfer/progress.js';
+import { clientCommand, clientOf, wantsJson } from './client-command.js';
+
+const TARGET = 'a directory, or s3://bucket/prefix';
+
+function examples(...lines: readonly string[]): string {
+  return `\nExamples:\n${lines.map((line) => `  $ kvorum ${line}`).join('\n')}`;
+}
+
+export function archiveCommand(): Command {
+  return new Command('archive')
+    .description('Keep a continuous archive, from which any moment can be restored')
+    .addCommand(runCommand())
+    .addCommand(showCommand())
+    .addCommand(verifyCommand())
+    .addCommand(forgetCommand())
+    .addHelpText(
+      'after',
+      examples(
+        'archive run s3://bucket/shop --keep 7d',
+        'archive show s3://bucket/shop',
+        'restore s3://bucket/shop --at 2027-03-02T14:02:59Z --missing',
+      ),
+    );
+}
+
+interface RunFlags {
+  readonly keep: number;
+  readonly copyEvery: number;
+}
+
+function runCommand(): Command {
+  const durationOption = (flags: string, description: string, usual: string): Option =>
+    new Option(flags, description).argParser(duration).default(duration(usual), usual);
+  return clientCommand('run', 'Archive the cluster until Ctrl-C; a second archiver of the target is a standby')
+    .argument('<target>', TARGET)
+    .addOption(durationOption('--keep <time>', 'how long past times stay restorable', '7d'))
+    .addOption(durationOption('--copy-every <time>', 'the time between copies of a leaderless keyspace', '1h'))
+    .addHelpText('after', examples('archive run s3://bucket/shop --keep 30d', 'archive run /mnt/archive/shop'))
+    .action(run);
+}
+
+async function run(address: string, { copyEvery, keep }: RunFlags, command: Command): Promise<void> {
+  using client = clientOf(command);
+  const target = await openTarget(address);
+  const archiver = new Archiver({
+    source: clusterSource(client),
+    target,
+    keepMs: keep,
+    copyEveryMs: copyEvery,
+    newWriter: () => randomBytes(6).toString('hex'),
+    clock: systemClock,
+    scheduler: systemScheduler,
+    onNotice: (text) => process.stderr.write(`${visible(text)}\n`),
+  });
+  for (const name of ['SIGINT', 'SIGTERM'] as const) process.once(name, () => archiver.stop());
+  try {
+    await archiver.run();
+  } finally {
+    target.close();
+  }
+}
+
+function print(command: Command, overview: Overview): void {
+  if (wantsJson(command)) printJson(overview);
+  else process.stdout.write(overviewText(overview));
+}
+
+function showCommand(): Command {
+  return new Command('show')
+    .description('List the restorable times, the gaps, and the time before each flush, drop or deletion of a range')
+    .argument('<target>', TARGET)
+    .addHelpText('after', examples('archive show s3://bucket/shop'))
+    .action((address: string, _flags: unknown, command: Command) =>
+      withArchive(address, async (target, found) => print(command, await overviewOf(target, found))),
+    );
+}
+
+function verifyCommand(): Command {
+  return new Command('verify')
+    .description('Read and replay the whole archive, without changing it')
+    .argument('<target>', TARGET)
+    .addHelpText('after', examples('archive verify s3://bucket/shop'))
+    .action(verify);
+}
+
+/** Groups the chains so that no group has two of one partition. A replay of a group then needs room for the data only once. */
+function generationsOf(chains: readonly Chain[]): readonly (readonly Chain[])[] {
+  const counts = new Map<string, number>();
+  const generations: Chain[][] = [];
+  for (const chain of chains) {
+    const name = `${chain.place.keyspace}/${chain.place.partition}`;
+    const generation = counts.get(name) ?? 0;
+    counts.set(name, generation + 1);
+    (generations[generation] ??= []).push(chain);
+  }
+  return generations;
+}
+
+function verify(address: string, _flags: unknown, command: Command): Promise<void> {
+  return withArchive(address, async (target, found) => {
+    const progress = new Progress();
+    let objects = 0;
+    const onObject = (): void => {
+      objects++;
+      progress.show(() => `read ${objects} objects`);
+    };
+    try {
+      const { contents, damage: more } = await surveyArchive(target, found.contents, onObject);
+      const generations = generationsOf(recordsOf(contents, 'chain').filter(isUsable));
+      for (const [at, chains] of generations.entries()) {
+        const onProgress = (): void => progress.show(() => `replaying ${at + 1} of ${generations.length}`);
+        await withStores((newStore) => replayChains(chains, Infinity, { target, contents, newStore, onProgress }));
+      }
+      const damage = [...found.damage, ...more];
+      progress.end();
+      print(command, await overviewOf(target, { contents, damage }));
+      if (damage.length > 0)
+        throw new KvorumError('archive_damaged', `${target.address} has damaged or missing objects: ${damage.length}`);
+      progress.line(`verified in ${progress.seconds.toFixed(1)} s`);
+    } finally {
+      progress.end();
+    }
+  });
+}
+
+function forgetCommand(): Command {
+  return clientCommand('forget', 'Tell the cluster that an archive has ended for good; its objects stay')
+    .argument('<target>', 'the target, as kvorum doctor names it')
+    .addHelpText('after', examples('archive forget s3://bucket/shop'))
+    .action(async (address: string, _flags: unknown, command: Command) => {
+      const target = await openTarget(address);
+      target.close();
+      using client = clientOf(command);
+      const forgotten = await client.forgetArchive(target.address);
+      if (wantsJson(command)) printJson({ target: target.address, forgotten });
+      else
+        process.stdout.write(
+          visible(forgotten ? `forgot ${target.address}` : `the cluster knows no archive ${target.address}`) + '\n',
+        );
+    });
+}
