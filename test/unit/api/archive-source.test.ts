@@ -103,7 +103,7 @@ t.test('a cursor continues through a move, and ends with a split or a drop', asy
   const other = cluster.running.find((node) => !holds(node))!;
   await put({ keyspace }, 'key-a');
   const cursor = await cursorOf(holder, 'placed');
-  await t.rejects(localSource(other.router).readLog('placed', cursor), { code: 'not_member' });
+  await t.rejects(localSource(other.router).readLog('placed', cursor), { code: /^not_member$/ });
   await system.placement.rebalance({ drain: [holder.id], undrain: [], dryRun: false });
   await cluster.until('the move', () => holds(other) && !holds(holder));
   const moved = await cursorOf(other, 'placed');
@@ -140,7 +140,7 @@ t.test('a forced promotion ends the cursors of the writes that it loses, and no 
   const cluster = await VirtualCluster.start(t, { hasDisks: true, topology: SEMISYNC });
   const leader = await cluster.lead('n1');
   const survivor = cluster.node('n3');
-  await t.rejects(cursorOf(survivor), { code: 'not_leader' });
+  await t.rejects(cursorOf(survivor), { code: /^not_leader$/ });
   await cursorOf(leader);
   const kept = await cursorOf(survivor);
   cluster.isolate('n3');
@@ -226,5 +226,5 @@ t.test('a leaderless cluster gives copies, and keeps its record at the replica',
 
 t.test('below feature level 8 an archiver is told to wait', async (t) => {
   const cluster = await VirtualCluster.start(t, { setup: (name) => (name === 'n3' ? { release: { level: 7 } } : {}) });
-  await t.rejects(localSource(cluster.node('n1').router).catalog(), { code: 'busy', message: /level 8.*upgrade n3/ });
+  await t.rejects(localSource(cluster.node('n1').router).catalog(), { code: /^busy$/, message: /level 8.*upgrade n3/ });
 });

@@ -71,7 +71,7 @@ function sendSnapshot(exchange: Exchange, partition: string): void {
     .then(async (snapshot) => {
       try {
         exchange.checkRights();
-        await streamFrames(exchange, encodeSnapshot(snapshot));
+        return await streamFrames(exchange, encodeSnapshot(snapshot));
       } finally {
         snapshot.close();
       }
