@@ -100,7 +100,7 @@ t.test('a protected cluster is restored after the loss of all hosts', async (t) 
     },
   );
   unread.stdout.destroy();
-  t.strictSame(await once(unread, 'exit'), [2, null], 'a backup that has lost its reader fails');
+  t.strictSame(await once(unread, 'exit'), [1, null], 'a backup that has lost its reader fails');
   const bytes = readFileSync(file, 'latin1');
   t.notOk([ANN.password, shop.token, admin.token].some((secret) => bytes.includes(secret)));
   t.notMatch((await run(['restore', file, '--verify', '-o', 'json'])).stdout, /salt|"hash"/);
