@@ -139,66 +139,79 @@ t.test('it runs the archiver on request, for a bucket or a volume', WITH_HELM, a
   }
 });
 
-t.test('replicas start from its files, pass its probes, and are backed up and restored', WITH_HELM, async (t) => {
-  const folder = testDirectory(t);
-  const [peer, http, redis] = await portsBelowEphemeral(3);
-  const values = `--set=ports.peer=${peer},ports.http=${http},ports.redis=${redis},backup.keep=2`;
-  // The default election timeout is too short for a machine that runs other tests.
-  const timing = `--set-json=topology.timing=${JSON.stringify(CALM)}`;
-  const manifests = await new Helm(folder).render(EVERYTHING, values, timing);
-  const pods = new Pods(t, folder, manifests);
-  const { spec } = find(manifests, 'StatefulSet').spec.template;
-  const [container] = spec.containers;
-  const portOf = (name: string): number => container.ports.find((port: Manifest) => port.name === name).containerPort;
-  const passProbes = async (): Promise<void> => {
-    for (const [pod, host] of pods.addresses) {
-      for (const probe of ['startupProbe', 'readinessProbe', 'livenessProbe']) {
-        const { path, port, scheme } = container[probe].httpGet;
-        // The kubelet verifies no certificate, and presents none.
-        const options = {
-          protocol: `${scheme.toLowerCase()}:`,
-          host,
-          port: portOf(port),
-          path,
-          rejectUnauthorized: false,
-        };
-        await retryUntil(`${probe} of ${pod}`, async () => (await https(options)).status === 200);
+t.test(
+  'replicas start from its files, pass its probes, and are archived, backed up and restored',
+  WITH_HELM,
+  async (t) => {
+    const folder = testDirectory(t);
+    const [peer, http, redis] = await portsBelowEphemeral(3);
+    const values = `--set=ports.peer=${peer},ports.http=${http},ports.redis=${redis},backup.keep=2`;
+    // The default election timeout is too short for a machine that runs other tests.
+    const timing = `--set-json=topology.timing=${JSON.stringify(CALM)}`;
+    const manifests = await new Helm(folder).render(EVERYTHING, values, timing);
+    const pods = new Pods(t, folder, manifests);
+    const { spec } = find(manifests, 'StatefulSet').spec.template;
+    const [container] = spec.containers;
+    const portOf = (name: string): number => container.ports.find((port: Manifest) => port.name === name).containerPort;
+    const passProbes = async (): Promise<void> => {
+      for (const [pod, host] of pods.addresses) {
+        for (const probe of ['startupProbe', 'readinessProbe', 'livenessProbe']) {
+          const { path, port, scheme } = container[probe].httpGet;
+          // The kubelet verifies no certificate, and presents none.
+          const options = {
+            protocol: `${scheme.toLowerCase()}:`,
+            host,
+            port: portOf(port),
+            path,
+            rejectUnauthorized: false,
+          };
+          await retryUntil(`${probe} of ${pod}`, async () => (await https(options)).status === 200);
+        }
       }
-    }
-  };
-  const kvorum = (...args: string[]): Promise<string> =>
-    retryUntil(args.join(' '), async () => (await pods.exec('kv-0', spec, ['kvorum', ...args])).stdout);
-  const runJob = (name: string): Promise<unknown> =>
-    pods.start('job', find(manifests, 'CronJob', name).spec.jobTemplate.spec.template.spec);
+    };
+    const kvorum = (...args: string[]): Promise<string> =>
+      retryUntil(args.join(' '), async () => (await pods.exec('kv-0', spec, ['kvorum', ...args])).stdout);
+    const runJob = (name: string): Promise<unknown> =>
+      pods.start('job', find(manifests, 'CronJob', name).spec.jobTemplate.spec.template.spec);
 
-  const [first] = [...pods.addresses.keys()].map((pod) => pods.start(pod, spec));
-  await passProbes();
-  await kvorum('put', 'greeting', 'hello');
+    const [first] = [...pods.addresses.keys()].map((pod) => pods.start(pod, spec));
+    await passProbes();
+    await kvorum('put', 'greeting', 'hello');
 
-  const [{ path, port, tlsConfig }] = find(manifests, 'ServiceMonitor').spec.endpoints;
-  const [ca, cert, key] = [tlsConfig.ca.secret, tlsConfig.cert.secret, tlsConfig.keySecret].map((reference) =>
-    secretValue(manifests, reference),
-  );
-  const target = { host: pods.addresses.get('kv-0'), port: portOf(port), path, servername: tlsConfig.serverName, ca };
-  t.matchStrict(await https({ ...target, cert, key }), { status: 200, body: /^kvorum_raft_has_leader/m });
-  t.hasStrict(await https(target), { status: 403 }, 'metrics need a certificate');
-  t.hasStrict(await https({ ...target, cert, key, path: '/kv/greeting' }), { status: 401 }, 'data needs a login too');
+    const [{ path, port, tlsConfig }] = find(manifests, 'ServiceMonitor').spec.endpoints;
+    const [ca, cert, key] = [tlsConfig.ca.secret, tlsConfig.cert.secret, tlsConfig.keySecret].map((reference) =>
+      secretValue(manifests, reference),
+    );
+    const target = { host: pods.addresses.get('kv-0'), port: portOf(port), path, servername: tlsConfig.serverName, ca };
+    t.matchStrict(await https({ ...target, cert, key }), { status: 200, body: /^kvorum_raft_has_leader/m });
+    t.hasStrict(await https(target), { status: 403 }, 'metrics need a certificate');
+    t.hasStrict(await https({ ...target, cert, key, path: '/kv/greeting' }), { status: 401 }, 'data needs a login too');
 
-  const backups = join(folder, 'job/backups/kv');
-  mkdirSync(backups, { recursive: true });
-  for (const name of ['20010101T020000Z', '20010102T020000Z', 'manual'])
-    writeFileSync(join(backups, `${name}.backup`), '');
-  await retryUntil('a backup', () => runJob('kv-backup'));
-  t.matchStrict(
-    readdirSync(backups).sort().join(' '),
-    /^20010102T020000Z\.backup \d{8}T\d{6}Z\.backup manual\.backup$/,
-  );
-  await kvorum('del', 'greeting');
-  await runJob('kv-restore');
+    const archiving = find(manifests, 'Deployment', 'kv-archive').spec.template.spec;
+    const archiver = pods.start('archive', archiving);
+    const exported = ['kvorum', 'export', '/archive/kv'];
+    await retryUntil('the archive', async () =>
+      (await pods.exec('archive', archiving, exported)).stdout.includes('hello'),
+    );
+    archiver.child.kill('SIGTERM');
+    await t.resolves(archiver, 'the archiver exits with 0');
 
-  first?.child.kill('SIGTERM');
-  t.notMatch((await first)?.stderr, /KVORUM_/, 'the replica exits with 0, and knew all variables');
-  void pods.start('kv-0', spec);
-  await passProbes();
-  t.equal((await kvorum('get', 'greeting')).trim(), 'hello');
-});
+    const backups = join(folder, 'job/backups/kv');
+    mkdirSync(backups, { recursive: true });
+    for (const name of ['20010101T020000Z', '20010102T020000Z', 'manual'])
+      writeFileSync(join(backups, `${name}.backup`), '');
+    await retryUntil('a backup', () => runJob('kv-backup'));
+    t.matchStrict(
+      readdirSync(backups).sort().join(' '),
+      /^20010102T020000Z\.backup \d{8}T\d{6}Z\.backup manual\.backup$/,
+    );
+    await kvorum('del', 'greeting');
+    await runJob('kv-restore');
+
+    first?.child.kill('SIGTERM');
+    t.notMatch((await first)?.stderr, /KVORUM_/, 'the replica exits with 0, and knew all variables');
+    void pods.start('kv-0', spec);
+    await passProbes();
+    t.equal((await kvorum('get', 'greeting')).trim(), 'hello');
+  },
+);
