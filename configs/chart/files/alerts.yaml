@@ -50,6 +50,13 @@ groups:
         annotations:
           summary: '{{ $labels.replica }} has damaged data that is not being repaired'
           action: 'kvorum doctor says whether repair.auto is off, or no replica has a sound copy'
+      - alert: KvorumArchiveBehind
+        expr: min by (target) (kvorum_archive_lag_seconds) > 120
+        for: 3m
+        labels: { severity: page }
+        annotations:
+          summary: 'Archive {{ $labels.target }} lacks the writes of the last minutes'
+          action: 'kvorum doctor shows whether its archiver runs, and its error. If the archive is gone for good: kvorum archive forget'
       - alert: KvorumCopyRebuilt
         expr: increase(kvorum_repair_rebuilt_total[1h]) > 0 or kvorum_repair_groups{state="rebuilding"} > 0
         labels: { severity: ticket }
