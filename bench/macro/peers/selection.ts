@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { argument } from '../../arguments.js';
 import { OUTPUT } from '../engine-load.js';
+import { archived } from './archived.js';
 import { etcd, kvorum, kvorumOn, otherKvorum, redis, valkey, type RunningSystem, type SystemSpec } from './systems.js';
 
 /** The usage of a program that calls `chosenSystems`. */
@@ -21,7 +22,7 @@ export function chosenSystems(peers: readonly SystemSpec[]): SystemSpec[] {
     ...(argument('only')?.split(',') ?? defaults.map(({ name }) => name)),
     ...others.map(({ name }) => name),
   ];
-  const known = [kvorum(1), ...others, kvorum(3), valkey, redis, etcd];
+  const known = [kvorum(1), ...others, kvorum(3), archived, valkey, redis, etcd];
   const systems = known.filter((spec) => names.includes(spec.name) && spec.version() !== null);
   for (const name of names) {
     if (!systems.some((spec) => spec.name === name)) process.stderr.write(`${name} is not installed: left out\n`);
