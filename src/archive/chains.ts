@@ -26,7 +26,8 @@ export interface ChainsOptions {
 const SNAPSHOTS_AT_ONCE = 2;
 const READS_AT_ONCE = 32;
 
-const GAP_REASONS: Readonly<Record<Break, string>> = {
+const GAP_REASONS: Readonly<Record<Break | 'untimed', string>> = {
+  untimed: 'a new leader has logged a write without its time',
   compacted: 'its log was compacted before the archiver could read it',
   replaced: 'it was split, or created again',
   diverged: 'it has lost archived writes, as by a forced promotion',
@@ -152,6 +153,11 @@ export class Chains {
     if (chain?.end === null) this.#options.writer.put({ ...chain, end }, 0);
   }
 
+  #break(id: string, name: string, reason: keyof typeof GAP_REASONS): void {
+    this.#options.tenure.options.onNotice(`${name} begins again with a snapshot: ${GAP_REASONS[reason]}`);
+    this.#end(id, reason);
+  }
+
   /** Reads the log of a chain until the chain or the tenure ends. */
   async #continue(id: string): Promise<void> {
     const { source, tenure, tuning, writer } = this.#options;
@@ -175,10 +181,8 @@ export class Chains {
       const page = await tenure
         .persist(`reading the log of ${name}`, read, () => this.#wanted.has(key))
         .catch(() => null);
-      if (typeof page === 'string') {
-        tenure.options.onNotice(`${name} begins again with a snapshot: ${GAP_REASONS[page]}`);
-        return this.#end(id, page);
-      }
+      if (typeof page === 'string') return this.#break(id, name, page);
+      if (page?.batches.some(({ timeMs }) => timeMs === 0) === true) return this.#break(id, name, 'untimed');
       if (page !== null) this.#add(id, page);
       pauseMs = page?.batches.length === 0 ? Math.min(2 * pauseMs + tuning.pollMs, tuning.idlePollMs) : tuning.pollMs;
       if (page?.completeMs !== 0) await tenure.sleep(pauseMs);

@@ -41,7 +41,7 @@ export interface Chain {
   readonly lastSequence: number;
   readonly logBytes: number;
   /** Null while the chain is continued. `diverged` means that the cluster has since lost some of its entries. */
-  readonly end: 'compacted' | 'replaced' | 'diverged' | 'renewed' | 'abandoned' | null;
+  readonly end: 'compacted' | 'replaced' | 'diverged' | 'untimed' | 'renewed' | 'abandoned' | null;
 }
 
 /** The parts of a backup of one leaderless keyspace, which were complete at `atMs`. */

@@ -470,14 +470,18 @@ export class KvorumClient extends AdminClient implements Disposable {
     return { ...page, position };
   }
 
-  async #page(options: ScanOptions, keysOnly: boolean): Promise<ScanResult<Body>> {
+  async #page(
+    options: ScanOptions,
+    keysOnly: boolean,
+    headers: Readonly<Record<string, string>> = {},
+  ): Promise<ScanResult<Body>> {
     const { consistency, cursor, limit, reverse = false } = options;
     const flags = { reverse: flag(reverse), keys_only: flag(keysOnly) };
     const asked = query({ ...this.#keyPrefix.range(options), limit, cursor, consistency, ...flags });
     // At /kv an older replica would ignore both flags, which is harmless only for `keys_only`.
     const { items, next_cursor, position, revision } = await (reverse
       ? this.#callSince03('A reverse listing', read('GET', `${this.#root}/range${asked}`, consistency), options)
-      : this.requests.call(read('GET', `${this.#root}/kv${asked}`, consistency), options));
+      : this.requests.call({ ...read('GET', `${this.#root}/kv${asked}`, consistency), headers }, options));
     if (!Array.isArray(items)) throw notKvorum(this.requests.base, 'a page without items');
     return {
       items: items as readonly Body[],
@@ -526,7 +530,8 @@ export class KvorumClient extends AdminClient implements Disposable {
     let deleted = 0;
     for (let cursor: string | null | undefined; cursor !== null;) {
       const listing = { ...options, consistency: 'strong', limit: PAGE_ITEMS, ...(cursor && { cursor }) } as const;
-      const page: ScanResult<Body> | null = await this.#page(listing, true).catch(nullWhenLeaderless);
+      const headers: Record<string, string> = cursor === undefined ? { 'x-kvorum-deleting': 'true' } : {};
+      const page: ScanResult<Body> | null = await this.#page(listing, true, headers).catch(nullWhenLeaderless);
       if (page === null) return deleted + (await this.#deleteWithoutLeader(options));
       const keys = page.items.map((item) => toItem(item).keyBytes);
       const { results } = await this.#deleteStored(keys, options);

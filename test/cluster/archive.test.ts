@@ -5,6 +5,7 @@ import type { Overview } from '../../src/cli/transfer/archive/overview.js';
 import { connect } from '../../src/client/client.js';
 import type { Cluster } from '../../src/host/cluster.js';
 import { run, Server, type Outcome } from '../cli/program.js';
+import { containing } from '../fixtures/patterns.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { until } from '../fixtures/until.js';
 import { redisClientOf, startCalmCluster } from './calm-cluster.js';
@@ -90,7 +91,7 @@ t.test('an archive undoes mistakes, and restores a lost cluster', async (t) => {
     const zoned = await run(['export', target, '--keyspace', 'feed', '--at', local], { env: { TZ: 'Asia/Tokyo' } });
     t.equal(zoned.stderr, `the state at ${local}+09:00 = ${before('range')}\nfeed: 1 keys\n`);
     const early = await run(['export', target, '--at', '1 hour ago']);
-    t.matchStrict(early, { exit: 6, stdout: /^$/, stderr: `The nearest: --at ${restorable[0]?.from}` });
+    t.matchStrict(early, { exit: 6, stdout: /^$/, stderr: containing(`The nearest: --at ${restorable[0]?.from}`) });
   });
 
   await t.test('--missing undoes the flush, and brings no lock back', async (t) => {
@@ -117,7 +118,7 @@ t.test('an archive undoes mistakes, and restores a lost cluster', async (t) => {
     t.ok((await successor.lock('job')).token > newer.token);
     const foreign = archiverOf(t, target, other);
     t.equal(await foreign.ended(), 6);
-    t.match(foreign.stderr, /is the archive of another cluster/);
+    t.matchStrict(foreign.stderr, /is the archive of another cluster/);
     t.equal((await kvorum('archive', 'forget', target)).stdout, `forgot ${target}\n`);
   });
 
@@ -133,9 +134,9 @@ t.test('an archive undoes mistakes, and restores a lost cluster', async (t) => {
       cpSync(target, copy, { recursive: true });
       harm(join(copy, name));
       const verified = await run(['archive', 'verify', copy, '-o', 'json']);
-      t.matchStrict(verified, { exit: 9, stdout: `The object ${name} of ${copy} is ${what}` });
+      t.matchStrict(verified, { exit: 9, stdout: containing(`The object ${name} of ${copy} is ${what}`) });
       const refused = await run(['export', copy]);
-      t.matchStrict(refused, { exit: 9, stdout: /^$/, stderr: name });
+      t.matchStrict(refused, { exit: 9, stdout: /^$/, stderr: containing(name) });
       const nearest = /--at (\S+)/.exec(refused.stderr)?.[1] ?? '';
       t.strictSame(
         valuesOf(await run(['export', copy, '--at', nearest])),

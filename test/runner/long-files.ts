@@ -28,6 +28,7 @@ export const LONG_FILES: readonly string[] = [
   'cli/users',
   'cli/wal',
   'cluster/applications',
+  'cluster/archive',
   'cluster/archive-buckets',
   'cluster/backup',
   'cluster/backup-moves',

@@ -1,5 +1,6 @@
 import t from 'tap';
 import { instant, localText } from '../../../src/cli/times.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 const NOW_MS = Date.UTC(2027, 2, 2, 14);
 process.env['TZ'] = 'Europe/Berlin';
@@ -32,5 +33,6 @@ t.test('and refuses times that do not exist', async (t) => {
     '2027-03-02T25:00Z',
     '2027-03-28 02:30',
   ];
-  for (const text of refused) t.throws(() => instant(text, NOW_MS), { code: 'commander.invalidArgument' }, text);
+  for (const text of refused)
+    t.throws(() => instant(text, NOW_MS), { code: exactly('commander.invalidArgument') }, text);
 });

@@ -25,6 +25,7 @@ const REQUEST_HEADERS = [
   'x-kvorum-seq',
   'x-kvorum-session',
   'x-kvorum-context',
+  'x-kvorum-deleting',
   'x-kvorum-lock',
   'x-request-id',
   'prefer',

@@ -1,7 +1,6 @@
 // Counts and deletes key ranges. Both walk the range page by page, one page per turn, so that a range of millions of
 // keys never blocks the replica. A walk that reaches its time limit is answered with a cursor.
 
-import { Buffer } from 'node:buffer';
 import { coversRange } from '../../../access/grants.js';
 import { revision as toRevision } from '../../../base/brand.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
@@ -21,14 +20,21 @@ import { route, type RouteSpec, type ValuesOf } from '../route.js';
 import { integer, inQuery, queryFlag } from '../schema/fields.js';
 import { NO_SESSION, READ, WRITE } from '../schema/item-fields.js';
 import * as part from '../schema/json-schema.js';
-import { checkHistory, cursorOf, encodeCursor, RANGE_FIELDS, rangeOf, type Cursor } from '../schema/key-range.js';
+import {
+  boundsOf,
+  checkHistory,
+  cursorOf,
+  encodeCursor,
+  RANGE_FIELDS,
+  rangeOf,
+  type Cursor,
+} from '../schema/key-range.js';
 import { isDamage } from '../../../replica/damage-errors.js';
 
 /** The longest walk of one request: half of the timeout of a forwarded request. */
 const WALK_MS_MAX = 5000;
 /** Keys per delete command: a few milliseconds of a turn, and a tenth of LIMITS.replicationWaits. */
 const DELETE_PAGE_KEYS = 1000;
-const BOUND_BYTES_SHOWN = 200;
 
 const WALK_FIELDS = {
   ...RANGE_FIELDS,
@@ -225,20 +231,6 @@ function deleteRange(exchange: Exchange, values: ValuesOf<typeof DELETE_FIELDS>,
       audit({ action: 'deleteRange', keyspace: keyspace.name, details, result: error?.code ?? 'ok', written: last });
     },
   }).start();
-}
-
-/** JSON escapes only the controls of ASCII, and a terminal would obey the others. */
-function textOf(bound: KeyString): string {
-  const text = Buffer.from(bound.slice(0, BOUND_BYTES_SHOWN), 'latin1').toString();
-  return text.replaceAll(/[\u007f-\u009f\p{Cf}\p{Zl}\p{Zp}]/gu, '\ufffd');
-}
-
-/** The bounds of a delete, as its audit line shows them. */
-function boundsOf({ all, end, prefix, start }: ValuesOf<typeof DELETE_FIELDS>): Record<string, unknown> {
-  const shown = Object.entries({ prefix, start, end }).flatMap(([name, bound]) =>
-    bound === undefined ? [] : [[name, textOf(bound)]],
-  );
-  return all ? { all } : Object.fromEntries(shown);
 }
 
 /** A range whose keys share no prefix can cover all keys, as `start=%00` does. Deleting it therefore counts as a flush. */

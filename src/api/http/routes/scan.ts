@@ -7,12 +7,21 @@ import { lineageOf } from '../../../replica/routing/position/position.js';
 import { wholeId, type Mark } from '../../../replica/routing/position/text.js';
 import type { Keyspace } from '../../../replica/router.js';
 import { epochOf } from '../../../replica/routing/session/scope.js';
+import { markDeletion } from '../../archive-records.js';
 import { keyMembers } from '../format/bytes.js';
 import { read } from '../operations/read.js';
 import type { Exchange } from '../exchange.js';
-import { limit, queryFlag } from '../schema/fields.js';
+import { limit, queryFlag, type Field } from '../schema/fields.js';
 import { READ } from '../schema/item-fields.js';
-import { checkHistory, cursorOf, encodeCursor, RANGE_FIELDS, rangeOf, type Cursor } from '../schema/key-range.js';
+import {
+  boundsOf,
+  checkHistory,
+  cursorOf,
+  encodeCursor,
+  RANGE_FIELDS,
+  rangeOf,
+  type Cursor,
+} from '../schema/key-range.js';
 import { itemMembers, metadataMembers } from '../views/item.js';
 import { jsonList } from '../format/json.js';
 import { route, type RouteSpec, type ValuesOf } from '../route.js';
@@ -20,11 +29,22 @@ import * as part from '../schema/json-schema.js';
 import { observeReading } from '../operations/session.js';
 import { revisionHeader } from '../operations/write.js';
 
+const DELETING: Field<boolean> = {
+  header: {
+    'X-Kvorum-Deleting': {
+      ...part.oneOf('true'),
+      description: 'Says that the client will delete the listed keys, so that an archive lists the time before that',
+    },
+  },
+  read: (exchange) => exchange.header('x-kvorum-deleting') === 'true',
+};
+
 const FIELDS = {
   ...RANGE_FIELDS,
   limit: limit(1000),
   reverse: queryFlag('reverse', { description: 'From the last key of the range to the first' }),
   keysOnly: queryFlag('keys_only', { description: 'Items without their values' }),
+  isDeleting: DELETING,
   shared: READ,
 } as const;
 
@@ -46,7 +66,19 @@ function scan(exchange: Exchange, values: ValuesOf<typeof FIELDS>, keyspace: Key
   const whole = { ...rangeOf(values), ...bounds, ...(reverse && { reverse }) };
   const range = cursor === null ? whole : restOf(whole, cursor.next);
   const answer = (reader: KvReader): void => answerPage(exchange, keyspace, reader, { range, keysOnly, cursor });
-  read(exchange, keyspace, null, answer, { range, ...(keysOnly && { keysOnly }) });
+  const list = (): void => read(exchange, keyspace, null, answer, { range, ...(keysOnly && { keysOnly }) });
+  const { principal, router } = exchange;
+  if (
+    !values.isDeleting ||
+    !(principal.unlimited || principal.mayUseRange('write', keyspace.name, range.start, range.end))
+  )
+    return list();
+  void markDeletion(router, keyspace, boundsOf(values)).then(() =>
+    exchange.run(() => {
+      exchange.checkRights();
+      list();
+    }),
+  );
 }
 
 /** The listing at `/kv`, a path that older replicas serve too. */

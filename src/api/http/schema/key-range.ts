@@ -92,3 +92,27 @@ function decodeCursor(text: string): Cursor {
   }
   throw new KvorumError('bad_request', 'The cursor is not one that this server has given out');
 }
+
+const BOUND_BYTES_SHOWN = 200;
+
+/** JSON escapes only the controls of ASCII, and a terminal would obey the others. */
+function textOf(bound: KeyString): string {
+  const text = Buffer.from(bound.slice(0, BOUND_BYTES_SHOWN), 'latin1').toString();
+  return text.replaceAll(/[\u007f-\u009f\p{Cf}\p{Zl}\p{Zp}]/gu, '\ufffd');
+}
+
+/** The bounds of a delete, as its audit line and an archive show them. */
+export function boundsOf({
+  all = false,
+  end,
+  prefix,
+  start,
+}: Readonly<Record<'end' | 'prefix' | 'start', KeyString | undefined>> & { readonly all?: boolean }): Record<
+  string,
+  unknown
+> {
+  const shown = Object.entries({ prefix, start, end }).flatMap(([name, bound]) =>
+    bound === undefined ? [] : [[name, textOf(bound)]],
+  );
+  return all ? { all } : Object.fromEntries(shown);
+}

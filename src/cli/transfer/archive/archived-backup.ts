@@ -10,6 +10,7 @@ import { backupAt } from '../../../archive/replay.js';
 import { isDamage, openArchive } from '../../../archive/segments.js';
 import { surveyArchive, type Survey } from '../../../archive/survey.js';
 import type { ArchiveTarget } from '../../../archive/target.js';
+import { systemClock } from '../../../base/clock.js';
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
 import { visible } from '../../output/visible.js';
 import { instant, localText, utcText } from '../../times.js';
@@ -32,7 +33,7 @@ export interface Wanted {
 
 export function atOption(): Option {
   const description = `for an archive: the time, such as 2027-03-02T14:02:59Z or '10 minutes ago'; local without a zone (default: the newest state)`;
-  return new Option('--at <time>', description).argParser((text) => instant(text, Date.now()));
+  return new Option('--at <time>', description).argParser((text) => instant(text, systemClock.wallMs()));
 }
 
 /** Whether the argument names a bucket, or a directory with an archive. */

@@ -1,0 +1,49 @@
+// An archive replays logged commands, so a change to one of them must not alter what an old archive restores.
+
+import t from 'tap';
+import { run } from '../../cli/program.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
+import { unpackArchive } from './archive.js';
+
+t.setTimeout(120_000);
+
+const BEFORE_FLUSH = '2027-01-04T12:41:26.130Z';
+const LIKES = [
+  '{"keyspace":"likes","key":"fans","type":"set","elements":["ann"],"revision":2}',
+  '{"keyspace":"likes","key":"page","value":"1","revision":1}',
+];
+
+t.test('an archive of format 1 restores what it did when it was written', async (t) => {
+  const target = testDirectory(t);
+  unpackArchive('archives/format-1', target);
+  const linesOf = async (...words: string[]): Promise<string[]> =>
+    (await run(['export', target, ...words])).stdout.trimEnd().split('\n');
+  const verified = await run(['archive', 'verify', target, '-o', 'json']);
+  t.equal(verified.exit, 0, verified.stderr);
+  t.strictSame(JSON.parse(verified.stdout), {
+    target,
+    cluster: 'sample',
+    objects: 7,
+    bytes: 4116,
+    restorable: [{ from: '2027-01-04T12:41:20.616Z', to: '2027-01-04T12:41:33.197Z' }],
+    gaps: [],
+    deletions: [{ before: BEFORE_FLUSH, action: 'flush', keyspaces: ['default'], detail: '' }],
+    copies: { likes: ['2027-01-04T12:41:20.583Z'] },
+    damage: [],
+  });
+  t.strictSame(await linesOf('--at', BEFORE_FLUSH), [
+    '{"keyspace":"default","key":"hash","type":"hash","elements":[["a","1"],["b","2"]],"revision":2}',
+    '{"keyspace":"default","key":"set","type":"set","elements":["b"],"revision":3}',
+    '{"keyspace":"default","key":"after","value":"in the log","revision":2,"expires_at_ms":4102444800000}',
+    '{"keyspace":"default","key":"before","value":"in the snapshot","revision":1}',
+    '{"keyspace":"default","key":"events","type":"stream","elements":[{"kind":"entry","id":"1-1","fields":["kind","login"]},{"kind":"counters","last_id":"1-1","entries_added":1,"max_deleted_id":"0-0"}],"revision":5}',
+    '{"keyspace":"default","key":"list","type":"list","elements":["x","y"],"revision":3}',
+    '{"keyspace":"default","key":"old:1","value":"gone","revision":6}',
+    '{"keyspace":"default","key":"ranks","type":"zset","elements":[["ann",1.5]],"revision":4}',
+    ...LIKES,
+  ]);
+  t.strictSame(await linesOf(), [
+    '{"keyspace":"default","key":"newer","value":"after the flush","revision":5}',
+    ...LIKES,
+  ]);
+});
