@@ -76,7 +76,16 @@ export interface MixedPlan {
   readonly setupMs?: number;
   /** Present in a calm world, which has planned operations in place of faults. The `ballast` client writes `ballastBytes` first. */
   readonly calm?: { readonly ballastBytes: number };
+  /** Present if the cluster is archived. */
+  readonly archive?: ArchivePlan;
   readonly clients: readonly MixedClientPlan[];
+}
+
+/** The archivers of a mixed world. Their tuning, their faults and those of their bucket are drawn from `seed`. */
+export interface ArchivePlan {
+  readonly seed: number;
+  readonly archivers: number;
+  readonly keepMs: number;
 }
 
 /** The writes to a merging keyspace. */

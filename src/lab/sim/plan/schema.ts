@@ -187,6 +187,7 @@ const MIXED = exact(
   {
     copies: { type: 'integer', minimum: 1, maximum: 7 },
     setupMs: MS,
+    archive: exact({ seed: SEED, archivers: { enum: [1, 2] }, keepMs: { ...MS, minimum: 1000 } }),
     calm: exact({ ballastBytes: COUNT }),
     releases: { type: 'array', items: RELEASE, maxItems: 9 },
   },

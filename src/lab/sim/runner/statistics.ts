@@ -1,4 +1,5 @@
 import type { ClientStats } from '../clients/client.js';
+import { createArchiveStatistics, type ArchiveStatistics } from '../clients/archive/statistics.js';
 import { createMixedStatistics, type MixedStatistics } from '../clients/mixed/statistics.js';
 import type { PlannedOrder } from '../plan/nemesis/stage.js';
 import { createClientStats } from '../clients/workload.js';
@@ -39,6 +40,7 @@ export interface Statistics {
   readonly leaderless: LeaderlessStatistics;
   readonly semisync: SemisyncStatistics;
   readonly mixed: MixedStatistics;
+  readonly archive: ArchiveStatistics;
   readonly repair: RepairStatistics;
   readonly members: MemberStatistics;
   readonly calm: CalmStatistics;
@@ -214,6 +216,7 @@ export function createStatistics(): Statistics {
       digests: 0,
     },
     mixed: createMixedStatistics(),
+    archive: createArchiveStatistics(),
     repair: {
       wipes: 0,
       returns: 0,

@@ -1,5 +1,6 @@
 import { FAULT_CLASSES } from '../faults.js';
 import type { Plan, SimulatedEngine } from '../plan.js';
+import { withArchive } from './archive.js';
 import { drawCalmPlan } from './calm.js';
 import { withCrashesInCheckpoints } from './checkpoints.js';
 import { withComparison } from './comparison.js';
@@ -42,6 +43,7 @@ export function drawPlan(seed: number, options: DrawOptions = DEFAULT_DRAW): Pla
     withMemberChanges,
     withDeclaration,
     withTunnels,
+    withArchive,
   ];
   const drawn = withMerging(drawWorld(seed, options), seed, options);
   return additions.reduce<Plan>((plan, add) => add(plan, seed), {

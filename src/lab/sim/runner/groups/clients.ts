@@ -19,6 +19,8 @@ export interface Clients {
   heal(): void;
   /** Checks that the healed cluster serves, and that it has kept the clients' guarantees. Throws Violation. */
   finish(): Promise<void>;
+  /** Checks that the archive, if there is one, catches up and restores the past. Throws Violation. */
+  finishArchive?(): Promise<void>;
   /** Checks the history of a cluster that need not serve, with the final reads that succeed. Throws Violation. */
   finishBeyondRepair(): Promise<void>;
 }

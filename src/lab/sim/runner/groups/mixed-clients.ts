@@ -12,6 +12,7 @@ import { MIXED_KEYSPACE } from '../../world/options.js';
 import { isReady } from '../../world/served.js';
 import { Violation, type SimProcess, type World } from '../../world/types.js';
 import { SETTLED_WITHIN_MS } from '../ordered.js';
+import { Archiving } from './archiving.js';
 import type { Clients, ClientsOptions } from './clients.js';
 
 /** Keys per final read, below the limit of a quorum read. */
@@ -32,10 +33,14 @@ export function mixedClients(parts: ClientsOptions, mixed: MixedPlan): Clients {
     isMoving: () => (view.record?.moves?.length ?? 0) > 0,
     givenUp: parts.givenUp,
     beyondRepair: parts.beyondRepair,
-    onRequest: (at, request) => acknowledging(parts, at, request),
+    onRequest: (at, request) => {
+      if (request.type === 'write') archiving?.histories.onWrite(request.command);
+      return acknowledging(parts, at, request);
+    },
     trace: options.onClient,
     prng: prng.fork('clients'),
   });
+  const archiving: Archiving | undefined = mixed.archive && new Archiving(parts, cluster, mixed.archive);
   const workload = new MixedWorkload(cluster, mixed.clients);
   // The end of a setup restores the faults of the links, so it must precede the fault phase.
   const isLate = (): boolean => world.time.nowMs > SETTLED_WITHIN_MS;
@@ -56,12 +61,16 @@ export function mixedClients(parts: ClientsOptions, mixed: MixedPlan): Clients {
     );
   };
   return {
-    observers: [cluster.observer],
-    start,
+    observers: [cluster.observer, ...(archiving === undefined ? [] : [archiving.histories])],
+    start() {
+ archiving?.start();
+ start();
+},
     ...(mixed.setupMs !== undefined && { isSetUp: () => !cluster.isSettingUp }),
     heal() {
       cluster.clientNetwork.links = HEALED_CLIENT_LINKS;
       workload.drain();
+      archiving?.heal();
     },
     async finish() {
       await mustEnd('finish');
@@ -75,9 +84,14 @@ export function mixedClients(parts: ClientsOptions, mixed: MixedPlan): Clients {
       workload.finish();
       await mustEnd('get their last answers');
     },
+    async finishArchive() {
+      await archiving?.catchUp();
+      await archiving?.check();
+    },
     async finishBeyondRepair() {
       workload.track('last', readIntact(cluster, prng.fork('last reads')));
       await run(world.time.nowMs + plan.livenessMs, () => !workload.busy.includes('last'));
+      await archiving?.check();
     },
   };
 }

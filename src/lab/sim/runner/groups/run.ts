@@ -154,6 +154,7 @@ export class GroupsRun implements EngineRun {
     await run(world.time.nowMs + plan.livenessMs, () => stage.pending === null);
     if (stage.pending !== null) throw new Violation('liveness', `${stage.pending} within ${plan.livenessMs} ms`);
     await workload.finish();
+    await workload.finishArchive?.();
     await this.#converge(); // Removing a key that expired meanwhile takes another entry.
     // Only current groups are checked, because splits and drops have retired the others.
     for (const group of this.#groups) this.#checks.of(group).atEnd(world);

@@ -1,0 +1,163 @@
+import { sharedGroupId, type GroupId } from '../../../../base/brand.js';
+import type { Entry } from '../../../../engines/entry.js';
+import { lagMsOf, lagOf, timeOf } from '../../../../kv/batch-time.js';
+import type { Command } from '../../../../kv/types.js';
+import { SYSTEM_GROUP } from '../../../../replica/control/metadata/records.js';
+import { decodeBatch } from '../../../../state-machine/index.js';
+import { unlessDamaged } from '../../world/damaged-reads.js';
+import { partitionOfGroup } from '../../world/group-names.js';
+import { Violation, type Observer, type SimProcess } from '../../world/types.js';
+
+/** Times are whole milliseconds, and a deletion and the end of a read each move later batches by one. */
+const ROUNDING_MS = 3;
+/** A timestamp's lag is rounded up by less than this share. */
+const LAG_ERROR = 0.001;
+
+/** An entry, and the state after it. */
+interface Step {
+  readonly index: number;
+  readonly revision: number;
+  /** Null while every replica that has applied the entry had a damaged copy. */
+  digest: string | null;
+  /** The true times at which the last of its known requests first reached a replica, and at which it was first applied. */
+  readonly invokedMs: number;
+  readonly appliedMs: number;
+  /** The leader's timestamp; 0 if it has none. */
+  readonly stampMs: number;
+  /** The latest cluster time that any replica had shown by then. No client had an acknowledgement before. */
+  readonly latestMs: number;
+}
+
+function sessionKey({ session }: Pick<Command, 'session'>): string {
+  return session === undefined ? '' : `${session.seq}/${session.clientId}`;
+}
+
+/** Orders the groups of one keyspace by their creation and their splits. */
+function generationOf(group: string): number {
+  const [, created = 0, partitions = 0] = /~(\d+)(?:x(\d+))?/.exec(group) ?? [];
+  return Number(created) * 1024 + Number(partitions);
+}
+
+/**
+ * Records every committed state of each partition with a leader, without the archive's help. The replicas' clocks
+ * differ, so an entry has a range of cluster times, which is as wide as their disagreement.
+ */
+export class PartitionHistories implements Observer {
+  /** The latest cluster time that any replica has shown. */
+  latestMs = 0;
+  readonly #nowMs: () => number;
+  /** By group and index. */
+  readonly #groups = new Map<string, Map<number, Step>>();
+  readonly #invoked = new Map<string, number>();
+  /** The readings of cluster time that no later one is below. */
+  readonly #lows: { readonly atMs: number; readonly shownMs: number }[] = [];
+
+  constructor(nowMs: () => number) {
+    this.#nowMs = nowMs;
+  }
+
+  onWrite(command: Command): void {
+    const key = sessionKey(command);
+    if (key !== '' && !this.#invoked.has(key)) this.#invoked.set(key, this.#nowMs());
+  }
+
+  onTurn({ served }: SimProcess): void {
+    if (served === null) return;
+    const shownMs = served.time.nowMs();
+    this.latestMs = Math.max(this.latestMs, shownMs);
+    while ((this.#lows.at(-1)?.shownMs ?? -Infinity) >= shownMs) this.#lows.pop();
+    this.#lows.push({ atMs: this.#nowMs(), shownMs });
+  }
+
+  onApplied(process: SimProcess, log: GroupId, { index, kind, payload }: Entry): void {
+    const member = process.memberOf(partitionOfGroup(log));
+    if (log === SYSTEM_GROUP || member === null || !('appliedIndex' in member)) return;
+    const steps = this.#groups.get(sharedGroupId(log)) ?? new Map<number, Step>();
+    this.#groups.set(sharedGroupId(log), steps);
+    let step = steps.get(index);
+    if (step === undefined) {
+      this.onTurn(process);
+      const batch = kind === 'commands' ? decodeBatch(payload) : null;
+      const commands = batch?.ok === true ? batch.commands : [];
+      const lagMs = batch === null ? 0 : lagMsOf(lagOf(payload));
+      step = {
+        index,
+        revision: member.revision,
+        digest: null,
+        invokedMs: Math.max(-1, ...commands.map((command) => this.#invoked.get(sessionKey(command)) ?? -1)),
+        appliedMs: this.#nowMs(),
+        stampMs: batch === null ? 0 : timeOf(payload) + lagMs,
+        latestMs: this.latestMs + lagMs * LAG_ERROR,
+      };
+      steps.set(index, step);
+    }
+    step.digest ??= unlessDamaged(process.disk, () => member.digest());
+  }
+
+  /** The earliest cluster time that any replica has shown since a true time. */
+  earliestSince(sinceMs: number): number {
+    let [low, high] = [0, this.#lows.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if ((this.#lows[middle]?.atMs ?? 0) < sinceMs) low = middle + 1;
+      else high = middle;
+    }
+    return this.#lows[low]?.shownMs ?? this.latestMs;
+  }
+
+  #isBefore({ latestMs }: Step, atMs: number): boolean {
+    return latestMs + ROUNDING_MS < atMs;
+  }
+
+  #isAfter({ appliedMs, invokedMs, stampMs }: Step, atMs: number): boolean {
+    const invoked = invokedMs < 0 ? 0 : this.earliestSince(invokedMs);
+    return Math.max(invoked, Math.min(stampMs, this.earliestSince(appliedMs))) - ROUNDING_MS > atMs;
+  }
+
+  #stepsOf(group: string): readonly Step[] {
+    return [...(this.#groups.get(group)?.values() ?? [])].sort((one, other) => one.index - other.index);
+  }
+
+  /** The entries that have changed keys. */
+  #writesOf(group: string): readonly Step[] {
+    return this.#stepsOf(group).filter(({ revision }, at, steps) => revision > (steps[at - 1]?.revision ?? revision));
+  }
+
+  /** Cluster times at which a wrong restore is likely: just before and after entries. */
+  edgesOf(group: string): readonly number[] {
+    const margin = ROUNDING_MS + 1;
+    return this.#writesOf(group).flatMap(({ latestMs, stampMs }) => [
+      Math.floor(stampMs) - margin,
+      Math.ceil(latestMs) + margin,
+    ]);
+  }
+
+  /** Throws unless `digest` is a state of the group with every write before `atMs`, and none after it. */
+  checkState(group: string, digest: string, atMs: number): void {
+    const steps = this.#stepsOf(group);
+    const equal = steps.filter((step) => (step.digest ?? digest) === digest).map(({ index }) => index);
+    if (equal.length === 0) throw new Violation('restore-committed', `${group} never had the state restored at ${atMs}`);
+    const needed = steps.findLast((step) => this.#isBefore(step, atMs));
+    const future = steps.find((step) => this.#isAfter(step, atMs));
+    if (equal.some((index) => index >= (needed?.index ?? 0) && index < (future?.index ?? Infinity))) return;
+    const restored = `${group} is restored at ${atMs} as after entry ${equal.join(' or ')}`;
+    if (needed !== undefined && equal.every((index) => index < needed.index))
+      throw new Violation('restore-complete', `${restored}; ${needed.index} was applied by ${needed.latestMs}`);
+    throw new Violation('restore-not-later', `${restored}; ${future?.index} is of ${future?.stampMs}`);
+  }
+
+  /** Throws if a restore at `atMs` from the groups in `chosen` lacks a keyspace, or takes one from before a split or a drop. */
+  checkChoice(chosen: readonly string[], atMs: number): void {
+    const keyspaceOf = (group: string): string => group.replace(/[~/].*/, '');
+    for (const group of this.#groups.keys()) {
+      const writes = this.#writesOf(group);
+      if (!writes.some((step) => this.#isBefore(step, atMs))) continue;
+      const taken = chosen.find((each) => keyspaceOf(each) === keyspaceOf(group));
+      const isLost =
+        taken === undefined
+          ? writes.some((step) => this.#isAfter(step, atMs))
+          : generationOf(taken) <= generationOf(group) && !chosen.includes(group);
+      if (isLost) throw new Violation('restore-complete', `the restore at ${atMs} lacks the writes of ${group}`);
+    }
+  }
+}

@@ -1,0 +1,89 @@
+import { CLAIM_MS } from '../../../../archive/source.js';
+import { createPrng } from '../../../../base/prng.js';
+import { PartitionHistories } from '../../checks/archive/histories.js';
+import { RestoreChecks, versionOf } from '../../checks/archive/restores.js';
+import { Archivers } from '../../clients/archive/archivers.js';
+import { putOf, TAGS } from '../../clients/mixed/client.js';
+import type { Cluster } from '../../clients/mixed/cluster.js';
+import { Connection } from '../../clients/mixed/connection.js';
+import type { ArchivePlan } from '../../plan/plan.js';
+import { pick } from '../../plan/random.js';
+import { Violation } from '../../world/types.js';
+import type { ClientsOptions } from './clients.js';
+
+/** A dead archiver's claim runs out, a stalled request ends, and every partition gets a snapshot. */
+const CATCH_UP_MS = CLAIM_MS + 10_000;
+/** The time without faults in which no gap may open. Short chains are renewed and expire in it. */
+const CALM_MS = 2500;
+const STEP_MS = 100;
+
+/** Archives a mixed world, and checks the archive when the clients have finished. */
+export class Archiving {
+  readonly histories: PartitionHistories;
+  readonly #parts: ClientsOptions;
+  readonly #cluster: Cluster;
+  readonly #plan: ArchivePlan;
+  readonly #archivers: Archivers;
+  #healedMs = 0;
+
+  constructor(parts: ClientsOptions, cluster: Cluster, plan: ArchivePlan) {
+    this.#parts = parts;
+    this.#cluster = cluster;
+    this.#plan = plan;
+    this.histories = new PartitionHistories(() => cluster.nowMs);
+    this.#archivers = new Archivers(cluster, parts.world.time, plan);
+    cluster.statistics.archive.worlds = 1;
+  }
+
+  start(): void {
+    this.#archivers.start();
+  }
+
+  heal(): void {
+    this.#healedMs = this.#cluster.nowMs;
+  }
+
+  /** Requires that the archive of a healed cluster catches up, and then has no gap. Throws Violation. */
+  async catchUp(): Promise<void> {
+    const [cluster, { run }] = [this.#cluster, this.#parts];
+    await run(this.#archivers.healedMs, () => false);
+    const [fromMs] = await this.#awaitPresent();
+    const prng = createPrng(this.#plan.seed).fork('calm');
+    const connection = new Connection('archived', cluster, prng);
+    for (const untilMs = cluster.nowMs + CALM_MS; cluster.nowMs < untilMs; ) {
+      const put = putOf(`${pick(prng, TAGS)}archived`, `${cluster.nowMs}`);
+      connection.retryUntilDone(() => connection.write({ operations: [put] })).catch((error) => cluster.fail(error));
+      await run(cluster.nowMs + 2 * STEP_MS, () => false);
+    }
+    const [presentMs, [sinceMs, toMs]] = await this.#awaitPresent();
+    if (sinceMs > Math.max(fromMs, toMs - this.#plan.keepMs))
+      throw new Violation('archive-without-gap', `no fault lies between ${fromMs} and ${presentMs}, and ${sinceMs} ends a gap`);
+  }
+
+  /** Waits until the present time is restorable. Returns that time and the last span. */
+  async #awaitPresent(): Promise<readonly [number, readonly [number, number]]> {
+    const cluster = this.#cluster;
+    const presentMs = Math.max(...cluster.replicas.map(({ served }) => served?.time.nowMs() ?? 0));
+    let last: readonly [number, number] | undefined;
+    for (const untilMs = cluster.nowMs + CATCH_UP_MS; cluster.nowMs < untilMs; ) {
+      await this.#parts.run(cluster.nowMs + STEP_MS, () => false);
+      const version = await versionOf(this.#archivers.bucket.versions.at(-1) ?? new Map()).catch(() => null);
+      last = version?.spans.at(-1);
+      if (last !== undefined && last[1] >= presentMs) return [last[1], last];
+    }
+    throw new Violation('archive-catches-up', `${CATCH_UP_MS} ms after ${presentMs}, the archive ends at ${last?.[1]}`);
+  }
+
+  /** Restores drawn moments from the versions that the bucket has had. Throws Violation. */
+  async check(): Promise<void> {
+    const { histories } = this;
+    const { keepMs, seed } = this.#plan;
+    await new RestoreChecks({
+      histories,
+      keepMs,
+      prng: createPrng(seed).fork('restores'),
+      statistics: this.#cluster.statistics.archive,
+      healedMs: histories.earliestSince(this.#healedMs),
+    }).check([...this.#archivers.bucket.versions]);
+  }
+}
