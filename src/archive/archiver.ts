@@ -124,7 +124,7 @@ export class Archiver {
   }
 
   async #write(tenure: Tenure, { catalog, opened, reports, writer: id }: Claim): Promise<void> {
-    const { copyEveryMs, keepMs, onNotice, source, target } = this.#options;
+    const { clock, copyEveryMs, keepMs, onNotice, source, target } = this.#options;
     const tuning = this.#tuning;
     for (const { message } of opened.damage) onNotice(`${message}; the archive goes on from the state before it`);
     onNotice(`archiving cluster ${catalog.cluster} to ${target.address}`);
@@ -135,7 +135,9 @@ export class Archiver {
       catalogMs: 0,
     };
     const summary = { ...(opened.contents?.summary ?? begun), reports };
-    const writer = new ArchiveWriter({ target, tenure, writer: id, keepMs, tuning }, opened, summary);
+    let claimedMs = clock.monotonicMs();
+    const isClaimed = (): boolean => clock.monotonicMs() - claimedMs < CLAIM_MS;
+    const writer = new ArchiveWriter({ target, tenure, writer: id, keepMs, isClaimed, tuning }, opened, summary);
     const chains = new Chains({ source, tenure, writer, tuning });
     const follower = new CatalogFollower({
       source,
@@ -148,6 +150,7 @@ export class Archiver {
     const report = async (isLast: boolean): Promise<void> => {
       const { restorableToMs: toMs } = writer;
       const restorableToMs = toMs && Math.min(toMs, follower.copiesDueMs);
+      const askedMs = clock.monotonicMs();
       const verdict = await this.#report({
         writer: id,
         reports: writer.summary.reports,
@@ -155,8 +158,9 @@ export class Archiver {
         trouble: tenure.trouble,
         isLast,
       });
-      if (verdict.kind === 'granted') writer.summary = { ...writer.summary, reports: verdict.reports };
-      else tenure.end(); // The next claim tells a successor from a clone.
+      if (verdict.kind !== 'granted') return tenure.end(); // The next claim tells a successor from a clone.
+      claimedMs = askedMs;
+      writer.summary = { ...writer.summary, reports: verdict.reports };
     };
     const keepReporting = async (): Promise<void> => {
       for (await tenure.sleep(tuning.reportMs); !tenure.hasEnded; await tenure.sleep(tuning.reportMs))

@@ -25,6 +25,8 @@ export interface WriterOptions {
   /** The random id of this tenure, in the names of its objects. */
   readonly writer: string;
   readonly keepMs: number;
+  /** False while the claim may have run out, so that a standby may have taken over. */
+  readonly isClaimed: () => boolean;
   readonly tuning: WriterTuning;
 }
 
@@ -115,12 +117,15 @@ export class ArchiveWriter {
 
   /** Writes segments until the tenure ends. */
   async run(): Promise<void> {
-    const { target, tenure, tuning } = this.#options;
+    const { isClaimed, target, tenure, tuning } = this.#options;
     const { clock } = tenure.options;
     for (let lastMs = clock.monotonicMs(); !tenure.hasEnded;) {
       const isBusy = this.#isUrgent || (this.restorableToMs ?? 0) < this.#changedMs;
       const isDue = clock.monotonicMs() - lastMs >= (isBusy ? tuning.busyMs : tuning.idleMs);
-      if (isDue || this.#blockBytes >= tuning.objectBytes) {
+      // Readers follow the highest sequence, so a deposed writer must not race its successor. Entries are always stored,
+      // since the cluster may be lost.
+      const mayWrite = isClaimed() || this.#blocks.length > 0;
+      if (mayWrite && (isDue || this.#blockBytes >= tuning.objectBytes)) {
         lastMs = clock.monotonicMs();
         await this.#writeSegment((name, object) => tenure.persist('writing the log', () => target.put(name, object)));
       } else await tenure.sleep(Math.min(CHECK_MS, tuning.busyMs));
@@ -166,12 +171,12 @@ export class ArchiveWriter {
 
   /** Deletes what has expired, until the tenure ends. */
   async expire(): Promise<void> {
-    const { keepMs, target, tenure } = this.#options;
+    const { isClaimed, keepMs, target, tenure } = this.#options;
     for (let swept = 0; !tenure.hasEnded; await tenure.sleep(Math.min(keepMs / 4, EXPIRE_MS_MAX))) {
       await tenure.persist('expiring old data', () => this.#dropExpired());
       const { stored } = this;
       const first = stored?.segments[0]?.[1] ?? 0;
-      if (stored === null || first <= swept) continue;
+      if (stored === null || first <= swept || !isClaimed()) continue;
       const blobs = [...stored.records.values(), ...this.records.values()].flatMap(
         (record) => blobOf(record)?.name ?? [],
       );

@@ -16,6 +16,7 @@ import { MEMBERSHIP_MUTANTS } from './catalogue/membership.js';
 import { RECONCILER_MUTANTS } from './catalogue/reconciler.js';
 import { FULL_SYNC_MUTANTS } from './catalogue/full-sync.js';
 import { MERGING_MUTANTS } from './catalogue/merging.js';
+import { ARCHIVE_MUTANTS } from './catalogue/archive.js';
 import { CALM_MUTANTS } from './catalogue/calm.js';
 import { MIXED_MUTANTS } from './catalogue/mixed.js';
 import { ORIGIN_MUTANTS } from './catalogue/origins.js';
@@ -53,6 +54,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...APPLICATION_MUTANTS,
   ...SPLIT_MUTANTS,
   ...MIXED_MUTANTS,
+  ...ARCHIVE_MUTANTS,
   ...UPGRADE_MUTANTS,
   ...REDIS_MUTANTS,
   ...LIGHT_MUTANTS,

@@ -1,18 +1,66 @@
-import type { MixedClientKind } from '../../../src/lab/sim/plan/mixed-clients.js';
-import type { Plan } from '../../../src/lab/sim/plan/plan.js';
-import { directed } from '../directed.js';
+import { HOUR_MS } from '../../../src/lab/sim/plan/nemesis/mixed.js';
+import type { ArchivePlan, Plan } from '../../../src/lab/sim/plan/plan.js';
+import { directed, repeated, type Action } from '../directed.js';
 import { edit, type Mutant } from '../mutant.js';
 
-/** A small cluster whose sessions write, and whose archive has the given window. */
-function archived(keepMs: number, seed: number): Plan {
-  const kinds: readonly MixedClientKind[] = ['session', 'session', 'session'];
-  const clients = kinds.map((kind, at) => ({ kind, seed: at, fromMs: 0, thinkMeanMs: 20 }));
-  return directed([['transfer', {}]], {
-    everyMs: 2000,
-    expected: 0,
-    clients: 0,
-    mixed: { isCreated: true, partitions: 2, clocksAheadMs: [], clients, archive: { seed, archivers: 1, keepMs } },
-  });
+/** A small archived cluster, to which two sessions write. */
+function archived(actions: readonly Action[], archive: ArchivePlan, clocksAheadMs: readonly number[] = []): Plan {
+  const clients = [1, 2].map((seed) => ({ kind: 'session' as const, seed, fromMs: 0, thinkMeanMs: 30 }));
+  const mixed = { isCreated: true, partitions: 1, clocksAheadMs, clients, archive };
+  return directed(actions, { expected: 0, clients: 0, mixed });
 }
 
-export const ARCHIVE_MUTANTS: readonly Mutant[] = [];
+export const HANDOVERS = archived(repeated(2, ['transfer', { to: 'anybody' }]), { seed: 7, archivers: 1, keepMs: 1500 });
+
+/** With this seed, the archiver that has the claim is cut off from the cluster for longer than the claim lasts. */
+export const DEPOSED = archived([['transfer', { to: 'anybody' }]], { seed: 622, archivers: 2, keepMs: 1500 });
+
+/** A replica whose clock is an hour ahead loses the cluster time with its power. */
+export const WRONG_CLOCK = archived(
+  repeated(5, ['power', { target: 'all', loss: 'unsynced', restartMs: 20 }]),
+  { seed: 7, archivers: 1, keepMs: 600_000 },
+  [HOUR_MS, 0, 0],
+);
+
+export const ARCHIVE_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'replay-one-batch-too-far',
+    title: 'a restore applies the first batch after its time',
+    rule: 'none',
+    plan: HANDOVERS,
+    by: ['restore-not-later'],
+    edits: [edit('archive/replay', 'of batchesOf(block)) {', 'of batchesOf(block)) { if (timeMs > atMs) partition.apply(payload);')],
+  },
+  {
+    name: 'chain-complete-too-long',
+    title: 'a chain counts as complete for some time after its last read',
+    rule: 'none',
+    plan: HANDOVERS,
+    by: ['restore-complete'],
+    edits: [edit('archive/chains', 'Math.floor(completeMs)', 'Math.floor(completeMs) + 100')],
+  },
+  {
+    name: 'needed-chain-expires',
+    title: 'a chain expires when its snapshot is older than the window, although its log reaches into it',
+    rule: 'none',
+    plan: HANDOVERS,
+    by: ['archive-keeps', 'archive-without-gap'],
+    edits: [edit('archive/retention', '(record.toMs < startMs ||', '(record.fromMs < startMs ||')],
+  },
+  {
+    name: 'archive-checksum-ignored',
+    title: 'an object of an archive is read without a check of its checksum',
+    rule: 'none',
+    plan: HANDOVERS,
+    by: ['damage-named', 'archive-restorable', 'restore-committed'],
+    edits: [edit('archive/objects', '!isIntact || ', '')],
+  },
+  {
+    name: 'deposed-archiver-writes',
+    title: 'an archiver that is cut off from the cluster writes and deletes beside its successor',
+    rule: 'none',
+    plan: DEPOSED,
+    by: ['archive-keeps', 'archive-restorable'],
+    edits: [edit('archive/archiver', 'clock.monotonicMs() - claimedMs < CLAIM_MS', 'true')],
+  },
+];

@@ -43,17 +43,19 @@ function generationOf(group: string): number {
  * differ, so an entry has a range of cluster times, which is as wide as their disagreement.
  */
 export class PartitionHistories implements Observer {
-  /** The latest cluster time that any replica has shown. */
+  /** The latest cluster time that any replica has shown after it had heard a peer. */
   latestMs = 0;
   readonly #nowMs: () => number;
+  readonly #replicas: () => number;
   /** By group and index. */
   readonly #groups = new Map<string, Map<number, Step>>();
   readonly #invoked = new Map<string, number>();
   /** The readings of cluster time that no later one is below. */
   readonly #lows: { readonly atMs: number; readonly shownMs: number }[] = [];
 
-  constructor(nowMs: () => number) {
+  constructor(nowMs: () => number, replicas: () => number) {
     this.#nowMs = nowMs;
+    this.#replicas = replicas;
   }
 
   onWrite(command: Command): void {
@@ -64,7 +66,8 @@ export class PartitionHistories implements Observer {
   onTurn({ served }: SimProcess): void {
     if (served === null) return;
     const shownMs = served.time.nowMs();
-    this.latestMs = Math.max(this.latestMs, shownMs);
+    // A replica that has restarted and heard no peer goes by its own clock, however wrong that is.
+    if (served.time.ahead().size > 1 || this.#replicas() === 1) this.latestMs = Math.max(this.latestMs, shownMs);
     while ((this.#lows.at(-1)?.shownMs ?? -Infinity) >= shownMs) this.#lows.pop();
     this.#lows.push({ atMs: this.#nowMs(), shownMs });
   }
@@ -77,6 +80,7 @@ export class PartitionHistories implements Observer {
     let step = steps.get(index);
     if (step === undefined) {
       this.onTurn(process);
+      this.latestMs = Math.max(this.latestMs, process.served?.time.nowMs() ?? 0);
       const batch = kind === 'commands' ? decodeBatch(payload) : null;
       const commands = batch?.ok === true ? batch.commands : [];
       const lagMs = batch === null ? 0 : lagMsOf(lagOf(payload));

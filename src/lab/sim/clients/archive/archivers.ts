@@ -44,6 +44,7 @@ export class Archivers {
   readonly #time: World['time'];
   readonly #plan: ArchivePlan;
   readonly #prng: Prng;
+  readonly #faults: Prng;
   readonly #tuning: Tuning;
   readonly #running = new Set<Running>();
   #writers = 0;
@@ -53,6 +54,7 @@ export class Archivers {
     this.#time = time;
     this.#plan = plan;
     this.#prng = createPrng(plan.seed);
+    this.#faults = this.#prng.fork('faults');
     this.#tuning = drawTuning(this.#prng);
     this.bucket = new Bucket(cluster, this.#prng.fork('bucket'));
   }
@@ -68,18 +70,18 @@ export class Archivers {
   }
 
   #planFault(): void {
-    this.#cluster.after(FAULT_MEAN_MS * exponential(this.#prng), () => {
+    this.#cluster.after(FAULT_MEAN_MS * exponential(this.#faults), () => {
       if (this.#cluster.isDraining) return;
-      if (this.#cluster.isAmidFaults && this.#running.size > 0) this.#strike(pick(this.#prng, [...this.#running]));
+      if (this.#cluster.isAmidFaults && this.#running.size > 0) this.#strike(pick(this.#faults, [...this.#running]));
       this.#planFault();
     });
   }
 
   #strike(running: Running): void {
-    const fault = pick(this.#prng, ['stop', 'stop', 'stop', 'kill', 'cut', 'cut']);
+    const fault = pick(this.#faults, ['stop', 'stop', 'stop', 'kill', 'cut', 'cut']);
     if (fault === 'stop') running.archiver.stop();
     else if (fault === 'kill') this.#kill(running);
-    else running.cutOffUntilMs = this.#cluster.nowMs + pick(this.#prng, CUT_OFF_MS);
+    else running.cutOffUntilMs = this.#cluster.nowMs + pick(this.#faults, CUT_OFF_MS);
   }
 
   #kill(running: Running): void {

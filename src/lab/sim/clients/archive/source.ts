@@ -7,7 +7,7 @@ import type { Served } from '../../world/served.js';
 import type { SimProcess, World } from '../../world/types.js';
 import type { Cluster } from '../mixed/cluster.js';
 
-/** The chance that a request goes to the replica that has answered the last one of its kind. */
+/** The chance amid faults that a request goes to the replica that has answered the last one of its kind. Only that one retains its log. */
 const LOYALTY = 0.9;
 
 type Outcome<T> = { readonly type: 'done'; readonly value: T } | { readonly type: 'failed'; readonly error: unknown };
@@ -76,7 +76,8 @@ export class RemoteSource implements ArchiveSource {
   async #askAny<T>(kind: string, call: (source: ArchiveSource, peer: Peer) => Promise<T>): Promise<T> {
     const { cluster, prng } = this.#options;
     const { replicas } = cluster;
-    const first = (chance(prng, LOYALTY) ? this.#last.get(kind) : undefined) ?? prng.between(0, replicas.length - 1);
+    const isLoyal = cluster.isDraining || chance(prng, LOYALTY);
+    const first = (isLoyal ? this.#last.get(kind) : undefined) ?? prng.between(0, replicas.length - 1);
     let failure: unknown = null;
     for (const process of [...replicas.slice(first), ...replicas.slice(0, first)]) {
       try {

@@ -30,7 +30,7 @@ export class Archiving {
     this.#parts = parts;
     this.#cluster = cluster;
     this.#plan = plan;
-    this.histories = new PartitionHistories(() => cluster.nowMs);
+    this.histories = new PartitionHistories(() => cluster.nowMs, () => cluster.replicas.length);
     this.#archivers = new Archivers(cluster, parts.world.time, plan);
     cluster.statistics.archive.worlds = 1;
   }
