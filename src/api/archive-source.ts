@@ -51,14 +51,22 @@ function requireLevel({ featureLevel: level }: Router): void {
   throw new KvorumError('busy', detail);
 }
 
+/**
+ * The time for which a read behind a barrier is complete. A replica that has just started goes by its own clock until it
+ * hears its peers, so the time at the request may have been far ahead.
+ */
+function completeMsOf(router: Router, askedMs: number): number {
+  return Math.floor(Math.min(askedMs, router.nowMs()));
+}
+
 async function catalogOf(router: Router): Promise<Catalog> {
   requireLevel(router);
-  const askedMs = Math.floor(router.nowMs());
+  const askedMs = router.nowMs();
   const isCurrent = await catchUp(router);
   return {
     cluster: router.cluster,
     historyId: router.historyId ?? null,
-    completeMs: isCurrent ? askedMs : 0,
+    completeMs: isCurrent ? completeMsOf(router, askedMs) : 0,
     settings: settingsOf(router, isCurrent),
     librariesRevision: router.system?.functions.known.revision ?? 0,
   };
@@ -76,7 +84,7 @@ async function readLog(
   cursor: Cursor,
   isCatalogCurrent = false,
 ): Promise<LogPage | Break> {
-  const askedMs = Math.floor(router.nowMs());
+  const askedMs = router.nowMs();
   const slice = partitionNamed(router, name) && (await logOf(heldPartition(router, name)).read(cursor));
   if (slice === undefined || slice === 'replaced') {
     if (isCatalogCurrent) return 'replaced';
@@ -90,7 +98,7 @@ async function readLog(
     const timeMs = Math.min(nowMs, Math.round(timeOf(payload) + lagMsOf(lagOf(payload))));
     return kind === 'commands' ? { timeMs, payload } : [];
   });
-  return { batches, cursor: slice.cursor, completeMs: slice.isLast ? askedMs : 0, revision: slice.revision };
+  return { batches, cursor: slice.cursor, completeMs: slice.isLast ? completeMsOf(router, askedMs) : 0, revision: slice.revision };
 }
 
 async function openSnapshot(router: Router, name: string): Promise<PartitionSnapshot> {

@@ -64,19 +64,21 @@ export class CatalogFollower {
       const catalog = await tenure.persist('reading the catalog', () => completeCatalog(source));
       checkCluster(address, writer.summary, catalog);
       if (catalog.completeMs > writer.summary.catalogMs) await this.#record(catalog);
+      else this.#follow(catalog, writer.summary.catalogMs); // The chains go on while a clock is behind.
     }
   }
 
+  #follow({ settings }: Pick<Catalog, 'settings'>, nowMs: number): void {
+    const ordered = Object.entries(settings.keyspaces).filter(([, saved]) => hasLeader(saved));
+    this.#options.chains.follow(new Map(ordered.map(([name, saved]) => [name, partitionsOf(saved)])), nowMs);
+  }
+
   async #record({ completeMs, historyId, librariesRevision: revision, settings }: Catalog): Promise<void> {
-    const { chains, source, tenure, writer } = this.#options;
+    const { source, tenure, writer } = this.#options;
     const nowMs = Math.floor(completeMs);
-    const keyspaces = Object.entries(settings.keyspaces);
     // The chains do not wait for the target, and the lifetimes only count once `catalogMs` has passed their start.
     await this.#recordLifetimes(settings.keyspaces, nowMs);
-    chains.follow(
-      new Map(keyspaces.flatMap(([name, saved]) => (hasLeader(saved) ? [[name, partitionsOf(saved)]] : []))),
-      nowMs,
-    );
+    this.#follow({ settings }, nowMs);
     for (const lifetime of recordsOf(writer, 'lifetime')) {
       const saved = keyspaceIn(settings.keyspaces, lifetime.keyspace);
       if (!lifetime.hasLeader && lifetime.toMs === null && saved !== undefined) this.#copyIfDue(lifetime, nowMs);
@@ -109,7 +111,8 @@ export class CatalogFollower {
         continue;
       }
       // The catalog may show a drop that is later than its own time, but not later than that of the next one.
-      const toMs = Math.ceil((await tenure.persist('reading the catalog', () => completeCatalog(source))).completeMs);
+      const next = await tenure.persist('reading the catalog', () => completeCatalog(source));
+      const toMs = Math.max(Math.ceil(next.completeMs), nowMs);
       const beforeMs = restorableSpans(writer, [keyspace]).at(-1)?.[1] ?? 0;
       writer.put({ ...lifetime, toMs }, toMs + 1);
       if (beforeMs > lifetime.fromMs)
@@ -154,7 +157,7 @@ export class CatalogFollower {
       const after = keyspaceIn(settings.keyspaces, keyspace);
       if (after === undefined || after.lineage !== before?.lineage || partitionsOf(after) !== partitions)
         throw new KvorumError('busy', `Keyspace ${keyspace} was split or dropped while it was copied`);
-      atMs = Math.ceil(completeMs);
+      atMs = Math.max(Math.ceil(completeMs), writer.summary.catalogMs);
     }
     await writer.addBlob(frames(), (blob) =>
       writer.put({ kind: 'copy', id: writer.newId(), keyspace, atMs, blob }, atMs),

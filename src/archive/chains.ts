@@ -189,6 +189,14 @@ export class Chains {
     }
   }
 
+  /** A time that is known to have passed. A replica whose clock is behind must not make a new snapshot serve the past. */
+  #passedMs({ place }: Chain): number {
+    const { writer } = this.#options;
+    return recordsOf(writer, 'chain')
+      .filter((each) => each.place.keyspace === place.keyspace)
+      .reduce((latest, { toMs }) => Math.max(latest, toMs), writer.summary.catalogMs);
+  }
+
   /**
    * Gives each batch its time in the archive. A batch is not earlier than the one before, and later than a time for which
    * the chain was complete without it. A deletion gets the next millisecond, so that a time lies between it and all earlier writes.
@@ -213,8 +221,8 @@ export class Chains {
     // Further batches may have the time of the last one.
     const toMs = Math.max(chain.toMs, completeMs > 0 ? Math.floor(completeMs) : lastMs - 1);
     // The snapshot has no write that is later than the first read after it, or than a timestamp after it.
-    const fromMs =
-      chain.fromMs > 0 ? chain.fromMs : completeMs > 0 ? toMs : batches.some(({ timeMs }) => timeMs > 0) ? lastMs : 0;
+    const afterMs = completeMs > 0 ? toMs : batches.some(({ timeMs }) => timeMs > 0) ? lastMs : 0;
+    const fromMs = chain.fromMs > 0 || afterMs === 0 ? chain.fromMs : Math.max(afterMs, this.#passedMs(chain));
     const next = { ...chain, cursor, revision, fromMs, toMs, lastMs, logBytes, lastSequence };
     if (batches.length > 0 || chain.fromMs === 0) writer.put(next, Math.max(lastMs, fromMs));
     else writer.advance(next);

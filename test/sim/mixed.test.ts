@@ -35,12 +35,19 @@ for (const engine of SIMULATED_ENGINES) {
         ...(engine === 'raft' && { jobsPopped, jobsPoppedBlocking }),
       };
       const { worldsImporting } = statistics.mixed;
-      return { ...busy(statistics), ...above(often, 1, statistics.runs), ...(isOrdered && above({ worldsImporting })) };
+      const { copiesRead, partitionsCompared } = statistics.archive;
+      return {
+        ...busy(statistics),
+        ...above(often, 1, statistics.runs),
+        ...above(isOrdered ? { worldsImporting, partitionsCompared } : { copiesRead }),
+      };
     },
-    rare: ({ crashes, cuts, members, mixed, pauses, runs, splits }) => {
+    rare: ({ archive, crashes, cuts, members, mixed, pauses, runs, splits }) => {
       const { collectionsRenamed, drops, historiesRefused, jobsPopped, jobsPoppedBlocking, locksLost } = mixed;
       const { firstWrites, moves, transfersOverLimit, worldsImporting, worldsMoving } = mixed;
+      const { chainsReplaced, copiesRead: _copiesRead, ...archived } = archive;
       const ordered = {
+        chainsReplaced,
         collectionsRenamed,
         firstWrites,
         functionsCalled: mixed.functionsCalled,
@@ -60,6 +67,7 @@ for (const engine of SIMULATED_ENGINES) {
       return {
         ...above({
           ...changes,
+          ...archived,
           crashes,
           cuts,
           drops,

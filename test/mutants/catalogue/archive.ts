@@ -10,17 +10,16 @@ function archived(actions: readonly Action[], archive: ArchivePlan, clocksAheadM
   return directed(actions, { expected: 0, clients: 0, mixed });
 }
 
-export const HANDOVERS = archived(repeated(2, ['transfer', { to: 'anybody' }]), { seed: 7, archivers: 1, keepMs: 1500 });
+const HANDOVERS = archived(repeated(2, ['transfer', { to: 'anybody' }]), { seed: 7, archivers: 1, keepMs: 1500 });
 
 /** With this seed, the archiver that has the claim is cut off from the cluster for longer than the claim lasts. */
-export const DEPOSED = archived([['transfer', { to: 'anybody' }]], { seed: 622, archivers: 2, keepMs: 1500 });
+const DEPOSED = archived([['transfer', { to: 'anybody' }]], { seed: 622, archivers: 2, keepMs: 1500 });
 
-/** A replica whose clock is an hour ahead loses the cluster time with its power. */
-export const WRONG_CLOCK = archived(
-  repeated(5, ['power', { target: 'all', loss: 'unsynced', restartMs: 20 }]),
-  { seed: 7, archivers: 1, keepMs: 600_000 },
-  [HOUR_MS, 0, 0],
-);
+/** A replica with a wrong clock loses the cluster time with its power, again and again. */
+function forgetting(aheadMs: number): Plan {
+  const actions = repeated(5, ['power', { target: 'all', loss: 'unsynced', restartMs: 20 }]);
+  return archived(actions, { seed: 7, archivers: 1, keepMs: 600_000 }, [aheadMs, 0, 0]);
+}
 
 export const ARCHIVE_MUTANTS: readonly Mutant[] = [
   {
@@ -62,5 +61,21 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     plan: DEPOSED,
     by: ['archive-keeps', 'archive-restorable'],
     edits: [edit('archive/archiver', 'clock.monotonicMs() - claimedMs < CLAIM_MS', 'true')],
+  },
+  {
+    name: 'complete-by-own-clock',
+    title: 'a replica that has just started states by its own clock up to when a page of its log is complete',
+    rule: 'none',
+    plan: forgetting(HOUR_MS),
+    by: ['restore-complete', 'archive-restorable'],
+    edits: [edit('api/archive-source', 'Math.min(askedMs, router.nowMs())', 'askedMs')],
+  },
+  {
+    name: 'snapshot-serves-the-past',
+    title: 'a new chain begins at the time of a replica whose clock is behind',
+    rule: 'none',
+    plan: forgetting(-HOUR_MS),
+    by: ['restore-not-later'],
+    edits: [edit('archive/chains', 'Math.max(afterMs, this.#passedMs(chain))', 'afterMs')],
   },
 ];

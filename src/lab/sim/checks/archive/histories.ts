@@ -46,14 +46,14 @@ export class PartitionHistories implements Observer {
   /** The latest cluster time that any replica has shown after it had heard a peer. */
   latestMs = 0;
   readonly #nowMs: () => number;
-  readonly #replicas: () => number;
+  readonly #replicas: () => readonly SimProcess[];
   /** By group and index. */
   readonly #groups = new Map<string, Map<number, Step>>();
   readonly #invoked = new Map<string, number>();
   /** The readings of cluster time that no later one is below. */
   readonly #lows: { readonly atMs: number; readonly shownMs: number }[] = [];
 
-  constructor(nowMs: () => number, replicas: () => number) {
+  constructor(nowMs: () => number, replicas: () => readonly SimProcess[]) {
     this.#nowMs = nowMs;
     this.#replicas = replicas;
   }
@@ -67,7 +67,7 @@ export class PartitionHistories implements Observer {
     if (served === null) return;
     const shownMs = served.time.nowMs();
     // A replica that has restarted and heard no peer goes by its own clock, however wrong that is.
-    if (served.time.ahead().size > 1 || this.#replicas() === 1) this.latestMs = Math.max(this.latestMs, shownMs);
+    if (served.time.ahead().size > 1 || this.#replicas().length === 1) this.latestMs = Math.max(this.latestMs, shownMs);
     while ((this.#lows.at(-1)?.shownMs ?? -Infinity) >= shownMs) this.#lows.pop();
     this.#lows.push({ atMs: this.#nowMs(), shownMs });
   }
@@ -80,7 +80,10 @@ export class PartitionHistories implements Observer {
     let step = steps.get(index);
     if (step === undefined) {
       this.onTurn(process);
-      this.latestMs = Math.max(this.latestMs, process.served?.time.nowMs() ?? 0);
+      // While two clocks are in dispute, replicas show the earlier one, and the median is the right one.
+      const wallsMs = this.#replicas().map(({ wallMs }) => wallMs);
+      const medianMs = wallsMs.sort((one, other) => one - other)[(wallsMs.length - 1) >> 1] ?? 0;
+      this.latestMs = Math.max(this.latestMs, process.served?.time.nowMs() ?? 0, medianMs);
       const batch = kind === 'commands' ? decodeBatch(payload) : null;
       const commands = batch?.ok === true ? batch.commands : [];
       const lagMs = batch === null ? 0 : lagMsOf(lagOf(payload));
@@ -136,13 +139,16 @@ export class PartitionHistories implements Observer {
     ]);
   }
 
-  /** Throws unless `digest` is a state of the group with every write before `atMs`, and none after it. */
-  checkState(group: string, digest: string, atMs: number): void {
+  /**
+   * Throws unless `digest` is a state of the group with every write before `atMs`, and none after it. `passedMs` is a true
+   * time after that moment, which bounds the state even if a clock is far behind.
+   */
+  checkState(group: string, digest: string, atMs: number, passedMs: number): void {
     const steps = this.#stepsOf(group);
     const equal = steps.filter((step) => (step.digest ?? digest) === digest).map(({ index }) => index);
     if (equal.length === 0) throw new Violation('restore-committed', `${group} never had the state restored at ${atMs}`);
     const needed = steps.findLast((step) => this.#isBefore(step, atMs));
-    const future = steps.find((step) => this.#isAfter(step, atMs));
+    const future = steps.find((step) => step.appliedMs > passedMs || this.#isAfter(step, atMs));
     if (equal.some((index) => index >= (needed?.index ?? 0) && index < (future?.index ?? Infinity))) return;
     const restored = `${group} is restored at ${atMs} as after entry ${equal.join(' or ')}`;
     if (needed !== undefined && equal.every((index) => index < needed.index))
@@ -150,10 +156,11 @@ export class PartitionHistories implements Observer {
     throw new Violation('restore-not-later', `${restored}; ${future?.index} is of ${future?.stampMs}`);
   }
 
-  /** Throws if a restore at `atMs` from the groups in `chosen` lacks a keyspace, or takes one from before a split or a drop. */
-  checkChoice(chosen: readonly string[], atMs: number): void {
+  /** Throws if a restore at `atMs` from the groups in `chosen` lacks one of `names` (by default, any keyspace), or takes one from before a split or a drop. */
+  checkChoice(chosen: readonly string[], atMs: number, names: readonly string[]): void {
     const keyspaceOf = (group: string): string => group.replace(/[~/].*/, '');
     for (const group of this.#groups.keys()) {
+      if (names.length > 0 && !names.includes(keyspaceOf(group))) continue;
       const writes = this.#writesOf(group);
       if (!writes.some((step) => this.#isBefore(step, atMs))) continue;
       const taken = chosen.find((each) => keyspaceOf(each) === keyspaceOf(group));

@@ -12,13 +12,14 @@ import { KvStateMachine } from '../../../../state-machine/index.js';
 import { SimulatedFileSystem } from '../../../../storage/memory/simulated-file-system.js';
 import { RunHost, RunStore } from '../../../../storage/runs/index.js';
 import type { ArchiveStatistics } from '../../clients/archive/statistics.js';
-import { frozenTarget, type Objects } from '../../clients/archive/target.js';
+import { frozenTarget, type BucketVersion, type Objects } from '../../clients/archive/target.js';
 import { chance, pick } from '../../plan/random.js';
 import { Violation } from '../../world/types.js';
+import { RIGHT_MS } from '../mixed/clocks.js';
 import type { PartitionHistories } from './histories.js';
 
 /** The restores of one world from intact archives, and from damaged ones. */
-const MOMENTS = 14;
+const MOMENTS = 24;
 const DAMAGES = 4;
 
 /** Restores run after the world, so their stores need no time. Longer timers only tidy up. */
@@ -32,16 +33,25 @@ const AT_ONCE: Scheduler = {
   },
 };
 
-/** The bucket at one time. */
-interface Version {
-  readonly objects: Objects;
+/** The archive at one time. */
+interface Version extends BucketVersion {
   readonly contents: Contents;
-  readonly spans: readonly Span[];
 }
 
-export async function versionOf(objects: Objects): Promise<Version | null> {
-  const { contents } = await openArchive(frozenTarget(objects));
-  return contents && { objects, contents, spans: restorableSpans(contents) };
+/** A restore of the named keyspaces, or of all if `names` is empty. */
+interface Moment {
+  readonly atMs: number;
+  readonly names: readonly string[];
+  /** A true time by which the moment had passed. */
+  readonly passedMs: number;
+}
+
+export async function contentsOf(objects: Objects): Promise<Contents | null> {
+  return (await openArchive(frozenTarget(objects))).contents;
+}
+
+function includes(spans: readonly Span[], fromMs: number, toMs = fromMs): boolean {
+  return spans.some(([from, to]) => from <= fromMs && toMs <= to);
 }
 
 export interface RestoreChecksOptions {
@@ -62,32 +72,34 @@ export class RestoreChecks {
   }
 
   /** Throws Violation. */
-  async check(buckets: readonly Objects[]): Promise<void> {
+  async check(buckets: readonly BucketVersion[]): Promise<void> {
     const { prng } = this.#options;
     const versions: Version[] = [];
-    for (const objects of buckets) {
-      const version = await versionOf(objects).catch(unexpected('archive-restorable'));
-      this.#checkKept(versions.at(-1), version);
-      if (version !== null && version.spans.length > 0) versions.push(version);
+    for (const bucket of buckets) {
+      const contents = await contentsOf(bucket.objects).catch(unexpected('archive-restorable'));
+      if (contents === null) throw new Violation('archive-keeps', 'a bucket with a stored segment has no archive');
+      this.#checkKept(versions.at(-1)?.contents ?? contents, contents);
+      versions.push({ ...bucket, contents });
     }
     this.#checkEnds(versions);
-    for (let left = versions.length === 0 ? 0 : MOMENTS; left > 0; left--) {
+    for (let [draws, done] = [0, 0]; versions.length > 0 && draws < 10 * MOMENTS && done < MOMENTS; draws++) {
       const version = pick(prng, versions);
-      const atMs = this.#drawMoment(version);
-      await this.#restore(version, atMs, left === 1).catch(unexpected('archive-restorable'));
-      if (left <= DAMAGES) await this.#restoreDamaged(version, atMs).catch(unexpected('damage-named'));
+      const moment = this.#drawMoment(version, versions);
+      if (moment === null) continue;
+      await this.#restore(version, moment, done === 0).catch(unexpected('archive-restorable'));
+      if (done++ < DAMAGES) await this.#restoreDamaged(version, moment).catch(unexpected('damage-named'));
     }
   }
 
   /** A time that was restorable stays so while it is in the window, and the last one always. */
-  #checkKept(before: Version | undefined, after: Version | null): void {
+  #checkKept(before: Contents, after: Contents): void {
     const { histories, keepMs } = this.#options;
-    const spans = after?.spans ?? [];
+    const spans = restorableSpans(after);
     const lastMs = spans.at(-1)?.[1] ?? 0;
-    if (lastMs > histories.latestMs + 1000) throw new Violation('archive-restorable', `${lastMs} is in the future`);
-    for (const [fromMs, toMs] of before?.spans ?? []) {
+    if (lastMs > histories.latestMs + RIGHT_MS) throw new Violation('archive-restorable', `${lastMs} is in the future`);
+    for (const [fromMs, toMs] of restorableSpans(before)) {
       const startMs = Math.max(fromMs, lastMs - keepMs);
-      if (startMs > toMs || spans.some(([from, to]) => from <= startMs && toMs <= to)) continue;
+      if (startMs > toMs || includes(spans, startMs, toMs)) continue;
       throw new Violation('archive-keeps', `${startMs} to ${toMs} was restorable, and now only ${spans.join('; ')}`);
     }
   }
@@ -103,28 +115,34 @@ export class RestoreChecks {
     }
   }
 
-  /** Prefers the ends of spans and of chains, and the times beside writes. */
-  #drawMoment({ contents, spans }: Version): number {
+  /**
+   * Prefers the ends of spans and of chains, and the times beside writes. Most restores are of one keyspace, since amid
+   * faults some other one often has a gap. Returns null if the drawn keyspace has no restorable time.
+   */
+  #drawMoment({ contents }: Version, versions: readonly Version[]): Moment | null {
     const { histories, prng } = this.#options;
-    const chains = recordsOf(contents, 'chain');
-    const times = pick(prng, [
-      spans.flat(),
-      chains.flatMap(({ fromMs, toMs }) => [fromMs, toMs, toMs + 1]),
-      chains.flatMap(({ cursor }) => histories.edgesOf(cursor.group)),
-      chains.flatMap(({ cursor }) => histories.edgesOf(cursor.group)),
-    ]).filter((atMs) => spans.some(([fromMs, toMs]) => fromMs <= atMs && atMs <= toMs));
-    if (times.length > 0) return pick(prng, times);
+    const all = recordsOf(contents, 'chain');
+    const names = all.length === 0 || chance(prng, 0.3) ? [] : [pick(prng, all).place.keyspace];
+    const chains = all.filter(({ place }) => names.every((name) => name === place.keyspace));
+    const spans = restorableSpans(contents, names);
+    if (spans.length === 0) return null;
+    const edges = (): number[] => chains.flatMap(({ cursor }) => histories.edgesOf(cursor.group));
+    const ends = (): number[] => chains.flatMap(({ fromMs, toMs }) => [fromMs, toMs, toMs + 1]);
+    const times = pick(prng, [() => spans.flat(), ends, edges, edges])().filter((each) => includes(spans, each));
     const [fromMs, toMs] = pick(prng, spans);
-    return fromMs + prng.between(0, toMs - fromMs);
+    const atMs = times.length > 0 ? pick(prng, times) : fromMs + prng.between(0, toMs - fromMs);
+    const passed = versions.find((each) => each.contents.summary.catalogMs > atMs + RIGHT_MS);
+    return { atMs, names, passedMs: passed?.storedMs ?? Infinity };
   }
 
-  async #restore({ contents, objects }: Omit<Version, 'spans'>, atMs: number, asBackup: boolean): Promise<void> {
+  async #restore({ contents, objects }: Omit<Version, 'storedMs'>, moment: Moment, asBackup: boolean): Promise<void> {
     const { healedMs, histories, statistics } = this.#options;
-    const { choices, lacking } = planAt(contents, atMs);
+    const { atMs, names, passedMs } = moment;
+    const { choices, lacking } = planAt(contents, atMs, names);
     if (lacking.length > 0) throw new Violation('archive-restorable', `${atMs} is listed, and lacks ${lacking.join()}`);
     const chains = choices.flatMap((choice) => ('chains' in choice ? choice.chains : []));
     const groups = chains.map(({ cursor }) => cursor.group);
-    histories.checkChoice(groups, atMs);
+    histories.checkChoice(groups, atMs, names);
     const fs = new SimulatedFileSystem();
     const host = new RunHost({ fs, scheduler: AT_ONCE, jobs: 'none' });
     const stores: RunStore[] = [];
@@ -138,7 +156,7 @@ export class RestoreChecks {
       await partition.flush();
       const store = assertDefined(stores[at], 'each chain has a store');
       const { meta } = assertDefined(store.mark, 'a snapshot was installed');
-      histories.checkState(partition.chain.cursor.group, KvStateMachine.open(store, meta).digest(), atMs);
+      histories.checkState(partition.chain.cursor.group, KvStateMachine.open(store, meta).digest(), atMs, passedMs);
       statistics.partitionsCompared++;
     }
     const saved = choices.filter((choice) => asBackup || 'copy' in choice);
@@ -149,10 +167,11 @@ export class RestoreChecks {
   }
 
   /** Damages one object. A restore is then right or names damage, and the times that a survey lists are restored. */
-  async #restoreDamaged(intact: Version, atMs: number): Promise<void> {
+  async #restoreDamaged(intact: Version, moment: Moment): Promise<void> {
     const { prng, statistics } = this.#options;
+    const { atMs, names } = moment;
     const objects = new Map(intact.objects);
-    const { choices } = planAt(intact.contents, atMs);
+    const { choices } = planAt(intact.contents, atMs, names);
     const blobs = choices.flatMap((choice) =>
       'copy' in choice ? choice.copy.blob : choice.chains.flatMap(({ snapshot }) => snapshot ?? []),
     );
@@ -169,13 +188,13 @@ export class RestoreChecks {
       statistics.damageRefused++;
       return null;
     };
-    const version = await versionOf(objects).catch(refused);
-    if (version === null) return;
-    if (version.spans.some(([fromMs, toMs]) => fromMs <= atMs && atMs <= toMs))
-      await this.#restore(version, atMs, false).then(() => statistics.damageSurvived++, refused);
-    const { contents } = await surveyArchive(frozenTarget(objects), version.contents, () => undefined);
-    const lastMs = restorableSpans(contents).at(-1)?.[1];
-    if (lastMs !== undefined) await this.#restore({ contents, objects }, lastMs, false);
+    const opened = await contentsOf(objects).catch(refused);
+    if (opened === null) return;
+    if (includes(restorableSpans(opened, names), atMs))
+      await this.#restore({ contents: opened, objects }, moment, false).then(() => statistics.damageSurvived++, refused);
+    const { contents } = await surveyArchive(frozenTarget(objects), opened, () => undefined);
+    const lastMs = restorableSpans(contents, names).at(-1)?.[1];
+    if (lastMs !== undefined) await this.#restore({ contents, objects }, { atMs: lastMs, names, passedMs: Infinity }, false);
   }
 }
 

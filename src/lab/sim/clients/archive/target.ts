@@ -9,6 +9,12 @@ import type { Cluster } from '../mixed/cluster.js';
 
 export type Objects = ReadonlyMap<string, Uint8Array>;
 
+/** The objects of a bucket at a true time. */
+export interface BucketVersion {
+  readonly objects: Objects;
+  readonly storedMs: number;
+}
+
 const ADDRESS = 's3://simulated/archive';
 const LATENCY_MS = 4;
 /** The chances per request while faults last. An outage fails all requests for its time. */
@@ -53,7 +59,7 @@ export interface BucketUser {
 export class Bucket {
   readonly objects = new Map<string, Uint8Array>();
   /** The objects after each acknowledged segment and each deletion, oldest first. */
-  readonly versions: Objects[] = [];
+  readonly versions: BucketVersion[] = [];
   readonly #cluster: Cluster;
   readonly #prng: Prng;
   /** The content with which each name was first written. */
@@ -74,7 +80,7 @@ export class Bucket {
       put: async (name, bytes) => {
         const content = new Uint8Array(bytes);
         await this.#request(user, () => this.#put(user, name, content));
-        if (name.startsWith(SEGMENTS)) this.versions.push(new Map(objects));
+        if (name.startsWith(SEGMENTS)) this.#keepVersion();
       },
       delete: (names) => this.#request(user, () => this.#delete(names)),
       close: () => undefined,
@@ -97,8 +103,12 @@ export class Bucket {
     const isTorn = this.#happens('tear');
     for (const name of names.filter(() => !isTorn || chance(this.#prng, 0.5)))
       this.#cluster.statistics.archive.objectsDeleted += Number(this.objects.delete(name));
-    this.versions.push(new Map(this.objects));
+    this.#keepVersion();
     if (isTorn) throw failure('broke off a deletion');
+  }
+
+  #keepVersion(): void {
+    this.versions.push({ objects: new Map(this.objects), storedMs: this.#cluster.nowMs });
   }
 
   #happens(fault: keyof typeof FAULTS): boolean {

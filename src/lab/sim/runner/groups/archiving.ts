@@ -1,7 +1,8 @@
+import { restorableSpans } from '../../../../archive/coverage.js';
 import { CLAIM_MS } from '../../../../archive/source.js';
 import { createPrng } from '../../../../base/prng.js';
 import { PartitionHistories } from '../../checks/archive/histories.js';
-import { RestoreChecks, versionOf } from '../../checks/archive/restores.js';
+import { contentsOf, RestoreChecks } from '../../checks/archive/restores.js';
 import { Archivers } from '../../clients/archive/archivers.js';
 import { putOf, TAGS } from '../../clients/mixed/client.js';
 import type { Cluster } from '../../clients/mixed/cluster.js';
@@ -24,13 +25,14 @@ export class Archiving {
   readonly #cluster: Cluster;
   readonly #plan: ArchivePlan;
   readonly #archivers: Archivers;
+  /** The cluster time at which the faults ended. */
   #healedMs = 0;
 
   constructor(parts: ClientsOptions, cluster: Cluster, plan: ArchivePlan) {
     this.#parts = parts;
     this.#cluster = cluster;
     this.#plan = plan;
-    this.histories = new PartitionHistories(() => cluster.nowMs, () => cluster.replicas.length);
+    this.histories = new PartitionHistories(() => cluster.nowMs, () => cluster.replicas);
     this.#archivers = new Archivers(cluster, parts.world.time, plan);
     cluster.statistics.archive.worlds = 1;
   }
@@ -40,7 +42,7 @@ export class Archiving {
   }
 
   heal(): void {
-    this.#healedMs = this.#cluster.nowMs;
+    this.#healedMs = this.histories.latestMs;
   }
 
   /** Requires that the archive of a healed cluster catches up, and then has no gap. Throws Violation. */
@@ -67,8 +69,8 @@ export class Archiving {
     let last: readonly [number, number] | undefined;
     for (const untilMs = cluster.nowMs + CATCH_UP_MS; cluster.nowMs < untilMs; ) {
       await this.#parts.run(cluster.nowMs + STEP_MS, () => false);
-      const version = await versionOf(this.#archivers.bucket.versions.at(-1) ?? new Map()).catch(() => null);
-      last = version?.spans.at(-1);
+      const contents = await contentsOf(this.#archivers.bucket.versions.at(-1)?.objects ?? new Map()).catch(() => null);
+      last = contents === null ? undefined : restorableSpans(contents).at(-1);
       if (last !== undefined && last[1] >= presentMs) return [last[1], last];
     }
     throw new Violation('archive-catches-up', `${CATCH_UP_MS} ms after ${presentMs}, the archive ends at ${last?.[1]}`);
@@ -83,7 +85,7 @@ export class Archiving {
       keepMs,
       prng: createPrng(seed).fork('restores'),
       statistics: this.#cluster.statistics.archive,
-      healedMs: histories.earliestSince(this.#healedMs),
+      healedMs: this.#healedMs,
     }).check([...this.#archivers.bucket.versions]);
   }
 }
