@@ -98,7 +98,12 @@ async function readLog(
     const timeMs = Math.min(nowMs, Math.round(timeOf(payload) + lagMsOf(lagOf(payload))));
     return kind === 'commands' ? { timeMs, payload } : [];
   });
-  return { batches, cursor: slice.cursor, completeMs: slice.isLast ? completeMsOf(router, askedMs) : 0, revision: slice.revision };
+  return {
+    batches,
+    cursor: slice.cursor,
+    completeMs: slice.isLast ? completeMsOf(router, askedMs) : 0,
+    revision: slice.revision,
+  };
 }
 
 async function openSnapshot(router: Router, name: string): Promise<PartitionSnapshot> {

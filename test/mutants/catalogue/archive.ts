@@ -28,7 +28,13 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     rule: 'none',
     plan: HANDOVERS,
     by: ['restore-not-later'],
-    edits: [edit('archive/replay', 'of batchesOf(block)) {', 'of batchesOf(block)) { if (timeMs > atMs) partition.apply(payload);')],
+    edits: [
+      edit(
+        'archive/replay',
+        'of batchesOf(block)) {',
+        'of batchesOf(block)) { if (timeMs > atMs) partition.apply(payload);',
+      ),
+    ],
   },
   {
     name: 'chain-complete-too-long',

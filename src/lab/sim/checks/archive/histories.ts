@@ -146,7 +146,8 @@ export class PartitionHistories implements Observer {
   checkState(group: string, digest: string, atMs: number, passedMs: number): void {
     const steps = this.#stepsOf(group);
     const equal = steps.filter((step) => (step.digest ?? digest) === digest).map(({ index }) => index);
-    if (equal.length === 0) throw new Violation('restore-committed', `${group} never had the state restored at ${atMs}`);
+    if (equal.length === 0)
+      throw new Violation('restore-committed', `${group} never had the state restored at ${atMs}`);
     const needed = steps.findLast((step) => this.#isBefore(step, atMs));
     const future = steps.find((step) => step.appliedMs > passedMs || this.#isAfter(step, atMs));
     if (equal.some((index) => index >= (needed?.index ?? 0) && index < (future?.index ?? Infinity))) return;

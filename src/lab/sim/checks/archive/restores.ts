@@ -191,10 +191,14 @@ export class RestoreChecks {
     const opened = await contentsOf(objects).catch(refused);
     if (opened === null) return;
     if (includes(restorableSpans(opened, names), atMs))
-      await this.#restore({ contents: opened, objects }, moment, false).then(() => statistics.damageSurvived++, refused);
+      await this.#restore({ contents: opened, objects }, moment, false).then(
+        () => statistics.damageSurvived++,
+        refused,
+      );
     const { contents } = await surveyArchive(frozenTarget(objects), opened, () => undefined);
     const lastMs = restorableSpans(contents, names).at(-1)?.[1];
-    if (lastMs !== undefined) await this.#restore({ contents, objects }, { atMs: lastMs, names, passedMs: Infinity }, false);
+    if (lastMs !== undefined)
+      await this.#restore({ contents, objects }, { atMs: lastMs, names, passedMs: Infinity }, false);
   }
 }
 

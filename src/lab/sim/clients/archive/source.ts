@@ -49,7 +49,8 @@ export class RemoteSource implements ArchiveSource {
   openSnapshot(partition: string): Promise<PartitionSnapshot> {
     return this.#askAny(partition, async (source, peer) => {
       const snapshot = await source.openSnapshot(partition);
-      const close = (): void => void peer.process.request(() => peer.process.served === peer.served && snapshot.close());
+      const close = (): void =>
+        void peer.process.request(() => peer.process.served === peer.served && snapshot.close());
       return { ...snapshot, chunks: this.#stream(peer, snapshot.chunks[Symbol.asyncIterator]()), close };
     });
   }
@@ -94,10 +95,9 @@ export class RemoteSource implements ArchiveSource {
   async #ask<T>(process: SimProcess, call: (source: ArchiveSource, peer: Peer) => Promise<T>): Promise<T> {
     const { cluster, isCutOff, time } = this.#options;
     const outcome = await new Promise<Outcome<T> | { readonly type: 'lost' | 'refused' }>((resolve) => {
-      if (isCutOff()) return void cluster.after(1, () => resolve({ type: 'refused' }));
       const enter = (reply: (outcome: Outcome<T>) => void): boolean => {
         const { served } = process;
-        if (served?.takesClients !== true) return false;
+        if (isCutOff() || served?.takesClients !== true) return false;
         const answer = (result: Outcome<T>): void => void (process.served === served && reply(result));
         return process.request(() => {
           time.settle();

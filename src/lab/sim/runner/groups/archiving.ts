@@ -32,7 +32,10 @@ export class Archiving {
     this.#parts = parts;
     this.#cluster = cluster;
     this.#plan = plan;
-    this.histories = new PartitionHistories(() => cluster.nowMs, () => cluster.replicas);
+    this.histories = new PartitionHistories(
+      () => cluster.nowMs,
+      () => cluster.replicas,
+    );
     this.#archivers = new Archivers(cluster, parts.world.time, plan);
     cluster.statistics.archive.worlds = 1;
   }
@@ -52,14 +55,17 @@ export class Archiving {
     const [fromMs] = await this.#awaitPresent();
     const prng = createPrng(this.#plan.seed).fork('calm');
     const connection = new Connection('archived', cluster, prng);
-    for (const untilMs = cluster.nowMs + CALM_MS; cluster.nowMs < untilMs; ) {
+    for (const untilMs = cluster.nowMs + CALM_MS; cluster.nowMs < untilMs;) {
       const put = putOf(`${pick(prng, TAGS)}archived`, `${cluster.nowMs}`);
       connection.retryUntilDone(() => connection.write({ operations: [put] })).catch((error) => cluster.fail(error));
       await run(cluster.nowMs + 2 * STEP_MS, () => false);
     }
     const [presentMs, [sinceMs, toMs]] = await this.#awaitPresent();
     if (sinceMs > Math.max(fromMs, toMs - this.#plan.keepMs))
-      throw new Violation('archive-without-gap', `no fault lies between ${fromMs} and ${presentMs}, and ${sinceMs} ends a gap`);
+      throw new Violation(
+        'archive-without-gap',
+        `no fault lies between ${fromMs} and ${presentMs}, and ${sinceMs} ends a gap`,
+      );
   }
 
   /** Waits until the present time is restorable. Returns that time and the last span. */
@@ -67,7 +73,7 @@ export class Archiving {
     const cluster = this.#cluster;
     const presentMs = Math.max(...cluster.replicas.map(({ served }) => served?.time.nowMs() ?? 0));
     let last: readonly [number, number] | undefined;
-    for (const untilMs = cluster.nowMs + CATCH_UP_MS; cluster.nowMs < untilMs; ) {
+    for (const untilMs = cluster.nowMs + CATCH_UP_MS; cluster.nowMs < untilMs;) {
       await this.#parts.run(cluster.nowMs + STEP_MS, () => false);
       const contents = await contentsOf(this.#archivers.bucket.versions.at(-1)?.objects ?? new Map()).catch(() => null);
       last = contents === null ? undefined : restorableSpans(contents).at(-1);

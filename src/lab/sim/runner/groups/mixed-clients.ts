@@ -63,9 +63,9 @@ export function mixedClients(parts: ClientsOptions, mixed: MixedPlan): Clients {
   return {
     observers: [cluster.observer, ...(archiving === undefined ? [] : [archiving.histories])],
     start() {
- archiving?.start();
- start();
-},
+      archiving?.start();
+      start();
+    },
     ...(mixed.setupMs !== undefined && { isSetUp: () => !cluster.isSettingUp }),
     heal() {
       cluster.clientNetwork.links = HEALED_CLIENT_LINKS;
