@@ -10,16 +10,30 @@ function archived(actions: readonly Action[], archive: ArchivePlan, clocksAheadM
   return directed(actions, { expected: 0, clients: 0, mixed });
 }
 
-const HANDOVERS = archived(repeated(2, ['transfer', { to: 'anybody' }]), { seed: 7, archivers: 1, keepMs: 1500 });
+const HANDOVER: Action = ['transfer', { to: 'anybody' }];
+const HANDOVERS = archived(repeated(2, HANDOVER), { seed: 7, archivers: 1, keepMs: 1500 });
 
 /** With this seed, the archiver that has the claim is cut off from the cluster for longer than the claim lasts. */
-const DEPOSED = archived([['transfer', { to: 'anybody' }]], { seed: 622, archivers: 2, keepMs: 1500 });
+const DEPOSED = archived([HANDOVER], { seed: 622, archivers: 2, keepMs: 1500 });
 
-/** A replica with a wrong clock loses the cluster time with its power, again and again. */
-function forgetting(aheadMs: number): Plan {
-  const actions = repeated(5, ['power', { target: 'all', loss: 'unsynced', restartMs: 20 }]);
-  return archived(actions, { seed: 7, archivers: 1, keepMs: 600_000 }, [aheadMs, 0, 0]);
-}
+const POWER: Action = ['power', { target: 'all', loss: 'unsynced', restartMs: 20 }];
+const KEEPING: ArchivePlan = { seed: 7, archivers: 1, keepMs: 600_000 };
+
+/** A replica whose clock is an hour ahead loses the cluster time with its power, again and again. */
+const AHEAD = archived(repeated(9, POWER), KEEPING, [HOUR_MS, 0, 0]);
+
+/** A keyspace is created again while only two replicas run, which go by the clock that is an hour behind. */
+const BEHIND = archived(
+  [
+    ...repeated(3, HANDOVER),
+    ['lose-right-clock', { replica: 1, restartMs: 4000 }],
+    POWER,
+    ['recreate', { absentMs: 0 }],
+    HANDOVER,
+  ],
+  KEEPING,
+  [-HOUR_MS, 0, 0],
+);
 
 export const ARCHIVE_MUTANTS: readonly Mutant[] = [
   {
@@ -72,7 +86,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     name: 'complete-by-own-clock',
     title: 'a replica that has just started states by its own clock up to when a page of its log is complete',
     rule: 'none',
-    plan: forgetting(HOUR_MS),
+    plan: AHEAD,
     by: ['restore-complete', 'archive-restorable'],
     edits: [edit('api/archive-source', 'Math.min(askedMs, router.nowMs())', 'askedMs')],
   },
@@ -80,8 +94,8 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     name: 'snapshot-serves-the-past',
     title: 'a new chain begins at the time of a replica whose clock is behind',
     rule: 'none',
-    plan: forgetting(-HOUR_MS),
-    by: ['restore-not-later'],
+    plan: BEHIND,
+    by: ['restore-not-later', 'restore-complete'],
     edits: [edit('archive/chains', 'Math.max(afterMs, this.#passedMs(chain))', 'afterMs')],
   },
 ];
