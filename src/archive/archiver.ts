@@ -16,10 +16,10 @@ export interface Tuning extends WriterTuning, ChainTuning {
 
 const MIB = 1024 * 1024;
 
-/** A write is read within 2 s, and stored within 5 s more. An idle cluster costs two requests a minute. */
+/** A write is read within 2 s, and stored within 5 s more. An idle cluster costs three requests a minute. */
 export const DEFAULT_TUNING: Tuning = {
   busyMs: 5000,
-  idleMs: 30_000,
+  idleMs: 20_000,
   objectBytes: 8 * MIB,
   backlogBytes: 64 * MIB,
   fullEvery: 64,
@@ -27,7 +27,7 @@ export const DEFAULT_TUNING: Tuning = {
   idlePollMs: 2000,
   chainMs: 24 * 3_600_000,
   chainBytes: 1024 * MIB,
-  catalogPollMs: 1000,
+  catalogPollMs: 250,
   reportMs: CLAIM_MS / 4,
 };
 

@@ -25,6 +25,8 @@ export interface ChainsOptions {
 /** A snapshot costs its replica a checkpoint, and a read holds a page of up to 4 MiB. */
 const SNAPSHOTS_AT_ONCE = 2;
 const READS_AT_ONCE = 32;
+/** The idle partitions that may be read in each `pollMs`. */
+const PARTITIONS_PER_POLL = 16;
 
 const GAP_REASONS: Readonly<Record<Break | 'untimed', string>> = {
   untimed: 'a new leader has logged a write without its time',
@@ -153,6 +155,12 @@ export class Chains {
     if (chain?.end === null) this.#options.writer.put({ ...chain, end }, 0);
   }
 
+  /** A split or a drop takes the unread entries with it, so idle partitions are read as often as their number allows. */
+  get #idlePauseMs(): number {
+    const { idlePollMs, pollMs } = this.#options.tuning;
+    return Math.min(idlePollMs, pollMs * Math.ceil(this.#wanted.size / PARTITIONS_PER_POLL));
+  }
+
   #break(id: string, name: string, reason: keyof typeof GAP_REASONS): void {
     this.#options.tenure.options.onNotice(`${name} begins again with a snapshot: ${GAP_REASONS[reason]}`);
     this.#end(id, reason);
@@ -184,7 +192,7 @@ export class Chains {
       if (typeof page === 'string') return this.#break(id, name, page);
       if (page?.batches.some(({ timeMs }) => timeMs === 0) === true) return this.#break(id, name, 'untimed');
       if (page !== null) this.#add(id, page);
-      pauseMs = page?.batches.length === 0 ? Math.min(2 * pauseMs + tuning.pollMs, tuning.idlePollMs) : tuning.pollMs;
+      pauseMs = page?.batches.length === 0 ? Math.min(2 * pauseMs + tuning.pollMs, this.#idlePauseMs) : tuning.pollMs;
       if (page?.completeMs !== 0) await tenure.sleep(pauseMs);
     }
   }

@@ -1,5 +1,6 @@
 import { cpSync, readdirSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import type { Overview } from '../../src/cli/transfer/archive/overview.js';
 import { connect } from '../../src/client/client.js';
@@ -31,11 +32,14 @@ function archiverOf(t: Test, target: string, cluster: Cluster): Server {
 /** Waits until the archive can restore the present moment. */
 function caughtUp(target: string): Promise<Overview> {
   const now = new Date(Date.now() + 1).toISOString();
-  return until('the archive to catch up', async () => {
+  const show = async (): Promise<Overview | false | undefined> => {
+    await sleep(500);
     const { exit, stdout } = await run(['archive', 'show', target, '-o', 'json']);
     const overview = exit === 0 ? (JSON.parse(stdout) as Overview) : undefined;
     return (overview?.restorable.at(-1)?.to ?? '') >= now && overview;
-  });
+  };
+  // An idle archiver writes only every 20 s.
+  return until('the archive to catch up', show, { timeoutMs: 120_000 });
 }
 
 function valuesOf({ stdout }: Outcome): readonly string[] {

@@ -1,11 +1,11 @@
 /** An archive as the source of `restore` and `export`: it is replayed into a temporary backup file. */
-import { createWriteStream, statSync } from 'node:fs';
+import { createWriteStream, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { Option } from 'commander';
 import { recordsOf, type Contents } from '../../../archive/contents.js';
 import { planAt, reachOf, restorableSpans, type Choice } from '../../../archive/coverage.js';
-import { SEGMENTS } from '../../../archive/objects.js';
+import { originOf, SEGMENTS } from '../../../archive/objects.js';
 import { backupAt } from '../../../archive/replay.js';
 import { isDamage, openArchive } from '../../../archive/segments.js';
 import { surveyArchive, type Survey } from '../../../archive/survey.js';
@@ -36,10 +36,14 @@ export function atOption(): Option {
   return new Option('--at <time>', description).argParser((text) => instant(text, systemClock.wallMs()));
 }
 
-/** Whether the argument names a bucket, or a directory with an archive. */
+/** Whether the argument names a bucket, or a directory with segments. A replica's data directory has a `log` too. */
 export function isArchive(source: string): boolean {
-  const isDirectory = (path: string): boolean => statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
-  return isArchiveAddress(source) || (isDirectory(source) && isDirectory(join(source, SEGMENTS)));
+  if (isArchiveAddress(source)) return true;
+  try {
+    return readdirSync(join(source, SEGMENTS)).some((name) => originOf(SEGMENTS + name) !== null);
+  } catch {
+    return false; // The reader of files and data directories reports the cause.
+  }
 }
 
 /** Throws `usage` if --at is given for a source that has only one time. */
@@ -175,7 +179,7 @@ function choose(
       at !== undefined && spans.some(([from]) => from < at) && spans.some(([, to]) => to > at),
       plan.lacking.join(', '),
     ];
-    const detail = `${why}${address} cannot restore ${what}${isInside ? `, which is in a gap of ${some}` : ''}. ${nearestText(contents, keyspaces, at ?? Infinity)}`;
+    const detail = `${why}${address} cannot restore ${what}${isInside ? `, which is in a gap of ${some}; --keyspace restores others` : ''}. ${nearestText(contents, keyspaces, at ?? Infinity)}`;
     throw new KvorumError(damage.length > 0 ? 'archive_damaged' : 'time_not_archived', detail);
   }
   const absent = keyspaces.find((name) => !plan.choices.some(({ keyspace }) => keyspace === name));

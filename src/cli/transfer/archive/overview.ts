@@ -23,7 +23,11 @@ export interface Overview {
   readonly restorable: readonly Period[];
   /** Periods in which the named keyspaces cannot be restored, and all others can. */
   readonly gaps: readonly (Period & { readonly keyspaces: readonly string[] })[];
-  readonly deletions: readonly (Pick<Deletion, 'action' | 'detail' | 'keyspaces'> & { readonly before: string })[];
+  /** `before` is the last time at which the keys were there. `only` appears if that is in a gap: the keyspaces that have none. */
+  readonly deletions: readonly (Pick<Deletion, 'action' | 'detail' | 'keyspaces'> & {
+    readonly before: string;
+    readonly only?: readonly string[];
+  })[];
   /** The times of the copies of each leaderless keyspace. */
   readonly copies: Readonly<Record<string, readonly string[]>>;
   readonly damage: readonly string[];
@@ -43,6 +47,15 @@ function gapsOf(contents: Contents): Overview['gaps'] {
   });
 }
 
+function shownDeletion(
+  contents: Contents,
+  { action, beforeMs, detail, keyspaces }: Deletion,
+): Overview['deletions'][number] {
+  const { choices, lacking } = planAt(contents, beforeMs);
+  const only = keyspaces.filter((name) => choices.some(({ keyspace }) => keyspace === name));
+  return { before: utcText(beforeMs), action, keyspaces, detail, ...(lacking.length > 0 && { only }) };
+}
+
 export async function overviewOf(target: ArchiveTarget, { contents, damage }: Survey): Promise<Overview> {
   let [objects, bytes] = [0, 0];
   for (const folder of [SEGMENTS, BLOBS])
@@ -60,7 +73,7 @@ export async function overviewOf(target: ArchiveTarget, { contents, damage }: Su
     gaps: gapsOf(contents),
     deletions: recordsOf(contents, 'deletion')
       .sort((one, other) => one.beforeMs - other.beforeMs)
-      .map(({ action, beforeMs, detail, keyspaces }) => ({ before: utcText(beforeMs), action, keyspaces, detail })),
+      .map((deletion) => shownDeletion(contents, deletion)),
     copies: Object.fromEntries(copies),
     damage: damage.map(({ message }) => message),
   };
@@ -82,8 +95,8 @@ export function overviewText({
     ...restorable.map(({ from, to }) => [from, to, 'restorable']),
     ...gaps.map(({ from, keyspaces, to }) => [from, to, `gap in ${keyspaces.join(', ')}`]),
   ].sort(([one = ''], [other = '']) => (one < other ? -1 : 1));
-  const undone = deletions.map(({ action, before, detail, keyspaces }) => [
-    `--at ${before}`,
+  const undone = deletions.map(({ action, before, detail, keyspaces, only }) => [
+    `--at ${before}${only === undefined ? '' : only.length === 0 ? ' (in a gap)' : ` --keyspace ${only.join(' ')}`}`,
     `${ACTIONS[action]} ${detail}`,
     keyspaces.join(', '),
   ]);
