@@ -91,7 +91,9 @@ export class Archiver {
     const writer = newWriter();
     const open = async (): Promise<Pick<Claim, 'catalog' | 'opened'>> => {
       const opened = await tenure.persist(`reading ${target.address}`, () => openArchive(target));
-      const catalog = await tenure.persist('reading the catalog', () => completeCatalog(source));
+      const catalog = await tenure.persist('reading the catalog', () =>
+        completeCatalog(source, opened.contents?.summary),
+      );
       if (opened.contents !== null) checkCluster(target.address, opened.contents.summary, catalog);
       return { catalog, opened };
     };

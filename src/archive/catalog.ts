@@ -61,7 +61,7 @@ export class CatalogFollower {
   async run(address: string): Promise<void> {
     const { catalogPollMs, source, tenure, writer } = this.#options;
     for (; !tenure.hasEnded; await tenure.sleep(catalogPollMs)) {
-      const catalog = await tenure.persist('reading the catalog', () => completeCatalog(source));
+      const catalog = await tenure.persist('reading the catalog', () => completeCatalog(source, writer.summary));
       checkCluster(address, writer.summary, catalog);
       if (catalog.completeMs > writer.summary.catalogMs) await this.#record(catalog);
       else this.#follow(catalog, writer.summary.catalogMs); // The chains go on while a clock is behind.
@@ -165,9 +165,12 @@ export class CatalogFollower {
   }
 }
 
-/** Rejects with `no_leader` unless the catalog is known to be current. */
-export async function completeCatalog(source: ArchiveSource): Promise<Catalog> {
+/** Rejects unless the catalog is known to be current, and can be compared with the `archived` one. */
+export async function completeCatalog(source: ArchiveSource, archived?: Summary): Promise<Catalog> {
   const catalog = await source.catalog();
+  // A replica may have yet to learn the id, but a cluster in memory never has one.
+  if (catalog.historyId === null && catalog.cluster === archived?.cluster && archived.historyId !== null)
+    throw new KvorumError('busy', 'The target is the archive of a cluster with a history id, and this one states none');
   if (catalog.completeMs === 0) throw new KvorumError('no_leader', 'The system group has no quorum');
   return catalog;
 }

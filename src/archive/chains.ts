@@ -31,7 +31,7 @@ const PARTITIONS_PER_POLL = 16;
 const GAP_REASONS: Readonly<Record<Break | 'untimed', string>> = {
   untimed: 'a new leader has logged a write without its time',
   compacted: 'its log was compacted before the archiver could read it',
-  replaced: 'it was split, or created again',
+  replaced: 'it was split or dropped',
   diverged: 'it has lost archived writes, as by a forced promotion',
 };
 
@@ -162,7 +162,7 @@ export class Chains {
   }
 
   #break(id: string, name: string, reason: keyof typeof GAP_REASONS): void {
-    this.#options.tenure.options.onNotice(`${name} begins again with a snapshot: ${GAP_REASONS[reason]}`);
+    this.#options.tenure.options.onNotice(`${name} has a gap until its next snapshot, if any: ${GAP_REASONS[reason]}`);
     this.#end(id, reason);
   }
 

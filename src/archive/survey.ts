@@ -12,13 +12,19 @@ export interface Survey {
   readonly damage: readonly KvorumError[];
 }
 
+/** The names of the objects that the contents refer to. */
+export function* neededObjects(contents: Contents): Generator<string, void, undefined> {
+  yield* segmentsBetween(contents, 0, Infinity);
+  for (const blob of [...contents.records.values()].map(blobOf)) if (blob !== null) yield* objectsOf(blob);
+}
+
 /** `onProgress` is called for each object. */
 export async function surveyArchive(
   target: ArchiveTarget,
-  contents: Contents,
+  { contents, damage: known }: Survey,
   onProgress: () => void,
 ): Promise<Survey> {
-  const damage: KvorumError[] = [];
+  const damage = [...known];
   const unlessDamaged = <T>(reading: Promise<T>): Promise<T | null> => {
     onProgress();
     return reading.catch((error: unknown) => {

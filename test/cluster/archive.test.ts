@@ -110,7 +110,7 @@ t.test('an archive undoes mistakes, and restores a lost cluster', async (t) => {
     t.ok(newer.token > lock.token);
     await caughtUp(target);
     await second.kill();
-    const other = await startCalmCluster({ default: {} });
+    const other = await startCalmCluster({ default: {} }, join(folder, 'other'));
     t.teardown(() => other.close());
     const restored = await run(['restore', target, '--node', addressOf(other)]);
     t.matchStrict(restored, {
@@ -123,6 +123,9 @@ t.test('an archive undoes mistakes, and restores a lost cluster', async (t) => {
     const foreign = archiverOf(t, target, other);
     t.equal(await foreign.ended(), 6);
     t.matchStrict(foreign.stderr, /is the archive of another cluster/);
+    const inMemory = await startCalmCluster({ default: {} });
+    t.teardown(() => inMemory.close());
+    await archiverOf(t, target, inMemory).until('stderr', /^reading the catalog fails: .* history id/);
     t.equal((await kvorum('archive', 'forget', target)).stdout, `forgot ${target}\n`);
   });
 

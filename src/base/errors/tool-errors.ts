@@ -34,7 +34,7 @@ export const TOOL_ERRORS = {
     resp: 'ERR',
     exit: 2,
     retry: 'never',
-    help: 'The detail has the cause. docs/moving-from-redis.md and docs/mirror.md say what import and mirror need from the server.',
+    help: 'The detail has the cause. docs/moving-from-redis.md, docs/mirror.md and docs/backup.md say what the commands need from the server.',
   },
   source_unsupported: {
     title: 'The file holds data that Kvorum cannot read',

@@ -5,7 +5,7 @@ import { isUsable, recordsOf, type Chain } from '../../archive/contents.js';
 import { replayChains } from '../../archive/replay.js';
 import { surveyArchive } from '../../archive/survey.js';
 import { systemClock } from '../../base/clock.js';
-import { KvorumError } from '../../base/errors/error.js';
+import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import { systemScheduler } from '../../base/scheduler.js';
 import { printJson } from '../output/json.js';
 import { visible } from '../output/visible.js';
@@ -58,9 +58,14 @@ function runCommand(): Command {
 
 async function run(address: string, { copyEvery, keep }: RunFlags, command: Command): Promise<void> {
   using client = clientOf(command);
+  const source = clusterSource(client);
+  // The archiver outlasts every error, but a wrong login at its start is a mistake of the command line.
+  await source.catalog().catch((error: unknown) => {
+    if (isKvorumError(error) && ['forbidden', 'unauthenticated', 'wrong_password'].includes(error.code)) throw error;
+  });
   const target = await openTarget(address);
   const archiver = new Archiver({
-    source: clusterSource(client),
+    source,
     target,
     keepMs: keep,
     copyEveryMs: copyEvery,
@@ -88,7 +93,7 @@ function showCommand(): Command {
     .argument('<target>', TARGET)
     .addHelpText('after', examples('archive show s3://bucket/shop'))
     .action((address: string, _flags: unknown, command: Command) =>
-      withArchive(address, async (target, found) => print(command, await overviewOf(target, found))),
+      withArchive(address, async (target, found) => print(command, await overviewOf(target, found, false))),
     );
 }
 
@@ -122,15 +127,14 @@ function verify(address: string, _flags: unknown, command: Command): Promise<voi
       progress.show(() => `read ${objects} objects`);
     };
     try {
-      const { contents, damage: more } = await surveyArchive(target, found.contents, onObject);
+      const { contents, damage } = await surveyArchive(target, found, onObject);
       const generations = generationsOf(recordsOf(contents, 'chain').filter(isUsable));
       for (const [at, chains] of generations.entries()) {
         const onProgress = (): void => progress.show(() => `replaying ${at + 1} of ${generations.length}`);
         await withStores((newStore) => replayChains(chains, Infinity, { target, contents, newStore, onProgress }));
       }
-      const damage = [...found.damage, ...more];
       progress.end();
-      print(command, await overviewOf(target, { contents, damage }));
+      print(command, await overviewOf(target, { contents, damage }, true));
       if (damage.length > 0)
         throw new KvorumError('archive_damaged', `${target.address} has damaged or missing objects: ${damage.length}`);
       progress.line(`verified in ${progress.seconds.toFixed(1)} s`);

@@ -1,6 +1,9 @@
 // An archive replays logged commands, so a change to one of them must not alter what an old archive restores.
 
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import t from 'tap';
+import type { Overview } from '../../../src/cli/transfer/archive/overview.js';
 import { run } from '../../cli/program.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { unpackArchive } from './archive.js';
@@ -46,4 +49,16 @@ t.test('an archive of format 1 restores what it did when it was written', async 
     '{"keyspace":"default","key":"newer","value":"after the flush","revision":5}',
     ...LIKES,
   ]);
+});
+
+t.test('a missing snapshot is named, and the other keyspaces stay restorable', async (t) => {
+  const target = testDirectory(t);
+  unpackArchive('archives/format-1', target);
+  const name = 'data/000000000001-7b59cf7be9d2-7.0';
+  rmSync(join(target, name));
+  const shown: unknown = JSON.parse((await run(['archive', 'show', target, '-o', 'json'])).stdout);
+  t.hasStrict(shown, { damage: [`The object ${name} of ${target} is missing`] });
+  t.strictSame((shown as Overview).restorable, []);
+  t.hasStrict(await run(['export', target, '--at', BEFORE_FLUSH]), { exit: 9, stdout: '' });
+  t.equal((await run(['export', target, '--at', BEFORE_FLUSH, '--keyspace', 'likes'])).stdout, `${LIKES.join('\n')}\n`);
 });

@@ -143,10 +143,7 @@ async function replayTo(file: string, target: ArchiveTarget, found: Survey, want
     await attempt(found).catch(async (error: unknown) => {
       if (!isDamage(error) || (found.damage.length > 0 && wanted.at === undefined)) throw error;
       // An older chain or copy may serve. If none does, the refusal names the nearest times that are left.
-      const { contents, damage } = await surveyArchive(target, found.contents, () =>
-        progress.show(() => 'checking the archive'),
-      );
-      await attempt({ contents, damage: [...found.damage, ...damage] });
+      await attempt(await surveyArchive(target, found, () => progress.show(() => 'checking the archive')));
     });
   } finally {
     progress.end();

@@ -2,7 +2,7 @@
 import { recordsOf, type Contents, type Deletion } from '../../../archive/contents.js';
 import { planAt, restorableSpans } from '../../../archive/coverage.js';
 import { BLOBS, originOf, SEGMENTS } from '../../../archive/objects.js';
-import type { Survey } from '../../../archive/survey.js';
+import { neededObjects, surveyArchive, type Survey } from '../../../archive/survey.js';
 import type { ArchiveTarget } from '../../../archive/target.js';
 import { formatTable } from '../../output/table.js';
 import { visible } from '../../output/visible.js';
@@ -56,18 +56,26 @@ function shownDeletion(
   return { before: utcText(beforeMs), action, keyspaces, detail, ...(lacking.length > 0 && { only }) };
 }
 
-export async function overviewOf(target: ArchiveTarget, { contents, damage }: Survey): Promise<Overview> {
-  let [objects, bytes] = [0, 0];
-  for (const folder of [SEGMENTS, BLOBS])
-    for await (const object of target.list(folder))
-      if (originOf(object.name) !== null) [objects, bytes] = [objects + 1, bytes + object.bytes];
+/** Lists the target. Unless `found` is from a survey, a missing object causes one, so that no lost time is shown as restorable. */
+export async function overviewOf(target: ArchiveTarget, found: Survey, isSurveyed: boolean): Promise<Overview> {
+  const names = new Set<string>();
+  let bytes = 0;
+  for (const folder of [SEGMENTS, BLOBS]) {
+    for await (const object of target.list(folder)) {
+      if (originOf(object.name) === null) continue;
+      names.add(object.name);
+      bytes += object.bytes;
+    }
+  }
+  const isKnown = isSurveyed || [...neededObjects(found.contents)].every((name) => names.has(name));
+  const { contents, damage } = isKnown ? found : await surveyArchive(target, found, () => undefined);
   const copies = new Map<string, string[]>();
   for (const { atMs, keyspace } of recordsOf(contents, 'copy'))
     copies.set(keyspace, [...(copies.get(keyspace) ?? []), utcText(atMs)]);
   return {
     target: target.address,
     cluster: contents.summary.cluster,
-    objects,
+    objects: names.size,
     bytes,
     restorable: restorableSpans(contents).map(([fromMs, toMs]) => ({ from: utcText(fromMs), to: utcText(toMs) })),
     gaps: gapsOf(contents),

@@ -195,7 +195,7 @@ export class RestoreChecks {
         () => statistics.damageSurvived++,
         refused,
       );
-    const { contents } = await surveyArchive(frozenTarget(objects), opened, () => undefined);
+    const { contents } = await surveyArchive(frozenTarget(objects), { contents: opened, damage: [] }, () => undefined);
     const lastMs = restorableSpans(contents, names).at(-1)?.[1];
     if (lastMs !== undefined)
       await this.#restore({ contents, objects }, { atMs: lastMs, names, passedMs: Infinity }, false);
