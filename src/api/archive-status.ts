@@ -39,7 +39,7 @@ export function archiveViews(router: Router): readonly ArchiveView[] {
 function detailOf({ is_running: isRunning, restorable_to_ms: toMs, target, trouble }: ArchiveView): string {
   const state =
     toMs === null
-      ? 'cannot restore the cluster yet'
+      ? 'has reported no restorable time yet'
       : `restores the cluster only up to ${new Date(toMs).toISOString()}`;
   const advice = isRunning
     ? `Its archiver runs, ${trouble === null ? 'and reports no error: it is still taking snapshots, or cannot keep up' : 'and goes on once its error is mended'}`

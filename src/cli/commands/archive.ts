@@ -152,11 +152,12 @@ function forgetCommand(): Command {
       const target = await openTarget(address);
       target.close();
       using client = clientOf(command);
-      const forgotten = await client.forgetArchive(target.address);
-      if (wantsJson(command)) printJson({ target: target.address, forgotten });
-      else
-        process.stdout.write(
-          visible(forgotten ? `forgot ${target.address}` : `the cluster knows no archive ${target.address}`) + '\n',
+      if (!(await client.forgetArchive(target.address)))
+        throw new KvorumError(
+          'usage',
+          `The cluster knows no archive ${target.address}. kvorum doctor names one that is behind`,
         );
+      if (wantsJson(command)) printJson({ forgotten: target.address });
+      else process.stdout.write(`forgot ${visible(target.address)}\n`);
     });
 }
