@@ -45,6 +45,12 @@ t.test('each of these metrics is in /metrics of a running cluster', async (t) =>
   await untilReady(cluster.nodes);
   const urls = replicas.map(({ http }) => `http://${http}`);
   await (await fetch(`${urls[0]}/kv/k?consistency=none`)).text(); // It is refused, which is counted as well.
+  const body = JSON.stringify({ target: '/archive', writer: 'w', reports: 0 });
+  const headers = { 'content-type': 'application/json' };
+  await retryUntil('a report of an archiver', async () => {
+    const response = await fetch(`${urls[0]}/admin/archive/report`, { method: 'POST', headers, body });
+    return (await response.text()).includes('granted');
+  });
   const names = [...shown, ...alerts].join().match(/kvorum_[a-z_]+/g) ?? [];
   const missing = new Set(names);
   await retryUntil('all of them', async () => {
