@@ -221,7 +221,7 @@ t.test('the manual stays short, and its index lists every page', async (t) => {
     if (!generated.includes(page)) t.ok(words <= 2500, `${page} has ${words} words, of at most 2,500`);
     if (page !== 'docs/README.md') t.ok(index.includes(`(${relative('docs', page)})`), `the index lists ${page}`);
   }
-  t.ok(total <= 48_700, `the manual has ${total} words, of at most 48,700`);
+  t.ok(total <= 48_300, `the manual has ${total} words, of at most 48,300`);
 });
 
 t.test('only the upgrade page names an older release or a feature level', async (t) => {
