@@ -49,7 +49,7 @@ export interface StagedCalls {
   readonly replies: readonly Reply[];
 }
 
-/** What scripts see besides the keys. */
+/** The scripts' environment, besides the keys. */
 export interface ScriptContext {
   /** The clock for TIME, which the scripts of a partition share. */
   readonly clock?: RisingClock | undefined;

@@ -12,7 +12,7 @@ export interface KnownSubscriptions {
   matchSteps(channelBytes: number): number;
 }
 
-/** What a script can learn from the replica that runs it. No other replica repeats the run, so none has to agree. */
+/** The facts that a script can read from the replica that runs it. No other replica repeats the run, so none has to agree. */
 export interface ScriptReplica {
   readonly subscriptions: KnownSubscriptions;
   /** Runs a command about the server, such as COMMAND. Null while the replica does not serve the Redis protocol. */

@@ -105,7 +105,7 @@ async function run(path: string, flags: BackupFlags, command: Command, attempt =
     progress.end();
     file.discard();
     const isCurable = [FirstMoveError, PartLostError, StoppedSendingError].some((kind) => error instanceof kind);
-    // What a pipe has received cannot be taken back, and stdin cannot be read again.
+    // Bytes sent to a pipe cannot be taken back, and stdin cannot be read again.
     if (!isCurable || file.directory === undefined || since === '-' || attempt === ATTEMPTS_MAX) throw error;
     await run(path, { ...flags, keyspace: names }, command, attempt + 1);
   }

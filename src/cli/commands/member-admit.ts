@@ -8,7 +8,7 @@ import { confirm } from './confirm.js';
 
 const STATUS_MS = 5000;
 
-/** What the replicas that answer know about a member's name. */
+/** The answering replicas' view of a member's name. */
 interface Sightings {
   /** The empty data directories that claim the name, and are not admitted. */
   readonly waiting: readonly string[];

@@ -72,7 +72,7 @@ function operationDocument(operation: Operation): Record<string, unknown> {
   return { ...head, ...value, ...(operation.op === 'put' && expiryDocument(operation)) };
 }
 
-/** What a condition compares the key with. */
+/** The operand with which a condition compares the key. */
 function comparedDocument(condition: Condition): Record<string, unknown> {
   if (condition.kind === 'revision') return { revision: condition.revision };
   return condition.kind === 'value' ? bytesDocument('value', condition.value) : {};

@@ -46,7 +46,7 @@ export interface BackupChain {
   readonly summary: BackupSummary;
   /** The parts that make up each partition of the summary, oldest first, starting with a full copy. */
   readonly links: readonly (readonly Link[])[];
-  /** What comes from an earlier file than the last, and what is left out. */
+  /** Warnings about contents that come from an earlier file than the last, or are left out. */
   readonly warnings?: readonly string[];
 }
 

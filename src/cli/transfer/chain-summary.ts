@@ -1,4 +1,4 @@
-/** What the files of a backup chain hold together (backup/FORMAT.md#incremental-backups). */
+/** The combined contents of the files of a backup chain (backup/FORMAT.md#incremental-backups). */
 import type { BackupSummary } from '../../backup/checker.js';
 import { keyspaceIn } from '../../backup/settings.js';
 
@@ -7,7 +7,7 @@ export type NamedSummary = BackupSummary & { readonly name: string };
 export interface ChainContent {
   /** The last file's summary, completed by what only earlier files hold. */
   readonly summary: BackupSummary;
-  /** What comes from an earlier file than the last, and what is left out. */
+  /** Warnings about contents that come from an earlier file than the last, or are left out. */
   readonly warnings: readonly string[];
 }
 

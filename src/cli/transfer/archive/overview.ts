@@ -1,4 +1,4 @@
-/** What `archive show` and `archive verify` print. */
+/** The overview of an archive, which `archive show` and `archive verify` print. */
 import { recordsOf, type Contents, type Deletion } from '../../../archive/contents.js';
 import { planAt, restorableSpans } from '../../../archive/coverage.js';
 import { BLOBS, originOf, SEGMENTS } from '../../../archive/objects.js';
