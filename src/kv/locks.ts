@@ -84,13 +84,21 @@ export function leaseOf({ downtimeMs, isLock }: Item): 'lock' | 'registration' |
 }
 
 /**
- * The item as a watch reports it: without the marks, and without an expiry that a renewal can move. No event reports a
- * renewal, so a watcher such as a mirror would take a living lease for expired. The end of a lease is an event.
- * Clients renew a lock of the released form with puts, each of which reports the new expiry.
+ * True for a lease that `POST /kv/{key}/lease` has created, and whose owner therefore renews it without events: a
+ * registration, or a queued key such as `lock:{a}:~0000000000000042`, which ends in the revision that created it.
+ * The owner of any other marked key renews with puts, and each put is an event with the new expiry.
+ */
+function isRenewedSilently(key: KeyString, item: Item): boolean {
+  if (item.downtimeMs !== undefined) return true;
+  return key.endsWith(queuedKey('', item.createRevision));
+}
+
+/**
+ * The item as a watch reports it: without the marks, and without the expiry if renewals move it silently. A watcher such
+ * as a mirror would keep the first expiry, and take a living lease for expired. The end of a lease is an event.
  */
 export function asWatched(key: KeyString, item: Item): Item {
   if (item.isLock !== true) return item;
-  const { downtimeMs, expiresAtMs, isLock: _, ...timeless } = item;
-  const isRenewedByPuts = downtimeMs === undefined && hasReleasedForm(key, item.end - item.start);
-  return isRenewedByPuts && expiresAtMs !== undefined ? { ...timeless, expiresAtMs } : timeless;
+  const { downtimeMs: _downtimeMs, expiresAtMs, isLock: _isLock, ...timeless } = item;
+  return expiresAtMs === undefined || isRenewedSilently(key, item) ? timeless : { ...timeless, expiresAtMs };
 }

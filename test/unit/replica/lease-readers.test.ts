@@ -4,6 +4,7 @@ import pg from 'pg';
 import t, { type Test } from 'tap';
 import { FRAME } from '../../../src/backup/frames.js';
 import { readItems, type BackupItem } from '../../../src/backup/items.js';
+import { assertDefined } from '../../../src/base/assert.js';
 import { exportCluster } from '../../../src/cli/transfer/export-source.js';
 import { feedSource } from '../../../src/cli/transfer/mirror-feed.js';
 import type { MirrorTarget, TargetOptions } from '../../../src/cli/transfer/mirror-target.js';
@@ -276,8 +277,20 @@ t.test('the overview counts a renewal as a write', async (t) => {
   t.equal(await writes(), before + 1);
 });
 
-t.test('a lock that is renewed with puts keeps its expiry in a watch', async (t) => {
-  const key = 'lock:{released}:AAAAAAAAAAAA';
-  const { revision } = await kv.put(key, '', { ifAbsent: true, ttlMs: FIRST_TTL_MS });
-  t.strictSame(await watched({ from: revision }, (seen) => seen.length > 0), [[key, (await kv.get(key))?.expiresAtMs]]);
-});
+const RENEWED_WITH_PUTS: Readonly<Record<string, readonly [key: string, value: string]>> = {
+  'a lock with a random name': ['lock:{released}:AAAAAAAAAAAA', ''],
+  'a key of any name': ['session:7', 'v'],
+  'a key that only looks queued': ['lock:{restored}:~0000000000000001', ''],
+};
+
+for (const [name, [key, value]] of Object.entries(RENEWED_WITH_PUTS)) {
+  t.test(`${name}, written with X-Kvorum-Lock, keeps its expiry in a watch`, async (t) => {
+    const headers = { 'x-kvorum-lock': 'true', 'if-none-match': '*' };
+    const path = `/kv/${encodeURIComponent(key)}?ttl_ms=${FIRST_TTL_MS}`;
+    t.equal((await fetch(url + path, { method: 'PUT', headers, body: value })).status, 201);
+    const { expiresAtMs, revision } = assertDefined(await kv.get(key), 'the key was written');
+    t.type(expiresAtMs, 'number');
+    t.strictSame(await watched({ from: revision }, (seen) => seen.length > 0), [[key, expiresAtMs]], 'in its event');
+    t.strictSame(await watched({ prefix: key, state: true }, () => false), [[key, expiresAtMs]], 'in the state');
+  });
+}
