@@ -1,3 +1,22 @@
+/**
+ * The budget of a request: limits for its time, heap and writes, so that one request cannot stall or crash a replica.
+ * There are two kinds of budget.
+ *
+ * - A **local** budget belongs to a run that only one replica makes: a read, or the leader's run of a request before the
+ *   log entry exists. It has a `RequestPolicy`, may read a clock, and may change between releases.
+ * - A **logged** budget belongs to a request that every replica runs from the log, as below feature level 3. All
+ *   replicas, of any release, must refuse the same requests, so its limits and charges must never change.
+ *
+ * A command calls the same methods of `Budget` under both kinds:
+ *
+ *     resource       a local and a logged budget refuse           only a local budget refuses
+ *     work           charge, chargeCall, chargeBytes, require     chargeLocal, the surcharge of chargeStep, expect
+ *     staged bytes   checkStaged                                  expect
+ *     logged bytes   chargeLogged
+ *     heap                                                        hold, retain, expect, expectTotal
+ *
+ * So the arguments of the methods in the middle column are frozen. A new cost of an existing command goes into the last column.
+ */
 import type { Clock } from '../base/clock.js';
 import { pinHiddenClass } from '../base/hidden-class.js';
 import { LIMITS } from '../base/limits.js';
@@ -112,7 +131,8 @@ export const SURCHARGE = {
 } as const;
 
 /**
- * The first calls of a request are free of charge up to `work` each. Feature levels 1 and 2 depend on it.
+ * Each of the first `count` calls of a request raises the work limit by what the previous call has cost, up to `work`.
+ * A transaction of many cheap commands therefore never meets the limit. Logged budgets depend on these numbers.
  */
 const FREE_CALLS = { count: 120_000, work: 1000 } as const;
 
@@ -133,7 +153,11 @@ export class BudgetExceeded extends CommandAborted {
   }
 }
 
-/** Returns why a transaction has exceeded its budget, judging by its replies; null if it has not. */
+/**
+ * Returns why a transaction has exceeded its budget; null if it has not. Such a transaction answers each of its calls
+ * with the message of `BudgetExceeded`. Replies travel between replicas of all releases as plain error lines
+ * (reply-codec.ts), so the wording of REFUSED and UNCHANGED is a wire format, and this function is its only parser.
+ */
 export function budgetRefusal(replies: readonly Reply[]): string | null {
   const isRefusal = (reply: Reply | undefined): reply is ErrorReply =>
     isError(reply) && reply.error.startsWith(REFUSED) && reply.error.includes(UNCHANGED);
@@ -144,12 +168,9 @@ export function budgetRefusal(replies: readonly Reply[]): string | null {
 /**
  * Meters one request: a command, a script, or a transaction with all of its scripts. Callers charge before they do the
  * work wherever they know its cost.
- *
- * A **local** budget has a policy, and belongs to a run on one replica: a read, or the leader's run before the entry
- * exists. Any other budget belongs to a logged request, which every replica must end alike. There the methods
- * `chargeLocal`, `expect`, `hold` and `retain` refuse nothing, so their arguments are free to change.
  */
 export class Budget {
+  /** True for a local budget, false for a logged one. */
   readonly isLocal: boolean;
   /** True if the request has ended at its limit of time or work. */
   isOutOfTime = false;
@@ -158,12 +179,13 @@ export class Budget {
   #spent = 0;
   /** The limit of `#spent`, which free calls raise. */
   #workMax: number;
+  /** The number of calls so far, and the value of `#spent` at the last one (FREE_CALLS). */
   #calls = 0;
   #spentAtLastCall = 0;
-  /** The value of `#spent` above which `charge` reports progress or throws. */
+  /** The value of `#spent` above which `charge` reports progress or throws. Negative once the budget is exceeded. */
   #checkAt: number;
   #loggedBytes = 0;
-  /** Work of `chargeLocal` since its last progress report. */
+  /** In a logged budget: the work of `chargeLocal` since the last progress report. That work counts against no limit. */
   #uncounted = 0;
   #stagedBytes = 0;
   readonly #heapBytesMax: number;
@@ -215,7 +237,7 @@ export class Budget {
     if (this.#spent > this.#checkAt) this.#check();
   }
 
-  /** Charges `work` to any budget, and `surcharge` besides to a local one. */
+  /** Charges a shared step, as in `chargeStep(WORK.lookup, SURCHARGE.lookup)`. Only a local budget counts the surcharge. */
   chargeStep(work: number, surcharge: number): void {
     if (this.isLocal) return this.charge(work + surcharge);
     this.charge(work);
@@ -276,7 +298,7 @@ export class Budget {
     return !this.isLocal || heapBytes <= this.#heapBytesMax;
   }
 
-  /** Refuses a request that will retain at least `heapBytes` in all. Unlike `expect`, it may include what is retained already. */
+  /** Refuses a request that will retain at least `heapBytes` in all. Unlike in `expect`, the figure includes the heap that is retained already. */
   expectTotal(heapBytes: number): void {
     if (!this.couldRetain(heapBytes)) this.refuse(heapReason(this.#limits));
   }
@@ -305,6 +327,7 @@ export class Budget {
 
   /** Like `refuse`, but returns the exception. */
   exceed(reason: string, advice?: string): BudgetExceeded {
+    // Every later charge, even one of 0, now reaches `#check`, which throws again.
     this.#checkAt = -1;
     return (this.#exceeded ??= new BudgetExceeded(reason, advice));
   }

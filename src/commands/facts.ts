@@ -92,7 +92,10 @@ export interface Description extends KeySpec {
   readonly name: string;
   /** The number of words including the name; a negative number is a minimum. */
   readonly arity: number;
-  /** An option, in lower case, that may follow a fixed arity from a feature level on. Other words are errors of arity. */
+  /**
+   * An option, in lower case, that a command with a fixed arity has gained at a feature level, as `ZRANK key member` has
+   * gained `WITHSCORE`. The arity itself cannot change, because logged calls of lower levels must keep their errors.
+   */
   readonly lastWord?: { readonly word: string; readonly level: number };
   readonly flags: readonly CommandFlag[];
   /** The Redis version that introduced the command. */
@@ -108,7 +111,7 @@ export interface Description extends KeySpec {
 export interface Facts extends Description {
   readonly keys: Positions;
   readonly group: Group;
-  /** Marks a command that covers all keys, or with api.redisCluster all keys of this replica's shard. */
+  /** Marks a command such as FLUSHDB, which covers all keys. With api.redisCluster it covers only this replica's shard. */
   readonly coversShard?: boolean;
   /** A read that does not reset the idle time of its keys. A `silent` one does not publish `keymiss` either. */
   readonly lookup?: 'notouch' | 'silent';
@@ -120,18 +123,27 @@ export interface Facts extends Description {
   };
 }
 
-/** `count` includes the command name. */
+/** True if a call of `count` words, including the command name, fits `arity`. A negative arity is a minimum. */
 export function arityMatches(arity: number, count: number): boolean {
   return arity >= 0 ? count === arity : count >= -arity;
 }
 
-/** True if a call consists of its command's fixed arguments and `lastWord`, which `run` checks from level 4 on. */
-export function hasLastWord(
+/**
+ * True if a call passes the arity check although it has more arguments than `arity`, because of the command's `lastWord`.
+ * The answer depends on the feature level. For ZRANK, whose `lastWord` has level 3:
+ *
+ *     level     ZRANK key member WITHSCORE    ZRANK key member other
+ *     2         false                         false
+ *     3         true                          false
+ *     from 4    true                          true: the command's `run` gives the error, as in Redis 7.4
+ */
+export function admitsLastWord(
   { arity, lastWord }: Pick<Description, 'arity' | 'lastWord'>,
   args: ArgumentList,
   level = Number.POSITIVE_INFINITY,
 ): boolean {
   if (lastWord === undefined || level < lastWord.level) return false;
+  // `arity` counts the command's name and `args` does not, so `arity` arguments are one more than the fixed ones.
   if (level >= REDIS_7_4_LEVEL) return args.length >= arity;
   return args.length === arity && wordOf(args.at(arity - 1)) === lastWord.word;
 }
@@ -164,7 +176,7 @@ export function derivesKeys({ arguments: declared, flags }: Description, args: A
 /** The ACL categories of a command or subcommand in `group`. */
 export function categoriesOf(command: Description & Pick<Facts, 'shown'>, group: Group): readonly Category[] {
   const { categories, flags, shown } = command;
-  // The category of a container's group belongs to its subcommands only.
+  // A command with subcommands, such as OBJECT, lacks the category of its group. Only its subcommands have that category.
   const implied = shown?.subcommands === undefined ? GROUPS[group] : null;
   const found = new Set<Category | null>([implied, ...(categories?.add ?? [])]);
   if (flags.includes('write')) found.add('write');

@@ -13,7 +13,7 @@ import { DUMP_COMMANDS } from './dump.js';
 import { EXPIRY_COMMANDS } from './expiry.js';
 import { HASH_EXPIRY_COMMANDS } from './hash-expiry.js';
 import { RECLAIM_COMMANDS } from './hash-reclaim.js';
-import { argumentsAt, arityMatches, hasLastWord, keyArguments, type ArgumentList, type KeySpec } from './facts.js';
+import { argumentsAt, arityMatches, admitsLastWord, keyArguments, type ArgumentList, type KeySpec } from './facts.js';
 import { GEO_COMMANDS } from './geo.js';
 import { HASH_COMMANDS } from './hashes.js';
 import { HYPERLOGLOG_COMMANDS } from './hyperloglog.js';
@@ -100,7 +100,7 @@ export function callNamed(name: string): CallSpec {
 }
 
 export function hasArity(spec: Pick<CallSpec, 'arity' | 'lastWord'>, args: Arguments, level?: number): boolean {
-  return arityMatches(spec.arity, args.length + 1) || hasLastWord(spec, args, level);
+  return arityMatches(spec.arity, args.length + 1) || admitsLastWord(spec, args, level);
 }
 
 /** The keys of a call as byte strings, in their order, with repetitions. */

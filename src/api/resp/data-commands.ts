@@ -86,8 +86,8 @@ type OrderWait =
  * follows pending writes is ordered among them if the keyspace supports that. Otherwise it waits for their replies, as
  * a write does that follows pending reads. `ReadOrder` orders the reads, and each group's route the writes.
  *
- * Each started command has a reply slot (slots.ts). Slots are numbered in request order, so a command is unanswered
- * while its slot is not below `slots.head`, and the next command gets the slot `slots.tail`.
+ * Each started command has a reply slot (slots.ts), which is open until the reply is written. Slots are numbered in
+ * request order, and the next command gets the slot `slots.tail`.
  */
 export class DataCommands {
   readonly reads: ReadOrder;
@@ -102,10 +102,13 @@ export class DataCommands {
   #mayHaveWoken = false;
   /** True until the blocked clients that the connection's writes have woken are served. */
   #awaitsWoken = false;
-  /** The reply slot of the last WATCH. */
-  #watchSlot = -1;
-  /** The reply slot of the last read that may be served after its position in the log, so that no write may follow it yet. */
-  #holdingSlot = -1;
+  /** The reply slot of the last WATCH; null before the first. */
+  #watchSlot: number | null = null;
+  /**
+   * The reply slot of the last read that the replica may postpone beyond the read's position in the log; null before the
+   * first. A write must wait for that read's reply, because the postponed read would otherwise see the write.
+   */
+  #postponableSlot: number | null = null;
   /** The keyspace of all pending writes, or null if they go to several. */
   #writesTo: Keyspace | null = null;
   /** The sessions in leaderless keyspaces with placed partitions. */
@@ -146,7 +149,7 @@ export class DataCommands {
 
   #orderOfRead(command: AnyReadCommand): OrderWait | null {
     const { keyspace, replies } = this.#connection;
-    const followsWatch = replies.pending > 0 && this.#watchSlot >= replies.slots.head;
+    const followsWatch = replies.pending > 0 && replies.slots.isOpen(this.#watchSlot);
     if (followsWatch && command.name !== 'watch') return 'pending-watch';
     if (this.awaitsWakeUps()) return 'woken-clients';
     return replies.pendingWrites > 0 && this.#writesTo !== keyspace ? 'pending-writes' : null;
@@ -158,22 +161,25 @@ export class DataCommands {
     if (command.isReady?.(connection, pending) === false) return 'earlier-replies';
     // A queued server command, such as INFO, can show which clients are blocked.
     if ((connection.transaction?.serverCommands ?? 0) > 0 && this.awaitsWakeUps()) return 'woken-clients';
-    return pending > pendingWrites && !this.#pinsReads() ? 'pending-reads' : null;
+    return pending > pendingWrites && !this.#followsPendingReads() ? 'pending-reads' : null;
   }
 
-  /** True if all pending reads stand in the selected keyspace's write path, so that a further write follows them. */
-  #pinsReads(): boolean {
+  /**
+   * True if a further write cannot overtake the pending reads. In the pipeline `SET a 1`, `GET a`, `SET a 2`, the GET is
+   * queued behind the first SET in the keyspace's write path. The second SET joins that queue, so it may start at once.
+   */
+  #followsPendingReads(): boolean {
     const { keyspace, replies } = this.#connection;
     if (replies.pendingWrites === 0 || this.#writesTo !== keyspace || keyspace.isRerouting === true) return false;
-    return this.#holdingSlot < replies.slots.head && !this.reads.holdsWrites;
+    return !replies.slots.isOpen(this.#postponableSlot) && !this.reads.holdsWrites;
   }
 
-  /** Only the attempt shows whether the keyspace can order a read behind pending writes. */
+  /** Starts a read. Only the attempt shows whether the keyspace can order the read behind pending writes, so the read may still wait. */
   #startRead(command: AnyReadCommand, nowMs: number): 'pending-writes' | null {
     const { pendingWrites, slots } = this.#connection.replies;
     if (command.name === 'watch') this.#watchSlot = slots.tail;
     if (pendingWrites > 0) {
-      if (this.reads.mayBePostponed(command)) this.#holdingSlot = slots.tail;
+      if (this.reads.mayBePostponed(command)) this.#postponableSlot = slots.tail;
       return this.#readInOrder(command, nowMs) ? null : 'pending-writes';
     }
     this.#read(command, nowMs);
@@ -237,7 +243,7 @@ export class DataCommands {
       for (const key of keys) account.recency.use(useHashOf(key));
       // A blocked command may wait for ever, and its arguments have a bound of their own.
       connection.replies.admittedBytes = 0;
-      // A move also pushes.
+      // A blocking command such as BLMOVE also pushes an element, which may wake other clients.
       if (spec.creates) this.#mayHaveWoken = true;
       this.#blocking = new BlockingCall(connection, command, { keyspace, spec, args, wait, consistency }, nowMs);
     }
@@ -373,7 +379,7 @@ export class DataCommands {
     const submitted = connection.noTouch && keyspace.can.order ? withNoTouch(tracked) : tracked;
     const { keepAlive } = connection.server;
     const keys = keysOfCommand(submitted, keepAlive);
-    // Only its run shows which keys a transaction or script uses, and the members of an LRU cache record those.
+    // The keys that a transaction or script uses are known only when it runs. In an LRU cache, the members record the uses then.
     if (!connection.account.isLru || (command.name !== 'exec' && command.group !== 'scripting')) this.#use(keys);
     const refused =
       leaderlessRefusal(keyspace, connection.server.router, plan.need) ??

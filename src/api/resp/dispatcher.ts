@@ -3,7 +3,7 @@ import { unreachable } from '../../base/assert.js';
 import { KvorumError, toKvorumError } from '../../base/errors/error.js';
 import { LIMITS } from '../../base/limits.js';
 import { isSentinelEvent } from '../../base/sentinel-events.js';
-import { arityMatches, hasLastWord } from '../../commands/facts.js';
+import { arityMatches, admitsLastWord } from '../../commands/facts.js';
 import { tooMuch } from '../quota.js';
 import { heapOfRequest, tooMuchHeap, UNCOUNTED_BYTES } from './argument-heap.js';
 import { Blocked } from './blocked.js';
@@ -90,7 +90,7 @@ export class Dispatcher {
       connection.replies.refuse(null, unknownCommand(request), nowMs, true);
     } else if (
       !arityMatches(command.arity, request.count) &&
-      !hasLastWord(command, request.argumentsAfter(0), possibleLevelOf(connection))
+      !admitsLastWord(command, request.argumentsAfter(0), possibleLevelOf(connection))
     ) {
       this.#abort();
       connection.replies.refuse(command, wrongArity(command.name), nowMs, true);

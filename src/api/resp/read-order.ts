@@ -67,8 +67,8 @@ export function isHeavyRead(command: AnyReadCommand): boolean {
  * Invariant (program order): within a partition, a read sees no older state than an earlier read, and no later write.
  */
 export class ReadOrder {
-  /** The slot of the last started write, which pins all reads before it. */
-  lastWrite = -1;
+  /** The slot of the last started write, which pins all reads before it; null before the first write. */
+  lastWrite: number | null = null;
   readonly #connection: ReadingConnection;
   readonly #share: FairShare | undefined;
   readonly #start: StartRead;
@@ -136,7 +136,7 @@ export class ReadOrder {
   }
 
   #isPinned(slot: number): boolean {
-    return slot < this.lastWrite;
+    return this.lastWrite !== null && slot < this.lastWrite;
   }
 
   /** The slot of the first pending read. */

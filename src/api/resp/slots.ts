@@ -58,6 +58,11 @@ export class SlotRing {
     return token;
   }
 
+  /** True if the reply of a slot that was opened earlier has not been written yet. Null stands for no slot. */
+  isOpen(token: number | null): boolean {
+    return token !== null && token >= this.head;
+  }
+
   /** Keeps a slot's request for SLOWLOG. It begins at `start` of `head`, which must not change. */
   keepRequest(token: number, head: Buffer, start: number): void {
     const at = token & this.#mask;

@@ -42,10 +42,10 @@ export class Throttle {
   /** The places of pending writes in write lanes, by reply slot; null if there are none. */
   laneHolds: Map<number, LaneHold> | null = null;
   readonly #connection: ThrottledConnection;
-  /** The reply slot of the last read of many keys. */
-  #rangeSlot = -1;
-  /** The reply slot of the transaction that occupies the readers' lane; -1 if there is none. */
-  #readersLaneSlot = -1;
+  /** The reply slot of the last read of many keys; null before the first. */
+  #rangeSlot: number | null = null;
+  /** The reply slot of the transaction that occupies the readers' lane; null if there is none. */
+  #readersLaneSlot: number | null = null;
   /** The reply slots of started scripts and transactions, oldest first. */
   readonly #executedSlots: number[] = [];
   /** The bytes written to bounded keyspaces since the connection last had no pending write. */
@@ -62,7 +62,7 @@ export class Throttle {
     const coversAll =
       keyspace.partitions !== undefined && command.keys[0] === 0 && !command.queuedKeys && command.work === undefined;
     const isRange = command.range !== undefined || coversAll;
-    if (isRange && replies.pending > 0 && this.#rangeSlot >= replies.slots.head) return 'range-read';
+    if (isRange && replies.pending > 0 && replies.slots.isOpen(this.#rangeSlot)) return 'range-read';
     if (command.work !== undefined && !this.heavy.admit(command.work, true, replies.pending)) return 'heavy-window';
     if (isRange) this.#rangeSlot = replies.slots.tail;
     return null;
@@ -96,7 +96,7 @@ export class Throttle {
       if (holds.delete(slot) && holds.size === 0) this.laneHolds = null;
     }
     if (slot !== this.#readersLaneSlot) return;
-    this.#readersLaneSlot = -1;
+    this.#readersLaneSlot = null;
     this.#connection.server.router.share?.leaveAsReader();
   }
 

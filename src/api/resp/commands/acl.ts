@@ -3,7 +3,7 @@ import { checkedPassword, hashPassword } from '../../../access/secrets.js';
 import type { User } from '../../../access/users.js';
 import { systemClock } from '../../../base/clock.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
-import { arityMatches, hasLastWord, CATEGORIES, categoriesOf } from '../../../commands/facts.js';
+import { arityMatches, admitsLastWord, CATEGORIES, categoriesOf } from '../../../commands/facts.js';
 import { anyNumber, integer, multiple, oneOf, optional, string, word } from '../../../commands/syntax.js';
 import { refuseFirstFrom } from '../../first-user.js';
 import { applyRules, describeUser, selectorsOf, type Selector } from '../acl-rules.js';
@@ -167,7 +167,7 @@ function dryRun(table: CommandTable, client: Client, request: Request, out: Repl
   const principal = userNamed(client, name) === undefined ? null : client.server.access.principalNamed(name);
   if (principal === null) out.error(`ERR User '${cString(name).slice(0, 64)}' not found`);
   else if (command === undefined) out.error(`ERR Command '${cString(request.byteString(3)).slice(0, 128)}' not found`);
-  else if (!arityMatches(command.arity, request.count - 3) && !hasLastWord(command, request.argumentsAfter(3))) {
+  else if (!arityMatches(command.arity, request.count - 3) && !admitsLastWord(command, request.argumentsAfter(3))) {
     out.error(wrongArity(command.name).message);
   } else {
     const denial = denialOf(principal, keyspaceOf(client).name, accessRequestOf(command, request, 3));
