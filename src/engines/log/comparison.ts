@@ -1,4 +1,7 @@
-/** The comparison of two logs by their term starts, which shows whether one lacks what the other must keep. */
+/**
+ * Compares two logs by their term starts (term-starts.ts), to find an entry that a member must keep and its leader lacks.
+ * Raft rules that case out, unless a majority has been put back to older data directories.
+ */
 import type { LogIndex, ReplicaId, Term } from '../../base/brand.js';
 import { startAt, UNKNOWN_ID, type TermStart } from './term-starts.js';
 
@@ -14,7 +17,7 @@ export interface CompareRequest extends LogSummary {
   readonly type: 'compareRequest';
   readonly from: ReplicaId;
   readonly to: ReplicaId;
-  /** The term of the messages that wait for the answer. It changes no member's term. */
+  /** The term of the messages that the sender holds back until the answer. The receiver does not adopt this term. */
   readonly term: Term;
   /** The latest forced epoch in the sender's log; 0 if there is none, and in raft. */
   readonly forcedTerm: Term;
@@ -30,11 +33,17 @@ export interface CompareResponse {
   readonly index: LogIndex;
   /** True if a forced promotion has discarded that entry. */
   readonly isForced: boolean;
-  /** True if a quorum has confirmed since the request that the sender leads, so that the group has lost that entry. */
+  /**
+   * True if a quorum has confirmed the sender's leadership after the request arrived. The sender is then no deposed
+   * leader with an old log, so the whole group has lost the entry at `index`.
+   */
   readonly isConfirmed: boolean;
 }
 
-/** An entry that a log lacks. With `isReused` the log has another one of the same term, which log matching cannot see. */
+/**
+ * An entry that a log lacks. With `isReused`, both logs have the entry's term, but from two different leaders. Log
+ * matching compares only indexes and terms, so it would take the entries of those leaders for equal.
+ */
 export interface Conflict {
   readonly index: LogIndex;
   readonly isReused: boolean;
@@ -46,8 +55,13 @@ export function summaryOf(all: readonly TermStart[], commit: LogIndex): LogSumma
 }
 
 /**
- * Finds an entry of the summarized log that the log with the starts `own` lacks: a committed one, or any of a term that has
- * begun twice. Null if there is none, or if `own` does not reach back far enough to tell.
+ * Finds an entry of the summarized log that the own log lacks. The own log has the term starts `own`, and ends at
+ * `lastIndex`. Two kinds of entry count:
+ *
+ * - The first entry of a term that has begun twice. For example, term 5 starts at index 80 in both logs, with different ids.
+ * - The entry at `commit`, if the own log ends before that index, or has another term there.
+ *
+ * Returns null if there is no such entry, or if `own` does not reach back far enough to tell.
  */
 export function conflictWith(
   own: readonly TermStart[],

@@ -28,9 +28,11 @@ const FSYNC_WINDOW = 3;
 /**
  * Tracks which prefix of the log is durable, and the writes in flight.
  *
- * Writes complete in order of batch number. A batch must not acknowledge entries that were overwritten after it was
- * issued, even if equal entries later replaced them (ABA, rule R5). `onTruncated` lowers the last index of every batch
- * in flight, so no terms need to be compared.
+ * Writes complete in order of batch number. A batch must not acknowledge entries that were overwritten after the batch
+ * was issued, even if equal entries later replaced them (ABA, rule R5). For example, batch 1 writes entry 7, batch 2
+ * overwrites entry 7 for another leader, and batch 3 writes the first entry 7 again. When batch 1 completes, entry 7 is
+ * not durable: a crash after batch 2 would leave the other entry on disk. `onTruncated` therefore lowers the last index
+ * of every batch in flight, and no terms need to be compared.
  */
 export class Persistence<E extends LogEntry = Entry, M = MembershipPair> {
   /** Highest index up to which the log on disk equals the log in memory. */

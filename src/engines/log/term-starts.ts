@@ -1,6 +1,8 @@
 /**
- * Where each term begins in a log, and with which id. Log matching takes equal terms for equal entries, but members that
- * were rolled back use a term again. So a leader draws a **term id** at random, and writes it into its first entry.
+ * Where each term begins in a log, and with which id. Log matching assumes that two entries with the same index and term
+ * are equal. That fails if a majority is put back to older data directories: it forgets term 5, elects another leader for
+ * term 5, and writes other entries under that term. Each leader therefore draws a random **term id**, and writes the id
+ * into its first entry. The two uses of term 5 then have different ids.
  */
 import type { LogIndex, Term } from '../../base/brand.js';
 import { LIMITS } from '../../base/limits.js';
@@ -18,7 +20,10 @@ export const UNKNOWN_ID = 0;
 /** The id of a term whose first entry carries none. */
 const NO_ID = 1;
 const ID_BYTES = 4;
-/** A zero precedes the id. Releases up to 0.7 compare a no-op with their batches, and parse the field that its first byte names. */
+/**
+ * The suffix of a no-op is a zero byte, then the id. Releases up to 0.7 compare each no-op with their own batches, and
+ * parse the payload's first byte as the tag of a field. The zero keeps them from reading a random byte of the id as a tag.
+ */
 const SUFFIX_BYTES = 1 + ID_BYTES;
 
 /** Appends a new term id to the payload of a no-op, which has at most two bytes. */
@@ -58,7 +63,10 @@ export class TermStarts {
     return this.#starts;
   }
 
-  /** Restarts at a log's base, after the starts of a checkpoint at or beyond it, if these lead to that base. */
+  /**
+   * Restarts at a log's base, the position (`index`, `term`). `stored` are the starts of a checkpoint at or beyond the
+   * base. The stored starts up to the base are kept if the last of them has the base's term. Otherwise only the base is known.
+   */
   reset(index: LogIndex, term: Term, stored: readonly TermStart[]): void {
     const known = startsUpTo(stored, index);
     this.#starts = known.at(-1)?.term === term ? known : [{ index, term, id: UNKNOWN_ID }];

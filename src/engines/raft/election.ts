@@ -20,10 +20,12 @@ export function mayCampaign(state: RaftState): boolean {
 }
 
 /**
- * True if this member is a voter in the latest or the committed membership. A removed voter campaigns until it knows
- * that the final membership is committed (Raft thesis §4.2.2), since it may hold the only copy: the others then need
- * its vote under the joint membership, but their shorter logs cannot win it. It canvasses the new voters, does not
- * count itself, and hands over when the change is done (rule M7).
+ * True if this member is a voter in the latest or the committed membership. A removed voter thus campaigns until it knows
+ * that its removal is committed (Raft thesis §4.2.2).
+ *
+ * For example, the leader n1 removes itself from the voters n1 and n2, and crashes while only its own log has the final
+ * membership. n2 is still under the joint membership, and needs the vote of n1. But n1 refuses the shorter log of n2, so
+ * only n1 can win. n1 asks the new voters, does not count its own vote, and hands over when the change is done (rule M7).
  */
 function isEligible({ memberships, self }: RaftState): boolean {
   const { committed, latest } = memberships;
@@ -99,7 +101,8 @@ export function onVoteRequest(state: RaftState, message: VoteRequest): void {
 
 function canVoteFor(state: RaftState, message: VoteRequest): boolean {
   if (message.preVote) return message.term > state.term;
-  // Another message may have raised the term, so that `ignoresVoteRequest` was not asked.
+  // `ignoresVoteRequest` checks the lease promise only for a request of a later term. If another message has raised
+  // this member's term meanwhile, the request has passed without that check.
   if (isBoundByPromise(state) && !message.transfer) return false;
   return state.vote === message.from || (state.vote === null && state.leader === null);
 }

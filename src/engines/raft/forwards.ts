@@ -50,8 +50,9 @@ export function releaseForwards(state: RaftState): void {
 }
 
 /**
- * A proposal waits here for its term, and not in `afterPersist`. There it would wait for later fsyncs too, and the next
- * proposal could overtake it, which reorders a client's writes.
+ * Sends a forwarded proposal once its term is durable on this member. The proposal does not wait in `afterPersist`, whose
+ * messages also wait for all later fsyncs. The next proposal, whose term is durable by then, would be sent at once and
+ * overtake the first proposal, which reorders a client's writes.
  */
 function sendIfDurable(state: RaftState, id: number, forwarded: ForwardedProposal): void {
   const { isSent, kind, payload, term, to } = forwarded;
@@ -75,10 +76,12 @@ function refuse({ outbox }: RaftState, { id, kind }: ForwardedProposal): void {
 }
 
 /**
- * Resolves forwarded proposals whose leader was deposed. An entry of term t precedes the first committed entry of a
- * later term or is never committed (Raft paper §5.4.3), so a batch not seen by then is refused and may be retried. If
- * an identical batch was committed it may be another replica's, and the outcome stays unknown. Membership changes are
- * skipped: the leader completes them, so their entries never equal the request.
+ * Resolves forwarded proposals whose leader was deposed. For example, this member has forwarded a batch in term 4, and
+ * now sees the first committed entry of term 5. No further entry of term 4 can commit (Raft paper §5.4.3). If the batch
+ * was not among the committed entries, the proposal is refused, and the client may retry.
+ *
+ * If an identical batch was committed, that batch may be another replica's, so the outcome stays unknown. Membership
+ * changes are skipped: the leader completes a change before it appends it, so the entry never equals the request.
  */
 export function settleForwards(state: RaftState, committed: readonly Entry[]): void {
   const { forwards } = state;
@@ -89,7 +92,10 @@ export function settleForwards(state: RaftState, committed: readonly Entry[]): v
   }
 }
 
-/** Runs once per term, because a proposal goes to no leader of a term before that of a committed entry. */
+/**
+ * Refuses the unseen batches that were forwarded before `term`. One run per term suffices: once an entry of `term` is
+ * committed here, this member forwards nothing to the leader of an earlier term.
+ */
 function refuseBefore(state: RaftState, term: Term): void {
   state.forwards.settledTerm = term;
   for (const [forwardId, forwarded] of state.forwards.pending) {

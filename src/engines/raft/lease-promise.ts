@@ -34,7 +34,11 @@ export function promiseLease(state: RaftState, { quiesce, readRound }: Heartbeat
   return true;
 }
 
-/** Extends a promise made since the last tick by the overdue ticks that follow, which may have passed before it. */
+/**
+ * Extends a promise that was made since the last tick, by the overdue ticks that now follow. For example, the event loop
+ * pauses for 10 ticks, handles a heartbeat, and then catches up on the 10 ticks. Those ticks passed before the promise
+ * was made, so they must not shorten the promise.
+ */
 export function onTicksOverdue(state: RaftState, ticks: number): void {
   if (state.voteHoldUntilTick === endOfNewPromise(state)) state.voteHoldUntilTick += ticks;
 }

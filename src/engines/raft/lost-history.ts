@@ -97,8 +97,11 @@ export function resendAcknowledged(state: RaftState, peer: ReplicaId): void {
 }
 
 /**
- * True if a vote response shows that the local log lacks entries which this member once acknowledged. Once the member has
- * committed an entry of a leader that it has met, a majority has gone on without them, and their holder stops instead.
+ * True if a vote response shows that this member has lost entries. For example, the voter remembers that this member
+ * acknowledged index 90, but this member's log ends at 80, because its data directory was put back.
+ *
+ * The answer is false once this member has committed an entry of a leader that it has met. A majority has then gone on
+ * without the entries 81 to 90, and the voter that still holds those entries stops instead.
  */
 export function hasLostHistory(state: RaftState, { acknowledged = 0 as LogIndex }: VoteResponse): boolean {
   if (state.options.volatile === true || state.installing !== null) return false;

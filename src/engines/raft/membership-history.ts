@@ -101,8 +101,10 @@ export class MembershipHistory {
   }
 
   /**
-   * Forgets an initial membership that the first committed change contradicts. No entry records the initial membership, and
-   * after `kvorum recover` the data directory names other founders. Such a member then replays its log as a late joiner does.
+   * Forgets the initial membership if the first committed change cannot follow it. No log entry records the initial
+   * membership: a member reads it from its data directory, and `kvorum recover` writes other founders there. For example,
+   * the directory names only n1, while the log's first change adds n4 to n1, n2 and n3. The member then replays its log
+   * without an initial membership, as a late joiner does.
    */
   forgetWrongFounders(): void {
     const [base, first] = this.#placed;

@@ -31,9 +31,10 @@ export function abstains(state: RaftState): boolean {
 }
 
 /**
- * True if no entry commits and no leader is elected without this member, which is one of at most two voters. Its membership
- * cannot be outdated, since a change of voters needs a quorum of the old ones. A log before the rejoin floor may show
- * an earlier tenure.
+ * True if this member is one of at most two voters, so that no entry commits and no leader is elected without it. The
+ * member's own membership suffices to tell: a change of voters needs a quorum of the old voters, and so this member.
+ * The answer is false while the log ends before the rejoin floor, because that log may show a membership from before the
+ * member's removal.
  */
 export function isInEveryQuorum(state: RaftState): boolean {
   const { outgoing, voters } = state.memberships.latest.membership;
@@ -53,8 +54,9 @@ export function forgetPeer(state: RaftState, peer: ReplicaId): void {
 }
 
 /**
- * True if an acknowledgement up to `index`, attributed to this member, may date from before its removal: the index is
- * within the rejoin floor, which the local log has not reached yet.
+ * True if an acknowledgement up to `index`, which a peer attributes to this member, may date from before the member's
+ * removal. For example, the member acknowledged index 90, was removed, deleted its log, and has rejoined with a floor
+ * of 100. Until its log reaches the floor, the lack of entry 90 is no sign of a lost disk.
  */
 export function predatesRejoin({ commit, log, options, term }: RaftState, index: LogIndex): boolean {
   // An uncommitted floor may be overwritten and never arrive. An entry of this term proves that the log matches the leader's.

@@ -12,6 +12,11 @@ export function joinerVote(slotMin: number, rebuilding: boolean): ReplicaId {
   return `${rebuilding ? '-' : '+'}${slotMin}` as ReplicaId;
 }
 
+/** A founder's vote: null while the founder is rebuilding. Otherwise any replica id, which marks its promises as valid. */
+export function founderVote(owner: ReplicaId, rebuilding: boolean): HardState['vote'] {
+  return rebuilding ? null : owner;
+}
+
 export function writeVote({ quorums, rebuilding, self, slotMin, term }: SemisyncState): HardState['vote'] {
   if (slotMin !== null) return joinerVote(slotMin, rebuilding);
   if (rebuilding || term === 0) return null;
