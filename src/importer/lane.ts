@@ -1,9 +1,23 @@
 import { Buffer } from 'node:buffer';
+import type { ErrorCode } from '../base/errors/catalogue.js';
 import { isKvorumError, KvorumError } from '../base/errors/error.js';
 import { LIMITS } from '../base/limits.js';
 import { shownKey } from '../base/visible.js';
 import type { KeyString } from '../kv/types.js';
 import { allEnded, type Command, type Replies } from './cluster.js';
+
+/** The errors with which the cluster refuses a request for its size or content, so that a retry cannot succeed. */
+const REFUSED_CONTENT: ReadonlySet<ErrorCode> = new Set([
+  'bad_request',
+  'command_failed',
+  'empty_key',
+  'headers_too_large',
+  'key_too_large',
+  'request_too_large',
+  'too_many_operations',
+  'value_too_large',
+  'value_would_be_too_large',
+] as const);
 
 /** The bounds of one request, with room for the marker's calls and the JSON encoding. */
 const REQUEST = { commands: LIMITS.batchOperations - 3, words: 100_000, bytes: LIMITS.requestBytes / 2 } as const;
@@ -128,8 +142,7 @@ export class Lane {
     for (const { origin } of writes) if (origin !== undefined) offsets[origin.master] = origin.offset;
     const commands = writes.map(({ command }) => command);
     const replies = await this.store.commit(offsets, commands).catch((error: unknown) => {
-      if (!isKvorumError(error) || !/too_large|too_many|command_failed|bad_request|empty_key/.test(error.code))
-        throw error;
+      if (!isKvorumError(error) || !REFUSED_CONTENT.has(error.code)) throw error;
       const [first] = writes;
       if (first === undefined || writes.length > 1) return null;
       throw cannotApply(first.name ?? first.command[0], first.key, `which the cluster refuses: ${error.message}`);
