@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Writes the documents that are generated from tables in the source; tests keep them equal.
+// Writes the documents that are generated from tables in the source, mostly by test/manual/; tests keep them equal.
 // `node scripts/docs.mjs [outDir]`, after a build.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -9,14 +9,14 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const outDir = resolve(root, process.argv[2] ?? 'dist');
 
 async function generate(target, module, name, ...args) {
-  const exports = await import(pathToFileURL(join(outDir, 'src', module)).href);
+  const exports = await import(pathToFileURL(join(outDir, module)).href);
   writeFileSync(join(root, target), exports[name](...args));
   process.stdout.write(`${target}\n`);
 }
 
-await generate('docs/errors.md', 'base/errors/docs.js', 'generateErrorDocs');
-await generate('docs/metrics.md', 'observe/docs.js', 'generateMetricDocs');
-await generate('docs/configuration.md', 'config/docs.js', 'generateConfigurationDocs');
-await generate('configs/schema.json', 'config/schema.js', 'generateConfigurationSchema');
+await generate('docs/errors.md', 'test/manual/errors.js', 'generateErrorDocs');
+await generate('docs/metrics.md', 'test/manual/metrics.js', 'generateMetricDocs');
+await generate('docs/configuration.md', 'test/manual/configuration.js', 'generateConfigurationDocs');
+await generate('configs/schema.json', 'src/config/schema.js', 'generateConfigurationSchema');
 const redisPage = readFileSync(join(root, 'docs/redis-commands.md'), 'utf8');
-await generate('docs/redis-commands.md', 'api/resp/commands/docs.js', 'generateCommandDocs', redisPage);
+await generate('docs/redis-commands.md', 'test/manual/redis-commands.js', 'generateCommandDocs', redisPage);

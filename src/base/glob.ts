@@ -29,11 +29,6 @@ export function globMatcher(pattern: string, ignoreCase = false): GlobMatcher {
   };
 }
 
-/** Compiles a pattern and matches one text. Use `globMatcher` for many texts. */
-export function globMatches(pattern: string, text: string, ignoreCase = false): boolean {
-  return globMatcher(pattern, ignoreCase)(text);
-}
-
 /** Returns the position after the element or star at `at`. Marks the bytes that the element accepts in `accepted`, which is all zeros. */
 function endOfElement(pattern: string, at: number, accepted: Uint8Array | null): number {
   const code = pattern.charCodeAt(at);

@@ -43,10 +43,6 @@ export class BatchBuilder {
     return this.#writer.at;
   }
 
-  get takeable(): boolean {
-    return this.#count > 0;
-  }
-
   /**
    * Adds an unconditional put without a client session, copied straight from the socket's buffer: the hot path. The
    * caller has checked the sizes, so one that is out of bounds throws InvariantViolation.

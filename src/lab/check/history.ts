@@ -171,13 +171,6 @@ export class HistoryReader {
   }
 }
 
-/** Parses a complete history from a string. */
-export function parseHistory(text: string, name = 'history', readsVersions = false): Operation[] {
-  const reader = new HistoryReader(name, KINDS, readsVersions);
-  for (const line of text.split('\n')) reader.line(line);
-  return reader.end();
-}
-
 /** Formats an operation as an NDJSON line that HistoryReader accepts. A pending operation has a null return time. */
 export function formatOperation(operation: Operation): string {
   const { client, existed, expected, key, kind, outcome, session, value, version } = operation;

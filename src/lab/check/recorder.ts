@@ -1,5 +1,4 @@
 import { assert, assertDefined } from '../../base/assert.js';
-import { formatOperation } from './history.js';
 import type { Operation, OperationKind, Outcome, Value, Version } from './operation.js';
 
 /** The request of an operation. */
@@ -78,10 +77,5 @@ export class HistoryRecorder {
 
   operations(): readonly Operation[] {
     return this.#operations;
-  }
-
-  /** Serialises the history in the input format of `kvorum check`. */
-  toNdjson(): string {
-    return this.#operations.map((operation) => `${formatOperation(operation)}\n`).join('');
   }
 }

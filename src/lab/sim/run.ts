@@ -1,4 +1,3 @@
-import { drawPlan, type DrawOptions } from './plan/draw/index.js';
 import type { Plan, SimulatedEngine } from './plan/plan.js';
 import { GroupsRun } from './runner/groups/run.js';
 import { LeaderlessRun } from './runner/leaderless/run.js';
@@ -34,11 +33,6 @@ const RUNS: Readonly<Record<SimulatedEngine, new (plan: Plan, options: RunOption
   lww: LeaderlessRun,
   causal: LeaderlessRun,
 };
-
-/** Runs the plan of a seed. */
-export function runSeed(seed: number, draw?: DrawOptions, options?: RunOptions): Promise<RunResult> {
-  return runPlan(drawPlan(seed, draw), options);
-}
 
 /**
  * Executes a plan (rule T1): a safety phase with arbitrary faults, a liveness phase in which a healed quorum must

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { globMatcher, globMatches } from '../../../src/base/glob.js';
+import { globMatcher } from '../../../src/base/glob.js';
 import { createPrng } from '../../../src/base/prng.js';
 
 const CASES: readonly (readonly [pattern: string, text: string, matches: boolean])[] = [
@@ -23,12 +23,12 @@ const CASES: readonly (readonly [pattern: string, text: string, matches: boolean
 ];
 
 t.test('patterns match as in Redis', async (t) => {
-  for (const [pattern, text, matches] of CASES) t.equal(globMatches(pattern, text), matches, `${pattern} ${text}`);
-  t.ok(globMatches('SA*', 'save', true));
+  for (const [pattern, text, matches] of CASES) t.equal(globMatcher(pattern)(text), matches, `${pattern} ${text}`);
+  t.ok(globMatcher('SA*', true)('save'));
 });
 
 t.test('nested stars take no exponential time', async (t) => {
-  t.notOk(globMatches(`${'a*'.repeat(30)}b`, 'a'.repeat(200)));
+  t.notOk(globMatcher(`${'a*'.repeat(30)}b`)('a'.repeat(200)));
 });
 
 t.test('a compiled pattern reads its pattern once and each text once', async (t) => {

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { Ajv } from 'ajv';
 import t from 'tap';
-import { generateConfigurationDocs } from '../../../src/config/docs.js';
+import { generateConfigurationDocs } from '../../manual/configuration.js';
 import { loadTopology } from '../../../src/config/load.js';
 import { environmentName, flagName, parseText } from '../../../src/config/option.js';
 import { findOption, OPTIONS, SCOPES } from '../../../src/config/options.js';

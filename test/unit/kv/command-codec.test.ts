@@ -195,15 +195,14 @@ t.test('the hot path writes the same bytes as a command', async (t) => {
 
 t.test('a builder hands its bytes over and begins anew', async (t) => {
   const builder = new BatchBuilder();
-  t.notOk(builder.takeable);
+  t.equal(builder.count, 0);
   builder.addPut(ref('a'), ref('1'));
-  t.ok(builder.takeable);
   t.equal(builder.count, 1);
   const bytesBefore = builder.bytes;
   const first = builder.take();
   t.equal(first.length, bytesBefore);
   t.equal(first.buffer.byteLength, first.length, 'a payload pins no more memory than its own');
-  t.strictSame([builder.count, builder.bytes, builder.takeable], [0, 0, false]);
+  t.strictSame([builder.count, builder.bytes], [0, 0]);
   const copy = Uint8Array.from(first);
   builder.addPut(ref('b'), ref('x'.repeat(3_000_000)));
   builder.addCommand({ operations: [put('c', '3')] });

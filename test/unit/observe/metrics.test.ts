@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { METRICS, type MetricSpec } from '../../../src/observe/catalogue.js';
-import { generateMetricDocs } from '../../../src/observe/docs.js';
+import { generateMetricDocs } from '../../manual/metrics.js';
 import { createMetrics } from '../../../src/observe/metrics.js';
 import { projectRoot } from '../../fixtures/project-root.js';
 

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { ERRORS, type ErrorSpec } from '../../../../src/base/errors/catalogue.js';
-import { generateErrorDocs } from '../../../../src/base/errors/docs.js';
+import { generateErrorDocs } from '../../../manual/errors.js';
 import { KvorumError, isKvorumError, toKvorumError } from '../../../../src/base/errors/error.js';
 import { projectRoot } from '../../../fixtures/project-root.js';
 import { exactly } from '../../../fixtures/patterns.js';

@@ -1,10 +1,22 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseHistory } from '../../../../src/lab/check/history.js';
+import { formatOperation, HistoryReader } from '../../../../src/lab/check/history.js';
 import type { Operation } from '../../../../src/lab/check/operation.js';
 import { projectRoot } from '../../../fixtures/project-root.js';
 
 export const HISTORIES = join(projectRoot(), 'test/fixtures/histories');
+
+/** Parses a complete history from a string. */
+export function parseHistory(text: string, name = 'history', readsVersions = false): Operation[] {
+  const reader = new HistoryReader(name, undefined, readsVersions);
+  for (const line of text.split('\n')) reader.line(line);
+  return reader.end();
+}
+
+/** Formats operations in the input format of `kvorum check`. */
+export function toNdjson(operations: readonly Operation[]): string {
+  return operations.map((operation) => `${formatOperation(operation)}\n`).join('');
+}
 
 export interface Fixture {
   readonly name: string;

@@ -1,11 +1,12 @@
 import t from 'tap';
 import { createPrng } from '../../../../src/base/prng.js';
 import { wereRounded } from '../../../../src/lab/check/exact.js';
-import { formatOperation, parseHistory } from '../../../../src/lab/check/history.js';
+import { formatOperation } from '../../../../src/lab/check/history.js';
 import { createModel } from '../../../../src/lab/check/model.js';
 import type { Operation } from '../../../../src/lab/check/operation.js';
 import { exactly } from '../../../fixtures/patterns.js';
 import { randomHistory } from './random-history.js';
+import { parseHistory } from './fixtures.js';
 
 const GOOD = { client: 1, op: 'put', key: 'k', value: 'v', call: 1, return: 2, ok: true };
 

@@ -5,12 +5,12 @@ import t from 'tap';
 import { checkCausal } from '../../../../src/lab/check/causal/check.js';
 import { checkVersions } from '../../../../src/lab/check/causal/versions.js';
 import { checkLinearizable } from '../../../../src/lab/check/check.js';
-import { parseHistory } from '../../../../src/lab/check/history.js';
 import { createModel, MODEL_NAMES } from '../../../../src/lab/check/model.js';
 import { readHistory } from '../../../../src/cli/commands/check-input.js';
 import { exactly } from '../../../fixtures/patterns.js';
 import { projectRoot } from '../../../fixtures/project-root.js';
 import { testDirectory } from '../../../fixtures/test-directory.js';
+import { parseHistory } from './fixtures.js';
 
 const HISTORY = readFileSync(join(projectRoot(), 'test/fixtures/histories/bad-stale-read.ndjson'), 'utf8');
 const KINDS = createModel('kv').kinds;

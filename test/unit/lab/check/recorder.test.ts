@@ -1,7 +1,7 @@
 import t from 'tap';
 import { checkLinearizable } from '../../../../src/lab/check/index.js';
-import { parseHistory } from '../../../../src/lab/check/history.js';
 import { HistoryRecorder } from '../../../../src/lab/check/recorder.js';
+import { parseHistory, toNdjson } from './fixtures.js';
 
 t.test('what is recorded can be checked, and written for kvorum check', async (t) => {
   const recorder = new HistoryRecorder();
@@ -21,7 +21,7 @@ t.test('what is recorded can be checked, and written for kvorum check', async (t
   t.equal(checkLinearizable(recorder.operations(), 'kv').verdict, 'ok');
   const times = recorder.operations().flatMap(({ call, return: end }) => (end === null ? [call] : [call, end]));
   t.equal(new Set(times).size, times.length, 'no two events happen at the same time');
-  const again = parseHistory(recorder.toNdjson()).map(({ line: _line, ...operation }) => operation);
+  const again = parseHistory(toNdjson(recorder.operations())).map(({ line: _line, ...operation }) => operation);
   t.strictSame(again, recorder.operations());
 });
 
@@ -50,5 +50,5 @@ t.test('sessions and versions are kept for the checks that need them (rule D5)',
   recorder.complete(recorder.invoke('c', { kind: 'put', key: 'x', value: '1', session: 2 }), 'ok', {
     version: [7, 'n1'],
   });
-  t.hasStrict(JSON.parse(recorder.toNdjson()), { client: 'c', session: 2, op: 'put', version: [7, 'n1'] });
+  t.hasStrict(JSON.parse(toNdjson(recorder.operations())), { client: 'c', session: 2, op: 'put', version: [7, 'n1'] });
 });

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { generateCommandDocs } from '../../../../../src/api/resp/commands/docs.js';
+import { generateCommandDocs } from '../../../../manual/redis-commands.js';
 import { COMMANDS } from '../../../../../src/api/resp/commands/registry.js';
 import { projectRoot } from '../../../../fixtures/project-root.js';
 

@@ -5,10 +5,10 @@ import {
   type CausalOptions,
   type Operation,
 } from '../../../../../src/lab/check/index.js';
-import { parseHistory } from '../../../../../src/lab/check/history.js';
 import { CM_OPERATIONS_MAX } from '../../../../../src/lab/check/causal/cm.js';
 import { exactly } from '../../../../fixtures/patterns.js';
 import { history } from './histories.js';
+import { parseHistory } from '../fixtures.js';
 
 function pattern(text: string | readonly Operation[], options: CausalOptions = {}): string | null {
   const { verdict, violation } = checkCausal(typeof text === 'string' ? history(text) : text, options);

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { replicaId, type ReplicaId } from '../../../../../src/base/brand.js';
-import { globMatches } from '../../../../../src/base/glob.js';
+import { globMatcher } from '../../../../../src/base/glob.js';
 import { createPrng } from '../../../../../src/base/prng.js';
 import { Subscriptions, type SubscriptionKind } from '../../../../../src/replica/streams/pubsub/subscriptions.js';
 
@@ -45,7 +45,7 @@ t.test('replicas that tell each other their changes agree about who gets what', 
       const channel = pick(['a', 'ab', 'b']);
       const kind = pick(['channel', 'shard'] as const);
       const matching = all.filter(({ kind: of, name }) =>
-        of === 'pattern' ? kind === 'channel' && globMatches(name, channel) : of === kind && name === channel,
+        of === 'pattern' ? kind === 'channel' && globMatcher(name)(channel) : of === kind && name === channel,
       );
       for (const [id, known] of tables) {
         const found = known.recipients(kind, channel);

@@ -1,5 +1,11 @@
-import { describeAllowed, environmentName, flagName, type OptionScope, type OptionSpec } from './option.js';
-import { OPTIONS, SCOPES } from './options.js';
+import {
+  describeAllowed,
+  environmentName,
+  flagName,
+  type OptionScope,
+  type OptionSpec,
+} from '../../src/config/option.js';
+import { OPTIONS, SCOPES } from '../../src/config/options.js';
 
 const INTRODUCTION = `# Configuration
 

@@ -1,5 +1,5 @@
-import { ACROSS_PARTITIONS, METRICS } from './catalogue.js';
-import { SECONDS_BUCKETS } from './histogram.js';
+import { ACROSS_PARTITIONS, METRICS } from '../../src/observe/catalogue.js';
+import { SECONDS_BUCKETS } from '../../src/observe/histogram.js';
 
 /** The text of docs/metrics.md. */
 export function generateMetricDocs(): string {

@@ -1,4 +1,4 @@
-import { ERRORS, type ErrorSpec, type RetryHint } from './catalogue.js';
+import { ERRORS, type ErrorSpec, type RetryHint } from '../../src/base/errors/catalogue.js';
 
 const RETRY_MEANS: Readonly<Record<RetryHint, string>> = {
   safe: 'The request had no effect and may be retried immediately.',
