@@ -186,7 +186,7 @@ export const SERVER_OPTIONS: readonly OptionSpec[] = [
     doc:
       'The WAL bytes per keyspace that are retained before its checkpoint. A replica that lags by less catches ' +
       'up from the log; otherwise it receives a snapshot. A keyspace with few writes retains less if it would ' +
-      'block log compaction for the others. Watches can start or resume within about as much history, shared by ' +
+      'block log compaction for the others. Watches can start or resume within about as much log, shared by ' +
       'the partitions of a keyspace (docs/watching.md).',
   },
   {

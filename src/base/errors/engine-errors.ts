@@ -68,7 +68,7 @@ export const ENGINE_ERRORS = {
     resp: 'ERR',
     exit: 1,
     retry: 'elsewhere',
-    help: 'Another replica may retain more history. Otherwise read the current state and watch from its revision.',
+    help: 'Another replica may retain older changes. Otherwise read the current state and watch from its revision.',
   },
   watch_ended: {
     title: 'The watch was ended',

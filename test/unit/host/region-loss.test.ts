@@ -16,12 +16,13 @@ function documented(): ReadonlyMap<string, Readonly<Record<Engine, string>>> {
     section
       .split('\n')
       .filter((line) => line.startsWith('| `'))
-      .map((line) => {
-        const [level = '', raft = '', semisync = '', both = ''] = line
+      .flatMap((line) => {
+        const [levels = '', ordered = '', leaderless = ''] = line
           .split('|')
           .slice(1, -1)
           .map((cell) => cell.trim().replaceAll('`', ''));
-        return [level, { raft, semisync, causal: both, lww: both }];
+        const cells = { raft: ordered, semisync: ordered, causal: leaderless, lww: leaderless };
+        return levels.split(', ').map((level) => [level, cells] as const);
       }),
   );
 }
