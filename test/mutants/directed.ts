@@ -177,6 +177,18 @@ export const LEADERLESS: Setting = {
   },
 };
 
+/** Busy clients read at a quorum what they write at the level `one`, while slow fsyncs keep it from the other disks. */
+export const QUORUM_READERS: Setting = {
+  ...LEADERLESS,
+  ...SLOW_DISKS,
+  clients: 4,
+  client: {
+    ...LEADERLESS.client,
+    thinkMeanMs: 10,
+    leaderless: { reads: { one: 0, quorum: 1, all: 0 }, writes: { one: 1, quorum: 0, all: 0 }, expiry: 0, blind: 0 },
+  },
+};
+
 /** Clients that run transactions and scripts on shared keys, and watch them. */
 export const TRANSACTIONS: Setting = {
   clients: 0,

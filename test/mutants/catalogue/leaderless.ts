@@ -1,4 +1,4 @@
-import { directed, LEADERLESS } from '../directed.js';
+import { directed, LEADERLESS, QUORUM_READERS } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
 /** Faults of groups without a leader: in the core that lww and causal share, and in the member that drives it. */
@@ -228,6 +228,7 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
     title: 'a read at a quorum shows the newest version without making sure that a quorum has it',
     rule: 'G9',
     engine: 'lww',
+    plan: directed([], { ...QUORUM_READERS, safetyMs: 1000 }),
     edits: [
       {
         file: 'src/replica/groups/leaderless/quorum-reads.js',

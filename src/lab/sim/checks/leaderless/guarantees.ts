@@ -16,9 +16,11 @@ export interface Asked {
   readonly context?: readonly Dot[] | null;
 }
 
+type FloorWrite = Timestamp & Pick<KnownWrite, 'dot' | 'kind'>;
+
 /** The oldest write that a quorum read may return, and the count of disk losses at which that was determined. */
 export interface Floor {
-  readonly write: (Timestamp & Pick<KnownWrite, 'dot' | 'kind'>) | null;
+  readonly write: FloorWrite | null;
   readonly damages: number;
 }
 
@@ -35,7 +37,7 @@ export class GuaranteeChecks {
   /** The session state of each write's client, keyed by the write's unique value. */
   readonly #expected = new Map<string, Seen>();
   /** Per key, the newest write acknowledged or read at a majority. */
-  readonly #floors = new Map<string, Timestamp & Pick<KnownWrite, 'dot' | 'kind'>>();
+  readonly #floors = new Map<string, FloorWrite>();
   #floorDamages = 0;
   readonly #acknowledged = new Map<OriginId, Set<number>>();
 
@@ -108,7 +110,7 @@ export class GuaranteeChecks {
       throw new Violation('acknowledged-applied', `${id} acknowledges ${name}, which it has not applied`);
     if (!this.#facts.everHeld(id, dot))
       throw new Violation('acknowledged-durable', `${id} acknowledges ${name}, which is not on its disk`);
-    this.#checkLevel(id, asked, dot);
+    this.#checkLevel(`${id} acknowledges`, asked, dot);
     const seqs = this.#acknowledged.get(dot.origin) ?? new Set<number>();
     this.#acknowledged.set(dot.origin, seqs.add(dot.seq));
   }
@@ -125,17 +127,17 @@ export class GuaranteeChecks {
     return level === 'all' ? members : level === 'quorum' ? Math.floor(members / 2) + 1 : 1;
   }
 
-  /** Checks that a write is on the disks of as many distinct members as its consistency level requires. */
-  #checkLevel(id: ReplicaId, { level }: Asked, dot: Dot): void {
+  /** Checks that a write is on the disks of as many distinct members as the level of a request requires. */
+  #checkLevel(response: string, { level }: Asked, dot: Dot): void {
     const holding = this.#options.members().filter((member) => this.#facts.everHeld(member, dot));
     if (holding.length >= this.#needed(level)) return;
     throw new Violation(
       'level-before-reply',
-      `${id} acknowledges ${nameOf(dot)} at level ${level}; it is on the disks of ${holding.join(', ')}`,
+      `${response} ${nameOf(dot)} at level ${level}; it is on the disks of ${holding.join(', ')}`,
     );
   }
 
-  #raise(key: string, write: Timestamp & Pick<KnownWrite, 'dot' | 'kind'>): void {
+  #raise(key: string, write: FloorWrite): void {
     const before = this.#floors.get(key);
     if (before === undefined || compareTimestamps(before, write) < 0) this.#floors.set(key, write);
   }
@@ -155,24 +157,28 @@ export class GuaranteeChecks {
     this.checkSession(process, asked);
     const vector = appliedBy(process);
     this.#checkShown(process, asked.key, shown, vector);
+    if (asked.level === 'one') return;
     const newest = this.#facts.truth.winner(asked.key, vector);
-    if (floor.write === null || floor.damages !== this.#facts.damages) {
-      if (asked.level !== 'one' && newest !== null && floor.damages === this.#facts.damages)
-        this.#raise(asked.key, newest);
-      return;
-    }
+    const isUndamaged = floor.damages === this.#facts.damages;
+    if (isUndamaged && floor.write !== null) this.#checkFresh(process, asked, newest, floor.write);
+    if (newest === null) return;
+    // Without read repair, a later read goes back only if all its respondents lack this write, which is rare.
+    this.#checkLevel(`${process.id} reads ${asked.key} and shows`, asked, newest.dot);
+    if (isUndamaged) this.#raise(asked.key, newest);
+  }
+
+  /** Checks that a read above level `one` shows its floor or a newer write. */
+  #checkFresh(process: SimProcess, asked: Asked, newest: KnownWrite | null, floor: FloorWrite): void {
     // Once the queried members have collected a tombstone, the read correctly shows nothing.
-    if (newest === null && floor.write.kind === 'delete') return;
+    if (newest === null && floor.kind === 'delete') return;
     // With siblings, a newer write cannot stand in for the floor: a write that replaces it must depend on it.
-    const isMissing = this.#options.conflicts === 'siblings' && !covers(vector, floor.write.dot);
-    if (newest === null || compareTimestamps(newest, floor.write) < 0 || isMissing) {
-      throw new Violation(
-        'quorum-read-freshness',
-        `${process.id} reads ${asked.key} at level ${asked.level} and shows ${newest === null ? 'nothing' : nameOf(newest.dot)}; ` +
-          `${nameOf(floor.write.dot)} was acknowledged before`,
-      );
-    }
-    this.#raise(asked.key, newest);
+    const isMissing = this.#options.conflicts === 'siblings' && !covers(appliedBy(process), floor.dot);
+    if (newest !== null && compareTimestamps(newest, floor) >= 0 && !isMissing) return;
+    throw new Violation(
+      'quorum-read-freshness',
+      `${process.id} reads ${asked.key} at level ${asked.level} and shows ${newest === null ? 'nothing' : nameOf(newest.dot)}; ` +
+        `${nameOf(floor.dot)} was acknowledged before`,
+    );
   }
 
   /** Checks that the replica has applied everything in the client's session (rule D4). */

@@ -190,12 +190,13 @@ export const DIRECTED_NEMESES: readonly Nemesis[] = [
     yield () => (engineOf(leader)?.appliedIndex ?? 0) > persistedOf(leader);
     leader.checkpoint();
   }),
-  // A partitioned leader's entries are overwritten while their fsync is in flight (rule R5).
+  // A partitioned leader's entries are overwritten while their fsync is in flight (rule R5). The partition must end
+  // before the successor's first append. A lost append is repeated only after a response, which waits for that fsync.
   scripted('overwritten-in-sync', ['disk', 'partition'], {}, function* (scene) {
     scene.separate([scene.leader]);
     yield* slowSync(scene, scene.leader);
     yield* lengthen(scene, 16);
-    yield* succession(scene);
+    yield* campaign(scene);
   }),
   // A process is killed with an entry in the page cache only, recovers it, and then loses power (rule W8).
   scripted('kill-then-power', ['crash', 'power'], {}, function* (scene) {

@@ -62,7 +62,7 @@ t.test('R + W > N: promises that are not made are not held up', (t) => {
 });
 
 t.test('rule G9: reads at a majority never go back: what one has shown the next one shows', (t) => {
-  const shown = (): Stage => acknowledged().read('n2', { level: 'quorum' }, [b1]).has('n3', A1);
+  const shown = (): Stage => acknowledged().has('n1', B1).read('n2', { level: 'quorum' }, [b1]).has('n3', A1);
   t.equal(
     Stage.broken(() => shown().read('n3', { level: 'quorum' }, [a1])),
     'quorum-read-freshness',
@@ -71,7 +71,7 @@ t.test('rule G9: reads at a majority never go back: what one has shown the next 
     Stage.broken(() => shown().has('n3', B1).read('n3', { level: 'quorum' }, [b1])),
     null,
   );
-  const first = new Stage().has('n2', B1).read('n2', { level: 'quorum' }, [b1]).has('n3', A1);
+  const first = new Stage().has('n1 n2', B1).read('n2', { level: 'quorum' }, [b1]).has('n3', A1);
   t.equal(
     Stage.broken(() => first.read('n3', { level: 'quorum' }, [a1])),
     'quorum-read-freshness',
@@ -86,12 +86,28 @@ t.test('rule G9: reads at a majority never go back: what one has shown the next 
   t.end();
 });
 
+t.test('a read shows only a write that is on as many disks as its level requires', (t) => {
+  const read = (stage: Stage, level: 'one' | 'quorum' | 'all', ...shown: Parameters<Stage['read']>[2]): string | null =>
+    Stage.broken(() => stage.read('n2', { level }, shown));
+  const on = (ids: string): Stage => new Stage().has(ids, B1);
+  t.equal(read(on('n2'), 'one', b1), null);
+  t.equal(read(on('n2'), 'quorum', b1), 'level-before-reply');
+  t.equal(read(on('n1 n2'), 'quorum', b1), null);
+  t.equal(read(on('n1 n2'), 'all', b1), 'level-before-reply');
+  t.equal(read(on('n1 n2 n3'), 'all', b1), null);
+  t.equal(read(on('n1 n2').wipe('n1').start('n1'), 'quorum', b1), null, 'a lost disk counts');
+  const deleted = (ids: string): Stage => on('n1 n2 n3').has(ids, batch(B, 2, { counter: 3, commands: [del('k')] }));
+  t.equal(read(deleted('n2'), 'quorum'), 'level-before-reply', 'a delete is a write too');
+  t.equal(read(deleted('n2 n3'), 'quorum'), null);
+  t.end();
+});
+
 t.test('R + W > N: of siblings a newer one does not make up for one that a majority has', (t) => {
   const read = (stage: Stage): string | null => Stage.broken(() => stage.read('n3', { level: 'quorum' }, [b1]));
   const acknowledged = (header: Parameters<typeof batch>[2]): Stage => {
     const stage = new Stage({ conflicts: 'siblings', engine: 'lww' }).has('n1 n2', A1);
     stage.written('n1', { level: 'quorum', value: 'n1~a:1' }, dot(A, 1));
-    return stage.has('n3', batch(B, 1, { counter: 2, ...header }));
+    return stage.has('n2 n3', batch(B, 1, { counter: 2, ...header }));
   };
   t.equal(read(acknowledged({})), 'quorum-read-freshness');
   const replaced = acknowledged({
