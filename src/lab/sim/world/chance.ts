@@ -3,6 +3,8 @@ import type { Prng } from '../../../base/prng.js';
 const LN_2 = 0.693_147_180_559_945_3;
 /** The cap on an exponential sample, in multiples of the mean. */
 const TIMES_MAX = 20;
+/** The cap on a tail latency. An fsync that began before faults ended must finish early in the liveness phase. */
+const TAIL_MAX_MS = 10_000;
 
 export function happens(prng: Prng, chance: number): boolean {
   return chance > 0 && prng.float() < chance;
@@ -23,5 +25,5 @@ export function exponential(prng: Prng): number {
 /** Samples a duration with mean `meanMs`, multiplied by 10 to 100 with probability `slowTail`. */
 export function duration(prng: Prng, meanMs: number, slowTail: number): number {
   const sample = meanMs * exponential(prng);
-  return happens(prng, slowTail) ? sample * prng.between(10, 100) : sample;
+  return happens(prng, slowTail) ? Math.min(TAIL_MAX_MS, sample * prng.between(10, 100)) : sample;
 }
