@@ -147,8 +147,17 @@ async function bundleReplicaThread(folder) {
   run('esbuild', ['src/host/replica-thread.js', ...flags], join(root, folder));
   writeLicenses(file, [...Object.keys(JSON.parse(readFileSync(`${file}.json`, 'utf8')).inputs), LUA]);
   rmSync(`${file}.json`);
+  writeFileSync(file, inAscii(readFileSync(file, 'utf8')));
   const { prepare } = await import(pathToFileURL(join(host, 'prepare.js')));
   prepare(file);
+}
+
+/**
+ * Escapes the characters outside ASCII that esbuild leaves in comments and regular expressions. V8 keeps a script's source
+ * in memory, and one such character would make it take two bytes for every character.
+ */
+function inAscii(source) {
+  return source.replaceAll(/[\u0080-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
 /** Bundles each `main.tsx` of src/ui, with its styles and libraries, into the folder `static` beside it. */
