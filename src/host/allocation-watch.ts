@@ -1,5 +1,5 @@
 import { performance as nodePerformance, PerformanceObserver } from 'node:perf_hooks';
-import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
+import { getHeapSpaceStatistics, getHeapStatistics, type HeapSpaceInfo } from 'node:v8';
 import { performance } from '../base/timers.js';
 import type { BusyPart } from './gc-modes.js';
 import { tenuredBytes } from './heap.js';
@@ -11,19 +11,29 @@ interface LoopTimes {
 }
 
 const MIB = 1024 * 1024;
-/** The allocation rates up to which a small heap is cheap: some 30 scavenges a second, or a full collection in 10 s. */
-const YOUNG_BYTES_PER_MS = (32 * MIB) / 1000;
-const RETAINED_BYTES_PER_MS = (2 * MIB) / 1000;
-/** The burst that still counts as light, as time at those rates. It admits the flush of a small memtable. */
+/**
+ * The allocation rates up to which a small heap is cheap: 20 scavenges a second, or a full collection every few seconds.
+ * The leader of a small application (200 writes and 50 BullMQ jobs a second) allocates 32 MiB/s, and retains 1 MiB/s.
+ */
+const YOUNG_BYTES_PER_MS = (80 * MIB) / 1000;
+const RETAINED_BYTES_PER_MS = (8 * MIB) / 1000;
+/**
+ * The burst that still counts as light, as time at those rates. It admits the flush of a small memtable, or the 16 MiB
+ * that a Lua runtime reserves.
+ */
 const BURST_MS = 4000;
 /** The least interval between two reports. */
 const REPORT_MS = 1000;
+/** The least interval between two looks at the heap during long work. */
+const SAMPLE_MS = 20;
 /** The event loop's utilization from which optimized code pays, and the least time over which it is measured. */
 const WORKING = { share: 0.2, overMs: 5000 } as const;
 
 /**
  * Reports that this thread is busy: that it allocates too fast for the small heap of `GcModes` (a leaky bucket), or
  * works too much for unoptimized code. Both are checked after collections, so an idle thread is never woken.
+ *
+ * Only bytes make the collector busy, never time: a thread that waits for a core is slow, but needs no larger heap.
  */
 export class AllocationWatch {
   readonly #onBusy: (part: BusyPart) => void;
@@ -31,7 +41,8 @@ export class AllocationWatch {
   /** The time at which the bucket is empty. */
   #drainedMs = 0;
   #loopTimes: LoopTimes | null = null;
-  #reportedMs = Number.NEGATIVE_INFINITY;
+  readonly #reportedMs = { collector: Number.NEGATIVE_INFINITY, compiler: Number.NEGATIVE_INFINITY };
+  #sampledMs = Number.NEGATIVE_INFINITY;
 
   constructor(onBusy: (part: BusyPart) => void) {
     this.#onBusy = onBusy;
@@ -43,8 +54,7 @@ export class AllocationWatch {
       const spaces = getHeapSpaceStatistics();
       const young = spaces.find(({ space_name: name }) => name === 'new_space');
       const semiSpaceBytes = young === undefined ? 0 : young.space_used_size + young.space_available_size;
-      const retainedBytes = tenuredBytes(spaces) + getHeapStatistics().external_memory;
-      this.onCollected(list.getEntries().length * semiSpaceBytes, retainedBytes);
+      this.onCollected(list.getEntries().length * semiSpaceBytes, heldBytes(spaces));
       this.onLoopTimes(nodePerformance.eventLoopUtilization());
     }).observe({ entryTypes: ['gc'] });
   }
@@ -65,13 +75,25 @@ export class AllocationWatch {
     const costMs = youngBytes / YOUNG_BYTES_PER_MS + grownBytes / RETAINED_BYTES_PER_MS;
     const levelMs = Math.max(0, this.#drainedMs - nowMs) + costMs;
     this.#drainedMs = nowMs + Math.min(levelMs, BURST_MS);
-    if (levelMs > BURST_MS) this.report(nowMs);
+    if (levelMs > BURST_MS) this.#report('collector', nowMs);
   }
 
-  /** Also called from within long commands and replays, during which no collection is observed. */
-  report(nowMs: number = performance.now()): void {
-    if (nowMs - this.#reportedMs < REPORT_MS) return;
-    this.#reportedMs = nowMs;
-    this.#onBusy('collector');
+  /** Called from within long commands and replays, during which no collection is observed. */
+  onLongWork(nowMs: number = performance.now()): void {
+    if (nowMs - this.#sampledMs < SAMPLE_MS) return;
+    this.#sampledMs = nowMs;
+    this.onCollected(0, heldBytes(getHeapSpaceStatistics()), nowMs);
+    this.#report('compiler', nowMs);
   }
+
+  #report(part: BusyPart, nowMs: number): void {
+    if (nowMs - this.#reportedMs[part] < REPORT_MS) return;
+    this.#reportedMs[part] = nowMs;
+    this.#onBusy(part);
+  }
+}
+
+/** The size of the old space and the buffers. */
+function heldBytes(spaces: readonly HeapSpaceInfo[]): number {
+  return tenuredBytes(spaces) + getHeapStatistics().external_memory;
 }

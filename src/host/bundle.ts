@@ -57,8 +57,10 @@ export function readCache(path: string): Buffer | undefined {
 }
 
 /** Runs a bundle and returns its exports. */
-export function runBundle(path: string): object {
-  return compile(path, readCache(path)).run();
+export function runBundle(path: string, onCompiled?: () => void): object {
+  const { run } = compile(path, readCache(path));
+  onCompiled?.();
+  return run();
 }
 
 /** Writes the code cache of a bundle, after running it so that the cache includes the functions called on load. */

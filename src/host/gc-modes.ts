@@ -6,6 +6,12 @@ import { backgroundScheduler, type Scheduler } from '../base/scheduler.js';
 export const QUIET_MS = 30_000;
 
 /**
+ * The size of each half of a young generation at the start, and after V8 has shrunk it in an idle thread. The quiet mode
+ * keeps that size, and with V8's own minimum a light load would cause 30 or more scavenges a second.
+ */
+const SEMI_SPACE_MIB_MIN = 4;
+
+/**
  * V8 reads these flags at each decision, so a change takes effect at once. The values for `busy` are its defaults.
  * --optimize-for-size would also shrink the heap, but each of its collections discards about 100 optimized functions.
  */
@@ -59,22 +65,26 @@ export class GcModes {
   /**
    * Disables the memory reducer of the threads that start afterwards. Its collections at rest free the hidden classes
    * without a live instance, and with them about 300 optimized functions; ordinary collections retain both. The bundle's
-   * code cache is written under this flag, and V8 rejects the cache without it.
+   * code cache is written under these flags, and V8 rejects the cache without them.
    */
   beforeThreads(): void {
     this.#set('--no-memory-reducer');
+    this.#set(`--min-semi-space-size=${SEMI_SPACE_MIB_MIN}`);
   }
 
-  /** Call this after the threads have started: changed flags invalidate V8's code cache (bundle.ts). */
-  start(replicas: number, cores: number = availableParallelism()): void {
+  /**
+   * Sets the flags of the current modes. The first call must follow the compilation of the replicas' bundle, because
+   * changed flags invalidate V8's code cache (bundle.ts). Call it again after each later start of a thread, at which
+   * Node.js 20 resets --semi-space-growth-factor to 2.
+   */
+  apply(replicas: number, cores: number = availableParallelism()): void {
     // V8 counts buffers towards a heap's growth, and by default collects a small heap several times a second under write
     // load. This lets a heap grow to four times its live size, within its limit, before the next full collection.
     this.#set('--heap-growing-percent=300');
     // Without a spare core, a scavenge would wait for helper threads that compete with the other replicas.
     if (cores <= replicas) this.#set('--no-parallel-scavenge');
     this.#isStarted = true;
-    this.#enter('collector', 'quiet');
-    this.#enter('compiler', 'quiet');
+    for (const part of ['collector', 'compiler'] as const) this.#enter(part, this.#busy.has(part) ? 'busy' : 'quiet');
   }
 
   /** A thread that keeps the collector busy also needs the compiler. */

@@ -35,8 +35,9 @@ export interface LauncherOptions {
  */
 export class Launcher {
   readonly replicas: ReadonlyMap<ReplicaId, SupervisedReplica>;
-  /** Inactive until the owner of the process starts it. */
-  readonly gcModes: GcModes = new GcModes();
+  readonly #gcModes = new GcModes();
+  /** The replicas whose threads have compiled the bundle. */
+  readonly #compiled = new Set<ReplicaId>();
   readonly #watchers = new Set<() => void>();
   /** Number of groups that are expected to have a leader. */
   readonly #led: number;
@@ -68,7 +69,10 @@ export class Launcher {
           logger,
           heap,
           events: {
-            onBusy: (part) => this.gcModes.onBusy(part),
+            onBusy: (part) => this.#gcModes.onBusy(part),
+            onThreadStarted: () => {
+              if (this.#compiled.add(replica).size === replicas.size) this.#gcModes.apply(replicas.size);
+            },
             onChanged: () => {
               for (const watcher of this.#watchers) watcher();
             },
@@ -84,7 +88,7 @@ export class Launcher {
    * If a replica cannot start, stops the others and rejects with its error.
    */
   async start(): Promise<boolean> {
-    this.gcModes.beforeThreads();
+    this.#gcModes.beforeThreads();
     const replicas = [...this.replicas.values()];
     const failure = (): SupervisedReplica | undefined =>
       replicas.find(({ state }) => state === 'failed' || state === 'backing-off');

@@ -55,6 +55,8 @@ export type ReplicaToHost =
   | { readonly type: 'pong' }
   /** The thread needs a part of V8 tuned for throughput. */
   | { readonly type: 'busy'; readonly part: BusyPart }
+  /** The replica's thread has compiled its code, or has started another thread. V8's flags are then due (gc-modes.ts). */
+  | { readonly type: 'threadStarted' }
   /** The replica is listening; its groups may not have leaders yet. */
   | { readonly type: 'ready'; readonly endpoints: ReplicaEndpoints; readonly recovered: RecoverySummary | null }
   /** The Redis databases, as far as the replica knows them when it starts and when it begins to serve. */

@@ -51,13 +51,14 @@ class ReplicaThread {
     expectTransfers();
     const allocation = new AllocationWatch((part) => this.#send({ type: 'busy', part }));
     allocation.start();
+    process.on('worker', (worker) => worker.once('online', () => this.#send({ type: 'threadStarted' })));
     this.#standIn = new StandIn(logger);
     this.#starting = startNode({
       ...start,
       logger,
       heap: new FullHeap(logger),
       standIn: this.#standIn,
-      onLongWork: () => allocation.report(),
+      onLongWork: () => allocation.onLongWork(),
       onRole: (role) => this.#reportRole(role),
       onFailed: (error) => this.#fail(error),
     });

@@ -36,6 +36,8 @@ export interface SupervisorEvents {
   onChanged(replica: SupervisedReplica): void;
   /** Called repeatedly while the replica is under load. */
   onBusy?(part: BusyPart): void;
+  /** Called when the replica's thread has compiled its code, and whenever that thread has started another. */
+  onThreadStarted?(): void;
 }
 
 export interface SupervisorOptions {
@@ -146,6 +148,9 @@ export class SupervisedReplica {
         return;
       case 'busy':
         this.#options.events.onBusy?.(message.part);
+        return;
+      case 'threadStarted':
+        this.#options.events.onThreadStarted?.();
         return;
       case 'ready':
         this.endpoints = message.endpoints;

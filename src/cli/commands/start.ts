@@ -75,7 +75,6 @@ async function run(file: string, command: Command): Promise<void> {
   const started = await launcher.start().catch((error: unknown) => {
     throw withOwnAddresses(toKvorumError(error), topology);
   });
-  launcher.gcModes.start(launcher.replicas.size);
   const serving = started && (await launcher.waitForLeaders());
   if (launcher.ending) return ended; // The launcher was stopped before it was ready.
   const replicas = launcher.members;

@@ -26,11 +26,11 @@ t.test('the collector favours memory at first, and after no replica has been bus
   const flags: string[] = [];
   const { modes, pass } = stage({ setFlag: (flag) => flags.push(flag) });
   modes.beforeThreads();
-  t.strictSame(flags.splice(0), ['--no-memory-reducer']);
+  t.strictSame(flags.splice(0), ['--no-memory-reducer', '--min-semi-space-size=4']);
   modes.onBusy();
   pass(QUIET_MS);
   t.strictSame(flags, [], 'no flag changes while threads load their code');
-  modes.start(3, 2);
+  modes.apply(3, 2);
   t.strictSame(flags.splice(0), ['--heap-growing-percent=300', '--no-parallel-scavenge', ...QUIET]);
   modes.onBusy();
   t.strictSame(flags.splice(0), BUSY);
@@ -47,11 +47,26 @@ t.test('the collector favours memory at first, and after no replica has been bus
   t.strictSame(flags, QUIET);
 });
 
+t.test('the flags are set again for the current mode, since the start of a thread resets one', async (t) => {
+  const flags: string[] = [];
+  const { modes, pass } = stage({ setFlag: (flag) => flags.push(flag) });
+  const applied = (): string[] => {
+    flags.length = 0;
+    modes.apply(1, 2);
+    return flags.splice(0);
+  };
+  t.strictSame(applied(), ['--heap-growing-percent=300', ...QUIET]);
+  modes.onBusy();
+  t.strictSame(applied(), ['--heap-growing-percent=300', ...BUSY]);
+  pass(QUIET_MS);
+  t.strictSame(applied(), ['--heap-growing-percent=300', ...QUIET]);
+});
+
 t.test("the user's flags are left alone, in any spelling", async (t) => {
   const flags: string[] = [];
   const given = ['--heap_growing_percent=50', '--incremental-marking-soft-trigger=5', '--parallel-scavenge'];
   const { modes, pass } = stage({ setFlag: (flag) => flags.push(flag), given });
-  modes.start(3, 2);
+  modes.apply(3, 2);
   pass(QUIET_MS);
   t.strictSame(flags, QUIET.slice(1));
 });
@@ -59,7 +74,7 @@ t.test("the user's flags are left alone, in any spelling", async (t) => {
 t.test('Node.js 20 optimizes later in the quiet mode', async (t) => {
   const flags: string[] = [];
   const { modes } = stage({ setFlag: (flag) => flags.push(flag), nodeVersion: '20.15.0' });
-  modes.start(1, 2);
+  modes.apply(1, 2);
   t.strictSame(flags.slice(-2), ['--ticks-before-optimization=64', '--max-bytecode-size-for-early-opt=0']);
   modes.onBusy();
   t.strictSame(flags.slice(-2), ['--ticks-before-optimization=3', '--max-bytecode-size-for-early-opt=81']);
@@ -69,7 +84,7 @@ t.test('a thread that works but allocates little gets the compiler, and keeps it
   const flags: string[] = [];
   const { modes, pass } = stage({ setFlag: (flag) => flags.push(flag), nodeVersion: '20.15.0' });
   const watch = new AllocationWatch((part) => modes.onBusy(part));
-  modes.start(1, 2);
+  modes.apply(1, 2);
   const quiet = flags.splice(0).slice(-2);
   watch.onLoopTimes({ active: 900, idle: 0 });
   watch.onLoopTimes({ active: 1200, idle: 100 });
@@ -94,9 +109,14 @@ function reportsOf(youngMiBPerSecond: number, retainedMiBAt: (seconds: number) =
 t.test('a thread is busy while it allocates or retains fast, and says so once a second', async (t) => {
   const eachSecondFrom = (firstMs: number): number[] => Array.from({ length: 10 }, (_, at) => firstMs + 1000 * at);
   t.strictSame(
-    reportsOf(10, (seconds) => 80 + seconds / 4),
+    reportsOf(45, (seconds) => 80 + 2 * seconds),
     [],
-    'a light load',
+    "a small application's leader",
+  );
+  t.strictSame(
+    reportsOf(45, (seconds) => (seconds < 5 ? 80 : 100)),
+    [],
+    'the load of a Lua runtime',
   );
   t.strictSame(
     reportsOf(10, (seconds) => (seconds < 5 ? 80 : 86)),
@@ -105,11 +125,11 @@ t.test('a thread is busy while it allocates or retains fast, and says so once a 
   );
   t.strictSame(
     reportsOf(500, () => 80),
-    eachSecondFrom(200),
+    eachSecondFrom(700),
     'reads, which retain nothing',
   );
   t.strictSame(
-    reportsOf(0, (seconds) => 80 + 20 * (seconds % 3)),
+    reportsOf(0, (seconds) => 80 + 80 * (seconds % 3)),
     eachSecondFrom(500),
     'a follower, which retains buffers',
   );
@@ -118,6 +138,17 @@ t.test('a thread is busy while it allocates or retains fast, and says so once a 
     [5000],
     'a burst is not reported after its end',
   );
+});
+
+t.test('long work gets the compiler, and a larger heap only if it retains much', async (t) => {
+  const parts: string[] = [];
+  const watch = new AllocationWatch((part) => parts.push(part));
+  for (let nowMs = 0; nowMs < 2000; nowMs += 10) watch.onLongWork(nowMs);
+  t.strictSame(parts.splice(0), ['compiler', 'compiler'], 'a thread that only waits for a core');
+  const retained = [Buffer.allocUnsafeSlow(128 * MIB)];
+  watch.onLongWork(2000);
+  t.strictSame(parts, ['collector', 'compiler']);
+  retained.length = 0;
 });
 
 // The hook also gives this file a process of its own: after other files, Node 24 may not shrink the young generation.
@@ -139,7 +170,7 @@ t.test("V8's young generation follows the modes, and the watch sees real collect
   const entry = Array.from({ length: 100 }, () => 0);
   const isLarge = (): boolean => youngMiB() >= 16;
   const { modes } = stage({});
-  modes.start(1);
+  modes.apply(1);
   // Other tests of this process may have grown the young generation.
   setFlagsFromString('--optimize-for-size');
   await allocateUntil(() => youngMiB() <= 4);

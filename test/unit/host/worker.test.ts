@@ -23,6 +23,8 @@ interface Running {
   readonly failed: Promise<Extract<ReplicaToHost, { type: 'failed' }>>;
   /** Resolves with the exit code. */
   readonly ended: Promise<unknown>;
+  readonly compiled: Promise<unknown>;
+  readonly threadStarted: () => Promise<unknown>;
 }
 
 /** The thread of a replica that is always writing a checkpoint while it is written to. */
@@ -47,6 +49,7 @@ async function start(t: Test): Promise<Running> {
       });
     });
   const failed = of('failed');
+  const compiled = of('threadStarted');
   const ended = once(worker, 'exit').then(([code]: unknown[]) => code);
   const { endpoints } = await of('ready');
   // oxlint-disable-next-line unicorn/require-post-message-target-origin -- a thread, not a window
@@ -61,6 +64,8 @@ async function start(t: Test): Promise<Running> {
     stop,
     ping,
     busy: () => of('busy'),
+    compiled,
+    threadStarted: () => of('threadStarted'),
     redisPort: Number(endpoints.redis?.split(':')[1]),
     logDir: join(dataDir, SELF, 'log'),
     failed,
@@ -115,6 +120,15 @@ t.test('a thread under a heavy load reports that it is busy', async (t) => {
   writeMuch(redisPort, () => undefined);
   // On a slow machine, the thread's CPU time may be reported before its allocation.
   t.matchOnlyStrict(await busy(), { type: /^busy$/, part: /^(collector|compiler)$/ });
+  stop();
+  t.equal(await ended, 0);
+});
+
+t.test('a thread reports that it has compiled its code, and that it has started another thread', async (t) => {
+  const { compiled, ended, redisPort, stop, threadStarted } = await start(t);
+  t.strictSame(await compiled, { type: 'threadStarted' });
+  writeMuch(redisPort, () => undefined); // Merges need the job thread.
+  t.strictSame(await threadStarted(), { type: 'threadStarted' });
   stop();
   t.equal(await ended, 0);
 });
