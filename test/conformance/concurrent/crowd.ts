@@ -46,7 +46,7 @@ const KEYSPACES = {
   merging: { engine: 'lww', conflicts: 'merge' },
 };
 export type Kind = keyof typeof KEYSPACES;
-export const KINDS = Object.keys(KEYSPACES) as readonly Kind[];
+const KINDS = Object.keys(KEYSPACES) as readonly Kind[];
 
 export function times<T>(count: number, make: (at: number) => T): T[] {
   return Array.from({ length: count }, (_, at) => make(at));
@@ -127,7 +127,7 @@ async function runAt(
   }
 }
 
-export async function runScenarios(t: Test, scenarios: readonly Scenario[], kinds: readonly Kind[]): Promise<void> {
+export async function runScenarios(t: Test, scenarios: readonly Scenario[]): Promise<void> {
   await t.test('Redis, the control', async (t) => {
     const server = await startReferenceRedis();
     if (server === null) return t.plan(0, 'redis-server-7.4 is not installed');
@@ -137,7 +137,7 @@ export async function runScenarios(t: Test, scenarios: readonly Scenario[], kind
   });
   await t.test('Kvorum', async (t) => {
     const cluster = await TestCluster.start(t, { hosts: 'one process', settings: { keyspaces: KEYSPACES } });
-    for (const kind of kinds) {
+    for (const kind of KINDS) {
       const replicas = cluster.replicas.map(({ host, redisPort: port }) => ({ host, port, db: KINDS.indexOf(kind) }));
       // The scripts of a merging keyspace are isolated only at one replica, so its callers share one. Subscribers do not.
       const merges = kind === 'merging';

@@ -12,7 +12,7 @@ import t, { type Test } from 'tap';
 import { projectRoot } from '../../fixtures/project-root.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { until } from '../../fixtures/until.js';
-import { CALLERS, Holders, idsOf, inRounds, KINDS, runScenarios, type Crowd, type Scenario } from './crowd.js';
+import { CALLERS, Holders, idsOf, inRounds, runScenarios, type Crowd, type Scenario } from './crowd.js';
 
 t.setTimeout(1_800_000);
 
@@ -247,4 +247,4 @@ const rsmq: Scenario = {
   },
 };
 
-await runScenarios(t, [...LIMITERS, bottleneck, ...LOCKS, ...QUEUES, rsmq], KINDS);
+await runScenarios(t, [...LIMITERS, bottleneck, ...LOCKS, ...QUEUES, rsmq]);
