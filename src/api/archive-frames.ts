@@ -26,8 +26,8 @@ export function encodePage(page: LogPage | Break): Buffer {
   return Buffer.concat([sealJson(FRAME.part, head), sealFrame(FRAME.items, body), END]);
 }
 
-export async function* encodeSnapshot({ chunks, cursor, place }: PartitionSnapshot): AsyncGenerator<Buffer> {
-  yield sealJson(FRAME.part, { cursor, place });
+export async function* encodeSnapshot({ chunks, cursor, origin, place }: PartitionSnapshot): AsyncGenerator<Buffer> {
+  yield sealJson(FRAME.part, { cursor, origin, place });
   for await (const chunk of chunks) yield sealFrame(FRAME.items, chunk);
   yield END;
 }

@@ -7,6 +7,7 @@ import { createHash } from 'node:crypto';
 import { CLAIM_MS, DELETION_RECORD, type Report, type Verdict } from '../archive/source.js';
 import { KvorumError } from '../base/errors/error.js';
 import type { KvReader, Operation } from '../kv/types.js';
+import { ARCHIVE_PREFIX } from '../replica/control/metadata/archive-notes.js';
 import { itemsUnder, parse } from '../replica/control/metadata/records.js';
 import { isDamage } from '../replica/damage-errors.js';
 import type { Keyspace, Router } from '../replica/router.js';
@@ -14,7 +15,6 @@ import { groupsOf } from '../replica/routing/keyspace-admin.js';
 import { commandOf } from './resp/across/move-side.js';
 import { readOf, submitted } from './resp/keyspace-promises.js';
 
-const PREFIX = 'archive/';
 /** Every replica reads all records for each status, scrape and range deletion. */
 export const ARCHIVES_MAX = 16;
 const TROUBLE_CHARACTERS_MAX = 500;
@@ -30,11 +30,11 @@ export interface ArchiveRecord extends Pick<Report, 'reports' | 'restorableToMs'
 const IN_MEMORY = new WeakMap<Router, Map<string, ArchiveRecord>>();
 
 function keyOf(target: string): string {
-  return PREFIX + createHash('sha256').update(target).digest('hex').slice(0, 32);
+  return ARCHIVE_PREFIX + createHash('sha256').update(target).digest('hex').slice(0, 32);
 }
 
 function recordsIn(reader: KvReader): ArchiveRecord[] {
-  return Array.from(itemsUnder(reader, PREFIX), ([, item]) => parse(item) as ArchiveRecord);
+  return Array.from(itemsUnder(reader, ARCHIVE_PREFIX), ([, item]) => parse(item) as ArchiveRecord);
 }
 
 /** The archives as far as this replica has applied them. */

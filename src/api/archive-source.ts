@@ -3,14 +3,17 @@ import { Buffer } from 'node:buffer';
 import type { ArchiveSource, Break, Catalog, Cursor, LogPage, PartitionSnapshot } from '../archive/source.js';
 import type { SavedLibrary } from '../backup/documents.js';
 import { KvorumError } from '../base/errors/error.js';
+import { decodeBatch } from '../kv/batch-reader.js';
 import { lagMsOf, lagOf, timeOf } from '../kv/batch-time.js';
 import { ARCHIVE_LEVEL } from '../kv/feature-level.js';
 import { PRIVATE } from '../kv/private-records.js';
+import type { Command } from '../kv/types.js';
 import { framesOf } from '../replica/backup-frames.js';
+import type { LogSlice } from '../replica/group-admin.js';
 import type { GroupLog, Keyspace, LogSnapshot, Router } from '../replica/router.js';
 import { groupsOf } from '../replica/routing/keyspace-admin.js';
 import { reportArchive } from './archive-records.js';
-import { catchUp, settingsOf } from './cluster-settings.js';
+import { catchUp, lineageOf, settingsOf } from './cluster-settings.js';
 import { placeOf } from './http/operations/backup-stream.js';
 import { commandOf } from './resp/across/move-side.js';
 import { submitted } from './resp/keyspace-promises.js';
@@ -68,6 +71,7 @@ async function catalogOf(router: Router): Promise<Catalog> {
     historyId: router.historyId ?? null,
     completeMs: isCurrent ? completeMsOf(router, askedMs) : 0,
     settings: settingsOf(router, isCurrent),
+    drops: router.system?.drops ?? [],
     librariesRevision: router.system?.functions.known.revision ?? 0,
   };
 }
@@ -78,42 +82,63 @@ async function librariesOf(router: Router): Promise<readonly SavedLibrary[]> {
   return all.map(({ name, source }) => ({ name, code_base64: Buffer.from(source).toString('base64') }));
 }
 
-async function readLog(
-  router: Router,
-  name: string,
-  cursor: Cursor,
-  isCatalogCurrent = false,
-): Promise<LogPage | Break> {
+/** A batch that only raises the group's feature level has a few bytes. */
+const LEVEL_BATCH_BYTES_MAX = 8;
+
+/** See `LoggedBatch.timeMs`. */
+function timeOfBatch(payload: Uint8Array, nowMs: number): number {
+  const timeMs = timeOf(payload);
+  if (timeMs > 0) return Math.min(nowMs, Math.round(timeMs + lagMsOf(lagOf(payload))));
+  const batch = payload.length <= LEVEL_BATCH_BYTES_MAX ? decodeBatch(payload) : null;
+  const isLevel = ({ calls, minRevision, operations }: Command): boolean =>
+    operations.length === 0 && (calls ?? minRevision) === undefined;
+  return batch?.ok === true && batch.commands.every(isLevel) ? 1 : 0;
+}
+
+/** Reads from the partition's member, or from the tail that its group has left. */
+async function readSlice(router: Router, name: string, cursor: Cursor): Promise<LogSlice | Break> {
+  const fromTail = (): LogSlice | Break | undefined => router.system?.tails.read(cursor);
+  const tail = fromTail();
+  if (tail !== undefined) return tail;
+  if (partitionNamed(router, name) === undefined) return 'replaced';
+  // The group may end during the read barrier.
+  return await logOf(heldPartition(router, name))
+    .read(cursor)
+    .catch((error: Error) => fromTail() ?? Promise.reject(error));
+}
+
+async function readLog(router: Router, name: string, cursor: Cursor): Promise<LogPage | Break> {
   const askedMs = router.nowMs();
-  const slice = partitionNamed(router, name) && (await logOf(heldPartition(router, name)).read(cursor));
-  if (slice === undefined || slice === 'replaced') {
-    if (isCatalogCurrent) return 'replaced';
+  let slice = await readSlice(router, name, cursor);
+  if (slice === 'replaced') {
     // The cursor may be of a split or a creation that this replica has yet to apply.
     if (!(await catchUp(router))) throw new KvorumError('no_leader', 'The system group has no quorum');
-    return await readLog(router, name, cursor, true);
+    slice = await readSlice(router, name, cursor);
   }
   if (typeof slice === 'string') return slice;
   const nowMs = Math.ceil(router.nowMs());
-  const batches = slice.entries.flatMap(({ kind, payload }) => {
-    const timeMs = Math.min(nowMs, Math.round(timeOf(payload) + lagMsOf(lagOf(payload))));
-    return kind === 'commands' ? { timeMs, payload } : [];
-  });
   return {
-    batches,
+    batches: slice.entries.flatMap(({ kind, payload }) =>
+      kind === 'commands' ? { timeMs: timeOfBatch(payload, nowMs), payload } : [],
+    ),
     cursor: slice.cursor,
     completeMs: slice.isLast ? completeMsOf(router, askedMs) : 0,
+    nowMs,
     revision: slice.revision,
   };
 }
 
-async function openSnapshot(router: Router, name: string): Promise<PartitionSnapshot> {
+async function openSnapshot(router: Router, name: string, prefersOrigin: boolean): Promise<PartitionSnapshot> {
   requireLevel(router);
   const group = heldPartition(router, name);
   const [log, place] = [logOf(group), placeOf(router, group)];
-  const beginTimestamps = (): Promise<unknown> => submitted(group, USE_TIME, { ignoresBound: true });
-  const snapshot = (await log.openSnapshot()) ?? (await beginTimestamps().then(() => log.openSnapshot()));
+  const lineage = lineageOf(router.keyspace(place.keyspace) ?? group);
+  const open = (): Promise<LogSnapshot | null> => log.openSnapshot(prefersOrigin);
+  const snapshot = (await open()) ?? (await submitted(group, USE_TIME, { ignoresBound: true }).then(open));
   if (snapshot === null) throw new KvorumError('busy', `${name} has yet to begin its timestamps`);
-  return { cursor: snapshot.cursor, place, chunks: chunksOf(snapshot), close: () => snapshot.close() };
+  const { cursor, originRevision: revision } = snapshot;
+  const origin = revision === null ? null : { revision, lineage };
+  return { cursor, origin, place, chunks: chunksOf(snapshot), close: () => snapshot.close() };
 }
 
 // oxlint-disable-next-line require-await -- The interface is that of a remote source.
@@ -153,7 +178,7 @@ export function localSource(router: Router): ArchiveSource {
       requireLevel(router);
       return await reportArchive(router, report);
     },
-    openSnapshot: (partition) => openSnapshot(router, partition),
+    openSnapshot: (partition, prefersOrigin = false) => openSnapshot(router, partition, prefersOrigin),
     readLog: (partition, cursor) => readLog(router, partition, cursor),
     readCopy: (partition) => readCopy(router, partition),
   };

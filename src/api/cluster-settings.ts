@@ -4,7 +4,7 @@ import { savedUser } from '../backup/access.js';
 import { optionsOf, type ClusterSettings, type SavedKeyspace } from '../backup/settings.js';
 import { DENIALS_LEVEL } from '../kv/feature-level.js';
 import { historyText } from '../replica/routing/position/text.js';
-import type { Router } from '../replica/router.js';
+import type { Keyspace, Router } from '../replica/router.js';
 
 /**
  * Catches up with the system group. Resolves to false if it has no quorum, since keyspaces of other engines can be
@@ -23,19 +23,25 @@ function takesDenials({ featureLevel: level }: Router): boolean {
   return level.current >= DENIALS_LEVEL || (level.supported >= DENIALS_LEVEL && level.waitsFor.length === 0);
 }
 
+/** See `SavedKeyspace.lineage`; null while it is unknown. */
+export function lineageOf({ lineage }: Pick<Keyspace, 'lineage'>): string | null {
+  return lineage === undefined || lineage.history.cluster === null ? null : historyText(lineage.history);
+}
+
 export function settingsOf(router: Router, current: boolean): ClusterSettings {
   const { secret = null, tokens = [], users = [] } = router.system?.users.known ?? {};
-  const keyspaces = router.keyspaces.flatMap(({ leaderless, lineage, name, partitions }): [string, SavedKeyspace][] => {
+  const keyspaces = router.keyspaces.flatMap((keyspace): [string, SavedKeyspace][] => {
+    const { leaderless, name, partitions } = keyspace;
+    const lineage = lineageOf(keyspace);
     const config = router.configOf(name);
     if (config === undefined) return [];
     const options = {
       ...optionsOf({ ...config, partitions: partitions?.groups.length ?? 1 }),
       ...(leaderless && { conflicts: leaderless.conflicts }),
     };
-    const isKnown = lineage !== undefined && lineage.history.cluster !== null;
-    const database = router.databases?.findIndex((keyspace) => keyspace?.name === name) ?? -1;
+    const database = router.databases?.findIndex((each) => each?.name === name) ?? -1;
     const saved = { options, ...(database !== -1 && { database }) };
-    return [[name, { ...saved, ...(isKnown && { lineage: historyText(lineage.history) }) }]];
+    return [[name, { ...saved, ...(lineage !== null && { lineage }) }]];
   });
   const redis = [...(router.system?.settings.stored ?? [])].flatMap(([name, { value }]) =>
     value === null ? [] : [[name, value] as const],

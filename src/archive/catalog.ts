@@ -5,8 +5,8 @@ import { keyspaceIn, type SavedKeyspace } from '../backup/settings.js';
 import { KvorumError } from '../base/errors/error.js';
 import { partitionName, type Chains } from './chains.js';
 import { recordsOf, type CatalogDocument, type Lifetime, type Summary } from './contents.js';
-import { restorableSpans } from './coverage.js';
 import type { ArchiveSource, Catalog } from './source.js';
+import type { Followed } from './succession.js';
 import type { Tenure } from './tenure.js';
 import type { ArchiveWriter } from './writer.js';
 
@@ -69,15 +69,22 @@ export class CatalogFollower {
   }
 
   #follow({ settings }: Pick<Catalog, 'settings'>, nowMs: number): void {
-    const ordered = Object.entries(settings.keyspaces).filter(([, saved]) => hasLeader(saved));
-    this.#options.chains.follow(new Map(ordered.map(([name, saved]) => [name, partitionsOf(saved)])), nowMs);
+    const { chains, writer } = this.#options;
+    const lifetimes = recordsOf(writer, 'lifetime');
+    const followed = Object.entries(settings.keyspaces).flatMap(([keyspace, saved]): readonly Followed[] => {
+      const own = lifetimes.filter((each) => each.keyspace === keyspace);
+      const lifetime = own.find(({ toMs }) => toMs === null);
+      const freeMs = Math.max(lifetime?.fromMs ?? 0, ...own.map(({ toMs }) => toMs ?? 0));
+      return hasLeader(saved) ? [{ keyspace, partitions: partitionsOf(saved), lifetime, freeMs }] : [];
+    });
+    chains.follow(followed, nowMs);
   }
 
-  async #record({ completeMs, historyId, librariesRevision: revision, settings }: Catalog): Promise<void> {
+  async #record({ completeMs, drops, historyId, librariesRevision: revision, settings }: Catalog): Promise<void> {
     const { source, tenure, writer } = this.#options;
     const nowMs = Math.floor(completeMs);
     // The chains do not wait for the target, and the lifetimes only count once `catalogMs` has passed their start.
-    await this.#recordLifetimes(settings.keyspaces, nowMs);
+    await this.#recordLifetimes({ drops, settings }, nowMs);
     this.#follow({ settings }, nowMs);
     for (const lifetime of recordsOf(writer, 'lifetime')) {
       const saved = keyspaceIn(settings.keyspaces, lifetime.keyspace);
@@ -98,33 +105,37 @@ export class CatalogFollower {
     writer.summary = { ...writer.summary, historyId: writer.summary.historyId ?? historyId, catalogMs: nowMs };
   }
 
-  async #recordLifetimes(keyspaces: Catalog['settings']['keyspaces'], nowMs: number): Promise<void> {
+  async #recordLifetimes({ drops, settings }: Pick<Catalog, 'drops' | 'settings'>, nowMs: number): Promise<void> {
     const { source, tenure, writer } = this.#options;
-    const { catalogMs } = writer.summary;
-    const living = new Set<string>();
-    for (const lifetime of recordsOf(writer, 'lifetime').filter(({ toMs }) => toMs === null)) {
-      const { keyspace, lineage } = lifetime;
-      const saved = keyspaceIn(keyspaces, keyspace);
-      const isSame = saved !== undefined && hasLeader(saved) === lifetime.hasLeader;
-      if (isSame && (lineage === null || (saved.lineage ?? lineage) === lineage)) {
-        living.add(keyspace);
-        continue;
-      }
+    const { catalogMs, dropRevision = 0 } = writer.summary;
+    const alive = recordsOf(writer, 'lifetime').filter(({ toMs }) => toMs === null);
+    const dropped = catalogMs === 0 ? [] : drops.filter(({ revision }) => revision > dropRevision);
+    const ended = alive.filter(({ hasLeader: hadLeader, keyspace, lineage }) => {
+      const saved = keyspaceIn(settings.keyspaces, keyspace);
+      if (saved === undefined || dropped.some((drop) => drop.keyspace === keyspace)) return true;
+      return hasLeader(saved) !== hadLeader || (lineage !== null && (saved.lineage ?? lineage) !== lineage);
+    });
+    const unseen = new Set(dropped.map(({ keyspace }) => keyspace));
+    if (ended.length + unseen.size > 0) {
       // The catalog may show a drop that is later than its own time, but not later than that of the next one.
       const next = await tenure.persist('reading the catalog', () => completeCatalog(source));
       const toMs = Math.max(Math.ceil(next.completeMs), nowMs);
-      const beforeMs = restorableSpans(writer, [keyspace]).at(-1)?.[1] ?? 0;
-      writer.put({ ...lifetime, toMs }, toMs + 1);
-      if (beforeMs > lifetime.fromMs)
-        writer.put(
-          { kind: 'deletion', id: writer.newId(), keyspaces: [keyspace], action: 'drop', detail: '', beforeMs },
-          beforeMs,
-        );
+      for (const lifetime of ended) {
+        writer.put({ ...lifetime, toMs, seenMs: catalogMs }, toMs + 1);
+        unseen.delete(lifetime.keyspace);
+      }
+      // These keyspaces were created and dropped since the last catalog. They have no chains, so their lifetimes are gaps.
+      for (const keyspace of unseen) {
+        const known = { keyspace, lineage: null, hasLeader: true };
+        writer.put({ kind: 'lifetime', id: writer.newId(), ...known, fromMs: catalogMs, toMs }, toMs + 1);
+      }
     }
-    for (const [keyspace, saved] of Object.entries(keyspaces).filter(([name]) => !living.has(name))) {
+    for (const [keyspace, saved] of Object.entries(settings.keyspaces)) {
+      if (alive.some((lifetime) => lifetime.keyspace === keyspace && !ended.includes(lifetime))) continue;
       const known = { keyspace, lineage: saved.lineage ?? null, hasLeader: hasLeader(saved) };
       writer.put({ kind: 'lifetime', id: writer.newId(), ...known, fromMs: catalogMs, toMs: null }, nowMs);
     }
+    writer.summary = { ...writer.summary, dropRevision: Math.max(dropRevision, drops.at(-1)?.revision ?? 0) };
   }
 
   /** The time of the lifetime's last copy; its start if it has none. */

@@ -1,9 +1,11 @@
 import { Semaphore } from '../base/semaphore.js';
 import { isUsable, recordsOf, type Chain } from './contents.js';
-import { deletionIn, DeletionList } from './deletions.js';
+import { DeletionList } from './deletions.js';
 import { encodeBatches } from './segments.js';
-import type { ArchiveSource, Break, LoggedBatch, LogPage } from './source.js';
+import type { ArchiveSource, Break, LogPage, PartitionSnapshot } from './source.js';
+import { beginning, finalized, isParentOf, type Followed, type Place } from './succession.js';
 import { ENDED, type Tenure } from './tenure.js';
+import { timePage } from './timeline.js';
 import type { ArchiveWriter } from './writer.js';
 
 export interface ChainTuning {
@@ -28,10 +30,12 @@ const READS_AT_ONCE = 32;
 /** The idle partitions that may be read in each `pollMs`. */
 const PARTITIONS_PER_POLL = 16;
 
-const GAP_REASONS: Readonly<Record<Break | 'untimed', string>> = {
-  untimed: 'a new leader has logged a write without its time',
+/** For how long the archiver tries to read the last entries of a partition that the catalog no longer has. */
+const LAST_READ_MS = 10_000;
+
+const GAP_REASONS: Readonly<Partial<Record<Break, string>>> = {
   compacted: 'its log was compacted before the archiver could read it',
-  replaced: 'it was split or dropped',
+  replaced: 'it was split or dropped, and its last writes may be unread',
   diverged: 'it has lost archived writes, as by a forced promotion',
 };
 
@@ -40,12 +44,12 @@ export function partitionName(keyspace: string, partition: number, partitions: n
   return partitions === 1 ? keyspace : `${keyspace}/${partition}`;
 }
 
+function nameOf({ keyspace, partition, partitions }: Place): string {
+  return partitionName(keyspace, partition, partitions);
+}
+
 /** Tells apart the partitions of a keyspace before and after a split. */
-function keyOf({
-  keyspace,
-  partition,
-  partitions,
-}: Pick<Chain['place'], 'keyspace' | 'partition' | 'partitions'>): string {
+function keyOf({ keyspace, partition, partitions }: Place): string {
   return `${keyspace}/${partition}/${partitions}`;
 }
 
@@ -58,6 +62,8 @@ export class Chains {
   #wanted = new Set<string>();
   readonly #beginning = new Set<string>();
   readonly #newest = new Map<string, string>();
+  /** The tasks that read the logs, by the ids of their chains. */
+  readonly #reading = new Map<string, Promise<void>>();
   readonly #deletions: DeletionList;
   #hasResumed = false;
 
@@ -66,10 +72,9 @@ export class Chains {
     this.#deletions = new DeletionList(options.writer);
   }
 
-  /** Follows the catalog: `partitionCounts` has the keyspaces with a leader. */
-  follow(partitionCounts: ReadonlyMap<string, number>, nowMs: number): void {
-    const places = [...partitionCounts].flatMap(([keyspace, partitions]) =>
-      Array.from({ length: partitions }, (_, partition) => ({ keyspace, partition, partitions })),
+  follow(keyspaces: readonly Followed[], nowMs: number): void {
+    const places = keyspaces.flatMap((followed) =>
+      Array.from({ length: followed.partitions }, (_, partition) => ({ ...followed, partition })),
     );
     this.#wanted = new Set(places.map(keyOf));
     if (!this.#hasResumed) this.#resume();
@@ -77,10 +82,9 @@ export class Chains {
       const key = keyOf(place);
       if (this.#beginning.has(key) || !this.#needsChain(key, nowMs)) continue;
       this.#beginning.add(key);
-      const name = partitionName(place.keyspace, place.partition, place.partitions);
       const { tenure } = this.#options;
-      const begin = (): Promise<void> => this.#snapshots.run(() => this.#begin(name, key));
-      const begun = tenure.persist(`the snapshot of ${name}`, begin, () => this.#wanted.has(key));
+      const begin = (): Promise<void> => this.#snapshots.run(() => this.#begin(place));
+      const begun = tenure.persist(`the snapshot of ${nameOf(place)}`, begin, () => this.#wanted.has(key));
       tenure.spawn(begun.finally(() => this.#beginning.delete(key)));
     }
   }
@@ -93,7 +97,7 @@ export class Chains {
       if (chain.snapshot === null) this.#end(chain.id, 'abandoned');
       else {
         this.#newest.set(keyOf(chain.place), chain.id);
-        this.#options.tenure.spawn(this.#continue(chain.id));
+        this.#read(chain.id, this.#continue(chain.id));
       }
     }
   }
@@ -111,11 +115,28 @@ export class Chains {
     return isUsable(chain) && (isLong || nowMs - chain.fromMs >= chainMs);
   }
 
+  #read(id: string, task: Promise<void>): void {
+    const reading = task.finally(() => this.#reading.delete(id));
+    this.#reading.set(id, reading);
+    this.#options.tenure.spawn(reading);
+  }
+
+  /** The chains of the keyspace's present lifetime. */
+  #chainsOf({ keyspace, lifetime }: Followed): readonly Chain[] {
+    return recordsOf(this.#options.writer, 'chain').filter(
+      ({ end, place, toMs }) => place.keyspace === keyspace && (end === null || toMs > (lifetime?.fromMs ?? 0)),
+    );
+  }
+
   /** The log is read while the snapshot is stored, since the replica would compact it meanwhile. */
-  async #begin(name: string, key: string): Promise<void> {
+  async #begin(wanted: Followed & Place): Promise<void> {
     const { source, tenure, writer } = this.#options;
     if (tenure.hasEnded) throw ENDED;
-    const snapshot = await source.openSnapshot(name);
+    const key = keyOf(wanted);
+    const earlier = this.#chainsOf(wanted);
+    const parents = earlier.filter(({ place }) => isParentOf(place, wanted)).map(({ id }) => id);
+    const isFirst = !earlier.some((chain) => keyOf(chain.place) === key && chain.snapshot !== null);
+    const snapshot = await source.openSnapshot(nameOf(wanted), isFirst && (wanted.freeMs > 0 || parents.length > 0));
     const { cursor, place } = snapshot;
     const id = writer.newId();
     try {
@@ -130,12 +151,16 @@ export class Chains {
         snapshot: null,
         snapshotIndex: cursor.index,
         cursor,
-        revision: 0,
+        revision: snapshot.origin?.revision ?? 0,
         ...times,
         ...log,
         end: null,
       });
-      tenure.spawn(this.#continue(id));
+      const started = snapshot.origin === null ? Promise.resolve() : this.#succeed(id, snapshot, wanted, parents);
+      this.#read(
+        id,
+        started.then(() => this.#continue(id)),
+      );
       await writer.addBlob(snapshot.chunks, (blob) => {
         const chain = this.#chain(id);
         if (chain === undefined) return;
@@ -150,31 +175,60 @@ export class Chains {
     }
   }
 
+  /** Lets a chain that begins with its group take over without a gap, once its parents' chains are read to their ends. */
+  async #succeed(
+    id: string,
+    snapshot: PartitionSnapshot,
+    wanted: Followed,
+    parentIds: readonly string[],
+  ): Promise<void> {
+    for (const parentId of parentIds) await this.#reading.get(parentId);
+    const chain = this.#chain(id);
+    const parents = parentIds.flatMap((parentId) => this.#chain(parentId) ?? []);
+    const start = beginning(snapshot, wanted, parents);
+    if (chain === undefined || start === null) return;
+    this.#options.writer.put({ ...chain, ...start.times }, start.times.fromMs);
+    for (const parent of start.parents) this.#finalize(parent.id);
+  }
+
+  #finalize(id: string): void {
+    const { writer } = this.#options;
+    for (const chain of finalized(recordsOf(writer, 'chain'), id)) writer.put(chain, chain.toMs);
+  }
+
   #end(id: string, end: NonNullable<Chain['end']>): void {
     const chain = this.#chain(id);
     if (chain?.end === null) this.#options.writer.put({ ...chain, end }, 0);
   }
 
-  /** A split or a drop takes the unread entries with it, so idle partitions are read as often as their number allows. */
+  /** A failure of the whole cluster takes the unread entries with it, so idle partitions are read as often as their number allows. */
   get #idlePauseMs(): number {
     const { idlePollMs, pollMs } = this.#options.tuning;
     return Math.min(idlePollMs, pollMs * Math.ceil(this.#wanted.size / PARTITIONS_PER_POLL));
   }
 
-  #break(id: string, name: string, reason: keyof typeof GAP_REASONS): void {
-    this.#options.tenure.options.onNotice(`${name} has a gap until its next snapshot, if any: ${GAP_REASONS[reason]}`);
+  #break(id: string, name: string, reason: Break): void {
+    const why = GAP_REASONS[reason];
+    if (why !== undefined)
+      this.#options.tenure.options.onNotice(`${name} has a gap until its next snapshot, if any: ${why}`);
     this.#end(id, reason);
+    if (reason === 'dropped') this.#finalize(id);
   }
 
   /** Reads the log of a chain until the chain or the tenure ends. */
   async #continue(id: string): Promise<void> {
     const { source, tenure, tuning, writer } = this.#options;
-    let pauseMs = 0;
+    const { clock } = tenure.options;
+    let [pauseMs, wantedMs] = [0, clock.monotonicMs()];
     for (let chain = this.#chain(id); chain?.end === null && !tenure.hasEnded; chain = this.#chain(id)) {
       const { cursor, place } = chain;
-      const [key, name] = [keyOf(place), partitionName(place.keyspace, place.partition, place.partitions)];
+      const [key, name] = [keyOf(place), nameOf(place)];
       const newest = this.#chain(this.#newest.get(key));
-      if (!this.#wanted.has(key)) return this.#end(id, 'replaced');
+      const isWanted = (): boolean => {
+        if (this.#wanted.has(key)) wantedMs = clock.monotonicMs();
+        return clock.monotonicMs() - wantedMs < LAST_READ_MS;
+      };
+      if (!isWanted()) return this.#break(id, name, 'replaced');
       const isRenewed =
         newest !== undefined &&
         newest.id !== id &&
@@ -186,53 +240,39 @@ export class Chains {
         this.#reads.run(async () =>
           writer.isBacklogged || tenure.hasEnded ? null : await source.readLog(name, cursor),
         );
-      const page = await tenure
-        .persist(`reading the log of ${name}`, read, () => this.#wanted.has(key))
-        .catch(() => null);
+      const passedMs = this.#passedMs(chain);
+      const page = await tenure.persist(`reading the log of ${name}`, read, isWanted).catch(() => null);
       if (typeof page === 'string') return this.#break(id, name, page);
-      if (page?.batches.some(({ timeMs }) => timeMs === 0) === true) return this.#break(id, name, 'untimed');
-      if (page !== null) this.#add(id, page);
+      if (page !== null) this.#add(id, page, passedMs);
       pauseMs = page?.batches.length === 0 ? Math.min(2 * pauseMs + tuning.pollMs, this.#idlePauseMs) : tuning.pollMs;
       if (page?.completeMs !== 0) await tenure.sleep(pauseMs);
     }
   }
 
   /** A time that is known to have passed. A replica whose clock is behind must not make a new snapshot serve the past. */
-  #passedMs({ place }: Chain): number {
+  #passedMs({ fromMs, place, toMs }: Chain): number {
     const { writer } = this.#options;
-    return recordsOf(writer, 'chain')
-      .filter((each) => each.place.keyspace === place.keyspace)
-      .reduce((latest, { toMs }) => Math.max(latest, toMs), writer.summary.catalogMs);
+    const earlier =
+      fromMs > 0 ? [] : recordsOf(writer, 'chain').filter((each) => each.place.keyspace === place.keyspace);
+    return earlier.reduce((latest, each) => Math.max(latest, each.toMs), Math.max(toMs, writer.summary.catalogMs));
   }
 
-  /**
-   * Gives each batch its time in the archive. A batch is not earlier than the one before, and later than a time for which
-   * the chain was complete without it. A deletion gets the next millisecond, so that a time lies between it and all earlier writes.
-   */
-  #add(id: string, { batches, completeMs, cursor, revision }: LogPage): void {
+  #add(id: string, page: LogPage, passedMs: number): void {
     const { writer } = this.#options;
     const chain = this.#chain(id);
     if (chain?.end !== null) return;
-    let { lastMs, logBytes, lastSequence } = chain;
-    const timed = batches.map(({ payload, timeMs }): LoggedBatch => {
-      const deletion = deletionIn(payload);
-      lastMs = Math.max(Math.ceil(timeMs), chain.toMs + 1, lastMs);
-      if (deletion !== null) this.#deletions.add(chain.place, timeMs, { ...deletion, beforeMs: lastMs++ });
-      return { payload, timeMs: lastMs };
-    });
+    const { cursor, revision } = page;
+    const { batches, deletions, times } = timePage(chain, page, passedMs);
+    for (const { stampMs, ...deletion } of deletions) this.#deletions.add(chain.place, stampMs, deletion);
+    let { logBytes, lastSequence } = chain;
     if (cursor.index > chain.cursor.index) {
-      const encoded = encodeBatches(timed);
+      const encoded = encodeBatches(batches);
       writer.append({ chain: id, after: chain.cursor.index, last: cursor.index, batches: encoded });
       logBytes += encoded.length;
       lastSequence = writer.sequence;
     }
-    // Further batches may have the time of the last one.
-    const toMs = Math.max(chain.toMs, completeMs > 0 ? Math.floor(completeMs) : lastMs - 1);
-    // The snapshot has no write that is later than the first read after it, or than a timestamp after it.
-    const afterMs = completeMs > 0 ? toMs : batches.some(({ timeMs }) => timeMs > 0) ? lastMs : 0;
-    const fromMs = chain.fromMs > 0 || afterMs === 0 ? chain.fromMs : Math.max(afterMs, this.#passedMs(chain));
-    const next = { ...chain, cursor, revision, fromMs, toMs, lastMs, logBytes, lastSequence };
-    if (batches.length > 0 || chain.fromMs === 0) writer.put(next, Math.max(lastMs, fromMs));
+    const next = { ...chain, ...times, cursor, revision, logBytes, lastSequence };
+    if (batches.length > 0 || chain.fromMs === 0) writer.put(next, Math.max(times.lastMs, times.fromMs));
     else writer.advance(next);
   }
 }

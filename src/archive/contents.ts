@@ -2,7 +2,10 @@
 import type { SavedLibrary } from '../backup/documents.js';
 import type { ClusterSettings } from '../backup/settings.js';
 import type { Blob } from './blobs.js';
-import type { Cursor, PartitionSnapshot } from './source.js';
+import type { Break, Cursor, PartitionSnapshot } from './source.js';
+
+/** Whole milliseconds, with both ends included. Lists of spans are sorted, and their spans are apart. */
+export type Span = readonly [fromMs: number, toMs: number];
 
 /**
  * One creation of a keyspace. The archiver polls the catalog, so it knows only bounds: the keyspace may have existed after
@@ -17,6 +20,8 @@ export interface Lifetime {
   readonly fromMs: number;
   /** Null while the keyspace exists. */
   readonly toMs: number | null;
+  /** Set after the keyspace's end, if the archiver has ever seen it: the last time at which the catalog had it. */
+  readonly seenMs?: number;
 }
 
 /** A snapshot of one partition, and the committed entries after it without a gap. */
@@ -34,6 +39,8 @@ export interface Chain {
   /** The chain gives the partition's state at any time from `fromMs` to `toMs`. Both are 0 until its first entries were read. */
   readonly fromMs: number;
   readonly toMs: number;
+  /** The times that it does not give, because the time of a write is unknown. */
+  readonly gaps?: readonly Span[] | undefined;
   /** The time of its last batch, which may be after `toMs`. */
   readonly lastMs: number;
   /** The segments that may hold its entries, and the size of those entries. */
@@ -41,7 +48,9 @@ export interface Chain {
   readonly lastSequence: number;
   readonly logBytes: number;
   /** Null while the chain is continued. `diverged` means that the cluster has since lost some of its entries. */
-  readonly end: 'compacted' | 'replaced' | 'diverged' | 'untimed' | 'renewed' | 'abandoned' | null;
+  readonly end: Break | 'renewed' | 'abandoned' | null;
+  /** Set if the chain is known to have the last write of its group, which a split or a drop has ended. */
+  readonly isFinal?: true;
 }
 
 /** The parts of a backup of one leaderless keyspace, which were complete at `atMs`. */
@@ -67,7 +76,7 @@ export interface CatalogDocument {
   readonly functions: readonly SavedLibrary[];
 }
 
-/** A command that has deleted many keys at once. */
+/** A command that has deleted many keys at once. A drop is not stored as a record, but follows from its lifetime. */
 export interface Deletion {
   readonly kind: 'deletion';
   readonly id: string;
@@ -93,6 +102,8 @@ export interface Summary {
   readonly fromMs: number;
   /** The time up to which the lifetimes and the catalog are known. */
   readonly catalogMs: number;
+  /** The revision of the last drop that the lifetimes account for. */
+  readonly dropRevision?: number;
 }
 
 export interface Contents {

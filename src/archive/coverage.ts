@@ -1,8 +1,14 @@
 /** The times that an archive can restore, and the chains and copies that a time needs. */
-import { isUsable, recordsOf, type Chain, type Contents, type Copy, type Lifetime } from './contents.js';
-
-/** Whole milliseconds, with both ends included. Lists of spans are sorted, and their spans are apart. */
-export type Span = readonly [fromMs: number, toMs: number];
+import {
+  isUsable,
+  recordsOf,
+  type Chain,
+  type Contents,
+  type Copy,
+  type Deletion,
+  type Lifetime,
+  type Span,
+} from './contents.js';
 
 type Table = Pick<Contents, 'records' | 'summary'>;
 
@@ -21,6 +27,13 @@ function intersection(one: readonly Span[], other: readonly Span[]): readonly Sp
 }
 
 const ALWAYS: readonly Span[] = [[-Infinity, Infinity]];
+
+/** The times that a chain gives. */
+function spansOfChain({ fromMs, gaps = [], toMs }: Chain): readonly Span[] {
+  const ends = [...gaps.map(([gapFromMs]) => gapFromMs - 1), Infinity];
+  const between = ends.map((endMs, at): Span => [(gaps[at - 1]?.[1] ?? -Infinity) + 1, endMs]);
+  return intersection(between, [[fromMs, toMs]]);
+}
 
 /** The usable chains of a keyspace: for each of its partition counts, the chains of each partition, oldest first. */
 function layoutsOf(contents: Table, keyspace: string): readonly (readonly Chain[])[][] {
@@ -45,8 +58,7 @@ function copiesOf(contents: Table, { fromMs, keyspace, toMs }: Lifetime): readon
 function coverageOf(contents: Table, lifetime: Lifetime): readonly Span[] {
   if (!lifetime.hasLeader)
     return copiesOf(contents, lifetime).flatMap(({ atMs }, at) => (at === 0 ? [[atMs, Infinity] as const] : []));
-  const spansOf = (chains: readonly Chain[]): readonly Span[] =>
-    union(chains.map(({ fromMs, toMs }) => [fromMs, toMs]));
+  const spansOf = (chains: readonly Chain[]): readonly Span[] => union(chains.flatMap(spansOfChain));
   return union(layoutsOf(contents, lifetime.keyspace).flatMap((layout) => layout.map(spansOf).reduce(intersection)));
 }
 
@@ -64,6 +76,18 @@ export function restorableSpans(contents: Table, names: readonly string[] = []):
   };
   const known = lifetimesOf(contents, names).map(whenKnown).reduce(intersection, ALWAYS);
   return intersection(known, [[fromMs, catalogMs]]);
+}
+
+/** The flushes, range deletions and drops, oldest first. The time before a drop is the last one that the keyspace's chains reach. */
+export function deletionsOf(contents: Table): readonly Deletion[] {
+  const drops = recordsOf(contents, 'lifetime').flatMap((lifetime): readonly Deletion[] => {
+    const { fromMs, hasLeader, id, keyspace, seenMs = -Infinity } = lifetime;
+    const reachedMs = coverageOf(contents, lifetime).findLast(([startMs]) => startMs <= seenMs)?.[1] ?? 0;
+    const beforeMs = Math.min(reachedMs, hasLeader ? (lifetime.toMs ?? 0) : seenMs, contents.summary.catalogMs);
+    const isListed = beforeMs > Math.max(fromMs, contents.summary.fromMs);
+    return isListed ? [{ kind: 'deletion', id, keyspaces: [keyspace], action: 'drop', detail: '', beforeMs }] : [];
+  });
+  return [...recordsOf(contents, 'deletion'), ...drops].sort((one, other) => one.beforeMs - other.beforeMs);
 }
 
 /** The source of one keyspace in a restore: a chain for each partition, or a copy. */
@@ -87,8 +111,10 @@ function choiceAt(contents: Table, lifetime: Lifetime, atMs: number): Choice | u
     return copy && { keyspace, copy };
   }
   // Of two chains that overlap, the later one has the shorter log. After a forced promotion it has the surviving history.
-  const serves = ({ fromMs, toMs }: Chain): boolean =>
-    atMs === Infinity ? toMs > lifetime.fromMs : fromMs <= atMs && atMs <= toMs;
+  const serves = (chain: Chain): boolean =>
+    atMs === Infinity
+      ? chain.toMs > lifetime.fromMs
+      : spansOfChain(chain).some(([fromMs, toMs]) => fromMs <= atMs && atMs <= toMs);
   return layoutsOf(contents, keyspace)
     .map((layout) => ({ layout, chains: layout.flatMap((chains) => chains.findLast(serves) ?? []) }))
     .flatMap(({ chains, layout }) => (chains.length === layout.length ? { keyspace, chains } : []))

@@ -14,7 +14,7 @@ export interface Cursor {
 
 /** A committed batch of commands. Other kinds of entries change no key, and are left out. */
 export interface LoggedBatch {
-  /** The leader's timestamp plus its lag, but not later than the request; 0 for a batch without a timestamp. */
+  /** The leader's timestamp plus its lag, but not later than `LogPage.nowMs`. Without a timestamp: 0, or 1 if the batch writes nothing. */
   readonly timeMs: number;
   /** The entry's payload, as it is in the log. */
   readonly payload: Uint8Array;
@@ -26,6 +26,8 @@ export interface LogPage {
   readonly cursor: Cursor;
   /** The page ends after every write that was acknowledged before this time; 0 if the page is full, and more follows. */
   readonly completeMs: number;
+  /** The replica's cluster time when it read the page. */
+  readonly nowMs: number;
   /** The partition's revision at the replica, which may be beyond the page. */
   readonly revision: number;
 }
@@ -34,17 +36,23 @@ export interface LogPage {
  * Why a log does not continue a cursor.
  *
  * - `compacted`: the next entry is gone.
- * - `replaced`: the name belongs to another group.
+ * - `replaced`: the name belongs to another group, or to none. Another replica may still have further entries of the cursor's group.
+ * - `split`, `dropped`: the same, from a replica that knows of no write after the cursor.
  * - `diverged`: the group has lost the cursor's entry, as by a forced promotion.
  */
-export type Break = 'compacted' | 'replaced' | 'diverged';
+export type Break = 'compacted' | 'replaced' | 'split' | 'dropped' | 'diverged';
+
+/** The breaks after which the other replicas are worth asking, the most informative one first. */
+export const DOUBTFUL_BREAKS: readonly Break[] = ['dropped', 'compacted', 'replaced'];
 
 export interface PartitionSnapshot {
-  /**
-   * The position of the snapshot. Later entries that write have a timestamp, except those of a new leader that has yet to
-   * apply the group's first use of the time.
-   */
+  /** The position of the snapshot. */
   readonly cursor: Cursor;
+  /**
+   * Set if the snapshot is the state with which its group began: empty at index 0, or else its part of a parent. The lineage is
+   * that of `SavedKeyspace`.
+   */
+  readonly origin: { readonly revision: number; readonly lineage: string | null } | null;
   /** The fields of a backup's part header that describe the keyspace and the partition. */
   readonly place: Omit<PartHead, 'revision' | 'replica' | 'taken_at_ms' | 'keys'>;
   /** The chunks that a `SnapshotSink` takes. The iteration throws if the snapshot breaks off. */
@@ -60,6 +68,8 @@ export interface Catalog {
   /** The catalog has every change that was acknowledged before this time; 0 if the system group has no quorum. */
   readonly completeMs: number;
   readonly settings: ClusterSettings;
+  /** The latest drops of keyspaces, oldest first. Each has a higher revision than the one before. */
+  readonly drops: readonly { readonly keyspace: string; readonly revision: number }[];
   /** Changes whenever the function libraries do. */
   readonly librariesRevision: number;
 }
@@ -99,8 +109,8 @@ export interface ArchiveSource {
   catalog(): Promise<Catalog>;
   libraries(): Promise<readonly SavedLibrary[]>;
   report(report: Report): Promise<Verdict>;
-  /** Opens a snapshot of a `raft` or `semisync` partition. */
-  openSnapshot(partition: string): Promise<PartitionSnapshot>;
+  /** Opens a snapshot of a `raft` or `semisync` partition: a fresh one, or with `prefersOrigin` the group's origin if it is left. */
+  openSnapshot(partition: string, prefersOrigin?: boolean): Promise<PartitionSnapshot>;
   /** Reads the entries after `cursor` behind a read barrier, and asks the replica to retain them for a while. */
   readLog(partition: string, cursor: Cursor): Promise<LogPage | Break>;
   /** Yields the frames of a backup's part for a leaderless partition. Throws if the part breaks off. */

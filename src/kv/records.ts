@@ -164,6 +164,17 @@ function formatOf({ downtimeMs, lag = 0, level = 0, timeMs, unmarkedRevision = 0
   return lag > 0 ? FORMAT_WITH_LAG : level > 0 ? FORMAT_WITH_LEVEL : timeMs > 0 ? FORMAT_WITH_TIME : FORMAT;
 }
 
+/** The meta of a state to which no entry was applied. */
+export const FRESH: KvMeta = {
+  revision: 0 as Revision,
+  size: 0,
+  sessionClock: 0,
+  evictions: 0,
+  hasForgotten: false,
+  closed: 0,
+  timeMs: 0,
+};
+
 export function encodeMeta(meta: KvMeta): Uint8Array {
   const writer = new ByteWriter();
   const { lag = 0, level = 0, scriptTimeUs = 0, timeMs, unmarkedRevision = 0 } = meta;

@@ -55,7 +55,8 @@ export interface LogCursor {
   readonly termId: number;
 }
 
-export type LogBreak = 'compacted' | 'replaced' | 'diverged';
+/** See `Break` in archive/source.ts. */
+export type LogBreak = 'compacted' | 'replaced' | 'split' | 'dropped' | 'diverged';
 
 export interface LogSlice {
   readonly entries: readonly Entry[];
@@ -68,6 +69,8 @@ export interface LogSlice {
 
 export interface LogSnapshot {
   readonly cursor: LogCursor;
+  /** The revision of a snapshot that is the state with which the group began; null for any later snapshot. */
+  readonly originRevision: Revision | null;
   /** Returns the next chunk for a SnapshotSink; null at the end. */
   next(): Uint8Array | null;
   close(): void;
@@ -76,8 +79,17 @@ export interface LogSnapshot {
 /** The checkpoint and the applied entries of the local member. Both calls first pass a read barrier at that member. */
 export interface GroupLog {
   read(cursor: LogCursor): Promise<LogSlice | LogBreak>;
-  /** Resolves to null until an entry has had a timestamp, from which on leaders stamp every batch. */
-  openSnapshot(): Promise<LogSnapshot | null>;
+  /**
+   * Resolves to null until an entry has had a timestamp, from which on leaders stamp every batch. With `prefersOrigin`, the
+   * snapshot is the state with which the group began, if the member still has that state and all later entries.
+   */
+  openSnapshot(prefersOrigin?: boolean): Promise<LogSnapshot | null>;
+}
+
+/** The last entries of the groups that a split or a drop has lately ended at this replica. */
+export interface LogTailReader {
+  /** Returns undefined unless the cursor is of such a group. */
+  read(cursor: LogCursor): LogSlice | LogBreak | undefined;
 }
 
 /** An operator's request to change the membership of a group. */

@@ -7,6 +7,7 @@ import type { Libraries } from '../commands/libraries.js';
 import type { LibraryCompiler } from '../commands/library-compiler.js';
 import type { Json } from '../config/option.js';
 import type { Script } from '../lua/index.js';
+import type { LogTailReader } from './group-admin.js';
 import type { Keyspace } from './keyspace.js';
 import type { MemberControl } from './member-control.js';
 import type { BoundOptions } from '../base/eviction.js';
@@ -52,6 +53,9 @@ export interface SystemControl {
   lacking(capability: Capability): readonly ReplicaId[];
   /** Whether an operator has created the keyspace at run time. */
   isCreated(name: string): boolean;
+  /** The latest drops of keyspaces, oldest first. They are of the same moment as this replica's list of keyspaces. */
+  readonly drops: readonly Drop[];
+  readonly tails: LogTailReader;
   readonly members: MemberControl;
   readonly databases: DatabaseControl;
   readonly settings: SettingControl;
@@ -60,6 +64,12 @@ export interface SystemControl {
   readonly users: UserControl;
   readonly scripts: ScriptControl;
   readonly functions: FunctionControl;
+}
+
+/** The drop of a keyspace, with the revision that it has in the system group. */
+export interface Drop {
+  readonly keyspace: string;
+  readonly revision: number;
 }
 
 /** The function libraries of the whole cluster. */

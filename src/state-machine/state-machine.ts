@@ -39,7 +39,7 @@ import type { ChangeSetReader } from '../kv/change-set.js';
 import { isMet, stageOperations, type StagedOperations } from './operations.js';
 import type { PageDigest } from '../kv/page-digest.js';
 import { digestPage } from './page-digest.js';
-import { decodeMeta, decodeRecord, encodeMeta, type FrozenState, type KvBase, type KvMeta } from '../kv/records.js';
+import { decodeMeta, decodeRecord, encodeMeta, FRESH, type FrozenState, type KvBase } from '../kv/records.js';
 import { decodeResult, encodeResult } from './result-codec.js';
 import { SESSION_BOUNDS, Sessions, type SessionBounds } from './sessions.js';
 import { checkLevel } from './supported-level.js';
@@ -60,16 +60,6 @@ import type { EvictionPolicy } from '../base/eviction.js';
 import type { Usage } from '../kv/eviction/usage.js';
 import { EVICT } from '../commands/evict.js';
 import type { SharedUses } from '../kv/eviction/victims.js';
-
-const FRESH: KvMeta = {
-  revision: 0 as Revision,
-  size: 0,
-  sessionClock: 0,
-  evictions: 0,
-  hasForgotten: false,
-  closed: 0,
-  timeMs: 0,
-};
 
 /** Each entry removes expired keys: a minimum, plus a few per command, so that removal keeps up with writes. */
 const REMOVED_MIN = 300;

@@ -405,6 +405,7 @@ export class ControlPlane {
       isVoter: () => this.cluster.ownStatus === 'voter',
       smallestHeapBytes: (group) => this.#smallestHeapBytesIn(group),
       accounts: this.accounts,
+      isArchived: () => this.system?.isArchived === true,
       libraries: () => this.system?.libraries.current ?? NO_LIBRARIES,
     };
   }

@@ -80,6 +80,8 @@ export interface ControlHost {
   readonly regions: KnownRegions;
   smallestHeapBytes(group: GroupId): number;
   libraries(): Libraries;
+  /** Whether the cluster has an archive. */
+  isArchived(): boolean;
   readonly accounts: Pick<Accounts, 'of'>;
   /** Whether the leaderless member of `group` may lack writes that this replica has confirmed. */
   mayLackWrites(group: GroupId): boolean;
@@ -179,6 +181,7 @@ export class MemberFactory {
       ...(config.placement !== undefined && { rateLimiter: this.#rateLimiter }),
       smallestHeapBytes: () => this.#host.smallestHeapBytes(group),
       libraries: () => this.#host.libraries(),
+      isArchived: () => group !== this.#host.systemGroup && this.#host.isArchived(),
       scriptReplica: this.#options.scriptReplica,
       backlog: this.#options.backlog,
       knowsRuns: (peer: ReplicaId) => peerSupports(transport, peer, PEER_CAPABILITY.runSnapshots),

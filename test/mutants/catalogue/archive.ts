@@ -56,7 +56,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     rule: 'none',
     plan: HANDOVERS,
     by: ['restore-complete'],
-    edits: [edit('archive/chains', 'Math.floor(completeMs)', 'Math.floor(completeMs) + 100')],
+    edits: [edit('archive/timeline', 'Math.floor(page.completeMs)', 'Math.floor(page.completeMs) + 100')],
   },
   {
     name: 'needed-chain-expires',
@@ -96,6 +96,6 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     rule: 'none',
     plan: BEHIND,
     by: ['restore-not-later', 'restore-complete'],
-    edits: [edit('archive/chains', 'Math.max(afterMs, this.#passedMs(chain))', 'afterMs')],
+    edits: [edit('archive/chains', 'this.#add(id, page, passedMs)', 'this.#add(id, page, 0)')],
   },
 ];

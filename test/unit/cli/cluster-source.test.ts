@@ -24,6 +24,7 @@ const PAGE: LogPage = {
   batches: [{ timeMs: 7, payload: Buffer.from('abc') }],
   cursor: CURSOR,
   completeMs: 9,
+  nowMs: 10,
   revision: 1,
 };
 
@@ -112,6 +113,9 @@ t.test('a page comes from the next replica if one hangs, has compacted it, or br
   const faulty = [() => undefined, compacted, answering(whole.subarray(0, -9)), answering(damaged)];
   t.strictSame(await (await sourceOver(t, ...faulty, answering(whole))).readLog('default', CURSOR), PAGE);
   t.equal(await (await sourceOver(t, compacted, compacted)).readLog('default', CURSOR), 'compacted');
+  const [replaced, dropped] = [answering(encodePage('replaced')), answering(encodePage('dropped'))];
+  t.equal(await (await sourceOver(t, replaced, dropped, replaced)).readLog('default', CURSOR), 'dropped');
+  t.strictSame(await (await sourceOver(t, dropped, replaced, answering(whole))).readLog('default', CURSOR), PAGE);
   await t.rejects((await sourceOver(t, answering(damaged))).readLog('default', CURSOR), { code: /^cannot_connect$/ });
 });
 

@@ -8,7 +8,7 @@ import { streamFrames } from '../operations/backup-stream.js';
 import { baseUrl } from '../peers/peer-requests.js';
 import { holderLocation } from '../peers/redirect.js';
 import { route, type RouteSpec } from '../route.js';
-import { converted, flag, inQuery, integer, needed, queryText, text, type Field } from '../schema/fields.js';
+import { converted, flag, inQuery, integer, needed, queryFlag, queryText, text, type Field } from '../schema/fields.js';
 import * as part from '../schema/json-schema.js';
 
 const BYTES = 'application/octet-stream';
@@ -58,16 +58,17 @@ function sentToHolder(exchange: Exchange, partition: string): boolean {
 }
 
 function sendPage(exchange: Exchange, partition: string, cursor: Cursor): void {
-  if (sentToHolder(exchange, partition)) return;
+  const hasTail = exchange.router.system?.tails.read(cursor) !== undefined;
+  if (!hasTail && sentToHolder(exchange, partition)) return;
   const read = localSource(exchange.router).readLog(partition, cursor);
   exchange.later(read, (page) => exchange.send(200, BYTES, encodePage(page)));
 }
 
-function sendSnapshot(exchange: Exchange, partition: string): void {
+function sendSnapshot(exchange: Exchange, partition: string, prefersOrigin: boolean): void {
   if (sentToHolder(exchange, partition)) return;
   exchange.extendTimeout(CHECKPOINT_MS);
   const sent = localSource(exchange.router)
-    .openSnapshot(partition)
+    .openSnapshot(partition, prefersOrigin)
     .then(async (snapshot) => {
       try {
         exchange.checkRights();
@@ -98,14 +99,15 @@ export const ARCHIVE_ROUTES: readonly RouteSpec[] = [
         history_id: part.MAYBE_TEXT,
         complete_ms: part.COUNT,
         settings: { type: 'object' },
+        drops: part.OBJECTS,
         libraries_revision: part.COUNT,
       }),
     }),
     handle: (exchange) =>
-      exchange.later(localSource(exchange.router).catalog(), ({ cluster, settings, ...catalog }) => {
+      exchange.later(localSource(exchange.router).catalog(), ({ cluster, drops, settings, ...catalog }) => {
         const { completeMs, historyId, librariesRevision } = catalog;
         const facts = { history_id: historyId, complete_ms: completeMs, libraries_revision: librariesRevision };
-        exchange.json(200, { cluster, settings, ...facts });
+        exchange.json(200, { cluster, settings, drops, ...facts });
       }),
   }),
   route('GET', '/admin/archive/libraries', {
@@ -123,9 +125,12 @@ export const ARCHIVE_ROUTES: readonly RouteSpec[] = [
     isAudited: true,
     tag: 'admin',
     summary: 'A fresh checkpoint of a raft or semisync partition, and its position in the log',
-    fields: { partition: PARTITION },
+    fields: {
+      partition: PARTITION,
+      origin: queryFlag('origin', { description: 'Prefer the state with which the partition began' }),
+    },
     response: FRAMES,
-    handle: (exchange, { partition }) => sendSnapshot(exchange, partition),
+    handle: (exchange, { origin, partition }) => sendSnapshot(exchange, partition, origin),
   }),
   route('GET', '/admin/archive/log', {
     ...POLLED,

@@ -3,7 +3,13 @@ import type { Buffer } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { bodiesOf, decodePage } from '../../../api/archive-frames.js';
-import type { ArchiveSource, Catalog, PartitionSnapshot, Verdict } from '../../../archive/source.js';
+import {
+  DOUBTFUL_BREAKS,
+  type ArchiveSource,
+  type Catalog,
+  type PartitionSnapshot,
+  type Verdict,
+} from '../../../archive/source.js';
 import type { SavedLibrary } from '../../../backup/documents.js';
 import { FRAME, FrameDecoder } from '../../../backup/frames.js';
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
@@ -28,8 +34,8 @@ interface Request<Result> {
   readonly body?: object;
   readonly isStream?: true;
   read(response: IncomingMessage): Promise<Result>;
-  /** True for a result that another replica may improve on. */
-  isPoor?(result: Result): boolean;
+  /** Ranks a result that another replica may improve on, the best one with 0; -1 for any other result. */
+  poorness?(result: Result): number;
 }
 
 /** A body that breaks off or fails its checksum is a fault of the connection, and so worth a retry. */
@@ -71,7 +77,8 @@ class Replicas {
         }
         const result = await request.read(response).catch((error: unknown) => Promise.reject(brokenOff(error)));
         endpoint.succeeded(null);
-        if (request.isPoor?.(result) === true) poor.push(result);
+        const rank = request.poorness?.(result) ?? -1;
+        if (rank >= 0) poor[rank] = result;
         else {
           this.#lastServed.set(request.subject, endpoint);
           return result;
@@ -83,7 +90,7 @@ class Replicas {
       }
     }
     this.#lastServed.delete(request.subject);
-    if (poor.length > 0) return poor[0] as Result;
+    if (poor.length > 0) return poor.find(() => true) as Result;
     throw failureOf(errors);
   }
 
@@ -144,17 +151,21 @@ function failureOf(errors: readonly KvorumError[]): KvorumError {
 
 async function snapshotOf(response: IncomingMessage): Promise<PartitionSnapshot> {
   const bodies = bodiesOf(response);
-  const head = JSON.parse(String((await bodies.next()).value)) as Pick<PartitionSnapshot, 'cursor' | 'place'>;
+  const head = JSON.parse(String((await bodies.next()).value)) as Pick<
+    PartitionSnapshot,
+    'cursor' | 'origin' | 'place'
+  >;
   return { ...head, chunks: whole(bodies), close: () => void response.destroy() };
 }
 
 async function catalogOf(response: IncomingMessage): Promise<Catalog> {
-  const body = (await json(response)) as Pick<Catalog, 'cluster' | 'settings'> & Record<string, unknown>;
+  const body = (await json(response)) as Pick<Catalog, 'cluster' | 'drops' | 'settings'> & Record<string, unknown>;
   return {
     cluster: body.cluster,
     historyId: body['history_id'] as string | null,
     completeMs: Number(body['complete_ms']),
     settings: body.settings,
+    drops: body.drops,
     librariesRevision: Number(body['libraries_revision']),
   };
 }
@@ -187,7 +198,7 @@ export function clusterSource(client: KvorumClient): ArchiveSource {
         subject: '',
         path: '/admin/archive/catalog',
         read: catalogOf,
-        isPoor: ({ completeMs }) => completeMs === 0,
+        poorness: ({ completeMs }) => (completeMs === 0 ? 0 : -1),
       }),
     libraries: () =>
       replicas.ask({
@@ -207,10 +218,10 @@ export function clusterSource(client: KvorumClient): ArchiveSource {
         },
         read: (response) => json(response) as Promise<Verdict>,
       }),
-    openSnapshot: (partition) =>
+    openSnapshot: (partition, prefersOrigin) =>
       replicas.ask({
         subject: partition,
-        path: `/admin/archive/snapshot${query({ partition })}`,
+        path: `/admin/archive/snapshot${query({ partition, origin: prefersOrigin === true ? 'true' : undefined })}`,
         isStream: true,
         read: snapshotOf,
       }),
@@ -219,7 +230,7 @@ export function clusterSource(client: KvorumClient): ArchiveSource {
         subject: partition,
         path: `/admin/archive/log${query({ partition, group, index, term, term_id: termId })}`,
         read: decodePage,
-        isPoor: (page) => page === 'compacted',
+        poorness: (page) => (typeof page === 'string' ? DOUBTFUL_BREAKS.indexOf(page) : -1),
       }),
     readCopy: (partition) => copyOf(replicas, partition),
   };

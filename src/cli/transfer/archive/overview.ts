@@ -1,6 +1,6 @@
 /** The overview of an archive, which `archive show` and `archive verify` print. */
 import { recordsOf, type Contents, type Deletion } from '../../../archive/contents.js';
-import { planAt, restorableSpans } from '../../../archive/coverage.js';
+import { deletionsOf, planAt, restorableSpans } from '../../../archive/coverage.js';
 import { BLOBS, originOf, SEGMENTS } from '../../../archive/objects.js';
 import { neededObjects, surveyArchive, type Survey } from '../../../archive/survey.js';
 import type { ArchiveTarget } from '../../../archive/target.js';
@@ -79,9 +79,7 @@ export async function overviewOf(target: ArchiveTarget, found: Survey, isSurveye
     bytes,
     restorable: restorableSpans(contents).map(([fromMs, toMs]) => ({ from: utcText(fromMs), to: utcText(toMs) })),
     gaps: gapsOf(contents),
-    deletions: recordsOf(contents, 'deletion')
-      .sort((one, other) => one.beforeMs - other.beforeMs)
-      .map((deletion) => shownDeletion(contents, deletion)),
+    deletions: deletionsOf(contents).map((deletion) => shownDeletion(contents, deletion)),
     copies: Object.fromEntries(copies),
     damage: damage.map(({ message }) => message),
   };

@@ -34,6 +34,7 @@ import {
   type KeyspaceRecord,
   type PlacedRecord,
 } from '../metadata/records.js';
+import { dropNote } from '../metadata/archive-notes.js';
 import { cancellation, mayCancel, splitBegun } from '../splits/split.js';
 import type { SystemGroup } from '../metadata/system-group.js';
 import { FunctionLibraries } from './function-libraries.js';
@@ -155,6 +156,14 @@ export class RuntimeKeyspaces implements SystemControl {
 
   get group(): Keyspace {
     return this.#options.store;
+  }
+
+  get drops(): SystemControl['drops'] {
+    return this.#options.group.drops;
+  }
+
+  get tails(): SystemControl['tails'] {
+    return this.#options.group.tails;
   }
 
   isCreated(name: string): boolean {
@@ -344,7 +353,10 @@ export class RuntimeKeyspaces implements SystemControl {
     const released = this.databases.isEnabled
       ? alterationRemoval(this.#options.group.member.reader, name)
       : [release(record.database)];
-    await this.#change(name, (now) => (now?.created === record.created ? [...removal(now), ...released] : null));
+    const noted = (): readonly Operation[] => dropNote(this.#options.group.member.reader, record);
+    await this.#change(name, (now) =>
+      now?.created === record.created ? [...removal(now), ...released, ...noted()] : null,
+    );
     await this.#options.awaitPropagation();
   }
 

@@ -1,4 +1,4 @@
-import { parseGroupId, type GroupId, type ReplicaId, type Revision } from '../../../base/brand.js';
+import { parseGroupId, sharedGroupId, type GroupId, type ReplicaId, type Revision } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Logger } from '../../../base/logger.js';
@@ -20,6 +20,9 @@ import { DroppedGroups } from './dropped-groups.js';
 import { candidatesOf } from '../placement/first-placement.js';
 import { ChildElections } from '../leaders/child-elections.js';
 import { GroupNames } from './group-names.js';
+import { LogTails } from '../../groups/ordered/log-tails.js';
+import type { Drop } from '../../system-control.js';
+import { hasArchive, readDrops } from './archive-notes.js';
 import { AppliedLibraries } from '../catalog/library-records.js';
 import { MoveDriver } from '../placement/move-driver.js';
 import { PartitionRecovery, type LostCopies } from '../placement/partition-recovery.js';
@@ -120,6 +123,11 @@ export class SystemGroup {
   claims: Claims = NO_CLAIMS;
   /** The names of the keyspaces whose record has `conflicts: merge`. */
   merging: ReadonlySet<string> = new Set();
+  /** The latest drops of keyspaces, as of `records`. */
+  drops: readonly Drop[] = [];
+  /** True if an archiver has reported to the cluster, and its archive is not forgotten. */
+  isArchived = false;
+  readonly tails = new LogTails();
   readonly #options: SystemGroupOptions;
   readonly store: RecordStore;
   readonly dead: DeadReplicas;
@@ -320,6 +328,7 @@ export class SystemGroup {
       this.onCaughtUp();
     }
     this.#dropped.check(nowMs);
+    this.tails.expire(nowMs);
   }
 
   /** Calls `then` once the applied metadata has taken effect here, outside a turn because members may change. */
@@ -391,6 +400,8 @@ export class SystemGroup {
     this.merging = new Set(configs.flatMap((config) => (isMerging(config) ? config.name : [])));
     if (this.reconciler.follow()) this.#options.onIntents();
     this.claims = readClaims(this.member.reader);
+    this.drops = readDrops(this.member.reader);
+    this.isArchived = hasArchive(this.member.reader);
     this.databaseLeaders.follow(this.#records);
     this.#childElections.follow(before, this.#records, clock.monotonicMs());
     const wanted = new Set<GroupId>();
@@ -443,7 +454,16 @@ export class SystemGroup {
     }
   }
 
+  /** Keeps the end of a member's log for archivers, unless its group goes on at other replicas. */
+  #keepTail(member: AnyMember): void {
+    if (!this.isArchived || isLeaderless(member)) return;
+    const record = this.#records.find((each) => isGroupOf(each, member.group));
+    if (record !== undefined && groupsOfRecord(record).includes(sharedGroupId(member.group))) return;
+    this.tails.keep(member.logReader.tail(record !== undefined), this.#options.clock.monotonicMs());
+  }
+
   #close(member: AnyMember): void {
+    this.#keepTail(member);
     this.#options.members.delete(member.group);
     this.#placed.delete(member.group);
     this.#options.closed(member.group);

@@ -71,6 +71,8 @@ export interface MemberOptions {
   smallestHeapBytes?(): number;
   /** The function libraries that this replica has applied. */
   readonly libraries?: () => Libraries;
+  /** Whether an archiver may read this group's log, and so needs a timestamp in every batch. */
+  readonly isArchived?: () => boolean;
   readonly scriptReplica?: ScriptReplica | undefined;
   /** Publishes the messages of committed entries. Without it they are part of their command's result. */
   readonly backlog?: Backlog | undefined;

@@ -198,9 +198,9 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
         await this.#passBarrier();
         return logReader.read(cursor, isCurrent);
       },
-      openSnapshot: async () => {
+      openSnapshot: async (prefersOrigin = false) => {
         await this.#passBarrier();
-        return await logReader.openSnapshot();
+        return await logReader.openSnapshot(prefersOrigin);
       },
     };
   }

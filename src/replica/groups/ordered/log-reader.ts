@@ -3,21 +3,30 @@ import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { Entry } from '../../../engines/entry.js';
 import { startAt, UNKNOWN_ID } from '../../../engines/log/term-starts.js';
+import { UNKNOWN_MEMBERSHIP } from '../../../engines/raft/membership.js';
+import { decodeMeta, encodeMeta, FRESH } from '../../../kv/records.js';
+import { createSnapshotSource } from '../../../storage/checkpoint/snapshot-chunks.js';
 import type { SnapshotSource } from '../../../storage/storage.js';
 import type { LogBreak, LogCursor, LogSlice, LogSnapshot } from '../../group-admin.js';
 import type { MemberOptions } from '../common/options.js';
 import type { AppliedState } from './applied-state.js';
 import type { OrderedEffects, OrderedEngine } from './engine.js';
+import type { LogTail } from './log-tails.js';
 
 /** A page ends with the entry that fills it. The overhead bounds the number of tiny entries. */
 const PAGE = { bytes: 4 * 1024 * 1024, entryOverheadBytes: 128 } as const;
 /** A position is retained for `ms` after it was read. Only the lowest position of each `stepMs` is remembered. */
 const HOLD = { ms: 60_000, stepMs: 5000 } as const;
 
+/** A tail is sent as one page. It holds the writes of half a second at the highest rate. */
+const TAIL_BYTES = 16 * 1024 * 1024;
+/** The index of the checkpoint with which the child of a split begins (`SPLIT_POINT` in control/splits/split.ts). */
+const CHILD_INDEX = 1;
+
 type Log = OrderedEngine<never, OrderedEffects>;
 
 export interface LogReaderOptions {
-  readonly member: Pick<MemberOptions, 'clock' | 'group'>;
+  readonly member: Pick<MemberOptions, 'clock' | 'group' | 'store'>;
   readonly state: AppliedState;
   /** Null while this member's copy must not answer for the group. */
   log(): Log | null;
@@ -53,11 +62,15 @@ export class LogReader {
     else if (index < latest.index) latest.index = index;
   }
 
-  /** Returns the log if it leads to the applied state. That of a semisync member which awaits a full sync may not. */
-  #soundLog(): Log {
+  /** The log of a semisync member that awaits a full sync may not lead to the member's applied state. */
+  #leadsToState(log: Log | null): log is Log {
     const { state } = this.#options;
+    return log !== null && state.damage === null && log.termOf(state.index) === state.term;
+  }
+
+  #soundLog(): Log {
     const log = this.#options.log();
-    if (log !== null && state.damage === null && log.termOf(state.index) === state.term) return log;
+    if (this.#leadsToState(log)) return log;
     throw new KvorumError('busy', "This replica's copy of the partition is being replaced, or is closed");
   }
 
@@ -96,11 +109,44 @@ export class LogReader {
     return { entries, cursor: end, isLast: index === state.index, revision: state.revision };
   }
 
+  /** Returns the last applied entries, for a member that is about to be deleted; null if its log is unusable. */
+  tail(isSplit: boolean): LogTail | null {
+    const { state } = this.#options;
+    const log = this.#options.log();
+    if (!this.#leadsToState(log)) return null;
+    const entries: Entry[] = [];
+    let [index, bytes] = [state.index, 0];
+    for (; index >= log.firstIndex && bytes < TAIL_BYTES; index = indexAfter(index, -1)) {
+      const entry = log.entryAt(index);
+      entries.push(entry);
+      bytes += entry.payload.length + PAGE.entryOverheadBytes;
+    }
+    const start = this.#cursorAt(log, { index, term: log.termOf(index) ?? state.term });
+    // A follower may lack the last writes, unless it has applied the entry with which a split closes the group.
+    const isWhole = isSplit ? (state.reader.closed ?? 0) > 0 : log.role === 'leader';
+    const end = !isWhole ? 'replaced' : isSplit ? 'split' : 'dropped';
+    const cursor = this.#cursorAt(log, state);
+    return { start, cursor, entries: entries.reverse(), bytes, revision: state.revision, end };
+  }
+
+  /** Opens the state with which the group began: an empty one, or its part of a parent. Null if that state or a later entry is gone. */
+  #openOrigin(log: Log): SnapshotSource | null {
+    const { store } = this.#options.member;
+    const index = indexAfter(log.firstIndex, -1);
+    if (index === CHILD_INDEX && store.mark?.index === index) return store.openSnapshot('runs');
+    const term = index === 0 ? log.termOf(index) : null;
+    if (term === null) return null;
+    const mark = { index, term, membership: { index, membership: UNKNOWN_MEMBERSHIP }, meta: encodeMeta(FRESH) };
+    return createSnapshotSource(mark, [].values(), () => undefined);
+  }
+
   /** See GroupLog.openSnapshot. The entries after it are retained while its chunks are being read. */
-  async openSnapshot(): Promise<LogSnapshot | null> {
-    this.#soundLog();
+  async openSnapshot(prefersOrigin: boolean): Promise<LogSnapshot | null> {
+    const log = this.#soundLog();
     if (this.#options.state.kv.timeMs === 0) return null;
-    let source = await this.#options.openCheckpoint();
+    let source = prefersOrigin ? this.#openOrigin(log) : null;
+    const originRevision = source && decodeMeta(source.mark.meta).revision;
+    source ??= await this.#options.openCheckpoint();
     const close = (): void => {
       source?.close();
       source = null;
@@ -116,7 +162,7 @@ export class LogReader {
         this.#hold(mark.index);
         return source.next(LIMITS.snapshotChunkBytes);
       };
-      return { cursor, next, close };
+      return { cursor, originRevision, next, close };
     } catch (error) {
       close();
       throw error;

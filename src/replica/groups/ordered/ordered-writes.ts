@@ -63,7 +63,7 @@ export interface OrderedWritesOptions extends WritesOptions {
   readonly member: HaltableMember;
   readonly self: ReplicaId;
   readonly stats: MemberStats;
-  readonly time: Pick<TimeEntries, 'isReady' | 'isUsed'>;
+  readonly time: Pick<TimeEntries, 'isReady' | 'isWanted'>;
   readonly executor: Pick<Executor, 'passes' | 'propose' | 'takeReceipt'>;
   readonly publisher?: Pick<EntryPublisher, 'onBatch'> | null;
   /** Sends heartbeats while a large command is encoded. */
@@ -123,7 +123,7 @@ export abstract class OrderedWrites extends Writes {
   }
 
   protected override get isTimed(): boolean {
-    return this.#options.time.isUsed;
+    return this.#options.time.isWanted;
   }
 
   protected override encode(command: Command, builder: BatchBuilder): void {

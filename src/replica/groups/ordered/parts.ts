@@ -282,6 +282,7 @@ export class MemberParts<Extra extends object> {
       clock,
       agreed: agreedTime ?? ownTime(clock),
       state: this.applied,
+      isArchived: options.isArchived,
       leads: () => this.#hooks.core()?.role === 'leader',
       append: (payload) => {
         if (!this.executor.holdsEffects) this.#propose(payload);

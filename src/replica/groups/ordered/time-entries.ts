@@ -21,6 +21,7 @@ const PAUSED_MS = 500;
 export interface TimeEntriesOptions
   extends GroupTimeOptions, Pick<DowntimeOptions, 'isStalled' | 'refusesRenewals' | 'tickGapMs'> {
   readonly self: ReplicaId;
+  readonly isArchived?: (() => boolean) | undefined;
   leads(): boolean;
   /** True if batches may have a lead. */
   logsLead(): boolean;
@@ -66,6 +67,11 @@ export class TimeEntries {
   /** True once the group's entries need timestamps. */
   get isUsed(): boolean {
     return this.#options.state.kv.timeMs > 0 || this.#stampedMs > 0;
+  }
+
+  /** True if a new batch needs a place for a timestamp. An archive needs the time of a new group's very first write. */
+  get isWanted(): boolean {
+    return this.isUsed || this.#options.isArchived?.() === true;
   }
 
   /** True if any key or field has an expiry, including expired keys that are not removed yet. */

@@ -1,6 +1,6 @@
 import { objectsOf } from '../../../../archive/blobs.js';
-import { recordsOf, type Contents } from '../../../../archive/contents.js';
-import { planAt, restorableSpans, type Span } from '../../../../archive/coverage.js';
+import { recordsOf, type Contents, type Span } from '../../../../archive/contents.js';
+import { planAt, restorableSpans } from '../../../../archive/coverage.js';
 import { SEGMENTS } from '../../../../archive/objects.js';
 import { backupAt, replayChains, type ReplayOptions } from '../../../../archive/replay.js';
 import { isDamage, openArchive } from '../../../../archive/segments.js';
@@ -109,7 +109,7 @@ export class RestoreChecks {
     const chains = versions.flatMap(({ contents }) => recordsOf(contents, 'chain'));
     for (const { cursor, end } of new Map(chains.map((chain) => [chain.id, chain])).values()) {
       statistics.chainsRenewed += Number(end === 'renewed');
-      statistics.chainsReplaced += Number(end === 'replaced');
+      statistics.chainsReplaced += Number(end === 'replaced' || end === 'split' || end === 'dropped');
       // These worlds have no forced promotions.
       if (end === 'diverged') throw new Violation('archive-continues', `${cursor.group} is said to have lost entries`);
     }

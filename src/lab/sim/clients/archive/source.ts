@@ -1,5 +1,5 @@
 import { localSource } from '../../../../api/archive-source.js';
-import type { ArchiveSource, PartitionSnapshot } from '../../../../archive/source.js';
+import { DOUBTFUL_BREAKS, type ArchiveSource, type PartitionSnapshot } from '../../../../archive/source.js';
 import { isKvorumError, KvorumError } from '../../../../base/errors/error.js';
 import type { Prng } from '../../../../base/prng.js';
 import { chance } from '../../plan/random.js';
@@ -40,15 +40,19 @@ export class RemoteSource implements ArchiveSource {
   report: ArchiveSource['report'] = (report) => this.#askAny('system', (source) => source.report(report));
 
   readLog: ArchiveSource['readLog'] = (partition, cursor) =>
-    this.#askAny(partition, async (source) => {
-      const page = await source.readLog(partition, cursor);
-      if (typeof page === 'string') return page;
-      return { ...page, batches: page.batches.map((each) => ({ ...each, payload: new Uint8Array(each.payload) })) };
-    });
+    this.#askAny(
+      partition,
+      async (source) => {
+        const page = await source.readLog(partition, cursor);
+        if (typeof page === 'string') return page;
+        return { ...page, batches: page.batches.map((each) => ({ ...each, payload: new Uint8Array(each.payload) })) };
+      },
+      (page) => (typeof page === 'string' ? DOUBTFUL_BREAKS.indexOf(page) : -1),
+    );
 
-  openSnapshot(partition: string): Promise<PartitionSnapshot> {
+  openSnapshot(partition: string, prefersOrigin?: boolean): Promise<PartitionSnapshot> {
     return this.#askAny(partition, async (source, peer) => {
-      const snapshot = await source.openSnapshot(partition);
+      const snapshot = await source.openSnapshot(partition, prefersOrigin);
       const close = (): void =>
         void peer.process.request(() => peer.process.served === peer.served && snapshot.close());
       return { ...snapshot, chunks: this.#stream(peer, snapshot.chunks[Symbol.asyncIterator]()), close };
@@ -73,22 +77,32 @@ export class RemoteSource implements ArchiveSource {
       yield chunk;
   }
 
-  /** Tries each replica once. */
-  async #askAny<T>(kind: string, call: (source: ArchiveSource, peer: Peer) => Promise<T>): Promise<T> {
+  /** Tries each replica once. `poorness` ranks the answers that another replica may improve on, and is -1 for any other. */
+  async #askAny<T>(
+    kind: string,
+    call: (source: ArchiveSource, peer: Peer) => Promise<T>,
+    poorness: (value: T) => number = () => -1,
+  ): Promise<T> {
     const { cluster, prng } = this.#options;
     const { replicas } = cluster;
     const isLoyal = cluster.isDraining || chance(prng, LOYALTY);
     const first = (isLoyal ? this.#last.get(kind) : undefined) ?? prng.between(0, replicas.length - 1);
     let failure: unknown = null;
+    const poor: T[] = [];
     for (const process of [...replicas.slice(first), ...replicas.slice(0, first)]) {
       try {
         const value = await this.#ask(process, call);
-        this.#last.set(kind, replicas.indexOf(process));
-        return value;
+        const rank = poorness(value);
+        if (rank < 0) {
+          this.#last.set(kind, replicas.indexOf(process));
+          return value;
+        }
+        poor[rank] = value;
       } catch (error) {
         failure = error;
       }
     }
+    if (poor.length > 0) return poor.find(() => true) as T;
     throw failure;
   }
 

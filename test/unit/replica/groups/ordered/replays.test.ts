@@ -67,7 +67,7 @@ class Group {
       requestTimeoutMs: 5000,
       stats: createMemberStats(),
       prng: createPrng(1),
-      time: { isReady: () => true, isUsed: false },
+      time: { isReady: () => true, isWanted: false },
       executor: { passes: () => false, propose: (each) => each.submit(each.payload), takeReceipt: () => null },
       member: {
         state,

@@ -33,7 +33,7 @@ class Bench implements WriteWaiter {
     },
     wake: () => undefined,
     noLeader: () => new KvorumError('no_leader'),
-    time: { isReady: () => true, isUsed: false },
+    time: { isReady: () => true, isWanted: false },
     self: replicaId('n2'),
     member: {
       state: { damage: null, revision: revision(0) },

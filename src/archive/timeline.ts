@@ -1,0 +1,64 @@
+/** Gives the batches of a chain their times in the archive (FORMAT.md, "Time"). */
+import type { Chain, Deletion, Span } from './contents.js';
+import { deletionIn } from './deletions.js';
+import type { LoggedBatch, LogPage } from './source.js';
+
+/** The end of a gap that goes on. */
+const OPEN = Number.MAX_SAFE_INTEGER;
+/** Correct clocks agree within this time (replica/groups/common/TIME.md). */
+const SKEW_MS_MAX = 2000;
+
+export type ChainTimes = Pick<Chain, 'fromMs' | 'gaps' | 'lastMs' | 'toMs'>;
+
+export interface TimedPage {
+  readonly times: ChainTimes;
+  readonly batches: readonly LoggedBatch[];
+  /** Each with the timestamp that its batch has in the log. */
+  readonly deletions: readonly (Pick<Deletion, 'action' | 'beforeMs' | 'detail'> & { readonly stampMs: number })[];
+}
+
+export function hasOpenGap({ gaps = [] }: Pick<Chain, 'gaps'>): boolean {
+  return gaps.at(-1)?.[1] === OPEN;
+}
+
+function opened(gaps: readonly Span[], fromMs: number): readonly Span[] {
+  return hasOpenGap({ gaps }) ? gaps : [...gaps, [fromMs, OPEN]];
+}
+
+/** Ends an open gap just before `knownMs`. */
+function closed(gaps: readonly Span[], knownMs: number): readonly Span[] {
+  const [fromMs = 0, toMs] = gaps.at(-1) ?? [];
+  if (toMs !== OPEN) return gaps;
+  return fromMs < knownMs ? gaps.with(-1, [fromMs, knownMs - 1]) : gaps.slice(0, -1);
+}
+
+/**
+ * Times the batches of the chain's next page. `passedMs` is a time that had passed before the page was asked for.
+ *
+ * A batch is not earlier than the one before, and later than a time for which the chain was complete without it. A deletion
+ * gets the next millisecond, so that a time lies between it and all earlier writes. If a batch has no timestamp, or the
+ * replica's clock is behind `passedMs`, the time of the write is unknown: a gap then lasts until the next known time.
+ */
+export function timePage(chain: ChainTimes, page: LogPage, passedMs: number): TimedPage {
+  const isClockBehind = page.nowMs < passedMs - SKEW_MS_MAX;
+  const deletions: TimedPage['deletions'][number][] = [];
+  let { gaps = [], lastMs } = chain;
+  const batches = page.batches.map(({ payload, timeMs: stampMs }): LoggedBatch => {
+    const isKnown = stampMs > 0 && !isClockBehind;
+    lastMs = Math.max(isKnown ? Math.ceil(stampMs) : 0, chain.toMs + 1, lastMs);
+    const deletion = deletionIn(payload);
+    // The time just before a deletion stays restorable even in a gap, since the deletion's place in the log defines it.
+    if (isKnown || deletion !== null) gaps = closed(gaps, lastMs);
+    if (deletion !== null) deletions.push({ ...deletion, stampMs, beforeMs: lastMs++ });
+    if (!isKnown) gaps = opened(gaps, lastMs);
+    return { payload, timeMs: lastMs };
+  });
+  const isComplete = page.completeMs > 0 && !isClockBehind;
+  // Further batches may have the time of the last one.
+  const toMs = Math.max(chain.toMs, isComplete ? Math.floor(page.completeMs) : lastMs - 1);
+  if (isComplete) gaps = closed(gaps, toMs);
+  // A snapshot has no write that is later than the first read after it, or than a timestamp after it.
+  const isDated = isComplete || (!isClockBehind && page.batches.some(({ timeMs }) => timeMs > 1));
+  const fromMs = chain.fromMs > 0 || !isDated ? chain.fromMs : Math.max(isComplete ? toMs : lastMs, passedMs);
+  return { times: { fromMs, toMs, lastMs, gaps: gaps.length > 0 ? gaps : undefined }, batches, deletions };
+}

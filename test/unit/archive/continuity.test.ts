@@ -1,0 +1,221 @@
+/** A production archiver beside a virtual cluster: the times around creations, splits, drops and forced promotions. */
+import { Buffer } from 'node:buffer';
+import t, { type Test } from 'tap';
+import { localSource } from '../../../src/api/archive-source.js';
+import { submitted } from '../../../src/api/resp/keyspace-promises.js';
+import { Archiver } from '../../../src/archive/archiver.js';
+import { recordsOf, type Contents } from '../../../src/archive/contents.js';
+import { deletionsOf, planAt, restorableSpans } from '../../../src/archive/coverage.js';
+import { backupAt } from '../../../src/archive/replay.js';
+import { openArchive } from '../../../src/archive/segments.js';
+import { DOUBTFUL_BREAKS, type ArchiveSource } from '../../../src/archive/source.js';
+import type { ArchiveTarget } from '../../../src/archive/target.js';
+import { frozenTarget } from '../../../src/lab/sim/clients/archive/target.js';
+import { adminOf } from '../../../src/replica/routing/keyspace-admin.js';
+import { SimulatedFileSystem } from '../../../src/storage/memory/simulated-file-system.js';
+import { RunHost, RunStore } from '../../../src/storage/runs/index.js';
+import { VirtualCluster, type TopologyFields } from '../../fixtures/virtual-cluster.js';
+
+/** Times in the archive are whole milliseconds, and a batch may be moved behind the end of a read. */
+const ROUNDING_MS = 2;
+
+class Archived {
+  readonly cluster: VirtualCluster;
+  readonly notices: string[] = [];
+  /** The acknowledged writes, with the cluster times of their requests and replies. */
+  readonly writes: { readonly key: string; readonly sentMs: number; readonly doneMs: number }[] = [];
+  readonly #objects = new Map<string, Uint8Array>();
+  readonly #target: ArchiveTarget = {
+    ...frozenTarget(this.#objects),
+    put: (name, content) => Promise.resolve(void this.#objects.set(name, content)),
+  };
+  #writers = 0;
+  stop = (): Promise<void> => Promise.resolve();
+
+  constructor(cluster: VirtualCluster) {
+    this.cluster = cluster;
+  }
+
+  static async start(t: Test, topology: TopologyFields = {}): Promise<Archived> {
+    let archived: Archived | undefined;
+    const owner = { error: t.error, teardown: (stop: () => unknown) => t.teardown(() => archived?.stop().then(stop)) };
+    archived = new Archived(await VirtualCluster.start(owner, { hasDisks: true, topology }));
+    archived.run();
+    await archived.caughtUp();
+    return archived;
+  }
+
+  get router() {
+    return this.cluster.running.at(-1)!.router;
+  }
+
+  get nowMs(): number {
+    return Math.floor(this.router.nowMs());
+  }
+
+  /** Asks one replica after another, as the archiver's client does. */
+  async #ask<T>(call: (source: ArchiveSource) => Promise<T>): Promise<T> {
+    const poor: T[] = [];
+    let failure: unknown;
+    for (const { router } of this.cluster.running.toReversed()) {
+      try {
+        const answer = await call(localSource(router));
+        const rank = DOUBTFUL_BREAKS.indexOf(answer as never);
+        if (rank < 0) return answer;
+        poor[rank] = answer;
+      } catch (error) {
+        failure = error;
+      }
+    }
+    if (poor.length > 0) return poor.find(() => true)!;
+    throw failure;
+  }
+
+  run(): void {
+    const archiver = new Archiver({
+      ...this.cluster.time,
+      source: {
+        catalog: () => this.#ask((source) => source.catalog()),
+        libraries: () => this.#ask((source) => source.libraries()),
+        report: (report) => this.#ask((source) => source.report(report)),
+        openSnapshot: (...args) => this.#ask((source) => source.openSnapshot(...args)),
+        readLog: (...args) => this.#ask((source) => source.readLog(...args)),
+        readCopy: (partition) => localSource(this.router).readCopy(partition),
+      },
+      target: this.#target,
+      keepMs: 3_600_000,
+      copyEveryMs: 3_600_000,
+      newWriter: () => `w${++this.#writers}`,
+      onNotice: (text) => this.notices.push(text),
+      tuning: { busyMs: 300, idleMs: 300 },
+    });
+    const running = archiver.run();
+    this.stop = () => (archiver.stop(), running);
+  }
+
+  /** Resolves to the contents once they restore a time after the call. */
+  caughtUp(): Promise<Contents> {
+    const { nowMs } = this;
+    return this.cluster.until('the archive', async () => {
+      const { contents } = await openArchive(this.#target);
+      return contents !== null && (restorableSpans(contents).at(-1)?.[1] ?? 0) > nowMs + ROUNDING_MS && contents;
+    });
+  }
+
+  async put(keyspace: string): Promise<void> {
+    const [key, sentMs] = [`key-${this.writes.length}-`, this.nowMs];
+    await submitted(this.router.keyspace(keyspace)!, { operations: [{ op: 'put', key, value: Buffer.from('v') }] });
+    this.writes.push({ key, sentMs, doneMs: this.nowMs });
+  }
+
+  /** Writes every 10 ms until `event` is over, and five times more. */
+  async writeDuring(keyspace: string, event: Promise<unknown>): Promise<void> {
+    let left = Infinity;
+    const over = event.finally(() => (left = 5));
+    for (; left-- > 0; await this.cluster.sleep(10)) await this.put(keyspace);
+    await over;
+  }
+
+  async keysAt(contents: Contents, atMs: number): Promise<ReadonlySet<string>> {
+    const fs = new SimulatedFileSystem();
+    const host = new RunHost({ fs, scheduler: this.cluster.time.scheduler, jobs: 'none' });
+    const stores: RunStore[] = [];
+    const newStore = (): RunStore => {
+      fs.makeDirSync(`/${stores.length}`);
+      return stores[stores.push(new RunStore(host, `/${stores.length}`)) - 1]!;
+    };
+    const options = { target: this.#target, contents, newStore, isForRestore: true, withUsers: true };
+    const frames: Uint8Array[] = [];
+    for await (const bytes of backupAt(planAt(contents, atMs).choices, atMs, options)) frames.push(bytes);
+    for (const store of stores) await store.close();
+    return new Set(
+      Buffer.concat(frames)
+        .toString('latin1')
+        .match(/key-\d+-/g),
+    );
+  }
+
+  /** The times between the writes whose restores lack an earlier write, or have a later one. */
+  async wrongTimes(contents: Contents): Promise<readonly number[]> {
+    const wrong: number[] = [];
+    for (const atMs of this.writes.map(({ doneMs }) => doneMs + ROUNDING_MS + 1)) {
+      const keys = await this.keysAt(contents, atMs);
+      const isWrong = this.writes.some(({ doneMs, key, sentMs }) =>
+        keys.has(key) ? sentMs > atMs + ROUNDING_MS : doneMs < atMs - ROUNDING_MS,
+      );
+      if (isWrong) wrong.push(atMs);
+    }
+    return wrong;
+  }
+}
+
+for (const engine of ['raft', 'semisync']) {
+  t.test(`${engine}: a creation and two splits leave no gap, and a drop loses no write`, async (t) => {
+    const archived = await Archived.start(t);
+    const system = archived.router.system!;
+    await system.create('shop', { engine, partitions: 2 });
+    await archived.writeDuring('shop', Promise.resolve());
+    for (let split = 0; split < 2; split++) {
+      await archived.caughtUp();
+      await archived.writeDuring('shop', system.split('shop'));
+    }
+    const before = await archived.caughtUp();
+    t.equal(restorableSpans(before).length, 1);
+    t.strictSame(await archived.wrongTimes(before), []);
+
+    await archived.writeDuring('shop', Promise.resolve());
+    await archived.put('shop');
+    await system.drop('shop');
+    await archived.cluster.sleep(1000);
+    const after = await archived.caughtUp();
+    const [drop, ...others] = deletionsOf(after);
+    t.strictSame([drop?.action, drop?.keyspaces, others], ['drop', ['shop'], []]);
+    t.equal(restorableSpans(after)[0]?.[1], drop?.beforeMs);
+    t.strictSame(await archived.keysAt(after, drop!.beforeMs), new Set(archived.writes.map(({ key }) => key)));
+    t.strictSame(archived.notices, ['archiving cluster local to s3://simulated/archive']);
+  });
+}
+
+t.test('a keyspace that is created and dropped while no archiver runs leaves a gap', async (t) => {
+  const archived = await Archived.start(t);
+  const system = archived.router.system!;
+  await archived.stop();
+  await system.create('brief', {});
+  await archived.put('brief');
+  await archived.cluster.sleep(10);
+  const atMs = archived.nowMs;
+  await archived.cluster.sleep(10);
+  await system.drop('brief');
+  await system.create('brief', {});
+  archived.run();
+  const contents = await archived.caughtUp();
+  const has = (names: readonly string[]) => restorableSpans(contents, names).some(([a, b]) => a <= atMs && atMs <= b);
+  t.strictSame([has([]), has(['brief']), has(['default'])], [false, false, true]);
+  t.strictSame(planAt(contents, atMs).lacking, ['brief']);
+});
+
+t.test('after a forced promotion the past has the lost write, and the newest state is the survivor', async (t) => {
+  const archived = await Archived.start(t, { keyspaces: { default: { engine: 'semisync', writeQuorum: 1 } } });
+  const { cluster } = archived;
+  const put = (name: string, key: string) =>
+    submitted(cluster.node(name).keyspace, { operations: [{ op: 'put', key, value: Buffer.from('v') }] });
+  await cluster.lead('n1');
+  await put('n1', 'key-1-');
+  await archived.caughtUp();
+  await cluster.stop('n3');
+  await put('n1', 'key-2-');
+  const lostMs = restorableSpans(await archived.caughtUp()).at(-1)![1];
+  await Promise.all([cluster.stop('n1'), cluster.stop('n2')]);
+  const survivor = await cluster.start('n3');
+  await adminOf(survivor.keyspace).semisync!.promote(true, 1);
+  await cluster.start('n2');
+  await cluster.until('the new leader', () => cluster.node('n2').keyspace.leader()?.id === survivor.id);
+  await put('n3', 'key-3-');
+  const contents = await archived.caughtUp();
+  t.strictSame(
+    recordsOf(contents, 'chain').map(({ end }) => end),
+    ['diverged', null],
+  );
+  t.strictSame(await archived.keysAt(contents, lostMs), new Set(['key-1-', 'key-2-']));
+  t.strictSame(await archived.keysAt(contents, Infinity), new Set(['key-1-', 'key-3-']));
+});

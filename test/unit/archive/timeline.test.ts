@@ -1,0 +1,53 @@
+import t from 'tap';
+import { commandOf } from '../../../src/api/resp/across/move-side.js';
+import { timePage, type ChainTimes } from '../../../src/archive/timeline.js';
+import { BatchBuilder } from '../../../src/kv/batch-builder.js';
+
+function batchOf(...words: [string, ...string[]]): Uint8Array {
+  const builder = new BatchBuilder(true);
+  builder.addCommand(commandOf([words]));
+  return builder.take();
+}
+
+const [WRITE, FLUSH] = [batchOf('incr', 'a'), batchOf('flushdb')];
+const CHAIN: ChainTimes = { fromMs: 50_000, toMs: 100_000, lastMs: 90_000 };
+const OPEN = Number.MAX_SAFE_INTEGER;
+
+/** Times a complete page that a replica has read at `nowMs` by its own clock. */
+function timed(chain: ChainTimes, nowMs: number, ...batches: (readonly [number, Uint8Array])[]) {
+  const cursor = { group: 'default/0', index: 1, term: 1, termId: 1 };
+  const page = { batches: batches.map(([timeMs, payload]) => ({ timeMs, payload })), cursor, revision: 1 };
+  return timePage(chain, { ...page, completeMs: nowMs, nowMs }, 100_000);
+}
+
+t.test('a write without a timestamp opens a gap up to the next known time', (t) => {
+  const { batches, times } = timed(CHAIN, 100_300, [100_050, WRITE], [0, WRITE], [100_200, WRITE], [0, WRITE]);
+  t.strictSame(
+    batches.map(({ timeMs }) => timeMs),
+    [100_050, 100_050, 100_200, 100_200],
+  );
+  t.strictSame(times.gaps, [
+    [100_050, 100_199],
+    [100_200, 100_299],
+  ]);
+  t.equal(timed(CHAIN, 100_300, [1, WRITE]).times.gaps, undefined, 'unless it only raises the feature level');
+  t.end();
+});
+
+t.test('writes while the clock is behind open a gap, which spares the time before a flush', (t) => {
+  const behind = timed(CHAIN, 40_000, [39_000, WRITE]).times;
+  t.strictSame(behind, { fromMs: 50_000, toMs: 100_000, lastMs: 100_001, gaps: [[100_001, OPEN]] });
+  t.strictSame(timed(behind, 160_000).times, { ...behind, toMs: 160_000, gaps: [[100_001, 159_999]] });
+  const flushed = timed(behind, 41_000, [40_500, FLUSH]);
+  t.strictSame([flushed.deletions[0]?.beforeMs, flushed.times.gaps], [100_001, [[100_002, OPEN]]]);
+  t.equal(timed(timed(CHAIN, 40_000).times, 160_000).times.gaps, undefined, 'an idle partition has none');
+  t.equal(timed(CHAIN, 99_000, [98_500, WRITE]).times.gaps, undefined, 'nor has one whose clock is merely skewed');
+  t.end();
+});
+
+t.test('a snapshot serves no time before a clock is right', (t) => {
+  const behind = timed({ fromMs: 0, toMs: 0, lastMs: 0 }, 40_000, [39_000, WRITE]).times;
+  t.equal(behind.fromMs, 0);
+  t.hasStrict(timed(behind, 160_000).times, { fromMs: 160_000, toMs: 160_000 });
+  t.end();
+});
