@@ -35,6 +35,8 @@ const BEHIND = archived(
   [-HOUR_MS, 0, 0],
 );
 
+const CONTINUITY = 'test/unit/archive/continuity.test.ts';
+
 export const ARCHIVE_MUTANTS: readonly Mutant[] = [
   {
     name: 'replay-one-batch-too-far',
@@ -97,5 +99,26 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     plan: BEHIND,
     by: ['restore-not-later', 'restore-complete'],
     edits: [edit('archive/chains', 'this.#add(id, page, passedMs)', 'this.#add(id, page, 0)')],
+  },
+  {
+    name: 'unseen-keyspace-ignored',
+    title: 'a keyspace that was created and dropped while no archiver ran is left out of a restore without an error',
+    rule: 'none',
+    test: CONTINUITY,
+    edits: [edit('archive/catalog', 'for (const keyspace of unseen)', 'for (const keyspace of [])')],
+  },
+  {
+    name: 'log-tail-forgotten',
+    title: 'a replica forgets the last entries of a group that is split or dropped',
+    rule: 'none',
+    test: CONTINUITY,
+    edits: [edit('replica/control/metadata/system-group', 'this.#keepTail(member);', '')],
+  },
+  {
+    name: 'first-writes-untimed',
+    title: 'the first writes to a new keyspace of an archived cluster have no timestamps',
+    rule: 'none',
+    test: CONTINUITY,
+    edits: [edit('replica/groups/ordered/ordered-writes', 'time.isWanted', 'time.isUsed')],
   },
 ];

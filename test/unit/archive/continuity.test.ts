@@ -67,7 +67,7 @@ class Archived {
         failure = error;
       }
     }
-    if (poor.length > 0) return poor.find(() => true)!;
+    if (poor.length > 0) return Object.values(poor)[0]!;
     throw failure;
   }
 

@@ -90,7 +90,7 @@ class Replicas {
       }
     }
     this.#lastServed.delete(request.subject);
-    if (poor.length > 0) return poor.find(() => true) as Result;
+    if (poor.length > 0) return Object.values(poor)[0] as Result;
     throw failureOf(errors);
   }
 

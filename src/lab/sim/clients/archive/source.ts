@@ -102,7 +102,7 @@ export class RemoteSource implements ArchiveSource {
         failure = error;
       }
     }
-    if (poor.length > 0) return poor.find(() => true) as T;
+    if (poor.length > 0) return Object.values(poor)[0] as T;
     throw failure;
   }
 
