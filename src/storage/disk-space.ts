@@ -84,6 +84,8 @@ type Accepted = 'all' | 'deletes' | 'nothing' | 'gone';
  * that the memtables will take when they are flushed counts as used.
  */
 export class DiskSpace {
+  /** Counts the times at which the disk has begun to take writes again. */
+  reliefs = 0;
   readonly #options: DiskSpaceOptions;
   #accepted: Accepted = 'all';
   #refusal: KvorumError | null = null;
@@ -229,6 +231,7 @@ export class DiskSpace {
     this.#accepted = accepted;
     this.#room = this.#roomNow();
     if (hasChanged) {
+      if (accepted === 'all') this.reliefs++;
       this.#refusal = this.#refusalNow();
       this.#options.onChanged(this.#refusal);
     }

@@ -52,10 +52,8 @@ class InFlight {
 export interface DiskRoomsOptions {
   readonly self: ReplicaId;
   readonly clock: Clock;
-  readonly space: Pick<
-    DiskSpace,
-    'addUnflushed' | 'beginFlush' | 'left' | 'pendingBytes' | 'refresh' | 'refusal' | 'room'
-  >;
+  readonly space: Partial<Pick<DiskSpace, 'reliefs'>> &
+    Pick<DiskSpace, 'addUnflushed' | 'beginFlush' | 'left' | 'pendingBytes' | 'refresh' | 'refusal' | 'room'>;
   /** Called when the replica begins to ignore entries (true), and when it has room for them again (false). */
   onLagging(isLagging: boolean): void;
   /** Called when a request is refused for lack of room on this replica's disk. */

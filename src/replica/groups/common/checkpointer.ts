@@ -80,7 +80,7 @@ const RECLAIM_STATE_BYTES_MIN = 1024 * 1024;
  */
 const REPORT_STEP = { bytesMax: 16 * 1024, share: 1 / 16 } as const;
 
-/** The pause between attempts to write a checkpoint on a full disk. */
+/** The pause between attempts to write a checkpoint on a full disk. It ends early once the disk takes writes again. */
 const FULL_PAUSE_MS = 10_000;
 
 /** The size of a flush below which it is not worth its fsyncs on a disk that is filling up, unless it holds tombstones. */
@@ -149,8 +149,8 @@ export class Checkpointer implements Flushable {
   #deletesSinceMs: number | null = null;
   /** The time since which the log has entries after the last checkpoint; null while it has none. */
   #entriesSinceMs: number | null = null;
-  /** No checkpoint starts before this time, after one has failed on a full disk. */
-  #notBeforeMs = 0;
+  /** The pause after a checkpoint has failed on a full disk, with the disk's count of reliefs at the failure. */
+  #pause: { readonly untilMs: number; readonly reliefs: number | undefined } | null = null;
   /** The keys of the checkpoint records that changed since `takeWritten`; null while they are not tracked. */
   #written: Set<string> | null = null;
   /** The order that the running checkpoint carries out; null for an ordinary checkpoint. */
@@ -240,9 +240,13 @@ export class Checkpointer implements Flushable {
     this.#written = null;
   }
 
+  get #isPaused(): boolean {
+    const pause = this.#pause;
+    return pause !== null && this.#nowMs < pause.untilMs && this.#options.member.disks?.space.reliefs === pause.reliefs;
+  }
+
   get mayStart(): boolean {
-    if (this.#notBeforeMs > 0 && this.#nowMs < this.#notBeforeMs) return false;
-    return !this.#locked && this.#options.kv().isSettled !== false;
+    return !this.#isPaused && !this.#locked && this.#options.kv().isSettled !== false;
   }
 
   get due(): boolean {
@@ -398,7 +402,7 @@ export class Checkpointer implements Flushable {
   }
 
   get #stallCause(): string {
-    if (this.#nowMs < this.#notBeforeMs) return 'disk space for a checkpoint';
+    if (this.#isPaused) return 'disk space for a checkpoint';
     if (this.#isHeld) return 'the copy of a split, a snapshot or a digest, which excludes checkpoints';
     return 'a checkpoint: check the disk';
   }
@@ -457,7 +461,7 @@ export class Checkpointer implements Flushable {
     this.#options.stats.checkpointsFailed++;
     const isTemporary = isDiskFull(error) || error instanceof LongKeyError;
     if (!isTemporary || this.#options.member.log.failed !== null) return false;
-    this.#notBeforeMs = this.#nowMs + FULL_PAUSE_MS;
+    this.#pause = { untilMs: this.#nowMs + FULL_PAUSE_MS, reliefs: this.#options.member.disks?.space.reliefs };
     return true;
   }
 

@@ -8,6 +8,7 @@ import { MemtableBudget } from '../../../../../src/replica/groups/common/memtabl
 import type { MemberOptions } from '../../../../../src/replica/groups/common/options.js';
 import { createMemberStats } from '../../../../../src/replica/groups/common/stats.js';
 import { MemoryCheckpoint } from '../../../../../src/storage/memory/memory-checkpoint.js';
+import { storageError } from '../../../../../src/storage/runs/errors.js';
 import { formedBy } from '../../../../fixtures/membership.js';
 import { memberOptions } from '../../../../fixtures/replica/member-options.js';
 
@@ -363,4 +364,16 @@ t.test('a checkpoint that is cancelled while it waits for its turn compacts no l
   second.checkpointer.cancel();
   await reclaimed;
   t.strictSame([second.member.store.mark, cut.calls.length], [null, 0]);
+});
+
+t.test('the pause after a checkpoint on a full disk ends when the disk takes writes again', async (t) => {
+  const store = new MemoryCheckpoint();
+  store.write = () => Promise.reject(storageError('1.run', Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' })));
+  const space = { reliefs: 0, beginFlush: () => () => undefined, addUnflushed: () => undefined };
+  const { apply, checkpoint, checkpointer } = stage(0, 10, {}, { store, disks: { space } as never });
+  apply(A, 1);
+  await checkpoint();
+  t.equal(checkpointer.mayStart, false);
+  space.reliefs++;
+  t.equal(checkpointer.mayStart, true);
 });
