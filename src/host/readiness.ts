@@ -48,11 +48,16 @@ export function groupChecks(sources: ReadinessSources, only?: ReadonlySet<GroupI
     sources.replica.system?.holds(member.group) !== false &&
     sources.replica.repair.serves(member.group);
   const all = new Map<string, HealthCheck[]>();
-  const add = (member: { readonly group: GroupId }, own: string | null, detail: string): void => {
+  const add = (member: Ordered | LeaderlessMember, own: string | null, detail: string): void => {
     const trouble = sources.replica.declared?.waitsBecause(member.group) ?? own;
     const { keyspace } = parseGroupId(member.group);
     const checks = all.get(keyspace);
-    const check = { name: `group ${groupLabel(member.group)}`, ok: trouble === null, detail: trouble ?? detail };
+    const check = {
+      name: `group ${groupLabel(member.group)}`,
+      ok: trouble === null,
+      detail: trouble ?? detail,
+      ...(trouble !== null && !isLeaderless(member) && ({ namesPeers: true } as const)),
+    };
     if (checks === undefined) all.set(keyspace, [check]);
     else checks.push(check);
   };
@@ -141,7 +146,7 @@ function ofPartitions(keyspace: string, checks: readonly HealthCheck[]): HealthC
     example === undefined
       ? `${checks.length} partitions`
       : `${failed.length} of ${checks.length} partitions; ${example.name}: ${example.detail}`;
-  return { name: `keyspace ${keyspace}`, ok: failed.length === 0, detail };
+  return { ...example, name: `keyspace ${keyspace}`, ok: failed.length === 0, detail };
 }
 
 function progressOf(

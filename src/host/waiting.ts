@@ -18,7 +18,7 @@ export function reasonToWait({ replica, router }: Readiness): string | null {
   const failed = router.readiness().find(({ ok }) => !ok);
   if (failed === undefined) return null;
   const missing = router.links().flatMap(({ connected, peer }) => (connected ? [] : [peer]));
-  const named = missing.length === 0 || missing.some((peer) => failed.detail.includes(peer));
+  const named = missing.length === 0 || failed.namesPeers === true;
   return named ? failed.detail : `${failed.detail}; not connected to ${missing.join(', ')}`;
 }
 

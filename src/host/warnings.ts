@@ -17,7 +17,6 @@ import { OrderedMember } from '../replica/groups/ordered/member.js';
 import type { Replica } from '../replica/loop/replica.js';
 import type { Router } from '../replica/router.js';
 import type { Certificates } from '../tls/certificates.js';
-import { isAbsence } from '../transport/link-counters.js';
 import type { Transport } from '../transport/transport.js';
 import { partitionWarnings } from './partition-warnings.js';
 import { repairWarnings } from './repair-warnings.js';
@@ -164,7 +163,7 @@ export class Warnings {
     return transport
       .status()
       .filter(({ peer }) => !replica.addresses.isRemoved(peer))
-      .filter(({ lastError, peer }) => !mayBeAbsent(peer) || !isAbsence(lastError ?? ''));
+      .filter(({ isAbsent, peer }) => !mayBeAbsent(peer) || isAbsent !== true);
   }
 
   #certificates(): NonNullable<Vitals['certificates']> {

@@ -23,6 +23,8 @@ export interface HealthCheck {
   readonly name: string;
   readonly ok: boolean;
   readonly detail: string;
+  /** Set on a failed check whose `detail` already names the unreachable peers that cause the failure. */
+  readonly namesPeers?: true;
 }
 
 export type CopyState = 'damaged' | 'rebuilding';

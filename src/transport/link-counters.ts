@@ -12,6 +12,7 @@ export class LinkCounters {
   receivedBytes = 0;
   reconnects = 0;
   lastError: string | null = null;
+  private isAbsent = false;
   private readonly closedBy = new Map<string, number>();
 
   /** Counts a connection that was closed or refused, or messages that were dropped, by its reason. */
@@ -23,6 +24,7 @@ export class LinkCounters {
   closed(reason: string, detail: string): void {
     this.count(reason);
     this.lastError = `${reason}: ${detail}`;
+    this.isAbsent = isAbsence(reason);
   }
 
   reasons(): Readonly<Record<string, number>> {
@@ -32,11 +34,20 @@ export class LinkCounters {
   status(peer: ReplicaId, address: string, connected: boolean, queuedBytes: number): PeerLinkStatus {
     const { sentFrames, sentBytes, receivedFrames, receivedBytes, reconnects, lastError } = this;
     const traffic = { sentFrames, sentBytes, receivedFrames, receivedBytes, reconnects };
-    return { peer, address, connected, queuedBytes, ...traffic, closedBy: this.reasons(), lastError };
+    return {
+      peer,
+      address,
+      connected,
+      queuedBytes,
+      ...traffic,
+      closedBy: this.reasons(),
+      lastError,
+      ...(this.isAbsent && { isAbsent: true }),
+    };
   }
 }
 
-/** Whether a close reason, or a link's `lastError`, shows only that no process answers at the peer's address. */
+/** Whether a close reason shows only that no process answers at the peer's address. */
 export function isAbsence(reason: string): boolean {
-  return /^(unreachable|handshake_timeout)\b/.test(reason);
+  return reason === 'unreachable' || reason === 'handshake_timeout';
 }

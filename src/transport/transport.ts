@@ -181,6 +181,8 @@ export interface PeerLinkStatus {
   /** Counts of closed or refused connections by reason: bad_magic, bad_crc, frame_too_large, wrong_cluster, … */
   readonly closedBy: Readonly<Record<string, number>>;
   readonly lastError: string | null;
+  /** True if `lastError` shows only that no process answers at the peer's address. */
+  readonly isAbsent?: boolean;
   /** The peer protocol version of the current or last connection; absent if there never was one. */
   readonly version?: number;
   /** Set while the link is up and uses TLS. */

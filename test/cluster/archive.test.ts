@@ -1,6 +1,5 @@
 import { cpSync, readdirSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import type { Overview } from '../../src/cli/transfer/archive/overview.js';
 import { connect } from '../../src/client/client.js';
@@ -33,7 +32,6 @@ function archiverOf(t: Test, target: string, cluster: Cluster): Server {
 function caughtUp(target: string): Promise<Overview> {
   const now = new Date(Date.now() + 1).toISOString();
   const show = async (): Promise<Overview | false | undefined> => {
-    await sleep(500);
     const { exit, stdout } = await run(['archive', 'show', target, '-o', 'json']);
     const overview = exit === 0 ? (JSON.parse(stdout) as Overview) : undefined;
     return (overview?.restorable.at(-1)?.to ?? '') >= now && overview;

@@ -4,19 +4,22 @@ import { loadTopology } from '../../../src/config/load.js';
 import { Launcher } from '../../../src/host/launcher.js';
 import { reasonToWait } from '../../../src/host/waiting.js';
 
+const NAMING = 'waiting for n2, n3';
+
 t.test('what a replica waits for names the replicas that are missing', async (t) => {
   const reason = (detail: string | null, ...missing: string[]): string | null =>
     reasonToWait({
       router: {
         readiness: () => [
           { name: 'disk', ok: true, detail: '' },
-          { name: 'x', ok: detail === null, detail: detail ?? '' },
+          { name: 'x', ok: detail === null, detail: detail ?? '', ...(detail === NAMING && { namesPeers: true }) },
         ],
         links: () => ['n2', 'n3'].map((peer) => ({ peer, connected: !missing.includes(peer) })),
       },
     });
   t.equal(reason(null, 'n2'), null, 'a majority is enough');
-  t.equal(reason('waiting for n2, n3', 'n2', 'n3'), 'waiting for n2, n3');
+  t.equal(reason(NAMING, 'n2', 'n3'), NAMING);
+  t.equal(reason('n20 is slow', 'n2'), 'n20 is slow; not connected to n2');
   t.equal(reason('no leader is known', 'n2', 'n3'), 'no leader is known; not connected to n2, n3');
   t.equal(reason('no leader is known'), 'no leader is known');
 });

@@ -1,6 +1,5 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
-import { isAbsence } from '../../../transport/link-counters.js';
 import { PROVEN_CLONE } from '../../../transport/tcp/clones.js';
 import type { PeerLinkStatus } from '../../../transport/transport.js';
 
@@ -19,7 +18,7 @@ export interface RefusalsOptions {
   agrees(peer: ReplicaId): boolean;
   /** See Forgotten.describe. */
   rollback(): string | null;
-  links(): readonly Pick<PeerLinkStatus, 'address' | 'connected' | 'lastError' | 'peer'>[];
+  links(): readonly Pick<PeerLinkStatus, 'address' | 'connected' | 'isAbsent' | 'peer'>[];
 }
 
 /** The refusals that state a fact about the refused process, and so need no majority. */
@@ -69,8 +68,7 @@ export class Refusals {
   onDialFailed(peer: ReplicaId): void {
     const refusal = this.#byPeer.get(peer);
     if (refusal?.code !== 'duplicate_replica' || refusal.text.startsWith(PROVEN_CLONE)) return;
-    if (this.#options.links().some((link) => link.peer === peer && isAbsence(link.lastError ?? '')))
-      this.#byPeer.delete(peer);
+    if (this.#options.links().some((link) => link.peer === peer && link.isAbsent === true)) this.#byPeer.delete(peer);
   }
 
   /** The refusals that count against this replica. An unknown replica may only have yet to be added. */

@@ -238,7 +238,8 @@ export class Founding {
   check(isRefused: boolean): HealthCheck {
     const name = 'formation';
     if (this.servesUnfounded) return { name, ok: true, detail: this.unfoundedText };
-    if (!this.isDone || (this.bootstrap?.blocker ?? null) !== null) return { name, ok: false, detail: this.#detail() };
+    if (!this.isDone || (this.bootstrap?.blocker ?? null) !== null)
+      return { name, ok: false, detail: this.#detail(), namesPeers: true };
     if (!isRefused && this.#isUnadded) return { name, ok: false, detail: this.#unaddedState };
     if (this.bootstrap !== null)
       return { name, ok: true, detail: this.bootstrap.joined ? 'joins a cluster that exists' : 'formed' };

@@ -168,6 +168,8 @@ export class IncarnationLinks extends WrappedTransport {
     const lastError = 'it presents another data directory than the one that the cluster knows';
     return this.inner
       .status()
-      .map((link) => (this.isQuarantined(link.peer) ? { ...link, connected: false, lastError } : link));
+      .map((link) =>
+        this.isQuarantined(link.peer) ? { ...link, connected: false, isAbsent: false, lastError } : link,
+      );
   }
 }
