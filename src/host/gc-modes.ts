@@ -11,26 +11,35 @@ export const QUIET_MS = 30_000;
  */
 const SEMI_SPACE_MIB_MIN = 4;
 
+interface ModeFlag {
+  readonly quiet: string;
+  readonly busy: string;
+}
+
 /**
  * V8 reads these flags at each decision, so a change takes effect at once. The values for `busy` are its defaults.
  * --optimize-for-size would also shrink the heap, but each of its collections discards about 100 optimized functions.
  */
-const MODE_FLAGS = [
-  // Marking starts after a tenth of the growth that --heap-growing-percent allows.
-  { quiet: '--incremental-marking-soft-trigger=10', busy: '--incremental-marking-soft-trigger=0' },
-  // V8 grows the young generation by the bytes that have survived, however slowly, and every log entry survives.
-  { quiet: '--semi-space-growth-factor=1', busy: '--semi-space-growth-factor=2' },
-] as const;
+function collectorFlags(nodeMajor: number): readonly ModeFlag[] {
+  // Marking starts after this percentage of the growth that --heap-growing-percent allows. Node.js 24 leaves buffers out
+  // of that growth, and a follower drops twice as many bytes of buffers as of objects.
+  const percent = nodeMajor < 24 ? 10 : 3;
+  return [
+    { quiet: `--incremental-marking-soft-trigger=${percent}`, busy: '--incremental-marking-soft-trigger=0' },
+    // V8 grows the young generation by the bytes that have survived, however slowly, and every log entry survives.
+    { quiet: '--semi-space-growth-factor=1', busy: '--semi-space-growth-factor=2' },
+  ];
+}
 
 /**
  * At a trickle, optimizing code takes a third of the CPU time for minutes, and saves less. The quiet compiler therefore waits
  * until a function has run about 16 times as much. A larger --interrupt-budget would do that too, but each function keeps
  * its budget into the busy mode, which costs 15 % of the throughput. Later versions of Node.js lack these flags.
  */
-const NODE_20_FLAGS = [
+const NODE_20_FLAGS: readonly ModeFlag[] = [
   { quiet: '--ticks-before-optimization=64', busy: '--ticks-before-optimization=3' },
   { quiet: '--max-bytecode-size-for-early-opt=0', busy: '--max-bytecode-size-for-early-opt=81' },
-] as const;
+];
 
 export interface GcModesOptions {
   readonly scheduler?: Pick<Scheduler, 'after'>;
@@ -102,8 +111,9 @@ export class GcModes {
   }
 
   #enter(part: BusyPart, mode: 'busy' | 'quiet'): void {
-    const compilerFlags = this.#options.nodeVersion.startsWith('20.') ? NODE_20_FLAGS : [];
-    for (const flags of part === 'collector' ? MODE_FLAGS : compilerFlags) this.#set(flags[mode]);
+    const nodeMajor = Number.parseInt(this.#options.nodeVersion, 10);
+    const compilerFlags = nodeMajor === 20 ? NODE_20_FLAGS : [];
+    for (const flags of part === 'collector' ? collectorFlags(nodeMajor) : compilerFlags) this.#set(flags[mode]);
   }
 
   #set(flag: string): void {

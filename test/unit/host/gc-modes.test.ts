@@ -5,7 +5,7 @@ import { AllocationWatch } from '../../../src/host/allocation-watch.js';
 import { GcModes, QUIET_MS, type GcModesOptions } from '../../../src/host/gc-modes.js';
 
 const MIB = 1024 * 1024;
-const QUIET = ['--incremental-marking-soft-trigger=10', '--semi-space-growth-factor=1'];
+const QUIET = ['--incremental-marking-soft-trigger=3', '--semi-space-growth-factor=1'];
 const BUSY = ['--incremental-marking-soft-trigger=0', '--semi-space-growth-factor=2'];
 
 /** The modes in virtual time. */
@@ -69,6 +69,12 @@ t.test("the user's flags are left alone, in any spelling", async (t) => {
   modes.apply(3, 2);
   pass(QUIET_MS);
   t.strictSame(flags, QUIET.slice(1));
+});
+
+t.test('versions of Node.js that count buffers as growth let the quiet heap grow further', async (t) => {
+  const flags: string[] = [];
+  stage({ setFlag: (flag) => flags.push(flag), nodeVersion: '22.12.0' }).modes.apply(1, 2);
+  t.strictSame(flags.slice(1), ['--incremental-marking-soft-trigger=10', '--semi-space-growth-factor=1']);
 });
 
 t.test('Node.js 20 optimizes later in the quiet mode', async (t) => {
