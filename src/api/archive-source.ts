@@ -1,6 +1,14 @@
 /** One replica as the source of an archive. The HTTP routes and the simulator share it. */
 import { Buffer } from 'node:buffer';
-import type { ArchiveSource, Break, Catalog, Cursor, LogPage, PartitionSnapshot } from '../archive/source.js';
+import {
+  UNTIMED,
+  type ArchiveSource,
+  type Break,
+  type Catalog,
+  type Cursor,
+  type LogPage,
+  type PartitionSnapshot,
+} from '../archive/source.js';
 import type { SavedLibrary } from '../backup/documents.js';
 import { KvorumError } from '../base/errors/error.js';
 import { decodeBatch } from '../kv/batch-reader.js';
@@ -65,7 +73,8 @@ function completeMsOf(router: Router, askedMs: number): number {
 async function catalogOf(router: Router): Promise<Catalog> {
   requireLevel(router);
   const askedMs = router.nowMs();
-  const isCurrent = await catchUp(router);
+  // The list of keyspaces lags behind the system group while the children of a split are being written.
+  const isCurrent = (await catchUp(router)) && router.system?.isFollowed !== false;
   return {
     cluster: router.cluster,
     historyId: router.historyId ?? null,
@@ -85,14 +94,14 @@ async function librariesOf(router: Router): Promise<readonly SavedLibrary[]> {
 /** A batch that only raises the group's feature level has a few bytes. */
 const LEVEL_BATCH_BYTES_MAX = 8;
 
-/** See `LoggedBatch.timeMs`. */
+/** The cluster time at which a batch was logged, or one of UNTIMED. */
 function timeOfBatch(payload: Uint8Array, nowMs: number): number {
   const timeMs = timeOf(payload);
   if (timeMs > 0) return Math.min(nowMs, Math.round(timeMs + lagMsOf(lagOf(payload))));
   const batch = payload.length <= LEVEL_BATCH_BYTES_MAX ? decodeBatch(payload) : null;
   const isLevel = ({ calls, minRevision, operations }: Command): boolean =>
     operations.length === 0 && (calls ?? minRevision) === undefined;
-  return batch?.ok === true && batch.commands.every(isLevel) ? 1 : 0;
+  return batch?.ok === true && batch.commands.every(isLevel) ? UNTIMED.level : UNTIMED.write;
 }
 
 /** Reads from the partition's member, or from the tail that its group has left. */

@@ -3,8 +3,10 @@ import { createHash } from 'node:crypto';
 import type { SavedLibrary } from '../backup/documents.js';
 import { keyspaceIn, type SavedKeyspace } from '../backup/settings.js';
 import { KvorumError } from '../base/errors/error.js';
+import { DROPS_MAX } from '../replica/control/metadata/archive-notes.js';
 import { partitionName, type Chains } from './chains.js';
 import { recordsOf, type CatalogDocument, type Lifetime, type Summary } from './contents.js';
+import { freeMsOf } from './coverage.js';
 import type { ArchiveSource, Catalog } from './source.js';
 import type { Followed } from './succession.js';
 import type { Tenure } from './tenure.js';
@@ -72,9 +74,8 @@ export class CatalogFollower {
     const { chains, writer } = this.#options;
     const lifetimes = recordsOf(writer, 'lifetime');
     const followed = Object.entries(settings.keyspaces).flatMap(([keyspace, saved]): readonly Followed[] => {
-      const own = lifetimes.filter((each) => each.keyspace === keyspace);
-      const lifetime = own.find(({ toMs }) => toMs === null);
-      const freeMs = Math.max(lifetime?.fromMs ?? 0, ...own.map(({ toMs }) => toMs ?? 0));
+      const lifetime = lifetimes.find((each) => each.keyspace === keyspace && each.toMs === null);
+      const freeMs = freeMsOf(writer, keyspace);
       return hasLeader(saved) ? [{ keyspace, partitions: partitionsOf(saved), lifetime, freeMs }] : [];
     });
     chains.follow(followed, nowMs);
@@ -115,23 +116,28 @@ export class CatalogFollower {
       if (saved === undefined || dropped.some((drop) => drop.keyspace === keyspace)) return true;
       return hasLeader(saved) !== hadLeader || (lineage !== null && (saved.lineage ?? lineage) !== lineage);
     });
-    const unseen = new Set(dropped.map(({ keyspace }) => keyspace));
+    const added = Object.entries(settings.keyspaces).filter(
+      ([name]) => !alive.some((lifetime) => lifetime.keyspace === name && !ended.includes(lifetime)),
+    );
+    // The first drop of a name has ended its known lifetime. Any other drop is of a keyspace that no catalog has shown.
+    const names = dropped.map(({ keyspace }) => keyspace);
+    const unseen = new Set(
+      names.filter((name, at) => names.indexOf(name) < at || !ended.some(({ keyspace }) => keyspace === name)),
+    );
+    // A full list may have lost drops, so every new keyspace may have had a predecessor.
+    if (dropped.length >= DROPS_MAX) for (const [name] of added) unseen.add(name);
     if (ended.length + unseen.size > 0) {
       // The catalog may show a drop that is later than its own time, but not later than that of the next one.
       const next = await tenure.persist('reading the catalog', () => completeCatalog(source));
       const toMs = Math.max(Math.ceil(next.completeMs), nowMs);
-      for (const lifetime of ended) {
-        writer.put({ ...lifetime, toMs, seenMs: catalogMs }, toMs + 1);
-        unseen.delete(lifetime.keyspace);
-      }
-      // These keyspaces were created and dropped since the last catalog. They have no chains, so their lifetimes are gaps.
+      for (const lifetime of ended) writer.put({ ...lifetime, toMs, seenMs: catalogMs }, toMs + 1);
+      // An unseen keyspace has no chains, so its lifetime is a gap.
       for (const keyspace of unseen) {
         const known = { keyspace, lineage: null, hasLeader: true };
         writer.put({ kind: 'lifetime', id: writer.newId(), ...known, fromMs: catalogMs, toMs }, toMs + 1);
       }
     }
-    for (const [keyspace, saved] of Object.entries(settings.keyspaces)) {
-      if (alive.some((lifetime) => lifetime.keyspace === keyspace && !ended.includes(lifetime))) continue;
+    for (const [keyspace, saved] of added) {
       const known = { keyspace, lineage: saved.lineage ?? null, hasLeader: hasLeader(saved) };
       writer.put({ kind: 'lifetime', id: writer.newId(), ...known, fromMs: catalogMs, toMs: null }, nowMs);
     }

@@ -122,9 +122,9 @@ export class Chains {
   }
 
   /** The chains of the keyspace's present lifetime. */
-  #chainsOf({ keyspace, lifetime }: Followed): readonly Chain[] {
+  #chainsOf({ freeMs, keyspace }: Followed): readonly Chain[] {
     return recordsOf(this.#options.writer, 'chain').filter(
-      ({ end, place, toMs }) => place.keyspace === keyspace && (end === null || toMs > (lifetime?.fromMs ?? 0)),
+      ({ end, place, toMs }) => place.keyspace === keyspace && (end === null || toMs > freeMs),
     );
   }
 
@@ -249,7 +249,10 @@ export class Chains {
     }
   }
 
-  /** A time that is known to have passed. A replica whose clock is behind must not make a new snapshot serve the past. */
+  /**
+   * A time that is known to have passed, with which a replica's clock is compared. A new chain also counts its keyspace's other chains, since
+   * a clock that is behind would date its snapshot to a time that those chains already restore.
+   */
   #passedMs({ fromMs, place, toMs }: Chain): number {
     const { writer } = this.#options;
     const earlier =

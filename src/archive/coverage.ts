@@ -104,6 +104,11 @@ export function reachOf(choice: Choice): number {
   return 'copy' in choice ? choice.copy.atMs : Math.min(...choice.chains.map(({ toMs }) => toMs));
 }
 
+/** The time after which a keyspace's name has belonged to no earlier keyspace; 0 for a keyspace that is older than the archive. */
+export function freeMsOf(contents: Table, keyspace: string): number {
+  return Math.max(0, ...lifetimesOf(contents, [keyspace]).map(({ fromMs, toMs }) => toMs ?? fromMs));
+}
+
 function choiceAt(contents: Table, lifetime: Lifetime, atMs: number): Choice | undefined {
   const { keyspace } = lifetime;
   if (!lifetime.hasLeader) {
@@ -111,9 +116,10 @@ function choiceAt(contents: Table, lifetime: Lifetime, atMs: number): Choice | u
     return copy && { keyspace, copy };
   }
   // Of two chains that overlap, the later one has the shorter log. After a forced promotion it has the surviving history.
+  const freeMs = freeMsOf(contents, keyspace);
   const serves = (chain: Chain): boolean =>
     atMs === Infinity
-      ? chain.toMs > lifetime.fromMs
+      ? chain.toMs > freeMs
       : spansOfChain(chain).some(([fromMs, toMs]) => fromMs <= atMs && atMs <= toMs);
   return layoutsOf(contents, keyspace)
     .map((layout) => ({ layout, chains: layout.flatMap((chains) => chains.findLast(serves) ?? []) }))
@@ -127,7 +133,9 @@ export function planAt(contents: Table, atMs: number, names: readonly string[] =
   const chosen = new Map<string, Choice | undefined>();
   for (const lifetime of lifetimesOf(contents, names)) {
     if (atMs <= lifetime.fromMs || atMs > (lifetime.toMs ?? Infinity)) continue;
-    chosen.set(lifetime.keyspace, choiceAt(contents, lifetime, atMs) ?? chosen.get(lifetime.keyspace));
+    // Lifetimes of one name overlap, since they are only bounds. The name is lacking if any of them is.
+    const isLacking = chosen.has(lifetime.keyspace) && chosen.get(lifetime.keyspace) === undefined;
+    if (!isLacking) chosen.set(lifetime.keyspace, choiceAt(contents, lifetime, atMs));
   }
   return {
     choices: [...chosen.values()].filter((choice) => choice !== undefined),

@@ -23,9 +23,10 @@ export function expiryOf(contents: Contents, keepMs: number, wallMs: number): Ex
   const startMs = Math.floor(Math.min(spans.at(-1)?.[1] ?? -Infinity, wallMs) - keepMs);
   if (startMs <= contents.summary.fromMs) return null;
   const fromMs = Math.max(startMs, spans.find(([, toMs]) => toMs >= startMs)?.[0] ?? startMs);
-  const { choices } = planAt(contents, fromMs);
+  // The window may begin in a gap of one keyspace, in which the others are still restored.
+  const choices = [...new Set([startMs, fromMs])].flatMap((atMs) => planAt(contents, atMs).choices);
   const copies = choices.flatMap((choice) => ('copy' in choice ? choice.copy : []));
-  const catalog = recordsOf(contents, 'catalog').findLast(({ atMs }) => atMs <= fromMs);
+  const catalog = recordsOf(contents, 'catalog').findLast(({ atMs }) => atMs <= startMs);
   const isExpired = (record: ArchiveRecord): boolean => {
     if (record.kind === 'chain') return record.end !== null && (record.toMs < startMs || !isUsable(record));
     if (record.kind === 'lifetime') return record.toMs !== null && record.toMs < startMs;
@@ -43,7 +44,7 @@ export function expiryOf(contents: Contents, keepMs: number, wallMs: number): Ex
     .filter(({ keyspace }) => hasLost(keyspace))
     .flatMap((choice): readonly ArchiveRecord[] => ('copy' in choice ? [choice.copy] : choice.chains));
   const blobs = [...successors, ...(catalog === undefined ? [] : [catalog])].flatMap((record) => blobOf(record) ?? []);
-  return { fromMs: startMs, expired, successors: blobs };
+  return { fromMs: startMs, expired, successors: [...new Set(blobs)] };
 }
 
 /** The first segment that any of the chains needs; Infinity without chains. */

@@ -12,9 +12,12 @@ export interface Cursor {
   readonly termId: number;
 }
 
+/** The `timeMs` of a batch without a timestamp: one that may write, and one that only raises the group's feature level. */
+export const UNTIMED = { write: 0, level: 1 } as const;
+
 /** A committed batch of commands. Other kinds of entries change no key, and are left out. */
 export interface LoggedBatch {
-  /** The leader's timestamp plus its lag, but not later than `LogPage.nowMs`. Without a timestamp: 0, or 1 if the batch writes nothing. */
+  /** The leader's timestamp plus its lag, but not later than `LogPage.nowMs`. Without a timestamp, see UNTIMED. */
   readonly timeMs: number;
   /** The entry's payload, as it is in the log. */
   readonly payload: Uint8Array;

@@ -38,25 +38,26 @@ export function beginning(
   // The keyspace may have been dropped and created again since the catalog was read.
   if (origin === null || origin.lineage !== lifetime?.lineage) return null;
   if (cursor.index === 0) {
-    const isNew = freeMs > 0 && candidates.length === 0;
+    const isNew = freeMs > 0 && origin.lineage !== null && candidates.length === 0;
     return isNew ? { times: { fromMs: freeMs + 1, toMs: 0, lastMs: 0 }, parents: [] } : null;
   }
-  // A child continues its parent's revision. If the two differ, the parent's chain lacks writes.
-  const parents = candidates.filter(
-    (chain) => chain.end === 'split' && chain.revision === origin.revision && isUsable(chain) && !hasOpenGap(chain),
-  );
+  // A child continues its parent's revision, so a chain with another revision lacks writes. A chain that ends by `freeMs` is of a
+  // dropped keyspace with the same name.
+  const parents = candidates
+    .filter(({ end, revision, toMs }) => end === 'split' && revision === origin.revision && toMs > freeMs)
+    .filter((chain) => isUsable(chain) && !hasOpenGap(chain));
   if (parents.length === 0) return null;
-  const fromMs = Math.max(...parents.map(reachOf));
+  const fromMs = Math.max(...parents.map(finalMsOf));
   return { times: { fromMs, toMs: fromMs, lastMs: 0 }, parents };
 }
 
-/** The last time of a chain after which no batch follows. */
-function reachOf({ lastMs, toMs }: Chain): number {
+/** The time up to which an ended chain is valid if its group has had no further write: that includes the time of the last batch. */
+function finalMsOf({ lastMs, toMs }: Chain): number {
   return Math.max(lastMs, toMs);
 }
 
 /** The name that the groups of one keyspace share until its next split, as `orders~7x2` in `orders~7x2/1`. */
-function layoutOf({ cursor }: Chain): string {
+function generationOf({ cursor }: Chain): string {
   return cursor.group.replace(/\/\d+$/, '');
 }
 
@@ -68,9 +69,9 @@ export function finalized(chains: readonly Chain[], id: string): readonly Chain[
   const chain = chains.find((each) => each.id === id);
   if (chain === undefined) return [];
   const finals = chains.filter(
-    (each) => each === chain || (each.isFinal === true && layoutOf(each) === layoutOf(chain)),
+    (each) => each === chain || (each.isFinal === true && generationOf(each) === generationOf(chain)),
   );
-  const toMs = Math.max(...finals.map(reachOf));
+  const toMs = Math.max(...finals.map(finalMsOf));
   return finals.flatMap((each) =>
     each.isFinal === true && each.toMs === toMs ? [] : { ...each, toMs, isFinal: true },
   );

@@ -1,7 +1,7 @@
 /** Gives the batches of a chain their times in the archive (FORMAT.md, "Time"). */
 import type { Chain, Deletion, Span } from './contents.js';
 import { deletionIn } from './deletions.js';
-import type { LoggedBatch, LogPage } from './source.js';
+import { UNTIMED, type LoggedBatch, type LogPage } from './source.js';
 
 /** The end of a gap that goes on. */
 const OPEN = Number.MAX_SAFE_INTEGER;
@@ -36,16 +36,20 @@ function closed(gaps: readonly Span[], knownMs: number): readonly Span[] {
  * Times the batches of the chain's next page. `passedMs` is a time that had passed before the page was asked for.
  *
  * A batch is not earlier than the one before, and later than a time for which the chain was complete without it. A deletion
- * gets the next millisecond, so that a time lies between it and all earlier writes. If a batch has no timestamp, or the
- * replica's clock is behind `passedMs`, the time of the write is unknown: a gap then lasts until the next known time.
+ * gets the next millisecond, so that a time lies between it and all earlier writes. The time of a write is unknown if its
+ * batch has no timestamp, if the timestamp is far behind the chain, or if the replica's clock is far behind `passedMs`. A gap then lasts until the next
+ * known time.
  */
 export function timePage(chain: ChainTimes, page: LogPage, passedMs: number): TimedPage {
   const isClockBehind = page.nowMs < passedMs - SKEW_MS_MAX;
+  const earliestMs = Math.max(UNTIMED.level, Math.max(chain.fromMs, chain.toMs) - SKEW_MS_MAX);
+  const isTrusted = (stampMs: number): boolean => stampMs > earliestMs && !isClockBehind;
   const deletions: TimedPage['deletions'][number][] = [];
   let { gaps = [], lastMs } = chain;
   const batches = page.batches.map(({ payload, timeMs: stampMs }): LoggedBatch => {
-    const isKnown = stampMs > 0 && !isClockBehind;
+    const isKnown = isTrusted(stampMs);
     lastMs = Math.max(isKnown ? Math.ceil(stampMs) : 0, chain.toMs + 1, lastMs);
+    if (stampMs === UNTIMED.level) return { payload, timeMs: lastMs };
     const deletion = deletionIn(payload);
     // The time just before a deletion stays restorable even in a gap, since the deletion's place in the log defines it.
     if (isKnown || deletion !== null) gaps = closed(gaps, lastMs);
@@ -58,7 +62,7 @@ export function timePage(chain: ChainTimes, page: LogPage, passedMs: number): Ti
   const toMs = Math.max(chain.toMs, isComplete ? Math.floor(page.completeMs) : lastMs - 1);
   if (isComplete) gaps = closed(gaps, toMs);
   // A snapshot has no write that is later than the first read after it, or than a timestamp after it.
-  const isDated = isComplete || (!isClockBehind && page.batches.some(({ timeMs }) => timeMs > 1));
+  const isDated = isComplete || page.batches.some(({ timeMs }) => isTrusted(timeMs));
   const fromMs = chain.fromMs > 0 || !isDated ? chain.fromMs : Math.max(isComplete ? toMs : lastMs, passedMs);
   return { times: { fromMs, toMs, lastMs, gaps: gaps.length > 0 ? gaps : undefined }, batches, deletions };
 }

@@ -53,6 +53,8 @@ export interface SystemControl {
   lacking(capability: Capability): readonly ReplicaId[];
   /** Whether an operator has created the keyspace at run time. */
   isCreated(name: string): boolean;
+  /** Whether this replica's keyspaces reflect all that it has applied of the system group. */
+  readonly isFollowed: boolean;
   /** The latest drops of keyspaces, oldest first. They are of the same moment as this replica's list of keyspaces. */
   readonly drops: readonly Drop[];
   readonly tails: LogTailReader;

@@ -112,7 +112,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     title: 'a replica forgets the last entries of a group that is split or dropped',
     rule: 'none',
     test: CONTINUITY,
-    edits: [edit('replica/control/metadata/system-group', 'this.#keepTail(member);', '')],
+    edits: [edit('replica/control/metadata/system-group', 'this.#keepTail(member, closing.length);', '')],
   },
   {
     name: 'first-writes-untimed',

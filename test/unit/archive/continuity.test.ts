@@ -1,5 +1,6 @@
 /** A production archiver beside a virtual cluster: the times around creations, splits, drops and forced promotions. */
 import { Buffer } from 'node:buffer';
+import { randomBytes } from 'node:crypto';
 import t, { type Test } from 'tap';
 import { localSource } from '../../../src/api/archive-source.js';
 import { submitted } from '../../../src/api/resp/keyspace-promises.js';
@@ -10,6 +11,7 @@ import { backupAt } from '../../../src/archive/replay.js';
 import { openArchive } from '../../../src/archive/segments.js';
 import { DOUBTFUL_BREAKS, type ArchiveSource } from '../../../src/archive/source.js';
 import type { ArchiveTarget } from '../../../src/archive/target.js';
+import { KvorumError } from '../../../src/base/errors/error.js';
 import { frozenTarget } from '../../../src/lab/sim/clients/archive/target.js';
 import { adminOf } from '../../../src/replica/routing/keyspace-admin.js';
 import { SimulatedFileSystem } from '../../../src/storage/memory/simulated-file-system.js';
@@ -30,6 +32,8 @@ class Archived {
     put: (name, content) => Promise.resolve(void this.#objects.set(name, content)),
   };
   #writers = 0;
+  /** The partition whose snapshots fail. */
+  failing = '';
   stop = (): Promise<void> => Promise.resolve();
 
   constructor(cluster: VirtualCluster) {
@@ -78,7 +82,10 @@ class Archived {
         catalog: () => this.#ask((source) => source.catalog()),
         libraries: () => this.#ask((source) => source.libraries()),
         report: (report) => this.#ask((source) => source.report(report)),
-        openSnapshot: (...args) => this.#ask((source) => source.openSnapshot(...args)),
+        openSnapshot: (name, prefersOrigin) =>
+          name === this.failing
+            ? Promise.reject(new KvorumError('busy'))
+            : this.#ask((source) => source.openSnapshot(name, prefersOrigin)),
         readLog: (...args) => this.#ask((source) => source.readLog(...args)),
         readCopy: (partition) => localSource(this.router).readCopy(partition),
       },
@@ -93,18 +100,30 @@ class Archived {
     this.stop = () => (archiver.stop(), running);
   }
 
+  async contents(): Promise<Contents | null> {
+    return (await openArchive(this.#target)).contents;
+  }
+
+  /** A time that lies after all writes so far, and before any further one. */
+  async between(): Promise<number> {
+    await this.cluster.sleep(10);
+    const { nowMs } = this;
+    await this.cluster.sleep(10);
+    return nowMs;
+  }
+
   /** Resolves to the contents once they restore a time after the call. */
   caughtUp(): Promise<Contents> {
     const { nowMs } = this;
     return this.cluster.until('the archive', async () => {
-      const { contents } = await openArchive(this.#target);
+      const contents = await this.contents();
       return contents !== null && (restorableSpans(contents).at(-1)?.[1] ?? 0) > nowMs + ROUNDING_MS && contents;
     });
   }
 
-  async put(keyspace: string): Promise<void> {
+  async put(keyspace: string, value = Buffer.from('v')): Promise<void> {
     const [key, sentMs] = [`key-${this.writes.length}-`, this.nowMs];
-    await submitted(this.router.keyspace(keyspace)!, { operations: [{ op: 'put', key, value: Buffer.from('v') }] });
+    await submitted(this.router.keyspace(keyspace)!, { operations: [{ op: 'put', key, value }] });
     this.writes.push({ key, sentMs, doneMs: this.nowMs });
   }
 
@@ -176,22 +195,70 @@ for (const engine of ['raft', 'semisync']) {
   });
 }
 
-t.test('a keyspace that is created and dropped while no archiver runs leaves a gap', async (t) => {
+for (const before of [null, 'raft', 'lww']) {
+  t.test(
+    `a keyspace that only exists while no archiver runs is a gap, after a namesake of engine ${before}`,
+    async (t) => {
+      const archived = await Archived.start(t);
+      const system = archived.router.system!;
+      if (before !== null) await system.create('brief', { engine: before });
+      await archived.caughtUp();
+      await archived.stop();
+      if (before !== null) await system.drop('brief');
+      await system.create('brief', {});
+      await archived.put('brief');
+      const atMs = await archived.between();
+      await system.drop('brief');
+      if (before === null) await system.create('brief', {});
+      archived.run();
+      const contents = await archived.caughtUp();
+      const has = (names: readonly string[]) =>
+        restorableSpans(contents, names).some(([a, b]) => a <= atMs && atMs <= b);
+      t.strictSame([has([]), has(['brief']), has(['default'])], [false, false, true]);
+      t.strictSame(planAt(contents, atMs).lacking, ['brief']);
+    },
+  );
+}
+
+t.test('a child does not continue the parent of a dropped namesake with the same revision', async (t) => {
   const archived = await Archived.start(t);
   const system = archived.router.system!;
+  await system.create('shop', {});
+  await archived.caughtUp();
   await archived.stop();
-  await system.create('brief', {});
-  await archived.put('brief');
-  await archived.cluster.sleep(10);
-  const atMs = archived.nowMs;
-  await archived.cluster.sleep(10);
-  await system.drop('brief');
-  await system.create('brief', {});
+  await archived.put('shop');
+  await system.split('shop');
+  const atMs = await archived.between();
+  await system.drop('shop');
+  await system.create('shop', {});
+  await archived.put('shop');
+  await system.split('shop');
   archived.run();
-  const contents = await archived.caughtUp();
-  const has = (names: readonly string[]) => restorableSpans(contents, names).some(([a, b]) => a <= atMs && atMs <= b);
-  t.strictSame([has([]), has(['brief']), has(['default'])], [false, false, true]);
-  t.strictSame(planAt(contents, atMs).lacking, ['brief']);
+  t.strictSame(planAt(await archived.caughtUp(), atMs).lacking, ['shop']);
+});
+
+t.test('the newest state takes no partition of a dropped namesake', async (t) => {
+  const archived = await Archived.start(t);
+  const system = archived.router.system!;
+  await system.create('shop', { partitions: 2 });
+  await archived.caughtUp();
+  archived.failing = 'shop/1';
+  await archived.writeDuring('shop', Promise.resolve());
+  await system.drop('shop');
+  await system.create('shop', { partitions: 2 });
+  await archived.cluster.sleep(3000);
+  t.strictSame(planAt((await archived.contents())!, Infinity).lacking, ['shop']);
+});
+
+t.test('the tails of a large keyspace do not displace each other', async (t) => {
+  const archived = await Archived.start(t, { replicas: 1, storage: { retainBytes: 256 * 1024 * 1024 } });
+  const system = archived.router.system!;
+  await system.create('shop', { partitions: 8 });
+  const value = randomBytes(1_000_000);
+  for (let count = 0; count < 80; count++) await archived.put('shop', value);
+  await archived.caughtUp();
+  await archived.writeDuring('shop', system.split('shop'));
+  t.equal(restorableSpans(await archived.caughtUp()).length, 1);
 });
 
 t.test('after a forced promotion the past has the lost write, and the newest state is the survivor', async (t) => {

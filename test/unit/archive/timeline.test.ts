@@ -31,6 +31,8 @@ t.test('a write without a timestamp opens a gap up to the next known time', (t) 
     [100_200, 100_299],
   ]);
   t.equal(timed(CHAIN, 100_300, [1, WRITE]).times.gaps, undefined, 'unless it only raises the feature level');
+  t.strictSame(timed(CHAIN, 100_300, [0, WRITE], [1, WRITE]).times.gaps, [[100_001, 100_299]], 'which ends no gap');
+  t.strictSame(timed(CHAIN, 100_300, [40_000, WRITE]).times.gaps, [[100_001, 100_299]], 'so does a stale timestamp');
   t.end();
 });
 

@@ -90,6 +90,7 @@ class Replicas {
       }
     }
     this.#lastServed.delete(request.subject);
+    // `poor` has holes at the ranks that no replica has given, and `Object.values` skips them.
     if (poor.length > 0) return Object.values(poor)[0] as Result;
     throw failureOf(errors);
   }

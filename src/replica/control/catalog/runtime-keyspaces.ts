@@ -158,6 +158,10 @@ export class RuntimeKeyspaces implements SystemControl {
     return this.#options.store;
   }
 
+  get isFollowed(): boolean {
+    return this.#options.group.isFollowed;
+  }
+
   get drops(): SystemControl['drops'] {
     return this.#options.group.drops;
   }

@@ -9,7 +9,7 @@ export const ARCHIVE_PREFIX = 'archive/';
 
 const DROP_PREFIX = 'dropped/';
 /** An archiver reads the whole list four times a second. */
-const DROPS_MAX = 64;
+export const DROPS_MAX = 64;
 
 export function hasArchive(reader: KvReader): boolean {
   return itemsUnder(reader, ARCHIVE_PREFIX).next().done !== true;

@@ -413,11 +413,12 @@ export class SystemGroup {
       }
     }
     const split = new Set(this.#records.flatMap(({ config, isSplit }) => (isSplit === true ? config.name : [])));
-    for (const member of members.values()) {
-      const { group } = member;
-      // The groups of a topology keyspace exist until it is split.
-      const mayClose = isOfRecord(group) || split.has(parseGroupId(group).keyspace);
-      if (mayClose && !wanted.has(group)) this.#close(member);
+    // The groups of a topology keyspace exist until it is split.
+    const mayClose = (group: GroupId): boolean => isOfRecord(group) || split.has(parseGroupId(group).keyspace);
+    const closing = [...members.values()].filter(({ group }) => mayClose(group) && !wanted.has(group));
+    for (const member of closing) {
+      this.#keepTail(member, closing.length);
+      this.#close(member);
     }
     this.names.follow(this.#records, self);
     return changes !== reports;
@@ -455,15 +456,14 @@ export class SystemGroup {
   }
 
   /** Keeps the end of a member's log for archivers, unless its group goes on at other replicas. */
-  #keepTail(member: AnyMember): void {
+  #keepTail(member: AnyMember, closing: number): void {
     if (!this.isArchived || isLeaderless(member)) return;
     const record = this.#records.find((each) => isGroupOf(each, member.group));
     if (record !== undefined && groupsOfRecord(record).includes(sharedGroupId(member.group))) return;
-    this.tails.keep(member.logReader.tail(record !== undefined), this.#options.clock.monotonicMs());
+    this.tails.keep(member.logReader.tail(record !== undefined, closing), this.#options.clock.monotonicMs());
   }
 
   #close(member: AnyMember): void {
-    this.#keepTail(member);
     this.#options.members.delete(member.group);
     this.#placed.delete(member.group);
     this.#options.closed(member.group);

@@ -149,7 +149,7 @@ export class Checkpointer implements Flushable {
   #deletesSinceMs: number | null = null;
   /** The time since which the log has entries after the last checkpoint; null while it has none. */
   #entriesSinceMs: number | null = null;
-  /** The pause after a checkpoint has failed on a full disk, with the disk's count of reliefs at the failure. */
+  /** The pause after a checkpoint has failed on a full disk, with the value of `DiskSpace.reliefs` then. A higher value ends the pause. */
   #pause: { readonly untilMs: number; readonly reliefs: number | undefined } | null = null;
   /** The keys of the checkpoint records that changed since `takeWritten`; null while they are not tracked. */
   #written: Set<string> | null = null;

@@ -11,14 +11,14 @@ import type { LogBreak, LogCursor, LogSlice, LogSnapshot } from '../../group-adm
 import type { MemberOptions } from '../common/options.js';
 import type { AppliedState } from './applied-state.js';
 import type { OrderedEffects, OrderedEngine } from './engine.js';
-import type { LogTail } from './log-tails.js';
+import { isSameTerm, type LogTail } from './log-tails.js';
 
 /** A page ends with the entry that fills it. The overhead bounds the number of tiny entries. */
 const PAGE = { bytes: 4 * 1024 * 1024, entryOverheadBytes: 128 } as const;
 /** A position is retained for `ms` after it was read. Only the lowest position of each `stepMs` is remembered. */
 const HOLD = { ms: 60_000, stepMs: 5000 } as const;
 
-/** A tail is sent as one page. It holds the writes of half a second at the highest rate. */
+/** The size of one tail, and of the tails of a keyspace beyond their unread entries: the writes of half a second at the highest rate. */
 const TAIL_BYTES = 16 * 1024 * 1024;
 /** The index of the checkpoint with which the child of a split begins (`SPLIT_POINT` in control/splits/split.ts). */
 const CHILD_INDEX = 1;
@@ -39,6 +39,9 @@ export class LogReader {
   readonly #options: LogReaderOptions;
   /** Oldest first. */
   readonly #holds: { readonly sinceMs: number; index: LogIndex }[] = [];
+
+  /** The cursor's index in the last read. */
+  #readIndex = Infinity;
 
   constructor(options: LogReaderOptions) {
     this.#options = options;
@@ -98,6 +101,7 @@ export class LogReader {
     if (term !== undefined && !isSameTerm(this.#cursorAt(log, { index, term }), cursor)) return 'diverged';
     if (term === undefined || index < log.firstIndex - 1) return 'compacted';
     this.#hold(index);
+    this.#readIndex = index;
     const entries: Entry[] = [];
     for (let bytes = 0; index < state.index && bytes < PAGE.bytes;) {
       index = indexAfter(index);
@@ -109,14 +113,15 @@ export class LogReader {
     return { entries, cursor: end, isLast: index === state.index, revision: state.revision };
   }
 
-  /** Returns the last applied entries, for a member that is about to be deleted; null if its log is unusable. */
-  tail(isSplit: boolean): LogTail | null {
+  /** Returns the last applied entries, for a member that is about to be deleted; null if its log is unusable. `members` counts those that end together. */
+  tail(isSplit: boolean, members: number): LogTail | null {
     const { state } = this.#options;
     const log = this.#options.log();
     if (!this.#leadsToState(log)) return null;
     const entries: Entry[] = [];
     let [index, bytes] = [state.index, 0];
-    for (; index >= log.firstIndex && bytes < TAIL_BYTES; index = indexAfter(index, -1)) {
+    const isKept = (): boolean => bytes < (index > this.#readIndex ? TAIL_BYTES : TAIL_BYTES / members);
+    for (; index >= log.firstIndex && isKept(); index = indexAfter(index, -1)) {
       const entry = log.entryAt(index);
       entries.push(entry);
       bytes += entry.payload.length + PAGE.entryOverheadBytes;
@@ -126,7 +131,15 @@ export class LogReader {
     const isWhole = isSplit ? (state.reader.closed ?? 0) > 0 : log.role === 'leader';
     const end = !isWhole ? 'replaced' : isSplit ? 'split' : 'dropped';
     const cursor = this.#cursorAt(log, state);
-    return { start, cursor, entries: entries.reverse(), bytes, revision: state.revision, end };
+    return {
+      start,
+      cursor,
+      entries: entries.reverse(),
+      termStarts: log.termStarts,
+      bytes,
+      revision: state.revision,
+      end,
+    };
   }
 
   /** Opens the state with which the group began: an empty one, or its part of a parent. Null if that state or a later entry is gone. */
@@ -168,9 +181,4 @@ export class LogReader {
       throw error;
     }
   }
-}
-
-function isSameTerm(one: LogCursor, other: LogCursor): boolean {
-  const isUnknown = one.termId === UNKNOWN_ID || other.termId === UNKNOWN_ID;
-  return one.term === other.term && (isUnknown || one.termId === other.termId);
 }

@@ -1,5 +1,6 @@
-import type { Revision } from '../../../base/brand.js';
+import { logIndex, type Revision } from '../../../base/brand.js';
 import type { Entry } from '../../../engines/entry.js';
+import { startAt, UNKNOWN_ID, type TermStart } from '../../../engines/log/term-starts.js';
 import type { LogBreak, LogCursor, LogSlice, LogTailReader } from '../../group-admin.js';
 
 /** For how long the tails are kept, and their total size. */
@@ -11,10 +12,19 @@ export interface LogTail {
   readonly start: LogCursor;
   readonly cursor: LogCursor;
   readonly entries: readonly Entry[];
+  readonly termStarts: readonly TermStart[];
   readonly bytes: number;
   readonly revision: Revision;
   /** The answer to a reader that has all of `entries`. */
   readonly end: Extract<LogBreak, 'dropped' | 'replaced' | 'split'>;
+}
+
+type TermOf = Pick<LogCursor, 'term' | 'termId'>;
+
+/** A forced promotion may reuse the number of a term, but not its id. */
+export function isSameTerm(one: TermOf, other: TermOf): boolean {
+  const isUnknown = one.termId === UNKNOWN_ID || other.termId === UNKNOWN_ID;
+  return one.term === other.term && (isUnknown || one.termId === other.termId);
 }
 
 /** Keeps the tails of deleted logs in memory, since an archiver polls, and so lacks the last writes before a split or a drop. */
@@ -38,12 +48,14 @@ export class LogTails implements LogTailReader {
     }
   }
 
-  read({ group, index, term }: LogCursor): LogSlice | LogBreak | undefined {
-    const tail = this.#tails.get(group);
+  read(asked: LogCursor): LogSlice | LogBreak | undefined {
+    const tail = this.#tails.get(asked.group);
     if (tail === undefined) return undefined;
-    const { cursor, end, entries, revision, start } = tail;
-    const known = index - start.index;
-    if ((known === 0 ? start : entries[known - 1])?.term !== term) return 'replaced';
+    const { cursor, end, entries, revision, start, termStarts } = tail;
+    const known = asked.index - start.index;
+    const term = (known === 0 ? start : entries[known - 1])?.term;
+    const termId = startAt(termStarts, logIndex(asked.index))?.id ?? UNKNOWN_ID;
+    if (term === undefined || !isSameTerm(asked, { term, termId })) return 'replaced';
     return known === entries.length ? end : { entries: entries.slice(known), cursor, isLast: false, revision };
   }
 }

@@ -102,6 +102,7 @@ export class RemoteSource implements ArchiveSource {
         failure = error;
       }
     }
+    // `poor` has holes at the ranks that no replica has given, and `Object.values` skips them.
     if (poor.length > 0) return Object.values(poor)[0] as T;
     throw failure;
   }
