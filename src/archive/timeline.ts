@@ -29,7 +29,7 @@ function opened(gaps: readonly Span[], fromMs: number): readonly Span[] {
 function closed(gaps: readonly Span[], knownMs: number): readonly Span[] {
   const [fromMs = 0, toMs] = gaps.at(-1) ?? [];
   if (toMs !== OPEN) return gaps;
-  return fromMs < knownMs ? gaps.with(-1, [fromMs, knownMs - 1]) : gaps.slice(0, -1);
+  return [...gaps.slice(0, -1), ...(fromMs < knownMs ? [[fromMs, knownMs - 1] as const] : [])];
 }
 
 /**

@@ -41,9 +41,8 @@ class Archived {
   }
 
   static async start(t: Test, topology: TopologyFields = {}): Promise<Archived> {
-    let archived: Archived | undefined;
-    const owner = { error: t.error, teardown: (stop: () => unknown) => t.teardown(() => archived?.stop().then(stop)) };
-    archived = new Archived(await VirtualCluster.start(owner, { hasDisks: true, topology }));
+    const archived = new Archived(await VirtualCluster.start(t, { hasDisks: true, topology }));
+    t.teardown(() => archived.stop());
     archived.run();
     await archived.caughtUp();
     return archived;
