@@ -102,13 +102,15 @@ t.test('a thread that works but allocates little gets the compiler, and keeps it
   t.strictSame(flags, quiet);
 });
 
-/** The times of the reports within 10 s, with a collection every 100 ms. */
+/** The times of the reports within 10 s, with a collection every 100 ms and a full one every 3 s. */
 function reportsOf(youngMiBPerSecond: number, retainedMiBAt: (seconds: number) => number): number[] {
   const reports: number[] = [];
   let nowMs = 0;
   const watch = new AllocationWatch(() => reports.push(nowMs));
-  for (; nowMs < 10_000; nowMs += 100)
+  for (; nowMs < 10_000; nowMs += 100) {
+    if (nowMs % 3000 === 0) watch.onFullCollection();
     watch.onCollected((youngMiBPerSecond * MIB) / 10, retainedMiBAt(nowMs / 1000) * MIB, nowMs);
+  }
   return reports;
 }
 
@@ -120,9 +122,9 @@ t.test('a thread is busy while it allocates or retains fast, and says so once a 
     "a small application's leader",
   );
   t.strictSame(
-    reportsOf(45, (seconds) => (seconds < 5 ? 80 : 100)),
+    reportsOf(45, (seconds) => 80 + 6 * (Math.round(10 * seconds) % 2)),
     [],
-    'the load of a Lua runtime',
+    'dead buffers that are swept late',
   );
   t.strictSame(
     reportsOf(10, (seconds) => (seconds < 5 ? 80 : 86)),
@@ -131,12 +133,12 @@ t.test('a thread is busy while it allocates or retains fast, and says so once a 
   );
   t.strictSame(
     reportsOf(500, () => 80),
-    eachSecondFrom(700),
+    eachSecondFrom(500),
     'reads, which retain nothing',
   );
   t.strictSame(
-    reportsOf(0, (seconds) => 80 + 80 * (seconds % 3)),
-    eachSecondFrom(500),
+    reportsOf(0, (seconds) => 80 + 40 * (seconds % 3)),
+    eachSecondFrom(1400).slice(0, -1),
     'a follower, which retains buffers',
   );
   t.strictSame(
