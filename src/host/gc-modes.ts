@@ -79,6 +79,8 @@ export class GcModes {
   beforeThreads(): void {
     this.#set('--no-memory-reducer');
     this.#set(`--min-semi-space-size=${SEMI_SPACE_MIB_MIN}`);
+    // Compiling the bundle may already grow a young generation. Node.js 20 would reset this flag, and reject the cache.
+    if (this.#nodeMajor >= 24) this.#set('--semi-space-growth-factor=1');
   }
 
   /**
@@ -110,10 +112,13 @@ export class GcModes {
     if (part === 'collector') this.onBusy('compiler');
   }
 
+  get #nodeMajor(): number {
+    return Number.parseInt(this.#options.nodeVersion, 10);
+  }
+
   #enter(part: BusyPart, mode: 'busy' | 'quiet'): void {
-    const nodeMajor = Number.parseInt(this.#options.nodeVersion, 10);
-    const compilerFlags = nodeMajor === 20 ? NODE_20_FLAGS : [];
-    for (const flags of part === 'collector' ? collectorFlags(nodeMajor) : compilerFlags) this.#set(flags[mode]);
+    const compilerFlags = this.#nodeMajor === 20 ? NODE_20_FLAGS : [];
+    for (const flags of part === 'collector' ? collectorFlags(this.#nodeMajor) : compilerFlags) this.#set(flags[mode]);
   }
 
   #set(flag: string): void {

@@ -26,7 +26,7 @@ t.test('the collector favours memory at first, and after no replica has been bus
   const flags: string[] = [];
   const { modes, pass } = stage({ setFlag: (flag) => flags.push(flag) });
   modes.beforeThreads();
-  t.strictSame(flags.splice(0), ['--no-memory-reducer', '--min-semi-space-size=4']);
+  t.strictSame(flags.splice(0), ['--no-memory-reducer', '--min-semi-space-size=4', '--semi-space-growth-factor=1']);
   modes.onBusy();
   pass(QUIET_MS);
   t.strictSame(flags, [], 'no flag changes while threads load their code');
@@ -75,6 +75,12 @@ t.test('versions of Node.js that count buffers as growth let the quiet heap grow
   const flags: string[] = [];
   stage({ setFlag: (flag) => flags.push(flag), nodeVersion: '22.12.0' }).modes.apply(1, 2);
   t.strictSame(flags.slice(1), ['--incremental-marking-soft-trigger=10', '--semi-space-growth-factor=1']);
+});
+
+t.test('Node.js 20 gets no flag before its threads that their start would reset', async (t) => {
+  const flags: string[] = [];
+  stage({ setFlag: (flag) => flags.push(flag), nodeVersion: '20.15.0' }).modes.beforeThreads();
+  t.strictSame(flags, ['--no-memory-reducer', '--min-semi-space-size=4']);
 });
 
 t.test('Node.js 20 optimizes later in the quiet mode', async (t) => {
